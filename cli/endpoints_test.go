@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // TestEndpoints_Unit checks that the command in the example systemd unit is valid.
@@ -47,7 +47,7 @@ func TestEndpoints_BadInput(t *testing.T) {
 		"web/prod/* --watch --file /tmp/x -t no": "neither a file nor a built-in template",
 	} {
 		var out, errs strings.Builder
-		code := Run(t.Context(), append([]string{"endpoints", "--api", "http://" + closedport.Address(t)}, strings.Fields(args)...), Streams{Out: &out, Err: &errs})
+		code := Run(t.Context(), append([]string{"endpoints", "--api", "http://" + testport.Closed(t)}, strings.Fields(args)...), Streams{Out: &out, Err: &errs})
 		require.NotZero(t, code, args)
 		require.Contains(t, errs.String(), says, args)
 		require.NotContains(t, errs.String(), "no scheduler answers", args)

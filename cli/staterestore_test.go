@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/scheduler/backup/contents"
 	"github.com/perigee-sched/perigee/scheduler/journal"
@@ -84,7 +84,7 @@ func TestStateRestore_Refusals(t *testing.T) {
 		code int
 		says string
 	}{
-		{append(args, "--yes", "--mesos-master", closedport.Address(t)), codeConflict, "or say --offline"},
+		{append(args, "--yes", "--mesos-master", testport.Closed(t)), codeConflict, "or say --offline"},
 		{append(args, "--yes", "--offline", "--cluster", "south"), codeConflict, `the backup is of cluster "north", and the configuration is that of "south"`},
 		{[]string{"state", "restore"}, codeUsage, "FILE is missing"},
 		{append(args[:2:2], append([]string{filepath.Join(dir, "absent")}, args[3:]...)...), codeInvalid, "no such file"},

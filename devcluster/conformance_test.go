@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/devcluster"
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // conformance has the program and the transcripts recorded from Apache Mesos, if available.
@@ -81,7 +81,7 @@ var ofImages = []string{"volume", "image-pull", "image-executor"}
 // buildConformance returns the program. It must not need libraries, because it also runs in images.
 func buildConformance(t *testing.T, dir string) string {
 	// The program takes it for granted that nothing listens on port 1. A port of this test makes sure.
-	closed, changed, replace := closedport.Address(t), t.TempDir(), map[string]string{}
+	closed, changed, replace := testport.Closed(t), t.TempDir(), map[string]string{}
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	require.NoError(t, err)
 	for _, file := range files {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -41,7 +41,7 @@ type balancer struct {
 }
 
 func startBalancer(t testing.TB) *balancer {
-	b := &balancer{TB: t, nowhere: closedport.Address(t), requests: map[string]string{}, applied: map[string]bool{}}
+	b := &balancer{TB: t, nowhere: testport.Closed(t), requests: map[string]string{}, applied: map[string]bool{}}
 	b.api = httptest.NewServer(http.HandlerFunc(b.answer))
 	b.front = httptest.NewServer(&httputil.ReverseProxy{Rewrite: b.route, Transport: &http.Transport{DisableKeepAlives: true}})
 	t.Cleanup(b.api.Close)

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,20 +14,11 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
 )
-
-// freeAddress returns an address on which nothing listens.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().String()
-}
 
 // documentedProxy returns the nginx configuration in the documentation, for a scheduler below a path.
 func documentedProxy(t *testing.T, path, scheduler string) string {
@@ -46,7 +36,7 @@ func startProxy(t *testing.T, locations ...string) string {
 	if _, err := os.Stat(nginxProgram); err != nil {
 		t.Skipf("there is no nginx (Debian's package nginx-light): %v", err)
 	}
-	dir, address := t.TempDir(), freeAddress(t)
+	dir, address := t.TempDir(), testport.Address(t)
 	config := filepath.Join(dir, "nginx.conf")
 	server := fmt.Sprintf("server { listen %s;\n%s }", address, strings.Join(locations, "\n"))
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, nginxConfig, dir, server), 0o600))
@@ -66,7 +56,7 @@ func TestBelowAPath(t *testing.T) {
 	zookeeper, err := zktest.Start(filepath.Join(t.TempDir(), "zookeeper"), zktest.Options{})
 	zktest.Require(t, err)
 	t.Cleanup(zookeeper.Close)
-	first, second := freeAddress(t), freeAddress(t)
+	first, second := testport.Address(t), testport.Address(t)
 	proxy := startProxy(t, documentedProxy(t, "/one", first),
 		strings.Replace(documentedProxy(t, "/a/two", second), "http://"+second, "http://"+second+"/", 1))
 	const code = "0123456789abcdefghijklmnop"
@@ -89,12 +79,12 @@ func TestBelowAPath(t *testing.T) {
 	// The standby forwards writes to the leader, whose agents download the executor through nginx.
 	file := standby.file("talk", "job: JOB\nkind: service\ncommand: while sleep 0.2; do echo I speak; done\nresources: {cpus: 0.05, memory: 16MiB}\n")
 	c := exec.CommandContext(standby.ctx, built.perigee, "--api", standby.url, "deploy", file)
-	c.Env = append(program.Environment("http://"+closedport.Address(t)), "PERIGEE_TOKEN="+token)
+	c.Env = append(program.Environment("http://"+testport.Closed(t)), "PERIGEE_TOKEN="+token)
 	out, err := c.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	// It runs commands itself, once the leader has recorded them.
 	c = exec.CommandContext(standby.ctx, built.perigee, "--api", standby.url, "exec", standby.job("talk")+"/0", "cat", "-")
-	c.Env, c.Stdin = append(program.Environment("http://"+closedport.Address(t)), "PERIGEE_TOKEN="+token), strings.NewReader("through nginx")
+	c.Env, c.Stdin = append(program.Environment("http://"+testport.Closed(t)), "PERIGEE_TOKEN="+token), strings.NewReader("through nginx")
 	out, err = c.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Equal(t, "through nginx", string(out))

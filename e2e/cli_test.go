@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e/program"
@@ -37,7 +37,7 @@ func TestCLI_ExitStatuses(t *testing.T) {
 		{"task none", 4, "there is no task none"},
 		{"logs " + job, 4, "perigee explain"},
 		{"run " + job, 5, "service"},
-		{"--api " + closedport.Address(t) + " jobs", 6, "PERIGEE_API"},
+		{"--api " + testport.Closed(t) + " jobs", 6, "PERIGEE_API"},
 		{"deploy --timeout 300ms " + w.file("web", strings.Replace(service, "cpus: 0.05", "cpus: 1000", 1)), 124, "still in progress"},
 	} {
 		r := w.cli(strings.Fields(c.args)...)

@@ -19,6 +19,7 @@ import (
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/s3test"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // shared is the cluster and scheduler of most tests.
@@ -29,6 +30,7 @@ type cluster struct {
 	err       error
 	master    string // host:port
 	processes []*program.Process
+	ports     []*testport.Range // of its agents
 	scheduler *scheduler
 	store     *s3test.Server // of outputs; nil without one
 }
@@ -58,10 +60,13 @@ func (c *cluster) startMesos(ctx context.Context) error {
 	if devcluster.CheckImages(built.dir) == nil {
 		args = append(args, "--images")
 	}
-	// Agents share this machine's ports with each other and with other tests.
-	for n := range 3 {
-		first := firstPort() + n*50
-		args = append(args, "--resources", fmt.Sprintf("cpus:8;mem:8192;disk:20480;ports:[%d-%d]", first, first+49))
+	for range 3 {
+		ports, err := testport.Claim(100)
+		if err != nil {
+			return err
+		}
+		c.ports = append(c.ports, ports)
+		args = append(args, "--resources", withPorts("cpus:8;mem:8192;disk:20480", ports))
 	}
 	return c.startDevcluster(ctx, "mesos", args...)
 }
@@ -84,9 +89,11 @@ func (c *cluster) startDevcluster(ctx context.Context, name string, args ...stri
 	return nil
 }
 
-// firstPort returns the first port for tasks of this process. Concurrent test processes each have a few
-// hundred ports.
-func firstPort() int { return 10000 + os.Getpid()%40*400 }
+// withPorts adds ports to the resources of an agent. Agents share this machine's ports with each other and with other
+// tests, so they must be claimed.
+func withPorts(resources string, ports *testport.Range) string {
+	return fmt.Sprintf("%s;ports:[%d-%d]", resources, ports.First, ports.Last)
+}
 
 // scheduler is a scheduler that tests may kill and restart.
 type scheduler struct {
@@ -168,6 +175,9 @@ func (c *cluster) close() error {
 	}
 	for _, p := range c.processes {
 		errs = append(errs, p.End(ctx, syscall.SIGTERM))
+	}
+	for _, ports := range c.ports {
+		ports.Release()
 	}
 	return errors.Join(errs...)
 }

@@ -2,10 +2,10 @@ package e2e
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,15 +13,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
+// devPorts claims the ports of the three agents of `perigee dev`, and returns the first.
+func devPorts(t *testing.T) string {
+	t.Helper()
+	return strconv.Itoa(testport.ClaimFor(t, 3*500).First)
+}
+
 // startDev starts `perigee dev` with its state in dir, and waits until it is ready.
-func startDev(t *testing.T, dir, listen string) (*program.Process, string) {
+func startDev(t *testing.T, dir, listen, firstPort string) (*program.Process, string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	p, err := program.Start(built.dir, filepath.Base(dir), built.perigee, "dev", "--dir", dir, "--api-listen", listen,
-		"--first-port", fmt.Sprint(firstPort()+200), "--examples", built.examples)
+		"--first-port", firstPort, "--examples", built.examples)
 	require.NoError(t, err)
 	line, err := p.Stdout.Await(ctx, "API ")
 	require.NoError(t, err)
@@ -34,7 +41,8 @@ func TestDev(t *testing.T) {
 	needsOwnCluster(t)
 	t.Parallel()
 	dir := filepath.Join(built.dir, program.Again("dev"))
-	dev, url := startDev(t, dir, "127.0.0.1:0")
+	listen, ports := testport.Address(t), devPorts(t)
+	dev, url := startDev(t, dir, listen, ports)
 	t.Cleanup(func() { _ = dev.Cmd.Process.Signal(syscall.SIGINT) }) // if the test fails early
 	w := see(t, url)
 	w.awaitLine(dev.Stdout, "web/devel/hello  deploy succeeded")
@@ -56,7 +64,7 @@ func TestDev(t *testing.T) {
 	require.NoError(t, dev.End(w.ctx, os.Kill))
 	w.witness.open("during") // ends while perigee dev is not running
 	w.witness.await("end", 1)
-	dev, again := startDev(t, dir, strings.TrimPrefix(url, "http://"))
+	dev, again := startDev(t, dir, listen, ports)
 	require.Equal(t, url, again)
 	w.witness.open("after")
 	w.await(long, "both runs succeed", func() bool { return strings.Count(w.must("runs", long), "succeeded") == 2 })
@@ -95,7 +103,7 @@ func TestDev_OneBinary(t *testing.T) {
 	require.NoError(t, os.Mkdir(dir, 0o755))
 	perigee := filepath.Join(dir, "perigee")
 	require.NoError(t, program.Command(".", nil, "/bin/cp", built.perigee, perigee))
-	cmd := exec.Command(perigee, "dev", "--api-listen", "127.0.0.1:0", "--first-port", fmt.Sprint(firstPort()+300))
+	cmd := exec.Command(perigee, "dev", "--api-listen", "127.0.0.1:0", "--first-port", devPorts(t))
 	cmd.Dir = dir
 	dev, err := program.StartWith(built.dir, filepath.Base(dir), cmd)
 	require.NoError(t, err)

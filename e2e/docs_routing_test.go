@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/program"
-	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // strictShop answers with the Host header of each request, or with 400 if that is not a host name. Django, Tomcat and
@@ -114,15 +114,6 @@ func (w *world) nginxServer(job, listen string) string {
 // backend returns the name that routers have for a job's port http.
 func backend(job string) string { return strings.ReplaceAll(job, "/", "_") + "_http" }
 
-// claim returns an unused address that stays unused until the test ends.
-func (w *world) claim() string {
-	w.Helper()
-	port, err := zktest.ClaimPort()
-	require.NoError(w, err)
-	w.Cleanup(port.Release)
-	return port.String()
-}
-
 // strict deploys strictShop.
 func strict(t *testing.T) (w *world, job string) {
 	w = begin(t)
@@ -136,7 +127,7 @@ func TestDocs_Nginx(t *testing.T) {
 		t.Skipf("there is no nginx (Debian's package nginx-light): %v", err)
 	}
 	w, job := strict(t)
-	dir, at := t.TempDir(), w.claim()
+	dir, at := t.TempDir(), testport.Address(w)
 	w.must("endpoints", job, "--template", "nginx", "--file", filepath.Join(dir, "upstreams.conf"))
 	config := filepath.Join(dir, "nginx.conf")
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, nginxConfig, dir, w.nginxServer(job, at)), 0o644))
@@ -165,7 +156,7 @@ func TestDocs_Traefik(t *testing.T) {
 		t.Skip(err)
 	}
 	w, job := strict(t)
-	dir, at := t.TempDir(), w.claim()
+	dir, at := t.TempDir(), testport.Address(w)
 	routers, config := filepath.Join(dir, "routers.yaml"), filepath.Join(dir, "traefik.yaml")
 	static := w.routing("Traefik", "yaml", 0, "http://perigee.example.com:7300", w.url, "web/prod/*", job, "/etc/traefik/routers.yaml", routers)
 	static += fmt.Sprintf("entryPoints: {web: {address: %q}}\n", at)
@@ -204,10 +195,7 @@ func TestDocs_DNS(t *testing.T) {
 	require.NoError(t, shared.open())
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	claimed, err := zktest.ClaimPort()
-	require.NoError(t, err)
-	t.Cleanup(claimed.Release)
-	dns := claimed.String()
+	dns := testport.Address(t)
 	s, err := shared.startScheduler(ctx, "named", "--dns-listen", dns)
 	require.NoError(t, err)
 	w := see(t, s.url)
@@ -244,7 +232,7 @@ func TestDocs_DNS(t *testing.T) {
 				t.Skipf("Debian's package of %s is missing: %v", name, err)
 			}
 			sub := see(t, s.url)
-			at := sub.claim()
+			at := testport.Address(sub)
 			_, listen, err := net.SplitHostPort(at)
 			require.NoError(t, err)
 			sub.routerProgram(t.TempDir(), resolver.program, resolver.start(sub, listen)...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // till is a service that must not run twice per instance and needs four of its five instances.
@@ -28,8 +29,7 @@ func racks(t *testing.T) *world {
 	defer cancel()
 	args := []string{"--agents", "4"}
 	for n := range 4 {
-		first := firstPort() + 150 + n*10
-		args = append(args, "--attributes", fmt.Sprintf("rack:r%d;kernel:v5.10", n/2+1), "--resources", fmt.Sprintf("cpus:4;mem:4096;disk:10240;ports:[%d-%d]", first, first+9))
+		args = append(args, "--attributes", fmt.Sprintf("rack:r%d;kernel:v5.10", n/2+1), "--resources", withPorts("cpus:4;mem:4096;disk:10240", testport.ClaimFor(t, 10)))
 	}
 	c := &cluster{}
 	t.Cleanup(func() { require.NoError(t, c.close()) })

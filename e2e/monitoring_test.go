@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/program"
-	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 const prometheusProgram = "/usr/bin/prometheus"
@@ -58,11 +58,9 @@ func (w *world) startPrometheus() *prometheus {
 		changed = regexp.MustCompile(`(_interval): \w+`).ReplaceAllString(changed, "$1: 1s")
 		require.NoError(w, os.WriteFile(filepath.Join(dir, name), []byte(changed), 0o644))
 	}
-	port, err := zktest.ClaimPort()
-	require.NoError(w, err)
-	w.Cleanup(port.Release)
+	address := testport.Address(w)
 	p, err := program.StartWith(dir, "prometheus", exec.Command(prometheusProgram, "--config.file="+filepath.Join(dir, "prometheus.yml"),
-		"--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+port.String()))
+		"--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+address))
 	require.NoError(w, err)
 	w.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
@@ -73,7 +71,7 @@ func (w *world) startPrometheus() *prometheus {
 		}
 	})
 	w.awaitLine(p.Stderr, "Server is ready to receive web requests")
-	return &prometheus{w, "http://" + port.String()}
+	return &prometheus{w, "http://" + address}
 }
 
 // With the example configuration, Prometheus finds a service automatically, and can evaluate every alert

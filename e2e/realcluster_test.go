@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/internal/tlstest"
 	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
 )
@@ -53,10 +53,8 @@ func startRealCluster(t *testing.T) *realCluster {
 	zookeeper, err := zktest.Start(filepath.Join(dir, "zookeeper"), zktest.Options{})
 	zktest.Require(t, err)
 	t.Cleanup(zookeeper.Close)
-	port, err := zktest.ClaimPort()
-	require.NoError(t, err)
-	t.Cleanup(port.Release)
-	c := &realCluster{T: t, ctx: ctx, dir: dir, zookeeper: zookeeper.Address, api: port.String()}
+	address := testport.Address(t)
+	c := &realCluster{T: t, ctx: ctx, dir: dir, zookeeper: zookeeper.Address, api: address}
 
 	for _, d := range []string{"etc", "lib", "mesos-certificates"} {
 		require.NoError(t, os.Mkdir(filepath.Join(dir, d), 0o755))
@@ -73,8 +71,8 @@ func startRealCluster(t *testing.T) *realCluster {
 	// The agents trust the CA of the API's certificate, as docs/access.md requires.
 	c.start("devcluster", exec.Command("env", "SSL_CERT_FILE="+c.authorities.File, built.perigee, "devcluster", "--dir", filepath.Join(dir, "mesos"),
 		"--listen", "127.0.0.1:0", "--masters", "3", "--zk", "zk://"+zookeeper.Address+"/mesos", "--domain", "mesos.test", "--agents", "2",
-		"--resources", fmt.Sprintf("cpus:4;mem:4096;disk:4096;ports:[%d-%d]", firstPort()+300, firstPort()+339),
-		"--resources", fmt.Sprintf("cpus:4;mem:4096;disk:4096;ports:[%d-%d]", firstPort()+340, firstPort()+379),
+		"--resources", withPorts("cpus:4;mem:4096;disk:4096", testport.ClaimFor(t, 40)),
+		"--resources", withPorts("cpus:4;mem:4096;disk:4096", testport.ClaimFor(t, 40)),
 		"--allocation-interval", "200ms", "--ephemeral", "--credentials", credentials, "--tls-cert", cert, "--tls-key", key))
 
 	u, err := user.Lookup(besideRoot)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e/program"
-	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 const nginxProgram = "/usr/sbin/nginx"
@@ -49,11 +49,9 @@ func (w *world) balanceByNginx(job string) string {
 		w.Skipf("there is no nginx (Debian's package nginx-light): %v", err)
 	}
 	dir := w.TempDir()
-	port, err := zktest.ClaimPort()
-	require.NoError(w, err)
-	w.Cleanup(port.Release)
+	address := testport.Address(w)
 	config, upstreams := filepath.Join(dir, "nginx.conf"), filepath.Join(dir, "upstreams.conf")
-	require.NoError(w, os.WriteFile(config, fmt.Appendf(nil, nginxConfig, dir, w.nginxServer(job, port.String())), 0o644))
+	require.NoError(w, os.WriteFile(config, fmt.Appendf(nil, nginxConfig, dir, w.nginxServer(job, address)), 0o644))
 	w.must("endpoints", job, "--template", "nginx", "--file", upstreams)
 	p, err := program.Start(dir, "nginx", nginxProgram, "-p", dir, "-e", "stderr", "-c", config)
 	require.NoError(w, err)
@@ -67,7 +65,7 @@ func (w *world) balanceByNginx(job string) string {
 		}
 	})
 	require.Eventually(w, func() bool {
-		conn, err := net.Dial("tcp", port.String())
+		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			conn.Close()
 		}
@@ -75,7 +73,7 @@ func (w *world) balanceByNginx(job string) string {
 	}, patience, 5*time.Millisecond, "nginx listens")
 	keeper = w.following("endpoints", job, "--port", "http", "--watch", "--template", "nginx", "--file", upstreams,
 		"--exec", fmt.Sprintf("kill -HUP %d", p.Cmd.Process.Pid))
-	return "http://" + port.String()
+	return "http://" + address
 }
 
 // killable starts a separate cluster with three agents. kill kills one of them.
@@ -86,9 +84,8 @@ func killable(t *testing.T) (w *world, kill func(host string)) {
 	remote := filepath.Join(built.dir, program.Again("agents"))
 	require.NoError(t, program.Command("..", append(os.Environ(), "CGO_ENABLED=0"), "go", "build", "-o", remote, "./e2e/agents"))
 	args := []string{remote + ".d"}
-	for n := range 3 {
-		first := firstPort() + 200 + n*20
-		args = append(args, fmt.Sprintf("cpus:4;mem:4096;disk:10240;ports:[%d-%d]", first, first+19))
+	for range 3 {
+		args = append(args, withPorts("cpus:4;mem:4096;disk:10240", testport.ClaimFor(t, 20)))
 	}
 	c := exec.Command(remote, args...)
 	orders, err := c.StdinPipe()

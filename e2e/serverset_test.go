@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/scheduler/serverset/reader"
 	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
 )
@@ -95,9 +96,7 @@ func (a *announced) prometheus() string {
 		a.Skipf("there is no Prometheus (Debian's package prometheus): %v", err)
 	}
 	dir := a.TempDir()
-	port, err := zktest.ClaimPort()
-	require.NoError(a, err)
-	a.Cleanup(port.Release)
+	address := testport.Address(a)
 	config := filepath.Join(dir, "prometheus.yml")
 	require.NoError(a, os.WriteFile(config, fmt.Appendf(nil, `
 scrape_configs:
@@ -109,7 +108,7 @@ scrape_configs:
       - {source_labels: [__meta_serverset_path], regex: "/services/(.*)/member_.*", target_label: service}
       - {source_labels: [__meta_serverset_shard], target_label: shard}
 `, a.zookeeper.Address), 0o644))
-	p, err := program.Start(dir, "prometheus", prometheus, "--config.file", config, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", port.String())
+	p, err := program.Start(dir, "prometheus", prometheus, "--config.file", config, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", address)
 	require.NoError(a, err)
 	a.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
@@ -119,7 +118,7 @@ scrape_configs:
 			a.Logf("Prometheus wrote:\n%s", p.Stderr)
 		}
 	})
-	return "http://" + port.String()
+	return "http://" + address
 }
 
 // scraped waits until exactly these instances of a job are scraped successfully.

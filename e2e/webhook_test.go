@@ -17,20 +17,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/program"
-	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // example runs examples/webhook/consumer.py.
 type example struct {
 	*program.Process
-	w    *world
-	port *zktest.Port
+	w       *world
+	address string
 }
 
 // start runs the consumer with its secrets.
 func (e *example) start(secrets ...string) {
 	e.w.Helper()
-	_, port, _ := strings.Cut(e.port.String(), ":")
+	_, port, _ := strings.Cut(e.address, ":")
 	p, err := program.StartWith(built.dir, "consumer-"+e.w.team, exec.Command("env", "WEBHOOK_SECRET="+strings.Join(secrets, " "),
 		"python3", filepath.Join(built.examples, "webhook/consumer.py"), port))
 	require.NoError(e.w, err)
@@ -51,11 +51,9 @@ var (
 // receive events of runs, rotate the secret, and restart the consumer.
 func TestWebhook_AsANewUserWould(t *testing.T) {
 	w := begin(t)
-	port, err := zktest.ClaimPort()
-	require.NoError(t, err)
-	t.Cleanup(port.Release)
-	consumer := &example{w: w, port: port}
-	made := w.must("webhook", "create", "http://"+port.String()+"/", "--job", w.team+"/test/*", "--type", "run.*,job.created", "-m", "an example")
+	address := testport.Address(t)
+	consumer := &example{w: w, address: address}
+	made := w.must("webhook", "create", "http://"+address+"/", "--job", w.team+"/test/*", "--type", "run.*,job.created", "-m", "an example")
 	id, secret := hookID.FindStringSubmatch(made)[1], hookSecret.FindStringSubmatch(made)[1]
 	t.Cleanup(func() { w.cliQuietly("webhook", "remove", id, "--yes") })
 
@@ -108,10 +106,8 @@ func TestWebhook_AsANewUserWould(t *testing.T) {
 // The example consumer accepts each event once, and rejects unsigned and old ones.
 func TestWebhook_TheExampleDropsWhatComesAgain(t *testing.T) {
 	w := begin(t)
-	port, err := zktest.ClaimPort()
-	require.NoError(t, err)
-	t.Cleanup(port.Release)
-	consumer := &example{w: w, port: port}
+	address := testport.Address(t)
+	consumer := &example{w: w, address: address}
 	var last atomic.Pointer[http.Request] // with its body
 	again := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
@@ -123,7 +119,7 @@ func TestWebhook_TheExampleDropsWhatComesAgain(t *testing.T) {
 		last.Store(kept)
 		for range 3 { // as after a failover
 			rw.Header().Set("X-Seen", "again")
-			if status := send(port.String(), r.Header, body); status != http.StatusNoContent {
+			if status := send(address, r.Header, body); status != http.StatusNoContent {
 				rw.WriteHeader(http.StatusBadGateway)
 				return
 			}
@@ -149,14 +145,14 @@ func TestWebhook_TheExampleDropsWhatComesAgain(t *testing.T) {
 	r := last.Load()
 	body, err := io.ReadAll(r.Body)
 	require.NoError(t, err)
-	require.Equal(t, http.StatusNoContent, send(port.String(), r.Header, body))
-	require.Equal(t, http.StatusUnauthorized, send(port.String(), r.Header, bytes.Replace(body, []byte("idle"), []byte("busy"), 1)))
+	require.Equal(t, http.StatusNoContent, send(address, r.Header, body))
+	require.Equal(t, http.StatusUnauthorized, send(address, r.Header, bytes.Replace(body, []byte("idle"), []byte("busy"), 1)))
 	for name, value := range map[string]string{"Webhook-Timestamp": "1700000000", "Webhook-Id": "i1-1-0", "Webhook-Signature": "v1,AAAA"} {
 		h := r.Header.Clone()
 		h.Set(name, value)
-		require.Equal(t, http.StatusUnauthorized, send(port.String(), h, body), name)
+		require.Equal(t, http.StatusUnauthorized, send(address, h, body), name)
 		h.Del(name)
-		require.Equal(t, http.StatusUnauthorized, send(port.String(), h, body), name)
+		require.Equal(t, http.StatusUnauthorized, send(address, h, body), name)
 	}
 }
 

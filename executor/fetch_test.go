@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -126,7 +126,7 @@ func TestFetch_WhatCannotBeHad(t *testing.T) {
 		{"stalled", api.Artifact{URI: stalled.URL + "/a.pex"}, "the server stalled: it sent nothing for 300ms, after 10 bytes"},
 		{"silent", api.Artifact{URI: silent.URL + "/a.pex"}, "the server stalled: it sent nothing for 300ms, after 0 bytes"},
 		{"endless", api.Artifact{URI: dribble.URL + "/a.pex"}, "not fetched within 1s"},
-		{"refused", api.Artifact{URI: "http://" + closedport.Address(t) + "/a.pex"}, "connect: connection refused (tried 3 times)"},
+		{"refused", api.Artifact{URI: "http://" + testport.Closed(t) + "/a.pex"}, "connect: connection refused (tried 3 times)"},
 		{"no file", api.Artifact{URI: "file:///nowhere/a.pex"}, "no such file on this agent"},
 		{"directory", api.Artifact{URI: "file:///etc", Name: "x"}, "not a regular file"},
 		{"scheme", api.Artifact{URI: "gopher://x/a.pex"}, "unsupported scheme gopher://"},

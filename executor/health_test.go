@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -91,15 +91,12 @@ func TestHealth_UnhealthyLaterEndsTheTask(t *testing.T) {
 
 func TestHealth_RefusedConnectionsDuringStartupDoNotCount(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	port := portOf(t, l.Addr().String())
-	require.NoError(t, l.Close())
-	d := checked(port, api.Health{TCP: &api.TCPCheck{Port: "http"}, Failures: 1, Interval: api.Duration(5 * time.Millisecond)})
+	address := testport.Address(t)
+	d := checked(portOf(t, address), api.Health{TCP: &api.TCPCheck{Port: "http"}, Failures: 1, Interval: api.Duration(5 * time.Millisecond)})
 	// Many failures first, then a listener: only a task that was spared gets there.
 	r := start(t, d)
 	r.await("RUNNING")
-	l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	l, err := net.Listen("tcp", address)
 	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	r.awaitHealth(true)
@@ -107,7 +104,7 @@ func TestHealth_RefusedConnectionsDuringStartupDoNotCount(t *testing.T) {
 
 func TestHealth_NeverHealthyFailsAfterStartup(t *testing.T) {
 	t.Parallel()
-	closed := closedport.Address(t)
+	closed := testport.Closed(t)
 	d := checked(portOf(t, closed), api.Health{Startup: api.Duration(300 * time.Millisecond), Failures: 1, Interval: api.Duration(time.Hour)})
 	r := start(t, d)
 	require.Equal(t, 0, r.exit())

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // depot is a scheduler that grants uploads, and the store that takes them.
@@ -175,7 +175,7 @@ func TestOutputs_OfStoresThatFail(t *testing.T) {
 func TestOutputs_FindWhoLeadsNow(t *testing.T) {
 	t.Parallel()
 	s := newDepot(t, nil)
-	r := start(t, withOutputs(definition("echo 1 > a"), "a"), at("http://"+closedport.Address(t), s.URL))
+	r := start(t, withOutputs(definition("echo 1 > a"), "a"), at("http://"+testport.Closed(t), s.URL))
 	r.await("FINISHED")
 	require.Equal(t, []string{"files/a", "index.json"}, s.names())
 	require.Len(t, r.agent.subscriptions(), 2)

@@ -2,7 +2,6 @@ package executor_test
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -13,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // buildPEX builds a real PEX of a directory with Debian's pex.
@@ -51,10 +51,7 @@ func TestPEX_ServesAndIsHealthy(t *testing.T) {
 	pex := buildPEX(t, "testdata/pex")
 	b, err := os.ReadFile(pex)
 	require.NoError(t, err)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	address := l.Addr().String()
-	require.NoError(t, l.Close())
+	address := testport.Address(t)
 
 	s := serve(t, content(b))
 	d := checked(portOf(t, address), api.Health{})

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/internal/vaultapi"
 	"github.com/perigee-sched/perigee/internal/vaulttest"
 	"github.com/perigee-sched/perigee/scheduler/history/pgtest"
@@ -223,7 +223,7 @@ func TestVault_OutOfReachForAgents(t *testing.T) {
 	k, shop := newKeyring(t, nil), asShop(v, time.Minute, time.Hour)
 	k.vault.Store(ptr(logIn(func() (*api.VaultAccess, error) {
 		access, err := shop()
-		access.URL = "http://" + closedport.Address(t)
+		access.URL = "http://" + testport.Closed(t)
 		return access, err
 	})))
 	r := start(t, fromVault(definition("true"), "kv/shop/db#password", "kv/shop/db#password"), at(k.URL))

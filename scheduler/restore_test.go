@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/scheduler"
 
 	"github.com/perigee-sched/perigee/api"
@@ -236,13 +236,13 @@ func TestRestore_Refusals(t *testing.T) {
 	require.ErrorContains(t, err, "--as-cluster south")
 	// Mesos is unreachable.
 	o = elsewhere()
-	o.Config.Mesos.Master = closedport.Address(t)
+	o.Config.Mesos.Master = testport.Closed(t)
 	_, err = restore.Run(ctx, o)
 	require.ErrorContains(t, err, "say --offline")
 	// The journal is in use.
 	require.NoError(t, leader.end())
 	o = elsewhere()
-	o.Offline, o.Config.Mesos.Master = true, closedport.Address(t)
+	o.Offline, o.Config.Mesos.Master = true, testport.Closed(t)
 	plan, err := restore.Run(ctx, o)
 	require.NoError(t, err)
 	require.True(t, plan.Done)

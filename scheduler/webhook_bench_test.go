@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -89,7 +89,7 @@ var told = []string{"task.launching", "task.running", "task.finished", "run.succ
 // for all events, one with a dead consumer and one with a stalled one.
 func BenchmarkWebhooks(b *testing.B) {
 	b.Run("fast", func(b *testing.B) { measureWebhooks(b) })
-	b.Run("fast-and-two-broken", func(b *testing.B) { measureWebhooks(b, "http://"+closedport.Address(b), stalled(b)) })
+	b.Run("fast-and-two-broken", func(b *testing.B) { measureWebhooks(b, "http://"+testport.Closed(b), stalled(b)) })
 }
 
 const webhooksMeasured, runsASecond = 500, 250

@@ -18,7 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/ui"
@@ -31,7 +31,7 @@ func alone(t *testing.T) string {
 	dir := t.TempDir()
 	perigee, err := program.Perigee("..", dir)
 	require.NoError(t, err)
-	p, err := program.Start(dir, "scheduler", perigee, "scheduler", "--config", os.DevNull, "--api-listen", "127.0.0.1:0", "--mesos-master", closedport.Address(t),
+	p, err := program.Start(dir, "scheduler", perigee, "scheduler", "--config", os.DevNull, "--api-listen", "127.0.0.1:0", "--mesos-master", testport.Closed(t),
 		"--journal-url", "file://"+filepath.Join(dir, "journal"), "--history-url", "none", "--defaults-user", "nobody", "--limits-requests", "0")
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

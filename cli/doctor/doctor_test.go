@@ -26,8 +26,8 @@ import (
 	"github.com/perigee-sched/perigee/cli/doctor"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/devcluster"
-	"github.com/perigee-sched/perigee/internal/closedport"
 	"github.com/perigee-sched/perigee/internal/registrytest"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/internal/tlstest"
 	"github.com/perigee-sched/perigee/scheduler"
 	"github.com/perigee-sched/perigee/scheduler/journal/file"
@@ -135,14 +135,6 @@ func (p *patient) logins(password string, registries ...string) {
 	require.NoError(p, os.WriteFile(p.settings["IMAGES_LOGINS"], text, 0o600))
 }
 
-func freePort(t *testing.T) string {
-	t.Helper()
-	port, err := zktest.ClaimPort()
-	require.NoError(t, err)
-	t.Cleanup(port.Release)
-	return port.String()
-}
-
 // TestRun breaks one thing at a time and checks the finding about it. All other findings must be good.
 func TestRun(t *testing.T) {
 	t.Parallel()
@@ -157,7 +149,7 @@ func TestRun(t *testing.T) {
 		"nothing": {true, healthy, `^(ok .*\n)*ok agents: 2 of 2 agents can run tasks\nok images: 0 of 2 agents run container images; each of 127.0.0.1, 127.0.0.2 needs the flags --image_providers=docker, .*\n$`},
 		"settings": {false, func(p *patient) { p.settings["MESOS_ROLE"] = "a role" },
 			`^failed settings: environment PERIGEE_MESOS_ROLE: mesos.role: "a role" is not a role`},
-		"the master's port": {false, func(p *patient) { p.settings["MESOS_MASTER"] = freePort(t) },
+		"the master's port": {false, func(p *patient) { p.settings["MESOS_MASTER"] = testport.Address(t) },
 			`failed mesos: 127.0.0.1:\d+: connection refused → start the master, or correct mesos.master; its port is 5050 by default\n$`},
 		"https to a master that speaks http": {false, func(p *patient) { p.settings["MESOS_TLS"] = "true" },
 			`failed mesos: .* → set mesos.tls to false`},
@@ -175,11 +167,11 @@ func TestRun(t *testing.T) {
 		}, `failed api: another program uses api.listen 127.0.0.1:\d+ → stop it, or choose another port`},
 		"an address of another machine": {false, func(p *patient) { p.settings["API_LISTEN"], p.settings["ACCESS_MODE"] = "192.0.2.1:7300", "token" },
 			`failed api: api.listen: .* → set api.listen to an address of this machine`},
-		"the port of the public URL": {true, func(p *patient) { p.settings["API_PUBLIC_URL"] = "http://" + freePort(t) },
+		"the port of the public URL": {true, func(p *patient) { p.settings["API_PUBLIC_URL"] = "http://" + testport.Address(t) },
 			`failed public url: http://127.0.0.1:\d+, from this machine: connection refused → correct the host and port of api.public_url(?s:.*)` +
 				`failed agents: 2 of 2 agents cannot download from http://127.0.0.1:\d+/healthz: .*connection refused: 127.0.0.1, 127.0.0.2 → have agents reach it: correct api.public_url`},
 		"https without a certificate": {false, func(p *patient) {
-			p.settings["API_LISTEN"] = freePort(t)
+			p.settings["API_LISTEN"] = testport.Address(t)
 			p.settings["API_PUBLIC_URL"] = "https://" + p.settings["API_LISTEN"]
 		}, `failed public url: .* → write api.public_url with http://, or set api.tls.cert`},
 		"a certificate for another host": {false, func(p *patient) {
@@ -211,7 +203,7 @@ func TestRun(t *testing.T) {
 		"logins that are accepted": {false, func(p *patient) {
 			p.logins(registrytest.Password, registrytest.Start(p.T, registrytest.WithLogin).Address, registrytest.Start(p.T, registrytest.WithTokens).Address)
 		}, `(ok registries: 127.0.0.1:\d+ accepts its login\n){2}ok mesos`},
-		"a registry that is down": {false, func(p *patient) { p.logins(registrytest.Password, closedport.Address(p.T)) },
+		"a registry that is down": {false, func(p *patient) { p.logins(registrytest.Password, testport.Closed(p.T)) },
 			`warning registries: 127.0.0.1:\d+ cannot be asked: .*connection refused`},
 		"a journal that is a file": {false, func(p *patient) { p.settings["JOURNAL_URL"] = "file://" + p.settings["EXECUTOR_PATH"] },
 			`failed journal: .*/perigee-executor is not a directory → correct journal.url`},
@@ -286,7 +278,7 @@ func (p *patient) secure(a *tlstest.Authority, expires time.Time) {
 	cert, key := filepath.Join(p.dir, "cert.pem"), filepath.Join(p.dir, "key.pem")
 	a.IssueUntil(cert, key, expires)
 	p.settings["API_TLS_CERT"], p.settings["API_TLS_KEY"], p.settings["API_TLS_CA"] = cert, key, a.File
-	p.settings["API_LISTEN"] = freePort(p.T)
+	p.settings["API_LISTEN"] = testport.Address(p.T)
 	p.settings["API_PUBLIC_URL"] = "https://" + p.settings["API_LISTEN"]
 }
 
@@ -347,7 +339,7 @@ func TestRun_JournalInZooKeeper(t *testing.T) {
 	j, err := journalzk.Open(t.Context(), client, journalzk.Options{Cluster: "perigee", Create: true})
 	require.NoError(t, err)
 	require.NoError(t, j.Close())
-	alone := freePort(t)
+	alone := testport.Address(t)
 	l, err := leasezk.New(client, leasezk.Options{Address: "http://" + alone})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
@@ -363,9 +355,9 @@ func TestRun_JournalInZooKeeper(t *testing.T) {
 		"cluster":       {"zk://" + server + "/perigee/prod/one", `failed journal: .*/perigee/prod/one holds the journal of cluster "perigee", but this scheduler belongs to cluster "other"`},
 		"a typing slip": {"zk://" + server + "/perigee/prod/on", `failed journal: /perigee/prod/on is empty; there is a journal nearby, in /perigee/prod/one → correct the path in journal.url`},
 		"a new path":    {"zk://" + server + "/new", `warning journal: /new is empty; there is no journal nearby either → for a new cluster, use .perigee state create.`},
-		"no zookeeper":  {"zk://" + freePort(t) + "/perigee", `failed journal: ZooKeeper 127.0.0.1:\d+: connection refused → start ZooKeeper there, or correct journal.url`},
+		"no zookeeper":  {"zk://" + testport.Address(t) + "/perigee", `failed journal: ZooKeeper 127.0.0.1:\d+: connection refused → start ZooKeeper there, or correct journal.url`},
 		"a mute one":    {"zk://" + deaf.Addr().String() + "/perigee", `failed journal: ZooKeeper 127.0.0.1:\d+: accepts connections and answers nothing`},
-		"one of two":    {"zk://" + server + "," + freePort(t) + "/new", `warning journal: ZooKeeper 127.0.0.1:\d+: connection refused; the others serve`},
+		"one of two":    {"zk://" + server + "," + testport.Address(t) + "/new", `warning journal: ZooKeeper 127.0.0.1:\d+: connection refused; the others serve`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -402,7 +394,7 @@ func TestRun_JournalInZooKeeper(t *testing.T) {
 func TestRun_BesideAScheduler(t *testing.T) {
 	t.Parallel()
 	p := newPatient(t, startMesos(t, devcluster.Options{}))
-	p.settings["API_LISTEN"] = freePort(t)
+	p.settings["API_LISTEN"] = testport.Address(t)
 	c, err := p.configuration()
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -457,7 +449,7 @@ func TestCommand(t *testing.T) {
 	require.Empty(t, mesos.Frameworks.Now, "the doctor's framework is gone")
 	require.Len(t, mesos.Frameworks.Past, 1)
 
-	said, code = run("--mesos-master", freePort(t))
+	said, code = run("--mesos-master", testport.Address(t))
 	require.Equal(t, 1, code)
 	require.Regexp(t, `failed   mesos        127.0.0.1:\d+: connection refused\n {22}→ start the master, or .*\n\n1 failure, 0 warnings\.\n$`, said)
 

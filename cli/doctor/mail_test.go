@@ -7,8 +7,8 @@ import (
 
 	"github.com/perigee-sched/perigee/cli/doctor"
 	"github.com/perigee-sched/perigee/config"
-	"github.com/perigee-sched/perigee/internal/closedport"
 	"github.com/perigee-sched/perigee/internal/smtptest"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 func TestMail(t *testing.T) {
@@ -20,7 +20,7 @@ func TestMail(t *testing.T) {
 		says, advises string
 	}{
 		"good":        {func(*config.SMTP) {}, doctor.OK, "accepts mail from here", ""},
-		"unreachable": {func(c *config.SMTP) { c.URL = "smtp://" + closedport.Address(t) }, doctor.Warning, "connection refused", "correct notify.smtp.url"},
+		"unreachable": {func(c *config.SMTP) { c.URL = "smtp://" + testport.Closed(t) }, doctor.Warning, "connection refused", "correct notify.smtp.url"},
 		"no file":     {func(c *config.SMTP) { c.CA = "/nowhere.pem" }, doctor.Failed, "no such file", "correct notify.smtp.ca"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/perigee-sched/perigee/cli/doctor"
 	"github.com/perigee-sched/perigee/config"
-	"github.com/perigee-sched/perigee/internal/closedport"
 	"github.com/perigee-sched/perigee/internal/s3test"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 func TestOutputs(t *testing.T) {
@@ -21,7 +21,7 @@ func TestOutputs(t *testing.T) {
 	}{
 		"good":        {func(*config.Outputs) {}, doctor.OK, "can be written and read", ""},
 		"no bucket":   {func(c *config.Outputs) { c.URL = "s3://nowhere" }, doctor.Failed, "NoSuchBucket", "create the bucket"},
-		"unreachable": {func(c *config.Outputs) { c.Endpoint = "http://" + closedport.Address(t) }, doctor.Failed, "connection refused", "outputs.endpoint"},
+		"unreachable": {func(c *config.Outputs) { c.Endpoint = "http://" + testport.Closed(t) }, doctor.Failed, "connection refused", "outputs.endpoint"},
 		"no file":     {func(c *config.Outputs) { c.Credentials += "x" }, doctor.Failed, "no such file", "must be able to read it"},
 	} {
 		t.Run(name, func(t *testing.T) {

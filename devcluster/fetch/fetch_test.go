@@ -22,7 +22,7 @@ import (
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/devcluster/fetch"
 	"github.com/perigee-sched/perigee/devcluster/sandbox"
@@ -246,7 +246,7 @@ func TestFailures(t *testing.T) {
 	}{
 		"404":                {uri(s.URL + "/missing"), "received HTTP return code 404"},
 		"404, cached":        {uri(s.URL+"/missing", cache), "received HTTP return code 404"},
-		"nothing listens":    {uri("http://" + closedport.Address(t) + "/file"), "connection refused"},
+		"nothing listens":    {uri("http://" + testport.Closed(t) + "/file"), "connection refused"},
 		"no such file":       {uri("file:///no/such/file"), "no such file"},
 		"no such file, cach": {uri("file:///no/such/file", cache), "no such file"},
 		"a directory":        {uri("/tmp"), "/tmp is no regular file"},

@@ -13,7 +13,7 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -70,7 +70,7 @@ func TestBad_Journal(t *testing.T) {
 	} {
 		t.Run(bad.name, func(t *testing.T) {
 			o := schedulerOptions{name: "bad-" + bad.name, cluster: "north", chroot: program.Again("/fault/bad/" + bad.name),
-				zookeepers: zktest.Addresses(servers), credentials: credentials, master: closedport.Address(t)}
+				zookeepers: zktest.Addresses(servers), credentials: credentials, master: testport.Closed(t)}
 			s := store(t, o)
 			if bad.change != nil {
 				bad.change(s)
@@ -95,13 +95,13 @@ func TestBad_ZooKeeper(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
 	bad := []struct{ name, address, says string }{
-		{"Unreachable", closedport.Address(t), "connection refused"},
+		{"Unreachable", testport.Closed(t), "connection refused"},
 		{"SomethingElse", l.Addr().String(), "answers nothing"},
 	}
 	var begun []*program.Process // all at once, because each retries for a while
 	for _, b := range bad {
 		begun = append(begun, begin(t, schedulerOptions{name: "bad-" + b.name, cluster: "north", chroot: "/fault/bad",
-			zookeepers: []string{b.address}, master: closedport.Address(t)}))
+			zookeepers: []string{b.address}, master: testport.Closed(t)}))
 	}
 	for i, b := range bad {
 		words := lastWords(t, begun[i])

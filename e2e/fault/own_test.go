@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/program"
-	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // own is a devcluster with three agents.
@@ -31,15 +31,9 @@ type own struct {
 func startOwn(t *testing.T, dir string) *own {
 	t.Helper()
 	c := &own{t: t, dir: dir}
-	for n := range 4 {
-		p, err := zktest.ClaimPort()
-		require.NoError(t, err)
-		t.Cleanup(p.Release)
-		if n == 0 {
-			c.ports = append(c.ports, p.String())
-		} else {
-			c.ports = append(c.ports, strconv.Itoa(p.Number))
-		}
+	c.ports = []string{testport.Address(t)}
+	for range 3 {
+		c.ports = append(c.ports, strconv.Itoa(testport.ClaimFor(t, 1).First))
 	}
 	c.start()
 	t.Cleanup(c.end)

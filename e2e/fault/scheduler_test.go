@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
 )
 
@@ -85,11 +86,9 @@ func newScheduler(t *testing.T, o schedulerOptions) *scheduler {
 	s.mesos = proxy(o.master)
 	o.master = s.mesos.Address
 	s.args = o.arguments()
-	port, err := zktest.ClaimPort() // stays the same after restarts
-	require.NoError(t, err)
-	t.Cleanup(port.Release)
-	s.listen = port.String()
+	s.listen = testport.Address(t) // stays the same after restarts
 	s.url = "http://" + s.listen
+	var err error
 	s.Client, err = client.New(s.url, client.WithActor("tester"), client.WithPatience(0),
 		client.WithHTTPClient(&http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}))
 	require.NoError(t, err)

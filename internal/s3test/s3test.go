@@ -6,7 +6,6 @@ package s3test
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // Key and Secret are the credentials of all servers, and Bucket is their only bucket.
@@ -61,19 +61,17 @@ func Run(dir string) (*Server, error) {
 	if err := os.WriteFile(s.Credentials, fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", Key, Secret), 0o600); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	address := l.Addr().String()
-	l.Close()
-	s.URL = "http://" + address
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
-	s.process = exec.Command(minio, "server", "--address", address, s.Dir)
+	port, err := testport.Claim(1)
+	if err != nil {
+		return nil, err
+	}
+	s.URL = "http://" + port.Address()
+	s.process = exec.Command(minio, "server", "--address", port.Address(), s.Dir)
 	s.process.Env = []string{"HOME=" + dir, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_ROOT_USER=" + Key, "MINIO_ROOT_PASSWORD=" + Secret}
 	s.process.Stdout, s.process.Stderr = log, log
 	s.process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -81,6 +79,7 @@ func Run(dir string) (*Server, error) {
 	started := make(chan error)
 	go func() { // a process with Pdeathsig dies with the thread that started it, so that one stays
 		defer close(s.ended)
+		defer port.Release()
 		runtime.LockOSThread()
 		err := s.process.Start()
 		started <- err

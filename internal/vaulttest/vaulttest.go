@@ -6,7 +6,6 @@ package vaulttest
 import (
 	"bytes"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/internal/vaultapi"
 )
 
@@ -45,10 +45,8 @@ type Server struct {
 // Start starts a server that ends with the test. It skips the test if there is no Vault.
 func Start(t testing.TB, flags ...string) *Server {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	s := &Server{URL: "http://" + l.Addr().String(), t: t, flags: flags, log: filepath.Join(t.TempDir(), "log")}
-	require.NoError(t, l.Close())
+	ports := testport.ClaimFor(t, 2) // the second is for other servers of its cluster
+	s := &Server{URL: "http://" + ports.Address(), t: t, flags: flags, log: filepath.Join(t.TempDir(), "log")}
 	s.Restart()
 	t.Cleanup(s.Stop)
 	return s

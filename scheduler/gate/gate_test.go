@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
 
@@ -96,8 +97,7 @@ func TestGate_IsAskedWithAPostAndItsAnswerIsDelivered(t *testing.T) {
 func TestGate_WhatIsNoAnswerIsToldAsWait(t *testing.T) {
 	t.Parallel()
 	elsewhere := serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"decision": "stop"}`) })
-	closed := httptest.NewServer(nil)
-	closed.Close()
+	closed := "http://" + testport.Closed(t)
 	gate := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/busy":
@@ -151,7 +151,7 @@ func TestGate_WhatIsNoAnswerIsToldAsWait(t *testing.T) {
 		require.Equal(t, api.GateWait, got.Decision, path)
 		require.Equal(t, want, strings.NewReplacer(gate.URL, "URL", "?token=***", "").Replace(got.Reason))
 	}
-	got := a.answered(closed.URL)
+	got := a.answered(closed)
 	require.Equal(t, api.GateWait, got.Decision)
 	require.Contains(t, got.Reason, "connection refused")
 	got = a.answered(gate.URL + "/kept")

@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -301,7 +301,7 @@ func TestClient_SaysWhatIsWrong(t *testing.T) {
 	c, err := client.New("localhost:7300/")
 	require.NoError(t, err)
 	require.Equal(t, "http://localhost:7300", c.Base())
-	c, err = client.New("http://"+closedport.Address(t), client.WithPatience(100*time.Millisecond))
+	c, err = client.New("http://"+testport.Closed(t), client.WithPatience(100*time.Millisecond))
 	require.NoError(t, err)
 	_, err = c.PauseJob(ctx, "web/prod/hello", "", client.WriteOptions{})
 	require.ErrorContains(t, err, "refused")

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/closedport"
 	"github.com/perigee-sched/perigee/internal/registrytest"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // inImage returns the spec of a service in an image.
@@ -92,7 +92,7 @@ func TestImage_WhileTheRegistryIsDown(t *testing.T) {
 	require.Equal(t, pinned, w.imageOf(shop))
 	a := w.do("PUT", "/v1/jobs/"+shop, inImage(image, ""), "Idempotency-Key: once")
 	require.Equal(t, "true", a.header.Get("Idempotency-Replayed"), a.body)
-	down := inImage(closedport.Address(t)+"/site:1", "")
+	down := inImage(testport.Closed(t)+"/site:1", "")
 	w.do("PUT", "/v1/jobs/"+shop, down).problem(http.StatusServiceUnavailable)
 	w.do("POST", "/v1/deploy-groups", `{"specs":[{"job":"web/prod/a",`+service[1:]+`,{"job":"web/prod/b",`+down[1:]+`]}`).problem(http.StatusServiceUnavailable)
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -190,7 +190,7 @@ func TestStandby_ListsSchedulers(t *testing.T) {
 	t.Parallel()
 	leader, standby, p := beginPair(t)
 	leader.put("web/prod/hello", service)
-	dead := "http://" + closedport.Address(t)
+	dead := "http://" + testport.Closed(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	var standing sync.WaitGroup
 	standing.Go(func() { _, _ = p.election.Open(dead).Acquire(ctx) })

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
 	"github.com/perigee-sched/perigee/internal/smtptest"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/internal/tlstest"
 	"github.com/perigee-sched/perigee/scheduler/mail"
 )
@@ -94,7 +94,7 @@ func TestSend_SaysWhatIsRefused(t *testing.T) {
 	require.True(t, all.Final)
 	require.ErrorContains(t, err, "looks like spam")
 
-	_, err = at(closedport.Address(t)).Send(t.Context(), letter("shop@example.com"))
+	_, err = at(testport.Closed(t)).Send(t.Context(), letter("shop@example.com"))
 	require.ErrorAs(t, err, &all)
 	require.False(t, all.Final)
 	require.ErrorContains(t, err, "connection refused")

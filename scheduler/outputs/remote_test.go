@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/closedport"
 	"github.com/perigee-sched/perigee/internal/s3test"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/scheduler/outputs"
 )
 
@@ -75,7 +75,7 @@ func TestRemote_RealS3(t *testing.T) {
 	require.NotErrorIs(t, err, outputs.ErrNone, "a missing bucket is no missing file")
 	keys.Secret = "wrong"
 	require.ErrorContains(t, bucket(t, server.URL, s3test.Bucket, keys).Put(t.Context(), "x", nil), "403 Forbidden: SignatureDoesNotMatch")
-	away := bucket(t, "http://"+closedport.Address(t), "x", keys).Put(t.Context(), "x", nil)
+	away := bucket(t, "http://"+testport.Closed(t), "x", keys).Put(t.Context(), "x", nil)
 	require.ErrorContains(t, away, "connection refused")
 	require.NotContains(t, away.Error(), "Signature", "errors are for everybody")
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/closedport"
 	"github.com/perigee-sched/perigee/internal/registrytest"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/scheduler/registry"
 )
 
@@ -173,7 +173,7 @@ func TestResolve_WhileTheRegistryIsDown(t *testing.T) {
 	require.Equal(t, pinned, again)
 	require.Equal(t, config, known)
 
-	refused := refusal(t, c, closedport.Address(t)+"/site:1")
+	refused := refusal(t, c, testport.Closed(t)+"/site:1")
 	require.True(t, refused.Down)
 	require.Contains(t, refused.Message, "connection refused")
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/e2e/program"
-	"github.com/perigee-sched/perigee/internal/closedport"
 	"github.com/perigee-sched/perigee/internal/registrytest"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/scheduler/registry"
 	"github.com/perigee-sched/perigee/scheduler/signature"
 )
@@ -205,6 +205,6 @@ func TestVerify_StoreIsDown(t *testing.T) {
 	t.Parallel()
 	s := newSigner(t)
 	v := &signature.Verifier{Options: signature.Options{Stores: anyStore, Keys: []config.SignatureKey{s.key("*/*/*", "ci")}}}
-	_, err := v.Verify(context.Background(), &api.Spec{Job: "shop/prod/api", Artifacts: []api.Artifact{{URI: "http://" + closedport.Address(t) + "/a.pex", SHA256: "00"}}}, nil, nothing)
+	_, err := v.Verify(context.Background(), &api.Spec{Job: "shop/prod/api", Artifacts: []api.Artifact{{URI: "http://" + testport.Closed(t) + "/a.pex", SHA256: "00"}}}, nil, nothing)
 	require.ErrorIs(t, err, signature.ErrDown)
 }

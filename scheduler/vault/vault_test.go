@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/internal/vaultapi"
 	"github.com/perigee-sched/perigee/internal/vaulttest"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -74,7 +74,7 @@ func TestVault_CannotLogIn(t *testing.T) {
 	require.Regexp(t, `^the login of shop is wrong in the file in secrets.vault.logins, or has expired: Vault at .* answered 400: invalid role(_id)? or secret(_id| ID)`, why(v, "shop/prod/api"))
 	server.Seal()
 	require.Equal(t, "Vault at "+server.URL+" is sealed", why(v, "shop/prod/api"))
-	v.URL = "http://" + closedport.Address(t)
+	v.URL = "http://" + testport.Closed(t)
 	require.Contains(t, why(v, "shop/prod/api"), "Vault at "+v.URL+" cannot be reached: ")
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") }))
 	defer other.Close()

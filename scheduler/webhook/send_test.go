@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/scheduler/cloudevent"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -145,8 +146,7 @@ func TestSend_WhatConsumersDo(t *testing.T) {
 			}
 		}
 	})
-	closed := httptest.NewServer(nil)
-	closed.Close()
+	closed := "http://" + testport.Closed(t)
 	s := newTestSender(t, Targets{})
 	for _, c := range []struct {
 		url       string
@@ -166,7 +166,7 @@ func TestSend_WhatConsumersDo(t *testing.T) {
 		{consumer.URL + "/close", false, 0, "closed the connection without an answer"},
 		{consumer.URL + "/garbage", false, 0, "malformed HTTP"},
 		{consumer.URL + "/headers", false, 0, "server response headers exceeded 65536 bytes"},
-		{closed.URL, false, 0, "connection refused"},
+		{closed, false, 0, "connection refused"},
 		{"http://no-such-host.invalid/in?token=hunter2", false, 0, "host"},
 		{strings.Replace(consumer.URL, "http:", "https:", 1), false, 0, "server gave HTTP response to HTTPS client"},
 	} {

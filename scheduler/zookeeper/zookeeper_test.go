@@ -11,7 +11,7 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/closedport"
+	"github.com/perigee-sched/perigee/internal/testport"
 
 	"github.com/perigee-sched/perigee/scheduler/zookeeper"
 	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
@@ -50,7 +50,7 @@ func TestConnectSaysWhatIsWrong(t *testing.T) {
 		`path "/p/": want`:       {Servers: []string{"h"}, Chroot: "/p/"},
 		"want user:password":     {Servers: []string{"h"}, Chroot: "/p", Credentials: "me"},
 		"want at least 1s":       {Servers: []string{"h"}, Chroot: "/p", SessionTimeout: time.Millisecond},
-		"connection refused":     {Servers: []string{closedport.Address(t)}, Chroot: "/p"},
+		"connection refused":     {Servers: []string{testport.Closed(t)}, Chroot: "/p"},
 		"answers nothing (not Z": {Servers: []string{silent.Addr().String()}, Chroot: "/p"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -19,6 +19,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // jar pulls in its dependencies. logJar prints the servers' log to standard error.
@@ -50,7 +52,7 @@ type Server struct {
 	mib int
 	ro  bool
 	cmd *exec.Cmd
-	own []*Port
+	own *testport.Range
 	do  chan func() // runs on the thread that starts processes
 }
 
@@ -72,22 +74,28 @@ func StartEnsemble(dir string, n int, o Options) ([]*Server, error) {
 	if o.Tick == 0 {
 		o.Tick = 250 * time.Millisecond
 	}
-	ports, err := claimPorts(3 * n)
-	if err != nil {
-		return nil, err
+	var err error
+	ports := make([]*testport.Range, n) // each server has one for clients, and two for its peers
+	for i := range ports {
+		if ports[i], err = testport.Claim(3); err != nil {
+			for _, claimed := range ports[:i] {
+				claimed.Release()
+			}
+			return nil, err
+		}
 	}
 	peers := ""
 	for i := 0; n > 1 && i < n; i++ {
-		peers += fmt.Sprintf("server.%d=127.0.0.1:%d:%d\n", i+1, ports[3*i+1].Number, ports[3*i+2].Number)
+		peers += fmt.Sprintf("server.%d=127.0.0.1:%d:%d\n", i+1, ports[i].First+1, ports[i].First+2)
 	}
 	servers := make([]*Server, n)
 	for i := range servers {
 		servers[i] = &Server{
-			Address: ports[3*i].String(), own: ports[3*i : 3*i+3],
+			Address: ports[i].Address(), own: ports[i],
 			dir: filepath.Join(dir, strconv.Itoa(i+1)), log: o.Log, mib: cmp.Or(o.Heap, 384), ro: o.ReadOnly, do: make(chan func()),
 		}
 		go servers[i].thread()
-		err = errors.Join(err, servers[i].prepare(i+1, ports[3*i].Number, peers, o), servers[i].Restart())
+		err = errors.Join(err, servers[i].prepare(i+1, ports[i].First, peers, o), servers[i].Restart())
 	}
 	for _, s := range servers {
 		err = errors.Join(err, s.WaitServing(time.Minute))
@@ -218,5 +226,5 @@ func (s *Server) mode() string {
 func (s *Server) Close() {
 	s.Kill()
 	close(s.do)
-	releasePorts(s.own)
+	s.own.Release()
 }

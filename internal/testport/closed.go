@@ -1,5 +1,4 @@
-// Package closedport gives tests an address that refuses connections.
-package closedport
+package testport
 
 import (
 	"fmt"
@@ -7,9 +6,9 @@ import (
 	"testing"
 )
 
-// Address returns a host and port of this machine that refuse connections until the test ends. The port is
+// Closed returns a host and port of this machine that refuse connections until the test ends. The port is
 // taken, but nothing listens on it, so no other program can answer there.
-func Address(t testing.TB) string {
+func Closed(t testing.TB) string {
 	t.Helper()
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
