@@ -86,7 +86,7 @@ func (o *Options) lock() (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("another `perigee dev` is running in %s: stop it, or start a second one with\n  %s dev --dir %s-2 --first-port %d",
-			shown(o.Dir), o.Command, shown(o.Dir), o.FirstPort+MostAgents*portsEach)
+			shown(o.Dir), o.Command, shown(o.Dir), otherFirstPort(o.FirstPort))
 	}
 	return f, nil
 }
@@ -102,4 +102,14 @@ func closedTo(dir string) string {
 			return found
 		}
 	}
+}
+
+// otherFirstPort returns the first port for a second cluster. It prefers lower ports: Linux gives those from 32768 on to
+// outgoing connections, and a task cannot listen on a port that one of them has.
+func otherFirstPort(first int) int {
+	const all = MostAgents * portsEach
+	if first-all < 1024 {
+		return first + all
+	}
+	return first - all
 }

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // TestFindPort checks that the API uses another port if its usual one is taken.
 func TestFindPort(t *testing.T) {
 	t.Parallel()
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	taken, err := net.Listen("tcp", testport.Address(t))
 	require.NoError(t, err)
 	defer taken.Close()
 	var told []string
@@ -23,4 +25,10 @@ func TestFindPort(t *testing.T) {
 	o.Listen = taken.Addr().String()
 	require.NoError(t, o.findPort())
 	require.Equal(t, taken.Addr().String(), o.Listen)
+}
+
+// The ports of a second cluster stay below those of outgoing connections, and above those that only root may use.
+func TestOtherFirstPort(t *testing.T) {
+	require.Equal(t, 29500, otherFirstPort(31000))
+	require.Equal(t, 3500, otherFirstPort(2000))
 }
