@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxParameter  = 4096 // in bytes
+	maxParameter  = 4096 // of a value in a spec, in bytes; a run may get MaxValues, which a task of a workflow may write
 	maxParameters = 100  // in a spec, and so in a run
 )
 
@@ -44,7 +44,7 @@ func (p Parameter) normalize(value string) (string, error) {
 // typed checks value against p's type and returns its canonical form.
 func (p Parameter) typed(value string) (string, error) {
 	var text problems
-	if !text.text("", value, maxParameter) {
+	if !text.text("", value, MaxValues) {
 		return "", errors.New(text[0].Message)
 	}
 	switch p.Type {
@@ -141,12 +141,14 @@ func (p *problems) parameter(at string, parameter Parameter) {
 	p.choice(at+".type", string(parameter.Type), "string", "int", "float", "bool")
 	fit := true
 	for i, v := range parameter.Values[:p.count(at+".values", len(parameter.Values), 1000)] {
-		if _, err := parameter.typed(v); err != nil {
+		if !p.text(strict.Index(at+".values", i), v, maxParameter) {
+			fit = false
+		} else if _, err := parameter.typed(v); err != nil {
 			p.add(strict.Index(at+".values", i), v, "%v", err)
 			fit = false
 		}
 	}
-	if parameter.Default != nil && fit {
+	if parameter.Default != nil && fit && p.text(at+".default", *parameter.Default, maxParameter) {
 		if _, err := parameter.normalize(*parameter.Default); err != nil {
 			p.add(at+".default", *parameter.Default, "%v", err)
 		}

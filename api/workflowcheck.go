@@ -16,6 +16,8 @@ const (
 	MaxItems = 10_000
 	// MaxValues is the maximum size of what a task writes for later ones, in bytes of JSON.
 	MaxValues = 64 << 10
+	// MaxJoinedValues is the maximum size of what all items of a task write together.
+	MaxJoinedValues = 16 << 20
 
 	maxWorkflowTasks = 1000
 	maxAfter         = 32

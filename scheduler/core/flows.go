@@ -63,10 +63,11 @@ func (fs *flows) advance() bool {
 // advanceFlow starts the tasks of a run that may start, and ends the run when all of its tasks have ended.
 func (fs *flows) advanceFlow(w *run) {
 	f := w.flow
-	for _, r := range f.ended {
+	ended := f.ended
+	f.ended = nil
+	for _, r := range ended {
 		fs.partEnded(f, r)
 	}
-	f.ended = nil
 	over := true
 	for _, s := range f.steps {
 		switch {
@@ -95,7 +96,7 @@ func (fs *flows) advanceStep(w *run, s *step) {
 		}
 		items, err := w.flow.sources(w).Items(s.task.Each)
 		if err != nil {
-			fs.cannotStart(w, s, err.Error())
+			fs.giveUp(w, s, err.Error())
 			return
 		}
 		if s.passed() && len(items) > 0 {
@@ -110,7 +111,7 @@ func (fs *flows) advanceStep(w *run, s *step) {
 		}
 		if err := fs.startPart(w, s); err != "" {
 			fs.pools.leave(w, s)
-			fs.cannotStart(w, s, err)
+			fs.giveUp(w, s, err)
 			return
 		}
 	}
@@ -148,6 +149,9 @@ func (fs *flows) startPart(w *run, s *step) string {
 	if len(wrong) > 0 {
 		return fmt.Sprintf("%s cannot run with these parameters: %s %s", j.rec.Key, wrong[0].Location, wrong[0].Message)
 	}
+	if err := checkItemInput(values, item, len(s.items)); err != nil {
+		return err.Error()
+	}
 	spec, part := d.class.spec, &record.Part{Job: w.rec.Job, Run: w.rec.Id, Task: s.name}
 	if s.task.Each != nil {
 		part.Item = uint32(s.started + 1)
@@ -177,11 +181,15 @@ func (fs *flows) partEnded(f *runFlow, r *run) {
 	s.active--
 	s.count(r)
 	fs.pools.leave(r.owner, s)
+	if err := s.wrote.Check(len(s.items)); err != nil && s.state == flow.Running && s.reason == "" {
+		fs.giveUp(r.owner, s, err.Error())
+		fs.cancelParts(s, s.name+" has failed: "+err.Error())
+	}
 	s.judge()
 }
 
-// cannotStart ends a task that cannot start, which its run records: later, it might.
-func (fs *flows) cannotStart(w *run, s *step, why string) {
+// giveUp fails a task that cannot start or go on, which its run records: later, it might. No more of its items start.
+func (fs *flows) giveUp(w *run, s *step, why string) {
 	fs.noteSettled(w, &record.Settled{Task: s.name, State: runFailed, Reason: why})
 	s.reason = why
 	if s.started = len(s.items); s.active > 0 {

@@ -100,22 +100,6 @@ func (fs *flows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 	return result, nil
 }
 
-// maxKeptValues is how large the values of tasks may be together that a run does not start again: its record has them.
-const maxKeptValues = 256 << 10
-
-// refuseValues returns why a run cannot keep the values of tasks.
-func refuseValues(kept []*record.Settled) *Error {
-	n := 0
-	for _, s := range kept {
-		n += len(s.Values)
-	}
-	if n <= maxKeptValues {
-		return nil
-	}
-	return &Error{Kind: Invalid, Detail: fmt.Sprintf("the values of the tasks that do not run again have %d KiB, and a run keeps at most %d KiB: repeat it from an earlier task",
-		n>>10, maxKeptValues>>10)}
-}
-
 // settleTask marks a task as succeeded, so that those after it can start.
 func (fs *flows) settleTask(j *job, op SettleTask, actor string) (Result, *Error) {
 	w := fs.runs.findRun(j.rec.Key, op.Run)
@@ -133,8 +117,8 @@ func (fs *flows) settleTask(j *job, op SettleTask, actor string) (Result, *Error
 	if s.state == flow.Succeeded {
 		return result, nil
 	}
-	if err := refuseValues(append(slices.Clip(w.rec.Settled), &record.Settled{Values: flow.Values(op.Values).Text()})); err != nil {
-		return Result{}, err
+	if err := checkInput(w.rec.Parameters, w.rec.Env, append(slices.Clip(w.rec.Settled), &record.Settled{Values: flow.Values(op.Values).Text()})); err != nil {
+		return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("run %s of %s: %v", op.Run, j.rec.Key, err)}
 	}
 	fs.settle(w, s, op.Values, actor)
 	result.Changed = true

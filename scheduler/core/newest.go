@@ -30,6 +30,9 @@ func (rn *runs) useNewest(r *run) {
 		return
 	}
 	values, problems := to.class.bind(r.given(from.class))
+	if err := checkInput(values, r.rec.Env, r.rec.Settled); err != nil {
+		problems = append(problems, api.ProblemField{Location: "with its defaults,", Message: err.Error()})
+	}
 	if len(problems) > 0 {
 		rn.keepDeploy(r, to, problems[0])
 		return

@@ -30,7 +30,7 @@ type step struct {
 	needs  []*step
 	after  []*step // that start once this one has ended
 	state  flow.State
-	reason string // why it could not start
+	reason string // why it could not start, or go on
 
 	items     []string // a single empty one for a task without each
 	started   int      // how many items have started
@@ -39,8 +39,9 @@ type step struct {
 	cancelled int      // how many of those were cancelled
 	runs      []*run   // by item
 	values    flow.Values
-	settled   bool // see record.Settled
-	stopped   bool // its runs were cancelled, since the workflow's run was
+	wrote     flow.Tally // what its items have written so far
+	settled   bool       // see record.Settled
+	stopped   bool       // its runs were cancelled, since the workflow's run was
 }
 
 func newRunFlow(w *run) *runFlow {
@@ -81,7 +82,7 @@ func (f *runFlow) adopt(w *run, s *step, runs []*run) {
 	switch s.state {
 	case flow.Succeeded: // a user has marked it, and its runs may still stop
 		return
-	case flow.Failed: // it could not start its other items
+	case flow.Failed: // it could not go on with its other items
 		s.bad++
 		s.items = make([]string, len(runs))
 	default:
@@ -114,6 +115,9 @@ func (s *step) passed() bool {
 
 // count counts a run that has ended.
 func (s *step) count(r *run) {
+	if s.task.Each != nil {
+		s.wrote.Add(r.rec.Values)
+	}
 	switch r.rec.State {
 	case runFailed:
 		s.bad++
@@ -145,9 +149,9 @@ func (s *step) written() flow.Values {
 		return s.values
 	}
 	if s.values == nil {
-		all := make([]flow.Values, len(s.runs))
+		all := make([]*record.Run, len(s.runs))
 		for i, r := range s.runs {
-			all[i] = flow.ParseValues(r.rec.Values)
+			all[i] = r.rec
 		}
 		s.values = flow.Join(all, s.task.Each != nil)
 	}
@@ -156,7 +160,10 @@ func (s *step) written() flow.Values {
 
 // why says how a step has failed, after its name.
 func (s *step) why() string {
-	if s.reason != "" {
+	switch {
+	case s.reason != "" && len(s.runs) > 0:
+		return "failed: " + s.reason
+	case s.reason != "":
 		return "could not start: " + s.reason
 	}
 	for _, r := range s.runs {

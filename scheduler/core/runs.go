@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -196,7 +195,7 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	var wrong []api.ProblemField
 	for i, n := range op.Runs {
 		of, err := j.deployFor(n, i)
-		if err = cmp.Or(err, refuseValues(n.Settled)); err != nil {
+		if err != nil {
 			return Result{}, err
 		}
 		values, problems := of.class.bind(n.Parameters)
@@ -206,6 +205,9 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		}
 		if len(wrong) >= maxParameterProblems {
 			break
+		}
+		if err := checkInput(values, n.Env, n.Settled); err != nil {
+			return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("run %d of %d for %s: %v", i+1, len(op.Runs), op.Job, err)}
 		}
 		bound[i] = values
 	}

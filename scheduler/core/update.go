@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -120,8 +119,8 @@ func (m *master) learn(t *task, u *Update) {
 		if r.Phase == api.PhaseEnd {
 			rec.Outputs, rec.NoOutputs = uint32(max(r.Outputs, 0)), uint32(max(r.NoOutputs, 0))
 		}
-		if r.Values != "" && t.run != nil && flow.ParseValues([]byte(r.Values)) != nil {
-			m.editRun(t.run).Values = []byte(validText(r.Values))
+		if values := valuesIn(r); values != nil && t.run != nil {
+			m.editRun(t.run).Values = values
 		}
 		if r.Used != nil {
 			rec.UsedMemory, rec.UsedCpu = uint32(min(r.Used.Memory/api.KiB, math.MaxUint32)), uint64(max(r.Used.CPUSeconds, 0)*1000)

@@ -109,9 +109,7 @@ func (t *Task) judge(w *record.Run, byName map[string]*Task, sources *Sources) {
 // count works out the state of a task from its runs.
 func (t *Task) count(w *record.Run) {
 	active, failed, cancelled := 0, 0, 0
-	all := make([]Values, len(t.Runs))
-	for i, r := range t.Runs {
-		all[i] = ParseValues(r.Values)
+	for _, r := range t.Runs {
 		switch s := StateOf(r.State); {
 		case !s.Ended():
 			active++
@@ -129,7 +127,7 @@ func (t *Task) count(w *record.Run) {
 	case cancelled > 0:
 		t.State = Cancelled
 	default:
-		t.State, t.Values = Succeeded, Join(all, t.Spec.Each != nil)
+		t.State, t.Values = Succeeded, Join(t.Runs, t.Spec.Each != nil)
 	}
 	if t.Settled != nil {
 		t.Reason = t.Settled.Reason

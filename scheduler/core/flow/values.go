@@ -157,32 +157,3 @@ func (s *Sources) Given(t *api.WorkflowTask, item string) (map[string]string, er
 	}
 	return given, nil
 }
-
-// Join returns the values of a task from those of its runs. With items, each value is a JSON list with those of all items,
-// in their order.
-func Join(all []Values, items bool) Values {
-	if !items {
-		if len(all) == 0 {
-			return nil
-		}
-		return all[0]
-	}
-	lists := map[string][]string{}
-	for i, one := range all {
-		for name, v := range one {
-			if lists[name] == nil {
-				lists[name] = make([]string, len(all))
-			}
-			lists[name][i] = v
-		}
-	}
-	joined := Values{}
-	for name, list := range lists {
-		b, err := json.Marshal(list)
-		if err != nil {
-			panic(err) // strings
-		}
-		joined[name] = string(b)
-	}
-	return joined
-}
