@@ -67,15 +67,18 @@ var (
 	secretMode  = regexp.MustCompile(`^0?[0-7]{3}$`)
 )
 
+const secretFieldRule = "it must be up to 255 letters, digits, _, ., : and -, and begin with a letter, digit or _"
+
 // CheckSecretField returns an error if a field of a stored secret cannot have a name.
 func CheckSecretField(name string) error {
 	if !secretField.MatchString(name) {
-		return fmt.Errorf("%q is not a field of a secret: it must be up to 255 letters, digits, _, ., : and -, and begin with a letter, digit or _", strict.Shorten(name))
+		return fmt.Errorf("%q is not a field of a secret: %s", strict.Shorten(name), secretFieldRule)
 	}
 	return nil
 }
 
-// Source parses From. The team is that of the job: jobs have no access to the secrets of others.
+// Source parses From. The team is that of the job: jobs have no access to the secrets of others. Errors do not repeat a name that
+// is not valid, since it may be a password that somebody has written here by mistake.
 func (s Secret) Source(team string) (SecretSource, error) {
 	if name, is := strings.CutPrefix(s.From, "file:"); is {
 		if !path.IsAbs(name) || path.Clean(name) != name {
@@ -98,16 +101,19 @@ func (s Secret) Source(team string) (SecretSource, error) {
 		}
 		return SecretSource{Store: StoreVault, Path: where, Field: field}, nil
 	}
-	if owner, rest, two := strings.Cut(name, "/"); two {
-		if owner != team && owner != ownTeam {
-			return SecretSource{}, fmt.Errorf("is a secret of the team %s: a job of %s can only use those of its own team", strict.Shorten(owner), team)
-		}
-		name = rest
+	owner := team
+	if first, rest, two := strings.Cut(name, "/"); two {
+		owner, name = first, rest
 	}
-	if !jobPart.MatchString(name) {
-		return SecretSource{}, fmt.Errorf("%q is not the name of a secret: it must be 1 to 63 lower-case letters, digits and inner hyphens", strict.Shorten(name))
+	switch {
+	case !jobPart.MatchString(name), owner != team && !jobPart.MatchString(owner):
+		return SecretSource{}, errors.New("has no name of a secret before the #: it must be 1 to 63 lower-case letters, digits and inner hyphens, without a stage; if this is the value, store it with `perigee secret set`")
+	case !secretField.MatchString(field):
+		return SecretSource{}, errors.New("has no field of a secret after the #: " + secretFieldRule)
+	case owner != team && owner != ownTeam:
+		return SecretSource{}, fmt.Errorf("is a secret of the team %s: a job of %s can only use those of its own team", owner, team)
 	}
-	return SecretSource{Store: StorePerigee, Path: name, Field: field}, CheckSecretField(field)
+	return SecretSource{Store: StorePerigee, Path: name, Field: field}, nil
 }
 
 // secrets checks the secrets of a job.
@@ -127,7 +133,7 @@ func (p *problems) secrets(s Spec) {
 		if p.line(at+".from", one.From, 1024) {
 			source, err := one.Source(team)
 			if err != nil {
-				p.add(at+".from", one.From, "%v", err)
+				p.add(at+".from", nil, "%v", err)
 			}
 			p.inapplicable(one.OnChange != "" && err == nil && source.Store != StorePerigee, at+".on_change", "Perigee only knows when its own secrets change")
 			if source.Store == StoreFile && s.Image != "" {

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,8 +26,8 @@ func TestSecret_Source(t *testing.T) {
 		"hunter2":                   "does not say which secret",
 		"#password":                 "does not say which secret",
 		"billing/database#password": "is a secret of the team billing: a job of shop can only use those of its own team",
-		"shop/prod/database#x":      `"prod/database" is not the name of a secret`,
-		"database#pass word":        "is not a field of a secret",
+		"shop/prod/database#x":      "has no name of a secret before the #",
+		"database#pass word":        "has no field of a secret after the #",
 		"vault:#key":                "is not a path in Vault",
 		"vault:a/../b#key":          "is not a path in Vault",
 		"file:tls.key":              "is not the absolute path of a file",
@@ -60,5 +62,17 @@ func TestSecrets_InASpec(t *testing.T) {
 	} {
 		_, err := DecodeSpec([]byte(job + text + `}`))
 		require.ErrorContains(t, err, want, text)
+	}
+}
+
+// Errors go to the logs of builds.
+func TestSecrets_ErrorsRepeatNoPassword(t *testing.T) {
+	t.Parallel()
+	for _, password := range []string{"Tr0ub4dor", "Tr0ub4dor#3", "x#Tr0ub4dor&3", "Tr0ub4dor/x#3", "x/Tr0ub4dor#3", `Tr0ub4dor\n`, strings.Repeat("Tr0ub4dor", 200)} {
+		_, err := DecodeSpec([]byte(`{"job":"shop/prod/api","kind":"service","command":"x","resources":{"cpus":1,"memory":"1GiB"},"secrets":{"B":"` + password + `"}}`))
+		require.ErrorContains(t, err, "secrets.B.from")
+		var invalid Invalid
+		require.ErrorAs(t, err, &invalid)
+		require.NotContains(t, fmt.Sprintf("%#v", invalid), "Tr0ub4dor")
 	}
 }
