@@ -8,6 +8,8 @@ type StoredSecret struct {
 	Name     string          `json:"name"`
 	Versions []SecretVersion `json:"versions"` // versions that are kept, the newest first
 	Users    []SecretUser    `json:"users"`    // jobs that use the secret, by name
+	// Names of the Git repositories whose settings use the secret.
+	Repositories []string `json:"repositories,omitempty"`
 	// Why this scheduler cannot read values of the secret; absent when it can.
 	Problem string `json:"problem,omitempty"`
 }
@@ -37,7 +39,7 @@ type SecretRequest struct {
 	Binary map[string]string `json:"binary,omitempty"` // values of fields that are not text, in base64
 	Unset  []string          `json:"unset,omitempty"`  // names of fields to leave out
 	Only   bool              `json:"only,omitempty"`   // leave out all fields that the request does not set
-	Force  bool              `json:"force,omitempty"`  // leave out fields although jobs use them
+	Force  bool              `json:"force,omitempty"`  // leave out fields although jobs or repositories use them
 }
 
 // WrittenSecret is the answer to a SecretRequest.

@@ -65,14 +65,14 @@ a field for each host, with user:password or a token.`,
 }
 
 func forceSecretFlag(c *cobra.Command, force *bool) {
-	c.Flags().BoolVar(force, "force", false, "do it although jobs use what is left out: their tasks cannot start until it is set again")
+	c.Flags().BoolVar(force, "force", false, "do it although jobs or repositories use what is left out: they wait until it is set again")
 }
 
 func secretUnsetCommand(a *app) *cobra.Command {
 	var r api.SecretRequest
 	c := &cobra.Command{
 		Use: "unset NAME FIELD...", Short: "Remove fields of a secret", Args: cobra.MinimumNArgs(2),
-		Long: "Makes a new version of a secret without some fields. This is refused while a job uses them.", Example: "  perigee secret unset shop/database old-password",
+		Long: "Makes a new version of a secret without some fields. This is refused while a job or a Git repository uses them.", Example: "  perigee secret unset shop/database old-password",
 		ValidArgsFunction: completeSecrets(a),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			r.Unset = args[1:]
@@ -130,6 +130,9 @@ func secretListCommand(a *app) *cobra.Command {
 					for i, u := range s.Users {
 						users[i] = u.Job
 					}
+					for _, name := range s.Repositories {
+						users = append(users, "repository "+name)
+					}
 					t.add(s.Name, strings.Join(v.Fields, ", "), fmt.Sprint(v.Version), a.ago(v.At), v.By, strings.Join(users, ", "))
 				}
 				t.print()
@@ -159,6 +162,9 @@ func secretShowCommand(a *app) *cobra.Command {
 			}
 			return a.show(s, func() {
 				a.printf("%s has %s.\n", s.Name, strings.Join(s.Versions[0].Fields, ", "))
+				for _, name := range s.Repositories {
+					a.printf("The repository %s uses it.\n", name)
+				}
 				a.warnOfSecrets(*s)
 				section(a.output, s.Versions, []string{"VERSION", "SET", "WHEN", "BY"}, func(v api.SecretVersion) []string {
 					return []string{fmt.Sprint(v.Version), strings.Join(v.Changed, ", "), a.clock(v.At), v.By}
@@ -192,7 +198,7 @@ func secretRemoveCommand(a *app) *cobra.Command {
 	var force bool
 	c := &cobra.Command{
 		Use: "remove NAME", Short: "Remove a secret with all its versions", Args: cobra.ExactArgs(1),
-		Long:              "Removes a secret with all its versions. This is refused while jobs use it.",
+		Long:              "Removes a secret with all its versions. This is refused while jobs or Git repositories use it.",
 		ValidArgsFunction: completeSecrets(a),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			changed, err := c.RemoveSecret(cmd.Context(), args[0], force, client.WriteOptions{})

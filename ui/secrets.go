@@ -45,7 +45,7 @@ func (s *Server) secretPages() {
 				fields:  (*visit).secretFields, do: func(v *visit, form url.Values) (string, string, error) { return v.setSecret(v.secret(), form) }},
 			&action{name: "remove", operation: "remove-secret", label: "Remove", danger: true, explain: "Removes the secret with all its versions. Nobody can get them back.",
 				fields: func(*visit) ([]field, error) {
-					return []field{{Name: "force", Label: "Also if jobs use it: their tasks cannot start until it is set again", Type: "checkbox"}}, nil
+					return []field{{Name: "force", Label: "Also if jobs or repositories use it: they wait until it is set again", Type: "checkbox"}}, nil
 				},
 				do: func(v *visit, form url.Values) (string, string, error) {
 					_, err := v.RemoveSecret(v.ctx(), v.secret(), form.Get("force") != "", writing())

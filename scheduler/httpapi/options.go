@@ -156,6 +156,8 @@ type Repositories interface {
 	// List returns the repositories by name, without their jobs, and Get one with its jobs.
 	List(v *engine.View) []api.Repository
 	Get(v *engine.View, name string) (api.Repository, bool)
+	// Using returns the fields of a stored secret that repositories use, by repository.
+	Using(secret string) map[string][]string
 	// Check checks a repository now, and returns when that is over.
 	Check(ctx context.Context, name string) error
 	// Push checks it soon, if a message from its server is genuine.

@@ -54,7 +54,7 @@ const pushSecret = "pu5h"
 func following(w *world) {
 	r := gittest.New(w.TB)
 	settings := map[string]config.Repository{"web-jobs": {Name: "web-jobs", URL: r.URL(), Directory: "jobs", Teams: []string{"web"}, Every: api.Duration(24 * time.Hour),
-		Push: "/etc/perigee/push", CommitURL: "https://git.example.com/web/jobs/commit/{commit}"}}
+		Push: "web/git#push", CommitURL: "https://git.example.com/web/jobs/commit/{commit}"}}
 	runner := repository.New(repository.Options{Engine: w.engine, Settings: func() map[string]config.Repository { return settings },
 		Secret: func(string) ([]byte, error) { return []byte(pushSecret), nil }, API: func() http.Handler { return w.server.Handler() },
 		As: func(ctx context.Context, _ *config.Repository) context.Context {
@@ -95,4 +95,21 @@ func TestRepositories_TrustOnlyTheirServer(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, push("web-jobs", "X-Gitlab-Token", "wrong"))
 	require.Equal(t, http.StatusUnauthorized, push("web-jobs", "X-Nothing", "x"))
 	require.Equal(t, http.StatusUnauthorized, push("other", "X-Gitlab-Token", pushSecret))
+}
+
+// Without its secret, a repository would no longer be deployed.
+func TestRepositories_KeepTheirSecrets(t *testing.T) {
+	t.Parallel()
+	w := begin(t, following, sealing)
+	w.setSecret("web/git", `{"fields": {"push": "a", "old": "b"}}`)
+	w.setSecret("web/git-2", `{"fields": {"push": "a"}}`)
+	require.Contains(t, w.do("GET", "/v1/secrets/web/git", "").body, `"repositories":["web-jobs"]`)
+	require.NotContains(t, w.do("GET", "/v1/secrets/web/git-2", "").body, "repositories")
+
+	for _, request := range [][2]string{{"DELETE", ""}, {"POST", `{"unset": ["push"]}`}, {"POST", `{"fields": {"old": "c"}, "only": true}`}} {
+		p := w.do(request[0], "/v1/secrets/web/git", request[1]).problem(http.StatusConflict)
+		require.Contains(t, p.Detail, "the repository web-jobs uses the field push of the secret web/git")
+	}
+	require.EqualValues(t, 2, w.setSecret("web/git", `{"fields": {"push": "c"}, "only": true}`).Version)
+	require.Equal(t, http.StatusOK, w.do("DELETE", "/v1/secrets/web/git?force=true", "").status)
 }

@@ -371,7 +371,7 @@ func (r routes) secrets() {
 		about: "Makes a new version, in which other fields stay as they are. Jobs get it at the next start of their tasks, or by a deploy that begins now, as they specify.",
 		may:   deployer(ofSecret), most: maxSecretBody, also: []int{http.StatusCreated}}, secrets.setSecret)
 	handle(r, operation{id: "remove-secret", at: "DELETE " + path, summary: "Remove a stored secret with all its versions",
-		about: "Refused while jobs use the secret, unless `force` is true.",
+		about: "Refused while jobs or Git repositories use the secret, unless `force` is true.",
 		may:   deployer(ofSecret)}, secrets.removeSecret)
 	handle(r, operation{id: "reseal-secrets", at: "POST /v1/secrets/reseal", summary: "Encrypt all stored secrets with the first key",
 		about: "After that, the other keys in the file of `secrets.key` are no longer needed.",

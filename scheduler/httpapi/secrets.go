@@ -100,6 +100,12 @@ func (s secretHandlers) setSecret(ctx context.Context, in *setSecretInput, q *ap
 		if !answered(ctx, v) && s.hasAlready(v, old, values, q) {
 			return reply(api.WrittenSecret{Name: in.key(), Version: old.GetLast()}), nil
 		}
+		if !answered(ctx, v) && !q.Force {
+			loses := func(field string) bool { return slices.Contains(q.Unset, field) || q.Only && values[field] == nil }
+			if err := s.refuseForRepositories(v, in.key(), loses); err != nil {
+				return nil, err
+			}
+		}
 		op := core.SetSecret{Name: in.key(), After: old.GetLast(), Set: map[string]*record.Sealed{}, Unset: q.Unset, Only: q.Only, Force: q.Force}
 		for field, value := range values {
 			sealed, err := keys.Seal(record.SealedKey(op.Name, field, op.After+1), value)
@@ -146,12 +152,17 @@ func (s secretHandlers) hasAlready(v *engine.View, old *record.Secret, values ma
 }
 
 func (s secretHandlers) removeSecret(ctx context.Context, in *removeSecretInput) (*answer[api.Changed], error) {
+	if v := s.Scheduler.View(); !answered(ctx, v) && !in.Force {
+		if err := s.refuseForRepositories(v, in.key(), func(string) bool { return true }); err != nil {
+			return nil, err
+		}
+	}
 	return s.change(ctx, core.RemoveSecret{Name: in.key(), Force: in.Force})
 }
 
 type removeSecretInput struct {
 	SecretPath
-	Force bool `query:"force" doc:"Remove the secret although jobs use it"`
+	Force bool `query:"force" doc:"Remove the secret although jobs or repositories use it"`
 }
 
 type getSecretInput struct {
@@ -185,7 +196,8 @@ func (s secretHandlers) listSecrets(ctx context.Context, v *engine.View, in *lis
 
 // secret describes a stored secret, without its values.
 func (s secretHandlers) secret(c *caller, v *engine.View, rec *record.Secret) api.StoredSecret {
-	out := api.StoredSecret{Name: rec.Name, Versions: []api.SecretVersion{}, Users: s.usersOf(c, v, rec.Name)}
+	out := api.StoredSecret{Name: rec.Name, Versions: []api.SecretVersion{}, Users: s.usersOf(c, v, rec.Name),
+		Repositories: slices.Sorted(maps.Keys(s.repositoriesOf(rec.Name)))}
 	for _, r := range slices.Backward(rec.Versions) {
 		version := api.SecretVersion{Version: r.Number, By: r.By, At: millis(r.At), Fields: []string{}, Changed: []string{}}
 		for _, f := range r.Fields {

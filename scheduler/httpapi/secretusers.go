@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"maps"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -27,6 +29,29 @@ func (s *common) usersOf(c *caller, v *engine.View, secret string, fields ...str
 		return true
 	})
 	return users
+}
+
+// repositoriesOf returns the fields of a stored secret that Git repositories use, by repository.
+func (s *common) repositoriesOf(secret string) map[string][]string {
+	if s.Repositories == nil {
+		return nil
+	}
+	return s.Repositories.Using(secret)
+}
+
+// refuseForRepositories returns an error if a repository uses a field that a secret has now, and loses. Core does the same for jobs,
+// but does not know the settings of repositories.
+func (s *common) refuseForRepositories(v *engine.View, secret string, loses func(field string) bool) error {
+	all := s.repositoriesOf(secret)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		for _, field := range all[name] {
+			if _, has := core.SecretFinder(v.Secret).Field(secret, field); has && loses(field) {
+				return newProblem(http.StatusConflict, "the repository %s uses the field %s of the secret %s: an operator changes that in repositories.file, or repeat this with force",
+					name, field, secret).kind("conflict")
+			}
+		}
+	}
+	return nil
 }
 
 // useOf returns how a job uses a secret, or some of its fields, nil if it does not.

@@ -62,6 +62,19 @@ func (r *Runner) Get(v *engine.View, name string) (api.Repository, bool) {
 	return out, true
 }
 
+// Using returns the fields of a stored secret that the settings of repositories name, by repository.
+func (r *Runner) Using(secret string) map[string][]string {
+	all := map[string][]string{}
+	for name, s := range r.Settings() {
+		for _, from := range []string{s.Login, s.Push} {
+			if field, uses := strings.CutPrefix(from, secret+"#"); uses {
+				all[name] = append(all[name], field)
+			}
+		}
+	}
+	return all
+}
+
 func moment(ms int64) *time.Time {
 	if ms == 0 {
 		return nil
