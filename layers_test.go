@@ -53,7 +53,9 @@ func references(t *testing.T, dir string) map[string][]string {
 		ImportPath, Export, Dir string
 		GoFiles                 []string
 	}
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-json=ImportPath,Export,Dir,GoFiles", "./"+dir).Output()
+	list := exec.CommandContext(t.Context(), "go", "list", "-trimpath", "-export", "-deps", "-json=ImportPath,Export,Dir,GoFiles", "./"+dir)
+	list.Env = append(os.Environ(), "CGO_ENABLED=0") // like scripts/lint, to share its cache
+	out, err := list.Output()
 	require.NoError(t, err)
 	exports := map[string]string{}
 	var p listed // at the end, the package itself

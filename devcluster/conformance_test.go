@@ -97,7 +97,7 @@ func buildConformance(t *testing.T, dir string) string {
 	require.NoError(t, os.WriteFile(list, overlay, 0o600))
 
 	program := filepath.Join(t.TempDir(), "conformance")
-	build := exec.Command("go", "build", "-overlay", list, "-o", program, ".")
+	build := exec.Command("go", "build", "-trimpath", "-overlay", list, "-o", program, ".")
 	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, string(out))

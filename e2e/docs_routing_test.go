@@ -144,7 +144,7 @@ func TestDocs_Envoy(t *testing.T) {
 	endpoints, config := filepath.Join(dir, backend(job)+".json"), filepath.Join(dir, "envoy.yaml")
 	text := w.routing("Envoy", "yaml", 0, "/var/lib/envoy/web_prod_shop_http.json", endpoints)
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o644))
-	check := exec.Command("go", "run", ".", config, endpoints)
+	check := exec.Command("go", "run", "-trimpath", ".", config, endpoints)
 	check.Dir = "envoy"
 	out, err := check.CombinedOutput()
 	require.NoError(t, err, string(out))

@@ -82,7 +82,7 @@ func killable(t *testing.T) (w *world, kill func(host string)) {
 	needsOwnCluster(t)
 	t.Parallel()
 	remote := filepath.Join(built.dir, program.Again("agents"))
-	require.NoError(t, program.Command("..", append(os.Environ(), "CGO_ENABLED=0"), "go", "build", "-o", remote, "./e2e/agents"))
+	require.NoError(t, program.Build("..", map[string]string{remote: "./e2e/agents"}))
 	args := []string{remote + ".d"}
 	for range 3 {
 		args = append(args, withPorts("cpus:4;mem:4096;disk:10240", testport.ClaimFor(t, 20)))

@@ -167,7 +167,7 @@ func (c *changedSource) generate() {
 		require.NoError(c, os.MkdirAll(filepath.Dir(to), 0o755))
 		require.NoError(c, os.WriteFile(to, text, 0o644))
 	}
-	require.NoError(c, program.Command(c.dir, append(os.Environ(), "GOWORK=off"), "go", "run", "./scheduler/record/gen"))
+	require.NoError(c, program.Command(c.dir, append(os.Environ(), "GOWORK=off"), "go", "run", "-trimpath", "./scheduler/record/gen"))
 	for _, file := range protos { // the build needs only the generated files
 		generated := strings.TrimSuffix(file, ".proto") + ".pb.go"
 		c.replaced[filepath.Join(c.root, generated)] = filepath.Join(c.dir, generated)

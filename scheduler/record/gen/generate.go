@@ -93,7 +93,8 @@ func runPlugin(root string, req *pluginpb.CodeGeneratorRequest) ([]output, error
 		return nil, fmt.Errorf("encode request: %w", err)
 	}
 	var out, stderr bytes.Buffer
-	cmd := exec.Command("go", "run", plugin)
+	cmd := exec.Command("go", "run", "-trimpath", plugin)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // like all other builds, to share their cache
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = root, bytes.NewReader(in), &out, &stderr
 	if err := cmd.Run(); err != nil {
 		return nil, fmt.Errorf("run protoc-gen-go: %w: %s", err, strings.TrimSpace(stderr.String()))
