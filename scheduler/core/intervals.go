@@ -18,6 +18,14 @@ func (j *job) since(instant int64) int64 {
 	return Before(j.cron, instant)
 }
 
+// refuseForWorkflow returns an error if runs of a workflow have settings that only runs with a task of their own can use.
+func refuseForWorkflow(j *job, all []NewRun) *Error {
+	if j.kind() == api.KindWorkflow && slices.ContainsFunc(all, func(n NewRun) bool { return len(n.Env) > 0 || n.Retries != nil || n.Priority != nil }) {
+		return &Error{Kind: Invalid, Detail: fmt.Sprintf("%s is a workflow, whose runs take no env, retries or priority: set them for its tasks in the job file, or pass parameters", j.rec.Key)}
+	}
+	return nil
+}
+
 // chooseIntervals sets the intervals of a workflow's runs that a user has started, and refuses a second run of an interval.
 func (rn *runs) chooseIntervals(j *job, all []NewRun) ([]NewRun, *Error) {
 	if j.kind() != api.KindWorkflow || j.cron == nil {

@@ -54,3 +54,23 @@ func TestRunEnv_IsThatOfOneRun(t *testing.T) {
 	require.ElementsMatch(t, []map[string]string{{"LOG_LEVEL": "info", "ZONE": "eu"}, {"LOG_LEVEL": "debug", "ZONE": "eu", "TOKEN": "test"}}, env)
 	require.ElementsMatch(t, []int{1, 0}, secrets)
 }
+
+// The run of a workflow has no process, so these settings would have no effect.
+func TestRunEnv_IsNotForWorkflows(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.load()
+	w.do("lead")
+	w.do(`put {"job":"a/prod/x","kind":"workflow","tasks":{"one":{"command":"one"}}}`)
+	for _, run := range []NewRun{{Env: map[string]string{"A": "b"}}, {Retries: new(1)}, {Priority: new(1)}} {
+		var refused *Error
+		w.seen = func(r Ready) {
+			for _, a := range r.Replies {
+				refused = a.Err
+			}
+		}
+		w.request(StartRuns{Job: "a/prod/x", Runs: []NewRun{run}})
+		require.NotNil(t, refused)
+		require.Contains(t, refused.Detail, "whose runs take no env, retries or priority")
+	}
+}

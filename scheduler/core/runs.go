@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -214,7 +215,7 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	if len(wrong) > 0 {
 		return Result{}, &Error{Kind: Invalid, Detail: "the parameters do not match those that " + op.Job + " declares", Fields: wrong}
 	}
-	if err := rn.checkEnv(op); err != nil {
+	if err := cmp.Or(refuseForWorkflow(j, op.Runs), rn.checkEnv(op)); err != nil {
 		return Result{}, err
 	}
 	if n := rn.placer.Queued() + len(op.Runs); n > rn.cfg.MaxPending {
