@@ -5,7 +5,8 @@ import "time"
 // WorkflowRun is a run of a workflow, with its tasks.
 type WorkflowRun struct {
 	Run
-	Tasks []TaskProgress `json:"tasks"` // tasks of the workflow, each after those that it needs
+	// Tasks of the workflow, each after those that it needs. Empty if it is no longer known what they did.
+	Tasks []TaskProgress `json:"tasks"`
 }
 
 // TaskProgress is how far a task of a workflow is in one of its runs.
@@ -28,7 +29,7 @@ type TaskProgress struct {
 	// ID of the workflow's run in which the task ended, if this one repeats only others.
 	Earlier  string            `json:"earlier,omitempty"`
 	MarkedBy string            `json:"marked_by,omitempty"` // who has marked the task as succeeded
-	Values   map[string]string `json:"values,omitempty"`    // what the task wrote for later ones
+	Values   map[string]string `json:"values,omitempty"`    // what the task wrote for later ones; absent in lists of runs
 }
 
 // RunInterval is the time that a run of a workflow covers.

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,17 +89,21 @@ func runsBetween(ctx context.Context, c *client.Client, job, since, until string
 	if err != nil {
 		return nil, err
 	}
-	seen := map[time.Time]bool{}
+	newest := map[time.Time]api.Run{} // by the end of the interval
 	for r, err := range client.All(func(cursor string) (*api.Page[api.WorkflowRun], error) { return c.WorkflowRuns(ctx, job, cursor, 0) }) {
 		if err != nil {
 			return nil, err
 		}
-		if r.Interval == nil || seen[r.Interval.End] || r.Interval.Start.Before(from) || !to.IsZero() && r.Interval.End.After(to) {
-			continue
+		if r.Archived && r.EndedAt.Before(from) {
+			break // history is in the order of their ends, and a run ends after its interval
 		}
-		seen[r.Interval.End] = true
-		if r.EndedAt != nil && (all || r.State == "failed" || r.State == "cancelled") {
-			ids = append([]string{r.ID}, ids...)
+		if i := r.Interval; i != nil && !i.Start.Before(from) && (to.IsZero() || !i.End.After(to)) && r.CreatedAt.After(newest[i.End].CreatedAt) {
+			newest[i.End] = r.Run
+		}
+	}
+	for _, end := range slices.SortedFunc(maps.Keys(newest), time.Time.Compare) {
+		if r := newest[end]; r.EndedAt != nil && (all || r.State == "failed" || r.State == "cancelled") {
+			ids = append(ids, r.ID)
 		}
 	}
 	return ids, nil

@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"cmp"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -44,7 +47,7 @@ func gridRuns(o *output) int {
 	return 10
 }
 
-// printGrid prints runs, given newest first, as columns.
+// printGrid prints runs, given newest first, as columns in the order of their intervals.
 func printGrid(o *output, job string, runs []api.WorkflowRun) {
 	if len(runs) == 0 {
 		o.printf("%[1]s has no runs yet. `perigee run %[1]s` starts one.\n", job)
@@ -60,15 +63,19 @@ func printGrid(o *output, job string, runs []api.WorkflowRun) {
 			states[t.Name][r.ID] = t.State
 		}
 	}
+	slices.Reverse(runs)
+	slices.SortStableFunc(runs, func(a, b api.WorkflowRun) int {
+		return cmp.Or(dueAt(&a).Compare(dueAt(&b)), a.CreatedAt.Compare(b.CreatedAt))
+	})
 	header, whole := []string{"TASK"}, []string{"whole run"}
-	for i := len(runs) - 1; i >= 0; i-- {
+	for i := range runs {
 		header, whole = append(header, columnName(o, &runs[i])), append(whole, o.state(runs[i].State))
 	}
 	t := o.table(header...)
 	t.add(whole...)
 	for _, name := range names {
 		row := []string{name}
-		for i := len(runs) - 1; i >= 0; i-- {
+		for i := range runs {
 			row = append(row, o.state(states[name][runs[i].ID]))
 		}
 		t.add(row...)
@@ -76,11 +83,15 @@ func printGrid(o *output, job string, runs []api.WorkflowRun) {
 	t.print()
 }
 
+// dueAt returns the start of a run's interval, or else when somebody started it.
+func dueAt(r *api.WorkflowRun) time.Time {
+	if r.Interval != nil {
+		return r.Interval.Start
+	}
+	return r.CreatedAt
+}
+
 // columnName returns the date that a run covers, or when it began.
 func columnName(o *output, r *api.WorkflowRun) string {
-	at := r.CreatedAt
-	if r.Interval != nil {
-		at = r.Interval.Start
-	}
-	return strings.TrimSuffix(at.In(o.now().Location()).Format("01-02 15:04"), " 00:00")
+	return strings.TrimSuffix(dueAt(r).In(o.now().Location()).Format("01-02 15:04"), " 00:00")
 }

@@ -1,12 +1,21 @@
 package e2e
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 )
 
 // The example's workflow fails in the middle, is fixed by a commit, and continues from there. Another team's waits for it.
@@ -26,4 +35,66 @@ func TestWorkflows_TheExample(t *testing.T) {
 	require.Regexp(t, `state +waiting: waits for the run of data/devel/events`, said)
 	require.Regexp(t, `\S+ +\S+ +load +extract\n`, said, "only what failed runs again")
 	require.Regexp(t, `\n1501500 events on \d{4}-\d\d-\d\d\n$`, said)
+}
+
+const daily = `
+job: JOB
+kind: workflow
+schedule: {cron: "0 0 1 1 *"}
+defaults: {resources: {cpus: 0.1, memory: 32MiB}}
+tasks:
+  list: {command: 'seq -f "files=parts/2026-01-01/file-%g.csv" 1000 > "$PERIGEE_VALUES"'}
+  count: {parameters: {all: {from: list.files}}, command: 'echo "n=$(echo "$PARAM_ALL" | grep -o csv | wc -l)" > "$PERIGEE_VALUES"'}
+  check: {parameters: {n: {from: count.n}}, command: 'test $PARAM_N = WANTED'}
+`
+
+// People repair a run on the next morning, when it has long left the live state, and after more deploys. Before that, the run is still
+// there, but its first tasks are not.
+func TestWorkflows_OutliveTheLiveState(t *testing.T) {
+	t.Parallel()
+	require.NoError(t, shared.open())
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	s, err := shared.startScheduler(ctx, "forgetful", "--finished-keep", "2")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, s.End(context.Background(), syscall.SIGTERM)) })
+	w := see(t, s.url)
+	job := w.job("daily")
+	deploy := func(wanted int) {
+		path := filepath.Join(t.TempDir(), "daily.yaml")
+		require.NoError(t, os.WriteFile(path, []byte(strings.NewReplacer("JOB", job, "WANTED", strconv.Itoa(wanted)).Replace(daily)), 0o644))
+		w.must("deploy", path)
+	}
+	// run starts a run for a year, and waits for its end.
+	run := func(year int) string {
+		made, err := w.Backfill(w.ctx, job, api.Backfill{From: time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC), To: time.Date(year+1, 1, 1, 0, 0, 0, 0, time.UTC)}, client.WriteOptions{})
+		require.NoError(t, err)
+		w.await(job, "the run ends, and history has its tasks", func() bool {
+			r, err := w.WorkflowRun(w.ctx, job, made.Runs[0])
+			return err == nil && r.EndedAt != nil && len(r.Tasks) > 0
+		})
+		return made.Runs[0]
+	}
+
+	deploy(0)
+	failed := run(2020)
+	require.Regexp(t, `list +succeeded.*\ncount +succeeded.*\ncheck +failed`, w.must("workflow", "show", job))
+	require.Regexp(t, failed+` .* check +list count\n`, w.must("workflow", "rerun", job+"/"+failed, "--plan"))
+
+	for wanted := 988; wanted <= 1000; wanted++ {
+		deploy(wanted)
+	}
+	run(2021)
+	run(2022)
+	require.Regexp(t, `run +failed +succeeded +succeeded\nlist +succeeded +succeeded +succeeded\n.*\ncheck +failed +succeeded +succeeded\n`, w.must("workflow", "runs", job))
+	var paged []string
+	for r, err := range client.All(func(cursor string) (*api.Page[api.WorkflowRun], error) { return w.WorkflowRuns(w.ctx, job, cursor, 1) }) {
+		require.NoError(t, err)
+		paged = append(paged, fmt.Sprint(r.Interval.Start.Year(), r.Archived))
+	}
+	require.Equal(t, []string{"2022 false", "2021 true", "2020 true"}, paged)
+
+	require.Regexp(t, `KEEPS\n`+failed+` +\S+ +check +list count\n$`, w.must("workflow", "rerun", job, "--since", "2020-01-01"))
+	w.await(job, "the new run succeeds", func() bool { return strings.Contains(w.must("workflow", "show", job), "state       succeeded") })
+	require.Contains(t, w.must("workflow", "rerun", job, "--since", "2020-01-01"), "No run of")
 }

@@ -2,6 +2,8 @@ package ui
 
 import (
 	"cmp"
+	"errors"
+	"net/http"
 	"slices"
 	"time"
 
@@ -18,9 +20,10 @@ const (
 
 // flowGrid shows the latest runs of a workflow: a column for each, and a row for each task.
 type flowGrid struct {
-	Runs []flowColumn // by interval, the newest last
-	Rows []flowRow
-	More int // tasks that are left out, all of which have succeeded in all runs, if possible
+	Runs    []flowColumn // by interval, the newest last
+	Rows    []flowRow
+	More    int    // tasks that are left out, all of which have succeeded in all runs, if possible
+	Problem string // why the runs are not known
 }
 
 // flowColumn is a run.
@@ -47,7 +50,9 @@ type flowRow struct {
 // flowGrid loads the latest runs of the page's workflow.
 func (v *visit) flowGrid(spec *api.Spec) (*flowGrid, error) {
 	page, err := v.WorkflowRuns(v.ctx(), v.job(), "", max(2, min(gridRuns, gridCells/max(1, len(spec.Tasks)))))
-	if err != nil {
+	if p := (*api.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusServiceUnavailable {
+		return &flowGrid{Problem: p.Detail}, nil // of history; the rest of the page does not need it
+	} else if err != nil {
 		return nil, err
 	}
 	runs := page.Items

@@ -233,6 +233,9 @@ func (fs *flows) endFlow(w *run) {
 			reason = fmt.Sprintf("%s; so did %s", reason, strings.Join(namesOfSteps(failed[1:]), ", "))
 		}
 	}
+	for _, s := range w.flow.steps {
+		fs.editRun(w).Parts += uint32(len(s.runs))
+	}
 	w.flow = nil
 	fs.retention.flowEnded = true
 	fs.runs.endRun(w, state, reason)

@@ -209,7 +209,8 @@ func (r routes) workflows() {
 	const runsPath, poolsPath = jobPath + "/workflow-runs", "/v1/pools"
 	workflows, pools := workflowHandlers{r.common}, poolHandlers{r.common}
 	r.tag = "workflows"
-	read(r, operation{id: "list-workflow-runs", at: "GET " + runsPath, summary: "List the runs of a workflow with their tasks, newest first", may: reader(ofJob)}, workflows.listWorkflowRuns)
+	read(r, operation{id: "list-workflow-runs", at: "GET " + runsPath, summary: "List the runs of a workflow with their tasks, newest first",
+		about: "The runs that are only in history follow those of the live state.", may: reader(ofJob)}, workflows.listWorkflowRuns)
 	read(r, operation{id: "get-workflow-run", at: "GET " + runsPath + "/{run}", summary: "Get a run of a workflow with its tasks", may: reader(ofJob)}, workflows.getWorkflowRun)
 	write(r, operation{id: "succeed-task", at: "POST " + runsPath + "/{run}/tasks/{task}/succeed", summary: "Mark a task as succeeded",
 		about: "If the run has ended, a new one continues from there.",

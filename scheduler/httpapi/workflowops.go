@@ -70,17 +70,15 @@ type continuation struct {
 // continuing returns the run that repeats the tasks in from of an earlier one, with everything after them; or without any, those that
 // did not succeed. at is where the request names the earlier one.
 func (s *common) continuing(ctx context.Context, job JobPath, at, id string, from []string) (*continuation, error) {
-	v := s.Scheduler.View()
-	w, parts, err := s.findWorkflowRun(ctx, v, job, id)
+	w, tasks, err := s.flowReader(s.Scheduler.View(), job.key()).run(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	if !w.State.Terminal() {
 		return nil, wrongInput(at, id, "has not ended yet: cancel it first, or wait for its end")
 	}
-	tasks := s.tasksOf(v, w, parts)
 	if tasks == nil {
-		return nil, wrongInput(at, id, "ran deploy %d, whose tasks are no longer known: start a new run for its interval", w.Deploy)
+		return nil, wrongInput(at, id, "is too old, since it is no longer known what its tasks did: start a new run for its interval")
 	}
 	for _, name := range from {
 		if err := hasTask("body.from", tasks, name); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
@@ -21,28 +20,25 @@ type listWorkflowRunsInput struct {
 	Paging
 }
 
-// listWorkflowRuns lists the runs with their tasks. Looking for the runs of tasks takes one pass for each job, whatever the number of
-// runs is.
-func (s workflowHandlers) listWorkflowRuns(_ context.Context, v *engine.View, in *listWorkflowRunsInput) (*answer[api.Page[api.WorkflowRun]], error) {
+// listWorkflowRuns lists the runs with their tasks, but without the values of these, which may be large.
+func (s workflowHandlers) listWorkflowRuns(ctx context.Context, v *engine.View, in *listWorkflowRunsInput) (*answer[api.Page[api.WorkflowRun]], error) {
 	if err := s.isWorkflow(v, in.JobPath); err != nil {
 		return nil, err
 	}
-	var chosen []*record.Run
-	out, err := page(in.Paging, func(from string, yield func(string, *record.Run) bool) {
-		v.RunsDescending(in.key(), from, func(r *record.Run) bool { return yield(r.Id, r) })
-	}, func(r *record.Run) (api.WorkflowRun, bool) {
-		chosen = append(chosen, r)
-		return api.WorkflowRun{}, true
-	})
+	reader := s.flowReader(v, in.key())
+	runs, err := reader.page(ctx, in.Paging)
 	if err != nil {
 		return nil, err
 	}
-	parts := s.partsOf(v, chosen)
-	for i := range out.Body.Items {
-		out.Body.Items[i] = s.workflowRun(v, chosen[i], parts[chosen[i].Id])
+	tasks, _ := reader.tasks(ctx, runs.Items) // without history, some runs have no tasks; the others still help
+	out := api.Page[api.WorkflowRun]{Items: make([]api.WorkflowRun, len(runs.Items)), Next: runs.Next}
+	for i, w := range runs.Items {
+		for _, t := range tasks[w.Id] {
+			t.Values = nil
+		}
+		out.Items[i] = workflowRun(v, w, tasks[w.Id])
 	}
-	older(s.common, out, "runs", in.key())
-	return out, nil
+	return reply(out), nil
 }
 
 type workflowRunInput struct {
@@ -52,11 +48,11 @@ type workflowRunInput struct {
 }
 
 func (s workflowHandlers) getWorkflowRun(ctx context.Context, v *engine.View, in *workflowRunInput) (*answer[api.WorkflowRun], error) {
-	w, parts, err := s.findWorkflowRun(ctx, v, in.JobPath, in.Run)
+	w, tasks, err := s.flowReader(v, in.key()).run(ctx, in.Run)
 	if err != nil {
 		return nil, err
 	}
-	return reply(s.workflowRun(v, w, parts)), nil
+	return reply(workflowRun(v, w, tasks)), nil
 }
 
 func (s *common) isWorkflow(v *engine.View, at JobPath) error {
@@ -70,83 +66,10 @@ func (s *common) isWorkflow(v *engine.View, at JobPath) error {
 	return nil
 }
 
-// findWorkflowRun returns a run of a workflow and those of its tasks by name, from the live state or from history.
-func (s *common) findWorkflowRun(ctx context.Context, v *engine.View, at JobPath, id string) (*record.Run, map[string][]*record.Run, error) {
-	w := v.Run(at.key(), id)
-	if w != nil {
-		return w, s.partsOf(v, []*record.Run{w})[id], nil
-	}
-	if s.History == nil {
-		return nil, nil, newProblem(http.StatusNotFound, "%s has no run %s, or it is no longer kept", at.key(), id).kind("not-found")
-	}
-	w, err := s.History.FindRun(ctx, at.key(), id)
-	switch {
-	case err != nil:
-		return nil, nil, unread(err)
-	case w == nil:
-		return nil, nil, newProblem(http.StatusNotFound, "%s has no run %s, or it is no longer kept", at.key(), id).kind("not-found")
-	}
-	parts := map[string][]*record.Run{}
-	for f, more := (api.HistoryFilter{Job: at.Team + "/" + at.Stage + "/*", Group: id, Limit: 1000}), true; more; {
-		past, next, err := s.History.Runs(ctx, f)
-		if err != nil {
-			return nil, nil, unread(err)
-		}
-		for _, r := range past {
-			if r.Part.GetJob() == w.Job {
-				parts[r.Part.Task] = append(parts[r.Part.Task], r)
-			}
-		}
-		f.Cursor, more = next, next != ""
-	}
-	return w, parts, nil
-}
-
-// partsOf returns the runs of the tasks of a workflow's runs, by ID and by task.
-func (s *common) partsOf(v *engine.View, all []*record.Run) map[string]map[string][]*record.Run {
-	found, jobs := map[string]map[string][]*record.Run{}, map[string]bool{}
-	for _, w := range all {
-		found[w.Id] = map[string][]*record.Run{}
-		if p := s.specs.Of(v.Deploy(w.Job, w.Deploy)); p != nil {
-			for name := range p.Spec.Tasks {
-				jobs[p.Spec.JobOf(name)] = true
-			}
-		}
-	}
-	for job := range jobs {
-		v.RunsDescending(job, "", func(r *record.Run) bool {
-			if p := r.Part; p != nil && p.Job == all[0].Job && found[p.Run] != nil {
-				found[p.Run][p.Task] = append(found[p.Run][p.Task], r)
-			}
-			return true
-		})
-	}
-	return found
-}
-
-// tasksOf returns the tasks of a workflow's run, nil if its definition is no longer kept.
-func (s *common) tasksOf(v *engine.View, w *record.Run, parts map[string][]*record.Run) []*flow.Task {
-	p := s.specs.Of(v.Deploy(w.Job, w.Deploy))
-	if p == nil {
-		return nil
-	}
-	return flow.Progress(&p.Spec, zoneOf(p.Spec.Schedule), w, parts)
-}
-
-func zoneOf(s *api.Schedule) *time.Location {
-	if s == nil || s.Zone == "" {
-		return time.UTC
-	}
-	zone, err := time.LoadLocation(s.Zone)
-	if err != nil {
-		return time.UTC
-	}
-	return zone
-}
-
-func (s *common) workflowRun(v *engine.View, w *record.Run, parts map[string][]*record.Run) api.WorkflowRun {
+func workflowRun(v *engine.View, w *record.Run, tasks []*flow.Task) api.WorkflowRun {
 	out := api.WorkflowRun{Run: runOf(w), Tasks: []api.TaskProgress{}}
-	for _, t := range s.tasksOf(v, w, parts) {
+	out.Archived = v.Run(w.Job, w.Id) == nil
+	for _, t := range tasks {
 		out.Tasks = append(out.Tasks, taskProgress(v, w, t))
 	}
 	return out

@@ -12,11 +12,12 @@
 package record
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1885,6 +1886,7 @@ type Run struct {
 	Settled       []*Settled `protobuf:"bytes,44,rep,name=settled,proto3" json:"settled,omitempty"`
 	Overdue       bool       `protobuf:"varint,45,opt,name=overdue,proto3" json:"overdue,omitempty"`     // stopped because it took longer than its timeout
 	Unawaited     bool       `protobuf:"varint,46,opt,name=unawaited,proto3" json:"unawaited,omitempty"` // does not wait for other jobs
+	Parts         uint32     `protobuf:"varint,47,opt,name=parts,proto3" json:"parts,omitempty"`         // how many runs its tasks had, once it has ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2148,6 +2150,13 @@ func (x *Run) GetUnawaited() bool {
 		return x.Unawaited
 	}
 	return false
+}
+
+func (x *Run) GetParts() uint32 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
 }
 
 // Part is the task of a workflow that a run belongs to.
@@ -3494,7 +3503,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\xe2\b\n" +
+	"signatures\"\xf8\b\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -3534,7 +3543,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\aabreast\x18+ \x01(\rR\aabreast\x124\n" +
 	"\asettled\x18, \x03(\v2\x1a.perigee.record.v1.SettledR\asettled\x12\x18\n" +
 	"\aoverdue\x18- \x01(\bR\aoverdue\x12\x1c\n" +
-	"\tunawaited\x18. \x01(\bR\tunawaited\x1a=\n" +
+	"\tunawaited\x18. \x01(\bR\tunawaited\x12\x14\n" +
+	"\x05parts\x18/ \x01(\rR\x05parts\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +

@@ -1,0 +1,182 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// flowReader reads the runs of a workflow with their tasks, for one request. A run that has ended, its definition, and the runs of its
+// tasks each leave the live state at a time of their own, so any of them may be only in history.
+type flowReader struct {
+	*common
+	v           *engine.View
+	job         string
+	definitions map[uint32]*record.Deploy // by number; nil for those that are no longer kept
+}
+
+func (s *common) flowReader(v *engine.View, job string) *flowReader {
+	return &flowReader{common: s, v: v, job: job, definitions: map[uint32]*record.Deploy{}}
+}
+
+// run returns a run with its tasks. These are nil if they are no longer known.
+func (f *flowReader) run(ctx context.Context, id string) (*record.Run, []*flow.Task, error) {
+	w := f.v.Run(f.job, id)
+	if w == nil && f.History != nil {
+		var err error
+		if w, err = f.History.FindRun(ctx, f.job, id); err != nil {
+			return nil, nil, unread(err)
+		}
+	}
+	if w == nil {
+		return nil, nil, newProblem(http.StatusNotFound, "%s has no run %s, or it is no longer kept", f.job, id).kind("not-found")
+	}
+	tasks, err := f.tasks(ctx, []*record.Run{w})
+	return w, tasks[id], err
+}
+
+// inHistory begins the cursors of the pages that follow the live state. IDs of runs begin with a digit.
+const inHistory = "history/"
+
+// page returns a page of runs: those of the live state, and then those that are only in history.
+func (f *flowReader) page(ctx context.Context, in Paging) (*api.Page[*record.Run], error) {
+	after, err := in.after()
+	if err != nil {
+		return nil, err
+	}
+	out := &api.Page[*record.Run]{}
+	if cursor, past := strings.CutPrefix(after, inHistory); past && f.History != nil {
+		return out, f.addPast(ctx, out, cursor, in.limit())
+	}
+	live, err := page(in, func(from string, yield func(string, *record.Run) bool) {
+		f.v.RunsDescending(f.job, from, func(r *record.Run) bool { return yield(r.Id, r) })
+	}, func(r *record.Run) (*record.Run, bool) { return r, true })
+	if err != nil {
+		return nil, err
+	}
+	if out = &live.Body; out.Next != "" || f.History == nil {
+		return out, nil
+	}
+	// History has the live runs, too. Only a first page has all of them, which bounds how many it must skip to fill itself.
+	if out.Next = cursorOf(inHistory); after == "" {
+		if err := f.addPast(ctx, out, "", in.limit()); err != nil && len(out.Items) == 0 { // else the next page fails, and this one helps
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// addPast fills a page with the runs that are only in history, from a cursor of history on.
+func (f *flowReader) addPast(ctx context.Context, out *api.Page[*record.Run], cursor string, limit int) error {
+	filter := api.HistoryFilter{Job: f.job, Cursor: cursor, From: time.UnixMilli(f.v.Job(f.job).GetCreatedAt())} // not of a removed job with this name
+	for examined := 0; len(out.Items) < limit && examined < maxExamined; examined += filter.Limit {
+		filter.Limit = limit - len(out.Items)
+		past, next, err := f.History.Runs(ctx, filter)
+		if err != nil {
+			return unread(err)
+		}
+		out.Items = append(out.Items, slices.DeleteFunc(past, func(r *record.Run) bool { return f.v.Run(f.job, r.Id) != nil })...)
+		if next == "" {
+			out.Next = ""
+			break
+		}
+		filter.Cursor, out.Next = next, cursorOf(inHistory+next)
+	}
+	return nil
+}
+
+// tasks returns the tasks of runs, by ID. It leaves out a run of which something is missing: its tasks would seem not to have run. If
+// history fails, it returns that error, with the runs that need nothing from there.
+func (f *flowReader) tasks(ctx context.Context, all []*record.Run) (found map[string][]*flow.Task, err error) {
+	specs := map[string]*api.Spec{}
+	for _, w := range all {
+		if _, known := f.definitions[w.Deploy]; !known {
+			f.definitions[w.Deploy] = f.v.Deploy(f.job, w.Deploy)
+			if f.definitions[w.Deploy] == nil && f.History != nil && err == nil {
+				f.definitions[w.Deploy], err = f.History.FindDeploy(ctx, f.job, w.Deploy)
+			}
+		}
+		// A deploy that began after the run's end belongs to a new job with the same name.
+		if d := f.definitions[w.Deploy]; len(d.GetSpec()) > 0 && (!w.State.Terminal() || d.CreatedAt <= w.EndedAt) {
+			if p := f.specs.Of(d); p != nil {
+				specs[w.Id] = &p.Spec
+			}
+		}
+	}
+	found, live := map[string][]*flow.Task{}, f.liveParts(specs)
+	for _, w := range all {
+		spec, parts := specs[w.Id], live[w.Id]
+		if spec != nil && len(parts) < int(w.Parts) && f.History != nil && err == nil {
+			parts, err = f.withPastParts(ctx, w, parts)
+		}
+		if spec == nil || len(parts) < int(w.Parts) {
+			continue
+		}
+		byTask := map[string][]*record.Run{}
+		for _, r := range parts {
+			byTask[r.Part.Task] = append(byTask[r.Part.Task], r)
+		}
+		found[w.Id] = flow.Progress(spec, zoneOf(spec.Schedule), w, byTask)
+	}
+	if err != nil {
+		return found, unread(err)
+	}
+	return found, nil
+}
+
+// liveParts returns the live runs of the tasks of runs, by the IDs of these. It takes one pass for each job, whatever the number of
+// runs is.
+func (f *flowReader) liveParts(specs map[string]*api.Spec) map[string][]*record.Run {
+	found, jobs := map[string][]*record.Run{}, map[string]bool{}
+	for _, spec := range specs {
+		for name := range spec.Tasks {
+			jobs[spec.JobOf(name)] = true
+		}
+	}
+	for job := range jobs {
+		f.v.RunsDescending(job, "", func(r *record.Run) bool {
+			if p := r.Part; p != nil && p.Job == f.job && specs[p.Run] != nil {
+				found[p.Run] = append(found[p.Run], r)
+			}
+			return true
+		})
+	}
+	return found
+}
+
+// withPastParts adds those runs of a run's tasks that are only in history.
+func (f *flowReader) withPastParts(ctx context.Context, w *record.Run, parts []*record.Run) ([]*record.Run, error) {
+	team, _, _ := strings.Cut(f.job, "/") // run may name a job of another stage
+	filter := api.HistoryFilter{Team: team, Group: w.Id, Limit: 1000}
+	for more := true; more && len(parts) < int(w.Parts); {
+		past, next, err := f.History.Runs(ctx, filter)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range past {
+			if r.Part.GetJob() == f.job && r.Part.Run == w.Id && f.v.Run(r.Job, r.Id) == nil {
+				parts = append(parts, r)
+			}
+		}
+		filter.Cursor, more = next, next != ""
+	}
+	return parts, nil
+}
+
+func zoneOf(s *api.Schedule) *time.Location {
+	if s == nil || s.Zone == "" {
+		return time.UTC
+	}
+	zone, err := time.LoadLocation(s.Zone)
+	if err != nil {
+		return time.UTC
+	}
+	return zone
+}
