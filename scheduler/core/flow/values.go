@@ -43,23 +43,18 @@ func (v Values) Skips(task string) bool {
 	return v[skipValue] != "" && slices.ContainsFunc(List(v[skipValue]), names)
 }
 
-// List returns the items of a value: those of a JSON list, or the value itself.
+// List returns the items of a value: those of a JSON list, or the value itself. Items that are no strings stay as they were written,
+// so that IDs keep all their digits.
 func List(value string) []string {
-	var items []any
+	var items []json.RawMessage
 	if !strings.HasPrefix(strings.TrimSpace(value), "[") || json.Unmarshal([]byte(value), &items) != nil {
 		return []string{value}
 	}
 	list := make([]string, len(items))
 	for i, item := range items {
-		if text, is := item.(string); is {
-			list[i] = text
-			continue
+		if item[0] != '"' || json.Unmarshal(item, &list[i]) != nil {
+			list[i] = string(item)
 		}
-		b, err := json.Marshal(item)
-		if err != nil {
-			panic(err) // it was decoded from JSON
-		}
-		list[i] = string(b)
 	}
 	return list
 }
