@@ -54,6 +54,9 @@ func (s Spec) WithDefaults() Spec {
 	fill(&s.Logs.Keep, DefaultLogKeep)
 	if s.Kind == KindService {
 		s.fillService()
+	} else if r := s.Restart; r != nil {
+		s.Restart = r.filled()
+		s.Restart.Reset = r.Reset // whoever sets a delay for retries wants it after long attempts, too
 	}
 	if s.Metrics != nil {
 		s.Metrics = orNew(s.Metrics)

@@ -181,12 +181,12 @@ type Ready struct {
 	After *Duration `json:"after,omitempty"`
 }
 
-// Restart is the delay before a failed instance restarts.
+// Restart is the delay before a failed instance restarts, or a failed run is retried.
 type Restart struct {
 	// Delay after the first failure; 1s by default. It doubles with each further one.
 	Min Duration `json:"min,omitempty"`
 	Max Duration `json:"max,omitempty"` // maximum delay; 5m by default
-	// How long a task must run for the delay to start over at `min`; 5m by default.
+	// How long a task must run for the delay to start over at `min`; 5m by default, and for runs never.
 	Reset Duration `json:"reset,omitempty"`
 }
 

@@ -22,7 +22,11 @@ func (ts *tasks) newTask(cl *class, r *run, rec *record.Task) *task {
 	ts.adopt(t)
 	message := ""
 	if wait := rec.NotBefore - ts.now; wait > 0 {
-		message = "waits " + formatMillis(wait) + ": " + cmp.Or(rec.Message, "earlier attempts ended soon after they started")
+		why := "earlier attempts ended soon after they started"
+		if t.delaysRetries() {
+			why = "the job's restart delays retries"
+		}
+		message = "waits " + formatMillis(wait) + ": " + cmp.Or(rec.Message, why)
 		if rec.QuickFailures == 0 {
 			message = "waits " + formatMillis(wait) + ": many tasks were lost at once, and are replaced slowly"
 		}
@@ -158,18 +162,24 @@ func (ts *tasks) backoff(t *task) (notBefore int64, quick uint32) {
 	if t.run != nil && t.run.rec.Memory > rec.Memory && outOfMemory(rec) {
 		return 0, 0 // the next attempt has more
 	}
-	restart := t.class.restart
-	if rec.RunningAt > 0 && rec.EndedAt-rec.RunningAt >= restart.Reset.Millis() {
-		return 0, 0
+	restart, failures := t.class.restart, rec.QuickFailures
+	if rec.RunningAt > 0 && restart.Reset > 0 && rec.EndedAt-rec.RunningAt >= restart.Reset.Millis() {
+		if !t.delaysRetries() {
+			return 0, 0
+		}
+		failures = 0
 	}
 	wait := restart.Min.Millis()
-	for range rec.QuickFailures {
+	for range failures {
 		if wait *= 2; wait >= restart.Max.Millis() {
 			break
 		}
 	}
-	return ts.now + min(wait, restart.Max.Millis()), rec.QuickFailures + 1
+	return ts.now + min(wait, restart.Max.Millis()), failures + 1
 }
+
+// delaysRetries reports whether t is of a run whose job sets a delay for retries. That applies however long an attempt took.
+func (t *task) delaysRetries() bool { return t.run != nil && t.class.spec.Restart != nil }
 
 // judgeReady marks a task as ready once it has run for long enough and is healthy.
 func (ts *tasks) judgeReady(t *task) {
