@@ -32,6 +32,8 @@ type Job struct {
 	SkipHealth   bool            `json:"skip_health,omitempty"`   // true while health checks are ignored
 	LatestDeploy *Deploy         `json:"latest_deploy,omitempty"` // the newest deploy, without its spec
 	Pending      []PendingReason `json:"pending,omitempty"`       // why tasks are pending; absent when none are
+	ActiveRuns   int             `json:"active_runs,omitempty"`   // how many runs of a workflow have begun and not ended
+	WaitingRuns  int             `json:"waiting_runs,omitempty"`  // how many runs of a workflow wait for their turn, or for other jobs
 	// Why instances are not in ZooKeeper as they should be; only in answers about a single job.
 	Unannounced string `json:"unannounced,omitempty"`
 }

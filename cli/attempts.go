@@ -42,6 +42,11 @@ func (r *logReader) attempts(ctx context.Context, t target) ([]attempts, error) 
 		if err != nil {
 			return nil, err
 		}
+		if run.Task == "" {
+			if job, err := r.client.Job(ctx, t.job); err == nil && job.Kind == api.KindWorkflow {
+				return nil, noLogOfWorkflow(t.job, t.job+"/"+run.ID)
+			}
+		}
 		if run.Task == "" && !r.follow {
 			return nil, notFound("run %s of %s wrote nothing: it %s", run.ID, t.job, runIs(run.State))
 		}
@@ -51,10 +56,17 @@ func (r *logReader) attempts(ctx context.Context, t target) ([]attempts, error) 
 	if err != nil {
 		return nil, err
 	}
-	if job.Kind != api.KindService {
-		return r.attemptsOfRuns(ctx, t.job)
+	switch job.Kind {
+	case api.KindService:
+		return r.attemptsOfService(ctx, job)
+	case api.KindWorkflow:
+		return nil, noLogOfWorkflow(t.job, t.job)
 	}
-	return r.attemptsOfService(ctx, job)
+	return r.attemptsOfRuns(ctx, job)
+}
+
+func noLogOfWorkflow(job, target string) error {
+	return notFound("%s is a workflow, whose tasks each have their own log: `perigee workflow show %s` lists their runs", job, target)
 }
 
 func (r *logReader) attemptsOfInstances(ctx context.Context, job string) (map[int]attempts, error) {
@@ -94,15 +106,15 @@ func (r *logReader) attemptsOfService(ctx context.Context, job *api.Job) ([]atte
 }
 
 // attemptsOfRuns returns the attempts of the latest run, or with -f those of all runs in progress.
-func (r *logReader) attemptsOfRuns(ctx context.Context, job string) ([]attempts, error) {
-	page, err := r.client.Runs(ctx, job, client.RunFilter{Limit: 20})
+func (r *logReader) attemptsOfRuns(ctx context.Context, job *api.Job) ([]attempts, error) {
+	page, err := r.client.RunsAndPast(ctx, job.Job, client.RunFilter{Limit: 20}, job.CreatedAt)
 	if err != nil {
 		return nil, err
 	}
 	var found []attempts
 	for i := range page.Items {
 		run := &page.Items[i]
-		if run.Task == "" || len(found) > 0 && (!r.follow || overStates[run.State]) {
+		if run.Task == "" || r.follow && run.Archived || len(found) > 0 && (!r.follow || overStates[run.State]) {
 			continue
 		}
 		a, err := r.attemptsOfRun(ctx, run)
@@ -112,7 +124,7 @@ func (r *logReader) attemptsOfRuns(ctx context.Context, job string) ([]attempts,
 		found = append(found, a...)
 	}
 	if len(found) == 0 && !r.follow {
-		return nil, notFound("no run of %s has written anything yet", job)
+		return nil, notFound("no run of %s has written anything yet", job.Job)
 	}
 	return found, nil
 }

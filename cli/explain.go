@@ -18,7 +18,8 @@ func explainCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "explain JOB", Short: "Show why a job does not run as it should", Args: cobra.ExactArgs(1),
 		Long: `Shows why a job's tasks are pending, with the number of agents that each filter refused;
-why instances are not ready; and when failing tasks restart, with their last error.`,
+why instances are not ready; and when failing tasks restart, with their last error. For a workflow, it
+shows what its unfinished runs wait for.`,
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.onJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			e, err := explanationOf(cmd.Context(), c, args[0])
@@ -45,8 +46,16 @@ type explanation struct {
 	LastEnd map[string]api.Task `json:"last_end,omitempty"`
 	// LastRun is the last run of a cron or batch job, if it did not succeed, or needed more memory than expected.
 	LastRun *api.Run `json:"last_run,omitempty"`
+	// Runs are the newest unfinished runs of a workflow. Parts explain those jobs of their tasks that do not run as they should.
+	Runs  []api.WorkflowRun `json:"runs,omitempty"`
+	Parts []*explanation    `json:"parts,omitempty"`
 
 	placeless []api.Task // wait for an agent; Pending says why
+}
+
+// hasTrouble reports whether any task of the job does not run as it should.
+func (e *explanation) hasTrouble() bool {
+	return len(e.Pending)+len(e.Waiting)+len(e.NotReady)+len(e.Troubled)+e.Job.Tasks.Pending > 0 || e.Job.Paused
 }
 
 func explanationOf(ctx context.Context, c *client.Client, name string) (*explanation, error) {
@@ -83,13 +92,16 @@ func explanationOf(ctx context.Context, c *client.Client, name string) (*explana
 		}
 	}
 	if e.Job.Kind != api.KindService {
-		page, err := c.Runs(ctx, name, client.RunFilter{Limit: 1})
+		page, err := c.RunsAndPast(ctx, name, client.RunFilter{Limit: 1}, e.Job.CreatedAt)
 		if err != nil {
 			return nil, err
 		}
 		if len(page.Items) > 0 && (page.Items[0].State != "succeeded" || page.Items[0].Memory != 0) {
 			e.LastRun = &page.Items[0]
 		}
+	}
+	if e.Job.Kind == api.KindWorkflow {
+		return e, e.explainWorkflow(ctx, c)
 	}
 	return e, nil
 }
@@ -154,8 +166,9 @@ func printExplanation(o *output, e *explanation) {
 			say("  task %s: %s", t.ID, said(&t))
 		}
 	}
+	printWorkflow(o, e)
 	deploying := j.LatestDeploy != nil && !j.LatestDeploy.State.Over()
-	if len(e.Pending)+len(e.Waiting)+len(e.NotReady)+len(e.Troubled)+unexplained == 0 && !j.Paused && !deploying && e.LastRun == nil {
+	if !e.hasTrouble() && !deploying && e.LastRun == nil && len(e.Runs) == 0 {
 		say("No task is waiting or failing.")
 		printOldFailures(o, e)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -145,10 +146,14 @@ func tasksOf(j api.Job) string {
 	if j.Kind == api.KindService {
 		return fmt.Sprintf("%d/%d ready", j.Tasks.Ready, j.Instances)
 	}
-	if text := countsOf(j.Tasks, false); text != "" {
-		return text
+	active, waiting := "", ""
+	if j.ActiveRuns > 0 {
+		active = plural(j.ActiveRuns, "run") + " active"
 	}
-	return "none"
+	if j.WaitingRuns > 0 {
+		waiting = plural(j.WaitingRuns, "run") + " waiting"
+	}
+	return cmp.Or(countsOf(j.Tasks, false), joined(", ", active, waiting), "none")
 }
 
 // countsOf lists the number of tasks in each state. ready applies only to services.

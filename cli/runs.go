@@ -38,6 +38,10 @@ func runsCommand(a *app) *cobra.Command {
 					return err
 				}
 				none = fmt.Sprintf("No matching runs of %[1]s. `perigee run %[1]s` starts one.", args[0])
+				f.Cursor, f.Limit = "", 1
+				if past, err := c.RunsAndPast(cmd.Context(), args[0], f, j.CreatedAt); err == nil && len(past.Items) > 0 {
+					none = fmt.Sprintf("No recent runs of %[1]s match. `perigee history runs --job %[1]s` lists earlier ones.", args[0])
+				}
 				if j.Kind == api.KindService {
 					none = fmt.Sprintf("%[1]s is a service, which has tasks and no runs: `perigee tasks %[1]s` lists them.", args[0])
 				}

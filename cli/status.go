@@ -122,7 +122,7 @@ func statusOf(ctx context.Context, c *client.Client, job string) (*jobStatus, er
 	}
 	sortTasks(s.Tasks)
 	if s.Job.Kind != api.KindService {
-		page, err := c.Runs(ctx, job, client.RunFilter{Limit: runsShown})
+		page, err := c.RunsAndPast(ctx, job, client.RunFilter{Limit: runsShown}, s.Job.CreatedAt)
 		if err != nil {
 			return nil, err
 		}

@@ -56,7 +56,7 @@ func chosenRun(ctx context.Context, c *client.Client, arg string) (*api.Workflow
 	if len(page.Items) == 0 {
 		return nil, notFound("%[1]s has no runs yet. `perigee run %[1]s` starts one", t.job)
 	}
-	return &page.Items[0], nil
+	return c.WorkflowRun(ctx, t.job, page.Items[0].ID) // lists have no values, and do not say why tasks have no agent
 }
 
 // definitionOf describes the deploy with whose definition a run began, and its commit.
@@ -88,8 +88,9 @@ func printWorkflowRun(o *output, r *api.WorkflowRun, definition string) {
 	section(o, r.Tasks, []string{"TASK", "STATE", "WAITED", "TOOK", "RUN", "NOTE"}, func(t api.TaskProgress) []string { return workflowTaskRow(o, t) })
 }
 
-func workflowTaskRow(o *output, t api.TaskProgress) []string {
-	state, note := o.state(t.State), t.Reason
+// taskNote says what is to know about a workflow's task besides its state.
+func taskNote(t api.TaskProgress) string {
+	note := t.Reason
 	if t.Items != nil {
 		done := fmt.Sprintf("%d of %s done", t.Items.Finished(), plural(t.Items.Total, "item"))
 		if n := t.Items.Failed; n > 0 {
@@ -100,6 +101,10 @@ func workflowTaskRow(o *output, t api.TaskProgress) []string {
 	if t.Earlier != "" {
 		note = joined("; ", "in run "+t.Earlier, note)
 	}
+	return note
+}
+
+func workflowTaskRow(o *output, t api.TaskProgress) []string {
 	waited := ""
 	if t.ReadyAt != nil && t.StartedAt != nil && t.StartedAt.Sub(*t.ReadyAt) >= time.Second {
 		waited = span(t.StartedAt.Sub(*t.ReadyAt))
@@ -108,7 +113,7 @@ func workflowTaskRow(o *output, t api.TaskProgress) []string {
 	if t.Run != "" {
 		run = t.Job + "/" + t.Run
 	}
-	return []string{t.Name, state, waited, o.took(t.StartedAt, t.EndedAt), run, note}
+	return []string{t.Name, o.state(t.State), waited, o.took(t.StartedAt, t.EndedAt), run, taskNote(t)}
 }
 
 func workflowMarkCommand(a *app) *cobra.Command {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -43,7 +44,7 @@ kind: workflow
 schedule: {cron: "0 0 1 1 *"}
 defaults: {resources: {cpus: 0.1, memory: 32MiB}}
 tasks:
-  list: {command: 'seq -f "files=parts/2026-01-01/file-%g.csv" 1000 > "$PERIGEE_VALUES"'}
+  list: {command: 'seq -f "files=parts/2026-01-01/file-%g.csv" 1000 > "$PERIGEE_VALUES"; echo listed'}
   count: {parameters: {all: {from: list.files}}, command: 'echo "n=$(echo "$PARAM_ALL" | grep -o csv | wc -l)" > "$PERIGEE_VALUES"'}
   check: {parameters: {n: {from: count.n}}, command: 'test $PARAM_N = WANTED'}
 `
@@ -87,6 +88,10 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 	run(2021)
 	run(2022)
 	require.Regexp(t, `run +failed +succeeded +succeeded\nlist +succeeded +succeeded +succeeded\n.*\ncheck +failed +succeeded +succeeded\n`, w.must("workflow", "runs", job))
+	require.Contains(t, w.must("runs", job, "--state", "failed"), "`perigee history runs --job "+job+"` lists earlier ones")
+	require.Contains(t, w.must("status", job), failed)
+	require.Equal(t, "listed\n", w.must("logs", job+"--list"))
+	require.Contains(t, w.cli("logs", job+"/"+failed).errors, "`perigee workflow show "+job+"/"+failed+"` lists their runs")
 	var paged []string
 	for r, err := range client.All(func(cursor string) (*api.Page[api.WorkflowRun], error) { return w.WorkflowRuns(w.ctx, job, cursor, 1) }) {
 		require.NoError(t, err)
@@ -97,4 +102,32 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 	require.Regexp(t, `KEEPS\n`+failed+` +\S+ +check +list count\n$`, w.must("workflow", "rerun", job, "--since", "2020-01-01"))
 	w.await(job, "the new run succeeds", func() bool { return strings.Contains(w.must("workflow", "show", job), "state       succeeded") })
 	require.Contains(t, w.must("workflow", "rerun", job, "--since", "2020-01-01"), "No run of")
+}
+
+// A workflow has no tasks in Mesos, but people ask about it, and not about the jobs of its tasks.
+func TestWorkflows_SayWhyTheyDoNotGoOn(t *testing.T) {
+	w := begin(t)
+	job, path := w.job("stuck"), filepath.Join(t.TempDir(), "stuck.yaml")
+	require.NoError(t, os.WriteFile(path, []byte("job: "+job+`
+kind: workflow
+defaults: {resources: {cpus: 0.1, memory: 32MiB}}
+tasks:
+  nowhere: {command: "true", constraints: ["rack = r9"]}
+  flaky: {command: "echo no database >&2; exit 3", retries: 5, restart: {min: 1h}}
+  last: {needs: [nowhere, flaky], command: "true"}
+`), 0o644))
+	w.must("deploy", path)
+	require.Equal(t, "idle", w.jobNow(job).State)
+	w.must("run", job)
+	var said string
+	w.await(job, "both tasks wait", func() bool {
+		said = w.must("explain", job)
+		return strings.Contains(said, "flaky running: attempt 2 starts at") && strings.Contains(said, "nowhere running: waits for an agent: fits on none")
+	})
+	require.Contains(t, said, job+" is running.\n")
+	require.Regexp(t, `--flaky/\S+ keeps failing: it restarts in (1h|5\dm).*, as attempt 2.\n.*no database`, said)
+	require.Regexp(t, `--nowhere is waiting.\n1 task of deploy 1 waits: fits on none`, said)
+	require.Regexp(t, `stuck +workflow +running +1 run active`, w.must("jobs", job))
+	w.must("cancel", job+"/"+regexp.MustCompile(`Run (\S+) is active`).FindStringSubmatch(said)[1])
+	w.await(job, "it is idle", func() bool { return w.jobNow(job).State == "idle" })
 }

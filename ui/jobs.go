@@ -115,7 +115,7 @@ func (v *visit) loadJob() (string, any, error) {
 			return "", nil, err
 		}
 	} else if !j.Service() {
-		runs, err := v.Runs(v.ctx(), v.job(), client.RunFilter{Limit: 20})
+		runs, err := v.RunsAndPast(v.ctx(), v.job(), client.RunFilter{Limit: 20}, j.CreatedAt)
 		if err != nil {
 			return "", nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -33,7 +34,7 @@ type runPage struct {
 func (s *Server) runPages() {
 	s.page(jobRoute+"/runs", "runs", func(v *visit) (string, any, error) {
 		l := &runList{Job: v.job(), Path: pathOf("ui/jobs", v.job()), State: v.query("state")}
-		page, err := v.Runs(v.ctx(), v.job(), client.RunFilter{State: l.State, Group: v.query("group"), Limit: 100, Cursor: v.query("cursor")})
+		page, err := v.RunsAndPast(v.ctx(), v.job(), client.RunFilter{State: l.State, Group: v.query("group"), Limit: 100, Cursor: v.query("cursor")}, time.Time{})
 		if err != nil {
 			return "", nil, err
 		}

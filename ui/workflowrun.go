@@ -198,7 +198,7 @@ type awaited struct {
 func (v *visit) awaited(w *api.Run, after []api.Hook) (all []awaited) {
 	for _, a := range after {
 		var runs []api.Run
-		if page, err := v.Runs(v.ctx(), a.Job, client.RunFilter{Limit: 100}); err == nil {
+		if page, err := v.RunsAndPast(v.ctx(), a.Job, client.RunFilter{Limit: 100}, time.Time{}); err == nil {
 			runs = runsFor(w, a.Interval, page.Items)
 		}
 		for i := range runs {

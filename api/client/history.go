@@ -1,8 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,6 +43,51 @@ func (c *Client) PastRuns(ctx context.Context, f api.HistoryFilter) (*api.Histor
 		q.Add("parameter", name+"="+value)
 	}
 	return get[api.HistoryPage[api.Run]](ctx, c, historyPath+"/runs", q)
+}
+
+const (
+	// inHistory begins the cursors of RunsAndPast for the pages that follow the live state.
+	inHistory = "history:"
+	// pastPatience is how long it lets live runs wait for a history that does not answer.
+	pastPatience = 3 * time.Second
+)
+
+// RunsAndPast is like Runs, but goes on with the runs that are only in history and ended since a time. The job's CreatedAt leaves out
+// those of a removed job with the same name. If history cannot be read, the page that ends the live state is the last one.
+func (c *Client) RunsAndPast(ctx context.Context, job string, f RunFilter, since time.Time) (*api.Page[api.Run], error) {
+	out, limit := &api.Page[api.Run]{Items: []api.Run{}}, cmp.Or(f.Limit, 100)
+	cursor, onlyPast := strings.CutPrefix(f.Cursor, inHistory)
+	if !onlyPast {
+		var err error
+		if out, err = c.Runs(ctx, job, f); err != nil || out.Older == "" || f.State == "waiting" || f.State == "active" {
+			return out, err
+		}
+		if cursor = ""; len(out.Items) == limit {
+			out.Next = inHistory
+			return out, nil
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, pastPatience)
+		defer cancel()
+	}
+	filter := api.HistoryFilter{Job: job, Group: f.Group, From: since, Cursor: cursor, States: strings.Fields(f.State)}
+	for range 4 { // history has the finished runs of the live state, too
+		filter.Limit = limit - len(out.Items)
+		past, err := c.PastRuns(ctx, filter)
+		if err != nil && onlyPast {
+			return nil, err
+		} else if err != nil {
+			return out, nil
+		}
+		out.Items = append(out.Items, slices.DeleteFunc(past.Items, func(r api.Run) bool { return !r.Archived })...)
+		if filter.Cursor, out.Next = past.Next, ""; past.Next != "" {
+			out.Next = inHistory + past.Next
+		}
+		if out.Next == "" || len(out.Items) == limit {
+			break
+		}
+	}
+	return out, nil
 }
 
 // PastRun returns a finished run.

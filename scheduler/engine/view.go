@@ -95,6 +95,8 @@ func (v *View) put(key string, m record.Message) {
 		v.memos.Set(m.(*record.Job).Key, new(atomic.Value))
 	} else if rest, ok := strings.CutPrefix(key, record.PrefixDeploy); ok {
 		v.forget(rest[:max(strings.LastIndexByte(rest, '/'), 0)])
+	} else if r, ok := m.(*record.Run); ok && r.Task == "" {
+		v.forget(r.Job)
 	}
 }
 
@@ -119,8 +121,8 @@ func (v *View) forget(job string) {
 	}
 }
 
-// Memo holds what a reader has derived from a job, its deploys and its tasks, until one of them changes.
-// It is nil if there is no such job.
+// Memo holds what a reader has derived from a job, its deploys, its tasks and its runs without a task, such as those of a
+// workflow, until one of them changes. It is nil if there is no such job.
 func (v *View) Memo(job string) *atomic.Value {
 	memo, _ := v.memos.Get(job)
 	return memo

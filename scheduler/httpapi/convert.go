@@ -30,6 +30,7 @@ func (s *common) job(ctx context.Context, v *engine.View, r *record.Job, withSpe
 		Job: r.Key, Revision: r.Revision, CreatedAt: millis(r.CreatedAt), UpdatedAt: millis(r.UpdatedAt),
 		Deploy: r.Deploy, State: facts.state, Paused: r.Paused, PauseReason: r.PauseReason, Tasks: tasks.Counts,
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.whyWaiting(ctx, v, r.Key), Timed: timedOf(r), SkipHealth: r.SkipHealth,
+		ActiveRuns: facts.active, WaitingRuns: facts.waiting,
 	}
 	if p := s.specs.Of(current); p != nil {
 		j.Kind = p.Spec.Kind

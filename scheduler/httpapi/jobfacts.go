@@ -17,11 +17,13 @@ type taskCounts struct {
 	ready map[uint32]int // by generation, which tasks of equivalent deploys share
 }
 
-// facts are the values derived from a job's own records: the job, its deploys and its tasks.
+// facts are the values derived from a job's own records: the job, its deploys and its tasks, or the runs of a workflow.
 type facts struct {
 	tasks taskCounts
 	kind  api.Kind
 	state string
+	// active and waiting count the unfinished runs of a workflow.
+	active, waiting int
 	// deploying is the deploy in progress, or nil.
 	deploying *record.Deploy
 	// asked is the sum of the resources requested by tasks on agents, without their executors; placed is
@@ -52,11 +54,26 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *facts {
 	if moves(latest) {
 		f.deploying = latest
 	}
-	f.state = jobState(r, f.kind, latest, f.tasks)
+	if f.kind == api.KindWorkflow {
+		f.countRuns(v, r.Key)
+	}
+	f.state = jobState(r, latest, f)
 	if memo != nil {
 		memo.Store(f)
 	}
 	return f
+}
+
+func (f *facts) countRuns(v *engine.View, job string) {
+	v.RunsDescending(job, "", func(r *record.Run) bool {
+		switch r.State {
+		case record.RunState_RUN_STATE_ACTIVE:
+			f.active++
+		case record.RunState_RUN_STATE_WAITING:
+			f.waiting++
+		}
+		return true
+	})
 }
 
 // generations maps each deploy to its generation. Equivalent deploys, whose tasks need no replacement,
@@ -127,14 +144,18 @@ func moves(d *record.Deploy) bool {
 }
 
 // jobState summarizes the state of a job in one word.
-func jobState(r *record.Job, kind api.Kind, latest *record.Deploy, tasks taskCounts) string {
-	switch {
+func jobState(r *record.Job, latest *record.Deploy, f *facts) string {
+	switch kind, tasks := f.kind, f.tasks; {
 	case r.Removing:
 		return "removing"
 	case r.Paused:
 		return "paused"
 	case moves(latest):
 		return "deploying"
+	case f.active > 0:
+		return "running"
+	case f.waiting > 0:
+		return "waiting"
 	case tasks.live == 0 && (kind != api.KindService || r.Instances == 0):
 		return "idle"
 	case kind == api.KindService && tasks.Running < int(r.Instances):

@@ -83,6 +83,9 @@ func (w *world) prepare(command string, ids map[string]string) {
 	if strings.Contains(command, "backfill") && !strings.Contains(command, "POST") {
 		w.running("etl/devel/load", 2)
 	}
+	if strings.HasSuffix(command, "/workflow-runs/$RUN") {
+		w.running("growth/prod/report--load", 1)
+	}
 	if strings.Contains(command, "/repositories/web-jobs/check") {
 		w.options.Repositories.(elsewhere).commit()
 	}

@@ -2,8 +2,10 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
@@ -52,7 +54,30 @@ func (s workflowHandlers) getWorkflowRun(ctx context.Context, v *engine.View, in
 	if err != nil {
 		return nil, err
 	}
-	return reply(workflowRun(v, w, tasks)), nil
+	out := workflowRun(v, w, tasks)
+	for i, t := range tasks {
+		if t.State == flow.Running && out.Tasks[i].Reason == "" {
+			out.Tasks[i].Reason = s.whyNoAgent(ctx, v, t)
+		}
+	}
+	return reply(out), nil
+}
+
+// whyNoAgent returns why a run of a task that has started has no agent, "" if all have one or the reason is not known yet.
+func (s *common) whyNoAgent(ctx context.Context, v *engine.View, t *flow.Task) string {
+	for _, r := range t.Runs {
+		task := v.Task(r.Task)
+		if task.GetState() != record.TaskState_TASK_STATE_PENDING || !callerOf(ctx).sees(r.Job) {
+			continue
+		}
+		if at := millis(task.NotBefore); at.After(time.Now()) {
+			return fmt.Sprintf("attempt %d starts at %s", task.Attempt, at.Format("2006-01-02 15:04:05 UTC"))
+		}
+		if p := s.whyPending(ctx, v, task); p != nil {
+			return "waits for an agent: " + p.Summary
+		}
+	}
+	return ""
 }
 
 func (s *common) isWorkflow(v *engine.View, at JobPath) error {

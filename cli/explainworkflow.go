@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api/client"
+)
+
+// runsExplained is how many unfinished runs of a workflow to explain in each state, and partsExplained how many jobs of their tasks.
+const runsExplained, partsExplained = 3, 10
+
+// explainWorkflow adds the unfinished runs of a workflow, and what keeps the jobs of their tasks from running: a workflow has no
+// tasks in Mesos itself.
+func (e *explanation) explainWorkflow(ctx context.Context, c *client.Client) error {
+	var jobs []string
+	for _, state := range []string{"active", "waiting"} {
+		page, err := c.Runs(ctx, e.Job.Job, client.RunFilter{State: state, Limit: runsExplained})
+		if err != nil {
+			return err
+		}
+		for _, r := range page.Items {
+			w, err := c.WorkflowRun(ctx, r.Job, r.ID)
+			if err != nil {
+				return err
+			}
+			e.Runs = append(e.Runs, *w)
+			for _, t := range w.Tasks {
+				if t.State == "running" && !slices.Contains(jobs, t.Job) {
+					jobs = append(jobs, t.Job)
+				}
+			}
+		}
+	}
+	for _, job := range jobs {
+		if len(e.Parts) == partsExplained {
+			break
+		}
+		// The caller may not see a job of another stage. The run still says what its task waits for.
+		if part, err := explanationOf(ctx, c, job); err == nil && part.hasTrouble() {
+			part.LastRun = nil // perhaps that of somebody else
+			e.Parts = append(e.Parts, part)
+		}
+	}
+	if e.LastRun != nil && e.LastRun.EndedAt == nil {
+		e.LastRun = nil // is among the runs
+	}
+	return nil
+}
+
+// printWorkflow says how far the unfinished runs of a workflow are.
+func printWorkflow(o *output, e *explanation) {
+	for _, r := range e.Runs {
+		o.printf("Run %s %s%s.\n", r.ID, runIs(r.State), prefixed(": ", strings.TrimSuffix(r.Reason, ".")))
+		told := 0
+		for _, t := range r.Tasks {
+			mayStart := t.State == "waiting" && t.ReadyAt != nil
+			if t.State != "running" && t.State != "failed" && !mayStart {
+				continue
+			}
+			if told++; told <= tasksExplained {
+				o.printf("  %s %s%s\n", t.Name, o.state(t.State), prefixed(": ", taskNote(t)))
+			}
+		}
+		if more := told - tasksExplained; more > 0 {
+			o.printf("  %d more: `perigee workflow show %s/%s` lists them.\n", more, r.Job, r.ID)
+		}
+	}
+	if more := e.Job.ActiveRuns + e.Job.WaitingRuns - len(e.Runs); more > 0 {
+		o.printf("%d more have not ended: `perigee runs %s` lists them.\n", more, e.Job.Job)
+	}
+	for _, part := range e.Parts {
+		o.println()
+		printExplanation(o, part)
+	}
+}
