@@ -150,19 +150,21 @@ func (p *problems) known(s *Spec, at, name string) {
 
 // runs checks a task that runs a batch job.
 func (p *problems) runs(s *Spec, at string, t *WorkflowTask) {
-	team, _, _, err := ParseJobKey(t.Run)
-	own, _, _ := strings.Cut(s.Job, "/")
+	team, stage, _, err := ParseJobKey(t.Run)
+	own, rest, _ := strings.Cut(s.Job, "/")
 	switch {
 	case err != nil:
 		p.add(at+".run", t.Run, "%v", err)
 	case team != own:
 		p.add(at+".run", t.Run, "%s belongs to another team: a workflow runs only jobs of its own, and waits for others with after", t.Run)
+	case !strings.HasPrefix(rest, stage+"/"): // whoever may deploy the workflow must be allowed to run the job
+		p.add(at+".run", t.Run, "%s is in another stage: a workflow runs only jobs of its own, and waits for others with after", t.Run)
 	}
-	rest := t.Spec
-	rest.Retries, rest.Priority = 0, 0
+	other := t.Spec
+	other.Retries, other.Priority = 0, 0
 	p.number(at+".retries", t.Retries, 0, 1000)
 	p.number(at+".priority", t.Priority, -1000, 1000)
-	v := reflect.ValueOf(rest)
+	v := reflect.ValueOf(other)
 	for i := range v.NumField() {
 		name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ",")
 		p.inapplicable(!v.Field(i).IsZero(), at+"."+name, "the task runs "+strict.Shorten(t.Run)+", which says so itself")

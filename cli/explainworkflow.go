@@ -37,8 +37,11 @@ func (e *explanation) explainWorkflow(ctx context.Context, c *client.Client) err
 		if len(e.Parts) == partsExplained {
 			break
 		}
-		// The caller may not see a job of another stage. The run still says what its task waits for.
-		if part, err := explanationOf(ctx, c, job); err == nil && part.hasTrouble() {
+		part, err := explanationOf(ctx, c, job)
+		if err != nil {
+			return err
+		}
+		if part.hasTrouble() {
 			part.LastRun = nil // perhaps that of somebody else
 			e.Parts = append(e.Parts, part)
 		}

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -153,8 +154,7 @@ func (f *flowReader) liveParts(specs map[string]*api.Spec) map[string][]*record.
 
 // withPastParts adds those runs of a run's tasks that are only in history.
 func (f *flowReader) withPastParts(ctx context.Context, w *record.Run, parts []*record.Run) ([]*record.Run, error) {
-	team, _, _ := strings.Cut(f.job, "/") // run may name a job of another stage
-	filter := api.HistoryFilter{Team: team, Group: w.Id, Limit: 1000}
+	filter := api.HistoryFilter{Job: path.Dir(f.job) + "/*", Group: w.Id, Limit: 1000}
 	for more := true; more && len(parts) < int(w.Parts); {
 		past, next, err := f.History.Runs(ctx, filter)
 		if err != nil {

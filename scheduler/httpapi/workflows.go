@@ -67,7 +67,7 @@ func (s workflowHandlers) getWorkflowRun(ctx context.Context, v *engine.View, in
 func (s *common) whyNoAgent(ctx context.Context, v *engine.View, t *flow.Task) string {
 	for _, r := range t.Runs {
 		task := v.Task(r.Task)
-		if task.GetState() != record.TaskState_TASK_STATE_PENDING || !callerOf(ctx).sees(r.Job) {
+		if task.GetState() != record.TaskState_TASK_STATE_PENDING {
 			continue
 		}
 		if at := millis(task.NotBefore); at.After(time.Now()) {
