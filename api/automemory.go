@@ -33,9 +33,17 @@ const (
 // alike is the value of AutoMemory.By for runs that need no telling apart.
 const alike = "none"
 
-// writeOutAuto replaces `memory: auto` in a spec by what it stands for. Everything that reads specs then finds an
-// amount there.
+// writeOutAuto replaces `memory: auto` in a spec, and in the tasks of a workflow, by what it stands for. Everything that reads
+// specs then finds an amount there.
 func writeOutAuto(tree *strict.Node) *strict.Node {
+	if tasks := tree.Field("tasks"); tasks != nil && tasks.Kind == strict.Map {
+		written := *tasks
+		written.Fields = slices.Clone(tasks.Fields)
+		for i, f := range written.Fields {
+			written.Fields[i].Value = writeOutAuto(f.Value)
+		}
+		tree = tree.With("tasks", &written)
+	}
 	resources := tree.Field("resources")
 	if resources == nil {
 		return tree

@@ -163,9 +163,19 @@ var notZero = map[string]any{
 	"after.timeout":             DefaultHookTimeout,
 }
 
-// notZero yields the paths of such fields in s, with those of its sidecars and hooks, and their defaults.
+// notZero yields the paths of such fields in s, with those of its sidecars, hooks and tasks, and their defaults.
 func (s *Spec) notZero() iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {
+		for name, t := range s.Tasks {
+			if t == nil {
+				continue
+			}
+			for path, byDefault := range t.notZero() {
+				if !yield(strict.Join("tasks", name)+"."+path, byDefault) {
+					return
+				}
+			}
+		}
 		for path, byDefault := range notZero {
 			paths := []string{path}
 			section, field, _ := strings.Cut(path, ".")

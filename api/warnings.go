@@ -42,7 +42,9 @@ func (s Spec) Warnings() (all []string) {
 			}
 		}
 	}
-	s.exposed(warn)
+	for at, program := range s.Programs() {
+		program.exposed(func(format string, args ...any) { warn("%s%s", at, fmt.Sprintf(format, args...)) })
+	}
 	slices.Sort(all)
 	return all
 }

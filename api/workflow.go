@@ -2,9 +2,12 @@ package api
 
 import (
 	"encoding/json"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/api/strict"
 )
 
 // WorkflowTask is a task of a workflow: a run of a batch job, or a command of its own with everything that a batch
@@ -13,7 +16,7 @@ type WorkflowTask struct {
 	// Tasks that come before this one, by name. It also needs the tasks whose values it takes.
 	Needs []string `json:"needs,omitempty" otherwise:"depends_on,dependencies,requires,upstream"`
 	When  When     `json:"when,omitempty" otherwise:"trigger_rule"` // how the tasks before it must have ended; succeeded by default
-	Run   string   `json:"run,omitempty"`                           // batch job that the task runs, of the same team
+	Run   string   `json:"run,omitempty"`                           // batch job that the task runs, of the same team and stage
 	// Values for the parameters of the batch job. A command of the task's own finds them in its environment: day
 	// as PARAM_DAY.
 	Parameters map[string]Input `json:"parameters,omitempty"`
@@ -142,6 +145,22 @@ func (s *Spec) Part(task string) *Spec {
 		part.Owners = s.Owners
 	}
 	return &part
+}
+
+// Programs yields the specs that say what runs for a job: its own, or for a workflow those of its tasks with commands. Each comes with
+// the prefix of its fields in s, such as "tasks.load.".
+func (s *Spec) Programs() iter.Seq2[string, *Spec] {
+	return func(yield func(string, *Spec) bool) {
+		if s.Kind != KindWorkflow {
+			yield("", s)
+			return
+		}
+		for _, name := range slices.Sorted(maps.Keys(s.Tasks)) {
+			if part := s.Part(name); part != nil && !yield(strict.Join("tasks", name)+".", part) {
+				return
+			}
+		}
+	}
 }
 
 // TaskNames returns the names of a workflow's tasks, each after those that it needs, and otherwise sorted. Tasks in a circle

@@ -37,3 +37,27 @@ func TestWorkflow_HasABatchJobForEachCommand(t *testing.T) {
 	require.NotContains(t, tasks, `"command":""`)
 	require.NotContains(t, tasks, `"job"`)
 }
+
+// What holds for a batch job holds for a task with a command.
+func TestWorkflow_TasksAreLikeBatchJobs(t *testing.T) {
+	t.Parallel()
+	with := func(task string) (*Spec, error) {
+		return DecodeSpec([]byte(`{"job":"growth/devel/report","kind":"workflow","tasks":{"load":` + task + `}}`))
+	}
+	s, err := with(`{"command":"x","resources":{"cpus":1,"memory":"auto"},"env":{"DB_PASSWORD":"hunter2"}}`)
+	require.NoError(t, err)
+	require.Equal(t, DefaultFirstMemory, s.Part("load").Resources.Memory)
+	require.NotNil(t, s.Part("load").AutoMemory)
+	require.Len(t, s.Warnings(), 1)
+	require.Contains(t, s.Warnings()[0], "tasks.load.env.DB_PASSWORD looks like a secret")
+
+	_, err = with(`{"command":"x","resources":{"cpus":1,"memory":"1GiB"},"logs":{"keep":0}}`)
+	require.ErrorContains(t, err, "tasks.load.logs.keep: must be more than 0")
+}
+
+// A token for one stage must not start the jobs of another one through a workflow.
+func TestWorkflow_RunsOnlyJobsOfItsStage(t *testing.T) {
+	t.Parallel()
+	_, err := DecodeSpec([]byte(strings.Replace(report, "growth/prod/report", "growth/prod-like/report", 1)))
+	require.ErrorContains(t, err, "tasks.extract.run: growth/prod/extract is in another stage")
+}

@@ -116,9 +116,11 @@ func byFile(root string, jobs []Job) (all [][]Job, err error) {
 		refuse := func(format string, args ...any) {
 			wrong.Problems = append(wrong.Problems, Problem{Where: fmt.Sprintf("%s:%d", j.File, j.Line), File: j.File, Line: j.Line, Path: "artifacts", Message: fmt.Sprintf(format, args...)})
 		}
-		for _, a := range j.Spec.Artifacts {
-			if u, err := url.Parse(a.URI); err == nil && u.Scheme == "file" && within(root, u.Path) {
-				refuse("%s is a file of the repository, which agents do not have: publish it, and name its URL", strings.TrimPrefix(u.Path, root+"/"))
+		for _, program := range j.Spec.Programs() {
+			for _, a := range program.Artifacts {
+				if u, err := url.Parse(a.URI); err == nil && u.Scheme == "file" && within(root, u.Path) {
+					refuse("%s is a file of the repository, which agents do not have: publish it, and name its URL", strings.TrimPrefix(u.Path, root+"/"))
+				}
 			}
 		}
 		for _, sum := range j.Checksums {

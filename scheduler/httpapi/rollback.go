@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -45,13 +46,7 @@ func (s deployHandlers) readyToReturn(ctx context.Context, op *core.RollBack, un
 	if roll := v.Rollout(op.Job); roll != nil && roll.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING && roll.Back == to.Number {
 		return nil, nil // its instances are still running
 	}
-	logins, _, _ := s.loginsOf(v, &spec.Spec) // without them, the answers of the stores say what is wrong
-	problems, warnings := s.stores.missing(ctx, spec.Spec.Artifacts, to.Number, logins)
-	for _, p := range spec.Spec.InImages() {
-		if err := s.Images.Look(ctx, op.Job, *p.Image); err != nil {
-			problems = append(problems, api.ProblemField{Location: "spec." + p.Path, Value: *p.Image, Message: fmt.Sprintf("image %s %v", *p.Image, err)})
-		}
-	}
+	problems, warnings := s.gone(ctx, v, &spec.Spec, to.Number)
 	if len(problems) == 0 {
 		return warnings, nil
 	}
@@ -59,6 +54,44 @@ func (s deployHandlers) readyToReturn(ctx context.Context, op *core.RollBack, un
 		to.Number, op.Job, problems[0].Message).kind("artifact")
 	p.Errors = problems
 	return nil, p
+}
+
+// gone returns the artifacts and images of a deploy that no longer exist, and warnings for those that it could not check. It looks for
+// each one once: the tasks of a workflow often have the same.
+func (s deployHandlers) gone(ctx context.Context, v *engine.View, spec *api.Spec, deploy uint32) (problems []api.ProblemField, warnings []string) {
+	seen := map[string]bool{}
+	first := func(name string) bool {
+		was := seen[name]
+		seen[name] = true
+		return !was
+	}
+	for at, program := range spec.Programs() {
+		if first(fmt.Sprint(urisOf(program.Artifacts))) {
+			logins, _, _ := s.loginsOf(v, program) // without them, the answers of the stores say what is wrong
+			missing, unknown := s.stores.missing(ctx, program.Artifacts, deploy, logins)
+			for _, p := range missing {
+				p.Location = "spec." + at + strings.TrimPrefix(p.Location, "spec.")
+				problems = append(problems, p)
+			}
+			warnings = append(warnings, unknown...)
+		}
+		for _, p := range program.InImages() {
+			if !first(*p.Image) {
+				continue
+			}
+			if err := s.Images.Look(ctx, spec.Job, *p.Image); err != nil {
+				problems = append(problems, api.ProblemField{Location: "spec." + at + p.Path, Value: *p.Image, Message: fmt.Sprintf("image %s %v", *p.Image, err)})
+			}
+		}
+	}
+	return problems, warnings
+}
+
+func urisOf(artifacts []api.Artifact) (all []string) {
+	for _, a := range artifacts {
+		all = append(all, a.URI)
+	}
+	return all
 }
 
 // destination returns the deploy that the core would roll back to, or nil if it would refuse.

@@ -169,3 +169,16 @@ func TestRollback_IsToTheDeployThatWasLookedAt(t *testing.T) {
 	require.EqualValues(t, 2, d.Of)
 	require.EqualValues(t, 2, a.last.Load().Op.(core.RollBack).To)
 }
+
+func TestRollback_LooksForWhatTheTasksOfAWorkflowRun(t *testing.T) {
+	t.Parallel()
+	w, s := begin(t), newStore(t)
+	for _, version := range []string{"/v1.pex", "/v2.pex"} {
+		task := `{"command": "./load", "resources": {"cpus": 1, "memory": "1GiB"}, "artifacts": [{"uri": "` + s.URL + version + `", "sha256": "` + strings.Repeat("0", 64) + `"}]}`
+		w.put("growth/prod/report", `{"kind": "workflow", "tasks": {"a": `+task+`, "b": `+task+`}}`)
+	}
+	s.answers("/v1.pex", http.StatusNotFound)
+	p := w.do("POST", "/v1/jobs/growth/prod/report/rollback", "{}").problem(http.StatusConflict)
+	require.Equal(t, "spec.tasks.a.artifacts[0].uri", p.Errors[0].Location)
+	require.Equal(t, []string{"HEAD /v1.pex"}, s.answers("", 0), "once for both tasks")
+}

@@ -3,11 +3,15 @@ package plan
 import (
 	"bytes"
 	"fmt"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
+
+// tasksNamed is how many tasks a warning names.
+const tasksNamed = 5
 
 // workflow finds what a workflow lacks, and plans the jobs of its tasks.
 func (p *planning) workflow() {
@@ -21,6 +25,8 @@ func (p *planning) workflow() {
 		}
 	}
 	p.Fit = api.PlanFit{Fits: true, Summary: "each of its tasks has room now"}
+	var warnings []string
+	tasks := map[string][]string{} // by warning: tasks are mostly alike
 	for _, name := range p.sent.TaskNames() {
 		part := p.sent.Part(name)
 		if part == nil {
@@ -28,12 +34,21 @@ func (p *planning) workflow() {
 		}
 		of := Of(p.state, p.observed, part, nil)
 		for _, warning := range of.Warnings {
-			p.warning("%s: %s", name, warning)
+			if tasks[warning] = append(tasks[warning], name); len(tasks[warning]) == 1 {
+				warnings = append(warnings, warning)
+			}
 		}
 		if p.Fit.Fits && of.Fit.Summary != "" && !of.Fit.Fits {
 			p.Fit = of.Fit
 			p.Fit.Summary = fmt.Sprintf("%s: %s", name, of.Fit.Summary)
 		}
+	}
+	for _, warning := range warnings {
+		names := tasks[warning]
+		if more := len(names) - tasksNamed; more > 0 {
+			names = append(names[:tasksNamed], fmt.Sprintf("and %d more", more))
+		}
+		p.warning("%s: %s", strings.Join(names, ", "), warning)
 	}
 	if p.paused() {
 		p.warning("the job is paused: nothing starts until it is resumed")
