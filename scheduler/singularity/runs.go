@@ -2,9 +2,8 @@ package singularity
 
 import (
 	"cmp"
-	"maps"
+	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -94,32 +93,38 @@ func (c *call) runHistory() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := c.runIDs(j)
+	none := refuse(http.StatusNotFound, "Couldn't find a task of %s for run %s", c.arg("request"), c.arg("run"))
+	r, err := c.findRun(j, c.arg("run"))
+	if err != nil {
+		return nil, err
+	} else if r == nil || r.Task == "" {
+		return nil, none
+	}
+	t, err := c.Task(c.Context(), r.Task)
+	if err != nil {
+		return nil, err
+	} else if t.LaunchedAt == nil {
+		return nil, none
+	}
+	of, err := c.idsOf(j.Job)
 	if err != nil {
 		return nil, err
 	}
-	for _, run := range slices.Backward(slices.Sorted(maps.Keys(chosen))) { // the newest first
-		if chosen[run] != c.arg("run") && run != c.arg("run") {
-			continue
-		}
-		r, err := c.Run(c.Context(), j.Job, run)
-		if err != nil {
-			return nil, err
-		}
-		if r.Task == "" {
-			break
-		}
-		t, err := c.Task(c.Context(), r.Task)
-		if err != nil {
-			return nil, err
-		}
-		if t.LaunchedAt == nil {
-			break
-		}
-		of, err := c.idsOf(j.Job)
-		return of.entry(c.arg("request"), t, chosen), err
+	return of.entry(c.arg("request"), t, map[string]string{r.ID: cmp.Or(r.Group, r.ID)}), nil
+}
+
+// findRun returns the newest run with an ID that a client chose, or the one with that ID of Perigee. It returns nil if there is none.
+func (c *call) findRun(j *api.Job, id string) (*api.Run, error) {
+	for r, err := range client.All(func(cursor string) (*api.Page[api.Run], error) {
+		return c.RunsAndPast(c.Context(), j.Job, client.RunFilter{Group: id, Limit: 1, Cursor: cursor}, j.CreatedAt)
+	}) {
+		return &r, err
 	}
-	return nil, refuse(http.StatusNotFound, "Couldn't find a task of %s for run %s", c.arg("request"), c.arg("run"))
+	r, err := c.Run(c.Context(), j.Job, id)
+	if p := (*api.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
+		return nil, nil
+	}
+	return r, err
 }
 
 // runTask returns the ID of a run's task.
