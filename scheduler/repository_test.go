@@ -177,3 +177,18 @@ func TestRepositories_WorkflowsWithTheirJobs(t *testing.T) {
 	require.Equal(t, api.RepositoryFailing, is.State)
 	require.Contains(t, is.Problems[0], "a.yaml:1: shop/prod/report: tasks.load.run: ")
 }
+
+// The jobs of a repository are in one record. If that outgrew the journal's entries, each check would end the leadership.
+func TestRepositories_WithNamesThatAreTooLong(t *testing.T) {
+	t.Parallel()
+	s, r := beginLasting(t, 0, 0), gittest.New(t)
+	jobs := make([]string, 400)
+	for i := range jobs {
+		jobs[i] = serviceFile(fmt.Sprint("shop/prod/a", i), "1")
+	}
+	r.Commit("Begin", map[string]string{strings.Repeat(strings.Repeat("d", 199)+"/", 4) + "a.yaml": strings.Join(jobs, "---\n")})
+	p := s.start(following(t, "shop: {url: '"+r.URL()+"', every: 24h, teams: [shop]}\n"))
+	checked := p.checks("shop")
+	require.Equal(t, api.RepositoryFailing, checked.State)
+	require.Contains(t, checked.Problems[0], "256 KiB are allowed: follow its directories separately")
+}

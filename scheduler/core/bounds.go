@@ -24,6 +24,8 @@ const (
 	maxFailures = 40_000
 	// maxGroup limits the total size of the specs in a deploy group, in bytes.
 	maxGroup = 320 << 10
+	// maxRepository limits the record of a Git repository, in bytes.
+	maxRepository = 490 << 10
 )
 
 // validText returns a text from outside as valid UTF-8 of limited length.

@@ -18,8 +18,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// maxJobs is the maximum number of jobs in a repository: they are in one record.
-const maxJobs = 2_000
+// The jobs of a repository are in one record, which limits their number, and the bytes of their names and those of their files.
+const maxJobs, maxNames = 2_000, 256 << 10
 
 // change has the jobs of one file that a commit changes, in order.
 type change struct {
@@ -130,6 +130,14 @@ func (f *follower) changes(now *record.Repository, commit *record.Commit, files 
 		if v.Job(name) != nil {
 			all = append(all, &record.RepositoryJob{Job: name, File: old.File, Commit: old.Commit, Deploy: old.Deploy, Group: old.Group, Gone: true})
 		}
+	}
+	names := 0
+	for _, j := range all {
+		names += len(j.Job) + len(j.File)
+	}
+	if names > maxNames {
+		return nil, nil, fmt.Errorf("the names of the jobs and their files have %d KiB together, with those of jobs that are no longer in the repository but still exist, and %d KiB are allowed: follow its directories separately",
+			names>>10, maxNames>>10)
 	}
 	slices.SortFunc(all, func(a, b *record.RepositoryJob) int { return strings.Compare(a.Job, b.Job) })
 	return changes, all, nil
