@@ -12,7 +12,7 @@ type Queue struct {
 	Machine Resources `json:"machine"`        // size of the machine that was asked about
 	Like    string    `json:"like,omitempty"` // host name of the agent whose attributes it has; absent for the one that joined last
 	Within  Duration  `json:"within"`         // time in which the queue is to be empty
-	// How many of the tasks wait for a time: after many were lost at once, they are replaced slowly.
+	// How many of the tasks wait for a time: after a failure, or because many were lost at once and are replaced slowly.
 	Delayed     int `json:"delayed,omitempty"`
 	Unreachable int `json:"unreachable,omitempty"` // how many tasks are on agents that do not answer, and may return
 	// What waits by job and by what one task needs, most tasks first; at most 100.

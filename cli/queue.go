@@ -54,7 +54,7 @@ func printQueue(o *output, q *api.Queue) {
 	}
 	o.printf("%s for up to %s. %s\n", waitFor(q.Tasks), q.Oldest, machinesFor(q))
 	if q.Delayed > 0 {
-		o.printf("%d of them are replaced slowly, because many tasks were lost at once.\n", q.Delayed)
+		o.printf("%d of them %s only after a delay: after a failure, or because many tasks were lost at once.\n", q.Delayed, verb(q.Delayed, "start"))
 	}
 	if q.Unreachable > 0 {
 		o.printf("%s on agents that do not answer may return.\n", plural(q.Unreachable, "task"))
