@@ -82,6 +82,8 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 	require.Regexp(t, `list +succeeded.*\ncount +succeeded.*\ncheck +failed`, w.must("workflow", "show", job))
 	require.Regexp(t, failed+` .* check +list count\n`, w.must("workflow", "rerun", job+"/"+failed, "--plan"))
 
+	require.Contains(t, w.must("workflow", "mark", job+"/"+failed, "count"), "count had succeeded already")
+
 	for wanted := 988; wanted <= 1000; wanted++ {
 		deploy(wanted)
 	}

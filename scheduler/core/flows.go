@@ -3,7 +3,6 @@ package core
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
@@ -229,8 +228,8 @@ func (fs *flows) endFlow(w *run) {
 		state, reason = runCancelled, w.rec.Reason
 	case len(failed) > 0:
 		state, reason = runFailed, failed[0].name+" "+failed[0].why()
-		if n := len(failed) - 1; n > 0 {
-			reason = fmt.Sprintf("%s; so did %s", reason, strings.Join(namesOfSteps(failed[1:]), ", "))
+		if len(failed) > 1 {
+			reason += "; so did " + namesOfSteps(failed[1:])
 		}
 	}
 	for _, s := range w.flow.steps {

@@ -184,12 +184,16 @@ func (f *runFlow) failed() (all []*step) {
 	return all
 }
 
-func namesOfSteps(steps []*step) []string {
-	names := make([]string, len(steps))
-	for i, s := range steps {
-		names[i] = s.name
+// namesOfSteps lists steps in a reason, which people read in a message: at most ten by name.
+func namesOfSteps(steps []*step) string {
+	names := make([]string, min(len(steps), 10))
+	for i := range names {
+		names[i] = steps[i].name
 	}
-	return names
+	if more := len(steps) - len(names); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
+	}
+	return strings.Join(names, ", ")
 }
 
 // sources returns what the parameters of the run's tasks can come from.

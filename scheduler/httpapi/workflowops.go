@@ -127,6 +127,11 @@ func (s workflowHandlers) succeed(ctx context.Context, in *succeedInput, b *api.
 	if w := s.Scheduler.View().Run(in.key(), in.Run); w != nil && !w.State.Terminal() {
 		return s.do(ctx, core.SettleTask{Job: in.key(), Run: in.Run, Task: in.Task, Values: b.Values})
 	}
+	if _, tasks, err := s.flowReader(s.Scheduler.View(), in.key()).run(ctx, in.Run); err != nil {
+		return nil, err
+	} else if slices.ContainsFunc(tasks, func(t *flow.Task) bool { return t.Name == in.Task && t.State == flow.Succeeded }) {
+		return reply(api.Written{Job: in.key(), Runs: []string{in.Run}}), nil // as for a run that has not ended
+	}
 	again, err := s.continuing(ctx, in.JobPath, "path.run", in.Run, nil)
 	if err != nil {
 		return nil, err
