@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
@@ -9,7 +10,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
@@ -103,4 +106,33 @@ func startSingularity(t *testing.T) *world {
 		require.NoError(t, s.End(ctx, syscall.SIGTERM))
 	})
 	return see(t, s.url)
+}
+
+// The live state has only the last deploys of a job. Scripts know earlier ones by their IDs, also in those of tasks.
+func TestSingularity_KnowsDeploysInHistory(t *testing.T) {
+	t.Parallel()
+	w := startSingularity(t)
+	ask := func(method, path, body string, status int, fields ...[2]string) {
+		t.Helper()
+		r := &recorded{method: method, path: path, body: body, status: status, fields: fields}
+		require.EventuallyWithT(t, func(c *assert.CollectT) { assert.Empty(c, r.ask(w, nil)) }, patience, 100*time.Millisecond, path)
+	}
+	deploy := func(n, status int) {
+		t.Helper()
+		ask("POST", "/deploys", fmt.Sprintf(`{"deploy": {"requestId": "Sum", "id": "build.%d", "command": "echo %[1]d", "resources": {"cpus": 0.1, "memoryMb": 32}}}`, n), status)
+	}
+	ask("POST", "/requests", `{"id": "Sum", "requestType": "ON_DEMAND"}`, http.StatusOK)
+	deploy(1, http.StatusOK)
+	ask("POST", "/requests/request/Sum/run", `{"runId": "first"}`, http.StatusOK)
+	ask("GET", "/history/request/Sum/run/first", "", http.StatusOK, [2]string{"lastTaskState", `"TASK_FINISHED"`})
+	for n := 2; n < 100; n++ {
+		deploy(n, http.StatusOK)
+	}
+	w.await("singularity/prod/sum", "the first deploy is only in history", func() bool {
+		d, err := w.Deploy(w.ctx, "singularity/prod/sum", 2)
+		return err == nil && d.Archived
+	})
+	ask("GET", "/history/request/Sum/deploy/build.1", "", http.StatusOK, [2]string{"deploy.command", `"echo 1"`})
+	ask("GET", "/history/request/Sum/run/first", "", http.StatusOK, [2]string{"taskId.deployId", `"build.1"`})
+	deploy(1, http.StatusBadRequest)
 }

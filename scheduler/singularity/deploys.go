@@ -54,7 +54,7 @@ func (c *call) deploy() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if earlier, err := c.findDeploy(j.Job, d.ID); err == nil && isChosen(earlier) {
+	if earlier, err := c.findDeploy(j, d.ID); err == nil && isChosen(earlier) {
 		return nil, refuse(http.StatusBadRequest, "%s already has a deploy %s: choose another id", d.RequestID, d.ID)
 	}
 	spec := *j.Spec
@@ -149,7 +149,7 @@ func (c *call) deployHistory() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := c.findDeploy(j.Job, c.arg("deploy"))
+	d, err := c.findDeploy(j, c.arg("deploy"))
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +166,7 @@ func (c *call) deployHistories() (any, error) {
 		return nil, err
 	}
 	out := []*deployRecord{}
-	err = c.deploys(j.Job, func(d *api.Deploy) bool {
+	err = c.deploys(j, func(d *api.Deploy) bool {
 		if isChosen(d) && d.Kind == api.DeployOfSpec {
 			out = append(out, recordOf(c.arg("request"), d))
 		}
@@ -215,7 +215,7 @@ func (c *call) cancelDeploy() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := c.findDeploy(j.Job, c.arg("deploy"))
+	d, err := c.findDeploy(j, c.arg("deploy"))
 	if err != nil {
 		return nil, err
 	}

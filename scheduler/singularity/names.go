@@ -43,56 +43,75 @@ func idOf(d *api.Deploy) string {
 	return number(d.Number)
 }
 
-// deploys yields a job's deploys, newest first, until f returns false.
-func (c *call) deploys(job string, f func(*api.Deploy) bool) error {
-	for cursor := ""; ; {
-		page, err := c.Deploys(c.Context(), job, 0, cursor)
-		if err != nil {
-			return err
-		}
-		for i := range page.Items {
-			if !f(&page.Items[i]) {
-				return nil
-			}
-		}
-		if cursor = page.Next; cursor == "" {
-			return nil
+// liveDeploys yields a job's deploys in the live state, newest first, until f returns false. It reports whether f wants more.
+func (c *call) liveDeploys(job string, f func(*api.Deploy) bool) (more bool, err error) {
+	for d, err := range client.All(func(cursor string) (*api.Page[api.Deploy], error) { return c.Deploys(c.Context(), job, 0, cursor) }) {
+		if err != nil || !f(&d) {
+			return false, err
 		}
 	}
+	return true, nil
+}
+
+// pastDeploys is how many deploys of a job are looked for in history.
+const pastDeploys = 1000
+
+// deploys is like liveDeploys, and goes on with those in history: the live state has only the last few.
+func (c *call) deploys(j *api.Job, f func(*api.Deploy) bool) error {
+	if more, err := c.liveDeploys(j.Job, f); !more {
+		return err
+	}
+	if past, err := c.PastDeploys(c.Context(), api.HistoryFilter{Job: j.Job, From: j.CreatedAt, Limit: pastDeploys}); err == nil { // there may be no history
+		for i := range past.Items {
+			if d := &past.Items[i]; d.Archived && !f(d) {
+				break
+			}
+		}
+	}
+	return nil
 }
 
 // isChosen reports whether a client chose the ID of a deploy.
 func isChosen(d *api.Deploy) bool { return d.Links[deployLink] != "" }
 
 // findDeploy returns a deploy by its ID. IDs that clients choose may look like the numbers of other deploys.
-func (c *call) findDeploy(job, id string) (found *api.Deploy, err error) {
-	err = c.deploys(job, func(d *api.Deploy) bool {
+func (c *call) findDeploy(j *api.Job, id string) (found *api.Deploy, err error) {
+	err = c.deploys(j, func(d *api.Deploy) bool {
 		if idOf(d) == id && (found == nil || isChosen(d)) {
 			found = d
 		}
 		return found == nil || !isChosen(found)
 	})
 	if err == nil && found == nil {
-		err = refuse(http.StatusNotFound, "Couldn't find deploy %s of %s", id, job)
+		err = refuse(http.StatusNotFound, "Couldn't find deploy %s of %s", id, j.Job)
 	}
 	return found, err
 }
 
-// ids has the IDs of deploys by their numbers. Bounces and rollbacks, which Singularity does not count as deploys, have that of
+// ids returns the ID of a job's deploy with a number. Bounces and rollbacks, which Singularity does not count as deploys, have that of
 // the one whose spec they use.
-type ids map[uint32]string
+type ids func(deploy uint32) string
 
 func (c *call) idsOf(job string) (ids, error) {
-	all, of := ids{}, map[uint32]uint32{}
-	err := c.deploys(job, func(d *api.Deploy) bool {
-		all[d.Number], of[d.Number] = idOf(d), d.Of
+	known := map[uint32]*api.Deploy{} // nil for those that are no longer kept
+	_, err := c.liveDeploys(job, func(d *api.Deploy) bool {
+		known[d.Number] = d
 		return true
 	})
-	for n := range all {
-		for from := n; of[from] != 0 && all[of[from]] != ""; {
-			from = of[from]
-			all[n] = all[from]
+	find := func(n uint32) *api.Deploy {
+		if _, asked := known[n]; !asked {
+			known[n], _ = c.Deploy(c.Context(), job, n) // from history, if there is one
 		}
+		return known[n]
 	}
-	return all, err
+	return func(n uint32) string {
+		d := find(n)
+		if d == nil {
+			return number(n)
+		}
+		for d.Of != 0 && find(d.Of) != nil {
+			d = find(d.Of)
+		}
+		return idOf(d)
+	}, err
 }

@@ -2,7 +2,6 @@ package singularity
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -121,7 +120,7 @@ func (c *call) findRun(j *api.Job, id string) (*api.Run, error) {
 		return &r, err
 	}
 	r, err := c.Run(c.Context(), j.Job, id)
-	if p := (*api.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
+	if has(err, http.StatusNotFound) {
 		return nil, nil
 	}
 	return r, err

@@ -1,7 +1,6 @@
 package singularity
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -27,13 +26,10 @@ func underscored(s string) string { return strings.ReplaceAll(s, "-", "_") }
 
 func (of ids) task(request string, t *api.Task) *taskID {
 	host, rack := underscored(t.Host), underscored(t.ID)
-	id := &taskID{Request: request, Deploy: of.of(t), Started: t.CreatedAt.UnixMilli(), Instance: instanceOf(t), Host: host, OldHost: host, Rack: rack, OldRack: rack}
+	id := &taskID{Request: request, Deploy: of(t.Deploy), Started: t.CreatedAt.UnixMilli(), Instance: instanceOf(t), Host: host, OldHost: host, Rack: rack, OldRack: rack}
 	id.ID = fmt.Sprintf("%s-%s-%d-%d-%s-%s", id.Request, id.Deploy, id.Started, id.Instance, id.Host, id.Rack)
 	return id
 }
-
-// of returns the ID of a task's deploy.
-func (of ids) of(t *api.Task) string { return cmp.Or(of[t.Deploy], number(t.Deploy)) }
 
 // instanceOf returns the number of a task's instance, from 1.
 func instanceOf(t *api.Task) int {
@@ -64,7 +60,7 @@ type pendingTaskID struct {
 }
 
 func (of ids) pending(request string, t *api.Task) *pendingTaskID {
-	id := &pendingTaskID{Request: request, Deploy: of.of(t), Next: t.CreatedAt.UnixMilli(), Instance: instanceOf(t), Type: "IMMEDIATE", Created: t.CreatedAt.UnixMilli()}
+	id := &pendingTaskID{Request: request, Deploy: of(t.Deploy), Next: t.CreatedAt.UnixMilli(), Instance: instanceOf(t), Type: "IMMEDIATE", Created: t.CreatedAt.UnixMilli()}
 	if t.NotBefore != nil {
 		id.Next = t.NotBefore.UnixMilli()
 	}

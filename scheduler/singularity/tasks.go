@@ -204,7 +204,7 @@ func (c *call) task() (t *api.Task, r *from.Request, of ids, err error) {
 	}
 	j, err := c.Job(c.Context(), t.Job)
 	if err != nil || j.Spec.Labels[from.RequestLabel] == "" {
-		return t, &from.Request{ID: t.Job}, nil, nil //nolint:nilerr // the job was removed, or is no request
+		return t, &from.Request{ID: t.Job}, number, nil //nolint:nilerr // the job was removed, or is no request
 	}
 	of, err = c.idsOf(t.Job)
 	return t, requestOf(j), of, err
