@@ -115,6 +115,10 @@ func TestSingularity_KnowsDeploysInHistory(t *testing.T) {
 	ask := func(method, path, body string, status int, fields ...[2]string) {
 		t.Helper()
 		r := &recorded{method: method, path: path, body: body, status: status, fields: fields}
+		if method == "POST" {
+			require.Empty(t, r.ask(w, nil), path)
+			return
+		}
 		require.EventuallyWithT(t, func(c *assert.CollectT) { assert.Empty(c, r.ask(w, nil)) }, patience, 100*time.Millisecond, path)
 	}
 	deploy := func(n, status int) {
