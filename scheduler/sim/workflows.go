@@ -23,9 +23,9 @@ type flowJob struct {
 const feed = "data/prod/cron-feed"
 
 var flowJobs = []flowJob{
-	{name: "team/prod/flow-0"},
-	{name: "team/prod/flow-1", schedule: "*/5 * * * *", after: []api.Hook{{Job: feed}}},
-	{name: "team/prod/flow-2", schedule: "*/10 * * * *", after: []api.Hook{{Job: "data/prod/flow-3"}, {Job: feed, Interval: api.IntervalLatest}}},
+	{name: "team/devel/flow-0"},
+	{name: "team/devel/flow-1", schedule: "*/5 * * * *", after: []api.Hook{{Job: feed}}},
+	{name: "team/devel/flow-2", schedule: "*/10 * * * *", after: []api.Hook{{Job: "data/prod/flow-3"}, {Job: feed, Interval: api.IntervalLatest}}},
 	{name: "data/prod/flow-3", schedule: "*/4 * * * *"},
 }
 
