@@ -164,10 +164,10 @@ func (c *checks) preempted(t *record.Task) {
 		c.w.sees("run preempted")
 	}
 	by, _, _ := strings.Cut(strings.TrimPrefix(t.StopReason, "preempted by "), ",")
-	if !strings.HasPrefix(by, "team/prod/") {
+	if !strings.Contains(by, "/prod/") {
 		c.fail("only production preempts: %s was %s", t.Id, t.StopReason)
 	}
-	if !strings.HasPrefix(t.Job, "team/prod/") {
+	if !strings.Contains(t.Job, "/prod/") {
 		return
 	}
 	outranks := func(o *record.Task) bool { return strings.HasPrefix(by, o.Job+"/") && o.Priority > t.Priority }
