@@ -124,11 +124,11 @@ tasks:
 	var said string
 	w.await(job, "both tasks wait", func() bool {
 		said = w.must("explain", job)
-		return strings.Contains(said, "flaky running: attempt 2 starts at") && strings.Contains(said, "nowhere running: waits for an agent: fits on none")
+		return strings.Contains(said, "flaky running: attempt 2 starts at") && strings.Contains(said, "nowhere running: waits for an agent: fits on none") &&
+			strings.Contains(said, "--nowhere is waiting.\n1 task of deploy 1 waits: fits on none") // each is read at a moment of its own
 	})
 	require.Contains(t, said, job+" is running.\n")
 	require.Regexp(t, `--flaky/\S+ keeps failing: it restarts in (1h|5\dm).*, as attempt 2.\n.*no database`, said)
-	require.Regexp(t, `--nowhere is waiting.\n1 task of deploy 1 waits: fits on none`, said)
 	require.Regexp(t, `stuck +workflow +running +1 run active`, w.must("jobs", job))
 	w.must("cancel", job+"/"+regexp.MustCompile(`Run (\S+) is active`).FindStringSubmatch(said)[1])
 	w.await(job, "it is idle", func() bool { return w.jobNow(job).State == "idle" })
