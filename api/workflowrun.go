@@ -9,6 +9,14 @@ type WorkflowRun struct {
 	Tasks []TaskProgress `json:"tasks"`
 }
 
+// DueAt returns the start of the run's interval, or else when somebody started it. Grids have their runs in this order.
+func (r *WorkflowRun) DueAt() time.Time {
+	if r.Interval != nil {
+		return r.Interval.Start
+	}
+	return r.CreatedAt
+}
+
 // TaskProgress is how far a task of a workflow is in one of its runs.
 type TaskProgress struct {
 	Name  string   `json:"name"`            // name of the task

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -65,7 +64,7 @@ func printGrid(o *output, job string, runs []api.WorkflowRun) {
 	}
 	slices.Reverse(runs)
 	slices.SortStableFunc(runs, func(a, b api.WorkflowRun) int {
-		return cmp.Or(dueAt(&a).Compare(dueAt(&b)), a.CreatedAt.Compare(b.CreatedAt))
+		return cmp.Or(a.DueAt().Compare(b.DueAt()), a.CreatedAt.Compare(b.CreatedAt))
 	})
 	header, whole := []string{"TASK"}, []string{"whole run"}
 	for i := range runs {
@@ -83,15 +82,7 @@ func printGrid(o *output, job string, runs []api.WorkflowRun) {
 	t.print()
 }
 
-// dueAt returns the start of a run's interval, or else when somebody started it.
-func dueAt(r *api.WorkflowRun) time.Time {
-	if r.Interval != nil {
-		return r.Interval.Start
-	}
-	return r.CreatedAt
-}
-
 // columnName returns the date that a run covers, or when it began.
 func columnName(o *output, r *api.WorkflowRun) string {
-	return strings.TrimSuffix(dueAt(r).In(o.now().Location()).Format("01-02 15:04"), " 00:00")
+	return strings.TrimSuffix(r.DueAt().In(o.now().Location()).Format("01-02 15:04"), " 00:00")
 }

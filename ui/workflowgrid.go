@@ -57,19 +57,11 @@ func (v *visit) flowGrid(spec *api.Spec) (*flowGrid, error) {
 	}
 	runs := page.Items
 	slices.SortStableFunc(runs, func(a, b api.WorkflowRun) int {
-		return cmp.Or(dueAt(&a.Run).Compare(dueAt(&b.Run)), a.CreatedAt.Compare(b.CreatedAt))
+		return cmp.Or(a.DueAt().Compare(b.DueAt()), a.CreatedAt.Compare(b.CreatedAt))
 	})
 	g := &flowGrid{Runs: flowColumns(runs, zoneOf(spec), v.ui.Now())}
 	g.addRows(runs)
 	return g, nil
-}
-
-// dueAt returns the start of a run's interval, or else when somebody started it.
-func dueAt(r *api.Run) time.Time {
-	if r.Interval != nil {
-		return r.Interval.Start
-	}
-	return r.CreatedAt
 }
 
 // tallest is the height of the bar of the run that took longest.
@@ -83,7 +75,7 @@ func flowColumns(runs []api.WorkflowRun, zone *time.Location, now time.Time) []f
 	day, daily := "", true
 	for i := range runs {
 		r := &runs[i]
-		at := dueAt(&r.Run).In(zone)
+		at := r.DueAt().In(zone)
 		if r.Interval == nil || r.Interval.End.Sub(r.Interval.Start) < 20*time.Hour {
 			daily = false
 		}
