@@ -74,6 +74,12 @@ func (s *common) continuing(ctx context.Context, job JobPath, at, id string, fro
 	if err != nil {
 		return nil, err
 	}
+	return continuationOf(at, w, tasks, from)
+}
+
+// continuationOf is continuing for a run that has been read.
+func continuationOf(at string, w *record.Run, tasks []*flow.Task, from []string) (*continuation, error) {
+	id := w.Id
 	if !w.State.Terminal() {
 		return nil, wrongInput(at, id, "has not ended yet: cancel it first, or wait for its end")
 	}
@@ -127,12 +133,14 @@ func (s workflowHandlers) succeed(ctx context.Context, in *succeedInput, b *api.
 	if w := s.Scheduler.View().Run(in.key(), in.Run); w != nil && !w.State.Terminal() {
 		return s.do(ctx, core.SettleTask{Job: in.key(), Run: in.Run, Task: in.Task, Values: b.Values})
 	}
-	if _, tasks, err := s.flowReader(s.Scheduler.View(), in.key()).run(ctx, in.Run); err != nil {
+	w, tasks, err := s.flowReader(s.Scheduler.View(), in.key()).run(ctx, in.Run)
+	if err != nil {
 		return nil, err
-	} else if slices.ContainsFunc(tasks, func(t *flow.Task) bool { return t.Name == in.Task && t.State == flow.Succeeded }) {
+	}
+	if slices.ContainsFunc(tasks, func(t *flow.Task) bool { return t.Name == in.Task && t.State == flow.Succeeded }) {
 		return reply(api.Written{Job: in.key(), Runs: []string{in.Run}}), nil // as for a run that has not ended
 	}
-	again, err := s.continuing(ctx, in.JobPath, "path.run", in.Run, nil)
+	again, err := continuationOf("path.run", w, tasks, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -18,13 +18,12 @@ import (
 // tasks each leave the live state at a time of their own, so any of them may be only in history.
 type flowReader struct {
 	*common
-	v           *engine.View
-	job         string
-	definitions map[uint32]*record.Deploy // by number; nil for those that are no longer kept
+	v   *engine.View
+	job string
 }
 
 func (s *common) flowReader(v *engine.View, job string) *flowReader {
-	return &flowReader{common: s, v: v, job: job, definitions: map[uint32]*record.Deploy{}}
+	return &flowReader{common: s, v: v, job: job}
 }
 
 // run returns a run with its tasks. These are nil if they are no longer known.
@@ -97,15 +96,16 @@ func (f *flowReader) addPast(ctx context.Context, out *api.Page[*record.Run], cu
 // history fails, it returns that error, with the runs that need nothing from there.
 func (f *flowReader) tasks(ctx context.Context, all []*record.Run) (found map[string][]*flow.Task, err error) {
 	specs := map[string]*api.Spec{}
+	definitions := map[uint32]*record.Deploy{} // by number; nil for those that are no longer kept
 	for _, w := range all {
-		if _, known := f.definitions[w.Deploy]; !known {
-			f.definitions[w.Deploy] = f.v.Deploy(f.job, w.Deploy)
-			if f.definitions[w.Deploy] == nil && f.History != nil && err == nil {
-				f.definitions[w.Deploy], err = f.History.FindDeploy(ctx, f.job, w.Deploy)
+		if _, known := definitions[w.Deploy]; !known {
+			definitions[w.Deploy] = f.v.Deploy(f.job, w.Deploy)
+			if definitions[w.Deploy] == nil && f.History != nil && err == nil {
+				definitions[w.Deploy], err = f.History.FindDeploy(ctx, f.job, w.Deploy)
 			}
 		}
 		// A deploy that began after the run's end belongs to a new job with the same name.
-		if d := f.definitions[w.Deploy]; len(d.GetSpec()) > 0 && (!w.State.Terminal() || d.CreatedAt <= w.EndedAt) {
+		if d := definitions[w.Deploy]; len(d.GetSpec()) > 0 && (!w.State.Terminal() || d.CreatedAt <= w.EndedAt) {
 			if p := f.specs.Of(d); p != nil {
 				specs[w.Id] = &p.Spec
 			}
