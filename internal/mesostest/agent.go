@@ -1,0 +1,145 @@
+package mesostest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// AgentOptions configure an agent.
+type AgentOptions struct {
+	// Resources default to "cpus:8;mem:8192;disk:20480". Unless they name ports, the agent gets 100 that are claimed for it.
+	Resources  string
+	Attributes string // such as "rack:r1;zone:z1"
+	// Images lets the agent run container images and mount volumes, and limits its containers with cgroups. Otherwise it has
+	// the POSIX launcher and isolators.
+	Images bool
+	Flags  []string
+}
+
+// Agent is an agent of a cluster.
+type Agent struct {
+	*daemon
+	cgroups cgroups
+}
+
+func (c *Cluster) newAgent(n int, opts AgentOptions) (*Agent, error) {
+	d, err := c.newDaemon(fmt.Sprintf("agent%d", n), c.programs.agent, fmt.Sprintf("127.0.0.%d", n))
+	if err != nil {
+		return nil, err
+	}
+	a := &Agent{daemon: d, cgroups: newCgroups()}
+	resources := cmp.Or(opts.Resources, "cpus:8;mem:8192;disk:20480")
+	if !strings.Contains(resources, "ports") {
+		ports, err := c.claim(100)
+		if err != nil {
+			return nil, err
+		}
+		resources += fmt.Sprintf(";ports:[%d-%d]", ports.First, ports.Last)
+	}
+	a.setFlags("--master="+c.Detector(), "--resources="+resources, "--containerizers=mesos", "--cgroups_root="+a.cgroups.root(),
+		"--runtime_dir="+a.runtimeDir(), "--fetcher_cache_dir="+filepath.Join(a.dir, "fetch"), "--docker_store_dir="+filepath.Join(a.dir, "store"),
+		"--systemd_enable_support=false", "--registration_backoff_factor=100ms", "--launcher=posix", "--isolation=posix/cpu,posix/mem")
+	if opts.Attributes != "" {
+		a.setFlags("--attributes=" + opts.Attributes)
+	}
+	if opts.Images {
+		a.setFlags("--launcher=linux", "--image_providers=docker",
+			"--isolation=filesystem/linux,docker/runtime,volume/host_path,volume/sandbox_path,cgroups/cpu,cgroups/mem")
+	}
+	if c.programs.launcherDir != "" {
+		a.setFlags("--launcher_dir=" + c.programs.launcherDir)
+	}
+	a.setFlags(c.opts.AgentFlags...)
+	a.setFlags(opts.Flags...)
+	return a, nil
+}
+
+// Address returns the agent's host:port.
+func (a *Agent) Address() string { return a.address }
+
+// Hostname returns the agent's --hostname.
+func (a *Agent) Hostname() string { return a.hostname }
+
+func (a *Agent) runtimeDir() string { return filepath.Join(a.dir, "run") }
+
+// Kill kills the agent with SIGKILL. Its executors keep running.
+func (a *Agent) Kill() error { return a.kill() }
+
+// Start starts the agent with its address and work directory, unless it runs. It waits until the agent listens, or has exited,
+// as one does that was marked gone.
+func (a *Agent) Start() error {
+	if err := a.spawn(); err != nil {
+		return err
+	}
+	return poll(a.name+" to listen", func() bool {
+		conn, err := net.DialTimeout("tcp", a.address, time.Second)
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil || !a.isRunning()
+	})
+}
+
+func (a *Agent) spawn() error {
+	if a.isRunning() {
+		return nil
+	}
+	if err := a.start(); err != nil {
+		return err
+	}
+	return a.cgroups.add(a.process.Pid)
+}
+
+// AwaitRegistered waits until the agent has registered or reregistered since it was last started.
+func (a *Agent) AwaitRegistered() error {
+	return a.await("register", func() bool { return a.hasLogged("egistered with master ") })
+}
+
+// AwaitExit waits until the agent has exited by itself, as it does when its machine's maintenance starts.
+func (a *Agent) AwaitExit() error {
+	return poll(a.name+" to exit", func() bool { return !a.isRunning() })
+}
+
+// Replace kills the agent, and starts one in its place that does not know its predecessor and gets a new ID.
+func (a *Agent) Replace() error {
+	if err := a.Kill(); err != nil {
+		return err
+	}
+	if err := os.Remove(filepath.Join(a.workDir(), "meta/slaves/latest")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return a.Start()
+}
+
+// Reboot does to the agent what a restart of its machine does: it kills the agent and all that it has started, empties the
+// runtime directory, and starts the agent with another boot ID.
+func (a *Agent) Reboot() error {
+	if err := a.powerOff(); err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(a.workDir(), "meta/boot_id"), []byte("before-the-reboot"), 0o600); err != nil {
+		return err
+	}
+	return a.Start()
+}
+
+func (a *Agent) powerOff() error {
+	if err := errors.Join(a.Kill(), a.cgroups.destroy()); err != nil {
+		return err
+	}
+	// The sockets of sessions are in /tmp. The runtime directory has their paths.
+	files, err := filepath.Glob(filepath.Join(a.runtimeDir(), "containers/*/containers/*/io_switchboard/socket"))
+	for _, file := range files {
+		if socket, err := os.ReadFile(file); err == nil {
+			_ = os.Remove(string(socket)) // gone if the session has ended
+		}
+	}
+	return errors.Join(err, os.RemoveAll(a.runtimeDir()))
+}
