@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // TestOtherSystems checks that the command line compiles for macOS, and that it is only a client there.
 func TestOtherSystems(t *testing.T) {
 	t.Parallel()
-	run := func(args ...string) string {
+	run := func(t *testing.T, args ...string) string {
 		c := exec.CommandContext(t.Context(), "go", args...)
 		c.Env = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0", "GOFLAGS=-trimpath") // as `make release` builds it
 		out, err := c.CombinedOutput()
@@ -20,12 +22,15 @@ func TestOtherSystems(t *testing.T) {
 		return string(out)
 	}
 	var servers []string
-	for _, name := range strings.Fields(run("list", "-deps", ".")) {
+	for _, name := range strings.Fields(run(t, "list", "-deps", ".")) {
 		dir, ours := strings.CutPrefix(name, module)
 		if ours && within(dir, "scheduler", "executor", "devcluster", "ui") && !within(dir, "scheduler/discovery") && dir != "scheduler/backup" {
 			servers = append(servers, dir)
 		}
 	}
 	require.Empty(t, servers, "the client for macOS contains parts of servers: import them in files named *_linux.go")
-	run("vet", ".")
+	t.Run("Compiles", func(t *testing.T) {
+		testtier.Require(t, testtier.All)
+		run(t, "vet", ".")
+	})
 }

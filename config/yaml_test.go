@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // simple converts a tree to lists, pairs and the text of scalars.
@@ -69,6 +70,7 @@ json.dump([read(t) for t in json.load(sys.stdin)], sys.stdout)
 // TestYAMLAsOthersReadIt compares with PyYAML. It includes texts whose meaning was changed by a typing
 // error, which both parsers must read alike.
 func TestYAMLAsOthersReadIt(t *testing.T) {
+	testtier.Require(t, testtier.Test)
 	t.Parallel()
 	if err := exec.Command("/usr/bin/python3", "-c", "import yaml").Run(); err != nil {
 		t.Skip("PyYAML is not installed: apt-get install python3-yaml")

@@ -2,12 +2,14 @@ package e2e
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/registrytest"
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // kind is a kind of task: its program is a PEX file on the agent, or in a container image.
@@ -71,19 +73,24 @@ var lives = []test{
 	{"OutputsOutliveTheTask", outputsOutliveTheTask},
 }
 
+// alsoInImages names the lives that every tier repeats in a container image. The tier All repeats all of them.
+var alsoInImages = []string{"ServiceDeployedFromFile", "SidecarsAndHooks"}
+
 // test is a test in a table.
 type test struct {
 	name string
 	of   func(*world)
 }
 
+func (test test) run(t *testing.T, as kind) {
+	w := begin(t)
+	w.kind = as
+	test.of(w)
+}
+
 func live(t *testing.T, as kind, tests []test) {
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			w := begin(t)
-			w.kind = as
-			test.of(w)
-		})
+		t.Run(test.name, func(t *testing.T) { test.run(t, as) })
 	}
 }
 
@@ -96,7 +103,14 @@ func TestTasks_InImages(t *testing.T) {
 	needsImages(t)
 	t.Parallel()
 	app := pushApp(registrytest.Start(t))
-	live(t, app, lives)
+	for _, test := range lives {
+		t.Run(test.name, func(t *testing.T) {
+			if !slices.Contains(alsoInImages, test.name) {
+				testtier.Require(t, testtier.All)
+			}
+			test.run(t, app)
+		})
+	}
 	live(t, app, inImages)
 }
 

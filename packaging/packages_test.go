@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/testtier"
 	"github.com/perigee-sched/perigee/packaging/machine"
 )
 
@@ -40,6 +41,7 @@ dpkg-deb -b -Znone "$1/package" "$1/older.deb"`, deb, dir)
 }
 
 func TestPackages(t *testing.T) {
+	testtier.Require(t, testtier.All)
 	if os.Geteuid() != 0 {
 		t.Skip("only root can install packages")
 	}

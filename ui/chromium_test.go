@@ -11,11 +11,14 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/go-jose/go-jose/v4"
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // chromium starts a browser that finds the site by its name.
 func (s *site) chromium() context.Context {
 	s.Helper()
+	testtier.Require(s, testtier.Test)
 	if _, err := exec.LookPath("chromium"); err != nil {
 		s.Skip("there is no chromium: install Debian's package chromium")
 	}

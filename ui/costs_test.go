@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/internal/testport"
+	"github.com/perigee-sched/perigee/internal/testtier"
 
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/ui"
@@ -162,6 +163,7 @@ func fill(path string) string {
 // Every operation and every form takes the worst bodies of the size that it allows. Nothing else uses
 // the scheduler, because the test measures its whole process.
 func TestCosts_AreBoundedByTheSizeOfTheRequest(t *testing.T) {
+	testtier.Require(t, testtier.Test)
 	at := alone(t)
 	var description struct {
 		Paths map[string]map[string]struct{ OperationID string }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/testtier"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 )
 
@@ -152,6 +153,7 @@ func served(job string, instances ...discovery.Instance) Service {
 
 func needHAProxy(t *testing.T) {
 	t.Helper()
+	testtier.Require(t, testtier.Test)
 	if _, err := os.Stat(haproxy); err != nil {
 		t.Skipf("there is no HAProxy (Debian's package haproxy): %v", err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/testtier"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 )
 
@@ -29,6 +30,7 @@ func lost(i discovery.Instance) discovery.Instance {
 // TestNginx checks that a real nginx accepts every generated file, even without servers, and reloads
 // without an error.
 func TestNginx(t *testing.T) {
+	testtier.Require(t, testtier.Test)
 	t.Parallel()
 	if _, err := os.Stat(nginx); err != nil {
 		t.Skipf("there is no nginx (Debian's package nginx-light): %v", err)
@@ -130,6 +132,7 @@ func TestTraefik_File(t *testing.T) {
 
 // TestPrometheus_File checks that a real Prometheus finds the targets in a file.
 func TestPrometheus_File(t *testing.T) {
+	testtier.Require(t, testtier.Test)
 	t.Parallel()
 	const promtool = "/usr/bin/promtool"
 	if _, err := os.Stat(promtool); err != nil {

@@ -14,6 +14,8 @@ import (
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 func targz(t *testing.T, headers ...tar.Header) []byte {
@@ -51,6 +53,7 @@ func regular(name string) tar.Header {
 }
 
 func TestArchives(t *testing.T) {
+	testtier.Require(t, testtier.Test)
 	t.Parallel()
 	dir := t.TempDir()
 	plain := tarball(t, regular("d/file"), tar.Header{Typeflag: tar.TypeReg, Name: "run", Mode: 0o4755})

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // Repository is a repository with the branch main.
@@ -23,6 +25,7 @@ type Repository struct {
 // New returns an empty repository.
 func New(t testing.TB) *Repository {
 	t.Helper()
+	testtier.Require(t, testtier.Test)
 	r := &Repository{t, t.TempDir()}
 	r.Git("init", "--quiet", "--initial-branch=main")
 	r.Git("config", "uploadpack.allowFilter", "true") // as large hosts do

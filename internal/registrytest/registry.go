@@ -23,6 +23,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 const program = "/usr/bin/docker-registry"
@@ -64,6 +66,7 @@ func WithLogin(r *Registry, dir string) string {
 // Start starts an empty registry. It skips the test if docker-registry is not installed.
 func Start(t testing.TB, options ...Option) *Registry {
 	t.Helper()
+	testtier.Require(t, testtier.Test)
 	if _, err := os.Stat(program); err != nil {
 		t.Skip("docker-registry is not installed: apt-get install docker-registry")
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/testport"
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // Key and Secret are the credentials of all servers, and Bucket is their only bucket.
@@ -35,6 +36,7 @@ type Server struct {
 // Start starts a server that ends with the test. It skips the test if there is no MinIO.
 func Start(t testing.TB) *Server {
 	t.Helper()
+	testtier.Require(t, testtier.Test)
 	s, err := Run(t.TempDir())
 	if errors.Is(err, errMissing) {
 		t.Skip(err)

@@ -23,6 +23,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/registrytest"
 	"github.com/perigee-sched/perigee/internal/testport"
+	"github.com/perigee-sched/perigee/internal/testtier"
 	"github.com/perigee-sched/perigee/scheduler/registry"
 )
 
@@ -133,6 +134,7 @@ func TestResolve_RefusesWhatAgentsCannotRun(t *testing.T) {
 
 // The commands in errors about manifests make images that can be deployed.
 func TestResolve_AdvisesWhatHelps(t *testing.T) {
+	testtier.Require(t, testtier.Test)
 	t.Parallel()
 	if _, err := exec.LookPath("skopeo"); err != nil {
 		t.Skip("skopeo is not installed: apt-get install skopeo")

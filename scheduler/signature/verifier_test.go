@@ -21,6 +21,7 @@ import (
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/registrytest"
 	"github.com/perigee-sched/perigee/internal/testport"
+	"github.com/perigee-sched/perigee/internal/testtier"
 	"github.com/perigee-sched/perigee/scheduler/registry"
 	"github.com/perigee-sched/perigee/scheduler/signature"
 )
@@ -33,6 +34,7 @@ type signer struct {
 
 func newSigner(t *testing.T) *signer {
 	t.Helper()
+	testtier.Require(t, testtier.Test)
 	s := &signer{T: t, dir: t.TempDir()}
 	for name, to := range map[string]*string{"cosign": &s.cosign, "minisign": &s.minisign} {
 		var err error

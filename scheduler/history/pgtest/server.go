@@ -25,6 +25,8 @@ import (
 	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib" // registers "pgx"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // ErrMissing means that PostgreSQL is not installed.
@@ -42,6 +44,9 @@ type Server struct {
 
 // Start creates a server and waits until it accepts connections.
 func Start() (*Server, error) {
+	if err := testtier.Excludes(testtier.Test); err != nil {
+		return nil, err
+	}
 	bin, err := programs()
 	if err != nil {
 		return nil, err
@@ -277,10 +282,10 @@ func (s *Shared) Close() {
 	}
 }
 
-// Require skips the test if PostgreSQL is not installed, and fails it for any other error.
+// Require skips the test if PostgreSQL is missing or the tier starts no servers, and fails it for any other error.
 func Require(t testing.TB, err error) {
 	t.Helper()
-	if errors.Is(err, ErrMissing) {
+	if errors.Is(err, ErrMissing) || errors.Is(err, testtier.ErrExcluded) {
 		t.Skip(err)
 	}
 	if err != nil {

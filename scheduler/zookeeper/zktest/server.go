@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/internal/testport"
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // jar pulls in its dependencies. logJar prints the servers' log to standard error.
@@ -67,6 +68,9 @@ func Start(dir string, o Options) (*Server, error) {
 
 // StartEnsemble starts an ensemble of n servers and waits until it serves clients.
 func StartEnsemble(dir string, n int, o Options) ([]*Server, error) {
+	if err := testtier.Excludes(testtier.Test); err != nil {
+		return nil, err
+	}
 	_, noJava := exec.LookPath("java")
 	if _, noJar := os.Stat(jar); noJava != nil || noJar != nil {
 		return nil, ErrMissing

@@ -1,12 +1,15 @@
 package zktest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // Shared is one server for all tests of a package, because a JVM takes a second to start. The first call
@@ -50,10 +53,10 @@ func (s *Shared) Close() {
 	}
 }
 
-// Require skips the test if err is ErrMissing, and fails it for any other error.
+// Require skips the test if ZooKeeper is missing or the tier starts no servers, and fails it for any other error.
 func Require(t testing.TB, err error) {
 	t.Helper()
-	if err == ErrMissing {
+	if errors.Is(err, ErrMissing) || errors.Is(err, testtier.ErrExcluded) {
 		t.Skip(err)
 	}
 	if err != nil {
