@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/e2e/program"
 	_ "github.com/perigee-sched/perigee/executor" // go test repeats old results unless it knows what the binary is built from
 )
 
@@ -39,22 +40,18 @@ func buildAndRun(m *testing.M) int {
 		panic(err)
 	}
 	plain = filepath.Join(dir, "perigee-executor")
-	build(plain, []string{"CGO_ENABLED=0"}, "-trimpath", "-tags=nethttpomithttp2", "-ldflags=-s -w")
+	if err := program.Build("..", map[string]string{plain: program.Executor}); err != nil {
+		panic(err)
+	}
 	binary = plain
 	if raceEnabled {
 		binary = filepath.Join(dir, "perigee-executor-race")
-		build(binary, nil, "-race")
+		if err := program.Command("..", nil, "go", "build", "-trimpath", "-race", "-o", binary, program.Executor); err != nil {
+			panic(err)
+		}
 	}
 	workDir = dir
 	return m.Run()
-}
-
-func build(to string, env []string, args ...string) {
-	cmd := exec.Command("go", append(append([]string{"build", "-o", to}, args...), "./cmd/perigee-executor")...)
-	cmd.Env = append(os.Environ(), env...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		panic(fmt.Sprintf("%v: %s", err, out))
-	}
 }
 
 var workDir string

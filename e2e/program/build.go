@@ -1,51 +1,109 @@
 package program
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"slices"
 	"sync"
 )
 
 // Executor is the path of the executor's package in the repository.
 const Executor = "./executor/cmd/perigee-executor"
 
+// prebuiltVariable names a directory in which scripts/test has built the programs of prebuilt, once for all packages.
+const prebuiltVariable = "PERIGEE_TEST_PROGRAMS"
+
+var prebuilt = map[string]string{".": "perigee", Executor: "perigee-executor"}
+
 // Build builds programs of the repository at root. packages maps output files to package paths. The
 // build options are those of releases; the executor is built without HTTP/2 to keep it small.
 func Build(root string, packages map[string]string) error {
-	sources = root
 	for output, pkg := range packages {
-		args := []string{"build", "-trimpath", "-ldflags", "-s -w", "-o", output}
-		if pkg == Executor {
-			args = append(args, "-tags", "nethttpomithttp2")
-		}
-		if err := Command(root, append(os.Environ(), "CGO_ENABLED=0"), "go", append(args, pkg)...); err != nil {
+		if err := build(root, output, pkg); err != nil {
 			return err
 		}
+		files, err := sourcesOf(root, pkg)
+		if err != nil {
+			return err
+		}
+		unnoticed.Lock()
+		unnoticed.files = append(unnoticed.files, files...)
+		unnoticed.Unlock()
 	}
 	return nil
 }
 
-// sources is the repository that the programs were built from.
-var sources string
-
-// noticeSources opens all folders of the repository, once. `go test` repeats a result while the files that a test
-// opened stay the same, and would not notice that the programs have changed, which another process builds. It
-// looks only at what is opened while tests run, so Build is too early.
-var noticeSources = sync.OnceValue(func() error {
-	if sources == "" {
-		return nil // another package has built them
+func build(root, output, pkg string) error {
+	if dir := os.Getenv(prebuiltVariable); dir != "" && prebuilt[pkg] != "" {
+		// A copy that this process wrote could not be executed while a concurrent fork holds it open.
+		return Command(root, nil, "install", "-D", filepath.Join(dir, prebuilt[pkg]), output)
 	}
-	return filepath.WalkDir(sources, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && path != sources && strings.HasPrefix(d.Name(), ".") {
-			return filepath.SkipDir
+	args := []string{"build", "-trimpath", "-ldflags", "-s -w", "-o", output}
+	if pkg == Executor {
+		args = append(args, "-tags", "nethttpomithttp2")
+	}
+	return Command(root, append(os.Environ(), "CGO_ENABLED=0"), "go", append(args, pkg)...)
+}
+
+// sourcesOf returns the paths in the repository that a program is built from. They include the directories of its
+// packages, whose modification times reveal new files, but not the root, which changes with the README.
+func sourcesOf(root, pkg string) ([]string, error) {
+	list := exec.Command("go", "list", "-deps", "-json=Dir,Module,GoFiles,EmbedFiles", pkg)
+	list.Dir, list.Env, list.Stderr = root, append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
+	output, err := list.Output()
+	if err != nil {
+		return nil, fmt.Errorf("list the sources of %s: %w", pkg, err)
+	}
+	paths := []string{filepath.Join(root, "go.mod")}
+	for decoder := json.NewDecoder(bytes.NewReader(output)); decoder.More(); {
+		var p struct {
+			Dir    string
+			Module struct {
+				Main bool
+				Dir  string
+			}
+			GoFiles, EmbedFiles []string
 		}
-		return err
-	})
-})
+		if err := decoder.Decode(&p); err != nil {
+			return nil, fmt.Errorf("list the sources of %s: %w", pkg, err)
+		}
+		if !p.Module.Main {
+			continue
+		}
+		if p.Dir != p.Module.Dir {
+			paths = append(paths, p.Dir)
+		}
+		for _, name := range slices.Concat(p.GoFiles, p.EmbedFiles) {
+			paths = append(paths, filepath.Join(p.Dir, name))
+		}
+	}
+	return paths, nil
+}
+
+// unnoticed has the sources of built programs that noticeSources has not looked at yet.
+var unnoticed struct {
+	sync.Mutex
+	files []string
+}
+
+// noticeSources stats the sources of the built programs. `go test` repeats a result while the files that a test
+// looked at stay the same, and would not notice that the programs have changed, which another process builds. It
+// records only what happens while tests run, so Build, which TestMain calls, is too early.
+func noticeSources() error {
+	unnoticed.Lock()
+	defer unnoticed.Unlock()
+	for _, path := range unnoticed.files {
+		if _, err := os.Stat(path); err != nil {
+			return err
+		}
+	}
+	unnoticed.files = nil
+	return nil
+}
 
 // Perigee builds perigee and perigee-executor in dir, and returns the path of perigee.
 func Perigee(root, dir string) (string, error) {
