@@ -1,4 +1,4 @@
-# `make dev` and `make test` install what is missing; see scripts/deps.
+# Targets install what is missing; see scripts/deps.
 
 GO      ?= go
 ARGS    ?=
@@ -9,11 +9,9 @@ DATE    := $(shell TZ=UTC0 git log -1 --format=%cd --date=format-local:%Y-%m-%dT
 PACKAGE := github.com/perigee-sched/perigee/internal/build
 LDFLAGS := -s -w -X $(PACKAGE).Version=$(VERSION) -X $(PACKAGE).Commit=$(COMMIT) -X $(PACKAGE).Date=$(DATE)
 ARCHITECTURES ?= amd64 arm64
-# Or each program with the race detector sleeps a second at its end. The suppressions are for races in other people's
-# code.
-export GORACE ?= atexit_sleep_ms=0 suppressions="$(CURDIR)/scripts/race-suppressions"
+export GO
 
-.PHONY: dev demo-deploy test lint faults build client release bench sim clean
+.PHONY: dev demo-deploy check test test-all test-mesos lint faults build client release bench sim clean
 
 ## dev: a Mesos cluster, a scheduler and three example jobs on this machine
 dev:
@@ -27,18 +25,33 @@ demo-deploy:
 	@$(MAKE) --no-print-directory build
 	@exec scripts/demo-deploy
 
-## test: everything
-test:
-	@scripts/deps test
+# The tiers of tests. ARGS go to go test: with ARGS=-count=1, no result comes from the cache.
+check: export PERIGEE_TEST_TIER = check
+test: export PERIGEE_TEST_TIER = test
+test-all test-mesos: export PERIGEE_TEST_TIER = all
+
+## check: lint, and the tests that start no server; needs only Go
+## test: that, with the race detector, and end-to-end and fault tests; CI runs this
+check test:
+	@scripts/deps $@
 	@scripts/lint
-	@# What end-to-end tests start is compiled once, and not within their time.
-	CGO_ENABLED=0 $(GO) build -trimpath -o /dev/null .
-	CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 -o /dev/null ./executor/cmd/perigee-executor
-	@GO='$(GO)' scripts/test
+	@scripts/test $(ARGS)
+
+## test-all: that, and packages, other platforms, repeated scenario tables and long simulations
+test-all:
+	@scripts/deps $@
+	@scripts/lint
+	@scripts/test -timeout=90m $(ARGS)
+	@$(MAKE) --no-print-directory sim ARGS=
+
+## test-mesos: end-to-end, fault and conformance tests on the Mesos that is installed in the directory MESOS
+test-mesos:
+	@scripts/deps test
+	@scripts/test-mesos '$(MESOS)'
 
 ## lint: the checks of all code that test begins with
 lint:
-	@scripts/deps test
+	@scripts/deps lint
 	@scripts/lint
 
 ## faults: of the tests, those of the whole under faults, told as they happen
@@ -67,11 +80,11 @@ release:
 
 ## bench: the figures of docs/performance.md
 bench:
-	$(GO) test -run '^$$' -bench . -benchmem -timeout 30m ./...
+	CGO_ENABLED=0 $(GO) test -trimpath -run '^$$' -bench . -benchmem -timeout 30m ./...
 
 ## sim: the simulation at length; ARGS go to its test
 sim:
-	$(GO) test -timeout 30m -count 1 -v -run 'TestSeeds|TestWorkflows|TestLarge|TestMutants' ./scheduler/sim -sim.seeds 2000 -sim.large 20 -sim.mutants 300 $(ARGS)
+	CGO_ENABLED=0 $(GO) test -trimpath -timeout 30m -count 1 -v -run 'TestSeeds|TestWorkflows|TestLarge|TestMutants' ./scheduler/sim -sim.seeds 2000 -sim.large 20 -sim.mutants 300 $(ARGS)
 
 clean:
 	rm -rf bin build .perigee

@@ -1,0 +1,130 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
+)
+
+var (
+	// endToEnd packages watch other processes, in which the race detector finds nothing.
+	endToEnd = []string{"e2e", "e2e/fault", "e2e/short"}
+
+	// servers are the packages whose tests nearly all start a cluster, a scheduler or an executor. The tier Check omits
+	// them. Other packages skip single tests, see testtier.Require.
+	servers = slices.Concat(endToEnd, []string{"scheduler", "devcluster", "devcluster/conformance", "executor"})
+
+	// sequential packages only look concurrent: their tests spread independent work over processors.
+	sequential = []string{".", "scheduler/sim"}
+
+	// slowest packages start first, so that none of them runs alone at the end.
+	slowest = []string{"e2e", "e2e/fault", "scheduler", "scheduler/httpapi", "devcluster/conformance", "executor", "scheduler/history",
+		"devcluster", "scheduler/sim", "scheduler/core"}
+)
+
+// group is one invocation of `go test`. All groups run at the same time, so that tests which mostly wait overlap with
+// those that compute.
+type group struct {
+	dirs     []string
+	race     bool
+	parallel int  // packages at a time
+	nice     bool // yields the processors to the tests of other groups, which have timeouts
+	online   bool // needs the machine's network
+}
+
+// groupPackages returns the groups that run a tier. No package is in two of them.
+func groupPackages(packages []testPackage, tier testtier.Tier) []*group {
+	cpus := runtime.GOMAXPROCS(0)
+	var (
+		e2e       = &group{parallel: 2}
+		race      = &group{parallel: cpus, race: true}
+		plain     = &group{parallel: cpus, nice: true}
+		packaging = &group{parallel: 1, online: true}
+	)
+	if tier == testtier.Check {
+		plain = &group{parallel: 2 * cpus}
+	}
+	rank := func(p testPackage) int { return slices.Index(append(slices.Clone(slowest), p.dir), p.dir) }
+	packages = slices.Clone(packages)
+	slices.SortStableFunc(packages, func(a, b testPackage) int { return cmp.Compare(rank(a), rank(b)) })
+	for _, p := range packages {
+		g := plain
+		switch {
+		case p.dir == "packaging" && tier != testtier.All, slices.Contains(servers, p.dir) && tier == testtier.Check:
+			continue
+		case tier == testtier.Check:
+		case p.dir == "packaging":
+			g = packaging
+		case slices.Contains(endToEnd, p.dir):
+			g = e2e
+		case tier == testtier.All, p.concurrent && !slices.Contains(sequential, p.dir):
+			g = race
+		}
+		g.dirs = append(g.dirs, "./"+p.dir)
+	}
+	return slices.DeleteFunc([]*group{e2e, race, plain, packaging}, func(g *group) bool { return len(g.dirs) == 0 })
+}
+
+func goCommand(args ...string) *exec.Cmd {
+	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), args...)
+	cmd.Stderr = os.Stderr
+	return cmd
+}
+
+// command returns a go command that compiles the group's packages in one of two ways: like the programs, or with the
+// race detector.
+func (g *group) command(verb string, args ...string) *exec.Cmd {
+	build, cgo := []string{verb, "-trimpath"}, "CGO_ENABLED=0"
+	if g.race {
+		// SQLite is C that was translated to Go: the race detector finds none of our races in it, and makes it five times
+		// as slow. Only this package: others hold copies of generic code, which would go unwatched everywhere.
+		build, cgo = append(build, "-race", "-gcflags=modernc.org/sqlite/lib=-race=false"), "CGO_ENABLED=1"
+	}
+	cmd := goCommand(slices.Concat(build, args)...)
+	cmd.Env = append(os.Environ(), cgo)
+	return cmd
+}
+
+// compile fills the build cache, so that tests with timeouts do not compete with the compiler.
+func (g *group) compile() error {
+	if err := g.command("list", append([]string{"-export", "-test"}, g.dirs...)...).Run(); err != nil {
+		return fmt.Errorf("compile tests: %w", err)
+	}
+	return nil
+}
+
+// test runs the group's tests. flags come last, so they override the defaults.
+func (g *group) test(flags []string, r *report) error {
+	args := []string{"-json", "-vet=off", "-timeout=30m", "-p", strconv.Itoa(g.parallel)} // scripts/lint runs vet
+	if !g.online {
+		wrapper, err := filepath.Abs("scripts/test-exec")
+		if err != nil {
+			return err
+		}
+		wrapper = "'" + wrapper + "'"
+		if g.nice {
+			wrapper = "nice " + wrapper
+		}
+		args = append(args, "-exec", wrapper)
+	}
+	cmd := g.command("test", slices.Concat(args, g.dirs, flags)...)
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	if err := errors.Join(r.read(events), cmd.Wait()); err != nil {
+		return fmt.Errorf("go test %v: %w", g.dirs, err)
+	}
+	return nil
+}

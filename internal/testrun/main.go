@@ -1,0 +1,69 @@
+// Testrun runs the tests of a tier with `go test`, and reports on them. It decides which packages run, how they are
+// compiled and how many run at a time. scripts/test prepares its environment.
+//
+//	testrun [PACKAGE...] [GO TEST FLAG...]
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
+)
+
+// eventLog gets the events of `go test -json`, which have the output and the duration of every test.
+const eventLog = "build/test/events.json"
+
+func main() {
+	if err := run(os.Args[1:], os.Stdout); err != nil {
+		if !errors.Is(err, errFailed) { // the summary has said it
+			fmt.Fprintln(os.Stderr, "testrun:", err)
+		}
+		os.Exit(1)
+	}
+}
+
+func run(args []string, out io.Writer) error {
+	patterns, flags := args, []string(nil)
+	if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }); i >= 0 {
+		patterns, flags = args[:i], args[i:]
+	}
+	packages, err := listPackages(patterns)
+	if err != nil {
+		return err
+	}
+	groups := groupPackages(packages, testtier.Current())
+	for _, g := range groups {
+		if err := g.compile(); err != nil {
+			return err
+		}
+	}
+	if err := os.MkdirAll(filepath.Dir(eventLog), 0o755); err != nil {
+		return err
+	}
+	log, err := os.Create(eventLog)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+
+	r := newReport(out, log, os.Getenv("CI") == "true")
+	start := time.Now()
+	errs := make([]error, len(groups))
+	var running sync.WaitGroup
+	for i, g := range groups {
+		running.Go(func() { errs[i] = g.test(flags, r) })
+	}
+	running.Wait()
+	if err := r.summarize(time.Since(start)); err != nil {
+		return err
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
+)
+
+// enterRepository changes to a new repository with this one's scripts. sources maps directories to their test code.
+func enterRepository(t *testing.T, sources map[string]string) {
+	t.Helper()
+	scripts, err := filepath.Abs("../../scripts")
+	require.NoError(t, err)
+	for _, name := range []string{"netns", "test-exec"} { // so that go test runs these tests again when they change
+		require.FileExists(t, filepath.Join(scripts, name))
+	}
+	t.Chdir(t.TempDir())
+	t.Setenv(testtier.Variable, "check")
+	t.Setenv("CI", "true")
+	require.NoError(t, os.Symlink(scripts, "scripts"))
+	require.NoError(t, os.WriteFile("go.mod", []byte("module "+module+"\ngo 1.26\n"), 0o644))
+	for dir, source := range sources {
+		require.NoError(t, os.MkdirAll(dir, 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "a_test.go"), []byte("package a\nimport \"testing\"\n"+source), 0o644))
+	}
+}
+
+func runTests(args ...string) (string, error) {
+	var output strings.Builder
+	err := run(args, &output)
+	return output.String(), err
+}
+
+func TestRun_FailsUnexpectedSkipsInCI(t *testing.T) {
+	enterRepository(t, map[string]string{
+		"migrate/aurora": `func TestListed(t *testing.T) { t.Skip("install pystachio") }
+			func TestOtherReason(t *testing.T) { t.Skip("no Python") }`,
+		"api": fmt.Sprintf(`func TestPasses(t *testing.T) {}
+			func TestOtherPackage(t *testing.T) { t.Run("Sub", func(t *testing.T) { t.Skip("install pystachio") }) }
+			func TestHigherTier(t *testing.T) { t.Skip(%q) }`, testtier.ErrExcluded),
+	})
+	output, err := runTests()
+	require.ErrorIs(t, err, errFailed)
+	require.Contains(t, output, "  migrate/aurora TestOtherReason: a_test.go:4: no Python\n")
+	require.Contains(t, output, "  api TestOtherPackage/Sub: a_test.go:4: install pystachio\n")
+	require.Contains(t, output, "\n2 passed, 2 failed, 1 skipped, 1 left to a higher tier")
+
+	t.Setenv("CI", "")
+	output, err = runTests()
+	require.NoError(t, err)
+	require.Contains(t, output, "  migrate/aurora TestOtherReason: a_test.go:4: no Python\n")
+	require.Contains(t, output, "\n2 passed, 0 failed, 3 skipped, 1 left to a higher tier")
+}
+
+func TestRun_ShowsTheOutputOfFailures(t *testing.T) {
+	enterRepository(t, map[string]string{
+		"fails": `func TestPasses(t *testing.T) { t.Log("noise") }
+			func TestFails(t *testing.T) { t.Error("want 1, got 2") }`,
+		"exits": `import "syscall"
+			func TestExits(t *testing.T) { t.Log("last words"); syscall.Exit(3) }`,
+	})
+	output, err := runTests()
+	require.ErrorIs(t, err, errFailed)
+	require.Contains(t, output, "=== Output of fails TestFails\n    a_test.go:4: want 1, got 2\n")
+	require.Contains(t, output, "last words")
+	require.NotContains(t, output, "noise")
+	require.Contains(t, output, "\n1 passed, 2 failed, 0 skipped")
+}
+
+func TestRun_FailsIfNoTestRuns(t *testing.T) {
+	enterRepository(t, map[string]string{"a": `func TestPasses(t *testing.T) {}`})
+	_, err := runTests("./a", "-run=TestTypo")
+	require.ErrorContains(t, err, "no test has run")
+}
+
+func TestRun_CachesResultsUntilAnInputChanges(t *testing.T) {
+	enterRepository(t, map[string]string{"a": `import "os"
+		func TestReads(t *testing.T) { t.Log(os.Getenv("INPUT")) }`})
+	for _, step := range []struct {
+		input, flag string
+		cached      bool
+	}{{"1", "-v", false}, {"1", "-v", true}, {"1", "-count=1", false}, {"2", "-v", false}} {
+		t.Setenv("INPUT", step.input)
+		output, err := runTests(step.flag)
+		require.NoError(t, err)
+		require.Equal(t, step.cached, strings.Contains(output, "(cached)"), "%+v\n%s", step, output)
+	}
+}
+
+func TestRun_IsolatesTheNetworkWhereItCan(t *testing.T) {
+	excluded := testtier.Excludes(testtier.Test) // which installs iproute2
+	const link = "/proc/self/ns/net"
+	outer, err := os.Readlink(link)
+	require.NoError(t, err)
+	enterRepository(t, map[string]string{"a": fmt.Sprintf(`import "os"
+		func TestIsolated(t *testing.T) { if inner, _ := os.Readlink(%q); inner == %q { t.Error("shared network") } }`, link, outer)})
+
+	t.Run("Fallback", func(t *testing.T) {
+		bin := t.TempDir()
+		require.NoError(t, os.Symlink("/bin/false", filepath.Join(bin, "unshare")))
+		t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+		output, _ := runTests("-count=1")
+		require.Contains(t, output, "shared network")
+	})
+	t.Run("Allowed", func(t *testing.T) {
+		if excluded != nil {
+			t.Skip(excluded)
+		}
+		t.Setenv("PERIGEE_TEST_NETNS", "")
+		if output, err := exec.Command("unshare", "--net", "--map-current-user", "true").CombinedOutput(); err != nil {
+			t.Skipf("this machine allows no network namespaces: %s", output)
+		}
+		output, err := runTests("-count=1")
+		require.NoError(t, err, output)
+	})
+}
+
+func TestGroupPackages(t *testing.T) {
+	packages := []testPackage{{"api", false}, {"cli", true}, {"e2e", true}, {"packaging", true}, {"scheduler", true}, {"scheduler/sim", true}}
+	for tier, want := range map[testtier.Tier]string{
+		testtier.Check: "[./scheduler/sim ./api ./cli] race=false; ",
+		testtier.Test:  "[./e2e] race=false; [./scheduler ./cli] race=true; [./scheduler/sim ./api] race=false; ",
+		testtier.All:   "[./e2e] race=false; [./scheduler ./scheduler/sim ./api ./cli] race=true; [./packaging] race=false; ",
+	} {
+		got := ""
+		for _, g := range groupPackages(packages, tier) {
+			got += fmt.Sprintf("%v race=%v; ", g.dirs, g.race)
+		}
+		require.Equal(t, want, got, tier)
+	}
+}

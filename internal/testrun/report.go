@@ -1,0 +1,167 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
+)
+
+// maxSlowest is the length of the list of slowest packages.
+const maxSlowest = 8
+
+var errFailed = errors.New("tests failed")
+
+// event is a line of `go test -json`; see `go doc cmd/test2json`.
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64 // seconds
+}
+
+// result is the outcome of a test, or of a package if test is "".
+type result struct {
+	dir, test, output string
+	seconds           float64
+}
+
+func (r result) name() string { return strings.TrimSpace(r.dir + " " + r.test) }
+
+// report collects the events of concurrent `go test` commands. It prints a line for each package as it ends.
+type report struct {
+	out, log io.Writer
+	strict   bool // unexpected skips fail the run
+
+	mu                        sync.Mutex
+	outputs                   map[string]map[string][]string // of running tests, by package and test
+	passed, skipped, excluded int
+	packages                  []result
+	failures, unexpectedSkips []result
+}
+
+func newReport(out, log io.Writer, strict bool) *report {
+	return &report{out: out, log: log, strict: strict, outputs: map[string]map[string][]string{}}
+}
+
+// read consumes the output of one `go test -json`.
+func (r *report) read(events io.Reader) error {
+	var logErr error
+	for reader := bufio.NewReader(events); ; {
+		line, err := reader.ReadBytes('\n')
+		r.mu.Lock()
+		var e event
+		if json.Unmarshal(line, &e) != nil {
+			e = event{Action: "build-output", Output: string(line)}
+		} else if logErr == nil {
+			_, logErr = r.log.Write(line)
+		}
+		r.add(e)
+		r.mu.Unlock()
+		if errors.Is(err, io.EOF) {
+			return logErr
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+func (r *report) add(e event) {
+	if r.outputs[e.Package] == nil {
+		r.outputs[e.Package] = map[string][]string{}
+	}
+	running := r.outputs[e.Package]
+	switch e.Action {
+	case "build-output":
+		fmt.Fprint(r.out, e.Output)
+	case "output":
+		if e.Test == "" && (strings.HasPrefix(e.Output, "ok  \t") || strings.HasPrefix(e.Output, "FAIL\t")) {
+			fmt.Fprint(r.out, e.Output)
+		} else if !strings.HasPrefix(e.Output, "=== ") {
+			running[e.Test] = append(running[e.Test], e.Output)
+		}
+	case "pass", "fail", "skip":
+		ended := result{relative(e.Package), e.Test, strings.Join(running[e.Test], ""), e.Elapsed}
+		delete(running, e.Test)
+		if e.Test != "" {
+			r.endTest(e.Action, ended)
+			return
+		}
+		r.packages = append(r.packages, ended)
+		if e.Action == "fail" {
+			// After a timeout or a crash, the cause is in the output of a test that never ended.
+			for _, test := range slices.Sorted(maps.Keys(running)) {
+				ended.output += strings.Join(running[test], "")
+			}
+			r.failures = append(r.failures, ended)
+		}
+	}
+}
+
+func (r *report) endTest(action string, test result) {
+	switch {
+	case action == "pass":
+		r.passed++
+	case action == "fail":
+		r.failures = append(r.failures, test)
+	case strings.Contains(test.output, testtier.ErrExcluded.Error()):
+		r.excluded++
+	default:
+		r.skipped++
+		if !isAllowed(test) {
+			r.unexpectedSkips = append(r.unexpectedSkips, test)
+		}
+	}
+}
+
+// summarize prints the end of the report. It returns errFailed if the run has failed.
+func (r *report) summarize(elapsed time.Duration) error {
+	for _, f := range r.failures {
+		fmt.Fprintf(r.out, "\n=== Output of %s\n%s", f.name(), f.output)
+	}
+	slices.SortStableFunc(r.packages, func(a, b result) int { return cmp.Compare(b.seconds, a.seconds) })
+	fmt.Fprintln(r.out, "\nSlowest packages:")
+	for _, p := range r.packages[:min(maxSlowest, len(r.packages))] {
+		fmt.Fprintf(r.out, "%7.1fs  %s\n", p.seconds, p.dir)
+	}
+	if len(r.unexpectedSkips) > 0 {
+		fmt.Fprintln(r.out, "\nUnexpected skips, which fail in CI. Install what they need, or list them in internal/testrun/skips.go:")
+		for _, s := range r.unexpectedSkips {
+			reason, _, _ := strings.Cut(s.output, "--- SKIP")
+			fmt.Fprintf(r.out, "  %s: %s\n", s.name(), strings.TrimSpace(reason))
+		}
+	}
+	failed, skipped := r.failedTests(), r.skipped
+	if r.strict {
+		failed, skipped = append(failed, r.unexpectedSkips...), skipped-len(r.unexpectedSkips)
+	}
+	if len(failed) > 0 {
+		fmt.Fprintln(r.out, "\nFailed:")
+		for _, f := range failed {
+			fmt.Fprintln(r.out, " ", f.name())
+		}
+	}
+	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped, %d left to a higher tier, in %v\n",
+		r.passed, len(failed), skipped, r.excluded, elapsed.Round(time.Second))
+	if len(failed) > 0 {
+		return errFailed
+	}
+	if r.passed == 0 {
+		return errors.New("no test has run: check the packages, the flags and the tier")
+	}
+	return nil
+}
+
+// failedTests returns the tests that failed, and the packages that failed without one.
+func (r *report) failedTests() []result {
+	return slices.DeleteFunc(slices.Clone(r.failures), func(f result) bool {
+		return f.test == "" && slices.ContainsFunc(r.failures, func(other result) bool { return other.dir == f.dir && other.test != "" })
+	})
+}

@@ -1,0 +1,26 @@
+package main
+
+import (
+	"slices"
+	"strings"
+)
+
+// allowedSkip lets the tests of a package skip in CI with a certain message.
+type allowedSkip struct {
+	dir, message, reason string
+}
+
+// allowedSkips is short on purpose: a test that skips in CI protects nothing.
+var allowedSkips = []allowedSkip{
+	{"migrate/aurora", "install pystachio", "neither Debian nor conda-forge packages pystachio"},
+	{"scheduler/history", "is a process of another test", "it is the child process of TestSchedulerKilledWhileItWrites"},
+	{"scheduler/journal/memory", "this storage offers no way to", "the conformance suite damages storage, and memory has none"},
+	{"scheduler/journal/zk", "the machine is so slow that the session expired", "the test needs a session that outlives a cut connection"},
+	{"scheduler/sim", "or make sim", "`make test-all` runs the long simulations through `make sim`"},
+}
+
+func isAllowed(skipped result) bool {
+	return slices.ContainsFunc(allowedSkips, func(allowed allowedSkip) bool {
+		return allowed.dir == skipped.dir && strings.Contains(skipped.output, allowed.message)
+	})
+}
