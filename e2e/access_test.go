@@ -23,6 +23,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/tlstest"
 	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
 )
@@ -47,7 +48,6 @@ type guardedScheduler struct {
 // schedulers with more flags. The first one leads.
 func beginGuarded(t *testing.T, n int, flags ...string) *guarded {
 	t.Helper()
-	needsOwnCluster(t) // its agents must trust the CA
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	t.Cleanup(cancel)
 	dir, err := os.MkdirTemp(built.dir, "guarded")
@@ -57,14 +57,8 @@ func beginGuarded(t *testing.T, n int, flags ...string) *guarded {
 	zookeeper, err := zktest.Start(filepath.Join(dir, "zookeeper"), zktest.Options{})
 	zktest.Require(t, err)
 	t.Cleanup(zookeeper.Close)
-	mesos, err := program.StartWith(built.dir, filepath.Base(dir)+"-devcluster", exec.Command("env", "SSL_CERT_FILE="+g.authority.File,
-		built.perigee, "devcluster", "--dir", filepath.Join(dir, "mesos"), "--listen", "127.0.0.1:0", "--agents", "2", "--allocation-interval", "200ms", "--ephemeral"))
-	require.NoError(t, err)
-	g.endsWith(mesos)
-	line, err := mesos.Stdout.Await(ctx, "master http://")
-	require.NoError(t, err)
-	_, master, _ := strings.Cut(line, "master http://")
-	g.master, g.journal = master, "zk://"+zookeeper.Address+"/perigee"
+	mesos := startCluster(t, filepath.Base(dir), mesostest.Options{Dir: filepath.Join(dir, "mesos"), Agents: agents(2), TrustedCAs: g.authority.File})
+	g.master, g.journal = mesos.master, "zk://"+zookeeper.Address+"/perigee"
 	for i := range n {
 		g.start(i, slices.Concat(flags, []string{"--mesos-master", g.master, "--journal-url", g.journal})...)
 	}
@@ -209,7 +203,7 @@ func TestAccess_SeveralSchedulersWithTokensAndTLS(t *testing.T) {
 		}
 	}
 	for _, s := range g.schedulers {
-		resp, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: g.authority.Pool}}}).Get(s.url + "/v1/executor/perigee-executor")
+		resp, err := (&http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: g.authority.Pool}}}).Get(s.url + "/v1/executor/perigee-executor")
 		require.NoError(t, err)
 		require.NoError(t, resp.Body.Close())
 		require.Equal(t, http.StatusNotFound, resp.StatusCode)

@@ -14,9 +14,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/testport"
-
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
 )
 
@@ -40,7 +39,7 @@ func startProxy(t *testing.T, locations ...string) string {
 	config := filepath.Join(dir, "nginx.conf")
 	server := fmt.Sprintf("server { listen %s;\n%s }", address, strings.Join(locations, "\n"))
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, nginxConfig, dir, server), 0o600))
-	c := exec.Command(nginxProgram, "-p", dir, "-e", "stderr", "-c", config)
+	c := bounded(t, nginxProgram, "-p", dir, "-e", "stderr", "-c", config)
 	c.Stderr = os.Stderr
 	require.NoError(t, c.Start())
 	t.Cleanup(func() { _ = c.Process.Signal(syscall.SIGTERM); _ = c.Wait() })
@@ -51,7 +50,6 @@ func startProxy(t *testing.T, locations ...string) string {
 // other does not.
 func TestBelowAPath(t *testing.T) {
 	t.Parallel()
-	needsOwnCluster(t)
 	require.NoError(t, shared.open())
 	zookeeper, err := zktest.Start(filepath.Join(t.TempDir(), "zookeeper"), zktest.Options{})
 	zktest.Require(t, err)

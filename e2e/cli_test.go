@@ -3,17 +3,15 @@ package e2e
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/internal/testport"
-
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 func TestCLI_ExitStatuses(t *testing.T) {
@@ -87,7 +85,7 @@ func TestScheduler_PrintConfig(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "perigee.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("mesos:\n  role: web\n"), 0o644))
-	c := exec.Command(built.perigee, "scheduler", "--config", file, "--api-listen", "127.0.0.1:1234", "--print-config")
+	c := bounded(t, built.perigee, "scheduler", "--config", file, "--api-listen", "127.0.0.1:1234", "--print-config")
 	c.Env = append(program.Environment(""), "PERIGEE_CLUSTER=north")
 	out, err := c.Output()
 	require.NoError(t, err)
@@ -95,7 +93,7 @@ func TestScheduler_PrintConfig(t *testing.T) {
 	require.Regexp(t, `listen: 127.0.0.1:1234 +# flag --api-listen`, string(out))
 	require.Regexp(t, `role: web +# .*perigee.yaml:2`, string(out))
 
-	c = exec.Command(built.perigee, "scheduler", "--config", file, "--mesos-role", "*")
+	c = bounded(t, built.perigee, "scheduler", "--config", file, "--mesos-role", "*")
 	c.Env = program.Environment("")
 	said, err := c.CombinedOutput()
 	require.Error(t, err)

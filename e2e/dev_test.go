@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/testport"
 )
 
@@ -20,6 +21,13 @@ import (
 func devPorts(t *testing.T) string {
 	t.Helper()
 	return strconv.Itoa(testport.ClaimFor(t, 3*500).First)
+}
+
+func skipOnRealMesos(t *testing.T) {
+	t.Helper()
+	if mesostest.Enabled() {
+		t.Skip("perigee dev always runs devcluster, so real Mesos would play no part")
+	}
 }
 
 // startDev starts `perigee dev` with its state in dir, and waits until it is ready.
@@ -38,7 +46,7 @@ func startDev(t *testing.T, dir, listen, firstPort string) (*program.Process, st
 // perigee dev runs the examples. It is killed during runs and restarted. When it is interrupted, it
 // leaves nothing behind.
 func TestDev(t *testing.T) {
-	needsOwnCluster(t)
+	skipOnRealMesos(t)
 	t.Parallel()
 	dir := filepath.Join(built.dir, program.Again("dev"))
 	listen, ports := testport.Address(t), devPorts(t)
@@ -97,7 +105,7 @@ func TestDev(t *testing.T) {
 // A single copied binary works in an empty directory: it is its own executor, and its examples need only
 // a shell.
 func TestDev_OneBinary(t *testing.T) {
-	needsOwnCluster(t)
+	skipOnRealMesos(t)
 	t.Parallel()
 	dir := filepath.Join(built.dir, program.Again("alone"))
 	require.NoError(t, os.Mkdir(dir, 0o755))

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -144,7 +143,7 @@ func TestDocs_Envoy(t *testing.T) {
 	endpoints, config := filepath.Join(dir, backend(job)+".json"), filepath.Join(dir, "envoy.yaml")
 	text := w.routing("Envoy", "yaml", 0, "/var/lib/envoy/web_prod_shop_http.json", endpoints)
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o644))
-	check := exec.Command("go", "run", "-trimpath", ".", config, endpoints)
+	check := bounded(t, "go", "run", "-trimpath", ".", config, endpoints)
 	check.Dir = "envoy"
 	out, err := check.CombinedOutput()
 	require.NoError(t, err, string(out))
@@ -180,7 +179,7 @@ func TestDocs_Prometheus(t *testing.T) {
 	require.NoError(t, os.WriteFile(token, []byte("pgt_any"), 0o600))
 	text := w.routing("Prometheus", "yaml", 0, "http://perigee.example.com:7300", w.url, "/etc/prometheus/perigee-token", token)
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o644))
-	out, err := exec.Command(promtool, "check", "service-discovery", "--timeout=5s", config, "perigee").Output()
+	out, err := bounded(t, promtool, "check", "service-discovery", "--timeout=5s", config, "perigee").Output()
 	require.NoError(t, err, string(out))
 	var found []struct{ Labels map[string]string }
 	require.NoError(t, json.Unmarshal(out, &found), string(out))

@@ -35,7 +35,6 @@ var named = regexp.MustCompile("(?s)```yaml\n# ([a-z-]+\\.yaml)\n(.*?)```")
 
 func openPage(t *testing.T) *page {
 	t.Helper()
-	needsOwnCluster(t) // its artifact is a local file
 	w := begin(t)
 	doc, err := os.ReadFile("../docs/deploys.md")
 	require.NoError(t, err)

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,7 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/internal/testport"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 )
 
 // till is a service that must not run twice per instance and needs four of its five instances.
@@ -23,21 +22,14 @@ update: {stop_first: true}
 // racks starts a separate cluster with two agents in each of two racks.
 func racks(t *testing.T) *world {
 	t.Helper()
-	needsOwnCluster(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	args := []string{"--agents", "4"}
-	for n := range 4 {
-		args = append(args, "--attributes", fmt.Sprintf("rack:r%d;kernel:v5.10", n/2+1), "--resources", withPorts("cpus:4;mem:4096;disk:10240", testport.ClaimFor(t, 10)))
+	four := agents(4)
+	for i := range four {
+		four[i].Attributes = fmt.Sprintf("rack:r%d;kernel:v5.10", i/2+1)
 	}
-	c := &cluster{}
-	t.Cleanup(func() { require.NoError(t, c.close()) })
-	require.NoError(t, c.startDevcluster(ctx, "racks", args...))
-	var err error
-	c.scheduler, err = c.startScheduler(ctx, "racks")
+	s, err := startCluster(t, "racks", mesostest.Options{Agents: four}).startScheduler(t.Context(), "racks")
 	require.NoError(t, err)
-	return see(t, c.scheduler.url)
+	return see(t, s.url)
 }
 
 // fewest returns the lowest number of running servers since there were that many.

@@ -1,43 +1,14 @@
 package e2e
 
 import (
-	"context"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/registrytest"
 )
-
-// beginWithImages returns a world with a cluster of its own, whose agent runs container images.
-func beginWithImages(t *testing.T) *world {
-	t.Helper()
-	t.Parallel()
-	needsOwnCluster(t)
-	if os.Geteuid() != 0 {
-		t.Skip("only root can run container images")
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	name := program.Again("images")
-	p, err := program.Start(built.dir, "devcluster-"+name, built.perigee, "devcluster", "--images", "--dir", filepath.Join(built.dir, name),
-		"--listen", "127.0.0.1:0", "--allocation-interval", "200ms", "--ephemeral")
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, p.End(context.Background(), syscall.SIGTERM)) })
-	line, err := p.Stdout.Await(ctx, "master http://")
-	require.NoError(t, err)
-	_, master, _ := strings.Cut(line, "master http://")
-	s, err := (&cluster{master: master}).startScheduler(ctx, name, "--mesos-user", "root")
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, s.End(context.Background(), syscall.SIGTERM)) })
-	return see(t, s.url)
-}
 
 // imageWithShell returns an image with a shell and few programs, with the libraries of this machine.
 func imageWithShell(t *testing.T) registrytest.Image {
@@ -48,7 +19,7 @@ func imageWithShell(t *testing.T) registrytest.Image {
 		path, err := exec.LookPath(name)
 		require.NoError(t, err)
 		image.Programs["bin/"+name] = path
-		libraries, err := exec.Command("ldd", path).Output()
+		libraries, err := bounded(t, "ldd", path).Output()
 		require.NoError(t, err)
 		for _, word := range strings.Fields(string(libraries)) {
 			if strings.HasPrefix(word, "/") {
@@ -61,7 +32,8 @@ func imageWithShell(t *testing.T) registrytest.Image {
 
 // In an image, a command runs as a user that only the image has, and in its files.
 func TestExec_InAnImage(t *testing.T) {
-	w := beginWithImages(t)
+	needsImages(t)
+	w := begin(t)
 	name, _ := registrytest.Start(t).Push("shop:1", imageWithShell(t))
 	w.must("deploy", w.file("shop", strings.Replace(execJob, "env:", "image: "+name+"\nuser: app\nenv:", 1)))
 	task := w.job("shop") + "/0"
@@ -72,7 +44,8 @@ func TestExec_InAnImage(t *testing.T) {
 // A job's author may be root in an image, with fewer capabilities than root has. Commands that others run there get no
 // more, and what starts them cannot be replaced.
 func TestExec_AsRootInAnImage(t *testing.T) {
-	w := beginWithImages(t)
+	needsImages(t)
+	w := begin(t)
 	name, _ := registrytest.Start(t).Push("shop:1", imageWithShell(t))
 	w.must("deploy", w.file("shop", strings.Replace(execJob, "env:", "image: "+name+"\nuser: root\nenv:", 1)))
 	task := w.job("shop") + "/0"

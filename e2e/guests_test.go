@@ -7,14 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/registrytest"
 )
 
 // pushGuest returns the name of an image that no main process has.
 func pushGuest(w *world, change func(*registrytest.Image)) string {
-	if err := devcluster.CheckImages(built.dir); realMesos == "" && err != nil {
+	if err := checkImages(); err != nil {
 		w.Skipf("no tests of container images: %v", err)
 	}
 	image := program.Commands(w, "/bin/sh", "/bin/sleep", "/usr/bin/id")
@@ -28,9 +27,6 @@ func pushGuest(w *world, change func(*registrytest.Image)) string {
 
 // noContainersLeft checks that an agent has removed all containers inside of an executor's.
 func noContainersLeft(w *world, sandbox string) {
-	if realMesos != "" {
-		return // its sandboxes may be out of reach
-	}
 	left, err := filepath.Glob(filepath.Join(sandbox, "containers", "*"))
 	require.NoError(w, err)
 	require.Empty(w, left)

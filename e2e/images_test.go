@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/registrytest"
 )
 
@@ -206,13 +207,8 @@ func runsInOneContainer(w *world) {
 }
 
 func agentsWithoutImages(w *world) {
-	needsOwnCluster(w.T)
-	c := &cluster{}
-	w.Cleanup(func() { require.NoError(w, c.close()) })
-	require.NoError(w, c.startDevcluster(w.ctx, "mesos-without-images"))
-	s, err := c.startScheduler(w.ctx, "without-images")
+	s, err := startCluster(w.T, "without-images", mesostest.Options{Agents: agents(1)}).startScheduler(w.ctx, "without-images")
 	require.NoError(w, err)
-	c.scheduler = s
 	w = w.at(s.url)
 	job := w.job("web")
 	w.must("deploy", "--detach", w.file("web", service))

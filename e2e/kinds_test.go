@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/registrytest"
 	"github.com/perigee-sched/perigee/internal/testtier"
@@ -117,7 +116,7 @@ func TestTasks_InImages(t *testing.T) {
 // needsImages skips a test if the cluster runs no container images.
 func needsImages(t *testing.T) {
 	t.Helper()
-	if err := devcluster.CheckImages(built.dir); realMesos == "" && err != nil {
+	if err := checkImages(); err != nil {
 		t.Skipf("no tests of container images: %v", err)
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -27,6 +26,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/vaulttest"
 )
 
@@ -112,7 +112,7 @@ var parameter = regexp.MustCompile(`\{[a-z]+\}`)
 // answers searches the answers to all requests that read, as somebody with a token gets them.
 func (h *haul) answers(role, token string, values []map[string]string) {
 	h.Helper()
-	at, client := h.schedulers[0], &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: h.authority.Pool}}}
+	at, client := h.schedulers[0], &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: h.authority.Pool}}}
 	ask := func(ctx context.Context, path string) []byte {
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, at.url+path, nil)
 		if err != nil {
@@ -204,7 +204,7 @@ func TestSecrets_AreOnlyWhereTheyBelong(t *testing.T) {
 		return path
 	}
 	key := filepath.Join(private, "secrets.key")
-	made, err := exec.Command(built.perigee, "secret", "key", key).CombinedOutput()
+	made, err := bounded(t, built.perigee, "secret", "key", key).CombinedOutput()
 	require.NoError(t, err, "%s", made)
 	vault := vaulttest.Start(t)
 	role, id := vault.Role("shop", time.Hour, time.Hour, "kv", "secret/data")
@@ -314,7 +314,11 @@ func (h *haul) everything(at *guardedScheduler, tokens map[string]string, privat
 	h.files(h.dir)
 	logs, err := filepath.Glob(filepath.Join(built.dir, filepath.Base(h.dir)+"-*.log"))
 	require.NoError(h, err)
-	require.Len(h, logs, 3, "of two schedulers and devcluster")
+	if mesostest.Enabled() {
+		require.Len(h, logs, 2, "of two schedulers; those of Mesos are among the files")
+	} else {
+		require.Len(h, logs, 3, "of two schedulers and devcluster")
+	}
 	for _, path := range logs {
 		text, err := os.ReadFile(path)
 		require.NoError(h, err)

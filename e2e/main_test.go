@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -29,6 +30,7 @@ func run(m *testing.M) int {
 	if err := flag.Set("test.parallel", strconv.Itoa(max(4, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
+	http.DefaultClient.Timeout = patience
 	dir, err := os.MkdirTemp("", "perigee-e2e-")
 	if err == nil {
 		err = os.Chmod(dir, 0o755)

@@ -1,13 +1,11 @@
 package e2e
 
 import (
-	"context"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 )
 
 // The restart delay after a failure is longer than this test.
@@ -86,14 +85,11 @@ func TestMaintenance_AgentsLeave(t *testing.T) {
 	settled()
 	require.Contains(t, o.answers(), "ACCEPT")
 	require.NotEmpty(t, o.on(agent, report))
-	if realMesos == "" { // on a real cluster, nobody would start it again
-		o.operate("START_MAINTENANCE", map[string]any{"machines": []any{machine}})
-		empties(agent)
-		o.operate("STOP_MAINTENANCE", map[string]any{"machines": []any{machine}})
-	} else {
-		o.plan()
-	}
+	o.operate("START_MAINTENANCE", map[string]any{"machines": []any{machine}})
+	empties(agent)
+	o.operate("STOP_MAINTENANCE", map[string]any{"machines": []any{machine}})
 	returning := machine["hostname"]
+	o.restartAgent(returning)
 
 	agent = busy()
 	o.order("DRAIN_AGENT", agent, nil)
@@ -109,19 +105,17 @@ func TestMaintenance_AgentsLeave(t *testing.T) {
 	require.Equal(t, stays[0].ID, o.on(agent, report)[0].ID, "what ran there runs on")
 	o.order("REACTIVATE_AGENT", agent, nil)
 
-	if realMesos == "" { // do not remove agents of a real cluster
-		agent = busy()
-		require.NoError(t, os.Truncate(gate+".log", 0))
-		o.order("DRAIN_AGENT", agent, map[string]any{"mark_gone": true})
-		empties(agent)
-		require.Eventually(t, func() bool {
-			said, err := os.ReadFile(gate + ".log")
-			return err == nil && string(said) == "ends\nbegins\n"
-		}, patience, 50*time.Millisecond, "the run does not start again before it has ended")
-		agent = busy()
-		o.order("MARK_AGENT_GONE", agent, nil)
-		empties(agent)
-	}
+	agent = busy()
+	require.NoError(t, os.Truncate(gate+".log", 0))
+	o.order("DRAIN_AGENT", agent, map[string]any{"mark_gone": true})
+	empties(agent)
+	require.Eventually(t, func() bool {
+		said, err := os.ReadFile(gate + ".log")
+		return err == nil && string(said) == "ends\nbegins\n"
+	}, patience, 50*time.Millisecond, "the run does not start again before it has ended")
+	agent = busy()
+	o.order("MARK_AGENT_GONE", agent, nil)
+	empties(agent)
 
 	require.Eventually(t, func() bool {
 		all, err := o.Agents(o.ctx)
@@ -149,37 +143,25 @@ type operators struct {
 	mesos *cluster
 }
 
-// startOperators starts a separate cluster, because other tests' tasks would have to move, too. If a
-// real cluster is used, other tests wait, and everything else that runs there is drained as well.
+// startOperators starts a separate cluster, because other tests' tasks would have to move, too.
 func startOperators(t *testing.T) *operators {
 	t.Helper()
-	if realMesos == "" {
-		t.Parallel()
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	end := func(p *program.Process) {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		require.NoError(t, p.End(ctx, syscall.SIGTERM))
-	}
-	c := &cluster{master: realMesos}
-	if realMesos == "" {
-		p, err := program.Start(built.dir, "devcluster-maintenance", built.perigee, "devcluster", "--dir", filepath.Join(built.dir, "mesos-maintenance"),
-			"--listen", "127.0.0.1:0", "--agents", "5", "--allocation-interval", "200ms", "--ephemeral")
-		require.NoError(t, err)
-		t.Cleanup(func() { end(p) })
-		line, err := p.Stdout.Await(ctx, "master http://")
-		require.NoError(t, err)
-		_, c.master, _ = strings.Cut(line, "master http://")
-	}
-	s, err := c.startScheduler(ctx, "maintenance")
+	t.Parallel()
+	c := startCluster(t, "maintenance", mesostest.Options{Agents: agents(5)})
+	s, err := c.startScheduler(t.Context(), "maintenance")
 	require.NoError(t, err)
-	t.Cleanup(func() {
-		end(s.Process)
-		require.NoError(t, c.tearDown(s.framework))
-	})
 	return &operators{see(t, s.url), c}
+}
+
+// restartAgent starts an agent that Mesos has shut down, as a service manager would. devcluster does that by itself.
+func (o *operators) restartAgent(host string) {
+	o.Helper()
+	if o.mesos.real == nil {
+		return
+	}
+	agent := o.mesos.real.Agent(host)
+	require.NoError(o, agent.AwaitExit())
+	require.NoError(o, agent.Start())
 }
 
 // on returns a job's tasks on an agent, or those of all jobs if job is "".
@@ -191,7 +173,7 @@ func (o *operators) on(agent, job string) []api.Task {
 }
 
 // machine returns an agent's machine, as used in maintenance calls.
-func (o *operators) machine(agent string) map[string]any {
+func (o *operators) machine(agent string) map[string]string {
 	o.Helper()
 	var answer struct {
 		GetAgents struct {
@@ -210,22 +192,19 @@ func (o *operators) machine(agent string) map[string]any {
 			_, address, _ := strings.Cut(a.PID, "@")
 			ip, _, err := net.SplitHostPort(address)
 			require.NoError(o, err)
-			return map[string]any{"hostname": a.Info.Hostname, "ip": ip}
+			return map[string]string{"hostname": a.Info.Hostname, "ip": ip}
 		}
 	}
 	require.FailNow(o, "the master does not list "+agent)
 	return nil
 }
 
-// plan sets the maintenance schedule to these machines, in ten minutes.
-func (o *operators) plan(machines ...map[string]any) {
+// plan sets the maintenance schedule to one machine, in ten minutes.
+func (o *operators) plan(machine map[string]string) {
 	o.Helper()
-	windows := []any{}
-	if len(machines) > 0 {
-		start := map[string]any{"nanoseconds": time.Now().Add(10 * time.Minute).UnixNano()}
-		windows = append(windows, map[string]any{"machine_ids": machines, "unavailability": map[string]any{"start": start}})
-	}
-	o.operate("UPDATE_MAINTENANCE_SCHEDULE", map[string]any{"schedule": map[string]any{"windows": windows}})
+	start := map[string]any{"nanoseconds": time.Now().Add(10 * time.Minute).UnixNano()}
+	window := map[string]any{"machine_ids": []any{machine}, "unavailability": map[string]any{"start": start}}
+	o.operate("UPDATE_MAINTENANCE_SCHEDULE", map[string]any{"schedule": map[string]any{"windows": []any{window}}})
 }
 
 // answers returns the frameworks' answers about planned maintenance.

@@ -81,7 +81,6 @@ func (w *world) seesPicture(task, name string) {
 
 // The log of a task can be read when its sandbox is gone, without another command.
 func TestOutputs_KeepLogs(t *testing.T) {
-	needsOwnCluster(t)
 	w := begin(t)
 	w.needsStore()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

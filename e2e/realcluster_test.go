@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/testport"
 	"github.com/perigee-sched/perigee/internal/tlstest"
 	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
@@ -41,7 +42,6 @@ const besideRoot = "daemon"
 
 func startRealCluster(t *testing.T) *realCluster {
 	t.Helper()
-	needsOwnCluster(t)
 	if os.Geteuid() != 0 {
 		t.Skip("only root can run agents and a scheduler as different users")
 	}
@@ -69,11 +69,9 @@ func startRealCluster(t *testing.T) *realCluster {
 	require.NoError(t, os.WriteFile(credentials, []byte(`{"credentials": [{"principal": "perigee", "secret": "correct horse battery staple"}]}`), 0o600))
 
 	// The agents trust the CA of the API's certificate, as docs/access.md requires.
-	c.start("devcluster", exec.Command("env", "SSL_CERT_FILE="+c.authorities.File, built.perigee, "devcluster", "--dir", filepath.Join(dir, "mesos"),
-		"--listen", "127.0.0.1:0", "--masters", "3", "--zk", "zk://"+zookeeper.Address+"/mesos", "--domain", "mesos.test", "--agents", "2",
-		"--resources", withPorts("cpus:4;mem:4096;disk:4096", testport.ClaimFor(t, 40)),
-		"--resources", withPorts("cpus:4;mem:4096;disk:4096", testport.ClaimFor(t, 40)),
-		"--allocation-interval", "200ms", "--ephemeral", "--credentials", credentials, "--tls-cert", cert, "--tls-key", key))
+	startCluster(t, filepath.Base(dir), mesostest.Options{Dir: filepath.Join(dir, "mesos"), Agents: agents(2),
+		Masters: 3, ZooKeeper: "zk://" + zookeeper.Address + "/mesos", Domain: "mesos.test",
+		Credentials: credentials, TLS: &mesostest.TLS{Cert: cert, Key: key}, TrustedCAs: c.authorities.File})
 
 	u, err := user.Lookup(besideRoot)
 	require.NoError(t, err)

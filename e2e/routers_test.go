@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/testport"
 )
 
@@ -79,8 +80,28 @@ func (w *world) balanceByNginx(job string) string {
 // killable starts a separate cluster with three agents. kill kills one of them.
 func killable(t *testing.T) (w *world, kill func(host string)) {
 	t.Helper()
-	needsOwnCluster(t)
 	t.Parallel()
+	var c *cluster
+	var killAgent func(index int)
+	if mesostest.Enabled() {
+		c = startCluster(t, "killable", mesostest.Options{Agents: agents(3), MasterFlags: []string{"--agent_ping_timeout=1secs", "--max_agent_ping_timeouts=5"}})
+		killAgent = func(index int) { require.NoError(t, c.real.Agents[index].Kill()) }
+	} else {
+		c, killAgent = killableDevcluster(t)
+	}
+	s, err := c.startScheduler(t.Context(), "killable")
+	require.NoError(t, err)
+	return see(t, s.url), func(host string) {
+		t.Helper()
+		var number int
+		_, err := fmt.Sscanf(host, "127.0.0.%d", &number)
+		require.NoError(t, err)
+		killAgent(number - 1)
+	}
+}
+
+func killableDevcluster(t *testing.T) (own *cluster, killAgent func(index int)) {
+	t.Helper()
 	remote := filepath.Join(built.dir, program.Again("agents"))
 	require.NoError(t, program.Build("..", map[string]string{remote: "./e2e/agents"}))
 	args := []string{remote + ".d"}
@@ -108,19 +129,16 @@ func killable(t *testing.T) (w *world, kill func(host string)) {
 	agents := strings.Fields(strings.Trim(strings.TrimPrefix(line, "agents "), "[]"))
 	line, err = p.Stdout.Await(ctx, "master ")
 	require.NoError(t, err)
-	own := &cluster{master: strings.TrimPrefix(line, "master ")}
-	own.scheduler, err = own.startScheduler(ctx, "killable")
-	require.NoError(t, err)
+	own = &cluster{master: strings.TrimPrefix(line, "master ")}
 	t.Cleanup(func() { require.NoError(t, own.close()) })
-	w = see(t, own.scheduler.url)
-	return w, func(host string) {
-		w.Helper()
-		var number int
-		_, err := fmt.Sscanf(host, "127.0.0.%d", &number)
-		require.NoError(w, err)
-		_, err = io.WriteString(orders, agents[number-1]+"\n")
-		require.NoError(w, err)
-		w.awaitLine(p.Stdout, "killed "+agents[number-1]+" <nil>")
+	return own, func(index int) {
+		t.Helper()
+		_, err := io.WriteString(orders, agents[index]+"\n")
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		_, err = p.Stdout.Await(ctx, "killed "+agents[index]+" <nil>")
+		require.NoError(t, err)
 	}
 }
 

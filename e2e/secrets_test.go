@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/internal/registrytest"
 	"github.com/perigee-sched/perigee/internal/vaulttest"
 	"github.com/perigee-sched/perigee/scheduler/secrets"
@@ -20,7 +19,6 @@ import (
 // A task gets what it names from Perigee's store and from Vault, in an image as well. It waits until its team has a login there.
 func TestSecrets(t *testing.T) {
 	t.Parallel()
-	needsOwnCluster(t)
 	vault := vaulttest.Start(t)
 	require.NoError(t, shared.open())
 	key, logins := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "logins")
@@ -57,7 +55,7 @@ resources: {cpus: 0.05, memory: 16MiB}
 		return strings.Contains(w.cli("logs", w.job("plain")).out, "correct-horse, battery-staple, battery-staple\n")
 	})
 
-	if err := devcluster.CheckImages(built.dir); err != nil {
+	if err := checkImages(); err != nil {
 		t.Logf("no test in a container image: %v", err)
 		return
 	}

@@ -104,7 +104,7 @@ func restoreIn(t *testing.T, name string, journal []string) {
 		end, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
 		_ = s.End(end, syscall.SIGKILL)
-		require.NoError(t, shared.tearDown(name))
+		require.NoError(t, shared.tearDown(s.framework))
 	})
 	w := see(t, s.url)
 	kept, changed, added, batch, tick := w.job("kept"), w.job("changed"), w.job("added"), w.job("batch"), w.job("tick")

@@ -22,15 +22,13 @@ import (
 // patience is the timeout for anything that tests wait for, on two busy cores.
 const patience = 75 * time.Second
 
-// realMesos is the master to test against. If it is "", tests use devcluster.
-var realMesos = os.Getenv("PERIGEE_TEST_MESOS")
-
-// needsOwnCluster skips a test that needs a specially configured cluster if a real one is used.
-func needsOwnCluster(t *testing.T) {
-	t.Helper()
-	if realMesos != "" {
-		t.Skip("this test needs a Mesos cluster of its own, and not that of PERIGEE_TEST_MESOS")
-	}
+// bounded prepares a command that is killed when its test ends or runs out of time.
+func bounded(t testing.TB, name string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	t.Cleanup(cancel)
+	c := exec.CommandContext(ctx, name, args...)
+	c.WaitDelay = 5 * time.Second // its children may hold its pipes open
+	return c
 }
 
 // world is a test's view of a scheduler, with the test's own jobs.
@@ -136,7 +134,7 @@ func (w *world) must(args ...string) string {
 // following starts a command that runs until the test ends.
 func (w *world) following(args ...string) *program.Lines {
 	w.Helper()
-	c := exec.Command(built.perigee, args...)
+	c := bounded(w, built.perigee, args...)
 	c.Env = program.Environment(w.url)
 	out := program.NewLines()
 	c.Stdout, c.Stderr = out, out
@@ -184,7 +182,7 @@ func (w *world) await(job, what string, holds func() bool) {
 
 // cliQuietly runs a command for use in messages.
 func (w *world) cliQuietly(args ...string) string {
-	c := exec.Command(built.perigee, args...)
+	c := bounded(w, built.perigee, args...)
 	c.Env = program.Environment(w.url)
 	out, _ := c.CombinedOutput()
 	return string(out)

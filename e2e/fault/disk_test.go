@@ -18,7 +18,6 @@ import (
 // and nothing needs a restart once there is space.
 func TestFull(t *testing.T) {
 	t.Parallel()
-	needsCluster(t)
 	mount := t.TempDir()
 	if err := unix.Mount("tmpfs", mount, "tmpfs", 0, "size=16m"); err != nil {
 		t.Skipf("a small file system cannot be mounted here (that needs root): %v", err)

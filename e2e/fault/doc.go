@@ -7,6 +7,5 @@
 // journal's entries in ZooKeeper. An audit compares all of them: nothing was lost or duplicated, nothing
 // was reported before it was durable, and no deposed scheduler reported or wrote anything.
 //
-// The Mesos cluster is devcluster or, with PERIGEE_TEST_MESOS, a real one that
-// PERIGEE_TEST_MESOS_COMMAND kills and starts: see e2e/README.md.
+// The Mesos cluster is devcluster, or real Mesos under `make test-mesos`: see e2e/README.md.
 package fault

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"syscall"
@@ -19,7 +20,11 @@ func handedOver(w *world) {
 		begun := time.Now()
 		leader.signal(syscall.SIGTERM)
 		took := w.awaitWrite(w.awaitLeader(leader)).Sub(begun)
-		<-leader.Ended
+		select {
+		case <-leader.Ended:
+		case <-time.After(patience):
+			require.FailNow(w, "the old leader does not exit", "%s", leader.Stderr)
+		}
 		require.Zero(w, leader.Cmd.ProcessState.ExitCode(), leader.Stderr)
 		leader.start()
 		return took
@@ -45,7 +50,9 @@ func (w *world) atOnce(what string, handOver func() time.Duration) {
 // acknowledged a write.
 func (w *world) stepDown(leader *scheduler) time.Duration {
 	w.Helper()
-	c := exec.Command(built.perigee, "scheduler", "step-down")
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	c := exec.CommandContext(ctx, built.perigee, "scheduler", "step-down")
 	c.Env = program.Environment(w.others(leader)[0].url) // the standby forwards the request
 	begun := time.Now()
 	said, err := c.CombinedOutput()

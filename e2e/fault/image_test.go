@@ -6,6 +6,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/registrytest"
 )
 
@@ -15,7 +16,7 @@ func effectsDir() string { return filepath.Join(built.dir, "effects") }
 // pushImage makes the image of the jobs that have one, unless the cluster runs no images.
 func (w *world) pushImage() {
 	w.Helper()
-	if err := devcluster.CheckImages(built.dir); realMesos == "" && err != nil {
+	if err := devcluster.CheckImages(built.dir); !mesostest.Enabled() && err != nil {
 		w.Logf("all jobs run without container images: %v", err)
 		return
 	}

@@ -40,6 +40,7 @@ var ensemble struct {
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	http.DefaultClient.Timeout = patience
 	dir, err := os.MkdirTemp("", "perigee-fault-")
 	if err == nil {
 		err = os.Chmod(dir, 0o755)
@@ -103,18 +104,9 @@ func serveExecutor() (stop func(), err error) {
 	}, nil
 }
 
-// needsCluster skips the test if a real cluster is used without a command to kill it.
-func needsCluster(t *testing.T) {
-	t.Helper()
-	if realMesos != "" && realCommand == "" {
-		t.Skip("faults need to kill the cluster of PERIGEE_TEST_MESOS: say how with PERIGEE_TEST_MESOS_COMMAND, see e2e/README.md")
-	}
-}
-
 // needsZooKeeper starts the ensemble, or skips the test if ZooKeeper is not installed.
 func needsZooKeeper(t *testing.T) []*zktest.Server {
 	t.Helper()
-	needsCluster(t)
 	ensemble.once.Do(func() {
 		ensemble.servers, ensemble.err = zktest.StartEnsemble(filepath.Join(built.dir, "zookeeper"), 3, zktest.Options{})
 	})

@@ -16,10 +16,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/fault/exchange"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 )
 
-// cluster is a Mesos cluster on this machine for one test: devcluster in its own process, or the one in
-// PERIGEE_TEST_MESOS.
+// cluster is a Mesos cluster on this machine for one test: devcluster in its own process, or real Mesos.
 type cluster struct {
 	runner
 	t      *testing.T
@@ -40,8 +40,8 @@ func startCluster(t *testing.T) *cluster {
 	dir, err := os.MkdirTemp(built.dir, "mesos-")
 	require.NoError(t, err)
 	require.NoError(t, os.Chmod(dir, 0o755))
-	if realMesos != "" {
-		return takeCluster(t, dir)
+	if mesostest.Enabled() {
+		return startReal(t, dir)
 	}
 	own := startOwn(t, dir)
 	return &cluster{runner: own, t: t, master: own.master, told: filepath.Join(dir, "exchanges")}

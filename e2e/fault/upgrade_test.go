@@ -23,7 +23,6 @@ import (
 // affected.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	needsCluster(t)
 	server, err := zktest.Start(filepath.Join(built.dir, program.Again("zookeeper-upgrade")), zktest.Options{})
 	zktest.Require(t, err)
 	t.Cleanup(server.Close)

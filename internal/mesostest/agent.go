@@ -12,9 +12,12 @@ import (
 	"time"
 )
 
+// DefaultResources are the resources of an agent, without ports.
+const DefaultResources = "cpus:8;mem:8192;disk:20480"
+
 // AgentOptions configure an agent.
 type AgentOptions struct {
-	// Resources default to "cpus:8;mem:8192;disk:20480". Unless they name ports, the agent gets 100 that are claimed for it.
+	// Resources default to DefaultResources. Unless they name ports, the agent gets 100 that are claimed for it.
 	Resources  string
 	Attributes string // such as "rack:r1;zone:z1"
 	// Images lets the agent run container images and mount volumes, and limits its containers with cgroups. Otherwise it has
@@ -35,7 +38,7 @@ func (c *Cluster) newAgent(n int, opts AgentOptions) (*Agent, error) {
 		return nil, err
 	}
 	a := &Agent{daemon: d, cgroups: newCgroups()}
-	resources := cmp.Or(opts.Resources, "cpus:8;mem:8192;disk:20480")
+	resources := cmp.Or(opts.Resources, DefaultResources)
 	if !strings.Contains(resources, "ports") {
 		ports, err := c.claim(100)
 		if err != nil {
@@ -53,6 +56,9 @@ func (c *Cluster) newAgent(n int, opts AgentOptions) (*Agent, error) {
 		a.setFlags("--launcher=linux", "--image_providers=docker",
 			"--isolation=filesystem/linux,docker/runtime,volume/host_path,volume/sandbox_path,cgroups/cpu,cgroups/mem")
 	}
+	if file := c.opts.Credentials; file != "" {
+		a.setFlags("--http_credentials="+file, "--authenticate_http_readonly=true", "--authenticate_http_readwrite=true")
+	}
 	if c.programs.launcherDir != "" {
 		a.setFlags("--launcher_dir=" + c.programs.launcherDir)
 	}
@@ -64,8 +70,15 @@ func (c *Cluster) newAgent(n int, opts AgentOptions) (*Agent, error) {
 // Address returns the agent's host:port.
 func (a *Agent) Address() string { return a.address }
 
-// Hostname returns the agent's --hostname.
-func (a *Agent) Hostname() string { return a.hostname }
+// Agent returns the agent with a host name, or nil.
+func (c *Cluster) Agent(hostname string) *Agent {
+	for _, a := range c.Agents {
+		if a.hostname == hostname {
+			return a
+		}
+	}
+	return nil
+}
 
 func (a *Agent) runtimeDir() string { return filepath.Join(a.dir, "run") }
 
@@ -112,7 +125,7 @@ func (a *Agent) Replace() error {
 	if err := a.Kill(); err != nil {
 		return err
 	}
-	if err := os.Remove(filepath.Join(a.workDir(), "meta/slaves/latest")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(filepath.Join(a.WorkDir(), "meta/slaves/latest")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return a.Start()
@@ -124,7 +137,7 @@ func (a *Agent) Reboot() error {
 	if err := a.powerOff(); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(a.workDir(), "meta/boot_id"), []byte("before-the-reboot"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(a.WorkDir(), "meta/boot_id"), []byte("before-the-reboot"), 0o600); err != nil {
 		return err
 	}
 	return a.Start()

@@ -40,6 +40,9 @@ type Options struct {
 	MasterFlags []string
 	AgentFlags  []string // of all agents
 
+	// Credentials is a file in the JSON format of mesos-master's --credentials. With it, frameworks and all HTTP clients of
+	// masters and agents must authenticate.
+	Credentials string
 	// TLS, if not nil, makes masters and agents accept only TLS.
 	TLS *TLS
 	// TrustedCAs is a PEM file that replaces the system's CAs for the agents and their tasks.
@@ -163,7 +166,7 @@ func (c *Cluster) newDaemon(name, program, ip string) (*daemon, error) {
 	if tls := c.opts.TLS; tls != nil {
 		d.env = append(d.env, "LIBPROCESS_SSL_ENABLED=true", "LIBPROCESS_SSL_CERT_FILE="+tls.Cert, "LIBPROCESS_SSL_KEY_FILE="+tls.Key)
 	}
-	d.setFlags("--ip="+ip, fmt.Sprintf("--port=%d", port.First), "--hostname="+d.hostname, "--work_dir="+d.workDir())
+	d.setFlags("--ip="+ip, fmt.Sprintf("--port=%d", port.First), "--hostname="+d.hostname, "--work_dir="+d.WorkDir())
 	return d, os.MkdirAll(d.dir, 0o755)
 }
 

@@ -26,7 +26,8 @@ type daemon struct {
 	logStart int64         // offset of the latest process's output in the log
 }
 
-func (d *daemon) workDir() string { return filepath.Join(d.dir, "work") }
+// WorkDir returns the --work_dir.
+func (d *daemon) WorkDir() string { return filepath.Join(d.dir, "work") }
 func (d *daemon) logFile() string { return d.dir + ".log" }
 
 // setFlags adds flags, and replaces those of the same name, since Mesos rejects duplicates.

@@ -20,6 +20,10 @@ func (c *Cluster) addMaster(n int) error {
 	if c.opts.ZooKeeper != "" {
 		m.setFlags("--zk="+c.opts.ZooKeeper, fmt.Sprintf("--quorum=%d", c.opts.Masters/2+1))
 	}
+	if file := c.opts.Credentials; file != "" {
+		m.setFlags("--credentials="+file, "--authenticate_http_readonly=true", "--authenticate_http_readwrite=true",
+			"--authenticate_frameworks=true", "--authenticate_http_frameworks=true", "--http_framework_authenticators=basic")
+	}
 	m.setFlags(c.opts.MasterFlags...)
 	c.masters = append(c.masters, m)
 	return nil

@@ -29,6 +29,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/devcluster/container"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/tlstest"
 	"github.com/perigee-sched/perigee/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -114,16 +115,18 @@ func executor() error {
 	}
 }
 
-// startMaster returns the address of a real master if one is configured, otherwise that of a devcluster,
-// which keeps sandboxes below dir. A real master is shared, so these tests do not run in parallel.
-func startMaster(t *testing.T) (address, dir string) {
-	if real := os.Getenv("PERIGEE_TEST_MESOS"); real != "" {
-		return real, ""
+// startMaster returns the address of a master with one agent, and a pattern for the agent's work directory. It is real Mesos
+// under `make test-mesos`, and otherwise devcluster.
+func startMaster(t *testing.T) (address, workDir string) {
+	const resources, attributes = "cpus:4;mem:8192;disk:20480", "rack:r1;speed:2.5"
+	if mesostest.Enabled() {
+		c := mesostest.New(t, mesostest.Options{Agents: []mesostest.AgentOptions{{Resources: resources, Attributes: attributes}}})
+		return c.Master(), c.Agents[0].WorkDir()
 	}
-	dir = t.TempDir()
+	dir := t.TempDir()
 	cluster, err := devcluster.Open(devcluster.Options{Dir: dir, Listen: "127.0.0.1:0", Ephemeral: true,
 		AllocationInterval: 50 * time.Millisecond,
-		Agents:             []devcluster.AgentOptions{{Attributes: "rack:r1;speed:2.5"}}})
+		Agents:             []devcluster.AgentOptions{{Resources: resources + ";ports:[31000-31999]", Attributes: attributes}}})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -132,7 +135,7 @@ func startMaster(t *testing.T) (address, dir string) {
 		cancel()
 		require.NoError(t, <-ended)
 	})
-	return cluster.MasterAddr(), dir
+	return cluster.MasterAddr(), filepath.Join(dir, "agents/*")
 }
 
 // engine answers Connecting and hands out events by type.
@@ -225,11 +228,11 @@ func startDriver(t *testing.T, master string, executor mesos.ExecutorOptions, e 
 	})
 }
 
-// The whole life of a task, against devcluster or the master in PERIGEE_TEST_MESOS.
+// The whole life of a task.
 func TestCluster_LifeOfATask(t *testing.T) {
 	program, err := os.Executable()
 	require.NoError(t, err)
-	master, dir := startMaster(t)
+	master, _ := startMaster(t)
 	e := &engine{}
 	executor := script(t, "#!/bin/sh\nexec '"+program+"'\n")
 	stop := startDriver(t, master, executor, e)
@@ -242,11 +245,9 @@ func TestCluster_LifeOfATask(t *testing.T) {
 	agents := next(e, whichever[core.Agents])
 	require.True(t, agents.Agents[0].Active)
 	require.GreaterOrEqual(t, agents.Agents[0].Total.CPUs, offer.Free.CPUs)
-	if dir != "" { // of the agent of devcluster
-		require.Equal(t, placement.Attributes{{Name: "rack", Value: "r1"}, {Name: "speed", Value: "2.5"}}, offer.Attributes)
-		require.Equal(t, placement.Amounts{CPUs: 4000, Memory: 8_192_000, Disk: 20_480_000}, offer.Free)
-		require.Equal(t, offer.Attributes, agents.Agents[0].Attributes)
-	}
+	require.Equal(t, placement.Attributes{{Name: "rack", Value: "r1"}, {Name: "speed", Value: "2.5"}}, offer.Attributes)
+	require.Equal(t, placement.Amounts{CPUs: 4000, Memory: 8_192_000, Disk: 20_480_000}, offer.Free)
+	require.Equal(t, offer.Attributes, agents.Agents[0].Attributes)
 
 	task := fmt.Sprintf("task-%x", sha256.Sum256([]byte(offer.ID)))[:20]
 	e.Perform([]core.Call{core.Accept{Agent: offer.Agent, Offers: []string{offer.ID}, Launches: []core.Launch{{
@@ -341,14 +342,12 @@ func TestCluster_WrongExecutor(t *testing.T) {
 	require.Equal(t, core.MesosFailed, failed.State)
 	require.Equal(t, core.SourceAgent, failed.Source)
 	require.Equal(t, "EXECUTOR_TERMINATED", failed.Reason)
-	if dir != "" {
-		found, err := filepath.Glob(filepath.Join(dir, "agents/*/slaves/*/frameworks/*/executors/t/runs/latest/stderr"))
-		require.NoError(t, err)
-		require.Len(t, found, 1)
-		stderr, err := os.ReadFile(found[0])
-		require.NoError(t, err)
-		require.Contains(t, string(stderr), "perigee-executor is not started: its SHA-256 is "+right)
-	}
+	found, err := filepath.Glob(filepath.Join(dir, "slaves/*/frameworks/*/executors/t/runs/latest/stderr"))
+	require.NoError(t, err)
+	require.Len(t, found, 1)
+	stderr, err := os.ReadFile(found[0])
+	require.NoError(t, err)
+	require.Contains(t, string(stderr), "perigee-executor is not started: its SHA-256 is "+right)
 	e.Perform([]core.Call{core.Acknowledge{Task: "t", Agent: offer.Agent, UUID: failed.UUID}})
 }
 

@@ -1,0 +1,156 @@
+package e2e
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/devcluster"
+	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
+	"github.com/perigee-sched/perigee/internal/testport"
+)
+
+// startCluster starts a Mesos cluster for one test, as startMesos does.
+func startCluster(t *testing.T, name string, opts mesostest.Options) *cluster {
+	t.Helper()
+	c := &cluster{}
+	t.Cleanup(func() {
+		if t.Failed() && c.real != nil {
+			t.Log(c.real.LogTails())
+		}
+		require.NoError(t, c.close())
+	})
+	require.NoError(t, c.startMesos(name, opts))
+	return c
+}
+
+// agents returns n agents with default options.
+func agents(n int) []mesostest.AgentOptions { return make([]mesostest.AgentOptions, n) }
+
+// checkImages returns why clusters cannot run container images, or nil if they can.
+func checkImages() error {
+	if mesostest.Enabled() {
+		return nil
+	}
+	return devcluster.CheckImages(built.dir)
+}
+
+// startMesos starts real Mesos if the tests are to run on it, or else devcluster, which ignores Mesos's flags.
+func (c *cluster) startMesos(name string, opts mesostest.Options) (err error) {
+	name = program.Again(name)
+	opts.Dir = cmp.Or(opts.Dir, filepath.Join(built.dir, "mesos-"+name))
+	if !mesostest.Enabled() {
+		return c.startDevcluster(name, opts)
+	}
+	if c.real, err = mesostest.Start(opts); err == nil {
+		c.master = c.real.Master()
+	}
+	return err
+}
+
+func (c *cluster) startDevcluster(name string, opts mesostest.Options) error {
+	args := []string{built.perigee, "devcluster", "--dir", opts.Dir, "--listen", "127.0.0.1:0", "--allocation-interval", "200ms", "--ephemeral",
+		"--agents", strconv.Itoa(len(opts.Agents)), "--masters", strconv.Itoa(max(opts.Masters, 1)), "--zk", opts.ZooKeeper,
+		"--domain", opts.Domain, "--credentials", opts.Credentials}
+	for _, a := range opts.Agents {
+		ports, err := testport.Claim(100)
+		if err != nil {
+			return err
+		}
+		c.ports = append(c.ports, ports)
+		args = append(args, "--resources", withPorts(cmp.Or(a.Resources, mesostest.DefaultResources), ports), "--attributes", a.Attributes)
+		if a.Images {
+			args = append(args, "--images") // for all agents
+		}
+	}
+	if opts.TLS != nil {
+		args = append(args, "--tls-cert", opts.TLS.Cert, "--tls-key", opts.TLS.Key)
+	}
+	if opts.TrustedCAs != "" {
+		args = append([]string{"env", "SSL_CERT_FILE=" + opts.TrustedCAs}, args...)
+	}
+	p, err := program.Start(built.dir, name+"-devcluster", args[0], args[1:]...)
+	if err != nil {
+		return err
+	}
+	c.processes = append(c.processes, p)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	line, err := p.Stdout.Await(ctx, "master http")
+	if err != nil {
+		return fmt.Errorf("devcluster: %w", err)
+	}
+	_, c.master, _ = strings.Cut(line, "://")
+	return nil
+}
+
+// withPorts adds ports to the resources of an agent. Agents share this machine's ports with each other and with other
+// tests, so they must be claimed.
+func withPorts(resources string, ports *testport.Range) string {
+	return fmt.Sprintf("%s;ports:[%d-%d]", resources, ports.First, ports.Last)
+}
+
+// tearDown removes the framework of that name.
+func (c *cluster) tearDown(framework string) error {
+	var answer struct {
+		GetFrameworks struct {
+			Frameworks []struct {
+				FrameworkInfo struct {
+					Name string
+					ID   struct{ Value string }
+				} `json:"framework_info"`
+			}
+		} `json:"get_frameworks"`
+	}
+	if err := c.operate(map[string]any{"type": "GET_FRAMEWORKS"}, &answer); err != nil {
+		return err
+	}
+	for _, f := range answer.GetFrameworks.Frameworks {
+		if info := f.FrameworkInfo; info.Name == framework {
+			err := c.operate(map[string]any{"type": "TEARDOWN", "teardown": map[string]any{
+				"framework_id": map[string]any{"value": info.ID.Value}}}, nil)
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// operate calls the master's operator API.
+func (c *cluster) operate(call, answer any) error {
+	body, err := json.Marshal(call)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequest(http.MethodPost, "http://"+c.master+"/api/v1", bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Accept", "application/json")
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode > 299 {
+		return fmt.Errorf("operator call %s: %s %s %w", body, resp.Status, text, err)
+	}
+	if answer == nil {
+		return nil
+	}
+	return json.Unmarshal(text, answer)
+}
