@@ -78,8 +78,8 @@ func TestImports(t *testing.T) {
 		"scheduler/outputs":   {"api", "scheduler/record"},
 		"scheduler/registry":  {"api"},
 		"scheduler/search":    {"api", "scheduler/directory", "scheduler/engine", "scheduler/record"},
-		"scheduler/taskexec":  {"api", "scheduler/record"},
-		"scheduler/tasklog":   {"api", "scheduler/record"},
+		"scheduler/taskexec":  {"api", "libprocess", "scheduler/record"},
+		"scheduler/tasklog":   {"api", "libprocess", "scheduler/record"},
 	}
 	// The simulation stands in for the driver and uses its messages. A restore asks Mesos what it runs.
 	mayNameAdapters := []string{"cli", "scheduler/sim", "scheduler/restore"}

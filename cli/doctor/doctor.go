@@ -83,6 +83,7 @@ var checks = []struct {
 	{"mesos", (*doctor).masters},
 	{"clock", (*doctor).clock},
 	{"framework", (*doctor).framework},
+	{"calls", (*doctor).calls},
 	{"roles", (*doctor).division},
 	{"agents", (*doctor).agents},
 	{"images", (*doctor).images},

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 )
 
 // Process is a process started by a test.
@@ -51,8 +52,10 @@ func StartWith(dir, name string, cmd *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
-// End sends a signal and waits until the process exits.
+// End sends a signal and waits until the process exits, for at most a minute.
 func (p *Process) End(ctx context.Context, s os.Signal) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
 	if err := p.Cmd.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}

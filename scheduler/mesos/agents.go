@@ -75,14 +75,14 @@ func (s *session) listAgents(ctx context.Context) (agents core.Agents, open []in
 		s.planned = plannedFor(schedule.GetGetMaintenanceSchedule().GetSchedule())
 		d.announced.scheduled(len(s.planned))
 	} else {
-		d.log.Debug("cannot read the maintenance schedule", "error", err)
+		s.logFailure(readSchedule, err)
 	}
 	agents = s.coreAgents(response.GetGetAgents(), s.planned)
 	if len(agents.Recovered) > 0 && s.mayReturn(ctx) <= 0 {
 		agents.Recovered, agents.Overdue = nil, agents.Recovered
 	}
 	if agents.Quotas, err = d.quotas(ctx, s.master); err != nil {
-		d.log.Debug("cannot read the quota", "error", err)
+		s.logFailure(readQuota, err)
 	}
 	for i := range agents.Agents {
 		agents.Agents[i].URL = d.spoken(agents.Agents[i].URL)
@@ -99,7 +99,7 @@ func (s *session) mayReturn(ctx context.Context) time.Duration {
 	if s.returnWithin == 0 {
 		var err error
 		if s.returnWithin, err = s.driver.returnWithin(ctx, s.master); err != nil {
-			s.driver.log.Debug("cannot read how long agents may take to return", "error", err)
+			s.logFailure(readTimeout, err)
 			s.returnWithin = returnWithin
 		}
 	}

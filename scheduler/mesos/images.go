@@ -15,6 +15,7 @@ import (
 	"github.com/mesos/mesos-go/api/v1/lib/master"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/perigee-sched/perigee/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
@@ -165,13 +166,13 @@ func readFlags(ctx context.Context, client *http.Client, q inquiry) (f flags, er
 		return f, err
 	}
 	defer answer.Body.Close()
-	if answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized {
-		f.images.WhyNot = "does not tell the scheduler its flags, which say whether it runs container images: its principal needs the ACL view_flags"
-		return f, nil
-	}
 	text, err := io.ReadAll(io.LimitReader(answer.Body, maxFlags))
 	if err != nil {
 		return f, err
+	}
+	if r := libprocess.Rejected(answer, string(text), "view_flags"); r != nil {
+		f.images.WhyNot = "rejects GET_FLAGS, which says whether it runs container images: " + r.Error()
+		return f, nil
 	}
 	if answer.StatusCode != http.StatusOK {
 		return f, fmt.Errorf("it answers %s", answer.Status)

@@ -13,6 +13,8 @@ import (
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/mesos/mesos-go/api/v1/lib/agent"
+
+	"github.com/perigee-sched/perigee/libprocess"
 )
 
 // An agent pulls an image only to start a container, and counts that towards the time in which an executor has to
@@ -64,11 +66,12 @@ func (p puller) call(ctx context.Context, call *agent.Call) error {
 	}
 	defer answer.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
+	rejection := libprocess.Rejected(answer, string(text), "launch_standalone_containers")
 	switch {
 	case err != nil:
 		return fmt.Errorf("agent %s does not answer: %w", p.host, err)
-	case answer.StatusCode == http.StatusForbidden, answer.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("agent %s does not let this scheduler start containers (%d): its principal needs the ACL launch_standalone_containers", p.host, answer.StatusCode)
+	case rejection != nil:
+		return fmt.Errorf("agent %s rejects %s, which pulls the image: %w", p.host, call.Type, rejection)
 	case answer.StatusCode/100 != 2:
 		return errors.New(strings.TrimPrefix(strings.TrimSpace(string(text)), "Failed to launch container: "))
 	}

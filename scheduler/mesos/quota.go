@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/perigee-sched/perigee/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
@@ -39,6 +40,9 @@ func (d *Driver) roles(ctx context.Context, address string) (*rolesAnswer, error
 		return nil, err
 	}
 	defer answer.Body.Close()
+	if r := libprocess.Rejected(answer, "", "view_roles"); r != nil {
+		return nil, fmt.Errorf("the master rejects /roles: %w", r)
+	}
 	if answer.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("/roles was answered %s", answer.Status)
 	}

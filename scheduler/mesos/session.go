@@ -8,11 +8,13 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/mesos/mesos-go/api/v1/lib/scheduler"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/perigee-sched/perigee/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
@@ -39,7 +41,8 @@ type session struct {
 	agentsDue  chan struct{}   // capacity 1
 	unasked    chan []inquiry  // capacity 1, for askAgents
 	// planned is the maintenance schedule as last read.
-	planned map[machine]placement.Window
+	planned  map[machine]placement.Window
+	rejected map[optionalCall]bool // calls whose rejection was logged
 
 	since        time.Time     // when it was accepted
 	returnWithin time.Duration // how long agents may take to return to a new master; 0 until it was asked
@@ -51,6 +54,7 @@ func (d *Driver) serve(ctx context.Context, master string, watch func(context.Co
 	s := &session{
 		driver: d, master: master,
 		asked:     make(map[string]bool),
+		rejected:  make(map[optionalCall]bool),
 		agentsDue: make(chan struct{}, 1),
 		unasked:   make(chan []inquiry, 1),
 	}
@@ -218,6 +222,9 @@ func (s *session) answered(c *call, status int, text string) error {
 	}
 	kind := callType(c.Call)
 	count(&s.driver.stats.failures, int32(kind))
+	if libprocess.IsUnknownCall(status, text) {
+		text = strings.TrimSpace(text + " (the master's version of Mesos does not know this call: upgrade it)")
+	}
 	problem := fmt.Sprintf("%s was answered %d: %s", kind, status, text)
 	s.driver.log.Error("mesos refused a call", "call", kind, "status", status, "text", text)
 	if isAccept {

@@ -10,6 +10,7 @@ import (
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/mesos/mesos-go/api/v1/lib/master"
 
+	"github.com/perigee-sched/perigee/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
 
@@ -143,6 +144,12 @@ func stateName(state mesos.TaskState) string { return states[state].String() }
 // maxOperatorAnswer limits an answer of the operator API, in bytes. A task takes about a kilobyte.
 const maxOperatorAnswer = 1 << 30
 
+// operatorACLs has the ACLs that calls need. For most others, Mesos filters the response instead.
+var operatorACLs = map[master.Call_Type]string{
+	master.Call_GET_FLAGS:                "view_flags",
+	master.Call_GET_MAINTENANCE_SCHEDULE: "get_maintenance_schedules",
+}
+
 // operate sends a call without arguments to the operator API.
 func (d *Driver) operate(ctx context.Context, address string, what master.Call_Type) (*master.Response, error) {
 	body, err := (&master.Call{Type: what}).Marshal()
@@ -165,6 +172,9 @@ func (d *Driver) operate(ctx context.Context, address string, what master.Call_T
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
 	if answer.StatusCode != http.StatusOK {
+		if r := libprocess.Rejected(answer, string(b), operatorACLs[what]); r != nil {
+			return nil, fmt.Errorf("the master rejects %s: %w", what, r)
+		}
 		return nil, fmt.Errorf("%s was answered %s: %s", what, answer.Status, b[:min(len(b), 200)])
 	}
 	response := new(master.Response)

@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+
+	"github.com/perigee-sched/perigee/libprocess"
 )
 
 // ErrorKind is why a command could not run.
@@ -49,15 +51,15 @@ func (a *agent) unreachable(err error) error {
 }
 
 // refusal converts a response other than 200.
-func (a *agent) refusal(status int, text string) error {
+func (a *agent) refusal(resp *http.Response, text string) error {
+	status := resp.StatusCode
+	if status == http.StatusForbidden && text != "" { // Clusterd says how to turn it on; Mesos says nothing about its ACLs
+		return newError(TurnedOff, "agent %s runs no commands inside of tasks: %s", a.host, text)
+	}
+	if r := libprocess.Rejected(resp, text, "the ACLs of `perigee exec` in docs/operations.md"); r != nil {
+		return newError(NotAllowed, "agent %s does not let this scheduler run commands inside of tasks (%d): %v", a.host, status, r)
+	}
 	switch status {
-	case http.StatusForbidden:
-		if text != "" { // Clusterd says how to turn it on; Mesos says nothing about its ACLs
-			return newError(TurnedOff, "agent %s runs no commands inside of tasks: %s", a.host, text)
-		}
-		fallthrough
-	case http.StatusUnauthorized:
-		return newError(NotAllowed, "agent %s does not let this scheduler run commands inside of tasks (%d): see mesos.principal and mesos.secret in its configuration, and the agent's --http_credentials and --acls", a.host, status)
 	case http.StatusNotFound:
 		return newError(NotThere, "agent %s no longer has the task", a.host)
 	case http.StatusBadRequest:

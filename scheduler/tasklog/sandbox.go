@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -116,6 +117,9 @@ func (b *Sandbox) ask(ctx context.Context, endpoint, file string, query url.Valu
 	}
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1024))
+	if r := libprocess.Rejected(resp, string(text), "access_sandboxes"); r != nil {
+		return nil, newError(BadAgent, "agent %s does not let this scheduler read sandboxes (%d): %v", b.host, resp.StatusCode, r)
+	}
 	return nil, b.statusError(resp.StatusCode, file, strings.TrimSpace(string(text)))
 }
 
@@ -133,8 +137,6 @@ func (b *Sandbox) unreachable(err error) error {
 
 func (b *Sandbox) statusError(status int, file, text string) error {
 	switch {
-	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return newError(BadAgent, "agent %s does not let this scheduler read sandboxes (%d): see mesos.principal and mesos.secret in its configuration, and the agent's --http_credentials and --acls", b.host, status)
 	case status == http.StatusNotFound && file == "":
 		return newError(NotFound, "agent %s no longer has the sandbox", b.host)
 	case status == http.StatusNotFound:

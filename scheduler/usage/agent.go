@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/perigee-sched/perigee/libprocess"
 )
 
 const (
@@ -46,17 +48,13 @@ func (m *Meter) ask(ctx context.Context, a *Agent) ([]container, error) {
 		return nil, err
 	}
 	defer answer.Body.Close()
-	switch answer.StatusCode {
-	case http.StatusOK:
-		m.refused.Store(false)
-	case http.StatusUnauthorized, http.StatusForbidden:
-		if !m.refused.Swap(true) {
-			m.Log.Warn("agents do not say what tasks use: see the credentials and ACLs for Mesos in docs/operations.md", "agent", a.Host, "status", answer.Status)
-		}
-		fallthrough
-	default:
+	if r := libprocess.Rejected(answer, "", "get_endpoints (/containers)"); r != nil && !m.refused.Swap(true) {
+		m.Log.Warn("an agent rejects /containers, so the usage of its tasks is unknown", "agent", a.Host, "error", r)
+	}
+	if answer.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("it answered %s", answer.Status)
 	}
+	m.refused.Store(false)
 	var all []container
 	if err := json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(&all); err != nil {
 		return nil, fmt.Errorf("it sent an invalid answer: %w", err)

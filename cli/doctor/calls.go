@@ -1,0 +1,31 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/mesos"
+)
+
+// calls reports the calls that the leading master rejects: the scheduler's, and those with which operators take agents out of
+// service. Perigee never sees the latter, so the master's version has to tell.
+func (d *doctor) calls(ctx context.Context) (all []Finding) {
+	if d.driver == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, mastersPatience)
+	defer cancel()
+	for _, r := range d.driver.RejectedCalls(ctx, d.leader) {
+		all = append(all, warning(r.Advice, "the master rejects %s (%s), so %s", r.Call, r.Cause, r.Consequence))
+	}
+	i := slices.IndexFunc(d.asked, func(m mesos.Master) bool { return before(m.Version, 1, 9) })
+	if i < 0 {
+		return all
+	}
+	version, unknown := d.asked[i].Version, "DRAIN_AGENT, DEACTIVATE_AGENT and REACTIVATE_AGENT"
+	if before(version, 1, 5) {
+		unknown = "MARK_AGENT_GONE, " + unknown
+	}
+	return append(all, warning("take agents out of service with `perigee agents drain`, which works with every version, or upgrade Mesos to 1.9",
+		"Mesos %s rejects %s: after such a call, tasks stay on the agent", version, unknown))
+}

@@ -1,0 +1,62 @@
+package mesos
+
+import (
+	"context"
+	"errors"
+
+	"github.com/mesos/mesos-go/api/v1/lib/master"
+
+	"github.com/perigee-sched/perigee/libprocess"
+)
+
+// optionalCall is a call to the master that Perigee can schedule without.
+type optionalCall struct {
+	name    string
+	without string // the consequence if it fails
+}
+
+var (
+	readSchedule = optionalCall{"GET_MAINTENANCE_SCHEDULE", "Perigee knows only the maintenance that offers announce"}
+	readTimeout  = optionalCall{"GET_FLAGS", "Perigee assumes the default of --agent_reregister_timeout"}
+	readQuota    = optionalCall{"/roles", "Perigee does not report an exhausted quota"}
+)
+
+// logFailure logs the error of an optional call. A rejection lasts until an operator acts, so it is a warning, once per
+// subscription. Other errors are transient.
+func (s *session) logFailure(call optionalCall, err error) {
+	if errors.As(err, new(*libprocess.Rejection)) && !s.rejected[call] {
+		s.rejected[call] = true
+		s.driver.log.Warn("the mesos master rejects a call", "call", call.name, "consequence", call.without, "error", err)
+		return
+	}
+	s.driver.log.Debug("a call to the mesos master failed", "call", call.name, "error", err)
+}
+
+// RejectedCall is a call to the operator API that a master rejects.
+type RejectedCall struct {
+	Call        string
+	Consequence string
+	*libprocess.Rejection
+}
+
+// RejectedCalls tries the calls that a scheduler sends to a master's operator API, and returns those that it rejects. It
+// changes nothing.
+func (d *Driver) RejectedCalls(ctx context.Context, address string) (rejected []RejectedCall) {
+	note := func(call optionalCall, err error) {
+		if r := (*libprocess.Rejection)(nil); errors.As(err, &r) {
+			rejected = append(rejected, RejectedCall{call.name, call.without, r})
+		}
+	}
+	_, err := d.operate(ctx, address, master.Call_GET_AGENTS)
+	note(optionalCall{"GET_AGENTS", "Perigee knows agents only from their offers, and starts no container images"}, err)
+	if rejected != nil {
+		return rejected // the other calls only add to that list
+	}
+	_, err = d.operate(ctx, address, master.Call_GET_MAINTENANCE_SCHEDULE)
+	note(readSchedule, err)
+	_, err = d.returnWithin(ctx, address)
+	note(readTimeout, err)
+	_, err = d.roles(ctx, address)
+	note(readQuota, err)
+	return rejected
+}
