@@ -89,6 +89,10 @@ func (w *world) prepare(command string, ids map[string]string) {
 	if strings.Contains(command, "/repositories/web-jobs/check") {
 		w.options.Repositories.(elsewhere).commit()
 	}
+	if strings.HasSuffix(command, "/v1/summary") {
+		// It shows deploys in progress, and this one never ends.
+		w.put("web/devel/vast?message=first", `{"kind":"service","command":"./vast","resources":{"cpus":1024,"memory":"64MiB"}}`)
+	}
 	if strings.Contains(command, "/agents") {
 		// Offers are held while another task waits.
 		w.put("web/devel/huge", `{"kind":"service","command":"./huge","resources":{"cpus":1024,"memory":"64MiB"}}`)
@@ -122,6 +126,13 @@ func (w *world) prepare(command string, ids map[string]string) {
 		page, err := w.Runs(ctx, job, client.RunFilter{Group: group})
 		require.NoError(w, err)
 		ids["$RUN"] = page.Items[0].ID
+		if strings.Contains(command, "/rerun") {
+			w.eventually("the cancelled run has ended", func() bool {
+				page, err := w.Runs(ctx, job, client.RunFilter{})
+				require.NoError(w, err)
+				return page.Items[0].EndedAt != nil
+			})
+		}
 	}
 }
 
