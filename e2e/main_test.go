@@ -68,7 +68,7 @@ func build() error {
 	errs := make([]error, 2)
 	work.Go(func() { built.perigee, errs[0] = program.Perigee(root, built.dir) })
 	work.Go(func() {
-		errs[1] = program.Command(root, nil, filepath.Join(built.examples, "build_pex.py"), filepath.Join(root, "e2e/testdata/app"), "app.__main__", built.pex)
+		errs[1] = program.PEX(root, "e2e/testdata/app", "app.__main__", built.pex)
 	})
 	work.Wait()
 	return errors.Join(errs...)
