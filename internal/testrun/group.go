@@ -37,6 +37,7 @@ type group struct {
 	race     bool
 	parallel int  // packages at a time
 	nice     bool // yields the processors to the tests of other groups, which have timeouts
+	programs bool // tests the programs, which get the runtime settings of production
 	online   bool // needs the machine's network
 }
 
@@ -44,10 +45,10 @@ type group struct {
 func groupPackages(packages []testPackage, tier testtier.Tier) []*group {
 	cpus := runtime.GOMAXPROCS(0)
 	var (
-		e2e       = &group{parallel: 2}
-		race      = &group{parallel: cpus, race: true}
+		e2e       = &group{parallel: 2, programs: true}
+		race      = &group{parallel: 2 * cpus, race: true} // most of them wait for servers
 		plain     = &group{parallel: cpus, nice: true}
-		packaging = &group{parallel: 1, online: true}
+		packaging = &group{parallel: 1, programs: true, online: true}
 	)
 	if tier == testtier.Check {
 		plain = &group{parallel: 2 * cpus}
@@ -116,6 +117,9 @@ func (g *group) test(flags []string, r *report) error {
 		args = append(args, "-exec", wrapper)
 	}
 	cmd := g.command("test", slices.Concat(args, g.dirs, flags)...)
+	if !g.programs {
+		cmd.Env = append(cmd.Env, "GOGC=400") // trades memory for CPU time, also in the linker
+	}
 	events, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
