@@ -14,7 +14,8 @@ type allowedSkip struct {
 var allowedSkips = []allowedSkip{
 	{"migrate/aurora", "install pystachio", "neither Debian nor conda-forge packages pystachio"},
 	{"scheduler/history", "is a process of another test", "it is the child process of TestSchedulerKilledWhileItWrites"},
-	{"scheduler/journal/memory", "this storage offers no way to", "the conformance suite damages storage, and memory has none"},
+	{"scheduler/journal/file", "this storage offers no way to", "the conformance suite also shares a journal, and files have one user"},
+	{"scheduler/journal/memory", "this storage offers no way to", "the conformance suite also kills and restores, and memory does not last"},
 	{"scheduler/journal/zk", "the machine is so slow that the session expired", "the test needs a session that outlives a cut connection"},
 	{"scheduler/sim", "or make sim", "`make test-all` runs the long simulations through `make sim`"},
 }
