@@ -5,13 +5,14 @@ import (
 	"strings"
 )
 
-// allowedSkip lets the tests of a package skip in CI with a certain message.
+// allowedSkip lets the tests of a package skip in CI with a certain message. Without dir, it applies to all packages.
 type allowedSkip struct {
 	dir, message, reason string
 }
 
 // allowedSkips is short on purpose: a test that skips in CI protects nothing.
 var allowedSkips = []allowedSkip{
+	{"", "needs real Mesos", "`make test-mesos` runs these, and neither Debian nor CI has a Mesos"},
 	{"migrate/aurora", "install pystachio", "neither Debian nor conda-forge packages pystachio"},
 	{"scheduler/history", "is a process of another test", "it is the child process of TestSchedulerKilledWhileItWrites"},
 	{"scheduler/journal/file", "this storage offers no way to", "the conformance suite also shares a journal, and files have one user"},
@@ -22,6 +23,6 @@ var allowedSkips = []allowedSkip{
 
 func isAllowed(skipped result) bool {
 	return slices.ContainsFunc(allowedSkips, func(allowed allowedSkip) bool {
-		return allowed.dir == skipped.dir && strings.Contains(skipped.output, allowed.message)
+		return (allowed.dir == "" || allowed.dir == skipped.dir) && strings.Contains(skipped.output, allowed.message)
 	})
 }
