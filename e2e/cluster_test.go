@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +31,9 @@ type cluster struct {
 	ports     []*testport.Range  // of devcluster's agents
 	scheduler *scheduler
 	store     *s3test.Server // of outputs; nil without one
+
+	operator    *http.Client // for the operator API at operatorURL, if that needs TLS or credentials
+	operatorURL string
 
 	mu        sync.Mutex
 	processes []*program.Process // devcluster and schedulers

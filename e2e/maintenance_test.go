@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -243,5 +244,9 @@ func (o *operators) tell(call, agent string, more map[string]any) error {
 
 func (o *operators) order(call, agent string, more map[string]any) {
 	o.Helper()
-	require.NoError(o, o.tell(call, agent, more))
+	err := o.tell(call, agent, more)
+	if errors.Is(err, errUnknownCall) {
+		o.Skipf("the rest of this test needs %s, which came with Mesos 1.9", call)
+	}
+	require.NoError(o, err)
 }

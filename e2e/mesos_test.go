@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -19,6 +20,7 @@ import (
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/testport"
+	"github.com/perigee-sched/perigee/libprocess"
 )
 
 // startCluster starts a Mesos cluster for one test, as startMesos does.
@@ -128,24 +130,29 @@ func (c *cluster) tearDown(framework string) error {
 	return nil
 }
 
+var errUnknownCall = errors.New("this version of Mesos does not know the call")
+
 // operate calls the master's operator API.
 func (c *cluster) operate(call, answer any) error {
 	body, err := json.Marshal(call)
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequest(http.MethodPost, "http://"+c.master+"/api/v1", bytes.NewReader(body))
+	req, err := http.NewRequest(http.MethodPost, cmp.Or(c.operatorURL, "http://"+c.master+"/api/v1"), bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Accept", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := cmp.Or(c.operator, http.DefaultClient).Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
+	if libprocess.IsUnknownCall(resp.StatusCode, string(text)) {
+		err = errUnknownCall
+	}
 	if err != nil || resp.StatusCode > 299 {
 		return fmt.Errorf("operator call %s: %s %s %w", body, resp.Status, text, err)
 	}

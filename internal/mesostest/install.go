@@ -1,9 +1,13 @@
 package mesostest
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"sync"
 )
 
 // Variable names the environment variable with the prefix under which Mesos is installed, such as /usr or /usr/local.
@@ -11,6 +15,18 @@ const Variable = "PERIGEE_TEST_MESOS_DIR"
 
 // Enabled reports whether tests are to run on real Mesos.
 func Enabled() bool { return os.Getenv(Variable) != "" }
+
+// HasSSL reports whether the installed Mesos was built with SSL, which TLS and executor authentication need.
+var HasSSL = sync.OnceValue(func() bool {
+	programs, err := findInstallation(os.Getenv(Variable))
+	if err != nil {
+		return false // Start reports it
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
+	defer cancel()
+	help, _ := exec.CommandContext(ctx, programs.agent, "--help").CombinedOutput() // some versions exit with 1
+	return bytes.Contains(help, []byte("]authenticate_http_executors"))
+})
 
 // installation has the paths of Mesos's programs.
 type installation struct {

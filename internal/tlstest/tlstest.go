@@ -60,7 +60,15 @@ func (a *Authority) IssueMesos(cert, key string, hosts ...string) {
 	a.Helper()
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(a, err)
-	a.sign(cert, key, private, &x509.Certificate{NotAfter: time.Now().Add(time.Hour), DNSNames: hosts})
+	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour)}
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
+	a.sign(cert, key, private, template)
 }
 
 // IssueUntil is like Issue, but the certificate expires at the given time.
