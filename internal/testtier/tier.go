@@ -60,3 +60,12 @@ func Require(t testing.TB, tier Tier) {
 		t.Skip(err)
 	}
 }
+
+// Size returns the amount of work for a bulk test: full in the tier All, and otherwise reduced, which must still exceed
+// the limits that the test is about.
+func Size(reduced, full int) int {
+	if Current() == All {
+		return full
+	}
+	return reduced
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testtier"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -168,7 +169,8 @@ func TestJobLog_ASlowAgentHoldsNobodyUp(t *testing.T) {
 func TestJobLog_AllOfManyLogs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(100, 100<<10)
+		tasks := testtier.Size(25, 100)
+		f := newFleet(tasks, 100<<10)
 		began := time.Now()
 		var last time.Time
 		next := map[string]int{}
@@ -183,7 +185,7 @@ func TestJobLog_AllOfManyLogs(t *testing.T) {
 			}
 			return true
 		}))
-		require.Len(t, next, 100)
+		require.Len(t, next, tasks)
 		for _, n := range next {
 			require.EqualValues(t, f.lines, n)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testtier"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -387,7 +388,7 @@ func TestBacklog_ADeadConsumerIsBounded(t *testing.T) {
 		}
 		dead, alive := w.hook("http://dead/"), w.hook("http://alive/", func(r *record.Webhook) { r.Job = jobs[7] })
 		w.remember(p)
-		const all = 100_000
+		all := testtier.Size(30_000, 100_000)
 		for n := 0; n < all; {
 			var asked sync.WaitGroup
 			for _, job := range jobs {
