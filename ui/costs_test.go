@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -160,10 +161,14 @@ func fill(path string) string {
 	return variables.ReplaceAllString(path, "none")
 }
 
+// sampledOperations get the costly bodies in every tier. The others get them in the tier All, which takes minutes.
+var sampledOperations = []string{"put-job", "start-runs", "create-webhook", "create-token"}
+
 // Every operation and every form takes the worst bodies of the size that it allows. Nothing else uses
 // the scheduler, because the test measures its whole process.
 func TestCosts_AreBoundedByTheSizeOfTheRequest(t *testing.T) {
 	testtier.Require(t, testtier.Test)
+	exhaustive := testtier.Current() == testtier.All
 	at := alone(t)
 	var description struct {
 		Paths map[string]map[string]struct{ OperationID string }
@@ -187,6 +192,9 @@ func TestCosts_AreBoundedByTheSizeOfTheRequest(t *testing.T) {
 			size, err := strconv.Atoi(string(limit[1]))
 			require.NoError(t, err)
 			operations++
+			if !exhaustive && !slices.Contains(sampledOperations, op.OperationID) {
+				continue
+			}
 			for name, body := range costly(size) {
 				measured(t, at, func() int {
 					status, answer := send(t, method, path, "", body)
@@ -202,6 +210,12 @@ func TestCosts_AreBoundedByTheSizeOfTheRequest(t *testing.T) {
 	require.NoError(t, err)
 	forms := pages.Forms()
 	require.Greater(t, len(forms), 30)
+	if !exhaustive {
+		forms = slices.DeleteFunc(forms, func(path string) bool {
+			return !strings.HasSuffix(path, "/edit") && !strings.HasSuffix(path, "/sign-in")
+		})
+		require.NotEmpty(t, forms)
+	}
 	const size = 500 << 10
 	for _, path := range forms {
 		for name, body := range costlyForms(size) {
