@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -87,16 +86,19 @@ func startHardened(t *testing.T) (*cluster, []string) {
 	flags := []string{"--mesos-principal", "perigee", "--mesos-secret", secret}
 	client, scheme := http.DefaultClient, "http"
 	if mesostest.HasSSL() {
+		opts.AgentFlags = append(opts.AgentFlags, "--authenticate_http_executors=true", "--jwt_secret_key="+write("jwt.key", rand.Text()))
+	}
+	tlsErr := checkMesosTLS(t)
+	t.Run("TLS", func(t *testing.T) {
+		if tlsErr != nil {
+			t.Skipf("the cluster runs without TLS: %v", tlsErr)
+		}
 		authority := tlstest.NewAuthority(t, dir)
 		opts.TLS = &mesostest.TLS{Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
 		authority.IssueMesos(opts.TLS.Cert, opts.TLS.Key, "127.0.0.1", "127.0.0.2")
-		opts.AgentFlags = append(opts.AgentFlags, "--authenticate_http_executors=true", "--jwt_secret_key="+write("jwt.key", rand.Text()))
 		flags = append(flags, "--mesos-tls", "--mesos-ca", authority.File)
-		client, scheme = &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: authority.Pool,
-			CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA}}}}, "https"
-	} else {
-		t.Log("this Mesos was built without SSL, so the cluster has neither TLS nor executor authentication")
-	}
+		client, scheme = mesosClient(authority), "https"
+	})
 	c := startCluster(t, "hardened", opts)
 	c.operator, c.operatorURL = client, fmt.Sprintf("%s://operator:%s@%s/api/v1", scheme, operatorSecret, c.master)
 	return c, flags

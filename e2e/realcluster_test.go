@@ -42,8 +42,10 @@ const besideRoot = "daemon"
 
 func startRealCluster(t *testing.T) *realCluster {
 	t.Helper()
-	if mesostest.Enabled() && !mesostest.HasSSL() {
-		t.Skip("the README's cluster has TLS, and this Mesos was built without SSL")
+	if mesostest.Enabled() {
+		if err := checkMesosTLS(t); err != nil {
+			t.Skipf("the README's cluster has TLS, but %v", err)
+		}
 	}
 	if os.Geteuid() != 0 {
 		t.Skip("only root can run agents and a scheduler as different users")

@@ -29,6 +29,8 @@ const (
 type Error struct {
 	Kind   ErrorKind
 	Detail string
+
+	byACLs bool
 }
 
 func (e *Error) Error() string { return e.Detail }
@@ -53,11 +55,13 @@ func (a *agent) unreachable(err error) error {
 // refusal converts a response other than 200.
 func (a *agent) refusal(resp *http.Response, text string) error {
 	status := resp.StatusCode
-	if status == http.StatusForbidden && text != "" { // Clusterd says how to turn it on; Mesos says nothing about its ACLs
+	if status == http.StatusForbidden && text != "" && text != "403 Forbidden." { // Clusterd says how to turn it on; Mesos gives no reason
 		return newError(TurnedOff, "agent %s runs no commands inside of tasks: %s", a.host, text)
 	}
 	if r := libprocess.Rejected(resp, text, "the ACLs of `perigee exec` in docs/operations.md"); r != nil {
-		return newError(NotAllowed, "agent %s does not let this scheduler run commands inside of tasks (%d): %v", a.host, status, r)
+		err := newError(NotAllowed, "agent %s does not let this scheduler run commands inside of tasks (%d): %v", a.host, status, r)
+		err.byACLs = status == http.StatusForbidden
+		return err
 	}
 	switch status {
 	case http.StatusNotFound:

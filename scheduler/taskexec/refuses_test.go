@@ -17,7 +17,8 @@ func TestRefuses(t *testing.T) {
 		text, why string
 	}{
 		{403, "Remote container execution is disabled; enable it with --agent_subsystems=container_exec", "enable it with --agent_subsystems=container_exec"},
-		{403, "", "its --acls forbid it"},
+		{403, "", ""},
+		{403, "403 Forbidden.", ""},
 		{401, "", "set mesos.principal and mesos.secret"},
 		{400, "Failed to validate agent::Call: Expecting 'type' to be present", "upgrade Mesos"},
 		{400, "Parent container none does not exist", ""},
