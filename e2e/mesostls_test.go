@@ -21,8 +21,8 @@ func mesosClient(authority *tlstest.Authority) *http.Client {
 		RootCAs: authority.Pool, CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA}}}}
 }
 
-// checkMesosTLS returns why the installed Mesos cannot serve TLS, or nil if it can. A build without libevent may stop accepting
-// connections after a few, from any client, so a master is tried without Perigee.
+// checkMesosTLS returns why the installed Mesos cannot serve TLS, or nil if it can. A build without libevent may drop connections,
+// or stop accepting them after a few, from any client. So a master is tried without Perigee.
 func checkMesosTLS(t *testing.T) error {
 	t.Helper()
 	if !mesostest.HasSSL() {
@@ -34,10 +34,10 @@ func checkMesosTLS(t *testing.T) error {
 	master, client := mesostest.New(t, mesostest.Options{TLS: files}).Master(), mesosClient(authority)
 	for n := range 100 {
 		resp, err := client.Get("https://" + master + "/health")
-		if timeout := (interface{ Timeout() bool })(nil); errors.As(err, &timeout) && timeout.Timeout() {
-			return fmt.Errorf("a master of this Mesos stops accepting TLS connections after %d requests for /health", n)
+		require.NotErrorAs(t, err, new(*tls.CertificateVerificationError))
+		if err != nil {
+			return fmt.Errorf("a master of this Mesos fails to serve TLS, at request %d for /health: %w", n+1, err)
 		}
-		require.NoError(t, err)
 		resp.Body.Close()
 	}
 	return nil
