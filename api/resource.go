@@ -36,6 +36,17 @@ type Job struct {
 	WaitingRuns  int             `json:"waiting_runs,omitempty"`  // how many runs of a workflow wait for their turn, or for other jobs
 	// Why instances are not in ZooKeeper as they should be; only in answers about a single job.
 	Unannounced string `json:"unannounced,omitempty"`
+	// Tasks whose agents have not reregistered since the Mesos master failed over; only in answers about a single job.
+	Unconfirmed []UnconfirmedTask `json:"unconfirmed,omitempty"`
+}
+
+// UnconfirmedTask is a task whose agent has not reregistered since the Mesos master failed over. It keeps its last
+// known state until the agent returns or becomes unreachable.
+type UnconfirmedTask struct {
+	ID       string `json:"id"`                 // ID of the task
+	Instance *int   `json:"instance,omitempty"` // number of the instance; absent for the task of a run
+	Run      string `json:"run,omitempty"`      // ID of the run; absent for an instance of a service
+	Host     string `json:"host"`               // host name of the agent
 }
 
 // Counts are the numbers of a job's live tasks.
@@ -49,6 +60,9 @@ type Counts struct {
 	// Tasks of the above that keep failing: they are not ready, and at least two attempts
 	// before them ended soon after their start.
 	Failing int `json:"failing,omitempty"`
+	// Tasks of the above that are counted by their last known state, because their agents have not
+	// reregistered since the Mesos master failed over.
+	Unconfirmed int `json:"unconfirmed,omitempty"`
 }
 
 // Run is one execution of a cron or batch job.

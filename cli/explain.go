@@ -55,7 +55,7 @@ type explanation struct {
 
 // hasTrouble reports whether any task of the job does not run as it should.
 func (e *explanation) hasTrouble() bool {
-	return len(e.Pending)+len(e.Waiting)+len(e.NotReady)+len(e.Troubled)+e.Job.Tasks.Pending > 0 || e.Job.Paused
+	return len(e.Pending)+len(e.Waiting)+len(e.NotReady)+len(e.Troubled)+e.Job.Tasks.Pending+e.Job.Tasks.Unconfirmed > 0 || e.Job.Paused
 }
 
 func explanationOf(ctx context.Context, c *client.Client, name string) (*explanation, error) {
@@ -136,6 +136,7 @@ func printExplanation(o *output, e *explanation) {
 			say("  %s", line)
 		}
 	}
+	printUnconfirmed(o, j)
 	for _, p := range e.Pending {
 		printPending(o, p)
 	}

@@ -144,7 +144,7 @@ func printJobs(o *output, jobs []api.Job) {
 // tasksOf summarizes a job's tasks.
 func tasksOf(j api.Job) string {
 	if j.Kind == api.KindService {
-		return fmt.Sprintf("%d/%d ready", j.Tasks.Ready, j.Instances)
+		return fmt.Sprintf("%d/%d ready", j.Tasks.Ready, j.Instances) + unconfirmedSuffix(j.Tasks)
 	}
 	active, waiting := "", ""
 	if j.ActiveRuns > 0 {
@@ -153,7 +153,7 @@ func tasksOf(j api.Job) string {
 	if j.WaitingRuns > 0 {
 		waiting = plural(j.WaitingRuns, "run") + " waiting"
 	}
-	return cmp.Or(countsOf(j.Tasks, false), joined(", ", active, waiting), "none")
+	return cmp.Or(countsOf(j.Tasks, false), joined(", ", active, waiting), "none") + unconfirmedSuffix(j.Tasks)
 }
 
 // countsOf lists the number of tasks in each state. ready applies only to services.
@@ -198,6 +198,8 @@ func noteOf(o *output, j api.Job) string {
 		return j.Pending[0].Summary
 	case j.Tasks.Failing > 0:
 		return fmt.Sprintf("%d keeps failing: `perigee explain %s`", j.Tasks.Failing, j.Job)
+	case j.Tasks.Unconfirmed > 0:
+		return fmt.Sprintf("an agent has not returned to the new Mesos master: `perigee explain %s`", j.Job)
 	case j.NextRun != nil:
 		return "next run in " + short(j.NextRun.Sub(o.now()))
 	}

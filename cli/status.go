@@ -187,13 +187,18 @@ func printStatus(o *output, s *jobStatus) {
 		o.printf("schedule %s (%s)%s; %s\n", sch.Schedule.Cron, sch.Schedule.Zone,
 			prefixed(": ", cron.Describe(sch.Schedule.Cron)), nextRun(o, j))
 	}
+	unconfirmed := unconfirmedNotes(j)
 	section(o, s.Tasks, []string{"WHAT", "TASK", "STATE", "READY", "HOST", "PORTS", "SINCE", "NOTE"}, func(t api.Task) []string {
 		ready := ""
 		if t.Instance != nil {
 			ready = o.state(yesOrNo(t.Ready))
 		}
-		return []string{nameOf(&t), t.ID, o.state(t.State), ready, t.Host, pairs(t.Ports), o.ago(sinceOf(&t)), noteOfTask(o, &t)}
+		return []string{nameOf(&t), t.ID, o.state(t.State), ready, t.Host, pairs(t.Ports), o.ago(sinceOf(&t)), joined("; ", unconfirmed[t.ID], noteOfTask(o, &t))}
 	})
+	if len(j.Unconfirmed) > 0 {
+		o.println()
+		printUnconfirmed(o, j)
+	}
 	for _, p := range j.Pending {
 		o.printf("\n%s of deploy %d %s: %s\n", plural(p.Tasks, "task"), p.Deploy, verb(p.Tasks, "wait"), p.Summary)
 	}

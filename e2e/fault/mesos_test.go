@@ -31,6 +31,7 @@ type cluster struct {
 type runner interface {
 	kill() // the master and all agents
 	start()
+	restartMaster() // agents are left as they are
 	killAgent(host string)
 	startAgent(host string)
 }

@@ -69,6 +69,7 @@ func (c *own) kill() {
 	require.NoError(c.t, c.Process.End(ctx, os.Kill))
 }
 
+func (c *own) restartMaster()         { c.send("restart " + c.master) }
 func (c *own) killAgent(host string)  { c.order("stop", host) }
 func (c *own) startAgent(host string) { c.order("start", host) }
 
@@ -76,8 +77,13 @@ func (c *own) order(verb, host string) {
 	c.t.Helper()
 	n, err := strconv.Atoi(host[strings.LastIndex(host, ".")+1:])
 	require.NoError(c.t, err)
-	text := verb + " " + c.agents[n-1]
-	_, err = fmt.Fprintln(c.orders, text)
+	c.send(verb + " " + c.agents[n-1])
+}
+
+// send sends a command to the cluster's process, and waits until it is done.
+func (c *own) send(text string) {
+	c.t.Helper()
+	_, err := fmt.Fprintln(c.orders, text)
 	require.NoError(c.t, err)
 	c.await("done: " + text)
 }

@@ -54,5 +54,11 @@ func (m realMesos) start() {
 	}
 }
 
+func (m realMesos) restartMaster() {
+	m.t.Helper()
+	require.NoError(m.t, m.KillMaster())
+	require.NoError(m.t, m.StartMaster())
+}
+
 func (m realMesos) killAgent(host string)  { require.NoError(m.t, m.Agent(host).Kill()) }
 func (m realMesos) startAgent(host string) { require.NoError(m.t, m.Agent(host).Start()) }

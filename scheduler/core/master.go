@@ -61,7 +61,7 @@ func (m *master) disconnected(why string) {
 		m.emit(&record.Event{Type: "scheduler.disconnected", Object: m.leader.Scheduler, Message: m.mesos.master, Reason: saidText(why)})
 	}
 	m.census.stop()
-	m.mesos.subscribed, m.mesos.away, m.mesos.overdue = false, nil, nil
+	m.mesos.subscribed, m.mesos.away, m.mesos.overdue, m.mesos.recovered = false, nil, nil, nil
 	m.askAt, m.asking = 0, nil
 	m.placer.LoseOffers()
 }

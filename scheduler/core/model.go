@@ -234,4 +234,5 @@ type subscription struct {
 	round      uint64          // reconciliation round; see task.heardRound
 	away       map[string]bool // agents with tasks that Mesos called unreachable
 	overdue    map[string]bool // by agent: see Agents.Overdue
+	recovered  map[string]bool // by agent: see Agents.Recovered
 }

@@ -30,6 +30,8 @@ type Observed struct {
 	Overhead placement.Amounts
 	// Pending has the reasons why tasks are pending, by job.
 	Pending map[string][]api.PendingReason
+	// Unconfirmed has the tasks on agents that have not reregistered with a new master, by job.
+	Unconfirmed map[string][]api.UnconfirmedTask
 	// Features are those that all live schedulers support.
 	Features []string
 	// Gauges for metrics.
@@ -55,7 +57,7 @@ func (c *Core) Observe() *Observed {
 		Pending: map[string][]api.PendingReason{}, PendingTasks: c.placer.Queued(), OffersHeld: c.placer.Offers(), LoopsCut: c.loopsCut,
 		Features: c.features, FinishedTasks: len(c.retention.tasks.all), FinishedRuns: len(c.retention.runs.all), Unrecorded: c.retention.unrecorded,
 	}
-	o.Services = c.balanced()
+	o.Services, o.Unconfirmed = c.balanced(), c.master.unconfirmedTasks()
 	o.Production, o.Volumes, o.Budgets = c.cfg.Production, c.cfg.Volumes, map[BudgetKey]placement.Budget{}
 	for key, b := range c.budgets {
 		if b.Limit != placement.Unlimited {

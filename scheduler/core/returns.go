@@ -16,6 +16,7 @@ func (m *master) agentsListed(list Agents) {
 	if !m.mesos.subscribed {
 		return
 	}
+	m.awaitAgents(list.Recovered)
 	m.mesos.overdue = make(map[string]bool, len(list.Overdue))
 	for _, id := range list.Overdue {
 		m.mesos.overdue[id] = true

@@ -148,6 +148,21 @@ func (w *world) printPending() {
 	}
 }
 
+func (w *world) printUnconfirmed() {
+	var lines []string
+	for job, tasks := range w.core.Observe().Unconfirmed {
+		for _, t := range tasks {
+			name := t.Run
+			if t.Instance != nil {
+				name = fmt.Sprint(*t.Instance)
+			}
+			lines = append(lines, fmt.Sprintf("%s %s/%s on %s", t.ID, job, name, t.Host))
+		}
+	}
+	w.printSorted(lines)
+	w.printf("awaits agents: %t", w.core.cluster.AwaitsAgents)
+}
+
 func (w *world) printSorted(lines []string) {
 	slices.Sort(lines)
 	for _, l := range lines {

@@ -61,7 +61,7 @@ var update = flag.Bool("update", false, "write the transcripts as they are now")
 //	> step-down
 //	> back up                     keep what is durable
 //	> restore ABCD                start a new life from the last backup, and lead
-//	> tasks | runs | pending | timeline ID | deploys JOB | endpoints JOB | groups
+//	> tasks | runs | pending | unconfirmed | timeline ID | deploys JOB | endpoints JOB | groups
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	require.NoError(t, err)
@@ -303,6 +303,8 @@ func (w *world) do(command string) {
 		w.printTasks()
 	case "runs":
 		w.printRuns()
+	case "unconfirmed":
+		w.printUnconfirmed()
 	case "pending":
 		w.printPending()
 	case "timeline":

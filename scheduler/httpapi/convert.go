@@ -32,6 +32,11 @@ func (s *common) job(ctx context.Context, v *engine.View, r *record.Job, withSpe
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.whyWaiting(ctx, v, r.Key), Timed: timedOf(r), SkipHealth: r.SkipHealth,
 		ActiveRuns: facts.active, WaitingRuns: facts.waiting,
 	}
+	unconfirmed := v.Observed.Unconfirmed[r.Key]
+	j.Tasks.Unconfirmed = len(unconfirmed)
+	if withSpec {
+		j.Unconfirmed = unconfirmed
+	}
 	if p := s.specs.Of(current); p != nil {
 		j.Kind = p.Spec.Kind
 		if withSpec {

@@ -92,12 +92,17 @@ func leaderIf(observed func(*common, *engine.View, map[string]string) bool) sour
 	return source{observed: observed}
 }
 
+// awaitsAgents reports whether tasks may be unconfirmed. Only the leader knows which.
+func awaitsAgents(_ *common, v *engine.View, _ map[string]string) bool {
+	return v.Cluster().GetAwaitsAgents()
+}
+
 // jobWaits reports whether the leader knows more about a job: why its tasks wait, or whether they are
-// announced.
+// announced or unconfirmed.
 func jobWaits(s *common, v *engine.View, path map[string]string) bool {
 	job := JobPath{path["team"], path["stage"], path["name"]}.key()
 	r := v.Job(job)
-	return len(waiting(v, job)) > 0 || r != nil && s.announces(s.specs.Of(v.Deploy(job, r.Deploy)))
+	return awaitsAgents(s, v, path) || len(waiting(v, job)) > 0 || r != nil && s.announces(s.specs.Of(v.Deploy(job, r.Deploy)))
 }
 
 // taskWaits reports whether a task waits, which the leader knows the reason for.

@@ -63,7 +63,7 @@ func (r routes) undescribed() {
 func (r routes) jobs() {
 	jobs, deploys := jobHandlers{r.common}, deployHandlers{r.common, newStores(r.Stores)}
 	r.tag = "jobs"
-	read(r, operation{id: "list-jobs", at: "GET /v1/jobs", summary: "List jobs by name", may: reader(someTeam)}, jobs.listJobs)
+	read(r, operation{id: "list-jobs", at: "GET /v1/jobs", summary: "List jobs by name", may: reader(someTeam), from: leaderIf(awaitsAgents)}, jobs.listJobs)
 	read(r, operation{id: "get-job", at: "GET " + jobPath, summary: "Get a job with its spec",
 		may: reader(ofJob), from: leaderIf(jobWaits), headers: headers{etag: "Revision of the job, for If-Match"}}, jobs.getJob)
 	write(r, operation{id: "put-job", at: "PUT " + jobPath, summary: "Create a job or deploy a new spec",

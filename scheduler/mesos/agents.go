@@ -47,7 +47,7 @@ func (s *session) agents(ctx context.Context) error {
 				}
 			}
 			next := o.AgentsAgain
-			if known.call(agents.Agents, time.Now()) {
+			if known.call(agents.Agents, time.Now()) || len(agents.Recovered) > 0 {
 				next = o.AgentsEvery
 			}
 			again.Reset(max(next, agentsShare*time.Since(start)))

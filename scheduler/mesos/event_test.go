@@ -231,8 +231,7 @@ func TestAgents_ListedNowAndThen(t *testing.T) {
 			defer m.mu.Unlock()
 			do()
 		}
-		change(func() { m.recovered, m.returning = []mesos.AgentInfo{{ID: &mesos.AgentID{Value: "a"}}}, "1hrs" })
-		empty := core.Agents{Agents: []placement.Agent{}, Recovered: []string{"a"}}
+		empty := core.Agents{Agents: []placement.Agent{}}
 		require.Equal(t, []core.Input{core.ListingAgents{}, empty}, lists(40*time.Second))
 		require.Equal(t, []core.Input{core.ListingAgents{}, empty}, lists(30*time.Second))
 		change(func() { m.unlisted = true })
@@ -245,6 +244,13 @@ func TestAgents_ListedNowAndThen(t *testing.T) {
 		}
 		change(func() { m.unlisted = false })
 		require.Len(t, lists(time.Second), 2, "soon again after the first failure")
+
+		change(func() { m.recovered, m.returning = []mesos.AgentInfo{{ID: &mesos.AgentID{Value: "a"}}}, "1hrs" })
+		lists(30 * time.Second)
+		awaited := core.Agents{Agents: []placement.Agent{}, Recovered: []string{"a"}}
+		require.Equal(t, []core.Input{core.ListingAgents{}, awaited}, lists(time.Second), "every second while an agent may reregister")
+		change(func() { m.recovered = nil })
+		require.Equal(t, []core.Input{core.ListingAgents{}, empty}, lists(20*time.Second))
 	})
 }
 

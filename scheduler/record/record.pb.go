@@ -581,9 +581,10 @@ type Cluster struct {
 	FrameworkId     string                 `protobuf:"bytes,2,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`              // assigned by Mesos, durable before the first launch
 	SequenceThrough uint64                 `protobuf:"varint,3,opt,name=sequence_through,json=sequenceThrough,proto3" json:"sequence_through,omitempty"` // sequence numbers up to this one may have been used in IDs
 	CreatedAt       int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Restores        []*Restored            `protobuf:"bytes,5,rep,name=restores,proto3" json:"restores,omitempty"`    // restores in the state's past, oldest first
-	Unsettled       bool                   `protobuf:"varint,6,opt,name=unsettled,proto3" json:"unsettled,omitempty"` // restored, and the tasks in Mesos are not fully known yet: nothing is launched
-	Secret          []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`        // random; schedulers authenticate each other with it and derive keys from it
+	Restores        []*Restored            `protobuf:"bytes,5,rep,name=restores,proto3" json:"restores,omitempty"`                              // restores in the state's past, oldest first
+	Unsettled       bool                   `protobuf:"varint,6,opt,name=unsettled,proto3" json:"unsettled,omitempty"`                           // restored, and the tasks in Mesos are not fully known yet: nothing is launched
+	Secret          []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                                  // random; schedulers authenticate each other with it and derive keys from it
+	AwaitsAgents    bool                   `protobuf:"varint,8,opt,name=awaits_agents,json=awaitsAgents,proto3" json:"awaits_agents,omitempty"` // some agents have not reregistered since the master failed over; the leader knows which
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -665,6 +666,13 @@ func (x *Cluster) GetSecret() []byte {
 		return x.Secret
 	}
 	return nil
+}
+
+func (x *Cluster) GetAwaitsAgents() bool {
+	if x != nil {
+		return x.AwaitsAgents
+	}
+	return false
 }
 
 // Leader is written by a scheduler before each SUBSCRIBE: key "leader". A successful append proves that
@@ -3326,7 +3334,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\x87\x02\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xac\x02\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12!\n" +
 	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\x12)\n" +
@@ -3335,7 +3343,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"created_at\x18\x04 \x01(\x03R\tcreatedAt\x127\n" +
 	"\brestores\x18\x05 \x03(\v2\x1b.perigee.record.v1.RestoredR\brestores\x12\x1c\n" +
 	"\tunsettled\x18\x06 \x01(\bR\tunsettled\x12\x16\n" +
-	"\x06secret\x18\a \x01(\fR\x06secret\"\x9f\x01\n" +
+	"\x06secret\x18\a \x01(\fR\x06secret\x12#\n" +
+	"\rawaits_agents\x18\b \x01(\bR\fawaitsAgents\"\x9f\x01\n" +
 	"\x06Leader\x12\x1c\n" +
 	"\tscheduler\x18\x01 \x01(\tR\tscheduler\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +

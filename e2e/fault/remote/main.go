@@ -1,7 +1,7 @@
 // Command remote runs a Mesos cluster on this machine, like `perigee devcluster`, that a test controls:
-// it answers each line on stdin, "stop AGENT" or "start AGENT", with "done" or an error. When stdin is
-// closed, the command exits and stops everything. It records messages between schedulers and the master
-// in the file "exchanges" of its directory.
+// it answers each line on stdin, "stop AGENT", "start AGENT" or "restart MASTER", with "done" or an error.
+// When stdin is closed, the command exits and stops everything. It records messages between schedulers and
+// the master in the file "exchanges" of its directory.
 package main
 
 import (
@@ -62,13 +62,17 @@ func run(dir, listen string, ports []string) error {
 
 func control(c *devcluster.Cluster) {
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
-		verb, agent, _ := strings.Cut(in.Text(), " ")
+		verb, target, _ := strings.Cut(in.Text(), " ")
 		var err error
 		switch verb {
 		case "stop":
-			err = c.StopAgent(agent)
+			err = c.StopAgent(target)
 		case "start":
-			err = c.StartAgent(agent)
+			err = c.StartAgent(target)
+		case "restart":
+			if err = c.KillMaster(target); err == nil {
+				err = c.RestartMaster(target)
+			}
 		default:
 			err = fmt.Errorf("unknown: %s", verb)
 		}

@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// unconfirmedSuffix qualifies a summary of tasks, some of which are counted by their last known state.
+func unconfirmedSuffix(c api.Counts) string {
+	if c.Unconfirmed == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%d unconfirmed)", c.Unconfirmed)
+}
+
+// unconfirmedNotes returns the note for each unconfirmed task of a job, by task ID.
+func unconfirmedNotes(j *api.Job) map[string]string {
+	notes := make(map[string]string, len(j.Unconfirmed))
+	for _, t := range j.Unconfirmed {
+		notes[t.ID] = "unconfirmed"
+	}
+	return notes
+}
+
+// printUnconfirmed explains the tasks whose agents have not reregistered with a new master.
+func printUnconfirmed(o *output, j *api.Job) {
+	if len(j.Unconfirmed) == 0 {
+		return
+	}
+	shown := min(len(j.Unconfirmed), tasksExplained)
+	for _, t := range j.Unconfirmed[:shown] {
+		o.printf("%s is unconfirmed: its agent %s has not returned since the Mesos master failed over.\n",
+			nameOf(&api.Task{Job: j.Job, Instance: t.Instance, Run: t.Run}), t.Host)
+	}
+	if more := len(j.Unconfirmed) - shown; more > 0 {
+		o.printf("%d more unconfirmed: `perigee status %s` marks them.\n", more, j.Job)
+	}
+	o.println("  An unconfirmed task may be running or dead. It keeps its last known state, and stays in routing if it was ready.")
+	o.println("  Agents usually return within seconds. Otherwise the task becomes unreachable after the master's")
+	o.println("  --agent_reregister_timeout (10 minutes by default), and the job's `unreachable` setting decides when it is replaced.")
+	o.println("  Check the machine, and start its Mesos agent. If it is dead, `perigee agents drain HOST` moves instances sooner.")
+	o.println("  Do not mark the agent as gone yet: Mesos would not report its tasks.")
+}
