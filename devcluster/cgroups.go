@@ -1,6 +1,9 @@
 package devcluster
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -8,42 +11,102 @@ import (
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 
 	process "github.com/perigee-sched/perigee/devcluster/container"
+	"github.com/perigee-sched/perigee/devcluster/sandbox"
+	"github.com/perigee-sched/perigee/internal/memcg"
 )
 
-// On Mesos, a container with an image finds its limits in /sys/fs/cgroup (version 1). Here, nothing is limited, so
-// what it finds are plain files.
+// Agents that run images have the isolators cgroups/cpu and cgroups/mem. If the machine has the memory controller of cgroups
+// v1, each executor's container gets a real memory cgroup. All other cgroups are plain directories, which limit nothing.
 
-func (a *agentProcess) memoryLimit(executor string) string {
-	return filepath.Join(a.stateDir(executor), "cgroup", "memory", "memory.limit_in_bytes")
+// cgroupsRoot is the cgroup, below this process's own, that has those of containers.
+const cgroupsRoot = "perigee-devcluster"
+
+const limitFile = "memory.limit_in_bytes"
+
+// LimitsMemory reports whether agents that run images enforce memory limits on this machine.
+func LimitsMemory() bool {
+	_, ok := memoryRoot()
+	return ok
 }
 
-// cgroups returns the mount with the limits of an executor's container, and creates its files.
-func (a *agentProcess) cgroups(executor string) ([]process.Mount, error) {
-	const path = "/sys/fs/cgroup"
-	if !isDir(path) { // the container has no such mount point, either
-		return nil, nil
+func memoryRoot() (dir string, ok bool) {
+	_, own, err := memcg.Own()
+	if err != nil {
+		return "", false
 	}
-	dir := filepath.Join(a.stateDir(executor), "cgroup")
-	shown := []process.Mount{{Source: dir, Target: path, ReadOnly: true}}
-	if isDir(dir) {
-		return shown, nil
-	}
+	dir = filepath.Join(own, cgroupsRoot)
+	return dir, os.MkdirAll(dir, 0o755) == nil
+}
+
+// fakeCgroups is the directory that a container with an image sees at /sys/fs/cgroup.
+func (a *agentProcess) fakeCgroups(executor string) string {
+	return filepath.Join(a.stateDir(executor), "cgroup")
+}
+
+// cgroupLink is a symbolic link to a container's real cgroup. An agent that restarts in another cgroup finds it there.
+func (a *agentProcess) cgroupLink(executor string) string {
+	return filepath.Join(a.stateDir(executor), "memory")
+}
+
+// memoryCgroup returns the directory of a container's real cgroup, or "" if it has none.
+func (a *agentProcess) memoryCgroup(executor string) string {
+	dir, _ := os.Readlink(a.cgroupLink(executor))
+	return dir
+}
+
+// createCgroups creates the cgroups of an executor's container, which runs as user.
+func (a *agentProcess) createCgroups(executor, user string) error {
 	if err := os.MkdirAll(a.stateDir(executor), 0o700); err != nil {
-		return nil, err
+		return err
 	}
 	for _, name := range []string{"cpu", "cpuacct", "freezer", "memory"} {
-		if err := os.MkdirAll(filepath.Join(dir, name), 0o755); err != nil {
-			return nil, err
+		if err := os.MkdirAll(filepath.Join(a.fakeCgroups(executor), name), 0o755); err != nil {
+			return err
+		}
+	}
+	if root, ok := memoryRoot(); ok {
+		dir := filepath.Join(root, executor)
+		if err := errors.Join(os.Symlink(dir, a.cgroupLink(executor)), os.Mkdir(dir, 0o755)); err != nil {
+			return fmt.Errorf("create the container's cgroup: %w", err)
+		}
+		// As in Mesos, the user may create nested cgroups, but not change this one.
+		owner, err := sandbox.LookupOwner(user)
+		if err == nil && owner != nil {
+			err = os.Chown(dir, int(owner.UID), int(owner.GID))
+		}
+		if err != nil {
+			return err
 		}
 	}
 	a.c.mu.Lock()
 	defer a.c.mu.Unlock()
-	return shown, a.writeMemoryLimit(executor)
+	return os.WriteFile(a.memoryLimit(executor), strconv.AppendUint(nil, a.givenMemory(executor), 10), 0o644)
 }
 
-func (a *agentProcess) writeMemoryLimit(executor string) error {
-	limit := mebibytes(a.c.model.Given(a.name, executor), "mem")
-	return os.WriteFile(a.memoryLimit(executor), strconv.AppendUint(nil, *limit, 10), 0o644)
+// memoryLimit returns the file with a container's limit.
+func (a *agentProcess) memoryLimit(executor string) string {
+	if dir := a.memoryCgroup(executor); dir != "" {
+		return filepath.Join(dir, limitFile)
+	}
+	return filepath.Join(a.fakeCgroups(executor), "memory", limitFile)
+}
+
+// givenMemory returns the bytes that an executor and its tasks have, and at least Mesos's minimum.
+func (a *agentProcess) givenMemory(executor string) uint64 {
+	return max(*mebibytes(a.c.model.Given(a.name, executor), "mem"), 32<<20)
+}
+
+// cgroupMounts returns the mounts that show an executor's cgroups in an image. As in Mesos, they are writable.
+func (a *agentProcess) cgroupMounts(executor string) []process.Mount {
+	const path = "/sys/fs/cgroup"
+	if !isDir(path) { // the container has no such mount point, either
+		return nil
+	}
+	mounts := []process.Mount{{Source: a.fakeCgroups(executor), Target: path}}
+	if dir := a.memoryCgroup(executor); dir != "" {
+		mounts = append(mounts, process.Mount{Source: dir, Target: path + "/memory"})
+	}
+	return mounts
 }
 
 // raiseMemoryLimit makes room for a new task. As in Mesos, the limit never shrinks.
@@ -51,16 +114,52 @@ func (a *agentProcess) raiseMemoryLimit(executor string) {
 	if !a.options.Images {
 		return
 	}
+	var current uint64
 	text, err := os.ReadFile(a.memoryLimit(executor))
-	if err != nil {
-		return // it has no image
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &current)
 	}
-	was, _ := strconv.ParseUint(string(text), 10, 64)
-	if *mebibytes(a.c.model.Given(a.name, executor), "mem") <= was {
-		return
+	if given := a.givenMemory(executor); err == nil && given > current {
+		err = os.WriteFile(a.memoryLimit(executor), strconv.AppendUint(nil, given, 10), 0o644)
 	}
-	if err := a.writeMemoryLimit(executor); err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		a.c.opts.Logger.Warn("raise memory limit", "agent", a.name, "error", err)
+	}
+}
+
+// watchMemory destroys a container at its first OOM event. The returned function stops watching, and returns Mesos's message
+// about the event, or "" if there was none.
+func (a *agentProcess) watchMemory(x *container) (stop func() string) {
+	dir := a.memoryCgroup(x.id)
+	if dir == "" {
+		return func() string { return "" }
+	}
+	group, err := memcg.Open(dir)
+	var oom *memcg.OOMListener
+	if err == nil {
+		if oom, err = group.ListenOOM(); err != nil {
+			group.Close()
+		}
+	}
+	if err != nil {
+		a.c.opts.Logger.Warn("watch container's memory", "agent", a.name, "error", err)
+		return func() string { return "" }
+	}
+	a.c.work.Go(func() {
+		if oom.Wait() {
+			a.destroyProcess(x.process)
+		}
+	})
+	return func() string {
+		defer group.Close()
+		defer oom.Close()
+		if !oom.Fired() {
+			return ""
+		}
+		limit, _ := group.Limit()
+		peak, _ := group.Peak()
+		stat, _ := group.Stat()
+		return fmt.Sprintf("Memory limit exceeded: Requested: %dMB Maximum Used: %dMB\n\nMEMORY STATISTICS: \n%s\n", limit>>20, peak>>20, stat)
 	}
 }
 

@@ -182,13 +182,15 @@ func (a *agentProcess) adopt(now time.Time, x *container, p *process.Process) {
 	x.process = p
 	a.containers[x.id] = x
 	a.c.model.ContainerStarted(now, a.name, x.id, p.Pid())
-	life := a.life
+	life, stopWatching := a.life, a.watchMemory(x)
 	a.c.work.Go(func() {
 		select {
 		case <-p.Done():
 		case <-life.Done():
+			stopWatching()
 			return
 		}
+		limitation := stopWatching()
 		// As in Mesos, all processes left behind by the executor are killed.
 		if err := p.Destroy(life); err != nil && life.Err() == nil {
 			a.c.opts.Logger.Warn("destroy container", "agent", a.name, "error", err)
@@ -199,18 +201,29 @@ func (a *agentProcess) adopt(now time.Time, x *container, p *process.Process) {
 		}
 		a.endNested(life, x.id)
 		a.c.do(func(now time.Time) {
-			if a.containers[x.id] == x {
-				delete(a.containers, x.id)
-				a.c.model.ContainerExited(now, a.name, x.id, status)
+			if a.containers[x.id] != x {
+				return
 			}
+			delete(a.containers, x.id)
+			if limitation != "" {
+				a.c.model.ContainerOutOfMemory(now, a.name, x.id, limitation, status)
+				return
+			}
+			a.c.model.ContainerExited(now, a.name, x.id, status)
 		})
 		a.forgetState(x.id)
 	})
 }
 
-// forgetState removes the state for readopting a container.
+// forgetState removes a container's cgroup, and the state for readopting it.
 func (a *agentProcess) forgetState(container string) {
-	if err := os.RemoveAll(a.stateDir(container)); err != nil {
+	var err error
+	if dir := a.memoryCgroup(container); dir != "" {
+		ctx, cancel := context.WithTimeout(context.Background(), destroyTimeout)
+		defer cancel()
+		err = process.RemoveCgroup(ctx, dir)
+	}
+	if err := errors.Join(err, os.RemoveAll(a.stateDir(container))); err != nil {
 		a.c.opts.Logger.Warn("forget container", "agent", a.name, "error", err)
 	}
 }

@@ -31,13 +31,11 @@ func (a *agentProcess) provision(ctx context.Context, i *mesos.Image) (*image.Im
 }
 
 // setImage gives a container the files of its image, if it has one. It is an executor's container, or nested in one.
-func (a *agentProcess) setImage(s *process.Spec, img *image.Image, executor string) error {
+func (a *agentProcess) setImage(s *process.Spec, img *image.Image, executor string) {
 	if img == nil {
-		return nil
+		return
 	}
 	s.Root = &process.Root{Layers: img.Layers, Sandbox: sandboxInImage}
 	s.Directory = img.Config.WorkingDir
-	limits, err := a.cgroups(executor)
-	s.Mounts = append(limits, s.Mounts...)
-	return err
+	s.Mounts = append(a.cgroupMounts(executor), s.Mounts...)
 }

@@ -3,9 +3,7 @@ package devcluster_test
 import (
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
-	"net/http"
 	"os"
 	"testing"
 	"time"
@@ -15,9 +13,6 @@ import (
 	"github.com/perigee-sched/perigee/devcluster"
 )
 
-// hookArgument makes this test binary post to a URL and exit, for programs whose hooks are commands.
-const hookArgument = "devcluster-hook"
-
 // clusterArgument makes this test binary run a cluster that tests can kill.
 const clusterArgument = "devcluster-run"
 
@@ -25,30 +20,10 @@ func TestMain(m *testing.M) {
 	if code, ok := devcluster.RunHidden(); ok {
 		os.Exit(code)
 	}
-	if len(os.Args) > 1 {
-		switch os.Args[1] {
-		case hookArgument:
-			os.Exit(post(os.Args[2]))
-		case clusterArgument:
-			os.Exit(runCluster(os.Args[2]))
-		}
+	if len(os.Args) > 2 && os.Args[1] == clusterArgument {
+		os.Exit(runCluster(os.Args[2]))
 	}
 	os.Exit(m.Run())
-}
-
-func post(url string) int {
-	resp, err := http.Post(url, "", nil)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer resp.Body.Close()
-	text, _ := io.ReadAll(resp.Body)
-	if resp.StatusCode != http.StatusOK {
-		fmt.Fprintln(os.Stderr, string(text))
-		return 1
-	}
-	return 0
 }
 
 // conformanceOptions returns the options that the golden transcripts assume.

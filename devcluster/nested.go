@@ -103,19 +103,20 @@ func (a *agentProcess) changeNested(ctx context.Context, call *agentapi.Call) *r
 	return nil
 }
 
-// launchNested starts a container. streams are those of a session; nil for a sidecar.
-func (a *agentProcess) launchNested(id mesos.ContainerID, command *mesos.CommandInfo, info *mesos.ContainerInfo, streams *process.Streams) (*nested, *refusal) {
+// launchNested starts a container: a session, or a sidecar if s is nil.
+func (a *agentProcess) launchNested(id mesos.ContainerID, command *mesos.CommandInfo, info *mesos.ContainerInfo, s *session) (*nested, *refusal) {
 	key := nestedKey(id)
 	n, in, answer := a.addNested(key, nestedKey(*id.Parent), id.Value, command)
 	if answer != nil {
 		return nil, answer
 	}
 	// An image can take long to pull, and must not hold up the cluster.
-	spec := process.Spec{StateDir: a.stateDir(key), Sandbox: n.dir, User: n.user, Streams: streams}
+	spec := process.Spec{StateDir: a.stateDir(key), Sandbox: n.dir, User: n.user, Cgroup: a.memoryCgroup(nestedKey(*id.Parent))}
 	var err error
-	if streams == nil {
+	if s == nil {
 		err = a.specifySidecar(n, &spec, command, info)
-	} else {
+	} else if err = s.openLogs(n.dir, n.user); err == nil {
+		spec.Streams = s.command
 		err = a.specifySession(&spec, in, command, info)
 	}
 	a.c.mu.Lock()

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	process "github.com/perigee-sched/perigee/devcluster/container"
+	"github.com/perigee-sched/perigee/devcluster/sandbox"
 	"github.com/perigee-sched/perigee/devcluster/wire"
 )
 
@@ -44,7 +45,7 @@ func (a *agentProcess) serveSession(w http.ResponseWriter, r *http.Request, call
 		return
 	}
 	defer s.close()
-	n, answer := a.launchNested(call.ContainerID, call.Command, call.Container, s.command)
+	n, answer := a.launchNested(call.ContainerID, call.Command, call.Container, s)
 	s.closeCommand()
 	if n == nil {
 		answerText(w, answer.code, answer.text)
@@ -57,7 +58,7 @@ func (a *agentProcess) serveSession(w http.ResponseWriter, r *http.Request, call
 	a.c.work.Go(func() {
 		var copying sync.WaitGroup
 		for typ, from := range s.out {
-			copying.Go(func() { copyOutput(out, typ, from) })
+			copying.Go(func() { copyOutput(out, s.logs[typ], typ, from) })
 		}
 		copying.Wait()
 		out.close()
@@ -73,12 +74,13 @@ func (a *agentProcess) serveSession(w http.ResponseWriter, r *http.Request, call
 	}
 }
 
-// copyOutput sends output until its end, which for a terminal is an error.
-func copyOutput(to *stream, typ agentapi.ProcessIO_Data_Type, from *os.File) {
+// copyOutput sends output, and appends it to a log, until its end, which for a terminal is an error.
+func copyOutput(to *stream, log *os.File, typ agentapi.ProcessIO_Data_Type, from *os.File) {
 	buffer := make([]byte, ioSize)
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
+			_, _ = log.Write(buffer[:n]) // closed if the client has hung up
 			to.push(&agentapi.ProcessIO{Type: agentapi.ProcessIO_DATA,
 				Data: &agentapi.ProcessIO_Data{Type: typ, Data: append([]byte(nil), buffer[:n]...)}})
 		}
@@ -93,6 +95,20 @@ type session struct {
 	command *process.Streams
 	in      *os.File
 	out     map[agentapi.ProcessIO_Data_Type]*os.File
+	logs    map[agentapi.ProcessIO_Data_Type]*os.File // copies of the output
+}
+
+// openLogs creates the files in a session's sandbox to which Mesos's I/O switchboard copies all output.
+func (s *session) openLogs(dir, user string) error {
+	owner, err := sandbox.LookupOwner(user)
+	if err != nil {
+		return err
+	}
+	var outErr, errErr error
+	s.logs = map[agentapi.ProcessIO_Data_Type]*os.File{}
+	s.logs[agentapi.ProcessIO_Data_STDOUT], outErr = sandbox.OpenLog(dir, "stdout", owner)
+	s.logs[agentapi.ProcessIO_Data_STDERR], errErr = sandbox.OpenLog(dir, "stderr", owner)
+	return errors.Join(outErr, errErr)
 }
 
 func openSession(terminal bool) (*session, error) {
@@ -127,6 +143,9 @@ func (s *session) closeCommand() {
 func (s *session) close() {
 	s.in.Close()
 	for _, f := range s.out {
+		f.Close()
+	}
+	for _, f := range s.logs {
 		f.Close()
 	}
 }
@@ -216,7 +235,12 @@ func (i *input) take(message *agentapi.ProcessIO) error {
 	if message.GetData() == nil {
 		return nil // a heartbeat
 	}
-	if len(message.Data.Data) == 0 && !i.terminal {
+	switch {
+	case message.Data.Type != agentapi.ProcessIO_Data_STDIN:
+		return errors.New("Expecting 'process_io.data.type' to be 'STDIN'")
+	case message.Data.Data == nil:
+		return errors.New("Expecting 'process_io.data.data' to be present")
+	case len(message.Data.Data) == 0 && !i.terminal:
 		return i.file.Close()
 	}
 	_, err := i.file.Write(message.Data.Data)

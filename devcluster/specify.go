@@ -32,6 +32,12 @@ func (a *agentProcess) specifyExecutor(ctx context.Context, s *process.Spec, l m
 	if s.Mounts, err = a.mountsOf(ctx, info.GetVolumes(), s.Sandbox, "", s.User, img != nil); err != nil {
 		return err
 	}
+	if a.options.Images {
+		if err := a.createCgroups(l.Container, s.User); err != nil {
+			return err
+		}
+		s.Cgroup = a.memoryCgroup(l.Container)
+	}
 	s.Env = a.environment(l, s.Sandbox, img)
 	if l.Task != nil {
 		if img != nil {
@@ -41,9 +47,7 @@ func (a *agentProcess) specifyExecutor(ctx context.Context, s *process.Spec, l m
 		s.Path, s.Argv = a.c.opts.CommandExecutor[0], a.c.opts.CommandExecutor
 		return nil
 	}
-	if err := a.setImage(s, img, l.Container); err != nil {
-		return err
-	}
+	a.setImage(s, img, l.Container)
 	return setCommand(s, l.Executor.GetCommand(), img)
 }
 
@@ -65,9 +69,7 @@ func (a *agentProcess) specifySidecar(n *nested, s *process.Spec, command *mesos
 	}
 	box, env := ofImage(img, s.Sandbox)
 	s.Env = slices.Concat([]string{"MESOS_SANDBOX=" + box}, env, variables(command.GetEnvironment()))
-	if err := a.setImage(s, img, filepath.Base(parent)); err != nil {
-		return err
-	}
+	a.setImage(s, img, filepath.Base(parent))
 	return setCommand(s, command, img)
 }
 

@@ -44,6 +44,8 @@ type Spec struct {
 	Inside int
 	// Directory is the working directory in an image. Default: the sandbox.
 	Directory string
+	// Cgroup is the directory of the memory cgroup (version 1) to start the command in; none if empty.
+	Cgroup string
 	// StateDir holds the state for Adopt. Each container needs its own. Start creates it if necessary.
 	StateDir string
 	// CPU is how much CPU time the supervisor consumes before it starts the executor.
@@ -77,6 +79,7 @@ type order struct {
 	Root     *Root
 	Mounts   []Mount
 	Inside   int // process whose mounts to share; 0 for none
+	Cgroup   string
 	// Sandbox is a path of this machine, and Directory one of the container.
 	Sandbox, Directory string
 }
@@ -88,7 +91,7 @@ var errNotSupervised = errors.New("this program does not call container.Supervis
 
 func (s Spec) order(owner *sandbox.Owner) (order, error) {
 	o := order{Path: s.Path, Argv: s.Argv, Env: s.Env, Owner: owner, StateDir: s.StateDir, CPU: s.CPU,
-		Root: s.Root, Mounts: s.Mounts, Inside: s.Inside, Sandbox: s.Sandbox, Directory: s.Directory}
+		Root: s.Root, Mounts: s.Mounts, Inside: s.Inside, Cgroup: s.Cgroup, Sandbox: s.Sandbox, Directory: s.Directory}
 	if o.Directory == "" && s.Root != nil {
 		o.Directory = s.Root.Sandbox
 	}

@@ -127,6 +127,9 @@ func (o order) launch() (child *os.Process, err error) {
 	go func() {
 		defer close(started)
 		runtime.LockOSThread()
+		if err = o.joinCgroup(); err != nil {
+			return
+		}
 		if err = o.enter(); err != nil {
 			return
 		}

@@ -151,6 +151,20 @@ func (m *Model) ContainerFailed(now time.Time, agent, container, message string,
 	})
 }
 
+// ContainerOutOfMemory reports that a container was destroyed because it exceeded its memory limit. status is the
+// executor's wait status.
+func (m *Model) ContainerOutOfMemory(now time.Time, agent, container, message string, status int) {
+	m.step(now, func() {
+		a := m.agentOf(agent)
+		if a == nil || a.containers[container] == nil {
+			return
+		}
+		e := a.containers[container]
+		e.why = &termination{mesos.TASK_FAILED, mesos.REASON_CONTAINER_LIMITATION_MEMORY, message}
+		a.executorTerminated(e, int32(status))
+	})
+}
+
 // ExecutorDropped reports that an executor could not be prepared, before any container was launched for it.
 func (m *Model) ExecutorDropped(now time.Time, agent, container, message string) {
 	m.step(now, func() {

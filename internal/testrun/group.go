@@ -16,11 +16,11 @@ import (
 
 var (
 	// endToEnd packages watch other processes, in which the race detector finds nothing.
-	endToEnd = []string{"e2e", "e2e/fault", "e2e/short"}
+	endToEnd = []string{"e2e", "e2e/fault", "e2e/short", "devcluster/conformance"}
 
 	// servers are the packages whose tests nearly all start a cluster, a scheduler or an executor. The tier Check omits
 	// them. Other packages skip single tests, see testtier.Require.
-	servers = slices.Concat(endToEnd, []string{"scheduler", "devcluster", "devcluster/conformance", "executor"})
+	servers = slices.Concat(endToEnd, []string{"scheduler", "devcluster", "executor"})
 
 	// sequential packages only look concurrent: their tests spread independent work over processors.
 	sequential = []string{".", "scheduler/sim"}

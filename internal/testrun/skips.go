@@ -13,6 +13,7 @@ type allowedSkip struct {
 // allowedSkips is short on purpose: a test that skips in CI protects nothing.
 var allowedSkips = []allowedSkip{
 	{"", "needs real Mesos", "`make test-mesos` runs these, and neither Debian nor CI has a Mesos"},
+	{"", "needs the memory controller of cgroups v1", "machines with cgroups v2 cannot have it"},
 	{"migrate/aurora", "install pystachio", "neither Debian nor conda-forge packages pystachio"},
 	{"scheduler/history", "is a process of another test", "it is the child process of TestSchedulerKilledWhileItWrites"},
 	{"scheduler/journal/file", "this storage offers no way to", "the conformance suite also shares a journal, and files have one user"},

@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/devcluster"
+	"github.com/perigee-sched/perigee/internal/mesostest"
+	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
+)
+
+// The agent of the transcripts. No scenario listens on its ports.
+const (
+	resources  = "cpus:8;mem:16384;disk:20480;ports:[31000-31999]"
+	attributes = "rack:r1;zone:z1;name:agent1"
+)
+
+// cluster is a master and an agent with the settings that the transcripts assume.
+type cluster struct {
+	master, standby string                  // host:port
+	hooks           map[string]func() error // by the program's flag
+	close           func() error
+}
+
+// workDir returns a directory that the users of executors can reach.
+func workDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("", "perigee-conformance-")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	require.NoError(t, os.Chmod(dir, 0o755))
+	return dir
+}
+
+func startDevcluster(t *testing.T, scenario string) cluster {
+	c, err := devcluster.Open(devcluster.Options{
+		Dir: workDir(t), Listen: "127.0.0.1:0", Standby: "127.0.0.1:0", Ephemeral: true,
+		Agents:             []devcluster.AgentOptions{{Resources: resources, Attributes: attributes, Images: slices.Contains(imageScenarios, scenario)}},
+		AllocationInterval: 200 * time.Millisecond, AgentPingTimeout: time.Second, MaxAgentPingTimeouts: 5,
+		ExecutorRegistrationTimeout: 5 * time.Second, ExecutorShutdownGracePeriod: 3 * time.Second, RecoveryTimeout: 20 * time.Second,
+	})
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- c.Run(ctx) }()
+	master, agent := c.MasterAddr(), c.Agents()[0]
+	return cluster{master: master, standby: c.StandbyAddr(), close: func() error { cancel(); return <-ended }, hooks: map[string]func() error{
+		"agent-stop":     func() error { return c.StopAgent(agent) },
+		"agent-start":    func() error { return c.StartAgent(agent) },
+		"agent-new":      func() error { return c.NewAgent(agent) },
+		"agent-reboot":   func() error { return c.RebootAgent(agent) },
+		"master-restart": func() error { return errors.Join(c.KillMaster(master), c.RestartMaster(master)) },
+	}}
+}
+
+func startMesos(t *testing.T, scenario string) cluster {
+	agent := mesostest.AgentOptions{Resources: resources, Attributes: attributes, Images: slices.Contains(imageScenarios, scenario),
+		Flags: []string{"--executor_registration_timeout=5secs", "--executor_shutdown_grace_period=3secs", "--recovery_timeout=20secs",
+			"--registration_backoff_factor=100ms"}}
+	if agent.Images {
+		agent.Flags = append(agent.Flags, "--isolation=filesystem/linux,docker/runtime,volume/host_path,volume/sandbox_path,cgroups/cpu,cgroups/mem")
+	}
+	opts := mesostest.Options{Dir: workDir(t), Agents: []mesostest.AgentOptions{agent},
+		MasterFlags: []string{"--agent_ping_timeout=1secs", "--max_agent_ping_timeouts=5", "--allocation_interval=200ms"}}
+	if scenario == "redirect" {
+		zk := new(zktest.Shared)
+		t.Cleanup(zk.Close)
+		opts.Masters, opts.ZooKeeper = 2, "zk://"+zk.Server(t).Address+"/mesos"
+	}
+	c, err := mesostest.Start(opts)
+	require.NoError(t, err)
+	a := c.Agents[0]
+	return cluster{master: c.Master(), standby: c.Standby(), close: c.Close, hooks: map[string]func() error{
+		"agent-stop": a.Kill, "agent-start": a.Start, "agent-new": a.Replace, "agent-reboot": a.Reboot, "master-restart": c.RestartMaster,
+	}}
+}
+
+// hookArgument makes this test binary post to a URL and exit, because the program's hooks are commands.
+const hookArgument = "call-hook"
+
+// serveHooks serves hooks over HTTP, and returns the flags with which the program calls them.
+func serveHooks(t *testing.T, hooks map[string]func() error) (flags []string) {
+	var mu sync.Mutex
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		if err := hooks[r.URL.Path[1:]](); err != nil {
+			t.Logf("%s: %v", r.URL.Path, err)
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	}))
+	t.Cleanup(server.Close)
+	self, err := os.Executable()
+	require.NoError(t, err)
+	for name := range hooks {
+		flags = append(flags, "-"+name, fmt.Sprintf("'%s' %s %s/%s", self, hookArgument, server.URL, name))
+	}
+	return flags
+}
+
+func callHook(url string) int {
+	resp, err := (&http.Client{Timeout: scenarioTimeout}).Post(url, "", nil)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		_, _ = io.Copy(os.Stderr, resp.Body)
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/devcluster"
+	"github.com/perigee-sched/perigee/internal/mesostest"
+	"github.com/perigee-sched/perigee/internal/testtier"
+)
+
+var update = flag.Bool("update", false, "record the transcripts from the Mesos in "+mesostest.Variable)
+
+const (
+	// maxParallel is the number of concurrent scenarios, each with its own cluster. Most of the time, they wait for Mesos's timers.
+	maxParallel = 6
+	// scenarioTimeout is far above the half minute of the slowest scenario.
+	scenarioTimeout = 5 * time.Minute
+)
+
+// imageScenarios need an agent that runs images.
+var imageScenarios = []string{"volume", "image-pull", "image-executor", "image-terminal", "memory"}
+
+func TestMain(m *testing.M) {
+	if code, ok := devcluster.RunHidden(); ok {
+		os.Exit(code)
+	}
+	if len(os.Args) == 3 && os.Args[1] == hookArgument {
+		os.Exit(callHook(os.Args[2]))
+	}
+	os.Exit(m.Run())
+}
+
+// TestConformance compares a cluster with the recorded transcripts: devcluster, or real Mesos if the tests run on it.
+func TestConformance(t *testing.T) {
+	testtier.Require(t, testtier.Test)
+	require.True(t, mesostest.Enabled() || !*update, "transcripts are recorded only from real Mesos: set %s", mesostest.Variable)
+	program := filepath.Join(t.TempDir(), "conformance")
+	build := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program, ".")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // it also runs in images without libraries
+	output, err := build.CombinedOutput()
+	require.NoError(t, err, string(output))
+
+	// Not t.Parallel, which allows only as many subtests as there are CPUs.
+	var running sync.WaitGroup
+	var alone sync.RWMutex
+	slots := make(chan struct{}, maxParallel)
+	for _, s := range scenarios {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(s.name, func(t *testing.T) {
+				skipUnsupported(t, s.name)
+				output, err := runScenario(t, alone.RLocker(), program, s.name)
+				if err != nil { // scenarios measure Mesos's timers, which the load of the others can upset
+					t.Logf("retrying alone after:\n%s", output)
+					output, err = runScenario(t, &alone, program, s.name)
+				}
+				require.NoError(t, err, output)
+				require.Contains(t, output, "1 passed, 0 failed", "the scenario must not be skipped")
+			})
+		})
+	}
+	running.Wait()
+}
+
+func skipUnsupported(t *testing.T, name string) {
+	if os.Geteuid() != 0 && (name == "no-image" || slices.Contains(imageScenarios, name)) {
+		t.Skip("only root can run images, mount volumes and switch users")
+	}
+	if name == "memory" && !devcluster.LimitsMemory() {
+		t.Skip("needs the memory controller of cgroups v1")
+	}
+}
+
+// runScenario runs a scenario on a new cluster while it holds turn, and returns the program's output.
+func runScenario(t *testing.T, turn sync.Locker, program, name string) (string, error) {
+	turn.Lock()
+	defer turn.Unlock()
+	golden := filepath.Join("golden", name+".txt")
+	if _, err := os.ReadFile(golden); !*update { // read here, so that Go's test cache notices a change
+		require.NoError(t, err)
+	}
+	start := startDevcluster
+	if mesostest.Enabled() {
+		start = startMesos
+	}
+	c := start(t, name)
+	args := []string{"-master", "http://" + c.master, "-master2", "http://" + c.standby, "-image-master", "http://" + c.master, "-run", "^" + name + "$"}
+	if *update {
+		args = append(args, "-update")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), scenarioTimeout)
+	defer cancel()
+	output, err := exec.CommandContext(ctx, program, append(args, serveHooks(t, c.hooks)...)...).CombinedOutput()
+	return string(output), errors.Join(err, c.close())
+}

@@ -1,0 +1,367 @@
+package main
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"sort"
+	"syscall"
+	"time"
+)
+
+// sessionFile is where an executor records its session, in its sandbox. The
+// scenario reads it through the agent.
+const sessionFile = "session.jsonl"
+
+// executorMode is a variable that has the mode where a command line cannot.
+const executorMode = "CONFORMANCE_EXECUTOR"
+
+// Modes of the executor.
+const (
+	modeTask    = "task"    // run tasks as their data says, record nothing
+	modeRecord  = "record"  // the same, and record environment, session and probes of errors
+	modeSteady  = "steady"  // survive the agent, and record how it comes back
+	modeBrief   = "brief"   // survive the agent by nothing: exit when it goes away
+	modeMute    = "mute"    // never subscribe
+	modeEarly   = "early"   // exit with status 7 before subscribing
+	modeLook    = "look"    // print what is around, and exit with status 6: not an executor at all
+	modeInside  = "inside"  // print the same, then run tasks as their data says
+	modeTTY     = "tty"     // print whether the terminal has a name, and exit
+	modeCgroups = "cgroups" // print which cgroups are writable, and exit
+)
+
+// What the data of a task asks of the executor, mostly after TASK_RUNNING was
+// acknowledged.
+const (
+	taskHold     = "hold"     // run until killed
+	taskAway     = "away"     // send a second TASK_RUNNING while the agent is away, then hold
+	taskSilent   = "silent"   // send TASK_RUNNING only once the agent was away
+	taskForget   = "forget"   // do nothing, and forget the task
+	taskFinish   = "finish"   // TASK_FINISHED
+	taskExit     = "exit"     // the executor exits with status 3
+	taskDie      = "die"      // the executor kills itself with SIGKILL
+	taskMessage  = "message"  // send a MESSAGE to the scheduler, then hold
+	taskBadCalls = "badcalls" // send wrong UPDATE and MESSAGE calls, then hold
+	taskSlow     = "slow"     // hold; when killed, take five seconds between TASK_KILLING and TASK_KILLED
+	taskStubborn = "stubborn" // hold, and let the executor ignore SHUTDOWN
+	taskPolite   = "polite"   // hold; after SHUTDOWN, send TASK_KILLED and print whether it was acknowledged
+	taskOOM      = "oom"      // TASK_FAILED, with the reason of a memory limit
+)
+
+// executorLife bounds an executor that nobody ends.
+const executorLife = 2 * time.Minute
+
+// Executor is one v1 HTTP executor.
+type Executor struct {
+	mode      string
+	url       string
+	framework string
+	id        string
+	stream    *Stream
+	file      *os.File
+	tasks     map[string]J // launched, and no update of them acknowledged
+	updates   []J          // sent and not acknowledged, oldest first
+	afterAck  map[string]func()
+	whileAway []func() // to do once the agent is gone
+	whenBack  []func() // to do once it is back
+	stubborn  bool     // ignores SHUTDOWN
+	slow      bool     // takes its time to kill
+	polite    string   // the task to report as killed after SHUTDOWN
+}
+
+// executorMain runs in the sandbox and returns the exit status.
+func executorMain(mode string) int {
+	switch mode {
+	case modeMute:
+		time.Sleep(executorLife)
+		return 0
+	case modeEarly:
+		return 7
+	case modeLook:
+		look(false)
+		return 6
+	case modeTTY:
+		printTerminal()
+		return 0
+	case modeCgroups:
+		printCgroups()
+		return 0
+	case modeInside:
+		look(true)
+		// The image may have another working directory.
+		if err := os.Chdir(os.Getenv("MESOS_SANDBOX")); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+	}
+	time.AfterFunc(executorLife, func() { os.Exit(9) })
+	x := &Executor{
+		mode:      mode,
+		url:       "http://" + os.Getenv("MESOS_AGENT_ENDPOINT") + "/api/v1/executor",
+		framework: os.Getenv("MESOS_FRAMEWORK_ID"),
+		id:        os.Getenv("MESOS_EXECUTOR_ID"),
+		tasks:     map[string]J{},
+		afterAck:  map[string]func(){},
+	}
+	var err error
+	if x.file, err = os.Create(sessionFile); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	if err := x.session(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		x.record(Record{Note: "executor failed: " + err.Error()})
+		return 1
+	}
+	return 0
+}
+
+// record appends to the session, in one write so that a reader never sees half
+// a line for long.
+func (x *Executor) record(r Record) {
+	if x.mode != modeRecord && x.mode != modeSteady {
+		return
+	}
+	b, err := json.Marshal(r)
+	if err == nil {
+		_, err = x.file.Write(append(b, '\n'))
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "record:", err)
+	}
+}
+
+func (x *Executor) note(format string, args ...any) {
+	x.record(Record{Note: fmt.Sprintf(format, args...)})
+}
+
+func (x *Executor) session() error {
+	if x.mode == modeRecord {
+		x.recordEnvironment()
+		x.probeBeforeSubscribe()
+	}
+	if err := x.subscribe(); err != nil {
+		return err
+	}
+	if x.mode == modeRecord {
+		if err := x.probeSecondSubscribe(); err != nil {
+			return err
+		}
+	}
+	for {
+		e, err := x.stream.Take(executorLife, func(*Event) bool { return true })
+		if err != nil {
+			if x.mode != modeSteady || errors.Is(err, errTimeout) {
+				return nil // the agent is gone, and so is this executor's reason to be
+			}
+			x.note("the stream broke")
+			for _, f := range x.whileAway {
+				f()
+			}
+			if err := x.resubscribe(); err != nil {
+				return err
+			}
+			for _, f := range x.whenBack {
+				f()
+			}
+			continue
+		}
+		if e.Type != "HEARTBEAT" {
+			x.record(Record{Event: e.Raw})
+		}
+		if done := x.handle(e); done {
+			return nil
+		}
+	}
+}
+
+func (x *Executor) subscribeRequest() Request {
+	tasks, updates := make([]any, 0), make([]any, 0)
+	names := make([]string, 0, len(x.tasks))
+	for name := range x.tasks {
+		names = append(names, name)
+	}
+	sort.Strings(names)
+	for _, name := range names {
+		tasks = append(tasks, x.tasks[name])
+	}
+	for _, u := range x.updates {
+		updates = append(updates, J{"status": u})
+	}
+	body := x.body("SUBSCRIBE")
+	body["subscribe"] = J{"unacknowledged_tasks": tasks, "unacknowledged_updates": updates}
+	return post(x.url, body)
+}
+
+func (x *Executor) body(typ string) J {
+	return J{"type": typ, "executor_id": J{"value": x.id}, "framework_id": J{"value": x.framework}}
+}
+
+func (x *Executor) subscribe() error {
+	r := x.subscribeRequest()
+	s, err := subscribe(r)
+	if err != nil {
+		return err
+	}
+	x.record(Record{Request: &r, Response: &s.Response})
+	if s.Response.Code != 200 {
+		return fmt.Errorf("SUBSCRIBE: %s: %s", s.Response.Status, s.Response.Body)
+	}
+	x.stream = s
+	return nil
+}
+
+// resubscribe tries until the agent is back. Attempts that fail (connection
+// refused, then perhaps 503 while the agent recovers) are as many as chance
+// has it, so only the one that succeeds is recorded.
+func (x *Executor) resubscribe() error {
+	for deadline := time.Now().Add(executorLife); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+		r := x.subscribeRequest()
+		s, err := subscribe(r)
+		if err != nil || s.Response.Code != 200 {
+			continue
+		}
+		x.record(Record{Request: &r, Response: &s.Response})
+		x.stream = s
+		return nil
+	}
+	return errTimeout
+}
+
+// handle reacts to one event and says whether the executor is done.
+func (x *Executor) handle(e *Event) (done bool) {
+	switch e.Type {
+	case "LAUNCH":
+		x.launch(sub(e.Body, "launch", "task"))
+	case "ACKNOWLEDGED":
+		x.acknowledged(str(e.Body, "acknowledged", "task_id", "value"), str(e.Body, "acknowledged", "uuid"))
+	case "KILL":
+		task := J{"value": str(e.Body, "kill", "task_id", "value")}
+		x.update(J{"task_id": task, "state": "TASK_KILLING"})
+		if x.slow {
+			time.Sleep(5 * time.Second)
+		}
+		x.update(J{"task_id": task, "state": "TASK_KILLED", "message": "killed as asked"})
+	case "SHUTDOWN", "ERROR":
+		if x.polite != "" {
+			x.reportKilled(x.polite)
+		}
+		return !x.stubborn
+	}
+	return false
+}
+
+func (x *Executor) launch(task J) {
+	id := str(task, "task_id", "value")
+	x.tasks[id] = task
+	data, _ := base64.StdEncoding.DecodeString(str(task, "data"))
+	if string(data) == taskBadCalls {
+		x.probeWrongCalls(id)
+	}
+	switch string(data) {
+	case taskStubborn:
+		x.stubborn = true
+	case taskSlow:
+		x.slow = true
+	case taskPolite:
+		x.polite = id
+	case taskForget:
+		delete(x.tasks, id)
+		return
+	case taskSilent:
+		x.whenBack = append(x.whenBack, func() {
+			x.update(J{"task_id": J{"value": id}, "state": "TASK_RUNNING", "message": "sent when the agent was back"})
+		})
+		return
+	}
+	x.afterAck[id] = func() { x.act(id, string(data)) }
+	x.update(J{"task_id": J{"value": id}, "state": "TASK_RUNNING", "message": "started by the executor",
+		"data": base64.StdEncoding.EncodeToString([]byte("payload")), "healthy": true,
+		"labels": J{"labels": []any{J{"key": "k", "value": "v"}}}})
+}
+
+func (x *Executor) act(id, data string) {
+	switch data {
+	case taskAway:
+		x.whileAway = append(x.whileAway, func() {
+			x.update(J{"task_id": J{"value": id}, "state": "TASK_RUNNING", "message": "sent while the agent was away"})
+		})
+	case taskFinish:
+		x.update(J{"task_id": J{"value": id}, "state": "TASK_FINISHED", "message": "finished by the executor"})
+	case taskOOM:
+		x.update(J{"task_id": J{"value": id}, "state": "TASK_FAILED", "reason": "REASON_CONTAINER_LIMITATION_MEMORY", "message": "seen by the executor"})
+	case taskExit:
+		os.Exit(3)
+	case taskDie:
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+	case taskMessage:
+		body := x.body("MESSAGE")
+		body["message"] = J{"data": base64.StdEncoding.EncodeToString([]byte("hello scheduler"))}
+		x.call(post(x.url, body))
+	}
+}
+
+// update sends a status update with what every one needs added.
+func (x *Executor) update(status J) {
+	status["uuid"] = base64.StdEncoding.EncodeToString(uuidBytes())
+	status["source"] = "SOURCE_EXECUTOR"
+	status["executor_id"] = J{"value": x.id}
+	status["timestamp"] = float64(time.Now().UnixMicro()) / 1e6
+	x.updates = append(x.updates, status)
+	body := x.body("UPDATE")
+	body["update"] = J{"status": status}
+	r := post(x.url, body)
+	// An agent takes SUBSCRIBE, and answers 503 to UPDATE, while it recovers.
+	// The first 503 is recorded; how many follow is chance.
+	if resp := x.call(r); resp.Code == http.StatusServiceUnavailable {
+		for resp.Code == http.StatusServiceUnavailable {
+			time.Sleep(100 * time.Millisecond)
+			resp, _ = do(r)
+		}
+		x.note("the same call until the agent takes it")
+		x.record(Record{Response: &resp})
+	}
+}
+
+// uuidBytes are those of a random uuid (version 4): the agent refuses others.
+func uuidBytes() []byte {
+	b := make([]byte, 16)
+	_, _ = rand.Read(b)
+	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	return b
+}
+
+func newUUID() string {
+	b := uuidBytes()
+	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
+func (x *Executor) acknowledged(task, uuid string) {
+	for i, u := range x.updates {
+		if u["uuid"] == uuid {
+			x.updates = append(x.updates[:i], x.updates[i+1:]...)
+			break
+		}
+	}
+	delete(x.tasks, task)
+	if f := x.afterAck[task]; f != nil {
+		delete(x.afterAck, task)
+		f()
+	}
+}
+
+// call performs and records one exchange.
+func (x *Executor) call(r Request) Response {
+	resp, err := do(r)
+	if err != nil {
+		x.record(Record{Request: &r})
+		x.note("no answer: the agent is away")
+		return Response{}
+	}
+	x.record(Record{Request: &r, Response: &resp})
+	return resp
+}

@@ -1,0 +1,64 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/memcg"
+)
+
+// joinCgroup makes the processes that this thread starts members of the container's cgroup.
+func (o order) joinCgroup() error {
+	if o.Cgroup == "" {
+		return nil
+	}
+	group, err := memcg.Open(o.Cgroup)
+	if err != nil {
+		return err
+	}
+	defer group.Close()
+	return group.AddThread()
+}
+
+// RemoveCgroup kills the processes that are left in a container's cgroup, and removes it with its descendants.
+func RemoveCgroup(ctx context.Context, dir string) error {
+	for {
+		err := removeCgroup(dir)
+		if !errors.Is(err, unix.EBUSY) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("remove cgroup %s: %w", dir, err)
+		case <-time.After(5 * time.Millisecond): // cgroups v1 does not notify of exits
+		}
+	}
+}
+
+func removeCgroup(dir string) error {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if e.IsDir() {
+			_ = removeCgroup(filepath.Join(dir, e.Name())) // if one is left, dir is busy
+		}
+	}
+	members, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
+	for _, member := range strings.Fields(string(members)) {
+		if pid, err := strconv.Atoi(member); err == nil && pid > 1 {
+			_ = unix.Kill(pid, unix.SIGKILL) // it may have exited
+		}
+	}
+	if err := unix.Rmdir(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
