@@ -63,6 +63,9 @@ type Report struct {
 	Expires string `json:"expires,omitempty"`
 	// Lingers is set at the end of a run if the executor waits for another one.
 	Lingers bool `json:"lingers,omitempty"`
+	// KeepsLimit is set with Lingers if the executor cannot limit the memory of each task. The next task then has the
+	// container's limit, which Mesos never lowers.
+	KeepsLimit bool `json:"keeps_limit,omitempty"`
 	// Outputs is the number of files that were uploaded at the end, and NoOutputs of those that could not be.
 	Outputs   int `json:"outputs,omitempty"`
 	NoOutputs int `json:"no_outputs,omitempty"`

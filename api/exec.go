@@ -51,6 +51,9 @@ type ExecState struct {
 	Problem *Problem `json:"problem,omitempty"`
 }
 
-// EnteredTask is what perigee-executor writes to stderr before it becomes a command inside of a task. What comes
+// EnteredTask is what perigee-executor writes to stderr before it starts a command inside of a task. What comes
 // before it is not the command's.
 const EnteredTask = "\x1eperigee: entered the task\x1e"
+
+// SessionVariable tells perigee-executor the ID of the Mesos container in which it starts a command inside of a task.
+const SessionVariable = "PERIGEE_SESSION"

@@ -29,7 +29,7 @@ func (t *task) letEnter() (stop func()) {
 		}
 		dir = enter.Directory(t.cache.Dir())
 	}
-	stop, err := enter.Listen(dir, t.id, t.command(""))
+	stop, err := enter.Listen(dir, t.id, t.containerSandbox(), t.command(""))
 	if err != nil {
 		log.Printf("`perigee exec` cannot run commands here: %v", err)
 		return func() {}

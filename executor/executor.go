@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -22,11 +23,12 @@ type Executor struct {
 	children *process.Children
 	*shared
 
-	task     *task            // latest task
-	idle     <-chan time.Time // fires if no first task arrives in time
-	finished <-chan struct{}  // closed when task is done; set to nil once handled
-	ending   bool             // told to exit; accepts no further tasks
-	gone     error            // why the agent is gone
+	task      *task            // latest task
+	idle      <-chan time.Time // fires if no first task arrives in time
+	finished  <-chan struct{}  // closed when task is done; set to nil once handled
+	ending    bool             // told to exit; accepts no further tasks
+	dismissed bool             // the agent has sent SHUTDOWN
+	gone      error            // why the agent is gone
 
 	ended     <-chan error // receives a result when the executor may exit, see endAfter
 	cancelEnd func()       // cancels endAfter
@@ -43,6 +45,10 @@ func Run(ctx context.Context, c Config) error {
 		shared:    newShared(c.Lifetime),
 		cancelEnd: func() {},
 	}
+	var err error
+	if x.limit, err = process.NewMemoryLimit(filepath.Base(c.Agent.Directory)); err != nil {
+		log.Printf("tasks have no memory limit of their own: %v", err)
+	}
 	if err := c.pinProgram(); err != nil {
 		log.Printf("`perigee exec` cannot run commands here: %v", err)
 	}
@@ -57,7 +63,7 @@ func Run(ctx context.Context, c Config) error {
 	broken, gone := make(chan error, 1), make(chan error, 1)
 	parts.Go(func() { broken <- x.children.Run(background) })
 	parts.Go(func() { gone <- x.session.Run(background) })
-	err := x.loop(ctx, broken, gone)
+	err = x.loop(ctx, broken, gone)
 	x.cancelEnd()
 	end()
 	parts.Wait()
@@ -67,6 +73,10 @@ func Run(ctx context.Context, c Config) error {
 // settleFor is how long a connected agent may take to acknowledge the last update, which it first writes
 // to disk.
 const settleFor = time.Minute
+
+// settleAfterShutdown replaces settleFor after SHUTDOWN. If the agent itself shuts down, or the framework is removed, it drops
+// all updates without an acknowledgement, and waits for the executor to exit.
+const settleAfterShutdown = 2 * time.Second
 
 // loop handles events until the executor can exit. It must not block elsewhere, because the session
 // processes acknowledgements only after its previous events were received.
@@ -106,6 +116,10 @@ func (x *Executor) loop(ctx context.Context, broken, gone <-chan error) error {
 			}
 			x.wait()
 		case err := <-x.ended:
+			if err != nil && x.dismissed {
+				log.Print("done: the agent acknowledges no more updates")
+				return nil
+			}
 			if err != nil {
 				return errors.New("the agent did not acknowledge the task's last update")
 			}
@@ -139,6 +153,7 @@ func (x *Executor) handle(e agent.Event) (done bool) {
 	case agent.Kill:
 		x.kill(e)
 	case agent.Shutdown:
+		x.dismissed = true
 		return x.shutdown("the agent shut the executor down")
 	}
 	return false
@@ -159,6 +174,7 @@ func (x *Executor) launch(l agent.Launch) {
 	}
 	log.Printf("task %s", l.Task)
 	t := newTask(l.Task, x)
+	t.memory = l.Memory
 	x.cancelEnd()
 	x.task, x.finished, x.ended = t, t.done, nil
 	run := t.run

@@ -51,6 +51,7 @@ func (t *task) commandFor(ctx context.Context, g api.Guest, logs *process.Logs) 
 		leave()
 		return c, nil, &guestError{err}
 	}
+	t.adjustLimit()
 	c.In, c.Stdout, c.Stderr = room, logs.Stdout(), logs.Stderr()
 	return c, func() { forget(); leave() }, nil
 }
@@ -107,7 +108,7 @@ func (t *task) settle(g api.Guest) (c process.Command, forget func(), err error)
 			return c, nil, err
 		}
 	}
-	if err := t.share(sandbox); err != nil {
+	if err := errors.Join(rootfs.ProtectCgroups(process.TaskCgroup), t.share(sandbox)); err != nil {
 		return c, nil, err
 	}
 	user, err := t.guestUser(image)
@@ -127,7 +128,7 @@ func (t *task) settle(g api.Guest) (c process.Command, forget func(), err error)
 	if err != nil {
 		return c, nil, err
 	}
-	c = process.Command{Dir: cmp.Or(image.Directory, sandbox), User: user.User, Confined: true,
+	c = process.Command{Dir: cmp.Or(image.Directory, sandbox), User: user.User, Confined: true, Limit: t.limit,
 		Env: t.environment(t.imageEnvironment(image, user.Home, certificates), secretsAt)}
 	if err := makeDirectory(c.Dir, c.User); err != nil {
 		return c, nil, err

@@ -49,6 +49,9 @@ func (in *inside) prepare(c Config, sandbox string) error {
 	if os.Getuid() != 0 {
 		return nil
 	}
+	if err := rootfs.ProtectCgroups(process.TaskCgroup); err != nil {
+		return err
+	}
 	if c.CacheAt != "" {
 		mount := filepath.Join(sandbox, cacheMount)
 		at, file, err := rootfs.Hide(mount)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/executor/artifact"
+	"github.com/perigee-sched/perigee/executor/process"
 )
 
 // Short tasks spend most of their time waiting for a container. So after such a task, the executor waits
@@ -12,16 +13,17 @@ import (
 
 // shared is the state that all tasks of an executor share.
 type shared struct {
-	retires  time.Time         // when the executor stops accepting tasks
-	quiet    *time.Timer       // releases memory after a quiet period
-	verified artifact.Verified // artifacts that need not be verified again
-	inside   *inside           // for tasks in a container image
+	retires  time.Time            // when the executor stops accepting tasks
+	quiet    *time.Timer          // releases memory after a quiet period
+	verified artifact.Verified    // artifacts that need not be verified again
+	inside   *inside              // for tasks in a container image
+	limit    *process.MemoryLimit // nil if only the container's limit applies
 }
 
 func newShared(lifetime time.Duration) *shared {
 	quiet := time.AfterFunc(time.Hour, releaseMemory)
 	quiet.Stop() // started by the first task
-	return &shared{time.Now().Add(lifetime), quiet, artifact.Verified{}, new(inside)}
+	return &shared{retires: time.Now().Add(lifetime), quiet: quiet, verified: artifact.Verified{}, inside: new(inside)}
 }
 
 // quietFor is how long a lingering executor is idle before it releases memory, which takes longer than
@@ -32,7 +34,7 @@ const quietFor = time.Second
 // executor, because agents measure the sandbox as a whole. Lingering also ends after some time, because
 // agents do not remove files of a running executor.
 func (t *task) mayLinger() bool {
-	return t.definition.Linger > 0 && t.definition.Spec.Needs().Disk == 0 && time.Now().Before(t.retires)
+	return t.definition.Linger > 0 && t.definition.Spec.Needs().Disk == 0 && time.Now().Before(t.retires) && !t.leavesMemory()
 }
 
 // lingered reports whether the last update announced that the executor waits for another task.
@@ -55,7 +57,11 @@ func (t *task) releaseIdle() {
 // acknowledged all updates.
 func (x *Executor) endAfter(wait time.Duration) {
 	x.cancelEnd()
-	ctx, cancel := context.WithTimeout(context.Background(), wait+x.config.Agent.RecoveryTimeout+settleFor)
+	timeout := x.config.Agent.RecoveryTimeout + settleFor
+	if x.dismissed {
+		timeout = settleAfterShutdown
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), wait+timeout)
 	ended := make(chan error, 1)
 	x.ended, x.cancelEnd = ended, cancel
 	go func() {

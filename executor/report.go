@@ -9,24 +9,24 @@ import (
 )
 
 func (t *task) report(state agent.State, r api.Report, message string) {
-	t.reportHealth(state, r, message, nil)
+	t.reportStatus(agent.Status{State: state, Message: message}, r)
 }
 
-// reportHealth sends an update unless a later phase was already reported.
-func (t *task) reportHealth(state agent.State, r api.Report, message string, healthy *bool) {
+// reportStatus sends an update unless a later phase was already reported.
+func (t *task) reportStatus(s agent.Status, r api.Report) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.over || t.stopping && r.Phase != api.PhaseEnd {
 		return
 	}
 	t.over = r.Phase == api.PhaseEnd
-	t.stopping = t.stopping || state == agent.Killing
+	t.stopping = t.stopping || s.State == agent.Killing
 	r.Lingers = r.Lingers && !t.stopping
 	t.lingers = r.Lingers
 	r.Sandbox, r.Program = t.config.Agent.Directory, t.program
-	message, r.Check = t.secrets.Mask(message), t.secrets.Mask(r.Check)
-	log.Printf("%s %s", state, message)
-	t.tell(agent.Status{Task: t.id, State: state, Message: message, Healthy: healthy}, r)
+	s.Task, s.Message, r.Check = t.id, t.secrets.Mask(s.Message), t.secrets.Mask(r.Check)
+	log.Printf("%s %s", s.State, s.Message)
+	t.tell(s, r)
 }
 
 // tellProcesses repeats the last update with the states of sidecars and hooks, if they have changed since.

@@ -16,11 +16,7 @@ import (
 // sandbox to the user.
 func (t *task) openSandbox(ctx context.Context) error {
 	if t.definition.Image != nil {
-		sandbox := t.config.Agent.Sandbox
-		if t.folder {
-			sandbox = filepath.Dir(sandbox)
-		}
-		if err := t.inside.enter(t.config, sandbox); err != nil {
+		if err := t.inside.enter(t.config, t.containerSandbox()); err != nil {
 			return err
 		}
 	}
@@ -53,6 +49,14 @@ func (t *task) openSandbox(ctx context.Context) error {
 		return errors.Join(t.furnish(), makeDirectory(t.directory(), t.user), t.findShell())
 	}
 	return nil
+}
+
+// containerSandbox returns the sandbox that Mesos has made. The task's own may be a folder in it.
+func (t *task) containerSandbox() string {
+	if t.folder {
+		return filepath.Dir(t.config.Agent.Sandbox)
+	}
+	return t.config.Agent.Sandbox
 }
 
 // chooseUser returns the job's user if the executor may switch to it. The default is the executor's own
@@ -137,6 +141,7 @@ func (t *task) commandOf(line string, logs *process.Logs) process.Command {
 		User:     t.user,
 		Stdout:   logs.Stdout(),
 		Stderr:   logs.Stderr(),
+		Limit:    t.limit,
 		Confined: t.definition.Image != nil && os.Getuid() == 0,
 	}
 }

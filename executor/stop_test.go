@@ -127,6 +127,17 @@ func TestStop_HTTPCallThatHangsDelaysNoLongerThanAllowed(t *testing.T) {
 	require.Equal(t, 0, r.exit())
 }
 
+// An agent that shuts down acknowledges nothing, and cannot exit before its executors.
+func TestStop_ShutdownWaitsForNoAcknowledgement(t *testing.T) {
+	t.Parallel()
+	r := start(t, definition("exec sleep 1000"), option{env: []string{"MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD=1hrs"}})
+	r.await("RUNNING")
+	r.agent.change(func() { r.agent.withhold = true })
+	r.agent.event(object{"type": "SHUTDOWN"})
+	r.await("KILLED")
+	require.Equal(t, 0, r.exit())
+}
+
 func TestStop_ShutdownWithoutATask(t *testing.T) {
 	t.Parallel()
 	r := start(t, definition("true"), option{hold: true})

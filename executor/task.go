@@ -25,7 +25,8 @@ type task struct {
 	id         string
 	definition *api.Definition
 	config     Config
-	folder     bool // the sandbox is a folder in the Mesos sandbox
+	memory     uint64 // bytes that Mesos has allocated to it and the executor
+	folder     bool   // the sandbox is a folder in the Mesos sandbox
 	children   *process.Children
 	send       func(agent.Status)
 	scheduler  func(ctx context.Context, again bool) (url string, err error) // the one that leads
@@ -74,6 +75,7 @@ type task struct {
 type outcome struct {
 	state   agent.State
 	message string
+	reason  string        // of Mesos; usually ""
 	exit    *process.Exit // of the main process, if it ran
 	unaided bool          // it ended on its own
 	of      *process.Logs // of the sidecar that the message is about; nil for the main process
@@ -104,12 +106,13 @@ func (t *task) run() {
 	o := t.runPhases(t.wanted)
 	cleared := t.clear()
 	r := api.Report{Phase: api.PhaseEnd, Lingers: cleared && o.unaided && t.mayLinger(), Used: t.used(), Values: t.values}
+	r.KeepsLimit = r.Lingers && t.limit == nil
 	if o.exit != nil {
 		r.Exited, r.ExitCode = true, o.exit.Code()
 	}
 	t.tellOutputs(&r, &o)
 	t.keeping.Wait() // the last update includes its result
-	t.report(o.state, r, o.message)
+	t.reportStatus(agent.Status{State: o.state, Message: o.message, Reason: o.reason}, r)
 	t.forgetSecrets()
 	t.tidy()
 }
@@ -144,7 +147,7 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	if t.logs, err = t.openLogs(api.MainProcess); err != nil {
 		return t.failed(ctx, err)
 	}
-	o := t.runProcesses(ctx)
+	o := t.runLimited(ctx)
 	_ = t.sweep() // clear tries again
 	t.takeValues(&o)
 	if o.state == agent.Failed {
@@ -287,7 +290,7 @@ func (t *task) tellHealth(v health.Verdict) {
 		return
 	}
 	log.Printf("healthy: %v %s", v.Healthy, v.Failed)
-	t.reportHealth(agent.Running, r, v.Failed, &v.Healthy)
+	t.reportStatus(agent.Status{State: agent.Running, Message: v.Failed, Healthy: &v.Healthy}, r)
 }
 
 // watch waits until a process exits, or ends it when ctx is done.

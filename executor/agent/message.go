@@ -2,6 +2,7 @@ package agent
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 )
 
@@ -17,6 +18,9 @@ const (
 	Failed   State = "TASK_FAILED"
 	Killed   State = "TASK_KILLED"
 )
+
+// ReasonMemory is the reason of a task that has exceeded its memory limit.
+const ReasonMemory = "REASON_CONTAINER_LIMITATION_MEMORY"
 
 // Status is a status update.
 type Status struct {
@@ -37,8 +41,9 @@ type Subscribed struct{}
 
 // Launch tells the executor to run a task.
 type Launch struct {
-	Task string
-	Data []byte // data of the TaskInfo
+	Task   string
+	Data   []byte // data of the TaskInfo
+	Memory uint64 // bytes that are allocated to the task and this executor together
 }
 
 // Kill tells the executor to stop a task. Grace is nil if the call had no kill policy.
@@ -117,6 +122,28 @@ type event struct {
 // taskInfo has the fields of Mesos's TaskInfo that the executor uses. The ledger keeps the original
 // JSON.
 type taskInfo struct {
-	Task identifier `json:"task_id"`
-	Data []byte     `json:"data"`
+	Task      identifier `json:"task_id"`
+	Data      []byte     `json:"data"`
+	Resources []resource `json:"resources"`
+	Executor  struct {
+		Resources []resource `json:"resources"`
+	} `json:"executor"`
+}
+
+type resource struct {
+	Name   string `json:"name"`
+	Scalar struct {
+		Value float64 `json:"value"`
+	} `json:"scalar"`
+}
+
+// memory returns the bytes of the task and its executor. Each can have several resources "mem", from different reservations.
+func (t *taskInfo) memory() uint64 {
+	var mebibytes float64
+	for _, r := range slices.Concat(t.Resources, t.Executor.Resources) {
+		if r.Name == "mem" {
+			mebibytes += r.Scalar.Value
+		}
+	}
+	return uint64(mebibytes * (1 << 20))
 }

@@ -190,7 +190,7 @@ func (s *Session) handle(ctx context.Context, e *event) error {
 			return fmt.Errorf("read LAUNCH: %w", err)
 		}
 		s.ledger.launched(task.Task.Value, e.Launch.Task)
-		return s.deliver(ctx, Launch{Task: task.Task.Value, Data: task.Data})
+		return s.deliver(ctx, Launch{Task: task.Task.Value, Data: task.Data, Memory: task.memory()})
 	case "KILL":
 		k := Kill{Task: e.Kill.Task.Value}
 		if g := e.Kill.Policy.Grace; g != nil {

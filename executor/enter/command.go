@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/process"
@@ -26,93 +27,131 @@ const (
 // Is reports whether perigee-executor was started with these arguments to enter a task.
 func Is(args []string) bool { return len(args) > 0 && (args[0] == Verb || args[0] == VerbInImage) }
 
-// Main becomes a process of a task, and executes a command there. It returns only if that fails.
+// Main runs a command as a process of a task, and returns its exit status, or 128+signal.
 func Main(args []string) int {
 	if len(args) < 3 {
 		fmt.Fprintf(os.Stderr, "perigee-executor %s needs a task and a command\n", args[0])
 		return statusRefused
 	}
-	runtime.LockOSThread() // capabilities belong to a thread, and execute keeps those of its own
-	m, err := enter(args[0] == VerbInImage, args[1])
+	runtime.LockOSThread() // capabilities belong to a thread, and the command inherits those of this one
+	s, err := newSession(args[0] == VerbInImage, args[1])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return statusRefused
 	}
+	done := make(chan struct{})
+	defer close(done)
+	go truncateCopies(s.copies, done)
 	fmt.Fprint(os.Stderr, api.EnteredTask)
-	command := args[2:]
-	err = m.execute(command)
-	if errors.Is(err, unix.ENOENT) {
-		fmt.Fprintf(os.Stderr, "%s: not found\n", command[0])
-		return statusNotFound
-	}
-	fmt.Fprintf(os.Stderr, "%s: %v\n", command[0], err)
-	return statusNoAccess
+	return s.run(args[2:])
 }
 
-// enter gives this process the rights and the directory of a task.
-func enter(image bool, task string) (manner, error) {
+// session is one command inside of a task.
+type session struct {
+	manner
+	copies   []*os.File // the agent's copies of the output
+	terminal *terminal  // nil without one
+}
+
+// newSession gives this process the limits of a task, and prepares to start a command there.
+func newSession(image bool, task string) (*session, error) {
 	dir := Directory(os.Getenv("PERIGEE_CACHE"))
 	if image {
 		dir = InImage
 		if os.Getuid() == 0 {
 			if err := process.Confine(); err != nil {
-				return manner{}, err
+				return nil, err
 			}
 		}
 	}
 	m, err := ask(dir, task)
 	if err != nil {
-		return m, err
+		return nil, err
 	}
-	if _, err := unix.IoctlGetTermios(0, unix.TCGETS); err == nil {
-		if err := m.takeTerminal(); err != nil {
-			return m, err
+	s := &session{manner: m}
+	if id := os.Getenv(api.SessionVariable); id != "" && m.Sandbox != "" {
+		if s.copies, err = unlinkCopies(m.Sandbox, id); err != nil {
+			return nil, err
+		}
+	}
+	if term.IsTerminal(0) {
+		if s.terminal, err = openTerminal(m.User); err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(m.Env, func(v string) bool { return strings.HasPrefix(v, "TERM=") }) {
+			s.Env = append(s.Env, "TERM=xterm") // as in Docker: what others can do is not known everywhere
 		}
 	}
 	if m.Core != nil {
 		if err := unix.Setrlimit(unix.RLIMIT_CORE, m.Core); err != nil {
-			return m, fmt.Errorf("limit core dumps: %w", err)
+			return nil, fmt.Errorf("limit core dumps: %w", err)
 		}
 	}
-	if err := m.User.Become(); err != nil {
-		return m, err
+	if _, err := os.Stat(m.Dir); err != nil {
+		return nil, err
 	}
-	return m, os.Chdir(m.Dir)
+	return s, process.CloseMemory() // the environment can have the executor's token
 }
 
-// takeTerminal prepares the terminal for the command.
-func (m *manner) takeTerminal() error {
-	if !slices.ContainsFunc(m.Env, func(v string) bool { return strings.HasPrefix(v, "TERM=") }) {
-		m.Env = append(m.Env, "TERM=xterm") // as in Docker: what others can do is not known everywhere
+// run runs a command, and returns its status.
+func (s *session) run(command []string) int {
+	stderr := os.Stderr
+	if s.terminal != nil {
+		stderr = s.terminal.command
+		defer s.terminal.flush()
 	}
-	if m.User.IsOwn() {
-		return nil
+	pid, err := s.start(command)
+	switch {
+	case errors.Is(err, unix.ENOENT):
+		fmt.Fprintf(stderr, "%s: not found\n", command[0])
+		return statusNotFound
+	case err != nil:
+		fmt.Fprintf(stderr, "%s: %v\n", command[0], err)
+		return statusNoAccess
 	}
-	if err := unix.Fchown(0, int(m.User.UID), -1); err != nil { // some programs open it by name
-		return fmt.Errorf("give the terminal to user %s: %w", m.User.Name, err)
+	exit, err := process.WaitFor(pid)
+	if err != nil {
+		fmt.Fprintf(stderr, "%s: %v\n", command[0], err)
+		return statusRefused
 	}
-	return nil
+	if process.KillOrphans() {
+		fmt.Fprintln(stderr, "perigee exec: killed the processes that the command left running; keep the command running for as long as you need them")
+	}
+	return exit.Code()
 }
 
-// execute replaces this process with a command. Like a shell, it searches the task's PATH.
-func (m *manner) execute(command []string) error {
+// start starts a command. Like a shell, it searches the task's PATH.
+func (s *session) start(command []string) (pid int, err error) {
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		return 0, fmt.Errorf("become a subreaper: %w", err)
+	}
+	attr := &syscall.ProcAttr{Dir: s.Dir, Env: s.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Credential: s.User.Credential()}}
+	if s.terminal != nil {
+		fd := s.terminal.command.Fd()
+		attr.Files, attr.Sys.Setsid, attr.Sys.Setctty = []uintptr{fd, fd, fd}, true, true
+	}
 	name := command[0]
 	if strings.Contains(name, "/") {
-		return syscall.Exec(name, command, m.Env)
+		return syscall.ForkExec(name, command, attr)
 	}
-	err := error(unix.ENOENT)
-	for _, v := range m.Env {
-		path, is := strings.CutPrefix(v, "PATH=")
-		if !is {
+	err = unix.ENOENT
+	for _, v := range s.Env {
+		path, ok := strings.CutPrefix(v, "PATH=")
+		if !ok {
 			continue
 		}
 		for _, dir := range filepath.SplitList(path) {
+			if !filepath.IsAbs(dir) {
+				dir = filepath.Join(s.Dir, dir)
+			}
 			program := filepath.Join(dir, name)
-			failed := syscall.Exec(program, command, m.Env)
-			if _, missing := os.Stat(program); missing == nil {
-				err = failed
+			if _, missing := os.Stat(program); missing != nil {
+				continue
+			}
+			if pid, err = syscall.ForkExec(program, command, attr); err == nil {
+				return pid, nil
 			}
 		}
 	}
-	return err
+	return 0, err
 }

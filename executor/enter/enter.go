@@ -3,7 +3,7 @@
 // A Mesos agent starts such a command in the container of the task's executor, with the executor's user and
 // environment. That user is often root, and the environment can contain a token for the agent. So the agent first
 // starts perigee-executor, from a file that tasks cannot change. It asks the running executor how the task's own
-// processes run, becomes such a process, and only then executes the command.
+// processes run, starts the command like one of them, and waits for it.
 //
 // They meet at a socket named after the task, in a directory that only the executor's user can enter. In an image, a
 // task may be that user, with fewer capabilities. It could put a socket of its own there, so a command that enters an
@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log"
 	"net"
 	"os"
 	"path/filepath"
@@ -41,17 +42,19 @@ const InImage = "/dev/perigee"
 
 // manner is how the processes of a task run.
 type manner struct {
-	Dir  string
-	Env  []string
-	User process.User
-	Core *unix.Rlimit // of core dumps; nil from older executors
+	Dir     string
+	Env     []string
+	User    process.User
+	Core    *unix.Rlimit // of core dumps; nil from older executors
+	Sandbox string       // of the executor's container; "" from older executors
 }
 
 // patience bounds an exchange between two processes on one machine.
 const patience = 10 * time.Second
 
-// Listen lets commands enter a task until stop is called. They run like as. If dir does not exist, Listen creates it.
-func Listen(dir, task string, as process.Command) (stop func(), err error) {
+// Listen lets commands enter a task until stop is called. They run like as. sandbox is that of the executor's container. If dir
+// does not exist, Listen creates it.
+func Listen(dir, task, sandbox string, as process.Command) (stop func(), err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
@@ -78,11 +81,34 @@ func Listen(dir, task string, as process.Command) (stop func(), err error) {
 				return // stopped
 			}
 			_ = conn.SetDeadline(time.Now().Add(patience))
-			_ = json.NewEncoder(conn).Encode(manner{as.Dir, as.Env, as.User, &core}) // the other side reports what it misses
+			if err := limitPeer(conn, as.Limit); err != nil {
+				log.Printf("a command of `perigee exec` runs outside of the task's memory limit: %v", err)
+			}
+			_ = json.NewEncoder(conn).Encode(manner{as.Dir, as.Env, as.User, &core, sandbox}) // the other side reports what it misses
 			conn.Close()
 		}
 	}()
 	return func() { l.Close(); <-ended; at.Close() }, nil
+}
+
+// limitPeer puts the process at the other end of a connection under a memory limit, if there is one.
+func limitPeer(conn net.Conn, limit *process.MemoryLimit) error {
+	if limit == nil {
+		return nil
+	}
+	raw, err := conn.(*net.UnixConn).SyscallConn()
+	if err != nil {
+		return err
+	}
+	var peer *unix.Ucred
+	failed := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	if err = errors.Join(err, failed); err != nil {
+		return err
+	}
+	if peer.Pid == 0 { // would mean this process
+		return errors.New("it is in another PID namespace")
+	}
+	return limit.Add(int(peer.Pid))
 }
 
 // many is how many sockets a directory may have before those are removed that killed executors have left.

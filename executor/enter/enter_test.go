@@ -21,15 +21,15 @@ func TestListen(t *testing.T) {
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	dir = filepath.Join(dir, "enter")
 	as := process.Command{Dir: "/work", Env: []string{"A=1\n2"}, User: process.User{Name: "app", UID: 12, GID: 13, Groups: []uint32{14}}}
-	stop, err := Listen(dir, "task-1", as)
+	stop, err := Listen(dir, "task-1", "/sandbox", as)
 	require.NoError(t, err)
-	other, err := Listen(dir, "task-2", process.Command{})
+	other, err := Listen(dir, "task-2", "/sandbox", process.Command{})
 	require.NoError(t, err)
 	defer other()
 	for range 3 {
 		m, err := ask(dir, "task-1")
 		require.NoError(t, err)
-		require.Equal(t, manner{as.Dir, as.Env, as.User, m.Core}, m)
+		require.Equal(t, manner{as.Dir, as.Env, as.User, m.Core, "/sandbox"}, m)
 		require.NotNil(t, m.Core)
 	}
 	stop()
@@ -41,7 +41,7 @@ func TestListen(t *testing.T) {
 func TestListen_RemovesWhatIsLeft(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	stop, err := Listen(dir, "lives", process.Command{Dir: "/work"})
+	stop, err := Listen(dir, "lives", "/sandbox", process.Command{Dir: "/work"})
 	require.NoError(t, err)
 	defer stop()
 	at, err := os.Open(dir)
@@ -55,7 +55,7 @@ func TestListen_RemovesWhatIsLeft(t *testing.T) {
 		long := time.Now().Add(-time.Hour)
 		require.NoError(t, os.Chtimes(filepath.Join(dir, fmt.Sprint("killed-", i)), long, long))
 	}
-	next, err := Listen(dir, "next", process.Command{})
+	next, err := Listen(dir, "next", "/sandbox", process.Command{})
 	require.NoError(t, err)
 	defer next()
 	left, err := os.ReadDir(dir)

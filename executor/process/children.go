@@ -28,6 +28,8 @@ type Command struct {
 	// Confined takes from root what it may not do in a container with an image. It then holds for all later
 	// processes, too.
 	Confined bool
+	// Limit is the memory limit that it shares with the task's other processes, nil for none.
+	Limit *MemoryLimit
 	// In is the container to start it in, nil for the executor's own.
 	In Container
 }
@@ -180,6 +182,13 @@ func fork(command Command, null *os.File) (*Process, error) {
 		}
 		files[i+1] = f.Fd()
 	}
+	if command.Limit != nil {
+		leave, err := command.Limit.enter()
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	}
 	pid, err := syscall.ForkExec(path, command.Args, &syscall.ProcAttr{
 		Dir:   command.Dir,
 		Env:   command.Env,
@@ -187,7 +196,7 @@ func fork(command Command, null *os.File) (*Process, error) {
 		Sys: &syscall.SysProcAttr{
 			Setpgid:    true,
 			Pdeathsig:  syscall.SIGKILL,
-			Credential: command.User.credential(),
+			Credential: command.User.Credential(),
 		},
 	})
 	if err != nil {

@@ -34,8 +34,8 @@ func Own() User {
 // IsOwn reports whether u is the executor's own user.
 func (u User) IsOwn() bool { return int(u.UID) == os.Getuid() }
 
-// credential returns nil for the executor's own user, because only root may change credentials.
-func (u User) credential() *syscall.Credential {
+// Credential returns nil for the executor's own user, because only root may change credentials.
+func (u User) Credential() *syscall.Credential {
 	if u.IsOwn() {
 		return nil
 	}

@@ -34,7 +34,7 @@ func Cover(target, by string, stay ...string) (func() error, error) {
 	}
 	var again []func() error
 	for _, path := range stay {
-		f, err := carry(path)
+		f, err := carry(path, path)
 		if err != nil {
 			return nil, fmt.Errorf("keep the volume %s: %w", path, err)
 		}
@@ -56,9 +56,9 @@ func Cover(target, by string, stay ...string) (func() error, error) {
 	}, nil
 }
 
-// carry mounts a directory at another place too, and returns a function that mounts it at its path again. A mount that
+// carry mounts a directory at another place too, and returns a function that mounts it at target. A mount that
 // only a file descriptor knows would not do: /proc may belong to other processes than this one.
-func carry(path string) (again func() error, err error) {
+func carry(path, target string) (again func() error, err error) {
 	aside, err := os.MkdirTemp("/dev", "perigee-volume-") // not part of the image, and only root can write there
 	if err != nil {
 		return nil, err
@@ -67,9 +67,9 @@ func carry(path string) (again func() error, err error) {
 		return nil, errors.Join(err, os.Remove(aside))
 	}
 	return func() error {
-		err := os.MkdirAll(path, 0o755)
+		err := os.MkdirAll(target, 0o755)
 		if err == nil {
-			err = unix.Mount(aside, path, "", unix.MS_BIND, "") // as read-only as before
+			err = unix.Mount(aside, target, "", unix.MS_BIND, "") // as read-only as before
 		}
 		return errors.Join(err, unix.Unmount(aside, unix.MNT_DETACH), os.Remove(aside))
 	}, nil

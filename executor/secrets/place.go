@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -36,7 +37,8 @@ type place struct {
 }
 
 // Place makes a directory with the task's files for a user, and returns its path, "" if there are no files. It must be called
-// on a thread that sees the files of the user's processes. Close removes the directory, and so does remove.
+// on a thread that sees the files of the user's processes. In other containers, the path is the same as in the first, so that
+// one link in the sandbox works in all of them. Close removes the directory, and so does remove.
 func (s *Secrets) Place(owner process.User) (path string, remove func(), err error) {
 	if s == nil {
 		return "", func() {}, nil
@@ -47,7 +49,11 @@ func (s *Secrets) Place(owner process.User) (path string, remove func(), err err
 	if len(names) == 0 {
 		return "", func() {}, nil
 	}
-	p, err := newPlace(owner)
+	name := ""
+	if len(s.places) > 0 {
+		name = s.places[0].name
+	}
+	p, err := newPlace(owner, name)
 	if err != nil {
 		return "", nil, fmt.Errorf("make a directory for secrets: %w", err)
 	}
@@ -67,7 +73,8 @@ func (s *Secrets) Place(owner process.User) (path string, remove func(), err err
 	}, nil
 }
 
-func newPlace(owner process.User) (p *place, err error) {
+// newPlace makes a directory. Without a name, it chooses a random one.
+func newPlace(owner process.User, name string) (p *place, err error) {
 	var is unix.Statfs_t
 	if err := unix.Statfs(memory, &is); err != nil || is.Type != unix.TMPFS_MAGIC {
 		return nil, fmt.Errorf("%s has to be a tmpfs, so that secrets do not reach a disk", memory)
@@ -82,7 +89,8 @@ func newPlace(owner process.User) (p *place, err error) {
 		return nil, err
 	}
 	for p.lock == nil { // Sweep of another executor may lock it first, and remove it
-		p.name = prefix + strings.ToLower(rand.Text()[:16])
+		p.name = cmp.Or(name, prefix+strings.ToLower(rand.Text()[:16]))
+		name = "" // taken if the agent lets containers share /dev/shm; the link then leads to the first directory
 		if p.lock, err = lockfile.Try(filepath.Join(memory, p.name+lockSuffix), syscall.LOCK_EX); err != nil {
 			return nil, err
 		}

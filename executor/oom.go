@@ -1,0 +1,64 @@
+package executor
+
+import (
+	"context"
+	"log"
+	"sync"
+
+	"github.com/perigee-sched/perigee/executor/agent"
+)
+
+// errOutOfMemory is why a task is stopped after an OOM event.
+var errOutOfMemory = &endedError{message: "killed by the kernel's OOM killer"}
+
+// runLimited runs the task's processes under its memory limit. As in Mesos, the first OOM event fails the whole task, whichever
+// process the kernel kills.
+func (t *task) runLimited(ctx context.Context) outcome {
+	if t.limit == nil {
+		return t.runProcesses(ctx)
+	}
+	if err := t.limit.Set(t.memory); err != nil {
+		return t.failed(ctx, err)
+	}
+	oom, err := t.limit.ListenOOM()
+	if err != nil {
+		return t.failed(ctx, err)
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var listening sync.WaitGroup
+	defer listening.Wait()
+	defer oom.Close()
+	listening.Go(func() {
+		if oom.Wait() {
+			fail(errOutOfMemory)
+		}
+	})
+	o := t.runProcesses(ctx)
+	if oom.Fired() && o.state != agent.Killed {
+		o.state, o.message, o.reason, o.unaided = agent.Failed, errOutOfMemory.message, agent.ReasonMemory, false
+	}
+	return o
+}
+
+// adjustLimit accounts for a new container of a guest, whose processes of Mesos use the task's memory, too.
+func (t *task) adjustLimit() {
+	if t.limit == nil {
+		return
+	}
+	if err := t.limit.Set(t.memory); err != nil {
+		log.Print(err) // the previous limit still applies
+	}
+}
+
+// maxLeftover is how many bytes a task may leave in use. The kernel's counters lag behind by up to 256 KiB per CPU.
+const maxLeftover = 8 << 20
+
+// leavesMemory reports whether the task has left files in a tmpfs, which would count against the next task's limit.
+func (t *task) leavesMemory() bool {
+	if t.limit == nil {
+		return false
+	}
+	used, err := t.limit.Used()
+	return err != nil || used > maxLeftover
+}
