@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -99,6 +100,7 @@ func (c *Client) follow(ctx context.Context, conn *websocket.Conn, s ExecStreams
 		case state.Status != nil:
 			return *state.Status, nil
 		case state.Started:
+			s.sendFirstSize(ctx, conn)
 			go s.send(ctx, conn)
 			go s.resize(ctx, conn)
 		}
@@ -145,6 +147,19 @@ func (s ExecStreams) send(ctx context.Context, conn *websocket.Conn) {
 		}
 	}
 	_ = sendExec(ctx, conn, api.ExecInput{End: true}) // the reader reports a lost connection
+}
+
+// sendFirstSize sends the terminal's size ahead of all input, so that commands that were typed ahead see it.
+func (s ExecStreams) sendFirstSize(ctx context.Context, conn *websocket.Conn) {
+	if s.Sizes == nil {
+		return
+	}
+	select {
+	case size := <-s.Sizes:
+		_ = sendExec(ctx, conn, api.ExecInput{Size: &size}) // the reader reports a lost connection
+	case <-time.After(time.Second): // the caller sends only changes
+	case <-ctx.Done():
+	}
 }
 
 func (s ExecStreams) resize(ctx context.Context, conn *websocket.Conn) {

@@ -29,11 +29,13 @@ exit 125`
 const pinnedProgram = "/dev/perigee-executor"
 
 // commandOf returns what an agent starts for a command inside of a task.
-func commandOf(t *record.Task, spec *api.Spec, command []string) *mesos.CommandInfo {
+func commandOf(t *record.Task, spec *api.Spec, c Command) *mesos.CommandInfo {
 	program, args := "/bin/sh", []string{"sh", "-c", keptProgram, "sh"}
 	if spec.Image != "" {
 		program, args = pinnedProgram, []string{"perigee-executor", "enter-image"}
 	}
 	shell := false
-	return &mesos.CommandInfo{Shell: &shell, Value: &program, Arguments: append(append(args, t.Id), command...)}
+	return &mesos.CommandInfo{Shell: &shell, Value: &program, Arguments: append(append(args, t.Id), c.Args...),
+		// A variable, because older executors would take another argument for the command.
+		Environment: &mesos.Environment{Variables: []mesos.Environment_Variable{{Name: api.SessionVariable, Value: &c.ID}}}}
 }

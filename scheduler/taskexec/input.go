@@ -54,7 +54,7 @@ func (p *Process) End() error {
 		return nil
 	}
 	// While the request lasts, Mesos ends the output a second after the command.
-	return errors.Join(p.putData(nil), p.input.Close())
+	return errors.Join(p.putData([]byte{}), p.input.Close()) // with nil, the field would be absent, which Mesos rejects
 }
 
 func (p *Process) putData(data []byte) error {

@@ -63,7 +63,7 @@ func Start(ctx context.Context, client *http.Client, t *record.Task, spec *api.S
 	ctx, cancel := context.WithCancel(ctx)
 	p := &Process{agent: &agent{client, strings.TrimRight(t.AgentUrl, "/"), t.Host}, terminal: c.Terminal, end: cancel,
 		id: mesos.ContainerID{Value: c.ID, Parent: &mesos.ContainerID{Value: parent}}}
-	if err := p.launch(ctx, commandOf(t, spec, c.Args)); err != nil {
+	if err := p.launch(ctx, commandOf(t, spec, c)); err != nil {
 		cancel()
 		return nil, err
 	}

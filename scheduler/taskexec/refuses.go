@@ -17,7 +17,7 @@ func Refuses(ctx context.Context, client *http.Client, url, host string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	p := &Process{agent: &agent{client, url, host}, id: mesos.ContainerID{Value: "none", Parent: &mesos.ContainerID{Value: "none"}}}
-	err := p.launch(ctx, commandOf(new(record.Task), new(api.Spec), []string{"true"}))
+	err := p.launch(ctx, commandOf(new(record.Task), new(api.Spec), Command{ID: p.id.Value, Args: []string{"true"}}))
 	var refused *Error
 	if errors.As(err, &refused) && (refused.Kind == NotAllowed && !refused.byACLs || refused.Kind == TurnedOff) {
 		return err

@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -93,8 +94,16 @@ func CleanPath(file string) (string, error) {
 	if file = path.Clean(file); file == "." {
 		file = ""
 	}
+	if sessionOutput.MatchString(file) {
+		return "", newError(InvalidPath, "the path %q belongs to a session of `perigee exec`, which only its user may see", file)
+	}
 	return file, nil
 }
+
+// sessionOutput matches the files to which an agent copies the output of `perigee exec`: containers/ID/stdout and stderr, also
+// through a link to containers. Executors unlink them, but not those of release 19a368b, and not if a container logger creates
+// them later. IDs come from rand.Text.
+var sessionOutput = regexp.MustCompile(`(^|/)[A-Z2-7]{26}/std(out|err)[^/]*$`)
 
 // ask sends a file request to the agent. Any status other than 200 becomes an error. The caller must
 // close the response body.
