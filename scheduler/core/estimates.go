@@ -142,7 +142,10 @@ func outOfMemory(rec *record.Task) bool {
 	return rec.State == taskFailed && (rec.Reason == reasonMemory || rec.ExitCode == killed && rec.UsedMemory/1024 >= rec.Memory/10*9 && rec.Memory != 0)
 }
 
-const reasonMemory = "CONTAINER_LIMITATION_MEMORY"
+const (
+	reasonMemory = "CONTAINER_LIMITATION_MEMORY"
+	reasonDisk   = "CONTAINER_LIMITATION_DISK"
+)
 
 // memoryHad returns how much memory a task had.
 func memoryHad(t *task) api.Bytes {
@@ -163,8 +166,10 @@ func memoryAdvice(t *task) string {
 		return fmt.Sprintf("it had %s, and auto_memory.max allows no more", had)
 	case auto != nil && t.run.rec.Memory != 0:
 		return fmt.Sprintf("it had %s, after an attempt with less", had)
-	case auto != nil:
+	case auto != nil && t.job.estimates.of[alike(auto, t.run.rec.Parameters)] != nil:
 		return fmt.Sprintf("it had %s, by what earlier runs used", had)
+	case auto != nil:
+		return fmt.Sprintf("it had %s, since no earlier run has shown what it needs", had)
 	case t.run != nil:
 		return fmt.Sprintf("it may use %s: write more as resources.memory, or auto", had)
 	}

@@ -10,6 +10,7 @@ func (o *offers) lingers(t *task, u *Update) {
 	if t.executor == nil {
 		return
 	}
+	t.executor.KeepsLimit = u.Report.KeepsLimit
 	if t.job.gone || t.job.rec.Removing || t.job.target().class != t.class || !o.placer.Lingers(t, t.executor, endedAt(u, o.now)) {
 		o.dismiss([]placement.Dismissed{{Agent: t.rec.Agent, Executor: t.executor.ID}})
 		return

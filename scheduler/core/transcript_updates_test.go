@@ -51,6 +51,8 @@ func (w *world) update(args []string) {
 			u.Timestamp = w.now - w.millis(value)
 		case "stops":
 			u.Report = &api.Report{Phase: api.PhaseStop}
+		case "keeps-limit":
+			u.Report.KeepsLimit = true
 		case "lingers":
 			u.Report = &api.Report{Phase: api.PhaseEnd, Lingers: true}
 		case "exit":

@@ -296,8 +296,12 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 		message = cause.Means
 	case to == taskLost:
 		message = strings.TrimSuffix("lost ("+u.State.String()+"): "+u.Message, ": ")
+	case u.Reason == reasonMemory && u.Source == SourceExecutor:
+		message = fmt.Sprintf("ran out of memory: %s; %s", memoryAdvice(t), u.Message)
 	case u.Reason == reasonMemory:
-		message = fmt.Sprintf("ran out of memory: %s; Mesos says: %s", memoryAdvice(t), said)
+		message = fmt.Sprintf("ran out of memory: %s; Mesos says: %s", memoryAdvice(t), said) + m.skippedCleanup(t)
+	case u.Reason == reasonDisk:
+		message = strings.TrimSuffix(cause.Means+"; "+said, "; ") + m.skippedCleanup(t)
 	case cause.By == ByUnknown:
 		message = "Mesos gave no reason"
 	case cause.Means != "":
@@ -310,6 +314,21 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	if u.Report != nil && u.Report.Lingers {
 		m.offers.lingers(t, u)
 	}
+}
+
+// skippedCleanup continues the message of a task whose container Mesos has destroyed, with what its executor could no longer do.
+func (m *master) skippedCleanup(t *task) string {
+	var skipped []string
+	if len(t.class.spec.After) > 0 {
+		skipped = append(skipped, "run its hooks")
+	}
+	if m.offers.upload(t) != nil {
+		skipped = append(skipped, "upload its files")
+	}
+	if len(skipped) == 0 {
+		return ""
+	}
+	return "; Mesos destroyed the container, so its executor could not " + strings.Join(skipped, " or ")
 }
 
 // reasonWait is how long to wait for the agent's own update about the end of a task, in

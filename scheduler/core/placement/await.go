@@ -1,5 +1,7 @@
 package placement
 
+import "slices"
+
 // An executor that has ended a run starts the next one of its deploy within milliseconds. A new executor
 // occupies an agent for much of a second, and slows down the others there. So a queue of short runs needs
 // few executors: with n of them it takes n starts plus an nth of all runs, which is least when both are
@@ -53,7 +55,7 @@ func (cl *Class) awaits(now, agents int64) (until int64, ok bool) {
 		return 0, false
 	case starting >= max(trials*agents, n-starting):
 		return now + patience, true // the next pass is when one has begun
-	case x.start == 0:
+	case x.start == 0, slices.ContainsFunc(cl.lingering, func(l *lingering) bool { return l.isTooLarge(cl) }):
 		return 0, false
 	case x.lasts == 0:
 		until = x.first + min(worth, patience)

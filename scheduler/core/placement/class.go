@@ -61,7 +61,7 @@ type Class struct {
 }
 
 // family is what the classes of one deploy share. There are several if its tasks differ in memory: an executor runs
-// tasks of any size, since its container grows with them.
+// tasks of different sizes, since its container grows with them.
 type family struct {
 	waiting   int          // tasks in the queue
 	running   int          // launched tasks

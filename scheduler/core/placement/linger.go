@@ -10,6 +10,9 @@ type Executor struct {
 	Task Task
 	// Exited is set when Mesos reports its end.
 	Exited bool
+	// KeepsLimit means that its tasks have the memory limit of the largest one so far, because Mesos never lowers a
+	// container's limit and the executor sets none of its own.
+	KeepsLimit bool
 	// Info is data of the caller, which needs it to launch the next task.
 	Info any
 }
@@ -74,6 +77,12 @@ func (l *lingering) leave() {
 	l.class.lingering = slices.DeleteFunc(l.class.lingering, func(other *lingering) bool { return other == l })
 }
 
+// isTooLarge reports whether a task of a class could use more memory in this executor than it is allocated. The executor's
+// last task was its largest, since it gets no smaller ones.
+func (l *lingering) isTooLarge(cl *Class) bool {
+	return l.KeepsLimit && l.class.asks.Memory > cl.asks.Memory
+}
+
 // reuse returns a waiting executor that can run a task of a class at once, with its agent; nil if there
 // is none. It takes the newest, so that the others can end.
 func (p *Placer) reuse(cl *Class, avoid string) (*agent, *Executor) {
@@ -83,7 +92,7 @@ func (p *Placer) reuse(cl *Class, avoid string) (*agent, *Executor) {
 			l.leave()
 			continue
 		}
-		if len(l.agent.offers) == 0 || l.agent.id == avoid || len(cl.spread) > 0 {
+		if len(l.agent.offers) == 0 || l.agent.id == avoid || len(cl.spread) > 0 || l.isTooLarge(cl) {
 			continue
 		}
 		if f := cl.refuses(l.agent); f == fits || f == byStarts {
