@@ -128,8 +128,7 @@ func TestExec_OnATerminal(t *testing.T) {
 		t.Helper()
 		_, err := master.WriteString(text)
 		require.NoError(t, err)
-		_, err = out.Await(w.ctx, answer)
-		require.NoError(t, err)
+		w.awaitLine(out, answer)
 	}
 	say("echo size $(stty size) $TERM\r", "size 33 101 xterm")
 	resize(120)

@@ -60,7 +60,9 @@ resources: {cpus: 0.05, memory: 16MiB}
 		return
 	}
 	image := pushGuest(w, func(*registrytest.Image) {})
-	w.must("deploy", w.file("inside", strings.Replace(job, "kind:", "image: "+image+"\nkind:", 1)))
+	hook := "after: [{name: guest, image: " + image + `, command: 'read key < "$MESOS_SANDBOX/secrets/tls.key"; echo "$key"'}]`
+	w.must("deploy", w.file("inside", strings.Replace(job, "kind:", "image: "+image+"\nkind:", 1)+hook))
 	w.must("run", w.job("inside"), "--wait")
 	require.Contains(t, w.must("logs", w.job("inside")), "correct-horse, battery-staple, battery-staple\n")
+	require.Equal(t, "battery-staple\n", w.must("logs", w.lastTask(w.job("inside")).ID, "--process", "guest"), "the link works in other images")
 }

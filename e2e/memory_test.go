@@ -1,0 +1,149 @@
+package e2e
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/devcluster"
+	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/registrytest"
+)
+
+// beginLimited returns a world whose agents enforce memory limits.
+func beginLimited(t *testing.T) *world {
+	needsImages(t)
+	if !devcluster.LimitsMemory() {
+		t.Skip("needs the memory controller of cgroups v1")
+	}
+	return begin(t)
+}
+
+// pushTools returns the name of an image without a USER, which has a shell and dd.
+func pushTools(w *world) string {
+	name, _ := registrytest.Start(w).Push("tools:1", program.Commands(w, "/bin/sh", "/bin/sleep", "/bin/cat", "/bin/dd", "/usr/bin/tty"))
+	return name
+}
+
+// withAndWithoutImage runs a test twice. It gets a line for its job file.
+func withAndWithoutImage(t *testing.T, begin func(*testing.T) *world, test func(w *world, imageLine string)) {
+	t.Parallel()
+	t.Run("OnTheAgent", func(t *testing.T) { test(begin(t), "") })
+	t.Run("InAnImage", func(t *testing.T) {
+		needsImages(t)
+		w := begin(t)
+		test(w, "image: "+pushTools(w)+"\n")
+	})
+}
+
+// lastTask returns the last task of a job's newest run.
+func (w *world) lastTask(job string) *api.Task {
+	w.Helper()
+	page, err := w.Runs(w.ctx, job, client.RunFilter{Limit: 1})
+	require.NoError(w, err)
+	task, err := w.Client.Task(w.ctx, page.Items[0].Task)
+	require.NoError(w, err)
+	return task
+}
+
+// The task fails even if the kernel kills only a child, and the shell goes on.
+func TestOOM_HooksRunAndOutputsAreUploaded(t *testing.T) {
+	withAndWithoutImage(t, beginLimited, func(w *world, imageLine string) {
+		w.needsStore()
+		job := w.job("hungry")
+		w.must("deploy", w.file("hungry", imageLine+`
+job: JOB
+kind: batch
+command: echo so far > report; dd if=/dev/zero of=/dev/null bs=600M count=1; sleep 1000
+resources: {cpus: 0.05, memory: 64MiB}
+after: [{name: notify, command: 'echo "hook: $PERIGEE_OUTCOME"'}]
+outputs: [report]
+`))
+		require.NotZero(w, w.cli("run", job, "--wait").code)
+		task := w.lastTask(job)
+		require.Equal(w, "failed", task.State)
+		require.Contains(w, task.Message, "ran out of memory: it may use 64MiB: write more as resources.memory, or auto; killed by the kernel's OOM killer")
+		require.Equal(w, "hook: failed\n", w.must("logs", task.ID, "--process", "notify"))
+		require.Equal(w, "so far\n", w.must("outputs", task.ID, "report", "--to", "-"))
+	})
+}
+
+func TestOOM_OfExecFailsTheTaskButNotItsHooks(t *testing.T) {
+	w := beginLimited(t)
+	w.must("deploy", w.file("app", execJob+"restart: {min: 1h}\nafter: [{name: notify, command: echo hook}]\n"))
+	require.NotZero(w, w.cli("exec", w.job("app")+"/0", "--", "dd", "if=/dev/zero", "of=/dev/null", "bs=600M", "count=1").code)
+	task := w.awaitFailure(w.job("app"))
+	require.Contains(w, task.Message, "ran out of memory")
+	require.Equal(w, "hook\n", w.must("logs", task.ID, "--process", "notify"))
+}
+
+// Mesos never lowers the limit of a container that runs have shared.
+func TestOOM_RunDoesNotInheritALargerLimit(t *testing.T) {
+	withAndWithoutImage(t, beginLimited, func(w *world, imageLine string) {
+		job := w.job("suite")
+		w.must("deploy", w.file("suite", imageLine+`
+job: JOB
+kind: batch
+parameters: {test: {default: same}, mib: {type: int}}
+command: dd if=/dev/zero of=/dev/null bs=${PARAM_MIB}M count=1
+resources: {cpus: 0.05, memory: 512MiB}
+auto_memory: {by: test, min: 64MiB}
+`))
+		w.must("run", job, "-p", "mib=5", "--wait")
+		require.Equal(w, 512*api.MiB, w.lastTask(job).Asked.Memory)
+		require.NotZero(w, w.cli("run", job, "-p", "mib=300", "--wait").code)
+		page, err := w.Tasks(w.ctx, client.TaskFilter{Job: job, Ended: true})
+		require.NoError(w, err)
+		var results []string
+		for _, task := range page.Items {
+			state, _, _ := strings.Cut(task.State+" "+task.Message, ":")
+			results = append(results, task.Asked.Memory.String()+" "+strings.Split(state, " after")[0])
+		}
+		require.ElementsMatch(w, []string{"512MiB finished exited with status 0", "64MiB failed ran out of memory", "128MiB failed ran out of memory"}, results)
+	})
+}
+
+func TestImages_RootCannotChangeItsCgroups(t *testing.T) {
+	w := beginLimited(t)
+	const check = `'for f in /sys/fs/cgroup/*/ /sys/fs/cgroup/memory/memory.limit_in_bytes; do test -w $f && echo $f is writable; done; cat /sys/fs/cgroup/memory/memory.limit_in_bytes'`
+	job := w.job("root")
+	w.must("deploy", w.file("root", strings.NewReplacer("TOOLS", pushTools(w), "CHECK", check).Replace(`
+job: JOB
+kind: batch
+image: TOOLS
+command: CHECK
+resources: {cpus: 0.05, memory: 64MiB}
+after: [{name: guest, image: TOOLS, command: CHECK}]
+`)))
+	w.must("run", job, "--wait")
+	for _, process := range []string{api.MainProcess, "guest"} {
+		limit, err := strconv.Atoi(strings.TrimSpace(w.must("logs", w.lastTask(job).ID, "--process", process)))
+		require.NoError(w, err, process)
+		require.GreaterOrEqual(w, api.Bytes(limit), 64*api.MiB, process)
+		require.Less(w, api.Bytes(limit), 96*api.MiB, "%s sees the task's limit, which is below the container's", process)
+	}
+}
+
+// Mesos gives the container's cgroup to the executor's user, who needs no root to nest another one.
+func TestOOM_WithoutRoot(t *testing.T) {
+	w := beginLimited(t)
+	dir := filepath.Join(built.dir, program.Again("cache-of-nobody"))
+	require.NoError(t, errors.Join(os.Mkdir(dir, 0o700), os.Chmod(dir, os.ModeSticky|0o777)))
+	s, err := shared.startScheduler(t.Context(), "nobody", "--mesos-user", "nobody", "--executor-cache-dir", filepath.Join(dir, "cache"))
+	require.NoError(t, err)
+	w = see(t, s.url)
+	t.Cleanup(w.removeAll)
+	w.must("deploy", w.file("app", sleeperJob+"restart: {min: 1h}\nafter: [{name: notify, command: id -un}]\n"))
+	require.Equal(t, "0\n", w.must("exec", w.job("app")+"/0", "--", "sh", "-c", "ls containers/* | wc -l"), "the agent's copies of the output")
+	require.NotZero(t, w.cli("exec", w.job("app")+"/0", "--", "dd", "if=/dev/zero", "of=/dev/null", "bs=600M", "count=1").code)
+	task := w.awaitFailure(w.job("app"))
+	require.Contains(t, task.Message, "ran out of memory")
+	require.Equal(t, "nobody\n", w.must("logs", task.ID, "--process", "notify"))
+}
