@@ -114,15 +114,23 @@ func assignments(s string, depth int) string {
 	if depth == 0 || !has(s, assigns) {
 		return s
 	}
-	return assignment().ReplaceAllStringFunc(s, func(s string) string {
-		m := assignment().FindStringSubmatch(s)
-		name, value := m[1]+m[3], m[2]+m[4]
-		before := strings.TrimSuffix(s, value)
-		if Name(name) {
-			return before + Hidden
+	var out strings.Builder
+	done := 0
+	for _, m := range assignment().FindAllStringSubmatchIndex(s, -1) {
+		groups := m[2:6]
+		if groups[0] < 0 {
+			groups = m[6:10]
 		}
-		return before + assignments(value, depth-1)
-	})
+		name, from, to := s[groups[0]:groups[1]], groups[2], groups[3]
+		out.WriteString(s[done:from])
+		if Name(name) && !isFileError(s[:groups[0]], name, s[groups[1]:]) {
+			out.WriteString(Hidden)
+		} else {
+			out.WriteString(assignments(s[from:to], depth-1))
+		}
+		done = to
+	}
+	return out.String() + s[done:]
 }
 
 // URL returns a URL without its password, and without values in the query that open what it points to, such

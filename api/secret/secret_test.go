@@ -53,6 +53,33 @@ func TestText(t *testing.T) {
 	}
 }
 
+func TestText_ErrorsAboutFiles(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{
+		"can't open '/mnt/sandbox/tls.key': No such file or directory",
+		"cat: 'password': Permission denied",
+		`read "/run/secrets/db-password": input/output error`,
+		`load "/home/app/.token": unexpected end of file`,
+		`parse "credentials.json": invalid character`,
+		"'tls.key': can't read it",
+	} {
+		require.Equal(t, text, Text(text))
+	}
+	for text, want := range map[string]string{
+		`"password": "x"`:                  `"password": ***`,
+		`'api_key': 'x'`:                   `'api_key': ***`,
+		`"token": 123abc`:                  `"token": ***`,
+		`"db.password": hunter is wrong`:   `"db.password": *** is wrong`,
+		`"tls.key": "no such file"`:        `"tls.key": ***`,
+		`"tls.key": LS0tLS1 is wrong`:      `"tls.key": *** is wrong`,
+		`{"/db/password": hunter, "a": 1}`: `{"/db/password": ***, "a": 1}`,
+		`/db/password=hunter is wrong`:     `/db/password=*** is wrong`,
+		`'tls.key': bad value TOKEN=x`:     `'tls.key': bad value TOKEN=***`,
+	} {
+		require.Equal(t, want, Text(text))
+	}
+}
+
 func TestJSON(t *testing.T) {
 	t.Parallel()
 	var v any
