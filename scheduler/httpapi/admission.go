@@ -1,8 +1,11 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/gorilla/mux"
 
@@ -105,6 +108,9 @@ func (s *admission) refuse(p permission, c *caller, r *http.Request) *problem {
 		t, err := TaskPath{vars["task"]}.in(v)
 		if err != nil || !c.sees(t.Job) {
 			return TaskPath{vars["task"]}.missing()
+		}
+		if slices.Contains(s.Production, strings.Split(t.Job, "/")[1]) {
+			return c.needs(cmp.Or(p.production, p.role), t.Job)
 		}
 		return c.needs(p.role, t.Job)
 	case ofPastTask, ofPastEvent:

@@ -9,7 +9,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasklog"
@@ -35,7 +34,7 @@ func (s execHandlers) execTask(ctx context.Context, in *TaskPath, e *api.Exec) (
 	if err := s.turnedOff(); err != nil {
 		return nil, err
 	}
-	if err := s.mayExec(callerOf(ctx), t, e); err != nil {
+	if err := s.checkExec(t, e); err != nil {
 		return nil, err
 	}
 	if _, _, err := s.execute(ctx, core.PermitExec{Task: t.Id, Command: e.Command, Reason: e.Reason}); err != nil {
@@ -55,9 +54,8 @@ func (s execHandlers) turnedOff() error {
 	return nil
 }
 
-// mayExec returns why a command may not run, or nil if it may. Production takes more than a deploy does, which others
-// can review.
-func (s execHandlers) mayExec(c *caller, t *record.Task, e *api.Exec) error {
+// checkExec returns what is wrong with a request to run a command, or nil.
+func (s execHandlers) checkExec(t *record.Task, e *api.Exec) error {
 	var r reading
 	switch {
 	case len(e.Command) == 0 || e.Command[0] == "":
@@ -65,13 +63,8 @@ func (s execHandlers) mayExec(c *caller, t *record.Task, e *api.Exec) error {
 	case slices.ContainsFunc(e.Command, func(arg string) bool { return strings.ContainsRune(arg, 0) }):
 		r.field("", api.ProblemField{Location: "command", Message: "contains a NUL character"})
 	}
-	if stage := strings.Split(t.Job, "/")[1]; slices.Contains(s.Production, stage) {
-		if p := c.needs(access.Operator, t.Job); p != nil {
-			return p
-		}
-		if e.Reason == "" {
-			r.field("", api.ProblemField{Location: "reason", Message: "is missing: " + stage + " is a production stage, so the audit log needs one"})
-		}
+	if stage := strings.Split(t.Job, "/")[1]; slices.Contains(s.Production, stage) && e.Reason == "" {
+		r.field("", api.ProblemField{Location: "reason", Message: "is missing: " + stage + " is a production stage, so the audit log needs one"})
 	}
 	return r.err()
 }

@@ -121,6 +121,7 @@ func TestExec_InProduction(t *testing.T) {
 	}{
 		{"web/devel/site", "viewer", reason, 403, "this takes deployer"},
 		{"web/devel/site", "deployer", body, 200, ""},
+		{"web/prod/site", "viewer", reason, 403, "this takes operator of web in prod"},
 		{"web/prod/site", "deployer", reason, 403, "this takes operator"},
 		{"web/prod/site", "operator", body, 422, "body.reason"},
 		{"web/prod/site", "operator", reason, 200, ""},

@@ -11,6 +11,8 @@ type permission struct {
 	// read means that access.reads may allow the operation to more callers. It is unset for operations
 	// that reveal secrets or who does what.
 	read bool
+	// production, if set, replaces role for tasks in production stages.
+	production access.Role
 }
 
 // resource is what the role must be for.
@@ -36,11 +38,11 @@ const (
 )
 
 // Permissions by role. A reader is a viewer whom access.reads may add to.
-func reader(of resource) permission   { return permission{access.Viewer, of, true} }
-func viewer(of resource) permission   { return permission{access.Viewer, of, false} }
-func deployer(of resource) permission { return permission{access.Deployer, of, false} }
-func operator(of resource) permission { return permission{access.Operator, of, false} }
-func admin(of resource) permission    { return permission{access.Admin, of, false} }
+func reader(of resource) permission   { return permission{role: access.Viewer, of: of, read: true} }
+func viewer(of resource) permission   { return permission{role: access.Viewer, of: of} }
+func deployer(of resource) permission { return permission{role: access.Deployer, of: of} }
+func operator(of resource) permission { return permission{role: access.Operator, of: of} }
+func admin(of resource) permission    { return permission{role: access.Admin, of: of} }
 
 var (
 	// anyone may call operations that reveal nothing about the cluster, or that must work before the
@@ -48,4 +50,6 @@ var (
 	anyone          = permission{of: public}
 	anyoneKnown     = permission{of: known}
 	otherSchedulers = permission{of: ofScheduler}
+	// execPermission is stricter in production than a deploy, which others can review.
+	execPermission = permission{role: access.Deployer, of: ofTask, production: access.Operator}
 )

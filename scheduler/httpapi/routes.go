@@ -404,10 +404,10 @@ func (r routes) exec() {
 	exec := newExec(r.common)
 	write(r, operation{id: "exec-task", at: "POST " + path, summary: "Ask to run a command inside of a running task",
 		about: "Records the command in the audit log, and returns a permit for `GET " + path + "`, which runs it. In production stages, this needs the role `operator` and a reason.",
-		may:   deployer(ofTask), most: maxNotesBody}, exec.execTask)
+		may:   execPermission, most: maxNotesBody}, exec.execTask)
 	handle(r, operation{id: "attach-exec", at: "GET " + path, summary: "Run a command inside of a running task, over a WebSocket",
 		about: "The first message has the permit. See docs/api.md for the others.",
-		may:   deployer(ofTask), also: []int{http.StatusUpgradeRequired}, as: webSocket}, exec.attachExec)
+		may:   execPermission, also: []int{http.StatusUpgradeRequired}, as: webSocket}, exec.attachExec)
 }
 
 func (r routes) files() fileHandlers { return fileHandlers{r.common, tasklog.NewClient(r.Agents)} }
