@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/devcluster/image"
@@ -35,6 +36,7 @@ type agentProcess struct {
 	endLife    context.CancelFunc
 	containers map[string]*container
 	nested     map[string]*nested // by their ids, with those of their parents
+	standalone sync.Map           // IDs of the standalone containers that exist
 	simulator  *simulator         // nil for agents with real processes
 	images     *image.Store       // nil for agents that run no images
 }

@@ -15,6 +15,7 @@ import (
 // launchStandalone starts a container that belongs to no framework. It answers when the container has started, or its
 // image cannot be had: no time limit applies. The master does not hear of it, and its resources are taken from nobody.
 // It runs until its command ends. Mesos cannot remove its sandbox on request: REMOVE_CONTAINER would end the agent.
+// If the ID is in use, it launches nothing and responds with 202.
 func (a *agentProcess) launchStandalone(ctx context.Context, call *agentapi.Call_LaunchContainer) *refusal {
 	switch {
 	case call == nil:
@@ -24,8 +25,18 @@ func (a *agentProcess) launchStandalone(ctx context.Context, call *agentapi.Call
 		return answer
 	}
 	id, user := call.ContainerID.Value, switchedUser(call.Command.GetUser())
+	if _, exists := a.standalone.LoadOrStore(id, true); exists {
+		return &refusal{code: http.StatusAccepted}
+	}
 	dir := filepath.Join(a.dir, "containers", id)
-	refuse := func(err error) *refusal { return &refusal{400, err.Error()} }
+	forget := func() {
+		a.forgetState(id)
+		a.standalone.Delete(id)
+	}
+	refuse := func(err error) *refusal {
+		forget()
+		return &refusal{400, err.Error()}
+	}
 	if err := sandbox.Create(dir, user); err != nil {
 		return refuse(err)
 	}
@@ -58,7 +69,7 @@ func (a *agentProcess) launchStandalone(ctx context.Context, call *agentapi.Call
 		if err := started.Destroy(context.WithoutCancel(a.life)); err != nil {
 			a.c.opts.Logger.Warn("destroy standalone container", "agent", a.name, "error", err)
 		}
-		a.forgetState(id)
+		forget()
 	})
 	return &refusal{code: http.StatusOK}
 }

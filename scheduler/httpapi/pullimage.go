@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/perigee-sched/perigee/api"
@@ -44,6 +45,9 @@ func (s agentHandlers) pullImage(ctx context.Context, in *pullImageInput, body *
 	}
 	spec := api.Spec{Job: body.Job, Image: body.Image, Command: "pull"} // whether the image has one does not matter
 	if _, err := s.pin(ctx, "", &spec); err != nil {
+		if p := new(problem); errors.As(err, &p) && p.Status == http.StatusUnprocessableEntity {
+			p.Detail = "the image cannot be pulled"
+		}
 		return nil, err
 	}
 	one := s.pulls.start(pullKey{at.ID, spec.Image}, func(ctx context.Context) error { return s.Pull(ctx, at.URL, at.Host, spec.Job, spec.Image) })

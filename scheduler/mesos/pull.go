@@ -3,12 +3,12 @@ package mesos
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
@@ -21,20 +21,33 @@ import (
 // register: an image that takes longer never starts. A container without an executor has no such limit. So to pull an
 // image in advance, Perigee starts one that runs nothing.
 
-// Pull has an agent pull an image, and waits until that is done. url and host are those of the agent. The agent is not
-// asked to remove the container, which has ended at once: REMOVE_CONTAINER is for nested ones, and would end the agent.
+// maxPulls limits the concurrent pulls of an agent.
+const maxPulls = 256
+
+// errContainerExists means that an agent has launched nothing, because it has a container with that ID.
+var errContainerExists = errors.New("the container exists")
+
+// Pull has an agent pull an image, and waits until that is done. url and host are those of the agent.
+//
+// Mesos never removes the sandbox of such a container, and REMOVE_CONTAINER, which is for nested ones, would crash the
+// agent. So Pull takes the first ID that is not in use, which leaves only as many sandboxes as there were concurrent pulls.
 func (d *Driver) Pull(ctx context.Context, url, host, job, image string) error {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return d.o.dial(ctx, address) }
 	p := puller{&http.Client{Transport: d.o.Credentials.transport(d.o.TLS, dial, 0)}, url, host} // it answers once it has the image
 	defer p.client.CloseIdleConnections()
 	kind, shell, nothing := mesos.ContainerInfo_MESOS, false, "/perigee-only-pulls-the-image"
 	launch := &agent.Call_LaunchContainer{
-		ContainerID: mesos.ContainerID{Value: "perigee-pull-" + strings.ToLower(rand.Text())},
-		Command:     &mesos.CommandInfo{Shell: &shell, Value: &nothing},
-		Container:   &mesos.ContainerInfo{Type: &kind, Mesos: &mesos.ContainerInfo_MesosInfo{Image: imageOf(job, image, d.o.Logins)}},
-		Resources:   []mesos.Resource{amount("cpus", minExecutorCPUs), amount("mem", minExecutorMemory)},
+		Command:   &mesos.CommandInfo{Shell: &shell, Value: &nothing},
+		Container: &mesos.ContainerInfo{Type: &kind, Mesos: &mesos.ContainerInfo_MesosInfo{Image: imageOf(job, image, d.o.Logins)}},
+		Resources: []mesos.Resource{amount("cpus", minExecutorCPUs), amount("mem", minExecutorMemory)},
 	}
-	return p.call(ctx, &agent.Call{Type: agent.Call_LAUNCH_CONTAINER, LaunchContainer: launch})
+	for n := range maxPulls {
+		launch.ContainerID.Value = "perigee-pull-" + strconv.Itoa(n)
+		if err := p.call(ctx, &agent.Call{Type: agent.Call_LAUNCH_CONTAINER, LaunchContainer: launch}); !errors.Is(err, errContainerExists) {
+			return err
+		}
+	}
+	return fmt.Errorf("agent %s is already pulling %d images: try again later", host, maxPulls)
 }
 
 func amount(name string, value float64) mesos.Resource {
@@ -72,6 +85,8 @@ func (p puller) call(ctx context.Context, call *agent.Call) error {
 		return fmt.Errorf("agent %s does not answer: %w", p.host, err)
 	case rejection != nil:
 		return fmt.Errorf("agent %s rejects %s, which pulls the image: %w", p.host, call.Type, rejection)
+	case answer.StatusCode == http.StatusAccepted:
+		return errContainerExists
 	case answer.StatusCode/100 != 2:
 		return errors.New(strings.TrimPrefix(strings.TrimSpace(string(text)), "Failed to launch container: "))
 	}
