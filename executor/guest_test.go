@@ -2,6 +2,7 @@ package executor_test
 
 import (
 	"net/http"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -79,7 +80,7 @@ func TestGuests_AgentRefuses(t *testing.T) {
 			require.Equal(t, 0, r.exit())
 			failed := r.await("FAILED").Message
 			require.Contains(t, failed, "sidecar a: no container with its image: ")
-			require.Contains(t, failed, says)
+			require.Equal(t, 1, strings.Count(failed, says), failed)
 			require.NoFileExists(t, r.sandbox+"/ran")
 		})
 	}

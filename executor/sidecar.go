@@ -28,6 +28,7 @@ type sidecar struct {
 	cancel  context.CancelFunc
 	begun   time.Time // first start
 	started bool
+	fatal   bool          // it cannot start on this agent, and has failed the task
 	ready   chan struct{} // closed when what comes after it may start
 	ended   chan struct{} // closed when it will not run again
 	missing string        // why it was not running when it had to end, "" if it was
@@ -89,6 +90,11 @@ func (s *sidecar) run() {
 	for {
 		start := time.Now()
 		exit, how := s.once()
+		if s.fatal {
+			log.Printf("sidecar %s: %s", s.Name, how)
+			s.note(api.ProcessFailed, exit, how)
+			return
+		}
 		if s.wanted.Err() != nil {
 			s.note(api.ProcessStopped, exit, how)
 			return
@@ -159,6 +165,7 @@ func (s *sidecar) once() (*process.Exit, string) {
 	c, end, err := s.t.commandFor(s.wanted, api.Guest{Name: s.Name, Image: &s.Image, Command: s.Command, Args: s.Args}, s.logs)
 	if err != nil {
 		if impossible := new(guestError); !s.started && s.wanted.Err() == nil && errors.As(err, &impossible) {
+			s.fatal = true
 			s.fail(&endedError{message: "sidecar " + s.Name + ": " + err.Error(), of: s.logs}) // another agent may do better
 		}
 		return nil, err.Error()

@@ -243,7 +243,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 	return engine.Options{
 		Core: core.Config{
 			CA:       ca,
-			Overhead: executors.Overhead(), DefaultUser: p.users.tasks,
+			Overhead: executors.Overhead(), DefaultUser: p.users.tasks, ExecutorUser: p.users.executors,
 			ReplaceAfter: p.Config.Defaults.UnreachableReplaceAfter.Millis(), FinishedKeep: p.Config.Finished.Keep,
 			MaxInstances: p.Config.Limits.Instances, MaxPending: p.Config.Limits.Pending,
 			Production: p.Config.Stages.Productive(), Priorities: p.Config.Stages.Ranks(), PreemptAfter: p.Config.Stages.PreemptAfter.Millis(),

@@ -14,6 +14,8 @@ type Config struct {
 	Overhead placement.Amounts
 	// DefaultUser runs the tasks of specs without a user.
 	DefaultUser string
+	// ExecutorUser runs the executors; "" means root.
+	ExecutorUser string
 	// ReplaceAfter is how long a task may be unreachable, in ms, unless its job says
 	// otherwise; 5 minutes if 0.
 	ReplaceAfter int64

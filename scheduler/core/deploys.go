@@ -73,7 +73,7 @@ func (ds *deploys) checkPut(op PutJob) *Error {
 	if err := ds.quotas.refuse(ds.wishOf(op.Spec)); err != nil {
 		return err
 	}
-	if err := cmp.Or(ds.refuseNewFields(op.Spec), ds.refuseVolumes(op.Spec), ds.refuseOutputs(op.Spec), ds.secrets.refuse(op.Spec), ds.refuseBalancer(op.Spec, ds.wishOf(op.Spec).instances), ds.refuseWorkflow(op)); err != nil {
+	if err := cmp.Or(ds.refuseNewFields(op.Spec), ds.refuseVolumes(op.Spec), ds.refuseGuests(op.Spec), ds.refuseOutputs(op.Spec), ds.secrets.refuse(op.Spec), ds.refuseBalancer(op.Spec, ds.wishOf(op.Spec).instances), ds.refuseWorkflow(op)); err != nil {
 		return err
 	}
 	if j == nil {

@@ -24,6 +24,8 @@ type Observed struct {
 	Services map[string][]string
 	// Volumes are the directories of agents that jobs may have.
 	Volumes VolumeRules
+	// ExecutorUser runs the executors; "" means root.
+	ExecutorUser string
 	// Production lists the stages whose jobs are production.
 	Production []string
 	// Overhead is what an executor needs in addition to its task.
@@ -53,7 +55,7 @@ const maxExplained = 200
 func (c *Core) Observe() *Observed {
 	o := &Observed{
 		Subscribed: c.mesos.subscribed, SubscribedAt: c.mesos.since, Master: c.mesos.master,
-		Agents: c.placer.Agents(), Quotas: c.placer.Quotas, Overhead: c.cfg.Overhead,
+		Agents: c.placer.Agents(), Quotas: c.placer.Quotas, Overhead: c.cfg.Overhead, ExecutorUser: c.cfg.ExecutorUser,
 		Pending: map[string][]api.PendingReason{}, PendingTasks: c.placer.Queued(), OffersHeld: c.placer.Offers(), LoopsCut: c.loopsCut,
 		Features: c.features, FinishedTasks: len(c.retention.tasks.all), FinishedRuns: len(c.retention.runs.all), Unrecorded: c.retention.unrecorded,
 	}

@@ -59,7 +59,7 @@ func (ds *deploys) refuseWorkflow(op PutJob) *Error {
 // refuseAgain returns why an earlier deploy cannot run any more, also for the tasks of a workflow.
 func (ds *deploys) refuseAgain(j *job, to *deploy) *Error {
 	spec := to.class.spec
-	if err := cmp.Or(ds.refuseVolumes(spec), ds.refuseOutputs(spec), ds.secrets.refuse(spec), ds.refuseBalancer(spec, int(j.rec.Instances))); err != nil {
+	if err := cmp.Or(ds.refuseVolumes(spec), ds.refuseGuests(spec), ds.refuseOutputs(spec), ds.secrets.refuse(spec), ds.refuseBalancer(spec, int(j.rec.Instances))); err != nil {
 		return err
 	}
 	if spec.Kind != api.KindWorkflow {

@@ -60,12 +60,18 @@ func begin(t testing.TB, change ...func(*world)) *world {
 // beginOn starts a world on a journal that may contain data.
 func beginOn(t testing.TB, storage *memory.Storage, change ...func(*world)) *world {
 	t.Helper()
+	return beginWithConfig(t, storage, core.Config{Balancer: true, Vault: true}, change...)
+}
+
+// beginWithConfig starts a world whose core has a configuration of its own.
+func beginWithConfig(t testing.TB, storage *memory.Storage, cfg core.Config, change ...func(*world)) *world {
+	t.Helper()
 	w := &world{TB: t, storage: storage}
 	w.mesos = newMesos(t)
 	gates := gate.New(gate.Options{Deliver: func(ctx context.Context, events ...core.Input) error { return w.engine.Deliver(ctx, events...) }})
 	w.engine = engine.New(engine.Options{
 		Journal: w.storage.Open(), Lease: new(leases.Election).Open("http://127.0.0.1:1"), Caller: w.mesos, EventsKeep: 1000, Ask: gates.Ask, History: &w.shelf,
-		Core:    core.Config{Balancer: true, Vault: true},
+		Core:    cfg,
 		Elected: core.Elected{Scheduler: "test", Address: "http://127.0.0.1:1", Incarnation: "i1", Secret: []byte("the cluster's secret")},
 	})
 	w.mesos.engine = w.engine

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"cmp"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -8,7 +10,7 @@ import (
 )
 
 // allow checks whether core would refuse the spec because of a cluster-wide stop, the team's quota, a
-// load balancer's service that belongs to another job, or a volume that is not allowed.
+// load balancer's service that belongs to another job, or a volume or a sidecar's image that is not allowed.
 func (p *planning) allow() {
 	if p.Blocked != "" || p.Action == api.PlanNone {
 		return
@@ -28,7 +30,7 @@ func (p *planning) allow() {
 		p.Blocked = p.observed.ServiceTaken(p.sent)
 	}
 	if p.Blocked == "" {
-		p.Blocked = p.observed.VolumeRefused(p.sent)
+		p.Blocked = cmp.Or(p.observed.VolumeRefused(p.sent), p.observed.GuestRefused(p.sent))
 	}
 }
 
