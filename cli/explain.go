@@ -51,6 +51,8 @@ type explanation struct {
 	Parts []*explanation    `json:"parts,omitempty"`
 
 	placeless []api.Task // wait for an agent; Pending says why
+	// failedStarts counts the last tasks in a row that could not start, by the name of the instance or run.
+	failedStarts map[string]int
 }
 
 // hasTrouble reports whether any task of the job does not run as it should.
@@ -91,6 +93,7 @@ func explanationOf(ctx context.Context, c *client.Client, name string) (*explana
 			e.Troubled = append(e.Troubled, t)
 		}
 	}
+	e.failedStarts = countFailedStarts(ctx, c, tasks, e.endedFirst(e.Waiting))
 	if e.Job.Kind != api.KindService {
 		page, err := c.RunsAndPast(ctx, name, client.RunFilter{Limit: 1}, e.Job.CreatedAt)
 		if err != nil {
@@ -154,6 +157,9 @@ func printExplanation(o *output, e *explanation) {
 		say("%s %s for an agent, and the scheduler does not know yet why.", plural(unexplained, "task"), verb(unexplained, "wait"))
 	}
 	printEach(o, e, e.Waiting, "wait for their next attempt", func(t *api.Task) string {
+		if n := e.failedStarts[nameOf(t)]; n > 0 {
+			return fmt.Sprintf("could not start%s: it tries again in %s", timesInARow(n), short(t.NotBefore.Sub(o.now())+time.Second))
+		}
 		if e.LastEnd[nameOf(t)].State == "lost" {
 			return fmt.Sprintf("starts again in %s, as attempt %d", short(t.NotBefore.Sub(o.now())+time.Second), t.Attempt)
 		}
@@ -182,13 +188,7 @@ const tasksExplained = 10
 // printEach explains tasks one by one, those with earlier failures first. For the remaining ones, it
 // prints all and their number.
 func printEach(o *output, e *explanation, tasks []api.Task, all string, does func(*api.Task) string) {
-	failed := func(t api.Task) int {
-		if _, ok := e.LastEnd[nameOf(&t)]; ok {
-			return 0
-		}
-		return 1
-	}
-	tasks = slices.SortedStableFunc(slices.Values(tasks), func(x, y api.Task) int { return failed(x) - failed(y) })
+	tasks = e.endedFirst(tasks)
 	shown := min(len(tasks), tasksExplained)
 	for i := range tasks[:shown] {
 		o.printf("%s %s.\n", nameOf(&tasks[i]), does(&tasks[i]))
@@ -197,6 +197,17 @@ func printEach(o *output, e *explanation, tasks []api.Task, all string, does fun
 	if more := len(tasks) - shown; more > 0 {
 		o.printf("%d more %s: `perigee tasks %s` lists them.\n", more, all, e.Job.Job)
 	}
+}
+
+// endedFirst returns tasks with those first that replace a failed or lost one.
+func (e *explanation) endedFirst(tasks []api.Task) []api.Task {
+	failed := func(t api.Task) int {
+		if _, ok := e.LastEnd[nameOf(&t)]; ok {
+			return 0
+		}
+		return 1
+	}
+	return slices.SortedStableFunc(slices.Values(tasks), func(x, y api.Task) int { return failed(x) - failed(y) })
 }
 
 // printOldFailures prints earlier failures of instances that are running now.
@@ -227,7 +238,7 @@ func printPending(o *output, p api.PendingReason) {
 }
 
 func printLastEnd(o *output, e *explanation, t *api.Task) {
-	if f, ok := e.LastEnd[nameOf(t)]; ok {
+	if f, ok := e.LastEnd[nameOf(t)]; ok && (t.Run == "" || e.failedStarts[nameOf(t)] == 0) {
 		o.printf("  %s ago task %s %s: %s\n", o.since(f.EndedAt), f.ID, f.State, said(&f))
 	} else if t.State == "pending" && t.Message != "" { // it replaces a run's task that could not start, and says why
 		o.println("  " + t.Message)
