@@ -19,10 +19,16 @@ func (p *Process) attachInput(ctx context.Context) {
 	p.input = input
 	p.inputs.Go(func() {
 		resp, err := p.send(ctx, body, http.Header{"Content-Type": {typeRecords}, "Message-Content-Type": {typeProtobuf}})
-		if err == nil {
+		var rejected *Error
+		switch {
+		case err == nil:
 			resp.Body.Close()
+		case errors.As(err, &rejected) && rejected.Kind == NotAllowed:
+			// The command could wait for its input forever. Other errors mean that it has ended, or closed its stdin.
+			p.inputErr.Store(rejected)
+			p.end()
 		}
-		body.Close() // a command may end before its input, so this is no error
+		body.Close()
 	})
 	_ = p.put(&agentapi.Call_AttachContainerInput{Type: agentapi.Call_AttachContainerInput_CONTAINER_ID, ContainerID: &p.id})
 }

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
@@ -39,12 +40,13 @@ type Process struct {
 	id       mesos.ContainerID
 	terminal bool
 
-	end    context.CancelFunc // hangs up, which also kills the command
-	body   io.Closer
-	output framing.Reader
-	early  []Output // what has been read, but not returned yet
-	input  *io.PipeWriter
-	inputs sync.WaitGroup // the request that sends it
+	end      context.CancelFunc // hangs up, which also kills the command
+	body     io.Closer
+	output   framing.Reader
+	early    []Output // what has been read, but not returned yet
+	input    *io.PipeWriter
+	inputs   sync.WaitGroup        // the request that sends it
+	inputErr atomic.Pointer[Error] // why the agent rejected that request
 }
 
 // Output is a piece of a command's output.
@@ -155,6 +157,9 @@ func (p *Process) read() (Output, error) {
 		frame, err := p.output.ReadFrame()
 		if err == io.EOF {
 			return Output{}, err
+		}
+		if rejected := p.inputErr.Load(); err != nil && rejected != nil {
+			return Output{}, rejected
 		}
 		if err != nil {
 			return Output{}, p.unreachable(err)
