@@ -133,12 +133,12 @@ after: [{name: guest, image: TOOLS, command: CHECK}]
 
 // Mesos gives the container's cgroup to the executor's user, who needs no root to nest another one.
 func TestOOM_WithoutRoot(t *testing.T) {
-	w := beginLimited(t)
+	beginLimited(t)
 	dir := filepath.Join(built.dir, program.Again("cache-of-nobody"))
 	require.NoError(t, errors.Join(os.Mkdir(dir, 0o700), os.Chmod(dir, os.ModeSticky|0o777)))
 	s, err := shared.startScheduler(t.Context(), "nobody", "--mesos-user", "nobody", "--executor-cache-dir", filepath.Join(dir, "cache"))
 	require.NoError(t, err)
-	w = see(t, s.url)
+	w := see(t, s.url)
 	t.Cleanup(w.removeAll)
 	w.must("deploy", w.file("app", sleeperJob+"restart: {min: 1h}\nafter: [{name: notify, command: id -un}]\n"))
 	require.Equal(t, "0\n", w.must("exec", w.job("app")+"/0", "--", "sh", "-c", "ls containers/* | wc -l"), "the agent's copies of the output")
