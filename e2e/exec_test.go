@@ -71,6 +71,7 @@ func TestExec_InScripts(t *testing.T) {
 		out, errors string
 	}{
 		{"echo one; echo two >&2; exit 7", 7, "one\n", "two\n"},
+		{"cat /dev/stdin; echo one >/dev/stdout; echo two >/dev/stderr", 0, "one\n", "two\n"},
 		{"kill -9 $$", 137, "", ""},
 		{"exec no-such-program", 127, "", "sh: 1: exec: no-such-program: not found\n"},
 	} {

@@ -81,6 +81,8 @@ func newSession(image bool, task string) (*session, error) {
 		if !slices.ContainsFunc(m.Env, func(v string) bool { return strings.HasPrefix(v, "TERM=") }) {
 			s.Env = append(s.Env, "TERM=xterm") // as in Docker: what others can do is not known everywhere
 		}
+	} else if err := givePipes(m.User); err != nil {
+		return nil, err
 	}
 	if m.Core != nil {
 		if err := unix.Setrlimit(unix.RLIMIT_CORE, m.Core); err != nil {
@@ -91,6 +93,16 @@ func newSession(image bool, task string) (*session, error) {
 		return nil, err
 	}
 	return s, process.CloseMemory() // the environment can have the executor's token
+}
+
+// givePipes lets the command open the agent's pipes by name, such as /dev/stderr.
+func givePipes(user process.User) (err error) {
+	for _, f := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
+		if info, failed := f.Stat(); failed == nil && info.Mode()&os.ModeNamedPipe != 0 {
+			err = errors.Join(err, user.Give(f))
+		}
+	}
+	return err
 }
 
 // run runs a command, and returns its status.

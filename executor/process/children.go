@@ -177,7 +177,7 @@ func fork(command Command, null *os.File) (*Process, error) {
 		if f == nil {
 			continue
 		}
-		if err := command.User.give(f); err != nil {
+		if err := command.User.Give(f); err != nil {
 			return nil, err
 		}
 		files[i+1] = f.Fd()

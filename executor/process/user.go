@@ -42,9 +42,9 @@ func (u User) Credential() *syscall.Credential {
 	return &syscall.Credential{Uid: u.UID, Gid: u.GID, Groups: u.Groups}
 }
 
-// give makes u the owner of an output file. Writing to an inherited file needs no permissions, but
+// Give makes u the owner of an output file. Writing to an inherited file needs no permissions, but
 // opening /dev/stdout or /proc/self/fd/2 does.
-func (u User) give(output *os.File) error {
+func (u User) Give(output *os.File) error {
 	if u.IsOwn() {
 		return nil
 	}
