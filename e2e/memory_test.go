@@ -63,14 +63,14 @@ job: JOB
 kind: batch
 command: echo so far > report; dd if=/dev/zero of=/dev/null bs=600M count=1; sleep 1000
 resources: {cpus: 0.05, memory: 64MiB}
-after: [{name: notify, command: 'echo "hook: $PERIGEE_OUTCOME"'}]
+after: [{name: notify, command: 'echo "hook: $PERIGEE_OUTCOME, ${PERIGEE_MESSAGE%%;*}"'}]
 outputs: [report]
 `))
 		require.NotZero(w, w.cli("run", job, "--wait").code)
 		task := w.lastTask(job)
 		require.Equal(w, "failed", task.State)
 		require.Contains(w, task.Message, "ran out of memory: it may use 64MiB: write more as resources.memory, or auto; killed by the kernel's OOM killer")
-		require.Equal(w, "hook: failed\n", w.must("logs", task.ID, "--process", "notify"))
+		require.Equal(w, "hook: failed, ran out of memory\n", w.must("logs", task.ID, "--process", "notify"))
 		require.Equal(w, "so far\n", w.must("outputs", task.ID, "report", "--to", "-"))
 	})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // errOutOfMemory is why a task is stopped after an OOM event.
-var errOutOfMemory = &endedError{message: "killed by the kernel's OOM killer"}
+var errOutOfMemory = &endedError{message: "ran out of memory; killed by the kernel's OOM killer"}
 
 // runLimited runs the task's processes under its memory limit. As in Mesos, the first OOM event fails the whole task, whichever
 // process the kernel kills.

@@ -9,7 +9,7 @@ parameters:
   test: {description: "path of the test in the repository"}
 command: exec "$PARAM_TEST"
 timeout: 10m
-# The collector runs after each test, whatever its outcome. What it leaves in results/ is uploaded, if the scheduler has a store.
+# The collector runs after each test, whatever its outcome. What it leaves in results/ is uploaded, which needs outputs.url.
 after:
   - {name: collect, command: 'mkdir -p results; cp logs/stdout logs/stderr results/; echo "$PERIGEE_EXIT_STATUS" > results/exit-status', timeout: 1m}
 outputs: ["results/**"]

@@ -297,7 +297,7 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	case to == taskLost:
 		message = strings.TrimSuffix("lost ("+u.State.String()+"): "+u.Message, ": ")
 	case u.Reason == reasonMemory && u.Source == SourceExecutor:
-		message = fmt.Sprintf("ran out of memory: %s; %s", memoryAdvice(t), u.Message)
+		message = fmt.Sprintf("ran out of memory: %s; %s", memoryAdvice(t), strings.TrimPrefix(u.Message, "ran out of memory; "))
 	case u.Reason == reasonMemory:
 		message = fmt.Sprintf("ran out of memory: %s; Mesos says: %s", memoryAdvice(t), said) + m.skippedCleanup(t)
 	case u.Reason == reasonDisk:
