@@ -28,7 +28,7 @@ import mmap, time
 f = open("f")
 m = mmap.mmap(f.fileno(), 0, prot=mmap.PROT_READ)
 sum(m[i] for i in range(0, len(m), 4096))
-time.sleep(2)'`, 1 * api.MiB, 40 * api.MiB},
+time.sleep(5)'`, 1 * api.MiB, 40 * api.MiB},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

@@ -30,8 +30,8 @@ var (
 		"devcluster", "scheduler/sim", "scheduler/core"}
 )
 
-// group is one invocation of `go test`. All groups run at the same time, so that tests which mostly wait overlap with
-// those that compute.
+// group is one invocation of `go test`. Groups run one after the other, because on an overloaded machine tests hit their
+// timeouts. Only a nice group runs beside the others, in the time that they wait.
 type group struct {
 	dirs     []string
 	race     bool
@@ -46,7 +46,7 @@ func groupPackages(packages []testPackage, tier testtier.Tier) []*group {
 	cpus := runtime.GOMAXPROCS(0)
 	var (
 		e2e       = &group{parallel: 2, programs: true}
-		race      = &group{parallel: 2 * cpus, race: true} // most of them wait for servers
+		race      = &group{parallel: cpus, race: true}
 		plain     = &group{parallel: cpus, nice: true}
 		packaging = &group{parallel: 1, programs: true, online: true}
 	)

@@ -59,7 +59,14 @@ func run(args []string, out io.Writer) error {
 	errs := make([]error, len(groups))
 	var running sync.WaitGroup
 	for i, g := range groups {
-		running.Go(func() { errs[i] = g.test(flags, r) })
+		if g.nice {
+			running.Go(func() { errs[i] = g.test(flags, r) })
+		}
+	}
+	for i, g := range groups {
+		if !g.nice {
+			errs[i] = g.test(flags, r)
+		}
 	}
 	running.Wait()
 	if err := r.summarize(time.Since(start)); err != nil {
