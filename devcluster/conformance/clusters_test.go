@@ -75,7 +75,7 @@ func startMesos(t *testing.T, scenario string) cluster {
 	if scenario == "redirect" {
 		zk := new(zktest.Shared)
 		t.Cleanup(zk.Close)
-		opts.Masters, opts.ZooKeeper = 2, "zk://"+zk.Server(t).Address+"/mesos"
+		opts.Masters, opts.ZooKeeper = 3, "zk://"+zk.Server(t).Address+"/mesos" // two cannot initialize their log
 	}
 	c, err := mesostest.Start(opts)
 	require.NoError(t, err)
