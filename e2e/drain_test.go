@@ -26,6 +26,7 @@ func racks(t *testing.T) *world {
 	four := agents(4)
 	for i := range four {
 		four[i].Attributes = fmt.Sprintf("rack:r%d;kernel:v5.10", i/2+1)
+		four[i].Resources = "cpus:4;mem:4096;disk:10240"
 	}
 	s, err := startCluster(t, "racks", mesostest.Options{Agents: four}).startScheduler(t.Context(), "racks")
 	require.NoError(t, err)
