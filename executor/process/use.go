@@ -28,7 +28,8 @@ type meter struct {
 	cpu     time.Duration
 	sampled uint64 // most memory in a sample
 	reaped  uint64 // peak of the largest process that was reaped, with mapped files
-	mapped  uint64 // files that the largest process of the last sample had mapped
+	largest int    // PID of the largest process of the last sample
+	mapped  uint64 // the most files that it had mapped in a sample
 	began   time.Time
 	next    *time.Timer
 }
@@ -81,14 +82,16 @@ func (m *meter) sample() []member {
 	if err != nil {
 		return nil // without /proc, the kernel's figures must do
 	}
-	var total, largest uint64
+	var total, largest, mapped uint64
+	var pid int
 	for _, p := range below {
 		own, files := resident(p.pid)
 		total += own
 		if own+files > largest {
-			largest, m.mapped = own+files, files
+			largest, mapped, pid = own+files, files, p.pid
 		}
 	}
+	m.noteLargest(pid, mapped)
 	// The sum counts memory that forked processes share once for each. Counting it exactly takes longer, and is
 	// needed only for a new peak.
 	if total > m.sampled {
@@ -100,6 +103,18 @@ func (m *meter) sample() []member {
 	took := threadTime() - begun
 	m.next.Reset(min(max(firstSample, time.Since(m.began)/8, sampleShare*took), rarest))
 	return below
+}
+
+// noteLargest records how many bytes of files the largest process of a sample has mapped; pid is 0 if there was none. Pages that
+// the kernel has reclaimed since an earlier sample, or that the process has unmapped, are still part of its peak.
+func (m *meter) noteLargest(pid int, mapped uint64) {
+	switch pid {
+	case 0:
+	case m.largest:
+		m.mapped = max(m.mapped, mapped)
+	default:
+		m.largest, m.mapped = pid, mapped
+	}
 }
 
 // threadTime returns the CPU time of the calling thread, to which Run is locked. On a busy machine, much more
