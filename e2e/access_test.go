@@ -144,7 +144,8 @@ resources: {cpus: 0.1, memory: 32MiB}
 func (g *guarded) downloads() (keys, hosts map[string]bool) {
 	g.Helper()
 	keys, hosts = map[string]bool{}, map[string]bool{}
-	sandboxes, err := filepath.Glob(filepath.Join(g.dir, "mesos/agents/*/slaves/*/frameworks/*/executors/*/runs/*/stderr"))
+	// Work directories are agents/NAME with devcluster, and agentN/work with Mesos.
+	sandboxes, err := filepath.Glob(filepath.Join(g.dir, "mesos/agent*/*/slaves/*/frameworks/*/executors/*/runs/*/stderr"))
 	require.NoError(g, err)
 	for _, path := range sandboxes {
 		text, err := os.ReadFile(path)
