@@ -111,6 +111,7 @@ func TestWebhooks(t *testing.T) {
 		ids[s] = w.subscribe("http://" + s.address + "/")
 	}
 	var kills []time.Time
+	faultsBegan := time.Now()
 	for i, fault := range []func(){
 		func() {},
 		func() { shaky.stop(); shaky.start() },
@@ -136,12 +137,13 @@ func TestWebhooks(t *testing.T) {
 		w.awaitTaken(steady, len(steady.all())+20)
 		shaky.answers(http.StatusNoContent)
 	}
+	outage := time.Since(faultsBegan)
 	w.held()
-	for s, id := range ids {
-		if s != dead {
-			eventually(t, "all is told", func() error { return w.auditSubscriber(s, id) })
-		}
-	}
+	eventually(t, "the steady consumer has all events", func() error { return w.auditSubscriber(steady, ids[steady]) })
+	// The backoff doubles, so the next retry may be as far away as the first failure, plus jitter. A stalled delivery times out first.
+	const deliveryTimeout = 15 * time.Second
+	err := within(deliveryTimeout+2*outage+patience, func() error { return w.auditSubscriber(shaky, ids[shaky]) })
+	require.NoError(t, err, "deliveries: %+v", w.deliveriesOf(ids[shaky]))
 	w.auditRepeats(steady, kills)
 	require.Empty(t, dead.all())
 	d := w.deliveriesOf(ids[dead])
