@@ -11,7 +11,7 @@ jobs:
   - name: ingest
     variables: {topic: pings}
   - name: enrich
-    setup: ["./geoip.sh fetch"]
+    setup: ["./${name}-${githash}.pex --fetch-geoip"]
     stages:
       prod: {instances: 12, resources: {cpus: 2}}
   - name: archive # serves no metrics, so it has no port and no health check
