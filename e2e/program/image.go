@@ -43,7 +43,8 @@ func Commands(t testing.TB, paths ...string) registrytest.Image {
 	}
 	addLibraries(t, programs)
 	passwd := fmt.Sprintf("root:x:0:0::/:/bin/sh\napp:x:%d:%d::/srv:/bin/sh\n", appUser, appUser)
-	return registrytest.Image{Programs: programs, Files: map[string]string{"/etc/passwd": passwd}, User: "app"}
+	// Each test gets its own layer: if Mesos pulls two images with a common layer at once, the slower pull can fail.
+	return registrytest.Image{Programs: programs, Files: map[string]string{"/etc/passwd": passwd, "/etc/test": t.Name()}, User: "app"}
 }
 
 // appUser is the ID of the user app in images. This machine has no such user.

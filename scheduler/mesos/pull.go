@@ -27,6 +27,15 @@ const maxPulls = 256
 // errContainerExists means that an agent has launched nothing, because it has a container with that ID.
 var errContainerExists = errors.New("the container exists")
 
+// maxLayerRetries limits the retries of a pull after races with other pulls.
+const maxLayerRetries = 3
+
+// isLayerRace reports whether a pull failed because a concurrent one stored a layer of the image first. Mesos then skips the
+// layer, but still tries to remove the archive that it would have extracted. A retry finds the layer in the store.
+func isLayerRace(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "-archive' after extraction: No such file or directory")
+}
+
 // Pull has an agent pull an image, and waits until that is done. url and host are those of the agent.
 //
 // Mesos never removes the sandbox of such a container, and REMOVE_CONTAINER, which is for nested ones, would crash the
@@ -41,9 +50,13 @@ func (d *Driver) Pull(ctx context.Context, url, host, job, image string) error {
 		Container: &mesos.ContainerInfo{Type: &kind, Mesos: &mesos.ContainerInfo_MesosInfo{Image: imageOf(job, image, d.o.Logins)}},
 		Resources: []mesos.Resource{amount("cpus", minExecutorCPUs), amount("mem", minExecutorMemory)},
 	}
+	retries := 0
 	for n := range maxPulls {
 		launch.ContainerID.Value = "perigee-pull-" + strconv.Itoa(n)
-		if err := p.call(ctx, &agent.Call{Type: agent.Call_LAUNCH_CONTAINER, LaunchContainer: launch}); !errors.Is(err, errContainerExists) {
+		err := p.call(ctx, &agent.Call{Type: agent.Call_LAUNCH_CONTAINER, LaunchContainer: launch})
+		if isLayerRace(err) && retries < maxLayerRetries {
+			retries++
+		} else if !errors.Is(err, errContainerExists) {
 			return err
 		}
 	}

@@ -2,7 +2,11 @@ package mesos
 
 import (
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -56,4 +60,38 @@ func TestPull_ReusesSandboxes(t *testing.T) {
 	sandboxes, err := filepath.Glob(filepath.Join(c.Agents[0].WorkDir(), "containers", "perigee-pull-*"))
 	require.NoError(t, err)
 	require.Len(t, sandboxes, 2)
+}
+
+// Mesos fails a pull if another one stores a common layer while it downloads.
+func TestPull_RetriesAfterAConcurrentPullOfTheSameLayer(t *testing.T) {
+	c := mesostest.New(t, mesostest.Options{Agents: []mesostest.AgentOptions{{Images: true}}})
+	pull := func(image string) error {
+		return New(testOptions()).Pull(t.Context(), "http://"+c.Agents[0].Address(), "127.0.0.1", "ci/test/large", image)
+	}
+	r, files := registrytest.Start(t), map[string]string{"base": "the layer of both images"}
+	fast, _ := r.Push("fast:1", registrytest.Image{Files: files, Entrypoint: []string{"/bin/fast"}})
+	r.Push("slow:1", registrytest.Image{Files: files, Entrypoint: []string{"/bin/slow"}})
+
+	slow, downloading, release := registrytest.Start(t), make(chan struct{}), make(chan struct{})
+	proxy, began := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: r.Address}), sync.OnceFunc(func() { close(downloading) })
+	slow.Answer(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/blobs/") {
+			began()
+			select {
+			case <-release:
+			case <-t.Context().Done():
+			}
+		}
+		proxy.ServeHTTP(w, r)
+	})
+	result := make(chan error, 1)
+	go func() { result <- pull(slow.Address + "/slow:1") }()
+	select {
+	case <-downloading:
+	case <-time.After(mesostest.Timeout):
+		t.Fatal("the agent does not download the layer")
+	}
+	require.NoError(t, pull(fast))
+	close(release)
+	require.NoError(t, <-result)
 }
