@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/perigee-sched/perigee/libprocess"
 )
@@ -30,7 +31,8 @@ type Error struct {
 	Kind   ErrorKind
 	Detail string
 
-	byACLs bool
+	byACLs      bool
+	invalidCall bool // the call failed the agent's validation
 }
 
 func (e *Error) Error() string { return e.Detail }
@@ -67,7 +69,9 @@ func (a *agent) refusal(resp *http.Response, text string) error {
 	case http.StatusNotFound:
 		return newError(NotThere, "agent %s no longer has the task", a.host)
 	case http.StatusBadRequest:
-		return newError(NotStarted, "agent %s cannot start the command: %s", a.host, text)
+		err := newError(NotStarted, "agent %s cannot start the command: %s", a.host, text)
+		err.invalidCall = strings.Contains(text, "Expecting '")
+		return err
 	}
 	return newError(BadAgent, "agent %s answered %d: %s", a.host, status, text)
 }

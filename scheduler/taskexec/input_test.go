@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"testing"
 	"time"
 
@@ -16,9 +17,17 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// An agent whose ACLs allow sessions but not their input would otherwise leave the command waiting forever.
+// An agent that accepts a session but rejects its input would otherwise leave the command waiting forever.
 func TestNext_ReportsRejectedInput(t *testing.T) {
 	t.Parallel()
+	require.ErrorContains(t, nextWithInputResponse(t, http.StatusForbidden, ""),
+		"agent host-1 does not let this scheduler run commands inside of tasks (403)")
+	const invalid = "Expecting 'process_io.data.data' to be present"
+	require.ErrorContains(t, nextWithInputResponse(t, http.StatusBadRequest, invalid), invalid)
+}
+
+// nextWithInputResponse starts a command at an agent that gives this response to its input, and returns the error of Next.
+func nextWithInputResponse(t *testing.T, status int, body string) error {
 	entered, err := (&agentapi.ProcessIO{Type: agentapi.ProcessIO_DATA,
 		Data: &agentapi.ProcessIO_Data{Type: agentapi.ProcessIO_Data_STDERR, Data: []byte(api.EnteredTask)}}).Marshal()
 	require.NoError(t, err)
@@ -26,8 +35,9 @@ func TestNext_ReportsRejectedInput(t *testing.T) {
 		control := http.NewResponseController(w)
 		_ = control.EnableFullDuplex() // respond before the input has ended
 		if r.Header.Get("Accept") != typeRecords {
-			w.Header().Set("Content-Length", "0")
-			w.WriteHeader(http.StatusForbidden)
+			w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, body)
 			_ = control.Flush()
 			return
 		}
@@ -44,5 +54,5 @@ func TestNext_ReportsRejectedInput(t *testing.T) {
 	require.NoError(t, err)
 	defer p.Close()
 	_, err = p.Next()
-	require.ErrorContains(t, err, "agent host-1 does not let this scheduler run commands inside of tasks (403)")
+	return err
 }
