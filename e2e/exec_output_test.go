@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 )
 
 const sleeperJob = `
@@ -61,6 +64,54 @@ func TestExec_OutputDoesNotAccumulateOnTheAgent(t *testing.T) {
 		}
 		return false
 	})
+}
+
+func TestExec_OutputDoesNotCountAgainstTheDiskLimit(t *testing.T) {
+	t.Parallel()
+	if !mesostest.Enabled() {
+		t.Skip("needs real Mesos: devcluster enforces no disk limits")
+	}
+	c := startCluster(t, "disk-limit", mesostest.Options{Agents: []mesostest.AgentOptions{{Flags: []string{
+		"--isolation=posix/cpu,posix/mem,disk/du", "--enforce_container_disk_quota=true", "--container_disk_watch_interval=200ms"}}}})
+	s, err := c.startScheduler(t.Context(), "disk-limit")
+	require.NoError(t, err)
+	w := see(t, s.url)
+	job := w.job("app")
+	w.must("deploy", w.file("app", strings.Replace(sleeperJob, "32MiB", "32MiB, disk: 20MiB", 1)+"restart: {min: 1h}\n"))
+	agent := c.real.Agent("127.0.0.1")
+
+	// The file comes last, so a measurement that includes it would also include the output.
+	const fileSize = 8_000_000
+	session := bounded(w, built.perigee, "exec", job+"/0", "--", "sh", "-c",
+		fmt.Sprintf("head -c 30000000 /dev/zero; head -c %d /dev/zero > file; exec sleep 1000", fileSize))
+	session.Env = program.Environment(w.url)
+	require.NoError(t, session.Start())
+	t.Cleanup(func() { _, _ = session.Process.Kill(), session.Wait() })
+	w.await(job, "the agent has measured the file", func() bool { return diskUsed(w, agent) >= fileSize || w.tasks(job)[0].State != "running" })
+	require.Less(t, diskUsed(w, agent), int64(20<<20))
+	task := w.tasks(job)[0]
+	require.Equal(t, "running", task.State, task.Message)
+
+	w.following("exec", job+"/0", "--", "sh", "-c", "head -c 30000000 /dev/zero > file; exec sleep 1000")
+	require.Contains(t, w.awaitFailure(job).Message, "exceeded its disk limit", "files do count")
+}
+
+// diskUsed returns the bytes that an agent last measured in the sandboxes of its executors.
+func diskUsed(w *world, agent *mesostest.Agent) (sum int64) {
+	w.Helper()
+	resp, err := http.Get("http://" + agent.Address() + "/monitor/statistics")
+	require.NoError(w, err)
+	defer resp.Body.Close()
+	var executors []struct {
+		Statistics struct {
+			DiskUsed int64 `json:"disk_used_bytes"`
+		}
+	}
+	require.NoError(w, json.NewDecoder(resp.Body).Decode(&executors))
+	for _, e := range executors {
+		sum += e.Statistics.DiskUsed
+	}
+	return sum
 }
 
 func TestExec_TerminalHasAName(t *testing.T) {
