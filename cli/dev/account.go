@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/devcluster"
 )
 
 // account prints where everything is, deploys the examples, and reports what happens to jobs.
@@ -21,7 +22,11 @@ func (o *Options) account(ctx context.Context, url, master string) error {
 	}
 	o.Tell(fmt.Sprintf("Pages    %s/ui", url))
 	o.Tell(fmt.Sprintf("API      %s", url))
-	o.Tell(fmt.Sprintf("Mesos    http://%s, %d agents, one each in the racks r1 to r%d (devcluster: real processes, no isolation)", master, o.Agents, o.Agents))
+	limits := "no resource limits"
+	if o.noImages == nil && devcluster.LimitsMemory() {
+		limits = "only memory is limited"
+	}
+	o.Tell(fmt.Sprintf("Mesos    http://%s, %d agents, one each in the racks r1 to r%d (devcluster: real processes, %s)", master, o.Agents, o.Agents, limits))
 	if o.noImages != nil {
 		o.Tell(fmt.Sprintf("Images   not available to jobs: %v", o.noImages))
 	}
