@@ -36,7 +36,7 @@ func TestCLI_ExitStatuses(t *testing.T) {
 		{"logs " + job, 4, "perigee explain"},
 		{"run " + job, 5, "service"},
 		{"--api " + testport.Closed(t) + " jobs", 6, "PERIGEE_API"},
-		{"deploy --timeout 300ms " + w.file("web", strings.Replace(service, "cpus: 0.05", "cpus: 1000", 1)), 124, "still in progress"},
+		{"deploy --timeout 5s " + w.file("web", strings.Replace(service, "cpus: 0.05", "cpus: 1000", 1)), 124, "still in progress"},
 	} {
 		r := w.cli(strings.Fields(c.args)...)
 		require.Equal(t, c.code, r.code, "perigee %s: %s", c.args, r.errors)
