@@ -28,7 +28,9 @@ func beginLimited(t *testing.T) *world {
 
 // pushTools returns the name of an image without a USER, which has a shell and dd.
 func pushTools(w *world) string {
-	name, _ := registrytest.Start(w).Push("tools:1", program.Commands(w, "/bin/sh", "/bin/sleep", "/bin/cat", "/bin/dd", "/usr/bin/tty"))
+	image := program.Commands(w, "/bin/sh", "/bin/sleep", "/bin/cat", "/bin/dd", "/usr/bin/tty")
+	image.User = "" // so that tasks run as root
+	name, _ := registrytest.Start(w).Push("tools:1", image)
 	return name
 }
 
