@@ -92,6 +92,7 @@ func (sv *services) rebalance(j *job) {
 	case e.offersUntil == 0:
 		e.offersUntil = sv.now + rebalanceOffers
 		sv.offers.rebalanceUntil = max(sv.offers.rebalanceUntil, e.offersUntil)
+		sv.placer.Wants = true // while other tasks are pending, offers are not suppressed, but may have been declined
 		sv.rebalanceAt(j, sv.now+rebalanceOffers/2)
 	case sv.now < e.offersUntil:
 		sv.rebalanceAt(j, e.offersUntil)
