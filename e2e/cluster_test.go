@@ -28,7 +28,7 @@ type cluster struct {
 	err       error
 	master    string             // host:port
 	real      *mesostest.Cluster // nil with devcluster
-	ports     []*testport.Range  // of devcluster's agents
+	ports     []*testport.Range  // of schedulers, and of devcluster's agents
 	scheduler *scheduler
 	store     *s3test.Server // of outputs; nil without one
 
@@ -79,7 +79,14 @@ func (c *cluster) startScheduler(ctx context.Context, name string, more ...strin
 		"--mesos-master", c.master, "--mesos-framework-name", framework, "--mesos-failover-timeout", "10m", "--mesos-usage-interval", "0s",
 		"--journal-url", "file://" + filepath.Join(built.dir, "journal-"+name),
 		"--executor-cache-dir", filepath.Join(built.dir, "cache")}, more...)}
-	return s, s.start(ctx, "127.0.0.1:0")
+	port, err := testport.Claim(1) // an ephemeral port could be taken during a restart
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	c.ports = append(c.ports, port)
+	c.mu.Unlock()
+	return s, s.start(ctx, port.Address())
 }
 
 // start starts the process and waits until it leads and is subscribed.

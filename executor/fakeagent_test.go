@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // fakeAgent implements the agent's side of the executor API, as recorded from Apache Mesos. The
@@ -53,7 +55,7 @@ type subscribeCall struct {
 type object = map[string]any
 
 func newFakeAgent(t testing.TB) *fakeAgent {
-	a := &fakeAgent{t: t, address: "127.0.0.1:0", changed: make(chan struct{}), calls: map[string]int{}, containers: map[string]*fakeContainer{}}
+	a := &fakeAgent{t: t, address: testport.Address(t), changed: make(chan struct{}), calls: map[string]int{}, containers: map[string]*fakeContainer{}}
 	a.listen()
 	t.Cleanup(a.crash)
 	t.Cleanup(func() { require.Empty(t, a.failures(), "wrong calls of the executor") })
@@ -66,7 +68,7 @@ func (a *fakeAgent) listen() {
 	require.NoError(a.t, err)
 	server := &http.Server{Handler: http.HandlerFunc(a.serve)}
 	a.mu.Lock()
-	a.address, a.server = l.Addr().String(), server
+	a.server = server
 	a.mu.Unlock()
 	go func() { _ = server.Serve(l) }() // ends with crash
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/testport"
 )
 
 // subscriber receives a webhook over HTTP. It restarts, fails or stalls on demand, and records all
@@ -39,7 +40,7 @@ type taken struct {
 }
 
 func newSubscriber(t *testing.T) *subscriber {
-	s := &subscriber{t: t, address: "127.0.0.1:0", answer: http.StatusNoContent}
+	s := &subscriber{t: t, address: testport.Address(t), answer: http.StatusNoContent}
 	s.start()
 	t.Cleanup(s.stop)
 	return s
@@ -53,7 +54,6 @@ func (s *subscriber) start() {
 		l, err = net.Listen("tcp", s.address)
 		return err
 	})
-	s.address = l.Addr().String()
 	s.server = &http.Server{Handler: s}
 	s.served.Go(func() { _ = s.server.Serve(l) })
 }
