@@ -105,7 +105,7 @@ func (a *agentProcess) listen(n int) error {
 	var err error
 	for _, port := range ports {
 		for _, h := range hosts {
-			if a.listener, err = net.Listen("tcp", net.JoinHostPort(h, port)); err == nil {
+			if a.listener, err = a.c.bind(net.JoinHostPort(h, port)); err == nil {
 				_, got := splitAddr(a.listener.Addr())
 				return a.records.write([]put{{"port", []byte(strconv.Itoa(got))}})
 			}

@@ -24,6 +24,7 @@ type Cluster struct {
 	opts     Options
 	masters  []*masterProcess
 	standby  net.Listener // nil if there is none
+	ports    []*reservation
 	registry *records
 	agents   []*agentProcess
 	alarm    chan struct{} // signals that the model must wake earlier than planned
@@ -92,19 +93,28 @@ func (c *Cluster) listen(addr, key string) (net.Listener, error) {
 		return nil, fmt.Errorf("listen on %q: %w", addr, err)
 	}
 	if port != "0" {
-		return net.Listen("tcp", addr)
+		return c.bind(addr)
 	}
 	if kept := c.registry.values[key]; kept != nil {
-		if l, err := net.Listen("tcp", net.JoinHostPort(host, string(kept))); err == nil {
+		if l, err := c.bind(net.JoinHostPort(host, string(kept))); err == nil {
 			return l, nil
 		}
 	}
-	l, err := net.Listen("tcp", addr)
+	l, err := c.bind(addr)
 	if err != nil {
 		return nil, err
 	}
 	_, n := splitAddr(l.Addr())
 	return l, c.registry.write([]put{{key, []byte(strconv.Itoa(n))}})
+}
+
+// bind listens on an address, and reserves its port until Close.
+func (c *Cluster) bind(addr string) (net.Listener, error) {
+	l, r, err := listenReserved(addr)
+	if err == nil {
+		c.ports = append(c.ports, r)
+	}
+	return l, err
 }
 
 // splitAddr returns the address at which this machine can reach a listener.
@@ -144,6 +154,10 @@ func (c *Cluster) Close() error {
 	for _, a := range c.agents {
 		errs = append(errs, a.release())
 	}
+	for _, r := range c.ports {
+		errs = append(errs, r.release())
+	}
+	c.ports = nil
 	if c.registry != nil {
 		errs = append(errs, c.registry.close())
 		c.registry = nil
