@@ -283,6 +283,7 @@ func TestCluster_LifeOfATask(t *testing.T) {
 	reconciled := func() core.Update {
 		update := next(e, of(core.MesosRunning))
 		for update.UUID != nil {
+			e.Perform([]core.Call{core.Acknowledge{Task: task, Agent: offer.Agent, UUID: update.UUID}})
 			update = next(e, of(core.MesosRunning))
 		}
 		return update
@@ -299,8 +300,13 @@ func TestCluster_LifeOfATask(t *testing.T) {
 	require.Equal(t, "RECONCILIATION", reconciled().Reason)
 
 	e.Perform([]core.Call{core.Suppress{}, core.Kill{Task: task, Agent: offer.Agent}})
-	killed := next(e, of(core.MesosKilled))
-	e.Perform([]core.Call{core.Acknowledge{Task: task, Agent: offer.Agent, UUID: killed.UUID}})
+	// The first scheduler may have stopped before it sent its acknowledgement. The agent then retries that update, and
+	// holds back the next one.
+	for killed := false; !killed; {
+		update := next(e, of(core.MesosRunning, core.MesosKilled))
+		e.Perform([]core.Call{core.Acknowledge{Task: task, Agent: offer.Agent, UUID: update.UUID}})
+		killed = update.State == core.MesosKilled
+	}
 	require.Eventually(t, func() bool { return e.Stats().Queued+e.Stats().Unanswered == 0 }, 10*time.Second, time.Millisecond)
 	e.Perform([]core.Call{core.Reconcile{Tasks: []core.TaskAgent{{Task: task, Agent: offer.Agent}}}})
 	next(e, of(core.MesosGone))
