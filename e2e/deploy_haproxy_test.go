@@ -76,7 +76,7 @@ func (w *world) startHAProxy(job, backends string) (url string, reload []string)
 	master := filepath.Join(dir, "master.sock")
 	c := exec.Command(haproxyProgram, "-W", "-S", master, "-f", config, "-f", backends)
 	c.ExtraFiles = []*os.File{f}
-	p, err := program.StartWith(dir, "haproxy", c)
+	p, err := program.StartDetached(dir, "haproxy", c)
 	require.NoError(w, err)
 	require.NoError(w, f.Close())
 	require.NoError(w, l.Close())

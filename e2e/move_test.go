@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,6 +21,8 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/e2e/program"
 )
 
 // oldInstance is an instance of a service that another scheduler runs. It answers with its name.
@@ -186,9 +189,11 @@ func (a *announced) haproxyFor(job, set string) (url string) {
 				return
 			}
 			changed = write()
-			out, err := exec.Command(reload[0], reload[1:]...).CombinedOutput()
-			if err != nil {
-				a.Errorf("reload HAProxy: %v: %s", err, out)
+			var out bytes.Buffer
+			c := exec.Command(reload[0], reload[1:]...)
+			c.Stdout, c.Stderr = &out, &out
+			if err := errors.Join(program.Detach(c), c.Wait()); err != nil {
+				a.Errorf("reload HAProxy: %v: %s", err, &out)
 			}
 		}
 	})

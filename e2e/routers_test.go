@@ -54,7 +54,7 @@ func (w *world) balanceByNginx(job string) string {
 	config, upstreams := filepath.Join(dir, "nginx.conf"), filepath.Join(dir, "upstreams.conf")
 	require.NoError(w, os.WriteFile(config, fmt.Appendf(nil, nginxConfig, dir, w.nginxServer(job, address)), 0o644))
 	w.must("endpoints", job, "--template", "nginx", "--file", upstreams)
-	p, err := program.Start(dir, "nginx", nginxProgram, "-p", dir, "-e", "stderr", "-c", config)
+	p, err := program.StartDetached(dir, "nginx", exec.Command(nginxProgram, "-p", dir, "-e", "stderr", "-c", config))
 	require.NoError(w, err)
 	var keeper *program.Lines
 	w.Cleanup(func() {

@@ -138,7 +138,7 @@ func (w *world) following(args ...string) *program.Lines {
 	c.Env = program.Environment(w.url)
 	out := program.NewLines()
 	c.Stdout, c.Stderr = out, out
-	require.NoError(w, c.Start())
+	require.NoError(w, program.Detach(c))
 	ended := make(chan struct{})
 	go func() {
 		_ = c.Wait() // interrupted at the end

@@ -29,6 +29,10 @@ func Start(dir, name, program string, args ...string) (*Process, error) {
 
 // StartWith is like Start for a prepared command. It sets the command's environment and output.
 func StartWith(dir, name string, cmd *exec.Cmd) (*Process, error) {
+	return start(dir, name, cmd, (*exec.Cmd).Start)
+}
+
+func start(dir, name string, cmd *exec.Cmd, spawn func(*exec.Cmd) error) (*Process, error) {
 	if err := noticeSources(); err != nil {
 		return nil, err
 	}
@@ -39,7 +43,7 @@ func StartWith(dir, name string, cmd *exec.Cmd) (*Process, error) {
 	p := &Process{Cmd: cmd, Stdout: NewLines(), Stderr: NewLines(), Log: log.Name(), Ended: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(p.Stdout, log), io.MultiWriter(p.Stderr, log)
 	cmd.Env = Environment("")
-	if err := cmd.Start(); err != nil {
+	if err := spawn(cmd); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
 	go func() {
