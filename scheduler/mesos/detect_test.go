@@ -140,11 +140,15 @@ func TestZooKeeper_IsWaitedFor(t *testing.T) {
 	t.Parallel()
 	server, err := zktest.Start(t.TempDir(), zktest.Options{})
 	zktest.Require(t, err)
-	defer server.Close()
-	admin, _, err := zk.Connect([]string{server.Address}, 10*time.Second, zk.WithLogInfo(false))
-	require.NoError(t, err)
-	defer admin.Close()
-	zktest.Authorize(t, admin, "mesos:secret")
+	t.Cleanup(server.Close)
+	connect := func() *zk.Conn {
+		conn, _, err := zk.Connect([]string{server.Address}, 10*time.Second, zk.WithLogInfo(false))
+		require.NoError(t, err)
+		t.Cleanup(conn.Close)
+		zktest.Authorize(t, conn, "mesos:secret")
+		return conn
+	}
+	admin := connect()
 	create := func(path, content string) {
 		_, err := admin.Create(path, []byte(content), 0, zk.DigestACL(zk.PermAll, "mesos", "secret"))
 		require.NoError(t, err)
@@ -153,6 +157,8 @@ func TestZooKeeper_IsWaitedFor(t *testing.T) {
 	create("/mesos/log_replicas", "")
 	create("/mesos/json.info_0000000003", masterInfo("10.0.0.3:5050"))
 
+	// A starting server may accept a connection and never respond, and the plain library waits for over a minute.
+	admin.Close()
 	server.Kill()
 	d := New(Options{Master: "zk://mesos:secret@z1..example:2181," + server.Address + "/mesos", Logger: slog.New(slog.DiscardHandler)})
 	masters, err := d.newDetector()
@@ -173,6 +179,7 @@ func TestZooKeeper_IsWaitedFor(t *testing.T) {
 	}, time.Minute, time.Millisecond)
 	require.Equal(t, "10.0.0.3:5050", master)
 
+	admin = connect()
 	ended := make(chan error, 1)
 	go func() { ended <- masters.watch(ctx, master) }()
 	create("/mesos/json.info_0000000004", masterInfo("10.0.0.4:5050"))
