@@ -16,6 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/devcluster/image"
 	"github.com/perigee-sched/perigee/devcluster/model"
 	"github.com/perigee-sched/perigee/devcluster/sandbox"
+	"github.com/perigee-sched/perigee/internal/listener"
 )
 
 // agentProcess simulates the process of one agent, which can be killed and restarted while this process
@@ -130,7 +131,7 @@ func (a *agentProcess) start() error {
 	a.listener = nil
 	if l == nil {
 		var err error
-		if l, err = net.Listen("tcp", a.addr()); err != nil {
+		if l, err = listener.Listen(a.addr()); err != nil {
 			return fmt.Errorf("start %s: %w", a.name, err)
 		}
 	}

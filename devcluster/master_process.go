@@ -9,6 +9,8 @@ import (
 	"time"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
+
+	"github.com/perigee-sched/perigee/internal/listener"
 )
 
 // masterProcess simulates the process of one master. All masters share the registry, which Mesos would
@@ -65,7 +67,7 @@ func (m *masterProcess) start() error {
 	m.listener = nil
 	if l == nil {
 		var err error
-		if l, err = net.Listen("tcp", m.addr); err != nil {
+		if l, err = listener.Listen(m.addr); err != nil {
 			return fmt.Errorf("start %s: %w", m.name, err)
 		}
 	}

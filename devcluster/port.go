@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/listener"
 )
 
 // reservation keeps the port of a master or an agent while that is down. Their ports are usually
@@ -28,7 +30,7 @@ func listenReserved(address string) (net.Listener, *reservation, error) {
 		return nil, nil, &net.OpError{Op: "listen", Net: "tcp", Addr: addr, Err: err}
 	}
 	host, _, _ := net.SplitHostPort(address) // ResolveTCPAddr has checked it
-	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	l, err := listener.Listen(net.JoinHostPort(host, strconv.Itoa(port)))
 	if err != nil {
 		return nil, nil, errors.Join(err, r.release())
 	}

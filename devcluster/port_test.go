@@ -4,9 +4,10 @@ import (
 	"net"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/listener"
 )
 
 func TestPort_StaysReservedWhileItsServerIsDown(t *testing.T) {
@@ -25,11 +26,9 @@ func TestPort_StaysReservedWhileItsServerIsDown(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, l.Close())
 
-		// A child process that is just starting may hold a copy of a closed socket for a moment.
-		require.Eventually(t, func() bool {
-			l, err := net.Listen("tcp", local.String())
-			return err == nil && l.Close() == nil
-		}, 10*time.Second, time.Millisecond, "listen again on %s", address)
+		l, err = listener.Listen(local.String())
+		require.NoError(t, err, "a restart on %s", address)
+		require.NoError(t, l.Close())
 		outgoing := net.Dialer{LocalAddr: local}
 		_, err = outgoing.Dial("tcp", peer.Addr().String())
 		require.ErrorIs(t, err, syscall.EADDRINUSE, "an outgoing connection from %s", address)

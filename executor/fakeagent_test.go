@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/listener"
 	"github.com/perigee-sched/perigee/internal/testport"
 )
 
@@ -64,7 +64,7 @@ func newFakeAgent(t testing.TB) *fakeAgent {
 
 // listen starts the agent, or restarts it at the same address.
 func (a *fakeAgent) listen() {
-	l, err := net.Listen("tcp", a.address)
+	l, err := listener.Listen(a.address)
 	require.NoError(a.t, err)
 	server := &http.Server{Handler: http.HandlerFunc(a.serve)}
 	a.mu.Lock()

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/listener"
 	"github.com/perigee-sched/perigee/internal/testport"
 )
 
@@ -49,11 +49,8 @@ func newSubscriber(t *testing.T) *subscriber {
 // start listens at the previous address.
 func (s *subscriber) start() {
 	s.t.Helper()
-	var l net.Listener
-	eventually(s.t, "the consumer listens", func() (err error) {
-		l, err = net.Listen("tcp", s.address)
-		return err
-	})
+	l, err := listener.Listen(s.address)
+	require.NoError(s.t, err)
 	s.server = &http.Server{Handler: s}
 	s.served.Go(func() { _ = s.server.Serve(l) })
 }
