@@ -91,6 +91,10 @@ func TestMaintenance_AgentsLeave(t *testing.T) {
 	o.operate("STOP_MAINTENANCE", map[string]any{"machines": []any{machine}})
 	returning := machine["hostname"]
 	o.restartAgent(returning)
+	require.Eventually(t, func() bool {
+		all, err := o.Agents(o.ctx)
+		return err == nil && slices.ContainsFunc(all, func(a api.Agent) bool { return a.Host == returning && a.Barred == "" && !a.Gone })
+	}, patience, 50*time.Millisecond, "%s is not used again after its maintenance", returning)
 
 	agent = busy()
 	o.order("DRAIN_AGENT", agent, nil)
@@ -118,10 +122,6 @@ func TestMaintenance_AgentsLeave(t *testing.T) {
 	o.order("MARK_AGENT_GONE", agent, nil)
 	empties(agent)
 
-	require.Eventually(t, func() bool {
-		all, err := o.Agents(o.ctx)
-		return err == nil && slices.ContainsFunc(all, func(a api.Agent) bool { return a.Host == returning && a.Barred == "" && !a.Gone })
-	}, patience, 50*time.Millisecond, "%s is not used again after its maintenance", returning)
 	o.must("promote", shop)
 	o.awaitOver(shop, 2, api.DeploySucceeded)
 	require.NoError(t, os.WriteFile(gate, nil, 0o644))
