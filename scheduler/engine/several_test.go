@@ -38,6 +38,7 @@ type driver struct {
 	*calls
 	running *atomic.Int32
 	asked   *atomic.Int32
+	closing func()
 }
 
 func (d driver) Flush(ctx context.Context) error { return d.calls.flush(ctx) }
@@ -46,6 +47,7 @@ func (d driver) Run(ctx context.Context) error {
 	d.asked.Add(1)
 	d.running.Add(1)
 	<-ctx.Done()
+	d.closing()
 	d.running.Add(-1)
 	return nil
 }
@@ -56,6 +58,7 @@ type several struct {
 	storage  *memory.Storage
 	election *leases.Election
 	running  atomic.Int32 // drivers
+	closing  func()       // called when a driver closes, which is the last step of a leadership
 	all      []*world
 }
 
@@ -64,7 +67,7 @@ func inBubbles(t *testing.T, n int, test func(s *several)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &several{T: t, storage: new(memory.Storage), election: new(leases.Election)}
+		s := &several{T: t, storage: new(memory.Storage), election: new(leases.Election), closing: func() {}}
 		for i := range n {
 			s.add(string(rune('a' + i)))
 		}
@@ -92,7 +95,7 @@ func (s *several) startAs(w *world, j *memory.Journal, name string, change ...fu
 		o.Elected = core.Elected{Scheduler: name, Address: name, Incarnation: "i1"}
 		asked := new(atomic.Int32)
 		mesos := w.mesos
-		o.Connect = func(engine.Deliver) engine.Driver { return driver{mesos, &s.running, asked} }
+		o.Connect = func(engine.Deliver) engine.Driver { return driver{mesos, &s.running, asked, func() { s.closing() }} }
 	})...)
 	w.settle()
 	return w

@@ -144,20 +144,22 @@ func (e *Engine) lead(ctx context.Context, term lease.Term) error {
 		e.release(ctx, term)
 	}
 	close(l.released)
+	resigned := errors.Is(err, errResigned)
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil && (err == nil || resigned):
 		e.log.Info("handed over leadership; shutting down")
-	case errors.Is(err, errResigned):
+	case resigned:
 		e.log.Info("handed over leadership; standing by", "reason", err)
-		return nil
 	case e.fatal(err):
 		return err
+	case ctx.Err() != nil:
+		e.log.Warn("lost leadership while shutting down; discarding unwritten changes",
+			"reason", err, "epoch", l.position.Epoch, "index", e.View().Index)
 	default:
 		e.log.Warn("lost leadership; discarding unwritten changes and rejoining the election",
 			"reason", err, "epoch", l.position.Epoch, "index", e.View().Index)
-		return nil
 	}
-	return err
+	return nil
 }
 
 // fatal reports whether the next leadership would fail with the same error.

@@ -178,6 +178,34 @@ func TestDeposedLeader(t *testing.T) {
 	})
 }
 
+// A shutdown is clean even if the leadership is already ending for another reason.
+func TestShutdown_WhileTheLeadershipEnds(t *testing.T) {
+	for name, end := range map[string]func(s *several){
+		"lease lost": func(s *several) {
+			term := s.election.Leading()
+			term.Expire()
+			term.Notice()
+		},
+		"fenced": func(s *several) {
+			s.election.Leading().Expire()
+			s.settle()
+			s.a().ask(s.Context(), runs("etl/prod/load", 1))
+		},
+		"stepped down": func(s *several) { require.NoError(s, s.a().engine.StepDown(s.Context())) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubbles(t, 2, func(s *several) {
+				s.a().do(batch(s.T, "etl/prod/load"))
+				s.closing = s.a().end
+				end(s)
+				require.NoError(s, s.a().wait())
+				s.settle()
+				s.leads(s.b())
+			})
+		})
+	}
+}
+
 // Without a renewed lease, calls that need no write are held back. They are made once the lease is
 // renewed, and dropped if it is lost.
 func TestCallsWithoutAWriteNeedTheLease(t *testing.T) {
