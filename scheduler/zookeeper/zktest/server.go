@@ -167,7 +167,8 @@ func (s *Server) Restart() error {
 	}
 	defer log.Close() // the process has its own copy
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	// With autogroup scheduling, a session of its own keeps the server from starving beside the processes of busy tests.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
 	s.do <- func() { started <- cmd.Start() }
 	if err := <-started; err != nil {
