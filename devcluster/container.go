@@ -309,13 +309,13 @@ func (a *agentProcess) sweep(ctx context.Context, container string) error {
 }
 
 // destroyLeft destroys all remaining containers, including those of agents that were stopped earlier and
-// those already being destroyed.
+// those already being destroyed. Each has its own timeout: Destroy kills nothing once its context is done.
 func (a *agentProcess) destroyLeft() error {
-	ctx, cancel := context.WithTimeout(context.Background(), destroyTimeout)
-	defer cancel()
 	var errs []error
 	for _, id := range a.checkpointed() {
+		ctx, cancel := context.WithTimeout(context.Background(), destroyTimeout)
 		errs = append(errs, a.sweep(ctx, id))
+		cancel()
 	}
 	return errors.Join(errs...)
 }
