@@ -134,8 +134,10 @@ func TestExec_OnATerminal(t *testing.T) {
 	say("echo size $(stty size) $TERM\r", "size 33 101 xterm")
 	resize(120)
 	say("until stty size | grep 33.120; do sleep 0.1; done\r", "33 120")
-	say("sleep 1000 || echo interrupted\r", "sleep 1000")
-	say("\x03", "^C")
+	// The terminal echoes input before the shell has read it. Only a program's own output shows that it is in the foreground.
+	say("tr a-z A-Z\rforeground\r", "FOREGROUND")
+	say("\x03", "^C") // the shell ends this line when tr has exited
+	say("echo status $?\r", "status 130")
 	say("test -t 0 && echo it is $((1+1))\r", "it is 2")
 	say("exit 9\r", "exit 9")
 	_ = c.Wait() // for its status
