@@ -26,7 +26,7 @@ const credentials = "perigee:secret"
 // TestBad_Journal has broken journals in ZooKeeper. The scheduler must refuse to start, and say what is
 // wrong and where.
 func TestBad_Journal(t *testing.T) {
-	servers := needsZooKeeper(t)
+	servers := sharedZooKeeper(t)
 	for _, bad := range []struct {
 		name   string
 		change func(*stored)           // modifies the journal

@@ -3,15 +3,13 @@ package fault
 import (
 	"testing"
 	"time"
-
-	"github.com/perigee-sched/perigee/e2e/program"
 )
 
 // TestFaults injects one fault after the other into the same schedulers, while users write, a cron fires
 // and consumers follow events. It runs an audit after each fault.
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, needsZooKeeper(t), program.Again("/fault/north"))
+	w := newWorld(t, startEnsemble(t), "/fault/north")
 	for _, fault := range []struct {
 		name string
 		of   func(*world)

@@ -1,11 +1,13 @@
 package fault
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"syscall"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,51 +17,61 @@ import (
 // A leader that stops on request releases its lease, so that its successor need not wait for it to
 // expire.
 func handedOver(w *world) {
-	w.atOnce("SIGTERM", func() time.Duration {
-		leader := w.leader()
-		begun := time.Now()
-		leader.signal(syscall.SIGTERM)
-		took := w.awaitWrite(w.awaitLeader(leader)).Sub(begun)
-		select {
-		case <-leader.Ended:
-		case <-time.After(patience):
-			require.FailNow(w, "the old leader does not exit", "%s", leader.Stderr)
-		}
-		require.Zero(w, leader.Cmd.ProcessState.ExitCode(), leader.Stderr)
-		leader.start()
-		return took
-	})
-	w.atOnce("step-down", func() time.Duration { return w.stepDown(w.leader()) })
+	leader := w.leader()
+	candidacy := w.candidacy(leader)
+	leader.end(syscall.SIGTERM)
+	require.Zero(w, leader.Cmd.ProcessState.ExitCode(), leader.Stderr)
+	w.requireReleased(candidacy)
+	w.awaitWrite(w.awaitLeader(leader))
+	leader.start()
+
+	w.stepDown(w.leader())
 }
 
-// atOnce checks that a handover does not wait for the session timeout. It allows three attempts: a handover
-// that waits is always too slow, while one that does not is fast at least once, even on a busy machine.
-func (w *world) atOnce(what string, handOver func() time.Duration) {
+// stepDown asks the leader to step down through a standby, and waits until the next leader acknowledges a write.
+func (w *world) stepDown(leader *scheduler) {
 	w.Helper()
-	for try := 1; ; try++ {
-		took := handOver()
-		w.Logf("%s to the next leader's first write: %v", what, took)
-		if took < sessionTimeout {
-			return
-		}
-		require.Less(w, try, 3, "each hand-over took longer than a session")
-	}
-}
-
-// stepDown asks the leader to step down through a standby. It returns the time until the next leader
-// acknowledged a write.
-func (w *world) stepDown(leader *scheduler) time.Duration {
-	w.Helper()
+	candidacy := w.candidacy(leader)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	c := exec.CommandContext(ctx, built.perigee, "scheduler", "step-down")
 	c.Env = program.Environment(w.others(leader)[0].url) // the standby forwards the request
-	begun := time.Now()
 	said, err := c.CombinedOutput()
 	require.NoError(w, err, string(said))
-	took := w.awaitWrite(w.awaitLeader(leader)).Sub(begun)
+	w.requireReleased(candidacy)
+	w.awaitWrite(w.awaitLeader(leader))
 	w.awaitStandby(leader)
-	return took
+}
+
+// candidacy returns the path of the ephemeral znode with which a scheduler holds the lease.
+func (w *world) candidacy(leader *scheduler) (path string) {
+	w.Helper()
+	election := w.journal.chroot + "/election"
+	eventually(w.T, leader.name+" has a znode in the election", func() error {
+		names, _, err := w.journal.conn.Children(election)
+		for _, name := range names {
+			path = election + "/" + name
+			if data, _, err := w.journal.conn.Get(path); err == nil && bytes.Contains(data, []byte(leader.url)) {
+				return nil
+			}
+		}
+		return errors.Join(err, fmt.Errorf("none of %v has its address", names))
+	})
+	return path
+}
+
+// requireReleased checks that a candidacy is gone already. One that is left to expire stays for the session timeout.
+func (w *world) requireReleased(candidacy string) {
+	w.Helper()
+	var exists bool
+	eventually(w.T, "ZooKeeper responds", func() error {
+		_, err := w.journal.conn.Sync(candidacy) // the server that we read from may lag
+		if err == nil {
+			exists, _, err = w.journal.conn.Exists(candidacy)
+		}
+		return err
+	})
+	require.False(w, exists, "the lease %s was not released", candidacy)
 }
 
 func rollingRestart(w *world) {

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -30,12 +29,8 @@ var built struct {
 	executor string // URL of perigee-executor that does not depend on schedulers
 }
 
-// ensemble is shared by all tests, because starting three JVMs takes a while.
-var ensemble struct {
-	once    sync.Once
-	err     error
-	servers []*zktest.Server
-}
+// shared is the ZooKeeper server of the tests that leave ZooKeeper running.
+var shared zktest.Shared
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
@@ -60,9 +55,7 @@ func run(m *testing.M) int {
 	}
 	defer stop()
 	code := m.Run()
-	for _, s := range ensemble.servers {
-		s.Close()
-	}
+	shared.Close()
 	if code == 0 {
 		os.RemoveAll(dir)
 	} else {
@@ -104,14 +97,21 @@ func serveExecutor() (stop func(), err error) {
 	}, nil
 }
 
-// needsZooKeeper starts the ensemble, or skips the test if ZooKeeper is not installed.
-func needsZooKeeper(t *testing.T) []*zktest.Server {
+// sharedZooKeeper returns the shared server, or skips the test if ZooKeeper is not installed.
+func sharedZooKeeper(t *testing.T) []*zktest.Server {
 	t.Helper()
-	ensemble.once.Do(func() {
-		ensemble.servers, ensemble.err = zktest.StartEnsemble(filepath.Join(built.dir, "zookeeper"), 3, zktest.Options{})
-	})
-	zktest.Require(t, ensemble.err)
-	return ensemble.servers
+	return []*zktest.Server{shared.Server(t)}
+}
+
+// startEnsemble starts three servers that the test may kill, or skips it if ZooKeeper is not installed.
+func startEnsemble(t *testing.T) []*zktest.Server {
+	t.Helper()
+	servers, err := zktest.StartEnsemble(filepath.Join(built.dir, program.Again("ensemble")), 3, zktest.Options{})
+	zktest.Require(t, err)
+	for _, s := range servers {
+		t.Cleanup(s.Close)
+	}
+	return servers
 }
 
 // slow is the minimum duration of waits that are logged.

@@ -22,7 +22,7 @@ import (
 // unconfirmed until the agent returns, and the task is neither replaced nor taken out of routing.
 func TestUnconfirmed(t *testing.T) {
 	t.Parallel()
-	w := &world{T: t, whole: t, zookeeper: needsZooKeeper(t), mesos: startCluster(t)}
+	w := &world{T: t, whole: t, zookeeper: sharedZooKeeper(t), mesos: startCluster(t)}
 	chroot := program.Again("/fault/unconfirmed")
 	for i := range 2 {
 		s := newScheduler(t, schedulerOptions{name: fmt.Sprintf("%s-scheduler-%d", t.Name(), i+1), cluster: "unconfirmed",

@@ -3,7 +3,6 @@ package fault
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,9 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/scheduler/record"
-	"github.com/perigee-sched/perigee/scheduler/zookeeper/zktest"
 )
 
 // TestUpgrade upgrades three schedulers to the next version, one by one, and downgrades them again,
@@ -23,13 +20,11 @@ import (
 // affected.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	server, err := zktest.Start(filepath.Join(built.dir, program.Again("zookeeper-upgrade")), zktest.Options{})
-	zktest.Require(t, err)
-	t.Cleanup(server.Close)
+	servers := sharedZooKeeper(t)
 	begun := time.Now()
 	next := nextVersion(t)
 	t.Logf("%v to build the next version", time.Since(begun).Round(time.Millisecond))
-	w := newWorld(t, []*zktest.Server{server}, "/fault/upgrade")
+	w := newWorld(t, servers, shared.Chroot(t))
 	before, pids := w.living(web)
 
 	a, b, c := w.schedulers[0], w.schedulers[1], w.schedulers[2]

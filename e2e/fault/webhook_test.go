@@ -100,7 +100,7 @@ func (s *subscriber) all() []taken {
 // may be repeated.
 func TestWebhooks(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, needsZooKeeper(t), "/fault/webhooks")
+	w := newWorld(t, sharedZooKeeper(t), shared.Chroot(t))
 	steady, shaky, dead := newSubscriber(t), newSubscriber(t), newSubscriber(t)
 	dead.answers(http.StatusInternalServerError)
 	ids := map[*subscriber]string{}
