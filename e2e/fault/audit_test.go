@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,7 @@ func (w *world) audit() {
 	for _, s := range w.schedulers {
 		require.NoError(w, s.alive())
 	}
+	w.awaitBacklog()
 	eventually(w.T, "every run that a user started succeeds", w.auditRuns)
 	eventually(w.T, "the last scale that was answered is in effect", w.auditScale)
 	eventually(w.T, "Mesos runs what Perigee says", w.auditMesos)
@@ -33,6 +35,26 @@ func (w *world) audit() {
 	eventually(w.T, "Mesos was told what the journal held", w.auditCalls)
 	eventually(w.T, "the journal holds what was answered and told", w.auditJournal)
 	w.write()
+}
+
+// awaitBacklog waits until no run of the users is active. They start runs at a fixed rate, so a slow Mesos leaves a backlog of
+// any length: the timeout applies to each bit of progress.
+func (w *world) awaitBacklog() {
+	w.Helper()
+	for backlog := math.MaxInt; backlog > 0; {
+		eventually(w.T, "the backlog of runs shrinks", func() error {
+			runs, err := w.runs(sums)
+			if err != nil {
+				return err
+			}
+			active := slices.DeleteFunc(runs, func(r api.Run) bool { return r.State != "active" })
+			if len(active) >= backlog {
+				return fmt.Errorf("%d runs are still active, such as %s", len(active), active[0].ID)
+			}
+			backlog = len(active)
+			return nil
+		})
+	}
 }
 
 // auditRuns checks that each acknowledged write took effect exactly once.
