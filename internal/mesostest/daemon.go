@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -83,7 +84,16 @@ func (d *daemon) kill() error {
 	if err := d.process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("kill %s: %w", d.name, err)
 	}
-	return poll(d.name+" to die", func() bool { return !d.isRunning() })
+	// A container that an agent has just cloned holds the listening socket until it execs or exits, and a restart could not bind.
+	return poll(d.name+" to die and free its address", func() bool { return !d.isRunning() && refusesConnections(d.address) })
+}
+
+func refusesConnections(address string) bool {
+	conn, err := net.DialTimeout("tcp", address, time.Second)
+	if err == nil {
+		conn.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // output returns what the latest process has logged.
