@@ -1,10 +1,13 @@
 package engine
 
 import (
+	"context"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/journal/memory"
 	leases "github.com/perigee-sched/perigee/scheduler/lease/memory"
 )
@@ -33,3 +36,26 @@ func TestFollow_OfAStandbyBeforeItsJournalIsLoaded(t *testing.T) {
 	_, err = e.Follow("")
 	require.NoError(t, err)
 }
+
+// A consumer that starts when its scheduler leads takes its position from Newest. The view is published before its
+// events, so the reader spins to get in between.
+func TestNewest_IncludesTheEventsOfTheView(t *testing.T) {
+	for range 200 {
+		e := New(Options{Journal: new(memory.Storage).Open(), Caller: noCalls{},
+			Elected: core.Elected{Scheduler: "test", Address: "127.0.0.1:1", Incarnation: "abcd"}})
+		ctx, stop := context.WithCancel(t.Context())
+		stopped := make(chan error)
+		go func() { stopped <- e.Run(ctx) }()
+		for !e.View().Leads {
+			runtime.Gosched()
+		}
+		newest := e.Newest()
+		stop()
+		require.NoError(t, <-stopped)
+		require.Equal(t, "abcd-1-0", newest.String())
+	}
+}
+
+type noCalls struct{}
+
+func (noCalls) Perform([]core.Call) {}

@@ -87,6 +87,9 @@ type Engine struct {
 	viewMu  sync.Mutex    // serializes changes of the view
 	changed chan struct{} // closed and replaced when the view changes
 
+	// publishing is held while the leader publishes a view and then its events.
+	publishing sync.Mutex
+
 	replica *replica // owned by Run
 	current atomic.Pointer[leadership]
 }

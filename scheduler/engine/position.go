@@ -42,5 +42,9 @@ func (e *Engine) After(id EventID, max int) ([]Published, error) {
 }
 
 // Newest returns the id of the newest durable event. Without any event, it returns the position from
-// which events are kept.
-func (e *Engine) Newest() EventID { return e.events.last() }
+// which events are kept. On the leader, it is never behind a view that the caller has seen.
+func (e *Engine) Newest() EventID {
+	e.publishing.Lock()
+	defer e.publishing.Unlock()
+	return e.events.last()
+}

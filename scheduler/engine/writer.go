@@ -385,6 +385,7 @@ func (w *writer) awaitTerm(ctx context.Context) error {
 func (w *writer) show(group []*record.Entry, batch []effects) {
 	e := w.e
 	var incarnation string
+	e.publishing.Lock()
 	e.changeView(func(v *View) {
 		for _, out := range batch {
 			for _, wr := range out.ready.Writes {
@@ -399,6 +400,7 @@ func (w *writer) show(group []*record.Entry, batch []effects) {
 	events := identify(incarnation, group, batch)
 	e.Stats.published(events)
 	e.events.publish(events, w.l.position.Index-1)
+	e.publishing.Unlock()
 	if e.opts.History != nil {
 		e.recordDurable(Durable{Incarnation: incarnation, Index: w.l.position.Index - 1, Finished: finishedOf(group, batch), Events: events})
 	}

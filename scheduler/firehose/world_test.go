@@ -60,8 +60,9 @@ func inBubble(t *testing.T, test func(*world)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{TB: t, settle: synctest.Wait, storage: new(memory.Storage), keep: 10_000}
+		w.end = func() {}
+		defer func() { w.end() }() // also after a failure, or the bubble's deadlock ends all other tests
 		test(w)
-		w.end()
 	})
 }
 
