@@ -157,6 +157,9 @@ func (s *Server) Restart() error {
 		// During an election, servers repeat their votes at least this often. By default the interval
 		// doubles up to a minute, so a lost vote can delay an election by as long.
 		"-Dzookeeper.fastleader.maxNotificationInterval=500",
+		// A follower that catches up by a DIFF can acknowledge a proposal before NEWLEADER, and the leader then starts
+		// over, any number of times (ZOOKEEPER-4685, present in Debian's 3.8.0). A snapshot has no such race.
+		"-Dzookeeper.forceSnapshotSync=true",
 		"-Dreadonlymode.enabled="+strconv.FormatBool(s.ro),
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel="+cmp.Or(s.log, "warn"), "-Dorg.slf4j.simpleLogger.showDateTime=true",
 		"-cp", jar+":"+logJar,
