@@ -159,7 +159,10 @@ func TestGate_WhatIsNoAnswerIsToldAsWait(t *testing.T) {
 }
 
 // pipe is an in-process network, so that tests can use fake time.
-type pipe struct{ connections chan net.Conn }
+type pipe struct {
+	connections chan net.Conn
+	closed      chan struct{}
+}
 
 func (p pipe) transport() *http.Transport {
 	return &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -167,6 +170,8 @@ func (p pipe) transport() *http.Transport {
 		select {
 		case p.connections <- theirs:
 			return ours, nil
+		case <-p.closed: // a dial can outlive its request
+			return nil, net.ErrClosed
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -174,20 +179,21 @@ func (p pipe) transport() *http.Transport {
 }
 
 func (p pipe) Accept() (net.Conn, error) {
-	c, ok := <-p.connections
-	if !ok {
+	select {
+	case c := <-p.connections:
+		return c, nil
+	case <-p.closed:
 		return nil, net.ErrClosed
 	}
-	return c, nil
 }
 
-func (p pipe) Close() error   { close(p.connections); return nil }
+func (p pipe) Close() error   { close(p.closed); return nil }
 func (p pipe) Addr() net.Addr { return &net.TCPAddr{} }
 
 // inBubble starts an asker in fake time. handle serves all its gates.
 func inBubble(t *testing.T, handle http.HandlerFunc, do func(*asker)) {
 	synctest.Test(t, func(t *testing.T) {
-		p := pipe{make(chan net.Conn)}
+		p := pipe{make(chan net.Conn), make(chan struct{})}
 		gates := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body) // a server notices that its client went away only after reading the body
 			r.Body = io.NopCloser(bytes.NewReader(body))
