@@ -193,9 +193,9 @@ func TestMeter_AsksEachAgentOnce(t *testing.T) {
 		c.tasks[fmt.Sprint("host-", i)] = []string{fmt.Sprint("task-", i)}
 	}
 	during(t, c, func(m *usage.Meter) {
-		time.Sleep(10*time.Minute - time.Second)
+		time.Sleep(10*time.Minute - time.Second/4) // after the last query of the 20th round
 		c.set(func() {
-			require.InDelta(t, 60*20, len(c.asked), 2)
+			require.Len(t, c.asked, 60*20)
 			for i := 1; i < len(c.asked); i++ {
 				require.Equal(t, time.Second/2, c.asked[i].Sub(c.asked[i-1]))
 			}
