@@ -225,6 +225,8 @@ func TestPostgreSQLKilledAgainAndAgain(t *testing.T) {
 		pg.Kill()
 		require.NoError(t, pg.Restart())
 	}
+	last++
+	s.Record(pair(last)) // the others may have been written before the last kill; this one waits for the restart
 	s.through(last)
 	s.onceEach(2, last)
 }
