@@ -244,7 +244,7 @@ func TestDeploy_ThatFailsRollsBackAndTellsItsFailures(t *testing.T) {
 	require.True(t, d.Rollout.Paused)
 	require.Contains(t, d.Rollout.Failed, "instance 0 failed 2 times (1 tolerated): exited with status 3")
 	require.Equal(t, "it failed: "+d.Rollout.Failed, d.Rollout.Pause)
-	require.Equal(t, 2, d.Rollout.Progress[0].Failures)
+	require.GreaterOrEqual(t, d.Rollout.Progress[0].Failures, 2, "the instance keeps failing while the deploy is paused")
 	require.Contains(t, d.Rollout.Progress[0].Message, "exited with status 3")
 	again, err := w.AwaitDeploy(ctx, shop, 3, 10*time.Millisecond)
 	require.NoError(t, err)

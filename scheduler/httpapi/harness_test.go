@@ -250,7 +250,10 @@ func (m *mesos) write(task, name, content string) {
 	m.t.Helper()
 	path := filepath.Join(m.sandbox(task), name)
 	require.NoError(m.t, os.MkdirAll(filepath.Dir(path), 0o755))
-	require.NoError(m.t, os.WriteFile(path, []byte(content), 0o644))
+	// Atomically: a follower that sees the file truncated reads it again from the start.
+	staged := filepath.Join(m.t.TempDir(), "staged")
+	require.NoError(m.t, os.WriteFile(staged, []byte(content), 0o644))
+	require.NoError(m.t, os.Rename(staged, path))
 }
 
 // Perform implements engine.Caller.
