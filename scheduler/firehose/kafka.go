@@ -29,8 +29,9 @@ type Kafka struct {
 	// Mechanism is plain, scram-sha-256 or scram-sha-512. It is ignored without a User.
 	Mechanism, User, Password string
 
-	client *kgo.Client // nil while closed
-	wrong  connecting
+	client  *kgo.Client // nil while closed
+	wrong   connecting
+	barrier barrier
 }
 
 // connecting remembers why the last connection failed. The client itself tries again and only says that
@@ -124,7 +125,7 @@ func (k *Kafka) open(ctx context.Context) error {
 		// The client is idempotent, but does not insist on it: after a timeout, events are sent again.
 		kgo.AllowIdempotentProduceCancellation(),
 		// The Runner tries again later, and says so.
-		kgo.RequestRetries(3), kgo.WithHooks(&k.wrong),
+		kgo.RequestRetries(3), kgo.WithHooks(&k.wrong, &k.barrier),
 	}
 	if k.TLS != nil {
 		options = append(options, kgo.DialTLSConfig(k.TLS))
@@ -184,9 +185,9 @@ func (k *Kafka) explained(err error) error {
 	return fmt.Errorf("topic %s: %w", k.Topic, err)
 }
 
-// request sends events, and waits until all replicas have them. The events for one partition are one batch,
-// which Kafka takes or refuses as a whole. If it is too large for the topic, request halves it, until the
-// events at fault are alone. So no event overtakes another of its job.
+// request sends events, and waits until all replicas have them. If a batch is too large for the topic, it fails
+// together with all later events of its partition (see barrier). request then halves these, until the events at
+// fault are alone. So no event overtakes another of its job.
 func (k *Kafka) request(ctx context.Context, events []Event) ([]Refused, error) {
 	tooLarge, why, err := k.try(ctx, events)
 	switch {
@@ -212,9 +213,12 @@ func (k *Kafka) try(ctx context.Context, events []Event) (tooLarge []Event, why,
 	defer cancel()
 	var mu sync.Mutex
 	results := make([]error, len(events)) // of Kafka, by event
+	records := make([]kgo.Record, len(events))
+	k.barrier.holdUntil(ctx, &records[len(records)-1])
 	for i, e := range events {
-		r := &kgo.Record{Topic: k.Topic, Key: []byte(e.Subject), Value: e.JSON, Headers: headers}
-		k.client.Produce(ctx, r, func(_ *kgo.Record, err error) {
+		records[i] = kgo.Record{Topic: k.Topic, Key: []byte(e.Subject), Value: e.JSON, Headers: headers}
+		k.client.Produce(ctx, &records[i], func(r *kgo.Record, err error) {
+			k.barrier.reached(r)
 			mu.Lock()
 			defer mu.Unlock()
 			results[i] = err

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -100,11 +101,7 @@ func TestKafka_RefusesWhatIsTooLarge(t *testing.T) {
 	c, k := beginKafka(t, kfake.BrokerConfigs(map[string]string{"message.max.bytes": "2000"}))
 	all, ids := ofJobs(500)
 	for _, i := range []int{100, 333} {
-		noise := make([]byte, 0, 5000) // does not compress well
-		for n := range 700 {
-			noise = fmt.Appendf(noise, "%x", n*n*7919)
-		}
-		all[i].JSON = fmt.Appendf(nil, `{"id":%q,"data":%q}`, all[i].ID, noise)
+		inflate(&all[i])
 		own := ids[all[i].Subject]
 		ids[all[i].Subject] = append(own[:i/7:i/7], own[i/7+1:]...)
 	}
@@ -115,6 +112,43 @@ func TestKafka_RefusesWhatIsTooLarge(t *testing.T) {
 		require.Contains(t, []string{all[100].ID, all[333].ID}, r.ID)
 		require.ErrorContains(t, r.Why, "MESSAGE_TOO_LARGE")
 	}
+	require.Equal(t, ids, inKafka(t, c, ids))
+}
+
+// inflate makes an event larger than 2,000 bytes, also when it is compressed.
+func inflate(e *firehose.Event) {
+	var noise []byte
+	for n := range 700 {
+		noise = fmt.Appendf(noise, "%x", n*n*7919)
+	}
+	e.JSON = fmt.Appendf(nil, `{"id":%q,"data":%q}`, e.ID, noise)
+}
+
+// The client may send the first events of a request while the others are still being buffered. If Kafka rejects that
+// batch, the later events must not overtake it.
+func TestKafka_KeepsTheOrderWhenAnEarlyBatchIsRejected(t *testing.T) {
+	t.Parallel()
+	c, k := beginKafka(t, kfake.BrokerConfigs(map[string]string{"message.max.bytes": "2000"}))
+	all := events(0, 5000)
+	ids := map[string][]string{}
+	for i := range all {
+		all[i].Subject = job
+		if i%500 == 2 {
+			inflate(&all[i])
+		} else {
+			ids[job] = append(ids[job], all[i].ID)
+		}
+	}
+	_, err := k.Send(t.Context(), all[:1])
+	require.NoError(t, err)
+	flushing, stop := context.WithCancel(t.Context())
+	var flusher sync.WaitGroup
+	flusher.Go(func() { k.KeepFlushing(flushing) })
+	refused, err := k.Send(t.Context(), all[1:])
+	stop()
+	flusher.Wait()
+	require.NoError(t, err)
+	require.Len(t, refused, 10)
 	require.Equal(t, ids, inKafka(t, c, ids))
 }
 
