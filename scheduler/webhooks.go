@@ -43,6 +43,7 @@ func (p *process) openWebhooks(registry *prometheus.Registry) error {
 		OnAttempt:   func(outcome string, took time.Duration) { attempts.WithLabelValues(outcome).Observe(took.Seconds()) },
 		OnDelivered: func(after time.Duration) { delivered.Observe(after.Seconds()) },
 		Log:         p.Log.With("part", "webhooks"),
+		Now:         p.Now,
 	})
 	for _, m := range append(webhookGauges(&p.webhooks.Stats), attempts, delivered, &webhookCollector{p.engine}) {
 		if err := registry.Register(m); err != nil {
