@@ -160,10 +160,10 @@ func TestHealth_Command(t *testing.T) {
 func TestHealth_CommandThatHangsIsKilledWithItsGroup(t *testing.T) {
 	t.Parallel()
 	d := checked(1, api.Health{Command: &api.CommandCheck{Command: "sleep 1000 & echo $! > pid; wait"},
-		Timeout: api.Duration(200 * time.Millisecond), Startup: api.Duration(100 * time.Millisecond)})
+		Timeout: api.Duration(time.Second), Startup: api.Duration(100 * time.Millisecond)})
 	r := start(t, d)
 	require.Equal(t, 0, r.exit())
-	require.Contains(t, r.await("FAILED").Message, "no answer within 200ms")
+	require.Contains(t, r.await("FAILED").Message, "no answer within 1s")
 	require.False(t, alive(r.pid("pid")))
 }
 

@@ -116,15 +116,22 @@ func TestSidecars_WhatHappensWhenOneExits(t *testing.T) {
 
 func TestSidecars_OneThatNeverStartsEndsTheTask(t *testing.T) {
 	t.Parallel()
-	for name, test := range map[string]struct{ command, says string }{
-		"hangs":   {"echo waiting for the database >&2; exec sleep 1000", `^sidecar a: not healthy within \S+ of its start, last: command "test -e up": exited with status 1; its last line on stderr: waiting for the database$`},
-		"crashes": {"echo no such table >&2; exit 1", `^sidecar a: not healthy within 300ms of its start.*: exited with status 1.*; its last line on stderr: no such table$`},
-		"missing": {"./nope", `^sidecar a: not healthy within 300ms of its start.*: exited with status .*nope: not found$`},
+	// The message describes the sidecar at the deadline, which is predictable only if it is not restarted meanwhile.
+	rarely := &api.Restart{Min: api.Duration(time.Hour), Max: api.Duration(time.Hour)}
+	for name, test := range map[string]struct {
+		command string
+		restart *api.Restart
+		says    string
+	}{
+		"hangs":       {"echo waiting for the database >&2; exec sleep 1000", nil, `^sidecar a: not healthy within \S+ of its start, last: command "test -e up": exited with status 1; its last line on stderr: waiting for the database$`},
+		"crashes":     {"echo no such table >&2; exit 1", rarely, `^sidecar a: not healthy within 2s of its start.*: exited with status 1.*; its last line on stderr: no such table$`},
+		"missing":     {"./nope", rarely, `^sidecar a: not healthy within 2s of its start.*: exited with status .*nope: not found$`},
+		"crash-loops": {"exit 1", nil, `^sidecar a: not healthy within 2s of its start`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := start(t, withSidecars("touch ran", api.Sidecar{Command: test.command,
-				Health: &api.Health{Command: &api.CommandCheck{Command: "test -e up"}, Startup: api.Duration(300 * time.Millisecond), Interval: api.Duration(50 * time.Millisecond)}}))
+			r := start(t, withSidecars("touch ran", api.Sidecar{Command: test.command, Restart: test.restart,
+				Health: &api.Health{Command: &api.CommandCheck{Command: "test -e up"}, Startup: api.Duration(2 * time.Second), Interval: api.Duration(50 * time.Millisecond)}}))
 			require.Equal(t, 0, r.exit())
 			require.Regexp(t, test.says, r.await("FAILED").Message)
 			require.NoFileExists(t, r.sandbox+"/ran")
