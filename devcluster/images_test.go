@@ -59,14 +59,16 @@ func TestImage_CopyEndsWithItsContainer(t *testing.T) {
 	require.InDelta(t, 0, h.exit("sidecar"), 0, "it does not see what the executor changed")
 
 	copies := filepath.Join(opts.Dir, "agents/agent1/meta/containers/*")
-	found, err := filepath.Glob(copies)
-	require.NoError(t, err)
-	require.Len(t, found, 1)
+	awaitCopies := func(n int) { // a copy is removed after its container's exit is reported
+		t.Helper()
+		require.Eventually(t, func() bool {
+			found, err := filepath.Glob(copies)
+			return err == nil && len(found) == n
+		}, 30*time.Second, 5*time.Millisecond, "%d copies", n)
+	}
+	awaitCopies(1)
 	h.shutdown()
-	require.Eventually(t, func() bool {
-		found, err = filepath.Glob(copies)
-		return err == nil && len(found) == 0
-	}, 30*time.Second, 5*time.Millisecond)
+	awaitCopies(0)
 }
 
 // A killed cluster leaves no mounts, and its containers go on until the next one ends them.
