@@ -141,6 +141,9 @@ var groupEvents = kindTable{
 		{name: "started", means: "The group began."},
 		{name: "rolling_back", means: "A member failed, or a user cancelled the group. The members roll back.", always: "reason",
 			example: exampleEnd("rolling_back", "deploy 4 of web/prod/hello was rolled back: no instance became ready within 10m")},
+		{name: "quarantined", means: "Work on the group made the leader fail, so it stops until an operator releases it.",
+			always: "reason", example: exampleReason("the scheduler failed while advancing it")},
+		{name: "released", means: "The group's quarantine has ended."},
 		{name: "succeeded", means: "The deploys of all members succeeded.", example: exampleState("succeeded")},
 		{name: "rolled_back", means: "All members are back on their earlier deploys.", always: "reason",
 			example: exampleEnd("rolled_back", "deploy 4 of web/prod/hello was rolled back: no instance became ready within 10m")},
@@ -178,6 +181,10 @@ var jobEvents = kindTable{
 			d.Deploy, d.Actor, d.Reason = 4, "", "instance 1 failed 5 times in a row: exited with status 2 after 907ms"
 		}},
 		{name: "recovered", means: "The service no longer fails: all instances serve, and have for a while.", always: "deploy", example: func(d *EventData) { d.Deploy, d.Actor = 4, "" }},
+		{name: "quarantined", means: "Work on the job made the leader fail, so the job is set aside: its tasks keep " +
+			"running, and nothing is started or stopped until an operator releases it.", always: "reason actor",
+			example: func(d *EventData) { d.Actor, d.Reason = "perigee", "the scheduler failed while handling a timer" }},
+		{name: "released", means: "The job's quarantine has ended."},
 		{name: "removing", means: "The job's tasks stop. The job is removed after that."},
 		{name: "removed", means: "The job is gone. A new job may take its name."},
 	},
@@ -282,6 +289,10 @@ var repositoryEvents = kindTable{
 	example:   EventData{Object: "shop-jobs", Message: "Use less memory (5d41402a)"},
 	types: []typeRow{
 		{name: "failed", means: "The newest commit cannot be deployed; `reason` says why, with file and line. The jobs stay as they are. Published once for each commit, and without `message` if the server gives no commit.", always: "reason", example: exampleReason("jobs/api.yaml:4:32: resources.memory: \"lots\" is not an amount of bytes: write it as 64MiB, 2GiB or 500MB")},
+		{name: "quarantined", means: "A commit made the leader fail, so the repository is not followed until an operator " +
+			"releases it.", always: "reason",
+			example: func(d *EventData) { d.Message, d.Reason = "", "the leader ended while it checked commit 5d41402a" }},
+		{name: "released", means: "The repository's quarantine has ended.", example: func(d *EventData) { d.Message = "" }},
 		{name: "recovered", means: "The newest commit is deployed, after a failure."},
 	},
 }

@@ -54,7 +54,7 @@ func announcementMetrics(a *serverset.Announcer) []prometheus.Collector {
 type announcing struct{ engine *engine.Engine }
 
 func (a announcing) Leading(ctx context.Context) (context.Context, context.CancelFunc, uint64, error) {
-	life, end, v, err := a.engine.Leading(ctx)
+	life, end, v, err := a.engine.Deciding(ctx)
 	if err != nil {
 		return nil, nil, 0, err
 	}

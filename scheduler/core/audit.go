@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -13,17 +14,18 @@ import (
 // same entry. Requests that fail or change nothing are not logged, nor are those of the
 // scheduler itself.
 func (rq *requests) executeAudited(r *Request) (Result, *Error) {
-	if r.By.Operation == "" {
-		return rq.execute(r)
-	}
 	about := rq.subjectOf(r.Op)
+	rq.trace.set(Work{Owner: rq.ownerOf(r.Op, about), Activity: Executing, Request: r.ID})
+	if r.By.Operation == "" {
+		return rq.execute(r, about.job)
+	}
 	runs, starts := r.Op.(StartRuns)
 	var before []auditField
 	if !starts { // there may be thousands a second, and they change nothing else
 		before = rq.fieldsOf(about)
 	}
 	team := rq.teamOf(about)
-	result, err := rq.execute(r)
+	result, err := rq.execute(r, about.job)
 	if err != nil || !result.Changed {
 		return result, err
 	}
@@ -134,6 +136,12 @@ func (rq *requests) subjectOf(op Op) (s subject) {
 		s.cluster = worksText(op.What)
 	case ResumeWork:
 		s.cluster = worksText(op.What)
+	case ReleaseQuarantine:
+		if op.Kind == api.QuarantineJob {
+			s.job = op.Name
+		} else {
+			s.cluster = string(op.Kind) + " " + op.Name
+		}
 	case StepDown:
 		s.cluster = rq.leader.GetScheduler()
 	}

@@ -116,9 +116,14 @@ func TestAudit_TellsEveryOperation(t *testing.T) {
 	e, _ = a.audited(ResumeWork{What: []api.Work{api.WorkDeploys}})
 	require.Equal(t, "deploys", e.Object)
 
+	a.step(Request{ID: 1, Op: Quarantine{Owner: Owner{api.QuarantineRepository, "shop"}, Reason: "a test"}})
+	e, change = a.audited(ReleaseQuarantine{Owner{api.QuarantineRepository, "shop"}})
+	require.Equal(t, "repository shop", e.Object)
+	require.Equal(t, ` {"quarantined":false}`, change)
+
 	for _, op := range operations(t) {
 		switch op {
-		case "SaveDeliveries", "SaveRepository", "UseTokens", "ReadSecrets": // the scheduler's own
+		case "SaveDeliveries", "SaveRepository", "Quarantine", "UseTokens", "ReadSecrets": // the scheduler's own
 			require.False(t, a.seen[op], op)
 		case "Rebalance": // see TestRebalance_ByHand
 		case "PermitExec": // see TestPermitExec

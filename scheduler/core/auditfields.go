@@ -158,6 +158,8 @@ func (rq *requests) addRequested(is map[string]any, op Op, result Result) map[st
 		add("cancelled_runs", len(result.Runs))
 		add("group", truncated(op.Group))
 		asked(op.Reason, 0)
+	case ReleaseQuarantine:
+		add("quarantined", false)
 	case Redeliver:
 		add("to_redeliver", result.Count)
 	case Backfill:

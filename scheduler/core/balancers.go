@@ -162,6 +162,7 @@ func (b *balancers) look() bool {
 	for _, j := range jobs {
 		j.rerouted = false
 		if !j.gone {
+			b.trace.job(j, Reconciling)
 			b.balance(j)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 // does nothing before Elected.
 func (c *Core) Step(now int64, inputs []Input) Ready {
 	c.begin(now)
+	c.trace.current = Work{}
+	c.trace.cluster(Applying)
 	c.placer.Begin(c.now)
 	for _, e := range inputs {
 		c.apply(e)
@@ -20,12 +22,14 @@ func (c *Core) Step(now int64, inputs []Input) Ready {
 	}
 	c.fire()
 	c.reconcileDirty()
+	c.trace.cluster(Placing)
 	c.offers.place()
 	c.preemption.look()
 	c.reconcileDirty()
 	for c.balancers.look() {
 		c.reconcileDirty()
 	}
+	c.trace.cluster(Applying)
 	c.offers.adjustOffers()
 	c.finish()
 	return c.ready
@@ -35,6 +39,7 @@ func (c *Core) apply(e Input) {
 	if _, ok := e.(Elected); !ok && c.elected == nil {
 		return
 	}
+	c.traceInput(e)
 	switch e := e.(type) {
 	case Elected:
 		c.beginLeading(e)
@@ -54,7 +59,11 @@ func (c *Core) apply(e Input) {
 	case Rescinded:
 		c.placer.Rescinded(e.Offer)
 	case Update:
-		c.master.update(&e)
+		if t := c.quarantined.tasks[e.Task]; t != nil {
+			c.quarantines.deferUpdate(t, &e)
+		} else {
+			c.master.update(&e)
+		}
 	case Accepted:
 		c.master.accepted(e)
 	case ListingAgents:
@@ -99,12 +108,35 @@ func (c *Core) apply(e Input) {
 	}
 }
 
+// traceInput begins the work on an input.
+func (c *Core) traceInput(e Input) {
+	switch e := e.(type) {
+	case Update:
+		c.trace.task(c.taskByID[e.Task], Updating)
+	case ExecutorExited:
+		c.trace.task(c.taskByID[e.Executor], Applying)
+	case GateAnswered:
+		c.trace.job(c.jobByKey[e.Job], Applying)
+	case UpstreamsChanged:
+		c.trace.job(c.jobByKey[e.Job], Applying)
+	case Request:
+		c.trace.set(Work{Activity: Executing, Request: e.ID})
+	default:
+		c.trace.cluster(Applying)
+	}
+}
+
 // fire handles all timers that are due.
 func (c *Core) fire() {
 	for {
 		t, ok := c.timers.pop(c.now)
 		if !ok {
 			break
+		}
+		if t.task != nil {
+			c.trace.task(t.task, Firing)
+		} else {
+			c.trace.job(t.job, Firing)
 		}
 		switch t.kind {
 		case timerBackoff:
@@ -148,6 +180,7 @@ func (c *Core) fire() {
 		if !ok {
 			return
 		}
+		c.trace.job(t.job, Firing)
 		c.runs.instantDue(t.job, t.at)
 	}
 }
@@ -155,6 +188,9 @@ func (c *Core) fire() {
 // finish prunes old records and completes the Ready.
 func (c *Core) finish() {
 	c.retention.prune()
+	for _, e := range c.ready.Events {
+		boundEvent(e)
+	}
 	c.close()
 	c.ready.Wake, c.ready.Instant = c.wake(), c.instants.next()
 }
@@ -169,9 +205,12 @@ func (c *Core) beginLeading(e Elected) {
 	if cluster := c.editCluster(); len(cluster.Secret) == 0 {
 		cluster.Secret = e.Secret
 	}
-	c.writeLeader(&record.Leader{Scheduler: e.Scheduler, Address: e.Address, Version: e.Version, ElectedAt: c.now})
-	c.emit(&record.Event{Type: "scheduler.elected", Object: e.Scheduler, Message: e.Address})
+	if !e.Reloaded {
+		c.writeLeader(&record.Leader{Scheduler: e.Scheduler, Address: e.Address, Version: e.Version, ElectedAt: c.now})
+		c.emit(&record.Event{Type: "scheduler.elected", Object: e.Scheduler, Message: e.Address})
+	}
 	c.resume()
+	c.quarantines.applyDeferred()
 }
 
 // reconcileDirty reconciles every job that was touched, and then the deploy groups and workflows, until
@@ -185,6 +224,7 @@ func (c *Core) reconcileDirty() {
 			if j.gone || c.isLooping(j) {
 				continue
 			}
+			c.trace.job(j, Reconciling)
 			switch j.kind() {
 			case api.KindService:
 				c.rollouts.reconcileService(j)

@@ -14,7 +14,8 @@
 //     there are new inputs.
 //
 // If a write fails, discard the Core, whose memory is now ahead of the journal, and load
-// a new one.
+// a new one. Do the same after Ready.Reload, and if a call panics. In that case, first
+// quarantine the owner of the work that the Tracer was told last.
 //
 // Readers may keep the records in a Ready: core never modifies a record after returning
 // it, but replaces it with a copy.

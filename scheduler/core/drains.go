@@ -78,14 +78,16 @@ func (h *holds) drain(m *held) {
 		return
 	}
 	m.left = slices.DeleteFunc(m.left, func(t *task) bool { return !t.live() })
-	if len(m.left) == 0 {
+	if len(m.left) == 0 && !h.quarantined.runsOn(rec.Host) {
 		rec = h.edit(m)
 		rec.DrainedAt = h.now
 		h.emit(&record.Event{Type: "agent.drained", Agent: rec.Agent, Host: rec.Host, Actor: rec.By, Message: rec.Reason})
 		return
 	}
 	late := rec.Deadline != 0 && rec.Deadline <= h.now
+	defer h.trace.set(h.trace.current)
 	for _, t := range m.left {
+		h.trace.task(t, Reconciling)
 		switch {
 		case t.stopping():
 		case late:

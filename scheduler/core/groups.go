@@ -151,6 +151,7 @@ func (gs *groups) advanceGroups() bool {
 	moved := gs.deployGroups.dirty
 	gs.deployGroups.dirty = nil
 	for _, g := range moved {
+		gs.trace.group(g.rec.Id)
 		switch g.rec.State {
 		case deployInProgress:
 			gs.advanceGroup(g)

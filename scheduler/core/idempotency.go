@@ -3,6 +3,7 @@ package core
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -24,7 +25,56 @@ func (rq *requests) keepReply(r *Request, result Result) {
 	}
 	key, reply := r.key(), &record.IdempotentReply{Digest: r.Digest, At: rq.now, Body: body}
 	rq.remember(key, reply)
-	rq.put(record.IdempotencyKey(key), reply)
+	for n := range chunksOf(reply) {
+		chunk := &record.IdempotentReply{Digest: reply.Digest, At: reply.At,
+			Body: body[n*replyChunk : min((n+1)*replyChunk, len(body))]}
+		rq.put(chunkKey(key, n), chunk)
+	}
+}
+
+// replyChunk is how many bytes of a reply one record holds. A longer reply, such as the IDs of 100,000 cancelled
+// runs, continues in more records.
+const replyChunk = 480 << 10
+
+func chunksOf(reply *record.IdempotentReply) int { return 1 + max(len(reply.Body)-1, 0)/replyChunk }
+
+func chunkKey(key string, n int) string {
+	if n == 0 {
+		return record.IdempotencyKey(key)
+	}
+	return record.ReplyChunkKey(key, n)
+}
+
+// joinChunks completes the loaded replies, and deletes chunks whose reply an older scheduler has dropped.
+func (l *loader) joinChunks() {
+	if len(l.chunks) == 0 {
+		return
+	}
+	replies := l.core.requests.idempotency.replies
+	for key, reply := range replies {
+		for n := 1; len(reply.Body) == n*replyChunk; n++ {
+			next := l.chunks[chunkKey(key, n)]
+			if next == nil || next.At != reply.At {
+				break
+			}
+			delete(l.chunks, chunkKey(key, n))
+			reply = &record.IdempotentReply{Digest: reply.Digest, At: reply.At, Body: slices.Concat(reply.Body, next.Body)}
+			replies[key] = reply
+		}
+	}
+	for _, key := range sortedKeys(l.chunks) {
+		l.core.delete(key)
+	}
+}
+
+// maxWarnings limits the warnings of a reply. Nobody reads more, and each workflow task that uses a job may add one.
+const maxWarnings = 100
+
+func boundWarnings(all []string) []string {
+	if len(all) <= maxWarnings {
+		return all
+	}
+	return append(all[:maxWarnings:maxWarnings], fmt.Sprintf("and %d more warnings", len(all)-maxWarnings))
 }
 
 func (rq *requests) remember(key string, reply *record.IdempotentReply) {
@@ -47,8 +97,10 @@ func (rq *requests) forgetReplies() {
 			}
 			break
 		}
+		for chunk := range chunksOf(i.replies[key]) {
+			rq.delete(chunkKey(key, chunk))
+		}
 		delete(i.replies, key)
-		rq.delete(record.IdempotencyKey(key))
 	}
 	clear(i.order[:n])
 	i.order = i.order[n:]
@@ -72,7 +124,8 @@ func (rq *requests) request(r *Request) {
 	rq.actor = r.Actor
 	reply.Result, reply.Err = rq.executeAudited(r)
 	rq.actor = ""
-	if reply.Err == nil && r.IdempotencyKey != "" {
+	reply.Result.Warnings = boundWarnings(reply.Result.Warnings)
+	if reply.Err == nil && r.IdempotencyKey != "" && !isPreview(r.Op) {
 		rq.keepReply(r, reply.Result)
 	}
 }

@@ -18,6 +18,8 @@ type Elected struct {
 	Incarnation string
 	// Secret is random, used if the journal has none.
 	Secret []byte
+	// Reloaded means that the leadership is not new: only its Core was replaced.
+	Reloaded bool
 }
 
 // Connecting reports that the driver found a master and wants to subscribe. The answer is a Subscribe

@@ -42,6 +42,10 @@ func BeginLife(records iter.Seq2[string, Record], l Life) ([]Write, []*record.Ev
 			b.before = m
 		case *record.Leader, *record.Recorder:
 			b.put(key, nil) // the leader is gone, and histories report their positions anew
+		case *record.Quarantine:
+			if key == record.KeySuspect {
+				b.put(key, nil) // the backup was made during a slow step, which is no failure
+			}
 		case *record.Job:
 			b.job(key, m)
 		case *record.Upstreams: // the lost life may have changed them

@@ -17,23 +17,36 @@ import (
 // It fails if a record refers to a missing one, or if a spec cannot be parsed, because a
 // scheduler that continued would lose something.
 func Load(cfg Config, records iter.Seq2[string, Record]) (*Core, error) {
+	return LoadTraced(cfg, records, nil)
+}
+
+// LoadTraced is Load for a Core that reports its work to tracer, from the load on.
+func LoadTraced(cfg Config, records iter.Seq2[string, Record], tracer Tracer) (*Core, error) {
 	c := newCore(cfg)
-	l := loader{core: c, deploys: map[string][]*record.Deploy{}, rollouts: map[string]*record.Rollout{}, runs: map[string]*run{}}
+	c.trace.tracer = tracer
+	c.trace.cluster(Loading)
+	l := loader{core: c, deploys: map[string][]*record.Deploy{}, rollouts: map[string]*record.Rollout{}, runs: map[string]*run{},
+		chunks: map[string]*record.IdempotentReply{}}
 	for key, m := range records {
 		l.take(key, m)
 	}
+	l.setAside()
 	for _, link := range []func() error{l.linkJobs, l.linkRuns, l.linkTasks} {
 		if err := link(); err != nil {
 			return nil, err
 		}
 	}
+	c.trace.cluster(Loading)
+	l.reserveAside()
 	l.linkFlows()
 	for _, rec := range l.upstreams {
 		if j := c.jobByKey[rec.Job]; j != nil {
+			c.trace.job(j, Loading)
 			j.upstreams = &upstreams{entry: entryOf(rec)}
 			c.balancers.load(j)
 		}
 	}
+	c.trace.cluster(Loading)
 	l.linkEstimates()
 	c.webhooks.link()
 	l.linkReplies()
@@ -51,6 +64,10 @@ type loader struct {
 	upstreams []*record.Upstreams
 	estimates []*record.Estimate
 	coverages []*record.Coverage
+	groups    []*record.Group
+	deferred  []*record.DeferredUpdates
+	borrowed  []*record.Run                      // of loaded jobs, but set aside with their workflow
+	chunks    map[string]*record.IdempotentReply // by journal key
 }
 
 func (l *loader) take(key string, m Record) {
@@ -67,7 +84,13 @@ func (l *loader) take(key string, m Record) {
 	case *record.Rollout:
 		l.rollouts[m.Job] = m
 	case *record.Group:
-		c.deployGroups.load(m)
+		l.groups = append(l.groups, m)
+	case *record.Quarantine:
+		if key != record.KeySuspect {
+			c.quarantined.records[OwnerOf(m)] = m
+		}
+	case *record.DeferredUpdates:
+		l.deferred = append(l.deferred, m)
 	case *record.Run:
 		l.runList = append(l.runList, m)
 	case *record.Task:
@@ -100,7 +123,11 @@ func (l *loader) take(key string, m Record) {
 	case *record.Token:
 		c.tokens.byID[m.Id] = m
 	case *record.IdempotentReply:
-		c.requests.idempotency.replies[strings.TrimPrefix(key, record.PrefixIdempotency)] = m
+		if own, ok := strings.CutPrefix(key, record.PrefixIdempotency); ok {
+			c.requests.idempotency.replies[own] = m
+		} else {
+			l.chunks[key] = m
+		}
 	}
 }
 
@@ -108,6 +135,7 @@ func (l *loader) linkJobs() error {
 	c := l.core
 	for _, key := range slices.Sorted(maps.Keys(c.jobByKey)) {
 		j := c.jobByKey[key]
+		c.trace.job(j, Loading)
 		for _, rec := range l.deploys[key] {
 			d := &deploy{entry: entryOf(rec)}
 			cl, err := c.newClass(j, d)
@@ -169,6 +197,7 @@ func (l *loader) linkRuns() error {
 		if j == nil {
 			return fmt.Errorf("run %s belongs to job %s, which is missing", rec.Id, rec.Job)
 		}
+		c.trace.job(j, Loading)
 		r := &run{entry: entryOf(rec), job: j}
 		l.runs[record.RunKey(rec.Job, rec.Id)] = r
 		if rec.State.Terminal() {
@@ -191,6 +220,7 @@ func (l *loader) linkTasks() error {
 		if j == nil {
 			return fmt.Errorf("task %s belongs to job %s, which is missing", rec.Id, rec.Job)
 		}
+		c.trace.job(j, Loading)
 		t := &task{entry: entryOf(rec), job: j}
 		if rec.Run != "" {
 			t.run = l.runs[record.RunKey(rec.Job, rec.Run)]
@@ -243,6 +273,7 @@ func (l *loader) linkEstimates() {
 
 func (l *loader) linkReplies() {
 	i := &l.core.requests.idempotency
+	l.joinChunks()
 	i.order = slices.SortedFunc(maps.Keys(i.replies), func(a, b string) int {
 		return cmp.Or(cmp.Compare(i.replies[a].At, i.replies[b].At), cmp.Compare(a, b))
 	})
@@ -256,6 +287,7 @@ func (c *Core) resume() {
 	c.moveEnds(func(made int64) int64 { return min(c.now-made, 0) })
 	for _, key := range slices.Sorted(maps.Keys(c.jobByKey)) {
 		j := c.jobByKey[key]
+		c.trace.job(j, Loading)
 		c.quotas.account(j)
 		c.runs.awaitInstant(j)
 		c.clampRollout(j.rollout)
@@ -264,7 +296,9 @@ func (c *Core) resume() {
 		c.runs.moveRuns(j) // the last leader may have left them on their deploy
 		c.touch(j)
 	}
+	c.trace.cluster(Loading)
 	c.flows.resume()
+	c.trace.cluster(Loading)
 	c.holds.resume()
 	for _, rec := range c.state.stops {
 		c.stops.await(rec)
@@ -277,6 +311,7 @@ func (c *Core) resume() {
 	}
 	slices.SortFunc(tasks, func(a, b *task) int { return cmp.Compare(a.rec.Id, b.rec.Id) })
 	for _, t := range tasks {
+		c.trace.task(t, Loading)
 		c.clampTask(t)
 		c.offers.enqueue(t)
 		c.tasks.giveUp(t)
@@ -310,6 +345,7 @@ func newCore(cfg Config) *Core {
 	c := &Core{state: state{cfg: cfg, ledger: ledger{step: loadStep}, jobByKey: map[string]*job{}, taskByID: map[string]*task{},
 		stops: map[api.Work]*record.Stop{}, budgets: map[BudgetKey]*placement.Budget{}, dependents: dependents{}, secretByName: map[string]*record.Secret{}}}
 	s := &c.state
+	s.quarantined = newAside()
 	c.retention = retention{state: s}
 	c.census = census{state: s, known: map[string]*record.Agent{}}
 	s.placer = placement.New(func(agent string) int64 { return c.census.known[agent].GetStartTurn() })
@@ -338,9 +374,10 @@ func newCore(cfg Config) *Core {
 	c.deploys = deploys{state: s, quotas: &c.quotas, secrets: &c.secrets, pools: &c.pools, jobs: &c.jobs, rollouts: &c.rollouts, runs: &c.runs, tasks: &c.tasks, offers: &c.offers, retention: &c.retention}
 	c.groups = groups{state: s, quotas: &c.quotas, deploys: &c.deploys, jobs: &c.jobs, rollouts: &c.rollouts}
 	c.master = master{state: s, stops: &c.stops, runs: &c.runs, tasks: &c.tasks, offers: &c.offers, census: &c.census, strays: map[string]int64{}}
+	c.quarantines = quarantines{state: s, master: &c.master, retention: &c.retention}
 	c.webhooks = webhooks{state: s, perTeam: cfg.WebhooksPerTeam, most: cfg.MaxWebhooks, byID: map[string]*webhook{}}
 	c.tokens = tokens{ledger: &s.ledger, byID: map[string]*record.Token{}}
-	c.requests = requests{state: s, retention: &c.retention, tasks: &c.tasks, runs: &c.runs, flows: &c.flows, pools: &c.pools, services: &c.services, rollouts: &c.rollouts,
+	c.requests = requests{state: s, quarantines: &c.quarantines, retention: &c.retention, tasks: &c.tasks, runs: &c.runs, flows: &c.flows, pools: &c.pools, services: &c.services, rollouts: &c.rollouts,
 		holds: &c.holds, stops: &c.stops, quotas: &c.quotas, secrets: &c.secrets, jobs: &c.jobs, deploys: &c.deploys, groups: &c.groups, webhooks: &c.webhooks, tokens: &c.tokens, idempotency: idempotency{replies: map[string]*record.IdempotentReply{}}}
 	return c
 }

@@ -53,6 +53,8 @@ const maxExplained = 200
 // Observe returns the current state of the cluster. It costs the number of agents times
 // the number of pending deploys, so call it from time to time, not in every step.
 func (c *Core) Observe() *Observed {
+	c.trace.current = Work{}
+	c.trace.cluster(Explaining)
 	o := &Observed{
 		Subscribed: c.mesos.subscribed, SubscribedAt: c.mesos.since, Master: c.mesos.master,
 		Agents: c.placer.Agents(), Quotas: c.placer.Quotas, Overhead: c.cfg.Overhead, ExecutorUser: c.cfg.ExecutorUser,
@@ -79,6 +81,7 @@ func (c *Core) Observe() *Observed {
 		}
 		reason := api.PendingReason{Deploy: cl.Deploy, Summary: placement.WaitsForTurn}
 		if len(explained) < maxExplained {
+			c.trace.job(c.jobByKey[cl.Job], Explaining)
 			reason = c.offers.explain(c.jobByKey[cl.Job].deploy(cl.Deploy).class, cl)
 		}
 		explained[cl] = true

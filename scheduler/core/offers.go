@@ -59,11 +59,13 @@ func (o *offers) place() {
 	var launches [][]Launch
 	o.expire()
 	uses := o.placer.Pass(func(t placement.Task, at placement.Place) {
+		o.trace.task(t.(*task), Placing)
 		if at.Use == len(launches) {
 			launches = append(launches, nil)
 		}
 		launches[at.Use] = append(launches[at.Use], o.launch(t.(*task), at))
 	})
+	o.trace.cluster(Placing)
 	if at := o.placer.Again(); at != 0 {
 		o.due(at)
 	}

@@ -24,6 +24,7 @@ func (pr *preemption) look() {
 	left, again := preemptMost, int64(0)
 	for first, n := range pr.placer.Lanes {
 		t := first.(*task)
+		pr.trace.task(t, Placing)
 		if cl := t.Class(); !cl.Production || cl.WhyOverBudget() != "" {
 			continue
 		}

@@ -25,6 +25,8 @@ type Ready struct {
 	// Instant is the next cron instant, Unix ms by the wall clock; 0 if there is none. Wake is
 	// no later, unless a wall clock that was behind catches up.
 	Instant int64
+	// Reload means that this Core must not step again: once the step is durable, load a new one.
+	Reload bool
 }
 
 // Empty reports whether there is nothing to write or to do.
@@ -162,11 +164,12 @@ type ErrorKind uint8
 
 // The kinds of errors.
 const (
-	NotFound ErrorKind = iota + 1
-	Conflict           // with the current state
-	Invalid            // the input is wrong
-	Stale              // If-Match did not match
-	Mismatch           // the idempotency key belongs to another request
+	NotFound    ErrorKind = iota + 1
+	Conflict              // with the current state
+	Invalid               // the input is wrong
+	Stale                 // If-Match did not match
+	Mismatch              // the idempotency key belongs to another request
+	Quarantined           // the request concerns something that is quarantined
 )
 
 // Error is the answer to a Request that failed. It changed nothing.

@@ -107,6 +107,10 @@ func (sv *services) rebalanceNow(op Rebalance) (Result, *Error) {
 	for _, key := range op.Jobs {
 		j := sv.jobByKey[key]
 		switch {
+		case sv.quarantined.jobs[key] != nil && len(op.Jobs) > 1:
+			continue
+		case sv.quarantined.jobs[key] != nil:
+			return Result{}, errQuarantined(sv.quarantined.jobs[key].cause)
 		case j == nil:
 			return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no job %s", key)}
 		case !j.isSpread():

@@ -7,7 +7,11 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-func (rq *requests) execute(r *Request) (Result, *Error) {
+// execute performs a request. named is the job that it names, if any.
+func (rq *requests) execute(r *Request, named string) (Result, *Error) {
+	if result, err, ok := rq.quarantines.intercept(r.Op, named); ok {
+		return result, err
+	}
 	switch op := rq.lasting(r.Op).(type) {
 	case PutJob:
 		if err := rq.refuse(api.WorkDeploys); err != nil && rq.deploys.begins(op) {
@@ -86,6 +90,10 @@ func (rq *requests) execute(r *Request) (Result, *Error) {
 		return rq.secrets.read(op)
 	case SaveRepository:
 		return rq.saveRepository(op)
+	case Quarantine:
+		return rq.quarantines.begin(op)
+	case ReleaseQuarantine:
+		return rq.quarantines.release(op)
 	case StopWork:
 		return rq.stops.stop(op, r.Actor)
 	case ResumeWork:
@@ -101,6 +109,31 @@ func (rq *requests) execute(r *Request) (Result, *Error) {
 		return rq.tokens.execute(op, r.Actor)
 	}
 	panic(fmt.Sprintf("core: no such operation: %T", r.Op))
+}
+
+// isPreview reports whether an operation only reports what it would do.
+func isPreview(op Op) bool {
+	switch op := op.(type) {
+	case Backfill:
+		return op.Plan
+	case Rebalance:
+		return op.Plan
+	}
+	return false
+}
+
+// ownerOf returns what to quarantine if a request fails. A preview has no owner: viewers may ask for one.
+func (rq *requests) ownerOf(op Op, about subject) Owner {
+	save, saves := op.(SaveRepository)
+	switch {
+	case isPreview(op):
+		return Owner{}
+	case saves:
+		return Owner{api.QuarantineRepository, save.Repository.GetName()}
+	case about.group != "":
+		return Owner{api.QuarantineGroup, about.group}
+	}
+	return rq.jobByKey[about.job].owner()
 }
 
 // removeJob removes a job that no workflow needs now, and warns if one will.

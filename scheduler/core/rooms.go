@@ -34,6 +34,9 @@ type state struct {
 
 	dependents dependents
 
+	trace       tracker
+	quarantined aside
+
 	stops   map[api.Work]*record.Stop
 	budgets map[BudgetKey]*placement.Budget
 	// secretByName has the stored secrets, without their values.
@@ -237,6 +240,14 @@ type master struct {
 	strays   map[string]int64 // tasks that should not be running: when to send the next KILL
 }
 
+// quarantines begins and ends quarantines, and handles the requests and status updates that concern what is set
+// aside.
+type quarantines struct {
+	*state
+	master    *master
+	retention *retention
+}
+
 // webhooks holds the webhooks, their positions in the event stream, and their dead
 // letters.
 type webhooks struct {
@@ -277,6 +288,7 @@ type requests struct {
 	groups      *groups
 	webhooks    *webhooks
 	tokens      *tokens
+	quarantines *quarantines
 	idempotency idempotency
 }
 
@@ -286,26 +298,27 @@ type Core struct {
 	elected  *Elected // nil until this scheduler leads
 	loopsCut int      // how often isLooping was true
 
-	retention  retention
-	census     census
-	offers     offers
-	tasks      tasks
-	stops      stops
-	preemption preemption
-	runs       runs
-	pools      pools
-	flows      flows
-	services   services
-	rollouts   rollouts
-	balancers  balancers
-	holds      holds
-	quotas     quotas
-	secrets    secrets
-	jobs       jobs
-	deploys    deploys
-	groups     groups
-	master     master
-	webhooks   webhooks
-	tokens     tokens
-	requests   requests
+	retention   retention
+	census      census
+	offers      offers
+	tasks       tasks
+	stops       stops
+	preemption  preemption
+	runs        runs
+	pools       pools
+	flows       flows
+	services    services
+	rollouts    rollouts
+	balancers   balancers
+	holds       holds
+	quotas      quotas
+	secrets     secrets
+	jobs        jobs
+	deploys     deploys
+	groups      groups
+	master      master
+	webhooks    webhooks
+	tokens      tokens
+	quarantines quarantines
+	requests    requests
 }

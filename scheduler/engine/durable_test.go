@@ -200,12 +200,12 @@ func TestBackPressure(t *testing.T) {
 		w.do(batch(w, "etl/prod/load"))
 		w.journal.close()
 		var asked []*answer
-		for range 60 {
-			asked = append(asked, w.ask(w.Context(), runs("etl/prod/load", 500)))
+		for range 400 {
+			asked = append(asked, w.ask(w.Context(), runs("etl/prod/load", 50))) // too cheap for the backlog
 		}
 		steps := w.engine.Stats.Inputs.Load()
-		require.Less(w, steps, uint64(45), "about 32,000 writes are decided ahead, of 1,000 a request")
-		require.Greater(w, steps, uint64(30))
+		require.Less(w, steps, uint64(350), "about 32,000 writes are decided ahead, of 100 a request")
+		require.Greater(w, steps, uint64(300))
 		held := 0
 		for range 2000 {
 			ctx, cancel := context.WithTimeout(w.Context(), time.Millisecond)
@@ -224,9 +224,9 @@ func TestBackPressure(t *testing.T) {
 		for i, a := range asked {
 			require.True(w, a.done, "request %d", i)
 			require.NoError(w, a.err)
-			require.Len(w, a.result.Runs, 500)
+			require.Len(w, a.result.Runs, 50)
 		}
-		require.Equal(w, steps+uint64(60-int(steps)+2)+uint64(held), w.engine.Stats.Inputs.Load(), "nothing was dropped")
+		require.Equal(w, uint64(400+3+held), w.engine.Stats.Inputs.Load(), "nothing was dropped")
 	})
 }
 

@@ -90,6 +90,9 @@ type Engine struct {
 	// publishing is held while the leader publishes a view and then its events.
 	publishing sync.Mutex
 
+	// onWork, if not nil, is called whenever core turns to other work. Tests inject failures with it.
+	onWork core.Tracer
+
 	replica *replica // owned by Run
 	current atomic.Pointer[leadership]
 }
@@ -119,16 +122,16 @@ func New(opts Options) *Engine {
 }
 
 // Do executes a user's write. It returns once the write is durable, with a view that includes it. Errors
-// are *core.Error (nothing changed), ErrUnavailable (nothing changed), ErrUnknownOutcome, or ctx's, in
-// which case the write may still happen.
+// are *core.Error, *TooBigError, *FailedError and ErrUnavailable (nothing changed), ErrUnknownOutcome, or
+// ctx's, in which case the write may still happen.
 func (e *Engine) Do(ctx context.Context, r core.Request) (core.Result, *View, error) {
 	l := e.current.Load()
 	if l == nil || !e.View().Leads {
 		return core.Result{}, nil, fmt.Errorf("%w: it does not lead%s", ErrUnavailable, e.whoLeads())
 	}
 	r.ID = e.nextID.Add(1)
-	w := &waiter{done: make(chan struct{})}
-	if err := l.submit(ctx, r, w); err != nil {
+	w := &waiter{request: r, cost: r.Cost(), done: make(chan struct{})}
+	if err := l.submit(ctx, w); err != nil {
 		return core.Result{}, nil, err
 	}
 	for {

@@ -18,9 +18,8 @@ func (e *Engine) members() ([]lease.Member, <-chan struct{}) {
 }
 
 // deliverFeatures delivers the features that the core may use. Without a member list, no feature may be
-// used: an older scheduler may have joined.
-func (l *leadership) deliverFeatures(ctx context.Context) error {
-	var delivered []string
+// used: an older scheduler may have joined. delivered are those that the core has already.
+func (l *leadership) deliverFeatures(ctx context.Context, delivered []string) error {
 	for {
 		members, changed := l.e.members()
 		if may := lease.Features(members); !slices.Equal(may, delivered) {

@@ -36,6 +36,7 @@ type world struct {
 	ended   chan error
 	err     error // from Run
 	over    bool
+	faults  faults
 	watch   func(*engine.Stats) // sets hooks before Run
 	mutex   sync.Mutex          // guards engine where users and the test share it
 }
@@ -69,6 +70,7 @@ func (w *world) launch(j journal.Journal, change ...func(*engine.Options)) {
 		c(&opts)
 	}
 	w.engine = engine.New(opts)
+	w.engine.OnWork(w.faults.inject)
 	if w.watch != nil {
 		w.watch(&w.engine.Stats)
 	}

@@ -23,6 +23,13 @@ type stepAt struct{ index, step uint64 }
 // so the core learns a little later that a history has a step.
 const maxWritten = 100_000
 
+// reset starts over for a core that was loaded from the entries up to index.
+func (w *written) reset(index uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.steps = []stepAt{{index, core.HistoryLoaded}}
+}
+
 func (w *written) add(index, step uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

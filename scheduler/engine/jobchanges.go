@@ -103,14 +103,26 @@ func (c *JobChanges) begin(ctx context.Context) ([]string, bool, error) {
 // Leading waits until this scheduler leads. The context that it returns ends when the leadership or ctx
 // ends, or when the caller calls end, which it must.
 func (e *Engine) Leading(ctx context.Context) (life context.Context, end context.CancelFunc, v *View, err error) {
-	v, err = e.Await(ctx, func(v *View) bool { return v.Leads && v.Cluster() != nil })
+	return e.leading(ctx, false)
+}
+
+// Deciding is like Leading, but its context also ends when the leader reloads its core. It is for callers that
+// deliver inputs which core does not make durable: they have to repeat them.
+func (e *Engine) Deciding(ctx context.Context) (context.Context, context.CancelFunc, *View, error) {
+	return e.leading(ctx, true)
+}
+
+func (e *Engine) leading(ctx context.Context, untilReload bool) (context.Context, context.CancelFunc, *View, error) {
+	v, err := e.Await(ctx, func(v *View) bool { return v.Leads && v.Cluster() != nil })
 	if err = errors.Join(err, ctx.Err()); err != nil {
 		return nil, nil, nil, err
 	}
-	life, end = context.WithCancel(ctx)
+	life, end := context.WithCancel(ctx)
 	go func() {
 		defer end()
-		_, _ = e.Await(life, func(now *View) bool { return !now.Leads || now.Epoch != v.Epoch })
+		_, _ = e.Await(life, func(now *View) bool {
+			return !now.Leads || now.Epoch != v.Epoch || untilReload && now.reloads != v.reloads
+		})
 	}()
 	return life, end, v, nil
 }

@@ -20,6 +20,9 @@ type leadership struct {
 	term   lease.Term // nil without a lease
 	caller Caller
 
+	connected   connection
+	driverEnded chan error // receives the error of a driver that ended by itself
+
 	inbox    chan []input
 	resigned chan struct{} // closed by resign
 	resign   func()
@@ -29,14 +32,16 @@ type leadership struct {
 	compactions chan struct{} // has a token when a compaction may be due
 	stalled     stalled
 
+	began    time.Time // when the current load began
 	core     *core.Core
-	clock    *clock             // of the core
-	wake     int64              // requested by the last step, like instant
-	instant  int64              // the next cron instant
-	behind   int64              // ms, as last delivered to the core
-	waiting  map[uint64]*waiter // for the current step, by request
-	position journal.Position   // owned by the writer once it runs
-	written  written            // which steps are in which entries
+	clock    *clock  // of the core
+	wake     int64   // requested by the last step, like instant
+	instant  int64   // the next cron instant
+	behind   int64   // ms, as last delivered to the core
+	backlog  backlog // requests that wait for their turn
+	watchdog watchdog
+	position journal.Position // owned by the writer once it runs
+	written  written          // which steps are in which entries
 }
 
 func newLeadership(e *Engine, term lease.Term) *leadership {
@@ -47,7 +52,7 @@ func newLeadership(e *Engine, term lease.Term) *leadership {
 		stopped:     make(chan struct{}),
 		released:    make(chan struct{}),
 		compactions: make(chan struct{}, 1),
-		waiting:     map[uint64]*waiter{},
+		driverEnded: make(chan error, 1),
 	}
 	l.resign = sync.OnceFunc(func() { close(l.resigned) })
 	return l
@@ -75,14 +80,14 @@ func (l *leadership) deliver(ctx context.Context, events ...core.Input) error {
 	return l.send(ctx, inputs)
 }
 
-func (l *leadership) submit(ctx context.Context, r core.Request, w *waiter) error {
+func (l *leadership) submit(ctx context.Context, w *waiter) error {
 	if err := l.stalled.refuse(); err != nil {
 		return err
 	}
 	if !l.inTerm(refuseAfter) {
 		return fmt.Errorf("%w: %s; nothing was changed", ErrUnavailable, notRenewed)
 	}
-	return l.send(ctx, []input{{event: r, waiter: w}})
+	return l.send(ctx, []input{{event: w.request, waiter: w}})
 }
 
 func (l *leadership) send(ctx context.Context, inputs []input) error {
@@ -114,24 +119,21 @@ func (l *leadership) run(ctx context.Context) error {
 	defer close(l.stopped)
 	w := newWriter(l)
 	parts, inner := errgroup.WithContext(ctx)
-	connected := l.connect(ctx)
-	parts.Go(func() error { return l.watch(inner, connected.ended) })
+	l.connected = l.connect(ctx)
+	parts.Go(func() error { return l.watch(inner) })
 	parts.Go(func() error {
-		if err := l.load(inner); err != nil {
+		if err := l.readJournal(inner); err != nil {
 			return err
 		}
-		parts.Go(func() error { return w.run(inner) })
 		parts.Go(func() error { return l.compactWhenDue(inner) })
-		parts.Go(func() error { return l.deliverFeatures(inner) })
-		parts.Go(func() error { return l.deliverHistories(inner) })
-		return l.loop(inner, w)
+		return l.supervise(inner, w)
 	})
 	err := parts.Wait()
 	if clean := ctx.Err() != nil || errors.Is(err, errResigned); clean && l.inTerm(0) {
-		connected.flush()
+		l.connected.flush()
 	}
 	l.abandon(w, err)
-	connected.close()
+	l.connected.close()
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 		return nil
 	}
@@ -145,7 +147,7 @@ func (e *driverError) Error() string { return e.err.Error() }
 func (e *driverError) Unwrap() error { return e.err }
 
 // watch ends the leadership when its lease or its driver ends, or when it is asked to step down.
-func (l *leadership) watch(ctx context.Context, driver <-chan error) error {
+func (l *leadership) watch(ctx context.Context) error {
 	var lost <-chan struct{}
 	if l.term != nil {
 		lost = l.term.Lost()
@@ -155,7 +157,7 @@ func (l *leadership) watch(ctx context.Context, driver <-chan error) error {
 		return errLost
 	case <-l.resigned:
 		return errResigned
-	case err := <-driver:
+	case err := <-l.driverEnded:
 		if err == nil {
 			err = errors.New("the connection to Mesos ended by itself")
 		}
@@ -167,7 +169,6 @@ func (l *leadership) watch(ctx context.Context, driver <-chan error) error {
 
 // connection is a running driver.
 type connection struct {
-	ended chan error // nil without a driver
 	flush func()
 	close func()
 }
@@ -185,17 +186,22 @@ func (l *leadership) connect(ctx context.Context) connection {
 	driver := l.e.opts.Connect(l.deliver)
 	l.caller = driver
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	c := connection{ended: make(chan error, 1)}
+	var c connection
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		c.ended <- driver.Run(ctx)
+		if err := driver.Run(ctx); ctx.Err() == nil {
+			select {
+			case l.driverEnded <- err:
+			default: // the leadership ends for an earlier driver
+			}
+		}
 	}()
 	c.flush = func() {
 		ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 		defer cancel()
 		if err := driver.Flush(ctx); err != nil {
-			l.e.log.Info("handing over with calls to Mesos unanswered", "error", err)
+			l.e.log.Info("disconnecting with calls to Mesos unanswered", "error", err)
 		}
 	}
 	c.close = func() {
@@ -205,24 +211,37 @@ func (l *leadership) connect(ctx context.Context) connection {
 	return c
 }
 
-// load reads the rest of the journal into the replica, and loads the core from the replica's view.
-func (l *leadership) load(ctx context.Context) error {
+// readJournal raises the journal's epoch, and reads the rest of the journal into the replica.
+func (l *leadership) readJournal(ctx context.Context) error {
 	e := l.e
-	start := e.now()
+	l.began = e.now()
 	position, err := e.opts.Journal.Lead(ctx, e.replica)
 	if err != nil {
 		return fmt.Errorf("lead the journal: %w", err)
 	}
 	l.position = position
-	l.written.add(position.Index-1, core.HistoryLoaded)
 	e.replica.finish(position)
+	l.clock = newClock(e.now, e.log)
+	return nil
+}
+
+// load loads a core from the view.
+func (l *leadership) load(w *writer) error {
+	e, v := l.e, l.e.View()
 	read := e.now()
-	v := e.View()
-	if l.core, err = core.Load(e.opts.Core, v.from("")); err != nil {
+	var loaded *core.Core
+	var err error
+	if f := l.watchdog.guard(w, nil, func() {
+		loaded, err = core.LoadTraced(e.opts.Core, v.from(""), l.watchdog.trace)
+	}); f != nil {
+		return f
+	}
+	if err != nil {
 		return &unreadableError{fmt.Errorf("load the state: %w", err)}
 	}
-	l.clock = newClock(e.now, e.log)
-	e.log.Info("loaded the journal", "index", v.Index, "epoch", position.Epoch, "records", v.records.Len(),
-		"tasks", v.tasks.Len(), "read", read.Sub(start).Round(time.Millisecond), "took", e.now().Sub(start).Round(time.Millisecond))
+	l.core, l.wake, l.instant, l.behind = loaded, 0, 0, 0
+	e.log.Info("loaded the journal", "index", v.Index, "epoch", v.Epoch, "records", v.records.Len(),
+		"tasks", v.tasks.Len(), "read", read.Sub(l.began).Round(time.Millisecond),
+		"took", e.now().Sub(l.began).Round(time.Millisecond))
 	return nil
 }

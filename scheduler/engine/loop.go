@@ -16,7 +16,13 @@ type input struct {
 	waiter *waiter
 }
 
+// waiter is a request whose caller waits for the reply.
 type waiter struct {
+	request core.Request
+	cost    int
+	// isolated means that it was in a step that failed for an unknown cause, and gets a step of its own.
+	isolated bool
+
 	done   chan struct{}
 	result core.Result
 	err    error
@@ -33,9 +39,9 @@ const (
 	inboxSize = 1024
 )
 
-// loop steps the core whenever inputs arrive or a timer is due.
-func (l *leadership) loop(ctx context.Context, w *writer) error {
-	batch := []input{{event: l.e.opts.Elected}}
+// loop steps the core whenever inputs arrive or a timer is due, starting with the inputs in batch. It returns a
+// *failure if the core fails, and errReload if the core asks to be replaced.
+func (l *leadership) loop(ctx context.Context, w *writer, batch []input) error {
 	observeAt := time.Time{}
 	dirty := true
 	wake := time.NewTimer(0)
@@ -48,20 +54,33 @@ func (l *leadership) loop(ctx context.Context, w *writer) error {
 			dirty = true
 		}
 		if now := time.Now(); dirty && !now.Before(observeAt) {
-			w.observe(l.core.Observe())
+			var observed *core.Observed
+			if f := l.watchdog.guard(w, nil, func() { observed = l.core.Observe() }); f != nil {
+				return f
+			}
+			w.observe(observed)
 			observeAt = now.Add(max(observeEvery, 20*time.Since(now)))
 			dirty = false
 		}
-		wake.Reset(l.sleep(dirty, observeAt))
-		batch = batch[:0]
+		sleep := l.sleep(dirty, observeAt)
+		if l.backlog.isDue(w) {
+			sleep = 0
+		}
+		wake.Reset(sleep)
+		var taken <-chan struct{}
+		if len(l.backlog.waiting) > 0 {
+			taken = w.taken
+		}
+		var first []input
 		select {
-		case in := <-l.inbox:
-			batch = append(batch, in...)
+		case first = <-l.inbox:
 		case <-wake.C:
+		case <-taken:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		batch = l.drain(batch)
+		clear(batch)
+		batch = l.gather(w, batch[:0], first)
 	}
 }
 
@@ -93,19 +112,6 @@ func (l *leadership) sleep(dirty bool, observeAt time.Time) time.Duration {
 	return max(d, 0)
 }
 
-// drain adds inputs that have arrived meanwhile, up to maxBatch.
-func (l *leadership) drain(batch []input) []input {
-	for len(batch) < maxBatch {
-		select {
-		case in := <-l.inbox:
-			batch = append(batch, in...)
-		default:
-			return batch
-		}
-	}
-	return batch
-}
-
 func (l *leadership) step(ctx context.Context, w *writer, batch []input) error {
 	now, behind := l.clock.now()
 	events := make([]core.Input, 0, len(batch)+2)
@@ -116,25 +122,32 @@ func (l *leadership) step(ctx context.Context, w *writer, batch []input) error {
 	if by := l.clock.leap(); by > 0 {
 		events = append(events, core.ClockLeapt{By: by.Milliseconds()})
 	}
+	var waiters []*waiter
+	cost := 0
 	for _, in := range batch {
 		events = append(events, in.event)
+		if _, ok := in.event.(core.Request); ok {
+			waiters = append(waiters, in.waiter)
+		}
 		if in.waiter != nil {
-			l.waiting[in.event.(core.Request).ID] = in.waiter
+			cost += in.waiter.cost
 		}
 	}
 	start := time.Now()
-	ready := l.core.Step(now, events)
+	var ready core.Ready
+	if f := l.watchdog.guard(w, waiters, func() { ready = l.core.Step(now, events) }); f != nil {
+		return f
+	}
 	l.e.Stats.stepped(len(batch), time.Since(start))
 	l.wake, l.instant = ready.Wake, ready.Instant
 	if ready.Empty() {
 		return nil
 	}
-	out := effects{ready: ready, answers: make([]*waiter, len(ready.Replies))}
-	for i, r := range ready.Replies {
-		out.answers[i] = l.waiting[r.To]
-		delete(l.waiting, r.To)
+	// Core replies to every request of a step, in order.
+	if err := w.add(ctx, effects{ready: ready, answers: waiters, cost: cost}); err != nil || !ready.Reload {
+		return err
 	}
-	return w.add(ctx, out)
+	return errReload
 }
 
 var (
@@ -155,6 +168,9 @@ func (l *leadership) abandon(w *writer, cause error) {
 	}
 	l.e.changeView(func(v *View) { v.Leads, v.Observed = false, new(core.Observed) })
 	w.abandon(err)
+	for _, waiting := range l.backlog.waiting {
+		waiting.answer(core.Result{}, err)
+	}
 	for {
 		select {
 		case in := <-l.inbox:

@@ -164,9 +164,6 @@ func (e *Engine) lead(ctx context.Context, term lease.Term) error {
 
 // fatal reports whether the next leadership would fail with the same error.
 func (e *Engine) fatal(err error) bool {
-	if tooBig := (*TooBigError)(nil); errors.As(err, &tooBig) {
-		return false // the durable state is intact
-	}
 	// Without a standby, the storage is local to this machine, so report its errors at once.
 	return !e.Standby() || final(err)
 }
@@ -184,8 +181,9 @@ func final(err error) bool {
 	var corrupt *journal.CorruptError
 	var unreadable *unreadableError
 	var driver *driverError
+	var failed *failure // one that the leadership could not recover from
 	return errors.As(err, &corrupt) || errors.As(err, &unreadable) || errors.As(err, &driver) ||
-		errors.Is(err, journal.ErrRefused) || errors.Is(err, journal.ErrClosed)
+		errors.As(err, &failed) || errors.Is(err, journal.ErrRefused) || errors.Is(err, journal.ErrClosed)
 }
 
 func pause(ctx context.Context, d time.Duration) error {

@@ -16,6 +16,7 @@ type Stats struct {
 	Declines  atomic.Uint64
 	Revives   atomic.Uint64
 	Asked     atomic.Uint64 // RECONCILE calls
+	Failures  atomic.Uint64 // steps and loads that were discarded
 	unknown   atomic.Uint64
 	OnStep    func(time.Duration) // called with each step's duration; may be nil
 	OnAppend  func(time.Duration) // called with each append's duration

@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -52,7 +51,8 @@ func TestTooBig_IsRefusedAndWedgesNothing(t *testing.T) {
 		inBubbles(t, 2, func(s *several) {
 			s.a().do(batch(s, "etl/prod/load"))
 			require.ErrorAs(s, s.a().ask(s.Context(), monster(s)).err, new(*engine.TooBigError))
-			check(s.b(), s.b())
+			check(s.a(), s.a())
+			s.leads(s.a())
 		})
 	})
 	t.Run("among others", func(t *testing.T) {
@@ -60,20 +60,21 @@ func TestTooBig_IsRefusedAndWedgesNothing(t *testing.T) {
 			w.start(func(o *engine.Options) { o.Lease = static.New("a") })
 			w.do(batch(w, "etl/prod/load"))
 			w.journal.close()
-			w.ask(w.Context(), runs("etl/prod/load", 1))
-			others := []*answer{w.askQuietly(monster(w)), w.askQuietly(runs("etl/prod/load", 1)), w.askQuietly(runs("etl/prod/load", 1))}
-			w.settle()
+			var all []*answer
+			for _, op := range []core.Op{runs("etl/prod/load", 1), runs("etl/prod/load", 1), monster(w), runs("etl/prod/load", 1)} {
+				all = append(all, w.ask(w.Context(), op))
+			}
 			w.journal.open()
 			w.settle()
-			for i, a := range others {
+			for i, a := range all {
 				require.True(w, a.done)
-				if tooBig := errors.As(a.err, new(*engine.TooBigError)); i > 0 || !tooBig {
-					require.False(w, tooBig)
-					require.ErrorIs(w, a.err, engine.ErrUnavailable, "it is to be asked for again")
+				if i == 2 {
+					require.ErrorAs(w, a.err, new(*engine.TooBigError))
+				} else {
+					require.NoError(w, a.err, "request %d", i)
 				}
 			}
-			check(w, w)
-			require.ErrorAs(w, w.ask(w.Context(), monster(w)).err, new(*engine.TooBigError), "alone, it is told")
+			require.Len(w, runsOf(w, "etl/prod/load"), 3, "each request was executed once")
 			check(w, w)
 		})
 	})

@@ -24,6 +24,8 @@ type View struct {
 	Loaded bool
 	// Leads reports whether this scheduler leads.
 	Leads bool
+	// reloads counts how often this scheduler replaced its core without a new leadership.
+	reloads uint64
 
 	records *btree.Map[string, record.Message] // by key, without tasks
 	tasks   *btree.Map[string, taskItem]       // by id

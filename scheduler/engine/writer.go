@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
+	"slices"
 	"sync"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/journal"
@@ -19,6 +17,10 @@ import (
 type effects struct {
 	ready   core.Ready
 	answers []*waiter // by index of ready.Replies; nil once answered
+	cost    int       // of its requests
+	// end, if not nil, stops the writer with this error once all earlier effects are durable. There is no Ready
+	// then, and answers has the requests of the step that failed.
+	end error
 }
 
 // writer makes the loop's decisions durable and then publishes them, in order. The next batch gathers
@@ -30,27 +32,30 @@ type writer struct {
 	mu         sync.Mutex
 	queue      []effects
 	writes     int           // in queue
+	cost       int           // of the requests in queue
 	unresolved bool          // the outcome of an append is unknown
 	filled     chan struct{} // has a token while queue has something
 	room       chan struct{} // has a token when there may be room again
+	taken      chan struct{} // has a token when the queue was emptied
 }
 
 // maxQueuedWrites bounds the writes that are decided but not yet durable.
 const maxQueuedWrites = 32 * 1024
 
 func newWriter(l *leadership) *writer {
-	return &writer{l: l, e: l.e, filled: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+	return &writer{l: l, e: l.e, filled: make(chan struct{}, 1), room: make(chan struct{}, 1),
+		taken: make(chan struct{}, 1)}
 }
 
 // add queues effects. It blocks while the queue is full, or while the outcome of an append is unknown, so
-// that the loop decides nothing more. If ctx ends first, the effects are dropped and their waiters
-// answered.
+// that the loop decides nothing more. If ctx ends first, the effects are queued all the same, so that
+// whoever stopped the writer finds their waiters.
 func (w *writer) add(ctx context.Context, out effects) error {
 	for !w.offer(out) {
 		select {
 		case <-w.room:
 		case <-ctx.Done():
-			out.fail(errShuttingDown)
+			w.push(out)
 			return ctx.Err()
 		}
 	}
@@ -67,10 +72,36 @@ func (w *writer) offer(out effects) bool {
 	if w.writes >= maxQueuedWrites && len(w.queue) > 0 {
 		return false
 	}
+	w.enqueue(out)
+	return true
+}
+
+// push queues effects even if the queue is full.
+func (w *writer) push(out effects) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.enqueue(out)
+}
+
+func (w *writer) enqueue(out effects) {
 	w.queue = append(w.queue, out)
 	w.writes += len(out.ready.Writes)
+	w.cost += out.cost
 	token(w.filled)
-	return true
+}
+
+// queuedCost returns the cost of the requests that are decided, and wait for the next append.
+func (w *writer) queuedCost() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.cost
+}
+
+// putBack returns effects that were taken but not written to the front of the queue.
+func (w *writer) putBack(batch []effects) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.queue = slices.Concat(batch, w.queue)
 }
 
 // stall stops the loop, or lets it continue. It answers the waiters for queued effects at once, because
@@ -99,7 +130,8 @@ func (w *writer) take() []effects {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	batch := w.queue
-	w.queue, w.writes = nil, 0
+	w.queue, w.writes, w.cost = nil, 0, 0
+	token(w.taken)
 	token(w.room)
 	return batch
 }
@@ -107,7 +139,8 @@ func (w *writer) take() []effects {
 // settleGrace is how long a write in progress may take to become durable after its leadership ended.
 const settleGrace = 2 * time.Second
 
-// run writes queued effects until ctx ends, and then finishes the current write.
+// run writes queued effects until ctx ends, and then finishes the current write. It stops before a step that
+// failed or cannot be written, which stays first in the queue.
 func (w *writer) run(ctx context.Context) error {
 	settling, cancel := outlast(ctx, settleGrace)
 	defer cancel()
@@ -120,12 +153,17 @@ func (w *writer) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err() // abandon answers the queued effects
 		}
-		batch := w.take()
-		if err := w.commit(ctx, settling, batch); err != nil {
-			for _, out := range batch {
-				out.fail(out.reasonOf(err))
+		all := w.take()
+		entry, n, end := w.encode(all)
+		w.putBack(all[n:])
+		if err := w.commit(ctx, settling, entry, all[:n]); err != nil {
+			for _, out := range all[:n] {
+				out.fail(reasonOf(err))
 			}
 			return err
+		}
+		if end != nil {
+			return end
 		}
 	}
 }
@@ -160,13 +198,8 @@ func (out effects) fail(err error) {
 	}
 }
 
-func (out effects) reasonOf(err error) error {
-	var tooBig *TooBigError
+func reasonOf(err error) error {
 	switch {
-	case errors.As(err, &tooBig) && out.alone(tooBig.Key):
-		return tooBig
-	case errors.As(err, &tooBig):
-		return errAmong
 	case errors.Is(err, journal.ErrFenced):
 		return errFenced
 	case errors.Is(err, journal.ErrUnknown), errors.Is(err, context.Canceled):
@@ -178,11 +211,7 @@ func (out effects) reasonOf(err error) error {
 // commit writes a batch as one group and releases its effects. It makes calls only while the lease
 // guarantees that no other scheduler leads. A successful write proves that too, but perhaps for a time
 // long past.
-func (w *writer) commit(ctx, settling context.Context, batch []effects) error {
-	entry, err := w.entry(batch)
-	if err != nil {
-		return err
-	}
+func (w *writer) commit(ctx, settling context.Context, entry *record.Entry, batch []effects) error {
 	if entry != nil {
 		group, err := w.append(ctx, settling, entry, batch)
 		if err != nil {
@@ -237,60 +266,6 @@ func errorOf(r core.Reply) error {
 	return r.Err
 }
 
-// entry encodes the changes of a batch, or returns nil if there are none. If a record was written several
-// times, only its last version is kept.
-func (w *writer) entry(batch []effects) (*record.Entry, error) {
-	last := map[string]record.Message{}
-	var order []string
-	entry := &record.Entry{At: w.e.now().UnixMilli()}
-	for _, out := range batch {
-		for _, wr := range out.ready.Writes {
-			if _, again := last[wr.Key]; !again {
-				order = append(order, wr.Key)
-			}
-			last[wr.Key] = wr.Record
-		}
-		for _, m := range out.ready.Finished {
-			value, err := proto.Marshal(m)
-			if err != nil {
-				return nil, fmt.Errorf("encode finished record %q: %w", record.KeyOf(m), err)
-			}
-			entry.Finished = append(entry.Finished, &record.Put{Key: record.KeyOf(m), Value: value})
-		}
-		for _, ev := range out.ready.Events {
-			b, err := proto.Marshal(ev)
-			if err == nil {
-				err = fits("event "+ev.Type, len(b))
-			}
-			if err != nil {
-				return nil, fmt.Errorf("encode event %s of %s: %w", ev.Type, ev.Job, err)
-			}
-			entry.Events = append(entry.Events, b)
-		}
-	}
-	if len(order)+len(entry.Events) == 0 {
-		return nil, nil
-	}
-	for _, key := range order {
-		if last[key] == nil {
-			entry.Deletes = append(entry.Deletes, key)
-			continue
-		}
-		value, err := proto.Marshal(last[key])
-		if err == nil {
-			err = fits(key, len(key)+len(value))
-		}
-		if err != nil {
-			return nil, fmt.Errorf("encode record %q: %w", key, err)
-		}
-		entry.Puts = append(entry.Puts, &record.Put{Key: key, Value: value})
-	}
-	entry.Epoch, entry.Index = w.l.position.Epoch, w.l.position.Index
-	before := w.e.events.last()
-	entry.EventBefore, entry.EventBeforeOrdinal = before.Index, uint32(before.Ordinal)
-	return entry, nil
-}
-
 // resolveEvery is the interval between queries for an unknown outcome.
 const resolveEvery = 500 * time.Millisecond
 
@@ -319,9 +294,19 @@ func (w *writer) append(ctx, settling context.Context, entry *record.Entry, batc
 	}
 	e.Stats.appended(len(batch), time.Since(start))
 	l.position.Index += uint64(len(group))
-	l.written.add(l.position.Index-1, batch[len(batch)-1].ready.Step)
+	if step := lastStep(batch); step != 0 {
+		l.written.add(l.position.Index-1, step)
+	}
 	token(l.compactions)
 	return group, nil
+}
+
+// lastStep returns the number of a batch's last step, or 0 if it has only writes of the engine itself.
+func lastStep(batch []effects) (step uint64) {
+	for i := range batch {
+		step = max(step, batch[i].ready.Step)
+	}
+	return step
 }
 
 // resolve queries the outcome of an append until it is known.
@@ -392,7 +377,8 @@ func (w *writer) show(group []*record.Entry, batch []effects) {
 				v.put(wr.Key, wr.Record)
 			}
 		}
-		v.Index, v.Epoch, v.Leads = w.l.position.Index-1, w.l.position.Epoch, true
+		v.Index, v.Epoch = w.l.position.Index-1, w.l.position.Epoch
+		v.Leads = v.Leads || lastStep(batch) != 0
 		incarnation = v.Cluster().GetIncarnation()
 	})
 	e.replica.index = w.l.position.Index - 1
@@ -448,40 +434,3 @@ func identify(incarnation string, group []*record.Entry, batch []effects) []Publ
 func (w *writer) observe(o *core.Observed) {
 	w.e.changeView(func(v *View) { v.Observed = o })
 }
-
-// compactAgain is the delay after a failed compaction. The cost of each attempt grows with the state.
-const compactAgain = 30 * time.Second
-
-// compactWhenDue compacts the journal when it has grown, concurrently with appends.
-func (l *leadership) compactWhenDue(ctx context.Context) error {
-	e := l.e
-	for {
-		select {
-		case <-l.compactions:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		if !e.opts.Journal.Stat().CompactDue() {
-			continue
-		}
-		start, v := time.Now(), e.View()
-		if err := e.opts.Journal.Compact(ctx, source{v}); err != nil {
-			if ctx.Err() == nil {
-				e.log.Error("cannot compact the journal", "error", err)
-			}
-			select {
-			case <-time.After(compactAgain):
-			case <-ctx.Done():
-			}
-			continue
-		}
-		e.log.Debug("compacted the journal", "index", v.Index, "took", time.Since(start).Round(time.Millisecond))
-	}
-}
-
-// source adapts a view to the journal's Compact.
-type source struct{ view *View }
-
-func (s source) Index() uint64 { return s.view.Index }
-
-func (s source) Records(from string) iter.Seq2[string, []byte] { return s.view.Records(from) }

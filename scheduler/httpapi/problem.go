@@ -70,6 +70,7 @@ func problemOf(err error) *problem {
 		command *taskexec.Error
 		gone    *engine.GoneError
 		tooBig  *engine.TooBigError
+		failed  *engine.FailedError
 		invalid api.Invalid
 	)
 	switch {
@@ -91,6 +92,8 @@ func problemOf(err error) *problem {
 		return p
 	case errors.As(err, &tooBig):
 		return newProblem(http.StatusUnprocessableEntity, "%v", tooBig).kind("too-big")
+	case errors.As(err, &failed):
+		return newProblem(http.StatusInternalServerError, "%v", failed).kind("failed")
 	case errors.Is(err, engine.ErrUnknownOutcome):
 		return unknownOutcome()
 	case errors.Is(err, engine.ErrUnavailable):
@@ -113,11 +116,12 @@ var coreProblems = map[core.ErrorKind]struct {
 	status int
 	kind   string
 }{
-	core.NotFound: {http.StatusNotFound, "not-found"},
-	core.Conflict: {http.StatusConflict, "conflict"},
-	core.Invalid:  {http.StatusUnprocessableEntity, "invalid"},
-	core.Stale:    {http.StatusPreconditionFailed, "stale"},
-	core.Mismatch: {http.StatusConflict, "idempotency-key-reused"},
+	core.NotFound:    {http.StatusNotFound, "not-found"},
+	core.Conflict:    {http.StatusConflict, "conflict"},
+	core.Invalid:     {http.StatusUnprocessableEntity, "invalid"},
+	core.Stale:       {http.StatusPreconditionFailed, "stale"},
+	core.Quarantined: {http.StatusConflict, "quarantined"},
+	core.Mismatch:    {http.StatusConflict, "idempotency-key-reused"},
 }
 
 func coreProblem(e *core.Error) *problem {

@@ -14,6 +14,7 @@ const (
 	KeyLeader      = "leader"
 	KeyWebhookTail = "webhooktail"
 	KeyFirehose    = "firehose" // a WebhookCursor with this id
+	KeySuspect     = "suspect"  // a Quarantine that applies if the leader dies now
 )
 
 // Prefixes of all other keys. Keys of the same job sort naturally: deploys by number, scheduled runs by
@@ -39,6 +40,9 @@ const (
 	PrefixCoverage    = "coverage/"
 	PrefixPool        = "pool/"
 	PrefixRepository  = "repository/"
+	PrefixQuarantine  = "quarantine/"
+	PrefixDeferred    = "deferred/"
+	PrefixReplyChunk  = "replychunk/"
 
 	PrefixWebhook       = "webhook/"
 	PrefixWebhookCursor = "webhookcursor/"
@@ -145,6 +149,15 @@ func SealedKey(secret, field string, version uint32) string {
 // RepositoryKey returns the key of a Git repository.
 func RepositoryKey(name string) string { return PrefixRepository + name }
 
+// QuarantineKey returns the key of the quarantine of a job, deploy group or repository.
+func QuarantineKey(kind, name string) string { return PrefixQuarantine + kind + "/" + name }
+
+// DeferredKey returns the key of a quarantined task's deferred status updates.
+func DeferredKey(task string) string { return PrefixDeferred + task }
+
+// ReplyChunkKey returns the key of the nth continuation of a stored reply, from 1.
+func ReplyChunkKey(key string, n int) string { return PrefixReplyChunk + key + "/" + strconv.Itoa(n) }
+
 // TokenKey returns the key of a token.
 func TokenKey(id string) string { return PrefixToken + id }
 
@@ -171,7 +184,7 @@ func New(key string) proto.Message {
 		return new(Rollout)
 	case strings.HasPrefix(key, PrefixGroup):
 		return new(Group)
-	case strings.HasPrefix(key, PrefixIdempotency):
+	case strings.HasPrefix(key, PrefixIdempotency), strings.HasPrefix(key, PrefixReplyChunk):
 		return new(IdempotentReply)
 	case strings.HasPrefix(key, PrefixRecorder):
 		return new(Recorder)
@@ -207,6 +220,10 @@ func New(key string) proto.Message {
 		return new(Repository)
 	case strings.HasPrefix(key, PrefixToken):
 		return new(Token)
+	case key == KeySuspect, strings.HasPrefix(key, PrefixQuarantine):
+		return new(Quarantine)
+	case strings.HasPrefix(key, PrefixDeferred):
+		return new(DeferredUpdates)
 	}
 	return nil
 }

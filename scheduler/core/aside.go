@@ -1,0 +1,231 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Load sets the records of quarantined jobs aside instead of linking them. So no timer, offer or deploy can reach
+// them, and no other code has to check for a quarantine.
+
+// aside holds the quarantines, and the records that were not loaded because of them.
+type aside struct {
+	records map[Owner]*record.Quarantine
+	jobs    map[string]*asideJob   // by key, including the jobs of a workflow's tasks
+	tasks   map[string]*asideTask  // by ID
+	groups  map[string]*asideGroup // unfinished ones, by ID
+	// others has the records of each quarantined job, except for its tasks.
+	others map[*record.Quarantine][]Write
+	// borrowed has the loaded jobs that have runs of a quarantined workflow.
+	borrowed map[string]*record.Quarantine
+	// released has the deferred updates of tasks that are no longer quarantined, until Elected.
+	released []*record.DeferredUpdates
+}
+
+type asideJob struct {
+	rec     *record.Job
+	cause   *record.Quarantine
+	service string // of the load balancer that has its instances, if any
+}
+
+type asideTask struct {
+	rec      *record.Task
+	cause    *record.Quarantine
+	deferred *record.DeferredUpdates // nil if there are none
+}
+
+// asideGroup is a deploy group that is quarantined, or has a quarantined member.
+type asideGroup struct {
+	rec   *record.Group
+	cause *record.Quarantine
+}
+
+func newAside() aside {
+	return aside{records: map[Owner]*record.Quarantine{}, jobs: map[string]*asideJob{}, tasks: map[string]*asideTask{},
+		groups: map[string]*asideGroup{}, others: map[*record.Quarantine][]Write{},
+		borrowed: map[string]*record.Quarantine{}}
+}
+
+func (j *asideJob) quarantine() *record.Quarantine {
+	if j == nil {
+		return nil
+	}
+	return j.cause
+}
+
+func (t *asideTask) quarantine() *record.Quarantine {
+	if t == nil {
+		return nil
+	}
+	return t.cause
+}
+
+// occupies reports whether the task may still run on its agent.
+func (t *asideTask) occupies() bool {
+	return !t.rec.State.Terminal() && t.rec.State != taskPending && len(t.deferred.GetFinal()) == 0
+}
+
+// runsOn reports whether a quarantined task may still run on a machine.
+func (a *aside) runsOn(host string) bool {
+	for _, t := range a.tasks {
+		if t.rec.Host == host && t.occupies() {
+			return true
+		}
+	}
+	return false
+}
+
+// overlapping returns the quarantine of a job that a spec would overwrite or run, or whose service of the load
+// balancer it would take. It returns nil if there is none.
+func (a *aside) overlapping(spec *api.Spec) *record.Quarantine {
+	keys := []string{spec.Job}
+	for _, name := range sortedKeys(spec.Tasks) {
+		keys = append(keys, spec.JobOf(name))
+	}
+	for _, key := range keys {
+		if j := a.jobs[key]; j != nil {
+			return j.cause
+		}
+	}
+	if spec.Balancer == nil {
+		return nil
+	}
+	service := spec.WithDefaults().Balancer.Service
+	for _, key := range sortedKeys(a.jobs) {
+		if j := a.jobs[key]; j.service == service && taken(spec, service, key) != "" {
+			return j.cause
+		}
+	}
+	return nil
+}
+
+// setAside takes everything that is quarantined out of the records that the loader is about to link.
+func (l *loader) setAside() {
+	a := &l.core.quarantined
+	if len(a.records) > 0 {
+		l.setJobsAside()
+		l.setRunsAside()
+	}
+	for _, rec := range l.groups {
+		q := a.records[Owner{api.QuarantineGroup, rec.Id}]
+		for _, m := range rec.Members {
+			if q == nil {
+				q = a.jobs[m.Job].quarantine()
+			}
+		}
+		if q != nil && !rec.State.Terminal() {
+			a.groups[rec.Id] = &asideGroup{rec, q}
+		} else {
+			l.core.deployGroups.load(rec)
+		}
+	}
+	for _, rec := range l.deferred {
+		if t := a.tasks[rec.Task]; t != nil {
+			t.deferred = rec
+		} else {
+			a.released = append(a.released, rec)
+		}
+	}
+}
+
+func (l *loader) setJobsAside() {
+	c, a := l.core, &l.core.quarantined
+	keep := func(job, key string, m Record) {
+		if q := a.jobs[job].quarantine(); q != nil {
+			a.others[q] = append(a.others[q], Write{key, m})
+		}
+	}
+	for _, key := range sortedKeys(c.jobByKey) {
+		j := c.jobByKey[key]
+		q := a.records[j.owner()]
+		if q == nil {
+			continue
+		}
+		delete(c.jobByKey, key)
+		a.jobs[key] = &asideJob{rec: j.rec, cause: q}
+		keep(key, record.JobKey(key), j.rec)
+		for _, d := range l.deploys[key] {
+			keep(key, record.KeyOf(d), d)
+		}
+		if r := l.rollouts[key]; r != nil {
+			keep(key, record.RolloutKey(key), r)
+		}
+	}
+	for _, rec := range l.upstreams {
+		keep(rec.Job, record.UpstreamsKey(rec.Job), rec)
+		if j := a.jobs[rec.Job]; j != nil {
+			j.service = (&upstreams{entry: entryOf(rec)}).service().Service
+		}
+	}
+	for _, rec := range l.estimates {
+		keep(rec.Job, record.EstimateKey(rec.Job, rec.Runs), rec)
+	}
+	for _, rec := range l.coverages {
+		keep(rec.Job, record.CoverageKey(rec.Job), rec)
+	}
+}
+
+// setRunsAside sets aside the runs and tasks of quarantined jobs, and those that the unfinished runs of a
+// quarantined workflow have started in other jobs: retention would drop them while the workflow needs them.
+func (l *loader) setRunsAside() {
+	a := &l.core.quarantined
+	unfinished := map[string]*record.Quarantine{} // by the key of the run
+	for _, r := range l.runList {
+		if q := a.jobs[r.Job].quarantine(); q != nil && !r.State.Terminal() {
+			unfinished[record.KeyOf(r)] = q
+		}
+	}
+	causes := map[string]*record.Quarantine{} // likewise
+	l.runList = slices.DeleteFunc(l.runList, func(r *record.Run) bool {
+		q := a.jobs[r.Job].quarantine()
+		if q == nil && r.Part != nil {
+			if q = unfinished[record.RunKey(r.Part.Job, r.Part.Run)]; q != nil {
+				a.borrowed[r.Job] = q
+				l.borrowed = append(l.borrowed, r)
+			}
+		}
+		if q != nil {
+			causes[record.KeyOf(r)] = q
+			a.others[q] = append(a.others[q], Write{record.KeyOf(r), r})
+		}
+		return q != nil
+	})
+	l.taskList = slices.DeleteFunc(l.taskList, func(t *record.Task) bool {
+		q := a.jobs[t.Job].quarantine()
+		if q == nil && a.borrowed[t.Job] != nil {
+			q = causes[record.RunKey(t.Job, t.Run)]
+		}
+		if q != nil {
+			a.tasks[t.Id] = &asideTask{rec: t, cause: q}
+		}
+		return q != nil
+	})
+}
+
+// reserveAside keeps what the records that were set aside need after their release: the jobs and deploys that they
+// refer to, and their share of the team's quota.
+func (l *loader) reserveAside() {
+	c := l.core
+	pin := func(job string, number uint32) {
+		if j := c.jobByKey[job]; j != nil {
+			j.live++
+			if d := j.deploy(number); d != nil {
+				d.class.tasks++
+			}
+		}
+	}
+	for _, r := range l.borrowed {
+		pin(r.Job, r.Deploy)
+	}
+	for _, t := range c.quarantined.tasks {
+		pin(t.rec.Job, t.rec.Deploy)
+		if t.occupies() {
+			b := c.budgetOf(newJob(&record.Job{Key: t.rec.Job}))
+			b.Reserved = b.Reserved.Plus(placement.NeedsOf(&api.Spec{Resources: api.Resources{
+				CPUs: float64(t.rec.Cpus) / 1000, Memory: api.Bytes(t.rec.Memory) * api.MiB}}))
+		}
+	}
+}

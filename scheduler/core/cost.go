@@ -1,0 +1,49 @@
+package core
+
+// Cost estimates the work and the bytes of a request, in units of starting one run without parameters. The caller
+// of core uses it to keep expensive requests from crowding out cheap ones.
+func (r *Request) Cost() int {
+	const (
+		bytesPerUnit = 256
+		// unknown is the cost of operations whose work depends on the state, such as the number of runs.
+		unknown = 500
+	)
+	units, bytes := 1, 0
+	switch op := r.Op.(type) {
+	case StartRuns:
+		units = len(op.Runs)
+		for i := range op.Runs {
+			run := &op.Runs[i]
+			bytes += textBytes(run.Parameters) + textBytes(run.Env)
+			for _, s := range run.Settled {
+				bytes += len(s.Task) + len(s.Values) + len(s.Reason)
+			}
+		}
+	case PutJob:
+		bytes = len(op.Canonical)
+	case PutGroup:
+		for _, canonical := range op.Canonical {
+			bytes += len(canonical)
+		}
+	case ScaleJob:
+		units = op.Instances
+	case SettleTask:
+		bytes = textBytes(op.Values)
+	case Backfill, CancelRuns, Rebalance, ResealSecrets:
+		units = unknown
+	}
+	for _, spec := range specsOf(r.Op) {
+		units += 4 * (1 + len(spec.Tasks)) // a job and a deploy for each, and parsing their specs
+		if spec.Instances != nil {
+			units += *spec.Instances
+		}
+	}
+	return max(units, 1) + bytes/bytesPerUnit
+}
+
+func textBytes(m map[string]string) (n int) {
+	for k, v := range m {
+		n += len(k) + len(v)
+	}
+	return n
+}

@@ -1,0 +1,239 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Quarantine sets something aside. It comes from the scheduler itself, not from a user, and changes nothing if
+// the owner is quarantined already.
+type Quarantine struct {
+	Owner
+	Reason string
+	// About has the jobs of a deploy group, or the teams of a repository.
+	About []string
+}
+
+// ReleaseQuarantine ends a quarantine.
+type ReleaseQuarantine struct{ Owner }
+
+func (Quarantine) isOp()        {}
+func (ReleaseQuarantine) isOp() {}
+
+// quarantineEvents has the types of the events that begin and end a quarantine.
+var quarantineEvents = map[api.QuarantineKind]struct{ begin, end string }{
+	api.QuarantineJob:        {"job.quarantined", "job.released"},
+	api.QuarantineGroup:      {"deploy_group.quarantined", "deploy_group.released"},
+	api.QuarantineRepository: {"repository.quarantined", "repository.released"},
+}
+
+// Record returns the quarantine's record and its event. The caller of core writes them itself after a failure,
+// when there is no Core to do so. now is in Unix ms.
+func (op Quarantine) Record(now int64) (*record.Quarantine, *record.Event) {
+	q := &record.Quarantine{Kind: string(op.Kind), Name: op.Name, Reason: saidText(op.Reason), At: now, About: op.About}
+	e := quarantineEvent(q, quarantineEvents[op.Kind].begin)
+	e.At, e.Actor, e.Reason = now, byPerigee, q.Reason
+	return q, e
+}
+
+func quarantineEvent(q *record.Quarantine, typ string) *record.Event {
+	switch OwnerOf(q).Kind {
+	case api.QuarantineJob:
+		return &record.Event{Type: typ, Job: q.Name}
+	case api.QuarantineGroup:
+		return &record.Event{Type: typ, Object: q.Name, About: q.About, State: record.StateName(deployInProgress)}
+	}
+	return &record.Event{Type: typ, Object: q.Name, About: q.About}
+}
+
+func (qs *quarantines) begin(op Quarantine) (Result, *Error) {
+	if qs.quarantined.records[op.Owner] != nil {
+		return Result{}, nil
+	}
+	q, e := op.Record(qs.now)
+	qs.quarantined.records[op.Owner] = q
+	qs.put(op.Key(), q)
+	qs.emit(e)
+	qs.reloadFor(op.Owner)
+	return Result{Changed: true}, nil
+}
+
+func (qs *quarantines) release(op ReleaseQuarantine) (Result, *Error) {
+	q := qs.quarantined.records[op.Owner]
+	if q == nil {
+		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf(
+			"%s %s is not quarantined: `perigee quarantine list` shows what is", op.Kind, op.Name)}
+	}
+	qs.lift(op.Owner)
+	qs.emit(quarantineEvent(q, quarantineEvents[op.Kind].end))
+	return Result{Changed: true}, nil
+}
+
+func (qs *quarantines) lift(o Owner) {
+	delete(qs.quarantined.records, o)
+	qs.delete(o.Key())
+	qs.reloadFor(o)
+}
+
+// reloadFor asks for a new Core, since only Load sets records aside. No decision depends on a repository.
+func (qs *quarantines) reloadFor(o Owner) {
+	qs.ready.Reload = qs.ready.Reload || o.Kind != api.QuarantineRepository
+}
+
+// intercept handles a request that concerns something quarantined: it removes that, or rejects the request. ok is
+// false for all other requests. job is the job that the request names, if any.
+func (qs *quarantines) intercept(op Op, job string) (result Result, err *Error, ok bool) {
+	aside := &qs.quarantined
+	if len(aside.jobs)+len(aside.groups) == 0 {
+		return Result{}, nil, false
+	}
+	q := aside.jobs[job].quarantine()
+	switch op := op.(type) {
+	case ReleaseQuarantine:
+		return Result{}, nil, false
+	case RemoveJob:
+		if q != nil && q.Name == job && aside.records[OwnerOf(q)] != nil {
+			result, err = qs.removeJob(aside.jobs[job], op.IfMatch)
+			return result, err, true
+		}
+		if q == nil {
+			q = aside.borrowed[job]
+		}
+	case CancelGroup:
+		g := aside.groups[op.ID]
+		if g != nil && OwnerOf(g.cause).Kind == api.QuarantineGroup && aside.records[OwnerOf(g.cause)] != nil {
+			return qs.abandonGroup(g), nil, true
+		}
+		if g != nil {
+			q = g.cause
+		}
+	case KillTask:
+		q = aside.tasks[op.Task].quarantine()
+	case PermitExec:
+		q = aside.tasks[op.Task].quarantine()
+	case ReadSecrets:
+		q = aside.tasks[op.Task].quarantine()
+	}
+	for _, spec := range specsOf(op) {
+		if q == nil {
+			q = aside.overlapping(spec)
+		}
+	}
+	if q == nil {
+		return Result{}, nil, false
+	}
+	return Result{}, errQuarantined(q), true
+}
+
+// specsOf returns the specs that an operation deploys.
+func specsOf(op Op) []*api.Spec {
+	switch op := op.(type) {
+	case PutJob:
+		return []*api.Spec{op.Spec}
+	case PutGroup:
+		return op.Specs
+	}
+	return nil
+}
+
+func errQuarantined(q *record.Quarantine) *Error {
+	o := OwnerOf(q)
+	return &Error{Kind: Quarantined, Named: []string{o.Name},
+		Detail: fmt.Sprintf("%s is quarantined, so nothing was changed", o.Name),
+		Aside:  fmt.Sprintf(": %s. An operator releases it with `%s`", q.Reason, o.Kind.ReleaseCommand(o.Name))}
+}
+
+// removeJob deletes the records of a quarantined job without interpreting them, since that may fail again. Its
+// tasks are strays from then on.
+func (qs *quarantines) removeJob(j *asideJob, ifMatch *uint64) (Result, *Error) {
+	if err := stale(newJob(j.rec), ifMatch); err != nil {
+		return Result{}, err
+	}
+	aside, q := &qs.quarantined, j.cause
+	qs.lift(OwnerOf(q))
+	for _, id := range sortedKeys(aside.tasks) {
+		if t := aside.tasks[id]; t.cause == q {
+			delete(aside.tasks, id)
+			qs.removeTask(t)
+		}
+	}
+	for _, w := range aside.others[q] {
+		qs.delete(w.Key)
+		switch rec := w.Record.(type) {
+		case *record.Run:
+			if !rec.State.Terminal() {
+				rec = rec.Copy()
+				rec.State, rec.Reason, rec.EndedAt = runCancelled, removedInQuarantine, qs.now
+			}
+			qs.retention.leaveToHistory(rec)
+		case *record.Deploy:
+			if !rec.State.Terminal() {
+				rec = proto.CloneOf(rec)
+				rec.State, rec.Reason, rec.EndedAt = deployCancelled, removedInQuarantine, qs.now
+			}
+			qs.retention.leaveToHistory(rec)
+		case *record.Job:
+			qs.emit(&record.Event{Type: "job.removed", Job: rec.Key})
+		}
+	}
+	result := Result{Job: j.rec.Key, Revision: j.rec.Revision + 1, Deploy: j.rec.Deploy, Changed: true}
+	if j.service != "" {
+		result.Warnings = []string{fmt.Sprintf(
+			"the load balancer still lists the job's instances in its service %q: remove them there", j.service)}
+	}
+	return result, nil
+}
+
+const removedInQuarantine = "the job was removed while it was quarantined"
+
+func (qs *quarantines) removeTask(t *asideTask) {
+	rec := t.rec
+	qs.delete(record.TaskKey(rec.Id))
+	if t.deferred != nil {
+		qs.delete(record.DeferredKey(rec.Id))
+	}
+	if t.occupies() && qs.mesos.subscribed {
+		qs.call(Kill{Task: rec.Id, Agent: rec.Agent})
+	}
+	if !rec.State.Terminal() {
+		rec = rec.Copy()
+		rec.State, rec.Message, rec.StateAt, rec.EndedAt, rec.Ready = taskKilled, removedInQuarantine, qs.now, qs.now, false
+	}
+	qs.retention.leaveToHistory(rec)
+}
+
+// abandonGroup ends a quarantined deploy group. Its members keep what they run.
+func (qs *quarantines) abandonGroup(g *asideGroup) Result {
+	qs.lift(OwnerOf(g.cause))
+	rec := proto.CloneOf(g.rec)
+	rec.State, rec.EndedAt = deployFailed, qs.now
+	rec.Reason = "cancelled by " + qs.actor + " while it was quarantined: its jobs were not rolled back"
+	for i, m := range rec.Members {
+		rec.Members[i] = &record.GroupMember{Job: m.Job, Deploy: m.Deploy, Began: m.Began, Changed: m.Changed}
+	}
+	qs.put(record.GroupKey(rec.Id), rec)
+	qs.emitGroup(&deployGroup{entryOf(rec)}, "deploy_group.failed", rec.Reason)
+	return Result{Group: rec.Id, Changed: true}
+}
+
+// mayAdvance begins work on a workflow's run, and reports whether the run may continue. It waits while a job that
+// it runs is quarantined, because that job's runs are not loaded.
+func (fs *flows) mayAdvance(w *run) bool {
+	fs.trace.job(w.job, Advancing)
+	for key := range fs.quarantined.jobs {
+		if !slices.Contains(fs.dependents[key], w.job) {
+			continue
+		}
+		for _, t := range w.job.deploy(w.rec.Deploy).class.spec.Tasks {
+			if t.Run == key {
+				return false
+			}
+		}
+	}
+	return true
+}

@@ -1,0 +1,78 @@
+package engine
+
+import "slices"
+
+// The costs of requests, as core estimates them.
+const (
+	// cheapCost is the most that a request may cost to go into the next step ahead of the backlog.
+	cheapCost = 64
+	// stepCost is the cost at which a step takes no more requests. A single request may exceed it.
+	stepCost = 1024
+)
+
+// backlog has the expensive requests that wait for their turn, and those that are retried after a failed step.
+//
+// A step takes from it only while the writer has little queued. So a cheap request waits for at most two steps with
+// expensive ones, however many there are: one that is being appended, and one that is appended with it.
+type backlog struct {
+	waiting []*waiter // oldest first
+	last    string    // actor of the request that was taken last
+}
+
+// isDue reports whether the next step may take requests from the backlog.
+func (b *backlog) isDue(w *writer) bool { return len(b.waiting) > 0 && w.queuedCost() < stepCost }
+
+// take removes the next request: the oldest one of another actor than the last one's, so that one caller's burst
+// does not hold up everybody else's expensive requests.
+func (b *backlog) take() *waiter {
+	i := max(slices.IndexFunc(b.waiting, func(w *waiter) bool { return w.request.Actor != b.last }), 0)
+	if b.waiting[0].isolated {
+		i = 0
+	}
+	next := b.waiting[i]
+	b.waiting, b.last = slices.Delete(b.waiting, i, i+1), next.request.Actor
+	return next
+}
+
+// gather returns the inputs of the next step, in batch: first, then what else has arrived, then requests from the
+// backlog. Events keep their order.
+func (l *leadership) gather(w *writer, batch, first []input) []input {
+	b := &l.backlog
+	if len(b.waiting) > 0 && b.waiting[0].isolated {
+		for _, in := range first {
+			if in.waiter != nil {
+				b.waiting = append(b.waiting, in.waiter)
+			} else {
+				batch = append(batch, in)
+			}
+		}
+		alone := b.take()
+		return append(batch, input{alone.request, alone})
+	}
+	cost := 0
+	for arrived, more := first, true; more; {
+		for _, in := range arrived {
+			switch {
+			case in.waiter == nil:
+			case in.waiter.cost > cheapCost:
+				b.waiting = append(b.waiting, in.waiter)
+				continue
+			default:
+				cost += in.waiter.cost
+			}
+			batch = append(batch, in)
+		}
+		if more = len(batch) < maxBatch && cost < stepCost; more {
+			select {
+			case arrived = <-l.inbox:
+			default:
+				more = false
+			}
+		}
+	}
+	for cost = 0; cost < stepCost && b.isDue(w) && !b.waiting[0].isolated; {
+		next := b.take()
+		batch, cost = append(batch, input{next.request, next}), cost+next.cost
+	}
+	return batch
+}

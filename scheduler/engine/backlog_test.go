@@ -1,0 +1,77 @@
+package engine_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/journal"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// A small write, and a large one of another caller, overtake a burst of large requests.
+func TestBacklog_LetsOthersOvertakeABurst(t *testing.T) {
+	inBubble(t, func(w *world) {
+		w.start()
+		for _, job := range []string{"etl/prod/burst", "web/prod/small", "ml/prod/large"} {
+			w.do(batch(w, job))
+		}
+		before := len(w.journal.written())
+		w.journal.close()
+		var all []*answer
+		for range 8 {
+			all = append(all, w.ask(w.Context(), runs("etl/prod/burst", 1100)))
+		}
+		all = append(all, w.ask(w.Context(), runs("web/prod/small", 1)),
+			w.askWith(w.Context(), core.Request{Actor: "ml", Op: runs("ml/prod/large", 1100)}))
+		w.journal.open()
+		w.settle()
+		for _, a := range all {
+			require.True(w, a.done)
+			require.NoError(w, a.err)
+		}
+		appendOf := func(job string) int {
+			return slices.IndexFunc(w.journal.written()[before:], func(group []*record.Entry) bool {
+				return slices.ContainsFunc(group, func(e *record.Entry) bool {
+					return slices.ContainsFunc(e.Puts, func(p *record.Put) bool { return strings.Contains(p.Key, job) })
+				})
+			})
+		}
+		require.Equal(w, 1, appendOf("web/prod/small"))
+		require.Equal(w, 2, appendOf("ml/prod/large"))
+		require.Len(w, w.journal.written()[before:], 9, "one large request in each append")
+	})
+}
+
+// A reply that exceeds a journal entry is stored in several, and replayed as a whole by the next leader.
+func TestReply_MayExceedAnEntry(t *testing.T) {
+	inBubble(t, func(w *world) {
+		const job = "etl/prod/load"
+		w.start()
+		w.do(batch(w, job))
+		for range 5 {
+			w.do(runs(job, 4200))
+		}
+		cancel := core.Request{IdempotencyKey: "k", Digest: "d", Op: core.CancelRuns{Job: job}}
+		first := w.askWith(w.Context(), cancel)
+		require.NoError(w, first.err)
+		require.Greater(w, len(fmt.Sprintf("%q", first.result.Runs)), journal.MaxEntryBytes)
+		require.NoError(w, w.stop())
+		w.start()
+		again := w.askWith(w.Context(), cancel)
+		require.NoError(w, again.err)
+		require.True(w, again.result.Repeated)
+		again.result.Repeated = false
+		require.Equal(w, first.result, again.result)
+
+		w.pass(25 * time.Hour)
+		for key := range w.engine.View().Keys() {
+			require.NotContains(w, []string{record.IdempotencyKey("k"), record.ReplyChunkKey("k", 1)}, key)
+		}
+	})
+}

@@ -1,0 +1,44 @@
+package engine
+
+import (
+	"context"
+	"iter"
+	"time"
+)
+
+// compactAgain is the delay after a failed compaction. The cost of each attempt grows with the state.
+const compactAgain = 30 * time.Second
+
+// compactWhenDue compacts the journal when it has grown, concurrently with appends.
+func (l *leadership) compactWhenDue(ctx context.Context) error {
+	e := l.e
+	for {
+		select {
+		case <-l.compactions:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if !e.opts.Journal.Stat().CompactDue() {
+			continue
+		}
+		start, v := time.Now(), e.View()
+		if err := e.opts.Journal.Compact(ctx, source{v}); err != nil {
+			if ctx.Err() == nil {
+				e.log.Error("cannot compact the journal", "error", err)
+			}
+			select {
+			case <-time.After(compactAgain):
+			case <-ctx.Done():
+			}
+			continue
+		}
+		e.log.Debug("compacted the journal", "index", v.Index, "took", time.Since(start).Round(time.Millisecond))
+	}
+}
+
+// source adapts a view to the journal's Compact.
+type source struct{ view *View }
+
+func (s source) Index() uint64 { return s.view.Index }
+
+func (s source) Records(from string) iter.Seq2[string, []byte] { return s.view.Records(from) }

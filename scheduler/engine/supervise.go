@@ -1,0 +1,212 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/lease"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// errReload means that the core asked to be replaced.
+var errReload = errors.New("reload the core")
+
+const (
+	// maxUnexplained is how many failures in a row may have neither an owner nor a request to blame, before the
+	// scheduler gives up. They are in a row unless a core has run for unexplainedWithin in between.
+	maxUnexplained    = 5
+	unexplainedWithin = time.Minute
+	// unexplainedPause is the delay before the reload after such a failure.
+	unexplainedPause = 200 * time.Millisecond
+)
+
+// supervise runs one core after the other until the leadership ends. When one fails, it quarantines the cause and
+// loads the next from the durable state. The lease and the epoch stay.
+func (l *leadership) supervise(ctx context.Context, w *writer) error {
+	if err := l.convictSuspect(ctx, w); err != nil {
+		return err
+	}
+	for reloaded, unexplained := false, 0; ; reloaded = l.e.View().Leads {
+		err := l.runCore(ctx, w, reloaded)
+		if l.e.now().Sub(l.began) > unexplainedWithin {
+			unexplained = 0
+		}
+		var f *failure
+		switch {
+		case errors.As(err, &f):
+			explained, err := l.contain(ctx, w, f)
+			if err != nil {
+				return err
+			}
+			if !explained {
+				unexplained++
+			}
+			if l.watchdog.isStuck() || unexplained >= maxUnexplained {
+				return f // only the end of the process stops a goroutine
+			}
+			if !explained && pause(ctx, unexplainedPause) != nil {
+				return ctx.Err()
+			}
+		case !errors.Is(err, errReload):
+			l.acquitSuspect(ctx, w, err)
+			return err
+		}
+		l.reconnect(ctx, w)
+	}
+}
+
+// runCore loads a core and runs it until it fails, asks to be replaced, or ctx ends. What it has decided before a
+// failure is durable when runCore returns.
+func (l *leadership) runCore(ctx context.Context, w *writer, reloaded bool) error {
+	l.written.reset(l.position.Index - 1)
+	elected := l.e.opts.Elected
+	elected.Reloaded = reloaded
+	members, _ := l.e.members()
+	features := lease.Features(members)
+	parts, inner := errgroup.WithContext(ctx)
+	parts.Go(func() error { return w.run(inner) })
+	parts.Go(func() error { return l.deliverFeatures(inner, features) })
+	parts.Go(func() error { return l.deliverHistories(inner) })
+	looped := make(chan struct{})
+	go func() { // not in parts, since it may never return
+		defer close(looped)
+		err := l.load(w)
+		if err == nil {
+			err = l.loop(inner, w, []input{{event: elected}, {event: core.Features{Names: features}}})
+		}
+		out := effects{end: err}
+		if f := (*failure)(nil); errors.As(err, &f) {
+			out.answers = f.waiters
+		}
+		w.push(out)
+	}()
+	err := parts.Wait()
+	for !l.watchdog.isStuck() {
+		select {
+		case <-looped:
+			return err
+		case <-time.After(watchEvery):
+		}
+	}
+	return err
+}
+
+// contain discards the step that failed and all later ones, quarantines the owner, and rejects the request that is
+// to blame. The other requests are retried. explained is false if nothing could be done about the cause.
+func (l *leadership) contain(ctx context.Context, w *writer, f *failure) (explained bool, err error) {
+	e := l.e
+	e.Stats.Failures.Add(1)
+	owner := f.owner(e.View())
+	q, quarantines := e.View().quarantineOf(owner, f.reason())
+	e.log.Error("core failed; discarding the step and reloading", "error", f.cause, "activity", f.work.Activity,
+		"kind", owner.Kind, "name", owner.Name, "quarantined", quarantines, "stack", string(f.stack))
+	var setAside *core.Quarantine
+	rejection := &FailedError{}
+	if quarantines {
+		setAside, rejection.Quarantined = &q, owner
+	}
+	if err := l.writeQuarantine(ctx, w, setAside); err != nil {
+		return false, err
+	}
+	discarded := w.take()
+	failed := discarded[0]
+	requests := slices.DeleteFunc(slices.Clone(failed.answers), func(a *waiter) bool { return a == nil })
+	for i, a := range failed.answers {
+		switch {
+		case a == nil:
+		case a.request.ID == f.work.Request, !quarantines && len(requests) == 1:
+			if tooBig := (*TooBigError)(nil); errors.As(f.cause, &tooBig) {
+				a.answer(core.Result{}, tooBig)
+			} else {
+				a.answer(core.Result{}, rejection)
+			}
+			failed.answers[i] = nil
+		default:
+			a.isolated = !quarantines && f.work.Request == 0
+		}
+	}
+	l.retry(discarded)
+	return quarantines || len(requests) > 0, nil
+}
+
+// retry puts the requests of discarded steps at the front of the backlog.
+func (l *leadership) retry(discarded []effects) {
+	var again []*waiter
+	for _, out := range discarded {
+		for _, a := range out.answers {
+			if a != nil {
+				again = append(again, a)
+			}
+		}
+	}
+	l.backlog.waiting = append(again, l.backlog.waiting...)
+}
+
+// writeQuarantine makes a quarantine durable, if q is not nil, and deletes the suspect record. The writer must not
+// be running.
+func (l *leadership) writeQuarantine(ctx context.Context, w *writer, q *core.Quarantine) error {
+	var ready core.Ready
+	if l.e.View().suspect() != nil {
+		ready.Writes = append(ready.Writes, core.Write{Key: record.KeySuspect})
+	}
+	if q != nil {
+		rec, event := q.Record(l.e.now().UnixMilli())
+		ready.Writes, ready.Events = append(ready.Writes, core.Write{Key: q.Key(), Record: rec}), []*record.Event{event}
+	}
+	batch := []effects{{ready: ready}}
+	entry, f := w.entry(batch)
+	if f != nil {
+		return f
+	}
+	settling, cancel := outlast(ctx, settleGrace)
+	defer cancel()
+	return w.commit(ctx, settling, entry, batch)
+}
+
+// convictSuspect quarantines what the last leader was working on when it died in a slow step.
+func (l *leadership) convictSuspect(ctx context.Context, w *writer) error {
+	v := l.e.View()
+	s := v.suspect()
+	if s == nil {
+		return nil
+	}
+	q, ok := v.quarantineOf(core.OwnerOf(s), s.Reason)
+	if !ok || v.Leader().GetElectedAt() > s.At { // an older version has led since, and ignored the record
+		return l.writeQuarantine(ctx, w, nil)
+	}
+	l.e.log.Error("the last leader died in a step; quarantining what it worked on", "kind", s.Kind, "name", s.Name)
+	return l.writeQuarantine(ctx, w, &q)
+}
+
+// acquitSuspect deletes the suspect record of a step that has returned, when the leadership ends for another reason.
+func (l *leadership) acquitSuspect(ctx context.Context, w *writer, cause error) {
+	if !errors.Is(cause, context.Canceled) || l.watchdog.isStuck() || l.e.View().suspect() == nil {
+		return
+	}
+	if err := l.writeQuarantine(ctx, w, nil); err != nil {
+		l.e.log.Warn("cannot delete the record of a slow step; the next leader will quarantine its job", "error", err)
+	}
+}
+
+// reconnect prepares for the next core. Offers and everything else that core does not make durable come with a
+// new subscription, as for a new leader, so it drops the events that were meant for the last core.
+func (l *leadership) reconnect(ctx context.Context, w *writer) {
+	l.began = l.e.now()
+	l.connected.flush()
+	l.connected.close()
+	l.retry(w.take())
+	for range len(l.inbox) {
+		for _, in := range <-l.inbox {
+			if in.waiter != nil {
+				l.backlog.waiting = append(l.backlog.waiting, in.waiter)
+			}
+		}
+	}
+	l.e.changeView(func(v *View) { v.reloads++ })
+	l.connected = l.connect(ctx)
+}

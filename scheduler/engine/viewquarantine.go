@@ -1,0 +1,26 @@
+package engine
+
+import (
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Quarantine returns the quarantine of a job, deploy group or repository, or nil if there is none.
+func (v *View) Quarantine(kind api.QuarantineKind, name string) *record.Quarantine {
+	m, _ := v.records.Get(core.Owner{Kind: kind, Name: name}.Key())
+	q, _ := m.(*record.Quarantine)
+	return q
+}
+
+// Quarantines yields all quarantines, by kind and name.
+func (v *View) Quarantines(yield func(*record.Quarantine) bool) {
+	ascend(v.records, record.PrefixQuarantine, record.PrefixQuarantine, yield)
+}
+
+// suspect returns what a slow step is working on, or was when its leader died. It is nil otherwise.
+func (v *View) suspect() *record.Quarantine {
+	m, _ := v.records.Get(record.KeySuspect)
+	q, _ := m.(*record.Quarantine)
+	return q
+}
