@@ -1,7 +1,6 @@
 package api
 
 import (
-	"maps"
 	"math"
 	"math/bits"
 	"slices"
@@ -127,9 +126,9 @@ func (p *problems) autoMemory(s Spec) {
 	}
 	a := s.AutoMemory
 	names := a.Names()
-	for i, name := range names {
+	for i, name := range names[:p.count("auto_memory.by", len(names), maxParameters)] {
 		if _, declared := s.Parameters[name]; !declared {
-			p.add("auto_memory.by", a.By, "%q is not a parameter of the job%s", strict.Shorten(name), didYouMean(name, slices.Sorted(maps.Keys(s.Parameters))))
+			p.add("auto_memory.by", a.By, "%q is not a parameter of the job%s", strict.Shorten(name), suggestKey(p, name, s.Parameters))
 		} else if slices.Contains(names[:i], name) {
 			p.add("auto_memory.by", a.By, "%s is given twice", name)
 		}

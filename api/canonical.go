@@ -73,6 +73,9 @@ func syntax(err error) string {
 // SpecFromTree decodes and checks the spec in a tree. It returns either the spec or all problems, in the
 // order of the source, up to strict.Most.
 func SpecFromTree(tree *strict.Node) (*Spec, []strict.Problem) {
+	if excess := checkTreeSize(tree); excess != "" {
+		return nil, []strict.Problem{{Message: excess, At: tree.At}}
+	}
 	s := new(Spec)
 	places, found := strict.Decode(writeOutAuto(tree), s, "json")
 	told := found[:len(found):len(found)] // decoding problems
@@ -107,4 +110,39 @@ func overlaps(path string, told []strict.Problem) bool {
 		return t.More == 0 && strict.Within(path, t.Path) || strict.Within(t.Path, path) && t.Path != "" && path != "" ||
 			t.Meant != "" && strict.Within(path, t.Meant)
 	})
+}
+
+// Limits for the tree of a spec, far above what fits in MaxSpec. They bound the cost of finding out that it does not fit.
+const (
+	maxTreeValues = 100_000
+	maxTreeText   = 4 << 20 // bytes of all names and scalars
+	maxTreePaths  = 8 << 20 // bytes of the paths of all values, which decoding keeps
+)
+
+// checkTreeSize returns why a tree is too large to decode, or "". It stops at the first exceeded limit.
+func checkTreeSize(tree *strict.Node) string {
+	var values, text, paths int
+	var fits func(n *strict.Node, path int) bool
+	fits = func(n *strict.Node, path int) bool {
+		values, text, paths = values+1, text+len(n.Text), paths+path
+		if values > maxTreeValues || text > maxTreeText || paths > maxTreePaths {
+			return false
+		}
+		for _, f := range n.Fields {
+			if text += len(f.Name); !fits(f.Value, path+len(f.Name)+1) {
+				return false
+			}
+		}
+		return !slices.ContainsFunc(n.Items, func(item *strict.Node) bool { return !fits(item, path+len("[0]")) })
+	}
+	const advice = "the spec is too large: %s, and may have %d bytes as canonical JSON: move large values into an artifact"
+	switch {
+	case fits(tree, 0):
+		return ""
+	case values > maxTreeValues:
+		return fmt.Sprintf(advice, fmt.Sprintf("it has more than %d values", maxTreeValues), MaxSpec)
+	case text > maxTreeText:
+		return fmt.Sprintf(advice, fmt.Sprintf("it has more than %d MiB of text", maxTreeText>>20), MaxSpec)
+	}
+	return fmt.Sprintf(advice, "it has very many values below very long names", MaxSpec)
 }

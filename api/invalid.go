@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -25,7 +26,29 @@ func (v Invalid) Error() string {
 // problems collects validation errors.
 type problems []ProblemField
 
+const (
+	// maxProblems is where validation stops. Responses list strict.Most problems and count the rest.
+	maxProblems = 10 * strict.Most
+	// maxSuggestions is how many of the first problems get a suggestion from a list that the input itself provides.
+	// Each one costs a pass over that list.
+	maxSuggestions = 20
+)
+
+// full reports whether validation should stop.
+func (p *problems) full() bool { return len(*p) >= maxProblems }
+
+// suggestKey returns a "did you mean" for a word that is not a key of m, or "".
+func suggestKey[V any](p *problems, word string, m map[string]V) string {
+	if len(*p) >= maxSuggestions || len(m) > maxWorkflowTasks {
+		return ""
+	}
+	return didYouMean(word, slices.Sorted(maps.Keys(m)))
+}
+
 func (p *problems) add(path string, value any, format string, args ...any) {
+	if p.full() {
+		return
+	}
 	if s, ok := value.(string); ok {
 		value = strict.Shorten(s)
 	}

@@ -36,7 +36,7 @@ var (
 )
 
 // Validate returns everything that is wrong with s, in the order of its fields, or nil if s is valid.
-// Locations are paths in the spec, such as "health.http.port".
+// Locations are paths in the spec, such as "health.http.port". It takes linear time, and stops after 1,000 problems.
 func (s Spec) Validate() []ProblemField {
 	p := new(problems)
 	p.kind(s)
@@ -63,7 +63,7 @@ func (s Spec) Validate() []ProblemField {
 	p.secrets(s)
 	p.resources("resources", s.Resources)
 	p.autoMemory(s)
-	p.ports(s.Ports)
+	s.Ports = p.ports(s.Ports)
 	p.processes(s)
 	if s.Instances != nil {
 		p.number("instances", *s.Instances, 0, MaxInstances)
@@ -184,16 +184,19 @@ func (p *problems) resources(at string, r Resources) {
 	p.number(at+".gpus", r.GPUs, 0, 1024)
 }
 
-func (p *problems) ports(ports []string) {
-	ports = ports[:p.count("ports", len(ports), 100)]
+// ports checks the names of ports. It returns them within their limits, because later checks search and list them.
+func (p *problems) ports(ports []string) []string {
+	ports = slices.Clone(ports[:p.count("ports", len(ports), 100)])
 	paths := make([]string, len(ports))
 	for i, name := range ports {
 		paths[i] = strict.Index("ports", i)
 		if !portName.MatchString(name) {
 			p.add(paths[i], name, "%q is not a port name: it must be a lower-case letter, then up to 31 lower-case letters, digits, - and _ (Perigee chooses the number)", strict.Shorten(name))
+			ports[i] = strict.Shorten(name)
 		}
 	}
 	p.sameVariable(paths, ports, "PORT_")
+	return ports
 }
 
 // placement checks where tasks may run.

@@ -46,9 +46,16 @@ func (p *problems) workflow(s Spec) {
 	if len(s.Tasks) == 0 {
 		p.add("tasks", nil, "is missing: a workflow needs at least one task")
 	}
-	names := slices.Sorted(maps.Keys(s.Tasks))[:p.count("tasks", len(s.Tasks), maxWorkflowTasks)]
-	for _, name := range names {
-		p.task(&s, name)
+	if p.count("tasks", len(s.Tasks), maxWorkflowTasks) < len(s.Tasks) {
+		return
+	}
+	if _, _, _, err := ParseJobKey(s.Job); err != nil {
+		s.Job = strict.Shorten(s.Job) // already reported, and each task would copy it
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Tasks)) {
+		if p.task(&s, name); p.full() {
+			return
+		}
 	}
 	p.circle(&s)
 	p.size(s)
@@ -134,7 +141,7 @@ func (p *problems) task(s *Spec, name string) {
 		return
 	}
 	for _, f := range s.Part(name).Validate() {
-		if f.Location != "job" && f.Location != "kind" && !strings.HasPrefix(f.Location, "parameters") {
+		if !p.full() && f.Location != "job" && f.Location != "kind" && !strings.HasPrefix(f.Location, "parameters") {
 			f.Location = strings.TrimSuffix(at+"."+f.Location, ".")
 			*p = append(*p, f)
 		}
@@ -144,7 +151,7 @@ func (p *problems) task(s *Spec, name string) {
 // known checks the name of another task.
 func (p *problems) known(s *Spec, at, name string) {
 	if _, is := s.Tasks[name]; !is {
-		p.add(at, name, "there is no task %q%s", strict.Shorten(name), didYouMean(name, slices.Collect(maps.Keys(s.Tasks))))
+		p.add(at, name, "there is no task %q%s", strict.Shorten(name), suggestKey(p, name, s.Tasks))
 	}
 }
 
@@ -193,8 +200,7 @@ func (p *problems) inputs(s *Spec, at string, t *WorkflowTask) {
 		return
 	}
 	p.optional(at+".limit", t.Limit, 1, MaxItems)
-	p.count(at+".each.items", len(t.Each.Items), MaxItems)
-	for i, item := range t.Each.Items {
+	for i, item := range t.Each.Items[:p.count(at+".each.items", len(t.Each.Items), MaxItems)] {
 		p.text(strict.Index(at+".each.items", i), item, maxParameter)
 	}
 	switch {
@@ -221,7 +227,7 @@ func (p *problems) source(s *Spec, at string, t *WorkflowTask, from string) {
 		}
 	case FromParameters:
 		if _, is := s.Parameters[name]; !is {
-			p.add(at, from, "the workflow has no parameter %q%s", strict.Shorten(name), didYouMean(name, slices.Collect(maps.Keys(s.Parameters))))
+			p.add(at, from, "the workflow has no parameter %q%s", strict.Shorten(name), suggestKey(p, name, s.Parameters))
 		}
 	default:
 		if p.known(s, at, of); !valueName.MatchString(name) {
@@ -230,29 +236,34 @@ func (p *problems) source(s *Spec, at string, t *WorkflowTask, from string) {
 	}
 }
 
-// circle reports tasks that need each other, so that none of them could start.
+// circle reports the first dependency cycle, whose tasks could never start. It is a depth-first search that visits each
+// task and each need once.
 func (p *problems) circle(s *Spec) {
-	sorted := s.TaskNames()
-	if len(sorted) == len(s.Tasks) {
-		return
+	const acyclic = -1
+	var stack []string
+	depth := map[string]int{} // position in stack, or acyclic
+	var findCycle func(name string) []string
+	findCycle = func(name string) []string {
+		switch i, seen := depth[name]; {
+		case seen && i != acyclic:
+			return append(stack[i:], name)
+		case seen || s.Tasks[name] == nil:
+			return nil
+		}
+		depth[name], stack = len(stack), append(stack, name)
+		for _, need := range s.Tasks[name].AllNeeds() {
+			if cycle := findCycle(need); cycle != nil {
+				return cycle
+			}
+		}
+		depth[name], stack = acyclic, stack[:len(stack)-1]
+		return nil
 	}
-	// A task that is left needs another one that is left, or an unknown one. Following these ends in a circle.
-	left := func(name string) bool { return s.Tasks[name] != nil && !slices.Contains(sorted, name) }
 	for _, name := range slices.Sorted(maps.Keys(s.Tasks)) {
-		var way []string
-		for at := name; at != "" && left(at); {
-			if i := slices.Index(way, at); i >= 0 {
-				way = append(way[i:], at)
-				first := strict.Join("tasks", at)
-				p.add(first+".needs", nil, "the tasks need each other: %s", strings.Join(way, " needs "))
-				return
-			}
-			way = append(way, at)
-			needs := s.Tasks[at].AllNeeds()
-			at = ""
-			if i := slices.IndexFunc(needs, left); i >= 0 {
-				at = needs[i]
-			}
+		if cycle := findCycle(name); cycle != nil {
+			at := strict.Join("tasks", cycle[0]) + ".needs"
+			p.add(at, nil, "the tasks need each other: %s", strings.Join(cycle, " needs "))
+			return
 		}
 	}
 }

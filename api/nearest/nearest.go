@@ -2,7 +2,10 @@
 // meant. The wording of error messages is up to its callers.
 package nearest
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // longest is the maximum length in bytes of a word to correct. Longer words are not misspelt names, and
 // the limit bounds the work for hostile input.
@@ -18,21 +21,25 @@ func Name(got string, names []string) string {
 	}
 	best, bound := "", max(1, len(got)/3)+1
 	for _, name := range names {
-		if skew := len(name) - len(got); skew >= bound || -skew >= bound {
+		if len(name) > 2*longest {
 			continue
 		}
-		if d := distance(got, strings.ToLower(name)); d < bound {
+		lower := strings.ToLower(name)
+		if skew := len(lower) - len(got); skew >= bound || -skew >= bound {
+			continue
+		}
+		if d := distance(got, lower, bound); d < bound {
 			best, bound = name, d
 		}
 	}
 	return best
 }
 
-// distance returns the optimal string alignment distance of a and b, in bytes.
-func distance(a, b string) int {
-	before := make([]int, len(b)+1)
-	above := make([]int, len(b)+1)
-	row := make([]int, len(b)+1)
+// distance returns the optimal string alignment distance of a and b, in bytes, or bound once it is certain to be at
+// least that. b is at most twice as long as the longest word.
+func distance(a, b string, bound int) int {
+	var rows [3][2*longest + 1]int
+	before, above, row := rows[0][:len(b)+1], rows[1][:len(b)+1], rows[2][:len(b)+1]
 	for j := range above {
 		above[j] = j
 	}
@@ -47,6 +54,9 @@ func distance(a, b string) int {
 			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
 				row[j] = min(row[j], before[j-2]+1)
 			}
+		}
+		if slices.Min(row) >= bound {
+			return bound
 		}
 		before, above, row = above, row, before
 	}

@@ -26,6 +26,9 @@ type Problem struct {
 // Most is the maximum number of problems to report at once.
 const Most = 100
 
+// maxUnlisted is how many further problems decoding counts before it stops.
+const maxUnlisted = 10 * Most
+
 // Limit returns at most Most problems, followed by one with the number of those left out. It accepts its
 // own results.
 func Limit(problems []Problem) []Problem {
@@ -155,6 +158,9 @@ func (d *decoder) want(n *Node, path, wanted string) {
 }
 
 func (d *decoder) value(n *Node, v reflect.Value, path string) {
+	if d.more >= maxUnlisted {
+		return
+	}
 	if v.Kind() == reflect.Pointer {
 		p := reflect.New(v.Type().Elem())
 		before := len(d.problems) + d.more

@@ -2,6 +2,7 @@ package strict
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,12 +38,15 @@ func (e *SyntaxError) Error() string {
 // ParseJSON parses data, a single JSON value in an encoding that Text accepts. The caller must limit its
 // size; the size and depth of the tree are limited here. Repeated fields are kept, so that Decode can
 // report them. An error is a *SyntaxError.
-func ParseJSON(data []byte) (*Node, error) {
+func ParseJSON(data []byte) (*Node, error) { return ParseJSONContext(context.Background(), data) }
+
+// ParseJSONContext is like ParseJSON, but returns the error of ctx once that is done.
+func ParseJSONContext(ctx context.Context, data []byte) (*Node, error) {
 	data, err := Text(data)
 	if err != nil {
 		return nil, err
 	}
-	r := &jsonReader{data: data, dec: json.NewDecoder(bytes.NewReader(data)), at: Position{Line: 1, Column: 1}}
+	r := &jsonReader{ctx: ctx, data: data, dec: json.NewDecoder(bytes.NewReader(data)), at: Position{Line: 1, Column: 1}}
 	r.dec.UseNumber()
 	n, err := r.value(0)
 	if err != nil {
@@ -60,6 +64,7 @@ func ParseJSON(data []byte) (*Node, error) {
 }
 
 type jsonReader struct {
+	ctx  context.Context
 	data []byte
 	dec  *json.Decoder
 	// at is the position of the byte at offset. Both only move forward.
@@ -120,8 +125,8 @@ func (r *jsonReader) syntax(err *json.SyntaxError) error {
 	c, _ := utf8.DecodeRune(r.data[offset:])
 	if name := blankAt(r.data, offset); name != "" {
 		message = noSpace(name)
-	} else if _, context, ok := strings.Cut(err.Error(), "' "); ok && c >= utf8.RuneSelf { // err has only one byte
-		message = fmt.Sprintf("is not JSON: invalid character %q %s", c, context)
+	} else if _, where, ok := strings.Cut(err.Error(), "' "); ok && c >= utf8.RuneSelf { // err has only one byte
+		message = fmt.Sprintf("is not JSON: invalid character %q %s", c, where)
 	}
 	return &SyntaxError{At: PositionOf(r.data, offset), Message: message}
 }
@@ -141,6 +146,9 @@ func (r *jsonReader) value(depth int) (*Node, error) {
 	}
 	if r.values++; r.values > maxValues {
 		return nil, r.tooMany("has more than %d values", maxValues)
+	}
+	if err := r.ctx.Err(); err != nil {
+		return nil, err
 	}
 	n := &Node{At: r.place()}
 	t, err := r.token()

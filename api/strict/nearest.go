@@ -12,11 +12,12 @@ func Nearest(word string, candidates []string) string {
 	if len(word) < 2 {
 		return "" // a single letter is close to every other
 	}
-	if near := nearest.Name(fold(word), candidates); near != "" {
+	folded := fold(word)
+	if near := nearest.Name(folded, candidates); near != "" {
 		return near
 	}
 	for _, c := range candidates {
-		if len(word) >= 3 && strings.HasPrefix(c, fold(word)) {
+		if len(word) >= 3 && strings.HasPrefix(c, folded) {
 			return c
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // Kind is the kind of a node.
@@ -130,14 +131,24 @@ func Shorten(s string) string {
 // Brief shortens long words in a message, which are usually quoted from the input, and then truncates the
 // middle of lines that are still long.
 func Brief(message string) string {
-	message = longWord.ReplaceAllStringFunc(message, func(word string) string { return middleCut(word, 80, 20) })
-	return longLine.ReplaceAllStringFunc(message, func(line string) string { return middleCut(line, 1500, 400) })
+	const longWord, longLine = 240, 2000 // characters
+	message = word.ReplaceAllStringFunc(message, func(word string) string {
+		if utf8.RuneCountInString(word) < longWord {
+			return word
+		}
+		return middleCut(word, 80, 20)
+	})
+	lines := strings.Split(message, "\n")
+	for i, line := range lines {
+		if utf8.RuneCountInString(line) >= longLine {
+			lines[i] = middleCut(line, 1500, 400)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
-var (
-	longWord = regexp.MustCompile(`\S{240,}`)
-	longLine = regexp.MustCompile(`.{1000}.{1000,}`)
-)
+// word has no counted repetition, which would multiply the cost of matching by the count.
+var word = regexp.MustCompile(`\S+`)
 
 func middleCut(s string, begin, end int) string {
 	return strings.ToValidUTF8(s[:begin], "") + "…" + strings.ToValidUTF8(s[len(s)-end:], "")
@@ -154,7 +165,12 @@ func plainName(name string) bool {
 }
 
 // Join returns the path of a field in the map at path, such as `health.http` or `labels["a.b"]`.
+// It shortens names that are too long to be valid, since the path of each value below repeats them.
 func Join(path, name string) string {
+	const maxName = 1024
+	if len(name) > maxName {
+		name = middleCut(name, 60, 20)
+	}
 	switch {
 	case !plainName(name):
 		return path + "[" + strconv.Quote(name) + "]"

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -107,11 +108,11 @@ func (r *reading) rest(tree *strict.Node, into any, already string) {
 }
 
 // deployRequest parses a request to deploy a job.
-func deployRequest(job string, body []byte) (*api.DeployRequest, error) {
+func deployRequest(ctx context.Context, job string, body []byte) (*api.DeployRequest, error) {
 	if _, _, _, err := api.ParseJobKey(job); err != nil {
 		return nil, wrongInput("path", job, "%v", err)
 	}
-	tree, err := parse(body)
+	tree, err := parse(ctx, body)
 	if err != nil {
 		return nil, err
 	}
@@ -131,8 +132,8 @@ func deployRequest(job string, body []byte) (*api.DeployRequest, error) {
 }
 
 // groupRequest parses a request for a deploy group.
-func groupRequest(body []byte) (*api.DeployGroupRequest, error) {
-	tree, err := parse(body)
+func groupRequest(ctx context.Context, body []byte) (*api.DeployGroupRequest, error) {
+	tree, err := parse(ctx, body)
 	if err != nil {
 		return nil, err
 	}
@@ -154,6 +155,12 @@ func groupRequest(body []byte) (*api.DeployGroupRequest, error) {
 		r.field("specs", api.ProblemField{Value: len(list.Items), Message: fmt.Sprintf("has %d specs: at most %d jobs are one group", len(list.Items), api.MaxGroup)})
 	default:
 		for i, node := range list.Items {
+			if ctx.Err() != nil {
+				return nil, abandoned()
+			}
+			if len(r.found) == strict.Most {
+				break // the response has no room for the problems of further specs
+			}
 			if spec := r.spec(strict.Index("specs", i), node, ""); spec != nil {
 				req.Specs = append(req.Specs, *spec)
 			}
@@ -163,17 +170,19 @@ func groupRequest(body []byte) (*api.DeployGroupRequest, error) {
 }
 
 // bodyReader is the input of an operation that reads its body itself, because the path says more about it.
-type bodyReader[B any] interface{ read(body []byte) (*B, error) }
+type bodyReader[B any] interface {
+	read(ctx context.Context, body []byte) (*B, error)
+}
 
 // bodyOf decodes the body of a request with the given input. If the body may be empty, it returns the
 // defaults for an empty one.
-func bodyOf[B any](in any, text []byte, optional bool) (*B, error) {
+func bodyOf[B any](ctx context.Context, in any, text []byte, optional bool) (*B, error) {
 	if own, ok := in.(bodyReader[B]); ok {
-		return own.read(text)
+		return own.read(ctx, text)
 	}
 	body := new(B)
 	if len(text) > 0 || !optional {
-		if err := decode(text, body); err != nil {
+		if err := decode(ctx, text, body); err != nil {
 			return nil, err
 		}
 	}
@@ -189,15 +198,17 @@ func bodyOf[B any](in any, text []byte, optional bool) (*B, error) {
 }
 
 // parse parses a body as JSON. It returns a 400 error if the body is not valid JSON.
-func parse(body []byte) (*strict.Node, error) {
+func parse(ctx context.Context, body []byte) (*strict.Node, error) {
 	if len(body) == 0 {
 		return nil, newProblem(http.StatusBadRequest, "the body is missing: send JSON")
 	}
-	tree, err := strict.ParseJSON(body)
+	tree, err := strict.ParseJSONContext(ctx, body)
 	var at *strict.SyntaxError
 	switch {
 	case err == nil:
 		return tree, nil
+	case ctx.Err() != nil:
+		return nil, abandoned()
 	case errors.As(err, &at) && at.TooMany:
 		return nil, newProblem(http.StatusRequestEntityTooLarge, "the body %s", at.Message)
 	case errors.As(err, &at) && at.At.Line == 0:
@@ -206,13 +217,19 @@ func parse(body []byte) (*strict.Node, error) {
 	return nil, newProblem(http.StatusBadRequest, "the body has an unexpected value at %v", err)
 }
 
+// abandoned is the response to a request whose client left, or whose time ran out, while its body was validated.
+func abandoned() *problem {
+	const detail = "the request ended before its body was validated; nothing was changed"
+	return newProblem(http.StatusServiceUnavailable, detail).kind("unavailable").retryAfter(1)
+}
+
 // specOf parses the spec that a request puts at a job's path. A spec that does not name a job gets the
 // name in the path.
-func specOf(job string, body []byte) (*api.Spec, error) {
+func specOf(ctx context.Context, job string, body []byte) (*api.Spec, error) {
 	if _, _, _, err := api.ParseJobKey(job); err != nil {
 		return nil, wrongInput("path", job, "%v", err)
 	}
-	tree, err := parse(body)
+	tree, err := parse(ctx, body)
 	if err != nil {
 		return nil, err
 	}
@@ -236,8 +253,8 @@ func invalid(detail string, found []strict.Problem) error {
 }
 
 // decode reads a body into a struct, and reports all fields that do not fit.
-func decode(body []byte, into any) error {
-	tree, err := parse(body)
+func decode(ctx context.Context, body []byte, into any) error {
+	tree, err := parse(ctx, body)
 	if err != nil {
 		return err
 	}

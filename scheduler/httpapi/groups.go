@@ -106,7 +106,9 @@ func (s groupHandlers) writeGroup(ctx context.Context, op core.Op) (*answer[api.
 type startGroupInput struct{}
 
 // read implements bodyReader: errors in a spec say which one it is.
-func (*startGroupInput) read(body []byte) (*api.DeployGroupRequest, error) { return groupRequest(body) }
+func (*startGroupInput) read(ctx context.Context, body []byte) (*api.DeployGroupRequest, error) {
+	return groupRequest(ctx, body)
+}
 
 func (s groupHandlers) startGroup(ctx context.Context, _ *startGroupInput, body *api.DeployGroupRequest) (*answer[api.WrittenGroup], error) {
 	c := callerOf(ctx)

@@ -113,7 +113,9 @@ type putJobInput struct {
 }
 
 // read implements bodyReader: the path has the name of the spec's job.
-func (in *putJobInput) read(body []byte) (*api.Spec, error) { return specOf(in.key(), body) }
+func (in *putJobInput) read(ctx context.Context, body []byte) (*api.Spec, error) {
+	return specOf(ctx, in.key(), body)
+}
 
 func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec) (*answer[api.Written], error) {
 	if in.revision != nil && in.IfNoneMatch != "" {

@@ -17,7 +17,9 @@ type planInput struct {
 }
 
 // read implements bodyReader: the path has the name of the spec's job.
-func (in *planInput) read(body []byte) (*api.Spec, error) { return specOf(in.key(), body) }
+func (in *planInput) read(ctx context.Context, body []byte) (*api.Spec, error) {
+	return specOf(ctx, in.key(), body)
+}
 
 // planJob uses the leader's view, since only the leader knows the free resources. A standby has forwarded
 // the request.
@@ -54,7 +56,9 @@ func (s *common) plan(ctx context.Context, v *engine.View, at string, spec *api.
 type planGroupInput struct{ Reading }
 
 // read implements bodyReader: errors in a spec say which one it is.
-func (*planGroupInput) read(body []byte) (*api.DeployGroupRequest, error) { return groupRequest(body) }
+func (*planGroupInput) read(ctx context.Context, body []byte) (*api.DeployGroupRequest, error) {
+	return groupRequest(ctx, body)
+}
 
 func (s groupHandlers) planGroup(ctx context.Context, in *planGroupInput, body *api.DeployGroupRequest) (*answer[api.GroupPlan], error) {
 	beside := map[string]*api.Spec{}

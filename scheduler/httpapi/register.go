@@ -88,7 +88,7 @@ func read[I, O any, P reads[I]](r routes, o operation, handler func(context.Cont
 func write[I, B, O any](r routes, o operation, handler func(context.Context, *I, *B) (*O, error)) {
 	o.body = reflect.TypeFor[B]()
 	handle(r, o, func(ctx context.Context, in *I) (*O, error) {
-		body, err := bodyOf[B](in, writingOf(ctx).body, o.optional)
+		body, err := bodyOf[B](ctx, in, writingOf(ctx).body, o.optional)
 		if err != nil {
 			return nil, err
 		}

@@ -32,9 +32,9 @@ type secretHandlers struct{ *common }
 type setSecretInput struct{ SecretPath }
 
 // read implements bodyReader: errors must not repeat what may be a value.
-func (*setSecretInput) read(body []byte) (*api.SecretRequest, error) {
+func (*setSecretInput) read(ctx context.Context, body []byte) (*api.SecretRequest, error) {
 	q := new(api.SecretRequest)
-	err := decode(body, q)
+	err := decode(ctx, body, q)
 	var p *problem
 	if errors.As(err, &p) {
 		for i, e := range p.Errors {

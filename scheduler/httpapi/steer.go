@@ -32,8 +32,8 @@ func notesOf(n api.DeployNotes) core.Notes {
 type startDeployInput struct{ JobChange }
 
 // read implements bodyReader: the path has the name of the spec's job.
-func (in *startDeployInput) read(body []byte) (*api.DeployRequest, error) {
-	return deployRequest(in.key(), body)
+func (in *startDeployInput) read(ctx context.Context, body []byte) (*api.DeployRequest, error) {
+	return deployRequest(ctx, in.key(), body)
 }
 
 func (s deployHandlers) startDeploy(ctx context.Context, in *startDeployInput, body *api.DeployRequest) (*answer[api.WrittenDeploy], error) {

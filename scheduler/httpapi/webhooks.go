@@ -98,8 +98,8 @@ func (s webhookHandlers) writeWebhook(ctx context.Context, op core.Op, secret bo
 type webhookBody struct{}
 
 // read implements bodyReader: what else is valid depends on the webhook that changes.
-func (webhookBody) read(body []byte) (*api.WebhookRequest, error) {
-	tree, err := parse(body)
+func (webhookBody) read(ctx context.Context, body []byte) (*api.WebhookRequest, error) {
+	tree, err := parse(ctx, body)
 	if err != nil {
 		return nil, err
 	}
