@@ -24,7 +24,7 @@ func (p *process) calls(own http.Handler) http.Handler {
 	if !c.Enabled {
 		return own
 	}
-	o := singularity.Options{API: own, Stage: c.Jobs, PublicURL: p.url}
+	o := singularity.Options{API: own, StageOf: c.StageOf, PublicURL: p.url}
 	if c.Checksums {
 		stores := p.stores()
 		o.Checksum = func(ctx context.Context, job, uri string) (string, error) { return checksumOf(ctx, stores(job), uri) }

@@ -35,14 +35,17 @@ func markerOf(request string, d *api.Deploy) *marker {
 	return &marker{request, idOf(d), d.CreatedAt.UnixMilli(), d.Author, d.Message}
 }
 
+// deployBody is the body of POST /deploys.
+type deployBody struct {
+	Deploy  *from.Deploy  `json:"deploy"`
+	Updated *from.Request `json:"updatedRequest"`
+	Message string        `json:"message"`
+	Unpause bool          `json:"unpauseOnSuccessfulDeploy"`
+}
+
 // deploy starts a deploy.
 func (c *call) deploy() (any, error) {
-	var body struct {
-		Deploy  *from.Deploy  `json:"deploy"`
-		Updated *from.Request `json:"updatedRequest"`
-		Message string        `json:"message"`
-		Unpause bool          `json:"unpauseOnSuccessfulDeploy"`
-	}
+	var body deployBody
 	if err := c.body(&body); err != nil {
 		return nil, err
 	}
@@ -50,10 +53,22 @@ func (c *call) deploy() (any, error) {
 	if d == nil || d.RequestID == "" || d.ID == "" {
 		return nil, refuse(http.StatusBadRequest, "deploy.requestId or deploy.id is missing")
 	}
-	j, err := c.find(d.RequestID)
+	sums := map[string]string{} // by URI, so that a retry downloads nothing again
+	j, err := c.modify(d.RequestID, func(j *api.Job) (*api.DeployRequest, error) { return c.translate(j, &body, sums) })
 	if err != nil {
 		return nil, err
 	}
+	if j.Spec.Labels[from.TypeLabel] == from.TypeRunOnce {
+		if _, err := c.StartRuns(c.Context(), j.Job, []api.NewRun{{Group: d.ID}}, client.WriteOptions{}); err != nil {
+			return nil, err
+		}
+	}
+	return c.parentOf(d.RequestID)
+}
+
+// translate returns the deploy that applies a client's deploy to a job. It caches the checksums of artifacts in sums.
+func (c *call) translate(j *api.Job, body *deployBody, sums map[string]string) (*api.DeployRequest, error) {
+	d := body.Deploy
 	if earlier, err := c.findDeploy(j, d.ID); err == nil && isChosen(earlier) {
 		return nil, refuse(http.StatusBadRequest, "%s already has a deploy %s: choose another id", d.RequestID, d.ID)
 	}
@@ -69,7 +84,13 @@ func (c *call) deploy() (any, error) {
 	if what := d.Unsupported(); len(what) > 0 {
 		return nil, refuse(http.StatusBadRequest, "Perigee cannot run this deploy, since it has no equivalent of\n%s", strings.Join(what, "\n"))
 	}
-	if err := d.Apply(&spec, func(uri string) (string, error) { return c.checksum(j.Job, uri) }); err != nil {
+	checksum := func(uri string) (sum string, err error) {
+		if sums[uri] == "" {
+			sums[uri], err = c.checksum(j.Job, uri)
+		}
+		return sums[uri], err
+	}
+	if err := d.Apply(&spec, checksum); err != nil {
 		return nil, err
 	}
 	surround(&spec)
@@ -80,17 +101,11 @@ func (c *call) deploy() (any, error) {
 		update.Strategy, update.Keep, update.Batch = api.StrategyRolling, nil, api.Portions{"100%"}
 		spec.Update = &update
 	}
-	_, err = c.StartDeploy(c.Context(), &api.DeployRequest{Spec: &spec, Resume: body.Unpause || first, Replace: first,
-		DeployNotes: api.DeployNotes{Message: cmp.Or(body.Message, d.Version), Links: map[string]string{deployLink: c.linkTo(d.RequestID, d.ID)}}}, client.WriteOptions{})
-	if err != nil {
-		return nil, err
+	notes := api.DeployNotes{
+		Message: cmp.Or(body.Message, d.Version),
+		Links:   map[string]string{deployLink: c.linkTo(d.RequestID, d.ID)},
 	}
-	if j.Spec.Labels[from.TypeLabel] == from.TypeRunOnce {
-		if _, err := c.StartRuns(c.Context(), j.Job, []api.NewRun{{Group: d.ID}}, client.WriteOptions{}); err != nil {
-			return nil, err
-		}
-	}
-	return c.parentOf(d.RequestID)
+	return &api.DeployRequest{Spec: &spec, Resume: body.Unpause || first, Replace: first, DeployNotes: notes}, nil
 }
 
 // checksum returns the SHA-256 of an artifact, for which Singularity's deploys have no field.

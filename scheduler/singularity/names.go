@@ -14,9 +14,18 @@ import (
 // deployLink is the name of a deploy's link, whose last part is the ID that the client chose.
 const deployLink = "singularity"
 
+// isRequest reports whether a job is that of the request which its label names. The label counts only in the request's
+// own team and stage, whose deployers could change the request's job anyway.
+func (c *call) isRequest(j *api.Job) bool {
+	id := j.Spec.Labels[from.RequestLabel]
+	return id != "" && path.Dir(j.Job) == c.StageOf(id)
+}
+
 // find returns the job of a request.
 func (c *call) find(id string) (*api.Job, error) {
-	page, err := c.Jobs(c.Context(), client.JobFilter{Labels: []string{from.RequestLabel + "=" + id}, Limit: 2})
+	team, stage, _ := strings.Cut(c.StageOf(id), "/")
+	filter := client.JobFilter{Team: team, Stage: stage, Labels: []string{from.RequestLabel + "=" + id}, Limit: 2}
+	page, err := c.Jobs(c.Context(), filter)
 	switch {
 	case err != nil:
 		return nil, err

@@ -116,7 +116,7 @@ func (c *call) each(f func(*api.Job) error) error {
 			if has(err, http.StatusNotFound) {
 				continue // removed since
 			}
-			if err == nil {
+			if err == nil && c.isRequest(j) {
 				err = f(j)
 			}
 			if err != nil {

@@ -51,25 +51,21 @@ func (c *call) saveRequest() (any, error) {
 	if err := c.body(&r); err != nil {
 		return nil, err
 	}
-	j, err := c.find(r.ID)
-	if err == nil {
+	_, err := c.modify(r.ID, func(j *api.Job) (*api.DeployRequest, error) {
 		spec, err := changed(j, &r)
-		if err != nil {
-			return nil, err
-		}
 		notes := api.DeployNotes{Message: "changed by a client of Singularity"}
 		if j.LatestDeploy != nil {
 			notes.Links = j.LatestDeploy.Links // it is still the client's deploy
 		}
-		if _, err := c.StartDeploy(c.Context(), &api.DeployRequest{Spec: spec, DeployNotes: notes}, client.WriteOptions{}); err != nil {
-			return nil, err
-		}
+		return &api.DeployRequest{Spec: spec, DeployNotes: notes}, err
+	})
+	if err == nil {
 		return c.parentOf(r.ID)
 	}
 	if !has(err, http.StatusNotFound) {
 		return nil, err
 	}
-	spec := &api.Spec{Job: c.Stage + "/" + from.JobName(r.ID), Command: "true", Resources: api.Resources{CPUs: 0.01, Memory: 32 * api.MiB}}
+	spec := &api.Spec{Job: c.StageOf(r.ID) + "/" + from.JobName(r.ID), Command: "true", Resources: api.Resources{CPUs: 0.01, Memory: 32 * api.MiB}}
 	if err := r.Apply(spec); err != nil {
 		return nil, err
 	}
@@ -91,6 +87,29 @@ func (c *call) saveRequest() (any, error) {
 		return nil, err
 	}
 	return c.parentOf(r.ID)
+}
+
+// maxAttempts is how often modify tries to deploy a job that others keep changing.
+const maxAttempts = 5
+
+// modify deploys what build derives from the job of a request, and returns the job as build saw it. If the job changes
+// in between, modify starts over, so that it never undoes that change.
+func (c *call) modify(id string, build func(*api.Job) (*api.DeployRequest, error)) (*api.Job, error) {
+	for range maxAttempts {
+		j, err := c.find(id)
+		if err != nil {
+			return nil, err
+		}
+		req, err := build(j)
+		if err != nil {
+			return nil, err
+		}
+		_, err = c.StartDeploy(c.Context(), req, client.WriteOptions{IfMatch: &j.Revision})
+		if !has(err, http.StatusPreconditionFailed) {
+			return j, err
+		}
+	}
+	return nil, refuse(http.StatusConflict, "Request %s keeps being changed by others, so nothing was deployed: retry", id)
 }
 
 // changed returns the spec of a job after a client has changed its request. Clients send all of a request, of which they have

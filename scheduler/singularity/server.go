@@ -25,8 +25,8 @@ const maxBody = 1 << 20
 // Options configure a Server.
 type Options struct {
 	API http.Handler // Perigee's own
-	// Stage is team/stage of the jobs that become of new requests.
-	Stage string
+	// StageOf returns the team/stage in which the job of a request is found, or created.
+	StageOf func(request string) string
 	// Checksum returns the SHA-256 of an artifact that a deploy of a job names without one; nil refuses such deploys.
 	Checksum func(ctx context.Context, job, uri string) (string, error)
 	// PublicURL is where users reach this scheduler.

@@ -203,7 +203,7 @@ func (c *call) task() (t *api.Task, r *from.Request, of ids, err error) {
 		return nil, nil, nil, err
 	}
 	j, err := c.Job(c.Context(), t.Job)
-	if err != nil || j.Spec.Labels[from.RequestLabel] == "" {
+	if err != nil || !c.isRequest(j) {
 		return t, &from.Request{ID: t.Job}, number, nil //nolint:nilerr // the job was removed, or is no request
 	}
 	of, err = c.idsOf(t.Job)
