@@ -39,7 +39,11 @@ type trouble struct {
 }
 
 func (b *builder) fail(at strict.Position, path, format string, args ...any) *trouble {
-	b.problems = append(b.problems, trouble{Problem: strict.Problem{Path: path, Message: fmt.Sprintf(format, args...), At: at}})
+	message := fmt.Sprintf(format, args...)
+	if !b.budget.use(decodeCost + len(path) + len(message)) {
+		return new(trouble)
+	}
+	b.problems = append(b.problems, trouble{Problem: strict.Problem{Path: path, Message: message, At: at}})
 	return &b.problems[len(b.problems)-1]
 }
 
@@ -54,6 +58,9 @@ func (b *builder) build(tree *strict.Node) *Job {
 	defaults := field(tree, "defaults")
 	tree = b.withDefaults(b.misspelt(without(tree, append([]string{"job"}, ownNames...)...)), defaults)
 	tree = b.expand(tree, nil)
+	if b.budget.exceeded {
+		return nil // tree may still share nodes with other jobs
+	}
 	if b.key != "" {
 		at := field(b.layer, "job").At
 		tree.Fields = append([]strict.Field{{Name: "job", At: at, Value: &strict.Node{Kind: strict.String, Text: b.key, At: at}}}, tree.Fields...)
@@ -63,6 +70,10 @@ func (b *builder) build(tree *strict.Node) *Job {
 		for _, f := range tasks.Fields {
 			b.artifacts(f.Value, (&place{name: "tasks"}).field(f.Name), f.Name)
 		}
+	}
+	cost := jobCost(tree)
+	if !b.budget.use(cost) {
+		return nil
 	}
 	spec, problems := api.SpecFromTree(tree)
 	for _, p := range problems {
@@ -76,6 +87,8 @@ func (b *builder) build(tree *strict.Node) *Job {
 		b.report()
 		return nil
 	}
+	b.budget.used -= cost
+	b.budget.hold(cost)
 	for _, c := range b.sums {
 		c.of(spec).SHA256 = ""
 	}
@@ -101,6 +114,9 @@ func (b *builder) report() {
 			cmp.Compare(x.At.Line, y.At.Line), cmp.Compare(x.At.Column, y.At.Column))
 	})
 	for _, p := range b.problems {
+		if !b.budget.use(0) {
+			return
+		}
 		if p.More > 0 {
 			b.more += p.More
 			continue
@@ -124,7 +140,7 @@ func (b *builder) report() {
 func (b *builder) misspelt(tree *strict.Node) *strict.Node {
 	specNames := strict.Names(reflect.TypeFor[api.Spec](), "json")
 	for _, f := range tree.Fields {
-		if slices.Contains(specNames, f.Name) || strict.Nearest(f.Name, specNames) != "" {
+		if !b.budget.use(0) || slices.Contains(specNames, f.Name) || strict.Nearest(f.Name, specNames) != "" {
 			continue
 		}
 		if near := strict.Nearest(f.Name, ownNames); near != "" {
@@ -252,7 +268,7 @@ func (b *builder) artifacts(tree *strict.Node, in *place, task string) {
 		return
 	}
 	for i, a := range list.Items {
-		if a.Kind != strict.Map {
+		if a.Kind != strict.Map || b.budget.exceeded {
 			continue
 		}
 		at := &place{parent: in.field("artifacts"), item: i + 1}
@@ -292,6 +308,7 @@ func (b *builder) checksumOf(sum Checksum, a *strict.Node, at *place) *strict.No
 		p := b.problem(strict.Problem{Path: path.String(), At: from.At})
 		p.Context = b.trail.of(from.At.File)
 		sum.URL, sum.place = where.Text, p
+		b.budget.hold(problemCost(p) + len(sum.URL))
 		b.sums = append(b.sums, sum)
 	}
 	// Any valid checksum lets the other fields be checked.

@@ -43,6 +43,9 @@ type ownArtifactFields struct {
 	SHA256From string `yaml:"sha256_from"`
 }
 
+// MaxChecksumSize is the maximum size of a checksum file in bytes.
+const MaxChecksumSize = maxChecksum
+
 // Limits for reading a checksum.
 const (
 	maxChecksum  = 64 << 10 // bytes in its file
@@ -80,8 +83,12 @@ func Resolve(ctx context.Context, client *http.Client, j *Job) error {
 		}
 		if err != nil {
 			p := c.place
+			p.jobs = []string{j.Spec.Job}
 			p.Message, p.err = fmt.Sprintf("%s: %v", c.URL, err), err
 			wrong = append(wrong, p)
+		}
+		if len(wrong) == strict.Most {
+			break
 		}
 	}
 	if len(wrong) > 0 {

@@ -25,6 +25,10 @@ func (s *session) document(src *source, open []*source, t trail) {
 	}
 	open = append(open[:len(open):len(open)], src)
 	for _, doc := range src.docs {
+		if s.full(doc.At) {
+			s.partial = true
+			return
+		}
 		if include := doc.Field("include"); include != nil {
 			for _, n := range several(include) {
 				next := s.follow(src, n, "include", open, t)
@@ -59,6 +63,8 @@ func (s *session) units(src *source, doc *strict.Node, t trail) {
 		}
 		return
 	}
+	defer s.budget.scope()()
+	s.reading(src.name)
 	u := unit{session: s, src: src, at: doc.At, trail: maps.Clone(t)}
 	if u.trail == nil {
 		u.trail = trail{}
@@ -75,8 +81,10 @@ func (s *session) units(src *source, doc *strict.Node, t trail) {
 		return
 	}
 	for _, item := range jobs.Items {
+		release := s.budget.scope()
 		u.layer, u.at = s.overlay(shared, item, layer), item.At
 		u.stages()
+		release()
 		if s.full(u.at) {
 			return
 		}
@@ -86,6 +94,7 @@ func (s *session) units(src *source, doc *strict.Node, t trail) {
 // full reports whether a limit has been reached. It also reports the problem.
 func (s *session) full(at strict.Position) bool {
 	switch {
+	case !s.budget.use(0): // reported by end
 	case s.more > 10*strict.Most: // enough problems reported
 	case s.visits > maxVisits:
 		s.fail(at, "", "is too much: all jobs together have more than %d values", maxVisits)
@@ -201,14 +210,23 @@ func choices(given string, names []string) string {
 
 // job adds the unit's job for a stage, "" if it has no stages.
 func (u *unit) job(stage string) {
+	defer u.budget.scope()()
+	u.reading(u.src.name)
+	if !u.budget.use(0) {
+		return // the tree is incomplete
+	}
 	u.tried++
 	tree := u.layer
 	if stage != "" {
 		tree = u.overlay(without(tree, "stages"), field(field(u.layer, "stages"), stage), layer)
 	}
+	if u.budget.exceeded {
+		return
+	}
 	b := &builder{unit: u, stage: stage, notes: map[strict.Position][]string{}, spoiled: map[strict.Position]bool{}}
 	job := b.build(tree)
 	u.visits += b.visited
+	u.budget.hold(len(b.key)) // problems keep it
 	if job != nil {
 		u.jobs = append(u.jobs, *job)
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"net/url"
@@ -21,49 +22,40 @@ const templatesDirectory = "templates"
 //
 // Job files end in .yaml or .yml. Not among them are files in directories called templates, those whose names begin with a
 // dot, and those that describe no job. valueFile, if not "", has values of variables, as in Options.SetFiles.
-func LoadDirectory(root, directory, valueFile string) ([][]Job, error) {
+//
+// Loading takes a bounded amount of memory whatever the files say, and ends with the cause of ctx once that is done.
+func LoadDirectory(ctx context.Context, root, directory, valueFile string) ([][]Job, error) {
 	root = absolute(root)
 	o := Options{AllStages: true, root: root}
 	if valueFile != "" {
 		path := filepath.Join(root, directory, valueFile)
-		if !within(root, absolute(path)) {
+		if _, inside := resolveIn(root, path); !inside {
 			return nil, &Error{[]Problem{{Where: valueFile, File: valueFile, Message: outside}}}
 		}
 		o.SetFiles = []string{path}
 	}
-	s := newSession(o)
-	s.readValues()
-	top := absolute(filepath.Join(root, directory))
-	if !within(root, top) {
+	top, inside := resolveIn(root, filepath.Join(root, directory))
+	if !inside {
 		return nil, fmt.Errorf("%s %s", directory, outside)
 	}
 	if info, err := os.Stat(top); err != nil || !info.IsDir() {
 		return nil, fmt.Errorf("there is no directory %s in the repository", directory)
 	}
-	paths, err := jobFiles(top)
+	paths, err := jobFiles(root, top)
 	if err != nil {
 		return nil, err
 	}
-	included := map[string]bool{}
+	s := newSession(o)
+	s.budget = budget{ctx: ctx, limit: maxRepositoryMemory}
+	s.readValues()
+	skipped := s.survey(paths)
 	for _, path := range paths {
-		src, err := s.read(path)
-		if err != nil || src.bad != nil && src.docs == nil {
-			continue // reported below
+		if !s.budget.use(0) {
+			break
 		}
-		for _, doc := range src.docs {
-			if include := doc.Field("include"); include != nil {
-				for _, n := range several(include) {
-					included[absolute(filepath.Join(filepath.Dir(path), filepath.FromSlash(n.Text)))] = true
-				}
-			}
+		if abs, _ := s.resolve(path); path != o.valueFile() && !skipped[abs] {
+			s.top(s.read(path))
 		}
-	}
-	for _, path := range paths {
-		src, err := s.read(path)
-		if path == o.valueFile() || err == nil && (included[src.path] || !src.describesJobs()) {
-			continue
-		}
-		s.top(src, err)
 	}
 	jobs, err := s.end()
 	if err != nil {
@@ -72,10 +64,52 @@ func LoadDirectory(root, directory, valueFile string) ([][]Job, error) {
 	return byFile(root, jobs)
 }
 
+// survey reads files, and returns the resolved paths of those that are not loaded on their own: files that others
+// include, and files that describe no job. It drops the latter, so that they count against no limit unless a job extends
+// them.
+func (s *session) survey(paths []string) (skipped map[string]bool) {
+	skipped = map[string]bool{}
+	surveyed := map[string]bool{} // links may lead to one file many times
+	for _, path := range paths {
+		abs, allowed := s.resolve(path)
+		if !allowed || surveyed[abs] || !s.budget.use(0) {
+			continue
+		}
+		surveyed[abs] = true
+		src, err := s.read(path)
+		if err != nil {
+			continue // reported when the file is loaded
+		}
+		if !src.describesJobs() {
+			skipped[abs] = true
+			s.forget(src)
+		}
+		for _, doc := range src.docs {
+			if include := doc.Field("include"); include != nil {
+				s.skipIncluded(path, include, skipped)
+			}
+		}
+	}
+	return skipped
+}
+
+// skipIncluded adds the existing files that an include in the file at path names to skipped.
+func (s *session) skipIncluded(path string, include *strict.Node, skipped map[string]bool) {
+	for _, n := range several(include) {
+		if !s.budget.use(0) {
+			return
+		}
+		abs, allowed := s.resolve(filepath.Join(filepath.Dir(path), filepath.FromSlash(n.Text)))
+		if allowed && regular(abs) == nil {
+			skipped[abs] = true
+		}
+	}
+}
+
 func (o Options) valueFile() string { return strings.Join(o.SetFiles, "") }
 
 // jobFiles returns the files that may be job files, in order.
-func jobFiles(directory string) (paths []string, err error) {
+func jobFiles(root, directory string) (paths []string, err error) {
 	err = filepath.WalkDir(directory, func(path string, e fs.DirEntry, err error) error {
 		switch name := e.Name(); {
 		case err != nil:
@@ -85,7 +119,9 @@ func jobFiles(directory string) (paths []string, err error) {
 		case e.IsDir() && (name == templatesDirectory || name[0] == '.'):
 			return filepath.SkipDir
 		case !e.IsDir() && name[0] != '.' && (filepath.Ext(name) == ".yaml" || filepath.Ext(name) == ".yml"):
-			if info, err := os.Stat(path); err != nil || !info.IsDir() {
+			if _, inside := resolveIn(root, path); !inside {
+				paths = append(paths, path) // reported when it is read, whatever it leads to
+			} else if info, err := os.Stat(path); err != nil || !info.IsDir() {
 				paths = append(paths, path)
 			}
 		}
@@ -101,20 +137,15 @@ func (src *source) describesJobs() bool {
 	})
 }
 
-const outside = "is outside of the repository, so it is not read"
-
-// within reports whether a path without symbolic links is below root.
-func within(root, path string) bool {
-	relative, err := filepath.Rel(root, path)
-	return err == nil && filepath.IsLocal(relative)
-}
-
 // byFile groups jobs by the file that lists them. It refuses files of the repository that agents or Resolve would read.
 func byFile(root string, jobs []Job) (all [][]Job, err error) {
 	wrong := &Error{}
 	for i, j := range jobs {
 		refuse := func(format string, args ...any) {
-			wrong.Problems = append(wrong.Problems, Problem{Where: fmt.Sprintf("%s:%d", j.File, j.Line), File: j.File, Line: j.Line, Path: "artifacts", Message: fmt.Sprintf(format, args...)})
+			if len(wrong.Problems) < strict.Most {
+				wrong.Problems = append(wrong.Problems, Problem{Where: fmt.Sprintf("%s:%d", j.File, j.Line), File: j.File,
+					Line: j.Line, Path: "artifacts", Message: fmt.Sprintf(format, args...), jobs: []string{j.Spec.Job}})
+			}
 		}
 		for _, program := range j.Spec.Programs() {
 			for _, a := range program.Artifacts {
@@ -124,8 +155,10 @@ func byFile(root string, jobs []Job) (all [][]Job, err error) {
 			}
 		}
 		for _, sum := range j.Checksums {
-			if u, err := url.Parse(sum.URL); err == nil && u.Scheme == "file" && !within(root, absolute(u.Path)) {
-				refuse("the checksum file %s %s", u.Path, outside)
+			if u, err := url.Parse(sum.URL); err == nil && u.Scheme == "file" {
+				if _, inside := resolveIn(root, u.Path); !inside {
+					refuse("the checksum file %s %s", u.Path, outside)
+				}
 			}
 		}
 		if i == 0 || j.top != jobs[i-1].top {

@@ -19,7 +19,9 @@ func TestLoadDirectory(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
-	load := func() ([][]config.Job, error) { return config.LoadDirectory(root, "jobs", "versions.yaml") }
+	load := func() ([][]config.Job, error) {
+		return config.LoadDirectory(t.Context(), root, "jobs", "versions.yaml")
+	}
 	secret := filepath.Join(elsewhere, "secret.yaml")
 	write(secret, "password: s3cret\n")
 	write(filepath.Join(root, "templates/service.yaml"), jobLines)
@@ -56,6 +58,6 @@ func TestLoadDirectory(t *testing.T) {
 	require.NoError(t, os.Symlink(secret, filepath.Join(root, "jobs/d.yaml")))
 	_, err = load()
 	require.EqualError(t, err, "jobs/d.yaml: is outside of the repository, so it is not read")
-	_, err = config.LoadDirectory(root, "nothing", "")
+	_, err = config.LoadDirectory(t.Context(), root, "nothing", "")
 	require.EqualError(t, err, "there is no directory nothing in the repository")
 }

@@ -62,6 +62,9 @@ const checksumField = "sha256_from"
 // expand returns a copy of n with variables expanded and removed fields left out.
 func (b *builder) expand(n *strict.Node, p *place) *strict.Node {
 	b.visited++
+	if !b.budget.use(decodeCost) {
+		return n
+	}
 	switch n.Kind {
 	case strict.Map:
 		out := &strict.Node{Kind: strict.Map, At: n.At, Fields: make([]strict.Field, 0, len(n.Fields))}
@@ -100,6 +103,7 @@ func (b *builder) fill(n *strict.Node, p *place) *strict.Node {
 	}
 	if out.Kind == strict.String && (p.inArtifact("uri") || p.inArtifact(checksumField)) {
 		if uri := absoluteURI(out.Text, dir); uri != out.Text {
+			b.budget.use(len(uri))
 			clone := *out
 			clone.Text, out = uri, &clone
 		}
@@ -111,7 +115,8 @@ func (b *builder) fill(n *strict.Node, p *place) *strict.Node {
 func (b *builder) filled(n *strict.Node, p *place) (*strict.Node, string) {
 	dir := filepath.Dir(n.At.File)
 	var text strings.Builder
-	for at := 0; at < len(n.Text); {
+	defer func() { b.budget.use(text.Cap()) }()
+	for at := 0; at < len(n.Text) && b.budget.use(0); {
 		r := nextReference(n.Text, at)
 		text.WriteString(n.Text[at:r.begin])
 		at = r.end
@@ -134,6 +139,9 @@ func (b *builder) filled(n *strict.Node, p *place) (*strict.Node, string) {
 			}
 			b.note(n.At, v)
 			if r.begin == 0 && r.end == len(n.Text) {
+				if !b.budget.use(decodeCost * len(v.result.Items)) {
+					return n, dir
+				}
 				return restamped(v.result, n.At), v.dir
 			}
 			if v.result.Kind == strict.List {
@@ -283,6 +291,7 @@ func (b *builder) note(at strict.Position, v *variable) {
 	}
 	text := fmt.Sprintf("${%s} is %s, from %s", v.name, v.result.Describe(), v.origin)
 	if !slices.Contains(b.notes[at], text) {
+		b.budget.use(nodeCost + len(text))
 		b.notes[at] = append(b.notes[at], text)
 	}
 }

@@ -65,7 +65,7 @@ func (s *session) valuesOf(path string) {
 	}
 	f := newFile(path, data)
 	s.files[f.name] = f
-	trees, err := f.parse()
+	trees, err := s.parse(f)
 	if err != nil {
 		s.add(err.(*Error).Problems...)
 		return

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 
@@ -76,6 +77,8 @@ const (
 // session loads a set of job files.
 type session struct {
 	o       Options
+	budget  budget
+	current string             // the file that is being read, or in which the budget was exceeded
 	sources map[string]*source // by absolute path
 	files   map[string]file    // by name
 	bytes   int
@@ -96,7 +99,8 @@ type session struct {
 }
 
 func newSession(o Options) *session {
-	return &session{o: o, sources: map[string]*source{}, files: map[string]file{}, known: map[string]bool{}, told: map[string]int{},
+	return &session{o: o, budget: budget{ctx: context.Background(), limit: maxMemory},
+		sources: map[string]*source{}, files: map[string]file{}, known: map[string]bool{}, told: map[string]int{},
 		laid: map[strict.Position]strict.Position{}}
 }
 
@@ -107,10 +111,12 @@ func (s *session) add(problems ...Problem) {
 		i, told := s.told[key]
 		switch {
 		case told:
+			s.budget.hold(2 * lineCost * len(p.jobs))
 			s.found[i].jobs = append(s.found[i].jobs, p.jobs...)
 		case len(s.found) >= strict.Most:
 			s.more++
 		default:
+			s.budget.hold(2 * problemCost(p))
 			s.told[key] = len(s.found)
 			s.found = append(s.found, p)
 		}
@@ -128,6 +134,9 @@ func (s *session) problem(p strict.Problem) Problem {
 }
 
 func (s *session) end() ([]Job, error) {
+	if s.budget.exceeded {
+		return nil, s.budget.err(s.current)
+	}
 	if !s.partial {
 		s.unknownValues()
 	}

@@ -41,6 +41,16 @@ func removes(n *strict.Node) bool { return n.Kind == strict.Null && n.Text != ""
 // replace, and null removes. It changes neither argument.
 func (s *session) overlay(base, over *strict.Node, l level) *strict.Node {
 	s.visits++
+	cost := fieldCost
+	if over.Kind >= strict.List {
+		cost = nodeCost
+	}
+	if base != nil {
+		cost += fieldCost * len(base.Fields)
+	}
+	if !s.budget.use(cost) {
+		return over
+	}
 	switch {
 	case l == declaration && over.Kind != strict.Map: // a bare value
 		over = &strict.Node{Kind: strict.Map, At: over.At, Fields: []strict.Field{{Name: "default", At: over.At, Value: over}}}

@@ -34,6 +34,9 @@ type Problem struct {
 	err  error
 }
 
+// Jobs returns the names of the jobs that have the problem, as far as they are known.
+func (p Problem) Jobs() []string { return p.jobs }
+
 // Unwrap returns the underlying errors, such as fs.ErrNotExist.
 func (e *Error) Unwrap() []error {
 	var errs []error
@@ -77,6 +80,7 @@ func (p Problem) String() string {
 // about adds to Context which of several jobs are affected.
 func (p *Problem) about(all int) {
 	jobs := slices.Compact(slices.DeleteFunc(p.jobs, func(j string) bool { return j == "" }))
+	p.jobs = jobs
 	switch n := len(jobs); {
 	case n == 0 || all < 2:
 	case n == all && n == 2:

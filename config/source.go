@@ -19,35 +19,65 @@ type source struct {
 	path string // absolute, with symbolic links resolved
 	docs []*strict.Node
 	bad  *Error
+	held int // bytes of the budget
 }
 
 // read returns the file at path, from memory if it was read before.
 func (s *session) read(path string) (*source, *Error) {
-	abs := absolute(path)
+	abs, allowed := s.resolve(path)
+	if !allowed {
+		return nil, &Error{[]Problem{{Where: path, File: path, Message: outside}}}
+	}
 	if src := s.sources[abs]; src != nil {
 		return src, nil
-	}
-	if s.o.root != "" && !within(s.o.root, abs) {
-		return nil, &Error{[]Problem{{Where: path, File: path, Message: outside}}}
 	}
 	if len(s.sources) >= maxFiles {
 		return nil, &Error{[]Problem{{Where: path, File: path, Message: fmt.Sprintf("is one file too many: at most %d can be read together", maxFiles)}}}
 	}
-	data, err := readFile(path)
-	if err != nil {
-		return nil, unreadable(path, err)
+	if s.bytes <= maxBytes {
+		data, err := readFile(path)
+		if err != nil {
+			return nil, unreadable(path, err)
+		}
+		if s.bytes += len(data); s.bytes <= maxBytes {
+			return s.parsed(abs, newFile(path, data)), nil
+		}
 	}
-	if s.bytes += len(data); s.bytes > maxBytes {
-		return nil, &Error{[]Problem{{Where: path, File: path, Message: fmt.Sprintf("is too large: files that are read together may have %d bytes", maxBytes)}}}
+	return nil, &Error{[]Problem{{Where: path, File: path, Message: fmt.Sprintf("is too large: files that are read together may have %d bytes", maxBytes)}}}
+}
+
+// forget drops a file from the cache, and returns its share of the budget.
+func (s *session) forget(src *source) {
+	delete(s.sources, src.path)
+	delete(s.files, src.name)
+	s.budget.held -= src.held
+	s.bytes -= len(src.data)
+}
+
+// parse parses a file within the budget. Once that is exceeded, the error is a placeholder that end replaces.
+func (s *session) parse(f file) ([]*strict.Node, error) {
+	defer s.budget.scope()()
+	s.reading(f.name)
+	if s.budget.hold(3*len(f.data)+lineCost*len(f.lines)) && s.budget.use(parseCost(f.data)) {
+		return f.parseWhile(func(values int) bool { return s.budget.hold(nodeCost * values) })
 	}
-	return s.parsed(abs, newFile(path, data)), nil
+	return nil, f.tooMuch()
+}
+
+// reading records which file to blame if the budget is exceeded next.
+func (s *session) reading(name string) {
+	if !s.budget.exceeded {
+		s.current = name
+	}
 }
 
 // parsed parses and checks a file, and caches it.
 func (s *session) parsed(abs string, f file) *source {
 	src := &source{file: f, path: abs}
 	s.sources[abs], s.files[f.name] = src, f
-	trees, err := f.parse()
+	before := s.budget.held
+	defer func() { src.held = s.budget.held - before }()
+	trees, err := s.parse(f)
 	var wrong *Error
 	if errors.As(err, &wrong) {
 		src.bad = wrong
@@ -59,6 +89,9 @@ func (s *session) parsed(abs string, f file) *source {
 	}
 	if src.docs = trees; len(c.found) > 0 {
 		src.bad = &Error{c.found}
+	}
+	for _, p := range c.found {
+		s.budget.hold(problemCost(p))
 	}
 	return src
 }
@@ -132,8 +165,8 @@ func (s *session) follow(src *source, n *strict.Node, field string, open []*sour
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(src.name), path)
 	}
-	abs := absolute(path)
-	if s.o.root != "" && !within(s.o.root, abs) {
+	abs, allowed := s.resolve(path)
+	if !allowed {
 		return fail("%s %s", path, outside)
 	}
 	if i := slices.IndexFunc(open, func(o *source) bool { return o.path == abs }); i >= 0 {
@@ -147,7 +180,7 @@ func (s *session) follow(src *source, n *strict.Node, field string, open []*sour
 		return fail("is nested too deeply: at most %d files may extend or include one another", maxNested)
 	}
 	if err := regular(path); err != nil {
-		return fail("%s cannot be read: %s%s", path, reason(err), similar(path, src.name))
+		return fail("%s cannot be read: %s%s", path, reason(err), s.similar(path, src.name))
 	}
 	next, err := s.read(path)
 	if err != nil {
@@ -172,9 +205,12 @@ func (s *session) follow(src *source, n *strict.Node, field string, open []*sour
 
 // similar returns the end of an error message: a file with a similar name, or the directory that paths
 // are relative to.
-func similar(path, from string) string {
-	entries, err := os.ReadDir(filepath.Dir(path))
-	if err != nil || len(entries) > 10_000 {
+func (s *session) similar(path, from string) string {
+	var entries []os.DirEntry
+	if dir, allowed := s.resolve(filepath.Dir(path)); allowed && len(s.found) < strict.Most {
+		entries, _ = os.ReadDir(dir) // without them, there is no suggestion
+	}
+	if len(entries) > 10_000 {
 		return "; the path is relative to the directory of " + from
 	}
 	names := make([]string, len(entries))

@@ -27,6 +27,9 @@ const (
 
 var variableTypes = []string{"string", "int", "float", "bool", "list"}
 
+// maxPattern is the maximum length of a variable's pattern in bytes. Repetitions make the compiled form far larger.
+const maxPattern = 2048
+
 // declared is the declaration of a variable.
 type declared struct {
 	// Type of the value: string, int, float, bool or list. By default the type of `default`,
@@ -92,7 +95,9 @@ func (c *shape) declaration(f strict.Field, path string) {
 	if d.Type != "" && !slices.Contains(variableTypes, string(d.Type)) {
 		c.fail(at("type"), path+".type", "%q is not a type%s", strict.Shorten(string(d.Type)), choices(string(d.Type), variableTypes))
 	}
-	if _, err := regexp.Compile(d.Pattern); err != nil {
+	if len(d.Pattern) > maxPattern {
+		c.fail(at("pattern"), path+".pattern", "is %d bytes long: at most %d are allowed", len(d.Pattern), maxPattern)
+	} else if _, err := regexp.Compile(d.Pattern); err != nil {
 		c.fail(at("pattern"), path+".pattern", "is not a regular expression: %s", strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 	}
 	def := f.Value.Field("default")
@@ -192,6 +197,9 @@ func (b *builder) variable(name string) *variable {
 		b.fail(at, path, "has no value: give it one with --set %s=…%s", name, about)
 		return v
 	}
+	if v.Type == listVariable && !b.budget.use(nodeCost*(len(value.Items)+strings.Count(value.Text, ","))) {
+		return v
+	}
 	result, wrong := v.check(value)
 	if wrong != "" {
 		t := b.fail(at, path, "%s", wrong)
@@ -228,6 +236,10 @@ func typeOf(n *strict.Node) variableType {
 
 // check converts n to v's type, or returns what is wrong with it.
 func (v *variable) check(n *strict.Node) (result *strict.Node, wrong string) {
+	var whole *regexp.Regexp
+	if v.Pattern != "" {
+		whole, _ = regexp.Compile(`^(?:` + v.Pattern + `)$`) // shape has reported an invalid one
+	}
 	if n.Kind == strict.String && n.Plain && v.Type == listVariable { // given as comma-separated text
 		list := &strict.Node{Kind: strict.List, At: n.At}
 		for _, item := range strict.Split(n.Text) {
@@ -241,7 +253,7 @@ func (v *variable) check(n *strict.Node) (result *strict.Node, wrong string) {
 		}
 		out := &strict.Node{Kind: strict.List, At: n.At}
 		for _, item := range n.Items {
-			i, wrong := v.one(item, stringVariable)
+			i, wrong := v.one(item, stringVariable, whole)
 			if wrong != "" {
 				return nil, wrong
 			}
@@ -249,11 +261,11 @@ func (v *variable) check(n *strict.Node) (result *strict.Node, wrong string) {
 		}
 		return out, ""
 	}
-	return v.one(n, v.Type)
+	return v.one(n, v.Type, whole)
 }
 
-// one checks a scalar.
-func (v *variable) one(n *strict.Node, typ variableType) (*strict.Node, string) {
+// one checks a scalar. whole is the compiled pattern, if there is one.
+func (v *variable) one(n *strict.Node, typ variableType, whole *regexp.Regexp) (*strict.Node, string) {
 	if !n.Scalar() {
 		return nil, fmt.Sprintf("wants %s, not %s", wanted[typ], n.Describe())
 	}
@@ -281,10 +293,8 @@ func (v *variable) one(n *strict.Node, typ variableType) (*strict.Node, string) 
 		return nil, fmt.Sprintf("is %d bytes long: at most %d are allowed", len(n.Text), api.MaxSpec)
 	case len(v.Values) > 0 && !slices.Contains(v.Values, out.Text):
 		return nil, fmt.Sprintf("%s is not allowed%s", shown(n), choices(out.Text, v.Values))
-	case v.Pattern != "":
-		if whole, err := regexp.Compile(`^(?:` + v.Pattern + `)$`); err == nil && !whole.MatchString(out.Text) {
-			return nil, fmt.Sprintf("%s does not match the pattern %s", shown(n), v.Pattern)
-		}
+	case whole != nil && !whole.MatchString(out.Text):
+		return nil, fmt.Sprintf("%s does not match the pattern %s", shown(n), v.Pattern)
 	}
 	return out, ""
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/perigee-sched/perigee/api/strict"
 )
 
+// MaxFileSize is the size in bytes beyond which a file is rejected, whatever its content.
+const MaxFileSize = maxFile
+
 // Limits for one file.
 const (
 	maxFile  = 1 << 20 // bytes
@@ -37,7 +40,10 @@ func readFile(path string) ([]byte, error) {
 
 // parse parses the YAML documents in a file and skips empty ones. It expands anchors, aliases and merge
 // keys, and refuses tags other than !!str.
-func (f file) parse() ([]*strict.Node, error) {
+func (f file) parse() ([]*strict.Node, error) { return f.parseWhile(func(int) bool { return true }) }
+
+// parseWhile is like parse, but gives up when admit rejects the number of values in a document.
+func (f file) parseWhile(admit func(values int) bool) ([]*strict.Node, error) {
 	if f.unread != nil {
 		return nil, f.fail(f.unread.At, "%s", f.unread.Message)
 	}
@@ -62,13 +68,18 @@ func (f file) parse() ([]*strict.Node, error) {
 			continue
 		}
 		b := &treeBuilder{file: f, built: map[*yaml.Node]built{}, merged: map[*strict.Node]bool{}}
-		tree, _ := b.node(doc.Content[0], 0)
+		tree, values := b.node(doc.Content[0], 0)
 		if b.problem != "" {
 			return nil, f.fail(b.at, "%s", b.problem)
+		}
+		if !admit(values) {
+			return nil, f.tooMuch()
 		}
 		trees = append(trees, tree)
 	}
 }
+
+func (f file) tooMuch() *Error { return f.fail(strict.Position{}, "is too much to read") }
 
 // forgotten reports whether n is a missing value, as after "a:" or in a document with only comments.
 func forgotten(n *yaml.Node) bool {

@@ -318,6 +318,9 @@ func (p *process) leave(ctx context.Context) {
 	if p.firehose != nil {
 		leaving.Go(func() { p.firehose.Leave(ctx) })
 	}
+	if p.repositories != nil {
+		leaving.Go(func() { p.repositories.Leave(ctx) })
+	}
 	leaving.Wait()
 	p.api.SaveTokenUses(ctx)
 }

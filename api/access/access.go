@@ -101,6 +101,27 @@ func (p *Principal) MayJob(role Role, job string) bool {
 	return p.May(role, team, stage)
 }
 
+// MayAny reports whether p has a role in at least one of the teams, in at least one of the stages. teams may contain
+// AllTeams, and no stages mean all.
+func (p *Principal) MayAny(role Role, teams, stages []string) bool {
+	return slices.ContainsFunc(p.Grants, func(g Grant) bool {
+		inTeam := g.Team == AllTeams || slices.Contains(teams, AllTeams) || slices.Contains(teams, g.Team)
+		inStage := len(g.Stages) == 0 || len(stages) == 0 ||
+			slices.ContainsFunc(stages, func(s string) bool { return slices.Contains(g.Stages, s) })
+		return g.Role >= role && inTeam && inStage
+	})
+}
+
+// MayAll reports whether p has a role in all of the teams, in all of the stages. They are given as for MayAny.
+func (p *Principal) MayAll(role Role, teams, stages []string) bool {
+	return !slices.ContainsFunc(teams, func(team string) bool {
+		if len(stages) == 0 {
+			return !p.MayGive(Grant{Role: role, Team: team})
+		}
+		return slices.ContainsFunc(stages, func(stage string) bool { return !p.May(role, team, stage) })
+	})
+}
+
 // MayGive reports whether p may pass on a grant, which one of its own must cover.
 func (p *Principal) MayGive(o Grant) bool {
 	return slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Covers(o) })

@@ -153,9 +153,10 @@ type Webhooks interface {
 
 // Repositories follows Git repositories. *repository.Runner implements it.
 type Repositories interface {
-	// List returns the repositories by name, without their jobs, and Get one with its jobs.
-	List(v *engine.View) []api.Repository
-	Get(v *engine.View, name string) (api.Repository, bool)
+	// List returns the repositories by name, without their jobs, and Get one with its jobs. Both use only what
+	// the reader may see; nil sees everything.
+	List(v *engine.View, reader *access.Principal) []api.Repository
+	Get(v *engine.View, name string, reader *access.Principal) (api.Repository, bool)
 	// Using returns the fields of a stored secret that repositories use, by repository.
 	Using(secret string) map[string][]string
 	// Check checks a repository now, and returns when that is over.

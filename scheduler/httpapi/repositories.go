@@ -3,13 +3,13 @@ package httpapi
 import (
 	"context"
 	"net/http"
-	"slices"
 
 	"github.com/gorilla/mux"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // repositoryHandlers handles operations on Git repositories.
@@ -24,32 +24,34 @@ func (p RepositoryPath) missing() *problem {
 	return newProblem(http.StatusNotFound, "no repository %q is followed: operators add them to the file in repositories.file", p.Repository).kind("not-found")
 }
 
-// ofRepository reports whether c has a role in one of the teams of a repository.
-func (c *caller) ofRepository(r *api.Repository, role access.Role) bool {
-	return c.free || slices.ContainsFunc(c.Grants, func(g access.Grant) bool {
-		return g.Role >= role && (g.Team == access.AllTeams || slices.Contains(r.Teams, access.AllTeams) || slices.Contains(r.Teams, g.Team))
-	})
+// asReader returns whose grants limit what c sees of repositories, or nil if c sees everything.
+func (c *caller) asReader() *access.Principal {
+	if c.seesAll() {
+		return nil
+	}
+	return &c.Principal
 }
 
-// repositoryFor returns a repository as c may see it, or false if c may not.
-func (s repositoryHandlers) repositoryFor(c *caller, v *engine.View, r api.Repository) (api.Repository, bool) {
-	r.Jobs = slices.DeleteFunc(r.Jobs, func(j api.RepositoryJob) bool { return !c.sees(j.Job) })
-	for i, p := range r.Problems {
-		r.Problems[i] = c.discreet(v, p)
+// seesRepositoryEvent reports whether an event of a repository is meant for c.
+func (c *caller) seesRepositoryEvent(e *record.Event) bool {
+	a := record.AudienceOf(e)
+	if c.seesAll() {
+		return !a.Excerpt
 	}
-	return r, c.seesAll() || c.ofRepository(&r, access.Viewer)
+	return len(a.Teams) > 0 && c.MayAll(access.Viewer, a.Teams, a.Stages)
+}
+
+// seesRepository reports whether c may know of a repository.
+func (s *common) seesRepository(c *caller, v *engine.View, name string) bool {
+	_, ok := s.Repositories.Get(v, name, c.asReader())
+	return ok
 }
 
 func (s repositoryHandlers) list(ctx context.Context, v *engine.View, in *Reading) (*answer[api.Page[api.Repository]], error) {
-	c, all := callerOf(ctx), []api.Repository{}
-	if s.Repositories != nil {
-		for _, r := range s.Repositories.List(v) {
-			if r, sees := s.repositoryFor(c, v, r); sees {
-				all = append(all, r)
-			}
-		}
+	if s.Repositories == nil {
+		return whole([]api.Repository{}), nil
 	}
-	return whole(all), nil
+	return whole(s.Repositories.List(v, callerOf(ctx).asReader())), nil
 }
 
 type repositoryInput struct {
@@ -67,10 +69,8 @@ func (s repositoryHandlers) get(ctx context.Context, v *engine.View, in *reposit
 
 func (s repositoryHandlers) find(c *caller, v *engine.View, path RepositoryPath) (api.Repository, error) {
 	if s.Repositories != nil {
-		if r, has := s.Repositories.Get(v, path.Repository); has {
-			if r, sees := s.repositoryFor(c, v, r); sees {
-				return r, nil
-			}
+		if r, ok := s.Repositories.Get(v, path.Repository, c.asReader()); ok {
+			return r, nil
 		}
 	}
 	return api.Repository{}, path.missing()
@@ -82,8 +82,8 @@ func (s repositoryHandlers) check(ctx context.Context, in *RepositoryPath) (*ans
 	if err != nil {
 		return nil, err
 	}
-	if !c.ofRepository(&r, access.Deployer) {
-		return nil, c.forbidden("this takes the role of deployer in a team of the repository")
+	if !c.free && !c.MayAny(access.Deployer, r.Teams, r.Stages) {
+		return nil, c.forbidden("this takes the role of deployer in a team and stage of the repository")
 	}
 	if err := s.Repositories.Check(ctx, in.Repository); err != nil {
 		return nil, newProblem(http.StatusServiceUnavailable, "%v: try again", err).kind("unavailable").retryAfter(1)

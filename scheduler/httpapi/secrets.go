@@ -102,7 +102,7 @@ func (s secretHandlers) setSecret(ctx context.Context, in *setSecretInput, q *ap
 		}
 		if !answered(ctx, v) && !q.Force {
 			loses := func(field string) bool { return slices.Contains(q.Unset, field) || q.Only && values[field] == nil }
-			if err := s.refuseForRepositories(v, in.key(), loses); err != nil {
+			if err := s.refuseForRepositories(callerOf(ctx), v, in.key(), loses); err != nil {
 				return nil, err
 			}
 		}
@@ -153,7 +153,7 @@ func (s secretHandlers) hasAlready(v *engine.View, old *record.Secret, values ma
 
 func (s secretHandlers) removeSecret(ctx context.Context, in *removeSecretInput) (*answer[api.Changed], error) {
 	if v := s.Scheduler.View(); !answered(ctx, v) && !in.Force {
-		if err := s.refuseForRepositories(v, in.key(), func(string) bool { return true }); err != nil {
+		if err := s.refuseForRepositories(callerOf(ctx), v, in.key(), func(string) bool { return true }); err != nil {
 			return nil, err
 		}
 	}
@@ -198,6 +198,7 @@ func (s secretHandlers) listSecrets(ctx context.Context, v *engine.View, in *lis
 func (s secretHandlers) secret(c *caller, v *engine.View, rec *record.Secret) api.StoredSecret {
 	out := api.StoredSecret{Name: rec.Name, Versions: []api.SecretVersion{}, Users: s.usersOf(c, v, rec.Name),
 		Repositories: slices.Sorted(maps.Keys(s.repositoriesOf(rec.Name)))}
+	out.Repositories = slices.DeleteFunc(out.Repositories, func(name string) bool { return !s.seesRepository(c, v, name) })
 	for _, r := range slices.Backward(rec.Versions) {
 		version := api.SecretVersion{Version: r.Number, By: r.By, At: millis(r.At), Fields: []string{}, Changed: []string{}}
 		for _, f := range r.Fields {

@@ -41,13 +41,17 @@ func (s *common) repositoriesOf(secret string) map[string][]string {
 
 // refuseForRepositories returns an error if a repository uses a field that a secret has now, and loses. Core does the same for jobs,
 // but does not know the settings of repositories.
-func (s *common) refuseForRepositories(v *engine.View, secret string, loses func(field string) bool) error {
+func (s *common) refuseForRepositories(c *caller, v *engine.View, secret string, loses func(field string) bool) error {
 	all := s.repositoriesOf(secret)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		for _, field := range all[name] {
 			if _, has := core.SecretFinder(v.Secret).Field(secret, field); has && loses(field) {
-				return newProblem(http.StatusConflict, "the repository %s uses the field %s of the secret %s: an operator changes that in repositories.file, or repeat this with force",
-					name, field, secret).kind("conflict")
+				user := "a repository"
+				if s.seesRepository(c, v, name) {
+					user = "the repository " + name
+				}
+				return newProblem(http.StatusConflict, "%s uses the field %s of the secret %s: an operator changes that in repositories.file, or repeat this with force",
+					user, field, secret).kind("conflict")
 			}
 		}
 	}

@@ -107,7 +107,7 @@ func (c *caller) seesEvent(e *record.Event) bool {
 	case kind == "secret":
 		return c.seesSecret(e.Object)
 	case kind == "repository":
-		return c.seesAll() || slices.ContainsFunc(e.About, c.seesTeam)
+		return c.seesRepositoryEvent(e)
 	case kind == "webhook" && len(e.About) == 2:
 		return c.operates(e.About[0], e.About[1])
 	case kind == "webhook":

@@ -25,15 +25,19 @@ const (
 
 // Repository says how far a Git repository is deployed: key "repository/NAME". What to follow is in the configuration.
 type Repository struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`     // as in its key
-	Commit        *Commit                `protobuf:"bytes,2,opt,name=commit,proto3" json:"commit,omitempty"` // the last one that was deployed
-	DeployedAt    int64                  `protobuf:"varint,3,opt,name=deployed_at,json=deployedAt,proto3" json:"deployed_at,omitempty"`
-	Settings      string                 `protobuf:"bytes,4,opt,name=settings,proto3" json:"settings,omitempty"` // hash of those with which it was deployed
-	Jobs          []*RepositoryJob       `protobuf:"bytes,5,rep,name=jobs,proto3" json:"jobs,omitempty"`         // by name
-	Failing       *Commit                `protobuf:"bytes,6,opt,name=failing,proto3" json:"failing,omitempty"`   // the newest commit, while it cannot be deployed; unset if none could be read
-	Problem       string                 `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`   // why; "" if all is well
-	FailingSince  int64                  `protobuf:"varint,8,opt,name=failing_since,json=failingSince,proto3" json:"failing_since,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Name         string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`     // as in its key
+	Commit       *Commit                `protobuf:"bytes,2,opt,name=commit,proto3" json:"commit,omitempty"` // the last one that was deployed
+	DeployedAt   int64                  `protobuf:"varint,3,opt,name=deployed_at,json=deployedAt,proto3" json:"deployed_at,omitempty"`
+	Settings     string                 `protobuf:"bytes,4,opt,name=settings,proto3" json:"settings,omitempty"` // hash of those with which it was deployed
+	Jobs         []*RepositoryJob       `protobuf:"bytes,5,rep,name=jobs,proto3" json:"jobs,omitempty"`         // by name
+	Failing      *Commit                `protobuf:"bytes,6,opt,name=failing,proto3" json:"failing,omitempty"`   // the newest commit, while it cannot be deployed; unset if none could be read
+	Problem      string                 `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`   // why; "" if all is well
+	FailingSince int64                  `protobuf:"varint,8,opt,name=failing_since,json=failingSince,proto3" json:"failing_since,omitempty"`
+	Problems     []*RepositoryProblem   `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"` // the parts of problem, for readers who see only some of the jobs
+	// ID of the commit that is being read and deployed for the first time in a leadership. If the next leader finds it,
+	// the last one ended abruptly during that check.
+	Checking      string `protobuf:"bytes,10,opt,name=checking,proto3" json:"checking,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -124,6 +128,73 @@ func (x *Repository) GetFailingSince() int64 {
 	return 0
 }
 
+func (x *Repository) GetProblems() []*RepositoryProblem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *Repository) GetChecking() string {
+	if x != nil {
+		return x.Checking
+	}
+	return ""
+}
+
+// RepositoryProblem is one reason why a commit is not deployed.
+type RepositoryProblem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	Scopes        []string               `protobuf:"bytes,2,rep,name=scopes,proto3" json:"scopes,omitempty"` // each team/stage that a reader must see; none if it may concern any job of the repository
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepositoryProblem) Reset() {
+	*x = RepositoryProblem{}
+	mi := &file_scheduler_record_repository_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepositoryProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepositoryProblem) ProtoMessage() {}
+
+func (x *RepositoryProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_repository_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepositoryProblem.ProtoReflect.Descriptor instead.
+func (*RepositoryProblem) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RepositoryProblem) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *RepositoryProblem) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
 // Commit is a commit of Git.
 type Commit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -137,7 +208,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_scheduler_record_repository_proto_msgTypes[1]
+	mi := &file_scheduler_record_repository_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -149,7 +220,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_repository_proto_msgTypes[1]
+	mi := &file_scheduler_record_repository_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -162,7 +233,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{1}
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Commit) GetId() string {
@@ -209,7 +280,7 @@ type RepositoryJob struct {
 
 func (x *RepositoryJob) Reset() {
 	*x = RepositoryJob{}
-	mi := &file_scheduler_record_repository_proto_msgTypes[2]
+	mi := &file_scheduler_record_repository_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -221,7 +292,7 @@ func (x *RepositoryJob) String() string {
 func (*RepositoryJob) ProtoMessage() {}
 
 func (x *RepositoryJob) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_repository_proto_msgTypes[2]
+	mi := &file_scheduler_record_repository_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -234,7 +305,7 @@ func (x *RepositoryJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepositoryJob.ProtoReflect.Descriptor instead.
 func (*RepositoryJob) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{2}
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RepositoryJob) GetJob() string {
@@ -290,7 +361,7 @@ var File_scheduler_record_repository_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\n" +
-	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\xba\x02\n" +
+	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\x98\x03\n" +
 	"\n" +
 	"Repository\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
@@ -301,7 +372,13 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\x04jobs\x18\x05 \x03(\v2 .perigee.record.v1.RepositoryJobR\x04jobs\x123\n" +
 	"\afailing\x18\x06 \x01(\v2\x19.perigee.record.v1.CommitR\afailing\x12\x18\n" +
 	"\aproblem\x18\a \x01(\tR\aproblem\x12#\n" +
-	"\rfailing_since\x18\b \x01(\x03R\ffailingSince\"Z\n" +
+	"\rfailing_since\x18\b \x01(\x03R\ffailingSince\x12@\n" +
+	"\bproblems\x18\t \x03(\v2$.perigee.record.v1.RepositoryProblemR\bproblems\x12\x1a\n" +
+	"\bchecking\x18\n" +
+	" \x01(\tR\bchecking\"?\n" +
+	"\x11RepositoryProblem\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
+	"\x06scopes\x18\x02 \x03(\tR\x06scopes\"Z\n" +
 	"\x06Commit\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\tR\x06author\x12\x18\n" +
@@ -328,21 +405,23 @@ func file_scheduler_record_repository_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_repository_proto_rawDescData
 }
 
-var file_scheduler_record_repository_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_scheduler_record_repository_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_scheduler_record_repository_proto_goTypes = []any{
-	(*Repository)(nil),    // 0: perigee.record.v1.Repository
-	(*Commit)(nil),        // 1: perigee.record.v1.Commit
-	(*RepositoryJob)(nil), // 2: perigee.record.v1.RepositoryJob
+	(*Repository)(nil),        // 0: perigee.record.v1.Repository
+	(*RepositoryProblem)(nil), // 1: perigee.record.v1.RepositoryProblem
+	(*Commit)(nil),            // 2: perigee.record.v1.Commit
+	(*RepositoryJob)(nil),     // 3: perigee.record.v1.RepositoryJob
 }
 var file_scheduler_record_repository_proto_depIdxs = []int32{
-	1, // 0: perigee.record.v1.Repository.commit:type_name -> perigee.record.v1.Commit
-	2, // 1: perigee.record.v1.Repository.jobs:type_name -> perigee.record.v1.RepositoryJob
-	1, // 2: perigee.record.v1.Repository.failing:type_name -> perigee.record.v1.Commit
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	2, // 0: perigee.record.v1.Repository.commit:type_name -> perigee.record.v1.Commit
+	3, // 1: perigee.record.v1.Repository.jobs:type_name -> perigee.record.v1.RepositoryJob
+	2, // 2: perigee.record.v1.Repository.failing:type_name -> perigee.record.v1.Commit
+	1, // 3: perigee.record.v1.Repository.problems:type_name -> perigee.record.v1.RepositoryProblem
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_repository_proto_init() }
@@ -356,7 +435,7 @@ func file_scheduler_record_repository_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_repository_proto_rawDesc), len(file_scheduler_record_repository_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -6,16 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
+	"runtime/debug"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -25,103 +22,74 @@ const (
 	// patience is how many checks in a row must fail without a commit before that is a problem of the repository: servers
 	// are restarted, and nobody wants a message each time.
 	patience = 3
-	// maxProblem is the maximum length of a problem in bytes.
-	maxProblem = 8 << 10
 )
-
-// waiting says what a commit waits for. That is no problem of the repository.
-type waiting struct{ text string }
-
-func (w *waiting) Error() string { return w.text }
 
 // check deploys the newest commit if that has not happened, and saves the result.
 func (f *follower) check(ctx context.Context) {
-	before := f.Engine.View().Repository(f.Name)
-	if before == nil {
-		before = &record.Repository{Name: f.Name}
+	now := proto.CloneOf(f.stored())
+	if now.Checking != "" {
+		f.forgetUnrecorded(now)
 	}
-	now := proto.CloneOf(before)
 	commit, err := f.follow(ctx, now)
 	if ctx.Err() != nil {
+		f.abandon(ctx, now)
 		return
 	}
-	var wait *waiting
-	f.waits.Store(errors.As(err, &wait))
-	f.note.Store("")
-	if err != nil {
-		f.note.Store(told(err))
+	before := f.stored()
+	if now.Checking != "" {
+		f.survived, now.Checking = now.Checking, ""
 	}
+	last := f.outcomeOf(now, commit, err)
+	f.last.Store(last)
 	f.misses++
 	if commit != nil || err == nil {
 		f.misses = 0
 	}
 	event := ""
 	switch {
-	case wait != nil || err != nil && commit == nil && f.misses < patience && before.Problem == "":
+	case last.waits || err != nil && commit == nil && f.misses < patience && before.Problem == "":
 	case err != nil:
-		f.Log.Warn("a commit is not deployed", "repository", f.Name, "commit", commit.GetId(), "error", err)
+		f.Log.Warn("a commit is not deployed", "repository", f.Name, "commit", commit.GetId(), "error", last.text)
 		if before.Problem == "" || commit != nil && commit.Id != before.Failing.GetId() {
 			event = "repository.failed"
 		}
 		if before.Problem == "" {
 			now.FailingSince = time.Now().UnixMilli()
 		}
-		now.Failing, now.Problem = commit, told(err)
+		now.Failing, now.Problem, now.Problems = commit, last.text, last.problems
 	case before.Problem != "":
 		event = "repository.recovered"
-		now.Failing, now.Problem, now.FailingSince = nil, "", 0
+		now.Failing, now.Problem, now.Problems, now.FailingSince = nil, "", nil, 0
 	}
 	if proto.Equal(before, now) {
 		return
 	}
-	if err := f.save(ctx, now, event); err != nil {
+	if err := f.save(ctx, now, f.eventsOf(now, event)...); err != nil {
 		f.Log.Error("the state of a repository cannot be saved", "repository", f.Name, "error", err)
 	}
 }
 
-// told returns what an error says to people, one problem a line.
-func told(err error) string {
-	text := err.Error()
-	if wrong := new(config.Error); errors.As(err, &wrong) {
-		text = ""
-		for i, p := range wrong.Problems {
-			if i > 0 {
-				text += "\n"
-			}
-			text += strings.Join(append([]string{p.String()}, p.Context...), "; ")
-		}
+// stored returns the repository's record, which callers must not change.
+func (f *follower) stored() *record.Repository {
+	if rec := f.Engine.View().Repository(f.Name); rec != nil {
+		return rec
 	}
-	if len(text) <= maxProblem {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxProblem], "") + "…"
+	return &record.Repository{Name: f.Name}
 }
 
-func (f *follower) save(ctx context.Context, now *record.Repository, event string) error {
-	op := core.SaveRepository{Repository: now}
-	if event != "" {
-		c := now.Commit
-		if now.Problem != "" {
-			c = now.Failing
+// save stores the repository's record, and publishes events.
+func (f *follower) save(ctx context.Context, now *record.Repository, events ...*record.Event) error {
+	if len(events) == 0 {
+		events = []*record.Event{nil}
+	}
+	now = proto.CloneOf(now) // the view keeps it
+	for _, e := range events {
+		op := core.SaveRepository{Repository: now, Event: e}
+		if _, _, err := f.Engine.Do(ctx, core.Request{Actor: "perigee", Op: op}); err != nil {
+			return err
 		}
-		op.Event = &record.Event{Type: event, Object: f.Name, Reason: now.Problem, Message: described(c), About: f.owners(now)}
 	}
-	_, _, err := f.Engine.Do(ctx, core.Request{Actor: "perigee", Op: op})
-	return err
-}
-
-// owners returns the teams that events of the repository are about.
-func (f *follower) owners(now *record.Repository) []string {
-	teams := map[string]bool{}
-	for _, team := range f.Teams {
-		teams[team] = true
-	}
-	for _, j := range now.Jobs {
-		team, _, _ := strings.Cut(j.Job, "/")
-		teams[team] = true
-	}
-	delete(teams, api.AllTeams)
-	return slices.Sorted(maps.Keys(teams))
+	return nil
 }
 
 // described returns a commit as people name it.
@@ -134,7 +102,13 @@ func described(c *record.Commit) string {
 
 // follow deploys the newest commit if that has not happened, and notes that in now. Without a commit, the server has given
 // none.
-func (f *follower) follow(ctx context.Context, now *record.Repository) (*record.Commit, error) {
+func (f *follower) follow(ctx context.Context, now *record.Repository) (commit *record.Commit, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			f.Log.Error("the check of a repository panicked", "repository", f.Name, "panic", cause, "stack", string(debug.Stack()))
+			err = errors.New("internal error while checking the commit: the scheduler's log has the details; please report it")
+		}
+	}()
 	dir, err := os.MkdirTemp("", "perigee-repository-")
 	if err != nil {
 		return nil, err
@@ -158,7 +132,7 @@ func (f *follower) follow(ctx context.Context, now *record.Repository) (*record.
 	if id == now.Commit.GetId() && settings == now.Settings {
 		return now.Commit, nil
 	}
-	commit, err := g.fetch(ctx)
+	commit, err = g.fetch(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +143,10 @@ func (f *follower) follow(ctx context.Context, now *record.Repository) (*record.
 	if err := g.export(ctx, f.Directory, files); err != nil {
 		return commit, err
 	}
-	jobs, err := config.LoadDirectory(files, f.Directory, f.SetFile)
+	if err := f.mark(ctx, now, commit); err != nil {
+		return nil, err
+	}
+	jobs, err := f.load(ctx, files)
 	if err != nil {
 		return commit, err
 	}
@@ -178,6 +155,14 @@ func (f *follower) follow(ctx context.Context, now *record.Repository) (*record.
 	}
 	now.Commit, now.Settings, now.DeployedAt = commit, settings, time.Now().UnixMilli()
 	return commit, nil
+}
+
+// load returns the jobs in the files of a commit, by file.
+func (f *follower) load(ctx context.Context, files string) ([][]config.Job, error) {
+	tooSlow := fmt.Errorf("reading the job files took longer than %s (repositories.timeout)", f.Timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, f.Timeout, tooSlow)
+	defer cancel()
+	return config.LoadDirectory(ctx, files, f.Directory, f.SetFile)
 }
 
 // settingsHash identifies the settings that decide which jobs a commit has.

@@ -6,7 +6,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -40,10 +42,10 @@ func (f *follower) deploy(ctx context.Context, now *record.Repository, commit *r
 	if err != nil {
 		return err
 	}
-	if err := f.prepare(ctx, c, changes); err != nil {
+	if err := f.prepare(ctx, c, now, changes); err != nil {
 		return err
 	}
-	var waits []string
+	waits := new(waiting)
 	late := map[string]bool{} // jobs that wait
 	for _, one := range inOrder(changes) {
 		err := one.follows(late)
@@ -53,28 +55,36 @@ func (f *follower) deploy(ctx context.Context, now *record.Repository, commit *r
 		var wait *waiting
 		switch {
 		case errors.As(err, &wait):
-			waits = append(waits, wait.text)
+			waits.add(f.scopesOf(one.jobs, wait.Error()), wait.Error())
 			for _, j := range one.jobs {
 				late[j.Spec.Job] = true
 			}
 		case err != nil:
-			return fmt.Errorf("%s: %w", one.jobs[0].File, err)
+			return f.rejected(one.jobs, fmt.Sprintf("%s: %v", one.jobs[0].File, err))
 		default:
 			for _, rec := range one.recs {
 				note(now, rec)
 			}
+			now.Settings = "" // the jobs are no longer those of now.Commit, even if the ref returns to it
 		}
 	}
-	if len(waits) > 0 {
-		return &waiting{strings.Join(waits, "\n")}
+	if len(waits.problems) > 0 {
+		return waits
 	}
 	now.Jobs = all
 	return nil
 }
 
+// findJob returns where the record of a job is, or belongs.
+func findJob(now *record.Repository, job string) (int, bool) {
+	return slices.BinarySearchFunc(now.Jobs, job, func(j *record.RepositoryJob, name string) int {
+		return strings.Compare(j.Job, name)
+	})
+}
+
 // note replaces the record of a job.
 func note(now *record.Repository, rec *record.RepositoryJob) {
-	i, has := slices.BinarySearchFunc(now.Jobs, rec.Job, func(j *record.RepositoryJob, name string) int { return strings.Compare(j.Job, name) })
+	i, has := findJob(now, rec.Job)
 	if has {
 		now.Jobs[i] = rec
 	} else {
@@ -88,7 +98,7 @@ func (f *follower) changes(now *record.Repository, commit *record.Commit, files 
 	for _, j := range now.Jobs {
 		before[j.Job] = j
 	}
-	var wrong []string
+	var errs rejection
 	for _, file := range files {
 		var one change
 		for _, j := range file {
@@ -97,12 +107,13 @@ func (f *follower) changes(now *record.Repository, commit *record.Commit, files 
 				continue
 			}
 			if !f.MayDeploy(team) {
-				wrong = append(wrong, fmt.Sprintf("%s:%d: %s is a job of the team %s, and this repository may only deploy jobs of %s", j.File, j.Line, j.Spec.Job, team, strings.Join(f.Teams, ", ")))
+				errs.add(inFile(now, j.File), fmt.Sprintf("%s:%d: %s is a job of the team %s, and this repository may only deploy jobs of %s",
+					j.File, j.Line, j.Spec.Job, team, strings.Join(f.Teams, ", ")))
 				continue
 			}
 			digest, err := digestOf(&j)
 			if err != nil {
-				return nil, nil, err
+				return nil, nil, f.rejected([]config.Job{j}, err.Error())
 			}
 			rec := &record.RepositoryJob{Job: j.Spec.Job, File: j.File, Digest: digest, Commit: commit.Id}
 			if old := before[j.Spec.Job]; old != nil && bytes.Equal(old.Digest, digest) && !f.undone(old) {
@@ -118,8 +129,8 @@ func (f *follower) changes(now *record.Repository, commit *record.Commit, files 
 		}
 	}
 	switch {
-	case len(wrong) > 0:
-		return nil, nil, errors.New(strings.Join(wrong, "\n"))
+	case len(errs.problems) > 0:
+		return nil, nil, &errs
 	case len(all) == 0:
 		return nil, nil, errors.New("the commit has no jobs here, so nothing changes: job files end in .yaml or .yml")
 	case len(all) > maxJobs:
@@ -149,62 +160,38 @@ func digestOf(j *config.Job) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	sum := sha256.New()
+	sum.Write(text)
 	for _, c := range j.Checksums {
-		if path, local := strings.CutPrefix(c.URL, "file://"); local { // in a directory that differs each time
-			sums, err := os.ReadFile(path)
-			if err != nil {
-				return nil, fmt.Errorf("%s:%d: the checksum file cannot be read: %w", j.File, j.Line, errors.Unwrap(err))
-			}
-			text = append(text, sums...)
+		u, err := url.Parse(c.URL)
+		if err != nil || u.Scheme != "file" {
+			sum.Write([]byte(c.URL))
 			continue
 		}
-		text = append(text, c.URL...)
+		// The content counts, since the directory differs each time. LoadDirectory has checked that u.Path is in it.
+		if err := copyChecksum(sum, u.Path); err != nil {
+			return nil, fmt.Errorf("%s:%d: the checksum file cannot be read: %w", j.File, j.Line, errors.Unwrap(err))
+		}
 	}
-	sum := sha256.Sum256(text)
-	return sum[:12], nil
+	return sum.Sum(nil)[:12], nil
 }
 
-// prepare checks changes as a deploy would, without deploying anything.
-func (f *follower) prepare(ctx context.Context, c *client.Client, changes []change) error {
-	var wrong []string
-	beside := map[string]*api.Spec{}
-	for _, one := range changes {
-		for i := range one.jobs {
-			beside[one.jobs[i].Spec.Job] = &one.jobs[i].Spec
-		}
+// copyChecksum copies a checksum file, as far as config.Resolve would read it.
+func copyChecksum(to io.Writer, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
 	}
-	for _, one := range changes {
-		for i := range one.jobs {
-			j := &one.jobs[i]
-			if err := config.Resolve(ctx, f.Stores(j.Spec.Job), j); err != nil {
-				wrong = append(wrong, told(err))
-				continue
-			}
-			plan, err := c.Plan(ctx, &api.DeployRequest{Spec: &j.Spec})
-			if err == nil && j.Spec.Kind == api.KindWorkflow {
-				f.together(plan, &j.Spec, beside)
-			}
-			switch {
-			case ctx.Err() != nil:
-				return ctx.Err()
-			case err != nil:
-				wrong = append(wrong, fmt.Sprintf("%s:%d: %s: %v", j.File, j.Line, j.Spec.Job, err))
-			case plan.Blocked != "" && f.inTheWay(j.Spec.Job) == nil && !f.stopped():
-				wrong = append(wrong, fmt.Sprintf("%s:%d: %s: %s", j.File, j.Line, j.Spec.Job, plan.Blocked))
-			}
-		}
-	}
-	if len(wrong) > 0 {
-		return errors.New(strings.Join(wrong, "\n"))
-	}
-	return nil
+	defer f.Close()
+	_, err = io.Copy(to, io.LimitReader(f, config.MaxChecksumSize+1))
+	return err
 }
 
 // begin begins the deploys of one file, and notes them in its records. Like `perigee deploy`, it deploys several jobs of a file as
 // a group: who writes them into one file wants all or none. Files do not wait for each other.
 func (f *follower) begin(ctx context.Context, c *client.Client, now *record.Repository, one change, commit *record.Commit) error {
 	if f.stopped() {
-		return &waiting{"deploys are stopped in the whole cluster"}
+		return waitFor("deploys are stopped in the whole cluster")
 	}
 	replace := false
 	for _, j := range one.jobs {
@@ -213,7 +200,7 @@ func (f *follower) begin(ctx context.Context, c *client.Client, now *record.Repo
 			continue
 		}
 		if len(one.jobs) > 1 || d.Group != "" || !own(now, d) {
-			return &waiting{fmt.Sprintf("deploy %d of %s is in progress, by %s", d.Number, d.Job, d.Author)}
+			return waitFor("deploy %d of %s is in progress, by %s", d.Number, d.Job, d.Author)
 		}
 		replace = true // a newer commit may be the fix
 	}
@@ -221,7 +208,7 @@ func (f *follower) begin(ctx context.Context, c *client.Client, now *record.Repo
 	if page := f.page(commit.Id); page != "" {
 		notes.Links = map[string]string{"commit": page}
 	}
-	once := client.WriteOptions{IdempotencyKey: fmt.Sprintf("%s-%.16s-%x", f.Name, commit.Id, one.recs[0].Digest)}
+	once := client.WriteOptions{IdempotencyKey: idempotencyKey(now, one, commit, replace)}
 	if len(one.jobs) == 1 {
 		w, err := c.StartDeploy(ctx, &api.DeployRequest{Spec: &one.jobs[0].Spec, DeployNotes: notes, Replace: replace}, once)
 		if err != nil {
@@ -246,11 +233,26 @@ func (f *follower) begin(ctx context.Context, c *client.Client, now *record.Repo
 	return nil
 }
 
+// idempotencyKey identifies one transition of a file's jobs. It stays the same if the next leader repeats the check,
+// and differs if the ref returns to a commit that was deployed before: the stored response would deploy nothing.
+func idempotencyKey(now *record.Repository, one change, commit *record.Commit, replace bool) string {
+	sum := sha256.New()
+	fmt.Fprintln(sum, now.DeployedAt, replace)
+	for _, rec := range one.recs {
+		var old *record.RepositoryJob
+		if i, ok := findJob(now, rec.Job); ok {
+			old = now.Jobs[i]
+		}
+		fmt.Fprintln(sum, rec.Job, rec.Digest, old.GetCommit(), old.GetDeploy(), old.GetGroup())
+	}
+	return fmt.Sprintf("%s-%.16s-%x", now.Name, commit.Id, sum.Sum(nil)[:12])
+}
+
 // waitsFor tells a refusal because of another deploy, which ends, from others.
 func waitsFor(err error) error {
 	var p *api.Problem
 	if errors.As(err, &p) && p.Deploy != nil {
-		return &waiting{p.Detail}
+		return waitFor("%s", p.Detail)
 	}
 	return err
 }

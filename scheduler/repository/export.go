@@ -10,16 +10,40 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/config"
 )
 
-// maxEntries is the maximum number of files that are read from a commit.
-const maxEntries = 20_000
+// Limits for what is read from a commit.
+const (
+	maxEntries   = 20_000    // files, and also directories
+	maxPathBytes = 4 << 20   // in all their paths
+	maxContent   = 64 << 20  // bytes in all files
+	maxListed    = 5_000_000 // files in the whole commit: a few trees that share subtrees can list billions
+	maxLink      = 4095      // bytes in the target of a symbolic link, as on Linux
+)
+
+const narrowAdvice = "name the directory with the job files, and keep other files out of it"
 
 // entry is a file or symbolic link in a commit.
 type entry struct {
 	id, path string
 	link     bool
+	size     int64 // set by measure
+}
+
+// isOversized reports whether no job could use the entry. Its content is not read.
+func (e entry) isOversized() bool { return e.size > config.MaxFileSize || e.link && e.size > maxLink }
+
+// idsOf returns the input for git commands that take a list of objects.
+func idsOf(entries []entry) []byte {
+	var ids bytes.Buffer
+	for _, e := range entries {
+		ids.WriteString(e.id + "\n")
+	}
+	return ids.Bytes()
 }
 
 // export writes the files that jobs may consist of to a directory: all below the followed one, and YAML files elsewhere, which may
@@ -29,19 +53,14 @@ func (g *git) export(ctx context.Context, directory, into string) error {
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	var ids bytes.Buffer
-	for _, e := range all {
-		ids.WriteString(e.id + "\n")
-	}
 	// Without this, git would download one file after the other.
-	if _, err := g.run(ctx, ids.Bytes(), "fetch", "--quiet", "--no-tags", "--no-write-fetch-head", "--recurse-submodules=no", "--filter=blob:none", "--stdin", "origin"); err != nil {
+	if _, err := g.run(ctx, idsOf(all), "fetch", "--quiet", "--no-tags", "--no-write-fetch-head", "--recurse-submodules=no", "--filter=blob:none", "--stdin", "origin"); err != nil {
 		// Over SSH, many servers speak only the oldest version of Git's protocol, in which nobody can ask for files.
 		if ctx.Err() != nil || g.complete(ctx) != nil {
 			return err
 		}
 	}
-	content, err := g.run(ctx, ids.Bytes(), "cat-file", "--batch")
-	if err != nil {
+	if err := g.measure(ctx, all); err != nil {
 		return err
 	}
 	root, err := os.OpenRoot(into)
@@ -49,66 +68,142 @@ func (g *git) export(ctx context.Context, directory, into string) error {
 		return err
 	}
 	defer root.Close()
-	return write(root, all, bufio.NewReader(bytes.NewReader(content)))
+	var files, links []entry
+	for _, e := range all {
+		switch {
+		case e.isOversized():
+			err = writePlaceholder(root, e)
+		case e.link:
+			links = append(links, e)
+		default:
+			files = append(files, e)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	all = slices.Concat(files, links) // links come last, so that no file is written through one
+	return g.stream(ctx, idsOf(all), func(r *bufio.Reader) error {
+		for _, e := range all {
+			if err := write(root, e, r); err != nil {
+				return fmt.Errorf("%s cannot be read from the commit: %w", e.path, err)
+			}
+		}
+		return nil
+	}, "cat-file", "--batch")
 }
 
 // entries lists what export writes.
 func (g *git) entries(ctx context.Context, directory string) ([]entry, error) {
-	out, err := g.run(ctx, nil, "ls-tree", "-r", "-z", "--full-tree", fetched)
-	if err != nil {
-		return nil, err
-	}
-	var all []entry
-	for line := range strings.SplitSeq(string(out), "\x00") {
-		about, name, _ := strings.Cut(line, "\t")
-		fields := strings.Fields(about) // mode, type, ID
-		if len(fields) != 3 {
-			continue
+	l := listing{directory: directory, parents: map[string]bool{}}
+	err := g.stream(ctx, nil, func(r *bufio.Reader) error {
+		for range maxListed + 1 {
+			line, err := r.ReadSlice(0)
+			switch {
+			case errors.Is(err, io.EOF):
+				return nil
+			case errors.Is(err, bufio.ErrBufferFull):
+				return fmt.Errorf("the commit has a path of more than %d KiB", r.Size()>>10)
+			case err != nil:
+				return err
+			}
+			if err := l.add(string(line[:len(line)-1])); err != nil {
+				return err
+			}
 		}
-		if fields[1] == "commit" && name == directory {
-			return nil, fmt.Errorf("%s is a submodule: follow its own repository instead", name)
-		}
-		within := directory == "" || strings.HasPrefix(name, directory+"/")
-		template := path.Ext(name) == ".yaml" || path.Ext(name) == ".yml"
-		link := fields[0] == "120000"
-		if fields[1] != "blob" || !within && !template && !link {
-			continue
-		}
-		if all = append(all, entry{id: fields[2], path: name, link: link}); len(all) > maxEntries {
-			return nil, fmt.Errorf("there are more than %d files: name the directory with the job files", maxEntries)
-		}
-	}
-	return all, nil
+		return fmt.Errorf("the commit has more than %d files: keep job files in a smaller repository", maxListed)
+	}, "ls-tree", "-r", "-z", "--full-tree", fetched)
+	return l.entries, err
 }
 
-// write writes files in the format of git cat-file --batch. Links come last, so that no file is written through one.
-func write(root *os.Root, all []entry, from *bufio.Reader) error {
-	links := map[string]string{}
-	for _, e := range all {
-		var id, kind string
-		var size int
-		if _, err := fmt.Fscanf(from, "%s %s %d\n", &id, &kind, &size); err != nil {
-			return fmt.Errorf("%s cannot be read from the commit: %w", e.path, err)
-		}
-		text := make([]byte, size)
-		if _, err := io.ReadFull(from, text); err != nil {
-			return fmt.Errorf("%s cannot be read from the commit: %w", e.path, err)
-		}
-		if _, err := from.ReadByte(); err != nil { // a line break
-			return fmt.Errorf("%s cannot be read from the commit: %w", e.path, err)
-		}
-		if e.link {
-			links[e.path] = string(text)
-			continue
-		}
-		if err := errors.Join(root.MkdirAll(path.Dir(e.path), 0o700), root.WriteFile(e.path, text, 0o600)); err != nil {
-			return err
-		}
+// listing selects entries from the output of git ls-tree.
+type listing struct {
+	directory string
+	entries   []entry
+	parents   map[string]bool // the directories of the entries
+	pathBytes int
+}
+
+func (l *listing) add(line string) error {
+	about, name, _ := strings.Cut(line, "\t")
+	fields := strings.Fields(about) // mode, type, ID
+	if len(fields) != 3 {
+		return nil
 	}
-	for name, target := range links {
-		if err := errors.Join(root.MkdirAll(path.Dir(name), 0o700), root.Symlink(target, name)); err != nil && !errors.Is(err, fs.ErrExist) {
-			return err
-		}
+	if fields[1] == "commit" && name == l.directory {
+		return fmt.Errorf("%s is a submodule: follow its own repository instead", name)
+	}
+	within := l.directory == "" || strings.HasPrefix(name, l.directory+"/")
+	template := path.Ext(name) == ".yaml" || path.Ext(name) == ".yml"
+	link := fields[0] == "120000"
+	if fields[1] != "blob" || !within && !template && !link {
+		return nil
+	}
+	l.entries, l.pathBytes = append(l.entries, entry{id: fields[2], path: name, link: link}), l.pathBytes+len(name)
+	for i := strings.LastIndexByte(name, '/'); i > 0 && !l.parents[name[:i]]; i = strings.LastIndexByte(name[:i], '/') {
+		l.parents[name[:i]] = true
+	}
+	switch {
+	case len(l.entries) > maxEntries:
+		return fmt.Errorf("there are more than %d files: %s", maxEntries, narrowAdvice)
+	case len(l.parents) > maxEntries:
+		return fmt.Errorf("there are more than %d directories: %s", maxEntries, narrowAdvice)
+	case l.pathBytes > maxPathBytes:
+		return fmt.Errorf("the paths of the files have more than %d MiB together: %s", maxPathBytes>>20, narrowAdvice)
 	}
 	return nil
+}
+
+// measure sets the sizes of entries without reading their content, and checks the sum. git ls-tree can print sizes too,
+// but in a partial clone it downloads every file of the commit for that.
+func (g *git) measure(ctx context.Context, entries []entry) error {
+	return g.stream(ctx, idsOf(entries), func(r *bufio.Reader) error {
+		var total int64
+		for i := range entries {
+			e := &entries[i]
+			if _, err := fmt.Fscanf(r, "%d\n", &e.size); err != nil {
+				return fmt.Errorf("%s cannot be read from the commit: %w", e.path, err)
+			}
+			if !e.isOversized() {
+				total += e.size
+			}
+			if total > maxContent {
+				return fmt.Errorf("the files have more than %d MiB together: %s", maxContent>>20, narrowAdvice)
+			}
+		}
+		return nil
+	}, "cat-file", "--batch-check=%(objectsize)")
+}
+
+// write writes the next entry in the output of git cat-file --batch.
+func write(root *os.Root, e entry, from *bufio.Reader) error {
+	if _, err := from.ReadSlice('\n'); err != nil { // its ID, type and size
+		return err
+	}
+	content := make([]byte, e.size+1) // with a line break
+	if _, err := io.ReadFull(from, content); err != nil {
+		return err
+	}
+	content = content[:e.size]
+	err := root.MkdirAll(path.Dir(e.path), 0o700)
+	if !e.link {
+		return errors.Join(err, root.WriteFile(e.path, content, 0o600))
+	}
+	if err := errors.Join(err, root.Symlink(string(content), e.path)); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
+}
+
+// writePlaceholder writes a sparse file in place of an oversized entry. It is just large enough to be rejected for its
+// size if a job refers to it, and harmless otherwise.
+func writePlaceholder(root *os.Root, e entry) error {
+	if err := root.MkdirAll(path.Dir(e.path), 0o700); err != nil {
+		return err
+	}
+	f, err := root.OpenFile(e.path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(config.MaxFileSize+1), f.Close())
 }

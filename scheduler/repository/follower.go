@@ -17,20 +17,14 @@ type follower struct {
 	config.Repository
 	life      context.Context
 	end       context.CancelFunc
-	ended     chan struct{}      // closed after the last check
-	asked     chan chan struct{} // checks that somebody waits for; each is closed afterwards
-	pushed    chan struct{}      // has a token after a push
-	checkedAt atomic.Int64       // Unix ms
-	waits     atomic.Bool        // for other deploys
-	note      noted              // why the last check has deployed nothing, or ""
-	misses    int                // checks in a row for which the server gave no commit
+	ended     chan struct{}           // closed after the last check
+	asked     chan chan struct{}      // checks that somebody waits for; each is closed afterwards
+	pushed    chan struct{}           // has a token after a push
+	checkedAt atomic.Int64            // Unix ms
+	last      atomic.Pointer[outcome] // of the last check; nil before the first
+	misses    int                     // checks in a row for which the server gave no commit
+	survived  string                  // ID of the commit that the last completed check has read
 }
-
-// noted is a text that others may read at any time.
-type noted struct{ text atomic.Value }
-
-func (n *noted) Store(text string) { n.text.Store(text) }
-func (n *noted) Load() string      { text, _ := n.text.Load().(string); return text }
 
 func newFollower(ctx context.Context, r *Runner, s config.Repository) *follower {
 	life, end := context.WithCancel(ctx)
@@ -62,7 +56,7 @@ func (f *follower) run() {
 			close(done)
 		}
 		pause := f.Every.Std()
-		if f.waits.Load() {
+		if last := f.last.Load(); last != nil && last.waits {
 			pause = min(pause, waitAgain)
 		}
 		next.Reset(pause)

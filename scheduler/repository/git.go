@@ -1,10 +1,13 @@
 package repository
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -81,6 +84,11 @@ func (g *git) download(ctx context.Context, commit string, options ...string) er
 	if _, err := g.run(ctx, nil, "config", "remote.origin.url", g.url); err != nil {
 		return err
 	}
+	if strings.HasPrefix(g.url, "file://") { // the server's side would inherit the limit, which is not meant for it
+		if _, err := g.run(ctx, nil, "config", "remote.origin.uploadpack", "GIT_ALLOC_LIMIT=0 git-upload-pack"); err != nil {
+			return err
+		}
+	}
 	_, err := g.run(ctx, nil, append(append([]string{"fetch", "--quiet", "--depth=1", "--no-tags"}, options...), "origin", "+"+commit+":"+fetched)...)
 	return err
 }
@@ -109,34 +117,53 @@ func commitOf(text string) (*record.Commit, error) {
 	return &record.Commit{Id: parts[0], Author: plain.OneLine(parts[1], 200), At: at * 1000, Message: plain.OneLine(parts[3], 200)}, nil
 }
 
-// maxAnswer is the maximum of what git prints, in bytes: the job files of a commit.
-const maxAnswer = 64 << 20
+const (
+	// maxOutput is how much of git's output is kept in memory, in bytes. Longer output is streamed.
+	maxOutput = 4 << 20
+	// maxAllocation is the largest block of memory that git may allocate, in bytes. It holds one object at a time in
+	// such a block, except for large files that are not stored as deltas, which it streams.
+	maxAllocation = 128 << 20
+)
 
-var errTooMuch = fmt.Errorf("the files have more than %d MiB together: name the directory with the job files", maxAnswer>>20)
-
-// bounded is a buffer for at most maxAnswer bytes.
-type bounded struct{ bytes.Buffer }
-
-func (b *bounded) Write(text []byte) (int, error) {
-	if b.Len()+len(text) > maxAnswer {
-		return 0, errTooMuch
-	}
-	return b.Buffer.Write(text)
+// prefixWriter keeps the first limit bytes that are written to it, and discards the rest. It must not embed its buffer:
+// io.Copy would call the buffer's ReadFrom, and never Write.
+type prefixWriter struct {
+	limit int
+	kept  []byte
 }
 
-// fileTooLarge is what a write beyond the limit of run fails with.
+func (w *prefixWriter) Write(p []byte) (int, error) {
+	w.kept = append(w.kept, p[:min(len(p), w.limit-len(w.kept))]...)
+	return len(p), nil
+}
+
+// run runs git, and returns its output.
+func (g *git) run(ctx context.Context, input []byte, args ...string) (out []byte, err error) {
+	err = g.stream(ctx, input, func(r *bufio.Reader) (err error) {
+		if out, err = io.ReadAll(io.LimitReader(r, maxOutput+1)); len(out) > maxOutput {
+			return fmt.Errorf("git %s printed more than %d MiB", args[0], maxOutput>>20)
+		}
+		return err
+	}, args...)
+	return out, err
+}
+
+// fileTooLarge is what a write beyond the limit of stream fails with.
 const fileTooLarge = "File too large"
 
-// run runs git with a limit on the size of files. Its processes ignore the signal of that limit, so that they say what is wrong.
-func (g *git) run(ctx context.Context, input []byte, args ...string) ([]byte, error) {
+// stream runs git, and passes its output to read. If read fails, git is killed. Git runs with a limit on the size of
+// files. Its processes ignore the signal of that limit, so that they say what is wrong.
+func (g *git) stream(ctx context.Context, input []byte, read func(*bufio.Reader) error, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, g.timeout)
 	defer cancel()
 	const limited = `trap "" XFSZ; ulimit -f "$1"; shift; exec git "$@"`
 	options := []string{"-c", limited, "git", fmt.Sprint(g.size/512 + 1), // blocks, as POSIX says
-		"-c", "gc.auto=0", "-c", "maintenance.auto=false", "-c", "fetch.unpackLimit=1", "-c", "fetch.negotiationAlgorithm=noop", "-c", "core.askPass="}
+		"-c", "gc.auto=0", "-c", "maintenance.auto=false", "-c", "fetch.unpackLimit=1", "-c", "fetch.negotiationAlgorithm=noop", "-c", "core.askPass=",
+		"-c", "core.bigFileThreshold=2m", "-c", "core.deltaBaseCacheLimit=16m", "-c", "pack.threads=1"}
 	c := exec.CommandContext(ctx, "/bin/sh", append(append(options, g.login.options(g.url)...), args...)...)
 	c.Dir = filepath.Dir(g.dir)
 	c.Env = append(os.Environ(), "GIT_TERMINAL_PROMPT=0", "GIT_ALLOW_PROTOCOL=https:http:ssh:file", "LC_ALL=C", "GIT_SSH_COMMAND="+g.ssh())
+	c.Env = append(c.Env, fmt.Sprint("GIT_ALLOC_LIMIT=", maxAllocation))
 	if _, err := os.Stat(g.dir); err == nil {
 		c.Env = append(c.Env, "GIT_DIR="+g.dir)
 	}
@@ -145,12 +172,27 @@ func (g *git) run(ctx context.Context, input []byte, args ...string) ([]byte, er
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
 	c.WaitDelay = time.Second
-	var out, said bounded
-	c.Stdin, c.Stdout, c.Stderr = bytes.NewReader(input), &out, &said
-	if err := c.Run(); err != nil {
-		return nil, g.failure(ctx, err, said.String())
+	stdout, pipe := io.Pipe()
+	stderr := &prefixWriter{limit: 64 << 10}
+	c.Stdin, c.Stdout, c.Stderr = bytes.NewReader(input), pipe, stderr
+	if err := c.Start(); err != nil {
+		return g.failure(ctx, err, "")
 	}
-	return out.Bytes(), nil
+	exited := make(chan error, 1)
+	go func() {
+		err := c.Wait()
+		if err != nil {
+			err = g.failure(ctx, err, string(stderr.kept))
+		}
+		pipe.CloseWithError(err) // so that read fails with git's reason, not with a truncated output
+		exited <- err
+	}()
+	err := read(bufio.NewReaderSize(stdout, 64<<10))
+	if err != nil {
+		cancel()
+	}
+	_, _ = io.Copy(io.Discard, stdout) // fails with the error that exited has
+	return cmp.Or(err, <-exited)
 }
 
 // ssh returns the command with which git connects to SSH servers.
@@ -189,8 +231,9 @@ func (g *git) failure(ctx context.Context, err error, said string) error {
 		return fmt.Errorf("the repository's server took longer than %s (repositories.timeout)", g.timeout)
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, errTooMuch):
-		return errTooMuch
+	case strings.Contains(said, "attempting to allocate"):
+		return fmt.Errorf("the commit has an object of more than %d MiB: keep job files in a repository without it, or "+
+			"use a server that supports partial clones", maxAllocation>>20)
 	case strings.Contains(said, fileTooLarge):
 		return fmt.Errorf("the download is larger than %d MiB (repositories.size)", g.size>>20)
 	case errors.As(err, &ended) && ended.ExitCode() == 127:

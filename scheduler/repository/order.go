@@ -1,8 +1,6 @@
 package repository
 
 import (
-	"fmt"
-
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/plan"
@@ -50,7 +48,7 @@ func inOrder(changes []change) []change {
 func (c *change) follows(late map[string]bool) error {
 	for _, job := range c.needs() {
 		if late[job] {
-			return &waiting{fmt.Sprintf("%s needs %s, which waits too", c.jobs[0].Spec.Job, job)}
+			return waitFor("%s needs %s, which waits too", c.jobs[0].Spec.Job, job)
 		}
 	}
 	return nil

@@ -49,6 +49,7 @@ type Runner struct {
 
 	mu       sync.Mutex
 	followed map[string]*follower // by name; nil while this scheduler does not lead
+	leftAt   time.Time            // of the last call of Leave
 }
 
 const (
@@ -56,6 +57,8 @@ const (
 	maxAtOnce = 4
 	// lookEvery is how often the settings are read.
 	lookEvery = time.Second
+	// handoverTimeout is how long checks stay stopped after Leave, if this scheduler still leads.
+	handoverTimeout = 10 * time.Second
 )
 
 // New returns a Runner. It does nothing until Run is called.
@@ -90,7 +93,7 @@ func (r *Runner) lead(ctx context.Context) {
 	for {
 		wanted, changed := r.Settings(), false
 		for name, f := range now {
-			if s, has := wanted[name]; !has || !reflect.DeepEqual(s, f.Repository) {
+			if s, has := wanted[name]; !has || !reflect.DeepEqual(s, f.Repository) || r.shouldRestart(f) {
 				f.end()
 				<-f.ended // two checks of a repository would deploy twice
 				delete(now, name)
@@ -113,6 +116,30 @@ func (r *Runner) lead(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// Leave stops all checks before this scheduler hands over, so that the next leader does not take them for crashed.
+func (r *Runner) Leave(ctx context.Context) {
+	r.mu.Lock()
+	followed := r.followed
+	r.leftAt = time.Now()
+	r.mu.Unlock()
+	for _, f := range followed {
+		f.end()
+	}
+	for _, f := range followed {
+		select {
+		case <-f.ended:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// shouldRestart reports whether Leave stopped a follower for a handover that has not happened.
+func (r *Runner) shouldRestart(f *follower) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return f.life.Err() != nil && time.Since(r.leftAt) > handoverTimeout
 }
 
 func (r *Runner) set(followed map[string]*follower) {
@@ -146,6 +173,9 @@ func (r *Runner) Check(ctx context.Context, name string) error {
 	}
 	select {
 	case <-done:
+		if f.life.Err() != nil { // the check was abandoned
+			return ErrNotFollowed
+		}
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

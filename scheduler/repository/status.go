@@ -8,58 +8,77 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// List returns all repositories by name, without their jobs.
-func (r *Runner) List(v *engine.View) []api.Repository {
+// List returns the repositories that a reader may see, by name and without their jobs. A nil reader sees everything.
+func (r *Runner) List(v *engine.View, reader *access.Principal) []api.Repository {
 	all := []api.Repository{}
 	for name := range r.Settings() {
-		one, _ := r.Get(v, name)
-		one.Jobs = nil
-		all = append(all, one)
+		if one, ok := r.Get(v, name, reader); ok {
+			one.Jobs = nil
+			all = append(all, one)
+		}
 	}
 	slices.SortFunc(all, func(a, b api.Repository) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 
-// Get returns a repository, or false if none with this name is followed.
-func (r *Runner) Get(v *engine.View, name string) (api.Repository, bool) {
+// Get describes a repository from the parts that a reader may see. It returns false if none with this name is followed,
+// or if the reader sees none of its teams and stages. A nil reader sees everything.
+func (r *Runner) Get(v *engine.View, name string, reader *access.Principal) (api.Repository, bool) {
 	s, has := r.Settings()[name]
-	if !has {
+	if !has || reader != nil && !reader.MayAny(access.Viewer, s.Teams, s.Stages) {
 		return api.Repository{}, false
 	}
+	sees := visibilityOf(reader, &s)
 	out := api.Repository{Name: name, URL: secret.Text(s.URL), Ref: s.Ref, Directory: s.Directory, Teams: s.Teams, Stages: s.Stages, Every: s.Every, State: api.RepositoryUnchecked}
 	rec := v.Repository(name)
-	out.Commit, out.DeployedAt = commitFor(&s, rec.GetCommit()), moment(rec.GetDeployedAt())
-	if rec.GetCommit() != nil {
-		out.State = api.RepositoryDeployed
+	out.Jobs = jobsOf(v, rec, sees)
+	if c := rec.GetCommit(); c != nil {
+		changedVisible := slices.ContainsFunc(out.Jobs, func(j api.RepositoryJob) bool { return j.Commit == c.Id })
+		out.State, out.DeployedAt = api.RepositoryDeployed, moment(rec.DeployedAt)
+		out.Commit = commitFor(&s, c, sees.all || changedVisible)
 	}
+	last := new(outcome)
+	if f := r.follower(name); f != nil {
+		out.CheckedAt, last = moment(f.checkedAt.Load()), cmp.Or(f.last.Load(), last)
+	}
+	if rec.GetProblem() != "" {
+		var anyVisible bool
+		out.Problems, anyVisible = sees.problems(rec.Problem, rec.Problems)
+		out.State, out.Since = api.RepositoryFailing, moment(rec.FailingSince)
+		out.Failing = commitFor(&s, rec.Failing, anyVisible)
+	}
+	switch {
+	case last.waits:
+		out.State = api.RepositoryWaiting
+		out.Problems, _ = sees.problems(last.text, last.problems)
+	case last.text != "" && rec.GetProblem() == "":
+		out.State = api.RepositoryFailing
+		out.Problems, _ = sees.problems(last.text, last.problems)
+	}
+	return out, true
+}
+
+// jobsOf returns the visible jobs of a repository.
+func jobsOf(v *engine.View, rec *record.Repository, sees visibility) (jobs []api.RepositoryJob) {
 	for _, j := range rec.GetJobs() {
+		if !sees.scope(scopeOf(j.Job)) {
+			continue
+		}
 		state, number := resultOf(v, j)
 		one := api.RepositoryJob{Job: j.Job, File: j.File, Commit: j.Commit, Deploy: cmp.Or(j.Deploy, number), Group: j.Group, Gone: j.Gone}
 		if state != record.DeployState_DEPLOY_STATE_UNSPECIFIED {
 			one.State = api.DeployState(record.StateName(state))
 		}
-		out.Jobs = append(out.Jobs, one)
+		jobs = append(jobs, one)
 	}
-	f := r.follower(name)
-	if f != nil {
-		out.CheckedAt = moment(f.checkedAt.Load())
-	}
-	switch {
-	case rec.GetProblem() != "":
-		out.State, out.Problems, out.Failing, out.Since = api.RepositoryFailing, strings.Split(rec.Problem, "\n"), commitFor(&s, rec.Failing), moment(rec.FailingSince)
-	case f != nil && f.note.Load() != "":
-		out.State, out.Problems = api.RepositoryFailing, strings.Split(f.note.Load(), "\n")
-	}
-	if f != nil && f.waits.Load() {
-		out.State, out.Problems = api.RepositoryWaiting, strings.Split(f.note.Load(), "\n")
-	}
-	return out, true
+	return jobs
 }
 
 // Using returns the fields of a stored secret that the settings of repositories name, by repository.
@@ -83,11 +102,16 @@ func moment(ms int64) *time.Time {
 	return &t
 }
 
-func commitFor(s *config.Repository, c *record.Commit) *api.Commit {
+// commitFor describes a commit, with its author and message only if detailed is set.
+func commitFor(s *config.Repository, c *record.Commit, detailed bool) *api.Commit {
 	if c == nil {
 		return nil
 	}
-	return &api.Commit{ID: c.Id, Author: c.Author, Message: c.Message, At: time.UnixMilli(c.At).UTC(), URL: pageOf(s, c.Id)}
+	out := &api.Commit{ID: c.Id, At: time.UnixMilli(c.At).UTC(), URL: pageOf(s, c.Id)}
+	if detailed {
+		out.Author, out.Message = c.Author, c.Message
+	}
+	return out
 }
 
 func (f *follower) page(commit string) string { return pageOf(&f.Repository, commit) }

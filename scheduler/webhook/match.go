@@ -105,7 +105,11 @@ func (x *index) of(e *record.Event) []*subscription {
 
 // ofTeams returns the subscriptions that receive an event that is about teams, and about no single job.
 func (x *index) ofTeams(e *record.Event) (found []*subscription) {
-	for _, team := range append([]string{api.AllTeams}, e.About...) {
+	audience := record.AudienceOf(e)
+	if !audience.Excerpt {
+		audience.Teams = append(audience.Teams, api.AllTeams)
+	}
+	for _, team := range audience.Teams {
 		for _, s := range x.teams[team] {
 			if s.wants.job.text == "" && s.wants.matches(s.wants.team, e.Type) {
 				found = append(found, s)

@@ -1,0 +1,110 @@
+package config
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/perigee-sched/perigee/api/strict"
+)
+
+// Memory that everything which is loaded together may take, in bytes. Schedulers load repositories, so those get less.
+const (
+	maxMemory           = 2 << 30
+	maxRepositoryMemory = 64 << 20
+)
+
+// Estimates of memory in bytes, rounded up from the sizes of the types.
+const (
+	lineCost  = 16  // a line of a file
+	fieldCost = 64  // a strict.Field, or a value in a spec
+	nodeCost  = 200 // a node of the YAML parser, or a strict.Node with its field
+	// decodeCost is what one value takes while its job is decoded and validated.
+	decodeCost = 1000
+	// specCost is what a job or a workflow's task takes without its values.
+	specCost = 2048
+	// textCopies is how many times a scheduler keeps the text of a job that it deploys.
+	textCopies = 4
+)
+
+// budget bounds the memory and the time of a session. Aliases, templates, stages, defaults and variables each multiply
+// the size of what is written, so separate limits would multiply too. Instead, every step that allocates asks here first.
+type budget struct {
+	ctx   context.Context
+	limit int
+	held  int // until the session ends
+	used  int // for the current file or job only
+	// exceeded is set for good once the limit is passed or ctx is done. Steps then return incomplete results, which
+	// the session discards.
+	exceeded bool
+}
+
+// hold counts bytes that stay allocated, and reports whether to continue.
+func (b *budget) hold(n int) bool {
+	b.held += n
+	return b.use(0)
+}
+
+// use counts bytes until the enclosing scope ends, and reports whether to continue.
+func (b *budget) use(n int) bool {
+	b.used += n
+	b.exceeded = b.exceeded || b.held+b.used > b.limit || b.ctx.Err() != nil
+	return !b.exceeded
+}
+
+// scope returns a function that releases what is used from now on.
+func (b *budget) scope() (release func()) {
+	before := b.used
+	return func() { b.used = before }
+}
+
+// err returns why the budget is exceeded. file is where that happened.
+func (b *budget) err(file string) error {
+	if b.ctx.Err() != nil {
+		return context.Cause(b.ctx)
+	}
+	const format = "is too much: with it, the job files and their jobs take more than %d MiB of memory once aliases, " +
+		"templates and variables are expanded: make the jobs smaller, or split them among directories"
+	return &Error{[]Problem{{Where: file, File: file, Message: fmt.Sprintf(format, b.limit>>20)}}}
+}
+
+// parseCost bounds what the YAML parser takes for a file, which it cannot be stopped from reading to the end of a
+// document. Every node is next to an indicator, which has at most two.
+func parseCost(data []byte) int {
+	indicators := 0
+	for _, c := range []byte(",:-?[{") {
+		indicators += bytes.Count(data, []byte{c})
+	}
+	return 3*len(data) + 2*indicators*nodeCost
+}
+
+// jobCost returns what the job that is built from a tree takes, up to and including its deploy.
+func jobCost(tree *strict.Node) int {
+	cost := specCost + valueCost(tree)
+	if tasks := field(tree, "tasks"); tasks != nil {
+		cost += specCost * len(tasks.Fields)
+	}
+	return cost
+}
+
+func valueCost(n *strict.Node) int {
+	cost := fieldCost + textCopies*len(n.Text)
+	for _, f := range n.Fields {
+		if !f.Removed {
+			cost += textCopies*len(f.Name) + valueCost(f.Value)
+		}
+	}
+	for _, item := range n.Items {
+		cost += valueCost(item)
+	}
+	return cost
+}
+
+// problemCost returns what a problem takes.
+func problemCost(p Problem) int {
+	cost := nodeCost + len(p.Where) + len(p.Path) + len(p.Message) + len(p.Source)
+	for _, line := range p.Context {
+		cost += lineCost + len(line)
+	}
+	return cost
+}
