@@ -38,7 +38,23 @@ func (p Parameter) normalize(value string) (string, error) {
 			return v, nil
 		}
 	}
-	return "", fmt.Errorf("%q is not allowed: it must be %s%s", strict.Shorten(value), orList(p.Values), didYouMean(value, p.Values))
+	return "", fmt.Errorf("%q is not allowed: it must be %s%s", strict.Shorten(value), someOf(p.Values), didYouMean(value, p.Values))
+}
+
+// someOf is orList for a message of limited length: a parameter may allow 1,000 values of 4 KiB.
+func someOf(values []string) string {
+	const maxBytes = 500
+	size := 0
+	for i, v := range values {
+		if size += len(v) + len(", "); size <= maxBytes {
+			continue
+		}
+		if i == 0 {
+			return "one of the values that the job file lists"
+		}
+		return orList(append(values[:i:i], fmt.Sprintf("one of %d more", len(values)-i)))
+	}
+	return orList(values)
 }
 
 // typed checks value against p's type and returns its canonical form.
@@ -129,8 +145,13 @@ func (p *problems) parameters(s Spec) {
 		if !parameterName.MatchString(name) {
 			p.add(paths[i], name, "%q is not a parameter name: it must be a lower-case letter, then up to 62 lower-case letters, digits, - and _", strict.Shorten(name))
 		}
-		if s.Kind == KindCron && s.Parameters[name].Default == nil {
+		switch {
+		case s.Parameters[name].Default != nil:
+		case s.Kind == KindCron:
 			p.add(paths[i]+".default", nil, "is missing: a cron's parameters need a default, since scheduled runs have no other value")
+		case s.Schedule != nil:
+			p.add(paths[i]+".default", nil, "is missing: the parameters of a job with a schedule need a default, "+
+				"since scheduled runs have no other value")
 		}
 		p.parameter(paths[i], s.Parameters[name])
 	}

@@ -16,6 +16,10 @@ import (
 const (
 	// maxMessage limits a text from Mesos, in bytes.
 	maxMessage = 4 << 10
+	// maxRunReason limits the reason of a run, which may quote a text from Mesos. maxTaskReason limits why one task of
+	// a workflow could not start.
+	maxRunReason  = maxMessage + 2<<10
+	maxTaskReason = 1 << 10
 	// maxTimeline limits an encoded timeline, in bytes. If it is exceeded, the timelineKeep
 	// newest moments stay.
 	maxTimeline  = 32 << 10
@@ -29,12 +33,15 @@ const (
 )
 
 // validText returns a text from outside as valid UTF-8 of limited length.
-func validText(s string) string {
+func validText(s string) string { return clip(s, maxMessage) }
+
+// clip returns a text as valid UTF-8, cut after n bytes.
+func clip(s string, n int) string {
 	s = strings.ToValidUTF8(s, "?")
-	if len(s) <= maxMessage {
+	if len(s) <= n {
 		return s
 	}
-	return fmt.Sprintf("%s… (%d bytes in all)", firstBytes(s, maxMessage), len(s))
+	return fmt.Sprintf("%s… (%d bytes in all)", firstBytes(s, n), len(s))
 }
 
 // saidText returns a text that people, webhooks and logs get to read, such as the reason of a failure, without secrets.

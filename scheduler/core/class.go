@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -55,20 +56,12 @@ func (cl *class) size(rec *record.Task) {
 	}
 }
 
-// bind adds the defaults to the parameters of a run. Runs without parameters share one
-// map, which must not be modified.
-func (cl *class) bind(given map[string]string) (map[string]string, []api.ProblemField) {
-	if len(given) > 0 {
-		return cl.spec.BindParameters(given)
+// tasksGraph returns the tasks of a workflow in this deploy.
+func (cl *class) tasksGraph() *flow.Graph {
+	if cl.graph == nil {
+		cl.graph = flow.NewGraph(cl.spec)
 	}
-	if cl.defaults == nil {
-		values, problems := cl.spec.BindParameters(nil)
-		if len(problems) > 0 {
-			return nil, problems
-		}
-		cl.defaults = values
-	}
-	return cl.defaults, nil
+	return cl.graph
 }
 
 // specOf returns the spec that a task starts with, as JSON. It has no health check while

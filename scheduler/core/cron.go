@@ -97,7 +97,8 @@ func (rn *runs) decideMissed(j *job, s *api.Schedule, late []time.Time, before i
 		if n > 1 {
 			reason = fmt.Sprintf("no scheduler started these %d runs in time; this is the last of them", n)
 		}
-		rn.newRun(j, &record.Run{Id: instantID(last), Instant: last, Since: j.since(last), Missed: uint32(n)}, runMissed, reason)
+		rn.newRun(j, &record.Run{Id: instantID(last), Instant: last, Since: j.since(last), Missed: uint32(n)}, binding{},
+			runMissed, reason)
 	}
 	for _, instant := range late[len(late)-caught:] {
 		if stop := rn.stopped(api.WorkCrons); stop != nil {
@@ -105,7 +106,7 @@ func (rn *runs) decideMissed(j *job, s *api.Schedule, late []time.Time, before i
 			continue
 		}
 		state := runWaiting
-		if j.runs.n == 0 || s.Overlap == api.OverlapAllow && j.count(runActive) < s.MaxRuns {
+		if j.runs.n == 0 || s.Overlap == api.OverlapAllow && j.runs.active < s.MaxRuns {
 			state = runActive
 		}
 		rn.scheduledRun(j, instant.Unix(), state, "")
@@ -118,30 +119,28 @@ func (rn *runs) decideInstant(j *job, s *api.Schedule, instant int64) {
 		rn.scheduledRun(j, instant, runSkipped, WhyStopped(stop))
 		return
 	}
-	others := j.inTurn()
-	if len(others) == 0 {
+	if j.runs.oldest == nil {
 		rn.scheduledRun(j, instant, runActive, "")
 		return
 	}
-	busy := others[0].rec.Id
+	busy := j.runs.oldest.rec.Id
 	switch s.Overlap {
 	case api.OverlapReplace:
-		for _, r := range others {
-			rn.cancelRun(r, "replaced by the run of "+instantID(instant))
-		}
+		reason := "replaced by the run of " + instantID(instant)
+		rn.cancelAll(j, &record.Cancellation{Scope: cancelSchedule, Reason: reason, Instant: instant - 1})
 		state := runWaiting
 		if j.runs.n == 0 {
 			state = runActive
 		}
 		rn.scheduledRun(j, instant, state, "")
 	case api.OverlapAllow:
-		if n := j.count(runActive); n >= s.MaxRuns {
+		if n := j.runs.active; n >= s.MaxRuns {
 			rn.scheduledRun(j, instant, runSkipped, fmt.Sprintf("%d runs are in progress, max_runs is %d", n, s.MaxRuns))
 			return
 		}
 		rn.scheduledRun(j, instant, runActive, "")
 	case api.OverlapQueue:
-		if n := j.count(runWaiting); n >= s.MaxRuns {
+		if n := j.runs.waiting; n >= s.MaxRuns {
 			rn.scheduledRun(j, instant, runSkipped, fmt.Sprintf("%d runs are waiting, max_runs is %d", n, s.MaxRuns))
 			return
 		}
@@ -154,10 +153,22 @@ func (rn *runs) decideInstant(j *job, s *api.Schedule, instant int64) {
 func (rn *runs) scheduledRun(j *job, instant int64, state record.RunState, reason string) {
 	cl := j.target().class
 	spec := cl.spec
-	values, _ := cl.bind(nil) // always valid: the parameters of a cron have defaults
+	values, problems := cl.bind(&rn.ledger, nil)
+	if len(problems) > 0 && !state.Terminal() { // earlier versions accepted workflows with such parameters
+		state, reason = runFailed, missingDefault(j, problems[0])
+	}
 	if !state.Terminal() {
 		rn.editJob(j).LastRunAt = instant
 	}
-	rn.newRun(j, &record.Run{Id: instantID(instant), Instant: instant, Since: j.since(instant), Parameters: values,
-		Priority: int32(spec.Priority), Retries: uint32(spec.Retries)}, state, reason)
+	r := rn.newRun(j, &record.Run{Id: instantID(instant), Instant: instant, Since: j.since(instant),
+		Priority: int32(spec.Priority), Retries: uint32(spec.Retries)}, values, state, reason)
+	if state == runFailed {
+		rn.noteOutcome(r)
+	}
+}
+
+// missingDefault says why a job's schedule cannot start runs.
+func missingDefault(j *job, p api.ProblemField) string {
+	return fmt.Sprintf("%s %s: deploy %s with a default, since scheduled runs and backfills have no other value",
+		p.Location, p.Message, j.rec.Key)
 }

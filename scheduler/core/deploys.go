@@ -265,6 +265,8 @@ func (ds *deploys) startDeploy(j *job, d *deploy, rec *record.Rollout) {
 			panic(err) // addDeploy has parsed it
 		}
 		ds.runs.awaitInstant(j)
+	} else {
+		j.cron = nil // a workflow may have had one
 	}
 	ds.runs.moveRuns(j)
 	ds.offers.dismissOthers(j, d)

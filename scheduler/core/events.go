@@ -13,7 +13,10 @@ import (
 // move changes the state of a task, with a moment in its timeline and an event.
 func (s *state) move(t *task, to record.TaskState, message, reason string) {
 	rec := s.editTask(t)
-	message = validText(message) // it may come from Mesos
+	message, reason = validText(message), validText(reason) // they may come from Mesos
+	if rec.State == taskPending && to != taskPending {
+		s.tenants.countTask(t, workflowOf(s.jobByKey, t.run), -1)
+	}
 	rec.State, rec.StateAt = to, s.now
 	rec.Message, rec.Reason = message, reason
 	moment, err := proto.Marshal(&record.Timeline{Moments: []*record.Moment{
@@ -39,7 +42,7 @@ func (s *state) emitRunState(r *run) { s.emitRunEvent(r, "run."+record.StateName
 func (s *state) emitRunEvent(r *run, typ string) {
 	rec := r.rec
 	id, attempt := rec.Task, rec.Attempts
-	if r.job.kind() == api.KindWorkflow && rec.StartedAt != 0 && typ != "run.active" {
+	if r.job.kind() == api.KindWorkflow && (rec.StartedAt != 0 || rec.State == runFailed) && typ != "run.active" {
 		id, attempt = rec.Id, 1
 	}
 	s.emit(&record.Event{Type: typ, Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy,

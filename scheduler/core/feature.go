@@ -16,7 +16,7 @@ func (Features) isInput() {}
 // known lists the features of this version. Add a feature with the first version that can read its
 // records, and use it only where hasFeature allows. Remove both once no version without it can be
 // upgraded from.
-var known = []string{featureHolds, featureStops, featureQuotas, featureBalancers, featurePlacing, featureTemplates, featureImages, featureSidecars, featureOutputs, featureMemory, featureGuests, featureSecrets, featureNotifications, featureRunEnv, featureWorkflows}
+var known = []string{featureHolds, featureStops, featureQuotas, featureBalancers, featurePlacing, featureTemplates, featureImages, featureSidecars, featureOutputs, featureMemory, featureGuests, featureSecrets, featureNotifications, featureRunEnv, featureWorkflows, featureCancellations}
 
 // KnownFeatures returns the features of this version, to announce them to other
 // schedulers.

@@ -1,219 +1,244 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
-	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
+// maxFlowItems limits the items of all tasks of a run, whose records stay until the run has ended.
+const maxFlowItems = 200_000
+
 // beginFlow starts a run of a workflow. It keeps the definition that it begins with.
 func (fs *flows) beginFlow(w *run) {
-	rec := fs.editRun(w)
-	rec.State, rec.Reason, rec.StartedAt = runActive, "", fs.now
-	w.flow = newRunFlow(w)
+	fs.runs.activate(w)
+	fs.editRun(w).StartedAt = fs.now
+	w.flow = newRunFlow(&fs.ledger, w)
+	fs.tenants.countFlow(w, 1)
 	fs.emitRunState(w)
 	fs.wakeFlow(w)
-	fs.awaitTimeout(w)
+	fs.setDeadline(w)
 }
 
-// awaitTimeout sets the timer for the end of a run that takes too long.
-func (fs *flows) awaitTimeout(w *run) {
-	if limit := w.flow.spec.Timeout; limit != 0 {
-		fs.touchAt(w.job, fs.countsFrom(w.rec.StartedAt)+limit.Millis())
+// deadline returns when an active run of a workflow times out, Unix ms.
+func (fs *flows) deadline(w *run) int64 {
+	if limit := w.flow.graph.Spec.Timeout; limit != 0 && !w.rec.Cancel {
+		return fs.countsFrom(w.rec.StartedAt) + limit.Millis()
+	}
+	return never
+}
+
+// setDeadline files an active run under its deadline, and sets the timer for it.
+func (fs *flows) setDeadline(w *run) {
+	l := &w.job.runs
+	l.dequeue(w)
+	w.key = fs.deadline(w)
+	if l.enqueue(w, &l.begun); w.key != never {
+		fs.touchAt(w.job, w.key)
 	}
 }
 
-// overdue stops the runs of a workflow that have taken too long.
-func (fs *flows) overdue(j *job) {
-	for w := j.runs.first; w != nil; w = w.next {
-		if w.flow == nil || w.flow.spec.Timeout == 0 || w.rec.Cancel {
+// cancelTimedOut cancels the runs of a workflow that have exceeded their timeout until the turn is over, and reports
+// whether it is done.
+func (fs *flows) cancelTimedOut(j *job) bool {
+	for w := j.runs.begun.first(); w != nil && w.key != never; w = j.runs.begun.first() {
+		if w.key > fs.now {
+			fs.touchAt(j, w.key)
+			break
+		}
+		if fs.deadline(w) <= fs.now {
+			fs.editRun(w).Overdue = true
+			fs.runs.cancelRun(w, "took longer than "+w.flow.graph.Spec.Timeout.String()+", its timeout")
+		}
+		fs.setDeadline(w)
+		if fs.charge(1); fs.turnOver() {
+			return false
+		}
+	}
+	return true
+}
+
+// wakeStarved wakes the runs of a workflow that could not start a task because too much was pending, if there is room
+// now: the oldest ones, and more of them each time as long as room is left.
+func (fs *flows) wakeStarved(j *job) {
+	const batch = 100
+	p := &j.parts
+	if len(p.starved) == 0 {
+		return
+	}
+	wait := int64(retryEvery)
+	if fs.whyNoRoom(j) == "" {
+		n := min(len(p.starved), batch)
+		for _, w := range p.starved[:n] {
+			if w.flow != nil {
+				w.flow.starved = false
+				fs.wakeFlow(w)
+			}
+		}
+		clear(p.starved[:n])
+		p.starved, wait = p.starved[n:], backlogPause
+	}
+	if len(p.starved) > 0 {
+		fs.touchAt(j, fs.now+wait)
+	}
+}
+
+// advanceFlow starts the tasks of a run that may start, and ends the run when all of its tasks have ended. It returns
+// false if the turn is over first, but only after making progress.
+func (fs *flows) advanceFlow(w *run) bool {
+	f := w.flow
+	fs.runs.applyCancellation(w)
+	for len(f.ended) > 0 {
+		r := f.ended[0]
+		f.ended[0], f.ended = nil, f.ended[1:]
+		if fs.partEnded(f, r); fs.turnOver() && len(f.ended) > 0 {
+			return false
+		}
+	}
+	fs.charge((len(f.steps) + f.graph.Edges) / visitsPerUnit)
+	f.cancelled, f.noRoom = w.rec.Cancel, ""
+	over := true
+	for i, n := range f.graph.Nodes {
+		if f.steps[i] == nil && (f.cancelled || f.next(n) == flow.Waiting) {
+			over = over && f.cancelled
 			continue
 		}
-		if limit := w.flow.spec.Timeout; fs.now >= fs.countsFrom(w.rec.StartedAt)+limit.Millis() {
-			fs.editRun(w).Overdue = true
-			fs.runs.cancelRun(w, "took longer than "+limit.String()+", its timeout")
-		} else {
-			fs.awaitTimeout(w)
-		}
-	}
-}
-
-// advance continues the runs of workflows in which something has changed, and reports whether there were any.
-func (fs *flows) advance() bool {
-	moved := fs.moved
-	fs.moved = nil
-	for _, w := range moved {
-		if f := w.flow; f != nil {
-			turns := f.turns
-			f.moved, f.turns = false, nil
-			fs.advanceFlow(w)
-			if w.flow == nil { // it has got these meanwhile, and needs them no more
-				turns = append(turns, f.turns...)
-			}
-			fs.pools.pass(w, turns)
-		}
-	}
-	return len(moved) > 0
-}
-
-// advanceFlow starts the tasks of a run that may start, and ends the run when all of its tasks have ended.
-func (fs *flows) advanceFlow(w *run) {
-	f := w.flow
-	ended := f.ended
-	f.ended = nil
-	for _, r := range ended {
-		fs.partEnded(f, r)
-	}
-	over := true
-	for _, s := range f.steps {
+		s, before := f.step(n), fs.costs.spent
 		switch {
 		case s.state.Ended():
-		case w.rec.Cancel:
-			fs.cancelStep(w, s)
+		case f.cancelled:
+			s.cancel(w.rec.Reason)
 		default:
 			fs.advanceStep(w, s)
 		}
+		fs.cancelParts(s)
+		if fs.costs.spent != before && fs.turnOver() {
+			return false
+		}
 		over = over && s.state.Ended() && s.active == 0 // the runs of a task that a user has marked may still stop
 	}
-	if over {
+	switch {
+	case over:
 		fs.endFlow(w)
+	case !w.rec.Cancel && (w.rec.Reason == "") != (f.noRoom == ""):
+		fs.editRun(w).Reason = f.noRoom
 	}
+	return true
 }
 
-// advanceStep starts a task if those that it needs have ended accordingly.
+// advanceStep starts a task if those that it needs have ended accordingly, and its items until the turn is over.
 func (fs *flows) advanceStep(w *run, s *step) {
-	if s.state == flow.Waiting {
-		switch next := s.next(); {
-		case next == flow.Skipped:
-			s.state = flow.Skipped
-			return
-		case next == flow.Waiting, w.job.rec.Paused:
-			return
-		}
-		items, err := w.flow.sources(w).Items(s.task.Each)
-		if err != nil {
-			fs.giveUp(w, s, err.Error())
-			return
-		}
-		if s.passed() && len(items) > 0 {
-			s.state = flow.Skipped
-			return
-		}
-		s.state, s.items = flow.Running, items
+	if s.state == flow.Waiting && !fs.beginStep(w, s) {
+		return
 	}
-	for !w.job.rec.Paused && s.started < len(s.items) && (s.task.Limit == 0 || s.active < s.task.Limit) {
+	for !w.job.rec.Paused && s.started < s.items.Len() && (s.task.Limit == 0 || s.active < s.task.Limit) {
 		if !fs.mayStart(w, s) {
 			return
 		}
-		if err := fs.startPart(w, s); err != "" {
+		if err := fs.startPart(w, s); err != nil {
 			fs.pools.leave(w, s)
-			fs.giveUp(w, s, err)
+			fs.giveUp(w, s, err.Error())
+			return
+		}
+		if fs.turnOver() {
 			return
 		}
 	}
 	s.judge()
 }
 
-// mayStart reports whether another run of a task may start now. If not, the run is woken when it may.
-func (fs *flows) mayStart(w *run, s *step) bool {
-	if fs.placer.Queued() >= fs.cfg.MaxPending {
-		fs.touchAt(w.job, fs.now+1000)
-		w.flow.waitsForRoom = true
+// beginStep decides what becomes of a task that waits, and reports whether it is running now.
+func (fs *flows) beginStep(w *run, s *step) bool {
+	f := w.flow
+	switch next := f.next(s.node); {
+	case next == flow.Skipped:
+		s.state = flow.Skipped
+		return false
+	case next == flow.Waiting, w.job.rec.Paused:
 		return false
 	}
-	return fs.pools.enter(w, s)
+	items, err := f.sources.Items(s.task.Each)
+	if s.task.Each != nil {
+		fs.charge(items.Len() / visitsPerUnit)
+	}
+	switch {
+	case err != nil:
+		fs.charge(api.MaxItems / visitsPerUnit)
+		fs.giveUp(w, s, err.Error())
+	case f.passed(s.node) && items.Len() > 0:
+		s.state = flow.Skipped
+	case f.items+items.Len() > maxFlowItems:
+		fs.giveUp(w, s, fmt.Sprintf("with its %d items, the tasks of this run would have more than %d: "+
+			"let each item do more, or split the workflow", items.Len(), maxFlowItems))
+	default:
+		s.state, s.items = flow.Running, items
+		f.items += items.Len()
+	}
+	return s.state == flow.Running
 }
 
-// startPart starts the run of a task's next item. It returns why it cannot, or "".
-func (fs *flows) startPart(w *run, s *step) string {
+// mayStart reports whether another run of a task may start now. If not, the run is woken when it may.
+func (fs *flows) mayStart(w *run, s *step) bool {
 	f := w.flow
-	j := fs.jobByKey[f.spec.JobOf(s.name)]
-	if j == nil || j.rec.Removing {
-		return fmt.Sprintf("there is no job %s any more", f.spec.JobOf(s.name))
+	if f.noRoom == "" {
+		f.noRoom = fs.whyNoRoom(w.job)
 	}
-	item := s.items[s.started]
-	given, err := f.sources(w).Given(s.task, item)
-	if err != nil {
-		return err.Error()
+	if f.noRoom == "" {
+		return fs.pools.enter(w, s)
 	}
-	d := j.target()
-	own := j.deploy(w.job.deploy(w.rec.Deploy).rec.Parts[s.name])
-	if own != nil {
-		d = own
+	if !f.starved {
+		f.starved, w.job.parts.starved = true, append(w.job.parts.starved, w)
+		fs.touchAt(w.job, fs.now+retryEvery)
 	}
-	values, wrong := d.class.bind(given)
-	if len(wrong) > 0 {
-		return fmt.Sprintf("%s cannot run with these parameters: %s %s", j.rec.Key, wrong[0].Location, wrong[0].Message)
-	}
-	if err := checkItemInput(values, item, len(s.items)); err != nil {
-		return err.Error()
-	}
-	spec, part := d.class.spec, &record.Part{Job: w.rec.Job, Run: w.rec.Id, Task: s.name}
-	if s.task.Each != nil {
-		part.Item = uint32(s.started + 1)
-	}
-	rec := &record.Run{
-		Id: time.UnixMilli(fs.now).UTC().Format("20060102T150405Z") + "-" + fs.nextID(), Part: part, Group: w.rec.Id,
-		Parameters: values, Given: namesOf(given), Deploy: d.rec.Number, Pinned: own != nil,
-		Priority: int32(spec.Priority), Retries: uint32(spec.Retries), RequestedBy: w.rec.RequestedBy,
-	}
-	if s.task.Run != "" && s.task.Retries != 0 {
-		rec.Retries, rec.OwnRetries = uint32(s.task.Retries), true
-	}
-	if s.task.Run != "" && s.task.Priority != 0 {
-		rec.Priority, rec.OwnPriority = int32(s.task.Priority), true
-	}
-	s.started++
-	s.active++
-	r := fs.runs.newRun(j, rec, runActive, "")
-	r.owner = w
-	s.runs = append(s.runs, r)
-	return ""
+	return false
 }
 
 // partEnded takes the end of a task's run into account.
 func (fs *flows) partEnded(f *runFlow, r *run) {
-	s := f.byName[r.rec.Part.Task]
+	s := f.stepOf(r)
 	s.active--
-	s.count(r)
+	s.count(&fs.ledger, r)
 	fs.pools.leave(r.owner, s)
-	if err := s.wrote.Check(len(s.items)); err != nil && s.state == flow.Running && s.reason == "" {
+	if err := s.output.Check(s.items.Len()); err != nil && s.state == flow.Running && s.reason == "" {
 		fs.giveUp(r.owner, s, err.Error())
-		fs.cancelParts(s, s.name+" has failed: "+err.Error())
+		s.cancelReason = cmp.Or(s.cancelReason, s.name+" has failed: "+err.Error())
 	}
 	s.judge()
 }
 
 // giveUp fails a task that cannot start or go on, which its run records: later, it might. No more of its items start.
 func (fs *flows) giveUp(w *run, s *step, why string) {
-	fs.noteSettled(w, &record.Settled{Task: s.name, State: runFailed, Reason: why})
-	s.reason = why
-	if s.started = len(s.items); s.active > 0 {
+	s.reason = flow.ReasonOf(fs.noteSettled(w, &record.Settled{Task: s.name, State: runFailed, Reason: clip(why, maxTaskReason)}))
+	if s.started, s.input = s.items.Len(), nil; s.active > 0 {
 		s.bad, s.state = s.bad+1, flow.Running
 		return
 	}
 	s.state = flow.Failed
 }
 
-// cancelStep cancels the runs of a task.
-func (fs *flows) cancelStep(w *run, s *step) {
-	if !s.stopped {
-		s.stopped, s.started = true, len(s.items)
-		fs.cancelParts(s, w.rec.Reason)
-	}
+// cancel cancels a task because its workflow's run is cancelled.
+func (s *step) cancel(reason string) {
+	s.started, s.cancelReason = s.items.Len(), cmp.Or(s.cancelReason, reason)
 	if s.active == 0 {
 		s.state = flow.Cancelled
 	}
 }
 
-// cancelParts cancels the runs of a task. Those that are being cancelled already must not hurry.
-func (fs *flows) cancelParts(s *step, reason string) {
-	for _, r := range s.runs {
+// cancelParts cancels the runs of a task that has a cancelReason, until the turn is over. Those that are being
+// cancelled already must not hurry.
+func (fs *flows) cancelParts(s *step) {
+	for s.cancelReason != "" && s.cancelNext < len(s.runs) {
+		r := s.runs[s.cancelNext]
+		s.cancelNext++
 		if !r.rec.State.Terminal() && !r.rec.Cancel {
-			fs.runs.cancelRun(r, reason)
+			fs.runs.cancelRun(r, s.cancelReason)
+		}
+		// An earlier version would not continue with the runs of a settled task.
+		if fs.charge(1); fs.turnOver() && fs.hasFeature(featureCancellations) {
+			return
 		}
 	}
 }
@@ -232,20 +257,27 @@ func (fs *flows) endFlow(w *run) {
 			reason += "; so did " + namesOfSteps(failed[1:])
 		}
 	}
-	for _, s := range w.flow.steps {
+	for s := range w.flow.reached {
 		fs.editRun(w).Parts += uint32(len(s.runs))
 	}
+	fs.retention.heldRuns = append(fs.retention.heldRuns, w.flow.held...)
+	fs.tenants.countFlow(w, -1)
 	w.flow = nil
-	fs.retention.flowEnded = true
 	fs.runs.endRun(w, state, reason)
 }
 
 // settle records how a task of an unfinished run has ended, because a user says so. Its own runs are cancelled.
-func (fs *flows) settle(w *run, s *step, values flow.Values, by string) {
-	fs.noteSettled(w, &record.Settled{Task: s.name, State: runSucceeded, Values: values.Text(), By: by})
-	s.settled, s.state, s.values = true, flow.Succeeded, values
-	fs.cancelParts(s, "marked as succeeded by "+by)
-	for _, later := range w.flow.steps {
+func (fs *flows) settle(w *run, s *step, mark *record.Settled) {
+	s.settle(&fs.ledger, fs.noteSettled(w, mark))
+	s.input = nil
+	if fs.runs.mayCancelInline(len(s.runs)) {
+		for _, r := range s.runs {
+			if !r.rec.State.Terminal() && !r.rec.Cancel {
+				fs.runs.cancelRun(r, s.cancelReason)
+			}
+		}
+	}
+	for later := range w.flow.reached {
 		if later.state == flow.Skipped && !later.settled {
 			later.state = flow.Waiting // it may have been skipped because of this one
 		}
@@ -254,8 +286,11 @@ func (fs *flows) settle(w *run, s *step, values flow.Values, by string) {
 }
 
 // noteSettled records that a run does not start a task any more, in place of what was recorded about the task before.
-func (fs *flows) noteSettled(w *run, done *record.Settled) {
+// It returns what it has recorded.
+func (fs *flows) noteSettled(w *run, done *record.Settled) *record.Settled {
 	rec := fs.editRun(w)
-	others := slices.DeleteFunc(slices.Clone(rec.Settled), func(s *record.Settled) bool { return s.Task == done.Task })
-	rec.Settled = append(others, done)
+	rec.Settled, _ = fitReasons(w, withSettled(rec.Settled, done))
+	fs.charge(1 + len(rec.Settled)/visitsPerUnit)
+	fs.chargeBytes(len(done.Reason) + len(done.Values))
+	return rec.Settled[len(rec.Settled)-1]
 }

@@ -12,91 +12,118 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// reconcileWorkflow starts the runs of a workflow that may start.
+// Limits of active runs. A run counts with the number of its workflow's tasks, which is what it costs to keep and to
+// advance. Further runs wait, but the schedule of each workflow always gets one.
+const (
+	maxActiveTasks     = 100_000 // of a workflow
+	maxTeamActiveTasks = 500_000
+)
+
+// retryEvery is how often to check a condition whose end wakes nobody, ms.
+const retryEvery = 1000
+
+// reconcileWorkflow lets a workflow begin and time out runs when it is its team's turn.
 func (fs *flows) reconcileWorkflow(j *job) {
-	fs.overdue(j)
-	for w := j.runs.first; w != nil; w = w.next {
-		if w.flow != nil && w.flow.waitsForRoom {
-			w.flow.waitsForRoom = false
-			fs.wakeFlow(w)
-		}
-	}
-	if j.rec.Paused || j.rec.Removing {
-		return
-	}
 	if j.reconciles > maxReconciles/2 { // each run ends as soon as it starts, since nothing in it can
 		fs.touchAt(j, fs.now+1)
-		return
-	}
-	room, abreast := fs.roomFor(j)
-	for w := j.runs.first; w != nil; w = w.next {
-		if w.rec.State != runWaiting {
-			continue
-		}
-		// A run that waits for others does not keep later ones from starting.
-		why := fs.awaits(w)
-		if limit := int(w.rec.Abreast); why == "" && (limit > 0 && abreast[w.rec.Group] >= limit || limit == 0 && room <= 0) {
-			why = "waits for its turn, since earlier runs are active"
-		}
-		if why != "" {
-			if w.rec.Reason != why {
-				fs.editRun(w).Reason = why
-			}
-			continue
-		}
-		if w.rec.Abreast > 0 {
-			abreast[w.rec.Group]++
-		} else {
-			room--
-		}
-		fs.beginFlow(w)
+	} else if j.runs.n > 0 {
+		fs.tenants.postpone(work{job: j})
 	}
 }
 
-// roomFor returns how many more runs of a workflow its schedule allows now, and how many are active in each backfill.
-func (fs *flows) roomFor(j *job) (room int, abreast map[string]int) {
-	room, abreast = api.MaxItems, map[string]int{}
-	if s := j.target().class.spec.Schedule; s != nil {
-		if room = 1; s.Overlap == api.OverlapAllow {
-			room = s.MaxRuns
+// beginRuns begins the waiting runs of a workflow that may begin, oldest first, until the turn is over. It reports
+// whether it is done. A run that cannot begin is parked until its obstacle changes, so it costs nothing meanwhile.
+func (fs *flows) beginRuns(j *job) bool {
+	q := &j.runs
+	for !j.rec.Paused && !j.rec.Removing {
+		if fs.hasTurn(j) {
+			q.promote(&q.turn)
 		}
-	}
-	for w := j.runs.first; w != nil; w = w.next {
-		switch {
-		case w.rec.State != runActive:
-		case w.rec.Abreast > 0:
-			abreast[w.rec.Group]++
-		default:
-			room--
+		if fs.hasCapacity(j) {
+			q.promote(&q.overflow)
 		}
-	}
-	return room, abreast
-}
-
-// awaits returns why a run of a workflow waits for another job, "" if it does not.
-func (fs *flows) awaits(w *run) string {
-	for _, a := range w.job.deploy(w.rec.Deploy).class.spec.After {
-		if w.rec.Unawaited {
+		w := q.candidates.first()
+		if w == nil {
 			break
 		}
-		j := fs.jobByKey[a.Job]
+		fs.beginOrPark(w)
+		q.promoteBackfill(w)
+		if fs.turnOver() {
+			return false
+		}
+	}
+	if q.turn.Len()+q.overflow.Len() > 0 && fs.tenants.of(j).activeTasks >= maxTeamActiveTasks {
+		fs.touchAt(j, fs.now+retryEvery)
+	}
+	return true
+}
+
+// beginOrPark begins a run, or records what it waits for. One that waits for other jobs does not keep later ones from
+// beginning.
+func (fs *flows) beginOrPark(w *run) {
+	j, q := w.job, &w.job.runs
+	fs.charge(1)
+	why, on := fs.awaits(w)
+	switch backfill := q.backfillOf(w); {
+	case why != "":
+		q.await(w, on)
+	case backfill == nil && !fs.hasTurn(j):
+		q.enqueue(w, &q.turn)
+	case backfill != nil && backfill.active >= int(w.rec.Abreast):
+		q.enqueue(w, &backfill.waiting)
+	case backfill != nil && !fs.hasCapacity(j):
+		q.enqueue(w, &q.overflow)
+	default:
+		fs.beginFlow(w)
+		return
+	}
+	if why = cmp.Or(why, "waits for its turn, since earlier runs are active"); w.rec.Reason != why {
+		fs.editRun(w).Reason = why
+	}
+}
+
+// hasCapacity reports whether a workflow is within the limits of active runs.
+func (fs *flows) hasCapacity(j *job) bool {
+	return j.parts.activeTasks < maxActiveTasks && fs.tenants.of(j).activeTasks < maxTeamActiveTasks
+}
+
+// hasTurn reports whether a workflow may begin another run that belongs to no backfill.
+func (fs *flows) hasTurn(j *job) bool {
+	limit := api.MaxItems
+	if s := j.target().class.spec.Schedule; s != nil {
+		if limit = 1; s.Overlap == api.OverlapAllow {
+			limit = s.MaxRuns
+		}
+	}
+	return j.runs.active == 0 || j.runs.active < limit && fs.hasCapacity(j)
+}
+
+// awaits returns why a run of a workflow waits for another job, "" if it does not, and what it waits for.
+func (fs *flows) awaits(w *run) (string, awaited) {
+	if w.rec.Unawaited {
+		return "", awaited{}
+	}
+	for _, a := range w.class().spec.After {
+		fs.charge(unitsPerInstant)
+		j, on := fs.jobByKey[a.Job], awaited{job: a.Job}
 		if j == nil {
-			return fmt.Sprintf("waits for %s, which does not exist", a.Job)
+			return fmt.Sprintf("waits for %s, which does not exist", a.Job), on
 		}
 		if !j.target().class.spec.MayDepend(w.rec.Job) {
-			return fmt.Sprintf("waits for %s, whose owners do not allow that any more", a.Job)
+			return fmt.Sprintf("waits for %s, whose owners do not allow that any more", a.Job), on
 		}
 		if a.Interval == api.IntervalLatest || w.rec.Instant == 0 {
 			if fs.coverageOf(j).Latest == "" {
-				return fmt.Sprintf("waits for a successful run of %s", a.Job)
+				return fmt.Sprintf("waits for a successful run of %s", a.Job), on
 			}
 			continue
 		}
-		if instant := fs.missing(j, w.rec.Since, w.rec.Instant); instant != 0 {
-			return fmt.Sprintf("waits for the run of %s that is due at %s", a.Job, time.Unix(instant, 0).UTC().Format("2006-01-02 15:04 UTC"))
+		if on.instant = fs.missing(j, w.rec.Since, w.rec.Instant); on.instant != 0 {
+			due := time.Unix(on.instant, 0).UTC().Format("2006-01-02 15:04 UTC")
+			return fmt.Sprintf("waits for the run of %s that is due at %s", a.Job, due), on
 		}
 	}
-	return ""
+	return "", awaited{}
 }
 
 // missing returns the first instant of a job in an interval whose run has not succeeded, 0 if there is none. If no run is due
@@ -113,6 +140,7 @@ func (s *state) missing(j *job, since, through int64) int64 {
 	}
 	first := j.cron.Next(time.Unix(since, 0))
 	for at := first; !at.IsZero() && (at.Unix() <= through || at == first); {
+		s.charge(unitsPerInstant)
 		span := spanAt(s.coverageOf(j), at.Unix())
 		if span == nil {
 			return at.Unix()
@@ -172,6 +200,7 @@ func (s *state) noteOutcome(r *run) {
 	if old := j.coverage; old != nil {
 		c.Spans, c.Latest = old.Spans, old.Latest
 	}
+	before, at := c.Spans, int64(0)
 	if r.rec.State != runSucceeded {
 		if c.Latest == "" {
 			return
@@ -182,8 +211,7 @@ func (s *state) noteOutcome(r *run) {
 	} else {
 		c.Latest = r.rec.Id
 		if j.cron != nil {
-			at := r.rec.Instant
-			if at == 0 { // a user has started it, for what was due last
+			if at = r.rec.Instant; at == 0 { // a user has started it, for what was due last
 				at = Before(j.cron, r.rec.CreatedAt/1000+1)
 			}
 			cover(c, Before(j.cron, at), at)
@@ -191,7 +219,16 @@ func (s *state) noteOutcome(r *run) {
 	}
 	j.coverage = c
 	s.put(record.CoverageKey(c.Job), c)
-	s.touchDependents(j)
+	s.charge(len(c.Spans))
+	if len(c.Spans) > 0 && (len(before) == 0 || c.Spans[0].Since > before[0].Since) {
+		s.touchDependents(j) // what was due before the first span does not count any more
+		return
+	}
+	for _, other := range s.dependents[j.rec.Key] {
+		other.runs.release(awaited{j.rec.Key, at})
+		other.runs.release(awaited{job: j.rec.Key})
+		s.touch(other)
+	}
 }
 
 // Before returns the instant of a schedule before another one, which begins the interval that ends with that.
@@ -229,6 +266,7 @@ func (ds dependents) forget(j *job) {
 // touchDependents lets workflows look again at a job that was deployed or removed.
 func (s *state) touchDependents(j *job) {
 	for _, other := range s.dependents[j.rec.Key] {
+		other.runs.releaseAll(j.rec.Key)
 		s.touch(other)
 	}
 }
@@ -243,13 +281,16 @@ func (fs *flows) resume() {
 			if w.rec.StartedAt > fs.now { // by a clock that was ahead
 				fs.editRun(w).StartedAt = fs.now
 			}
-			for _, s := range w.flow.steps {
+			if fitted, changed := fitReasons(w, w.rec.Settled); changed { // earlier versions kept all
+				fs.editRun(w).Settled = fitted
+			}
+			for s := range w.flow.reached {
 				if s.task.Pool != "" {
 					fs.pools.get(poolOf(w, s)).used += s.active
 				}
 			}
 			fs.wakeFlow(w)
-			fs.awaitTimeout(w)
+			fs.setDeadline(w)
 		}
 	}
 }

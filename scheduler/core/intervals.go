@@ -44,7 +44,7 @@ func (rn *runs) chooseIntervals(j *job, all []NewRun) ([]NewRun, *Error) {
 		if n.Instant > rn.wall()/1000 {
 			return nil, conflict("the interval of %s that ends at %s is not over", j.rec.Key, time.Unix(n.Instant, 0).UTC().Format(time.RFC3339))
 		}
-		if other := j.unfinished(n.Instant); other != nil {
+		if other := j.runs.byInstant[n.Instant]; other != nil {
 			return nil, conflict("run %s of %s covers the same interval: wait for it, or cancel it", other.rec.Id, j.rec.Key)
 		}
 		if chosen[n.Instant] {
@@ -54,16 +54,6 @@ func (rn *runs) chooseIntervals(j *job, all []NewRun) ([]NewRun, *Error) {
 		chosen[n.Instant] = true
 	}
 	return all, nil
-}
-
-// unfinished returns the unfinished run of an instant, nil if there is none.
-func (j *job) unfinished(instant int64) *run {
-	for r := j.runs.first; r != nil; r = r.next {
-		if r.rec.Instant == instant {
-			return r
-		}
-	}
-	return nil
 }
 
 // backfill starts a run for each interval in a range that has had no successful one.
@@ -83,24 +73,42 @@ func (fs *flows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 		return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("the range has more than %d intervals of %s: fill it in parts", api.MaxItems, j.rec.Key)}
 	}
 	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy}
-	for _, at := range instants {
+	var starts []int64 // of result.Instants
+	var since int64
+	coverage := fs.coverageOf(j)
+	for i, at := range instants {
 		instant := at.Unix()
-		if Before(j.cron, instant) >= op.From && j.unfinished(instant) == nil && (op.Again || !covers(fs.coverageOf(j), instant)) {
-			result.Instants = append(result.Instants, instant)
+		if i == 0 {
+			since = Before(j.cron, instant)
 		}
+		if since >= op.From && j.runs.byInstant[instant] == nil && (op.Again || !covers(coverage, instant)) {
+			result.Instants, starts = append(result.Instants, instant), append(starts, since)
+		}
+		since = instant
 	}
-	if op.Plan || len(result.Instants) == 0 {
+	fs.charge(len(instants) * unitsPerInstant)
+	if len(result.Instants) == 0 {
 		return result, nil
 	}
-	values, wrong := j.target().class.bind(nil)
-	if len(wrong) > 0 {
-		panic(wrong) // the parameters of a workflow with a schedule have defaults
+	values, problems := j.target().class.bind(&fs.ledger, nil)
+	if len(problems) > 0 {
+		return Result{}, conflict("%s", missingDefault(j, problems[0]))
+	}
+	if op.Plan {
+		return result, nil
+	}
+	size := fs.runs.storedSize(values)
+	if size*len(starts) > MaxRequestInput {
+		return Result{}, requestTooLarge(j.rec.Key, MaxRequestInput/size, len(starts))
+	}
+	if err := fs.runs.checkShare(j, len(starts), len(starts)*bulkOf(size)); err != nil {
+		return Result{}, err
 	}
 	group := "backfill-" + fs.nextID()
-	for _, instant := range result.Instants {
-		rec := &record.Run{Id: instantID(instant) + "-" + fs.nextID(), Instant: instant, Since: Before(j.cron, instant), Parameters: values,
+	for i, instant := range result.Instants {
+		rec := &record.Run{Id: instantID(instant) + "-" + fs.nextID(), Instant: instant, Since: starts[i],
 			Group: group, Abreast: uint32(max(op.Abreast, 1)), RequestedBy: actor}
-		fs.runs.newRun(j, rec, runWaiting, "")
+		fs.runs.newRun(j, rec, values, runWaiting, "")
 		result.Runs = append(result.Runs, rec.Id)
 	}
 	fs.touch(j)
@@ -117,30 +125,50 @@ func (fs *flows) settleTask(j *job, op SettleTask, actor string) (Result, *Error
 	case w.flow == nil:
 		return Result{}, conflict("run %s of %s has not started: %s", op.Run, j.rec.Key, w.rec.Reason)
 	}
-	s := w.flow.byName[op.Task]
-	if s == nil {
-		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("run %s of %s has no task %s: it has %s", op.Run, j.rec.Key, op.Task, w.flow.spec.TaskNames())}
+	n := w.flow.graph.Node(op.Task)
+	if n == nil {
+		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("run %s of %s has no task %s: it has %s", op.Run, j.rec.Key, op.Task, w.flow.graph.Spec.TaskNames())}
 	}
 	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: w.rec.Deploy, Runs: []string{op.Run}}
-	if s.state == flow.Succeeded {
+	if w.flow.state(n) == flow.Succeeded {
 		return result, nil
 	}
-	if err := checkInput(w.rec.Parameters, w.rec.Env, append(slices.Clip(w.rec.Settled), &record.Settled{Values: flow.Values(op.Values).Text()})); err != nil {
+	mark := &record.Settled{Task: n.Name, State: runSucceeded, Values: flow.Values(op.Values).Text(), By: actor}
+	if err := w.class().checkInput(w.parametersSize(), nil, withSettled(w.rec.Settled, mark)); err != nil {
 		return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("run %s of %s: %v", op.Run, j.rec.Key, err)}
 	}
-	fs.settle(w, s, op.Values, actor)
+	fs.settle(w, w.flow.step(n), mark)
 	result.Changed = true
 	return result, nil
 }
 
-// needing returns an unfinished run of a workflow that runs a job, nil if there is none. Its next leader needs the job's runs even
-// if they have ended.
+// needing returns an unfinished run of another workflow that runs a job, or the job of one of its tasks; nil if there
+// is none. Its next leader needs the job's runs even if they have ended.
 func (s *state) needing(j *job) *run {
-	needs := func(st *step) bool { return st.task.Run == j.rec.Key && (!st.state.Ended() || len(st.runs) > 0) }
-	for _, workflow := range s.dependents[j.rec.Key] {
-		for w := workflow.runs.first; w != nil; w = w.next {
-			if w.flow != nil && slices.ContainsFunc(w.flow.steps, needs) {
-				return w
+	all := []*job{j}
+	if j.kind() == api.KindWorkflow {
+		all = append(all, s.partsOf(j)...)
+	}
+	for _, needed := range all {
+		if w := s.dependents.running(needed); w != nil {
+			return w
+		}
+	}
+	return nil
+}
+
+// running returns an unfinished run of a workflow with a task that names a job in run, and has run it or still may.
+// The workflow that the job belongs to does not count, since they are removed together.
+func (ds dependents) running(j *job) *run {
+	for _, workflow := range ds[j.rec.Key] {
+		if workflow == j.workflow {
+			continue
+		}
+		for _, w := range workflow.runs.begun.runs {
+			for _, n := range w.flow.graph.Running(j.rec.Key) {
+				if s := w.flow.steps[n.Index]; !w.flow.state(n).Ended() || s != nil && len(s.runs) > 0 {
+					return w
+				}
 			}
 		}
 	}

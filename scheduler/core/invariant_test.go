@@ -1,6 +1,7 @@
 package core
 
 import (
+	"maps"
 	"strconv"
 
 	"github.com/stretchr/testify/require"
@@ -35,6 +36,7 @@ func (w *world) checkCounts() {
 	for cl, n := range c.placer.Waiting() {
 		waiting[record.DeployKey(cl.Job, cl.Deploy)] += n
 	}
+	w.checkAccounts()
 	deploying := 0
 	for _, j := range c.jobByKey {
 		for _, d := range j.deploys {
@@ -84,4 +86,43 @@ func reaches(from, to record.DeployState) bool {
 func deployMayBecome(from, to record.DeployState) bool {
 	_, ok := deployTransitions[from][to]
 	return ok
+}
+
+// checkAccounts compares the accounts of teams and the indexes of runs with a new count.
+func (w *world) checkAccounts() {
+	c := w.core
+	pending, parts, active := map[string]int{}, map[*job]int{}, map[string]int{}
+	for _, t := range c.taskByID {
+		if t.rec.State == taskPending {
+			pending[t.job.team]++
+			parts[workflowOf(c.jobByKey, t.run)]++
+		}
+	}
+	for _, j := range c.jobByKey {
+		states, deploys := map[record.RunState]int{}, map[uint32]int{}
+		for r := j.runs.first; r != nil; r = r.next {
+			deploys[r.rec.Deploy]++
+			if r.rec.Abreast == 0 {
+				states[r.rec.State]++
+			}
+			if r.rec.State == runWaiting {
+				pending[j.team]++
+			}
+			if r.flow != nil {
+				active[j.team] += len(r.flow.steps)
+			}
+			if (r.heap != nil) != (r.rec.State == runWaiting || r.flow != nil) {
+				w.t.Fatalf("run %s of %s is %s, and in the heap %v", r.rec.Id, j.rec.Key, r.rec.State, r.heap)
+			}
+		}
+		if !maps.Equal(deploys, j.runs.byDeploy) || states[runActive] != j.runs.active ||
+			states[runWaiting] != j.runs.waiting || parts[j] != j.parts.pending {
+			w.t.Fatalf("%s has the runs %v by deploy and %v by state, and %d pending tasks; it counts %+v and %+v",
+				j.rec.Key, deploys, states, parts[j], j.runs, j.parts)
+		}
+	}
+	for name, t := range c.tenants.byName {
+		require.Equal(w.t, pending[name], t.pending(), "pending in team %s", name)
+		require.Equal(w.t, active[name], t.activeTasks, "tasks of active workflow runs in team %s", name)
+	}
 }

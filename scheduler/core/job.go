@@ -50,12 +50,7 @@ func (j *job) refersTo(deploy uint32) bool {
 	if r := j.rollout; r != nil && (deploy == r.rec.Deploy || deploy == r.rec.Back || deploy == r.deploy.rec.From) {
 		return true
 	}
-	for r := j.runs.first; r != nil; r = r.next {
-		if r.rec.Deploy == deploy {
-			return true
-		}
-	}
-	return j.neededByWorkflow(deploy)
+	return j.runs.byDeploy[deploy] > 0 || j.neededByWorkflow(deploy)
 }
 
 func cmpString(a, b string) int {
@@ -118,23 +113,6 @@ func (j *job) deployFor(n NewRun, i int) (*deploy, *Error) {
 	}
 	return nil, &Error{Kind: Invalid, Detail: fmt.Sprintf("%s has no deploy %d, or it is no longer kept", j.rec.Key, n.Deploy),
 		Fields: []api.ProblemField{{Location: fmt.Sprintf("runs[%d].deploy", i), Value: n.Deploy, Message: fmt.Sprintf("must be one of %v", kept)}}}
-}
-
-// count returns how many of a job's unfinished runs are in a state, without those of backfills.
-func (j *job) count(state record.RunState) int {
-	n := 0
-	for _, r := range j.inTurn() {
-		if r.rec.State == state {
-			n++
-		}
-	}
-	return n
-}
-
-// inTurn returns the unfinished runs that the schedule counts. Backfills have a limit of their own, and must not keep scheduled
-// runs from their interval.
-func (j *job) inTurn() []*run {
-	return slices.DeleteFunc(j.runs.all(), func(r *run) bool { return r.rec.Abreast > 0 })
 }
 
 // isMixed reports whether some instances run another spec than the job's current one

@@ -14,13 +14,13 @@ func (js *jobs) removeJob(j *job, actor string) (Result, *Error) {
 	if r := j.inProgress(); r != nil {
 		js.rollouts.endDeploy(j, r.deploy, deployCancelled, "the job is removed")
 	}
-	for _, r := range j.runs.all() {
-		js.runs.cancelRun(r, "the job is removed")
-	}
-	for _, part := range js.partsOf(j) {
-		if !part.rec.Removing {
-			if _, err := js.removeJob(part, actor); err != nil {
-				return Result{}, err
+	js.runs.cancelAll(j, &record.Cancellation{Scope: cancelEvery, Reason: "the job is removed"})
+	if j.kind() == api.KindWorkflow {
+		for _, part := range js.partsOf(j) {
+			if !part.rec.Removing {
+				if _, err := js.removeJob(part, actor); err != nil {
+					return Result{}, err
+				}
 			}
 		}
 	}
@@ -33,6 +33,14 @@ func (js *jobs) removeJob(j *job, actor string) (Result, *Error) {
 // unfinished runs.
 func (js *jobs) removeIfDone(j *job) {
 	if !j.rec.Removing || j.live > 0 || j.runs.n > 0 || j.upstreams != nil || j.gone {
+		return
+	}
+	if js.dependents.running(j) != nil { // a deploy has dropped the task of a workflow that another one runs
+		js.touchAt(j, js.now+retryEvery)
+		return
+	}
+	if j.finished.n > maxInline || j.finished.n > 0 && js.overBudget() {
+		js.tenants.postpone(work{job: j})
 		return
 	}
 	js.editJob(j)
@@ -98,10 +106,8 @@ func (js *jobs) setResumed(j *job, actor string) {
 	}
 	js.emit(&record.Event{Type: "job.resumed", Job: rec.Key, Actor: actor})
 	js.rollouts.resumeRollout(j)
-	for w := j.runs.first; w != nil; w = w.next {
-		if w.flow != nil {
-			js.wakeFlow(w)
-		}
+	for _, w := range j.runs.begun.sorted() {
+		js.wakeFlow(w)
 	}
 	js.offers.countDeploying(j)
 	js.offers.enqueueJob(j)

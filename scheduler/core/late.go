@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -43,15 +44,16 @@ func (rn *runs) judgeLate(j *job) {
 
 // outcomeAt says what became of the run of an instant.
 func (j *job) outcomeAt(instant int64) (record.RunState, string) {
-	runs := append(j.runs.all(), j.ended...)
-	for _, r := range runs {
-		if rec := r.rec; rec.Instant == instant {
-			what := became[rec.State]
-			if rec.Reason != "" {
-				what += ": " + rec.Reason
-			}
-			return rec.State, what
+	r := j.runs.byInstant[instant]
+	if i := slices.IndexFunc(j.ended, func(r *run) bool { return r.rec.Instant == instant }); r == nil && i >= 0 {
+		r = j.ended[i]
+	}
+	if r != nil {
+		what := became[r.rec.State]
+		if r.rec.Reason != "" {
+			what += ": " + r.rec.Reason
 		}
+		return r.rec.State, what
 	}
 	return runMissed, became[runMissed]
 }

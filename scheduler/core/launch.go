@@ -28,12 +28,39 @@ func (o *offers) launch(t *task, at placement.Place) Launch {
 		t.executor.Task = t
 	}
 	key := o.taskKey(t)
+	def := definition(t, o.upload(t), key, o.cfg.CA)
+	if len(def) > largeDefinition {
+		o.costs.launched += len(def)
+	}
 	return Launch{
 		Key:      key,
 		Executor: t.executor, Program: program,
 		Task: rec.Id, Name: rec.Name(), Needs: t.Class().Asks(), Ports: rec.Ports,
-		Spec: cl.spec, Definition: definition(t, o.upload(t), key, o.cfg.CA), ShutdownGrace: shutdownGrace(cl.spec),
+		Spec: cl.spec, Definition: def, ShutdownGrace: shutdownGrace(cl.spec),
 	}
+}
+
+// A step launches tasks whose definitions exceed largeDefinition until these have maxLaunched together, in bytes.
+const (
+	largeDefinition = 4 << 10
+	maxLaunched     = 4 << 20
+)
+
+// defers reports whether a pending task must wait for a later step: its run is about to be cancelled or moved to
+// another deploy, or this step has launched enough large tasks.
+func (o *offers) defers(pending placement.Task) bool {
+	t, ok := pending.(*task)
+	if !ok || t.run == nil {
+		return false
+	}
+	if t.run.awaitsSweep() {
+		return true
+	}
+	if o.costs.launched < maxLaunched || len(t.class.specJSON)+t.run.inputSize() <= largeDefinition/2 {
+		return false
+	}
+	o.due(o.now + backlogPause)
+	return true
 }
 
 // shutdownGrace returns the time for an orderly stop, plus 5 s, in ms.

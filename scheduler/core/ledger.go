@@ -21,6 +21,9 @@ type ledger struct {
 
 	edits []edit // in order
 	ready Ready
+
+	costs   budget
+	tenants tenants
 }
 
 // edit is a record to write when the step ends.
@@ -37,6 +40,7 @@ func (l *ledger) begin(now int64) {
 	l.now = max(l.now, now)
 	l.step++
 	l.ready = Ready{}
+	l.costs = budget{}
 }
 
 // wall returns the wall clock's time, Unix ms, which may go back.
@@ -57,6 +61,7 @@ func (l *ledger) close() {
 func (l *ledger) call(call Call) { l.ready.Calls = append(l.ready.Calls, call) }
 
 func (l *ledger) write(key string, current func() Record) {
+	l.charge(unitsPerWrite)
 	l.edits = append(l.edits, edit{key, current})
 }
 
@@ -66,6 +71,8 @@ func (l *ledger) delete(key string) { l.write(key, func() Record { return nil })
 
 // emit adds an event. If the event has no actor, the actor is the caller of the current request.
 func (l *ledger) emit(e *record.Event) {
+	l.charge(unitsPerEvent)
+	l.chargeBytes(len(e.Reason) + len(e.Message))
 	e.At = l.now
 	if e.Actor == "" {
 		e.Actor = l.actor
@@ -111,6 +118,7 @@ func (e *entry[R]) current() Record {
 func change[R Record](l *ledger, e *entry[R], clone func(R) R, key func(R) string) R {
 	if e.fork(l, clone) {
 		l.write(key(e.rec), e.current)
+		l.chargeBytes(estimateSize(e.rec))
 	}
 	return e.rec
 }

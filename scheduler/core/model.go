@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -40,6 +41,11 @@ type job struct {
 	nextInstant int64  // cron instant that a timer is set for, Unix ms; 0 if none
 	ended       []*run // finished runs of a cron that are kept
 
+	finished   runChain // finished runs that are kept
+	tenant     *tenant  // see tenants.of
+	backlogged bool     // is in the backlog of its tenant
+	parts      partLoad // of a workflow
+
 	estimates estimates
 	siblings  *placement.Siblings
 	balance   balance
@@ -63,10 +69,11 @@ type class struct {
 	specJSON     json.RawMessage
 	tasks        int // number of live ones
 	replaceAfter int64
-	restart      api.Restart       // backoff between attempts; the defaults for runs
-	defaults     map[string]string // parameters of runs started without any
-	rollsSecrets bool              // new versions of its secrets are deployed
-	zone         *time.Location    // see location
+	restart      api.Restart    // backoff between attempts; the defaults for runs
+	binder       *binder        // see class.bind
+	graph        *flow.Graph    // of a workflow; see class.tasksGraph
+	rollsSecrets bool           // new versions of its secrets are deployed
+	zone         *time.Location // see location
 }
 
 // slot is an instance of a service.
@@ -120,15 +127,13 @@ type run struct {
 	flow  *runFlow // of a workflow's run while it is active
 	owner *run     // the workflow's run that it belongs to, while that is active
 
-	prev, next *run    // links of job.runs
+	prev, next *run    // links of job.runs, and then of job.finished
 	ended      []*task // finished attempts that are kept
-}
 
-// runList is a linked list of a job's unfinished runs: there may be many, and they end in
-// any order.
-type runList struct {
-	first, last *run
-	n           int
+	heap  *runHeap // that it is in, nil if none
+	key   int64    // orders it there: its position in job.runs while it waits, then its deadline
+	index int32    // in heap
+	bulk  int32    // bytes that count against the limits of unfinished runs; see tenants.addRun
 }
 
 // rollout is the progress of a service's deploy. A job has one while a deploy is in

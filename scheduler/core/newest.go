@@ -13,10 +13,21 @@ import (
 // moveRuns moves the runs of a job that wait to start, or for their next attempt, to the newest spec. A
 // fix is often deployed because of them.
 func (rn *runs) moveRuns(j *job) {
+	if j.runs.byDeploy[j.rec.Deploy] == j.runs.n && len(j.rec.Cancellations) == 0 {
+		return
+	}
+	if j.runs.n > maxInline || rn.overBudget() || j.runs.sweeping || len(j.rec.Cancellations) > 0 {
+		rn.beginSweep(j)
+		return
+	}
 	for r := j.runs.first; r != nil; r = r.next {
-		if r.rec.Cancel || r.task != nil && r.task.launched() {
-			continue
-		}
+		rn.moveRun(r)
+	}
+}
+
+// moveRun moves a run to the newest spec, unless it is cancelled or its task was launched.
+func (rn *runs) moveRun(r *run) {
+	if !r.rec.Cancel && (r.task == nil || !r.task.launched()) {
 		rn.useNewest(r)
 	}
 }
@@ -29,8 +40,8 @@ func (rn *runs) useNewest(r *run) {
 	if from == to || r.rec.Pinned || r.flow != nil {
 		return
 	}
-	values, problems := to.class.bind(r.given(from.class))
-	if err := checkInput(values, r.rec.Env, r.rec.Settled); err != nil {
+	values, problems := to.class.bind(&rn.ledger, r.given(from.class))
+	if err := to.class.checkInput(values.size(), r.rec.Env, r.rec.Settled); err != nil {
 		problems = append(problems, api.ProblemField{Location: "with its defaults,", Message: err.Error()})
 	}
 	if len(problems) > 0 {
@@ -38,7 +49,15 @@ func (rn *runs) useNewest(r *run) {
 		return
 	}
 	rec, old, spec := rn.editRun(r), from.class.spec, to.class.spec
-	rec.Deploy, rec.Parameters = to.rec.Number, values
+	rn.tenants.removeRun(r, workflowOf(rn.jobByKey, r))
+	r.job.runs.count(r, -1)
+	rec.Deploy = to.rec.Number
+	rn.setParameters(r, values)
+	r.job.runs.count(r, 1)
+	rn.tenants.addRun(r, workflowOf(rn.jobByKey, r))
+	if rec.State == runWaiting {
+		r.job.runs.enqueue(r, &r.job.runs.candidates) // it may wait for other jobs now
+	}
 	if !rec.OwnPriority && rec.Priority == int32(old.Priority) {
 		rec.Priority = int32(spec.Priority)
 	}
@@ -66,7 +85,7 @@ const stayReason = "stays on deploy "
 // keepDeploy reports, once, that a run cannot use the newest spec.
 func (rn *runs) keepDeploy(r *run, newest *deploy, problem api.ProblemField) {
 	reason := fmt.Sprintf(stayReason+"%d: its parameters do not fit deploy %d: %s %s", r.rec.Deploy, newest.rec.Number, problem.Location, problem.Message)
-	if r.rec.Reason == reason {
+	if reason = clip(reason, maxRunReason); r.rec.Reason == reason {
 		return
 	}
 	rn.editRun(r).Reason = reason
@@ -84,9 +103,8 @@ func (r *run) given(of *class) map[string]string {
 		}
 	}
 	if len(r.rec.Given) == 0 {
-		defaults, _ := of.bind(given)
 		for name, value := range r.rec.Parameters {
-			if value != defaults[name] {
+			if value != of.parameters().defaults.values[name] {
 				given[name] = value
 			}
 		}

@@ -45,9 +45,9 @@ func (w *world) ofDeploy() (runs, tasks map[uint32]int) {
 	return runs, tasks
 }
 
-// A deploy moves all waiting runs in its own step. Each costs one event and two records,
-// however large the specs are.
-func TestMoveRuns_ManyInOneStep(t *testing.T) {
+// A deploy moves many waiting runs over several steps, and the next leader continues.
+// Each costs one event and two records, however large the specs are.
+func TestMoveRuns_Many(t *testing.T) {
 	t.Parallel()
 	const n = 3000
 	w := waitingRuns(t, n)
@@ -65,6 +65,9 @@ func TestMoveRuns_ManyInOneStep(t *testing.T) {
 		}
 	}
 	w.do(mendedBuild)
+	require.Less(t, moved, n)
+	w.do("fail over")
+	w.drain()
 	w.seen = nil
 	require.Equal(t, n, moved)
 	require.Less(t, bytes, n*1000)

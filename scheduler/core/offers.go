@@ -58,6 +58,9 @@ func (o *offers) place() {
 	}
 	var launches [][]Launch
 	o.expire()
+	if o.placer.Defer == nil {
+		o.placer.Defer = o.defers
+	}
 	uses := o.placer.Pass(func(t placement.Task, at placement.Place) {
 		o.trace.task(t.(*task), Placing)
 		if at.Use == len(launches) {
@@ -102,6 +105,9 @@ func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason 
 	if placing.Production && o.cfg.PreemptAfter > 0 && slices.ContainsFunc(reason.Refused, full) &&
 		o.placer.MayPreempt(placing, o.priority(cl.job, int32(cl.spec.Priority))) {
 		reason.Summary += "; tasks with a lower priority may be stopped for it after " + formatMillis(o.cfg.PreemptAfter)
+	}
+	if t := o.tenants.of(cl.job); o.exceedsShare(t, 1) {
+		reason.Summary += "; " + o.describeShare(t) + ", so its new runs are rejected"
 	}
 	return reason
 }

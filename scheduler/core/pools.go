@@ -2,7 +2,6 @@ package core
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -11,8 +10,9 @@ import (
 type pool struct {
 	rec     *record.Pool // nil if there is no such pool, which then limits nothing
 	used    int
-	waiting []*run // runs of workflows that want a slot, the first come first
-	turn    *run   // may take the next slot; nil if nobody waited
+	waiting []*run        // runs of workflows that want a slot, the first come first
+	queued  map[*run]bool // those in waiting
+	turn    *run          // may take the next slot; nil if nobody waited
 }
 
 // SetPool creates a pool, or changes its size.
@@ -32,7 +32,7 @@ func poolOf(w *run, s *step) string { return w.job.team + "/" + s.task.Pool }
 func (ps *pools) get(name string) *pool {
 	p := ps.byName[name]
 	if p == nil {
-		p = &pool{}
+		p = &pool{queued: map[*run]bool{}}
 		ps.byName[name] = p
 	}
 	return p
@@ -48,8 +48,8 @@ func (ps *pools) enter(w *run, s *step) bool {
 	}
 	p := ps.get(poolOf(w, s))
 	if !p.free() || p.turn != w && (p.turn != nil || len(p.waiting) > 0) {
-		if !slices.Contains(p.waiting, w) {
-			p.waiting = append(p.waiting, w)
+		if !p.queued[w] {
+			p.waiting, p.queued[w] = append(p.waiting, w), true
 		}
 		return false
 	}
@@ -78,7 +78,8 @@ func (ps *pools) nextTurn(p *pool) {
 			p.turn, w.flow.turns = w, append(w.flow.turns, p)
 			ps.wakeFlow(w)
 		}
-		p.waiting = p.waiting[1:]
+		delete(p.queued, p.waiting[0])
+		p.waiting[0], p.waiting = nil, p.waiting[1:]
 	}
 }
 

@@ -62,18 +62,28 @@ func (rt *retention) prune() {
 		rt.rolloutEnded = false
 		rt.dropHeld()
 	}
-	if rt.flowEnded {
-		rt.flowEnded = false
-		held := rt.heldRuns
-		rt.heldRuns = nil
-		for _, r := range held {
-			rt.dropRunUnlessUsed(r)
+	// Records that expire together, such as those of a cancelled backlog, go in several steps.
+	limit := rt.costs.spent.plus(pruneBudget)
+	hasBudget := func() bool {
+		if rt.costs.spent.below(limit) {
+			return true
 		}
+		rt.awaitBacklog(rt.now + backlogPause)
+		return false
+	}
+	for len(rt.heldRuns) > 0 && hasBudget() {
+		rt.dropRun(rt.heldRuns[0])
+		rt.heldRuns[0], rt.heldRuns = nil, rt.heldRuns[1:]
+	}
+	if rt.costs.jobRemoved {
+		rt.sweep()
 	}
 	if rt.cfg.FinishedFor > 0 {
 		before := rt.now - rt.cfg.FinishedFor
-		cutFirst(&rt.tasks, func(t *task, _ int) bool { return t.recorded && t.rec.EndedAt <= before }, rt.dropUnlessUsed)
-		cutFirst(&rt.runs, func(r *run, _ int) bool { return r.recorded && r.rec.EndedAt <= before }, rt.dropRunUnlessUsed)
+		cutFirst(&rt.tasks, func(t *task, _ int) bool { return t.recorded && t.rec.EndedAt <= before && hasBudget() },
+			rt.dropUnlessUsed)
+		cutFirst(&rt.runs, func(r *run, _ int) bool { return r.recorded && r.rec.EndedAt <= before && hasBudget() },
+			rt.dropRunUnlessUsed)
 		rt.awaitAge()
 	}
 	cutFirst(&rt.tasks, func(_ *task, left int) bool { return left > rt.cfg.FinishedKeep },
@@ -97,7 +107,7 @@ func (rt *retention) dropUnlessUsed(t *task) {
 // dropRunUnlessUsed drops a run unless it belongs to a workflow's run that has not ended.
 func (rt *retention) dropRunUnlessUsed(r *run) {
 	if r.owner != nil && r.owner.flow != nil {
-		rt.heldRuns = append(rt.heldRuns, r)
+		r.owner.flow.held = append(r.owner.flow.held, r)
 		return
 	}
 	rt.dropRun(r)
@@ -186,6 +196,7 @@ func (rt *retention) taskEnded(t *task) {
 func (rt *retention) runEnded(r *run) {
 	rt.runs.all = append(rt.runs.all, r)
 	j := r.job
+	j.finished.add(r)
 	if j.cron == nil {
 		return
 	}
@@ -226,6 +237,7 @@ func (rt *retention) dropRun(r *run) {
 	recorded := r.recorded || r.lastEdit() <= rt.through
 	rt.editRun(r)
 	r.gone = true
+	r.job.finished.remove(r)
 	rt.dropped++
 	if !recorded {
 		rt.leaveToHistory(r.rec)
@@ -245,17 +257,28 @@ func (rt *retention) leaveToHistory(r Record) {
 
 // forgetJob drops all finished records of a removed job.
 func (rt *retention) forgetJob(j *job) {
-	for _, t := range slices.Concat(rt.heldTasks, rt.tasks.all) {
-		if t.job == j {
-			rt.dropTask(t)
+	if len(j.slots) > 0 {
+		for _, t := range slices.Concat(rt.heldTasks, rt.tasks.all) {
+			if t.job == j {
+				rt.dropTask(t)
+			}
 		}
 	}
-	for _, run := range slices.Concat(rt.heldRuns, rt.runs.all) {
-		if run.job == j {
-			rt.dropRun(run)
+	for j.finished.first != nil {
+		rt.dropRun(j.finished.first)
+	}
+	rt.costs.jobRemoved = true
+}
+
+// dropFinished drops the finished runs of a job that is being removed until the turn is over, and reports whether none
+// is left.
+func (rt *retention) dropFinished(j *job) bool {
+	for j.finished.first != nil {
+		if rt.dropRun(j.finished.first); rt.turnOver() {
+			break
 		}
 	}
-	rt.sweep()
+	return j.finished.n == 0
 }
 
 // How many deploys of a job to keep, so that it can roll back without a history: the newest

@@ -11,7 +11,7 @@ import (
 )
 
 // newRun creates a run in its first state.
-func (rn *runs) newRun(j *job, rec *record.Run, state record.RunState, reason string) *run {
+func (rn *runs) newRun(j *job, rec *record.Run, parameters binding, state record.RunState, reason string) *run {
 	if j.kind() == api.KindWorkflow && !state.Terminal() {
 		state = runWaiting // perhaps for other jobs
 		rn.touch(j)
@@ -21,8 +21,8 @@ func (rn *runs) newRun(j *job, rec *record.Run, state record.RunState, reason st
 		rec.Deploy = j.rec.Deploy
 	}
 	r := &run{entry: entryOf(rec), job: j}
-	rn.editRun(r)
-	rec = r.rec
+	rn.setParameters(r, parameters)
+	rec = rn.editRun(r)
 	rec.State, rec.Reason = state, reason
 	switch {
 	case state.Terminal():
@@ -30,6 +30,7 @@ func (rn *runs) newRun(j *job, rec *record.Run, state record.RunState, reason st
 		rn.retention.runEnded(r)
 	default:
 		j.runs.add(r)
+		rn.tenants.addRun(r, workflowOf(rn.jobByKey, r))
 	}
 	rn.emitRunState(r)
 	if state == runActive {
@@ -102,9 +103,10 @@ func failureReason(rec *record.Run, t *task) string {
 
 func (rn *runs) endRun(r *run, state record.RunState, reason string) {
 	rec := rn.editRun(r)
-	rec.State, rec.Reason, rec.EndedAt = state, reason, rn.now
 	j := r.job
 	j.runs.remove(r)
+	rn.tenants.removeRun(r, workflowOf(rn.jobByKey, r))
+	rec.State, rec.Reason, rec.EndedAt = state, clip(reason, maxRunReason), rn.now
 	rn.retention.runEnded(r)
 	rn.emitRunState(r)
 	rn.noteOutcome(r)
@@ -121,7 +123,7 @@ func (rn *runs) endRun(r *run, state record.RunState, reason string) {
 // startWaiting starts the runs that have waited longest: one if none is active, or up to
 // max_runs if they may overlap.
 func (rn *runs) startWaiting(j *job) {
-	if j.rec.Paused || j.rec.Removing {
+	if j.rec.Paused || j.rec.Removing || len(j.rec.Cancellations) > 0 {
 		return
 	}
 	s := j.target().class.spec.Schedule
@@ -132,16 +134,22 @@ func (rn *runs) startWaiting(j *job) {
 	if s.Overlap == api.OverlapAllow {
 		room = s.MaxRuns
 	}
-	room -= j.count(runActive)
-	for r := j.runs.first; r != nil && room > 0; r = r.next {
-		if r.rec.State == runWaiting {
-			rec := rn.editRun(r)
-			rec.State, rec.Reason = runActive, ""
-			rn.emitRunState(r)
-			rn.attempt(r, nil)
-			room--
-		}
+	for j.runs.active < room && j.runs.candidates.first() != nil {
+		r := j.runs.candidates.first()
+		rn.activate(r)
+		rn.emitRunState(r)
+		rn.attempt(r, nil)
 	}
+}
+
+// activate makes a waiting run active.
+func (rn *runs) activate(r *run) {
+	rec := rn.editRun(r)
+	r.job.runs.count(r, -1)
+	rec.State, rec.Reason = runActive, ""
+	r.job.runs.count(r, 1)
+	r.job.runs.dequeue(r)
+	rn.tenants.countPending(r.job, 0, -1)
 }
 
 // cancelRun cancels a run, at once if it has no launched task.
@@ -151,9 +159,11 @@ func (rn *runs) cancelRun(r *run, reason string) {
 	case r.task != nil:
 		rn.tasks.hurry(r.task)
 	case r.flow != nil: // a user asks again
-		for _, s := range r.flow.steps {
+		for s := range r.flow.reached {
 			for _, part := range s.runs {
-				rn.cancelRun(part, reason)
+				if part.task != nil {
+					rn.tasks.hurry(part.task)
+				}
 			}
 		}
 	}
@@ -161,6 +171,7 @@ func (rn *runs) cancelRun(r *run, reason string) {
 		return
 	}
 	rec := rn.editRun(r)
+	reason = clip(reason, maxRunReason)
 	rec.Cancel, rec.Reason = true, reason
 	if r.flow != nil { // it ends with the runs of its tasks
 		rn.emitRunEvent(r, "run.cancelling")
@@ -186,41 +197,52 @@ func instantID(instant int64) string {
 // runs may have the same one.
 const maxParameterProblems = 20
 
-// startRuns starts the runs that a user requested.
-func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
-	spec := j.target().class.spec
-	if spec.Kind == api.KindService {
-		return Result{}, conflict("%s is a service: only crons and batch jobs have runs", op.Job)
-	}
-	bound := make([]map[string]string, len(op.Runs))
-	var wrong []api.ProblemField
+// bindRuns checks the parameters and the size of requested runs. It returns their parameters, and how many of their
+// bytes count against the limit of unfinished runs.
+func (rn *runs) bindRuns(j *job, op StartRuns) (bound []binding, bulk int, err *Error) {
+	bound = make([]binding, len(op.Runs))
+	var errs []api.ProblemField
+	total := 0
 	for i, n := range op.Runs {
 		of, err := j.deployFor(n, i)
 		if err != nil {
-			return Result{}, err
+			return nil, 0, err
 		}
-		values, problems := of.class.bind(n.Parameters)
+		b, problems := of.class.bind(&rn.ledger, n.Parameters)
 		for _, p := range problems {
 			p.Location = fmt.Sprintf("runs[%d].%s", i, p.Location)
-			wrong = append(wrong, p)
+			errs = append(errs, p)
 		}
-		if len(wrong) >= maxParameterProblems {
+		if len(errs) >= maxParameterProblems {
 			break
 		}
-		if err := checkInput(values, n.Env, n.Settled); err != nil {
-			return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("run %d of %d for %s: %v", i+1, len(op.Runs), op.Job, err)}
+		if err := of.class.checkInput(b.size(), n.Env, n.Settled); err != nil {
+			detail := fmt.Sprintf("run %d of %d for %s: %v", i+1, len(op.Runs), op.Job, err)
+			return nil, 0, &Error{Kind: Invalid, Detail: detail}
 		}
-		bound[i] = values
+		size := rn.storedSize(b) + sizeOf(n.Env) + settledSize(n.Settled)
+		if total += size; total > MaxRequestInput {
+			return nil, 0, requestTooLarge(op.Job, i, len(op.Runs))
+		}
+		bound[i], bulk = b, bulk+bulkOf(size)
 	}
-	if len(wrong) > 0 {
-		return Result{}, &Error{Kind: Invalid, Detail: "the parameters do not match those that " + op.Job + " declares", Fields: wrong}
+	if len(errs) > 0 {
+		return nil, 0, &Error{Kind: Invalid, Detail: "the parameters do not match those that " + op.Job + " declares", Fields: errs}
 	}
-	if err := cmp.Or(refuseForWorkflow(j, op.Runs), rn.checkEnv(op)); err != nil {
+	return bound, bulk, nil
+}
+
+// startRuns starts the runs that a user requested.
+func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
+	if j.kind() == api.KindService {
+		return Result{}, conflict("%s is a service: only crons and batch jobs have runs", op.Job)
+	}
+	bound, bulk, err := rn.bindRuns(j, op)
+	if err != nil {
 		return Result{}, err
 	}
-	if n := rn.placer.Queued() + len(op.Runs); n > rn.cfg.MaxPending {
-		return Result{}, conflict("%d tasks are pending, and this scheduler allows at most %d (limits.pending in its configuration): start these %d runs later",
-			rn.placer.Queued(), rn.cfg.MaxPending, len(op.Runs))
+	if err := cmp.Or(refuseForWorkflow(j, op.Runs), rn.checkEnv(op), rn.checkShare(j, len(op.Runs), bulk)); err != nil {
+		return Result{}, err
 	}
 	state, err := rn.manualRunState(j, len(op.Runs))
 	if err != nil {
@@ -230,12 +252,12 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		return Result{}, err
 	}
 	result := Result{Job: op.Job, Changed: true, Deploy: j.rec.Deploy, Revision: j.rec.Revision}
+	prefix := instantID(rn.now/1000) + "-"
 	for i, n := range op.Runs {
 		of, _ := j.deployFor(n, i)
 		spec := of.class.spec
 		rec := &record.Run{
-			Id:         time.UnixMilli(rn.now).UTC().Format("20060102T150405Z") + "-" + rn.nextID(),
-			Parameters: bound[i], Env: n.Env, Group: n.Group, Priority: int32(spec.Priority), RequestedBy: actor,
+			Id: prefix + rn.nextID(), Env: n.Env, Group: n.Group, Priority: int32(spec.Priority), RequestedBy: actor,
 			Given: namesOf(n.Parameters), Deploy: n.Deploy, Pinned: n.Deploy != 0, RerunOf: n.RerunOf,
 			OwnPriority: n.Priority != nil, OwnRetries: n.Retries != nil || spec.Kind == api.KindCron,
 		}
@@ -251,7 +273,7 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		if j.kind() == api.KindWorkflow {
 			rec.Instant, rec.Since, rec.Unawaited, rec.Settled = n.Instant, j.since(n.Instant), n.Unawaited, n.Settled
 		}
-		rn.newRun(j, rec, state, "")
+		rn.newRun(j, rec, bound[i], state, "")
 		result.Runs = append(result.Runs, rec.Id)
 	}
 	return result, nil

@@ -2,22 +2,35 @@ package core
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// The record of a run has what it was started with, and later the values that it writes. All of it has to fit into one entry of the
-// journal. Each part has a limit of its own, but these add up to more.
+// The record of a run has what it was started with, and later the values that it writes, or the tasks that it has
+// settled. All of it has to fit into one entry of the journal. Each part has a limit of its own, but these add up to
+// more.
 const (
-	// maxInput limits the parameters and variables of a run, and the values that it keeps, together. Released versions allowed 100
-	// parameters of 4 KiB.
+	// maxRunBody limits the sum. The rest of an entry is for the run's reason, names and numbers.
+	maxRunBody = 478 << 10
+	// maxInput limits the parameters and variables of a run, and the values that it keeps, together. Released versions
+	// allowed 100 parameters of 4 KiB.
 	maxInput = 410 << 10
 	// maxKeptValues limits the values of tasks that a run of a workflow does not start again.
 	maxKeptValues = 256 << 10
-	// maxItemsInput limits the parameters that the items of a task get together: each has its own copy.
+	// maxKeptReasons limits the reasons why tasks of a run could not start. Later tasks fail without theirs.
+	maxKeptReasons = 64 << 10
+	// maxItemsInput limits the parameters that the items of a task get together.
 	maxItemsInput = 64 << 20
+	// MaxRequestInput limits the bytes that the runs of one request store together: parameters, variables and settled
+	// tasks, also those that they take over from earlier runs.
+	MaxRequestInput = 8 << 20
+
+	// What the encoding adds to an entry of a map, and to a settled task, at most.
+	entryOverhead   = 12
+	settledOverhead = 20
 )
 
 func sizeOf(texts map[string]string) (n int) {
@@ -27,30 +40,87 @@ func sizeOf(texts map[string]string) (n int) {
 	return n
 }
 
-// checkInput returns an error if a run cannot have these parameters and variables, and keep the values of these tasks.
-func checkInput(parameters, env map[string]string, kept []*record.Settled) error {
+func settledSize(all []*record.Settled) (n int) {
+	for _, s := range all {
+		n += len(s.Task) + len(s.Reason) + len(s.Values) + len(s.By) + len(s.Run) + settledOverhead
+	}
+	return n
+}
+
+// requestTooLarge returns the error for a request of which only the first runs fit into MaxRequestInput.
+func requestTooLarge(job string, fit, runs int) *Error {
+	return &Error{Kind: Invalid, Detail: fmt.Sprintf("these %d runs of %s have more than %d MiB of parameters, variables "+
+		"and kept values together: start at most %d in one request", runs, job, MaxRequestInput>>20, fit)}
+}
+
+// inputSize returns the bytes of a run's parameters and variables.
+func (r *run) inputSize() int { return r.parametersSize() + sizeOf(r.rec.Env) }
+
+// bodySize returns the size that a run's record can reach, without the reasons of settled tasks. A workflow's run has
+// room for the failure of every task, and any other run for the values that it writes.
+func (cl *class) bodySize(parameters int, env map[string]string, settled []*record.Settled) int {
+	size := parameters + sizeOf(env) + len(env)*entryOverhead + settledSize(settled)
+	if cl.spec.Kind != api.KindWorkflow {
+		return size + api.MaxValues
+	}
+	g := cl.tasksGraph()
+	size += g.NameBytes + len(g.Nodes)*settledOverhead
+	for _, s := range settled {
+		if size -= len(s.Reason); g.Node(s.Task) != nil {
+			size -= len(s.Task) + settledOverhead
+		}
+	}
+	return size
+}
+
+// checkInput returns an error if a run cannot have parameters of this size and these variables, and keep these tasks.
+func (cl *class) checkInput(parameters int, env map[string]string, kept []*record.Settled) error {
 	values := 0
 	for _, s := range kept {
 		values += len(s.Values)
 	}
-	switch given := sizeOf(parameters) + sizeOf(env); {
+	switch given, body := parameters+sizeOf(env), cl.bodySize(parameters, env, kept); {
 	case given > maxInput:
 		return fmt.Errorf("its parameters and variables have %d KiB together, and at most %d KiB are allowed: put large data in a store, and pass only its place",
 			given>>10, maxInput>>10)
 	case values > min(maxKeptValues, maxInput-given):
 		return fmt.Errorf("the values of the tasks that do not run again have %d KiB, and it keeps at most %d KiB: repeat it from an earlier task",
 			values>>10, min(maxKeptValues, maxInput-given)>>10)
+	case body > maxRunBody:
+		return fmt.Errorf("with the results of its tasks, its record would have %d KiB, and at most %d KiB are allowed: "+
+			"pass smaller parameters or values", (body+1023)>>10, maxRunBody>>10)
 	}
 	return nil
 }
 
-// checkItemInput is checkInput for one of the items of a workflow's task.
-func checkItemInput(parameters map[string]string, item string, items int) error {
-	if shared := sizeOf(parameters) - len(item); shared*items > maxItemsInput {
-		return fmt.Errorf("each of its %d items would get %d KiB of parameters, and together they may get %d MiB: put large data in a store, and pass only its place",
-			items, shared>>10, maxItemsInput>>20)
+// fitReasons returns the settled tasks of a run without the latest reasons, as far as these do not fit into its record.
+// It reports whether it has left out any.
+func fitReasons(w *run, settled []*record.Settled) (fitted []*record.Settled, changed bool) {
+	room := min(maxKeptReasons, maxRunBody-w.class().bodySize(w.parametersSize(), nil, settled))
+	for i, s := range settled {
+		if room -= len(s.Reason); room >= 0 || s.Reason == "" {
+			continue
+		}
+		if !changed {
+			settled, changed = slices.Clone(settled), true
+		}
+		settled[i] = &record.Settled{Task: s.Task, State: s.State}
 	}
-	return checkInput(parameters, nil, nil)
+	return settled, changed
+}
+
+// withSettled returns a copy of settled tasks with one more, in place of what they had about it.
+func withSettled(all []*record.Settled, one *record.Settled) []*record.Settled {
+	return append(slices.DeleteFunc(slices.Clone(all), func(s *record.Settled) bool { return s.Task == one.Task }), one)
+}
+
+// checkItemsInput returns an error if the items of a task would each store too many bytes that they have in common.
+func checkItemsInput(common, items int) error {
+	if common*items > maxItemsInput {
+		return fmt.Errorf("each of its %d items would get %d KiB of parameters, and together they may get %d MiB: put large data in a store, and pass only its place",
+			items, common>>10, maxItemsInput>>20)
+	}
+	return nil
 }
 
 // valuesIn returns the values in a task's report for the record of its run, nil if there are none. Executors report only what is

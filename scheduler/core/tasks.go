@@ -48,6 +48,8 @@ func (ts *tasks) adopt(t *task) {
 	if t.launched() {
 		ts.running++
 		ts.placer.Occupy(t)
+	} else {
+		ts.tenants.countTask(t, workflowOf(ts.jobByKey, t.run), 1)
 	}
 }
 

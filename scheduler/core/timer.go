@@ -27,6 +27,7 @@ const (
 	timerStop                         // a stop of cluster-wide work expires
 	timerVanish                       // task: it was to have stopped by now
 	timerPreempt                      // check whether production tasks fit nowhere
+	timerBacklog                      // continue work that did not fit into the budget of a step
 	timerKinds
 )
 

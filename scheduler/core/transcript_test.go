@@ -357,6 +357,14 @@ func (w *world) request(op Op) {
 	w.step(Request{ID: w.requests, Actor: "ann", Op: op})
 }
 
+// drain steps until the backlog is done.
+func (w *world) drain() {
+	for w.core.timers.pending[timerBacklog] > 0 {
+		w.now = max(w.now, w.wake)
+		w.step()
+	}
+}
+
 func (w *world) put(text string) {
 	end := strings.LastIndex(text, "}")
 	op := PutJob{}

@@ -78,10 +78,11 @@ func (w *world) printFlows(j *job) {
 		if r.flow == nil {
 			continue
 		}
-		for _, s := range r.flow.steps {
+		for _, n := range r.flow.graph.Nodes {
+			s := r.flow.step(n)
 			line := fmt.Sprintf("  %s %s", s.name, s.state)
-			if len(s.items) > 1 {
-				line += fmt.Sprintf(", %d of %d started", s.started, len(s.items))
+			if s.items.Len() > 1 {
+				line += fmt.Sprintf(", %d of %d started", s.started, s.items.Len())
 			}
 			w.printf("%s", line)
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -20,10 +22,20 @@ type flowReader struct {
 	*common
 	v   *engine.View
 	job string
+
+	definitions map[uint32]*definition // by the number of the deploy
+	historyErr  error                  // of looking one up
+}
+
+// definition is a workflow as it was deployed. The runs of a request share it.
+type definition struct {
+	deploy *record.Deploy // nil if it is no longer kept
+	graph  *flow.Graph    // nil if its spec is not known
+	zone   *time.Location
 }
 
 func (s *common) flowReader(v *engine.View, job string) *flowReader {
-	return &flowReader{common: s, v: v, job: job}
+	return &flowReader{common: s, v: v, job: job, definitions: map[uint32]*definition{}}
 }
 
 // run returns a run with its tasks. These are nil if they are no longer known.
@@ -45,8 +57,57 @@ func (f *flowReader) run(ctx context.Context, id string) (*record.Run, []*flow.T
 // inHistory begins the cursors of the pages that follow the live state. IDs of runs begin with a digit.
 const inHistory = "history/"
 
-// page returns a page of runs: those of the live state, and then those that are only in history.
+// maxPageCost limits the work and the size of a page of runs, in tasks; see cost.
+const maxPageCost = 25_000
+
+// page returns a page of runs. It has fewer than the limit if they are large, but at least one.
 func (f *flowReader) page(ctx context.Context, in Paging) (*api.Page[*record.Run], error) {
+	out, err := f.fullPage(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	total := 0
+	for i, w := range out.Items {
+		if total += f.cost(ctx, w); total > maxPageCost && i > 0 {
+			in.Limit = i
+			return f.fullPage(ctx, in)
+		}
+	}
+	return out, nil
+}
+
+// cost returns what it costs to show a run. A task counts as much as ten dependencies, ten items, or 256 bytes.
+func (f *flowReader) cost(ctx context.Context, w *record.Run) int {
+	bytes := proto.Size(w)
+	cost := int(w.Parts)/10 + bytes/256
+	if d, _ := f.definition(ctx, w.Deploy); d.graph != nil { // tasks reports the error
+		cost += len(d.graph.Nodes) + d.graph.Edges/10
+	}
+	return cost
+}
+
+// definition returns a definition of the workflow, which is empty if it is not known. History is asked only once for
+// each, and not at all after an error.
+func (f *flowReader) definition(ctx context.Context, number uint32) (*definition, error) {
+	d := f.definitions[number]
+	if d != nil {
+		return d, f.historyErr
+	}
+	d = &definition{deploy: f.v.Deploy(f.job, number)}
+	if d.deploy == nil && f.History != nil && f.historyErr == nil {
+		d.deploy, f.historyErr = f.History.FindDeploy(ctx, f.job, number)
+	}
+	if len(d.deploy.GetSpec()) > 0 {
+		if p := f.specs.Of(d.deploy); p != nil {
+			d.graph, d.zone = flow.NewGraph(&p.Spec), zoneOf(p.Spec.Schedule)
+		}
+	}
+	f.definitions[number] = d
+	return d, f.historyErr
+}
+
+// fullPage returns a page of runs: those of the live state, and then those that are only in history.
+func (f *flowReader) fullPage(ctx context.Context, in Paging) (*api.Page[*record.Run], error) {
 	after, err := in.after()
 	if err != nil {
 		return nil, err
@@ -95,36 +156,28 @@ func (f *flowReader) addPast(ctx context.Context, out *api.Page[*record.Run], cu
 // tasks returns the tasks of runs, by ID. It leaves out a run of which something is missing: its tasks would seem not to have run. If
 // history fails, it returns that error, with the runs that need nothing from there.
 func (f *flowReader) tasks(ctx context.Context, all []*record.Run) (found map[string][]*flow.Task, err error) {
-	specs := map[string]*api.Spec{}
-	definitions := map[uint32]*record.Deploy{} // by number; nil for those that are no longer kept
+	known := map[string]*definition{} // by the ID of the run
 	for _, w := range all {
-		if _, known := definitions[w.Deploy]; !known {
-			definitions[w.Deploy] = f.v.Deploy(f.job, w.Deploy)
-			if definitions[w.Deploy] == nil && f.History != nil && err == nil {
-				definitions[w.Deploy], err = f.History.FindDeploy(ctx, f.job, w.Deploy)
-			}
-		}
+		var d *definition
 		// A deploy that began after the run's end belongs to a new job with the same name.
-		if d := definitions[w.Deploy]; len(d.GetSpec()) > 0 && (!w.State.Terminal() || d.CreatedAt <= w.EndedAt) {
-			if p := f.specs.Of(d); p != nil {
-				specs[w.Id] = &p.Spec
-			}
+		if d, err = f.definition(ctx, w.Deploy); d.graph != nil && (!w.State.Terminal() || d.deploy.CreatedAt <= w.EndedAt) {
+			known[w.Id] = d
 		}
 	}
-	found, live := map[string][]*flow.Task{}, f.liveParts(specs)
+	found, live := map[string][]*flow.Task{}, f.liveParts(known)
 	for _, w := range all {
-		spec, parts := specs[w.Id], live[w.Id]
-		if spec != nil && len(parts) < int(w.Parts) && f.History != nil && err == nil {
+		d, parts := known[w.Id], live[w.Id]
+		if d != nil && len(parts) < int(w.Parts) && f.History != nil && err == nil {
 			parts, err = f.withPastParts(ctx, w, parts)
 		}
-		if spec == nil || len(parts) < int(w.Parts) {
+		if d == nil || len(parts) < int(w.Parts) {
 			continue
 		}
 		byTask := map[string][]*record.Run{}
 		for _, r := range parts {
 			byTask[r.Part.Task] = append(byTask[r.Part.Task], r)
 		}
-		found[w.Id] = flow.Progress(spec, zoneOf(spec.Schedule), w, byTask)
+		found[w.Id] = d.graph.Progress(d.zone, w, byTask)
 	}
 	if err != nil {
 		return found, unread(err)
@@ -134,16 +187,19 @@ func (f *flowReader) tasks(ctx context.Context, all []*record.Run) (found map[st
 
 // liveParts returns the live runs of the tasks of runs, by the IDs of these. It takes one pass for each job, whatever the number of
 // runs is.
-func (f *flowReader) liveParts(specs map[string]*api.Spec) map[string][]*record.Run {
+func (f *flowReader) liveParts(known map[string]*definition) map[string][]*record.Run {
 	found, jobs := map[string][]*record.Run{}, map[string]bool{}
-	for _, spec := range specs {
-		for name := range spec.Tasks {
-			jobs[spec.JobOf(name)] = true
+	for _, d := range f.definitions {
+		if d.graph == nil {
+			continue
+		}
+		for _, n := range d.graph.Nodes {
+			jobs[d.graph.Spec.JobOf(n.Name)] = true
 		}
 	}
 	for job := range jobs {
 		f.v.RunsDescending(job, "", func(r *record.Run) bool {
-			if p := r.Part; p != nil && p.Job == f.job && specs[p.Run] != nil {
+			if p := r.Part; p != nil && p.Job == f.job && known[p.Run] != nil {
 				found[p.Run] = append(found[p.Run], r)
 			}
 			return true

@@ -35,9 +35,6 @@ func (s workflowHandlers) listWorkflowRuns(ctx context.Context, v *engine.View, 
 	tasks, _ := reader.tasks(ctx, runs.Items) // without history, some runs have no tasks; the others still help
 	out := api.Page[api.WorkflowRun]{Items: make([]api.WorkflowRun, len(runs.Items)), Next: runs.Next}
 	for i, w := range runs.Items {
-		for _, t := range tasks[w.Id] {
-			t.Values = nil
-		}
 		out.Items[i] = workflowRun(v, w, tasks[w.Id])
 	}
 	return reply(out), nil
@@ -56,6 +53,7 @@ func (s workflowHandlers) getWorkflowRun(ctx context.Context, v *engine.View, in
 	}
 	out := workflowRun(v, w, tasks)
 	for i, t := range tasks {
+		out.Tasks[i].Values = t.Values()
 		if t.State == flow.Running && out.Tasks[i].Reason == "" {
 			out.Tasks[i].Reason = s.whyNoAgent(ctx, v, t)
 		}
@@ -101,8 +99,8 @@ func workflowRun(v *engine.View, w *record.Run, tasks []*flow.Task) api.Workflow
 }
 
 func taskProgress(v *engine.View, w *record.Run, t *flow.Task) api.TaskProgress {
-	p := api.TaskProgress{Name: t.Name, Needs: t.Spec.AllNeeds(), When: t.Spec.When, State: t.State.String(), Reason: t.Reason,
-		ReadyAt: moment(t.ReadyAt), Values: t.Values, Job: t.Spec.Run}
+	p := api.TaskProgress{Name: t.Name, Needs: t.Needs(), When: t.Spec.When, State: t.State.String(), Reason: t.Reason,
+		ReadyAt: moment(t.ReadyAt), Job: t.Spec.Run}
 	if p.Job == "" {
 		p.Job = api.PartKey(w.Job, t.Name)
 	}

@@ -26,6 +26,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type CancelScope int32
+
+const (
+	CancelScope_CANCEL_SCOPE_UNSPECIFIED CancelScope = 0
+	CancelScope_CANCEL_SCOPE_GROUP       CancelScope = 1
+	CancelScope_CANCEL_SCOPE_SCHEDULE    CancelScope = 2 // the runs that the schedule counts: all but those of backfills
+	CancelScope_CANCEL_SCOPE_ALL         CancelScope = 3
+)
+
+// Enum value maps for CancelScope.
+var (
+	CancelScope_name = map[int32]string{
+		0: "CANCEL_SCOPE_UNSPECIFIED",
+		1: "CANCEL_SCOPE_GROUP",
+		2: "CANCEL_SCOPE_SCHEDULE",
+		3: "CANCEL_SCOPE_ALL",
+	}
+	CancelScope_value = map[string]int32{
+		"CANCEL_SCOPE_UNSPECIFIED": 0,
+		"CANCEL_SCOPE_GROUP":       1,
+		"CANCEL_SCOPE_SCHEDULE":    2,
+		"CANCEL_SCOPE_ALL":         3,
+	}
+)
+
+func (x CancelScope) Enum() *CancelScope {
+	p := new(CancelScope)
+	*p = x
+	return p
+}
+
+func (x CancelScope) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CancelScope) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_record_proto_enumTypes[0].Descriptor()
+}
+
+func (CancelScope) Type() protoreflect.EnumType {
+	return &file_scheduler_record_record_proto_enumTypes[0]
+}
+
+func (x CancelScope) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CancelScope.Descriptor instead.
+func (CancelScope) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{0}
+}
+
 type TimedAction int32
 
 const (
@@ -62,11 +114,11 @@ func (x TimedAction) String() string {
 }
 
 func (TimedAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[0].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[1].Descriptor()
 }
 
 func (TimedAction) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[0]
+	return &file_scheduler_record_record_proto_enumTypes[1]
 }
 
 func (x TimedAction) Number() protoreflect.EnumNumber {
@@ -75,7 +127,7 @@ func (x TimedAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TimedAction.Descriptor instead.
 func (TimedAction) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{0}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{1}
 }
 
 type DeployState int32
@@ -126,11 +178,11 @@ func (x DeployState) String() string {
 }
 
 func (DeployState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[1].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[2].Descriptor()
 }
 
 func (DeployState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[1]
+	return &file_scheduler_record_record_proto_enumTypes[2]
 }
 
 func (x DeployState) Number() protoreflect.EnumNumber {
@@ -139,7 +191,7 @@ func (x DeployState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DeployState.Descriptor instead.
 func (DeployState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{1}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{2}
 }
 
 type DeployKind int32
@@ -181,11 +233,11 @@ func (x DeployKind) String() string {
 }
 
 func (DeployKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[2].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[3].Descriptor()
 }
 
 func (DeployKind) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[2]
+	return &file_scheduler_record_record_proto_enumTypes[3]
 }
 
 func (x DeployKind) Number() protoreflect.EnumNumber {
@@ -194,7 +246,7 @@ func (x DeployKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DeployKind.Descriptor instead.
 func (DeployKind) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{2}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{3}
 }
 
 type RolloutPhase int32
@@ -242,11 +294,11 @@ func (x RolloutPhase) String() string {
 }
 
 func (RolloutPhase) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[3].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[4].Descriptor()
 }
 
 func (RolloutPhase) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[3]
+	return &file_scheduler_record_record_proto_enumTypes[4]
 }
 
 func (x RolloutPhase) Number() protoreflect.EnumNumber {
@@ -255,7 +307,7 @@ func (x RolloutPhase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RolloutPhase.Descriptor instead.
 func (RolloutPhase) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{3}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{4}
 }
 
 type RunState int32
@@ -306,11 +358,11 @@ func (x RunState) String() string {
 }
 
 func (RunState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[4].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[5].Descriptor()
 }
 
 func (RunState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[4]
+	return &file_scheduler_record_record_proto_enumTypes[5]
 }
 
 func (x RunState) Number() protoreflect.EnumNumber {
@@ -319,7 +371,7 @@ func (x RunState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RunState.Descriptor instead.
 func (RunState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{4}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
 }
 
 // TaskState is a step in a task's life. The order of the numbers has no meaning.
@@ -383,11 +435,11 @@ func (x TaskState) String() string {
 }
 
 func (TaskState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[5].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[6].Descriptor()
 }
 
 func (TaskState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[5]
+	return &file_scheduler_record_record_proto_enumTypes[6]
 }
 
 func (x TaskState) Number() protoreflect.EnumNumber {
@@ -396,7 +448,7 @@ func (x TaskState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskState.Descriptor instead.
 func (TaskState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 // Entry is the unit of durability: the changes of one step, or of a few steps written together. Replaying
@@ -774,11 +826,12 @@ type Job struct {
 	Timed          []*Timed               `protobuf:"bytes,16,rep,name=timed,proto3" json:"timed,omitempty"`                                          // changes that will be reverted, at most one of each action
 	SkipHealth     bool                   `protobuf:"varint,17,opt,name=skip_health,json=skipHealth,proto3" json:"skip_health,omitempty"`             // ignore health checks
 	// Deploy numbers up to this one may have been used in an incarnation lost by a restore.
-	DeployFloor   uint32 `protobuf:"varint,18,opt,name=deploy_floor,json=deployFloor,proto3" json:"deploy_floor,omitempty"`
-	Failing       bool   `protobuf:"varint,19,opt,name=failing,proto3" json:"failing,omitempty"`                                  // instances of the service keep failing, and an event has said so
-	AwaitsSuccess int64  `protobuf:"varint,20,opt,name=awaits_success,json=awaitsSuccess,proto3" json:"awaits_success,omitempty"` // for a cron with a deadline: the first instant since the last success (Unix seconds); 0: none
-	Late          bool   `protobuf:"varint,21,opt,name=late,proto3" json:"late,omitempty"`                                        // the deadline of that instant has passed, and an event has said so
-	Workflow      string `protobuf:"bytes,25,opt,name=workflow,proto3" json:"workflow,omitempty"`                                 // the job belongs to a task of this workflow, and is deployed with it
+	DeployFloor   uint32          `protobuf:"varint,18,opt,name=deploy_floor,json=deployFloor,proto3" json:"deploy_floor,omitempty"`
+	Failing       bool            `protobuf:"varint,19,opt,name=failing,proto3" json:"failing,omitempty"`                                  // instances of the service keep failing, and an event has said so
+	AwaitsSuccess int64           `protobuf:"varint,20,opt,name=awaits_success,json=awaitsSuccess,proto3" json:"awaits_success,omitempty"` // for a cron with a deadline: the first instant since the last success (Unix seconds); 0: none
+	Late          bool            `protobuf:"varint,21,opt,name=late,proto3" json:"late,omitempty"`                                        // the deadline of that instant has passed, and an event has said so
+	Workflow      string          `protobuf:"bytes,25,opt,name=workflow,proto3" json:"workflow,omitempty"`                                 // the job belongs to a task of this workflow, and is deployed with it
+	Cancellations []*Cancellation `protobuf:"bytes,40,rep,name=cancellations,proto3" json:"cancellations,omitempty"`                       // in progress, oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -967,6 +1020,98 @@ func (x *Job) GetWorkflow() string {
 	return ""
 }
 
+func (x *Job) GetCancellations() []*Cancellation {
+	if x != nil {
+		return x.Cancellations
+	}
+	return nil
+}
+
+// Cancellation is a request to cancel more runs of a job than one step handles. It stays until all are cancelled.
+type Cancellation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Scope         CancelScope            `protobuf:"varint,1,opt,name=scope,proto3,enum=perigee.record.v1.CancelScope" json:"scope,omitempty"`
+	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"` // for CANCEL_SCOPE_GROUP
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor         string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
+	Sequence      uint64                 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"` // it applies to runs whose IDs have a sequence number up to this one
+	Instant       int64                  `protobuf:"varint,6,opt,name=instant,proto3" json:"instant,omitempty"`   // and to scheduled runs, whose IDs have none, up to this instant (Unix seconds)
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cancellation) Reset() {
+	*x = Cancellation{}
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cancellation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cancellation) ProtoMessage() {}
+
+func (x *Cancellation) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
+func (*Cancellation) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Cancellation) GetScope() CancelScope {
+	if x != nil {
+		return x.Scope
+	}
+	return CancelScope_CANCEL_SCOPE_UNSPECIFIED
+}
+
+func (x *Cancellation) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Cancellation) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Cancellation) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *Cancellation) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *Cancellation) GetInstant() int64 {
+	if x != nil {
+		return x.Instant
+	}
+	return 0
+}
+
 // Timed is a change of a job that will be reverted.
 type Timed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -980,7 +1125,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -992,7 +1137,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1005,7 +1150,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -1068,7 +1213,7 @@ type Deploy struct {
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1225,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1238,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Deploy) GetJob() string {
@@ -1287,7 +1432,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1444,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1457,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Rollout) GetJob() string {
@@ -1566,7 +1711,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1578,7 +1723,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1591,7 +1736,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Group) GetId() string {
@@ -1691,7 +1836,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1703,7 +1848,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1716,7 +1861,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -1814,7 +1959,7 @@ type CheckedPart struct {
 
 func (x *CheckedPart) Reset() {
 	*x = CheckedPart{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +1971,7 @@ func (x *CheckedPart) String() string {
 func (*CheckedPart) ProtoMessage() {}
 
 func (x *CheckedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +1984,7 @@ func (x *CheckedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedPart.ProtoReflect.Descriptor instead.
 func (*CheckedPart) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckedPart) GetImage() []byte {
@@ -1900,7 +2045,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1912,7 +2057,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1925,7 +2070,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Run) GetJob() string {
@@ -2179,7 +2324,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2336,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2349,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Part) GetJob() string {
@@ -2251,7 +2396,7 @@ type Settled struct {
 
 func (x *Settled) Reset() {
 	*x = Settled{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2408,7 @@ func (x *Settled) String() string {
 func (*Settled) ProtoMessage() {}
 
 func (x *Settled) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2421,7 @@ func (x *Settled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settled.ProtoReflect.Descriptor instead.
 func (*Settled) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Settled) GetTask() string {
@@ -2335,7 +2480,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2492,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2505,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Estimate) GetJob() string {
@@ -2456,7 +2601,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2468,7 +2613,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2481,7 +2626,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Task) GetId() string {
@@ -2865,7 +3010,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2877,7 +3022,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2890,7 +3035,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -2912,7 +3057,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +3069,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +3082,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -2981,7 +3126,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3138,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3151,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -3061,7 +3206,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3218,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3231,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Event) GetType() string {
@@ -3238,7 +3383,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3250,7 +3395,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3263,7 +3408,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Audit) GetOperation() string {
@@ -3351,7 +3496,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x1d\n" +
 	"\n" +
 	"elected_at\x18\x04 \x01(\x03R\telectedAt\x12$\n" +
-	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xa4\x05\n" +
+	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xeb\x05\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1d\n" +
@@ -3379,7 +3524,15 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\afailing\x18\x13 \x01(\bR\afailing\x12%\n" +
 	"\x0eawaits_success\x18\x14 \x01(\x03R\rawaitsSuccess\x12\x12\n" +
 	"\x04late\x18\x15 \x01(\bR\x04late\x12\x1a\n" +
-	"\bworkflow\x18\x19 \x01(\tR\bworkflow\"\x83\x01\n" +
+	"\bworkflow\x18\x19 \x01(\tR\bworkflow\x12E\n" +
+	"\rcancellations\x18( \x03(\v2\x1f.perigee.record.v1.CancellationR\rcancellations\"\xbe\x01\n" +
+	"\fCancellation\x124\n" +
+	"\x05scope\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.CancelScopeR\x05scope\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x1a\n" +
+	"\bsequence\x18\x05 \x01(\x04R\bsequence\x12\x18\n" +
+	"\ainstant\x18\x06 \x01(\x03R\ainstant\"\x83\x01\n" +
 	"\x05Timed\x126\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.TimedActionR\x06action\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1c\n" +
@@ -3682,7 +3835,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team*y\n" +
+	"\x04team\x18\a \x01(\tR\x04team*t\n" +
+	"\vCancelScope\x12\x1c\n" +
+	"\x18CANCEL_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12CANCEL_SCOPE_GROUP\x10\x01\x12\x19\n" +
+	"\x15CANCEL_SCOPE_SCHEDULE\x10\x02\x12\x14\n" +
+	"\x10CANCEL_SCOPE_ALL\x10\x03*y\n" +
 	"\vTimedAction\x12\x1c\n" +
 	"\x18TIMED_ACTION_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TIMED_ACTION_SCALE\x10\x01\x12\x16\n" +
@@ -3748,82 +3906,86 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_record_proto_rawDescData
 }
 
-var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_scheduler_record_record_proto_goTypes = []any{
-	(TimedAction)(0),        // 0: perigee.record.v1.TimedAction
-	(DeployState)(0),        // 1: perigee.record.v1.DeployState
-	(DeployKind)(0),         // 2: perigee.record.v1.DeployKind
-	(RolloutPhase)(0),       // 3: perigee.record.v1.RolloutPhase
-	(RunState)(0),           // 4: perigee.record.v1.RunState
-	(TaskState)(0),          // 5: perigee.record.v1.TaskState
-	(*Entry)(nil),           // 6: perigee.record.v1.Entry
-	(*Put)(nil),             // 7: perigee.record.v1.Put
-	(*Cluster)(nil),         // 8: perigee.record.v1.Cluster
-	(*Leader)(nil),          // 9: perigee.record.v1.Leader
-	(*Job)(nil),             // 10: perigee.record.v1.Job
-	(*Timed)(nil),           // 11: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 12: perigee.record.v1.Deploy
-	(*Rollout)(nil),         // 13: perigee.record.v1.Rollout
-	(*Group)(nil),           // 14: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 15: perigee.record.v1.GroupMember
-	(*CheckedPart)(nil),     // 16: perigee.record.v1.CheckedPart
-	(*Run)(nil),             // 17: perigee.record.v1.Run
-	(*Part)(nil),            // 18: perigee.record.v1.Part
-	(*Settled)(nil),         // 19: perigee.record.v1.Settled
-	(*Estimate)(nil),        // 20: perigee.record.v1.Estimate
-	(*Task)(nil),            // 21: perigee.record.v1.Task
-	(*Timeline)(nil),        // 22: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 23: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 24: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 25: perigee.record.v1.Event
-	(*Audit)(nil),           // 26: perigee.record.v1.Audit
-	nil,                     // 27: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 28: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 29: perigee.record.v1.Deploy.PartsEntry
-	nil,                     // 30: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 31: perigee.record.v1.Group.LinksEntry
-	nil,                     // 32: perigee.record.v1.GroupMember.PartsEntry
-	nil,                     // 33: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 34: perigee.record.v1.Run.EnvEntry
-	nil,                     // 35: perigee.record.v1.Task.PlacedOnEntry
-	(*Restored)(nil),        // 36: perigee.record.v1.Restored
+	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
+	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
+	(DeployState)(0),        // 2: perigee.record.v1.DeployState
+	(DeployKind)(0),         // 3: perigee.record.v1.DeployKind
+	(RolloutPhase)(0),       // 4: perigee.record.v1.RolloutPhase
+	(RunState)(0),           // 5: perigee.record.v1.RunState
+	(TaskState)(0),          // 6: perigee.record.v1.TaskState
+	(*Entry)(nil),           // 7: perigee.record.v1.Entry
+	(*Put)(nil),             // 8: perigee.record.v1.Put
+	(*Cluster)(nil),         // 9: perigee.record.v1.Cluster
+	(*Leader)(nil),          // 10: perigee.record.v1.Leader
+	(*Job)(nil),             // 11: perigee.record.v1.Job
+	(*Cancellation)(nil),    // 12: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 13: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 14: perigee.record.v1.Deploy
+	(*Rollout)(nil),         // 15: perigee.record.v1.Rollout
+	(*Group)(nil),           // 16: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 17: perigee.record.v1.GroupMember
+	(*CheckedPart)(nil),     // 18: perigee.record.v1.CheckedPart
+	(*Run)(nil),             // 19: perigee.record.v1.Run
+	(*Part)(nil),            // 20: perigee.record.v1.Part
+	(*Settled)(nil),         // 21: perigee.record.v1.Settled
+	(*Estimate)(nil),        // 22: perigee.record.v1.Estimate
+	(*Task)(nil),            // 23: perigee.record.v1.Task
+	(*Timeline)(nil),        // 24: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 25: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 26: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 27: perigee.record.v1.Event
+	(*Audit)(nil),           // 28: perigee.record.v1.Audit
+	nil,                     // 29: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 30: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 31: perigee.record.v1.Deploy.PartsEntry
+	nil,                     // 32: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 33: perigee.record.v1.Group.LinksEntry
+	nil,                     // 34: perigee.record.v1.GroupMember.PartsEntry
+	nil,                     // 35: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 36: perigee.record.v1.Run.EnvEntry
+	nil,                     // 37: perigee.record.v1.Task.PlacedOnEntry
+	(*Restored)(nil),        // 38: perigee.record.v1.Restored
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
-	7,  // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
-	7,  // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	36, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	11, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	0,  // 4: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	1,  // 5: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	2,  // 6: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	27, // 7: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	28, // 8: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	29, // 9: perigee.record.v1.Deploy.parts:type_name -> perigee.record.v1.Deploy.PartsEntry
-	3,  // 10: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	30, // 11: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	1,  // 12: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	1,  // 13: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	15, // 14: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	31, // 15: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	32, // 16: perigee.record.v1.GroupMember.parts:type_name -> perigee.record.v1.GroupMember.PartsEntry
-	4,  // 17: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	33, // 18: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	34, // 19: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	18, // 20: perigee.record.v1.Run.part:type_name -> perigee.record.v1.Part
-	19, // 21: perigee.record.v1.Run.settled:type_name -> perigee.record.v1.Settled
-	4,  // 22: perigee.record.v1.Settled.state:type_name -> perigee.record.v1.RunState
-	5,  // 23: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	35, // 24: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	23, // 25: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	5,  // 26: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	26, // 27: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	16, // 28: perigee.record.v1.GroupMember.PartsEntry.value:type_name -> perigee.record.v1.CheckedPart
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	8,  // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
+	8,  // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
+	38, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	13, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	12, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	0,  // 5: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 6: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 7: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 8: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	29, // 9: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	30, // 10: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	31, // 11: perigee.record.v1.Deploy.parts:type_name -> perigee.record.v1.Deploy.PartsEntry
+	4,  // 12: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	32, // 13: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	2,  // 14: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	2,  // 15: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	17, // 16: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	33, // 17: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	34, // 18: perigee.record.v1.GroupMember.parts:type_name -> perigee.record.v1.GroupMember.PartsEntry
+	5,  // 19: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	35, // 20: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	36, // 21: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	20, // 22: perigee.record.v1.Run.part:type_name -> perigee.record.v1.Part
+	21, // 23: perigee.record.v1.Run.settled:type_name -> perigee.record.v1.Settled
+	5,  // 24: perigee.record.v1.Settled.state:type_name -> perigee.record.v1.RunState
+	6,  // 25: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	37, // 26: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	25, // 27: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	6,  // 28: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	28, // 29: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	18, // 30: perigee.record.v1.GroupMember.PartsEntry.value:type_name -> perigee.record.v1.CheckedPart
+	31, // [31:31] is the sub-list for method output_type
+	31, // [31:31] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -3837,8 +3999,8 @@ func file_scheduler_record_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   30,
+			NumEnums:      7,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,81 +20,133 @@ type Task struct {
 	Runs    []*record.Run   // by item
 	ReadyAt int64           // when the tasks before it had ended, 0 if they have not
 	Settled *record.Settled // see there
-	Values  Values          // what it wrote for later ones
 
-	passed bool // a task after it has started, so it does not start any more
+	node    *Node
+	output  *Output // see written
+	endedAt int64
 }
 
-// passed returns the tasks after which others have started. One without runs among them was skipped for the failure of another,
-// which a user has then marked as succeeded.
-func passed(spec *api.Spec, runs map[string][]*record.Run) map[string]bool {
-	all := map[string]bool{}
-	for name, t := range spec.Tasks {
-		if len(runs[name]) > 0 && t.When != api.WhenFailed {
-			for _, need := range t.AllNeeds() {
-				all[need] = true
-			}
-		}
-	}
-	return all
-}
-
-// Progress works out the tasks of a workflow's run from records, each after those that it needs. Its tasks' runs are by name, in
-// any order.
+// Progress is Graph.Progress for a caller that reads a single run.
 func Progress(spec *api.Spec, zone *time.Location, w *record.Run, runs map[string][]*record.Run) []*Task {
-	byName := map[string]*Task{}
-	sources := &Sources{Parameters: w.Parameters, Interval: IntervalOf(w.Since, w.Instant, zone), Task: func(name string) (Values, bool) {
-		return byName[name].Values, byName[name].State == Succeeded
-	}}
-	passed := passed(spec, runs)
-	var all []*Task
-	for _, name := range spec.TaskNames() {
-		t := &Task{Name: name, Spec: spec.Tasks[name], Runs: runs[name], passed: passed[name]}
+	return NewGraph(spec).Progress(zone, w, runs)
+}
+
+// Progress works out the tasks of a workflow's run from records, each after those that it needs. Its tasks' runs are by
+// name, in any order. It takes linear time.
+func (g *Graph) Progress(zone *time.Location, w *record.Run, runs map[string][]*record.Run) []*Task {
+	all := make([]*Task, len(g.Nodes))
+	for i, n := range g.Nodes {
+		t := &Task{Name: n.Name, Spec: n.Task, Runs: runs[n.Name], node: n}
 		slices.SortFunc(t.Runs, func(a, b *record.Run) int { return cmp.Compare(a.Part.Item, b.Part.Item) })
-		byName[name], all = t, append(all, t)
-		for _, s := range w.Settled {
-			if s.Task == name {
-				t.Settled = s
-			}
+		for _, r := range t.Runs {
+			t.endedAt = max(t.endedAt, r.EndedAt)
 		}
-		t.judge(w, byName, sources)
+		all[i] = t
+	}
+	for _, s := range w.Settled {
+		if n := g.Node(s.Task); n != nil {
+			all[n.Index].Settled = s
+		}
+	}
+	sources := &Sources{Parameters: w.Parameters, Interval: IntervalOf(w.Since, w.Instant, zone)}
+	sources.Task = func(name string) (*Output, bool) {
+		t := all[g.Node(name).Index]
+		return t.written(), t.State == Succeeded
+	}
+	for _, t := range all {
+		t.judge(w, all, sources)
 	}
 	return all
+}
+
+// Needs returns the names of the tasks that this one needs, sorted.
+func (t *Task) Needs() (names []string) {
+	for _, n := range t.node.Needs {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// Values returns what the task wrote for later ones. It joins the values of all items, so call it only to show or keep
+// them.
+func (t *Task) Values() Values {
+	switch {
+	case t.State != Succeeded:
+		return nil
+	case t.Settled != nil:
+		return ParseValues(t.Settled.Values)
+	}
+	return Join(t.Runs, t.Spec.Each != nil)
+}
+
+// written returns the output of the task, nil unless it has succeeded.
+func (t *Task) written() *Output {
+	switch {
+	case t.output != nil, t.State != Succeeded:
+	case t.Settled != nil:
+		t.output = NewOutput(t.node, t.Settled.Values)
+	case t.Spec.Each == nil:
+		t.output = NewOutput(t.node, t.Runs[0].Values)
+	default:
+		t.output = NewOutput(t.node, nil)
+		for i, r := range t.Runs {
+			t.output.AddItem(i, r.Values)
+		}
+	}
+	return t.output
+}
+
+// passed reports whether a task after this one has started. If this one has no runs, it was skipped for the failure of
+// another, which a user has then marked as succeeded.
+func (t *Task) passed(all []*Task) bool {
+	return slices.ContainsFunc(t.node.Next, func(n *Node) bool {
+		return n.Task.When != api.WhenFailed && len(all[n.Index].Runs) > 0
+	})
+}
+
+// ReasonOf returns why a settled task has failed, "" if it has not. A run keeps a limited amount of reasons.
+func ReasonOf(s *record.Settled) string {
+	if s.Reason == "" && s.State == record.RunState_RUN_STATE_FAILED {
+		return "the reason is not kept, since too many tasks of this run have failed: see those that failed first"
+	}
+	return s.Reason
 }
 
 // judge works out the state of a task from those of the tasks before it.
-func (t *Task) judge(w *record.Run, byName map[string]*Task, sources *Sources) {
-	var needs []State
+func (t *Task) judge(w *record.Run, all []*Task, sources *Sources) {
+	needs := make([]State, len(t.node.Needs))
 	skipped := false
 	t.ReadyAt = w.StartedAt
-	for _, name := range t.Spec.AllNeeds() {
-		need := byName[name]
-		needs, skipped = append(needs, need.State), skipped || need.Values.Skips(t.Name)
-		if end := need.EndedAt(); need.State.Ended() && t.ReadyAt != 0 {
-			t.ReadyAt = max(t.ReadyAt, end)
+	for i, n := range t.node.Needs {
+		need := all[n.Index]
+		needs[i], skipped = need.State, skipped || need.written().Skips(t.Name)
+		if need.State.Ended() && t.ReadyAt != 0 {
+			t.ReadyAt = max(t.ReadyAt, need.endedAt)
 		} else if t.Spec.When != api.WhenFailed {
 			t.ReadyAt = 0
 		}
 	}
 	if items, err := sources.Items(t.Spec.Each); err == nil {
-		t.Items = len(items)
+		t.Items = items.Len()
 	}
 	switch next := Next(t.Spec.When, needs); {
 	case t.Settled != nil && (t.Settled.State != record.RunState_RUN_STATE_FAILED || len(t.Runs) == 0):
-		t.State, t.Reason, t.Values = StateOf(t.Settled.State), t.Settled.Reason, ParseValues(t.Settled.Values)
+		t.State, t.Reason = StateOf(t.Settled.State), ReasonOf(t.Settled)
 	case len(t.Runs) > 0:
 		t.count(w)
 	case w.StartedAt == 0 && w.State.Terminal():
 		t.State = Skipped
 	case next == Skipped, next == Running && skipped:
-		t.State, t.Reason = Skipped, whySkipped(t, byName, skipped)
+		t.State, t.Reason = Skipped, whySkipped(t, all, skipped)
 	case next == Running && t.Spec.Each != nil && t.Items == 0 && !w.Cancel:
 		t.State = Succeeded
-	case next == Running && t.passed && !w.Cancel:
+	case next == Running && t.passed(all) && !w.Cancel:
 		t.State, t.Reason = Skipped, "the tasks after it had already started"
 	case w.State.Terminal():
 		t.State = Cancelled
 	case w.StartedAt == 0:
+		t.Reason = w.Reason
+	case next == Running && w.Reason != "" && !w.Cancel: // too much is pending
 		t.Reason = w.Reason
 	case next == Running:
 		t.Reason = "waits for its turn"
@@ -102,7 +154,7 @@ func (t *Task) judge(w *record.Run, byName map[string]*Task, sources *Sources) {
 			t.Reason = "waits for the pool " + t.Spec.Pool
 		}
 	default:
-		t.Reason = "waits for " + strings.Join(t.open(byName), ", ")
+		t.Reason = "waits for " + strings.Join(t.open(all), ", ")
 	}
 }
 
@@ -124,33 +176,33 @@ func (t *Task) count(w *record.Run) {
 		t.State = Running
 	case failed > 0 || t.Settled != nil:
 		t.State = Failed
-	case cancelled > 0:
+	case cancelled > 0, len(t.Runs) < t.Items:
 		t.State = Cancelled
 	default:
-		t.State, t.Values = Succeeded, Join(t.Runs, t.Spec.Each != nil)
+		t.State = Succeeded
 	}
 	if t.Settled != nil {
-		t.Reason = t.Settled.Reason
+		t.Reason = ReasonOf(t.Settled)
 	}
 }
 
 // open returns the tasks that this one waits for.
-func (t *Task) open(byName map[string]*Task) (names []string) {
-	for _, name := range t.Spec.AllNeeds() {
-		if !byName[name].State.Ended() {
-			names = append(names, name)
+func (t *Task) open(all []*Task) (names []string) {
+	for _, n := range t.node.Needs {
+		if !all[n.Index].State.Ended() {
+			names = append(names, n.Name)
 		}
 	}
 	return names
 }
 
-func whySkipped(t *Task, byName map[string]*Task, decided bool) string {
-	for _, name := range t.Spec.AllNeeds() {
-		switch need := byName[name]; {
-		case decided && need.Values.Skips(t.Name):
-			return name + " has decided to skip it"
+func whySkipped(t *Task, all []*Task, decided bool) string {
+	for _, n := range t.node.Needs {
+		switch need := all[n.Index]; {
+		case decided && need.written().Skips(t.Name):
+			return n.Name + " has decided to skip it"
 		case !decided && t.Spec.When != api.WhenFailed && need.State.Bad():
-			return name + " " + need.State.String()
+			return n.Name + " " + need.State.String()
 		}
 	}
 	if t.Spec.When == api.WhenFailed {
@@ -160,12 +212,7 @@ func whySkipped(t *Task, byName map[string]*Task, decided bool) string {
 }
 
 // EndedAt returns when the last run of the task ended, 0 if it had none.
-func (t *Task) EndedAt() (at int64) {
-	for _, r := range t.Runs {
-		at = max(at, r.EndedAt)
-	}
-	return at
-}
+func (t *Task) EndedAt() int64 { return t.endedAt }
 
 // Main returns the run of the task that matters most: the first that failed, or else the last. It is nil if there is none.
 func (t *Task) Main() *record.Run {
@@ -184,15 +231,18 @@ func (t *Task) Main() *record.Run {
 // after them; if it is empty, that is what has not succeeded.
 func Keep(run string, tasks []*Task, from []string) (kept []*record.Settled) {
 	again := map[string]bool{}
+	for _, name := range from {
+		again[name] = true
+	}
 	for _, t := range tasks {
-		again[t.Name] = slices.Contains(from, t.Name) || len(from) == 0 && t.State != Succeeded || t.State.Bad() ||
-			slices.ContainsFunc(t.Spec.AllNeeds(), func(name string) bool { return again[name] })
+		again[t.Name] = again[t.Name] || len(from) == 0 && t.State != Succeeded || t.State.Bad() ||
+			slices.ContainsFunc(t.node.Needs, func(n *Node) bool { return again[n.Name] })
 		if again[t.Name] || t.State != Succeeded {
 			continue
 		}
 		settled := t.Settled
 		if settled == nil {
-			settled = &record.Settled{Task: t.Name, State: record.RunState_RUN_STATE_SUCCEEDED, Values: t.Values.Text(), Run: run}
+			settled = &record.Settled{Task: t.Name, State: record.RunState_RUN_STATE_SUCCEEDED, Values: t.Values().Text(), Run: run}
 		}
 		kept = append(kept, settled)
 	}

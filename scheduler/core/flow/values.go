@@ -3,6 +3,7 @@ package flow
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -27,20 +28,15 @@ func (v Values) Text() []byte {
 	if len(v) == 0 {
 		return nil
 	}
-	text, err := json.Marshal(v)
-	if err != nil {
-		panic(err) // strings
-	}
-	return text
+	return encode(v)
 }
 
-// skipValue is the value with the names of tasks to skip.
-const skipValue = "skip"
-
-// Skips reports whether a task with these values has decided to skip one that needs it.
-func (v Values) Skips(task string) bool {
-	names := func(item string) bool { return slices.Contains(List(item), task) } // a task with items has a list of lists
-	return v[skipValue] != "" && slices.ContainsFunc(List(v[skipValue]), names)
+func encode[T Values | []string](v T) []byte {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(err) // all strings can be encoded
+	}
+	return text
 }
 
 // List returns the items of a value: those of a JSON list, or the value itself. Items that are no strings stay as they were written,
@@ -82,73 +78,104 @@ func (i Interval) Parameters() map[string]string {
 type Sources struct {
 	Interval   Interval
 	Parameters map[string]string // of the workflow's run
-	// Task returns what a task has written, and whether it has ended in this run.
-	Task func(name string) (Values, bool)
+	// Task returns the output of a task, and whether it has succeeded in this run.
+	Task func(name string) (*Output, bool)
+
+	lists map[string][]string // parameters that were split into items
 }
 
-// Value returns the value at a place such as extract.files.
-func (s *Sources) Value(from, item string) (string, error) {
+// output returns the output that has the value at a source such as extract.files.
+func (s *Sources) output(from string) (*Output, error) {
+	task, name := api.SplitSource(from)
+	o, ok := s.Task(task)
+	switch {
+	case !ok:
+		return nil, fmt.Errorf("%s is not known: %s did not run", from, task)
+	case !o.has(name):
+		return nil, fmt.Errorf("%s is not known: %s wrote no value %s to $PERIGEE_VALUES", from, task, name)
+	}
+	return o, nil
+}
+
+// value returns the value at a source other than the item.
+func (s *Sources) value(from string) (string, error) {
 	of, name := api.SplitSource(from)
 	switch of {
-	case api.FromItem:
-		return item, nil
 	case api.FromInterval:
-		if v, is := s.Interval.Parameters()[name]; is {
+		if v, ok := s.Interval.Parameters()[name]; ok {
 			return v, nil
 		}
 		return "", fmt.Errorf("%s is not known: this run covers no interval", from)
 	case api.FromParameters:
 		return s.Parameters[name], nil
 	}
-	values, ended := s.Task(of)
-	v, is := values[name]
-	switch {
-	case !ended:
-		return "", fmt.Errorf("%s is not known: %s did not run", from, of)
-	case !is:
-		return "", fmt.Errorf("%s is not known: %s wrote no value %s to $PERIGEE_VALUES", from, of, name)
+	o, err := s.output(from)
+	if err != nil {
+		return "", err
 	}
-	return v, nil
+	return o.value(name)
 }
 
 // Items returns the items of a task: a single empty one for a task without each.
-func (s *Sources) Items(each *api.Each) ([]string, error) {
+func (s *Sources) Items(each *api.Each) (Items, error) {
 	switch {
 	case each == nil:
-		return []string{""}, nil
+		return Items{n: 1}, nil
 	case each.From == "":
-		return each.Items, nil
+		return itemsOf(each.Items), nil
 	}
-	v, err := s.Value(each.From, "")
-	if err != nil {
-		return nil, err
+	items, err := s.split(each.From)
+	if err == nil && items.Len() > api.MaxItems {
+		return Items{}, fmt.Errorf("%s has %d items: at most %d are allowed", each.From, items.Len(), api.MaxItems)
 	}
-	items := List(v)
-	if len(items) > api.MaxItems {
-		return nil, fmt.Errorf("%s has %d items: at most %d are allowed", each.From, len(items), api.MaxItems)
-	}
-	return items, nil
+	return items, err
 }
 
-// Given returns the parameters of one run of a task.
-func (s *Sources) Given(t *api.WorkflowTask, item string) (map[string]string, error) {
-	given := map[string]string{}
+func (s *Sources) split(from string) (Items, error) {
+	of, name := api.SplitSource(from)
+	if of != api.FromInterval && of != api.FromParameters {
+		o, err := s.output(from)
+		if err != nil {
+			return Items{}, err
+		}
+		return o.split(name), nil
+	}
+	if list, ok := s.lists[from]; ok {
+		return itemsOf(list), nil
+	}
+	v, err := s.value(from)
+	if err != nil {
+		return Items{}, err
+	}
+	if s.lists == nil {
+		s.lists = map[string][]string{}
+	}
+	s.lists[from] = List(v)
+	return itemsOf(s.lists[from]), nil
+}
+
+// Given returns the parameters that all runs of a task share, and the names of those whose value is the item.
+func (s *Sources) Given(t *api.WorkflowTask) (common map[string]string, fromItem []string, err error) {
+	common = map[string]string{}
 	if t.Run == "" {
-		for name, v := range s.Interval.Parameters() {
-			given[name] = v
-		}
-		if t.Each != nil {
-			given[api.FromItem] = item
+		maps.Copy(common, s.Interval.Parameters())
+		if _, own := t.Parameters[api.FromItem]; t.Each != nil && !own {
+			fromItem = append(fromItem, api.FromItem)
 		}
 	}
-	for name, in := range t.Parameters {
-		if given[name] = in.Value; in.From != "" {
-			v, err := s.Value(in.From, item)
-			if err != nil {
-				return nil, err
+	for _, name := range slices.Sorted(maps.Keys(t.Parameters)) {
+		in := t.Parameters[name]
+		switch of, _ := api.SplitSource(in.From); {
+		case in.From == "":
+			common[name] = in.Value
+		case of == api.FromItem:
+			delete(common, name)
+			fromItem = append(fromItem, name)
+		default:
+			if common[name], err = s.value(in.From); err != nil {
+				return nil, nil, err
 			}
-			given[name] = v
 		}
 	}
-	return given, nil
+	return common, fromItem, nil
 }

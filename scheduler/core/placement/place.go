@@ -15,6 +15,8 @@ type Placer struct {
 	// Wants means that more offers would help, because there is a new kind of demand or something was
 	// freed. The caller resets it when it asks for offers.
 	Wants bool
+	// Defer, if set, reports whether a task must not be placed in this pass. The rest of its lane waits with it.
+	Defer func(Task) bool
 
 	now       int64  // Unix ms
 	pass      uint64 // number of the current pass
@@ -102,6 +104,11 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		l := (*h)[0]
 		t := l.head()
 		if t == nil {
+			heap.Pop(h)
+			continue
+		}
+		if p.Defer != nil && p.Defer(t) {
+			l.class.blocked = false // it misses the fresh offers
 			heap.Pop(h)
 			continue
 		}

@@ -1,0 +1,153 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// backlogPause is how long a team waits after it has used up the budget of a step, in ms. Without it, steps would fill
+// the journal's queue faster than it drains, and everybody's writes would wait there.
+const backlogPause = 20
+
+// work is an entry of the backlog: a job whose runs need attention, or a workflow's run to advance. It says only where
+// to look. What there is to do follows from the records, so a new leader needs no backlog of the last one.
+type work struct {
+	job *job
+	run *run // nil for the job itself
+}
+
+// postpone adds work to the backlog of its team, which the same step may still reach.
+func (ts *tenants) postpone(w work) {
+	if w.run == nil {
+		if w.job.backlogged {
+			return
+		}
+		w.job.backlogged = true
+	}
+	t := ts.of(w.job)
+	if t.backlog = append(t.backlog, w); !t.inTurns {
+		t.inTurns, ts.turns = true, append(ts.turns, t)
+	}
+}
+
+// advance works on the backlog as far as the step's budget allows, one turn for each team after the other, and reports
+// whether it has done anything. Work that is added meanwhile waits for the next call.
+func (fs *flows) advance() bool {
+	ts := &fs.tenants
+	for _, w := range fs.moved {
+		ts.postpone(work{w.job, w})
+	}
+	fs.moved = nil
+	var due []*tenant
+	for _, t := range ts.turns {
+		if t.restUntil <= fs.now {
+			t.due, due = len(t.backlog), append(due, t)
+		}
+	}
+	worked := false
+	for ; len(due) > 0 && fs.costs.backlog.below(stepBudget); due = due[1:] {
+		t := due[0]
+		fs.takeTurn(t)
+		if worked = true; t.due > 0 {
+			due = append(due, t)
+		}
+	}
+	if worked { // those who have waited longest go first next time
+		slices.SortStableFunc(ts.turns, func(a, b *tenant) int { return int(a.lastTurn - b.lastTurn) })
+	}
+	ts.turns = slices.DeleteFunc(ts.turns, func(t *tenant) bool {
+		t.inTurns = len(t.backlog) > 0
+		return !t.inTurns
+	})
+	if !worked && len(ts.turns) > 0 {
+		fs.restTeams()
+	}
+	return worked
+}
+
+// takeTurn works on the backlog of a team until its turn is over. Unfinished work goes to the end of its backlog.
+func (fs *flows) takeTurn(t *tenant) {
+	start := fs.costs.spent
+	fs.costs.turnEnd = start.plus(turnBudget)
+	for t.due > 0 && !fs.turnOver() {
+		w := t.backlog[0]
+		t.backlog[0], t.backlog = work{}, t.backlog[1:]
+		t.due--
+		fs.charge(1)
+		fs.trace.job(w.job, Advancing)
+		if w.run != nil {
+			fs.continueFlow(w.run)
+		} else if w.job.backlogged = false; !fs.continueJob(w.job) {
+			fs.tenants.postpone(w)
+		}
+	}
+	fs.tenants.turnsTaken++
+	if t.lastTurn = fs.tenants.turnsTaken; fs.turnOver() {
+		t.busyStep = fs.step
+	}
+	fs.costs.backlog = fs.costs.backlog.plus(fs.costs.spent.minus(start))
+}
+
+// restTeams ends the step's work on the backlog. Teams that have used up a turn pause, and the others continue in
+// whichever step comes next.
+func (fs *flows) restTeams() {
+	next := fs.now + backlogPause
+	for _, t := range fs.tenants.turns {
+		if t.busyStep == fs.step {
+			t.restUntil = fs.now + backlogPause
+		} else if t.restUntil > fs.now {
+			next = min(next, t.restUntil)
+		}
+	}
+	fs.retention.awaitBacklog(next)
+}
+
+// awaitBacklog makes sure that another step follows. Each step works on the backlog, and prunes.
+func (rt *retention) awaitBacklog(at int64) {
+	if rt.timers.pending[timerBacklog] == 0 {
+		rt.timers.add(timer{at: at, kind: timerBacklog})
+	}
+}
+
+// continueJob does the work that a job has in the backlog until the turn is over, and reports whether it is done.
+func (fs *flows) continueJob(j *job) bool {
+	switch {
+	case j.gone:
+		return true
+	case !fs.runs.sweep(j):
+		return false
+	case j.rec.Removing && j.runs.n == 0:
+		if fs.dependents.running(j) != nil {
+			return true
+		}
+		done := fs.retention.dropFinished(j)
+		if done {
+			fs.touch(j)
+		}
+		return done
+	case j.kind() != api.KindWorkflow:
+		return true
+	}
+	fs.wakeStarved(j)
+	return fs.cancelTimedOut(j) && fs.beginRuns(j)
+}
+
+// continueFlow advances a workflow's run, and wakes it again if the turn is over first.
+func (fs *flows) continueFlow(w *run) {
+	f := w.flow
+	if f == nil {
+		return
+	}
+	turns := f.turns
+	f.moved, f.turns = false, nil
+	if !fs.advanceFlow(w) {
+		f.turns = append(turns, f.turns...) // it has not had the chance to use them
+		fs.wakeFlow(w)
+		return
+	}
+	if w.flow == nil { // release the pool slots that it was granted meanwhile
+		turns = append(turns, f.turns...)
+	}
+	fs.pools.pass(w, turns)
+}

@@ -1,0 +1,125 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// taskInput has the parameters that the items of a task share, checked once for a deploy of the job that they run.
+type taskInput struct {
+	class    *class
+	common   *parameterSet
+	fromItem []string // names of the parameters whose value is the item
+	given    []string // names of all that the task sets
+}
+
+// startPart starts the run of a task's next item, or returns why it cannot.
+func (fs *flows) startPart(w *run, s *step) error {
+	key := w.flow.graph.Spec.JobOf(s.name)
+	j := fs.jobByKey[key]
+	switch {
+	case j == nil || j.rec.Removing:
+		return fmt.Errorf("there is no job %s any more", key)
+	case j.kind() != api.KindBatch:
+		return fmt.Errorf("%s is a %s job now, and a task runs only batch jobs", key, j.kind())
+	}
+	d := j.target()
+	own := j.deploy(w.class().deploy.rec.Parts[s.name])
+	if own != nil {
+		d = own
+	}
+	values, err := fs.bindItem(w, s, d.class)
+	if err != nil {
+		return err
+	}
+	spec, part := d.class.spec, &record.Part{Job: w.rec.Job, Run: w.rec.Id, Task: s.name}
+	if s.task.Each != nil {
+		part.Item = uint32(s.started + 1)
+	}
+	rec := &record.Run{
+		Id: instantID(fs.now/1000) + "-" + fs.nextID(), Part: part, Group: w.rec.Id,
+		Given: s.input.given, Deploy: d.rec.Number, Pinned: own != nil,
+		Priority: int32(spec.Priority), Retries: uint32(spec.Retries), RequestedBy: w.rec.RequestedBy,
+	}
+	if s.task.Run != "" && s.task.Retries != 0 {
+		rec.Retries, rec.OwnRetries = uint32(s.task.Retries), true
+	}
+	if s.task.Run != "" && s.task.Priority != 0 {
+		rec.Priority, rec.OwnPriority = int32(s.task.Priority), true
+	}
+	s.active++
+	if s.started++; s.started == s.items.Len() {
+		s.input = nil
+	}
+	r := fs.runs.newRun(j, rec, values, runActive, "")
+	r.owner = w
+	s.runs = append(s.runs, r)
+	return nil
+}
+
+// bindItem returns the parameters of a task's next item. Only the first item, and one that is not valid, costs more
+// than its own size.
+func (fs *flows) bindItem(w *run, s *step, cl *class) (binding, error) {
+	item := s.items.At(s.started)
+	b, ok := s.input.bind(cl, item)
+	if !ok {
+		var err error
+		if s.input, err = fs.newTaskInput(w, s, cl, item); err != nil {
+			return binding{}, err
+		}
+		if b, ok = s.input.bind(cl, item); !ok {
+			return binding{}, errors.New("its item is not a valid parameter")
+		}
+	}
+	fs.charge(len(b.own) * len(item) / checkedPerUnit)
+	if err := checkItemsInput(fs.runs.storedSize(b)-len(item), s.items.Len()); err != nil {
+		return binding{}, err
+	}
+	return b, cl.checkInput(b.size(), nil, nil)
+}
+
+// bind returns the parameters of an item, and whether they are valid for a class. in may be nil.
+func (in *taskInput) bind(cl *class, item string) (b binding, ok bool) {
+	if in == nil || in.class != cl {
+		return binding{}, false
+	}
+	if b.common = in.common; len(in.fromItem) > 0 {
+		b.own = make(map[string]string, len(in.fromItem))
+	}
+	for _, name := range in.fromItem {
+		if b.own[name], ok = cl.parameters().check(name, item); !ok {
+			return binding{}, false
+		}
+	}
+	return b, true
+}
+
+// newTaskInput checks all parameters of a task, with one of its items.
+func (fs *flows) newTaskInput(w *run, s *step, cl *class, item string) (*taskInput, error) {
+	given, fromItem, err := w.flow.sources.Given(s.task)
+	if err != nil {
+		fs.charge(api.MaxItems / visitsPerUnit) // it may have measured the values of all items
+		return nil, err
+	}
+	for _, name := range fromItem {
+		given[name] = item
+	}
+	b, problems := cl.bind(&fs.ledger, given)
+	if len(problems) > 0 {
+		p := problems[0]
+		return nil, fmt.Errorf("%s cannot run with these parameters: %s %s", cl.job.rec.Key, p.Location, p.Message)
+	}
+	in := &taskInput{class: cl, common: b.common, fromItem: fromItem, given: namesOf(given)}
+	if len(given) > len(fromItem) {
+		common := maps.Clone(b.all())
+		for _, name := range fromItem {
+			delete(common, name)
+		}
+		in.common = newParameterSet(common)
+	}
+	return in, nil
+}

@@ -1,0 +1,129 @@
+package core
+
+import (
+	"maps"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// parameterSet has parameters that many runs have in common. It never changes.
+type parameterSet struct {
+	values map[string]string
+	size   int
+}
+
+func newParameterSet(values map[string]string) *parameterSet {
+	return &parameterSet{values: values, size: sizeOf(values)}
+}
+
+// binding has the checked parameters of one run: its own, and common ones for all other names.
+type binding struct {
+	common *parameterSet // nil if there are none
+	own    map[string]string
+}
+
+// size returns the bytes of all names and values.
+func (b binding) size() int {
+	if b.common == nil {
+		return sizeOf(b.own)
+	}
+	n := b.common.size
+	for name, value := range b.own {
+		if replaced, ok := b.common.values[name]; ok {
+			n += len(value) - len(replaced)
+		} else {
+			n += len(name) + len(value)
+		}
+	}
+	return n
+}
+
+// all returns all parameters. The map may be shared, and must not be modified.
+func (b binding) all() map[string]string {
+	switch {
+	case b.common == nil || len(b.common.values) == 0:
+		return b.own
+	case len(b.own) == 0:
+		return b.common.values
+	}
+	all := maps.Clone(b.common.values)
+	maps.Copy(all, b.own)
+	return all
+}
+
+// binder checks the parameters of runs in a time that depends only on what they are given, not on the defaults and
+// allowed values of their spec.
+type binder struct {
+	declared map[string]api.Parameter
+	allowed  map[string]map[string]bool // by name, in canonical form; nil if all values are
+	defaults *parameterSet
+	required []string
+}
+
+// parameters returns the binder of a class.
+func (cl *class) parameters() *binder {
+	if cl.binder != nil {
+		return cl.binder
+	}
+	b := &binder{declared: cl.spec.Parameters, allowed: map[string]map[string]bool{}}
+	defaults := map[string]string{}
+	for name, p := range b.declared {
+		if len(p.Values) > 0 {
+			b.allowed[name] = make(map[string]bool, len(p.Values))
+		}
+		for _, value := range p.Values {
+			if v, err := (api.Parameter{Type: p.Type}).Check(name, value); err == nil {
+				b.allowed[name][v] = true
+			}
+		}
+		if p.Default != nil {
+			if v, ok := b.check(name, *p.Default); ok {
+				defaults[name] = v
+				continue
+			}
+		}
+		b.required = append(b.required, name)
+	}
+	b.defaults, cl.binder = newParameterSet(defaults), b
+	return b
+}
+
+// check returns the canonical form of a value, and whether the parameter exists and allows it.
+func (b *binder) check(name, value string) (string, bool) {
+	p, ok := b.declared[name]
+	v, err := api.Parameter{Type: p.Type}.Check(name, value)
+	return v, ok && err == nil && (b.allowed[name] == nil || b.allowed[name][v])
+}
+
+// bind checks the parameters of a run, and adds the defaults.
+func (cl *class) bind(l *ledger, given map[string]string) (binding, []api.ProblemField) {
+	b := cl.parameters()
+	bound, valid := binding{common: b.defaults}, true
+	if len(given) > 0 {
+		bound.own = make(map[string]string, len(given))
+	}
+	for name, value := range given {
+		v, ok := b.check(name, value)
+		bound.own[name], valid = v, valid && ok
+		l.charge(len(value) / checkedPerUnit)
+	}
+	for _, name := range b.required {
+		_, ok := given[name]
+		valid = valid && ok
+	}
+	if valid {
+		return bound, nil
+	}
+	l.charge(len(cl.specJSON) / checkedPerUnit)
+	all, problems := cl.spec.BindParameters(given)
+	return binding{own: all}, problems
+}
+
+// setParameters sets the parameters in the record of a run, which this step may modify.
+func (rn *runs) setParameters(r *run, b binding) { r.rec.Parameters = b.all() }
+
+// storedSize returns how many bytes of parameters the record of a run would have.
+func (rn *runs) storedSize(b binding) int { return b.size() }
+
+// parametersSize returns the bytes of all parameters of a run.
+func (r *run) parametersSize() int { return sizeOf(r.rec.Parameters) }

@@ -1,0 +1,166 @@
+package core
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// A sweep visits all unfinished runs of a job, over as many steps as it takes: to cancel those that a
+// record.Cancellation applies to, and to move the others to the newest deploy. Until it is done, their tasks are not
+// launched, and no waiting run of a workflow begins.
+
+// featureCancellations means that a scheduler continues the cancellations that another one has begun.
+const featureCancellations = "cancellations"
+
+const (
+	// maxInline is how many runs of a job a request changes itself, without a sweep.
+	maxInline = 200
+	// maxCancellations limits the groups of a job that sweeps cancel at a time.
+	maxCancellations = 32
+)
+
+const (
+	cancelGroup    = record.CancelScope_CANCEL_SCOPE_GROUP
+	cancelSchedule = record.CancelScope_CANCEL_SCOPE_SCHEDULE
+	cancelEvery    = record.CancelScope_CANCEL_SCOPE_ALL
+)
+
+// inScope reports whether a cancellation is about runs like r.
+func inScope(c *record.Cancellation, r *run) bool {
+	return c.Scope == cancelEvery || c.Scope == cancelSchedule && r.rec.Abreast == 0 ||
+		c.Scope == cancelGroup && r.rec.Group == c.Group
+}
+
+// cancellation returns the cancellation in progress that applies to a run, nil if there is none. Runs that were created
+// after it are told by their IDs, since clocks may go back.
+func (r *run) cancellation() *record.Cancellation {
+	for _, c := range r.job.rec.Cancellations {
+		if !inScope(c, r) {
+			continue
+		}
+		_, number, _ := strings.Cut(r.rec.Id, "-")
+		seq, err := strconv.ParseUint(number, 36, 64)
+		if c.Scope == cancelEvery || err == nil && seq <= c.Sequence || err != nil && r.rec.Instant <= c.Instant {
+			return c
+		}
+	}
+	return nil
+}
+
+// awaitsSweep reports whether later steps will cancel a run, or may move it to another deploy.
+func (r *run) awaitsSweep() bool {
+	if j := r.job; j.runs.sweeping && (r.rec.Deploy != j.rec.Deploy && !r.rec.Pinned || r.cancellation() != nil) {
+		return true
+	}
+	w := r.owner
+	if w == nil || w.flow == nil {
+		return false
+	}
+	return w.rec.Cancel || w.cancellation() != nil || w.flow.stepOf(r).cancelReason != ""
+}
+
+// cancelRuns cancels the unfinished runs of a group.
+func (rn *runs) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error) {
+	c := &record.Cancellation{Scope: cancelGroup, Group: op.Group, Reason: "cancelled by " + actor, Instant: j.rec.DecidedThrough}
+	if op.Reason != "" {
+		c.Reason += ": " + op.Reason
+	}
+	result := Result{Job: j.rec.Key, Revision: j.rec.Revision}
+	var found []*run
+	for r := j.runs.first; r != nil; r = r.next {
+		if inScope(c, r) && !r.rec.Cancel && r.cancellation() == nil {
+			found, result.Runs = append(found, r), append(result.Runs, r.rec.Id)
+		}
+	}
+	rn.charge(j.runs.n / visitsPerUnit)
+	result.Changed = len(found) > 0
+	full := len(j.rec.Cancellations) >= maxCancellations
+	switch {
+	case !result.Changed:
+	case rn.mayCancelInline(len(found)), full && len(found) <= maxInline:
+		for _, r := range found {
+			rn.cancelRun(r, c.Reason)
+		}
+	case full:
+		return Result{}, conflict("%d large groups of %s are being cancelled: retry in a few seconds", maxCancellations, j.rec.Key)
+	default:
+		rn.addCancellation(j, c)
+	}
+	return result, nil
+}
+
+// cancelAll cancels all runs of a job, or all that its schedule counts.
+func (rn *runs) cancelAll(j *job, c *record.Cancellation) {
+	if j.runs.n == 0 {
+		return
+	}
+	if !rn.mayCancelInline(j.runs.n) {
+		rn.addCancellation(j, c)
+		return
+	}
+	for _, r := range j.runs.all() {
+		if inScope(c, r) {
+			rn.cancelRun(r, c.Reason)
+		}
+	}
+}
+
+// mayCancelInline reports whether n runs are to be cancelled in this step. All are, while a scheduler that would not
+// continue may lead next.
+func (rn *runs) mayCancelInline(n int) bool {
+	return n <= maxInline && !rn.overBudget() || !rn.hasFeature(featureCancellations)
+}
+
+// addCancellation records a cancellation, in place of an earlier one with the same scope, which it includes.
+func (rn *runs) addCancellation(j *job, c *record.Cancellation) {
+	c.Reason, c.Actor, c.Sequence = clip(c.Reason, maxTaskReason), rn.actor, rn.seq
+	rec := rn.editJob(j)
+	same := func(old *record.Cancellation) bool { return old.Scope == c.Scope && old.Group == c.Group }
+	rec.Cancellations = append(slices.DeleteFunc(rec.Cancellations, same), c)
+	rn.beginSweep(j)
+}
+
+// beginSweep starts the sweep of a job, or starts it over.
+func (rn *runs) beginSweep(j *job) {
+	j.runs.sweeping, j.runs.cursor = true, j.runs.first
+	rn.tenants.postpone(work{job: j})
+}
+
+// sweep continues the sweep of a job until the turn is over, and reports whether it is done.
+func (rn *runs) sweep(j *job) bool {
+	l := &j.runs
+	if !l.sweeping {
+		return true
+	}
+	for l.cursor != nil {
+		r := l.cursor
+		l.cursor = r.next
+		if !rn.applyCancellation(r) {
+			rn.moveRun(r)
+		}
+		if rn.charge(1); rn.turnOver() {
+			return false
+		}
+	}
+	l.sweeping = false
+	if len(j.rec.Cancellations) > 0 {
+		rn.editJob(j).Cancellations = nil
+	}
+	rn.touch(j)
+	return true
+}
+
+// applyCancellation cancels a run if a cancellation in progress applies to it, and reports whether it did.
+func (rn *runs) applyCancellation(r *run) bool {
+	c := r.cancellation()
+	if c == nil || r.rec.Cancel {
+		return false
+	}
+	rn.actor = c.Actor
+	rn.cancelRun(r, c.Reason)
+	rn.actor = ""
+	return true
+}
