@@ -38,6 +38,8 @@ type Repository struct {
 	// ID of the commit that is being read and deployed for the first time in a leadership. If the next leader finds it,
 	// the last one ended abruptly during that check.
 	Checking      string `protobuf:"bytes,10,opt,name=checking,proto3" json:"checking,omitempty"`
+	CheckingEpoch uint64 `protobuf:"varint,11,opt,name=checking_epoch,json=checkingEpoch,proto3" json:"checking_epoch,omitempty"` // of the leader that set checking
+	Suspect       string `protobuf:"bytes,12,opt,name=suspect,proto3" json:"suspect,omitempty"`                                   // ID of the commit for which the repository was quarantined after such an end
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +140,20 @@ func (x *Repository) GetProblems() []*RepositoryProblem {
 func (x *Repository) GetChecking() string {
 	if x != nil {
 		return x.Checking
+	}
+	return ""
+}
+
+func (x *Repository) GetCheckingEpoch() uint64 {
+	if x != nil {
+		return x.CheckingEpoch
+	}
+	return 0
+}
+
+func (x *Repository) GetSuspect() string {
+	if x != nil {
+		return x.Suspect
 	}
 	return ""
 }
@@ -361,7 +377,7 @@ var File_scheduler_record_repository_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\n" +
-	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\x98\x03\n" +
+	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\xd9\x03\n" +
 	"\n" +
 	"Repository\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
@@ -375,7 +391,9 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\rfailing_since\x18\b \x01(\x03R\ffailingSince\x12@\n" +
 	"\bproblems\x18\t \x03(\v2$.perigee.record.v1.RepositoryProblemR\bproblems\x12\x1a\n" +
 	"\bchecking\x18\n" +
-	" \x01(\tR\bchecking\"?\n" +
+	" \x01(\tR\bchecking\x12%\n" +
+	"\x0echecking_epoch\x18\v \x01(\x04R\rcheckingEpoch\x12\x18\n" +
+	"\asuspect\x18\f \x01(\tR\asuspect\"?\n" +
 	"\x11RepositoryProblem\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06scopes\x18\x02 \x03(\tR\x06scopes\"Z\n" +

@@ -27,17 +27,16 @@ const (
 // check deploys the newest commit if that has not happened, and saves the result.
 func (f *follower) check(ctx context.Context) {
 	now := proto.CloneOf(f.stored())
-	if now.Checking != "" {
-		f.forgetUnrecorded(now)
-	}
 	commit, err := f.follow(ctx, now)
 	if ctx.Err() != nil {
 		f.abandon(ctx, now)
 		return
 	}
 	before := f.stored()
-	if now.Checking != "" {
-		f.survived, now.Checking = now.Checking, ""
+	f.unmark(now, commit)
+	quarantined := errors.Is(err, errQuarantined)
+	if f.quarantined.Store(quarantined); quarantined {
+		err = nil
 	}
 	last := f.outcomeOf(now, commit, err)
 	f.last.Store(last)
@@ -47,7 +46,7 @@ func (f *follower) check(ctx context.Context) {
 	}
 	event := ""
 	switch {
-	case last.waits || err != nil && commit == nil && f.misses < patience && before.Problem == "":
+	case quarantined, last.waits || err != nil && commit == nil && f.misses < patience && before.Problem == "":
 	case err != nil:
 		f.Log.Warn("a commit is not deployed", "repository", f.Name, "commit", commit.GetId(), "error", last.text)
 		if before.Problem == "" || commit != nil && commit.Id != before.Failing.GetId() {
@@ -84,12 +83,17 @@ func (f *follower) save(ctx context.Context, now *record.Repository, events ...*
 	}
 	now = proto.CloneOf(now) // the view keeps it
 	for _, e := range events {
-		op := core.SaveRepository{Repository: now, Event: e}
-		if _, _, err := f.Engine.Do(ctx, core.Request{Actor: "perigee", Op: op}); err != nil {
+		if err := f.do(ctx, core.SaveRepository{Repository: now, Event: e}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// do executes an operation of the scheduler itself.
+func (f *follower) do(ctx context.Context, op core.Op) error {
+	_, _, err := f.Engine.Do(ctx, core.Request{Actor: "perigee", Op: op})
+	return err
 }
 
 // described returns a commit as people name it.
@@ -128,8 +132,10 @@ func (f *follower) follow(ctx context.Context, now *record.Repository) (commit *
 	if err != nil {
 		return nil, err
 	}
-	settings := f.settingsHash()
-	if id == now.Commit.GetId() && settings == now.Settings {
+	if err := f.guard(ctx, now, id); err != nil {
+		return nil, err
+	}
+	if f.isDeployed(now, id) {
 		return now.Commit, nil
 	}
 	commit, err = g.fetch(ctx)
@@ -153,8 +159,13 @@ func (f *follower) follow(ctx context.Context, now *record.Repository) (commit *
 	if err := f.deploy(ctx, now, commit, jobs); err != nil {
 		return commit, err
 	}
-	now.Commit, now.Settings, now.DeployedAt = commit, settings, time.Now().UnixMilli()
+	now.Commit, now.Settings, now.DeployedAt = commit, f.settingsHash(), time.Now().UnixMilli()
 	return commit, nil
+}
+
+// isDeployed reports whether the jobs are those of a commit, with the current settings.
+func (f *follower) isDeployed(now *record.Repository, commit string) bool {
+	return commit == now.Commit.GetId() && f.settingsHash() == now.Settings
 }
 
 // load returns the jobs in the files of a commit, by file.

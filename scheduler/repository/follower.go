@@ -15,15 +15,16 @@ const waitAgain = 5 * time.Second
 type follower struct {
 	*Runner
 	config.Repository
-	life      context.Context
-	end       context.CancelFunc
-	ended     chan struct{}           // closed after the last check
-	asked     chan chan struct{}      // checks that somebody waits for; each is closed afterwards
-	pushed    chan struct{}           // has a token after a push
-	checkedAt atomic.Int64            // Unix ms
-	last      atomic.Pointer[outcome] // of the last check; nil before the first
-	misses    int                     // checks in a row for which the server gave no commit
-	survived  string                  // ID of the commit that the last completed check has read
+	life        context.Context
+	end         context.CancelFunc
+	ended       chan struct{}           // closed after the last check
+	asked       chan chan struct{}      // checks that somebody waits for; each is closed afterwards
+	pushed      chan struct{}           // has a token after a push
+	checkedAt   atomic.Int64            // Unix ms
+	last        atomic.Pointer[outcome] // of the last check; nil before the first
+	misses      int                     // checks in a row for which the server gave no commit
+	quarantined atomic.Bool             // at the last check
+	survived    string                  // ID of the commit that the last completed check has read
 }
 
 func newFollower(ctx context.Context, r *Runner, s config.Repository) *follower {

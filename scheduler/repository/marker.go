@@ -2,10 +2,13 @@ package repository
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -15,23 +18,83 @@ import (
 // abandonTimeout bounds the time to remove the marker of a check that was stopped.
 const abandonTimeout = 5 * time.Second
 
+// errQuarantined ends the check of a quarantined repository. It is no problem of its commit.
+var errQuarantined = errors.New("the repository is quarantined")
+
+// guard decides whether a check goes on with the commit that the ref points to, and returns errQuarantined if not.
+// It quarantines the repository if the last leader ended during its check of this very commit. From the outside, that
+// cannot be told from a machine that failed at that moment. So the quarantine applies to this commit only, and the next
+// one lifts it.
+func (f *follower) guard(ctx context.Context, now *record.Repository, tip string) error {
+	owner := core.Owner{Kind: api.QuarantineRepository, Name: f.Name}
+	if f.isQuarantined() && now.Checking != tip {
+		if now.Suspect == "" || now.Suspect == tip {
+			return errQuarantined
+		}
+		if err := f.do(ctx, core.ReleaseQuarantine{Owner: owner}); err != nil {
+			return err
+		}
+	}
+	now.Suspect = ""
+	if now.Checking == "" {
+		return nil
+	}
+	// A leader of an earlier version ignores the marker, and may have deployed the commit since.
+	crashed := now.Checking == tip && !f.isDeployed(now, tip) && !f.hasMarked(f.Name, now.CheckingEpoch)
+	if crashed {
+		reason := fmt.Sprintf("the last leader ended abruptly while it checked commit %.8s", tip)
+		about := record.Audience{Teams: f.owners(now), Stages: f.Stages}.About()
+		if err := f.do(ctx, core.Quarantine{Owner: owner, Reason: reason, About: about}); err != nil {
+			return err
+		}
+		f.Log.Error("quarantined a repository", "repository", f.Name, "reason", reason)
+		now.Suspect = tip
+	}
+	f.forgetUnrecorded(now)
+	if f.isQuarantined() {
+		return errQuarantined
+	}
+	return nil
+}
+
+func (f *follower) isQuarantined() bool {
+	return f.Engine.View().Quarantine(api.QuarantineRepository, f.Name) != nil
+}
+
+// hasMarked reports whether this process set a repository's marker in an epoch. It has then survived that check.
+func (r *Runner) hasMarked(name string, epoch uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	marked, ok := r.marked[name]
+	return ok && marked == epoch
+}
+
 // mark durably records that a commit is about to be read. A commit that this leader has survived needs no marker, so
 // the retries of a failing or waiting commit write nothing.
 func (f *follower) mark(ctx context.Context, now *record.Repository, commit *record.Commit) error {
 	if commit.Id == f.survived {
 		return nil
 	}
-	now.Checking = commit.Id
+	now.Checking, now.CheckingEpoch = commit.Id, f.Engine.View().Epoch
+	f.mu.Lock()
+	f.marked[f.Name] = now.CheckingEpoch
+	f.mu.Unlock()
 	if err := f.save(ctx, now); err != nil {
-		now.Checking = ""
 		return fmt.Errorf("the check cannot be recorded in the journal: %w", err)
 	}
 	return nil
 }
 
+// unmark removes this process's marker at the end of a check. Another leader's marker stays until guard has seen it.
+func (f *follower) unmark(now *record.Repository, commit *record.Commit) {
+	if commit != nil && now.Checking == commit.Id && f.hasMarked(f.Name, now.CheckingEpoch) {
+		f.survived, now.Checking, now.CheckingEpoch = commit.Id, "", 0
+	}
+}
+
 // abandon removes the marker of a check that was stopped, and saves its progress. That fails if the leadership is over.
 func (f *follower) abandon(ctx context.Context, now *record.Repository) {
-	if now.Checking == "" || f.stored().Checking != now.Checking {
+	if now.Checking == "" || !f.hasMarked(f.Name, now.CheckingEpoch) || f.Engine.View().Epoch != now.CheckingEpoch {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
@@ -52,5 +115,5 @@ func (f *follower) forgetUnrecorded(now *record.Repository) {
 			j.Digest, now.Settings = nil, ""
 		}
 	}
-	now.Checking = ""
+	now.Checking, now.CheckingEpoch = "", 0
 }

@@ -101,6 +101,11 @@ func (p *preparation) planAlone(ctx context.Context, jobs []config.Job) {
 // review records a problem if the plan of a job is blocked by anything that waiting does not resolve.
 func (p *preparation) review(job []config.Job, plan *api.Plan) {
 	j := &job[0]
+	if p.Engine.View().Quarantine(api.QuarantineJob, j.Spec.Job) != nil {
+		p.reject(job, fmt.Sprintf("%s:%d: %s is quarantined: an operator releases it with `%s`",
+			j.File, j.Line, j.Spec.Job, api.QuarantineJob.ReleaseCommand(j.Spec.Job)))
+		return
+	}
 	if j.Spec.Kind == api.KindWorkflow {
 		p.together(plan, &j.Spec, p.beside)
 	}

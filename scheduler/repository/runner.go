@@ -49,6 +49,7 @@ type Runner struct {
 
 	mu       sync.Mutex
 	followed map[string]*follower // by name; nil while this scheduler does not lead
+	marked   map[string]uint64    // by name, the epoch in which this process last set the marker of a check
 	leftAt   time.Time            // of the last call of Leave
 }
 
@@ -62,7 +63,9 @@ const (
 )
 
 // New returns a Runner. It does nothing until Run is called.
-func New(o Options) *Runner { return &Runner{Options: o, turns: make(chan struct{}, maxAtOnce)} }
+func New(o Options) *Runner {
+	return &Runner{Options: o, turns: make(chan struct{}, maxAtOnce), marked: map[string]uint64{}}
+}
 
 // Run follows the repositories whenever this scheduler leads, until ctx ends. It returns nil.
 func (r *Runner) Run(ctx context.Context) error {
@@ -98,6 +101,8 @@ func (r *Runner) lead(ctx context.Context) {
 				<-f.ended // two checks of a repository would deploy twice
 				delete(now, name)
 				changed = true
+			} else if !f.isQuarantined() && f.quarantined.Swap(false) {
+				f.push() // it was released
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(wanted)) {

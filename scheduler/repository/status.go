@@ -2,6 +2,7 @@ package repository
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -54,7 +55,11 @@ func (r *Runner) Get(v *engine.View, name string, reader *access.Principal) (api
 		out.State, out.Since = api.RepositoryFailing, moment(rec.FailingSince)
 		out.Failing = commitFor(&s, rec.Failing, anyVisible)
 	}
-	switch {
+	switch q := v.Quarantine(api.QuarantineRepository, name); {
+	case q != nil:
+		out.State, out.Since = api.RepositoryFailing, moment(q.At)
+		out.Problems = []string{fmt.Sprintf("the repository is quarantined: %s. An operator releases it with `%s`",
+			q.Reason, api.QuarantineRepository.ReleaseCommand(name))}
 	case last.waits:
 		out.State = api.RepositoryWaiting
 		out.Problems, _ = sees.problems(last.text, last.problems)
