@@ -33,16 +33,16 @@ func (e elsewhere) commit() {
 	e.of.Commit("Serve the manual", map[string]string{"jobs/manual.yaml": "job: web/docs/manual\nkind: service\ncommand: ./serve\nresources: {cpus: 0.1, memory: 64MiB}\n"})
 }
 
-func (e elsewhere) Get(v *engine.View, name string) (api.Repository, bool) {
-	r, has := e.Runner.Get(v, name)
+func (e elsewhere) Get(v *engine.View, name string, reader *access.Principal) (api.Repository, bool) {
+	r, has := e.Runner.Get(v, name, reader)
 	r.URL = "https://git.example.com/web/jobs.git"
 	return r, has
 }
 
-func (e elsewhere) List(v *engine.View) []api.Repository {
-	all := e.Runner.List(v)
+func (e elsewhere) List(v *engine.View, reader *access.Principal) []api.Repository {
+	all := e.Runner.List(v, reader)
 	for i := range all {
-		all[i], _ = e.Get(v, all[i].Name)
+		all[i], _ = e.Get(v, all[i].Name, reader)
 		all[i].Jobs = nil
 	}
 	return all
