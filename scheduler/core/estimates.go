@@ -72,7 +72,7 @@ func (rn *runs) memoryOf(r *run, cl *class) uint32 {
 		return 0
 	}
 	memory := cl.spec.Needs().Memory
-	if e := r.job.estimates.of[alike(auto, r.rec.Parameters)]; e != nil {
+	if e := r.job.estimates.of[alike(auto, r.binding().all())]; e != nil {
 		memory = auto.After(api.Bytes(e.rec.Expected()) * api.MiB)
 	}
 	return max(mebis(memory), r.rec.Memory)
@@ -91,7 +91,7 @@ func (rn *runs) learnMemory(t *task) {
 	if used == 0 {
 		return
 	}
-	es, runs := &t.job.estimates, alike(auto, t.run.rec.Parameters)
+	es, runs := &t.job.estimates, alike(auto, t.run.binding().all())
 	e := es.of[runs]
 	if e == nil {
 		if len(es.of) >= estimatesKept {
@@ -166,7 +166,7 @@ func memoryAdvice(t *task) string {
 		return fmt.Sprintf("it had %s, and auto_memory.max allows no more", had)
 	case auto != nil && t.run.rec.Memory != 0:
 		return fmt.Sprintf("it had %s, after an attempt with less", had)
-	case auto != nil && t.job.estimates.of[alike(auto, t.run.rec.Parameters)] != nil:
+	case auto != nil && t.job.estimates.of[alike(auto, t.run.binding().all())] != nil:
 		return fmt.Sprintf("it had %s, by what earlier runs used", had)
 	case auto != nil:
 		return fmt.Sprintf("it had %s, since no earlier run has shown what it needs", had)

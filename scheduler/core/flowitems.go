@@ -12,7 +12,7 @@ import (
 // taskInput has the parameters that the items of a task share, checked once for a deploy of the job that they run.
 type taskInput struct {
 	class    *class
-	common   *parameterSet
+	binding           // without the item
 	fromItem []string // names of the parameters whose value is the item
 	given    []string // names of all that the task sets
 }
@@ -75,8 +75,8 @@ func (fs *flows) bindItem(w *run, s *step, cl *class) (binding, error) {
 			return binding{}, errors.New("its item is not a valid parameter")
 		}
 	}
-	fs.charge(len(b.own) * len(item) / checkedPerUnit)
-	if err := checkItemsInput(fs.runs.storedSize(b)-len(item), s.items.Len()); err != nil {
+	fs.charge(len(s.input.fromItem) * len(item) / checkedPerUnit)
+	if err := checkItemsInput(b.size()-len(item), s.items.Len()); err != nil {
 		return binding{}, err
 	}
 	return b, cl.checkInput(b.size(), nil, nil)
@@ -87,8 +87,9 @@ func (in *taskInput) bind(cl *class, item string) (b binding, ok bool) {
 	if in == nil || in.class != cl {
 		return binding{}, false
 	}
-	if b.common = in.common; len(in.fromItem) > 0 {
-		b.own = make(map[string]string, len(in.fromItem))
+	if b = in.binding; len(in.fromItem) > 0 {
+		b.own = make(map[string]string, len(in.own)+len(in.fromItem))
+		maps.Copy(b.own, in.own)
 	}
 	for _, name := range in.fromItem {
 		if b.own[name], ok = cl.parameters().check(name, item); !ok {
@@ -113,13 +114,11 @@ func (fs *flows) newTaskInput(w *run, s *step, cl *class, item string) (*taskInp
 		p := problems[0]
 		return nil, fmt.Errorf("%s cannot run with these parameters: %s %s", cl.job.rec.Key, p.Location, p.Message)
 	}
-	in := &taskInput{class: cl, common: b.common, fromItem: fromItem, given: namesOf(given)}
-	if len(given) > len(fromItem) {
-		common := maps.Clone(b.all())
-		for _, name := range fromItem {
-			delete(common, name)
-		}
-		in.common = newParameterSet(common)
+	for _, name := range fromItem {
+		delete(b.own, name)
 	}
-	return in, nil
+	if sizeOf(b.own) >= minShared { // smaller ones leave the defaults to be shared with other tasks
+		b = binding{common: newParameterSet(b.all())}
+	}
+	return &taskInput{class: cl, binding: b, fromItem: fromItem, given: namesOf(given)}, nil
 }

@@ -134,7 +134,7 @@ func (fs *flows) settleTask(j *job, op SettleTask, actor string) (Result, *Error
 		return result, nil
 	}
 	mark := &record.Settled{Task: n.Name, State: runSucceeded, Values: flow.Values(op.Values).Text(), By: actor}
-	if err := w.class().checkInput(w.parametersSize(), nil, withSettled(w.rec.Settled, mark)); err != nil {
+	if err := w.class().checkInput(w.binding().size(), nil, withSettled(w.rec.Settled, mark)); err != nil {
 		return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("run %s of %s: %v", op.Run, j.rec.Key, err)}
 	}
 	fs.settle(w, w.flow.step(n), mark)

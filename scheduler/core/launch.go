@@ -90,7 +90,7 @@ func definition(t *task, upload *api.Upload, key, ca string) []byte {
 		d.CA = ca
 	}
 	if t.run != nil {
-		d.Parameters = t.run.rec.Parameters
+		d.Parameters = t.run.binding().all()
 	}
 	if t.class.placing.Reuses() {
 		d.Linger = api.Duration(placement.Linger * time.Millisecond)

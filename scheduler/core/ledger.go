@@ -24,6 +24,7 @@ type ledger struct {
 
 	costs   budget
 	tenants tenants
+	shared  map[string]*sharedParameters // by key
 }
 
 // edit is a record to write when the step ends.

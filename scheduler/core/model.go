@@ -127,6 +127,8 @@ type run struct {
 	flow  *runFlow // of a workflow's run while it is active
 	owner *run     // the workflow's run that it belongs to, while that is active
 
+	shared *sharedParameters // that its record refers to, nil if none
+
 	prev, next *run    // links of job.runs, and then of job.finished
 	ended      []*task // finished attempts that are kept
 

@@ -97,6 +97,13 @@ func (rn *runs) keepDeploy(r *run, newest *deploy, problem api.ProblemField) {
 // defaults count.
 func (r *run) given(of *class) map[string]string {
 	given := map[string]string{}
+	if r.shared != nil {
+		all := r.binding().all()
+		for _, name := range r.rec.Given {
+			given[name] = all[name]
+		}
+		return given
+	}
 	for name, value := range r.rec.Parameters {
 		if slices.Contains(r.rec.Given, name) || of.spec.Parameters[name].Default == nil {
 			given[name] = value

@@ -10,6 +10,7 @@ import (
 type parameterSet struct {
 	values map[string]string
 	size   int
+	hash   string // see id
 }
 
 func newParameterSet(values map[string]string) *parameterSet {
@@ -118,12 +119,3 @@ func (cl *class) bind(l *ledger, given map[string]string) (binding, []api.Proble
 	all, problems := cl.spec.BindParameters(given)
 	return binding{own: all}, problems
 }
-
-// setParameters sets the parameters in the record of a run, which this step may modify.
-func (rn *runs) setParameters(r *run, b binding) { r.rec.Parameters = b.all() }
-
-// storedSize returns how many bytes of parameters the record of a run would have.
-func (rn *runs) storedSize(b binding) int { return b.size() }
-
-// parametersSize returns the bytes of all parameters of a run.
-func (r *run) parametersSize() int { return sizeOf(r.rec.Parameters) }

@@ -1,6 +1,10 @@
 package core
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
 
 func (k *retained) state() *retained { return k }
 func (t *task) endedAt() int64       { return t.rec.EndedAt }
@@ -242,6 +246,7 @@ func (rt *retention) dropRun(r *run) {
 	if !recorded {
 		rt.leaveToHistory(r.rec)
 	}
+	rt.unshare(r.shared)
 	for _, t := range r.ended {
 		rt.dropTask(t)
 	}
@@ -250,8 +255,12 @@ func (rt *retention) dropRun(r *run) {
 // leaveToHistory adds a record to the entry that deletes it, for a history that may lack
 // it: the record may have ended in this same entry.
 func (rt *retention) leaveToHistory(r Record) {
-	if rt.cfg.History {
-		rt.ready.Finished = append(rt.ready.Finished, r)
+	if !rt.cfg.History {
+		return
+	}
+	rt.ready.Finished = append(rt.ready.Finished, r)
+	if rec, ok := r.(*record.Run); ok {
+		rt.leaveShared(rec)
 	}
 }
 

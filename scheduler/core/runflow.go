@@ -53,7 +53,7 @@ func newRunFlow(l *ledger, w *run) *runFlow {
 	cl := w.class()
 	g := cl.tasksGraph()
 	f := &runFlow{graph: g, steps: make([]*step, len(g.Nodes))}
-	f.sources = flow.Sources{Parameters: w.rec.Parameters, Task: func(name string) (*flow.Output, bool) {
+	f.sources = flow.Sources{Parameters: w.binding().all(), Task: func(name string) (*flow.Output, bool) {
 		n := g.Node(name)
 		return f.output(n), f.state(n) == flow.Succeeded
 	}}

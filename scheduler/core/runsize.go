@@ -54,7 +54,7 @@ func requestTooLarge(job string, fit, runs int) *Error {
 }
 
 // inputSize returns the bytes of a run's parameters and variables.
-func (r *run) inputSize() int { return r.parametersSize() + sizeOf(r.rec.Env) }
+func (r *run) inputSize() int { return r.binding().size() + sizeOf(r.rec.Env) }
 
 // bodySize returns the size that a run's record can reach, without the reasons of settled tasks. A workflow's run has
 // room for the failure of every task, and any other run for the values that it writes.
@@ -96,7 +96,7 @@ func (cl *class) checkInput(parameters int, env map[string]string, kept []*recor
 // fitReasons returns the settled tasks of a run without the latest reasons, as far as these do not fit into its record.
 // It reports whether it has left out any.
 func fitReasons(w *run, settled []*record.Settled) (fitted []*record.Settled, changed bool) {
-	room := min(maxKeptReasons, maxRunBody-w.class().bodySize(w.parametersSize(), nil, settled))
+	room := min(maxKeptReasons, maxRunBody-w.class().bodySize(w.binding().size(), nil, settled))
 	for i, s := range settled {
 		if room -= len(s.Reason); room >= 0 || s.Reason == "" {
 			continue

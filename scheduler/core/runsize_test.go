@@ -88,10 +88,10 @@ func TestValues_ArriveWhole(t *testing.T) {
 	w.end("a/prod/x--two", []string{"FINISHED"})
 	three := w.core.jobByKey["a/prod/x--three"].runs.first
 	require.NotNil(t, three)
-	require.Equal(t, largest, three.rec.Parameters["n"])
+	require.Equal(t, largest, three.binding().all()["n"])
 }
 
-// Each item has its own copy of the task's parameters.
+// Executors and history get a copy of the task's parameters for each item.
 func TestItems_GetTooMuchTogether(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -95,7 +95,7 @@ func storedInput(rec *record.Run) int {
 // addRun counts an unfinished run until removeRun. Its input counts for the workflow that has started it, or else for
 // its team: waiting runs must not take the room that active ones need to finish.
 func (ts *tenants) addRun(r *run, workflow *job) {
-	r.bulk = int32(bulkOf(storedInput(r.rec)))
+	r.bulk = int32(bulkOf(storedInput(r.rec) + r.sharedInput()))
 	ts.countRun(r, workflow, 1)
 }
 

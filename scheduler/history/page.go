@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -52,6 +54,9 @@ func list[T record.Message](ctx context.Context, h *History, k kind, f api.Histo
 	return out, next, err
 }
 
+// maxPageBytes ends a page of large records before its limit.
+const maxPageBytes = 8 << 20
+
 // page passes up to limit matching rows to pass and returns the cursor of the next page.
 func (r *reader) page(ctx context.Context, p plan, cursor string, limit int, pass func(record.Message)) (next string, err error) {
 	before := int64(maxKey)
@@ -61,7 +66,7 @@ func (r *reader) page(ctx context.Context, p plan, cursor string, limit int, pas
 		}
 	}
 	end := time.Now().Add(pageTime)
-	passed, examined := 0, 0
+	passed, examined, bytes := 0, 0, 0
 	for step := p.firstStep(limit); ; step = min(4*step, maxStep) {
 		rows, err := r.step(ctx, p, before, step)
 		if err != nil {
@@ -72,12 +77,12 @@ func (r *reader) page(ctx context.Context, p plan, cursor string, limit int, pas
 			if err != nil {
 				return "", err
 			}
-			if m != nil && passed == limit {
+			if m != nil && (passed == limit || bytes >= maxPageBytes) {
 				return strconv.FormatInt(before, 10), nil
 			}
 			before = rows[i].k
 			if m != nil {
-				passed++
+				passed, bytes = passed+1, bytes+proto.Size(m)
 				pass(m)
 			}
 		}

@@ -74,6 +74,15 @@ func cursorOf(key string) string { return base64.RawURLEncoding.EncodeToString([
 // page returns a page of a list. walk yields records in order, with their keys, from the one with the given
 // key on, or from the first. pick returns the item for a record, or false to leave it out.
 func page[R, T any](in Paging, walk func(from string, yield func(key string, r R) bool), pick func(R) (T, bool)) (*answer[api.Page[T]], error) {
+	return pageUntil(in, walk, pick, func() bool { return false })
+}
+
+// maxPageBytes ends a page of large items before its limit.
+const maxPageBytes = 8 << 20
+
+// pageUntil is page for items that may be large. The page ends early once isFull returns true.
+func pageUntil[R, T any](in Paging, walk func(from string, yield func(key string, r R) bool), pick func(R) (T, bool),
+	isFull func() bool) (*answer[api.Page[T]], error) {
 	last, err := in.after()
 	if err != nil {
 		return nil, err
@@ -83,7 +92,7 @@ func page[R, T any](in Paging, walk func(from string, yield func(key string, r R
 		if key == last && examined == 0 { // ends the page before
 			return true
 		}
-		if len(out.Body.Items) >= limit || examined >= maxExamined { // and more records follow
+		if len(out.Body.Items) >= limit || examined >= maxExamined || isFull() { // and more records follow
 			out.Body.Next = cursorOf(last)
 			return false
 		}

@@ -22,8 +22,9 @@ type runGroupHandlers struct{ *common }
 type runGroup struct {
 	job, name string
 	runs      map[string]*record.Run
-	first     string          // the least ID
-	told      map[string]bool // runs whose end a stream has sent
+	shared    map[string]*record.SharedParameters // that its runs refer to, by ID
+	first     string                              // the least ID
+	told      map[string]bool                     // runs whose end a stream has sent
 }
 
 func (g *runGroup) add(r *record.Run) {
@@ -52,6 +53,9 @@ func (g *runGroup) look(v *engine.View) {
 	v.RunsDescending(g.job, "", func(r *record.Run) bool {
 		if r.Group == g.name {
 			g.add(r)
+			if r.Shared != "" && g.shared[r.Shared] == nil {
+				g.shared[r.Shared] = v.Shared(r)
+			}
 		}
 		return r.Id >= from
 	})
@@ -122,21 +126,27 @@ func (g *runGroup) news() (ended []api.Run, more bool) {
 	})
 	for _, r := range all[:min(len(all), maxGroupNews)] {
 		g.told[r.Id] = true
-		ended = append(ended, runOf(r))
+		ended = append(ended, runOf(r.Resolve(g.shared[r.Shared])))
 	}
 	return ended, len(all) > maxGroupNews
 }
 
 // group returns a group with all its runs: those that are live, and those that are only in history.
 func (s runGroupHandlers) group(ctx context.Context, v *engine.View, job, name string) (*runGroup, error) {
-	g := &runGroup{job: job, name: name, runs: map[string]*record.Run{}, told: map[string]bool{}}
+	g := &runGroup{job: job, name: name, runs: map[string]*record.Run{}, told: map[string]bool{},
+		shared: map[string]*record.SharedParameters{}}
 	f := api.HistoryFilter{Job: job, Group: name, Limit: 1000}
+	values := map[string]string{}
 	for more := s.History != nil; more; {
 		past, next, err := s.History.Runs(ctx, f)
 		if err != nil {
 			return nil, unread(err)
 		}
 		for _, r := range past {
+			for name, value := range r.Parameters { // in history, each run has a copy of the defaults
+				r.Parameters[name] = cmp.Or(values[value], value)
+				values[value] = r.Parameters[name]
+			}
 			g.add(r)
 		}
 		f.Cursor, more = next, next != ""

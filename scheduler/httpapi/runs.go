@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -102,11 +104,17 @@ func (s runHandlers) listRuns(ctx context.Context, v *engine.View, in *listRunsI
 	if _, err := in.in(v); err != nil {
 		return nil, err
 	}
-	out, err := page(in.Paging, func(from string, yield func(string, *record.Run) bool) {
+	bytes := 0
+	out, err := pageUntil(in.Paging, func(from string, yield func(string, *record.Run) bool) {
 		v.RunsDescending(in.key(), from, func(r *record.Run) bool { return yield(r.Id, r) })
 	}, func(r *record.Run) (api.Run, bool) {
-		return runOf(r), (in.State == "" || in.State == nameAt(runStates, int32(r.State))) && (in.Group == "" || in.Group == r.Group)
-	})
+		if in.State != "" && in.State != nameAt(runStates, int32(r.State)) || in.Group != "" && in.Group != r.Group {
+			return api.Run{}, false
+		}
+		r = v.Resolve(r)
+		bytes += proto.Size(r)
+		return runOf(r), true
+	}, func() bool { return bytes >= maxPageBytes })
 	if err == nil {
 		older(s.common, out, "runs", in.key())
 	}

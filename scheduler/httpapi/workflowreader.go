@@ -118,7 +118,7 @@ func (f *flowReader) fullPage(ctx context.Context, in Paging) (*api.Page[*record
 	}
 	live, err := page(in, func(from string, yield func(string, *record.Run) bool) {
 		f.v.RunsDescending(f.job, from, func(r *record.Run) bool { return yield(r.Id, r) })
-	}, func(r *record.Run) (*record.Run, bool) { return r, true })
+	}, func(r *record.Run) (*record.Run, bool) { return f.v.Resolve(r), true })
 	if err != nil {
 		return nil, err
 	}
@@ -218,6 +218,7 @@ func (f *flowReader) withPastParts(ctx context.Context, w *record.Run, parts []*
 		}
 		for _, r := range past {
 			if r.Part.GetJob() == f.job && r.Part.Run == w.Id && f.v.Run(r.Job, r.Id) == nil {
+				r.Parameters = nil // not shown, and each item has a copy in history
 				parts = append(parts, r)
 			}
 		}

@@ -2009,7 +2009,7 @@ type Run struct {
 	Deploy      uint32                 `protobuf:"varint,3,opt,name=deploy,proto3" json:"deploy,omitempty"`
 	State       RunState               `protobuf:"varint,4,opt,name=state,proto3,enum=perigee.record.v1.RunState" json:"state,omitempty"`
 	Reason      string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	Parameters  map[string]string      `protobuf:"bytes,6,rep,name=parameters,proto3" json:"parameters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name, defaults filled in
+	Parameters  map[string]string      `protobuf:"bytes,6,rep,name=parameters,proto3" json:"parameters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name, defaults filled in, apart from those in shared
 	Group       string                 `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`                                                                                     // the build or batch that this run belongs to, for fair sharing
 	Priority    int32                  `protobuf:"varint,8,opt,name=priority,proto3" json:"priority,omitempty"`
 	Instant     int64                  `protobuf:"varint,9,opt,name=instant,proto3" json:"instant,omitempty"` // for a scheduled run (Unix seconds)
@@ -2031,6 +2031,7 @@ type Run struct {
 	Env         map[string]string      `protobuf:"bytes,25,rep,name=env,proto3" json:"env,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // variables that it was started with, in place of the spec's
 	Memory      uint32                 `protobuf:"varint,30,opt,name=memory,proto3" json:"memory,omitempty"`                                                                    // MiB that attempts get, since one ran out of memory; 0 if none did
 	Values      []byte                 `protobuf:"bytes,40,opt,name=values,proto3" json:"values,omitempty"`                                                                     // JSON of what its task wrote for others, by name
+	Shared      string                 `protobuf:"bytes,50,opt,name=shared,proto3" json:"shared,omitempty"`                                                                     // ID of the job's SharedParameters with its other parameters; "" if it has all itself
 	Part        *Part                  `protobuf:"bytes,41,opt,name=part,proto3" json:"part,omitempty"`                                                                         // of a workflow; unset for other runs
 	// For runs of workflows.
 	Since         int64      `protobuf:"varint,42,opt,name=since,proto3" json:"since,omitempty"`     // start of the interval that ends with instant (Unix seconds)
@@ -2260,6 +2261,13 @@ func (x *Run) GetValues() []byte {
 		return x.Values
 	}
 	return nil
+}
+
+func (x *Run) GetShared() string {
+	if x != nil {
+		return x.Shared
+	}
+	return ""
 }
 
 func (x *Run) GetPart() *Part {
@@ -3664,7 +3672,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\xf8\b\n" +
+	"signatures\"\x90\t\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -3698,7 +3706,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\brerun_of\x18\x18 \x01(\tR\arerunOf\x121\n" +
 	"\x03env\x18\x19 \x03(\v2\x1f.perigee.record.v1.Run.EnvEntryR\x03env\x12\x16\n" +
 	"\x06memory\x18\x1e \x01(\rR\x06memory\x12\x16\n" +
-	"\x06values\x18( \x01(\fR\x06values\x12+\n" +
+	"\x06values\x18( \x01(\fR\x06values\x12\x16\n" +
+	"\x06shared\x182 \x01(\tR\x06shared\x12+\n" +
 	"\x04part\x18) \x01(\v2\x17.perigee.record.v1.PartR\x04part\x12\x14\n" +
 	"\x05since\x18* \x01(\x03R\x05since\x12\x18\n" +
 	"\aabreast\x18+ \x01(\rR\aabreast\x124\n" +

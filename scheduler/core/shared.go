@@ -1,0 +1,150 @@
+package core
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// featureSharedParameters means that a scheduler reads runs that refer to a record.SharedParameters.
+const featureSharedParameters = "shared-parameters"
+
+// minShared is the size from which runs refer to the parameters that they have in common, in bytes. Copying less is
+// cheaper than another record.
+const minShared = 512
+
+// sharedParameters is a record.SharedParameters, which stays as long as runs in the journal refer to it.
+type sharedParameters struct {
+	rec      *record.SharedParameters
+	set      *parameterSet
+	runs     int
+	leftStep uint64 // last step that added it to Ready.Finished
+}
+
+// id returns a hash of the names and values.
+func (s *parameterSet) id() string {
+	if s.hash == "" {
+		h := sha256.New()
+		for _, name := range sortedKeys(s.values) {
+			_, _ = fmt.Fprintf(h, "%s %d %s", name, len(s.values[name]), s.values[name]) // a hash never fails
+		}
+		s.hash = hex.EncodeToString(h.Sum(nil)[:16])
+	}
+	return s.hash
+}
+
+// shares reports whether a run would refer to its common parameters.
+func (rn *runs) shares(b binding) bool {
+	return b.common != nil && b.common.size >= minShared && rn.hasFeature(featureSharedParameters)
+}
+
+// storedSize returns how many bytes of parameters the record of a run would have.
+func (rn *runs) storedSize(b binding) int {
+	if rn.shares(b) {
+		return sizeOf(b.own)
+	}
+	return b.size()
+}
+
+// setParameters sets the parameters in the record of a run, which this step may modify.
+func (rn *runs) setParameters(r *run, b binding) {
+	before := r.shared
+	if rn.shares(b) {
+		r.shared = rn.share(r.job, b.common)
+		r.rec.Parameters, r.rec.Shared = b.own, r.shared.rec.Id
+	} else {
+		r.shared, r.rec.Parameters, r.rec.Shared = nil, b.all(), ""
+	}
+	rn.unshare(before)
+}
+
+// share counts one more run of a job that refers to a set of parameters, and writes them for the first.
+func (l *ledger) share(j *job, set *parameterSet) *sharedParameters {
+	key := record.ParametersKey(j.rec.Key, set.id())
+	s := l.shared[key]
+	if s == nil {
+		s = l.addShared(&record.SharedParameters{Job: j.rec.Key, Id: set.id(), Values: set.values})
+		l.put(key, s.rec)
+		l.chargeBytes(set.size)
+	}
+	s.runs++
+	return s
+}
+
+func (l *ledger) addShared(rec *record.SharedParameters) *sharedParameters {
+	if l.shared == nil {
+		l.shared = map[string]*sharedParameters{}
+	}
+	s := &sharedParameters{rec: rec, set: newParameterSet(rec.Values)}
+	s.set.hash, l.shared[record.ParametersKey(rec.Job, rec.Id)] = rec.Id, s
+	return s
+}
+
+// unshare counts one run less, and deletes the parameters after the last. s may be nil.
+func (l *ledger) unshare(s *sharedParameters) {
+	if s == nil {
+		return
+	}
+	if s.runs--; s.runs == 0 {
+		key := record.ParametersKey(s.rec.Job, s.rec.Id)
+		delete(l.shared, key)
+		l.delete(key)
+	}
+}
+
+// leaveShared adds the parameters that a run refers to to the entry that deletes it, once for all such runs.
+func (l *ledger) leaveShared(rec *record.Run) {
+	if s := l.shared[rec.SharedKey()]; s != nil && s.leftStep != l.step {
+		s.leftStep, l.ready.Finished = l.step, append(l.ready.Finished, s.rec)
+		l.chargeBytes(s.set.size)
+	}
+}
+
+// linkShared counts the runs that refer to shared parameters, including those in quarantine, and deletes the parameters
+// that none refers to.
+func (l *loader) linkShared() error {
+	c := l.core
+	for key, r := range l.runs {
+		if r.rec.Shared == "" {
+			continue
+		}
+		if r.shared = c.shared[r.rec.SharedKey()]; r.shared == nil {
+			c.trace.job(r.job, Loading)
+			return fmt.Errorf("%s refers to %s, which is missing", key, r.rec.SharedKey())
+		}
+		r.shared.runs++
+	}
+	for _, others := range c.quarantined.others {
+		for _, w := range others {
+			if rec, ok := w.Record.(*record.Run); ok && c.shared[rec.SharedKey()] != nil {
+				c.shared[rec.SharedKey()].runs++
+			}
+		}
+	}
+	for _, key := range sortedKeys(c.shared) {
+		if c.shared[key].runs == 0 {
+			delete(c.shared, key)
+			c.delete(key)
+		}
+	}
+	return nil
+}
+
+// binding returns the parameters of a run.
+func (r *run) binding() binding {
+	if r.shared == nil {
+		return binding{own: r.rec.Parameters}
+	}
+	return binding{common: r.shared.set, own: r.rec.Parameters}
+}
+
+// sharedInput returns how many bytes of shared parameters count as the input of an unfinished run. The first item of
+// a task stands for all, and the defaults of a deploy exist anyway.
+func (r *run) sharedInput() int {
+	if p := r.rec.Part; r.shared == nil || p == nil || p.Item > 1 || r.rec.Shared == r.class().parameters().defaults.id() {
+		return 0
+	}
+	return r.shared.set.size
+}

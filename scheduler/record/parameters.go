@@ -1,0 +1,31 @@
+package record
+
+import "maps"
+
+// PrefixParameters begins the keys of SharedParameters.
+const PrefixParameters = "parameters/"
+
+// ParametersKey returns the key of shared parameters.
+func ParametersKey(job, id string) string { return PrefixParameters + job + "/" + id }
+
+// SharedKey returns the key of the parameters that a run refers to, "" if it has all of them itself.
+func (r *Run) SharedKey() string {
+	if r.GetShared() == "" {
+		return ""
+	}
+	return ParametersKey(r.Job, r.Shared)
+}
+
+// Resolve returns a run that has all of its parameters itself, given those that it refers to. It returns r if these
+// are nil. The result must not be modified.
+func (r *Run) Resolve(shared *SharedParameters) *Run {
+	if shared == nil {
+		return r
+	}
+	c := r.Copy()
+	if c.Shared, c.Parameters = "", shared.Values; len(r.Parameters) > 0 {
+		c.Parameters = maps.Clone(shared.Values)
+		maps.Copy(c.Parameters, r.Parameters)
+	}
+	return c
+}
