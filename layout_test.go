@@ -94,7 +94,10 @@ func TestImports(t *testing.T) {
 			}
 			if within(dir, "scheduler/core") {
 				own := dir == "scheduler/core" && within(to, dir) // its subpackages import neither core nor each other
-				require.True(t, own || within(to, "api", "scheduler/record"), "%s imports %s: core decides on api and records alone", dir, to)
+				require.True(t, own || within(to, "api", "scheduler/record", "scheduler/admit"), "%s imports %s: core decides on api and records alone", dir, to)
+			}
+			if within(dir, "scheduler/admit") {
+				require.True(t, within(to, "api", "scheduler/record", "scheduler/core/flow", "scheduler/core/placement"), "%s imports %s", dir, to)
 			}
 			if within(dir, "scheduler/engine") {
 				require.True(t, within(to, "api", "scheduler/core", "scheduler/record", "scheduler/journal", "scheduler/lease"), "%s imports %s", dir, to)
@@ -121,7 +124,7 @@ func TestImports(t *testing.T) {
 				require.Equal(t, "scheduler", dir, "%s imports %s: only the process serves HTTP", dir, to)
 			}
 			if within(to, "scheduler/engine") {
-				require.True(t, dir == "scheduler" || within(dir, "cli", "scheduler/httpapi", "scheduler/directory", "scheduler/search", "scheduler/history", "scheduler/webhook", "scheduler/firehose", "scheduler/repository"), "%s imports %s", dir, to)
+				require.True(t, dir == "scheduler" || within(dir, "cli", "scheduler/httpapi", "scheduler/directory", "scheduler/search", "scheduler/history", "scheduler/webhook", "scheduler/firehose", "scheduler/repository", "scheduler/resolve"), "%s imports %s", dir, to)
 			}
 		}
 	}
@@ -131,7 +134,8 @@ func TestImports(t *testing.T) {
 func TestPure(t *testing.T) {
 	impure := []string{"os", "net", "net/http", "io", "bufio", "sync", "sync/atomic", "context", "log", "log/slog", "math/rand", "math/rand/v2", "crypto/rand", "os/exec", "syscall"}
 	all := sources(t)
-	for _, dir := range []string{"scheduler/core", "scheduler/core/placement", "scheduler/core/steps", "scheduler/plan", "scheduler/capacity", "devcluster/model", "scheduler/record"} {
+	for _, dir := range []string{"scheduler/core", "scheduler/core/placement", "scheduler/core/steps", "scheduler/core/flow", "scheduler/admit", "scheduler/rerun",
+		"scheduler/plan", "scheduler/capacity", "devcluster/model", "scheduler/record"} {
 		s := all[dir]
 		require.NotNil(t, s, dir)
 		for _, f := range s.files {

@@ -249,6 +249,10 @@ type Plan struct {
 	Memory   *PlanMemory `json:"memory,omitempty"`   // how much memory runs would get now; only with auto_memory
 	// Why the deploy would be refused now; absent when it would not.
 	Blocked string `json:"blocked,omitempty"`
+	// Whether only a hold or another deploy in progress blocks the deploy, so that it can succeed later.
+	Temporary bool `json:"temporary,omitempty"`
+	// The error that the deploy would get, with all problems; only with blocked.
+	Problem *Problem `json:"problem,omitempty"`
 }
 
 // GroupPlan is what deploying several jobs together would do.

@@ -99,9 +99,13 @@ type Pool struct {
 	Used  int        `json:"used"`         // how many use it now
 	By    string     `json:"by,omitempty"` // who has set it
 	At    *time.Time `json:"at,omitempty"` // when it was set
+	// Stages whose workflows may use the pool; absent if it belongs to all stages.
+	Stages *[]string `json:"stages,omitempty"`
 }
 
-// PoolRequest is the size of a pool.
+// PoolRequest is the size of a pool, and its stages.
 type PoolRequest struct {
 	Slots int `json:"slots"` // how many runs may use the pool at a time
+	// Stages whose workflows may use the pool. An empty list stands for all. By default, the pool keeps its stages.
+	Stages *[]string `json:"stages,omitempty"`
 }

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -10,34 +12,49 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 )
 
+const allStages = "*"
+
 func poolCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "pool", Short: "List the pools, which limit how many tasks of workflows use something", Args: cobra.NoArgs,
-		Example: "  perigee pool\n  perigee pool set growth/warehouse 4",
+		Example: "  perigee pool\n  perigee pool set growth/warehouse 4 --stages prod",
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			page, err := c.Pools(cmd.Context())
 			if err != nil {
 				return err
 			}
-			return list(a.output, page.Items, "There are no pools. `perigee pool set TEAM/NAME SLOTS` creates one.", []string{"POOL", "USED", "SET BY"}, func(p api.Pool) []string {
-				return []string{p.Name, fmt.Sprintf("%d of %d", p.Used, p.Slots), p.By}
+			return list(a.output, page.Items, "There are no pools. `perigee pool set TEAM/NAME SLOTS` creates one.", []string{"POOL", "USED", "SET BY", "STAGES"}, func(p api.Pool) []string {
+				stages := allStages
+				if p.Stages != nil {
+					stages = strings.Join(*p.Stages, ",")
+				}
+				return []string{p.Name, fmt.Sprintf("%d of %d", p.Used, p.Slots), p.By, stages}
 			})
 		}),
 	}
-	c.AddCommand(&cobra.Command{
+	var stages []string
+	set := &cobra.Command{
 		Use: "set TEAM/NAME SLOTS", Short: "Create a pool, or change its size", Args: cobra.ExactArgs(2),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			slots, err := strconv.Atoi(args[1])
 			if err != nil {
 				return usage("%q is not a number of slots", args[1])
 			}
-			changed, err := c.SetPool(cmd.Context(), args[0], api.PoolRequest{Slots: slots}, client.WriteOptions{})
+			request := api.PoolRequest{Slots: slots}
+			if slices.Equal(stages, []string{allStages}) {
+				request.Stages = &[]string{}
+			} else if len(stages) > 0 {
+				request.Stages = &stages
+			}
+			changed, err := c.SetPool(cmd.Context(), args[0], request, client.WriteOptions{})
 			if err != nil {
 				return err
 			}
 			return a.show(changed, func() { a.printf("Pool %s has %s.\n", args[0], plural(slots, "slot")) })
 		}),
-	}, &cobra.Command{
+	}
+	set.Flags().StringSliceVar(&stages, "stages", nil, "stages whose workflows may use the pool, or * for all (default: as before)")
+	c.AddCommand(set, &cobra.Command{
 		Use: "remove TEAM/NAME", Short: "Remove a pool that no workflow uses", Args: cobra.ExactArgs(1),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			changed, err := c.RemovePool(cmd.Context(), args[0], client.WriteOptions{})

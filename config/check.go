@@ -70,6 +70,7 @@ func (s *Server) validate() []Problem {
 	c.add(err == nil, "images.volumes", "%v", err)
 	c.outputs(s.Outputs)
 	c.signatures(s.Signatures)
+	c.jobs(s.Jobs)
 	c.vault(s.Secrets.Vault)
 	_, err = s.Stages.ranks()
 	c.add(err == nil, "stages.priorities", "%v", err)

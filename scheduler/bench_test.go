@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/devcluster"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
@@ -76,7 +77,7 @@ func beginOf(b *testing.B, j journal.Journal, l lease.Lease, tasks devcluster.Si
 		Connect: func(deliver engine.Deliver) engine.Driver {
 			return mesos.New(mesos.Options{Master: cluster.MasterAddr(), Executor: executors, Deliver: deliver, Logger: quiet})
 		},
-		Core:    core.Config{Overhead: executors.Overhead(), DefaultUser: "nobody"},
+		Core:    core.Config{Overhead: executors.Overhead(), Policy: admit.Policy{DefaultUser: "nobody"}},
 		Elected: core.Elected{Scheduler: "bench", Incarnation: "b1x7"}})
 	s, err := httpapi.New(httpapi.Options{Scheduler: w.engine, Cluster: "bench", Log: quiet, Metrics: prometheus.NewRegistry()})
 	require.NoError(b, err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/devcluster"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/journal/file"
@@ -80,7 +81,7 @@ func beginDrains(b *testing.B) *drains {
 		Connect: func(deliver engine.Deliver) engine.Driver {
 			return mesos.New(mesos.Options{Master: cluster.MasterAddr(), Executor: executors, Deliver: deliver, Logger: quiet})
 		},
-		Core:    core.Config{Overhead: executors.Overhead(), DefaultUser: "nobody"},
+		Core:    core.Config{Overhead: executors.Overhead(), Policy: admit.Policy{DefaultUser: "nobody"}},
 		Elected: core.Elected{Scheduler: "bench", Incarnation: "b1x7"}})}
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
@@ -115,9 +116,9 @@ func (d *drains) deploy() {
 			spec.Availability = &api.Availability{Min: api.Portion(fmt.Sprint(instances - m.spare))}
 		}
 		require.Empty(d, spec.Validate())
-		canonical, err := spec.Canonical()
+		job, err := admit.Expand(&spec, nil)
 		require.NoError(d, err)
-		d.do(core.PutJob{Spec: &spec, Canonical: canonical})
+		d.do(core.PutJob{Job: job})
 	}
 	require.Eventually(d, func() bool {
 		ready := 0

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/registry"
 )
 
@@ -28,14 +27,4 @@ func (p *process) images() (*registry.Client, error) {
 		return cmp.Or(registry.ParseLogin(p.teamLogin(job, host)), ofAll()[host])
 	}
 	return registry.New(o), nil
-}
-
-// volumes returns the directories of agents that jobs may have.
-func (p *process) volumes() core.VolumeRules {
-	all, _ := p.Config.Images.VolumeRules() // the configuration is valid
-	rules := make(core.VolumeRules, len(all))
-	for i, r := range all {
-		rules[i] = core.VolumeRule(r)
-	}
-	return rules
 }

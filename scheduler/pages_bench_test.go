@@ -26,6 +26,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/devcluster/sandbox"
 	"github.com/perigee-sched/perigee/scheduler"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/backup/contents"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -146,7 +147,7 @@ func beginShown(b *testing.B) *shown {
 	s.fill(storage, agent.URL)
 	quiet := slog.New(slog.DiscardHandler)
 	s.engine = engine.New(engine.Options{Journal: storage.Open(), Lease: new(leases.Election).Open("http://127.0.0.1:1"), Caller: s, EventsKeep: 10_000, Logger: quiet,
-		Core: core.Config{DefaultUser: "nobody"}, Elected: core.Elected{Scheduler: "bench", Address: "http://127.0.0.1:1", Incarnation: "abcd"}})
+		Core: core.Config{Policy: admit.Policy{DefaultUser: "nobody"}}, Elected: core.Elected{Scheduler: "bench", Address: "http://127.0.0.1:1", Incarnation: "abcd"}})
 	front, follow := scheduler.PagesOf(s.engine)
 	api, err := httpapi.New(httpapi.Options{Scheduler: s.engine, Cluster: "bench", Log: quiet, Metrics: prometheus.NewRegistry(), Front: front})
 	require.NoError(b, err)

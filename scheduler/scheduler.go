@@ -190,7 +190,7 @@ func (p *process) open(ctx context.Context) error {
 	}
 	p.api, err = httpapi.New(httpapi.Options{
 		Scheduler: p.engine, History: p.past(), Webhooks: p.webhooks, Repositories: p.followed(), Firehose: p.Config.Firehose.URL, Usage: p.usage,
-		Cluster: p.Config.Cluster, Version: build.Version, Production: p.Config.Stages.Productive(),
+		Cluster: p.Config.Cluster, Version: build.Version, Production: p.Config.Stages.Productive(), Policy: PolicyOf(p.Config),
 		// Not by its path: a binary that is built or installed later has another checksum.
 		Executor: fmt.Sprintf("/proc/self/fd/%d", p.binary.Fd()),
 		Front:    p.pages, Below: p.below(), Hosts: p.hosts(), NoExec: !p.Config.Access.Exec,
@@ -243,11 +243,11 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 	return engine.Options{
 		Core: core.Config{
 			CA:       ca,
-			Overhead: executors.Overhead(), DefaultUser: p.users.tasks, ExecutorUser: p.users.executors,
+			Overhead: executors.Overhead(), Policy: PolicyOf(p.Config),
 			ReplaceAfter: p.Config.Defaults.UnreachableReplaceAfter.Millis(), FinishedKeep: p.Config.Finished.Keep,
-			MaxInstances: p.Config.Limits.Instances, MaxPending: p.Config.Limits.Pending,
+			MaxPending: p.Config.Limits.Pending,
 			Production: p.Config.Stages.Productive(), Priorities: p.Config.Stages.Ranks(), PreemptAfter: p.Config.Stages.PreemptAfter.Millis(),
-			Balancer: p.Config.Balancer.URL != "", Volumes: p.volumes(), Upload: p.Config.Outputs.Upload(), Vault: p.Config.Secrets.Vault.URL != "",
+			Upload:          p.Config.Outputs.Upload(),
 			WebhooksPerTeam: p.Config.Webhooks.PerTeam, MaxWebhooks: p.Config.Webhooks.Most,
 			History: p.history != nil, FinishedFor: p.Config.Finished.KeepFor.Millis(),
 		},

@@ -16,5 +16,5 @@ func (p *process) signatures(images *registry.Client) (*signature.Verifier, erro
 			return nil, fmt.Errorf("signatures.keys: %w", err)
 		}
 	}
-	return &signature.Verifier{Options: signature.Options{Keys: keys, Required: c.RequiredFor(), Images: images, Stores: p.stores()}}, nil
+	return &signature.Verifier{Options: signature.Options{Keys: keys, Images: images, Stores: p.stores()}}, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/devcluster"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
@@ -86,7 +87,7 @@ func (l *live) start(name, zooKeeper string) *candidate {
 	executors := mesos.ExecutorOptions{URL: "http://127.0.0.1:1/executor", SHA256: strings.Repeat("0", 64)}
 	c.engine = engine.New(engine.Options{
 		Journal: c.journal, Lease: c.lease, Logger: slog.New(c), EventsKeep: 10_000,
-		Core: core.Config{Overhead: executors.Overhead(), DefaultUser: "nobody", MaxPending: 1 << 30},
+		Core: core.Config{Overhead: executors.Overhead(), Policy: admit.Policy{DefaultUser: "nobody"}, MaxPending: 1 << 30},
 		Connect: func(deliver engine.Deliver) engine.Driver {
 			return watched{c, mesos.New(mesos.Options{Master: l.master, Executor: executors, Logger: slog.New(slog.DiscardHandler),
 				Deliver: func(ctx context.Context, events ...core.Input) error {
@@ -212,9 +213,9 @@ func (l *live) populate(c *candidate) {
 	do := func(spec api.Spec) {
 		spec.Command, spec.Resources = "./work", api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}
 		require.Empty(l, spec.Validate())
-		canonical, err := spec.Canonical()
+		job, err := admit.Expand(&spec, nil)
 		require.NoError(l, err)
-		_, _, err = c.engine.Do(context.Background(), core.Request{Op: core.PutJob{Spec: &spec, Canonical: canonical}})
+		_, _, err = c.engine.Do(context.Background(), core.Request{Op: core.PutJob{Job: job}})
 		require.NoError(l, err)
 	}
 	do(api.Spec{Job: "etl/prod/load", Kind: api.KindBatch})

@@ -95,7 +95,7 @@ func (a *aside) overlapping(spec *api.Spec) *record.Quarantine {
 	}
 	service := spec.WithDefaults().Balancer.Service
 	for _, key := range sortedKeys(a.jobs) {
-		if j := a.jobs[key]; j.service == service && taken(spec, service, key) != "" {
+		if j := a.jobs[key]; j.service == service {
 			return j.cause
 		}
 	}

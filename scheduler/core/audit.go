@@ -56,7 +56,7 @@ func (rq *requests) executeAudited(r *Request) (Result, *Error) {
 func (rq *requests) subjectOf(op Op) (s subject) {
 	switch op := op.(type) {
 	case PutJob:
-		s.job = op.Spec.Job
+		s.job = op.Job.Key()
 	case RemoveJob:
 		s.job = op.Job
 	case PauseJob:

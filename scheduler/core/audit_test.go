@@ -73,7 +73,7 @@ func (a *auditor) audited(op Op) (e *record.Event, change string) {
 
 func (a *auditor) put(text string) PutJob {
 	op := PutJob{}
-	op.Spec, op.Canonical = a.spec([]byte(text))
+	op.Job = a.job([]byte(text))
 	return op
 }
 
@@ -123,6 +123,7 @@ func TestAudit_TellsEveryOperation(t *testing.T) {
 
 	for _, op := range operations(t) {
 		switch op {
+		case "PlanJobs": // changes nothing
 		case "SaveDeliveries", "SaveRepository", "Quarantine", "UseTokens", "ReadSecrets": // the scheduler's own
 			require.False(t, a.seen[op], op)
 		case "Rebalance": // see TestRebalance_ByHand
@@ -224,15 +225,15 @@ func (a *auditor) ofDeploys() {
 
 	group := PutGroup{}
 	for _, team := range []string{"web", "web", "ci"} {
-		spec, canonical := a.spec([]byte(strings.ReplaceAll(auditedSite, "web/prod/site", fmt.Sprintf("%s/prod/g%d", team, len(group.Specs)))))
-		group.Specs, group.Canonical = append(group.Specs, spec), append(group.Canonical, canonical)
+		job := a.job([]byte(strings.ReplaceAll(auditedSite, "web/prod/site", fmt.Sprintf("%s/prod/g%d", team, len(group.Jobs)))))
+		group.Jobs = append(group.Jobs, job)
 	}
 	e, change = a.audited(group)
 	require.Equal(t, "*", e.Audit.Team, "it is of two teams")
 	require.Equal(t, ` {"jobs":"web/prod/g0 web/prod/g1 ci/prod/g2","state":"in_progress"}`, change)
 	_, change = a.audited(CancelGroup{ID: e.Object, Reason: "no"})
 	require.Contains(t, change, `"reason":"cancelled by ann: no"`)
-	group.Specs, group.Canonical = group.Specs[1:2], group.Canonical[1:2]
+	group.Jobs = group.Jobs[1:2]
 	group.Supersede = true
 	e, _ = a.audited(group)
 	require.Equal(t, "web", e.Audit.Team)

@@ -50,7 +50,7 @@ func (rq *requests) fieldsOf(s subject) []auditField {
 		return rq.secrets.fields(s.secret)
 	case s.pool != "":
 		if p := rq.pools.byName[s.pool]; p != nil && p.rec != nil {
-			return []auditField{{"slots", int64(p.rec.Slots)}}
+			return []auditField{{"slots", int64(p.rec.Slots)}, {"stages", strings.Join(p.rec.Stages, ",")}}
 		}
 	}
 	return nil

@@ -12,13 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// featureBalancers means that a scheduler keeps load balancers up to date.
-const featureBalancers = "balancers"
-
 const (
-	// MostUpstreams limits the instances of a service with a load balancer: they all share one record,
-	// and may share one request.
-	MostUpstreams = 2_000
 	// A failed request is retried after a delay that doubles from balancerWaitMin to balancerWaitMax, in
 	// ms.
 	balancerWaitMin = 1_000

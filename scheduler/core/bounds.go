@@ -26,8 +26,6 @@ const (
 	timelineKeep = 50
 	// maxFailures limits the instances whose failures a rollout counts.
 	maxFailures = 40_000
-	// maxGroup limits the total size of the specs in a deploy group, in bytes.
-	maxGroup = 320 << 10
 	// maxRepository limits the record of a Git repository, in bytes.
 	maxRepository = 490 << 10
 )

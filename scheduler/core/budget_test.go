@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -237,7 +238,7 @@ func TestRemoveJob_AtOnceDuringAnUpgrade(t *testing.T) {
 	w := newBudgetWorld(t, 100_000)
 	w.deploy("a/prod/work", "batch", object{})
 	w.start("a/prod/work", 1500)
-	w.do("features " + featureWorkflows)
+	w.do("features " + admit.FeatureWorkflows)
 	w.must(RemoveJob{Job: "a/prod/work"})
 	require.Zero(t, w.states("a/prod/work")[runActive])
 }

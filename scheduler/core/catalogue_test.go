@@ -123,7 +123,7 @@ func TestEvents_SayWhoCausedThem(t *testing.T) {
 		return by
 	}
 	put := PutJob{Notes: Notes{Author: "ada"}}
-	put.Spec, put.Canonical = w.spec([]byte(`{"job":"web/prod/site","kind":"service","instances":1}`))
+	put.Job = w.job([]byte(`{"job":"web/prod/site","kind":"service","instances":1}`))
 	by := actors("ci", put)
 	require.Equal(t, "ci", by["job.created"])
 	require.Equal(t, "ada", by["deploy.started"])

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -46,16 +45,6 @@ func (s *state) changed(j *job) Result {
 
 func unchanged(j *job) Result {
 	return Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy}
-}
-
-// tooMany returns an error if the scheduler does not allow that many instances.
-func (s *state) tooMany(job string, instances int) *Error {
-	if instances >= 0 && instances <= s.cfg.MaxInstances {
-		return nil
-	}
-	return &Error{Kind: Invalid, Detail: fmt.Sprintf("%s wants %d instances", job, instances), Fields: []api.ProblemField{{
-		Location: "instances", Value: instances,
-		Message: fmt.Sprintf("this scheduler allows 0 to %d (limits.instances in its configuration)", s.cfg.MaxInstances)}}}
 }
 
 func (s *state) setInstances(j *job, instances uint32, actor string) {

@@ -17,10 +17,13 @@ func (s *state) newClass(j *job, d *deploy) (*class, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the spec of %s, deploy %d: %w", j.rec.Key, d.rec.Number, err)
 	}
+	return s.classOf(j, d, spec)
+}
+
+// classOf returns the class of a deploy with a parsed spec, which it does not modify.
+func (s *state) classOf(j *job, d *deploy, spec *api.Spec) (_ *class, err error) {
 	full := spec.WithDefaults()
-	if full.User == "" && full.Image == "" {
-		full.User = s.cfg.DefaultUser
-	}
+	full.User = s.cfg.UserOf(spec, j.rec.Workflow)
 	cl := &class{job: j, deploy: d, gen: d.rec.TasksOf(), spec: &full, sized: full.AutoMemory != nil, replaceAfter: s.cfg.ReplaceAfter,
 		restart: api.Restart{Min: api.DefaultRestartMin, Max: api.DefaultRestartMax, Reset: api.DefaultRestartReset}}
 	for _, one := range full.Secrets {

@@ -237,7 +237,7 @@ func (c *cluster) ask(op Op) {
 
 func (c *cluster) deploy(spec string) {
 	op := PutJob{Supersede: true}
-	op.Spec, op.Canonical = c.spec([]byte(spec))
+	op.Job = c.job([]byte(spec))
 	c.ask(op)
 }
 

@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
@@ -12,10 +13,8 @@ var DefaultProduction = []string{"prod", "production"}
 type Config struct {
 	// Overhead is what an executor needs in addition to its task.
 	Overhead placement.Amounts
-	// DefaultUser runs the tasks of specs without a user.
-	DefaultUser string
-	// ExecutorUser runs the executors; "" means root.
-	ExecutorUser string
+	// Policy restricts what jobs may have.
+	admit.Policy
 	// ReplaceAfter is how long a task may be unreachable, in ms, unless its job says
 	// otherwise; 5 minutes if 0.
 	ReplaceAfter int64
@@ -26,25 +25,18 @@ type Config struct {
 	// then deleted FinishedFor ms after their end, or only when there are too many if that is 0.
 	History     bool
 	FinishedFor int64
-	// MaxInstances limits the instances of a service. MaxPending limits the pending
-	// tasks, beyond which new runs are refused. 10,000 and 100,000 if 0.
-	MaxInstances, MaxPending int
+	// MaxPending limits the pending tasks, beyond which new runs are rejected; 100,000 if 0.
+	MaxPending int
 	// Production lists the stages whose jobs are production; DefaultProduction if nil.
 	Production []string
 	// Priorities are added to those of jobs, by stage.
 	Priorities map[string]int32
 	// PreemptAfter is how long a production task waits, in ms, until it preempts others; never if 0.
 	PreemptAfter int64
-	// Balancer means that a load balancer API is configured.
-	Balancer bool
-	// Vault means that jobs can have secrets in Vault.
-	Vault bool
 	// CA has the CA certificates that executors trust when they ask schedulers, as PEM; "" means those of their machines.
 	CA string
 	// Upload is what executors are told about uploading, without its key; nil if there is nowhere to upload to.
 	Upload *api.Upload
-	// Volumes are the directories of agents that jobs may have.
-	Volumes VolumeRules
 	// WebhooksPerTeam and MaxWebhooks limit the webhooks of a team, and of all; 100 and
 	// 1,000 if 0.
 	WebhooksPerTeam, MaxWebhooks int

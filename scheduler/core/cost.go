@@ -19,12 +19,6 @@ func (r *Request) Cost() int {
 				bytes += len(s.Task) + len(s.Values) + len(s.Reason)
 			}
 		}
-	case PutJob:
-		bytes = len(op.Canonical)
-	case PutGroup:
-		for _, canonical := range op.Canonical {
-			bytes += len(canonical)
-		}
 	case ScaleJob:
 		units = op.Instances
 	case SettleTask:
@@ -32,7 +26,9 @@ func (r *Request) Cost() int {
 	case Backfill, CancelRuns, Rebalance, ResealSecrets:
 		units = unknown
 	}
-	for _, spec := range specsOf(r.Op) {
+	for _, job := range admittedBy(r.Op) {
+		spec := job.Spec()
+		bytes += job.Size()
 		units += 4 * (1 + len(spec.Tasks)) // a job and a deploy for each, and parsing their specs
 		if spec.Instances != nil {
 			units += *spec.Instances

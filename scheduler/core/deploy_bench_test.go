@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
@@ -114,9 +115,9 @@ func (s *stage) put(version string) {
 		spec := &api.Spec{Job: fmt.Sprintf("team%d/prod/service-%d", i%20, i), Kind: api.KindService, Instances: &n,
 			Command: "./server", Env: map[string]string{"VERSION": version}, Ports: []string{"http"},
 			Resources: api.Resources{CPUs: 1, Memory: 64 * api.MiB}, Ready: &api.Ready{After: &after}}
-		canonical, err := spec.Canonical()
+		job, err := admit.Expand(spec, nil)
 		require.NoError(s, err)
-		s.after(int64(i)*1000/int64(s.deploys), Request{ID: uint64(i), Actor: "bench", Op: PutJob{Spec: spec, Canonical: canonical}})
+		s.after(int64(i)*1000/int64(s.deploys), Request{ID: uint64(i), Actor: "bench", Op: PutJob{Job: job}})
 	}
 }
 

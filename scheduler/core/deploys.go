@@ -11,128 +11,130 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // putJob creates a job, or deploys a new spec of it.
-func (ds *deploys) putJob(op PutJob, actor string) (Result, *Error) {
-	if err := ds.checkPut(op); err != nil {
+func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result, *Error) {
+	j := ds.jobByKey[op.Job.Key()]
+	if err := checkPreconditions(j, op); err != nil {
 		return Result{}, err
 	}
-	j := ds.jobByKey[op.Spec.Job]
-	if j == nil {
-		return ds.createJob(op, actor)
+	if err := ds.admission.check(admit.Request{Action: action, Job: op.Job, Supersede: op.Supersede}); err != nil {
+		return Result{}, err
 	}
-	if same, err := ds.putUnchanged(j, op, actor); same != nil || err != nil {
-		if err != nil {
-			return Result{}, err
-		}
-		return *same, nil
-	}
-	ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
-	ds.runs.decideCron(j) // by the old schedule
-	d, err := ds.addDeploy(j, op.Canonical, op.Checked, op.Notes, actor)
+	units, err := ds.prepare(op.Job)
 	if err != nil {
 		return Result{}, err
 	}
-	ds.deployParts(j, d, op, actor)
-	if inPlace(j.target(), op) && maps.Equal(d.rec.Secrets, j.target().rec.Secrets) {
-		d.rec.Kind, d.rec.Generation = record.DeployKind_DEPLOY_KIND_IN_PLACE, j.target().rec.TasksOf()
-		d.class.gen = d.rec.Generation
+	result := ds.putUnit(units[0], units[1:], op, actor)
+	if result.Began {
+		j = ds.jobByKey[op.Job.Key()]
+		cl := j.target().class
+		result.Warnings = slices.Concat(op.Job.Spec().Warnings(), ds.placer.Warnings(cl.placing), ds.breaks(j, cl.spec))
 	}
-	before := j.rec.Instances
-	if n := op.Spec.Instances; n != nil {
-		ds.setInstances(j, uint32(*n), actor)
-		ds.dropTimed(j, timedScale)
-	}
-	ds.startDeploy(j, d, &record.Rollout{InstancesBefore: before, InstancesChanged: before != j.rec.Instances, Resumed: op.Resume && j.rec.Paused})
-	result := ds.changed(j)
-	result.Began = true
-	result.Warnings = ds.warnings(j, op)
 	return result, nil
 }
 
-func (ds *deploys) warnings(j *job, op PutJob) []string {
-	return slices.Concat(op.Spec.Warnings(), ds.placer.Warnings(j.target().class.placing), ds.breaks(j, j.target().class.spec))
-}
-
-// begins reports whether a spec needs a deploy.
-func (ds *deploys) begins(op PutJob) bool {
-	j := ds.jobByKey[op.Spec.Job]
-	return j == nil || !sameButInstances(j.target().rec.Spec, op) || j.isMixed()
-}
-
-// checkPut returns why a spec cannot be deployed, before anything is changed.
-func (ds *deploys) checkPut(op PutJob) *Error {
-	if n := op.Spec.Instances; n != nil {
-		if err := ds.tooMany(op.Spec.Job, *n); err != nil {
-			return err
-		}
-	}
-	j := ds.jobByKey[op.Spec.Job]
-	if err := ds.quotas.refuse(ds.wishOf(op.Spec)); err != nil {
-		return err
-	}
-	if err := cmp.Or(ds.refuseNewFields(op.Spec), ds.refuseVolumes(op.Spec), ds.refuseGuests(op.Spec), ds.refuseOutputs(op.Spec), ds.secrets.refuse(op.Spec), ds.refuseBalancer(op.Spec, ds.wishOf(op.Spec).instances), ds.refuseWorkflow(op)); err != nil {
-		return err
-	}
-	if j == nil {
-		if op.IfMatch != nil {
-			return &Error{Kind: Stale, Detail: fmt.Sprintf("there is no job %s, so its revision cannot match", op.Spec.Job)}
-		}
+// checkPreconditions checks If-Match and If-None-Match. j is nil if the job does not exist.
+func checkPreconditions(j *job, op PutJob) *Error {
+	switch {
+	case j == nil && op.IfMatch != nil:
+		return &Error{Kind: Stale, Detail: fmt.Sprintf("there is no job %s, so its revision cannot match", op.Job.Key())}
+	case j == nil:
 		return nil
-	}
-	if err := refuseOwner(j, op.workflow); err != nil {
-		return err
-	}
-	switch err := stale(j, op.IfMatch); {
 	case op.Create:
 		return &Error{Kind: Stale, Detail: fmt.Sprintf("%s already exists", j.rec.Key)}
-	case err != nil:
-		return err
-	case j.rec.Removing:
-		return conflict("%s is being removed: wait until it is gone", j.rec.Key)
-	case j.kind() != op.Spec.Kind:
-		return conflict("%s is a %s job and cannot become a %s job: remove it first", j.rec.Key, j.kind(), op.Spec.Kind)
-	case j.underWay() != nil && !op.Supersede && !sameButInstances(j.target().rec.Spec, op):
-		return ds.busy(j)
 	}
-	return nil
+	return stale(j, op.IfMatch)
 }
 
-// wishOf returns what a spec wants to run.
-func (ds *deploys) wishOf(spec *api.Spec) wish {
-	w := wish{spec: spec, instances: 1}
-	switch j := ds.jobByKey[spec.Job]; {
-	case spec.Instances != nil:
-		w.instances = *spec.Instances
-	case j != nil:
-		w.instances = int(j.rec.Instances)
+// prepared is an admitted unit with its job, which may be new, and the class of its deploy. The class is nil if the job
+// needs no deploy.
+type prepared struct {
+	*admit.Unit
+	job   *job
+	class *class
+}
+
+// prepare does everything about a deploy that can fail, for the job and then its tasks, and changes nothing.
+func (ds *deploys) prepare(admitted *admit.Job) ([]prepared, *Error) {
+	var all []prepared
+	for _, u := range slices.Concat([]*admit.Unit{admitted.Root()}, admitted.Tasks()) {
+		p := prepared{Unit: u, job: ds.jobByKey[u.Spec.Job]}
+		if p.job == nil {
+			p.job = newJob(&record.Job{Key: u.Spec.Job, CreatedAt: ds.now, Instances: 1, Workflow: u.Workflow})
+		} else if sameButInstances(p.job.target().rec.Spec, u) && !p.job.isMixed() {
+			if all = append(all, p); u == admitted.Root() {
+				break
+			}
+			continue
+		}
+		d := &deploy{entry: entryOf(&record.Deploy{Job: u.Spec.Job, Number: p.job.nextDeploy(), Spec: u.Canonical,
+			Image: u.Image, Signatures: u.Signatures, Digest: api.Digest(u.Canonical)})}
+		var err error
+		if p.class, err = ds.classOf(p.job, d, u.Spec); err == nil && u.Spec.Schedule != nil {
+			_, err = cron.Parse(p.class.spec.Schedule.Cron, p.class.spec.Schedule.Zone)
+		}
+		if err != nil {
+			return nil, &Error{Kind: Invalid, Detail: err.Error()}
+		}
+		all = append(all, p)
 	}
-	return w
+	return all, nil
+}
+
+// putUnit deploys a prepared job, and the jobs of its tasks.
+func (ds *deploys) putUnit(p prepared, tasks []prepared, op PutJob, actor string) Result {
+	j, instances := p.job, p.Spec.Instances
+	if p.class == nil {
+		return ds.putUnchanged(j, instances, op.Resume, actor)
+	}
+	created, rollout := ds.jobByKey[j.rec.Key] == nil, &record.Rollout{}
+	if !created {
+		ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
+		ds.runs.decideCron(j) // by the old schedule
+	}
+	d := ds.addDeploy(p.class, op.Notes, actor)
+	ds.deployParts(j, d, tasks, op, actor)
+	if created {
+		if instances != nil {
+			ds.editJob(j).Instances = uint32(*instances)
+		}
+		ds.jobByKey[j.rec.Key] = j
+		ds.emit(&record.Event{Type: "job.created", Job: j.rec.Key, Actor: actor})
+	} else {
+		if inPlace(j.target(), p.Spec) && maps.Equal(d.rec.Secrets, j.target().rec.Secrets) {
+			d.rec.Kind, d.rec.Generation = record.DeployKind_DEPLOY_KIND_IN_PLACE, j.target().rec.TasksOf()
+			d.class.gen = d.rec.Generation
+		}
+		rollout.InstancesBefore = j.rec.Instances
+		if instances != nil {
+			ds.setInstances(j, uint32(*instances), actor)
+			ds.dropTimed(j, timedScale)
+		}
+		rollout.InstancesChanged, rollout.Resumed = rollout.InstancesBefore != j.rec.Instances, op.Resume && j.rec.Paused
+	}
+	ds.startDeploy(j, d, rollout)
+	result := ds.changed(j)
+	result.Created, result.Began = created, true
+	return result
 }
 
 // busy returns the error for a second deploy while one is in progress.
 func (ds *deploys) busy(j *job) *Error {
 	r := j.inProgress()
-	return &Error{Kind: Conflict, Deploy: r.deploy.rec.Number,
-		Detail: fmt.Sprintf("deploy %d of %s is in progress (%s): wait for it, or supersede it", r.deploy.rec.Number, j.rec.Key, ds.rollouts.progress(r))}
+	return ErrorOf(admit.Busy(j.rec.Key, r.deploy.rec.Number, ds.rollouts.progress(r)))
 }
 
-// putUnchanged handles a spec that needs no deploy. It returns nil if the spec needs one.
-func (ds *deploys) putUnchanged(j *job, op PutJob, actor string) (*Result, *Error) {
-	if !sameButInstances(j.target().rec.Spec, op) || j.isMixed() {
-		return nil, nil
-	}
+// putUnchanged handles a spec that needs no deploy. It may still scale or resume the job.
+func (ds *deploys) putUnchanged(j *job, instances *int, resume bool, actor string) Result {
 	result := unchanged(j)
-	if n := op.Spec.Instances; n != nil && uint32(*n) != j.rec.Instances {
-		scaled, err := ds.jobs.scaleJob(j, ScaleJob{Instances: *n}, actor)
-		if err != nil {
-			return nil, err
-		}
-		result = scaled
+	if instances != nil && uint32(*instances) != j.rec.Instances {
+		result = ds.jobs.setScale(j, ScaleJob{Instances: *instances}, actor)
 	}
-	if op.Resume && j.rec.Paused {
+	if resume && j.rec.Paused {
 		if !result.Changed {
 			result = ds.changed(j)
 		}
@@ -141,38 +143,19 @@ func (ds *deploys) putUnchanged(j *job, op PutJob, actor string) (*Result, *Erro
 		}
 		ds.jobs.setResumed(j, actor)
 	}
-	return &result, nil
-}
-
-func (ds *deploys) createJob(op PutJob, actor string) (Result, *Error) {
-	j := newJob(&record.Job{Key: op.Spec.Job, CreatedAt: ds.now, Instances: 1, Workflow: op.workflow})
-	d, err := ds.addDeploy(j, op.Canonical, op.Checked, op.Notes, actor)
-	if err != nil {
-		return Result{}, err
-	}
-	if n := op.Spec.Instances; n != nil {
-		ds.editJob(j).Instances = uint32(*n)
-	}
-	ds.deployParts(j, d, op, actor)
-	ds.jobByKey[j.rec.Key] = j
-	ds.emit(&record.Event{Type: "job.created", Job: j.rec.Key, Actor: actor})
-	ds.startDeploy(j, d, &record.Rollout{})
-	result := ds.changed(j)
-	result.Created, result.Began = true, true
-	result.Warnings = ds.warnings(j, op)
-	return result, nil
+	return result
 }
 
 // sameButInstances reports whether a new spec equals a stored one, apart from the number
 // of instances.
-func sameButInstances(stored []byte, op PutJob) bool {
-	return bytes.Equal(stored, op.Canonical) || sameBut(stored, op.Spec, func(s *api.Spec) { s.Instances = nil })
+func sameButInstances(stored []byte, u *admit.Unit) bool {
+	return bytes.Equal(stored, u.Canonical) || sameBut(stored, u.Spec, func(s *api.Spec) { s.Instances = nil })
 }
 
 // inPlace reports whether a spec differs from that of a deploy only in fields that do not
 // affect its tasks.
-func inPlace(d *deploy, op PutJob) bool {
-	return op.Spec.Kind == api.KindService && d.rec.State == deploySucceeded && sameBut(d.rec.Spec, op.Spec, (*api.Spec).ClearInPlace)
+func inPlace(d *deploy, spec *api.Spec) bool {
+	return spec.Kind == api.KindService && d.rec.State == deploySucceeded && sameBut(d.rec.Spec, spec, (*api.Spec).ClearInPlace)
 }
 
 // sameBut compares specs, including their defaults, after blank has cleared some fields.
@@ -214,30 +197,16 @@ func (ds *deploys) stopOldSet(r *rollout, reason string) {
 	ds.rollouts.endRollout(r)
 }
 
-// addDeploy adds a deploy, without making it the job's current one.
-func (ds *deploys) addDeploy(j *job, canonical []byte, checked Checked, notes Notes, actor string) (*deploy, *Error) {
-	if notes.Author == "" {
-		notes.Author = actor
-	}
-	d := &deploy{entry: entryOf(&record.Deploy{
-		Job: j.rec.Key, Number: j.nextDeploy(), Spec: canonical, Image: checked.Image, Signatures: checked.Signatures, Digest: api.Digest(canonical),
-		Author: notes.Author, Message: notes.Message, Links: notes.Links, From: j.rec.Deploy,
-		CreatedAt: ds.now, State: deployInProgress,
-	})}
-	cl, err := ds.newClass(j, d)
-	if err != nil {
-		return nil, &Error{Kind: Invalid, Detail: err.Error()}
-	}
-	d.class, d.rec.Secrets = cl, ds.secrets.pin(cl.spec)
-	if s := cl.spec.Schedule; s != nil {
-		if _, err := cron.Parse(s.Cron, s.Zone); err != nil {
-			return nil, &Error{Kind: Invalid, Detail: err.Error()}
-		}
-	}
+// addDeploy adds the deploy of a new class, without making it the job's current one.
+func (ds *deploys) addDeploy(cl *class, notes Notes, actor string) *deploy {
+	j, d := cl.job, cl.deploy
+	d.class = cl
+	d.rec.Author, d.rec.Message, d.rec.Links = cmp.Or(notes.Author, actor), notes.Message, notes.Links
+	d.rec.From, d.rec.CreatedAt, d.rec.State, d.rec.Secrets = j.rec.Deploy, ds.now, deployInProgress, ds.secrets.pin(cl.spec)
 	ds.editJob(j).LastDeploy = d.rec.Number
 	j.deploys = append(j.deploys, d)
 	ds.editDeploy(d)
-	return d, nil
+	return d
 }
 
 // startDeploy makes a deploy the job's current one, and starts its rollout with rec.
@@ -262,7 +231,7 @@ func (ds *deploys) startDeploy(j *job, d *deploy, rec *record.Rollout) {
 	if spec.Schedule != nil {
 		j.rec.DecidedThrough = max(j.rec.DecidedThrough, ds.wall()/1000) // another leader's clock may have been ahead
 		if err := ds.runs.setSchedule(j); err != nil {
-			panic(err) // addDeploy has parsed it
+			panic(err) // prepare has parsed it
 		}
 		ds.runs.awaitInstant(j)
 	} else {
@@ -298,30 +267,33 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 	if to.rec.Digest == j.target().rec.Digest && j.rollout == nil {
 		return unchanged(j), nil
 	}
-	if err := ds.refuseAgain(j, to); err != nil {
+	if err := ds.admission.checkStored(admit.Request{Action: admit.Rollback}, j, to, op.Resolved); err != nil {
 		return Result{}, err
 	}
 	if op.Message == "" {
 		op.Message = fmt.Sprintf("rollback to deploy %d", to.rec.Number)
 	}
-	return ds.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK, op.Notes, actor, &record.Rollout{})
+	return ds.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK, op.Notes, actor, &record.Rollout{}), nil
 }
 
 // redeploy deploys the spec of an earlier deploy.
-func (ds *deploys) redeploy(j *job, of *deploy, kind record.DeployKind, notes Notes, actor string, rec *record.Rollout) (Result, *Error) {
+func (ds *deploys) redeploy(j *job, of *deploy, kind record.DeployKind, notes Notes, actor string, rec *record.Rollout) Result {
 	ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
 	ds.runs.decideCron(j)
-	d, err := ds.addDeploy(j, of.rec.Spec, Checked{Image: of.rec.Image, Signatures: of.rec.Signatures}, notes, actor)
+	d := &deploy{entry: entryOf(&record.Deploy{Job: j.rec.Key, Number: j.nextDeploy(), Spec: of.rec.Spec,
+		Image: of.rec.Image, Signatures: of.rec.Signatures, Digest: of.rec.Digest})}
+	cl, err := ds.newClass(j, d)
 	if err != nil {
-		return Result{}, err
+		panic(err) // of.class has the same spec
 	}
+	ds.addDeploy(cl, notes, actor)
 	d.rec.Kind, d.rec.Of = kind, of.rec.Number
 	ds.returnParts(j, d, of, notes, actor)
 	rec.InstancesBefore = j.rec.Instances
 	ds.startDeploy(j, d, rec)
 	result := ds.changed(j)
 	result.Began = true
-	return result, nil
+	return result
 }
 
 // undo returns the instances of a deploy that is in progress or keeps its old set.
@@ -377,7 +349,7 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 		op.Message = "bounce"
 	}
 	return ds.redeploy(j, j.target(), record.DeployKind_DEPLOY_KIND_BOUNCE, op.Notes, actor,
-		&record.Rollout{AllAtOnce: !op.Incremental, OneByOne: op.Incremental})
+		&record.Rollout{AllAtOnce: !op.Incremental, OneByOne: op.Incremental}), nil
 }
 
 // restartInstance replaces the task of one instance. If the task waits for its backoff,

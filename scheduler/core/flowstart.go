@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -194,7 +195,7 @@ func (s *state) noteOutcome(r *run) {
 	if r.rec.State == runSkipped || r.rec.State == runMissed {
 		return
 	}
-	if j.coverage == nil && len(s.dependents[j.rec.Key]) == 0 && !s.hasFeature(featureWorkflows) {
+	if j.coverage == nil && len(s.dependents[j.rec.Key]) == 0 && !s.hasFeature(admit.FeatureWorkflows) {
 		return // a scheduler that notes nothing may lead next, which would leave a gap
 	}
 	if old := j.coverage; old != nil {

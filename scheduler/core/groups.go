@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -33,54 +33,14 @@ func (g *deployGroups) load(rec *record.Group) {
 
 // putGroup starts a group, unless one of its specs cannot be deployed.
 func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
-	seen := map[string]bool{}
-	var fields []api.ProblemField
-	size := 0
-	for _, canonical := range op.Canonical {
-		size += len(canonical)
-	}
-	if size > maxGroup {
-		fields = append(fields, api.ProblemField{Location: "specs", Message: fmt.Sprintf(
-			"have %d bytes as canonical JSON, and a group may have %d: split it, or deploy its largest specs separately", size, maxGroup)})
-	}
-	for i, spec := range op.Specs {
-		at := fmt.Sprintf("specs[%d]", i)
-		if seen[spec.Job] {
-			fields = append(fields, api.ProblemField{Location: at + ".job", Message: spec.Job + " is in the group twice"})
-		}
-		seen[spec.Job] = true
-		if err := gs.deploys.checkPut(PutJob{Spec: spec, Canonical: op.Canonical[i], Supersede: op.Supersede, Beside: op.Specs}); err != nil {
-			if err.Kind != Invalid {
-				return Result{}, err
-			}
-			fields = append(fields, inGroup(at, err)...)
-		}
-	}
-	var wishes []wish
-	for _, spec := range op.Specs {
-		wishes = append(wishes, gs.deploys.wishOf(spec))
-	}
-	if err := gs.quotas.refuse(wishes...); err != nil && len(fields) == 0 {
-		return Result{}, err
-	}
-	if len(fields) > 0 {
-		return Result{}, &Error{Kind: Invalid, Detail: "the group cannot be deployed", Fields: fields}
+	if _, rejection := admit.CheckGroup(gs.deploys.admission, op.Jobs, admit.Request{Caller: gs.caller, Supersede: op.Supersede}); rejection != nil {
+		return Result{}, ErrorOf(rejection)
 	}
 	author := cmp.Or(op.Author, actor)
 	rec := &record.Group{Id: gs.newID(), State: deployInProgress, Author: author, Message: op.Message,
 		Links: op.Links, CreatedAt: gs.now, Replace: op.Supersede, Actor: actor}
-	for i, spec := range op.Specs {
-		member := &record.GroupMember{Job: spec.Job, Spec: op.Canonical[i]}
-		if op.Checked != nil {
-			member.Image, member.Signatures = op.Checked[i].Image, op.Checked[i].Signatures
-			for task, checked := range op.Checked[i].Parts {
-				if member.Parts == nil {
-					member.Parts = map[string]*record.CheckedPart{}
-				}
-				member.Parts[task] = &record.CheckedPart{Image: checked.Image, Signatures: checked.Signatures}
-			}
-		}
-		rec.Members = append(rec.Members, member)
+	for _, job := range op.Jobs {
+		rec.Members = append(rec.Members, memberOf(job))
 	}
 	g := &deployGroup{entryOf(rec)}
 	if gs.deployGroups.byID == nil {
@@ -93,28 +53,29 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	return Result{Group: rec.Id, Changed: true, Created: true}, nil
 }
 
-// inGroup returns the problems with one spec of a group.
-func inGroup(at string, err *Error) (all []api.ProblemField) {
-	if len(err.Fields) == 0 {
-		return []api.ProblemField{{Location: at, Message: err.Detail}}
+// memberOf returns the record that holds a job until the group reaches it.
+func memberOf(job *admit.Job) *record.GroupMember {
+	root := job.Root()
+	m := &record.GroupMember{Job: job.Key(), Spec: root.Canonical, Image: root.Image, Signatures: root.Signatures}
+	for _, u := range job.Tasks() {
+		if u.Size() == 0 {
+			continue
+		}
+		if m.Parts == nil {
+			m.Parts = map[string]*record.CheckedPart{}
+		}
+		m.Parts[u.Task] = &record.CheckedPart{Image: u.Image, Signatures: u.Signatures}
 	}
-	for _, f := range err.Fields {
-		f.Location = at + "." + f.Location
-		all = append(all, f)
-	}
-	return all
+	return m
 }
 
-// checkedOf returns what was found out about a member before the group began.
-func checkedOf(m *record.GroupMember) Checked {
-	c := Checked{Image: m.Image, Signatures: m.Signatures}
+// jobOf is the inverse of memberOf.
+func jobOf(m *record.GroupMember) (*admit.Job, error) {
+	lookups := admit.Lookups{"": {Image: m.Image, Signatures: m.Signatures}}
 	for task, part := range m.Parts {
-		if c.Parts == nil {
-			c.Parts = map[string]Checked{}
-		}
-		c.Parts[task] = Checked{Image: part.Image, Signatures: part.Signatures}
+		lookups[task] = admit.Lookup{Image: part.Image, Signatures: part.Signatures}
 	}
-	return c
+	return admit.Restore(m.Spec, "", lookups)
 }
 
 // cancelGroup rolls back a group in progress.
@@ -228,7 +189,7 @@ const anotherJob = "the job was removed, and a new one has its name"
 // beginMember deploys one job of a group.
 func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 	m := g.rec.Members[i]
-	spec, err := api.ParseSpec(m.Spec)
+	job, err := jobOf(m)
 	if err != nil {
 		return &Error{Kind: Invalid, Detail: err.Error()}
 	}
@@ -237,8 +198,8 @@ func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 	if before != nil {
 		back, instances, running = before.rec.Stable, before.rec.Instances, before.rec.Deploy
 	}
-	result, failed := gs.deploys.putJob(PutJob{Spec: spec, Canonical: m.Spec, Checked: checkedOf(m), Supersede: g.rec.Replace,
-		Notes: Notes{Author: g.rec.Author, Message: g.rec.Message, Links: g.rec.Links}}, g.rec.Actor)
+	result, failed := gs.deploys.putJob(PutJob{Job: job, Supersede: g.rec.Replace,
+		Notes: Notes{Author: g.rec.Author, Message: g.rec.Message, Links: g.rec.Links}}, admit.BeginMember, g.rec.Actor)
 	if failed != nil {
 		return failed
 	}
@@ -343,11 +304,8 @@ func (gs *groups) returnMember(g *deployGroup, rec *record.GroupMember, j *job) 
 		rec.Reason = fmt.Sprintf("is left unchanged: deploy %d is no longer kept", rec.Back)
 		return false
 	}
-	if _, err := gs.deploys.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK,
-		Notes{Author: g.rec.Author, Message: "deploy group " + g.rec.Id + " is rolled back"}, g.rec.Actor, &record.Rollout{}); err != nil {
-		rec.Reason = "its rollback failed: " + err.Detail
-		return false
-	}
+	gs.deploys.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK,
+		Notes{Author: g.rec.Author, Message: "deploy group " + g.rec.Id + " is rolled back"}, g.rec.Actor, &record.Rollout{})
 	if gs.setInstances(j, rec.InstancesBefore, g.rec.Actor); j.rollout != nil {
 		gs.editRollout(j.rollout).InstancesChanged = false
 	}

@@ -121,9 +121,9 @@ func (rq *requests) request(r *Request) {
 		reply.Result.Repeated = true
 		return
 	}
-	rq.actor = r.Actor
+	rq.actor, rq.caller = r.Actor, r.Caller
 	reply.Result, reply.Err = rq.executeAudited(r)
-	rq.actor = ""
+	rq.actor, rq.caller = "", nil
 	reply.Result.Warnings = boundWarnings(reply.Result.Warnings)
 	if reply.Err == nil && r.IdempotencyKey != "" && !isPreview(r.Op) {
 		rq.keepReply(r, reply.Result)

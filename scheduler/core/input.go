@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -137,7 +138,9 @@ type Request struct {
 	// By goes into the audit log. Requests without an operation come from the scheduler
 	// itself, and are not logged.
 	By By
-	Op Op
+	// Caller limits which jobs the request may name, and which ones its result names; nil limits nothing.
+	Caller *admit.Caller
+	Op     Op
 }
 
 // By is the origin of a write.
@@ -150,11 +153,9 @@ type By struct {
 // Op is the operation of a Request.
 type Op interface{ isOp() }
 
-// PutJob creates a job or deploys a new spec of it. The spec is valid.
+// PutJob creates a job or deploys a new spec of it.
 type PutJob struct {
-	Spec      *api.Spec
-	Canonical []byte // canonical JSON of Spec
-	Checked
+	Job     *admit.Job
 	IfMatch *uint64
 	// Create refuses the request if the job exists (If-None-Match: *).
 	Create bool
@@ -163,18 +164,6 @@ type PutJob struct {
 	Supersede bool
 	// Resume resumes a paused job. It is paused again if the deploy fails.
 	Resume bool
-	// Beside has the specs that are deployed together with this one.
-	Beside []*api.Spec
-
-	workflow string // that the job belongs to
-}
-
-// Checked is what was found out about a spec before its deploy, by asking registries and the like.
-type Checked struct {
-	Image      []byte // JSON of api.ImageConfig: the settings of the spec's images, nil without one
-	Signatures []byte // JSON of a list of api.Signature, nil without one
-	// Parts has the same for the tasks of a workflow, by name.
-	Parts map[string]Checked
 }
 
 // Notes describe a deploy for people.
@@ -192,6 +181,8 @@ type RollBack struct {
 	IfMatch *uint64
 	Notes
 	Supersede bool
+	// Resolved has the spec of deploy To with fresh lookups. If it is nil, the stored ones count.
+	Resolved *admit.Job
 }
 
 // Bounce replaces every task of a service, all at once or one instance at a time. New
@@ -235,9 +226,7 @@ const (
 // PutGroup deploys several jobs one after the other, and rolls all of them back if one
 // fails.
 type PutGroup struct {
-	Specs     []*api.Spec
-	Canonical [][]byte
-	Checked   []Checked // of each spec; nil if there is nothing
+	Jobs []*admit.Job
 	Notes
 	Supersede bool
 }
@@ -330,6 +319,8 @@ type ScaleJob struct {
 type StartRuns struct {
 	Job  string
 	Runs []NewRun
+	// Older has the specs of deploys that runs are pinned to, with fresh lookups. For others, the stored ones count.
+	Older map[uint32]*admit.Job
 }
 
 // NewRun is a run to start.

@@ -1,10 +1,10 @@
 package core
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -118,14 +118,16 @@ func (js *jobs) scaleJob(j *job, op ScaleJob, actor string) (Result, *Error) {
 	if j.kind() != api.KindService {
 		return Result{}, conflict("%s is a %s job: only services have instances", j.rec.Key, j.kind())
 	}
-	if err := cmp.Or(js.tooMany(j.rec.Key, op.Instances), js.refuseBalancer(j.target().class.spec, op.Instances)); err != nil {
+	if err := js.admission.checkStored(admit.Request{Action: admit.Scale, Instances: &op.Instances}, j, j.target(), nil); err != nil {
 		return Result{}, err
 	}
-	if err := js.quotas.refuse(wish{j.target().class.spec, op.Instances}); err != nil {
-		return Result{}, err
-	}
+	return js.setScale(j, op, actor), nil
+}
+
+// setScale scales a service to an admitted number of instances.
+func (js *jobs) setScale(j *job, op ScaleJob, actor string) Result {
 	if uint32(op.Instances) == j.rec.Instances && op.Until == 0 && !j.isTimed(timedScale) {
-		return unchanged(j), nil
+		return unchanged(j)
 	}
 	result, before := js.changed(j), j.rec.Instances
 	if op.Until != 0 {
@@ -138,7 +140,7 @@ func (js *jobs) scaleJob(j *job, op ScaleJob, actor string) (Result, *Error) {
 		js.emit(&record.Event{Type: "job.scaled", Job: j.rec.Key, Actor: actor, Message: fmt.Sprintf("stays at %d instances", before)})
 	}
 	result.Warnings = js.placer.Warnings(j.target().class.placing)
-	return result, nil
+	return result
 }
 
 // setTimed schedules the reversal of a temporary change. If one of the same kind is in

@@ -327,9 +327,7 @@ func newCore(cfg Config) *Core {
 	if cfg.FinishedKeep == 0 {
 		cfg.FinishedKeep = 50_000
 	}
-	if cfg.MaxInstances == 0 {
-		cfg.MaxInstances = 10_000
-	}
+	cfg.Outputs = cfg.Upload != nil
 	if cfg.MaxPending == 0 {
 		cfg.MaxPending = 100_000
 	}
@@ -370,9 +368,10 @@ func newCore(cfg Config) *Core {
 		byHost: map[string]*held{}, areas: map[string]*areaHold{}}
 	c.quotas = quotas{state: s, records: map[string]*record.Quota{}}
 	c.secrets = secrets{s}
-	c.jobs = jobs{state: s, quotas: &c.quotas, rollouts: &c.rollouts, runs: &c.runs, tasks: &c.tasks, offers: &c.offers, retention: &c.retention}
-	c.deploys = deploys{state: s, quotas: &c.quotas, secrets: &c.secrets, pools: &c.pools, jobs: &c.jobs, rollouts: &c.rollouts, runs: &c.runs, tasks: &c.tasks, offers: &c.offers, retention: &c.retention}
-	c.groups = groups{state: s, quotas: &c.quotas, deploys: &c.deploys, jobs: &c.jobs, rollouts: &c.rollouts}
+	c.admission = admission{state: s, pools: &c.pools, rollouts: &c.rollouts}
+	c.jobs = jobs{state: s, admission: &c.admission, rollouts: &c.rollouts, runs: &c.runs, tasks: &c.tasks, offers: &c.offers, retention: &c.retention}
+	c.deploys = deploys{state: s, admission: &c.admission, secrets: &c.secrets, jobs: &c.jobs, rollouts: &c.rollouts, runs: &c.runs, tasks: &c.tasks, offers: &c.offers, retention: &c.retention}
+	c.groups = groups{state: s, deploys: &c.deploys, jobs: &c.jobs, rollouts: &c.rollouts}
 	c.master = master{state: s, stops: &c.stops, runs: &c.runs, tasks: &c.tasks, offers: &c.offers, census: &c.census, strays: map[string]int64{}}
 	c.quarantines = quarantines{state: s, master: &c.master, retention: &c.retention}
 	c.webhooks = webhooks{state: s, perTeam: cfg.WebhooksPerTeam, most: cfg.MaxWebhooks, byID: map[string]*webhook{}}

@@ -97,8 +97,8 @@ func TestMoveRuns_Many(t *testing.T) {
 func TestMoveRuns_FailoverBefore(t *testing.T) {
 	t.Parallel()
 	w := waitingRuns(t, 20)
-	spec, canonical := w.spec([]byte(strings.TrimPrefix(mendedBuild, "put ")))
-	w.core.Step(w.now, []Input{Request{ID: 100, Actor: "ann", Op: PutJob{Spec: spec, Canonical: canonical}}}) // never written
+	job := w.job([]byte(strings.TrimPrefix(mendedBuild, "put ")))
+	w.core.Step(w.now, []Input{Request{ID: 100, Actor: "ann", Op: PutJob{Job: job}}}) // never written
 	w.do("fail over")
 	runs, tasks := w.ofDeploy()
 	require.Equal(t, map[uint32]int{1: 20}, runs)

@@ -20,12 +20,6 @@ type Observed struct {
 	Quotas []placement.Quota
 	// Budgets has the budgets of teams with a quota.
 	Budgets map[BudgetKey]placement.Budget
-	// Services has the jobs that use each service of the load balancer.
-	Services map[string][]string
-	// Volumes are the directories of agents that jobs may have.
-	Volumes VolumeRules
-	// ExecutorUser runs the executors; "" means root.
-	ExecutorUser string
 	// Production lists the stages whose jobs are production.
 	Production []string
 	// Overhead is what an executor needs in addition to its task.
@@ -57,12 +51,12 @@ func (c *Core) Observe() *Observed {
 	c.trace.cluster(Explaining)
 	o := &Observed{
 		Subscribed: c.mesos.subscribed, SubscribedAt: c.mesos.since, Master: c.mesos.master,
-		Agents: c.placer.Agents(), Quotas: c.placer.Quotas, Overhead: c.cfg.Overhead, ExecutorUser: c.cfg.ExecutorUser,
+		Agents: c.placer.Agents(), Quotas: c.placer.Quotas, Overhead: c.cfg.Overhead,
 		Pending: map[string][]api.PendingReason{}, PendingTasks: c.placer.Queued(), OffersHeld: c.placer.Offers(), LoopsCut: c.loopsCut,
 		Features: c.features, FinishedTasks: len(c.retention.tasks.all), FinishedRuns: len(c.retention.runs.all), Unrecorded: c.retention.unrecorded,
 	}
-	o.Services, o.Unconfirmed = c.balanced(), c.master.unconfirmedTasks()
-	o.Production, o.Volumes, o.Budgets = c.cfg.Production, c.cfg.Volumes, map[BudgetKey]placement.Budget{}
+	o.Unconfirmed = c.master.unconfirmedTasks()
+	o.Production, o.Budgets = c.cfg.Production, map[BudgetKey]placement.Budget{}
 	for key, b := range c.budgets {
 		if b.Limit != placement.Unlimited {
 			o.Budgets[key] = *b

@@ -9,9 +9,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// featureOutputs means that a scheduler tells executors to upload outputs.
-const featureOutputs = "outputs"
-
 // TaskKey returns the key by which the executor of a task proves to schedulers that it has this task. It is
 // derived from the cluster's secret, so every scheduler can check it, and valid for nothing else. It is "" while
 // the cluster has no secret.
@@ -33,13 +30,4 @@ func (s *state) upload(t *task) *api.Upload {
 	own := *u
 	own.Key = TaskKey(s.cluster, t.rec.Id)
 	return &own
-}
-
-// refuseOutputs returns why a spec cannot have outputs.
-func (s *state) refuseOutputs(spec *api.Spec) *Error {
-	if len(spec.Outputs) == 0 || s.cfg.Upload != nil {
-		return nil
-	}
-	const why = "need a place to upload files to: outputs.url in the configuration of the schedulers"
-	return &Error{Kind: Invalid, Detail: spec.Job + ": outputs " + why, Fields: []api.ProblemField{{Location: "outputs", Message: why}}}
 }

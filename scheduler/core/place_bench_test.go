@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 )
 
 // BenchmarkPlacement places 10,000 tasks of 500 services, a fifth of them with ports, a limit
@@ -84,9 +85,9 @@ func benchmarkJob(b *testing.B, i, instances int) PutJob {
 	if i%10 == 1 {
 		spec.Constraints = []string{"zone in (z0, z1)"}
 	}
-	canonical, err := spec.Canonical()
+	job, err := admit.Expand(spec, nil)
 	if err != nil {
 		b.Fatal(err)
 	}
-	return PutJob{Spec: spec, Canonical: canonical}
+	return PutJob{Job: job}
 }

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/perigee-sched/perigee/scheduler/admit"
 )
 
 // BenchmarkPlacementWishes is BenchmarkPlacement in turn without and with preferences, spreads over two
@@ -40,14 +42,14 @@ func placeAll(b *testing.B, agents int, wishes []string) time.Duration {
 	for i := range placedServices {
 		put := benchmarkJob(b, i, placedInstances)
 		if i%5 == 1 && wishes != nil {
-			if err := json.Unmarshal([]byte(wishes[i/5%len(wishes)]), put.Spec); err != nil {
+			if err := json.Unmarshal([]byte(wishes[i/5%len(wishes)]), put.Job.Spec()); err != nil {
 				b.Fatal(err)
 			}
-			canonical, err := put.Spec.Canonical()
+			job, err := admit.Expand(put.Job.Spec(), nil)
 			if err != nil {
 				b.Fatal(err)
 			}
-			put.Canonical = canonical
+			put.Job = job
 		}
 		jobs = append(jobs, Request{ID: uint64(i), Actor: "bench", Op: put})
 	}

@@ -2,6 +2,8 @@ package core
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -19,6 +21,8 @@ type pool struct {
 type SetPool struct {
 	Name  string // team/name
 	Slots uint32
+	// Stages lists the stages that may use the pool, sorted. nil keeps the current ones, and an empty list allows all.
+	Stages []string
 }
 
 // RemovePool removes a pool that no workflow uses.
@@ -95,11 +99,23 @@ func (ps *pools) pass(w *run, turns []*pool) {
 
 func (ps *pools) set(op SetPool, actor string) (Result, *Error) {
 	p := ps.get(op.Name)
-	if p.rec != nil && p.rec.Slots == op.Slots {
+	if op.Stages == nil {
+		op.Stages = p.rec.GetStages()
+	}
+	sameStages := slices.Equal(op.Stages, p.rec.GetStages())
+	if p.rec != nil && p.rec.Slots == op.Slots && sameStages {
 		return Result{}, nil
 	}
+	if !sameStages && len(op.Stages) > 0 {
+		if !ps.hasFeature(featurePoolStages) {
+			return Result{}, conflict("not all schedulers support the stages of a pool yet: upgrade them first")
+		}
+		if j, task := ps.userOf(op.Name, op.Stages); j != nil {
+			return Result{}, conflict("%s uses the pool %s: add the stage %s, or deploy it without the pool in its task %s", j.rec.Key, op.Name, j.stage, task)
+		}
+	}
 	created := p.rec == nil
-	p.rec = &record.Pool{Name: op.Name, Slots: op.Slots, By: actor, At: ps.now}
+	p.rec = &record.Pool{Name: op.Name, Slots: op.Slots, Stages: op.Stages, By: actor, At: ps.now}
 	ps.put(record.PoolKey(op.Name), p.rec)
 	ps.nextTurn(p)
 	return Result{Changed: true, Created: created}, nil
@@ -110,13 +126,8 @@ func (ps *pools) remove(op RemovePool) (Result, *Error) {
 	if p == nil || p.rec == nil {
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no pool %s", op.Name)}
 	}
-	for _, key := range sortedKeys(ps.jobByKey) {
-		j := ps.jobByKey[key]
-		for name, t := range j.target().class.spec.Tasks {
-			if t.Pool != "" && j.team+"/"+t.Pool == op.Name {
-				return Result{}, &Error{Kind: Conflict, Detail: fmt.Sprintf("pool %s is in use: deploy %s without it in its task ", op.Name, key) + name, Named: []string{key}}
-			}
-		}
+	if j, task := ps.userOf(op.Name, nil); j != nil {
+		return Result{}, conflict("pool %s is in use: deploy %s without it in its task %s", op.Name, j.rec.Key, task)
 	}
 	p.rec = nil
 	ps.delete(record.PoolKey(op.Name))
@@ -124,7 +135,18 @@ func (ps *pools) remove(op RemovePool) (Result, *Error) {
 	return Result{Changed: true}, nil
 }
 
-func (ps *pools) exists(name string) bool {
-	p := ps.byName[name]
-	return p != nil && p.rec != nil
+// userOf returns the first workflow outside the given stages that uses a pool, and its first such task.
+func (ps *pools) userOf(pool string, except []string) (first *job, task string) {
+	team, name, _ := strings.Cut(pool, "/")
+	for _, j := range ps.jobByKey {
+		if j.team != team || slices.Contains(except, j.stage) || first != nil && first.rec.Key < j.rec.Key {
+			continue
+		}
+		for taskName, t := range j.target().class.spec.Tasks {
+			if t.Pool == name && (first != j || taskName < task) {
+				first, task = j, taskName
+			}
+		}
+	}
+	return first, task
 }

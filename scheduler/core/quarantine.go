@@ -119,33 +119,24 @@ func (qs *quarantines) intercept(op Op, job string) (result Result, err *Error, 
 	case ReadSecrets:
 		q = aside.tasks[op.Task].quarantine()
 	}
-	for _, spec := range specsOf(op) {
+	for _, job := range admittedBy(op) {
 		if q == nil {
-			q = aside.overlapping(spec)
+			q = aside.overlapping(job.Spec())
 		}
 	}
 	if q == nil {
 		return Result{}, nil, false
 	}
-	return Result{}, errQuarantined(q), true
+	return Result{}, qs.errQuarantined(q), true
 }
 
-// specsOf returns the specs that an operation deploys.
-func specsOf(op Op) []*api.Spec {
-	switch op := op.(type) {
-	case PutJob:
-		return []*api.Spec{op.Spec}
-	case PutGroup:
-		return op.Specs
-	}
-	return nil
-}
-
-func errQuarantined(q *record.Quarantine) *Error {
+func (s *state) errQuarantined(q *record.Quarantine) *Error {
 	o := OwnerOf(q)
-	return &Error{Kind: Quarantined, Named: []string{o.Name},
-		Detail: fmt.Sprintf("%s is quarantined, so nothing was changed", o.Name),
-		Aside:  fmt.Sprintf(": %s. An operator releases it with `%s`", q.Reason, o.Kind.ReleaseCommand(o.Name))}
+	if o.Kind == api.QuarantineJob && !s.caller.Sees(o.Name) {
+		return &Error{Kind: Quarantined, Detail: "another job that this request involves is quarantined, so nothing was changed"}
+	}
+	return &Error{Kind: Quarantined, Detail: fmt.Sprintf("%s is quarantined, so nothing was changed: %s. An operator releases it with `%s`",
+		o.Name, q.Reason, o.Kind.ReleaseCommand(o.Name))}
 }
 
 // removeJob deletes the records of a quarantined job without interpreting them, since that may fail again. Its

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -25,7 +24,9 @@ func (s *state) budgetOf(j *job) *placement.Budget {
 	return s.budget(BudgetKey{j.team, s.isProduction(j)})
 }
 
-func (s *state) isProduction(j *job) bool { return slices.Contains(s.cfg.Production, j.stage) }
+func (s *state) isProduction(j *job) bool { return s.isProductionStage(j.stage) }
+
+func (s *state) isProductionStage(stage string) bool { return slices.Contains(s.cfg.Production, stage) }
 
 // priority returns the priority of a job's tasks: their own plus that of the job's stage.
 func (s *state) priority(j *job, own int32) int32 { return own + s.cfg.Priorities[j.stage] }
@@ -80,81 +81,6 @@ func (q *quotas) account(j *job) {
 		b.Reserved = b.Reserved.Plus(asks).Minus(j.reserved)
 		j.reserved = asks
 	}
-}
-
-// wish is a spec that a user wants to run, with its number of instances.
-type wish struct {
-	spec      *api.Spec
-	instances int
-}
-
-// refuse returns an error if a request would exceed the quota of a team. Asking for no more than before
-// is always allowed, even if the quota was lowered.
-func (q *quotas) refuse(wishes ...wish) *Error {
-	more := map[*placement.Budget]placement.Amounts{}
-	for _, w := range wishes {
-		j := q.jobByKey[w.spec.Job]
-		if j == nil {
-			j = newJob(&record.Job{Key: w.spec.Job})
-		}
-		b, asks := q.budgetOf(j), placement.NeedsOf(w.spec)
-		if w.spec.Kind != api.KindService {
-			if why := b.Exceeds(placement.Amounts{}, asks); why != "" { // a single run would wait forever
-				return conflict("%s", why)
-			}
-			continue
-		}
-		more[b] = more[b].Plus(onlyMore(asks.Times(int64(w.instances)), j.reserved))
-		if why := b.Exceeds(b.Reserved, more[b]); why != "" {
-			err := conflict("%s", why)
-			err.Aside, err.Named = q.largest(b)
-			return err
-		}
-	}
-	return nil
-}
-
-// OverQuota returns why a spec would exceed its team's quota, "" if it would not. now is what its service
-// has reserved so far.
-func (o *Observed) OverQuota(spec *api.Spec, instances int, now placement.Amounts) string {
-	team, stage, _, _ := api.ParseJobKey(spec.Job)
-	b, limited := o.Budgets[BudgetKey{team, slices.Contains(o.Production, stage)}]
-	switch asks := placement.NeedsOf(spec); {
-	case !limited:
-		return ""
-	case spec.Kind != api.KindService:
-		return b.Exceeds(placement.Amounts{}, asks)
-	default:
-		return b.Exceeds(b.Reserved, onlyMore(asks.Times(int64(instances)), now))
-	}
-}
-
-// onlyMore returns by how much a exceeds b, for each resource.
-func onlyMore(a, b placement.Amounts) placement.Amounts {
-	d := a.Minus(b)
-	return placement.Amounts{CPUs: max(d.CPUs, 0), Memory: max(d.Memory, 0), Disk: max(d.Disk, 0), GPUs: max(d.GPUs, 0)}
-}
-
-// largest names the services with the largest reservations in a budget.
-func (q *quotas) largest(b *placement.Budget) (text string, jobs []string) {
-	var users []*job
-	for _, j := range q.jobByKey {
-		if q.budgetOf(j) == b && j.reserved != (placement.Amounts{}) {
-			users = append(users, j)
-		}
-	}
-	slices.SortFunc(users, func(a, b *job) int {
-		return cmp.Or(cmp.Compare(b.reserved.CPUs, a.reserved.CPUs), cmpString(a.rec.Key, b.rec.Key))
-	})
-	const most = 3
-	var parts []string
-	for _, j := range users[:min(len(users), most)] {
-		parts, jobs = append(parts, fmt.Sprintf("%s (%s)", j.rec.Key, j.reserved)), append(jobs, j.rec.Key)
-	}
-	if parts == nil {
-		return "", nil
-	}
-	return "; it is used by " + strings.Join(parts, ", ") + moreThan(len(users), most), jobs
 }
 
 func moreThan(n, shown int) string {

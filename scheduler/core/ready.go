@@ -155,6 +155,8 @@ type Result struct {
 	Skipped  []string   `json:"skipped,omitempty"` // webhooks that have changed in the meantime
 	Moves    []api.Move `json:"moves,omitempty"`
 	Instants []int64    `json:"instants,omitempty"` // of a backfill, Unix seconds
+	// Planned is the result of PlanJobs.
+	Planned *Planned `json:"-"`
 	// Repeated says that this is the answer to an earlier request with the same key.
 	Repeated bool `json:"-"`
 }
@@ -176,9 +178,6 @@ const (
 type Error struct {
 	Kind   ErrorKind
 	Detail string
-	// Aside continues Detail for users who may see the jobs in Named.
-	Aside  string
-	Named  []string
 	Fields []api.ProblemField
 	// Deploy is the number of a deploy in progress that conflicts, 0 if there is none.
 	Deploy uint32
@@ -200,4 +199,4 @@ type Write struct {
 // Record is a message of package record.
 type Record = record.Message
 
-func (e *Error) Error() string { return e.Detail + e.Aside }
+func (e *Error) Error() string { return e.Detail }

@@ -110,7 +110,7 @@ func (sv *services) rebalanceNow(op Rebalance) (Result, *Error) {
 		case sv.quarantined.jobs[key] != nil && len(op.Jobs) > 1:
 			continue
 		case sv.quarantined.jobs[key] != nil:
-			return Result{}, errQuarantined(sv.quarantined.jobs[key].cause)
+			return Result{}, sv.errQuarantined(sv.quarantined.jobs[key].cause)
 		case j == nil:
 			return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no job %s", key)}
 		case !j.isSpread():

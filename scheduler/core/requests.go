@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -14,10 +15,9 @@ func (rq *requests) execute(r *Request, named string) (Result, *Error) {
 	}
 	switch op := rq.lasting(r.Op).(type) {
 	case PutJob:
-		if err := rq.refuse(api.WorkDeploys); err != nil && rq.deploys.begins(op) {
-			return Result{}, err
-		}
-		return rq.deploys.putJob(op, r.Actor)
+		return rq.deploys.putJob(op, admit.Deploy, r.Actor)
+	case PlanJobs:
+		return rq.deploys.plan(op), nil
 	case RemoveJob:
 		return rq.onJob(op.Job, op.IfMatch, func(j *job) (Result, *Error) { return rq.removeJob(j, r.Actor) })
 	case PauseJob:
@@ -27,7 +27,12 @@ func (rq *requests) execute(r *Request, named string) (Result, *Error) {
 	case ScaleJob:
 		return rq.onJob(op.Job, op.IfMatch, func(j *job) (Result, *Error) { return rq.jobs.scaleJob(j, op, r.Actor) })
 	case StartRuns:
-		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.runs.startRuns(j, op, r.Actor) })
+		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) {
+			if err := rq.deploys.admission.checkOlder(j, op); err != nil {
+				return Result{}, err
+			}
+			return rq.runs.startRuns(j, op, r.Actor)
+		})
 	case CancelRun:
 		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.cancelRun(j, op.Run, r.Actor) })
 	case CancelRuns:
@@ -38,7 +43,7 @@ func (rq *requests) execute(r *Request, named string) (Result, *Error) {
 		return rq.permitExec(op)
 	case RollBack:
 		return rq.onJob(op.Job, op.IfMatch, func(j *job) (Result, *Error) {
-			if err := refuseOwner(j, ""); err != nil {
+			if err := refuseOwner(j); err != nil {
 				return Result{}, err
 			}
 			return rq.deploys.rollBack(j, op, r.Actor)
@@ -56,9 +61,6 @@ func (rq *requests) execute(r *Request, named string) (Result, *Error) {
 	case SteerDeploy:
 		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.rollouts.steer(j, op, r.Actor) })
 	case PutGroup:
-		if err := rq.refuse(api.WorkDeploys); err != nil {
-			return Result{}, err
-		}
 		return rq.groups.putGroup(op, r.Actor)
 	case CancelGroup:
 		return rq.groups.cancelGroup(op, r.Actor)
@@ -138,7 +140,7 @@ func (rq *requests) ownerOf(op Op, about subject) Owner {
 
 // removeJob removes a job that no workflow needs now, and warns if one will.
 func (rq *requests) removeJob(j *job, actor string) (Result, *Error) {
-	if err := refuseOwner(j, ""); err != nil {
+	if err := refuseOwner(j); err != nil {
 		return Result{}, err
 	}
 	if w := rq.needing(j); w != nil {

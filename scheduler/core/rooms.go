@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -15,7 +16,8 @@ type state struct {
 	ledger
 	cfg      Config
 	leader   *record.Leader
-	features []string // supported by every live scheduler
+	features []string      // supported by every live scheduler
+	caller   *admit.Caller // of the request being executed
 
 	jobByKey     map[string]*job
 	taskByID     map[string]*task
@@ -187,10 +189,17 @@ type quotas struct {
 // secrets keeps the versions of stored secrets, and knows which jobs use them.
 type secrets struct{ *state }
 
+// admission applies the rules of package admit to the current state.
+type admission struct {
+	*state
+	pools    *pools
+	rollouts *rollouts
+}
+
 // jobs pauses, resumes, scales and removes jobs.
 type jobs struct {
 	*state
-	quotas    *quotas
+	admission *admission
 	rollouts  *rollouts
 	runs      *runs
 	tasks     *tasks
@@ -201,9 +210,8 @@ type jobs struct {
 // deploys starts deploys, of a new spec or of an earlier one.
 type deploys struct {
 	*state
-	quotas    *quotas
+	admission *admission
 	secrets   *secrets
-	pools     *pools
 	jobs      *jobs
 	rollouts  *rollouts
 	runs      *runs
@@ -216,7 +224,6 @@ type deploys struct {
 // fails.
 type groups struct {
 	*state
-	quotas   *quotas
 	deploys  *deploys
 	jobs     *jobs
 	rollouts *rollouts
@@ -313,6 +320,7 @@ type Core struct {
 	holds       holds
 	quotas      quotas
 	secrets     secrets
+	admission   admission
 	jobs        jobs
 	deploys     deploys
 	groups      groups

@@ -25,9 +25,7 @@ func (ds *deploys) rollSecrets(j *job) {
 		}
 		newest := versionOf(ds.secrets.find(use.Name), use.Version)
 		notes := Notes{Author: newest.By, Message: fmt.Sprintf("secret %s has version %d", use.Name, newest.Number)}
-		if _, err := ds.redeploy(j, j.target(), record.DeployKind_DEPLOY_KIND_SECRET, notes, newest.By, &record.Rollout{}); err != nil {
-			panic(err) // the spec was deployed before
-		}
+		ds.redeploy(j, j.target(), record.DeployKind_DEPLOY_KIND_SECRET, notes, newest.By, &record.Rollout{})
 		return // with the newest versions of all
 	}
 }

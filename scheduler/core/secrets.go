@@ -8,12 +8,9 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
-
-// featureSecrets means that a scheduler stores secrets, and gives them to tasks.
-const featureSecrets = "secrets"
 
 // SetSecret makes a new version of a stored secret. Core gets the values only encrypted.
 type SetSecret struct {
@@ -62,7 +59,7 @@ func (sc *secrets) find(name string) *record.Secret { return sc.secretByName[nam
 
 // set makes a new version of a secret.
 func (sc *secrets) set(op SetSecret, actor string) (Result, *Error) {
-	if !sc.hasFeature(featureSecrets) {
+	if !sc.hasFeature(admit.FeatureSecrets) {
 		return Result{}, conflict("not all schedulers can store secrets yet: upgrade them first")
 	}
 	old := sc.find(op.Name)
@@ -264,19 +261,6 @@ func (sc *secrets) read(op ReadSecrets) (Result, *Error) {
 		Agent: rec.Agent, Host: rec.Host, State: record.StateName(rec.State), Message: truncated(strings.Join(texts, ", ")),
 		Actor: "task " + rec.Id, Audit: &record.Audit{Operation: "read-secrets", From: op.From, After: encodeJSON(after)}})
 	return Result{Job: rec.Job, Task: rec.Id, Changed: true}, nil
-}
-
-// refuse returns why a spec cannot have its secrets.
-func (sc *secrets) refuse(spec *api.Spec) *Error {
-	_, missing := SecretFinder(sc.find).Of(spec, nil)
-	if inVault := spec.SecretsIn(api.StoreVault); len(inVault) > 0 && !sc.cfg.Vault {
-		missing = append(missing, api.ProblemField{Location: strict.Join("secrets", inVault[0]) + ".from", Value: spec.Secrets[inVault[0]].From,
-			Message: "is in Vault, and the schedulers know none: an operator sets secrets.vault.url"})
-	}
-	if len(missing) == 0 {
-		return nil
-	}
-	return &Error{Kind: Invalid, Detail: fmt.Sprintf("%s: %s: %s", spec.Job, missing[0].Location, missing[0].Message), Fields: missing}
 }
 
 // pin returns the versions of the secrets that a deploy which begins now rolls out, by name.

@@ -14,11 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-func (w *world) spec(text []byte) (*api.Spec, []byte) {
+func (w *world) job(text []byte) *admit.Job {
 	spec := new(api.Spec)
 	require.NoError(w.t, json.Unmarshal(text, spec))
 	fill := func(spec *api.Spec) {
@@ -36,9 +37,9 @@ func (w *world) spec(text []byte) (*api.Spec, []byte) {
 		fill(spec)
 	}
 	require.Empty(w.t, spec.Validate())
-	canonical, err := spec.Canonical()
+	job, err := admit.Expand(spec, nil)
 	require.NoError(w.t, err)
-	return spec, canonical
+	return job
 }
 
 // until returns the time after a duration, 0 if none is given.
@@ -113,8 +114,7 @@ func (w *world) group(text string) {
 			break
 		}
 		require.NoError(w.t, err)
-		spec, canonical := w.spec(raw)
-		op.Specs, op.Canonical = append(op.Specs, spec), append(op.Canonical, canonical)
+		op.Jobs = append(op.Jobs, w.job(raw))
 	}
 	w.request(op)
 }

@@ -368,7 +368,7 @@ func (w *world) drain() {
 func (w *world) put(text string) {
 	end := strings.LastIndex(text, "}")
 	op := PutJob{}
-	op.Spec, op.Canonical = w.spec([]byte(text[:end+1]))
+	op.Job = w.job([]byte(text[:end+1]))
 	for _, flag := range strings.Fields(text[end+1:]) {
 		switch name, value, _ := strings.Cut(flag, "="); name {
 		case "supersede":

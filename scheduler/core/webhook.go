@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -61,10 +62,6 @@ func (RotateSecret) isOp()   {}
 func (EnableWebhook) isOp()  {}
 func (DisableWebhook) isOp() {}
 func (RemoveWebhook) isOp()  {}
-
-// featureNotifications means that a scheduler sends webhooks with a format as messages. Others would send
-// CloudEvents.
-const featureNotifications = "notifications"
 
 // maxSecrets is how many secrets of a webhook are valid at a time.
 const maxSecrets = 3
@@ -138,7 +135,7 @@ func (h *webhooks) create(op CreateWebhook, actor string) (Result, *Error) {
 		}
 	}
 	switch {
-	case op.Webhook.Format != "" && !h.hasFeature(featureNotifications):
+	case op.Webhook.Format != "" && !h.hasFeature(admit.FeatureNotifications):
 		return Result{}, conflict("not all schedulers know notifications yet: upgrade them first")
 	case inTeam >= h.perTeam:
 		return Result{}, conflict("team %s already has %d webhooks, which is the limit (webhooks.per_team in the scheduler's configuration): remove an unused one", team, inTeam)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
@@ -29,9 +30,9 @@ func TestCrashLoops_OfAWeekLeaveTheStateAsBig(t *testing.T) {
 		{Job: "etl/prod/fails", Kind: api.KindCron, Command: "exit 1", Retries: 2, Resources: api.Resources{CPUs: 0.1, Memory: api.MiB},
 			Schedule: &api.Schedule{Cron: "*/10 * * * *"}},
 	} {
-		canonical, err := spec.Canonical()
+		job, err := admit.Expand(spec, nil)
 		require.NoError(t, err)
-		play(Request{Op: PutJob{Spec: spec, Canonical: canonical}})
+		play(Request{Op: PutJob{Job: job}})
 	}
 	began, steps := w.now, 0
 	var bytes, records int // after the first day

@@ -66,7 +66,7 @@ func TestRefusalsAreAnsweredInOrder(t *testing.T) {
 		w.start()
 		w.journal.close()
 		job := w.ask(w.Context(), batch(w, "etl/prod/load"))
-		again := w.ask(w.Context(), core.PutJob{Create: true, Spec: batch(w, "etl/prod/load").Spec, Canonical: batch(w, "etl/prod/load").Canonical})
+		again := w.ask(w.Context(), core.PutJob{Create: true, Job: batch(w, "etl/prod/load").Job})
 		w.pass(time.Second)
 		require.False(w, job.done)
 		require.False(w, again.done, "that it exists is not known before it does")

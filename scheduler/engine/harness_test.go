@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -175,9 +176,9 @@ func put(t testing.TB, spec api.Spec) core.PutJob {
 	}
 	spec.Resources = api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}
 	require.Empty(t, spec.Validate())
-	canonical, err := spec.Canonical()
+	job, err := admit.Expand(&spec, nil)
 	require.NoError(t, err)
-	return core.PutJob{Spec: &spec, Canonical: canonical}
+	return core.PutJob{Job: job}
 }
 
 func service(t testing.TB, job string, instances int) core.PutJob {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -69,7 +68,7 @@ func TestHistoryIsToldWhatEndsAndWhatHappens(t *testing.T) {
 		follower, err := w.engine.Follow("")
 		require.NoError(t, err)
 		at := follower.At()
-		w.do(core.PutJob{Spec: &api.Spec{Job: "ci/prod/sum", Kind: api.KindBatch, Command: "true"}, Canonical: []byte(`{"job":"ci/prod/sum","kind":"batch","command":"true"}`)})
+		w.do(batch(w, "ci/prod/sum"))
 		result := w.do(core.StartRuns{Job: "ci/prod/sum", Runs: make([]core.NewRun, 3)})
 		for _, run := range result.Runs {
 			w.do(core.CancelRun{Job: "ci/prod/sum", Run: run})

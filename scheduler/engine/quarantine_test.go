@@ -292,7 +292,7 @@ func TestQuarantine_OfADeployGroup(t *testing.T) {
 
 func group(members ...core.PutJob) (g core.PutGroup) {
 	for _, m := range members {
-		g.Specs, g.Canonical = append(g.Specs, m.Spec), append(g.Canonical, m.Canonical)
+		g.Jobs = append(g.Jobs, m.Job)
 	}
 	return g
 }

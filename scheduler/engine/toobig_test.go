@@ -1,7 +1,6 @@
 package engine_test
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -22,7 +21,7 @@ import (
 func TestTooBig_IsRefusedAndWedgesNothing(t *testing.T) {
 	monster := func(t testing.TB) core.PutJob {
 		op := batch(t, "etl/prod/monster")
-		op.Canonical = append(op.Canonical, bytes.Repeat([]byte(" "), 600<<10)...)
+		op.Message = strings.Repeat("x", 600<<10)
 		return op
 	}
 	check := func(w, leader *world) {

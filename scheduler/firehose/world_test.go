@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/firehose"
@@ -133,9 +134,9 @@ func (w *world) job(name string) {
 	w.Helper()
 	n := 0
 	spec := api.Spec{Job: name, Kind: api.KindService, Instances: &n, Command: "./x", Resources: api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}}
-	canonical, err := spec.Canonical()
+	job, err := admit.Expand(&spec, nil)
 	require.NoError(w, err)
-	w.do(core.PutJob{Spec: &spec, Canonical: canonical})
+	w.do(core.PutJob{Job: job})
 }
 
 // tell causes n events of a job, each in its own journal entry.

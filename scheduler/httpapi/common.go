@@ -8,16 +8,18 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/resolve"
 )
 
 // common is what the handlers of all operations share.
 type common struct {
 	Options
-	specs   *directory.Specs
-	metrics *metrics
-	streams *openStreams
-	life    context.Context // ends when the server stops, and all streams with it
-	pulls   *pulls
+	specs    *directory.Specs
+	metrics  *metrics
+	streams  *openStreams
+	life     context.Context // ends when the server stops, and all streams with it
+	pulls    *pulls
+	resolver *resolve.Resolver
 }
 
 // observes reports whether the view has the observations of the cluster, or no other scheduler could have

@@ -20,10 +20,7 @@ import (
 )
 
 // deployHandlers handles operations on deploys.
-type deployHandlers struct {
-	*common
-	stores stores
-}
+type deployHandlers struct{ *common }
 
 type listDeploysInput struct {
 	JobPath

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -21,31 +20,18 @@ func (s *common) execute(ctx context.Context, op core.Op) (core.Result, *engine.
 	waiting, cancel := context.WithTimeout(ctx, doTimeout)
 	defer cancel()
 	result, view, err := s.Scheduler.Do(waiting, core.Request{
-		Actor: in.actor, IdempotencyKey: in.key, KeyOf: in.keyOf, Digest: in.digest, By: in.by, Op: op,
+		Actor: in.actor, IdempotencyKey: in.key, KeyOf: in.keyOf, Digest: in.digest, By: in.by, Caller: callerOf(ctx).forAdmission(), Op: op,
 	})
 	if view == nil {
 		view = s.Scheduler.View()
 	}
 	if err != nil {
-		p, c := problemOf(err), callerOf(ctx)
+		p := problemOf(err)
 		var refused *core.Error
-		if errors.As(err, &refused) {
-			if refused.Deploy != 0 {
-				p.Deploy = s.inTheWay(view, op, refused.Deploy)
-			}
-			if !slices.ContainsFunc(refused.Named, func(job string) bool { return !c.sees(job) }) {
-				p.Detail += refused.Aside
-			}
-			p.Detail = c.discreet(view, p.Detail)
-			for i := range p.Errors {
-				p.Errors[i].Message = c.discreet(view, p.Errors[i].Message)
-			}
+		if errors.As(err, &refused) && refused.Deploy != 0 {
+			p.Deploy = s.inTheWay(view, op, refused.Deploy)
 		}
 		return result, nil, p
-	}
-	result.Warnings = slices.Clone(result.Warnings)
-	for i, warning := range result.Warnings {
-		result.Warnings[i] = callerOf(ctx).discreet(view, warning)
 	}
 	responseOf(ctx).setIndex(view)
 	return result, view, nil
@@ -88,15 +74,15 @@ func (s *common) inTheWay(v *engine.View, op core.Op, number uint32) *api.Deploy
 func jobsOf(op core.Op) []string {
 	switch op := op.(type) {
 	case core.PutJob:
-		return []string{op.Spec.Job}
+		return []string{op.Job.Key()}
 	case core.RollBack:
 		return []string{op.Job}
 	case core.Bounce:
 		return []string{op.Job}
 	case core.PutGroup:
-		jobs := make([]string, len(op.Specs))
-		for i, spec := range op.Specs {
-			jobs[i] = spec.Job
+		jobs := make([]string, len(op.Jobs))
+		for i, job := range op.Jobs {
+			jobs[i] = job.Key()
 		}
 		return jobs
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
-	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -117,25 +116,13 @@ func (s groupHandlers) startGroup(ctx context.Context, _ *startGroupInput, body 
 			return nil, p
 		}
 	}
-	op := core.PutGroup{Notes: notesOf(body.DeployNotes), Supersede: body.Replace}
-	for i := range body.Specs {
-		op.Specs = append(op.Specs, &body.Specs[i])
-	}
-	found, warnings, err := s.checkAll(ctx, func(i int) string { return strict.Index("specs", i) + "." }, op.Specs)
+	jobs, warnings, err := s.resolveGroup(ctx, body.Specs)
 	if err != nil {
 		return nil, err
 	}
-	op.Checked = found
-	for i := range body.Specs {
-		canonical, err := body.Specs[i].Canonical()
-		if err != nil {
-			return nil, wrongInput("body.specs", body.Specs[i].Job, "%v", err)
-		}
-		op.Canonical = append(op.Canonical, canonical)
-	}
-	out, err := s.writeGroup(ctx, op)
+	out, err := s.writeGroup(ctx, core.PutGroup{Jobs: jobs, Notes: notesOf(body.DeployNotes), Supersede: body.Replace})
 	if err == nil && out.Body.Changed {
-		out.Body.Warnings = append(out.Body.Warnings, warnings...)
+		out.Body.Warnings = slices.Concat(out.Body.Warnings, slices.Concat(warnings...))
 	}
 	return out, err
 }

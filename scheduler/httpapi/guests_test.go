@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/internal/registrytest"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/journal/memory"
 )
@@ -15,8 +16,8 @@ import (
 func TestGuests_NeedExecutorsThatRunAsRoot(t *testing.T) {
 	t.Parallel()
 	image, _ := registrytest.Start(t).Push("proxy:1", registrytest.Image{Entrypoint: []string{"/bin/proxy"}})
-	root := beginWithConfig(t, new(memory.Storage), core.Config{ExecutorUser: "root"})
-	nobody := beginWithConfig(t, new(memory.Storage), core.Config{ExecutorUser: "nobody"})
+	root := beginWithConfig(t, new(memory.Storage), core.Config{Policy: admit.Policy{ExecutorUser: "root"}})
+	nobody := beginWithConfig(t, new(memory.Storage), core.Config{Policy: admit.Policy{ExecutorUser: "nobody"}})
 	const why = "needs executors that run as root, but mesos.user is nobody: remove the image, or ask an operator"
 	for name, field := range map[string]string{"proxy": "sidecars", "hook": "after"} {
 		job, spec := "web/prod/"+name, site(fmt.Sprintf(`%q:[{"name":"a","image":%q,"command":"x"}]`, field, image))

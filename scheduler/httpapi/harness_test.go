@@ -23,6 +23,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/devcluster/sandbox"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -60,7 +61,7 @@ func begin(t testing.TB, change ...func(*world)) *world {
 // beginOn starts a world on a journal that may contain data.
 func beginOn(t testing.TB, storage *memory.Storage, change ...func(*world)) *world {
 	t.Helper()
-	return beginWithConfig(t, storage, core.Config{Balancer: true, Vault: true}, change...)
+	return beginWithConfig(t, storage, core.Config{Policy: admit.Policy{Balancer: true, Vault: true}}, change...)
 }
 
 // beginWithConfig starts a world whose core has a configuration of its own.
@@ -87,7 +88,7 @@ func beginWithConfig(t testing.TB, storage *memory.Storage, cfg core.Config, cha
 	w.webhooks = webhook.New(webhook.Options{Engine: w.engine, Cluster: "test", Log: slog.New(slog.DiscardHandler)})
 	running.Go(func() { _ = w.webhooks.Run(ctx) }) // never fails
 	w.options = httpapi.Options{
-		Scheduler: w.engine, Cluster: "test", Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Scheduler: w.engine, Cluster: "test", Policy: cfg.Policy, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
 		Metrics: prometheus.NewRegistry(), Webhooks: w.webhooks,
 	}
 	for _, c := range change {

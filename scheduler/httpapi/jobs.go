@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -121,20 +122,16 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 	if in.revision != nil && in.IfNoneMatch != "" {
 		return nil, wrongInput("header.If-None-Match", in.IfNoneMatch, "excludes If-Match: send only one of them")
 	}
-	found, err := s.check(ctx, "", spec)
+	job, warnings, err := s.resolveJob(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
-	canonical, err := spec.Canonical()
-	if err != nil {
-		return nil, wrongInput("body", nil, "%v", err)
-	}
 	out, err := s.do(ctx, core.PutJob{
-		Spec: spec, Canonical: canonical, Checked: found.Checked, IfMatch: in.revision, Create: in.IfNoneMatch != "",
+		Job: job, IfMatch: in.revision, Create: in.IfNoneMatch != "",
 		Notes: core.Notes{Author: writingOf(ctx).actor, Message: in.Message}, Supersede: in.Replace || in.Supersede,
 	})
 	if err == nil && out.Body.Changed {
-		out.Body.Warnings = append(out.Body.Warnings, found.warnings...)
+		out.Body.Warnings = slices.Concat(out.Body.Warnings, warnings)
 	}
 	return out, err
 }

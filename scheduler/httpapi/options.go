@@ -13,6 +13,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/outputs"
@@ -30,6 +31,8 @@ type Options struct {
 	Cluster string
 	// Production lists the stages whose jobs are production; core.DefaultProduction if nil.
 	Production []string
+	// Policy is the same as core's. It says which hosts may be contacted for a spec, and which signatures are required.
+	Policy admit.Policy
 	// Version is shown in the OpenAPI description.
 	Version string
 	// History provides records that have left the live state; nil if there is no history.

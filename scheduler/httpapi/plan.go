@@ -2,13 +2,16 @@ package httpapi
 
 import (
 	"context"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/plan"
+	"github.com/perigee-sched/perigee/scheduler/resolve"
 )
 
 type planInput struct {
@@ -21,36 +24,53 @@ func (in *planInput) read(ctx context.Context, body []byte) (*api.Spec, error) {
 	return specOf(ctx, in.key(), body)
 }
 
-// planJob uses the leader's view, since only the leader knows the free resources. A standby has forwarded
+// planJob runs at the leader, since only the leader admits jobs and knows the free resources. A standby has forwarded
 // the request.
 func (s jobHandlers) planJob(ctx context.Context, in *planInput, spec *api.Spec) (*answer[api.Plan], error) {
 	v, err := s.view(ctx, in.Reading)
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.plan(ctx, v, "", spec, nil)
+	job, warnings, err := s.resolver.Job(ctx, v, spec)
 	if err != nil {
 		return nil, err
 	}
-	return reply(out), nil
+	planned, v, err := s.dryRun(ctx, core.PlanJobs{Jobs: []*admit.Job{job}, Beside: resolve.Beside(ctx)})
+	if err != nil {
+		return nil, err
+	}
+	return reply(s.planOf(v, job, planned.Jobs[0], warnings)), nil
 }
 
-// plan plans one spec at a location in the body, which is deployed together with others.
-func (s *common) plan(ctx context.Context, v *engine.View, at string, spec *api.Spec, beside map[string]*api.Spec) (out api.Plan, err error) {
-	if _, missing := core.SecretFinder(v.Secret).Of(spec, nil); len(missing) > 0 {
-		for i := range missing {
-			missing[i].Location = at + missing[i].Location
-		}
-		return out, api.Invalid(missing)
-	}
-	found, err := s.check(ctx, at, spec)
+// dryRun asks core whether it would admit jobs, and returns the view of that moment. A rejection is an error only if it
+// is Fatal; a plan reports the others.
+func (s *common) dryRun(ctx context.Context, op core.PlanJobs) (*core.Planned, *engine.View, error) {
+	waiting, cancel := context.WithTimeout(ctx, doTimeout)
+	defer cancel()
+	result, v, err := s.Scheduler.Do(waiting, core.Request{Caller: callerOf(ctx).forAdmission(), Op: op})
 	if err != nil {
-		return out, err
+		return nil, nil, err
 	}
-	out = plan.Of(v, v.Observed, spec, beside)
-	out.Warnings = append(out.Warnings, found.warnings...)
-	out.Blocked = callerOf(ctx).discreet(v, out.Blocked)
-	return out, nil
+	if rejection := result.Planned.Rejection; rejection != nil && rejection.Fatal {
+		return nil, nil, rejection
+	}
+	responseOf(ctx).setIndex(v)
+	return result.Planned, v, nil
+}
+
+func (s *common) planOf(v *engine.View, job *admit.Job, planned core.PlannedJob, warnings []string) api.Plan {
+	out := plan.Of(v, v.Observed, job.Spec())
+	if out.Action != api.PlanNone {
+		out.Warnings = slices.Concat(planned.Warnings, out.Warnings)
+	}
+	out.Warnings = append(out.Warnings, warnings...)
+	if r := planned.Rejection; r != nil {
+		out.Blocked, out.Temporary, out.Problem = r.Summary(), r.Temporary, &problemOf(r).brief().Problem
+		if r.Deploy != 0 {
+			out.Problem.Deploy = s.inTheWay(v, core.PutJob{Job: job}, r.Deploy)
+		}
+	}
+	return out
 }
 
 type planGroupInput struct{ Reading }
@@ -61,28 +81,35 @@ func (*planGroupInput) read(ctx context.Context, body []byte) (*api.DeployGroupR
 }
 
 func (s groupHandlers) planGroup(ctx context.Context, in *planGroupInput, body *api.DeployGroupRequest) (*answer[api.GroupPlan], error) {
-	beside := map[string]*api.Spec{}
+	seen := map[string]bool{}
 	for i := range body.Specs {
-		spec := &body.Specs[i]
-		if p := callerOf(ctx).needs(access.Viewer, spec.Job); p != nil {
+		job := body.Specs[i].Job
+		if p := callerOf(ctx).needs(access.Viewer, job); p != nil {
 			return nil, p
 		}
-		if beside[spec.Job] != nil {
-			return nil, wrongInput(strict.Index("body.specs", i)+".job", spec.Job, "is in the group twice")
+		if seen[job] {
+			return nil, wrongInput(strict.Index("body.specs", i)+".job", job, "is in the group twice")
 		}
-		beside[spec.Job] = spec
+		seen[job] = true
 	}
 	v, err := s.view(ctx, in.Reading)
 	if err != nil {
 		return nil, err
 	}
+	jobs, warnings, err := s.resolver.Group(ctx, v, body.Specs)
+	if err != nil {
+		return nil, err
+	}
+	planned, v, err := s.dryRun(ctx, core.PlanJobs{Jobs: jobs, Group: true, Beside: resolve.Beside(ctx)})
+	if err != nil {
+		return nil, err
+	}
 	out := reply(api.GroupPlan{})
-	for i := range body.Specs {
-		one, err := s.plan(ctx, v, strict.Index("specs", i)+".", &body.Specs[i], beside)
-		if err != nil {
+	for i, job := range jobs {
+		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		out.Body.Plans = append(out.Body.Plans, one)
+		out.Body.Plans = append(out.Body.Plans, s.planOf(v, job, planned.Jobs[i], warnings[i]))
 	}
 	return out, nil
 }

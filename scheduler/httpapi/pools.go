@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -26,8 +27,12 @@ type poolHandlers struct{ *common }
 func (s poolHandlers) listPools(ctx context.Context, v *engine.View, _ *Reading) (*answer[api.Page[api.Pool]], error) {
 	c, all, used := callerOf(ctx), []api.Pool{}, s.usedPools(v)
 	v.Pools(func(r *record.Pool) bool {
-		if team, _, _ := strings.Cut(r.Name, "/"); c.seesTeam(team) {
-			all = append(all, api.Pool{Name: r.Name, Slots: int(r.Slots), Used: used[r.Name], By: r.By, At: moment(r.At)})
+		if c.seesPool(r) {
+			pool := api.Pool{Name: r.Name, Slots: int(r.Slots), Used: used[r.Name], By: r.By, At: moment(r.At)}
+			if len(r.Stages) > 0 {
+				pool.Stages = &r.Stages
+			}
+			all = append(all, pool)
 		}
 		return true
 	})
@@ -51,12 +56,24 @@ func (s poolHandlers) usedPools(v *engine.View) map[string]int {
 	return used
 }
 
+const maxPoolStages = 50
+
 func (s poolHandlers) setPool(ctx context.Context, in *PoolPath, b *api.PoolRequest) (*answer[api.Changed], error) {
 	if !slices.ContainsFunc([]string{in.Team, in.Pool}, func(part string) bool { return !jobPart.MatchString(part) }) {
 		if b.Slots < 1 || b.Slots > api.MaxItems {
 			return nil, wrongInput("body.slots", b.Slots, "is %d: it must be from 1 to %d", b.Slots, api.MaxItems)
 		}
-		return s.change(ctx, core.SetPool{Name: in.name(), Slots: uint32(b.Slots)})
+		op := core.SetPool{Name: in.name(), Slots: uint32(b.Slots)}
+		if b.Stages != nil {
+			if n := len(*b.Stages); n > maxPoolStages {
+				return nil, wrongInput("body.stages", n, "has %d stages: at most %d are allowed", n, maxPoolStages)
+			}
+			if i := slices.IndexFunc(*b.Stages, func(stage string) bool { return !jobPart.MatchString(stage) }); i >= 0 {
+				return nil, wrongInput(strict.Index("body.stages", i), (*b.Stages)[i], "is not a stage: it must be 1 to 63 lower-case letters, digits and inner hyphens")
+			}
+			op.Stages = append([]string{}, slices.Compact(slices.Sorted(slices.Values(*b.Stages)))...)
+		}
+		return s.change(ctx, op)
 	}
 	return nil, newProblem(http.StatusNotFound, "%q is not a pool: write it as team/name, each 1 to 63 lower-case letters, digits and inner hyphens", in.name()).kind("not-found")
 }

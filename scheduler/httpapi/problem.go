@@ -16,8 +16,10 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/resolve"
 	"github.com/perigee-sched/perigee/scheduler/taskexec"
 	"github.com/perigee-sched/perigee/scheduler/tasklog"
 )
@@ -64,20 +66,26 @@ func (p *problem) retryAfter(seconds int) *problem {
 // become 500.
 func problemOf(err error) *problem {
 	var (
-		done    *problem
-		refused *core.Error
-		file    *tasklog.Error
-		command *taskexec.Error
-		gone    *engine.GoneError
-		tooBig  *engine.TooBigError
-		failed  *engine.FailedError
-		invalid api.Invalid
+		done      *problem
+		refused   *core.Error
+		file      *tasklog.Error
+		command   *taskexec.Error
+		gone      *engine.GoneError
+		tooBig    *engine.TooBigError
+		failed    *engine.FailedError
+		rejection *admit.Rejection
+		lookup    *resolve.Error
+		invalid   api.Invalid
 	)
 	switch {
 	case errors.As(err, &done):
 		return done
 	case errors.As(err, &refused):
 		return coreProblem(refused)
+	case errors.As(err, &rejection):
+		return coreProblem(core.ErrorOf(rejection))
+	case errors.As(err, &lookup):
+		return lookupProblem(lookup)
 	case errors.As(err, &file):
 		return fileProblem(file)
 	case errors.As(err, &command):

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/perigee-sched/perigee/api"
@@ -43,15 +42,16 @@ func (s agentHandlers) pullImage(ctx context.Context, in *pullImageInput, body *
 			return nil, r.err()
 		}
 	}
-	spec := api.Spec{Job: body.Job, Image: body.Image, Command: "pull"} // whether the image has one does not matter
-	if _, err := s.pin(ctx, "", &spec); err != nil {
-		if p := new(problem); errors.As(err, &p) && p.Status == http.StatusUnprocessableEntity {
+	image, err := s.resolver.Image(ctx, s.Scheduler.View(), body.Job, body.Image)
+	if err != nil {
+		p := problemOf(err)
+		if p.Status == http.StatusUnprocessableEntity {
 			p.Detail = "the image cannot be pulled"
 		}
-		return nil, err
+		return nil, p
 	}
-	one := s.pulls.start(pullKey{at.ID, spec.Image}, func(ctx context.Context) error { return s.Pull(ctx, at.URL, at.Host, spec.Job, spec.Image) })
-	out := reply(api.ImagePull{Host: at.Host, Image: spec.Image, State: api.PullRunning, StartedAt: one.began})
+	one := s.pulls.start(pullKey{at.ID, image}, func(ctx context.Context) error { return s.Pull(ctx, at.URL, at.Host, body.Job, image) })
+	out := reply(api.ImagePull{Host: at.Host, Image: image, State: api.PullRunning, StartedAt: one.began})
 	if err := s.awaitEnd(ctx, wait, one.ended); err != nil {
 		return nil, err
 	}

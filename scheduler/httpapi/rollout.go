@@ -7,6 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/resolve"
 )
 
 // deploy returns the API's form of a deploy of job r, without its spec and the progress of each instance.
@@ -30,7 +31,7 @@ func deployOf(d *record.Deploy) api.Deploy {
 		Job: d.Job, Number: d.Number, Kind: api.DeployKind(nameAt(deployKinds, int32(d.Kind))),
 		State: api.DeployState(nameAt(deployStates, int32(d.State))), Reason: d.Reason, From: d.From, Of: d.Of,
 		Digest: d.Digest, Author: d.Author, Message: d.Message, Links: d.Links, Group: d.Group,
-		CreatedAt: millis(d.CreatedAt), EndedAt: moment(d.EndedAt), Signatures: signaturesOf(d),
+		CreatedAt: millis(d.CreatedAt), EndedAt: moment(d.EndedAt), Signatures: resolve.Signatures(d),
 	}
 }
 

@@ -61,7 +61,7 @@ func (r routes) undescribed() {
 }
 
 func (r routes) jobs() {
-	jobs, deploys := jobHandlers{r.common}, deployHandlers{r.common, newStores(r.Stores)}
+	jobs, deploys := jobHandlers{r.common}, deployHandlers{r.common}
 	r.tag = "jobs"
 	read(r, operation{id: "list-jobs", at: "GET /v1/jobs", summary: "List jobs by name", may: reader(someTeam), from: leaderIf(awaitsAgents)}, jobs.listJobs)
 	read(r, operation{id: "get-job", at: "GET " + jobPath, summary: "Get a job with its spec",
@@ -99,7 +99,7 @@ func (r routes) jobs() {
 
 func (r routes) deploys() {
 	const groupsPath = "/v1/deploy-groups"
-	jobs, deploys, groups := jobHandlers{r.common}, deployHandlers{r.common, newStores(r.Stores)}, groupHandlers{r.common}
+	jobs, deploys, groups := jobHandlers{r.common}, deployHandlers{r.common}, groupHandlers{r.common}
 	r.tag = "deploys"
 	write(r, operation{id: "plan-job", at: "POST " + jobPath + "/plan", summary: "Show what deploying a spec would do",
 		about: "Changes nothing. Returns the fields that differ, which instances would be replaced in which order, and whether the cluster has room now.",

@@ -9,8 +9,10 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/rerun"
 )
 
 // runHandlers handles operations on runs.
@@ -21,23 +23,50 @@ func (s runHandlers) startRuns(ctx context.Context, in *JobPath, start *api.Star
 		return nil, err
 	}
 	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs))}
-	for i := range start.Runs {
-		r := &start.Runs[i]
-		if r.RerunOf != "" {
-			if err := s.repeat(ctx, in.key(), r); err != nil {
-				return nil, wrongInput(fmt.Sprintf("body.runs[%d].rerun_of", i), r.RerunOf, "%v", err)
-			}
-		}
+	var budget rerun.Budget
+	for i, r := range start.Runs {
 		op.Runs[i] = core.NewRun{Parameters: r.Parameters, Group: r.Group, Priority: r.Priority, Retries: r.Retries, Deploy: r.Deploy, RerunOf: r.RerunOf, Env: r.Env}
-		if r.RerunOf != "" && s.isWorkflow(s.Scheduler.View(), *in) == nil {
-			again, err := s.continuing(ctx, *in, fmt.Sprintf("body.runs[%d].rerun_of", i), r.RerunOf, nil)
-			if err != nil {
+		if r.RerunOf != "" {
+			if err := s.repeat(ctx, *in, fmt.Sprintf("body.runs[%d].rerun_of", i), &op.Runs[i], &budget); err != nil {
 				return nil, err
 			}
-			op.Runs[i].Flow = again.run.Flow
+		}
+	}
+	if v := s.Scheduler.View(); !isRetry(ctx, v) {
+		if err := s.resolver.Runs(ctx, v, &op); err != nil {
+			return nil, err
 		}
 	}
 	return s.do(ctx, op)
+}
+
+// repeat reads the earlier run that a run repeats, and completes the run with it. at is where the request names it.
+func (s runHandlers) repeat(ctx context.Context, job JobPath, at string, run *core.NewRun, budget *rerun.Budget) (err error) {
+	v := s.Scheduler.View()
+	earlier := v.Run(job.key(), run.RerunOf)
+	if earlier == nil && s.History != nil {
+		if earlier, err = s.History.FindRun(ctx, job.key(), run.RerunOf); err != nil {
+			return unread(err)
+		}
+	}
+	if earlier == nil {
+		return wrongInput(at, run.RerunOf, "is not a run of %s, or it is no longer kept", job.key())
+	}
+	if err := rerun.Inherit(run, earlier, func(n uint32) bool { return v.Deploy(job.key(), n) != nil }); err != nil {
+		return wrongInput(at, run.RerunOf, "%v", err)
+	}
+	var tasks []*flow.Task
+	if s.isWorkflow(v, job) == nil {
+		var continued core.NewRun
+		if continued, tasks, err = s.rerunOf(ctx, s.flowReader(v, job.key()), at, run.RerunOf, nil); err != nil {
+			return err
+		}
+		run.Flow = continued.Flow
+	}
+	if err := budget.Add(*run, len(tasks)); err != nil {
+		return wrongInput(at, run.RerunOf, "%v", err)
+	}
+	return nil
 }
 
 // checkRuns checks everything that does not depend on the spec. The core checks the parameters.

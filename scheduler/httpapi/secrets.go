@@ -97,10 +97,10 @@ func (s secretHandlers) setSecret(ctx context.Context, in *setSecretInput, q *ap
 	for try := 1; ; try++ {
 		v := s.Scheduler.View()
 		old := v.Secret(in.key())
-		if !answered(ctx, v) && s.hasAlready(v, old, values, q) {
+		if !isRetry(ctx, v) && s.hasAlready(v, old, values, q) {
 			return reply(api.WrittenSecret{Name: in.key(), Version: old.GetLast()}), nil
 		}
-		if !answered(ctx, v) && !q.Force {
+		if !isRetry(ctx, v) && !q.Force {
 			loses := func(field string) bool { return slices.Contains(q.Unset, field) || q.Only && values[field] == nil }
 			if err := s.refuseForRepositories(callerOf(ctx), v, in.key(), loses); err != nil {
 				return nil, err
@@ -152,7 +152,7 @@ func (s secretHandlers) hasAlready(v *engine.View, old *record.Secret, values ma
 }
 
 func (s secretHandlers) removeSecret(ctx context.Context, in *removeSecretInput) (*answer[api.Changed], error) {
-	if v := s.Scheduler.View(); !answered(ctx, v) && !in.Force {
+	if v := s.Scheduler.View(); !isRetry(ctx, v) && !in.Force {
 		if err := s.refuseForRepositories(callerOf(ctx), v, in.key(), func(string) bool { return true }); err != nil {
 			return nil, err
 		}

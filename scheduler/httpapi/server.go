@@ -83,6 +83,7 @@ func New(o Options) (*Server, error) {
 	}
 	life, end := context.WithCancel(context.Background())
 	shared := &common{Options: o, specs: directory.NewSpecs(), metrics: metrics, streams: newOpenStreams(life, o.Scheduler), life: life, pulls: &pulls{life: life, now: map[pullKey]*pull{}}}
+	shared.resolver = shared.newResolver()
 	others := &peers{shared, peerTransport(o.PeerTLS)}
 	s := &Server{end: end, relay: &relay{&admission{identifier: &identifier{others, &tokenUses{peers: others}}, operations: operations{}, limits: newLimits(o.Limits),
 		refusals: newRefusals()}}}

@@ -19,6 +19,9 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/scheduler/admit"
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/journal/memory"
 	"github.com/perigee-sched/perigee/scheduler/signature"
 )
 
@@ -70,9 +73,9 @@ func (b *builds) spec(version string, signed bool) string {
 func TestSignatures_AreRequiredForSomeJobs(t *testing.T) {
 	t.Parallel()
 	b := newBuilds(t)
-	w := begin(t, func(w *world) {
+	w := beginWithConfig(t, new(memory.Storage), core.Config{Policy: admit.Policy{Signed: []string{"*/prod/*"}}}, func(w *world) {
 		w.options.Signatures = &signature.Verifier{Options: signature.Options{Stores: func(string) *http.Client { return http.DefaultClient },
-			Keys: []config.SignatureKey{{Jobs: "*/*/*", File: b.key}}, Required: []string{"*/prod/*"}}}
+			Keys: []config.SignatureKey{{Jobs: "*/*/*", File: b.key}}}}
 	})
 	const prod, devel = "web/prod/site", "web/devel/site"
 	for location, a := range map[string]answer{

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/perigee-sched/perigee/api"
@@ -37,19 +38,30 @@ func (in *startDeployInput) read(ctx context.Context, body []byte) (*api.DeployR
 }
 
 func (s deployHandlers) startDeploy(ctx context.Context, in *startDeployInput, body *api.DeployRequest) (*answer[api.WrittenDeploy], error) {
-	found, err := s.check(ctx, "spec.", body.Spec)
+	job, warnings, err := s.resolveJob(ctx, body.Spec)
 	if err != nil {
-		return nil, err
-	}
-	canonical, err := body.Spec.Canonical()
-	if err != nil {
-		return nil, wrongInput("body.spec", nil, "%v", err)
+		return nil, inSpec(err)
 	}
 	out, err := s.writeDeploy(ctx, core.PutJob{
-		Spec: body.Spec, Canonical: canonical, Checked: found.Checked, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, Resume: body.Resume,
+		Job: job, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, Resume: body.Resume,
 	})
 	if err == nil && out.Body.Changed {
-		out.Body.Warnings = append(out.Body.Warnings, found.warnings...)
+		out.Body.Warnings = slices.Concat(out.Body.Warnings, warnings)
+	}
+	return out, inSpec(err)
+}
+
+func (s deployHandlers) rollBack(ctx context.Context, in *JobChange, body *api.RollbackRequest) (_ *answer[api.WrittenDeploy], err error) {
+	op := core.RollBack{Job: in.key(), To: body.To, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace}
+	var warnings []string
+	if v := s.Scheduler.View(); !isRetry(ctx, v) {
+		if warnings, err = s.resolver.Rollback(ctx, v, &op, body.Unchecked); err != nil {
+			return nil, err
+		}
+	}
+	out, err := s.writeDeploy(ctx, op)
+	if err == nil && out.Body.Changed {
+		out.Body.Warnings = append(warnings, out.Body.Warnings...)
 	}
 	return out, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -24,6 +25,14 @@ func (c *caller) seesAll() bool {
 
 // sees reports whether c may read a job.
 func (c *caller) sees(job string) bool { return c.seesAll() || c.MayJob(access.Viewer, job) }
+
+// forAdmission returns c as core sees it.
+func (c *caller) forAdmission() *admit.Caller {
+	if c.free {
+		return nil
+	}
+	return &admit.Caller{Principal: c.Principal, SeesAll: c.seesAll()}
+}
 
 // spec returns a spec as c may see it: with secrets only for those who may deploy the job.
 func (c *caller) spec(s api.Spec) *api.Spec {
@@ -56,6 +65,15 @@ func (c *caller) seesSecret(name string) bool {
 		return c.seesTeam(parts[0])
 	}
 	return c.sees(name) // it is written like a job
+}
+
+// seesPool reports whether c may see a job that could use a pool.
+func (c *caller) seesPool(p *record.Pool) bool {
+	team, _, _ := strings.Cut(p.Name, "/")
+	if len(p.Stages) == 0 {
+		return c.seesTeam(team)
+	}
+	return slices.ContainsFunc(p.Stages, func(stage string) bool { return c.sees(team + "/" + stage + "/" + p.Name[len(team)+1:]) })
 }
 
 // administers reports whether c may create and revoke tokens for a team and stages.

@@ -8,7 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
-	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/rerun"
 )
 
 func (s workflowHandlers) backfill(ctx context.Context, in *JobPath, b *api.Backfill) (*answer[api.Backfilled], error) {
@@ -41,12 +41,22 @@ func (s workflowHandlers) rerun(ctx context.Context, in *JobPath, b *api.Rerun) 
 		return nil, wrongInput("body.runs", n, "has %d runs: name 1 to %d", n, api.MaxRunsPerCall)
 	}
 	op, all := core.StartRuns{Job: in.key()}, make([]api.Rerunning, len(b.Runs))
+	reader, seen := s.flowReader(s.Scheduler.View(), in.key()), map[string]bool{}
+	var budget rerun.Budget
 	for i, id := range b.Runs {
-		again, err := s.continuing(ctx, *in, fmt.Sprintf("body.runs[%d]", i), id, b.From)
+		at := fmt.Sprintf("body.runs[%d]", i)
+		if seen[id] {
+			return nil, wrongInput(at, id, "is named twice: name each run once")
+		}
+		seen[id] = true
+		run, tasks, err := s.rerunOf(ctx, reader, at, id, b.From)
 		if err != nil {
 			return nil, err
 		}
-		op.Runs, all[i] = append(op.Runs, again.run), again.told()
+		if err := budget.Add(run, len(tasks)); err != nil {
+			return nil, wrongInput(at, id, "%v", err)
+		}
+		op.Runs, all[i] = append(op.Runs, run), rerun.Describe(run, tasks)
 	}
 	if b.Plan {
 		return whole(all), nil
@@ -61,62 +71,25 @@ func (s workflowHandlers) rerun(ctx context.Context, in *JobPath, b *api.Rerun) 
 	return whole(all), nil
 }
 
-// continuation is a run of a workflow that continues an earlier one, with the newest definition.
-type continuation struct {
-	run   core.NewRun
-	tasks []*flow.Task // of the earlier run
-}
-
-// continuing returns the run that repeats the tasks in from of an earlier one, with everything after them; or without any, those that
-// did not succeed. at is where the request names the earlier one.
-func (s *common) continuing(ctx context.Context, job JobPath, at, id string, from []string) (*continuation, error) {
-	w, tasks, err := s.flowReader(s.Scheduler.View(), job.key()).run(ctx, id)
+// rerunOf reads a run of a workflow, and returns its rerun and its tasks. at is where the request names the run.
+func (s *common) rerunOf(ctx context.Context, reader *flowReader, at, id string, from []string) (core.NewRun, []*flow.Task, error) {
+	if err := ctx.Err(); err != nil {
+		return core.NewRun{}, nil, err
+	}
+	w, tasks, err := reader.run(ctx, id)
 	if err != nil {
-		return nil, err
-	}
-	return continuationOf(at, w, tasks, from)
-}
-
-// continuationOf is continuing for a run that has been read.
-func continuationOf(at string, w *record.Run, tasks []*flow.Task, from []string) (*continuation, error) {
-	id := w.Id
-	if !w.State.Terminal() {
-		return nil, wrongInput(at, id, "has not ended yet: cancel it first, or wait for its end")
-	}
-	if tasks == nil {
-		return nil, wrongInput(at, id, "is too old, since it is no longer known what its tasks did: start a new run for its interval")
+		return core.NewRun{}, nil, err
 	}
 	for _, name := range from {
-		if err := hasTask("body.from", tasks, name); err != nil {
-			return nil, err
+		if err := hasTask("body.from", tasks, name); err != nil && tasks != nil {
+			return core.NewRun{}, nil, err
 		}
 	}
-	kept := flow.Keep(id, tasks, from)
-	if len(kept) == len(tasks) {
-		return nil, wrongInput(at, id, "has succeeded, so nothing has to run again: name a task in from, or start a new run")
+	run, err := rerun.Workflow(w, tasks, from)
+	if err != nil {
+		return run, nil, wrongInput(at, id, "%v", err)
 	}
-	parameters := make(map[string]string, len(w.Given))
-	for _, name := range w.Given {
-		parameters[name] = w.Parameters[name]
-	}
-	return &continuation{core.NewRun{Parameters: parameters, Group: w.Group, RerunOf: w.Id,
-		Flow: core.Flow{Instant: w.Instant, Unawaited: w.StartedAt != 0, Settled: kept}}, tasks}, nil
-}
-
-// told says which tasks run again.
-func (c *continuation) told() api.Rerunning {
-	out, keeps := api.Rerunning{Run: c.run.RerunOf, Tasks: []string{}}, map[string]bool{}
-	for _, k := range c.run.Settled {
-		keeps[k.Task] = true
-	}
-	for _, t := range c.tasks {
-		if keeps[t.Name] {
-			out.Keeps = append(out.Keeps, t.Name)
-		} else {
-			out.Tasks = append(out.Tasks, t.Name)
-		}
-	}
-	return out
+	return run, tasks, nil
 }
 
 type succeedInput struct {
@@ -140,14 +113,13 @@ func (s workflowHandlers) succeed(ctx context.Context, in *succeedInput, b *api.
 	if slices.ContainsFunc(tasks, func(t *flow.Task) bool { return t.Name == in.Task && t.State == flow.Succeeded }) {
 		return reply(api.Written{Job: in.key(), Runs: []string{in.Run}}), nil // as for a run that has not ended
 	}
-	again, err := continuationOf("path.run", w, tasks, nil)
+	run, err := rerun.Workflow(w, tasks, nil)
 	if err != nil {
+		return nil, wrongInput("path.run", in.Run, "%v", err)
+	}
+	if err := hasTask("path.task", tasks, in.Task); err != nil {
 		return nil, err
 	}
-	if err := hasTask("path.task", again.tasks, in.Task); err != nil {
-		return nil, err
-	}
-	again.run.Settled = append(slices.DeleteFunc(again.run.Settled, func(k *record.Settled) bool { return k.Task == in.Task }),
-		&record.Settled{Task: in.Task, State: record.RunState_RUN_STATE_SUCCEEDED, Values: flow.Values(b.Values).Text(), By: writingOf(ctx).actor})
-	return s.do(ctx, core.StartRuns{Job: in.key(), Runs: []core.NewRun{again.run}})
+	rerun.Mark(&run, in.Task, b.Values, writingOf(ctx).actor)
+	return s.do(ctx, core.StartRuns{Job: in.key(), Runs: []core.NewRun{run}})
 }

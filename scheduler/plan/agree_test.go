@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -32,7 +33,7 @@ func TestCoreDoesWhatIsPlanned(t *testing.T) {
 				real.put(first)
 				real.settle()
 				old := w.job.Deploy
-				planned := Of(w, &w.observed, real.spec(then), nil)
+				planned := Of(w, &w.observed, real.spec(then))
 				before := real.alive()
 				result := real.put(then)
 				d := w.deploys[w.job.Deploy]
@@ -90,9 +91,9 @@ func (r *real) spec(text string) *api.Spec {
 
 func (r *real) put(text string) core.Result {
 	spec := r.spec(text)
-	canonical, err := spec.Canonical()
+	job, err := admit.Expand(spec, nil)
 	require.NoError(r, err)
-	r.step(core.Request{ID: 1, Op: core.PutJob{Spec: spec, Canonical: canonical}})
+	r.step(core.Request{ID: 1, Op: core.PutJob{Job: job}})
 	return r.reply
 }
 

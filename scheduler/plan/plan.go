@@ -2,14 +2,14 @@
 // replaced, in which order, whether the cluster has room for it now, and what a user should consider
 // first. It changes nothing.
 //
-// It only analyzes and describes. Core decides what a spec does, placement.Trial where tasks go, and
+// It only analyzes and describes. Package admit decides whether a spec may run, core what it does,
+// placement.Trial where tasks go, and
 // package steps how a deploy is divided into steps. The HTTP route belongs to the API server.
 //
 // Like core, it is pure: the result depends only on the arguments.
 package plan
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -25,21 +25,17 @@ type State interface {
 	Rollout(job string) *record.Rollout
 	JobTasks(job, from string, yield func(*record.Task) bool)
 	Jobs(from string, yield func(*record.Job) bool)
-	Stops(yield func(*record.Stop) bool)
 	Estimates(job string, yield func(*record.Estimate) bool)
-	Pools(yield func(*record.Pool) bool)
 }
 
-// Of returns what putting a valid spec would do, given the durable state, an observation of the cluster,
-// and the specs by job that are put together with it.
-func Of(s State, o *core.Observed, spec *api.Spec, beside map[string]*api.Spec) api.Plan {
-	p := &planning{Plan: api.Plan{Job: spec.Job}, state: s, observed: o, beside: beside, job: s.Job(spec.Job), sent: spec, spec: spec.WithDefaults()}
+// Of returns what putting a valid spec would do if it is admitted, given the durable state and an
+// observation of the cluster.
+func Of(s State, o *core.Observed, spec *api.Spec) api.Plan {
+	p := &planning{Plan: api.Plan{Job: spec.Job}, state: s, observed: o, job: s.Job(spec.Job), sent: spec, spec: spec.WithDefaults()}
 	p.compare(spec)
 	if p.otherKind() {
 		return p.Plan // all other differences follow from that
 	}
-	p.allow()
-	p.breaks()
 	if spec.Kind == api.KindWorkflow {
 		p.workflow()
 		return p.Plan
@@ -57,7 +53,6 @@ type planning struct {
 	api.Plan
 	state    State
 	observed *core.Observed
-	beside   map[string]*api.Spec
 
 	job   *record.Job // nil if the plan creates it
 	sent  *api.Spec   // as the user wrote it
@@ -70,7 +65,7 @@ type planning struct {
 // slot is an instance with its live, placed tasks.
 type slot struct{ tasks []*record.Task }
 
-// compare finds the differences, what kind of change they are, and whether core would refuse it.
+// compare finds the differences, and what kind of change they are.
 func (p *planning) compare(sent *api.Spec) {
 	if p.job == nil {
 		p.Action = api.PlanCreate
@@ -102,7 +97,6 @@ func (p *planning) compare(sent *api.Spec) {
 		p.Changes = api.Diff(*p.old, p.spec)
 	}
 	p.Action = p.action(target)
-	p.Blocked = p.blocked()
 }
 
 // action returns what kind of change this is, by the same rules as core.
@@ -125,33 +119,8 @@ func (p *planning) action(target *record.Deploy) api.PlanAction {
 	return api.PlanDeploy
 }
 
-// blocked returns why core would refuse the spec now, "" if it would not.
-func (p *planning) blocked() string {
-	switch r := p.inProgress(); {
-	case p.job.Removing:
-		return fmt.Sprintf("%s is being removed: wait until it is gone", p.Job)
-	case p.otherKind():
-		return fmt.Sprintf("%s is a %s job and cannot become a %s job: remove it first", p.Job, p.old.Kind, p.spec.Kind)
-	case r != nil && p.Action != api.PlanNone && p.Action != api.PlanScale:
-		return fmt.Sprintf("deploy %d of %s is in progress: wait for it, or supersede it", r.Deploy, p.Job)
-	}
-	return ""
-}
-
 // otherKind reports whether the spec would change the kind of the job.
 func (p *planning) otherKind() bool { return p.old != nil && p.old.Kind != p.spec.Kind }
-
-// inProgress returns the rollout of a deploy that another would interrupt.
-func (p *planning) inProgress() *record.Rollout {
-	r := p.state.Rollout(p.Job)
-	if r == nil {
-		return nil
-	}
-	if d := p.state.Deploy(p.Job, r.Deploy); d == nil || d.State.Terminal() || r.AwaitsResume {
-		return nil // it succeeded and keeps its old set, or it has not moved any instances yet
-	}
-	return r
-}
 
 // readTasks finds what each instance runs.
 func (p *planning) readTasks() {

@@ -74,7 +74,6 @@ type world struct {
 	rollout  *record.Rollout
 	tasks    []*record.Task
 	others   []*record.Job
-	stops    []*record.Stop
 	waiting  map[string]*record.Deploy // of other jobs with pending tasks
 	ran      []*record.Estimate
 }
@@ -103,14 +102,6 @@ func (w *world) Jobs(_ string, yield func(*record.Job) bool) {
 		}
 	}
 }
-func (w *world) Stops(yield func(*record.Stop) bool) {
-	for _, r := range w.stops {
-		if !yield(r) {
-			return
-		}
-	}
-}
-func (*world) Pools(func(*record.Pool) bool) {}
 
 func (w *world) Estimates(_ string, yield func(*record.Estimate) bool) {
 	for _, e := range w.ran {
@@ -147,14 +138,6 @@ func (w *world) do(command string, out *strings.Builder) {
 		words := strings.Fields(rest)
 		w.observed.Quotas = append(w.observed.Quotas, placement.Quota{Role: "perigee", Resource: words[0],
 			Limit: w.thousandths(words[1]), Used: w.thousandths(words[2])})
-	case "hold":
-		w.stops = append(w.stops, &record.Stop{What: "deploys", By: "ann", Reason: rest})
-	case "budget":
-		words := strings.Fields(rest)
-		b := placement.NewBudget("team " + words[0] + " in production")
-		b.Limit.CPUs, b.Reserved.CPUs = w.thousandths(words[1]), w.thousandths(words[2])
-		w.observed.Production = core.DefaultProduction
-		w.observed.Budgets = map[core.BudgetKey]placement.Budget{{Team: words[0], Production: true}: *b}
 	case "waiting":
 		words := strings.SplitN(rest, " ", 3)
 		w.observed.Pending[words[0]] = []api.PendingReason{{Tasks: w.number(words[1])}}
@@ -178,7 +161,7 @@ func (w *world) do(command string, out *strings.Builder) {
 	case "ran":
 		w.ran = append(w.ran, &record.Estimate{Job: w.job.Key, Memory: []uint32{uint32(w.number(rest))}})
 	case "plan":
-		write(out, Of(w, &w.observed, w.spec(rest), nil))
+		write(out, Of(w, &w.observed, w.spec(rest)))
 	default:
 		w.Fatalf("no such command: %s", command)
 	}
@@ -318,9 +301,6 @@ func (w *world) thousandths(s string) int64 {
 func write(out *strings.Builder, p api.Plan) {
 	line := func(format string, args ...any) { fmt.Fprintf(out, "  "+format+"\n", args...) }
 	line("%s %s from %d, starts %d, stops %d", p.Action, p.Job, p.From, p.Starts, p.Stops)
-	if p.Blocked != "" {
-		line("BLOCKED: %s", p.Blocked)
-	}
 	for _, c := range p.Changes {
 		a, _ := json.Marshal(c.Old)
 		b, _ := json.Marshal(c.New)

@@ -145,6 +145,7 @@ type Pool struct {
 	Slots         uint32                 `protobuf:"varint,2,opt,name=slots,proto3" json:"slots,omitempty"`
 	By            string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"` // who set it
 	At            int64                  `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
+	Stages        []string               `protobuf:"bytes,5,rep,name=stages,proto3" json:"stages,omitempty"` // whose workflows may use it, sorted; all if empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +208,13 @@ func (x *Pool) GetAt() int64 {
 	return 0
 }
 
+func (x *Pool) GetStages() []string {
+	if x != nil {
+		return x.Stages
+	}
+	return nil
+}
+
 var File_scheduler_record_workflow_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_workflow_proto_rawDesc = "" +
@@ -218,12 +226,13 @@ const file_scheduler_record_workflow_proto_rawDesc = "" +
 	"\x06latest\x18\x03 \x01(\tR\x06latest\"6\n" +
 	"\x04Span\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x18\n" +
-	"\athrough\x18\x02 \x01(\x03R\athrough\"P\n" +
+	"\athrough\x18\x02 \x01(\x03R\athrough\"h\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05slots\x18\x02 \x01(\rR\x05slots\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02by\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02atB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x02at\x18\x04 \x01(\x03R\x02at\x12\x16\n" +
+	"\x06stages\x18\x05 \x03(\tR\x06stagesB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_workflow_proto_rawDescOnce sync.Once

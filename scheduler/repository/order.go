@@ -1,9 +1,7 @@
 package repository
 
 import (
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
-	"github.com/perigee-sched/perigee/scheduler/plan"
 )
 
 // A workflow can be deployed only after the jobs that it waits for or runs, which may be in other files of the same commit.
@@ -52,19 +50,4 @@ func (c *change) follows(late map[string]bool) error {
 		}
 	}
 	return nil
-}
-
-// together corrects the plan of a workflow, which does not know the other jobs of the commit.
-func (f *follower) together(p *api.Plan, workflow *api.Spec, beside map[string]*api.Spec) {
-	v, alone := f.Engine.View(), ""
-	if missing := plan.Missing(v, workflow, nil); len(missing) > 0 {
-		alone = missing[0]
-	}
-	if p.Blocked != alone {
-		return // for another reason
-	}
-	p.Blocked = ""
-	if missing := plan.Missing(v, workflow, beside); len(missing) > 0 {
-		p.Blocked = missing[0]
-	}
 }

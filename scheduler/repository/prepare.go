@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/resolve"
 )
 
 // preparation checks the changes of a commit as their deploys would, without deploying anything.
@@ -16,18 +17,19 @@ type preparation struct {
 	*follower
 	client *client.Client
 	record *record.Repository
-	beside map[string]*api.Spec // all specs that change, by job
 	errs   rejection
 }
 
 // prepare resolves the checksums of changes and plans them. It returns an error if any of them would be rejected.
 func (f *follower) prepare(ctx context.Context, c *client.Client, now *record.Repository, changes []change) error {
-	p := &preparation{follower: f, client: c, record: now, beside: map[string]*api.Spec{}}
-	for _, one := range changes {
+	p := &preparation{follower: f, client: c, record: now}
+	var specs []*api.Spec
+	for _, one := range inOrder(changes) {
 		for i := range one.jobs {
-			p.beside[one.jobs[i].Spec.Job] = &one.jobs[i].Spec
+			specs = append(specs, &one.jobs[i].Spec)
 		}
 	}
+	ctx = resolve.WithBeside(ctx, specs)
 	for _, one := range changes {
 		if p.resolve(ctx, one.jobs) {
 			p.plan(ctx, one.jobs)
@@ -101,15 +103,7 @@ func (p *preparation) planAlone(ctx context.Context, jobs []config.Job) {
 // review records a problem if the plan of a job is blocked by anything that waiting does not resolve.
 func (p *preparation) review(job []config.Job, plan *api.Plan) {
 	j := &job[0]
-	if p.Engine.View().Quarantine(api.QuarantineJob, j.Spec.Job) != nil {
-		p.reject(job, fmt.Sprintf("%s:%d: %s is quarantined: an operator releases it with `%s`",
-			j.File, j.Line, j.Spec.Job, api.QuarantineJob.ReleaseCommand(j.Spec.Job)))
-		return
-	}
-	if j.Spec.Kind == api.KindWorkflow {
-		p.together(plan, &j.Spec, p.beside)
-	}
-	if plan.Blocked != "" && p.inTheWay(j.Spec.Job) == nil && !p.stopped() {
+	if plan.Blocked != "" && !plan.Temporary {
 		p.reject(job, fmt.Sprintf("%s:%d: %s: %s", j.File, j.Line, j.Spec.Job, plan.Blocked))
 	}
 }

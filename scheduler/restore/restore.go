@@ -140,7 +140,7 @@ func (r *restoring) prepare(ctx context.Context) error {
 		r.plan.Framework = framework
 	}
 	r.plan.Outlook, err = Foresee(r.next, core.Config{ReplaceAfter: r.Config.Defaults.UnreachableReplaceAfter.Millis(),
-		MaxInstances: r.Config.Limits.Instances, MaxPending: r.Config.Limits.Pending}, r.seen, time.Now())
+		MaxPending: r.Config.Limits.Pending}, r.seen, time.Now())
 	return err
 }
 

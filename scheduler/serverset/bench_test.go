@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -103,7 +104,7 @@ func begin(b *testing.B, services int) (r *real, running []core.Update) {
 	j, err := file.Open(b.TempDir(), file.Options{})
 	require.NoError(b, err)
 	r = &real{launched: make(chan core.Update, endpoints), calls: make(chan core.Call, 4*endpoints)}
-	r.Engine = engine.New(engine.Options{Journal: j, Caller: r, Core: core.Config{MaxInstances: endpoints, MaxPending: endpoints},
+	r.Engine = engine.New(engine.Options{Journal: j, Caller: r, Core: core.Config{Policy: admit.Policy{MaxInstances: endpoints}, MaxPending: endpoints},
 		Elected: core.Elected{Scheduler: "bench", Address: "127.0.0.1:1", Incarnation: "life"}})
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
@@ -120,9 +121,9 @@ func begin(b *testing.B, services int) (r *real, running []core.Update) {
 	for i := range services {
 		s := api.Spec{Job: service(i), Kind: api.KindService, Instances: &n, Command: "./serve", Ports: []string{"http"}, Ready: &api.Ready{After: &at},
 			Resources: api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}}
-		canonical, err := s.Canonical()
+		job, err := admit.Expand(&s, nil)
 		require.NoError(b, err)
-		_, _, err = r.Do(ctx, core.Request{Actor: "bench", Op: core.PutJob{Spec: &s, Canonical: canonical}})
+		_, _, err = r.Do(ctx, core.Request{Actor: "bench", Op: core.PutJob{Job: job}})
 		require.NoError(b, err)
 	}
 	require.NoError(b, r.Deliver(ctx, core.Connecting{}))

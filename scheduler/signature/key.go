@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"aead.dev/minisign"
@@ -80,9 +81,9 @@ func (k *key) signature(digest, note string) *api.Signature {
 
 // keysFor returns the keys that may sign for a job. Their files are read each time, which takes less than the requests
 // that follow, so that a new key needs no restart.
-func keysFor(files []config.SignatureKey, job string) (keys []*key, err error) {
+func keysFor(files []config.SignatureKey, jobs []string) (keys []*key, err error) {
 	for _, f := range files {
-		if is, _ := path.Match(f.Jobs, job); is {
+		if slices.ContainsFunc(jobs, func(job string) bool { ok, _ := path.Match(f.Jobs, job); return ok }) {
 			k, err := readKey(f.File)
 			if err != nil {
 				return nil, fmt.Errorf("signatures.keys: %w", err)

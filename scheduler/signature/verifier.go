@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 
@@ -24,9 +23,8 @@ const maxChecks = 4
 
 // Options configure a Verifier.
 type Options struct {
-	Keys     []config.SignatureKey
-	Required []string // patterns of jobs that may run nothing unsigned
-	Images   *registry.Client
+	Keys   []config.SignatureKey
+	Images *registry.Client
 	// Stores returns what reads the artifacts of a job.
 	Stores func(job string) *http.Client
 }
@@ -38,11 +36,13 @@ type Verifier struct{ Options }
 type Found struct {
 	Signatures []api.Signature
 	Unsigned   []api.ProblemField // with locations in the spec
-	Required   bool               // the job may not be deployed with Unsigned
 }
 
 // ErrDown means that signatures cannot be read now, so that a later attempt may succeed.
 var ErrDown = errors.New("try again later")
+
+// KeyError means that a public key in the configuration cannot be read.
+type KeyError struct{ error }
 
 // subject is an image or an artifact.
 type subject struct {
@@ -54,17 +54,32 @@ type subject struct {
 	artifact *api.Artifact
 }
 
-// Verify returns who has signed what a job runs. given has the names of its images before their tags were resolved, by
-// process. kept has the signatures of the job's deploys, which need not be read again.
-func (v *Verifier) Verify(ctx context.Context, spec *api.Spec, given map[string]string, kept iter.Seq[api.Signature]) (found Found, err error) {
-	keys, err := keysFor(v.Keys, spec.Job)
-	found.Required = slices.ContainsFunc(v.Required, func(pattern string) bool { is, _ := path.Match(pattern, spec.Job); return is })
-	if err != nil || len(keys) == 0 && !found.Required {
-		return found, err
+// Request names what to verify.
+type Request struct {
+	Spec *api.Spec
+	// Names select the keys: the name of the job, and that of its workflow.
+	Names []string
+	// Required reports everything as unsigned if the job has no keys. Otherwise, such a job is not verified.
+	Required bool
+	// Given has the names of the images before their tags were resolved, by process.
+	Given map[string]string
+	// Kept has the signatures of the job's deploys, which need not be read again.
+	Kept iter.Seq[api.Signature]
+}
+
+// Verify returns who has signed what a job runs.
+func (v *Verifier) Verify(ctx context.Context, r Request) (found Found, err error) {
+	spec := r.Spec
+	keys, err := keysFor(v.Keys, r.Names)
+	if err != nil {
+		return found, &KeyError{err}
+	}
+	if len(keys) == 0 && !r.Required {
+		return found, nil
 	}
 	var subjects []subject
 	for _, p := range spec.InImages() {
-		subjects = append(subjects, subject{job: spec.Job, at: p.Path, digest: api.ImageDigest(*p.Image), image: *p.Image, given: given[p.Name]})
+		subjects = append(subjects, subject{job: spec.Job, at: p.Path, digest: api.ImageDigest(*p.Image), image: *p.Image, given: r.Given[p.Name]})
 	}
 	for i := range spec.Artifacts {
 		subjects = append(subjects, subject{job: spec.Job, at: strict.Index("artifacts", i), digest: "sha256:" + strings.ToLower(spec.Artifacts[i].SHA256), artifact: &spec.Artifacts[i]})
@@ -73,7 +88,7 @@ func (v *Verifier) Verify(ctx context.Context, spec *api.Spec, given map[string]
 	checks, ctx := errgroup.WithContext(ctx)
 	checks.SetLimit(maxChecks)
 	for i, s := range subjects {
-		if signed[i] = among(kept, s.digest, keys); signed[i] != nil {
+		if signed[i] = among(r.Kept, s.digest, keys); signed[i] != nil {
 			continue
 		}
 		checks.Go(func() (err error) {

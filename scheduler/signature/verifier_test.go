@@ -81,7 +81,7 @@ func verify(t *testing.T, v *signature.Verifier, spec *api.Spec, kept iter.Seq[a
 		require.NoError(t, err)
 		*p.Image = pinned
 	}
-	found, err := v.Verify(t.Context(), spec, given, kept)
+	found, err := v.Verify(t.Context(), signature.Request{Spec: spec, Names: []string{spec.Job}, Given: given, Kept: kept})
 	require.NoError(t, err)
 	return found
 }
@@ -91,13 +91,12 @@ func TestVerify_ImagesByCosign(t *testing.T) {
 	s, r := newSigner(t), registrytest.Start(t)
 	v := &signature.Verifier{Options: signature.Options{
 		Images: registry.New(registry.Options{Transport: http.DefaultTransport}),
-		Keys:   []config.SignatureKey{s.key("shop/*/*", "ci"), s.key("billing/*/*", "other"), s.key("shop/*/*", "ci-mini")}, Required: []string{"*/prod/*"},
+		Keys:   []config.SignatureKey{s.key("shop/*/*", "ci"), s.key("billing/*/*", "other"), s.key("shop/*/*", "ci-mini")},
 	}}
 	app := registrytest.Image{Files: map[string]string{"a": "a"}, Command: []string{"/a"}}
 	for name, how := range map[string][]string{"new": {"--new-bundle-format=true"}, "old": {"--new-bundle-format=false"}} {
 		image, digest := r.Push("shop/"+name+":1", app)
 		found := verify(t, v, &api.Spec{Job: "shop/prod/api", Image: image}, nothing)
-		require.True(t, found.Required)
 		require.Len(t, found.Unsigned, 1)
 		require.Equal(t, "image", found.Unsigned[0].Location)
 		require.Contains(t, found.Unsigned[0].Message, "is not signed by ci or ci-mini: `cosign sign --key KEY "+image+"@"+digest+"` signs it")
@@ -117,7 +116,6 @@ func TestVerify_ImagesByCosign(t *testing.T) {
 		require.Empty(t, r.Asked(), "what an earlier deploy had is not looked for again")
 
 		other := verify(t, v, &api.Spec{Job: "billing/devel/api", Image: image}, slices.Values(found.Signatures))
-		require.False(t, other.Required)
 		require.Equal(t, "other", other.Signatures[0].Key, "each team trusts its own keys")
 	}
 	require.Empty(t, verify(t, v, &api.Spec{Job: "crm/devel/api", Image: r.Address + "/shop/new:1"}, nothing), "no keys, nothing to verify")
@@ -177,7 +175,7 @@ func TestVerify_ArtifactsByCosignAndMinisign(t *testing.T) {
 			require.Equal(t, "4f2a91c", found.Signatures[0].Commit)
 		}
 		changed := artifact(name, "another program")
-		_, err := v.Verify(t.Context(), &api.Spec{Job: "shop/prod/api", Artifacts: []api.Artifact{a}}, nil, nothing)
+		_, err := v.Verify(t.Context(), signature.Request{Spec: &api.Spec{Job: "shop/prod/api", Artifacts: []api.Artifact{a}}, Names: []string{"shop/prod/api"}, Kept: nothing})
 		if name == "mini.pex" {
 			require.ErrorContains(t, err, "has another checksum than the job says")
 		} else {
@@ -207,6 +205,6 @@ func TestVerify_StoreIsDown(t *testing.T) {
 	t.Parallel()
 	s := newSigner(t)
 	v := &signature.Verifier{Options: signature.Options{Stores: anyStore, Keys: []config.SignatureKey{s.key("*/*/*", "ci")}}}
-	_, err := v.Verify(context.Background(), &api.Spec{Job: "shop/prod/api", Artifacts: []api.Artifact{{URI: "http://" + testport.Closed(t) + "/a.pex", SHA256: "00"}}}, nil, nothing)
+	_, err := v.Verify(context.Background(), signature.Request{Spec: &api.Spec{Job: "shop/prod/api", Artifacts: []api.Artifact{{URI: "http://" + testport.Closed(t) + "/a.pex", SHA256: "00"}}}, Names: []string{"shop/prod/api"}, Kept: nothing})
 	require.ErrorIs(t, err, signature.ErrDown)
 }

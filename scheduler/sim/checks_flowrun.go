@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -139,7 +140,7 @@ func (c *checks) derived() {
 	if !c.w.opts.Workflows || s == nil || s.leapt || len(s.decided) > 0 || s.append != nil || s.index != c.w.journal.index {
 		return
 	}
-	next, err := core.Load(core.Config{Overhead: overhead, Balancer: true, DefaultUser: "nobody"}, c.w.journal.all())
+	next, err := core.Load(core.Config{Overhead: overhead, Policy: admit.Policy{Balancer: true, DefaultUser: "nobody"}}, c.w.journal.all())
 	if err != nil {
 		c.fail("the state cannot be loaded: %v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	mesosevent "github.com/mesos/mesos-go/api/v1/lib/scheduler"
 
 	"github.com/perigee-sched/perigee/devcluster/model"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -150,7 +151,7 @@ func (s *schedulerProcess) candidate() bool {
 	c := s.broken.kept
 	if c == nil {
 		var err error
-		c, err = core.Load(core.Config{Overhead: overhead, PreemptAfter: 60_000, Balancer: true, DefaultUser: "nobody",
+		c, err = core.Load(core.Config{Overhead: overhead, PreemptAfter: 60_000, Policy: admit.Policy{Balancer: true, DefaultUser: "nobody"},
 			ReplaceAfter: 2 * 60_000, FinishedKeep: finishedKeep, History: true, FinishedFor: finishedFor.Milliseconds()}, s.broken.records(s))
 		if err != nil {
 			panic(failed(fmt.Sprintf("the state cannot be loaded: %v", err)))

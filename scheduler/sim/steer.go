@@ -44,7 +44,7 @@ func (u *users) group() {
 	op := core.PutGroup{Supersede: u.w.chance(2)}
 	for i := range 1 + u.w.rng.IntN(3) {
 		spec := u.service(serviceName((first + i) % services))
-		op.Specs, op.Canonical = append(op.Specs, spec), append(op.Canonical, canonical(spec))
+		op.Jobs = append(op.Jobs, expand(spec))
 	}
 	u.ask(op)
 }

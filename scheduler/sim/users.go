@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -162,18 +163,18 @@ func commanded(spec *api.Spec, b behaviour) *api.Spec {
 }
 
 func (u *users) put(spec *api.Spec) core.Op {
-	return core.PutJob{Spec: spec, Canonical: canonical(spec), Supersede: u.w.chance(2), Resume: u.w.chance(2)}
+	return core.PutJob{Job: expand(spec), Supersede: u.w.chance(2), Resume: u.w.chance(2)}
 }
 
-func canonical(spec *api.Spec) []byte {
+func expand(spec *api.Spec) *admit.Job {
 	if problems := spec.Validate(); len(problems) > 0 {
 		panic(fmt.Sprint(problems))
 	}
-	b, err := spec.Canonical()
+	job, err := admit.Expand(spec, nil)
 	if err != nil {
 		panic(err)
 	}
-	return b
+	return job
 }
 
 func (u *users) ask(op core.Op) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/testtier"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -139,9 +140,9 @@ func (w *world) jumped(answer func(http.ResponseWriter, *http.Request, *api.Even
 	c.answers(answer)
 	w.start()
 	spec := api.Spec{Job: "web/prod/load", Kind: api.KindBatch, Command: "./x", Resources: api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}}
-	canonical, err := spec.Canonical()
+	job, err := admit.Expand(&spec, nil)
 	require.NoError(w, err)
-	w.do(core.PutJob{Spec: &spec, Canonical: canonical})
+	w.do(core.PutJob{Job: job})
 	w.hook("http://consumer/", func(r *record.Webhook) { r.Types = []string{"run.*"} })
 	w.do(core.StartRuns{Job: "web/prod/load", Runs: make([]core.NewRun, 1)})
 	w.pass(20 * time.Second) // saved as at the tail, except for this event

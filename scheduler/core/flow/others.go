@@ -4,40 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/strict"
 )
-
-// Missing returns what a workflow needs and does not have: jobs to wait for and to run, which spec returns if they exist, and
-// pools.
-func Missing(workflow *api.Spec, spec func(job string) *api.Spec, hasPool func(name string) bool) (wrong []api.ProblemField) {
-	miss := func(at, value, format string, args ...any) {
-		wrong = append(wrong, api.ProblemField{Location: at, Value: value, Message: fmt.Sprintf(format, args...)})
-	}
-	for i, a := range workflow.After {
-		at := strict.Index("after", i)
-		if other := spec(a.Job); other == nil || !other.MayDepend(workflow.Job) {
-			miss(at+".job", a.Job, "there is no job %s that %s may wait for: its owners allow that with dependents", a.Job, workflow.Job)
-		} else if problem := Awaitable(other, a.Interval); problem != "" {
-			miss(at, a.Job, "%s", problem)
-		}
-	}
-	team, _, _ := strings.Cut(workflow.Job, "/")
-	for _, name := range workflow.TaskNames() {
-		t, at := workflow.Tasks[name], strict.Join("tasks", name)
-		if pool := team + "/" + t.Pool; t.Pool != "" && !hasPool(pool) {
-			miss(at+".pool", t.Pool, "there is no pool %s: create it with `perigee pool set %s SLOTS`", pool, pool)
-		}
-		if t.Run != "" {
-			if problem := Runnable(spec(t.Run), t); problem != "" {
-				miss(at+".run", t.Run, "%s", problem)
-			}
-		}
-	}
-	return wrong
-}
 
 // OtherJobs returns the jobs that a workflow waits for or runs.
 func OtherJobs(workflow *api.Spec) (names []string) {
@@ -93,9 +62,10 @@ func Runnable(other *api.Spec, t *api.WorkflowTask) string {
 	return ""
 }
 
-// Breaks returns what keeps a workflow from running once a job has the spec other, or is gone if that is nil.
+// Breaks returns what keeps a workflow from running once a job has the spec other, or is gone if that is nil. Each
+// text continues the name of the workflow.
 func Breaks(workflow *api.Spec, job string, other *api.Spec) (all []string) {
-	tell := func(format string, args ...any) { all = append(all, workflow.Job+" "+fmt.Sprintf(format, args...)) }
+	tell := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	for _, a := range workflow.After {
 		switch {
 		case a.Job != job:
@@ -109,12 +79,13 @@ func Breaks(workflow *api.Spec, job string, other *api.Spec) (all []string) {
 			}
 		}
 	}
-	for _, name := range workflow.TaskNames() {
-		if t := workflow.Tasks[name]; t.Run == job {
+	for name, t := range workflow.Tasks {
+		if t.Run == job {
 			if problem := Runnable(other, t); problem != "" {
 				tell("runs this job, and its task %s will fail: %s", name, problem)
 			}
 		}
 	}
+	slices.Sort(all)
 	return all
 }

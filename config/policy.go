@@ -1,0 +1,85 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
+)
+
+// Jobs restricts the users that jobs run as, and where their code comes from.
+type Jobs struct {
+	Users         string `yaml:"users" unset:"none, every job may run as any user" help:"Unix users of jobs: JOBS=USER, or JOBS=USER+USER, separated by commas. The first entry that matches a job applies, and its first user is the default. {team} and {stage} stand for those of the job. Jobs in images need a numeric ID. Other jobs run as defaults.user. For example shop/prod/*=shop+2001, */*/*={team}-{stage}. See docs/teams.md."`
+	Registries    string `yaml:"registries" unset:"none, all are allowed" help:"Registries that images may come from, separated by commas: HOST or HOST/PATH for all jobs, JOBS=HOST/PATH for some. For example registry.example.com, */devel/*=docker.io/library."`
+	ArtifactHosts string `yaml:"artifact_hosts" unset:"none, all are allowed" help:"Hosts that artifacts may come from, written like jobs.registries. *.example.com stands for all subdomains, and file for file:// URIs. For example artifacts.example.com, file/opt/pex."`
+}
+
+// UserRule ties Unix users to the jobs that match a pattern.
+type UserRule struct {
+	Jobs  string
+	Users []string
+}
+
+var tiedUser = regexp.MustCompile(`^([A-Za-z0-9_.]|\{team\}|\{stage\})([A-Za-z0-9_.-]|\{team\}|\{stage\})*$`)
+
+// UserRules parses Users. In a validated configuration there is no error.
+func (j Jobs) UserRules() (rules []UserRule, err error) {
+	for _, text := range strict.Split(j.Users) {
+		jobs, users, ok := strings.Cut(text, "=")
+		if !ok {
+			return nil, fmt.Errorf("%q does not say which user is for which jobs: write it as shop/prod/*=shop", text)
+		}
+		if err := api.CheckJobPattern(jobs); err != nil {
+			return nil, err
+		}
+		rule := UserRule{Jobs: jobs, Users: strings.Split(users, "+")}
+		for _, user := range rule.Users {
+			if !tiedUser.MatchString(user) {
+				return nil, fmt.Errorf("%q in %q is not a user: write a name or an ID, such as shop, {team}-{stage} or 2001", user, text)
+			}
+		}
+		rules = append(rules, rule)
+	}
+	return rules, nil
+}
+
+// SourceRule allows the jobs that match a pattern to get code from below a path at a host.
+type SourceRule struct {
+	Jobs string
+	Host string
+	Path string
+}
+
+var sourceHost = regexp.MustCompile(`^((\*\.)?[a-z0-9]([a-z0-9._-]*[a-z0-9])?|\[[0-9a-f:]+\])(:[0-9]+)?$`)
+
+// SourceRules parses Registries or ArtifactHosts. In a validated configuration there is no error.
+func SourceRules(setting string) (rules []SourceRule, err error) {
+	for _, text := range strict.Split(setting) {
+		rule, source := SourceRule{Jobs: "*/*/*"}, text
+		if jobs, rest, ok := strings.Cut(text, "="); ok {
+			if err := api.CheckJobPattern(jobs); err != nil {
+				return nil, err
+			}
+			rule.Jobs, source = jobs, rest
+		}
+		host, path, _ := strings.Cut(source, "/")
+		rule.Host, rule.Path = strings.ToLower(host), strings.Trim(path, "/")
+		if !sourceHost.MatchString(rule.Host) || strings.Contains(rule.Path, "*") {
+			return nil, fmt.Errorf("%q is not a host with an optional path: write it without a scheme, as example.com, *.example.com or example.com:8443/releases", text)
+		}
+		rule.Host = strings.TrimSuffix(strings.TrimSuffix(rule.Host, ":443"), ":80")
+		rules = append(rules, rule)
+	}
+	return rules, nil
+}
+
+func (c *checker) jobs(j Jobs) {
+	_, err := j.UserRules()
+	c.add(err == nil, "jobs.users", "%v", err)
+	_, err = SourceRules(j.Registries)
+	c.add(err == nil, "jobs.registries", "%v", err)
+	_, err = SourceRules(j.ArtifactHosts)
+	c.add(err == nil, "jobs.artifact_hosts", "%v", err)
+}

@@ -1,0 +1,143 @@
+package admit
+
+import (
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/access"
+	"github.com/perigee-sched/perigee/api/strict"
+)
+
+// Action is what a request does with a job.
+type Action uint8
+
+// The actions. Each rule says which ones it applies to.
+const (
+	Deploy      Action = 1 << iota
+	StartGroup         // a deploy group is submitted; each member is checked
+	BeginMember        // a group in progress reaches one of its members
+	Rollback
+	Run // a run of an older deploy
+	Scale
+)
+
+// Request is a job to admit.
+type Request struct {
+	Action Action
+	Job    *Job
+	Caller *Caller
+	// Beside lists the specs that are deployed together, in order, including this one. They count as deployed.
+	Beside []*api.Spec
+	// Supersede allows replacing a deploy in progress.
+	Supersede bool
+	// Instances overrides the number of instances; nil uses the spec's, or else the job's current one.
+	Instances *int
+	// Preview means that nothing will be written. Viewers may ask for that.
+	Preview bool
+}
+
+// Check returns why a request is rejected, or nil. Problems with the spec come first and are reported together, up to
+// strict.Most. Of the conflicts, it returns the first in the order of the table.
+func Check(c Cluster, r Request) *Rejection {
+	ch := &checker{Request: r, cluster: c, policy: c.Policy()}
+	if rejection := ch.problems(r.Job.Key(), r.Job.units, func(rule *rule) bool { return rule.on&r.Action != 0 }); rejection != nil {
+		return rejection
+	}
+	for _, rule := range rules {
+		if rule.conflict == nil || rule.on&r.Action == 0 {
+			continue
+		}
+		for _, u := range r.Job.units {
+			if rejection := rule.conflict(ch, u); rejection != nil {
+				return rejection
+			}
+		}
+	}
+	return nil
+}
+
+// Screen applies the rules that must hold before the scheduler contacts any host that a spec names. Check applies them
+// again.
+func Screen(p *Policy, units []*Unit) *Rejection {
+	ch := &checker{policy: p}
+	return ch.problems(units[0].Spec.Job, units, func(rule *rule) bool { return rule.beforeLookups })
+}
+
+// checker is one call of Check.
+type checker struct {
+	Request
+	cluster Cluster
+	policy  *Policy
+	beside  map[string]*api.Spec // built on first use
+}
+
+func (c *checker) problems(job string, units []*Unit, applies func(*rule) bool) *Rejection {
+	var fields []api.ProblemField
+	fatal := false
+	for _, u := range units {
+		for i := range rules {
+			if rule := &rules[i]; rule.problems != nil && applies(rule) {
+				if found := rule.problems(c, u); len(found) > 0 {
+					fields, fatal = append(fields, Prefixed(u.Path(), found)...), fatal || rule.fatal
+				}
+			}
+		}
+		if len(fields) > strict.Most {
+			break
+		}
+	}
+	r := Invalid(job, fields)
+	if r != nil {
+		r.Fatal = fatal
+	}
+	return r
+}
+
+// specOf returns the spec that a job will have, or nil if it will not exist.
+func (c *checker) specOf(job string) *api.Spec {
+	if c.beside == nil {
+		c.beside = make(map[string]*api.Spec, len(c.Beside))
+		for _, spec := range c.Beside {
+			c.beside[spec.Job] = spec
+		}
+	}
+	if spec := c.beside[job]; spec != nil {
+		return spec
+	}
+	if state, ok := c.cluster.Job(job); ok && !state.Removing {
+		return state.Spec
+	}
+	return nil
+}
+
+// current returns the spec that a unit's job has now, or nil.
+func (c *checker) current(u *Unit) *api.Spec {
+	state, _ := c.cluster.Job(u.Spec.Job)
+	return state.Spec
+}
+
+// instancesOf returns how many instances a service will have.
+func (c *checker) instancesOf(spec *api.Spec) int {
+	if c.Instances != nil {
+		return *c.Instances
+	}
+	if spec.Instances != nil && c.Action&newSpec != 0 {
+		return *spec.Instances
+	}
+	if state, ok := c.cluster.Job(spec.Job); ok {
+		return state.Instances
+	}
+	return 1
+}
+
+// role returns the role that the caller needs for what the job shares with other stages. A viewer's plan is judged as
+// if a deployer with the same stages had sent it.
+func (c *checker) role() access.Role {
+	if c.Preview && c.Caller != nil && !c.Caller.MayJob(access.Deployer, c.Job.Key()) {
+		return access.Viewer
+	}
+	return access.Deployer
+}
+
+// mayChange reports whether the caller could make the same request for another job.
+func (c *checker) mayChange(job string) bool {
+	return c.Caller == nil || c.Caller.MayJob(c.role(), job)
+}

@@ -1,0 +1,47 @@
+package admit
+
+import (
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Cluster is the state that rules read.
+type Cluster interface {
+	Policy() *Policy
+	// HasFeature reports whether every live scheduler supports a feature.
+	HasFeature(name string) bool
+	// DeployHold returns why deploys are held in the whole cluster, or "".
+	DeployHold() string
+	// Job returns a job's state, and false if there is no such job.
+	Job(key string) (JobState, bool)
+	// Progress describes the deploy in progress of a job that has one.
+	Progress(job string) string
+	// Differs reports whether an existing job has another spec than the unit, apart from its instances.
+	Differs(u *Unit) bool
+	// IsMixed reports whether some instances of an existing job run an earlier spec, with no deploy in progress.
+	IsMixed(job string) bool
+	// MissingSecrets returns the stored secrets that a spec uses and that do not exist.
+	MissingSecrets(spec *api.Spec) []api.ProblemField
+	// Pool returns the pool named team/name, or nil.
+	Pool(name string) *record.Pool
+	// Budget returns the budget that a job counts against, whether the job exists or not. nil is unlimited.
+	Budget(job string) *placement.Budget
+	// Reservations returns what each service has reserved in a budget.
+	Reservations(b *placement.Budget) map[string]placement.Amounts
+	// BalancerUsers returns the jobs that use a service of the load balancer, sorted.
+	BalancerUsers(service string) []string
+}
+
+// JobState is the state of an existing job.
+type JobState struct {
+	Spec      *api.Spec // of its current deploy, with defaults
+	Instances int
+	Reserved  placement.Amounts // against its team's quota
+	Workflow  string            // that the job belongs to, or ""
+	Removing  bool
+	// Deploying is the number of the deploy that is moving instances, or 0.
+	Deploying uint32
+	// Registered is the service of the load balancer that has instances of the job, or "".
+	Registered string
+}

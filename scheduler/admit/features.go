@@ -1,0 +1,54 @@
+package admit
+
+import "github.com/perigee-sched/perigee/api"
+
+// Features that fields of a spec need. Schedulers announce them to each other, so they must not be renamed.
+const (
+	FeatureBalancers     = "balancers"     // load balancers
+	FeaturePlacing       = "placing"       // spreads over several attributes, shares, neighbours and GPUs
+	FeatureTemplates     = "templates"     // settings of a load balancer besides path and options
+	FeatureImages        = "images"        // tasks in container images
+	FeatureSidecars      = "sidecars"      // sidecars and hooks
+	FeatureGuests        = "guests"        // sidecars and hooks with images of their own
+	FeatureOutputs       = "outputs"       // uploads of outputs
+	FeatureSecrets       = "secrets"       // stored secrets
+	FeatureNotifications = "notifications" // notifications, and late runs
+	FeatureWorkflows     = "workflows"     // workflows
+	FeatureMemory        = "memory"        // runs that get memory by what earlier ones used
+)
+
+// newFields lists the fields of a spec that schedulers without a feature would ignore.
+var newFields = []struct {
+	feature, name string
+	in            func(*api.Spec) bool
+}{
+	{FeatureBalancers, "the load balancer", func(s *api.Spec) bool { return s.Balancer != nil }},
+	{FeaturePlacing, "the placement fields", func(s *api.Spec) bool {
+		return len(s.SpreadOver()) > 1 || len(s.MinShare)+len(s.Near)+len(s.Apart)+s.Resources.GPUs > 0
+	}},
+	{FeatureTemplates, "balancer.template, balancer.paths and balancer.upstream_group", func(s *api.Spec) bool {
+		return s.Balancer != nil && (s.Balancer.Template != "" || len(s.Balancer.Paths) > 0 || s.Balancer.UpstreamGroup != "")
+	}},
+	{FeatureOutputs, "outputs", func(s *api.Spec) bool { return len(s.Outputs) > 0 }},
+	{FeatureImages, "image", func(s *api.Spec) bool { return s.Image != "" }},
+	{FeatureSidecars, "sidecars and after", func(s *api.Spec) bool { return len(s.Sidecars)+len(s.After) > 0 }},
+	{FeatureGuests, "images of sidecars and hooks", func(s *api.Spec) bool { return len(s.Guests()) > 0 }},
+	{FeatureSecrets, "secrets", func(s *api.Spec) bool { return len(s.Secrets) > 0 }},
+	{FeatureNotifications, "succeed_within", func(s *api.Spec) bool { return s.Schedule != nil && s.Schedule.SucceedWithin != 0 }},
+	{FeatureWorkflows, "workflows", func(s *api.Spec) bool { return s.Kind == api.KindWorkflow || len(s.Dependents) > 0 }},
+	{FeatureWorkflows, "restart of runs", func(s *api.Spec) bool { return s.Kind != api.KindService && s.Restart != nil }},
+	{FeatureMemory, "auto_memory", func(s *api.Spec) bool { return s.AutoMemory != nil }},
+}
+
+// supportedFeatures lets a job keep a field that it already has.
+func supportedFeatures(c *checker, u *Unit) *Rejection {
+	for _, f := range newFields {
+		if !f.in(u.Spec) || c.cluster.HasFeature(f.feature) {
+			continue
+		}
+		if now := c.current(u); now == nil || !f.in(now) {
+			return conflict("not all schedulers support %s of %s yet: upgrade them first", f.name, u.Spec.Job)
+		}
+	}
+	return nil
+}

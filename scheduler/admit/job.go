@@ -1,0 +1,118 @@
+package admit
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
+)
+
+// Lookup is what registries and artifact stores reported about one unit.
+type Lookup struct {
+	Image      []byte // JSON of api.ImageConfig; nil without an image
+	Signatures []byte // JSON of a list of api.Signature; nil if nothing is signed
+	// Unsigned explains each image or artifact without a signature. It is not stored with a deploy.
+	Unsigned []api.ProblemField
+}
+
+// Lookups has the Lookup of each workflow task by name, and that of the job itself under "".
+type Lookups map[string]Lookup
+
+// Unit is one job that a spec deploys. It must not be modified.
+type Unit struct {
+	Spec      *api.Spec
+	Canonical []byte // canonical JSON of Spec
+	Lookup
+	// Workflow is set for the job of a workflow's task, and Task if the unit was expanded from that workflow.
+	Workflow, Task string
+}
+
+// Job is a valid spec, expanded into everything that will run.
+type Job struct {
+	units []*Unit // the job itself, then its tasks in dependency order
+}
+
+// Expand expands a valid spec whose images are pinned. The spec must not be modified afterward.
+func Expand(spec *api.Spec, lookups Lookups) (*Job, error) {
+	units := Units(spec)
+	for _, u := range units {
+		var err error
+		if u.Canonical, err = u.Spec.Canonical(); err != nil {
+			return nil, fmt.Errorf("%s: %w", u.Spec.Job, err)
+		}
+		u.Lookup = lookups[u.Task]
+	}
+	return &Job{units}, nil
+}
+
+// Restore expands a stored spec. It keeps the stored bytes, which may have fields of a newer version. workflow is
+// the one that the job belongs to, or "".
+func Restore(canonical []byte, workflow string, lookups Lookups) (*Job, error) {
+	spec, err := api.ParseSpec(canonical)
+	if err != nil {
+		return nil, err
+	}
+	j, err := Expand(spec, lookups)
+	if err != nil {
+		return nil, err
+	}
+	j.Root().Canonical, j.Root().Workflow = canonical, workflow
+	return j, nil
+}
+
+// Units lists the units of a spec, without their canonical forms and lookups. The sidecars and hooks of a task's unit
+// share their memory with the spec.
+func Units(spec *api.Spec) []*Unit {
+	units := []*Unit{{Spec: spec}}
+	for _, task := range spec.TaskNames() {
+		if part := spec.Part(task); part != nil {
+			units = append(units, &Unit{Spec: part, Workflow: spec.Job, Task: task})
+		}
+	}
+	return units
+}
+
+// Key returns the job's name, as team/stage/name.
+func (j *Job) Key() string { return j.Spec().Job }
+
+// Spec returns the spec that the job was expanded from.
+func (j *Job) Spec() *api.Spec { return j.Root().Spec }
+
+// Root returns the unit of the job itself.
+func (j *Job) Root() *Unit { return j.units[0] }
+
+// Tasks returns the units of a workflow's tasks, in dependency order.
+func (j *Job) Tasks() []*Unit { return j.units[1:] }
+
+// Path returns the prefix of the unit's fields in the spec, such as "tasks.load.".
+func (u *Unit) Path() string {
+	if u.Task == "" {
+		return ""
+	}
+	return strict.Join("tasks", u.Task) + "."
+}
+
+// Names returns the names by which an operator's patterns select the unit: its own, and that of its workflow.
+func (u *Unit) Names() []string {
+	if u.Workflow == "" {
+		return []string{u.Spec.Job}
+	}
+	return []string{u.Spec.Job, u.Workflow}
+}
+
+// Size returns the bytes that are stored for the lookup.
+func (l Lookup) Size() int { return len(l.Image) + len(l.Signatures) }
+
+// signed returns the locations of the images and artifacts with a verified signature.
+func (l Lookup) signed() map[string]bool {
+	var signatures []api.Signature
+	if json.Unmarshal(l.Signatures, &signatures) != nil {
+		return nil
+	}
+	locations := map[string]bool{}
+	for _, s := range signatures {
+		locations[s.Of] = true
+	}
+	return locations
+}

@@ -1,0 +1,38 @@
+package admit
+
+import (
+	"path"
+	"slices"
+)
+
+// Policy is the part of the schedulers' configuration that restricts jobs. The zero value allows no volumes, outputs,
+// load balancer or Vault, and restricts nothing else.
+type Policy struct {
+	// MaxInstances limits the instances of a service; DefaultMaxInstances if 0.
+	MaxInstances int
+	// ExecutorUser runs the executors; "" means root.
+	ExecutorUser string
+	// DefaultUser runs the tasks of specs without a user, unless Users has one for them.
+	DefaultUser string
+	// Users ties Unix users to jobs. If it is empty, every job may choose any user.
+	Users []UserRule
+	// Registries and ArtifactHosts list where jobs may get code. If a list is empty, everything is allowed.
+	Registries, ArtifactHosts []SourceRule
+	// Volumes lists the directories of agents that jobs may mount.
+	Volumes []VolumeRule
+	// Signed has patterns of the jobs that may only run what is signed.
+	Signed []string
+	// Outputs, Vault and Balancer say whether these services are configured.
+	Outputs, Vault, Balancer bool
+}
+
+// DefaultMaxInstances is the default of Policy.MaxInstances.
+const DefaultMaxInstances = 10_000
+
+// matches reports whether a pattern of jobs selects one of the names.
+func matches(pattern string, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		ok, _ := path.Match(pattern, name) // the configuration is valid
+		return ok
+	})
+}

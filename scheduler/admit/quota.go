@@ -1,0 +1,71 @@
+package admit
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+)
+
+// withinQuota always allows a service to ask for no more than it has, even if the quota was lowered.
+func withinQuota(c *checker, u *Unit) *Rejection {
+	budget := c.cluster.Budget(u.Spec.Job)
+	if budget == nil || budget.Limit == placement.Unlimited {
+		return nil
+	}
+	if u.Spec.Kind != api.KindService {
+		if why := budget.Exceeds(placement.Amounts{}, placement.NeedsOf(u.Spec)); why != "" { // a run would wait forever
+			return conflict("%s", why)
+		}
+		return nil
+	}
+	growth := c.growthOf(u.Spec)
+	if growth == (placement.Amounts{}) {
+		return nil
+	}
+	for _, earlier := range c.Beside {
+		if earlier.Job == u.Spec.Job {
+			break
+		}
+		if earlier.Kind == api.KindService && c.cluster.Budget(earlier.Job) == budget {
+			growth = growth.Plus(c.growthOf(earlier))
+		}
+	}
+	if why := budget.Exceeds(budget.Reserved, growth); why != "" {
+		return conflict("%s%s", why, c.largestIn(budget))
+	}
+	return nil
+}
+
+// growthOf returns how much more of each resource a service will reserve.
+func (c *checker) growthOf(spec *api.Spec) placement.Amounts {
+	state, _ := c.cluster.Job(spec.Job)
+	d := placement.NeedsOf(spec).Times(int64(c.instancesOf(spec))).Minus(state.Reserved)
+	return placement.Amounts{CPUs: max(d.CPUs, 0), Memory: max(d.Memory, 0), Disk: max(d.Disk, 0), GPUs: max(d.GPUs, 0)}
+}
+
+// largestIn names the services with the largest reservations in a budget, among those that the caller sees.
+func (c *checker) largestIn(b *placement.Budget) string {
+	const maxNamed = 3
+	reserved := c.cluster.Reservations(b)
+	jobs := slices.DeleteFunc(slices.Collect(maps.Keys(reserved)), func(job string) bool { return !c.Caller.Sees(job) })
+	if len(jobs) == 0 {
+		return ""
+	}
+	slices.SortFunc(jobs, func(a, b string) int {
+		return cmp.Or(cmp.Compare(reserved[b].CPUs, reserved[a].CPUs), cmp.Compare(a, b))
+	})
+	var named []string
+	for _, job := range jobs[:min(len(jobs), maxNamed)] {
+		named = append(named, fmt.Sprintf("%s (%s)", job, reserved[job]))
+	}
+	text := "; it is used by " + strings.Join(named, ", ")
+	if more := len(jobs) - maxNamed; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}

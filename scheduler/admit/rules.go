@@ -1,0 +1,47 @@
+package admit
+
+import "github.com/perigee-sched/perigee/api"
+
+// rule is one condition on a unit. It has either problems, for a spec that is invalid in this cluster, or conflict, for
+// a state that prevents the request for now.
+type rule struct {
+	on       Action
+	problems func(*checker, *Unit) []api.ProblemField // with locations in the unit
+	conflict func(*checker, *Unit) *Rejection
+	// beforeLookups marks a rule that reads only the policy and the spec, for Screen.
+	beforeLookups bool
+	// fatal makes a plan fail like the deploy. For other rules, a plan succeeds and says that the deploy is blocked.
+	fatal bool
+}
+
+const (
+	newSpec = Deploy | StartGroup | BeginMember
+	anySpec = newSpec | Rollback | Run
+)
+
+// rules is the only list of conditions on what runs. Temporary conflicts come last, so that they hide no others.
+var rules = []rule{
+	{on: anySpec, problems: allowedRegistries, beforeLookups: true, fatal: true},
+	{on: anySpec, problems: allowedArtifactHosts, beforeLookups: true, fatal: true},
+	{on: newSpec, problems: fitsJournal},
+	{on: newSpec | Scale, problems: allowedInstances},
+	{on: anySpec, problems: allowedUser},
+	{on: anySpec, problems: allowedVolumes},
+	{on: anySpec, problems: runnableGuests},
+	{on: anySpec, problems: storableOutputs},
+	{on: anySpec, problems: availableSecrets, fatal: true},
+	{on: anySpec, problems: requiredSignatures, fatal: true},
+	{on: anySpec | Scale, problems: usableBalancer},
+	{on: anySpec, problems: awaitableJobs},
+	{on: anySpec, problems: runnableJobs},
+	{on: anySpec, problems: usablePools},
+
+	{on: newSpec | Rollback, conflict: sameOwner},
+	{on: newSpec, conflict: sameKind},
+	{on: anySpec, conflict: supportedFeatures},
+	// A rollback ends an incident, so a quota does not stop it.
+	{on: newSpec | Run | Scale, conflict: withinQuota},
+	{on: newSpec, conflict: notRemoving},
+	{on: Deploy | StartGroup, conflict: notHeld},
+	{on: newSpec, conflict: notDeploying},
+}

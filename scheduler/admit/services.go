@@ -1,0 +1,89 @@
+package admit
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
+)
+
+// This file has the rules about what a unit needs from the cluster's configuration.
+
+func allowedInstances(c *checker, u *Unit) []api.ProblemField {
+	n, limit := cmp.Or(c.Instances, u.Spec.Instances), cmp.Or(c.policy.MaxInstances, DefaultMaxInstances)
+	if n == nil || *n >= 0 && *n <= limit {
+		return nil
+	}
+	return problem("instances", *n, "this scheduler allows 0 to %d (limits.instances in its configuration)", limit)
+}
+
+// runnableGuests rejects sidecars and hooks with images of their own unless executors run as root. Only root can enter
+// their containers.
+func runnableGuests(c *checker, u *Unit) (fields []api.ProblemField) {
+	user := c.policy.ExecutorUser
+	if user == "" || user == "root" {
+		return nil
+	}
+	for _, g := range u.Spec.Guests() {
+		fields = append(fields, problem(g.Path, nil,
+			"needs executors that run as root, but mesos.user is %s: remove the image, or ask an operator", user)...)
+	}
+	return fields
+}
+
+func storableOutputs(c *checker, u *Unit) []api.ProblemField {
+	if len(u.Spec.Outputs) == 0 || c.policy.Outputs {
+		return nil
+	}
+	return problem("outputs", nil, "need a place to upload files to: outputs.url in the configuration of the schedulers")
+}
+
+func availableSecrets(c *checker, u *Unit) []api.ProblemField {
+	if len(u.Spec.Secrets) == 0 {
+		return nil
+	}
+	fields := c.cluster.MissingSecrets(u.Spec)
+	if names := u.Spec.SecretsIn(api.StoreVault); len(names) > 0 && !c.policy.Vault {
+		fields = append(fields, problem(strict.Join("secrets", names[0])+".from", u.Spec.Secrets[names[0]].From,
+			"is in Vault, and the schedulers know none: an operator sets secrets.vault.url")...)
+	}
+	return fields
+}
+
+// MaxUpstreams limits the instances of a service with a load balancer. They share one record, which has to fit into a
+// journal entry.
+const MaxUpstreams = 2_000
+
+func usableBalancer(c *checker, u *Unit) []api.ProblemField {
+	if u.Spec.Balancer == nil {
+		return nil
+	}
+	if !c.policy.Balancer {
+		return problem("balancer", nil, "needs a load balancer API: balancer.url in the configuration of the schedulers")
+	}
+	if n := c.instancesOf(u.Spec); n > MaxUpstreams {
+		return problem("instances", n, "must be at most %d for a service with a load balancer", MaxUpstreams)
+	}
+	service := u.Spec.WithDefaults().Balancer.Service
+	state, exists := c.cluster.Job(u.Spec.Job)
+	switch {
+	case state.Registered != "" && state.Registered != service:
+		return problem("balancer", service,
+			"cannot name another service while the load balancer has instances of %q: deploy without balancer first", state.Registered)
+	case state.Registered == service, exists && state.Spec.Balancer != nil && state.Spec.Balancer.Service == service:
+		return nil
+	}
+	// Jobs of one team may share a service, so that a job can be renamed without downtime.
+	team, _, _ := strings.Cut(u.Spec.Job, "/")
+	for _, other := range c.cluster.BalancerUsers(service) {
+		const taken = "cannot use the service %q, which belongs to %s: set another balancer.service"
+		switch {
+		case !strings.HasPrefix(other, team+"/") || !c.mayChange(other):
+			return problem("balancer", service, taken, service, c.Caller.Name(other))
+		case u.Spec.Balancer.Service == "":
+			return problem("balancer", service, taken+", or this one to share it", service, c.Caller.Name(other))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+package admit
+
+// This file has the rules about the job that a unit replaces.
+
+func sameOwner(c *checker, u *Unit) *Rejection {
+	state, ok := c.cluster.Job(u.Spec.Job)
+	switch {
+	case !ok || state.Workflow == u.Workflow:
+		return nil
+	case u.Workflow == "":
+		return OwnedBy(u.Spec.Job, state.Workflow)
+	}
+	return conflict("%s, which a task of %s needs, is the name of another job: rename the task", u.Spec.Job, u.Workflow)
+}
+
+// OwnedBy rejects a change to the job of a workflow's task.
+func OwnedBy(job, workflow string) *Rejection {
+	return conflict("%s belongs to a task of the workflow %s: change that instead", job, workflow)
+}
+
+func sameKind(c *checker, u *Unit) *Rejection {
+	if now := c.current(u); now != nil && now.Kind != u.Spec.Kind {
+		return conflict("%s is a %s job and cannot become a %s job: remove it first", u.Spec.Job, now.Kind, u.Spec.Kind)
+	}
+	return nil
+}
+
+func notRemoving(c *checker, u *Unit) *Rejection {
+	if state, _ := c.cluster.Job(u.Spec.Job); state.Removing {
+		return conflict("%s is being removed: wait until it is gone", u.Spec.Job)
+	}
+	return nil
+}
+
+// notHeld lets a spec through a hold if it starts no deploy, so that it can still scale the job.
+func notHeld(c *checker, u *Unit) *Rejection {
+	hold := c.cluster.DeployHold()
+	if hold == "" || u.Workflow != "" {
+		return nil
+	}
+	if c.Action == Deploy && c.current(u) != nil && !c.cluster.Differs(u) && !c.cluster.IsMixed(u.Spec.Job) {
+		return nil
+	}
+	return &Rejection{Detail: hold, Temporary: true}
+}
+
+func notDeploying(c *checker, u *Unit) *Rejection {
+	state, _ := c.cluster.Job(u.Spec.Job)
+	if state.Deploying == 0 || c.Supersede || !c.cluster.Differs(u) {
+		return nil
+	}
+	return Busy(u.Spec.Job, state.Deploying, c.cluster.Progress(u.Spec.Job))
+}
+
+// Busy rejects a second deploy while one is in progress.
+func Busy(job string, deploy uint32, progress string) *Rejection {
+	r := conflict("deploy %d of %s is in progress (%s): wait for it, or supersede it", deploy, job, progress)
+	r.Deploy, r.Temporary = deploy, true
+	return r
+}

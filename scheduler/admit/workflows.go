@@ -1,0 +1,110 @@
+package admit
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+)
+
+// This file has the rules about the jobs and pools that a workflow names.
+
+// tasksOf yields the tasks of a workflow, sorted by name.
+func tasksOf(spec *api.Spec) iter.Seq2[string, *api.WorkflowTask] {
+	return func(yield func(string, *api.WorkflowTask) bool) {
+		for _, name := range slices.Sorted(maps.Keys(spec.Tasks)) {
+			if !yield(name, spec.Tasks[name]) {
+				return
+			}
+		}
+	}
+}
+
+// awaitableJobs gives the same message for a job that does not exist and for one that the workflow may not wait for.
+func awaitableJobs(c *checker, u *Unit) (fields []api.ProblemField) {
+	if u.Spec.Kind != api.KindWorkflow {
+		return nil
+	}
+	for i, a := range u.Spec.After {
+		location, other := strict.Index("after", i), c.specOf(a.Job)
+		if other == nil || !c.mayAwait(u, other) {
+			fields = append(fields, problem(location+".job", a.Job,
+				"there is no job %s that %s may wait for: its owners allow that with dependents", a.Job, u.Spec.Job)...)
+		} else if why := flow.Awaitable(other, a.Interval); why != "" {
+			fields = append(fields, problem(location, a.Job, "%s", why)...)
+		}
+	}
+	return fields
+}
+
+// mayAwait reports whether a workflow may wait for another job, which reveals when that job's runs succeed. The job's
+// dependents allow it. Within a team, so does a role that lets the caller see the job, or the workflow's current deploy.
+func (c *checker) mayAwait(u *Unit, other *api.Spec) bool {
+	switch {
+	case slices.ContainsFunc(other.Dependents, func(pattern string) bool { return matches(pattern, u.Spec.Job) }):
+		return true
+	case !other.MayDepend(u.Spec.Job):
+		return false
+	case c.Caller.Sees(other.Job):
+		return true
+	}
+	now := c.current(u)
+	return now != nil && slices.ContainsFunc(now.After, func(a api.Hook) bool { return a.Job == other.Job })
+}
+
+func runnableJobs(c *checker, u *Unit) (fields []api.ProblemField) {
+	for name, t := range tasksOf(u.Spec) {
+		if t.Run == "" {
+			continue
+		}
+		why := "you may not run " + t.Run + ": that takes the deployer role in its team and stage"
+		if stageOf(t.Run) == stageOf(u.Spec.Job) || c.mayChange(t.Run) {
+			why = flow.Runnable(c.specOf(t.Run), t)
+		}
+		if why != "" {
+			fields = append(fields, problem(strict.Join("tasks", name)+".run", t.Run, "%s", why)...)
+		}
+	}
+	return fields
+}
+
+// stageOf returns the team and stage of a job, as team/stage.
+func stageOf(job string) string { return job[:max(strings.LastIndexByte(job, '/'), 0)] }
+
+// usablePools keeps one stage from taking the slots of another. A pool without stages belongs to the whole team, so a
+// workflow starts to use it only at the request of somebody with a role in all stages.
+func usablePools(c *checker, u *Unit) (fields []api.ProblemField) {
+	if u.Spec.Kind != api.KindWorkflow {
+		return nil
+	}
+	team, stage, _, _ := api.ParseJobKey(u.Spec.Job)
+	inUse := map[string]bool{}
+	if now := c.current(u); now != nil {
+		for _, t := range now.Tasks {
+			inUse[t.Pool] = true
+		}
+	}
+	for task, t := range tasksOf(u.Spec) {
+		if t.Pool == "" {
+			continue
+		}
+		name, location := team+"/"+t.Pool, strict.Join("tasks", task)+".pool"
+		switch pool := c.cluster.Pool(name); {
+		case pool == nil:
+			fields = append(fields, problem(location, t.Pool,
+				"there is no pool %s: create it with `perigee pool set %s SLOTS --stages %s`", name, name, stage)...)
+		case len(pool.Stages) > 0 && !slices.Contains(pool.Stages, stage):
+			fields = append(fields, problem(location, t.Pool,
+				"the pool %s is not for the stage %s: use another pool, or add the stage with `perigee pool set`", name, stage)...)
+		case len(pool.Stages) == 0 && !inUse[t.Pool] && !c.Caller.spansTeam(c.role(), team):
+			fields = append(fields, problem(location, t.Pool,
+				"the pool %s belongs to all stages of %s, and you have a role in only some: a deployer of all stages opens it to %s with `perigee pool set %s %d --stages %s`",
+				name, team, stage, name, pool.Slots, stage)...)
+		}
+	}
+	return fields
+}

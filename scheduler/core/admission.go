@@ -1,0 +1,193 @@
+package core
+
+import (
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// PlanJobs asks what a PutJob or a PutGroup would be told. It changes nothing.
+type PlanJobs struct {
+	Jobs  []*admit.Job
+	Group bool // plan a PutGroup; otherwise, Jobs has one job
+	// Beside lists the specs that are about to be deployed, in order, including those of Jobs; nil if there are no others.
+	Beside []*api.Spec
+}
+
+func (PlanJobs) isOp() {}
+
+// Planned is the result of PlanJobs.
+type Planned struct {
+	Jobs []PlannedJob
+	// Rejection is what the whole request would get, or nil.
+	Rejection *admit.Rejection
+}
+
+// PlannedJob is what admission says about one job.
+type PlannedJob struct {
+	Rejection *admit.Rejection // nil if the job would be admitted
+	Warnings  []string         // about workflows that would no longer run
+}
+
+func (ds *deploys) plan(op PlanJobs) Result {
+	r, planned := admit.Request{Caller: ds.caller, Beside: op.Beside, Preview: true}, &Planned{}
+	var members []*admit.Rejection
+	if op.Group {
+		members, planned.Rejection = admit.CheckGroup(ds.admission, op.Jobs, r)
+	} else {
+		r.Action, r.Job = admit.Deploy, op.Jobs[0]
+		planned.Rejection = admit.Check(ds.admission, r)
+		members = []*admit.Rejection{planned.Rejection}
+	}
+	for i, job := range op.Jobs {
+		one := PlannedJob{Rejection: members[i]}
+		if j := ds.jobByKey[job.Key()]; j != nil {
+			one.Warnings = ds.breaks(j, job.Spec())
+		}
+		planned.Jobs = append(planned.Jobs, one)
+	}
+	return Result{Planned: planned}
+}
+
+// admittedBy returns the jobs that an operation deploys or plans.
+func admittedBy(op Op) []*admit.Job {
+	switch op := op.(type) {
+	case PutJob:
+		return []*admit.Job{op.Job}
+	case PutGroup:
+		return op.Jobs
+	case PlanJobs:
+		return op.Jobs
+	}
+	return nil
+}
+
+// ErrorOf converts a rejection, which may be nil.
+func ErrorOf(r *admit.Rejection) *Error {
+	switch {
+	case r == nil:
+		return nil
+	case len(r.Fields) > 0:
+		return &Error{Kind: Invalid, Detail: r.Detail, Fields: r.Fields}
+	}
+	return &Error{Kind: Conflict, Detail: r.Detail, Deploy: r.Deploy}
+}
+
+// check applies the rules of package admit for the caller of the current request.
+func (a *admission) check(r admit.Request) *Error {
+	r.Caller = a.caller
+	return ErrorOf(admit.Check(a, r))
+}
+
+// checkStored checks a kept deploy. resolved may have the same spec with fresh lookups; otherwise the stored ones count.
+func (a *admission) checkStored(r admit.Request, j *job, d *deploy, resolved *admit.Job) *Error {
+	if r.Job = resolved; resolved == nil || api.Digest(resolved.Root().Canonical) != d.rec.Digest {
+		lookups := admit.Lookups{"": {Image: d.rec.Image, Signatures: d.rec.Signatures}}
+		for task, number := range d.rec.Parts {
+			part := a.partDeploy(j, task, number)
+			if part == nil {
+				return conflict("deploy %d of %s cannot run any more: the job of its task %s was removed", d.rec.Number, j.rec.Key, task)
+			}
+			lookups[task] = admit.Lookup{Image: part.rec.Image, Signatures: part.rec.Signatures}
+		}
+		var err error
+		if r.Job, err = admit.Restore(d.rec.Spec, j.rec.Workflow, lookups); err != nil {
+			return conflict("deploy %d of %s cannot be read: %v", d.rec.Number, j.rec.Key, err)
+		}
+	}
+	return a.check(r)
+}
+
+// checkOlder checks each deploy other than the current one that runs are pinned to.
+func (a *admission) checkOlder(j *job, op StartRuns) *Error {
+	var checked map[uint32]bool
+	for _, run := range op.Runs {
+		if run.Deploy == 0 || run.Deploy == j.rec.Deploy || checked[run.Deploy] {
+			continue
+		}
+		d := j.deploy(run.Deploy)
+		if d == nil {
+			return nil // startRuns says which ones are kept
+		}
+		if err := a.checkStored(admit.Request{Action: admit.Run}, j, d, op.Older[run.Deploy]); err != nil {
+			return err
+		}
+		if checked == nil {
+			checked = map[uint32]bool{}
+		}
+		checked[run.Deploy] = true
+	}
+	return nil
+}
+
+// The methods below implement admit.Cluster.
+
+func (a *admission) Policy() *admit.Policy { return &a.cfg.Policy }
+
+func (a *admission) HasFeature(name string) bool { return a.hasFeature(name) }
+
+func (a *admission) DeployHold() string {
+	if err := a.refuse(api.WorkDeploys); err != nil {
+		return err.Detail
+	}
+	return ""
+}
+
+func (a *admission) Job(key string) (admit.JobState, bool) {
+	j := a.jobByKey[key]
+	if j == nil {
+		return admit.JobState{}, false
+	}
+	s := admit.JobState{Spec: j.target().class.spec, Instances: int(j.rec.Instances), Reserved: j.reserved,
+		Workflow: j.rec.Workflow, Removing: j.rec.Removing}
+	if r := j.underWay(); r != nil {
+		s.Deploying = r.deploy.rec.Number
+	}
+	if j.upstreams != nil {
+		s.Registered = j.upstreams.service().Service
+	}
+	return s, true
+}
+
+func (a *admission) Progress(job string) string { return a.rollouts.progress(a.jobByKey[job].rollout) }
+
+func (a *admission) Differs(u *admit.Unit) bool {
+	return !sameButInstances(a.jobByKey[u.Spec.Job].target().rec.Spec, u)
+}
+
+func (a *admission) IsMixed(job string) bool { return a.jobByKey[job].isMixed() }
+
+func (a *admission) MissingSecrets(spec *api.Spec) []api.ProblemField {
+	_, missing := SecretFinder(func(name string) *record.Secret { return a.secretByName[name] }).Of(spec, nil)
+	return missing
+}
+
+func (a *admission) Pool(name string) *record.Pool {
+	if p := a.pools.byName[name]; p != nil {
+		return p.rec
+	}
+	return nil
+}
+
+func (a *admission) Budget(job string) *placement.Budget {
+	team, stage, _, _ := api.ParseJobKey(job)
+	return a.budgets[BudgetKey{team, a.isProductionStage(stage)}]
+}
+
+func (a *admission) Reservations(b *placement.Budget) map[string]placement.Amounts {
+	reserved := map[string]placement.Amounts{}
+	for key, j := range a.jobByKey {
+		if j.reserved != (placement.Amounts{}) && a.budgetOf(j) == b {
+			reserved[key] = j.reserved
+		}
+	}
+	return reserved
+}
+
+func (a *admission) BalancerUsers(service string) (keys []string) {
+	for _, j := range a.jobsOfService(service, "") {
+		keys = append(keys, j.rec.Key)
+	}
+	return keys
+}

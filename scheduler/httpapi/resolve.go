@@ -1,0 +1,81 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/resolve"
+)
+
+// newResolver returns the resolver of the server's specs.
+func (s *common) newResolver() *resolve.Resolver {
+	return &resolve.Resolver{Policy: &s.Policy, Images: s.Images, Signatures: s.Signatures, Stores: s.Stores, Specs: s.specs,
+		Logins: func(v *engine.View, spec *api.Spec) map[string]string {
+			logins, _, _ := s.loginsOf(v, spec) // without them, the store's response says what is wrong
+			return logins
+		}}
+}
+
+// resolveJob returns the job that core gets for a spec, and the warnings of its lookups.
+func (s *common) resolveJob(ctx context.Context, spec *api.Spec) (*admit.Job, []string, error) {
+	v := s.Scheduler.View()
+	if isRetry(ctx, v) {
+		job, err := admit.Expand(spec, nil)
+		return job, nil, err
+	}
+	return s.resolver.Job(ctx, v, spec)
+}
+
+// resolveGroup is resolveJob for the specs of a deploy group.
+func (s *common) resolveGroup(ctx context.Context, specs []api.Spec) (jobs []*admit.Job, warnings [][]string, err error) {
+	v := s.Scheduler.View()
+	if !isRetry(ctx, v) {
+		return s.resolver.Group(ctx, v, specs)
+	}
+	jobs = make([]*admit.Job, len(specs))
+	for i := range specs {
+		if jobs[i], err = admit.Expand(&specs[i], nil); err != nil {
+			return nil, nil, err
+		}
+	}
+	return jobs, make([][]string, len(specs)), nil
+}
+
+// isRetry reports whether core has a stored response for the request, which then needs no lookups.
+func isRetry(ctx context.Context, v *engine.View) bool {
+	in := writingOf(ctx)
+	return in.key != "" && v.Answered(record.ScopedKey(in.keyOf, in.key)) != nil
+}
+
+// inSpec moves the problems of a spec to where a request has it, below body.spec.
+func inSpec(err error) error {
+	var rejection *admit.Rejection
+	if errors.As(err, &rejection) {
+		err = problemOf(err)
+	}
+	var p *problem
+	if errors.As(err, &p) && p.Status == http.StatusUnprocessableEntity {
+		for i := range p.Errors {
+			p.Errors[i].Location = "body.spec" + strings.TrimPrefix(p.Errors[i].Location, "body")
+		}
+	}
+	return err
+}
+
+func lookupProblem(e *resolve.Error) *problem {
+	switch e.Kind {
+	case resolve.RegistryUnavailable:
+		return newProblem(http.StatusServiceUnavailable, "%s", e.Detail).kind("registry").retryAfter(5)
+	case resolve.SignaturesUnavailable:
+		return newProblem(http.StatusServiceUnavailable, "%s", e.Detail).kind("signature").retryAfter(5)
+	}
+	p := newProblem(http.StatusConflict, "%s", e.Detail).kind("artifact")
+	p.Errors = e.Fields
+	return p
+}

@@ -1,0 +1,21 @@
+package resolve
+
+import (
+	"context"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+type besideKey struct{}
+
+// WithBeside marks the plans that an in-process client requests with ctx as part of a larger change, such as a commit.
+// specs lists that change in the order of its deploys. Admission then counts the other specs as deployed.
+func WithBeside(ctx context.Context, specs []*api.Spec) context.Context {
+	return context.WithValue(ctx, besideKey{}, specs)
+}
+
+// Beside returns the specs of WithBeside, or nil.
+func Beside(ctx context.Context) []*api.Spec {
+	specs, _ := ctx.Value(besideKey{}).([]*api.Spec)
+	return specs
+}

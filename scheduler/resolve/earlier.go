@@ -1,0 +1,165 @@
+package resolve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/signature"
+)
+
+// This file resolves the specs of earlier deploys, for rollbacks and runs.
+
+// Rollback completes op with the lookups for the deploy that it returns to. Unless unchecked is set, it also checks that
+// the deploy's artifacts and images still exist, and pins op to that deploy. It returns warnings about what it could not
+// check.
+func (r *Resolver) Rollback(ctx context.Context, v *engine.View, op *core.RollBack, unchecked bool) (warnings []string, err error) {
+	to := destination(v, op)
+	if to == nil {
+		return nil, nil // core reports the error
+	}
+	parsed := r.Specs.Of(to)
+	if parsed == nil {
+		return []string{fmt.Sprintf("the spec of deploy %d was written by a newer version: its artifacts and image were not looked for", to.Number)}, nil
+	}
+	if !unchecked {
+		op.To = to.Number
+	}
+	rollout := v.Rollout(op.Job)
+	undoes := rollout != nil && rollout.Back == to.Number // core starts no deploy, and so admits nothing
+	if !undoes {
+		if op.Resolved, err = r.reverify(ctx, v, to); err != nil {
+			return nil, err
+		}
+	}
+	if unchecked || undoes && rollout.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING { // its instances are still running
+		return nil, nil
+	}
+	problems, warnings := r.gone(ctx, v, &parsed.Spec, to.Number)
+	if len(problems) > 0 {
+		return nil, &Error{Kind: ArtifactGone, Fields: problems, Detail: fmt.Sprintf(
+			"deploy %d of %s can't be rolled back to: %s; nothing was changed. To skip this check, set unchecked", to.Number, op.Job, problems[0].Message)}
+	}
+	return warnings, nil
+}
+
+// Runs completes op with the lookups for the older deploys that its runs are pinned to.
+func (r *Resolver) Runs(ctx context.Context, v *engine.View, op *core.StartRuns) error {
+	for _, run := range op.Runs {
+		if _, done := op.Older[run.Deploy]; done || run.Deploy == 0 || run.Deploy == v.Job(op.Job).GetDeploy() {
+			continue
+		}
+		d := v.Deploy(op.Job, run.Deploy)
+		if d == nil {
+			return nil // core reports the error
+		}
+		job, err := r.reverify(ctx, v, d)
+		if err != nil {
+			return err
+		}
+		if op.Older == nil {
+			op.Older = map[uint32]*admit.Job{}
+		}
+		op.Older[run.Deploy] = job
+	}
+	return nil
+}
+
+// reverify verifies the required signatures of an earlier deploy with today's keys. A stored signature by one of these
+// needs no request. It returns nil if the spec or a key cannot be read. Core then goes by the stored signatures, so that a
+// missing key file does not stop a rollback.
+func (r *Resolver) reverify(ctx context.Context, v *engine.View, d *record.Deploy) (*admit.Job, error) {
+	spec, err := api.ParseSpec(d.Spec)
+	if err != nil {
+		return nil, nil
+	}
+	units := admit.Units(spec)
+	units[0].Workflow = v.Job(d.Job).GetWorkflow()
+	if rejection := admit.Screen(r.Policy, units); rejection != nil {
+		return nil, rejection
+	}
+	results, err := eachUnit(ctx, units, func(ctx context.Context, u *admit.Unit, out *resolved) error {
+		if !r.Policy.RequiresSignatures(u.Names()...) {
+			return nil
+		}
+		return r.verify(ctx, v, u, imagesOf(u.Spec), out)
+	})
+	if unreadable := (*signature.KeyError)(nil); errors.As(err, &unreadable) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	lookups := admit.Lookups{}
+	for i, u := range units {
+		lookups[u.Task] = results[i].Lookup
+	}
+	return admit.Restore(d.Spec, units[0].Workflow, lookups)
+}
+
+// gone returns the artifacts and images of a deploy that no longer exist, and warnings for those that it could not check.
+// It looks for each one once, since the tasks of a workflow often share them.
+func (r *Resolver) gone(ctx context.Context, v *engine.View, spec *api.Spec, deploy uint32) (problems []api.ProblemField, warnings []string) {
+	seen, stores := map[string]bool{}, newStores(r.Stores)
+	first := func(name string) bool {
+		was := seen[name]
+		seen[name] = true
+		return !was
+	}
+	for at, program := range spec.Programs() {
+		if first(fmt.Sprint(urisOf(program.Artifacts))) {
+			missing, unknown := stores.missing(ctx, program.Artifacts, deploy, r.Logins(v, program))
+			for _, p := range missing {
+				p.Location = "spec." + at + strings.TrimPrefix(p.Location, "spec.")
+				problems = append(problems, p)
+			}
+			warnings = append(warnings, unknown...)
+		}
+		for _, p := range program.InImages() {
+			if !first(*p.Image) {
+				continue
+			}
+			if err := r.Images.Look(ctx, spec.Job, *p.Image); err != nil {
+				problems = append(problems, api.ProblemField{Location: "spec." + at + p.Path, Value: *p.Image, Message: fmt.Sprintf("image %s %v", *p.Image, err)})
+			}
+		}
+	}
+	return problems, slices.Compact(warnings)
+}
+
+func urisOf(artifacts []api.Artifact) (all []string) {
+	for _, a := range artifacts {
+		all = append(all, a.URI)
+	}
+	return all
+}
+
+// destination returns the deploy that the core would roll back to, or nil if it would refuse.
+func destination(v *engine.View, op *core.RollBack) *record.Deploy {
+	r := v.Job(op.Job)
+	if r == nil {
+		return nil
+	}
+	if op.To != 0 {
+		return v.Deploy(op.Job, op.To)
+	}
+	if roll := v.Rollout(op.Job); roll != nil {
+		return v.Deploy(op.Job, roll.Back)
+	}
+	now := v.Deploy(op.Job, r.Deploy)
+	var to *record.Deploy
+	v.Deploys(op.Job, func(d *record.Deploy) bool {
+		if now != nil && d.Number < now.Number && d.State == record.DeployState_DEPLOY_STATE_SUCCEEDED && d.Digest != now.Digest {
+			to = d
+		}
+		return true
+	})
+	return to
+}
