@@ -79,7 +79,6 @@ func TestRepositories_ACrashDuringACheck(t *testing.T) {
 			c.git.Commit("Next", map[string]string{"readme.md": "hello"})
 			c.standby.checks("shop")
 		},
-		//RELEASE
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -37,7 +37,7 @@ func TestBody_DocumentedLimits(t *testing.T) {
 	spec := func(more string) string { return "{" + smallBatch + "," + more + "}" }
 	for _, tt := range []struct{ path, body, want string }{
 		{"/v1/deploy-groups", groupOfBatches(51, ""), "at most 50 jobs"},
-		{"/v1/deploy-groups", groupOfBatches(11, `,"env":{"A":`+text(30<<10)+`}`), "320 KiB"},
+		{"/v1/deploy-groups", groupOfBatches(11, `,"env":{"A":`+text(30<<10)+`}`), "a group may have 327680"},
 		{job + "/runs", `{"runs":[{"env":` + fields(10_001, `"V%d":""`) + `}]}`, "more than 10000 fields"},
 		{job + "/runs", `{"runs":[{"env":` + fields(101, `"V%d":""`) + `}]}`, "at most 100 are allowed"},
 		{job + "/runs", `{"runs":[{"env":{"V":` + text(4097) + `}}]}`, "at most 4096 are allowed"},
