@@ -141,7 +141,7 @@ func (fs *flows) continueFlow(w *run) {
 	}
 	turns := f.turns
 	f.moved, f.turns = false, nil
-	if !fs.advanceFlow(w) {
+	if fs.mayAdvance(w) && !fs.advanceFlow(w) {
 		f.turns = append(turns, f.turns...) // it has not had the chance to use them
 		fs.wakeFlow(w)
 		return

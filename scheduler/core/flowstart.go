@@ -107,6 +107,9 @@ func (fs *flows) awaits(w *run) (string, awaited) {
 	for _, a := range w.class().spec.After {
 		fs.charge(unitsPerInstant)
 		j, on := fs.jobByKey[a.Job], awaited{job: a.Job}
+		if fs.quarantined.jobs[a.Job] != nil {
+			return fmt.Sprintf("waits for %s, which is quarantined", a.Job), on
+		}
 		if j == nil {
 			return fmt.Sprintf("waits for %s, which does not exist", a.Job), on
 		}
@@ -279,6 +282,7 @@ func (fs *flows) resume() {
 			if w.flow == nil {
 				continue
 			}
+			fs.trace.job(w.job, Loading)
 			if w.rec.StartedAt > fs.now { // by a clock that was ahead
 				fs.editRun(w).StartedAt = fs.now
 			}

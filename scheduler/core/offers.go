@@ -62,7 +62,6 @@ func (o *offers) place() {
 		o.placer.Defer = o.defers
 	}
 	uses := o.placer.Pass(func(t placement.Task, at placement.Place) {
-		o.trace.task(t.(*task), Placing)
 		if at.Use == len(launches) {
 			launches = append(launches, nil)
 		}

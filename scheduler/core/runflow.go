@@ -277,6 +277,7 @@ func (l *loader) linkFlows() {
 		if w.rec.State != runActive || w.job.kind() != api.KindWorkflow {
 			continue
 		}
+		l.core.trace.job(w.job, Loading)
 		w.flow = newRunFlow(&l.core.ledger, w)
 		l.core.tenants.countFlow(w, 1)
 		byTask := map[string][]*run{}

@@ -17,6 +17,8 @@ type Placer struct {
 	Wants bool
 	// Defer, if set, reports whether a task must not be placed in this pass. The rest of its lane waits with it.
 	Defer func(Task) bool
+	// OnSearch, if not nil, is called before Pass looks for an agent for a task.
+	OnSearch func(Task)
 
 	now       int64  // Unix ms
 	pass      uint64 // number of the current pass
@@ -120,6 +122,9 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			l.running = l.share.running
 			heap.Fix(h, 0)
 			continue
+		}
+		if p.OnSearch != nil {
+			p.OnSearch(t)
 		}
 		p.meet(l.class)
 		a, executor := p.reuse(l.class, t.Record().Avoid)
