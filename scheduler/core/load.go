@@ -31,7 +31,7 @@ func LoadTraced(cfg Config, records iter.Seq2[string, Record], tracer Tracer) (*
 		l.take(key, m)
 	}
 	l.setAside()
-	for _, link := range []func() error{l.linkJobs, l.linkRuns, l.linkTasks} {
+	for _, link := range []func() error{l.linkJobs, l.linkRuns, l.linkShared, l.linkTasks} {
 		if err := link(); err != nil {
 			return nil, err
 		}
@@ -107,6 +107,8 @@ func (l *loader) take(key string, m Record) {
 		c.state.stops[api.Work(m.What)] = m
 	case *record.Pool:
 		c.pools.get(m.Name).rec = m
+	case *record.SharedParameters:
+		c.addShared(m)
 	case *record.Coverage:
 		l.coverages = append(l.coverages, m)
 	case *record.Quota:
@@ -347,6 +349,7 @@ func newCore(cfg Config) *Core {
 	c.retention = retention{state: s}
 	c.census = census{state: s, known: map[string]*record.Agent{}}
 	s.placer = placement.New(func(agent string) int64 { return c.census.known[agent].GetStartTurn() })
+	s.placer.OnSearch = func(t placement.Task) { s.trace.task(t.(*task), Placing) }
 	c.offers = offers{state: s, suppressed: true}
 	c.tasks = tasks{state: s, offers: &c.offers, retention: &c.retention}
 	c.preemption = preemption{state: s, tasks: &c.tasks}

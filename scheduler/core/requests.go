@@ -36,7 +36,7 @@ func (rq *requests) execute(r *Request, named string) (Result, *Error) {
 	case CancelRun:
 		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.cancelRun(j, op.Run, r.Actor) })
 	case CancelRuns:
-		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.cancelRuns(j, op, r.Actor) })
+		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.runs.cancelRuns(j, op, r.Actor) })
 	case KillTask:
 		return rq.killTask(op, r.Actor)
 	case PermitExec:
@@ -165,22 +165,6 @@ func (rq *requests) cancelRun(j *job, id, actor string) (Result, *Error) {
 		}
 	}
 	return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no run %s", j.rec.Key, id)}
-}
-
-func (rq *requests) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error) {
-	reason := "cancelled by " + actor
-	if op.Reason != "" {
-		reason += ": " + op.Reason
-	}
-	result := Result{Job: j.rec.Key, Revision: j.rec.Revision}
-	for _, r := range j.runs.all() {
-		if r.rec.Group == op.Group && !r.rec.Cancel {
-			rq.runs.cancelRun(r, reason)
-			result.Runs = append(result.Runs, r.rec.Id)
-		}
-	}
-	result.Changed = len(result.Runs) > 0
-	return result, nil
 }
 
 func (rq *requests) killTask(op KillTask, actor string) (Result, *Error) {

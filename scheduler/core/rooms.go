@@ -55,8 +55,7 @@ type retention struct {
 	tasks        ended[*task]
 	runs         ended[*run]
 	heldTasks    []*task // old enough to go, but a deploy in progress may return to what they ran
-	heldRuns     []*run  // likewise, but the run of a workflow that they belong to has not ended
-	flowEnded    bool    // heldRuns must be checked again
+	heldRuns     []*run  // likewise, but were held until the run of their workflow ended
 	rolloutEnded bool    // heldTasks must be checked again
 	dropped      int     // tasks and runs dropped but still in the lists above
 	histories    histories

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -28,6 +30,8 @@ type Durable struct {
 	// Finished holds tasks, runs and deploys that have ended, in their latest versions. A record that
 	// changes after its end is repeated.
 	Finished []record.Message
+	// Shared has the parameters that finished runs refer to, by key.
+	Shared map[string]*record.SharedParameters
 	// Events, in order.
 	Events []Published
 }
@@ -71,11 +75,35 @@ func leftIn(group []*record.Entry) []record.Message {
 	return out
 }
 
-// recordDurable passes durable changes to the history, if there is one.
-func (e *Engine) recordDurable(d Durable) {
+// recordDurable passes durable changes to the history, if there is one. v includes them.
+func (e *Engine) recordDurable(d Durable, v *View) {
 	if e.opts.History != nil {
-		e.opts.History.Record(d)
+		e.opts.History.Record(withShared(d, v))
 	}
+}
+
+// withShared fills in d.Shared. The entry that deletes a run carries its parameters among the finished records, and
+// the view has those of all other runs.
+func withShared(d Durable, v *View) Durable {
+	add := func(shared *record.SharedParameters) {
+		if d.Shared == nil {
+			d.Shared = map[string]*record.SharedParameters{}
+		}
+		d.Shared[record.ParametersKey(shared.Job, shared.Id)] = shared
+	}
+	d.Finished = slices.DeleteFunc(d.Finished, func(m record.Message) bool {
+		switch m := m.(type) {
+		case *record.SharedParameters:
+			add(m)
+			return true
+		case *record.Run:
+			if shared := v.Shared(m); shared != nil {
+				add(shared)
+			}
+		}
+		return false
+	})
+	return d
 }
 
 // finished returns all records of a view that have ended.
@@ -99,6 +127,7 @@ func (e *Engine) Held() Durable {
 	if d.Incarnation != "" {
 		v := e.View()
 		d.Finished = v.finished()
+		d = withShared(d, v)
 		d.Index = min(d.Index, v.Index) // while the journal is read anew, the events come first
 	}
 	return d

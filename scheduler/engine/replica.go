@@ -110,7 +110,7 @@ func (r *replica) Apply(group []*record.Entry) error {
 		events := published(incarnation, group)
 		r.e.events.begin(incarnation, EventID{}, nil, 0)
 		r.e.events.publish(events, r.index)
-		r.e.recordDurable(Durable{Incarnation: incarnation, Index: r.index, Finished: finishedIn(changes, group), Events: events})
+		r.e.recordDurable(Durable{Incarnation: incarnation, Index: r.index, Finished: finishedIn(changes, group), Events: events}, r.e.View())
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (r *replica) finish(at journal.Position) {
 		before := r.dropped
 		before.Incarnation = c.Incarnation
 		r.e.recordDurable(Durable{Anew: true, Before: before, Incarnation: c.Incarnation, Index: v.Index,
-			Finished: append(v.finished(), r.left...), Events: r.held})
+			Finished: append(v.finished(), r.left...), Events: r.held}, v)
 	}
 	r.e.publish(v)
 	r.loading, r.held, r.left, r.lastKey = nil, nil, nil, ""

@@ -295,7 +295,7 @@ func (v *View) Agents(yield func(*record.Agent) bool) {
 func (v *View) Run(job, id string) *record.Run {
 	m, _ := v.records.Get(record.RunKey(job, id))
 	r, _ := m.(*record.Run)
-	return r
+	return v.Resolve(r)
 }
 
 // Task returns a task, or nil if it is unknown or no longer kept.

@@ -388,7 +388,7 @@ func (w *writer) show(group []*record.Entry, batch []effects) {
 	e.events.publish(events, w.l.position.Index-1)
 	e.publishing.Unlock()
 	if e.opts.History != nil {
-		e.recordDurable(Durable{Incarnation: incarnation, Index: w.l.position.Index - 1, Finished: finishedOf(group, batch), Events: events})
+		e.recordDurable(Durable{Incarnation: incarnation, Index: w.l.position.Index - 1, Finished: finishedOf(group, batch), Events: events}, e.View())
 	}
 }
 

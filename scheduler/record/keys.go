@@ -86,7 +86,7 @@ func ScopedKey(of, key string) string {
 // RecorderKey returns the key of a scheduler's recorder.
 func RecorderKey(address string) string { return PrefixRecorder + address }
 
-// KeyOf returns the key of a task, run or deploy.
+// KeyOf returns the key of a task, run, deploy or shared parameters.
 func KeyOf(m Message) string {
 	switch m := m.(type) {
 	case *Task:
@@ -95,6 +95,8 @@ func KeyOf(m Message) string {
 		return RunKey(m.Job, m.Id)
 	case *Deploy:
 		return DeployKey(m.Job, m.Number)
+	case *SharedParameters:
+		return ParametersKey(m.Job, m.Id)
 	}
 	panic(fmt.Sprintf("record: no key of a %T", m))
 }
@@ -210,6 +212,8 @@ func New(key string) proto.Message {
 		return new(Estimate)
 	case strings.HasPrefix(key, PrefixCoverage):
 		return new(Coverage)
+	case strings.HasPrefix(key, PrefixParameters):
+		return new(SharedParameters)
 	case strings.HasPrefix(key, PrefixPool):
 		return new(Pool)
 	case strings.HasPrefix(key, PrefixSecret):
