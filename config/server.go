@@ -157,7 +157,7 @@ type Defaults struct {
 // Limits are maximums that the scheduler enforces.
 type Limits struct {
 	Instances int `yaml:"instances" default:"10000" help:"Maximum number of instances of a service."`
-	Pending   int `yaml:"pending" default:"100000" help:"Maximum number of pending tasks. Beyond it, new runs are refused."`
+	Pending   int `yaml:"pending" default:"100000" help:"Maximum number of pending tasks and waiting runs. Each team has a share of it, beyond which its new runs are refused."`
 	Requests  int `yaml:"requests" default:"500" help:"Requests per second allowed to one token or OIDC subject, or to one address when access.mode is open. Bursts of up to 20 seconds' worth are allowed. Counted per scheduler; 0 disables the limit."`
 	Strangers int `yaml:"strangers" default:"100" help:"Requests per second allowed to one address without a valid token, when access.mode is token. Bursts of up to 20 seconds' worth are allowed. Health checks and downloads of perigee-executor do not count. Counted per scheduler; 0 disables the limit."`
 	Failures  int `yaml:"failures" default:"60" help:"Failed authentication attempts per minute allowed to one address. Beyond it, only credentials that were valid from there before are accepted. Counted per scheduler; 0 disables the limit."`

@@ -25,7 +25,7 @@ type Config struct {
 	// then deleted FinishedFor ms after their end, or only when there are too many if that is 0.
 	History     bool
 	FinishedFor int64
-	// MaxPending limits the pending tasks, beyond which new runs are rejected; 100,000 if 0.
+	// MaxPending limits the pending tasks and waiting runs, of which each team has a share; 100,000 if 0.
 	MaxPending int
 	// Production lists the stages whose jobs are production; DefaultProduction if nil.
 	Production []string

@@ -18,7 +18,8 @@ func (Features) isInput() {}
 // upgraded from.
 var known = []string{featureHolds, featureStops, featureQuotas, admit.FeatureBalancers, admit.FeaturePlacing, admit.FeatureTemplates,
 	admit.FeatureImages, admit.FeatureSidecars, admit.FeatureOutputs, admit.FeatureMemory, admit.FeatureGuests, admit.FeatureSecrets,
-	admit.FeatureNotifications, featureRunEnv, admit.FeatureWorkflows, featurePoolStages, featureCancellations}
+	admit.FeatureNotifications, featureRunEnv, admit.FeatureWorkflows, featurePoolStages, featureCancellations,
+	featureSharedParameters}
 
 // KnownFeatures returns the features of this version, to announce them to other
 // schedulers.

@@ -170,8 +170,9 @@ type batch struct {
 	lost  int               // events lost in gaps that this transaction records
 
 	// Records and events to store.
-	taken     [kinds][]row
-	published []engine.Published
+	taken      [kinds][]row
+	takenBytes int
+	published  []engine.Published
 }
 
 type count struct{ rows, bytes int64 }

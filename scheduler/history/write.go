@@ -99,13 +99,25 @@ func (b *batch) takeAll(t queued) error {
 	return nil
 }
 
-// storeTaken writes the batch's records and events.
-func (b *batch) storeTaken() error {
+// maxTakenBytes limits the rows that a batch holds in memory.
+const maxTakenBytes = 8 << 20
+
+// storeRows writes the batch's records.
+func (b *batch) storeRows() error {
 	for k := range kinds {
 		if err := b.rows(k, b.taken[k]); err != nil {
 			return fmt.Errorf("store %s in history: %w", k, err)
 		}
 		b.taken[k] = nil
+	}
+	b.takenBytes = 0
+	return nil
+}
+
+// storeTaken writes the batch's records and events.
+func (b *batch) storeTaken() error {
+	if err := b.storeRows(); err != nil {
+		return err
 	}
 	if err := b.events(b.published); err != nil {
 		return err
@@ -230,6 +242,9 @@ func (b *batch) versionOf(index uint64) int64 { return b.mark.incarnation<<44 | 
 func (b *batch) takeRecords(d engine.Durable) error {
 	version := b.versionOf(d.Index)
 	for _, m := range d.Finished {
+		if run, ok := m.(*record.Run); ok { // rows outlive what it refers to
+			m = run.Resolve(d.Shared[run.SharedKey()])
+		}
 		r, err := rowOf(m, version, b)
 		if err != nil {
 			return err
@@ -240,6 +255,11 @@ func (b *batch) takeRecords(d engine.Durable) error {
 			}
 		}
 		b.taken[r.kind] = append(b.taken[r.kind], r)
+		if b.takenBytes += len(r.body); b.takenBytes > maxTakenBytes {
+			if err := b.storeRows(); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
