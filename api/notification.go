@@ -38,6 +38,9 @@ func Topics() []Topic {
 			Types: []string{"run.late"}},
 		{Name: "failed-runs", Usual: true, Means: "A run failed and has no retries left.",
 			Types: []string{"run.failed"}},
+		{Name: "quarantines", Means: "A job, deploy group or repository was quarantined, or released.",
+			Types: []string{"job.quarantined", "job.released", "deploy_group.quarantined", "deploy_group.released",
+				"repository.quarantined", "repository.released"}},
 		{Name: "runs", Means: "A run ended, in whatever way.",
 			Types: []string{"run.succeeded", "run.failed", "run.cancelled", "run.skipped", "run.missed"}},
 	}

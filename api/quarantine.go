@@ -32,3 +32,11 @@ type Quarantine struct {
 	// Since is when the quarantine began.
 	Since time.Time `json:"since"`
 }
+
+// ReleaseRequest names the quarantine to end.
+type ReleaseRequest struct {
+	// Kind is job, deploy-group or repository. The default is job.
+	Kind QuarantineKind `json:"kind,omitempty"`
+	// Name is the job's key, the group's ID or the repository's name.
+	Name string `json:"name"`
+}

@@ -34,6 +34,8 @@ type Job struct {
 	Pending      []PendingReason `json:"pending,omitempty"`       // why tasks are pending; absent when none are
 	ActiveRuns   int             `json:"active_runs,omitempty"`   // how many runs of a workflow have begun and not ended
 	WaitingRuns  int             `json:"waiting_runs,omitempty"`  // how many runs of a workflow wait for their turn, or for other jobs
+	// Quarantine of the job, or of its workflow; absent unless the scheduler has set it aside.
+	Quarantine *Quarantine `json:"quarantine,omitempty"`
 	// Why instances are not in ZooKeeper as they should be; only in answers about a single job.
 	Unannounced string `json:"unannounced,omitempty"`
 	// Tasks whose agents have not reregistered since the Mesos master failed over; only in answers about a single job.

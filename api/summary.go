@@ -20,6 +20,8 @@ type Summary struct {
 	Waiting []Waiting `json:"waiting"`
 	// Work that is held in the whole cluster; absent when there is none.
 	Holds []HeldWork `json:"holds,omitempty"`
+	// Jobs, deploy groups and repositories that are quarantined; absent when there are none.
+	Quarantines []Quarantine `json:"quarantines,omitempty"`
 	// Why the resources of agents are not known, while a leader is being replaced.
 	Note string `json:"note,omitempty"`
 }

@@ -57,7 +57,8 @@ type explanation struct {
 
 // hasTrouble reports whether any task of the job does not run as it should.
 func (e *explanation) hasTrouble() bool {
-	return len(e.Pending)+len(e.Waiting)+len(e.NotReady)+len(e.Troubled)+e.Job.Tasks.Pending+e.Job.Tasks.Unconfirmed > 0 || e.Job.Paused
+	return len(e.Pending)+len(e.Waiting)+len(e.NotReady)+len(e.Troubled)+e.Job.Tasks.Pending+e.Job.Tasks.Unconfirmed > 0 ||
+		e.Job.Paused || e.Job.Quarantine != nil
 }
 
 func explanationOf(ctx context.Context, c *client.Client, name string) (*explanation, error) {
@@ -117,6 +118,10 @@ func printExplanation(o *output, e *explanation) {
 		what = ", " + tasksOf(*j)
 	}
 	say("%s is %s%s.", o.paint(bold, j.Job), o.state(j.State), what)
+	if j.Quarantine != nil {
+		printQuarantines(o, *j.Quarantine)
+		return // everything else is as it was when the quarantine began
+	}
 	if j.Paused {
 		say("It is paused%s; %s. `%s` resumes it.", prefixed(": ", j.PauseReason), whilePaused(j), toResume(j))
 	}

@@ -12,6 +12,8 @@ func nextRun(o *output, j *api.Job) string {
 	switch {
 	case j.State == "removing":
 		return "no more runs: it is being removed"
+	case j.Quarantine != nil:
+		return "no runs while it is quarantined"
 	case j.Paused:
 		return "no runs while it is paused"
 	case j.NextRun == nil:

@@ -70,6 +70,9 @@ func overviewStatus(ctx context.Context, o *output, c *client.Client) error {
 	} else if err != nil {
 		return err
 	}
+	if all.Quarantines, err = c.Quarantines(ctx); err != nil && !isNotFound(err) { // older schedulers have none
+		return err
+	}
 	if s, err := c.Scheduler(ctx); err == nil { // otherwise the caller may not see schedulers
 		all.Firehose = s.Firehose
 	}
@@ -89,6 +92,7 @@ func overviewStatus(ctx context.Context, o *output, c *client.Client) error {
 		for _, h := range all.Held {
 			o.println(o.paint(yellow, fmt.Sprintf("no %s, held by %s: %s", h.Work.Named(), h.By, h.Reason)))
 		}
+		printQuarantines(o, all.Quarantines...)
 		if problem := firehoseProblem(o, all.Firehose); problem != "" {
 			o.println(o.paint(yellow, problem))
 		}
@@ -140,6 +144,8 @@ type overview struct {
 	Jobs     []api.Job   `json:"jobs"`
 	// Held has the work that is held in the whole cluster.
 	Held []api.HeldWork `json:"held,omitempty"`
+	// Quarantines has what the scheduler has set aside.
+	Quarantines []api.Quarantine `json:"quarantines,omitempty"`
 	// Firehose says how far all events were sent.
 	Firehose *api.Firehose `json:"firehose,omitempty"`
 }
@@ -175,6 +181,9 @@ func printStatus(o *output, s *jobStatus) {
 		what = append(what, tasksOf(*j))
 	}
 	o.printf("%s  %s\n", o.paint(bold, j.Job), strings.Join(what, ", "))
+	if j.Quarantine != nil {
+		printQuarantines(o, *j.Quarantine)
+	}
 	if j.Spec != nil && j.Spec.Image != "" {
 		o.println("image " + value(j.Spec.Image))
 	}

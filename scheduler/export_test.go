@@ -7,8 +7,12 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
+
+// OnWork makes the scheduler call hook whenever core turns to other work.
+func (o *Options) OnWork(hook core.Tracer) { o.onWork = hook }
 
 // PagesOf returns the web interface that Run puts in front of an engine's API. The function run follows
 // changes for open tabs.

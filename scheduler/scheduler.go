@@ -62,6 +62,8 @@ type Options struct {
 	Features []string
 	// Abandon, if not nil, requests a new framework id; see restore.Abandon.
 	Abandon func(restore.Abandoned) error
+
+	onWork core.Tracer // for tests
 }
 
 // Run runs a scheduler until ctx ends, and then returns nil, or until one of its parts fails. The API is
@@ -252,7 +254,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 			History: p.history != nil, FinishedFor: p.Config.Finished.KeepFor.Millis(),
 		},
 		History: p.recorder(), Journal: p.journal, Lease: p.lease, Logger: p.Log.With("part", "engine"), EventsKeep: p.Config.Events.Keep,
-		Features: p.features(), Now: p.Now,
+		Features: p.features(), Now: p.Now, OnWork: p.onWork,
 		Ask:     p.gates.Ask,
 		Balance: p.balancers.Change,
 		Leaving: p.leave,

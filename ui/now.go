@@ -9,16 +9,17 @@ import (
 
 // now is an overview for the person on call.
 type now struct {
-	Failing   []failing
-	Deploying []api.Job
-	Pending   []api.JobPending
-	Barred    []api.Agent // agents that get no new tasks, although no user asked for that
-	Held      held        // frozen and drained agents
-	Works     []api.HeldWork
-	Agents    int
-	Leader    *api.Scheduler
-	Down      []api.Scheduler // schedulers that do not answer
-	Recent    []api.Deploy    // deploys that ended within the last hour
+	Failing     []failing
+	Deploying   []api.Job
+	Pending     []api.JobPending
+	Barred      []api.Agent // agents that get no new tasks, although no user asked for that
+	Held        held        // frozen and drained agents
+	Works       []api.HeldWork
+	Quarantines []api.Quarantine
+	Agents      int
+	Leader      *api.Scheduler
+	Down        []api.Scheduler // schedulers that do not answer
+	Recent      []api.Deploy    // deploys that ended within the last hour
 }
 
 type failing struct {
@@ -31,7 +32,8 @@ const explained = 5
 
 // Well reports whether nothing needs attention.
 func (n *now) Well() bool {
-	return len(n.Failing)+len(n.Pending)+len(n.Barred)+len(n.Down)+len(n.Works) == 0 && n.Leader != nil
+	return len(n.Failing)+len(n.Pending)+len(n.Barred)+len(n.Down)+len(n.Works)+len(n.Quarantines) == 0 &&
+		n.Leader != nil
 }
 
 func (s *Server) nowPages() {
@@ -63,7 +65,7 @@ func (s *Server) nowPages() {
 		if err != nil {
 			return "", nil, err
 		}
-		n.Agents, n.Works = summary.Agents.Total, summary.Holds
+		n.Agents, n.Works, n.Quarantines = summary.Agents.Total, summary.Holds, summary.Quarantines
 		if summary.Agents.Inactive+summary.Agents.Barred > 0 {
 			agents, err := v.Agents(ctx)
 			if err != nil {
@@ -94,5 +96,5 @@ func (s *Server) nowPages() {
 		}
 		return "Now", n, nil
 	})
-	s.act("/ui", holdWork(), resumeWork())
+	s.act("/ui", holdWork(), resumeWork(), releaseQuarantine())
 }

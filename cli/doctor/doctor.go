@@ -73,6 +73,7 @@ var checks = []struct {
 	{"public url", (*doctor).publicURL},
 	{"journal", (*doctor).journal},
 	{"schedulers", (*doctor).schedulers},
+	{"quarantine", (*doctor).quarantines},
 	{"history", (*doctor).history},
 	{"sign-in", (*doctor).signIn},
 	{"registries", (*doctor).logins},
@@ -95,6 +96,8 @@ type doctor struct {
 	Options
 	log     *slog.Logger
 	closers []io.Closer
+
+	failedChecks []string
 
 	machine string          // architecture of the executor
 	sum     string          // SHA-256 of the executor
@@ -123,6 +126,9 @@ func Run(ctx context.Context, o Options) {
 		found := c.look(d, ctx)
 		if ctx.Err() != nil {
 			return // the findings are incomplete
+		}
+		if worst(found) == Failed {
+			d.failedChecks = append(d.failedChecks, c.name)
 		}
 		for _, f := range found {
 			f.Check = c.name

@@ -112,6 +112,18 @@ groups:
         annotations:
           summary: "the load balancer does not confirm changes"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#perigeeloadbalancerfails
+      - alert: PerigeeQuarantine
+        expr: max(perigee_quarantined) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} jobs, deploy groups or repositories are quarantined: nothing starts for them"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#perigeequarantine
+      - alert: PerigeeCoreFails
+        expr: increase(perigee_core_failures_total[30m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} met a bug in Perigee, and discarded a step: please report it"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#perigeecorefails
       - alert: PerigeeJobCutOff
         expr: perigee_loops_cut > 0
         labels: {severity: ticket}

@@ -9,6 +9,18 @@
 // clock, and the start and end of leaderships. Decisions belong to the core, calls to Mesos to the
 // driver, storage to the journal, and election to the lease.
 //
+// # Failures of core
+//
+// Core reports whom it works for. If a step panics or cannot be encoded, the engine writes the steps before
+// it, discards the rest, quarantines that owner, and loads a new core from the view, under the same lease
+// (supervise.go). Requests of discarded steps are retried; if nobody is known to be at fault, one at a time,
+// to find the one that is. The watchdog covers failures that end the process.
+//
+// # Fairness
+//
+// A step takes requests up to an estimated cost. Expensive ones wait in a backlog, which cheap ones overtake
+// (backlog.go).
+//
 // # Time
 //
 // A leadership's time starts at the wall clock. At each reading it becomes the later of two times: the

@@ -72,6 +72,8 @@ type Options struct {
 	EventsKeep int
 	// Now is the wall clock; time.Now when nil.
 	Now func() time.Time
+	// OnWork, if not nil, is called whenever core turns to other work. Tests inject failures with it.
+	OnWork core.Tracer
 }
 
 // Engine runs one scheduler of a cluster, as leader or standby. Its methods are safe for concurrent use.
@@ -89,9 +91,6 @@ type Engine struct {
 
 	// publishing is held while the leader publishes a view and then its events.
 	publishing sync.Mutex
-
-	// onWork, if not nil, is called whenever core turns to other work. Tests inject failures with it.
-	onWork core.Tracer
 
 	replica *replica // owned by Run
 	current atomic.Pointer[leadership]

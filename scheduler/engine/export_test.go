@@ -1,14 +1,8 @@
 package engine
 
-import (
-	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/record"
-)
+import "github.com/perigee-sched/perigee/scheduler/record"
 
 // Runs yields the runs of a job with ids from the given one on, by id.
 func (v *View) Runs(job, from string, yield func(*record.Run) bool) {
 	ascend(v.records, record.PrefixRun+job+"/", record.RunKey(job, from), yield)
 }
-
-// OnWork makes the engine call hook whenever core turns to other work. Call it before Run.
-func (e *Engine) OnWork(hook core.Tracer) { e.onWork = hook }

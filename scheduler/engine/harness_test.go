@@ -65,13 +65,12 @@ func (w *world) start(change ...func(*engine.Options)) {
 
 func (w *world) launch(j journal.Journal, change ...func(*engine.Options)) {
 	w.journal, w.mesos = &gate{Journal: j}, new(calls)
-	opts := engine.Options{Journal: w.journal, Caller: w.mesos,
+	opts := engine.Options{Journal: w.journal, Caller: w.mesos, OnWork: w.faults.inject,
 		Elected: core.Elected{Scheduler: "test", Address: "127.0.0.1:1", Incarnation: "i1"}}
 	for _, c := range change {
 		c(&opts)
 	}
 	w.engine = engine.New(opts)
-	w.engine.OnWork(w.faults.inject)
 	if w.watch != nil {
 		w.watch(&w.engine.Stats)
 	}
@@ -175,6 +174,11 @@ func put(t testing.TB, spec api.Spec) core.PutJob {
 		spec.Command = "./work"
 	}
 	spec.Resources = api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}
+	return putAsIs(t, spec)
+}
+
+func putAsIs(t testing.TB, spec api.Spec) core.PutJob {
+	t.Helper()
 	require.Empty(t, spec.Validate())
 	job, err := admit.Expand(&spec, nil)
 	require.NoError(t, err)

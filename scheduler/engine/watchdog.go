@@ -51,7 +51,7 @@ func (d *watchdog) trace(work core.Work) {
 // guard runs a call of core for the given requests, and returns its failure or nil.
 func (d *watchdog) guard(w *writer, waiters []*waiter, call func()) (f *failure) {
 	d.mu.Lock()
-	d.w, d.waiters, d.looks, d.work, d.seen, d.hook = w, waiters, 0, core.Work{}, core.Owner{}, w.e.onWork
+	d.w, d.waiters, d.looks, d.work, d.seen, d.hook = w, waiters, 0, core.Work{}, core.Owner{}, w.e.opts.OnWork
 	if d.timer == nil {
 		d.timer = time.AfterFunc(watchEvery, d.look)
 	} else {

@@ -78,6 +78,7 @@ func (w *world) operations() []operation {
 var bodies = map[string]string{
 	"start-deploy-group": `{"specs": [` + strings.Replace(service, "{", `{"job": "web/prod/hello",`, 1) + `]}`,
 	"create-webhook":     `{"team": "web", "job": "web/prod/*", "url": "http://127.0.0.1:1/"}`,
+	"release-quarantine": `{"name": "web/prod/hello"}`,
 	"update-webhook":     `{"team": "web", "job": "web/prod/*", "url": "http://127.0.0.1:1/"}`,
 	"create-token":       `{"team": "web", "role": "viewer", "stages": ["prod"]}`,
 }

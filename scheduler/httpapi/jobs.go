@@ -61,7 +61,7 @@ func (s jobHandlers) listJobs(ctx context.Context, v *engine.View, in *listJobsI
 		_, rest, _ := strings.Cut(r.Key, "/")
 		stage, name, _ := strings.Cut(rest, "/")
 		if (in.Stage == "" || in.Stage == stage) && named(name) && sees(r.Key) && s.chosen(v, r, in) {
-			return s.job(ctx, v, r, false), true
+			return withQuarantine(v, s.job(ctx, v, r, false)), true
 		}
 		return out, false
 	})
@@ -99,7 +99,7 @@ func (s jobHandlers) getJob(ctx context.Context, v *engine.View, in *jobInput) (
 	if err != nil {
 		return nil, err
 	}
-	out := reply(s.job(ctx, v, r, true))
+	out := reply(withQuarantine(v, s.job(ctx, v, r, true)))
 	out.ETag = etag(r.Revision)
 	return out, nil
 }

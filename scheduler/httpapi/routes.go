@@ -345,6 +345,13 @@ func (r routes) cluster() {
 		may:   operator(ofCluster)}, holds.holdWork)
 	handle(r, operation{id: "resume-work", at: "DELETE " + holdsPath + "/{work}", summary: "End a hold", may: operator(ofCluster)}, holds.resumeWork)
 
+	quarantines := quarantineHandlers{r.common}
+	read(r, operation{id: "list-quarantines", at: "GET /v1/quarantines",
+		summary: "List what the scheduler has set aside after a failure", may: reader(someTeam)}, quarantines.list)
+	write(r, operation{id: "release-quarantine", at: "POST /v1/quarantines/release", summary: "End a quarantine",
+		about: "If its cause persists, the scheduler begins a new one.",
+		may:   operator(ofCluster), also: []int{http.StatusNotFound}}, quarantines.release)
+
 	read(r, operation{id: "list-quotas", at: "GET /v1/quotas", summary: "List what teams may use, and what they use", may: reader(someTeam)}, quotas.listQuotas)
 	read(r, operation{id: "get-quota", at: "GET " + quotaPath, summary: "Get what a team may use, and what it uses", may: reader(someTeam)}, quotas.getQuota)
 	write(r, operation{id: "set-quota", at: "PUT " + quotaPath, summary: "Set the quota of a team",

@@ -26,6 +26,8 @@ var phrases = map[string]phrase{
 	"job.recovered":        {"has recovered", "service has recovered", "services have recovered"},
 	"repository.failed":    {"a commit cannot be deployed", "commit cannot be deployed", "commits cannot be deployed"},
 	"repository.recovered": {"is deployed again", "repository is deployed again", "repositories are deployed again"},
+	"job.quarantined":      {"is quarantined", "job is quarantined", "jobs are quarantined"},
+	"job.released":         {"is released from quarantine", "job is released", "jobs are released"},
 	"run.missed":           {"run was missed", "run was missed", "runs were missed"},
 }
 

@@ -1,0 +1,109 @@
+package doctor
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/storage"
+)
+
+// quarantines warns of what is quarantined. The journal has all of it and needs no token, but a running scheduler
+// locks a journal in files: then it asks that scheduler.
+func (d *doctor) quarantines(ctx context.Context) []Finding {
+	if slices.Contains(d.failedChecks, "journal") {
+		return nil
+	}
+	all, err := d.storedQuarantines(ctx)
+	if err != nil && d.runs {
+		if all, err = d.listedQuarantines(ctx); err != nil {
+			return []Finding{ok("not checked (%v): `perigee quarantine` lists what is quarantined", err)}
+		}
+	}
+	var found []Finding
+	for _, q := range all {
+		advice := fmt.Sprintf("look for the cause in the leader's log, then run `%s`", q.Kind.ReleaseCommand(q.Name))
+		found = append(found, warning(advice, "%s %s is quarantined: %s", q.Kind, q.Name, q.Reason))
+	}
+	return found
+}
+
+func (d *doctor) storedQuarantines(ctx context.Context) (all []api.Quarantine, err error) {
+	s, err := storage.Connect(ctx, d.Config, d.log)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	stored := quarantineReader{}
+	if _, err := s.Read(ctx, "", stored); err != nil {
+		return nil, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		all = append(all, stored[key])
+	}
+	return all, nil
+}
+
+func (d *doctor) listedQuarantines(ctx context.Context) ([]api.Quarantine, error) {
+	client, err := d.peerClient()
+	if err != nil {
+		return nil, err
+	}
+	defer client.CloseIdleConnections()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.url+"/v1/quarantines", nil)
+	if err != nil {
+		return nil, err
+	}
+	if d.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+d.Token)
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, errors.New(inner(err))
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("the scheduler responds with %s", resp.Status)
+	}
+	var page api.Page[api.Quarantine]
+	err = json.NewDecoder(resp.Body).Decode(&page)
+	return page.Items, err
+}
+
+// quarantineReader keeps the quarantines of a journal, by key.
+type quarantineReader map[string]api.Quarantine
+
+func (r quarantineReader) Record(key string, value []byte) error {
+	if !strings.HasPrefix(key, record.PrefixQuarantine) {
+		return nil
+	}
+	var q record.Quarantine
+	err := proto.Unmarshal(value, &q)
+	r[key] = api.Quarantine{Kind: api.QuarantineKind(q.Kind), Name: q.Name, Reason: q.Reason}
+	return err
+}
+
+func (quarantineReader) Past([]*record.Entry) error { return nil }
+
+func (r quarantineReader) Apply(group []*record.Entry) error {
+	for _, entry := range group {
+		for _, p := range entry.GetPuts() {
+			if err := r.Record(p.GetKey(), p.GetValue()); err != nil {
+				return err
+			}
+		}
+		for _, key := range entry.GetDeletes() {
+			delete(r, key)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+)
+
+func quarantineCommand(a *app) *cobra.Command {
+	show := a.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		all, err := c.Quarantines(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return list(a.output, all, "Nothing is quarantined.", []string{"NAME", "KIND", "SINCE", "REASON"},
+			func(q api.Quarantine) []string { return []string{q.Name, string(q.Kind), a.ago(q.Since), q.Reason} })
+	})
+	c := &cobra.Command{
+		Use: "quarantine", Short: "List and release what the scheduler has set aside after a failure",
+		Long: `If working on a job, a deploy group or a repository makes the leader fail, the scheduler quarantines it and
+serves everything else. Its tasks keep running, but nothing is started, stopped or deployed for it.`,
+		Example: "  perigee quarantine\n  perigee quarantine release etl/prod/load",
+		Args:    cobra.NoArgs, RunE: show,
+	}
+	var kind string
+	release := &cobra.Command{
+		Use: "release NAME", Short: "End a quarantine", Args: cobra.ExactArgs(1),
+		Long: "Ends a quarantine. If its cause persists, the scheduler begins a new one.",
+		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			r := api.ReleaseRequest{Kind: api.QuarantineKind(kind), Name: args[0]}
+			changed, err := c.ReleaseQuarantine(cmd.Context(), r, client.WriteOptions{})
+			if err != nil {
+				return err
+			}
+			return a.show(changed, func() {
+				a.printf("%s is released. `perigee quarantine` lists it again if it still fails.\n", args[0])
+			})
+		}),
+	}
+	release.Flags().StringVar(&kind, "kind", string(api.QuarantineJob), "what NAME is: job, deploy-group or repository")
+	c.AddCommand(&cobra.Command{Use: "list", Short: "List what is quarantined", Args: cobra.NoArgs, RunE: show}, release)
+	return c
+}
+
+// printQuarantines prints a line for each quarantine.
+func printQuarantines(o *output, all ...api.Quarantine) {
+	for _, q := range all {
+		o.println(o.paint(red, fmt.Sprintf("%s is quarantined: %s; nothing starts or stops for it until `%s`",
+			q.Name, q.Reason, q.Kind.ReleaseCommand(q.Name))))
+	}
+}

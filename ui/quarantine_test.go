@@ -1,0 +1,44 @@
+package ui_test
+
+import (
+	"net/url"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/scheduler/journal/file"
+	"github.com/perigee-sched/perigee/scheduler/journal/journaltest"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+func TestQuarantine_IsShownAndReleased(t *testing.T) {
+	t.Parallel()
+	const job = "web/devel/build"
+	s := newSite(t, "hush")
+	s.config.Access.Mode, s.config.Access.OIDC.Issuer, s.config.Access.OIDC.ClientID = "open", "", ""
+	s.restart()
+	c, err := client.New("http://" + s.at)
+	require.NoError(t, err)
+	spec := &api.Spec{Job: job, Kind: api.KindBatch, Command: "true", Resources: api.Resources{CPUs: 0.1, Memory: 64 * api.MiB}}
+	_, err = c.PutJob(t.Context(), spec, client.PutOptions{})
+	require.NoError(t, err)
+	s.stop()
+	j, err := file.Open(s.config.Journal.Dir(), file.Options{})
+	require.NoError(t, err)
+	journaltest.PutRecord(t, j, record.QuarantineKey("job", job), &record.Quarantine{Kind: "job", Name: job, Reason: "it failed", At: 1})
+	s.start()
+
+	b := s.browse()
+	at := "http://" + s.at
+	for _, path := range []string{"/ui", "/ui/jobs/" + job} {
+		text := b.open(at + path).text
+		require.Contains(t, text, "it failed")
+		require.Contains(t, text, `href="/ui/do/release?kind=job&name=web%2fdevel%2fbuild"`)
+	}
+	require.Contains(t, b.open(at+"/ui/do/release?kind=job&name="+job).text, `value="`+job+`"`)
+	p := b.read(b.PostForm(at+"/ui/do/release", url.Values{"kind": {"job"}, "name": {job}}))
+	require.Contains(t, p.text, job+" is released.")
+	require.NotContains(t, p.text, "it failed")
+}
