@@ -1,6 +1,7 @@
 package file
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -93,6 +94,25 @@ func publish(d disk, path string) error {
 		return err
 	}
 	return d.syncDir(filepath.Dir(path))
+}
+
+// syncAncestors makes the whole path of dir durable. It syncs every ancestor, since an earlier attempt or another
+// program may have created some of them. Above the parent, it skips directories that cannot be synced, because they
+// are unreadable or on a read-only file system.
+func syncAncestors(d disk, dir string) error {
+	path, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	for isParent := true; path != filepath.Dir(path); isParent = false {
+		path = filepath.Dir(path)
+		err := d.syncDir(path)
+		unsupported := errors.Is(err, os.ErrPermission) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EROFS)
+		if err != nil && (isParent || !unsupported) {
+			return err
+		}
+	}
+	return nil
 }
 
 // list returns the paths in dir whose names match pattern, sorted.

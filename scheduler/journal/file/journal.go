@@ -145,10 +145,10 @@ func (j *Journal) create() error {
 	if err := active.Close(); err != nil {
 		return err
 	}
-	if err := replace(j.disk, filepath.Join(j.dir, layoutFile), fmt.Appendf(nil, layoutFormat, layout)); err != nil {
+	if err := syncAncestors(j.disk, j.dir); err != nil {
 		return err
 	}
-	return j.disk.syncDir(filepath.Dir(j.dir))
+	return replace(j.disk, filepath.Join(j.dir, layoutFile), fmt.Appendf(nil, layoutFormat, layout))
 }
 
 // Stat implements journal.Journal.
