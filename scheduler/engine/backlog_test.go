@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/journal"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -73,5 +74,41 @@ func TestReply_MayExceedAnEntry(t *testing.T) {
 		for key := range w.engine.View().Keys() {
 			require.NotContains(w, []string{record.IdempotencyKey("k"), record.ReplyChunkKey("k", 1)}, key)
 		}
+	})
+}
+
+// Removing a job that thousands of workflow tasks run gives a short reply, and the same one again.
+func TestReply_HasBoundedWarnings(t *testing.T) {
+	inBubble(t, func(w *world) {
+		const job = "etl/prod/load"
+		w.start(withFeatures)
+		w.do(batch(w, job))
+		tasks := map[string]*api.WorkflowTask{}
+		for i := range 1000 {
+			tasks[fmt.Sprint("t", i)] = &api.WorkflowTask{Run: job}
+		}
+		for i := range 7 {
+			w.do(putAsIs(w, api.Spec{Job: fmt.Sprint("etl/prod/flow", i), Kind: api.KindWorkflow, Tasks: tasks}))
+		}
+		remove := core.Request{IdempotencyKey: "k", Digest: "d", Op: core.RemoveJob{Job: job}}
+		first, again := w.askWith(w.Context(), remove), w.askWith(w.Context(), remove)
+		require.NoError(w, first.err)
+		require.NotEmpty(w, first.result.Warnings)
+		require.LessOrEqual(w, len(first.result.Warnings), 101)
+		require.True(w, again.result.Repeated)
+		require.Equal(w, first.result.Warnings, again.result.Warnings)
+		require.Zero(w, w.engine.Stats.Failures.Load())
+	})
+}
+
+// No text makes an event too big or unencodable.
+func TestEvents_AreBounded(t *testing.T) {
+	inBubble(t, func(w *world) {
+		w.start()
+		w.do(batch(w, "etl/prod/load"))
+		paused := w.askWith(w.Context(), core.Request{Actor: "\xff" + strings.Repeat("a", 600<<10),
+			By: core.By{Operation: "pause-job", From: strings.Repeat("b", 600<<10)}, Op: core.PauseJob{Job: "etl/prod/load"}})
+		require.NoError(w, paused.err)
+		require.Subset(w, eventTypes(w, "etl/prod/load"), []string{"job.paused", "audit.write"})
 	})
 }

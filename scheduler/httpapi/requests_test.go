@@ -16,6 +16,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -88,6 +89,11 @@ func (w *world) prepare(command string, ids map[string]string) {
 	}
 	if strings.Contains(command, "/repositories/web-jobs/check") {
 		w.options.Repositories.(elsewhere).commit()
+	}
+	if strings.HasSuffix(command, "/v1/quarantines") {
+		_, _, err := w.engine.Do(ctx, core.Request{Op: core.Quarantine{Reason: "the leader ended while it checked commit 5d41402a",
+			Owner: core.Owner{Kind: api.QuarantineRepository, Name: "shop-jobs"}}})
+		require.NoError(w, err)
 	}
 	if strings.HasSuffix(command, "/v1/summary") {
 		// It shows deploys in progress, and this one never ends.
