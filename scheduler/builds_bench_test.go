@@ -90,17 +90,10 @@ func BenchmarkBuilds(b *testing.B) {
 	b.ReportMetric(time.Since(began).Seconds(), "history-late-s")
 }
 
-// startBeside starts a scheduler with running services, and agents on which each run takes some time.
-func startBeside(b *testing.B, services int, runTakes time.Duration) *client.Client {
+// startScheduler starts a complete scheduler with a journal and a history on disk, and a master with simulated agents.
+func startScheduler(b *testing.B, agents []devcluster.AgentOptions, changes ...func(*config.Server)) (c *client.Client, url string) {
 	quiet := slog.New(slog.DiscardHandler)
-	o := devcluster.Options{Dir: b.TempDir(), Listen: "127.0.0.1:0", Ephemeral: true, Logger: quiet}
-	for i := range 40 {
-		how, tasks := "services", &devcluster.Simulation{}
-		if i%2 == 1 {
-			how, tasks = "builds", &devcluster.Simulation{Duration: runTakes}
-		}
-		o.Agents = append(o.Agents, devcluster.AgentOptions{Resources: "cpus:1000;mem:1000000;disk:1000000", Attributes: "for:" + how, Simulated: tasks})
-	}
+	o := devcluster.Options{Dir: b.TempDir(), Listen: "127.0.0.1:0", Ephemeral: true, Logger: quiet, Agents: agents}
 	cluster, err := devcluster.Open(o)
 	require.NoError(b, err)
 	conf, _, err := config.LoadServer("", nil, nil)
@@ -109,6 +102,9 @@ func startBeside(b *testing.B, services int, runTakes time.Duration) *client.Cli
 	conf.Cluster, conf.API.Listen, conf.Mesos.Master = "builds", "127.0.0.1:0", cluster.MasterAddr()
 	conf.Journal.URL, conf.History.URL = "file://"+filepath.Join(dir, "journal"), "sqlite://"+filepath.Join(dir, "history.db")
 	conf.Executor.Path, conf.Defaults.User = os.Args[0], "nobody"
+	for _, change := range changes {
+		change(conf)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	urls := make(chan string, 1)
@@ -122,9 +118,25 @@ func startBeside(b *testing.B, services int, runTakes time.Duration) *client.Cli
 		cancel()
 		running.Wait()
 	})
-	c, err := client.New(<-urls)
+	url = <-urls
+	c, err = client.New(url)
 	require.NoError(b, err)
 	require.Eventually(b, func() bool { return c.Ready(ctx) == nil }, time.Minute, 10*time.Millisecond)
+	return c, url
+}
+
+// startBeside starts a scheduler with running services, and agents on which each run takes some time.
+func startBeside(b *testing.B, services int, runTakes time.Duration) *client.Client {
+	var agents []devcluster.AgentOptions
+	for i := range 40 {
+		how, tasks := "services", &devcluster.Simulation{}
+		if i%2 == 1 {
+			how, tasks = "builds", &devcluster.Simulation{Duration: runTakes}
+		}
+		agents = append(agents, devcluster.AgentOptions{Resources: "cpus:1000;mem:1000000;disk:1000000", Attributes: "for:" + how, Simulated: tasks})
+	}
+	c, _ := startScheduler(b, agents)
+	ctx := b.Context()
 	put := func(text string) {
 		spec, err := api.DecodeSpec([]byte(text))
 		require.NoError(b, err)
