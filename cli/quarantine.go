@@ -20,8 +20,9 @@ func quarantineCommand(a *app) *cobra.Command {
 	})
 	c := &cobra.Command{
 		Use: "quarantine", Short: "List and release what the scheduler has set aside after a failure",
-		Long: `If working on a job, a deploy group or a repository makes the leader fail, the scheduler quarantines it and
-serves everything else. Its tasks keep running, but nothing is started, stopped or deployed for it.`,
+		Long: `If working on a job, a deploy group or a repository makes the leader fail, the scheduler
+quarantines it and serves everything else. Its tasks keep running, but nothing is started, stopped or
+deployed for it.`,
 		Example: "  perigee quarantine\n  perigee quarantine release etl/prod/load",
 		Args:    cobra.NoArgs, RunE: show,
 	}
@@ -41,7 +42,8 @@ serves everything else. Its tasks keep running, but nothing is started, stopped 
 		}),
 	}
 	release.Flags().StringVar(&kind, "kind", string(api.QuarantineJob), "what NAME is: job, deploy-group or repository")
-	c.AddCommand(&cobra.Command{Use: "list", Short: "List what is quarantined", Args: cobra.NoArgs, RunE: show}, release)
+	c.AddCommand(&cobra.Command{Use: "list", Short: "List what is quarantined", Args: cobra.NoArgs, RunE: show})
+	c.AddCommand(release)
 	return c
 }
 

@@ -29,7 +29,8 @@ type deferredUpdate struct {
 const maxDeferred = 240 << 10
 
 func encodeUpdate(u *Update) []byte {
-	d := deferredUpdate{u.Agent, u.State, validText(u.Reason), saidText(u.Message), u.UUID, u.Source, u.Healthy, u.Report}
+	d := deferredUpdate{u.Agent, u.State, validText(u.Reason), saidText(u.Message), u.UUID, u.Source,
+		u.Healthy, u.Report}
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)

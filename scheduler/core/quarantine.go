@@ -133,9 +133,11 @@ func (qs *quarantines) intercept(op Op, job string) (result Result, err *Error, 
 func (s *state) errQuarantined(q *record.Quarantine) *Error {
 	o := OwnerOf(q)
 	if o.Kind == api.QuarantineJob && !s.caller.Sees(o.Name) {
-		return &Error{Kind: Quarantined, Detail: "another job that this request involves is quarantined, so nothing was changed"}
+		return &Error{Kind: Quarantined,
+			Detail: "another job that this request involves is quarantined, so nothing was changed"}
 	}
-	return &Error{Kind: Quarantined, Detail: fmt.Sprintf("%s is quarantined, so nothing was changed: %s. An operator releases it with `%s`",
+	return &Error{Kind: Quarantined, Detail: fmt.Sprintf(
+		"%s is quarantined, so nothing was changed: %s. An operator releases it with `%s`",
 		o.Name, q.Reason, o.Kind.ReleaseCommand(o.Name))}
 }
 
@@ -193,7 +195,8 @@ func (qs *quarantines) removeTask(t *asideTask) {
 	}
 	if !rec.State.Terminal() {
 		rec = rec.Copy()
-		rec.State, rec.Message, rec.StateAt, rec.EndedAt, rec.Ready = taskKilled, removedInQuarantine, qs.now, qs.now, false
+		rec.State, rec.Message, rec.Ready = taskKilled, removedInQuarantine, false
+		rec.StateAt, rec.EndedAt = qs.now, qs.now
 	}
 	qs.retention.leaveToHistory(rec)
 }

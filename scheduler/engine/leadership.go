@@ -201,7 +201,7 @@ func (l *leadership) connect(ctx context.Context) connection {
 		ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 		defer cancel()
 		if err := driver.Flush(ctx); err != nil {
-			l.e.log.Info("disconnecting with calls to Mesos unanswered", "error", err)
+			l.e.log.Info("handing over with calls to Mesos unanswered", "error", err)
 		}
 	}
 	c.close = func() {

@@ -57,8 +57,9 @@ func (s quarantineHandlers) release(
 	ctx context.Context, _ *struct{}, b *api.ReleaseRequest,
 ) (*answer[api.Changed], error) {
 	o := core.Owner{Kind: cmp.Or(b.Kind, api.QuarantineJob), Name: b.Name}
+	kinds := []api.QuarantineKind{api.QuarantineJob, api.QuarantineGroup, api.QuarantineRepository}
 	switch {
-	case !slices.Contains([]api.QuarantineKind{api.QuarantineJob, api.QuarantineGroup, api.QuarantineRepository}, o.Kind):
+	case !slices.Contains(kinds, o.Kind):
 		return nil, wrongInput("body.kind", b.Kind, "must be job, deploy-group or repository")
 	case o.Name == "":
 		return nil, wrongInput("body.name", nil, "is missing: it names what to release")
