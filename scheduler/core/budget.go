@@ -23,6 +23,7 @@ const (
 	unitsPerWrite   = 16
 	unitsPerEvent   = 4
 	unitsPerInstant = 2  // finding an instant of a schedule
+	unitsPerParking = 8  // moving a waiting run between heaps
 	visitsPerUnit   = 8  // runs, tasks or dependencies that are only looked at
 	parsedPerUnit   = 4  // bytes of JSON
 	checkedPerUnit  = 64 // bytes of parameters

@@ -197,6 +197,7 @@ func TestBackfill_CostsTheSameEachTime(t *testing.T) {
 	require.ErrorContains(t, w.reply.Err, "team a has 6000 pending tasks and waiting runs, and its share is 6500")
 
 	w.do("fail over")
+	w.drain()
 	w.must(CancelRun{Job: "a/prod/flow", Run: last.Runs[0]})
 	require.Less(t, w.core.StepCost().Units, 500, "the end of a run does not visit those that wait")
 	require.Equal(t, runActive, w.run("a/prod/flow", last.Runs[2]).State)

@@ -211,7 +211,8 @@ func (fs *flows) partEnded(f *runFlow, r *run) {
 
 // giveUp fails a task that cannot start or go on, which its run records: later, it might. No more of its items start.
 func (fs *flows) giveUp(w *run, s *step, why string) {
-	s.reason = flow.ReasonOf(fs.noteSettled(w, &record.Settled{Task: s.name, State: runFailed, Reason: clip(why, maxTaskReason)}))
+	failure := &record.Settled{Task: s.name, State: runFailed, Reason: clip(why, maxTaskReason)}
+	s.reason = flow.ReasonOf(fs.noteSettled(w, failure))
 	if s.started, s.input = s.items.Len(), nil; s.active > 0 {
 		s.bad, s.state = s.bad+1, flow.Running
 		return

@@ -63,7 +63,7 @@ func (fs *flows) beginRuns(j *job) bool {
 // beginning.
 func (fs *flows) beginOrPark(w *run) {
 	j, q := w.job, &w.job.runs
-	fs.charge(1)
+	fs.charge(unitsPerParking)
 	why, on := fs.awaits(w)
 	switch backfill := q.backfillOf(w); {
 	case why != "":

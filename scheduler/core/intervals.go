@@ -127,7 +127,8 @@ func (fs *flows) settleTask(j *job, op SettleTask, actor string) (Result, *Error
 	}
 	n := w.flow.graph.Node(op.Task)
 	if n == nil {
-		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("run %s of %s has no task %s: it has %s", op.Run, j.rec.Key, op.Task, w.flow.graph.Spec.TaskNames())}
+		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("run %s of %s has no task %s: it has %s", op.Run,
+			j.rec.Key, op.Task, w.flow.graph.Spec.TaskNames())}
 	}
 	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: w.rec.Deploy, Runs: []string{op.Run}}
 	if w.flow.state(n) == flow.Succeeded {

@@ -124,6 +124,13 @@ func change[R Record](l *ledger, e *entry[R], clone func(R) R, key func(R) strin
 	return e.rec
 }
 
+// create schedules the write of a new record. Nobody has read it yet, so this step may modify it without a copy.
+func create[R Record](l *ledger, e *entry[R], key string) {
+	e.edited = l.step
+	l.write(key, e.current)
+	l.chargeBytes(estimateSize(e.rec))
+}
+
 func (l *ledger) editCluster() *record.Cluster {
 	l.cluster = proto.CloneOf(l.cluster)
 	l.put(record.KeyCluster, l.cluster)

@@ -52,7 +52,8 @@ func TestSettled_OfAnEarlierVersionIsTrimmed(t *testing.T) {
 	id := w.start("a/prod/flow", 1)[0]
 	r := w.run("a/prod/flow", id)
 	for i := range 83 {
-		r.Settled = append(r.Settled, &record.Settled{Task: fmt.Sprint("t", i), State: runFailed, Reason: strings.Repeat("x", 6100)})
+		r.Settled = append(r.Settled, &record.Settled{Task: fmt.Sprint("t", i), State: runFailed,
+			Reason: strings.Repeat("x", 6100)})
 	}
 	require.Greater(t, proto.Size(r), 495<<10)
 	w.do("fail over")
@@ -63,14 +64,15 @@ func TestSettled_OfAnEarlierVersionIsTrimmed(t *testing.T) {
 func TestStartRuns_LimitsTheBytesOfARequest(t *testing.T) {
 	w := newBudgetWorld(t, 100_000)
 	w.deploy("a/prod/flow", "workflow", fan(1, object{"needs": []string{"first"}}))
-	kept := []*record.Settled{{Task: "first", State: runSucceeded, Values: flow.Values{"n": strings.Repeat("x", 250<<10)}.Text()}}
+	values := flow.Values{"n": strings.Repeat("x", 250<<10)}.Text()
+	kept := []*record.Settled{{Task: "first", State: runSucceeded, Values: values}}
 	op := StartRuns{Job: "a/prod/flow", Runs: make([]NewRun, api.MaxRunsPerCall)}
 	for i := range op.Runs {
 		op.Runs[i].Settled = kept
 	}
 	w.request(op)
-	require.ErrorContains(t, w.reply.Err, "these 5000 runs of a/prod/flow have more than 8 MiB of parameters, variables and "+
-		"kept values together: start at most 32 in one request")
+	require.ErrorContains(t, w.reply.Err, "these 5000 runs of a/prod/flow have more than 8 MiB of parameters, "+
+		"variables and kept values together: start at most 32 in one request")
 	require.Empty(t, w.states("a/prod/flow"))
 	op.Runs = op.Runs[:32]
 	w.must(op)
@@ -149,7 +151,7 @@ func TestShare_OneTeamCannotTakeAll(t *testing.T) {
 	w.deploy("b/prod/build", "batch", object{})
 	id := w.startFanOut("a", 1, 300)
 	require.Equal(t, 180, w.states("a/prod/work")[runActive])
-	const full = "team a has 180 pending tasks and waiting runs, and its share is 180 of the 200 that this scheduler allows"
+	const full = "team a has 180 pending tasks and waiting runs, and its share is 180 of the 200"
 	require.Contains(t, w.run("a/prod/flow", id).Reason, "waits to start more tasks, since "+full)
 	require.Contains(t, w.core.Observe().Pending["a/prod/work"][0].Summary, full)
 	w.do("fail over")
@@ -159,7 +161,8 @@ func TestShare_OneTeamCannotTakeAll(t *testing.T) {
 	w.deploy("a/prod/site", "service", object{"instances": 100}) // instances are never rejected
 	w.start("b/prod/build", 20)
 	w.request(StartRuns{Job: "b/prod/build", Runs: make([]NewRun, 1)})
-	require.ErrorContains(t, w.reply.Err, "team b has 20 pending tasks and waiting runs, and its share is 20 of the 200")
+	require.ErrorContains(t, w.reply.Err,
+		"team b has 20 pending tasks and waiting runs, and its share is 20 of the 200")
 
 	w.do("offer a1 cpus=4000 mem=4000000")
 	w.do("wait 2s")
@@ -192,8 +195,10 @@ func TestFanOut_StartsItemsOnlyWhileFewArePending(t *testing.T) {
 		full int
 		says string
 	}{
-		"tasks": {func(p *partLoad) *int { return &p.pending }, maxPendingParts, "20000 tasks of this workflow are pending"},
-		"bytes": {func(p *partLoad) *int { return &p.bulk }, maxPartsBulk, "tasks of this workflow have 32 MiB of parameters"},
+		"tasks": {func(p *partLoad) *int { return &p.pending }, maxPendingParts,
+			"20000 tasks of this workflow are pending"},
+		"bytes": {func(p *partLoad) *int { return &p.bulk }, maxPartsBulk,
+			"tasks of this workflow have 32 MiB of parameters"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newBudgetWorld(t, 100_000)
@@ -215,10 +220,62 @@ func TestFanOut_StartsItemsOnlyWhileFewArePending(t *testing.T) {
 func TestFanOut_LimitsTheItemsOfARun(t *testing.T) {
 	w := newBudgetWorld(t, 100_000)
 	w.deploy("a/prod/work", "batch", object{})
-	w.deploy("a/prod/flow", "workflow", fan(20, object{"run": "a/prod/work", "each": object{"from": "first.n"}, "limit": 1}))
+	w.deploy("a/prod/flow", "workflow", fan(20, object{"run": "a/prod/work", "each": object{"from": "first.n"},
+		"limit": 1}))
 	id := w.start("a/prod/flow", 1)[0]
 	w.mark("a/prod/flow", id, map[string]string{"n": numbers(api.MaxItems)})
 	w.drain()
 	require.Equal(t, 19, w.states("a/prod/work")[runActive])
 	require.Contains(t, w.run("a/prod/flow", id).Settled[1].Reason, "the tasks of this run would have more than 200000")
+}
+
+func TestMark_IsRejectedIfTheRecordWouldBeTooLarge(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	spec := fan(200, object{"needs": []string{"first"}})
+	declared, given := object{}, map[string]string{}
+	for i := range 6 {
+		declared[fmt.Sprint("p", i)], given[fmt.Sprint("p", i)] = object{}, strings.Repeat("x", api.MaxValues)
+	}
+	spec["parameters"] = declared
+	w.deploy("a/prod/flow", "workflow", spec)
+	id := w.must(StartRuns{Job: "a/prod/flow", Runs: []NewRun{{Parameters: given}}}).Runs[0]
+	for i := 0; i < 200 && w.reply.Err == nil; i++ {
+		mark := SettleTask{Job: "a/prod/flow", Run: id, Task: fmt.Sprint("t", i)}
+		w.step(Request{Actor: strings.Repeat("x", 1000), Op: mark})
+	}
+	require.ErrorContains(t, w.reply.Err, "its record would have 479 KiB, and at most 478 KiB are allowed")
+	w.end("a/prod/flow--first", []string{"FAILED", strings.Repeat("x", maxMessage)})
+	require.Equal(t, runFailed, w.run("a/prod/flow", id).State)
+}
+
+func TestCancelRuns_LimitsThoseInProgress(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	w.deploy("a/prod/work", "batch", object{})
+	var cancels []Input
+	for group := range maxCancellations + 1 {
+		op := StartRuns{Job: "a/prod/work", Runs: make([]NewRun, maxInline+1)}
+		for i := range op.Runs {
+			op.Runs[i].Group = fmt.Sprint(group)
+		}
+		w.core.Step(w.now, []Input{Request{Op: op}})
+		cancels = append(cancels, Request{Op: CancelRuns{Job: "a/prod/work", Group: fmt.Sprint(group)}})
+	}
+	replies := w.core.Step(w.now, cancels).Replies
+	require.Nil(t, replies[maxCancellations-1].Err)
+	require.ErrorContains(t, replies[maxCancellations].Err, "32 large groups of a/prod/work are being cancelled")
+}
+
+func TestRuns_OfATeamBeginWithinItsLimit(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	w.deploy("a/prod/work", "batch", object{})
+	for i := range 6 {
+		job := fmt.Sprint("a/prod/flow", i)
+		w.deploy(job, "workflow", fan(999, object{"run": "a/prod/work", "needs": []string{"first"}}))
+		w.start(job, 100)
+		w.drain()
+	}
+	require.Equal(t, map[record.RunState]int{runActive: 1, runWaiting: 99}, w.states("a/prod/flow5"))
+	w.must(RemoveJob{Job: "a/prod/flow0"})
+	w.wait(2 * retryEvery)
+	require.Equal(t, map[record.RunState]int{runActive: 100}, w.states("a/prod/flow5"))
 }

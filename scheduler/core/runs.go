@@ -22,7 +22,7 @@ func (rn *runs) newRun(j *job, rec *record.Run, parameters binding, state record
 	}
 	r := &run{entry: entryOf(rec), job: j}
 	rn.setParameters(r, parameters)
-	rec = rn.editRun(r)
+	create(&rn.ledger, &r.entry, record.RunKey(rec.Job, rec.Id))
 	rec.State, rec.Reason = state, reason
 	switch {
 	case state.Terminal():
@@ -227,7 +227,8 @@ func (rn *runs) bindRuns(j *job, op StartRuns) (bound []binding, bulk int, err *
 		bound[i], bulk = b, bulk+bulkOf(size)
 	}
 	if len(errs) > 0 {
-		return nil, 0, &Error{Kind: Invalid, Detail: "the parameters do not match those that " + op.Job + " declares", Fields: errs}
+		return nil, 0, &Error{Kind: Invalid, Detail: "the parameters do not match those that " + op.Job + " declares",
+			Fields: errs}
 	}
 	return bound, bulk, nil
 }

@@ -49,8 +49,8 @@ func settledSize(all []*record.Settled) (n int) {
 
 // requestTooLarge returns the error for a request of which only the first runs fit into MaxRequestInput.
 func requestTooLarge(job string, fit, runs int) *Error {
-	return &Error{Kind: Invalid, Detail: fmt.Sprintf("these %d runs of %s have more than %d MiB of parameters, variables "+
-		"and kept values together: start at most %d in one request", runs, job, MaxRequestInput>>20, fit)}
+	return &Error{Kind: Invalid, Detail: fmt.Sprintf("these %d runs of %s have more than %d MiB of parameters, "+
+		"variables and kept values together: start at most %d in one request", runs, job, MaxRequestInput>>20, fit)}
 }
 
 // inputSize returns the bytes of a run's parameters and variables.
@@ -87,8 +87,8 @@ func (cl *class) checkInput(parameters int, env map[string]string, kept []*recor
 		return fmt.Errorf("the values of the tasks that do not run again have %d KiB, and it keeps at most %d KiB: repeat it from an earlier task",
 			values>>10, min(maxKeptValues, maxInput-given)>>10)
 	case body > maxRunBody:
-		return fmt.Errorf("with the results of its tasks, its record would have %d KiB, and at most %d KiB are allowed: "+
-			"pass smaller parameters or values", (body+1023)>>10, maxRunBody>>10)
+		return fmt.Errorf("with the results of its tasks, its record would have %d KiB, and at most %d KiB are "+
+			"allowed: pass smaller parameters or values", (body+1023)>>10, maxRunBody>>10)
 	}
 	return nil
 }

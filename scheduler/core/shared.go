@@ -143,7 +143,8 @@ func (r *run) binding() binding {
 // sharedInput returns how many bytes of shared parameters count as the input of an unfinished run. The first item of
 // a task stands for all, and the defaults of a deploy exist anyway.
 func (r *run) sharedInput() int {
-	if p := r.rec.Part; r.shared == nil || p == nil || p.Item > 1 || r.rec.Shared == r.class().parameters().defaults.id() {
+	if p := r.rec.Part; r.shared == nil || p == nil || p.Item > 1 ||
+		r.rec.Shared == r.class().parameters().defaults.id() {
 		return 0
 	}
 	return r.shared.set.size

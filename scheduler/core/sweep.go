@@ -64,7 +64,8 @@ func (r *run) awaitsSweep() bool {
 
 // cancelRuns cancels the unfinished runs of a group.
 func (rn *runs) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error) {
-	c := &record.Cancellation{Scope: cancelGroup, Group: op.Group, Reason: "cancelled by " + actor, Instant: j.rec.DecidedThrough}
+	c := &record.Cancellation{Scope: cancelGroup, Group: op.Group, Reason: "cancelled by " + actor,
+		Instant: j.rec.DecidedThrough}
 	if op.Reason != "" {
 		c.Reason += ": " + op.Reason
 	}
@@ -85,7 +86,8 @@ func (rn *runs) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error)
 			rn.cancelRun(r, c.Reason)
 		}
 	case full:
-		return Result{}, conflict("%d large groups of %s are being cancelled: retry in a few seconds", maxCancellations, j.rec.Key)
+		return Result{}, conflict("%d large groups of %s are being cancelled: retry in a few seconds",
+			maxCancellations, j.rec.Key)
 	default:
 		rn.addCancellation(j, c)
 	}

@@ -18,7 +18,7 @@ func (ts *tasks) newTask(cl *class, r *run, rec *record.Task) *task {
 	cl.size(rec)
 	t := &task{entry: entryOf(rec), job: cl.job, class: cl, run: r}
 	ts.taskByID[rec.Id] = t
-	ts.editTask(t)
+	create(&ts.ledger, &t.entry, record.TaskKey(rec.Id))
 	ts.adopt(t)
 	message := ""
 	if wait := rec.NotBefore - ts.now; wait > 0 {

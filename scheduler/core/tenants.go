@@ -170,8 +170,8 @@ func (o *offers) exceedsShare(t *tenant, n int) bool {
 
 // describeShare says how much of its share a team uses.
 func (o *offers) describeShare(t *tenant) string {
-	return fmt.Sprintf("team %s has %d pending tasks and waiting runs, and its share is %d of the %d that this scheduler "+
-		"allows (limits.pending in its configuration)", t.name, t.pending(), o.share(t), o.cfg.MaxPending)
+	return fmt.Sprintf("team %s has %d pending tasks and waiting runs, and its share is %d of the %d that this "+
+		"scheduler allows (limits.pending in its configuration)", t.name, t.pending(), o.share(t), o.cfg.MaxPending)
 }
 
 // checkShare returns an error if the team of a job cannot have n more runs, with bulk bytes of input.

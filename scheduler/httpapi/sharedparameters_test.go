@@ -24,7 +24,8 @@ func withDefaults(t *testing.T, n int) (spec string, defaults map[string]string)
 	}
 	text, err := json.Marshal(declared)
 	require.NoError(t, err)
-	return `{"kind":"batch","command":"work","resources":{"cpus":0.1,"memory":"64MiB"},"parameters":` + string(text) + `}`, defaults
+	return `{"kind":"batch","command":"work","resources":{"cpus":0.1,"memory":"64MiB"},"parameters":` + string(text) +
+		`}`, defaults
 }
 
 // Runs refer to large defaults, but every reader sees all of their parameters, even after the job is gone.

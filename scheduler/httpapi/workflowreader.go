@@ -159,8 +159,9 @@ func (f *flowReader) tasks(ctx context.Context, all []*record.Run) (found map[st
 	known := map[string]*definition{} // by the ID of the run
 	for _, w := range all {
 		var d *definition
+		d, err = f.definition(ctx, w.Deploy)
 		// A deploy that began after the run's end belongs to a new job with the same name.
-		if d, err = f.definition(ctx, w.Deploy); d.graph != nil && (!w.State.Terminal() || d.deploy.CreatedAt <= w.EndedAt) {
+		if d.graph != nil && (!w.State.Terminal() || d.deploy.CreatedAt <= w.EndedAt) {
 			known[w.Id] = d
 		}
 	}

@@ -115,8 +115,8 @@ func (o *Output) value(name string) (string, error) {
 		size += len(v)
 	}
 	if size > api.MaxValues {
-		return "", fmt.Errorf("%s.%s is a list of %d KiB, and a parameter has at most %d KiB: write large results to a "+
-			"store, and pass only their place", o.node.Name, name, size>>10, api.MaxValues>>10)
+		return "", fmt.Errorf("%s.%s is a list of %d KiB, and a parameter has at most %d KiB: write large results to "+
+			"a store, and pass only their place", o.node.Name, name, size>>10, api.MaxValues>>10)
 	}
 	list := make([]string, o.items)
 	for i := range list {

@@ -242,7 +242,8 @@ func Keep(run string, tasks []*Task, from []string) (kept []*record.Settled) {
 		}
 		settled := t.Settled
 		if settled == nil {
-			settled = &record.Settled{Task: t.Name, State: record.RunState_RUN_STATE_SUCCEEDED, Values: t.Values().Text(), Run: run}
+			settled = &record.Settled{Task: t.Name, State: record.RunState_RUN_STATE_SUCCEEDED,
+				Values: t.Values().Text(), Run: run}
 		}
 		kept = append(kept, settled)
 	}
