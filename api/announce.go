@@ -13,10 +13,10 @@ import (
 type Announce struct {
 	// ServerSet in ZooKeeper: zk://host:2181,host:2181/services/prod/checkout, or a path alone
 	// below the ZooKeeper that the scheduler is configured with.
-	ServerSet string `json:"serverset,omitempty"`
+	ServerSet string `json:"serverset,omitempty" mask:"text"`
 	// Name of the port that is the endpoint of each instance; by default the first one. The others
 	// are additional endpoints, by name.
-	Port string `json:"port,omitempty"`
+	Port string `json:"port,omitempty" mask:"none"`
 	// Whether deploys wait until their instances are announced; by default they do not, since
 	// ZooKeeper may be away.
 	Wait bool `json:"wait,omitempty"`
@@ -24,29 +24,29 @@ type Announce struct {
 
 // Metrics is where a task serves metrics in Prometheus's format.
 type Metrics struct {
-	Port string `json:"port"`           // name of one of the spec's ports
-	Path string `json:"path,omitempty"` // path of the request; /metrics by default
+	Port string `json:"port" mask:"none"`           // name of one of the spec's ports
+	Path string `json:"path,omitempty" mask:"text"` // path of the request; /metrics by default
 }
 
 // Balancer is a load balancer with which the instances of a service are registered, through the API
 // that Singularity uses with Baragon. An instance is ready once the load balancer has confirmed it, and
 // stops after its removal.
 type Balancer struct {
-	Service string   `json:"service,omitempty"` // ID of the service there; by default the job, as team-stage-name
-	Groups  []string `json:"groups"`            // groups of load balancers
-	Path    string   `json:"path"`              // path that requests begin with, such as /checkout
-	Port    string   `json:"port,omitempty"`    // name of the port that gets requests; by default the first one
+	Service string   `json:"service,omitempty" mask:"none"` // ID of the service there; by default the job, as team-stage-name
+	Groups  []string `json:"groups" mask:"none"`            // groups of load balancers
+	Path    string   `json:"path" mask:"none"`              // path that requests begin with, such as /checkout
+	Port    string   `json:"port,omitempty" mask:"none"`    // name of the port that gets requests; by default the first one
 	// Domains that the path belongs to; by default those of the groups.
-	Domains []string `json:"domains,omitempty"`
+	Domains []string `json:"domains,omitempty" mask:"none"`
 	// Paths that requests may begin with besides path.
-	Paths []string `json:"paths,omitempty"`
+	Paths []string `json:"paths,omitempty" mask:"none"`
 	// Template that the load balancer writes its configuration with; by default its own.
-	Template string `json:"template,omitempty"`
+	Template string `json:"template,omitempty" mask:"none"`
 	// Group of the service's instances in the template; by default "default". A template may treat
 	// groups differently.
-	UpstreamGroup string `json:"upstream_group,omitempty"`
+	UpstreamGroup string `json:"upstream_group,omitempty" mask:"none"`
 	// Options for the load balancer's template, which Perigee does not interpret.
-	Options map[string]any `json:"options,omitempty"`
+	Options map[string]any `json:"options,omitempty" mask:"json"`
 	// How long the load balancer may take to confirm a change; 2m by default.
 	Timeout Duration `json:"timeout,omitempty"`
 }

@@ -51,6 +51,7 @@ func (p *problems) artifacts(list []Artifact) {
 			continue
 		}
 		p.unhidden(at+".uri", "", a.URI)
+		p.unhidden(at+".signature", "", a.Signature)
 		p.checksum(at+".sha256", a)
 		name := a.FileName()
 		p.artifactName(at+".name", name)

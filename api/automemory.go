@@ -13,7 +13,7 @@ import (
 type AutoMemory struct {
 	// Name of the parameter whose value tells apart runs with different needs, such as test; or several: suite, shard.
 	// By default the job's only parameter. With none, all runs are alike.
-	By string `json:"by,omitempty" joined:", "`
+	By string `json:"by,omitempty" joined:", " mask:"none"`
 	// What a run gets in addition to what earlier ones used, as a percentage of that; 25% by default.
 	Margin Portion `json:"margin,omitempty"`
 	Min    Bytes   `json:"min,omitempty"` // least that a run gets; 64MiB by default

@@ -25,8 +25,15 @@ func Diff(old, new Spec) []SpecChange {
 }
 
 // inPlace lists the fields of a service's spec, with everything in them, that can change without
-// replacing tasks.
-var inPlace = []string{"instances", "update", "availability", "announce", "balancer", "metrics", "owners"}
+// replacing tasks: those with the tag restart:"no".
+var inPlace = func() (names []string) {
+	for f := range reflect.TypeFor[Spec]().Fields() {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); f.Tag.Get("restart") == "no" {
+			names = append(names, name)
+		}
+	}
+	return names
+}()
 
 // ClearInPlace clears the fields that can change without replacing tasks.
 func (s *Spec) ClearInPlace() {

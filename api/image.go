@@ -12,10 +12,10 @@ import (
 // Volume is a directory that a task in a container image gets in addition to the image's files.
 type Volume struct {
 	// Path at which the task finds the directory, such as /models.
-	Path string `json:"path" otherwise:"target,mount,container_path"`
+	Path string `json:"path" otherwise:"target,mount,container_path" mask:"none"`
 	// Directory on the agent, which must exist there. Without one, the volume is scratch space: an empty
 	// directory that is removed with the task.
-	Host     string `json:"host,omitempty" otherwise:"source,host_path"`
+	Host     string `json:"host,omitempty" otherwise:"source,host_path" mask:"none"`
 	ReadOnly bool   `json:"read_only,omitempty"` // whether the task may only read it
 }
 

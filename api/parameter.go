@@ -149,7 +149,7 @@ func (p *problems) parameters(s Spec) {
 		case s.Parameters[name].Default != nil:
 		case s.Kind == KindCron:
 			p.add(paths[i]+".default", nil, "is missing: a cron's parameters need a default, since scheduled runs have no other value")
-		case s.Schedule != nil:
+		case s.Kind == KindCron || s.Kind == KindWorkflow && s.Schedule != nil:
 			p.add(paths[i]+".default", nil, "is missing: the parameters of a job with a schedule need a default, "+
 				"since scheduled runs have no other value")
 		}

@@ -18,11 +18,11 @@ import (
 type Secret struct {
 	// Where the value comes from: NAME#FIELD for a secret that `perigee secret set` stored for the job's
 	// team, vault:PATH#FIELD for Vault, or file:PATH for a file on the agent.
-	From string `json:"from" alone:"true"`
+	From string `json:"from" alone:"true" mask:"none"`
 	// Whether the task gets a file instead of a variable. Its directory is in PERIGEE_SECRETS.
 	File bool `json:"file,omitempty"`
 	// Permissions of the file; "0400" by default.
-	Mode string `json:"mode,omitempty"`
+	Mode string `json:"mode,omitempty" mask:"none"`
 	// What happens when a stored secret gets a new version; start by default.
 	OnChange SecretChange `json:"on_change,omitempty"`
 }

@@ -1,84 +1,65 @@
 package api
 
 import (
-	"maps"
-	"slices"
+	"reflect"
 
 	"github.com/perigee-sched/perigee/api/secret"
 )
 
+// masks has the values of the tag mask, which every field of a spec with free text must have. name is the key of the
+// nearest map, such as the name of a variable or a parameter.
+var masks = map[string]func(name, text string) string{
+	"none":  func(_, text string) string { return text },
+	"text":  func(_, text string) string { return secret.Text(text) },
+	"url":   func(_, text string) string { return secret.URL(text) },
+	"value": secret.Value,
+}
+
+// maskJSON is the mask of a field with decoded JSON.
+const maskJSON = "json"
+
 // WithoutSecrets returns the spec as people see it who may not deploy the job. Validate refuses a spec with the marks that
 // stand for secrets, so it cannot be deployed by mistake.
 func (s Spec) WithoutSecrets() Spec {
-	s.Command = secret.Text(s.Command)
-	s.Setup, s.Args = secretFree(s.Setup), secretFree(s.Args)
-	s.Artifacts = slices.Clone(s.Artifacts)
-	for i := range s.Artifacts {
-		s.Artifacts[i].URI = secret.URL(s.Artifacts[i].URI)
-	}
-	s.Env = maps.Clone(s.Env)
-	for name, value := range s.Env {
-		s.Env[name] = secret.Value(name, value)
-	}
-	s.Parameters = maps.Clone(s.Parameters)
-	for name, p := range s.Parameters {
-		if p.Default != nil {
-			p.Default = new(secret.Value(name, *p.Default))
-		}
-		p.Values = slices.Clone(p.Values)
-		for i := range p.Values {
-			p.Values[i] = secret.Value(name, p.Values[i])
-		}
-		s.Parameters[name] = p
-	}
-	s.Health = s.Health.withoutSecrets()
-	s.Sidecars, s.After = slices.Clone(s.Sidecars), slices.Clone(s.After)
-	for i := range s.Sidecars {
-		c := &s.Sidecars[i]
-		c.Command, c.Args, c.Health = secret.Text(c.Command), secretFree(c.Args), c.Health.withoutSecrets()
-	}
-	for i := range s.After {
-		h := &s.After[i]
-		h.Command, h.Args = secret.Text(h.Command), secretFree(h.Args)
-	}
-	s.Tasks = maps.Clone(s.Tasks)
-	for name, t := range s.Tasks {
-		shown := *t
-		shown.Spec, shown.Parameters = t.Spec.WithoutSecrets(), maps.Clone(t.Parameters)
-		for name, in := range shown.Parameters {
-			in.Value = secret.Value(name, in.Value)
-			shown.Parameters[name] = in
-		}
-		s.Tasks[name] = &shown
-	}
-	if s.Balancer != nil {
-		balancer := *s.Balancer
-		balancer.Options, _ = secret.JSON("", balancer.Options).(map[string]any)
-		s.Balancer = &balancer
-	}
-	if s.Update != nil {
-		update := *s.Update
-		update.Steps = slices.Clone(update.Steps)
-		for i, step := range update.Steps {
-			if step.Checks != nil && step.Checks.Gate != nil {
-				checks, gate := *step.Checks, *step.Checks.Gate
-				gate.URL = secret.URL(gate.URL)
-				checks.Gate, update.Steps[i].Checks = &gate, &checks
-			}
-		}
-		s.Update = &update
-	}
+	mask(reflect.ValueOf(&s).Elem(), "none", "")
 	return s
 }
 
-func (h *Health) withoutSecrets() *Health {
-	if h == nil || h.Command == nil {
-		return h
+// mask masks the strings in v, which must be settable. It copies whatever v shares with other values.
+func mask(v reflect.Value, tag, name string) {
+	if v.IsZero() {
+		return
 	}
-	health, command := *h, *h.Command
-	command.Command = secret.Text(command.Command)
-	health.Command = &command
-	return &health
+	switch kind := v.Kind(); {
+	case tag == maskJSON:
+		v.Set(reflect.ValueOf(secret.JSON("", v.Interface())))
+	case kind == reflect.String && masks[tag] != nil:
+		v.SetString(masks[tag](name, v.String()))
+	case kind == reflect.Struct:
+		for i := range v.NumField() {
+			mask(v.Field(i), v.Type().Field(i).Tag.Get("mask"), name)
+		}
+	case kind == reflect.Pointer:
+		v.Set(maskedCopy(v.Elem(), tag, name).Addr())
+	case kind == reflect.Slice:
+		v.Set(reflect.AppendSlice(reflect.MakeSlice(v.Type(), 0, v.Len()), v))
+		for i := range v.Len() {
+			mask(v.Index(i), tag, name)
+		}
+	case kind == reflect.Map:
+		masked := reflect.MakeMapWithSize(v.Type(), v.Len())
+		for key, value := range v.Seq2() {
+			masked.SetMapIndex(key, maskedCopy(value, tag, key.String()))
+		}
+		v.Set(masked)
+	}
+}
+
+func maskedCopy(v reflect.Value, tag, name string) reflect.Value {
+	c := reflect.New(v.Type()).Elem()
+	c.Set(v)
+	mask(c, tag, name)
+	return c
 }
 
 // unhidden refuses a value that has only the mark of a secret, from a spec without secrets.
@@ -86,12 +67,4 @@ func (p *problems) unhidden(path, name, value string) {
 	if secret.Marked(name, value) {
 		p.add(path, nil, "has %s in place of a secret, as for people who may not deploy the job: write the secret itself", secret.Hidden)
 	}
-}
-
-func secretFree(texts []string) []string {
-	shown := slices.Clone(texts)
-	for i := range shown {
-		shown[i] = secret.Text(shown[i])
-	}
-	return shown
 }

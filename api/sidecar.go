@@ -9,12 +9,12 @@ import (
 
 // Sidecar is a process that runs beside the main one, in the same sandbox and with the same ports.
 type Sidecar struct {
-	Name string `json:"name"` // name of the sidecar in states and logs: lower-case letters, digits and hyphens
+	Name string `json:"name" mask:"none"` // name of the sidecar in states and logs: lower-case letters, digits and hyphens
 	// Container image that only the sidecar runs in; by default it runs where the main process does.
-	Image string `json:"image,omitempty"`
+	Image string `json:"image,omitempty" mask:"none"`
 	// A line for /bin/sh. If it is missing, the own command of the sidecar's image runs.
-	Command string   `json:"command"`
-	Args    []string `json:"args,omitempty"` // like the job's args, for the sidecar's image
+	Command string   `json:"command" mask:"text"`
+	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args, for the sidecar's image
 	// Resources in addition to those of the main process; by default it shares those.
 	Resources *Resources `json:"resources,omitempty"`
 	// How its health is checked. What comes after it starts only after the first success.
@@ -41,19 +41,19 @@ const (
 
 // Hook is a command that runs after the main process and the sidecars have ended, whatever the outcome.
 type Hook struct {
-	Name string `json:"name"` // name of the hook in states and logs: lower-case letters, digits and hyphens
+	Name string `json:"name" mask:"none"` // name of the hook in states and logs: lower-case letters, digits and hyphens
 	// Container image that only the hook runs in; by default it runs where the main process does.
-	Image string `json:"image,omitempty"`
+	Image string `json:"image,omitempty" mask:"none"`
 	// A line for /bin/sh. If it is missing, the own command of the hook's image runs.
-	Command string   `json:"command"`
-	Args    []string `json:"args,omitempty"` // like the job's args, for the hook's image
+	Command string   `json:"command" mask:"text"`
+	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args, for the hook's image
 	// Resources that it needs; by default it uses those of the task.
 	Resources *Resources `json:"resources,omitempty"`
 	Timeout   Duration   `json:"timeout,omitempty"` // how long it may take, with its retries, before it is killed; 1m by default
 	Retries   int        `json:"retries,omitempty"` // how many failures are followed by another start
 
 	// In a workflow, in place of the above: the job that it waits for.
-	Job      string   `json:"job,omitempty"`
+	Job      string   `json:"job,omitempty" mask:"none"`
 	Interval Interval `json:"interval,omitempty"` // which run of that job; same by default
 }
 

@@ -15,113 +15,113 @@ const (
 // Spec is everything that defines a job. It never changes once it is deployed: a change
 // is a new deploy.
 type Spec struct {
-	Job  string `json:"job"`  // name of the job, as team/stage/name: payments/prod/checkout
-	Kind Kind   `json:"kind"` // when the job's tasks run
+	Job  string `json:"job" mask:"none" restart:"yes"` // name of the job, as team/stage/name: payments/prod/checkout
+	Kind Kind   `json:"kind" restart:"yes"`            // when the job's tasks run
 
 	// Container image that the task runs in, such as registry.example.com/shop/checkout:4f2a91c. Each
 	// deploy keeps the image that the tag stood for.
-	Image string `json:"image,omitempty" otherwise:"docker,container"`
+	Image string `json:"image,omitempty" otherwise:"docker,container" mask:"none" restart:"yes"`
 	// Files that are fetched into the sandbox, in order, before anything runs.
-	Artifacts []Artifact `json:"artifacts,omitempty" otherwise:"files,packages,uris"`
+	Artifacts []Artifact `json:"artifacts,omitempty" otherwise:"files,packages,uris" restart:"yes"`
 	// Commands that run one after the other before `command`; if one fails, the task fails.
-	Setup []string `json:"setup,omitempty"`
+	Setup []string `json:"setup,omitempty" mask:"text" restart:"yes"`
 	// The main process: a line for /bin/sh, run with exec. If it is empty or missing, an image's own command runs.
-	Command string `json:"command" otherwise:"cmd,cmdline,run,entrypoint"`
+	Command string `json:"command" otherwise:"cmd,cmdline,run,entrypoint" mask:"text" restart:"yes"`
 	// Arguments for the image's entrypoint, in place of its own. $(NAME) stands for the value of an
 	// environment variable, and $$ for $.
-	Args []string `json:"args,omitempty"`
+	Args []string `json:"args,omitempty" mask:"text" restart:"yes"`
 	// User that the task runs as; by default the one that the scheduler is configured with, or that of the
 	// image. In an image it is one of the image's users, or an ID, perhaps with a group: app:app.
-	User string `json:"user,omitempty"`
+	User string `json:"user,omitempty" mask:"none" restart:"yes"`
 	// Environment variables of the task, in addition to those that Perigee sets.
-	Env map[string]string `json:"env,omitempty" otherwise:"vars"`
+	Env map[string]string `json:"env,omitempty" otherwise:"vars" mask:"value" restart:"yes"`
 	// Passwords, keys and the like, by the name of the variable or file in which the task finds them. The job
 	// says where their values come from, and never has them.
-	Secrets map[string]Secret `json:"secrets,omitempty"`
+	Secrets map[string]Secret `json:"secrets,omitempty" restart:"yes"`
 	// Directories of the agent, and scratch space, for a task in an image.
-	Volumes   []Volume  `json:"volumes,omitempty" otherwise:"mounts"`
-	Resources Resources `json:"resources"` // resources of one task, not counting its executor
+	Volumes   []Volume  `json:"volumes,omitempty" otherwise:"mounts" restart:"yes"`
+	Resources Resources `json:"resources" restart:"yes"` // resources of one task, not counting its executor
 	// How much memory a run gets, given what earlier runs used. With resources.memory: auto, all of it may be
 	// left out; an amount there is what runs without predecessors get.
-	AutoMemory *AutoMemory `json:"auto_memory,omitempty"`
+	AutoMemory *AutoMemory `json:"auto_memory,omitempty" restart:"yes"`
 	// Names of ports. Each gets a port of the agent, which the task finds in PORT_<NAME>.
-	Ports []string `json:"ports,omitempty"`
+	Ports []string `json:"ports,omitempty" mask:"none" restart:"yes"`
 	// Processes that run beside the main one. They start before it, in order, and stop after it.
-	Sidecars []Sidecar `json:"sidecars,omitempty" otherwise:"processes,init_containers"`
+	Sidecars []Sidecar `json:"sidecars,omitempty" otherwise:"processes,init_containers" restart:"yes"`
 	// Commands that run one after the other when the main process has ended, whatever its outcome. For a workflow, the jobs
 	// that it waits for.
-	After []Hook `json:"after,omitempty" otherwise:"hooks,finally,post"`
+	After []Hook `json:"after,omitempty" otherwise:"hooks,finally,post" restart:"yes"`
 
-	Instances *int `json:"instances,omitempty" otherwise:"replicas,count"` // how many instances a service keeps running; 1 by default
+	Instances *int `json:"instances,omitempty" otherwise:"replicas,count" restart:"no"` // how many instances a service keeps running; 1 by default
 	// Priority from -1000 to 1000; higher is placed first; 0 by default.
-	Priority int     `json:"priority,omitempty"`
-	Health   *Health `json:"health,omitempty" otherwise:"check,checks,livenessprobe,readinessprobe"` // how the task's health is checked, for as long as it runs
-	Ready    *Ready  `json:"ready,omitempty"`                                                        // when an instance counts as ready
+	Priority int     `json:"priority,omitempty" restart:"yes"`
+	Health   *Health `json:"health,omitempty" otherwise:"check,checks,livenessprobe,readinessprobe" restart:"yes"` // how the task's health is checked, for as long as it runs
+	Ready    *Ready  `json:"ready,omitempty" restart:"yes"`                                                        // when an instance counts as ready
 	// Delay before a failed instance restarts.
-	Restart  *Restart  `json:"restart,omitempty"`
-	Stop     *Stop     `json:"stop,omitempty"`     // how a task is stopped
-	Update   *Update   `json:"update,omitempty"`   // how a deploy replaces a service's instances
-	Announce *Announce `json:"announce,omitempty"` // where ready instances of a service are announced
-	Balancer *Balancer `json:"balancer,omitempty"` // load balancer that instances are registered with
-	Metrics  *Metrics  `json:"metrics,omitempty"`  // where tasks serve metrics
+	Restart  *Restart  `json:"restart,omitempty" restart:"yes"`
+	Stop     *Stop     `json:"stop,omitempty" restart:"yes"`    // how a task is stopped
+	Update   *Update   `json:"update,omitempty" restart:"no"`   // how a deploy replaces a service's instances
+	Announce *Announce `json:"announce,omitempty" restart:"no"` // where ready instances of a service are announced
+	Balancer *Balancer `json:"balancer,omitempty" restart:"no"` // load balancer that instances are registered with
+	Metrics  *Metrics  `json:"metrics,omitempty" restart:"no"`  // where tasks serve metrics
 	// How many instances of a service keep serving when agents are drained, when instances are
 	// moved, and during deploys.
-	Availability *Availability `json:"availability,omitempty"`
-	Logs         *Logs         `json:"logs,omitempty"` // how much output is kept
+	Availability *Availability `json:"availability,omitempty" restart:"no"`
+	Logs         *Logs         `json:"logs,omitempty" restart:"yes"` // how much output is kept
 	// Files that are uploaded when a task has ended, successful or not, as paths or patterns in the sandbox:
 	// junit.xml, shots/**, videos/*.mp4.
-	Outputs []string `json:"outputs,omitempty" otherwise:"results,collect"`
+	Outputs []string `json:"outputs,omitempty" otherwise:"results,collect" mask:"none" restart:"yes"`
 
 	// Conditions on the attributes of agents, all of which must hold, such as rack=r1.
-	Constraints []string `json:"constraints,omitempty"`
+	Constraints []string `json:"constraints,omitempty" mask:"none" restart:"yes"`
 	// Conditions on agents, written like constraints. Agents that meet more of them are taken first, and
 	// of those that meet as many, the ones that meet earlier conditions.
-	Prefer []string `json:"prefer,omitempty"`
+	Prefer []string `json:"prefer,omitempty" mask:"none" restart:"yes"`
 	// How many tasks of the job may run per value of an attribute: {host: 1, rack: 2}.
-	Limits map[string]int `json:"limits,omitempty"`
+	Limits map[string]int `json:"limits,omitempty" restart:"yes"`
 	// Attributes of agents across whose values instances are spread evenly: rack; or several,
 	// of which the first matters most: region, rack.
-	Spread string `json:"spread,omitempty" joined:", "`
+	Spread string `json:"spread,omitempty" joined:", " mask:"none" restart:"yes"`
 	// Conditions on agents, and how many of a service's instances run where each one holds, at
 	// least: {"spot != true": 70%}.
-	MinShare map[string]Portion `json:"min_share,omitempty"`
+	MinShare map[string]Portion `json:"min_share,omitempty" restart:"yes"`
 	// Jobs that this one runs near, by name: only where one of their tasks has the same value of an
 	// attribute of agents: {web/prod/cache: host}. A name may be a pattern: web/prod/*.
-	Near map[string]string `json:"near,omitempty"`
+	Near map[string]string `json:"near,omitempty" mask:"none" restart:"yes"`
 	// Jobs that this one runs apart from, by name: never where one of their tasks has the same value of
 	// an attribute of agents: {batch/prod/crunch: rack}. Their tasks do not come to where this job's run either.
-	Apart       map[string]string `json:"apart,omitempty"`
-	Unreachable *Unreachable      `json:"unreachable,omitempty"` // what happens to tasks whose agent is unreachable
+	Apart       map[string]string `json:"apart,omitempty" mask:"none" restart:"yes"`
+	Unreachable *Unreachable      `json:"unreachable,omitempty" restart:"yes"` // what happens to tasks whose agent is unreachable
 
 	// Tasks of a workflow, by name.
-	Tasks map[string]*WorkflowTask `json:"tasks,omitempty" otherwise:"steps,dag,operators"`
+	Tasks map[string]*WorkflowTask `json:"tasks,omitempty" otherwise:"steps,dag,operators" restart:"yes"`
 	// Jobs of other teams whose workflows may wait for this one, such as growth/prod/*. Those of its own team always may.
-	Dependents []string             `json:"dependents,omitempty"`
-	Schedule   *Schedule            `json:"schedule,omitempty"`   // when a cron job or workflow runs
-	Parameters map[string]Parameter `json:"parameters,omitempty"` // parameters of the runs of a batch or cron job or workflow, by name
-	Retries    int                  `json:"retries,omitempty"`    // how many failures of a run are retried
+	Dependents []string             `json:"dependents,omitempty" mask:"none" restart:"yes"`
+	Schedule   *Schedule            `json:"schedule,omitempty" restart:"yes"`   // when a cron job or workflow runs
+	Parameters map[string]Parameter `json:"parameters,omitempty" restart:"yes"` // parameters of the runs of a batch or cron job or workflow, by name
+	Retries    int                  `json:"retries,omitempty" restart:"yes"`    // how many failures of a run are retried
 	// How long an attempt of a run may take, including the time to fetch artifacts, before it
 	// fails; unlimited by default.
-	Timeout Duration `json:"timeout,omitempty"`
+	Timeout Duration `json:"timeout,omitempty" restart:"yes"`
 	// Whether each run of a cron or batch job has a container of its own.
-	Isolation Isolation `json:"isolation,omitempty"`
+	Isolation Isolation `json:"isolation,omitempty" restart:"yes"`
 
-	Owners []string          `json:"owners,omitempty"` // names or addresses of the people to contact about the job
-	Labels map[string]string `json:"labels,omitempty"` // your own labels, which Perigee does not interpret
+	Owners []string          `json:"owners,omitempty" mask:"none" restart:"no"`  // names or addresses of the people to contact about the job
+	Labels map[string]string `json:"labels,omitempty" mask:"none" restart:"yes"` // your own labels, which Perigee does not interpret
 }
 
 // Artifact is a file that a task needs.
 type Artifact struct {
 	// Where the file is: http://, https:// or file:// with an absolute path on the agent.
-	URI string `json:"uri"`
+	URI string `json:"uri" mask:"url"`
 	// Checksum of the file, 64 hexadecimal digits. Nothing runs unless it matches. Required
 	// except for file://.
-	SHA256 string `json:"sha256,omitempty"`
+	SHA256 string `json:"sha256,omitempty" mask:"none"`
 	// URL of the file's signature, by minisign or cosign; by default `uri` with .minisig, .sigstore.json or
 	// .sig.
-	Signature string `json:"signature,omitempty"`
+	Signature string `json:"signature,omitempty" mask:"url"`
 	// Name of the file in the sandbox; by default the last part of `uri`.
-	Name string `json:"name,omitempty"`
+	Name string `json:"name,omitempty" mask:"none"`
 	// Unpack the archive; by default true for .tar.gz, .tgz, .tar and .zip.
 	Unpack *bool `json:"unpack,omitempty"`
 	// Make the file executable; by default true unless it is unpacked.
@@ -155,23 +155,23 @@ type Health struct {
 
 // HTTPCheck is a GET request, which succeeds with a status of 200 to 399.
 type HTTPCheck struct {
-	Port string `json:"port"`           // name of one of the spec's ports
-	Path string `json:"path,omitempty"` // path of the request; /healthz by default
+	Port string `json:"port" mask:"none"`           // name of one of the spec's ports
+	Path string `json:"path,omitempty" mask:"text"` // path of the request; /healthz by default
 	// Scheme of the request; http by default. With https certificates are not verified,
 	// since the request goes to the task's own host.
-	Scheme     string `json:"scheme,omitempty"`
+	Scheme     string `json:"scheme,omitempty" mask:"none"`
 	FailAtOnce []int  `json:"fail_at_once,omitempty"` // HTTP statuses that end the task at once, even during startup
 }
 
 // TCPCheck is a TCP connection, which succeeds if the task accepts it.
 type TCPCheck struct {
-	Port string `json:"port"` // name of one of the spec's ports
+	Port string `json:"port" mask:"none"` // name of one of the spec's ports
 }
 
 // CommandCheck is a command, which succeeds if it exits with 0. It runs in the sandbox, as
 // the task's user.
 type CommandCheck struct {
-	Command string `json:"command"` // a line for /bin/sh
+	Command string `json:"command" mask:"text"` // a line for /bin/sh
 }
 
 // Ready is when an instance counts as ready: once both conditions are met.
@@ -201,8 +201,8 @@ type Stop struct {
 
 // HTTPCall is a POST request to the task. It may take 5 seconds.
 type HTTPCall struct {
-	Port string `json:"port"` // name of one of the spec's ports
-	Path string `json:"path"` // path of the request; it begins with /
+	Port string `json:"port" mask:"none"` // name of one of the spec's ports
+	Path string `json:"path" mask:"text"` // path of the request; it begins with /
 }
 
 // Availability is how many instances of a service keep serving, whatever is done to it.
@@ -262,8 +262,8 @@ const (
 
 // Schedule is when a cron job runs.
 type Schedule struct {
-	Cron string `json:"cron"`                                   // five fields of cron, or a name such as @daily
-	Zone string `json:"zone,omitempty" otherwise:"timezone,tz"` // IANA time zone, such as Europe/Berlin; UTC by default
+	Cron string `json:"cron" mask:"none"`                                   // five fields of cron, or a name such as @daily
+	Zone string `json:"zone,omitempty" otherwise:"timezone,tz" mask:"none"` // IANA time zone, such as Europe/Berlin; UTC by default
 	// What happens when a run is due while another is in progress; forbid by default.
 	Overlap Overlap `json:"overlap,omitempty"`
 	// What happens to runs that were due while no scheduler was running; skip by default.
@@ -295,7 +295,7 @@ const (
 type Parameter struct {
 	Type ParameterType `json:"type,omitempty"` // type of the value; string by default
 	// Value of runs that give none; without a default the parameter is required.
-	Default     *string  `json:"default,omitempty"`
-	Values      []string `json:"values,omitempty"`      // values that are allowed; absent allows any
-	Description string   `json:"description,omitempty"` // description for people
+	Default     *string  `json:"default,omitempty" mask:"value"`
+	Values      []string `json:"values,omitempty" mask:"value"`     // values that are allowed; absent allows any
+	Description string   `json:"description,omitempty" mask:"none"` // description for people
 }

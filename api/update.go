@@ -65,7 +65,7 @@ type Update struct {
 // the deploy continues.
 type Step struct {
 	// Name of the step, for people; "step 1", "step 2", … by default.
-	Name      string  `json:"name,omitempty"`
+	Name      string  `json:"name,omitempty" mask:"none"`
 	Instances Portion `json:"instances"` // how many instances have moved when the step is complete
 	// How long they must serve without interruption before the deploy continues.
 	Bake   Duration `json:"bake,omitempty"`
@@ -86,7 +86,7 @@ type Checks struct {
 // Gate is an external HTTP service that decides whether a deploy continues. It gets a
 // POST with a GateQuestion, and answers 200 with a GateAnswer.
 type Gate struct {
-	URL string `json:"url"` // URL that the question is POSTed to
+	URL string `json:"url" mask:"url"` // URL that the question is POSTed to
 	// Pause between questions while the answer is wait, or there is none; 10s by default.
 	Interval Duration `json:"interval,omitempty"`
 	// How long to wait for the answer go before the deploy fails; 10m by default.

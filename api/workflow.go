@@ -14,16 +14,16 @@ import (
 // job can have.
 type WorkflowTask struct {
 	// Tasks that come before this one, by name. It also needs the tasks whose values it takes.
-	Needs []string `json:"needs,omitempty" otherwise:"depends_on,dependencies,requires,upstream"`
+	Needs []string `json:"needs,omitempty" otherwise:"depends_on,dependencies,requires,upstream" mask:"none"`
 	When  When     `json:"when,omitempty" otherwise:"trigger_rule"` // how the tasks before it must have ended; succeeded by default
-	Run   string   `json:"run,omitempty"`                           // batch job that the task runs, of the same team and stage
+	Run   string   `json:"run,omitempty" mask:"none"`               // batch job that the task runs, of the same team and stage
 	// Values for the parameters of the batch job. A command of the task's own finds them in its environment: day
 	// as PARAM_DAY.
 	Parameters map[string]Input `json:"parameters,omitempty"`
 	// Items, each of which gets a run of its own, with the item as a parameter: a list, or where it comes from.
 	Each  *Each  `json:"each,omitempty" otherwise:"foreach,matrix,with_items,expand"`
 	Limit int    `json:"limit,omitempty" otherwise:"parallelism,concurrency"` // how many items run at a time; by default all
-	Pool  string `json:"pool,omitempty"`                                      // pool of the team, which limits how many runs use it at a time
+	Pool  string `json:"pool,omitempty" mask:"none"`                          // pool of the team, which limits how many runs use it at a time
 
 	Spec
 }
@@ -40,16 +40,16 @@ const (
 
 // Input is the value of a parameter: a text, or where it comes from when the task starts.
 type Input struct {
-	Value string `json:"value,omitempty" alone:"true"` // the value itself
+	Value string `json:"value,omitempty" alone:"true" mask:"value"` // the value itself
 	// Where the value comes from: TASK.NAME for what an earlier task wrote, interval.start, interval.end,
 	// interval.date, parameters.NAME for a parameter of the workflow, or item.
-	From string `json:"from,omitempty"`
+	From string `json:"from,omitempty" mask:"none"`
 }
 
 // Each is a list of items.
 type Each struct {
-	Items []string `json:"items,omitempty" alone:"true"` // the items themselves
-	From  string   `json:"from,omitempty"`               // where they come from, as for a parameter: a JSON list, or one item
+	Items []string `json:"items,omitempty" alone:"true" mask:"value"` // the items themselves
+	From  string   `json:"from,omitempty" mask:"none"`                // where they come from, as for a parameter: a JSON list, or one item
 }
 
 // Interval says which run of another job a workflow waits for.

@@ -202,6 +202,7 @@ func (p *problems) inputs(s *Spec, at string, t *WorkflowTask) {
 	p.optional(at+".limit", t.Limit, 1, MaxItems)
 	for i, item := range t.Each.Items[:p.count(at+".each.items", len(t.Each.Items), MaxItems)] {
 		p.text(strict.Index(at+".each.items", i), item, maxParameter)
+		p.unhidden(strict.Index(at+".each.items", i), "", item)
 	}
 	switch {
 	case t.Each.From == "" && len(t.Each.Items) == 0:
