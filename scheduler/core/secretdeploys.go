@@ -19,7 +19,13 @@ func (ds *deploys) rollSecrets(j *job) {
 	uses, _ := SecretFinder(ds.secrets.find).Of(spec, nil)
 	for _, name := range slices.Sorted(maps.Keys(uses)) {
 		use := uses[name]
-		tried := func(d *deploy) bool { return d.rec.Secrets[use.Name] >= use.set } // with this value of the field
+		// Released versions reused the numbers of a removed secret, so a deploy that is older than the value has not tried
+		// it. The newest deploy counts regardless, since a leader's clock may be behind.
+		setAt := versionOf(ds.secrets.find(use.Name), use.set).GetAt()
+		tried := func(d *deploy) bool {
+			pinned := d.rec.Secrets[use.Name]
+			return pinned >= use.set && (d.rec.CreatedAt >= setAt || d == j.latest() && pinned == use.Version)
+		}
 		if !RollsOut(spec, spec.Secrets[name]) || slices.ContainsFunc(j.deploys, tried) {
 			continue
 		}

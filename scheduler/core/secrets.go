@@ -67,7 +67,7 @@ func (sc *secrets) set(op SetSecret, actor string) (Result, *Error) {
 		return Result{}, &Error{Kind: Stale, Detail: fmt.Sprintf("somebody else has changed the secret %s at the same time: try again", op.Name)}
 	}
 	created := len(old.GetVersions()) == 0
-	if created && sc.ofTeam(op.Name) >= MaxSecrets {
+	if stored, _ := sc.ofTeam(op.Name); created && stored >= MaxSecrets {
 		return Result{}, conflict("the team already has %d secrets, which is the limit: remove unused ones", MaxSecrets)
 	}
 	next := &record.Secret{Name: op.Name, Last: op.After + 1}
@@ -121,15 +121,19 @@ func (op *SetSecret) fields(old *record.Secret) ([]*record.SecretField, *Error) 
 	return fields, nil
 }
 
-// ofTeam returns how many secrets the team of a secret has.
-func (sc *secrets) ofTeam(name string) (n int) {
+// ofTeam returns how many secrets the team of a secret has, and how many it has removed.
+func (sc *secrets) ofTeam(name string) (stored, removed int) {
 	team, _, _ := strings.Cut(name, "/")
 	for other, rec := range sc.secretByName {
-		if strings.HasPrefix(other, team+"/") && len(rec.Versions) > 0 {
-			n++
+		switch {
+		case !strings.HasPrefix(other, team+"/"):
+		case len(rec.Versions) > 0:
+			stored++
+		default:
+			removed++
 		}
 	}
-	return n
+	return stored, removed
 }
 
 // usersOf yields the jobs that may use a secret, by name.
@@ -208,7 +212,8 @@ func sealedOf(rec *record.Secret) map[string]bool {
 	return keys
 }
 
-// remove deletes all versions of a secret. If jobs use it, its last number stays, so that they notice the next version.
+// remove deletes all versions of a secret. Its last number stays, so that no number stands for two values. A team keeps
+// at most MaxSecrets such numbers, besides those of secrets that jobs use.
 func (sc *secrets) remove(op RemoveSecret) (Result, *Error) {
 	old := sc.find(op.Name)
 	if len(old.GetVersions()) == 0 {
@@ -220,7 +225,7 @@ func (sc *secrets) remove(op RemoveSecret) (Result, *Error) {
 		return Result{}, conflict("%s of the secret %s: deploy it without, or repeat this with force", why, op.Name)
 	}
 	sc.keep(old, next)
-	if why == "" {
+	if _, removed := sc.ofTeam(op.Name); why == "" && removed > MaxSecrets {
 		delete(sc.secretByName, op.Name)
 		sc.delete(record.SecretKey(op.Name))
 	}

@@ -28,7 +28,7 @@ const (
 type Secret struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`         // as in its key
-	Last          uint32                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`        // number of its newest version, which stays when it is removed while jobs use it
+	Last          uint32                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`        // number of its newest version, which stays when it is removed
 	Versions      []*SecretVersion       `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty"` // those kept, oldest first; none after it was removed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
