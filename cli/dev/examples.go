@@ -53,10 +53,12 @@ func (o *Options) deployExample(ctx context.Context, c *client.Client, path stri
 	if _, err := c.Job(ctx, spec.Job); err == nil || !errors.As(err, &p) || p.Status != http.StatusNotFound {
 		return err
 	}
-	for _, a := range spec.Artifacts {
-		if _, err := os.Stat(strings.TrimPrefix(a.URI, "file://")); err != nil {
+	for i, a := range spec.Artifacts {
+		file, err := o.readableCopy(strings.TrimPrefix(a.URI, "file://"))
+		if err != nil {
 			return err
 		}
+		spec.Artifacts[i].URI = "file://" + file
 	}
 	w, err := c.PutJob(ctx, spec, client.PutOptions{Message: "example of perigee dev"})
 	if err != nil {
@@ -67,6 +69,16 @@ func (o *Options) deployExample(ctx context.Context, c *client.Client, path stri
 		_, err = c.StartRuns(ctx, spec.Job, []api.NewRun{{}}, client.WriteOptions{})
 	}
 	return err
+}
+
+// readableCopy returns a file, or a copy in the state directory if the tasks' user cannot reach it.
+func (o *Options) readableCopy(file string) (string, error) {
+	content, err := os.ReadFile(file)
+	if err != nil || os.Geteuid() != 0 || closedTo(filepath.Dir(file)) == "" {
+		return file, err
+	}
+	readable := o.path(filepath.Base(file))
+	return readable, os.WriteFile(readable, content, 0o644)
 }
 
 // buildPEX builds the example service's PEX if it is missing or older than its sources.
