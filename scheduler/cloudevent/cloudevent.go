@@ -41,6 +41,15 @@ func Of(cluster, id string, e *record.Event) api.Event {
 	}
 }
 
+// For is Of for a reader who may see other jobs than the event's own. sees gets the name of a job, an instance or a run.
+func For(sees func(name string) bool, cluster, id string, e *record.Event) api.Event {
+	out := Of(cluster, id, e)
+	if strings.HasPrefix(e.Type, "task.preempt") && len(e.About) > 0 {
+		out.Data.Message = record.Preemption(e, sees)
+	}
+	return out
+}
+
 // Source returns the source of a cluster's events. It is a URI reference, so special characters such as
 // spaces are escaped.
 func Source(cluster string) string { return "/perigee/" + url.PathEscape(cluster) }

@@ -1,10 +1,8 @@
 package core
 
 import (
-	"fmt"
-	"strings"
-
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Placement finds the tasks that may end for a production task (placement/preempt.go). Core decides when,
@@ -68,13 +66,25 @@ func (pr *preemption) makeRoom(t *task) int {
 	for _, victim := range set.Tasks {
 		v := victim.(*task)
 		names = append(names, v.rec.Name())
-		pr.emitTask(v, "task.preempted", "makes room for "+t.rec.Name(), "")
+		pr.emitPreemption(v, "task.preempted", "", []string{t.rec.Name()})
 		pr.editTask(v).Infrastructure = true // not its own fault
-		pr.tasks.stop(v, "preempted by "+t.rec.Name()+", which has a higher priority and no room")
+		by := record.HiddenJob
+		if record.SameStage(t.rec.Job, v.rec.Job) {
+			by = t.rec.Name()
+		}
+		pr.tasks.stop(v, "preempted by "+by+", which has a higher priority and no room")
 	}
 	pr.placer.Claim(set.Agent, t.Class())
-	pr.emitTask(t, "task.preempts", fmt.Sprintf("on %s: %s", set.Host, strings.Join(names, ", ")), "")
+	pr.emitPreemption(t, "task.preempts", "on "+set.Host, names)
 	return len(set.Tasks)
+}
+
+// emitPreemption adds an event whose stored message names only those of the other tasks that all its readers may see.
+func (pr *preemption) emitPreemption(t *task, typ, where string, others []string) {
+	pr.emitTask(t, typ, where, "")
+	e := pr.ready.Events[len(pr.ready.Events)-1]
+	e.About = others
+	e.Message = record.Preemption(e, func(name string) bool { return record.SameStage(name, t.rec.Job) })
 }
 
 // mayEnd reports whether a task may be preempted together with others.

@@ -41,6 +41,9 @@ func (w *world) printEvent(e *record.Event) {
 			line += ": " + text
 		}
 	}
+	if strings.HasPrefix(e.Type, "task.preempt") {
+		line += " (" + strings.Join(e.About, ", ") + ")"
+	}
 	w.printf("%s", line)
 }
 

@@ -213,7 +213,7 @@ func (s *sending) encode(published []engine.Published) []Event {
 			continue
 		}
 		id := p.ID.String()
-		e := cloudevent.Of(s.Cluster, id, p.Event)
+		e := cloudevent.For(func(string) bool { return true }, s.Cluster, id, p.Event)
 		text, err := json.Marshal(e)
 		if err != nil {
 			panic(err) // it has nothing that JSON lacks

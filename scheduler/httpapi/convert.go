@@ -106,7 +106,7 @@ func interval(since, through int64) api.RunInterval {
 func (s *common) task(ctx context.Context, v *engine.View, r *record.Task) api.Task {
 	t := api.Task{
 		ID: r.Id, Job: r.Job, Deploy: r.Deploy, Run: r.Run, Attempt: int(r.Attempt),
-		State: nameAt(taskStates, int32(r.State)), Ready: serves(v.Job(r.Job), r), Message: callerOf(ctx).discreet(v, r.Message), Reason: r.Reason, Check: r.Check,
+		State: nameAt(taskStates, int32(r.State)), Ready: serves(v.Job(r.Job), r), Message: callerOf(ctx).withoutPreemptor(r.Message), Reason: r.Reason, Check: r.Check,
 		Agent: r.Agent, Host: r.Host, CreatedAt: millis(r.CreatedAt),
 		LaunchedAt: moment(r.LaunchedAt), RunningAt: moment(r.RunningAt), ReadyAt: moment(r.ReadyAt), EndedAt: moment(r.EndedAt), Sandbox: r.SandboxDir(),
 		Outputs: int(r.Outputs), NoOutputs: int(r.NoOutputs),
@@ -138,7 +138,7 @@ func (s *common) task(ctx context.Context, v *engine.View, r *record.Task) api.T
 		t.NotBefore = moment(r.NotBefore)
 		t.Pending = s.whyPending(ctx, v, r)
 	}
-	t.Processes = processesOf(callerOf(ctx), v, r)
+	t.Processes = processesOf(callerOf(ctx), r)
 	if len(r.Ports) > 0 {
 		t.Ports = s.specs.Of(v.Deploy(r.Job, r.Deploy)).NamedPorts(r.Ports)
 	}
@@ -146,25 +146,25 @@ func (s *common) task(ctx context.Context, v *engine.View, r *record.Task) api.T
 }
 
 // processesOf decodes the states of a task's sidecars and hooks for a caller.
-func processesOf(c *caller, v *engine.View, r *record.Task) (all []api.Process) {
+func processesOf(c *caller, r *record.Task) (all []api.Process) {
 	if r.Processes == "" || json.Unmarshal([]byte(r.Processes), &all) != nil {
 		return nil
 	}
 	for i := range all {
-		all[i].Message = c.discreet(v, all[i].Message)
+		all[i].Message = c.withoutPreemptor(all[i].Message)
 	}
 	return all
 }
 
 // timeline decodes a task's history for a caller. It returns nil if it cannot.
-func timeline(c *caller, v *engine.View, r *record.Task) []api.Moment {
+func timeline(c *caller, r *record.Task) []api.Moment {
 	var history record.Timeline
 	if proto.Unmarshal(r.Timeline, &history) != nil {
 		return nil
 	}
 	moments := make([]api.Moment, len(history.Moments))
 	for i, m := range history.Moments {
-		moments[i] = api.Moment{At: millis(m.At), State: nameAt(taskStates, int32(m.State)), Message: c.discreet(v, m.Message), Reason: m.Reason}
+		moments[i] = api.Moment{At: millis(m.At), State: nameAt(taskStates, int32(m.State)), Message: c.withoutPreemptor(m.Message), Reason: m.Reason}
 	}
 	sort.SliceStable(moments, func(a, b int) bool { return moments[a].At.Before(moments[b].At) })
 	return moments
@@ -203,8 +203,11 @@ func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {
 
 // event returns the API's form of an event for a caller who may see it.
 func (s *common) event(c *caller, p engine.Published) api.Event {
-	e, v := cloudevent.Of(s.Cluster, p.ID.String(), p.Event), s.Scheduler.View()
-	e.Data.Message, e.Data.Reason = c.discreet(v, e.Data.Message), c.discreet(v, e.Data.Reason)
+	e := cloudevent.For(c.seesTask, s.Cluster, p.ID.String(), p.Event)
+	if p.Event.Type == "task.preempts" {
+		e.Data.Message = c.hideTasks(preempts, e.Data.Message)
+	}
+	e.Data.Message, e.Data.Reason = c.withoutPreemptor(e.Data.Message), c.withoutPreemptor(e.Data.Reason)
 	return e
 }
 

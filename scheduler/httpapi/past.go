@@ -36,7 +36,7 @@ func (s *common) pastTask(ctx context.Context, p TaskPath) (*answer[api.Task], e
 			t.Ports = s.specs.Of(d).NamedPorts(r.Ports)
 		}
 	}
-	t.Timeline, t.Archived = timeline(callerOf(ctx), v, r), v.Task(r.Id) == nil
+	t.Timeline, t.Archived = timeline(callerOf(ctx), r), v.Task(r.Id) == nil
 	return reply(t), nil
 }
 

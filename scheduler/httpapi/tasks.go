@@ -103,7 +103,7 @@ func (s taskHandlers) getTask(ctx context.Context, v *engine.View, in *taskInput
 		return nil, in.missing()
 	}
 	t := s.task(ctx, v, r)
-	t.Timeline = timeline(callerOf(ctx), v, r)
+	t.Timeline = timeline(callerOf(ctx), r)
 	return reply(t), nil
 }
 

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,7 +12,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/scheduler/admit"
-	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -144,22 +144,31 @@ func (c *caller) seesSeries(labels []*dto.LabelPair) bool {
 	return !of || c.sees(cmp.Or(value["job"], value["team"]+"/"+value["stage"]+"/"))
 }
 
-// namedJob matches the name of a job, and of one of its instances or runs, in a message.
-var namedJob = regexp.MustCompile(`([a-z0-9][a-z0-9-]*/[a-z0-9][a-z0-9-]*/[a-z0-9][a-z0-9-]*)(/[0-9A-Za-z-]+)?`)
+// Released versions stored the name of the other task in the messages about a preemption, whoever could read them.
+const taskName = `[a-z0-9][a-z0-9-]*/[a-z0-9][a-z0-9-]*/[a-z0-9][a-z0-9-]*/[0-9A-Za-z-]+`
 
-// discreet returns a message without the names of jobs that c may not see. Core writes messages for
-// everybody: what a task makes room for, or who uses a load balancer's service.
-func (c *caller) discreet(v *engine.View, message string) string {
+var (
+	preemptedBy = regexp.MustCompile(`(makes room for |preempted by )(` + taskName + `)`)
+	preempts    = regexp.MustCompile(`(: |, )(` + taskName + `)`)
+)
+
+// withoutPreemptor returns a stored message without the preempting task, if c may not see it.
+func (c *caller) withoutPreemptor(message string) string { return c.hideTasks(preemptedBy, message) }
+
+// hideTasks hides the tasks that c may not see, whether they exist or not. pattern matches a prefix and a task.
+func (c *caller) hideTasks(pattern *regexp.Regexp, message string) string {
 	if c.seesAll() || !strings.Contains(message, "/") {
 		return message
 	}
-	return namedJob.ReplaceAllStringFunc(message, func(name string) string {
-		job := namedJob.FindStringSubmatch(name)[1]
-		if c.sees(job) || v.Job(job) == nil { // other words with slashes stay
-			return name
+	return pattern.ReplaceAllStringFunc(message, func(match string) string {
+		if parts := pattern.FindStringSubmatch(match); !c.seesTask(parts[2]) {
+			return parts[1] + record.HiddenJob
 		}
-		return "another job"
+		return match
 	})
 }
+
+// seesTask reports whether c may read an instance or a run, named team/stage/name/ID.
+func (c *caller) seesTask(name string) bool { return c.sees(path.Dir(name)) }
 
 var jobPart = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)

@@ -49,6 +49,9 @@ func (c *checks) emitted(e *record.Event) {
 	switch kind, what, _ := strings.Cut(e.Type, "."); kind {
 	case "task":
 		c.taskEvent(e, what)
+		if what == "preempted" && !strings.Contains(e.About[0], "/prod/") {
+			c.fail("only production preempts: %s made room for %s", e.Task, e.About[0])
+		}
 		if what == "restart_asked" {
 			c.tasks.asked[e.Task] = true // the record may no longer say so when the entry is written
 		}

@@ -157,16 +157,12 @@ func (s *schedulerProcess) holds(host string, now core.Ready) bool {
 	return held
 }
 
-// preempted checks that tasks end only for production tasks, and that production tasks end only for those
-// with a higher priority.
+// preempted checks that production tasks end only for those with a higher priority.
 func (c *checks) preempted(t *record.Task) {
 	if t.Run != "" {
 		c.w.sees("run preempted")
 	}
 	by, _, _ := strings.Cut(strings.TrimPrefix(t.StopReason, "preempted by "), ",")
-	if !strings.Contains(by, "/prod/") {
-		c.fail("only production preempts: %s was %s", t.Id, t.StopReason)
-	}
 	if !strings.Contains(t.Job, "/prod/") {
 		return
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/scheduler/cloudevent"
 	"github.com/perigee-sched/perigee/scheduler/notification"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -57,7 +59,7 @@ func (r *Runner) send(ctx context.Context, w *record.Webhook, all []parcel) outc
 	p := all[0]
 	switch w.Format {
 	case "":
-		o = r.sender.send(ctx, w, cloudevent.Of(r.Cluster, p.id, p.events[0]))
+		o = r.sender.send(ctx, w, cloudevent.For(seenBy(w), r.Cluster, p.id, p.events[0]))
 	case api.FormatSlack:
 		m := notification.Compose(p.events, p.more, r.Site)
 		o = r.sender.chat(ctx, w, m.ForSlack())
@@ -80,4 +82,11 @@ func encode(v any) []byte {
 		panic(err) // its types can always be encoded
 	}
 	return body
+}
+
+// seenBy returns whether the consumer of a webhook may know of a job besides that of an event.
+func seenBy(w *record.Webhook) func(string) bool {
+	return func(name string) bool {
+		return w.Job == "" && (w.Team == access.AllTeams || strings.HasPrefix(name, w.Team+"/"))
+	}
 }
