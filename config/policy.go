@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"path"
 	"regexp"
 	"strings"
 
@@ -31,7 +32,7 @@ func (j Jobs) UserRules() (rules []UserRule, err error) {
 		if !ok {
 			return nil, fmt.Errorf("%q does not say which user is for which jobs: write it as shop/prod/*=shop", text)
 		}
-		if err := api.CheckJobPattern(jobs); err != nil {
+		if err := checkJobPattern(jobs); err != nil {
 			return nil, err
 		}
 		rule := UserRule{Jobs: jobs, Users: strings.Split(users, "+")}
@@ -59,13 +60,13 @@ func SourceRules(setting string) (rules []SourceRule, err error) {
 	for _, text := range strict.Split(setting) {
 		rule, source := SourceRule{Jobs: "*/*/*"}, text
 		if jobs, rest, ok := strings.Cut(text, "="); ok {
-			if err := api.CheckJobPattern(jobs); err != nil {
+			if err := checkJobPattern(jobs); err != nil {
 				return nil, err
 			}
 			rule.Jobs, source = jobs, rest
 		}
-		host, path, _ := strings.Cut(source, "/")
-		rule.Host, rule.Path = strings.ToLower(host), strings.Trim(path, "/")
+		host, prefix, _ := strings.Cut(source, "/")
+		rule.Host, rule.Path = strings.ToLower(host), strings.Trim(prefix, "/")
 		if !sourceHost.MatchString(rule.Host) || strings.Contains(rule.Path, "*") {
 			return nil, fmt.Errorf("%q is not a host with an optional path: write it without a scheme, as example.com, *.example.com or example.com:8443/releases", text)
 		}
@@ -73,6 +74,14 @@ func SourceRules(setting string) (rules []SourceRule, err error) {
 		rules = append(rules, rule)
 	}
 	return rules, nil
+}
+
+// checkJobPattern also rejects a malformed pattern, which would match nothing and so turn a rule off.
+func checkJobPattern(pattern string) error {
+	if _, err := path.Match(pattern, ""); err != nil {
+		return fmt.Errorf("%q is not a job pattern: a [ or \\ in it is not complete", pattern)
+	}
+	return api.CheckJobPattern(pattern)
 }
 
 func (c *checker) jobs(j Jobs) {

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
 )
 
@@ -28,7 +27,7 @@ func (s Signatures) KeyFiles() (all []SignatureKey, err error) {
 		if !ok || !filepath.IsAbs(file) {
 			return nil, fmt.Errorf("%q does not say which key is for which jobs: write it as */prod/*=/etc/perigee/release.pub", text)
 		}
-		if err := api.CheckJobPattern(jobs); err != nil {
+		if err := checkJobPattern(jobs); err != nil {
 			return nil, err
 		}
 		all = append(all, SignatureKey{jobs, file})
@@ -43,7 +42,7 @@ func (c *checker) signatures(s Signatures) {
 	_, err := s.KeyFiles()
 	c.add(err == nil, "signatures.keys", "%v", err)
 	for _, pattern := range s.RequiredFor() {
-		err := api.CheckJobPattern(pattern)
+		err := checkJobPattern(pattern)
 		c.add(err == nil, "signatures.required", "%v", err)
 	}
 	c.add(s.Keys != "" || s.Required == "", "signatures.keys", "is missing: signatures.required needs the keys of those who sign")

@@ -80,6 +80,7 @@ var checks = []struct {
 	{"outputs", (*doctor).outputs},
 	{"vault", (*doctor).vault},
 	{"secrets", (*doctor).secrets},
+	{"users", (*doctor).users},
 	{"mail", (*doctor).mail},
 	{"mesos", (*doctor).masters},
 	{"clock", (*doctor).clock},

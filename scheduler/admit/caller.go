@@ -1,6 +1,9 @@
 package admit
 
-import "github.com/perigee-sched/perigee/api/access"
+import (
+	"github.com/perigee-sched/perigee/api/access"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
 
 // Caller is the sender of a request. A nil Caller may do everything: it is the scheduler itself, or access control is
 // off.
@@ -18,7 +21,7 @@ func (c *Caller) Name(job string) string {
 	if c.Sees(job) {
 		return job
 	}
-	return "another job"
+	return record.HiddenJob
 }
 
 // spansTeam reports whether the caller has a role in all stages of a team.

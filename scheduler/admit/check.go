@@ -4,6 +4,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Action is what a request does with a job.
@@ -140,4 +141,13 @@ func (c *checker) role() access.Role {
 // mayChange reports whether the caller could make the same request for another job.
 func (c *checker) mayChange(job string) bool {
 	return c.Caller == nil || c.Caller.MayJob(c.role(), job)
+}
+
+// mayName reports whether a message may name a job. The message about a group's member is stored for all who see the
+// group, so it names only jobs that they see too.
+func (c *checker) mayName(job string) bool {
+	if c.Action == BeginMember {
+		return record.SameStage(job, c.Job.Key())
+	}
+	return c.Caller.Sees(job)
 }

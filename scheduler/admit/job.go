@@ -1,7 +1,6 @@
 package admit
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
@@ -103,16 +102,3 @@ func (u *Unit) Names() []string {
 
 // Size returns the bytes that are stored for the lookup.
 func (l Lookup) Size() int { return len(l.Image) + len(l.Signatures) }
-
-// signed returns the locations of the images and artifacts with a verified signature.
-func (l Lookup) signed() map[string]bool {
-	var signatures []api.Signature
-	if json.Unmarshal(l.Signatures, &signatures) != nil {
-		return nil
-	}
-	locations := map[string]bool{}
-	for _, s := range signatures {
-		locations[s.Of] = true
-	}
-	return locations
-}

@@ -52,7 +52,7 @@ func (c *checker) growthOf(spec *api.Spec) placement.Amounts {
 func (c *checker) largestIn(b *placement.Budget) string {
 	const maxNamed = 3
 	reserved := c.cluster.Reservations(b)
-	jobs := slices.DeleteFunc(slices.Collect(maps.Keys(reserved)), func(job string) bool { return !c.Caller.Sees(job) })
+	jobs := slices.DeleteFunc(slices.Collect(maps.Keys(reserved)), func(job string) bool { return !c.mayName(job) })
 	if len(jobs) == 0 {
 		return ""
 	}

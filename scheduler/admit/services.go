@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // This file has the rules about what a unit needs from the cluster's configuration.
@@ -78,11 +79,15 @@ func usableBalancer(c *checker, u *Unit) []api.ProblemField {
 	team, _, _ := strings.Cut(u.Spec.Job, "/")
 	for _, other := range c.cluster.BalancerUsers(service) {
 		const taken = "cannot use the service %q, which belongs to %s: set another balancer.service"
+		name := record.HiddenJob
+		if c.mayName(other) {
+			name = other
+		}
 		switch {
 		case !strings.HasPrefix(other, team+"/") || !c.mayChange(other):
-			return problem("balancer", service, taken, service, c.Caller.Name(other))
+			return problem("balancer", service, taken, service, name)
 		case u.Spec.Balancer.Service == "":
-			return problem("balancer", service, taken+", or this one to share it", service, c.Caller.Name(other))
+			return problem("balancer", service, taken+", or this one to share it", service, name)
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"encoding/json"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -19,22 +20,13 @@ func requiredSignatures(c *checker, u *Unit) (fields []api.ProblemField) {
 	if !c.policy.RequiresSignatures(u.Names()...) {
 		return nil
 	}
-	signed := u.signed()
-	require := func(location, value string) {
-		if signed[location] {
-			return
-		}
+	for _, f := range u.unsigned() {
 		why := "has no verified signature"
-		if i := slices.IndexFunc(u.Unsigned, func(f api.ProblemField) bool { return f.Location == location }); i >= 0 {
+		if i := slices.IndexFunc(u.Unsigned, func(found api.ProblemField) bool { return found.Location == f.Location }); i >= 0 {
 			why = u.Unsigned[i].Message
 		}
-		fields = append(fields, problem(location, value, "%s; this job may only run what is signed (signatures.required)", why)...)
-	}
-	for _, p := range u.Spec.InImages() {
-		require(p.Path, *p.Image)
-	}
-	for i, a := range u.Spec.Artifacts {
-		require(strict.Index("artifacts", i), secret.URL(a.URI))
+		f.Message = why + "; this job may only run what is signed (signatures.required)"
+		fields = append(fields, f)
 	}
 	// Another job can be deployed again at any time, so it has to be under the same rule.
 	for name, t := range tasksOf(u.Spec) {
@@ -44,4 +36,24 @@ func requiredSignatures(c *checker, u *Unit) (fields []api.ProblemField) {
 		}
 	}
 	return fields
+}
+
+// IsSigned reports whether each image and artifact of a unit has a verified signature.
+func (u *Unit) IsSigned() bool { return len(u.unsigned()) == 0 }
+
+// unsigned returns the locations and values of the images and artifacts without a verified signature.
+func (u *Unit) unsigned() (fields []api.ProblemField) {
+	var signatures []api.Signature
+	if json.Unmarshal(u.Signatures, &signatures) != nil {
+		signatures = nil
+	}
+	for _, p := range u.Spec.InImages() {
+		fields = append(fields, api.ProblemField{Location: p.Path, Value: *p.Image})
+	}
+	for i, a := range u.Spec.Artifacts {
+		fields = append(fields, api.ProblemField{Location: strict.Index("artifacts", i), Value: secret.URL(a.URI)})
+	}
+	return slices.DeleteFunc(fields, func(f api.ProblemField) bool {
+		return slices.ContainsFunc(signatures, func(s api.Signature) bool { return s.Of == f.Location })
+	})
 }

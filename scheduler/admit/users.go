@@ -54,6 +54,9 @@ func (p *Policy) UserOf(spec *api.Spec, workflow string) string {
 	return ""
 }
 
+// AllowsUser reports whether a unit may run as its user.
+func (p *Policy) AllowsUser(u *Unit) bool { return len(allowedUser(&checker{policy: p}, u)) == 0 }
+
 func allowedUser(c *checker, u *Unit) []api.ProblemField {
 	if len(c.policy.Users) == 0 || u.Spec.Kind == api.KindWorkflow {
 		return nil

@@ -4,11 +4,11 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // This file has the rules about the jobs and pools that a workflow names.
@@ -62,7 +62,7 @@ func runnableJobs(c *checker, u *Unit) (fields []api.ProblemField) {
 			continue
 		}
 		why := "you may not run " + t.Run + ": that takes the deployer role in its team and stage"
-		if stageOf(t.Run) == stageOf(u.Spec.Job) || c.mayChange(t.Run) {
+		if record.SameStage(t.Run, u.Spec.Job) || c.mayChange(t.Run) {
 			why = flow.Runnable(c.specOf(t.Run), t)
 		}
 		if why != "" {
@@ -71,9 +71,6 @@ func runnableJobs(c *checker, u *Unit) (fields []api.ProblemField) {
 	}
 	return fields
 }
-
-// stageOf returns the team and stage of a job, as team/stage.
-func stageOf(job string) string { return job[:max(strings.LastIndexByte(job, '/'), 0)] }
 
 // usablePools keeps one stage from taking the slots of another. A pool without stages belongs to the whole team, so a
 // workflow starts to use it only at the request of somebody with a role in all stages.

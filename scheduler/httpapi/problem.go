@@ -142,6 +142,18 @@ func coreProblem(e *core.Error) *problem {
 	return p
 }
 
+func lookupProblem(e *resolve.Error) *problem {
+	switch e.Kind {
+	case resolve.RegistryUnavailable:
+		return newProblem(http.StatusServiceUnavailable, "%s", e.Detail).kind("registry").retryAfter(5)
+	case resolve.SignaturesUnavailable:
+		return newProblem(http.StatusServiceUnavailable, "%s", e.Detail).kind("signature").retryAfter(5)
+	}
+	p := newProblem(http.StatusConflict, "%s", e.Detail).kind("artifact")
+	p.Errors = e.Fields
+	return p
+}
+
 // inBody prefixes locations with "body", unless they name another part of the request.
 func inBody(fields []api.ProblemField) []api.ProblemField {
 	out := make([]api.ProblemField, len(fields))

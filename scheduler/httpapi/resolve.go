@@ -67,15 +67,3 @@ func inSpec(err error) error {
 	}
 	return err
 }
-
-func lookupProblem(e *resolve.Error) *problem {
-	switch e.Kind {
-	case resolve.RegistryUnavailable:
-		return newProblem(http.StatusServiceUnavailable, "%s", e.Detail).kind("registry").retryAfter(5)
-	case resolve.SignaturesUnavailable:
-		return newProblem(http.StatusServiceUnavailable, "%s", e.Detail).kind("signature").retryAfter(5)
-	}
-	p := newProblem(http.StatusConflict, "%s", e.Detail).kind("artifact")
-	p.Errors = e.Fields
-	return p
-}

@@ -2,7 +2,6 @@ package resolve
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
-	"github.com/perigee-sched/perigee/scheduler/signature"
 )
 
 // This file resolves the specs of earlier deploys, for rollbacks and runs.
@@ -72,9 +70,8 @@ func (r *Resolver) Runs(ctx context.Context, v *engine.View, op *core.StartRuns)
 	return nil
 }
 
-// reverify verifies the required signatures of an earlier deploy with today's keys. A stored signature by one of these
-// needs no request. It returns nil if the spec or a key cannot be read. Core then goes by the stored signatures, so that a
-// missing key file does not stop a rollback.
+// reverify looks up the required signatures that an earlier deploy lacks. Its stored signatures count without a request,
+// even if their key was removed since. It returns nil if the spec cannot be read, which core reports.
 func (r *Resolver) reverify(ctx context.Context, v *engine.View, d *record.Deploy) (*admit.Job, error) {
 	spec, err := api.ParseSpec(d.Spec)
 	if err != nil {
@@ -86,14 +83,16 @@ func (r *Resolver) reverify(ctx context.Context, v *engine.View, d *record.Deplo
 		return nil, rejection
 	}
 	results, err := eachUnit(ctx, units, func(ctx context.Context, u *admit.Unit, out *resolved) error {
-		if !r.Policy.RequiresSignatures(u.Names()...) {
+		stored := d
+		if u.Task != "" {
+			stored = v.Deploy(u.Spec.Job, d.Parts[u.Task])
+		}
+		u.Signatures, out.Signatures = stored.GetSignatures(), stored.GetSignatures()
+		if !r.Policy.RequiresSignatures(u.Names()...) || u.IsSigned() {
 			return nil
 		}
 		return r.verify(ctx, v, u, imagesOf(u.Spec), out)
 	})
-	if unreadable := (*signature.KeyError)(nil); errors.As(err, &unreadable) {
-		return nil, nil
-	}
 	if err != nil {
 		return nil, err
 	}

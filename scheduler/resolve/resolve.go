@@ -33,11 +33,9 @@ type Error struct {
 	Kind   ErrorKind
 	Detail string
 	Fields []api.ProblemField
-	cause  error
 }
 
 func (e *Error) Error() string { return e.Detail }
-func (e *Error) Unwrap() error { return e.cause }
 
 // ErrorKind says which lookup failed.
 type ErrorKind uint8

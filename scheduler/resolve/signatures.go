@@ -24,7 +24,7 @@ func (r *Resolver) verify(ctx context.Context, v *engine.View, u *admit.Unit, gi
 	case errors.As(err, &mismatch):
 		return reject(u, mismatch.At+".sha256", nil, mismatch.Error())
 	case err != nil && required:
-		return &Error{Kind: SignaturesUnavailable, Detail: err.Error() + "; nothing was changed", cause: err}
+		return &Error{Kind: SignaturesUnavailable, Detail: err.Error() + "; nothing was changed"}
 	case err != nil:
 		out.warnings = append(out.warnings, "signatures were not verified: "+err.Error())
 		return nil

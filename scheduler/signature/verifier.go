@@ -41,9 +41,6 @@ type Found struct {
 // ErrDown means that signatures cannot be read now, so that a later attempt may succeed.
 var ErrDown = errors.New("try again later")
 
-// KeyError means that a public key in the configuration cannot be read.
-type KeyError struct{ error }
-
 // subject is an image or an artifact.
 type subject struct {
 	job      string
@@ -71,11 +68,8 @@ type Request struct {
 func (v *Verifier) Verify(ctx context.Context, r Request) (found Found, err error) {
 	spec := r.Spec
 	keys, err := keysFor(v.Keys, r.Names)
-	if err != nil {
-		return found, &KeyError{err}
-	}
-	if len(keys) == 0 && !r.Required {
-		return found, nil
+	if err != nil || len(keys) == 0 && !r.Required {
+		return found, err
 	}
 	var subjects []subject
 	for _, p := range spec.InImages() {

@@ -1,0 +1,122 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/scheduler"
+	"github.com/perigee-sched/perigee/scheduler/admit"
+)
+
+// maxNamed limits the teams or jobs that a finding names.
+const maxNamed = 5
+
+// users checks the users of the jobs that the scheduler on this machine has.
+func (d *doctor) users(ctx context.Context) []Finding {
+	if !d.runs {
+		return nil
+	}
+	specs, err := d.specs(ctx)
+	var denied *api.Problem
+	switch policy := scheduler.PolicyOf(d.Config); {
+	case err == nil:
+		return usersOf(&policy, specs)
+	case errors.As(err, &denied) && denied.Status < http.StatusInternalServerError:
+		return []Finding{warning("set PERIGEE_TOKEN to a token that may read all jobs", "it is unknown whether teams share a user: %v", err)}
+	}
+	return nil // the check of the API says why
+}
+
+// specs returns the specs of all jobs that the token may read.
+func (d *doctor) specs(ctx context.Context) (specs []*api.Spec, err error) {
+	c, err := client.New(d.url, client.WithToken(d.Token))
+	if err != nil {
+		return nil, err
+	}
+	for filter := (client.JobFilter{Workflow: "none", Limit: 1000}); ; {
+		page, err := c.Jobs(ctx, filter)
+		if err != nil {
+			return nil, err
+		}
+		for _, listed := range page.Items {
+			job, err := c.Job(ctx, listed.Job)
+			if gone := (*api.Problem)(nil); errors.As(err, &gone) && gone.Status == http.StatusNotFound {
+				continue
+			}
+			if err != nil {
+				return nil, err
+			}
+			if job.Spec != nil {
+				specs = append(specs, job.Spec)
+			}
+		}
+		if filter.Cursor = page.Next; page.Next == "" {
+			return specs, nil
+		}
+	}
+}
+
+// usersOf compares the users that deployed jobs run as. Tasks with the same user can read each other's secrets.
+func usersOf(policy *admit.Policy, specs []*api.Spec) []Finding {
+	teams, forbidden := map[string]map[string]bool{}, []string(nil) // by user
+	for _, spec := range specs {
+		team, _, _ := strings.Cut(spec.Job, "/")
+		for _, u := range admit.Units(spec) {
+			if u.Spec.Kind == api.KindWorkflow {
+				continue
+			}
+			if !policy.AllowsUser(u) {
+				forbidden = append(forbidden, spec.Job)
+			}
+			user, _, _ := strings.Cut(policy.UserOf(u.Spec, u.Workflow), ":")
+			if user == "" && u.Spec.Image != "" {
+				user = "the user of their images"
+			}
+			user = cmp.Or(user, policy.ExecutorUser)
+			if teams[user] == nil {
+				teams[user] = map[string]bool{}
+			}
+			teams[user][team] = true
+		}
+	}
+	var all []Finding
+	for _, user := range slices.Sorted(maps.Keys(teams)) {
+		if sharing := slices.Sorted(maps.Keys(teams[user])); len(sharing) > 1 {
+			all = append(all, warning("give each team its own user in jobs.users: see docs/teams.md",
+				"the teams %s run tasks as %s, so they can read each other's secrets and files", some(sharing), user))
+		}
+	}
+	if forbidden = slices.Compact(forbidden); len(forbidden) > 0 {
+		all = append(all, warning("deploy them with an allowed user; they keep running until then", "jobs.users does not allow the user of %s", some(forbidden)))
+	}
+	switch {
+	case len(all) > 0:
+		return all
+	case len(policy.Users) == 0 && countTeams(teams) > 1:
+		return []Finding{warning("tie users to teams in jobs.users: see docs/teams.md", "no teams share a user now, but every deployer may choose any user")}
+	}
+	return []Finding{ok("no teams share a user")}
+}
+
+func countTeams(byUser map[string]map[string]bool) int {
+	all := map[string]bool{}
+	for _, teams := range byUser {
+		maps.Copy(all, teams)
+	}
+	return len(all)
+}
+
+func some(names []string) string {
+	if more := len(names) - maxNamed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
