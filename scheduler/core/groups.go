@@ -39,7 +39,9 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	author := cmp.Or(op.Author, actor)
 	rec := &record.Group{Id: gs.newID(), State: deployInProgress, Author: author, Message: op.Message,
 		Links: op.Links, CreatedAt: gs.now, Replace: op.Supersede, Actor: actor}
+	units := 0
 	for _, job := range op.Jobs {
+		units += 1 + len(job.Tasks())
 		rec.Members = append(rec.Members, memberOf(job))
 	}
 	g := &deployGroup{entryOf(rec)}
@@ -49,7 +51,11 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	gs.deployGroups.byID[rec.Id] = g
 	gs.editGroup(g)
 	gs.emitGroup(g, "deploy_group.started", "")
-	gs.deployGroups.dirty = append(gs.deployGroups.dirty, g)
+	if units >= largeGroup {
+		gs.rest(g)
+	} else {
+		gs.deployGroups.dirty = append(gs.deployGroups.dirty, g)
+	}
 	return Result{Group: rec.Id, Changed: true, Created: true}, nil
 }
 
@@ -109,6 +115,7 @@ func (gs *groups) cancelGroup(op CancelGroup, actor string) (Result, *Error) {
 // advanceGroups continues the groups in which a deploy ended, and reports whether there
 // were any.
 func (gs *groups) advanceGroups() bool {
+	gs.wakeRested()
 	moved := gs.deployGroups.dirty
 	gs.deployGroups.dirty = nil
 	for _, g := range moved {
@@ -129,6 +136,9 @@ func (gs *groups) advanceGroup(g *deployGroup) {
 	for i := range g.rec.Members {
 		m := g.rec.Members[i]
 		if !m.Began {
+			if !gs.takeMemberChange(g) {
+				return
+			}
 			if err := gs.beginMember(g, i); err != nil {
 				gs.editGroup(g).Members[i].Reason = err.Detail
 				gs.undoGroup(g, fmt.Sprintf("%s could not be deployed: %s", m.Job, err.Detail))
@@ -245,7 +255,7 @@ func (gs *groups) unwindGroup(g *deployGroup) {
 				return // it returns by itself
 			}
 		}
-		if gs.undoMember(g, i) {
+		if !gs.takeMemberChange(g) || gs.undoMember(g, i) {
 			return
 		}
 	}

@@ -18,8 +18,9 @@ type job struct {
 	dirty          bool   // is in state.dirty
 	reconciledStep uint64 // last step that reconciled it
 	reconciles     int    // how many times that step did
-	touchAt        int64  // when a timer will reconcile it, Unix ms
-	live           int    // number of live tasks
+	pace           pace
+	touchAt        int64 // when a timer will reconcile it, Unix ms
+	live           int   // number of live tasks
 
 	team    string
 	stage   string
@@ -167,6 +168,10 @@ type deployGroups struct {
 	byID  map[string]*deployGroup
 	ended []*deployGroup // oldest first
 	dirty []*deployGroup // to advance before the step ends
+	// resting lists the groups that continue at restUntil, Unix ms.
+	resting   []*deployGroup
+	restUntil int64
+	rested    bool // the next member may change, whatever the step has cost
 }
 
 // deployGroup is a set of jobs deployed one after the other.

@@ -30,16 +30,29 @@ func (s *state) partDeploy(workflow *job, task string, number uint32) *deploy {
 	return nil
 }
 
+// maxPartNotes limits the message and the links that the deploy of each task copies from that of its workflow, in bytes.
+const maxPartNotes = 1 << 10
+
+// partNotes returns the notes for the deploys of a workflow's tasks. Long notes are complete only in the workflow's deploy.
+func partNotes(n Notes) Notes {
+	if len(n.Message)+sizeOf(n.Links)+len(n.Links)*entryOverhead <= maxPartNotes {
+		return n
+	}
+	return Notes{Author: n.Author, Message: clip(n.Message, maxPartNotes/2)}
+}
+
 // deployParts deploys the jobs of a workflow's tasks, and records their deploys with that of the workflow.
 func (ds *deploys) deployParts(j *job, d *deploy, tasks []prepared, op PutJob, actor string) {
+	notes := partNotes(op.Notes)
 	for _, task := range tasks {
-		ds.putUnit(task, nil, PutJob{Notes: op.Notes}, actor)
+		ds.putUnit(task, nil, PutJob{Notes: notes}, actor)
 		ds.keepPart(j, d, task.Task, ds.jobByKey[task.Spec.Job])
 	}
 }
 
 // returnParts returns the jobs of a workflow's tasks to what they ran in an earlier deploy of it.
 func (ds *deploys) returnParts(j *job, d, of *deploy, notes Notes, actor string) {
+	notes = partNotes(notes)
 	for _, name := range sortedKeys(of.rec.Parts) {
 		to := ds.partDeploy(j, name, of.rec.Parts[name])
 		if to == nil {

@@ -16,7 +16,9 @@ func (ro *rollouts) reconcileService(j *job) {
 	}
 	for i := len(j.slots) - 1; i >= wanted; i-- { // the highest first
 		for _, t := range slices.Clone(j.slots[i].live) {
-			ro.tasks.stop(t, j.stopReason())
+			if !t.stopping() && ro.takeInstanceChange(j) {
+				ro.tasks.stop(t, j.stopReason())
+			}
 		}
 	}
 	switch r := j.rollout; {

@@ -91,8 +91,11 @@ func (sv *services) stopReplaced(s *slot) {
 	}
 }
 
-// startInstance creates the next task of an instance.
+// startInstance creates the next task of an instance, unless that has to wait for a later step.
 func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
+	if !sv.takeInstanceChange(cl.job) {
+		return
+	}
 	rec := &record.Task{Instance: instance, Attempt: s.attempts + 1, Priority: sv.priority(cl.job, int32(cl.spec.Priority))}
 	if last := s.lastOn(cl.gen); last != nil && s.on(cl.gen) == nil {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)

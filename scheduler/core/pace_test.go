@@ -1,0 +1,75 @@
+package core
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/admit"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+func TestService_ScalesOverStepsAndLeaders(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	live := func() int { return w.core.jobByKey["a/prod/web"].live }
+	w.deploy("a/prod/web", "service", object{"instances": 7000})
+	require.InDelta(t, 2000, live(), 500)
+	w.do("fail over")
+	w.wait(5 * backlogPause)
+	require.Equal(t, 7000, live())
+	w.must(ScaleJob{Job: "a/prod/web", Instances: 1})
+	require.InDelta(t, 5000, live(), 500)
+	w.wait(5 * backlogPause)
+	require.Equal(t, 1, live())
+}
+
+// workflowOfCommands returns a workflow with n more tasks than one, each with a job of its own.
+func (w *budgetWorld) workflowOfCommands(job string, n int) *admit.Job {
+	task := object{"command": "x", "resources": object{"cpus": 1, "memory": "64MiB"}}
+	spec := fan(n, task)
+	spec["job"], spec["kind"], spec["tasks"].(object)["first"] = job, "workflow", task
+	text, err := json.Marshal(spec)
+	require.NoError(w.t, err)
+	return w.job(text)
+}
+
+func TestGroup_DeploysLargeMembersOverSteps(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	var op PutGroup
+	for i := range 3 {
+		op.Jobs = append(op.Jobs, w.workflowOfCommands(fmt.Sprint("a/prod/flow", i), 599))
+	}
+	state := func(id string) record.DeployState { return w.records[record.GroupKey(id)].(*record.Group).State }
+
+	id := w.must(op).Group
+	require.Empty(t, w.core.jobByKey)
+	w.wait(backlogPause)
+	require.Len(t, w.core.jobByKey, 601)
+	w.must(CancelGroup{ID: id})
+	w.wait(10 * backlogPause)
+	require.Equal(t, deployRolledBack, state(id))
+	require.Empty(t, w.core.jobByKey)
+
+	id = w.must(op).Group
+	w.do("fail over")
+	w.wait(10 * backlogPause)
+	require.Equal(t, deploySucceeded, state(id))
+	require.Len(t, w.core.jobByKey, 3*601)
+}
+
+func TestWorkflow_TasksCopyOnlyShortNotes(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	deploy := func(job string) *record.Deploy { return w.records[record.DeployKey(job, 1)].(*record.Deploy) }
+	notes := Notes{Author: "ann", Message: "Fix", Links: map[string]string{"commit": "https://example.com/1"}}
+	w.must(PutJob{Job: w.workflowOfCommands("a/prod/short", 1), Notes: notes})
+	require.Equal(t, notes.Links, deploy("a/prod/short--t0").Links)
+
+	notes.Links = map[string]string{"commit": "https://example.com/" + strings.Repeat("1", 2000)}
+	w.must(PutJob{Job: w.workflowOfCommands("a/prod/long", 1), Notes: notes})
+	require.Equal(t, notes.Links, deploy("a/prod/long").Links)
+	require.Empty(t, deploy("a/prod/long--t0").Links)
+	require.Equal(t, "Fix", deploy("a/prod/long--t0").Message)
+}
