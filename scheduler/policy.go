@@ -1,6 +1,8 @@
 package scheduler
 
 import (
+	"net/http"
+
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/admit"
 )
@@ -30,4 +32,31 @@ func sourceRules(setting string) (rules []admit.SourceRule) {
 		rules = append(rules, admit.SourceRule(r))
 	}
 	return rules
+}
+
+// allowedStores is stores for the checksums that are read before a spec is admitted. It contacts only the hosts that
+// the job's artifacts may come from.
+func (p *process) allowedStores() func(job string) *http.Client {
+	stores, policy := p.stores(), PolicyOf(p.Config)
+	return func(job string) *http.Client {
+		c := stores(job)
+		c.Transport = allowedHosts{c.Transport, &policy, job}
+		return c
+	}
+}
+
+type allowedHosts struct {
+	next   http.RoundTripper
+	policy *admit.Policy
+	job    string
+}
+
+// RoundTrip follows redirects to any host, as executors do.
+func (a allowedHosts) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Response == nil {
+		if err := a.policy.CheckArtifactURL(a.job, r.URL.String()); err != nil {
+			return nil, err
+		}
+	}
+	return a.next.RoundTrip(r)
 }

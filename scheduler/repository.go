@@ -28,7 +28,7 @@ func (p *process) openRepositories() error {
 	}
 	p.repositories = repository.New(repository.Options{
 		Engine: p.engine, Settings: file.get, Secret: p.repositorySecret,
-		API: func() http.Handler { return p.api.Handler() }, As: asRepository, Stores: p.stores(),
+		API: func() http.Handler { return p.api.Handler() }, As: asRepository, Stores: p.allowedStores(),
 		Size: int64(c.Size), Timeout: c.Timeout.Std(), Log: p.Log.With("part", "repositories"),
 	})
 	return nil

@@ -26,7 +26,7 @@ func (p *process) calls(own http.Handler) http.Handler {
 	}
 	o := singularity.Options{API: own, StageOf: c.StageOf, PublicURL: p.url}
 	if c.Checksums {
-		stores := p.stores()
+		stores := p.allowedStores()
 		o.Checksum = func(ctx context.Context, job, uri string) (string, error) { return checksumOf(ctx, stores(job), uri) }
 	}
 	theirs := singularity.New(o)

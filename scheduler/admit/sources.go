@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"errors"
 	"net/url"
 	"slices"
 	"strings"
@@ -98,6 +99,15 @@ func allowedArtifactHosts(c *checker, u *Unit) (fields []api.ProblemField) {
 		}
 	}
 	return fields
+}
+
+// CheckArtifactURL returns an error if a job's artifacts may not come from a URL.
+func (p *Policy) CheckArtifactURL(job, uri string) error {
+	host, path := splitURI(uri)
+	if why := checkSource(p.ArtifactHosts, "jobs.artifact_hosts", &Unit{Spec: &api.Spec{Job: job}}, host, path); why != "" {
+		return errors.New("the URL " + why)
+	}
+	return nil
 }
 
 // splitURI returns the host and the unescaped path of an artifact. The host is "" if no rule may match it.
