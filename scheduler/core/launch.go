@@ -50,13 +50,20 @@ const (
 // another deploy, or this step has launched enough large tasks.
 func (o *offers) defers(pending placement.Task) bool {
 	t, ok := pending.(*task)
-	if !ok || t.run == nil {
+	if !ok {
 		return false
 	}
-	if t.run.awaitsSweep() {
+	if t.run != nil && t.run.awaitsSweep() {
 		return true
 	}
-	if o.costs.launched < maxLaunched || len(t.class.specJSON)+t.run.inputSize() <= largeDefinition/2 {
+	if o.costs.launched < maxLaunched {
+		return false
+	}
+	size := len(t.class.specJSON) + len(t.class.deploy.rec.Image)
+	if t.run != nil {
+		size += t.run.inputSize()
+	}
+	if size <= largeDefinition/2 {
 		return false
 	}
 	o.due(o.now + backlogPause)
