@@ -113,7 +113,11 @@ func (c *call) checksum(job, uri string) (string, error) {
 	if c.Checksum == nil {
 		return "", refuse(http.StatusBadRequest, "%s has no checksum, which Perigee requires: set singularity.checksums on the schedulers to compute it at each deploy, or deploy a job file", uri)
 	}
-	return c.Checksum(c.Context(), job, uri)
+	sum, err := c.Checksum(c.Context(), job, uri)
+	if err != nil && c.Context().Err() == nil { // the store is the caller's choice
+		return "", refuse(http.StatusBadRequest, "%v", err)
+	}
+	return sum, err
 }
 
 // stateOf returns the state of a deploy that is over, "" for others.
