@@ -26,6 +26,17 @@ func TestService_ScalesOverStepsAndLeaders(t *testing.T) {
 	require.Equal(t, 1, live())
 }
 
+func TestService_LaunchesLargeTasksOverSteps(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	w.deploy("a/prod/web", "service", object{"instances": 100, "command": strings.Repeat("x", 64<<10),
+		"resources": object{"cpus": 0.1, "memory": "16MiB"}})
+	w.do("offer a1 cpus=100 mem=100000")
+	require.InDelta(t, maxLaunched>>16, w.core.running, 1)
+	w.wait(backlogPause)
+	w.do("offer a2 cpus=100 mem=100000")
+	require.Equal(t, 100, w.core.running)
+}
+
 // workflowOfCommands returns a workflow with n more tasks than one, each with a job of its own.
 func (w *budgetWorld) workflowOfCommands(job string, n int) *admit.Job {
 	task := object{"command": "x", "resources": object{"cpus": 1, "memory": "64MiB"}}
