@@ -1,0 +1,84 @@
+package hunt
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+)
+
+// dice makes the random choices of a seed. Each dimension, such as the number of tasks, is either large or small for
+// the whole seed. If every draw decided anew, hardly any seed would have five large ones together.
+type dice struct {
+	*rand.Rand
+	percentLarge int
+	large        map[string]bool
+}
+
+func newDice(seed uint64) *dice {
+	d := &dice{Rand: rand.New(rand.NewPCG(seed, 0)), large: map[string]bool{}}
+	d.percentLarge = pick(d, 30, 60, 90)
+	return d
+}
+
+func pick[T any](d *dice, options ...T) T { return options[d.IntN(len(options))] }
+
+func (d *dice) chance(percent int) bool { return d.IntN(100) < percent }
+
+// has reports whether a dimension is large, or an optional feature is used, in this seed.
+func (d *dice) has(dimension string) bool {
+	large, ok := d.large[dimension]
+	if !ok {
+		large = d.chance(d.percentLarge)
+		d.large[dimension] = large
+	}
+	return large
+}
+
+// size returns a number from 1 to limit. A large one is not always the limit, since dimensions compete for the bytes of
+// a spec, and a guard that rejects the largest product may let a smaller one pass.
+func (d *dice) size(dimension string, limit int) int {
+	n := 1 + d.IntN(3)
+	if d.has(dimension) {
+		n = pick(d, limit, limit, limit, limit-1, limit/2+d.IntN(limit/2+1), limit/10+d.IntN(limit/5+1))
+	}
+	return max(1, min(n, limit))
+}
+
+// list is a dimension with two limits: a number of texts, and their length.
+type list struct {
+	name          string
+	count, length int
+	overhead      int // bytes that each text costs in addition
+}
+
+// texts draws distinct texts that fit into room, in bytes, and subtracts their size from it.
+func (d *dice) texts(l list, room *int) []string {
+	n, length := d.size(l.name, l.count), d.size("length of "+l.name, l.length)
+	const digits = 5 // of the number that makes a text distinct
+	if d.chance(50) {
+		n = min(n, *room/(l.overhead+max(length, digits)))
+	} else if n = min(n, *room/(l.overhead+digits)); n > 0 {
+		length = min(length, *room/n-l.overhead)
+	}
+	texts := make([]string, max(n, 0))
+	for i := range texts {
+		number := fmt.Sprint(i)
+		texts[i] = strings.Repeat("x", max(0, length-len(number))) + number
+		*room -= l.overhead + len(texts[i])
+	}
+	return texts
+}
+
+// text draws one text.
+func (d *dice) text(dimension string, limit int) string {
+	return strings.Repeat("x", d.size(dimension, limit))
+}
+
+// named returns texts by the names prefix0, prefix1 and so on.
+func named(prefix string, texts []string) map[string]string {
+	m := make(map[string]string, len(texts))
+	for i, text := range texts {
+		m[fmt.Sprint(prefix, i)] = text
+	}
+	return m
+}

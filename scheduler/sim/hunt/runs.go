@@ -1,0 +1,117 @@
+package hunt
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/rerun"
+)
+
+// runGroup is the group of the runs that users start.
+const runGroup = "build"
+
+func (u *user) startRuns() {
+	spec, n := u.specs[mainJob], u.size("runs", api.MaxRunsPerCall)
+	if s := spec.Schedule; s != nil && (spec.Kind == api.KindWorkflow || s.Overlap == api.OverlapForbid) {
+		n = 1 // more are rejected
+	}
+	run, room := core.NewRun{Group: runGroup, Parameters: map[string]string{}}, maxRunsBody/n-50
+	if u.has("given parameters") && len(spec.Parameters) > 1 {
+		for i, text := range u.texts(list{"given values", len(spec.Parameters) - 1, api.MaxValues, 10}, &room) {
+			run.Parameters[fmt.Sprint("p", i+1)] = text
+		}
+	}
+	if first, ok := spec.Parameters["p0"]; ok && first.Default == nil {
+		run.Parameters["p0"] = append(slices.Clip(first.Values), "0")[0]
+	}
+	if u.has("variables of runs") && spec.Kind != api.KindWorkflow {
+		run.Env = named("R", u.texts(list{"given variables", maxParameters, maxParameter, 10}, &room))
+	}
+	op := core.StartRuns{Job: mainJob, Runs: slices.Repeat([]core.NewRun{run}, n)}
+	u.started(u.send(op, fmt.Sprintf("%d times %s", n, abridge(run))))
+}
+
+func (u *user) started(result core.Result, _ bool) { u.runs = append(u.runs, result.Runs...) }
+
+// backfill fills the range before the last one.
+func (u *user) backfill() {
+	interval := 24 * time.Hour
+	if u.specs[mainJob].Schedule.Cron == "* * * * *" {
+		interval = time.Minute
+	}
+	from := u.backfilled.Add(-interval * time.Duration(u.size("intervals", api.MaxItems)))
+	if from.Unix() < 0 {
+		return
+	}
+	u.started(u.do(core.Backfill{Job: mainJob, From: from.Unix(), To: u.backfilled.Unix(),
+		Abreast: u.size("limit of a backfill", api.MaxItems), Plan: u.chance(10)}))
+	u.backfilled = from
+}
+
+// someRun returns the oldest or the newest run, or any.
+func (u *user) someRun() string {
+	return pick(u.dice, u.runs[0], u.runs[len(u.runs)-1], pick(u.dice, u.runs...))
+}
+
+func (u *user) cancel() {
+	u.do(pick[core.Op](u.dice, core.CancelRun{Job: mainJob, Run: u.someRun()}, core.CancelRuns{Job: mainJob, Group: runGroup}))
+}
+
+func (u *user) mark() {
+	task := pick(u.dice, "t0", "t0", fmt.Sprint("t", u.IntN(len(u.specs[mainJob].Tasks))))
+	u.do(core.SettleTask{Job: mainJob, Run: u.someRun(), Task: task, Values: u.values()})
+}
+
+// rerun cancels runs of the workflow, and repeats as many of those that have ended as the API allows.
+func (u *user) rerun() {
+	u.cancel()
+	u.work(2)
+	ended, parts := u.workflowRuns()
+	op, graphs := core.StartRuns{Job: mainJob}, map[uint32]*api.Spec{}
+	var budget rerun.Budget
+	for _, w := range ended[:min(len(ended), u.size("reruns", api.MaxRunsPerCall))] {
+		if graphs[w.Deploy] == nil {
+			deploy, ok := u.records[record.DeployKey(mainJob, w.Deploy)].(*record.Deploy)
+			if !ok {
+				continue
+			}
+			graphs[w.Deploy] = new(must(api.ParseSpec(deploy.Spec)).WithDefaults())
+		}
+		tasks := flow.Progress(graphs[w.Deploy], time.UTC, w, parts[w.Id])
+		run, err := rerun.Workflow(w, tasks, []string{tasks[len(tasks)-1].Name})
+		if err != nil || budget.Add(run, len(tasks)) != nil {
+			break
+		}
+		op.Runs = append(op.Runs, run)
+	}
+	if len(op.Runs) > 0 {
+		u.started(u.send(op, fmt.Sprintf("%d reruns like %s", len(op.Runs), abridge(op.Runs[0]))))
+	}
+}
+
+// workflowRuns returns the ended runs of mainJob, and the runs of tasks by the workflow's run and the task.
+func (u *user) workflowRuns() (ended []*record.Run, parts map[string]map[string][]*record.Run) {
+	parts = map[string]map[string][]*record.Run{}
+	for _, key := range slices.Sorted(maps.Keys(u.records)) {
+		if !strings.HasPrefix(key, record.PrefixRun) {
+			continue
+		}
+		switch r := u.records[key].(*record.Run); {
+		case r.Part.GetJob() == mainJob:
+			if parts[r.Part.Run] == nil {
+				parts[r.Part.Run] = map[string][]*record.Run{}
+			}
+			parts[r.Part.Run][r.Part.Task] = append(parts[r.Part.Run][r.Part.Task], r)
+		case r.Job == mainJob && r.State.Terminal():
+			ended = append(ended, u.resolve(r))
+		}
+	}
+	return ended, parts
+}

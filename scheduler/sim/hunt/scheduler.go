@@ -1,0 +1,140 @@
+package hunt
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+var start = time.Date(2026, 3, 28, 12, 0, 0, 0, time.UTC)
+
+// seedBudget is the effort after which a seed begins nothing new, so that no seed takes long.
+const seedBudget = 300_000
+
+// scheduler drives the real core as the engine does, and checks every step.
+type scheduler struct {
+	report  *Report
+	trace   io.Writer
+	mesos   *mesos
+	core    *core.Core
+	records map[string]core.Record // the journal
+	now     int64                  // Unix ms
+	wake    int64
+
+	requests uint64
+	effort   int // units of work of all steps, with one more for 100 bytes written
+}
+
+func (s *scheduler) tracef(format string, args ...any) { fmt.Fprintf(s.trace, format+"\n", args...) }
+
+func (s *scheduler) fail(format string, args ...any) {
+	failure := fmt.Sprintf(format, args...)
+	s.tracef("FAILURE: %s", failure)
+	s.report.Failures = append(s.report.Failures, failure)
+}
+
+// exhausted reports whether the seed has done enough.
+func (s *scheduler) exhausted() bool { return s.effort > seedBudget }
+
+// failOver lets a new leader load the journal.
+func (s *scheduler) failOver() {
+	s.tracef("a new leader loads %d records", len(s.records))
+	s.core = must(core.Load(config, func(yield func(string, core.Record) bool) {
+		for _, key := range slices.Sorted(maps.Keys(s.records)) {
+			if !yield(key, s.records[key]) {
+				return
+			}
+		}
+	}))
+	s.step("the first step of a leader", maxRequestStep, core.Elected{Scheduler: "s", Incarnation: "hunt"},
+		core.Features{Names: core.KnownFeatures()}, core.Connecting{})
+	s.step("subscribing", maxStep, s.mesos.subscribe()...)
+}
+
+// request executes a request in a step of its own, and reports whether it was accepted.
+func (s *scheduler) request(r core.Request, about string) (core.Result, bool) {
+	s.requests++
+	r.ID = s.requests
+	name := reflect.TypeOf(r.Op).Name()
+	s.tracef("%s (idempotency key: %t) %s", name, r.IdempotencyKey != "", about)
+	reply := s.step(name, maxRequestStep, r).Replies[0]
+	if reply.Err != nil {
+		s.tracef("  rejected: %.200s %.300s", reply.Err.Detail, fmt.Sprint(reply.Err.Fields))
+		return core.Result{}, false
+	}
+	s.report.Accepted[name]++
+	return reply.Result, true
+}
+
+// work lets Mesos and core take turns.
+func (s *scheduler) work(rounds int) {
+	for range rounds {
+		if s.effort > 2*seedBudget {
+			return
+		}
+		if s.now += 20; s.wake > s.now && s.wake < s.now+2000 {
+			s.now = s.wake
+		}
+		s.step("a step without inputs", maxStep)
+		s.step("offers", maxStep, s.mesos.offers()...)
+		inputs, about := s.mesos.updates()
+		if len(inputs) > 0 {
+			s.tracef("%d inputs from Mesos%s", len(inputs), about)
+			s.step("status updates", maxRequestStep, inputs...)
+		}
+	}
+}
+
+// step runs a step, checks it, and performs its effects.
+func (s *scheduler) step(name string, limit Cost, inputs ...core.Input) core.Ready {
+	s.now++
+	ready, cost := measure(s.core, s.now, inputs)
+	s.wake, s.report.Peak = ready.Wake, s.report.Peak.Max(cost)
+	s.effort += cost.Units + cost.Written/100
+	if limit.Max(cost) != limit {
+		s.fail("%s: costs %s; the bounds are %s", name, cost, limit)
+	}
+	largest, size := "", 0
+	var buffer []byte
+	encode := func(key string, m core.Record) {
+		buffer = must(proto.MarshalOptions{}.MarshalAppend(buffer[:0], m))
+		if n := len(key) + len(buffer); n > size {
+			largest, size = key, n
+		}
+	}
+	for _, w := range ready.Writes {
+		if w.Record == nil {
+			delete(s.records, w.Key)
+		} else {
+			s.records[w.Key] = w.Record
+			encode(w.Key, w.Record)
+		}
+	}
+	for _, m := range ready.Finished {
+		encode(record.KeyOf(m), m)
+	}
+	for _, e := range ready.Events {
+		encode(e.Type, e)
+	}
+	if size > maxRecord {
+		s.fail("%s: %.80s has %d bytes, and an entry holds %d", name, largest, size, maxRecord)
+	}
+	s.mesos.perform(ready.Calls)
+	return ready
+}
+
+// must panics on an error, which fails the seed.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}

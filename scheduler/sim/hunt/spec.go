@@ -1,0 +1,239 @@
+package hunt
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// Limits that package api documents, but does not export.
+const (
+	maxTasks         = 1000
+	maxParameters    = 100
+	maxParameter     = 4096
+	maxProcesses     = 32
+	maxInstances     = 10_000 // the default of limits.instances
+	maxImageSettings = 64 << 10
+)
+
+const (
+	team       = "a"
+	workJob    = team + "/prod/work" // a batch job, which workflows may run or wait for
+	secretName = team + "/db"
+	poolName   = "db"
+)
+
+var image = "r.example/i@sha256:" + strings.Repeat("0", 64)
+
+// spec draws a spec of about room bytes at most.
+func (u *user) spec(kind api.Kind, room int) api.Spec {
+	room -= 500 // for the fields of fixed size
+	var s api.Spec
+	if kind == api.KindWorkflow {
+		s = u.workflow(room)
+	} else {
+		s = u.program(kind, room)
+	}
+	s.Kind = kind
+	if kind == api.KindCron || kind == api.KindWorkflow && u.chance(50) {
+		s.Schedule = u.schedule()
+	}
+	if kind == api.KindService {
+		s.Instances = new(u.size("instances", maxInstances))
+		s.Update = &api.Update{Strategy: pick(u.dice, api.StrategyRolling, api.StrategyBlueGreen)}
+	}
+	return s
+}
+
+func (u *user) schedule() *api.Schedule {
+	s := &api.Schedule{Cron: pick(u.dice, "* * * * *", "* * * * *", "30 2 * * *"), Zone: pick(u.dice, "", "Europe/Berlin"),
+		Overlap: pick(u.dice, api.OverlapAllow, api.OverlapQueue, api.OverlapReplace, api.OverlapForbid),
+		Missed:  pick(u.dice, api.MissedAll, api.MissedOnce, api.MissedSkip)}
+	if s.Overlap == api.OverlapAllow {
+		s.MaxRuns = u.size("concurrent runs", 1000)
+	}
+	if s.Missed == api.MissedAll {
+		s.MaxMissed = u.size("missed runs", 1000)
+	}
+	return s
+}
+
+// program draws what a job or a workflow's task runs; kind is "" for a task. Its fields take from room in random order.
+func (u *user) program(kind api.Kind, room int) api.Spec {
+	s := api.Spec{Command: fmt.Sprint("v", u.IntN(10)), Resources: api.Resources{CPUs: 1, Memory: 64 * api.MiB}}
+	if u.has("images") && room > len(image) {
+		s.Image, room = image, room-len(image)-10
+	}
+	fields := map[string]func(){
+		"env":    func() { s.Env = named("V", u.texts(list{"variables", 1000, 32 << 10, 10}, &room)) },
+		"labels": func() { s.Labels = named("l", u.texts(list{"labels", 64, 1024, 10}, &room)) },
+		"setup":  func() { s.Setup = u.texts(list{"setup commands", 100, 64 << 10, 3}, &room) },
+		"ports": func() {
+			for i := range u.texts(list{"ports", 100, 1, 6}, &room) {
+				s.Ports = append(s.Ports, fmt.Sprint("p", i))
+			}
+		},
+		"constraints": func() {
+			for _, rack := range u.texts(list{"constraints", 100, 60, 16}, &room) {
+				s.Constraints = append(s.Constraints, fmt.Sprintf("rack != %q", rack))
+			}
+		},
+		"secrets": func() {
+			s.Secrets = map[string]api.Secret{}
+			for i := range u.texts(list{"secrets", 100, 1, 65}, &room) {
+				s.Secrets[fmt.Sprint("S", i)] = api.Secret{From: "db#f0"}
+			}
+		},
+		"sidecars": func() {
+			for i, command := range u.texts(list{"sidecars", maxProcesses, 64 << 10, 40 + len(s.Image)}, &room) {
+				s.Sidecars = append(s.Sidecars, api.Sidecar{Name: fmt.Sprint("s", i), Image: s.Image, Command: command})
+			}
+		},
+		"hooks": func() {
+			for i, command := range u.texts(list{"hooks", maxProcesses, 64 << 10, 40 + len(s.Image)}, &room) {
+				s.After = append(s.After, api.Hook{Name: fmt.Sprint("h", i), Image: s.Image, Command: command})
+			}
+		},
+	}
+	if kind == api.KindBatch || kind == api.KindCron {
+		s.Retries = u.size("retries", 1000) - 1
+		s.Parameters = u.parameters(&room)
+	}
+	names := []string{"env", "labels", "setup", "ports", "constraints", "secrets", "sidecars", "hooks"}
+	for _, i := range u.Perm(len(names)) {
+		if u.has("field " + names[i]) {
+			fields[names[i]]()
+		}
+	}
+	return s
+}
+
+// parameters draws the parameters p0, p1 and so on. p0 may lack a default, and may allow only some values.
+func (u *user) parameters(room *int) map[string]api.Parameter {
+	first := api.Parameter{Default: new("0")}
+	if u.has("restricted parameter") {
+		if first.Values = u.texts(list{"allowed values", 1000, maxParameter, 3}, new(*room/2)); len(first.Values) > 0 {
+			first.Default = &first.Values[0]
+			*room -= (len(first.Values) + 1) * (len(first.Values[0]) + 6)
+		}
+	}
+	if u.chance(15) {
+		first.Default = nil
+	}
+	all := map[string]api.Parameter{"p0": first}
+	for i, text := range u.texts(list{"parameters", maxParameters - 1, maxParameter, 22}, room) {
+		all[fmt.Sprint("p", i+1)] = api.Parameter{Default: &text}
+	}
+	return all
+}
+
+// workflow draws a workflow with the task t0, which writes values, and copies of one more task.
+func (u *user) workflow(room int) api.Spec {
+	s := api.Spec{Tasks: map[string]*api.WorkflowTask{"t0": {Spec: u.program("", 0)}}}
+	if u.has("workflow parameters") {
+		own := room / pick(u.dice, 2, 20)
+		room -= own
+		s.Parameters = u.parameters(&own)
+		room += own
+	}
+	if u.chance(10) {
+		s.After = []api.Hook{{Job: workJob, Interval: api.IntervalLatest}}
+	}
+	n := u.size("tasks", maxTasks-1)
+	task := u.task(&s, room/n-120)
+	needs := pick(u.dice,
+		func(int) []int { return nil },
+		func(int) []int { return []int{0} },
+		func(int) []int { return []int{0} },
+		func(i int) []int { return []int{i - 1} },
+		func(i int) []int { return u.Perm(i)[:min(i, max(1, room/(n*20)))] })
+	left := room
+	for i := 1; i <= n; i++ {
+		t := task
+		for _, need := range needs(i) {
+			t.Needs = append(t.Needs, fmt.Sprint("t", need))
+		}
+		if len(t.Needs) == 0 {
+			t.When = ""
+		}
+		if left -= len(encode(t)) + len(`"t999":,`); left < 0 {
+			break
+		}
+		s.Tasks[fmt.Sprint("t", i)] = &t
+	}
+	return s
+}
+
+// task draws a task of a workflow, without its needs.
+func (u *user) task(workflow *api.Spec, room int) api.WorkflowTask {
+	t := api.WorkflowTask{When: pick(u.dice, "", "", "", api.WhenEnded, api.WhenFailed)}
+	sources := []api.Input{{Value: "0"}, {From: "t0.text"}, {From: "t0.text"}, {From: "t0.items"}}
+	if workflow.Parameters != nil {
+		sources = append(sources, api.Input{From: "parameters.p0"})
+	}
+	if u.has("each") {
+		t.Each = &api.Each{From: "t0.items"}
+		if u.chance(25) && room > 100 {
+			t.Each = &api.Each{Items: append(u.texts(list{"items", api.MaxItems - 1, maxParameter, 3}, &room), "last")}
+		}
+		t.Limit = pick(u.dice, 0, 0, u.size("limit of items", api.MaxItems))
+		sources = []api.Input{{From: api.FromItem}, {From: api.FromItem}, pick(u.dice, sources...)}
+	}
+	if u.chance(15) {
+		t.Pool = poolName
+	}
+	if t.Parameters = map[string]api.Input{}; u.chance(70) {
+		t.Parameters["p0"] = pick(u.dice, sources...)
+	}
+	if u.chance(50) {
+		t.Run = workJob
+		return t
+	}
+	for i := range u.texts(list{"parameters of a task", maxParameters - 5, 1, 30}, &room) {
+		t.Parameters[fmt.Sprint("p", i+1)] = pick(u.dice, sources...)
+	}
+	t.Spec = u.program("", room)
+	return t
+}
+
+// imageSettings returns what a registry says about the images of a job, if each has a variable like env.
+func imageSettings(spec *api.Spec, env string) []byte {
+	if !spec.NeedsImages() {
+		return nil
+	}
+	one := api.ImageConfig{Env: map[string]string{"V": env}}
+	all := api.ImageConfig{Processes: map[string]*api.ImageConfig{}}
+	for _, p := range spec.InImages() {
+		if p.Name == api.MainProcess {
+			all.Env = one.Env
+		} else {
+			all.Processes[p.Name] = &one
+		}
+	}
+	return encode(all)
+}
+
+// values draws what a task writes for later ones: a list of items, a text, and a list of tasks to skip.
+func (d *dice) values() map[string]string {
+	values, room := map[string]string{"items": "[0]", "text": "x"}, api.MaxValues-100
+	fields := []func(){
+		func() {
+			values["items"] = string(encode(d.texts(list{"items", api.MaxItems, maxParameter, 5}, &room)))
+		},
+		func() {
+			values["text"] = d.text("text value", max(1, room))
+			room -= len(values["text"])
+		},
+		func() {
+			if d.has("skip") {
+				n := d.size("skipped tasks", max(1, room/2))
+				values["skip"], room = "["+strings.Repeat("0,", n-1)+"0]", room-2*n
+			}
+		},
+	}
+	for _, i := range d.Perm(len(fields)) {
+		fields[i]()
+	}
+	return values
+}
