@@ -24,10 +24,12 @@ func (s runHandlers) startRuns(ctx context.Context, in *JobPath, start *api.Star
 	}
 	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs))}
 	var budget rerun.Budget
+	reader := s.flowReader(s.Scheduler.View(), in.key())
 	for i, r := range start.Runs {
 		op.Runs[i] = core.NewRun{Parameters: r.Parameters, Group: r.Group, Priority: r.Priority, Retries: r.Retries, Deploy: r.Deploy, RerunOf: r.RerunOf, Env: r.Env}
 		if r.RerunOf != "" {
-			if err := s.repeat(ctx, *in, fmt.Sprintf("body.runs[%d].rerun_of", i), &op.Runs[i], &budget); err != nil {
+			at := fmt.Sprintf("body.runs[%d].rerun_of", i)
+			if err := s.repeat(ctx, reader, *in, at, &op.Runs[i], &budget); err != nil {
 				return nil, err
 			}
 		}
@@ -41,8 +43,9 @@ func (s runHandlers) startRuns(ctx context.Context, in *JobPath, start *api.Star
 }
 
 // repeat reads the earlier run that a run repeats, and completes the run with it. at is where the request names it.
-func (s runHandlers) repeat(ctx context.Context, job JobPath, at string, run *core.NewRun, budget *rerun.Budget) (err error) {
-	v := s.Scheduler.View()
+func (s runHandlers) repeat(ctx context.Context, reader *flowReader, job JobPath, at string, run *core.NewRun,
+	budget *rerun.Budget) (err error) {
+	v := reader.v
 	earlier := v.Run(job.key(), run.RerunOf)
 	if earlier == nil && s.History != nil {
 		if earlier, err = s.History.FindRun(ctx, job.key(), run.RerunOf); err != nil {
@@ -58,7 +61,7 @@ func (s runHandlers) repeat(ctx context.Context, job JobPath, at string, run *co
 	var tasks []*flow.Task
 	if s.isWorkflow(v, job) == nil {
 		var continued core.NewRun
-		if continued, tasks, err = s.rerunOf(ctx, s.flowReader(v, job.key()), at, run.RerunOf, nil); err != nil {
+		if continued, tasks, err = s.rerunOf(ctx, reader, at, run.RerunOf, nil); err != nil {
 			return err
 		}
 		run.Flow = continued.Flow

@@ -25,6 +25,9 @@ type flowReader struct {
 
 	definitions map[uint32]*definition // by the number of the deploy
 	historyErr  error                  // of looking one up
+
+	parts   map[string][]*record.Run // live runs of tasks, by the ID of the workflow's run
+	indexed map[string]bool          // jobs whose runs are in parts
 }
 
 // definition is a workflow as it was deployed. The runs of a request share it.
@@ -35,7 +38,8 @@ type definition struct {
 }
 
 func (s *common) flowReader(v *engine.View, job string) *flowReader {
-	return &flowReader{common: s, v: v, job: job, definitions: map[uint32]*definition{}}
+	return &flowReader{common: s, v: v, job: job, definitions: map[uint32]*definition{},
+		parts: map[string][]*record.Run{}, indexed: map[string]bool{}}
 }
 
 // run returns a run with its tasks. These are nil if they are no longer known.
@@ -163,11 +167,12 @@ func (f *flowReader) tasks(ctx context.Context, all []*record.Run) (found map[st
 		// A deploy that began after the run's end belongs to a new job with the same name.
 		if d.graph != nil && (!w.State.Terminal() || d.deploy.CreatedAt <= w.EndedAt) {
 			known[w.Id] = d
+			f.indexParts(d)
 		}
 	}
-	found, live := map[string][]*flow.Task{}, f.liveParts(known)
+	found = map[string][]*flow.Task{}
 	for _, w := range all {
-		d, parts := known[w.Id], live[w.Id]
+		d, parts := known[w.Id], slices.Clip(f.parts[w.Id])
 		if d != nil && len(parts) < int(w.Parts) && f.History != nil && err == nil {
 			parts, err = f.withPastParts(ctx, w, parts)
 		}
@@ -186,27 +191,22 @@ func (f *flowReader) tasks(ctx context.Context, all []*record.Run) (found map[st
 	return found, nil
 }
 
-// liveParts returns the live runs of the tasks of runs, by the IDs of these. It takes one pass for each job, whatever the number of
-// runs is.
-func (f *flowReader) liveParts(known map[string]*definition) map[string][]*record.Run {
-	found, jobs := map[string][]*record.Run{}, map[string]bool{}
-	for _, d := range f.definitions {
-		if d.graph == nil {
+// indexParts adds the live runs of a definition's tasks to f.parts. It takes one pass for each job, however many runs the
+// request reads.
+func (f *flowReader) indexParts(d *definition) {
+	for _, n := range d.graph.Nodes {
+		job := d.graph.Spec.JobOf(n.Name)
+		if f.indexed[job] {
 			continue
 		}
-		for _, n := range d.graph.Nodes {
-			jobs[d.graph.Spec.JobOf(n.Name)] = true
-		}
-	}
-	for job := range jobs {
+		f.indexed[job] = true
 		f.v.RunsDescending(job, "", func(r *record.Run) bool {
-			if p := r.Part; p != nil && p.Job == f.job && known[p.Run] != nil {
-				found[p.Run] = append(found[p.Run], r)
+			if p := r.Part; p != nil && p.Job == f.job {
+				f.parts[p.Run] = append(f.parts[p.Run], r)
 			}
 			return true
 		})
 	}
-	return found
 }
 
 // withPastParts adds those runs of a run's tasks that are only in history.
