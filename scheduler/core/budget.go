@@ -54,6 +54,7 @@ type budget struct {
 	turnEnd  Cost // spent at which the current turn is over
 	launched int  // bytes of large definitions
 
+	congested  bool // see Congested
 	jobRemoved bool // retention has to remove its records from its lists, once for all such jobs
 }
 

@@ -54,6 +54,8 @@ func (c *Core) apply(e Input) {
 		c.master.agentsOffered(e.Offers)
 	case ClockBehind:
 		c.behind = e.By
+	case Congested:
+		c.holdBack()
 	case ClockLeapt:
 		c.clockLeapt(e.By)
 	case Rescinded:
@@ -181,7 +183,11 @@ func (c *Core) fire() {
 			return
 		}
 		c.trace.job(t.job, Firing)
+		before := c.costs.spent.Units
 		c.runs.instantDue(t.job, t.at)
+		if c.costs.spent.Units-before > turnBudget.Units && c.overBudget() {
+			return // it has caught up on many instants, so the other crons follow in the next step
+		}
 	}
 }
 

@@ -14,6 +14,30 @@ const (
 	largeGroup = 500
 )
 
+// Congested reports that earlier steps still wait for the journal with many writes. Large work that is pausing then pauses
+// longer, or else it would fill the journal's queue, where everybody's writes wait. It applies to one step.
+type Congested struct{}
+
+func (Congested) isInput() {}
+
+// congestedPause is how long large work waits after Congested, in ms.
+const congestedPause = 5
+
+// holdBack extends the pauses of teams and groups, and lets services make only their minimum of changes.
+func (s *state) holdBack() {
+	s.costs.congested = true
+	until := s.now + congestedPause
+	for _, t := range s.tenants.turns {
+		if t.restUntil != 0 {
+			t.restUntil = max(t.restUntil, until)
+		}
+	}
+	if all := &s.deployGroups; len(all.resting) > 0 && all.restUntil <= s.now {
+		all.restUntil = until
+		s.timers.add(timer{at: until, kind: timerBacklog})
+	}
+}
+
 // pace counts the tasks of a service that a step has created or stopped.
 type pace struct {
 	step    uint64
@@ -26,7 +50,7 @@ func (s *state) takeInstanceChange(j *job) bool {
 	if j.pace.step != s.step {
 		j.pace = pace{step: s.step}
 	}
-	if j.pace.changes >= minInstanceChanges && s.costs.spent.Units >= instanceBudget {
+	if j.pace.changes >= minInstanceChanges && (s.costs.spent.Units >= instanceBudget || s.costs.congested) {
 		s.touchAt(j, s.now+backlogPause)
 		return false
 	}

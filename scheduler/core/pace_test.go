@@ -84,3 +84,30 @@ func TestWorkflow_TasksCopyOnlyShortNotes(t *testing.T) {
 	require.Empty(t, deploy("a/prod/long--t0").Links)
 	require.Equal(t, "Fix", deploy("a/prod/long--t0").Message)
 }
+
+func TestCrons_CatchUpOverSteps(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	schedule := object{"cron": "* * * * *", "overlap": "allow", "max_runs": 1000, "missed": "all", "max_missed": 900}
+	for i := range 5 {
+		w.deploy(fmt.Sprint("a/prod/cron", i), "cron", object{"schedule": schedule})
+	}
+	w.now += 24 * 60 * minute
+	w.step()
+	w.wait(backlogPause)
+	for i := range 5 {
+		require.GreaterOrEqual(t, w.states(fmt.Sprint("a/prod/cron", i))[runActive], 900)
+	}
+}
+
+func TestCongested_HoldsBackOnlyLargeWork(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	w.startFanOut("a", 1, 3000)
+	w.deploy("b/prod/flow", "workflow", fan(0, nil))
+	before := w.states("a/prod/work")[runActive]
+	w.now += backlogPause
+	w.step(Congested{}, Request{ID: 1000, Actor: "ann", Op: StartRuns{Job: "b/prod/flow", Runs: make([]NewRun, 1)}})
+	require.Equal(t, before, w.states("a/prod/work")[runActive])
+	require.Equal(t, 1, w.states("b/prod/flow--first")[runActive])
+	w.drain()
+	require.Equal(t, 3000, w.states("a/prod/work")[runActive])
+}

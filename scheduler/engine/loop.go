@@ -114,13 +114,16 @@ func (l *leadership) sleep(dirty bool, observeAt time.Time) time.Duration {
 
 func (l *leadership) step(ctx context.Context, w *writer, batch []input) error {
 	now, behind := l.clock.now()
-	events := make([]core.Input, 0, len(batch)+2)
+	events := make([]core.Input, 0, len(batch)+3)
 	if behind != l.behind {
 		l.behind = behind
 		events = append(events, core.ClockBehind{By: behind})
 	}
 	if by := l.clock.leap(); by > 0 {
 		events = append(events, core.ClockLeapt{By: by.Milliseconds()})
+	}
+	if w.isCongested() {
+		events = append(events, core.Congested{})
 	}
 	var waiters []*waiter
 	cost := 0

@@ -97,6 +97,16 @@ func (w *writer) queuedCost() int {
 	return w.cost
 }
 
+// congestedWrites is the number of queued writes from which core holds back large work: about one step of it.
+const congestedWrites = 900
+
+// isCongested reports whether many writes wait for the next append.
+func (w *writer) isCongested() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.writes >= congestedWrites
+}
+
 // putBack returns effects that were taken but not written to the front of the queue.
 func (w *writer) putBack(batch []effects) {
 	w.mu.Lock()
