@@ -90,16 +90,28 @@ func BenchmarkBuilds(b *testing.B) {
 	b.ReportMetric(time.Since(began).Seconds(), "history-late-s")
 }
 
-// startScheduler starts a complete scheduler with a journal and a history on disk, and a master with simulated agents.
-func startScheduler(b *testing.B, agents []devcluster.AgentOptions, changes ...func(*config.Server)) (c *client.Client, url string) {
-	quiet := slog.New(slog.DiscardHandler)
-	o := devcluster.Options{Dir: b.TempDir(), Listen: "127.0.0.1:0", Ephemeral: true, Logger: quiet, Agents: agents}
-	cluster, err := devcluster.Open(o)
+// startMaster starts a master with simulated agents, and returns its address.
+func startMaster(b *testing.B, agents []devcluster.AgentOptions) string {
+	cluster, err := devcluster.Open(devcluster.Options{Dir: b.TempDir(), Listen: "127.0.0.1:0", Ephemeral: true,
+		Logger: slog.New(slog.DiscardHandler), Agents: agents})
 	require.NoError(b, err)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = cluster.Run(ctx) })
+	b.Cleanup(func() {
+		cancel()
+		running.Wait()
+	})
+	return cluster.MasterAddr()
+}
+
+// startScheduler starts a complete scheduler with a journal and a history on disk.
+func startScheduler(b *testing.B, master string, changes ...func(*config.Server)) (c *client.Client, url string) {
+	quiet := slog.New(slog.DiscardHandler)
 	conf, _, err := config.LoadServer("", nil, nil)
 	require.NoError(b, err)
 	dir := b.TempDir()
-	conf.Cluster, conf.API.Listen, conf.Mesos.Master = "builds", "127.0.0.1:0", cluster.MasterAddr()
+	conf.Cluster, conf.API.Listen, conf.Mesos.Master = "builds", "127.0.0.1:0", master
 	conf.Journal.URL, conf.History.URL = "file://"+filepath.Join(dir, "journal"), "sqlite://"+filepath.Join(dir, "history.db")
 	conf.Executor.Path, conf.Defaults.User = os.Args[0], "nobody"
 	for _, change := range changes {
@@ -108,7 +120,6 @@ func startScheduler(b *testing.B, agents []devcluster.AgentOptions, changes ...f
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	urls := make(chan string, 1)
-	running.Go(func() { _ = cluster.Run(ctx) })
 	running.Go(func() {
 		if err := scheduler.Run(ctx, scheduler.Options{Config: conf, Log: quiet, NewCluster: true, Listening: func(url string) { urls <- url }}); err != nil {
 			b.Errorf("the scheduler failed: %v", err)
@@ -135,7 +146,7 @@ func startBeside(b *testing.B, services int, runTakes time.Duration) *client.Cli
 		}
 		agents = append(agents, devcluster.AgentOptions{Resources: "cpus:1000;mem:1000000;disk:1000000", Attributes: "for:" + how, Simulated: tasks})
 	}
-	c, _ := startScheduler(b, agents)
+	c, _ := startScheduler(b, startMaster(b, agents))
 	ctx := b.Context()
 	put := func(text string) {
 		spec, err := api.DecodeSpec([]byte(text))

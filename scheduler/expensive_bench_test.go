@@ -25,6 +25,7 @@ const (
 	heavyWork = "/v1/jobs/heavy/prod/work"
 
 	maxTasks = 1000 // of a workflow
+	fanItems = 1000 // as many as may get 60 KiB of defaults each
 )
 
 // expensiveRequests has the requests of BenchmarkIsolation. prepare starts a cluster, creates what the request needs,
@@ -89,10 +90,10 @@ var expensiveRequests = []struct {
 		t.call("POST", heavyFlow+"/runs", runsOf(object{}))
 		return t.request("DELETE", heavyFlow, nil)
 	}},
-	{"fan-out", func(t *tenant) func() []byte { return t.markFirst(t.startFanOut(), "items", numbers(api.MaxItems)) }},
+	{"fan-out", func(t *tenant) func() []byte { return t.markFirst(t.startFanOut(), "items", numbers(fanItems)) }},
 	{"cancel-fan-out", func(t *tenant) func() []byte {
 		run := t.startFanOut()
-		t.markFirst(run, "items", numbers(api.MaxItems))()
+		t.markFirst(run, "items", numbers(fanItems))()
 		t.settle()
 		return t.request("DELETE", heavyFlow+"/runs/"+run, nil)
 	}},

@@ -1,11 +1,17 @@
 package scheduler_test
 
 import (
+	"bufio"
 	"encoding/json"
+	"fmt"
+	"io"
 	"net/http"
+	"os"
+	"os/exec"
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -34,8 +40,12 @@ const (
 //
 // The scheduler is complete, with its HTTP API, a file journal, a history in SQLite and default limits. devcluster
 // stands in for Mesos: a master and 20 simulated agents with room for 1,000 tasks, which run until they are killed.
-// It runs in the same process, as do the clients, so their memory and CPU time count against the scheduler.
+// It runs in a child process. The clients run in the scheduler's, so their memory counts against it.
 func BenchmarkIsolation(b *testing.B) {
+	if os.Getenv(masterVariable) != "" {
+		serveMaster(b)
+		return
+	}
 	for _, r := range expensiveRequests {
 		b.Run(r.name, func(b *testing.B) {
 			worst := map[string]float64{"ns/op": 0}
@@ -52,6 +62,39 @@ func BenchmarkIsolation(b *testing.B) {
 	}
 }
 
+// masterVariable is set in the child process of spawnMaster.
+const masterVariable = "ISOLATION_BENCHMARK_MASTER"
+
+// spawnMaster runs serveMaster in a child process, and returns the master's address.
+func spawnMaster(b *testing.B) string {
+	cmd := exec.Command(os.Args[0], "-test.run=^$", "-test.bench=^BenchmarkIsolation$", "-test.benchtime=1x")
+	cmd.Env, cmd.Stderr = append(os.Environ(), masterVariable+"=1"), os.Stderr
+	stdin, err := cmd.StdinPipe()
+	require.NoError(b, err)
+	stdout, err := cmd.StdoutPipe()
+	require.NoError(b, err)
+	require.NoError(b, cmd.Start())
+	b.Cleanup(func() {
+		require.NoError(b, stdin.Close())
+		require.NoError(b, cmd.Wait())
+	})
+	for lines := bufio.NewScanner(stdout); lines.Scan(); {
+		if _, addr, ok := strings.Cut(lines.Text(), masterVariable+"="); ok {
+			return addr
+		}
+	}
+	b.Fatal("the master has not started")
+	return ""
+}
+
+// serveMaster prints the address of a master, and runs it until the standard input is closed.
+func serveMaster(b *testing.B) {
+	agent := devcluster.AgentOptions{Resources: "cpus:55;mem:1000000;disk:1000000", Simulated: &devcluster.Simulation{}}
+	fmt.Printf("%s=%s\n", masterVariable, startMaster(b, slices.Repeat([]devcluster.AgentOptions{agent}, 20)))
+	_, err := io.Copy(io.Discard, os.Stdin)
+	require.NoError(b, err)
+}
+
 // tenant is the team heavy, on a cluster that it shares with the team light.
 type tenant struct {
 	*testing.B
@@ -61,10 +104,9 @@ type tenant struct {
 
 // start starts the cluster.
 func (t *tenant) start(changes ...func(*config.Server)) {
-	agent := devcluster.AgentOptions{Resources: "cpus:55;mem:1000000;disk:1000000", Simulated: &devcluster.Simulation{}}
 	t.http = &whole{TB: t.B}
 	t.http.client.Transport = &http.Transport{MaxIdleConnsPerHost: 256}
-	t.client, t.http.url = startScheduler(t.B, slices.Repeat([]devcluster.AgentOptions{agent}, 20), changes...)
+	t.client, t.http.url = startScheduler(t.B, spawnMaster(t.B), changes...)
 	t.call("PUT", "/v1/jobs/light/prod/work", program(object{"kind": "batch"}))
 }
 
