@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -172,13 +173,21 @@ const (
 // packFrom is the size from which compression pays off.
 const packFrom = 2048
 
+// compressors has *flate.Writer values. Each takes more than 1 MB, too much to allocate for every row.
+var compressors = sync.Pool{New: func() any {
+	w, _ := flate.NewWriter(io.Discard, flate.BestSpeed) // only an invalid level gives an error
+	return w
+}}
+
 func pack(data []byte) []byte {
 	if len(data) >= packFrom {
 		var b bytes.Buffer
 		b.WriteByte(deflated)
-		w, _ := flate.NewWriter(&b, flate.BestSpeed) // only an invalid level gives an error
-		w.Write(data)                                // a bytes.Buffer never fails
+		w := compressors.Get().(*flate.Writer)
+		w.Reset(&b)
+		w.Write(data) // a bytes.Buffer never fails
 		w.Close()
+		compressors.Put(w)
 		if b.Len() < len(data)*9/10 {
 			return b.Bytes()
 		}
