@@ -171,7 +171,8 @@ func (t *tenant) startFanOut() (run string) {
 func (t *tenant) markFirst(run, name string, list []int) func() []byte {
 	value, err := json.Marshal(list)
 	require.NoError(t, err)
-	return t.request("POST", heavyFlow+"/workflow-runs/"+run+"/tasks/first/succeed", object{"values": object{name: string(value)}})
+	return t.request("POST", heavyFlow+"/workflow-runs/"+run+"/tasks/first/succeed",
+		object{"values": object{name: string(value)}})
 }
 
 // program returns a job or a task with a command, and with further fields.

@@ -34,7 +34,7 @@ const (
 // BenchmarkIsolation sends the most expensive allowed request of each kind (see expensiveRequests), while another team
 // starts 200 runs a second, one per call. From the request until the work that it causes is done, it reports:
 //
-//   - p99-ms and max-ms: the latency of the other team's writes, from when each was due. The goal is a p99 below 100 ms.
+//   - p99-ms and max-ms: the other team's write latency, from when each write was due. The goal is a p99 below 100 ms.
 //   - growth-MB: the peak of the memory that the Go runtime holds, above that before the request. The goal is 200 MB.
 //   - request-ms: the latency of the expensive request, and done-s: the time until its work was done.
 //

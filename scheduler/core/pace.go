@@ -14,8 +14,8 @@ const (
 	largeGroup = 500
 )
 
-// Congested reports that earlier steps still wait for the journal with many writes. Large work that is pausing then pauses
-// longer, or else it would fill the journal's queue, where everybody's writes wait. It applies to one step.
+// Congested reports that earlier steps still wait for the journal with many writes. Large work that is pausing then
+// pauses longer, or else it would fill the journal's queue, where everybody's writes wait. It applies to one step.
 type Congested struct{}
 
 func (Congested) isInput() {}

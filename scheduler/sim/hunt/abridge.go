@@ -10,7 +10,7 @@ import (
 
 func encode(v any) []byte { return must(json.Marshal(v)) }
 
-// abridge returns a value as JSON for the trace, with the sizes of long texts, lists and maps in place of their content.
+// abridge returns a value as JSON for the trace, with sizes in place of long texts, lists and maps.
 func abridge(v any) string {
 	var tree any
 	if err := json.Unmarshal(encode(v), &tree); err != nil {

@@ -23,8 +23,8 @@ const maxRecord = journal.MaxEntryBytes - 1<<10
 var (
 	maxStep = Cost{Units: core.MaxStepCost.Units, Written: core.MaxStepCost.Bytes, Allocs: 500_000, Allocated: 64 << 20}
 
-	maxRequestStep = Cost{Units: maxStep.Units + core.MaxRequestCost.Units, Written: maxStep.Written + core.MaxRequestCost.Bytes,
-		Allocs: 1_000_000, Allocated: 128 << 20}
+	maxRequestStep = Cost{Units: maxStep.Units + core.MaxRequestCost.Units,
+		Written: maxStep.Written + core.MaxRequestCost.Bytes, Allocs: 1_000_000, Allocated: 128 << 20}
 )
 
 // Max returns the higher of each figure.
@@ -33,7 +33,8 @@ func (c Cost) Max(o Cost) Cost {
 }
 
 func (c Cost) String() string {
-	return fmt.Sprintf("%d units, %d KiB written, %d allocations of %d KiB", c.Units, c.Written>>10, c.Allocs, c.Allocated>>10)
+	return fmt.Sprintf("%d units, %d KiB written, %d allocations of %d KiB",
+		c.Units, c.Written>>10, c.Allocs, c.Allocated>>10)
 }
 
 // measure runs a step.

@@ -31,7 +31,8 @@ func Run(seed uint64, trace io.Writer) (report *Report) {
 		}
 	}()
 	d := newDice(seed)
-	s := &scheduler{report: report, trace: trace, mesos: newMesos(d), records: map[string]core.Record{}, now: start.UnixMilli()}
+	s := &scheduler{report: report, trace: trace, mesos: newMesos(d), now: start.UnixMilli(),
+		records: map[string]core.Record{}}
 	s.failOver()
 	u := &user{dice: d, scheduler: s}
 	u.prepare()

@@ -18,12 +18,12 @@ const defaultSeeds = 25
 var (
 	first = flag.Uint64("hunt.first", 1, "the first seed")
 	seeds = flag.Uint64("hunt.seeds", defaultSeeds, "how many seeds to run")
-	trace = flag.Bool("hunt.trace", false, "print each request before it is sent, for a seed that hangs or runs out of memory")
+	trace = flag.Bool("hunt.trace", false, "print each request before it is sent")
 )
 
 // operations must all be accepted with the default seeds, or else the generator has stopped producing valid requests.
-var operations = []string{"PutJob", "PutGroup", "PlanJobs", "RollBack", "RemoveJob", "ScaleJob", "StartRuns", "Backfill",
-	"SettleTask", "CancelRun", "CancelRuns", "SetPool", "SetSecret", "CreateWebhook"}
+var operations = []string{"PutJob", "PutGroup", "PlanJobs", "RollBack", "RemoveJob", "ScaleJob", "StartRuns",
+	"Backfill", "SettleTask", "CancelRun", "CancelRuns", "SetPool", "SetSecret", "CreateWebhook"}
 
 func TestHunt(t *testing.T) {
 	testtier.Require(t, testtier.Test)
@@ -37,7 +37,8 @@ func TestHunt(t *testing.T) {
 		}
 		report := Run(seed, out)
 		if len(report.Failures) > 0 {
-			t.Errorf("seed %d: %s\nRepeat it with -hunt.first %d -hunt.seeds 1. It sent:\n%s", seed, report.Failures[0], seed, &sent)
+			t.Errorf("seed %d: %s\nRepeat it with -hunt.first %d -hunt.seeds 1. It sent:\n%s",
+				seed, report.Failures[0], seed, &sent)
 		}
 		peak = peak.Max(report.Peak)
 		for name, n := range report.Accepted {

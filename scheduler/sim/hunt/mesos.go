@@ -13,8 +13,8 @@ import (
 // updatesPerStep limits the status updates that arrive together.
 const updatesPerStep = 32
 
-// mesos is a master without faults. Its tasks start at once. Depending on the seed, they keep running, succeed and write
-// values, or fail with a long message.
+// mesos is a master without faults. Its tasks start at once. Depending on the seed, they keep running, succeed and
+// write values, or fail with a long message.
 type mesos struct {
 	*dice
 	slots   int               // tasks per agent
@@ -52,8 +52,8 @@ func (m *mesos) subscribe() []core.Input {
 	var list core.Agents
 	for _, id := range slices.Sorted(maps.Keys(m.agents)) {
 		m.agents[id].offer = ""
-		list.Agents = append(list.Agents, placement.Agent{ID: id, Host: id, Active: true, Attributes: rack, Total: room(m.slots),
-			Images: placement.Images{Run: true}})
+		list.Agents = append(list.Agents, placement.Agent{ID: id, Host: id, Active: true, Attributes: rack,
+			Total: room(m.slots), Images: placement.Images{Run: true}})
 	}
 	return []core.Input{core.Subscribed{FrameworkID: "f", Master: "master:5050"}, core.ListingAgents{}, list}
 }
@@ -130,7 +130,8 @@ func (m *mesos) perform(calls []core.Call) {
 		case core.Reconcile:
 			for _, t := range call.Tasks {
 				if _, ok := m.tasks[t.Task]; ok {
-					m.queue = append(m.queue, core.Update{Task: t.Task, Agent: t.Agent, State: core.MesosRunning, Source: core.SourceMaster})
+					m.queue = append(m.queue, core.Update{Task: t.Task, Agent: t.Agent, State: core.MesosRunning,
+						Source: core.SourceMaster})
 				}
 			}
 		}

@@ -61,7 +61,8 @@ func (u *user) someRun() string {
 }
 
 func (u *user) cancel() {
-	u.do(pick[core.Op](u.dice, core.CancelRun{Job: mainJob, Run: u.someRun()}, core.CancelRuns{Job: mainJob, Group: runGroup}))
+	u.do(pick[core.Op](u.dice, core.CancelRun{Job: mainJob, Run: u.someRun()},
+		core.CancelRuns{Job: mainJob, Group: runGroup}))
 }
 
 func (u *user) mark() {

@@ -42,8 +42,8 @@ var mainJob = copyName(0)
 // prepare creates what jobs refer to, and deploys them.
 func (u *user) prepare() {
 	u.specs, u.backfilled = map[string]*api.Spec{}, start
-	u.kind = pick(u.dice, api.KindService, api.KindCron, api.KindBatch, api.KindWorkflow, api.KindWorkflow, api.KindWorkflow,
-		api.KindWorkflow, api.KindWorkflow)
+	u.kind = pick(u.dice, api.KindService, api.KindCron, api.KindBatch,
+		api.KindWorkflow, api.KindWorkflow, api.KindWorkflow, api.KindWorkflow, api.KindWorkflow)
 	u.setSecret()
 	u.setPool()
 	for try := 0; try < 3 && u.specs[workJob] == nil; try++ {
@@ -115,7 +115,8 @@ func (u *user) draw(kind api.Kind, room int, jobs ...string) (d deployment, abou
 	d.imageEnv = u.text("image settings", maxImageSettings-100)
 	text := encode(spec)
 	u.effort += len(text) / 4 // decoding and expanding it
-	about = fmt.Sprintf("%d of %d bytes, with %d bytes per image: %s", len(jobs), len(text), len(d.imageEnv), abridge(spec))
+	about = fmt.Sprintf("%d of %d bytes, with %d bytes per image: %s",
+		len(jobs), len(text), len(d.imageEnv), abridge(spec))
 	valid, err := api.DecodeSpec(text)
 	if err != nil {
 		u.tracef("invalid spec: %.300s", err)
