@@ -29,7 +29,8 @@ type Unit struct {
 
 // Job is a valid spec, expanded into everything that will run.
 type Job struct {
-	units []*Unit // the job itself, then its tasks in dependency order
+	units    []*Unit // the job itself, then its tasks in dependency order
+	warnings []string
 }
 
 // Expand expands a valid spec whose images are pinned. The spec must not be modified afterward.
@@ -42,7 +43,7 @@ func Expand(spec *api.Spec, lookups Lookups) (*Job, error) {
 		}
 		u.Lookup = lookups[u.Task]
 	}
-	return &Job{units}, nil
+	return &Job{units, spec.Warnings()}, nil
 }
 
 // Restore expands a stored spec. It keeps the stored bytes, which may have fields of a newer version. workflow is
@@ -77,6 +78,9 @@ func (j *Job) Key() string { return j.Spec().Job }
 
 // Spec returns the spec that the job was expanded from.
 func (j *Job) Spec() *api.Spec { return j.Root().Spec }
+
+// Warnings returns what is valid about the spec, but may be a mistake.
+func (j *Job) Warnings() []string { return j.warnings }
 
 // Root returns the unit of the job itself.
 func (j *Job) Root() *Unit { return j.units[0] }

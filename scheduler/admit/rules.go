@@ -32,6 +32,7 @@ var rules = []rule{
 	{on: anySpec, problems: availableSecrets, fatal: true},
 	{on: anySpec, problems: requiredSignatures, fatal: true},
 	{on: anySpec | Scale, problems: usableBalancer},
+	{on: anySpec, problems: permittedRelations, fatal: true},
 	{on: anySpec, problems: awaitableJobs},
 	{on: anySpec, problems: runnableJobs},
 	{on: anySpec, problems: usablePools},

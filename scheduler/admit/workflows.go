@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -91,10 +92,10 @@ func usablePools(c *checker, u *Unit) (fields []api.ProblemField) {
 		}
 		name, location := team+"/"+t.Pool, strict.Join("tasks", task)+".pool"
 		switch pool := c.cluster.Pool(name); {
-		case pool == nil:
+		case pool == nil, isForOthers(pool, stage) && !c.Caller.spansTeam(access.Viewer, team):
 			fields = append(fields, problem(location, t.Pool,
-				"there is no pool %s: create it with `perigee pool set %s SLOTS --stages %s`", name, name, stage)...)
-		case len(pool.Stages) > 0 && !slices.Contains(pool.Stages, stage):
+				"there is no pool %s for the stage %s: create it with `perigee pool set %s SLOTS --stages %s`", name, stage, name, stage)...)
+		case isForOthers(pool, stage):
 			fields = append(fields, problem(location, t.Pool,
 				"the pool %s is not for the stage %s: use another pool, or add the stage with `perigee pool set`", name, stage)...)
 		case len(pool.Stages) == 0 && !inUse[t.Pool] && !c.Caller.spansTeam(c.role(), team):
@@ -104,4 +105,8 @@ func usablePools(c *checker, u *Unit) (fields []api.ProblemField) {
 		}
 	}
 	return fields
+}
+
+func isForOthers(pool *record.Pool, stage string) bool {
+	return len(pool.Stages) > 0 && !slices.Contains(pool.Stages, stage)
 }

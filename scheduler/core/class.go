@@ -21,7 +21,7 @@ func (s *state) newClass(j *job, d *deploy) (*class, error) {
 }
 
 // classOf returns the class of a deploy with a parsed spec, which it does not modify.
-func (s *state) classOf(j *job, d *deploy, spec *api.Spec) (_ *class, err error) {
+func (s *state) classOf(j *job, d *deploy, spec *api.Spec) (*class, error) {
 	full := spec.WithDefaults()
 	full.User = s.cfg.UserOf(spec, j.rec.Workflow)
 	cl := &class{job: j, deploy: d, gen: d.rec.TasksOf(), spec: &full, sized: full.AutoMemory != nil, replaceAfter: s.cfg.ReplaceAfter,
@@ -36,9 +36,6 @@ func (s *state) classOf(j *job, d *deploy, spec *api.Spec) (_ *class, err error)
 		cl.replaceAfter = -1
 	} else if u != nil && u.ReplaceAfter > 0 {
 		cl.replaceAfter = u.ReplaceAfter.Millis()
-	}
-	if cl.specJSON, err = json.Marshal(full); err != nil {
-		return nil, err
 	}
 	placing, err := placement.NewClass(&full, d.rec.Number, s.cfg.Overhead, j.siblings)
 	if err != nil {
@@ -72,7 +69,7 @@ func (cl *class) tasksGraph() *flow.Graph {
 func (cl *class) specOf(t *task) json.RawMessage {
 	skips, env := t.job.rec.SkipHealth && cl.spec.Health != nil, t.env()
 	if !skips && len(env) == 0 {
-		return cl.specJSON
+		return cl.encoded()
 	}
 	spec := *cl.spec
 	if skips {
@@ -81,9 +78,21 @@ func (cl *class) specOf(t *task) json.RawMessage {
 	if len(env) > 0 {
 		spec = withEnv(spec, env)
 	}
+	return encodeSpec(&spec)
+}
+
+// encoded returns the spec as JSON. Many classes never launch a task, so it is encoded on first use.
+func (cl *class) encoded() json.RawMessage {
+	if cl.specJSON == nil {
+		cl.specJSON = encodeSpec(cl.spec)
+	}
+	return cl.specJSON
+}
+
+func encodeSpec(spec *api.Spec) json.RawMessage {
 	b, err := json.Marshal(spec)
 	if err != nil {
-		panic(err) // newClass marshalled it before
+		panic(err) // it has a canonical form
 	}
 	return b
 }

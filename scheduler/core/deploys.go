@@ -32,7 +32,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	if result.Began {
 		j = ds.jobByKey[op.Job.Key()]
 		cl := j.target().class
-		result.Warnings = slices.Concat(op.Job.Spec().Warnings(), ds.placer.Warnings(cl.placing), ds.breaks(j, cl.spec))
+		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing), ds.breaks(j, cl.spec))
 	}
 	return result, nil
 }

@@ -59,7 +59,7 @@ func (o *offers) defers(pending placement.Task) bool {
 	if o.costs.launched < maxLaunched {
 		return false
 	}
-	size := len(t.class.specJSON) + len(t.class.deploy.rec.Image)
+	size := len(t.class.encoded()) + len(t.class.deploy.rec.Image)
 	if t.run != nil {
 		size += t.run.inputSize()
 	}

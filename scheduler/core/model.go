@@ -64,11 +64,11 @@ type class struct {
 	placing      *placement.Class
 	job          *job
 	deploy       *deploy
-	gen          uint32    // generation: tasks of a job with the same one are interchangeable
-	spec         *api.Spec // with defaults
-	sized        bool      // its tasks may differ in memory
-	specJSON     json.RawMessage
-	tasks        int // number of live ones
+	gen          uint32          // generation: tasks of a job with the same one are interchangeable
+	spec         *api.Spec       // with defaults
+	sized        bool            // its tasks may differ in memory
+	specJSON     json.RawMessage // see encoded
+	tasks        int             // number of live ones
 	replaceAfter int64
 	restart      api.Restart    // backoff between attempts; the defaults for runs
 	binder       *binder        // see class.bind

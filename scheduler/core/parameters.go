@@ -115,7 +115,7 @@ func (cl *class) bind(l *ledger, given map[string]string) (binding, []api.Proble
 	if valid {
 		return bound, nil
 	}
-	l.charge(len(cl.specJSON) / checkedPerUnit)
+	l.charge(len(cl.deploy.rec.Spec) / checkedPerUnit)
 	all, problems := cl.spec.BindParameters(given)
 	return binding{own: all}, problems
 }

@@ -97,6 +97,10 @@ func TestPools_RespectStages(t *testing.T) {
 	w.must("PUT", pool, `{"slots":2}`, team)
 	require.Equal(t, &[]string{"prod"}, read[api.Page[api.Pool]](w, "/v1/pools", prod).Items[0].Stages, "a new size keeps the stages")
 	require.Empty(t, read[api.Page[api.Pool]](w, "/v1/pools", devel).Items)
+	said := func(pool string) string {
+		return strings.ReplaceAll(w.do("PUT", "/v1/jobs/alpha/devel/flow", workflowWith(work+`,"pool":"`+pool+`"`), devel).body, pool, "POOL")
+	}
+	require.Equal(t, said("missing"), said("db"))
 	w.must("PUT", "/v1/jobs/alpha/prod/second", flow, prod)
 	p = w.do("PUT", "/v1/jobs/alpha/devel/flow", flow, team).problem(http.StatusUnprocessableEntity)
 	require.Contains(t, p.Errors[0].Message, "the pool alpha/db is not for the stage devel")
@@ -128,4 +132,25 @@ func TestPlan_SaysWhetherItIsBlockedOnlyForNow(t *testing.T) {
 	other := w.plan("alpha/prod/pay", service)
 	require.Equal(t, "alpha/prod/pay is a batch job and cannot become a service job: remove it first", other.Blocked)
 	require.False(t, other.Temporary, "the hold does not hide this")
+}
+
+func TestRelations_TakeARoleForTheJobsThatTheyName(t *testing.T) {
+	t.Parallel()
+	w := begin(t, closed(httpapi.ReadsTeam))
+	admin, devel := w.token("admin", "*"), w.token("deployer", "alpha", "devel")
+	const job = "/v1/jobs/alpha/devel/site"
+	spec := func(field, pattern string) string {
+		return `{"kind":"service","instances":0,"` + field + `":{"` + pattern + `":"host"},` + work + `}`
+	}
+	for pattern, takes := range map[string]string{
+		"beta/prod/pay": "of beta in prod", "alpha/prod/*": "of alpha in prod", "alpha/*/db": "of alpha", "*/devel/db": "of all teams",
+	} {
+		p := w.do("POST", job+"/plan", spec("near", pattern), devel).problem(http.StatusUnprocessableEntity)
+		require.Equal(t, "reveals where these jobs run, so adding it takes viewer "+takes, p.Errors[0].Message)
+		p = w.do("PUT", job, spec("apart", pattern), devel).problem(http.StatusUnprocessableEntity)
+		require.Equal(t, "keeps these jobs off this job's agents, so adding it takes deployer "+takes, p.Errors[0].Message)
+	}
+	w.must("PUT", job+"?replace=true", spec("apart", "alpha/devel/db*"), devel)
+	w.must("PUT", job+"?replace=true", spec("apart", "beta/prod/pay"), admin)
+	w.must("PUT", job+"?replace=true", strings.Replace(spec("apart", "beta/prod/pay"), "./work", "./next", 1), devel)
 }
