@@ -119,7 +119,7 @@ func printRepository(o *output, r *api.Repository) {
 	}
 	o.printf("%s  %s\n  %s\n  jobs of %s%s\n", o.paint(bold, r.Name), o.repositoryState(r.State), where, strings.Join(r.Teams, ", "), prefixed(" in ", strings.Join(r.Stages, ", ")))
 	if c := r.Commit; c != nil {
-		o.printf("\nDeployed %s ago: %.8s %s, by %s\n", o.since(r.DeployedAt), c.ID, c.Message, c.Author)
+		o.printf("\nDeployed %s ago: %s\n", o.since(r.DeployedAt), commitLine(c))
 	}
 	if len(r.Problems) > 0 {
 		said := "Not deployed"
@@ -127,7 +127,7 @@ func printRepository(o *output, r *api.Repository) {
 			said = "Waits"
 		}
 		if c := r.Failing; c != nil {
-			said += fmt.Sprintf(": %.8s %s, by %s", c.ID, c.Message, c.Author)
+			said += ": " + commitLine(c)
 		}
 		o.printf("\n%s\n", said)
 		for _, p := range r.Problems {
@@ -145,4 +145,9 @@ func printRepository(o *output, r *api.Repository) {
 		}
 		return []string{j.Job, j.File, fmt.Sprintf("%.8s", j.Commit), numbered(j.Deploy), o.state(string(j.State)), note}
 	})
+}
+
+// commitLine describes a commit. Callers who see only a part of the repository get no message and no author.
+func commitLine(c *api.Commit) string {
+	return fmt.Sprintf("%.8s%s%s", c.ID, prefixed(" ", c.Message), prefixed(", by ", c.Author))
 }

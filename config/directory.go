@@ -166,6 +166,10 @@ func byFile(root string, jobs []Job) (all [][]Job, err error) {
 		}
 		last := &all[len(all)-1]
 		j.File = strings.TrimPrefix(j.File, root+"/")
+		for k := range j.Checksums {
+			place := &j.Checksums[k].place
+			place.File = strings.TrimPrefix(place.File, root+"/")
+		}
 		*last = append(*last, j)
 	}
 	if len(wrong.Problems) > 0 {

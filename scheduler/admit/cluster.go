@@ -29,17 +29,21 @@ type Cluster interface {
 	Budget(job string) *placement.Budget
 	// Reservations returns what each service has reserved in a budget.
 	Reservations(b *placement.Budget) map[string]placement.Amounts
+	// Unplaced returns how many instances of services have no agent in the team of a job, in or outside production like
+	// the job, and how many may. It may return 0 if adding more is certain to stay far below that limit.
+	Unplaced(job string, adding int) (unplaced, limit int)
 	// BalancerUsers returns the jobs that use a service of the load balancer, sorted.
 	BalancerUsers(service string) []string
 }
 
 // JobState is the state of an existing job.
 type JobState struct {
-	Spec      *api.Spec // of its current deploy, with defaults
-	Instances int
-	Reserved  placement.Amounts // against its team's quota
-	Workflow  string            // that the job belongs to, or ""
-	Removing  bool
+	Spec       *api.Spec         // of its current deploy, with defaults
+	Signatures []byte            // of that deploy
+	Instances  int               // that it has, or returns to after a temporary scale-down
+	Reserved   placement.Amounts // against its team's quota
+	Workflow   string            // that the job belongs to, or ""
+	Removing   bool
 	// Deploying is the number of the deploy that is moving instances, or 0.
 	Deploying uint32
 	// Registered is the service of the load balancer that has instances of the job, or "".

@@ -69,3 +69,20 @@ func (c *checker) largestIn(b *placement.Budget) string {
 	}
 	return text
 }
+
+// withinPending bounds the instances that a team without a quota can leave pending, since each one takes memory.
+func withinPending(c *checker, u *Unit) *Rejection {
+	if u.Spec.Kind != api.KindService {
+		return nil
+	}
+	state, _ := c.cluster.Job(u.Spec.Job)
+	adding := c.instancesOf(u.Spec) - state.Instances
+	if adding <= 0 {
+		return nil
+	}
+	if unplaced, limit := c.cluster.Unplaced(u.Spec.Job, adding); unplaced+adding > limit {
+		return conflict("the team of %s has %d instances without an agent, and %d more would exceed the limit of %d (limits.pending): "+
+			"scale down or remove services that fit nowhere", u.Spec.Job, unplaced, adding, limit)
+	}
+	return nil
+}

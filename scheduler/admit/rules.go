@@ -42,6 +42,7 @@ var rules = []rule{
 	{on: anySpec, conflict: supportedFeatures},
 	// A rollback ends an incident, so a quota does not stop it.
 	{on: newSpec | Run | Scale, conflict: withinQuota},
+	{on: newSpec | Scale, conflict: withinPending},
 	{on: newSpec, conflict: notRemoving},
 	{on: Deploy | StartGroup, conflict: notHeld},
 	{on: newSpec, conflict: notDeploying},

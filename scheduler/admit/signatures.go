@@ -28,14 +28,27 @@ func requiredSignatures(c *checker, u *Unit) (fields []api.ProblemField) {
 		f.Message = why + "; this job may only run what is signed (signatures.required)"
 		fields = append(fields, f)
 	}
-	// Another job can be deployed again at any time, so it has to be under the same rule.
 	for name, t := range tasksOf(u.Spec) {
-		if t.Run != "" && !c.policy.RequiresSignatures(t.Run) {
-			fields = append(fields, problem(strict.Join("tasks", name)+".run", t.Run,
-				"%s may run unsigned code, and this workflow may not: an operator adds the job to signatures.required", t.Run)...)
+		if why := c.runsUnsigned(t.Run); why != "" {
+			fields = append(fields, problem(strict.Join("tasks", name)+".run", t.Run, "%s %s", t.Run, why)...)
 		}
 	}
 	return fields
+}
+
+// runsUnsigned returns why a workflow that requires signatures may not run a job, or "".
+func (c *checker) runsUnsigned(job string) string {
+	if job == "" {
+		return ""
+	}
+	if !c.policy.RequiresSignatures(job) { // it could be deployed again at any time
+		return "may run unsigned code, and this workflow may not: an operator adds the job to signatures.required"
+	}
+	state, ok := c.cluster.Job(job)
+	if ok && c.specOf(job) == state.Spec && !(&Unit{Spec: state.Spec, Lookup: Lookup{Signatures: state.Signatures}}).IsSigned() {
+		return "was deployed without signatures, and this workflow may only run what is signed: deploy a signed version first"
+	}
+	return ""
 }
 
 // IsSigned reports whether each image and artifact of a unit has a verified signature.

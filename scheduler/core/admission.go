@@ -1,6 +1,9 @@
 package core
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -139,8 +142,8 @@ func (a *admission) Job(key string) (admit.JobState, bool) {
 	if j == nil {
 		return admit.JobState{}, false
 	}
-	s := admit.JobState{Spec: j.target().class.spec, Instances: int(j.rec.Instances), Reserved: j.reserved,
-		Workflow: j.rec.Workflow, Removing: j.rec.Removing}
+	s := admit.JobState{Spec: j.target().class.spec, Instances: j.reservedInstances(), Reserved: j.reserved,
+		Workflow: j.rec.Workflow, Removing: j.rec.Removing, Signatures: j.target().rec.Signatures}
 	if r := j.underWay(); r != nil {
 		s.Deploying = r.deploy.rec.Number
 	}
@@ -190,4 +193,26 @@ func (a *admission) BalancerUsers(service string) (keys []string) {
 		keys = append(keys, j.rec.Key)
 	}
 	return keys
+}
+
+func (a *admission) Unplaced(job string, adding int) (unplaced, limit int) {
+	const worthCounting = 100 // which takes a pass over all services
+	limit = max(a.cfg.MaxPending, cmp.Or(a.cfg.MaxInstances, admit.DefaultMaxInstances))
+	if adding < worthCounting && a.placer.Queued() < limit {
+		return 0, limit
+	}
+	team, stage, _, _ := api.ParseJobKey(job)
+	for _, j := range a.jobByKey {
+		if j.team != team || j.kind() != api.KindService || j.rec.Removing || a.isProduction(j) != a.isProductionStage(stage) {
+			continue
+		}
+		missing := j.reservedInstances()
+		for _, s := range j.slots {
+			if slices.ContainsFunc(s.live, (*task).launched) {
+				missing--
+			}
+		}
+		unplaced += max(missing, 0)
+	}
+	return unplaced, limit
 }

@@ -69,12 +69,23 @@ func limitOf(a *record.Allowance) placement.Amounts {
 	return placement.Amounts{CPUs: amount(a.Cpus), Memory: amount(a.Memory), Disk: amount(a.Disk), GPUs: amount(a.Gpus)}
 }
 
+// reservedInstances returns the instances that a service has, or that it returns to after a temporary scale-down.
+func (j *job) reservedInstances() int {
+	n := j.rec.Instances
+	for _, t := range j.rec.Timed {
+		if t.Action == timedScale {
+			n = max(n, t.Instances)
+		}
+	}
+	return int(n)
+}
+
 // account updates the amounts reserved for a service. A paused service keeps its reservation, so that it
 // can be resumed.
 func (q *quotas) account(j *job) {
 	var asks placement.Amounts
 	if !j.gone && j.kind() == api.KindService {
-		asks = placement.NeedsOf(j.target().class.spec).Times(int64(j.rec.Instances))
+		asks = placement.NeedsOf(j.target().class.spec).Times(int64(j.reservedInstances()))
 	}
 	if asks != j.reserved {
 		b := q.budgetOf(j)

@@ -194,12 +194,19 @@ func TestAdmission_ContactsNoHostThatIsNotAllowed(t *testing.T) {
 // A signed workflow could otherwise run anything through a job that is not under the rule.
 func TestAdmission_SignedWorkflowRunsOnlySignedJobs(t *testing.T) {
 	t.Parallel()
-	w := beginWithConfig(t, new(memory.Storage), core.Config{Policy: admit.Policy{Signed: []string{"a/prod/*-etl"}}})
+	storage := new(memory.Storage)
+	t.Run("before the rule", func(t *testing.T) {
+		beginOn(t, storage).put("a/prod/old-etl", batchWith(work+`,"artifacts":[{"uri":"file:///opt/old.pex"}]`))
+	})
+	w := beginWithConfig(t, storage, core.Config{Policy: admit.Policy{Signed: []string{"a/prod/*-etl"}}})
 	for _, job := range []string{"a/prod/helper", "a/prod/load-etl"} {
 		w.put(job, batchWith(`"command":"./work",`+small))
 	}
-	p := w.do("PUT", "/v1/jobs/a/prod/daily-etl", workflowWith(`"run":"a/prod/helper"`)).problem(http.StatusUnprocessableEntity)
-	require.Equal(t, "body.tasks.load.run", p.Errors[0].Location)
+	for job, says := range map[string]string{"a/prod/helper": "may run unsigned code", "a/prod/old-etl": "was deployed without signatures"} {
+		p := w.do("PUT", "/v1/jobs/a/prod/daily-etl", workflowWith(`"run":"`+job+`"`)).problem(http.StatusUnprocessableEntity)
+		require.Equal(t, "body.tasks.load.run", p.Errors[0].Location)
+		require.Contains(t, p.Errors[0].Message, says)
+	}
 	w.put("a/prod/daily-etl", workflowWith(`"run":"a/prod/load-etl"`))
 }
 
@@ -237,4 +244,18 @@ func TestAdmission_ImageSettingsThatExceedARecord(t *testing.T) {
 	w.put("a/prod/site", sidecars(5))
 	require.Equal(t, http.StatusCreated, w.do("POST", "/v1/deploy-groups", group(6)).status)
 	require.Equal(t, epoch, w.engine.View().Epoch)
+}
+
+func TestAdmission_LimitsInstancesThatFitNowhere(t *testing.T) {
+	t.Parallel()
+	w := beginWithConfig(t, new(memory.Storage), core.Config{MaxPending: 250, Policy: admit.Policy{MaxInstances: 200}})
+	spec := `{"kind":"service","instances":100,"constraints":["has nothing"],` + work + `}`
+	w.put("a/devel/one", spec)
+	w.put("a/devel/two", spec)
+	const says = "has 200 instances without an agent, and 100 more would exceed the limit of 250"
+	require.Contains(t, w.plan("a/devel/three", spec).Blocked, says)
+	require.Contains(t, w.do("PUT", "/v1/jobs/a/devel/three", spec).problem(http.StatusConflict).Detail, says)
+	require.Contains(t, w.do("POST", "/v1/jobs/a/devel/two/scale", `{"instances":200}`).problem(http.StatusConflict).Detail, says)
+	w.put("a/prod/one", spec)
+	w.put("b/devel/one", spec)
 }

@@ -21,7 +21,8 @@ type routes struct {
 	router *mux.Router
 	api    huma.API
 	large  *semaphore.Weighted // for large bodies, in bytes
-	tag    string              // of the operations that follow
+	pages  *pageTurns
+	tag    string // of the operations that follow
 	failed *error
 }
 
@@ -49,6 +50,9 @@ func handle[I, O any](r routes, o operation, handler func(context.Context, *I) (
 	added := r.add(o)
 	op := huma.Operation{OperationID: o.id, Method: added.method(), Path: added.path(), Summary: o.summary, Description: o.about,
 		Middlewares: huma.Middlewares{r.asRead, parameters}}
+	if _, paged := reflect.TypeFor[I]().FieldByName("Cursor"); paged {
+		op.Middlewares = append(op.Middlewares, r.pages.middleware)
+	}
 	if op.Method != http.MethodGet {
 		op.Middlewares[0] = r.asWrite(added)
 		op.Parameters = []*huma.Param{

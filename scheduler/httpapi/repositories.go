@@ -9,7 +9,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/scheduler/engine"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // repositoryHandlers handles operations on Git repositories.
@@ -30,15 +29,6 @@ func (c *caller) asReader() *access.Principal {
 		return nil
 	}
 	return &c.Principal
-}
-
-// seesRepositoryEvent reports whether an event of a repository is meant for c.
-func (c *caller) seesRepositoryEvent(e *record.Event) bool {
-	a := record.AudienceOf(e)
-	if c.seesAll() {
-		return !a.Excerpt
-	}
-	return len(a.Teams) > 0 && c.MayAll(access.Viewer, a.Teams, a.Stages)
 }
 
 // seesRepository reports whether c may know of a repository.

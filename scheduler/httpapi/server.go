@@ -88,7 +88,8 @@ func New(o Options) (*Server, error) {
 	s := &Server{end: end, relay: &relay{&admission{identifier: &identifier{others, &tokenUses{peers: others}}, operations: operations{}, limits: newLimits(o.Limits),
 		refusals: newRefusals()}}}
 	router := mux.NewRouter()
-	r := routes{relay: s.relay, router: router, api: humamux.New(router, apiConfig(o.Version)), large: semaphore.NewWeighted(maxRunsBody), failed: new(error)}
+	r := routes{relay: s.relay, router: router, api: humamux.New(router, apiConfig(o.Version)), large: semaphore.NewWeighted(maxRunsBody), failed: new(error),
+		pages: &pageTurns{callers: map[string]*turns{}}}
 	if err := r.register(); err != nil {
 		return nil, err
 	}

@@ -134,6 +134,15 @@ func (c *caller) seesEvent(e *record.Event) bool {
 	return true
 }
 
+// seesRepositoryEvent reports whether an event of a repository is meant for c.
+func (c *caller) seesRepositoryEvent(e *record.Event) bool {
+	a := record.AudienceOf(e)
+	if c.seesAll() {
+		return !a.Excerpt
+	}
+	return len(a.Teams) > 0 && c.MayAll(access.Viewer, a.Teams, a.Stages)
+}
+
 // seesSeries reports whether c may see a series with these labels. Above a number of jobs, there are sums by
 // team and stage instead, and at last a single one.
 func (c *caller) seesSeries(labels []*dto.LabelPair) bool {

@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // A job may want its tasks near those of other jobs (on agents with the same value of an attribute), or
@@ -162,7 +164,11 @@ func (cl *Class) apartTexts() string {
 	}
 	for _, c := range cl.siblings.shunned {
 		if !c.empty() {
-			texts = append(texts, fmt.Sprintf("%s keeps this job off each %s that it runs on", c.by, c.attribute))
+			by := c.by
+			if !record.SameStage(by, cl.Job) { // all who see this job read the reason
+				by = "a job of another team or stage"
+			}
+			texts = append(texts, fmt.Sprintf("%s keeps this job off each %s that it runs on", by, c.attribute))
 		}
 	}
 	return strings.Join(texts, "; ")
