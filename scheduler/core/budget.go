@@ -49,10 +49,9 @@ var (
 
 // budget is the account of one step.
 type budget struct {
-	spent    Cost // in all; Bytes is an estimate
-	backlog  Cost // of that, on the backlog
-	turnEnd  Cost // spent at which the current turn is over
-	launched int  // bytes of large definitions
+	spent   Cost // in all; Bytes is an estimate
+	backlog Cost // of that, on the backlog
+	turnEnd Cost // spent at which the current turn is over
 
 	congested  bool // see Congested
 	jobRemoved bool // retention has to remove its records from its lists, once for all such jobs

@@ -258,13 +258,18 @@ func TestDeploy_LaunchesNothingOnTheOldSpecWhileRunsMove(t *testing.T) {
 	require.Equal(t, 1200, w.core.running)
 }
 
-func TestLaunch_LimitsLargeDefinitionsPerStep(t *testing.T) {
+func TestLaunch_LimitsLargeDefinitionsPerInterval(t *testing.T) {
 	w := newBudgetWorld(t, 100_000)
 	w.deploy("a/prod/work", "batch", object{"isolation": "fresh", "parameters": largeDefaults(25)})
 	w.start("a/prod/work", 40)
 	w.do("offer a1 cpus=4000 mem=4000000")
 	require.InDelta(t, maxLaunched/200_000, w.core.running, 2)
 	w.do("offer a1 cpus=4000 mem=4000000")
+	require.InDelta(t, maxLaunched/200_000, w.core.running, 2, "another step in the same interval launches no more")
+	for range 3 {
+		w.wait(launchInterval)
+		w.do("offer a1 cpus=4000 mem=4000000")
+	}
 	require.Equal(t, 40, w.core.running)
 }
 

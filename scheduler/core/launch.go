@@ -30,7 +30,10 @@ func (o *offers) launch(t *task, at placement.Place) Launch {
 	key := o.taskKey(t)
 	def := definition(t, o.upload(t), key, o.cfg.CA)
 	if len(def) > largeDefinition {
-		o.costs.launched += len(def)
+		if o.now >= o.large.until {
+			o.large = largeLaunches{until: o.now + launchInterval}
+		}
+		o.large.bytes += len(def)
 	}
 	return Launch{
 		Key:      key,
@@ -40,14 +43,22 @@ func (o *offers) launch(t *task, at placement.Place) Launch {
 	}
 }
 
-// A step launches tasks whose definitions exceed largeDefinition until these have maxLaunched together, in bytes.
+// Tasks whose definitions exceed largeDefinition are launched until these have maxLaunched together, in bytes, within
+// launchInterval, in ms. Faster launches would only pile up in the driver's queue.
 const (
 	largeDefinition = 4 << 10
-	maxLaunched     = 4 << 20
+	maxLaunched     = 2 << 20
+	launchInterval  = 100
 )
 
+// largeLaunches counts the bytes of large definitions in the current interval.
+type largeLaunches struct {
+	bytes int
+	until int64 // Unix ms
+}
+
 // defers reports whether a pending task must wait for a later step: its run is about to be cancelled or moved to
-// another deploy, or this step has launched enough large tasks.
+// another deploy, or enough large tasks were launched for now.
 func (o *offers) defers(pending placement.Task) bool {
 	t, ok := pending.(*task)
 	if !ok {
@@ -56,7 +67,7 @@ func (o *offers) defers(pending placement.Task) bool {
 	if t.run != nil && t.run.awaitsSweep() {
 		return true
 	}
-	if o.costs.launched < maxLaunched {
+	if o.large.bytes < maxLaunched || o.now >= o.large.until {
 		return false
 	}
 	size := len(t.class.encoded()) + len(t.class.deploy.rec.Image)
@@ -66,7 +77,7 @@ func (o *offers) defers(pending placement.Task) bool {
 	if size <= largeDefinition/2 {
 		return false
 	}
-	o.due(o.now + backlogPause)
+	o.due(o.large.until)
 	return true
 }
 

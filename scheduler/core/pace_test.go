@@ -32,8 +32,10 @@ func TestService_LaunchesLargeTasksOverSteps(t *testing.T) {
 		"resources": object{"cpus": 0.1, "memory": "16MiB"}})
 	w.do("offer a1 cpus=100 mem=100000")
 	require.InDelta(t, maxLaunched>>16, w.core.running, 1)
-	w.wait(backlogPause)
-	w.do("offer a2 cpus=100 mem=100000")
+	for range 3 {
+		w.wait(launchInterval)
+		w.do("offer a2 cpus=100 mem=100000")
+	}
 	require.Equal(t, 100, w.core.running)
 }
 

@@ -93,6 +93,7 @@ type offers struct {
 	// deploying counts the services with a deploy in progress that is not paused: their
 	// next instances will be pending soon.
 	deploying int
+	large     largeLaunches
 }
 
 // tasks starts and stops tasks.
