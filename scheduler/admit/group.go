@@ -76,5 +76,6 @@ const splitGroup = "split it, or deploy its largest specs separately"
 // GroupTooLarge rejects a group whose specs are too large with their lookups.
 func GroupTooLarge() *Rejection {
 	return InvalidGroup(problem("specs", nil,
-		"are too large with their tasks, the settings of their images and their signatures, and a group may store %d KiB: "+splitGroup, maxGroupBytes>>10))
+		"are too large with their tasks, the settings of their images and their signatures, and a group may store %d KiB and deploy %d MiB: "+splitGroup,
+		maxGroupBytes>>10, MaxJobBytes>>20))
 }

@@ -70,11 +70,26 @@ func (l *loader) joinChunks() {
 // maxWarnings limits the warnings of a reply. Nobody reads more, and each workflow task that uses a job may add one.
 const maxWarnings = 100
 
-func boundWarnings(all []string) []string {
-	if len(all) <= maxWarnings {
-		return all
+const moreWarnings = "and %d more warnings"
+
+// JoinWarnings returns the first maxWarnings of several lists, and a line that counts the rest. A list may end with such
+// a line already.
+func JoinWarnings(lists ...[]string) (all []string) {
+	more := 0
+	for _, list := range lists {
+		if len(list) == maxWarnings+1 {
+			var n int
+			if _, err := fmt.Sscanf(list[maxWarnings], moreWarnings, &n); err == nil {
+				list, more = list[:maxWarnings], more+n
+			}
+		}
+		kept := min(len(list), maxWarnings-len(all))
+		all, more = append(all, list[:kept]...), more+len(list)-kept
 	}
-	return append(all[:maxWarnings:maxWarnings], fmt.Sprintf("and %d more warnings", len(all)-maxWarnings))
+	if more > 0 {
+		all = append(all, fmt.Sprintf(moreWarnings, more))
+	}
+	return all
 }
 
 func (rq *requests) remember(key string, reply *record.IdempotentReply) {
@@ -124,7 +139,7 @@ func (rq *requests) request(r *Request) {
 	rq.actor, rq.caller = r.Actor, r.Caller
 	reply.Result, reply.Err = rq.executeAudited(r)
 	rq.actor, rq.caller = "", nil
-	reply.Result.Warnings = boundWarnings(reply.Result.Warnings)
+	reply.Result.Warnings = JoinWarnings(reply.Result.Warnings)
 	if reply.Err == nil && r.IdempotencyKey != "" && !isPreview(r.Op) {
 		rq.keepReply(r, reply.Result)
 	}

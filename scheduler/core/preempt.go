@@ -44,6 +44,10 @@ func (pr *preemption) look() {
 			break
 		}
 	}
+	if left < 0 { // a set is stopped whole, so the next look comes that much later
+		pr.next += int64(-left) * preemptEvery / preemptMost
+		again = max(again, pr.next)
+	}
 	if again != 0 {
 		pr.timers.add(timer{at: again, kind: timerPreempt})
 	}

@@ -124,3 +124,14 @@ func TestMissingStaysSmall(t *testing.T) {
 	require.LessOrEqual(t, len(m.entries), maxMissing)
 	require.Equal(t, 2*entries, m.between(engine.EventID{}, id(entries, 1)))
 }
+
+func TestQueueIsLimitedInBytes(t *testing.T) {
+	t.Parallel()
+	q := newQueue(1000)
+	q.add(entry(1, task("web/prod/shop", 1, finished)))
+	q.maxBytes = 2*q.bytes + q.bytes/2
+	q.add(entry(2, task("web/prod/shop", 2, finished)))
+	require.False(t, q.dropped)
+	q.add(entry(3, task("web/prod/shop", 3, finished)))
+	require.True(t, q.dropped)
+}

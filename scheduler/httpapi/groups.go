@@ -122,7 +122,7 @@ func (s groupHandlers) startGroup(ctx context.Context, _ *startGroupInput, body 
 	}
 	out, err := s.writeGroup(ctx, core.PutGroup{Jobs: jobs, Notes: notesOf(body.DeployNotes), Supersede: body.Replace})
 	if err == nil && out.Body.Changed {
-		out.Body.Warnings = slices.Concat(out.Body.Warnings, slices.Concat(warnings...))
+		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, slices.Concat(warnings...))
 	}
 	return out, err
 }

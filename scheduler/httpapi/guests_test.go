@@ -21,7 +21,7 @@ func TestGuests_NeedExecutorsThatRunAsRoot(t *testing.T) {
 	const why = "needs executors that run as root, but mesos.user is nobody: remove the image, or ask an operator"
 	for name, field := range map[string]string{"proxy": "sidecars", "hook": "after"} {
 		job, spec := "web/prod/"+name, site(fmt.Sprintf(`%q:[{"name":"a","image":%q,"command":"x"}]`, field, image))
-		require.Equal(t, field+"[0].image "+why, nobody.plan(job, spec).Blocked)
+		require.Equal(t, field+"[0].image: "+why, nobody.plan(job, spec).Blocked)
 		p := nobody.do("PUT", "/v1/jobs/"+job, spec).problem(http.StatusUnprocessableEntity)
 		require.Len(t, p.Errors, 1)
 		require.Equal(t, "body."+field+"[0].image", p.Errors[0].Location)

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -131,7 +130,7 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 		Notes: core.Notes{Author: writingOf(ctx).actor, Message: in.Message}, Supersede: in.Replace || in.Supersede,
 	})
 	if err == nil && out.Body.Changed {
-		out.Body.Warnings = slices.Concat(out.Body.Warnings, warnings)
+		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)
 	}
 	return out, err
 }

@@ -63,7 +63,7 @@ func (s *common) planOf(v *engine.View, job *admit.Job, planned core.PlannedJob,
 	if out.Action != api.PlanNone {
 		out.Warnings = slices.Concat(planned.Warnings, out.Warnings)
 	}
-	out.Warnings = append(out.Warnings, warnings...)
+	out.Warnings = core.JoinWarnings(out.Warnings, warnings)
 	if r := planned.Rejection; r != nil {
 		out.Blocked, out.Temporary, out.Problem = r.Summary(), r.Temporary, &problemOf(r).brief().Problem
 		if r.Deploy != 0 {

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"slices"
 	"strconv"
 
 	"github.com/perigee-sched/perigee/api"
@@ -46,7 +45,7 @@ func (s deployHandlers) startDeploy(ctx context.Context, in *startDeployInput, b
 		Job: job, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, Resume: body.Resume,
 	})
 	if err == nil && out.Body.Changed {
-		out.Body.Warnings = slices.Concat(out.Body.Warnings, warnings)
+		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)
 	}
 	return out, inSpec(err)
 }
@@ -61,7 +60,7 @@ func (s deployHandlers) rollBack(ctx context.Context, in *JobChange, body *api.R
 	}
 	out, err := s.writeDeploy(ctx, op)
 	if err == nil && out.Body.Changed {
-		out.Body.Warnings = append(warnings, out.Body.Warnings...)
+		out.Body.Warnings = core.JoinWarnings(warnings, out.Body.Warnings)
 	}
 	return out, err
 }

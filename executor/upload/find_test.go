@@ -1,0 +1,50 @@
+package upload
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// uploadOf returns the upload of a sandbox with sparse files of these sizes.
+func uploadOf(t *testing.T, sizes map[string]api.Bytes) *Upload {
+	t.Helper()
+	dir := t.TempDir()
+	for name, size := range sizes {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+		require.NoError(t, os.Truncate(filepath.Join(dir, name), int64(size)))
+	}
+	root, err := os.OpenRoot(dir)
+	require.NoError(t, err)
+	t.Cleanup(func() { root.Close() })
+	return &Upload{Upload: api.Upload{Size: api.MaxOutputSize + 10}, Patterns: []string{"*"}, Sandbox: root}
+}
+
+func TestFind_LimitsSizes(t *testing.T) {
+	t.Parallel()
+	found, more := uploadOf(t, map[string]api.Bytes{"a": api.MaxOutputSize + 1, "b": api.MaxOutputSize, "c": 11, "d": 10}).find()
+	require.False(t, more)
+	errs := map[string]string{}
+	for _, f := range found {
+		errs[f.Path] = f.Error
+	}
+	require.Equal(t, "it is larger than 5GiB", errs["a"])
+	require.Contains(t, errs["c"], "(outputs.size)")
+	require.Empty(t, errs["b"]+errs["d"])
+}
+
+func TestFind_LimitsFiles(t *testing.T) {
+	t.Parallel()
+	sizes := map[string]api.Bytes{}
+	for i := range api.MaxOutputs + 1 {
+		sizes[fmt.Sprint(i)] = 0
+	}
+	found, more := uploadOf(t, sizes).find()
+	require.True(t, more)
+	require.Len(t, found, api.MaxOutputs)
+}
