@@ -81,7 +81,7 @@ func verify(t *testing.T, v *signature.Verifier, spec *api.Spec, kept iter.Seq[a
 		require.NoError(t, err)
 		*p.Image = pinned
 	}
-	found, err := v.Verify(t.Context(), signature.Request{Spec: spec, Names: []string{spec.Job}, Given: given, Kept: kept})
+	found, err := v.Verify(t.Context(), signature.Request{Spec: spec, Names: []string{spec.Job}, Required: strings.Contains(spec.Job, "/prod/"), Given: given, Kept: kept})
 	require.NoError(t, err)
 	return found
 }
