@@ -74,8 +74,8 @@ func (ds *deploys) prepare(admitted *admit.Job) ([]prepared, *Error) {
 		d := &deploy{entry: entryOf(&record.Deploy{Job: u.Spec.Job, Number: p.job.nextDeploy(), Spec: u.Canonical,
 			Image: u.Image, Signatures: u.Signatures, Digest: api.Digest(u.Canonical)})}
 		var err error
-		if p.class, err = ds.classOf(p.job, d, u.Spec); err == nil && u.Spec.Schedule != nil {
-			_, err = cron.Parse(p.class.spec.Schedule.Cron, p.class.spec.Schedule.Zone)
+		if p.class, err = ds.classOf(p.job, d, u.Spec); err == nil {
+			err = p.class.checkSchedule()
 		}
 		if err != nil {
 			return nil, &Error{Kind: Invalid, Detail: err.Error()}
@@ -83,6 +83,14 @@ func (ds *deploys) prepare(admitted *admit.Job) ([]prepared, *Error) {
 		all = append(all, p)
 	}
 	return all, nil
+}
+
+// checkSchedule must pass before a class becomes current. A stored schedule may have a time zone that this machine lacks.
+func (cl *class) checkSchedule() (err error) {
+	if s := cl.spec.Schedule; s != nil {
+		_, err = cron.Parse(s.Cron, s.Zone)
+	}
+	return err
 }
 
 // putUnit deploys a prepared job, and the jobs of its tasks.
@@ -231,7 +239,7 @@ func (ds *deploys) startDeploy(j *job, d *deploy, rec *record.Rollout) {
 	if spec.Schedule != nil {
 		j.rec.DecidedThrough = max(j.rec.DecidedThrough, ds.wall()/1000) // another leader's clock may have been ahead
 		if err := ds.runs.setSchedule(j); err != nil {
-			panic(err) // prepare has parsed it
+			panic(err) // see checkSchedule
 		}
 		ds.runs.awaitInstant(j)
 	} else {
@@ -269,6 +277,9 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 	}
 	if err := ds.admission.checkStored(admit.Request{Action: admit.Rollback}, j, to, op.Resolved); err != nil {
 		return Result{}, err
+	}
+	if err := to.class.checkSchedule(); err != nil {
+		return Result{}, &Error{Kind: Invalid, Detail: err.Error()}
 	}
 	if op.Message == "" {
 		op.Message = fmt.Sprintf("rollback to deploy %d", to.rec.Number)

@@ -314,6 +314,10 @@ func (gs *groups) returnMember(g *deployGroup, rec *record.GroupMember, j *job) 
 		rec.Reason = fmt.Sprintf("is left unchanged: deploy %d is no longer kept", rec.Back)
 		return false
 	}
+	if err := to.class.checkSchedule(); err != nil {
+		rec.Reason = "its rollback failed: " + err.Error()
+		return false
+	}
 	gs.deploys.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK,
 		Notes{Author: g.rec.Author, Message: "deploy group " + g.rec.Id + " is rolled back"}, g.rec.Actor, &record.Rollout{})
 	if gs.setInstances(j, rec.InstancesBefore, g.rec.Actor); j.rollout != nil {
