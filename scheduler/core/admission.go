@@ -10,7 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// PlanJobs asks what a PutJob or a PutGroup would be told. It changes nothing.
+// PlanJobs asks whether a PutJob or a PutGroup would be admitted. It changes nothing.
 type PlanJobs struct {
 	Jobs  []*admit.Job
 	Group bool // plan a PutGroup; otherwise, Jobs has one job

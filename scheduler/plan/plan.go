@@ -3,8 +3,8 @@
 // first. It changes nothing.
 //
 // It only analyzes and describes. Package admit decides whether a spec may run, core what it does,
-// placement.Trial where tasks go, and
-// package steps how a deploy is divided into steps. The HTTP route belongs to the API server.
+// placement.Trial where tasks go, and package steps how a deploy is divided into steps. The HTTP route
+// belongs to the API server.
 //
 // Like core, it is pure: the result depends only on the arguments.
 package plan
