@@ -113,7 +113,7 @@ var placeholder = regexp.MustCompile(`\{[a-z]+\}`)
 func (w *world) declared(method, path string, status int) {
 	w.Helper()
 	routes.Do(func() {
-		resp, err := http.Get(w.url + "/openapi.json")
+		resp, err := http.Get(begin(w.TB).url + "/openapi.json") // w would count it against its rate limits
 		require.NoError(w, err)
 		defer resp.Body.Close()
 		var d described
