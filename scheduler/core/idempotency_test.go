@@ -18,7 +18,7 @@ func TestIdempotency_IsBounded(t *testing.T) {
 	for i := range maxReplies + 5000 {
 		name := fmt.Sprint("key-", i)
 		writes = append(writes, Request{Actor: "ann", IdempotencyKey: name, Digest: name,
-			Op: ScaleJob{Job: "web/prod/site", Instances: 0}})
+			Op: ResumeJob{Job: "web/prod/site"}})
 	}
 	deleted := map[string]bool{}
 	for _, wr := range w.core.Step(w.now, writes).Writes {

@@ -2,19 +2,18 @@ package core
 
 import (
 	"maps"
-	"strconv"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// checkCounts compares the running counts with a new count.
+// checkCounts compares the running counts with a new count. It runs after every step, so it does without package
+// require, which walks the stack for each assertion.
 func (w *world) checkCounts() {
 	c, t := w.core, w.t
-	require.Zero(t, c.loopsCut, "a job has itself looked at without end")
-	type counts struct{ live, queued int }
-	classes, agents := map[*class]counts{}, map[string]int{}
+	if c.loopsCut != 0 {
+		t.Fatal("a job has itself looked at without end")
+	}
+	classes, agents := map[*class]taskCounts{}, map[string]int{}
 	queued := 0
 	for _, task := range c.taskByID {
 		if !task.live() {
@@ -31,41 +30,74 @@ func (w *world) checkCounts() {
 		}
 		classes[task.class] = cl
 	}
-	require.Equal(t, queued, c.placer.Queued(), "tasks in the queue")
-	waiting := map[string]int{}
-	for cl, n := range c.placer.Waiting() {
-		waiting[record.DeployKey(cl.Job, cl.Deploy)] += n
+	if queued != c.placer.Queued() {
+		t.Fatalf("%d tasks are queued, but the placer counts %d", queued, c.placer.Queued())
 	}
 	w.checkAccounts()
+	w.checkDeploys(classes)
+	for _, j := range c.jobByKey {
+		w.checkSteady(j)
+	}
+	for _, a := range c.placer.Agents() {
+		if agents[a.ID] != a.Tasks {
+			t.Fatalf("%s has %d tasks, but the placer counts %d", a.ID, agents[a.ID], a.Tasks)
+		}
+	}
+}
+
+type taskCounts struct{ live, queued int }
+
+// deployID identifies a deploy. The digest tells it from that of a removed job with the same key.
+type deployID struct {
+	job    string
+	number uint32
+	digest string
+}
+
+// checkDeploys checks the task counts and the transitions of all deploys.
+func (w *world) checkDeploys(classes map[*class]taskCounts) {
+	c, t := w.core, w.t
+	waiting := map[deployID]int{}
+	for cl, n := range c.placer.Waiting() {
+		waiting[deployID{job: cl.Job, number: cl.Deploy}] += n
+	}
 	deploying := 0
 	for _, j := range c.jobByKey {
 		for _, d := range j.deploys {
-			n := classes[d.class]
-			require.Equal(t, n.live, d.class.tasks, "tasks of deploy %d of %s", d.rec.Number, j.rec.Key)
-			require.Equal(t, n.queued, waiting[record.DeployKey(j.rec.Key, d.rec.Number)], "queued tasks of deploy %d of %s", d.rec.Number, j.rec.Key)
-			if state, ok := w.deployStates[j.rec.Key+"#"+d.rec.Digest+strconv.Itoa(int(d.rec.Number))]; ok && state != d.rec.State {
-				require.True(t, reaches(state, d.rec.State), "deploy %d of %s: from %s to %s", d.rec.Number, j.rec.Key, state, d.rec.State)
+			id := deployID{job: j.rec.Key, number: d.rec.Number}
+			if counted := (taskCounts{d.class.tasks, waiting[id]}); counted != classes[d.class] {
+				t.Fatalf("deploy %d of %s has the tasks %+v, but counts %+v",
+					id.number, id.job, classes[d.class], counted)
 			}
-			w.deployStates[j.rec.Key+"#"+d.rec.Digest+strconv.Itoa(int(d.rec.Number))] = d.rec.State
-			goesOn := j.rollout != nil && j.rollout.deploy == d
-			require.True(t, goesOn || d.rec.State.Terminal() || j.rec.Removing, "deploy %d of %s goes on, and nothing remembers how far it is", d.rec.Number, j.rec.Key)
+			id.digest = d.rec.Digest
+			if state, ok := w.deployStates[id]; ok && state != d.rec.State && !reaches(state, d.rec.State) {
+				t.Fatalf("deploy %d of %s went from %s to %s", id.number, id.job, state, d.rec.State)
+			}
+			w.deployStates[id] = d.rec.State
+			if (j.rollout == nil || j.rollout.deploy != d) && !d.rec.State.Terminal() && !j.rec.Removing {
+				t.Fatalf("deploy %d of %s is in progress without a rollout", id.number, id.job)
+			}
 		}
-		if r := j.rollout; r != nil && !j.rec.Paused && !j.rec.Removing && !r.rec.Paused && !r.rec.PulseMissed && (r.rec.Phase == phaseMoving || r.rec.Phase == phaseReturning) {
+		if r := j.rollout; r != nil && !j.rec.Paused && !j.rec.Removing && !r.rec.Paused && !r.rec.PulseMissed &&
+			(r.rec.Phase == phaseMoving || r.rec.Phase == phaseReturning) {
 			deploying++
 		}
-		require.Len(t, j.steady, len(j.slots))
-		for i, known := range j.steady {
-			if known != 0 {
-				s := j.slots[i]
-				require.Len(t, s.live, 1, "instance %d of %s", i, j.rec.Key)
-				require.Same(t, s.live[0], s.ready(known-1), "instance %d of %s", i, j.rec.Key)
-				require.False(t, s.live[0].rec.Replace, "instance %d of %s", i, j.rec.Key)
-			}
-		}
 	}
-	require.Equal(t, deploying, c.offers.deploying, "deploys in progress")
-	for _, a := range c.placer.Agents() {
-		require.Equal(t, agents[a.ID], a.Tasks, "tasks on %s", a.ID)
+	if deploying != c.offers.deploying {
+		t.Fatalf("%d deploys are in progress, but core counts %d", deploying, c.offers.deploying)
+	}
+}
+
+// checkSteady checks that each instance that is cached as steady has one task, which is ready and stays.
+func (w *world) checkSteady(j *job) {
+	if len(j.steady) != len(j.slots) {
+		w.t.Fatalf("%s has %d instances, but caches %d", j.rec.Key, len(j.slots), len(j.steady))
+	}
+	for i, known := range j.steady {
+		s := j.slots[i]
+		if known != 0 && (len(s.live) != 1 || s.live[0] != s.ready(known-1) || s.live[0].rec.Replace) {
+			w.t.Fatalf("instance %d of %s, with %d live tasks, is wrongly cached as steady", i, j.rec.Key, len(s.live))
+		}
 	}
 }
 
@@ -122,7 +154,9 @@ func (w *world) checkAccounts() {
 		}
 	}
 	for name, t := range c.tenants.byName {
-		require.Equal(w.t, pending[name], t.pending(), "pending in team %s", name)
-		require.Equal(w.t, active[name], t.activeTasks, "tasks of active workflow runs in team %s", name)
+		if pending[name] != t.pending() || active[name] != t.activeTasks {
+			w.t.Fatalf("team %s has %d pending, and %d tasks of active workflow runs, but counts %d and %d",
+				name, pending[name], active[name], t.pending(), t.activeTasks)
+		}
 	}
 }

@@ -23,9 +23,11 @@ func TestReconciliationIsPaced(t *testing.T) {
 	ids := w.core.master.launchedTasks(func(*task) bool { return true })
 
 	hear := func(of []*task) {
+		var updates []Input
 		for _, task := range of {
-			w.step(Update{Task: task.rec.Id, Agent: "a1", State: MesosRunning, Source: SourceMaster})
+			updates = append(updates, Update{Task: task.rec.Id, Agent: "a1", State: MesosRunning, Source: SourceMaster})
 		}
+		w.step(updates...)
 	}
 	// asked returns the names in the calls made until a time passed, by when.
 	asked := func(ms int64) (at []int64, names [][]string) {

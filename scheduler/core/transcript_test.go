@@ -104,11 +104,11 @@ type world struct {
 	backup                  map[string]Record
 	out                     *strings.Builder
 	requests, uuids, offers uint64
-	deployStates            map[string]record.DeployState
+	deployStates            map[deployID]record.DeployState
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{t: t, now: time.Date(2026, 11, 21, 1, 30, 0, 0, time.UTC).UnixMilli(), records: map[string]Record{}, deployStates: map[string]record.DeployState{}, out: new(strings.Builder)}
+	w := &world{t: t, now: time.Date(2026, 11, 21, 1, 30, 0, 0, time.UTC).UnixMilli(), records: map[string]Record{}, deployStates: map[deployID]record.DeployState{}, out: new(strings.Builder)}
 	w.load()
 	return w
 }
@@ -320,7 +320,7 @@ func (w *world) do(command string) {
 func (w *world) restore(incarnation string) {
 	writes, events, err := BeginLife(maps.All(w.backup), Life{Incarnation: incarnation, At: w.now, By: "ann", Index: 7, MadeAt: w.now - 60_000})
 	require.NoError(w.t, err)
-	w.records, w.deployStates = maps.Clone(w.backup), map[string]record.DeployState{}
+	w.records, w.deployStates = maps.Clone(w.backup), map[deployID]record.DeployState{}
 	for _, wr := range writes {
 		if w.records[wr.Key] = wr.Record; wr.Record == nil {
 			delete(w.records, wr.Key)
