@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // TestBalanced plays seeds in which all services are behind a load balancer that may refuse requests, or
@@ -11,9 +13,7 @@ import (
 func TestBalanced(t *testing.T) {
 	t.Parallel()
 	coverage := &Coverage{}
-	for seed := range uint64(balancedSeeds) {
+	for seed := range uint64(testtier.Size(12, 40)) {
 		require.NoError(t, Run(Options{Seed: seed + 1, Agents: 10, Steps: 1500, Balanced: true, Coverage: coverage}))
 	}
 }
-
-const balancedSeeds = 40

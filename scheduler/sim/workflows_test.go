@@ -6,12 +6,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
-const (
-	flowSeeds = 30
-	flowSteps = 1500
-)
+const flowSteps = 1500
 
 // TestWorkflows plays seeds in which users also run workflows. `make sim` plays many more.
 func TestWorkflows(t *testing.T) {
@@ -24,7 +23,7 @@ func TestWorkflows(t *testing.T) {
 		require.NoError(t, Run(opts))
 		return
 	}
-	play(t, max(*seeds, flowSeeds), Options{Agents: 20, Steps: flowSteps, Workflows: true})
+	play(t, max(*seeds, testtier.Size(20, 30)), Options{Agents: 20, Steps: flowSteps, Workflows: true})
 }
 
 // TestWorkflows_Restore loses the journal while workflows run, and restores an earlier backup.
