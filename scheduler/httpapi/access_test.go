@@ -16,6 +16,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
+	"github.com/perigee-sched/perigee/internal/testtier"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -57,18 +58,10 @@ type operation struct{ id, method, path string }
 // operations returns all operations of the API.
 func (w *world) operations() []operation {
 	w.Helper()
-	var description struct {
-		Paths map[string]map[string]struct {
-			OperationID string `json:"operationId"`
-		} `json:"paths"`
-	}
-	require.NoError(w, json.Unmarshal([]byte(w.do("GET", "/openapi.json", "").body), &description))
 	all := []operation{{"front", "get", "/"}, {"alive", "get", "/healthz"}, {"ready", "get", "/readyz"}, {"metrics", "get", "/metrics"}, {"task-metrics", "get", "/metrics/tasks"},
 		{"describe", "get", "/openapi.json"}, {"get-executor", "get", "/v1/executor/perigee-executor"}}
-	for path, methods := range description.Paths {
-		for method, op := range methods {
-			all = append(all, operation{op.OperationID, method, path})
-		}
+	for _, r := range w.routes() {
+		all = append(all, r.operation)
 	}
 	slices.SortFunc(all, func(a, b operation) int { return strings.Compare(a.id, b.id) })
 	return all
@@ -123,7 +116,10 @@ func TestAccess_EveryOperationByEveryRole(t *testing.T) {
 				fmt.Fprintf(&out, "%-20s", op.id)
 				for _, c := range callers {
 					w.eventually("it leads, again after it stepped down", func() bool { return w.engine.View().Leads })
-					victim, _ := w.tokenOf(&record.Token{Role: "viewer", Team: "web", Stages: []string{"prod"}})
+					var victim string
+					if strings.Contains(op.path, "{token}") {
+						victim, _ = w.tokenOf(&record.Token{Role: "viewer", Team: "web", Stages: []string{"prod"}})
+					}
 					ids := strings.NewReplacer("{team}", "web", "{stage}", "prod", "{name}", "hello", "{task}", task, "{group}", group.ID,
 						"{token}", victim, "{webhook}", hook, "{number}", "1", "{run}", "none", "{instance}", "0", "{agent}", "host-1")
 					fmt.Fprintf(&out, " %-13s", w.outcome(op, ids, c.header))
@@ -368,7 +364,8 @@ func TestAccess_RoleComesBeforeTheBody(t *testing.T) {
 	viewer := leader.token("viewer", "shop")
 	index := leader.engine.View().Index
 	standby.eventually("it knows the token", func() bool { return standby.engine.View().Index >= index })
-	long, n := strings.Repeat(" ", 8<<20), 0 // as long as the longest that is allowed anywhere
+	// No operation accepts this body. It is also too long for all but runs and groups, which allow 8 MiB.
+	long, n := strings.Repeat(" ", testtier.Size(512<<10, 8<<20)+1), 0
 	for _, op := range leader.operations() {
 		if op.method == "get" || op.id == "init-token" || op.id == "plan-deploy-group" { // viewers may plan jobs of their teams, which the body names
 			continue

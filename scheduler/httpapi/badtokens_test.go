@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/testtier"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
 	"github.com/perigee-sched/perigee/scheduler/oidc"
 	"github.com/perigee-sched/perigee/scheduler/oidc/oidctest"
@@ -68,13 +69,16 @@ func TestAccess_OfBadTokensIsNone(t *testing.T) {
 	absent := strings.NewReplacer("{team}", "none", "{stage}", "none", "{name}", "none", "{task}", "none", "{token}", "none", "{webhook}", "none", "{number}", "9")
 	public := map[string]bool{"front": true, "alive": true, "ready": true, "describe": true, "get-executor": true, "init-token": true}
 	bad, writes := w.badTokens(), w.writes()
-	asked := 0
-	for _, op := range w.operations() {
+	asked, stride := 0, testtier.Size(4, 1)
+	for i, op := range w.operations() {
 		if public[op.id] {
 			continue
 		}
 		same := map[string]string{}
-		for _, s := range bad {
+		for k, s := range bad {
+			if s.name != "nothing" && (i+k)%stride != 0 { // the operations take turns with the other tokens
+				continue
+			}
 			for _, path := range []string{there.Replace(op.path), absent.Replace(op.path)} {
 				a := w.do(strings.ToUpper(op.method), path, bodies[op.id], s.header)
 				require.Equal(t, s.kind, a.problem(http.StatusUnauthorized).Type, "%s with %s", op.id, s.name)

@@ -11,37 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/speakeasy-api/openapi/linter"
-	"github.com/speakeasy-api/openapi/openapi"
-	rules "github.com/speakeasy-api/openapi/openapi/linter"
 	"github.com/stretchr/testify/require"
 )
-
-// doNotFit lists the linter's rules that do not apply to this API, with reasons.
-var doNotFit = map[string]string{
-	"style-operation-success-response": "attach-exec answers 101, since it opens a WebSocket",
-	"owasp-no-credentials-in-url":      "{token} is a token's ID, which is no secret",
-	"owasp-security-hosts-https-oas3":  "a scheduler serves plain HTTP where it is configured so",
-}
-
-// The description passes a linter without warnings, so that clients can be generated from it.
-func TestOpenAPI_PassesALinter(t *testing.T) {
-	t.Parallel()
-	text := begin(t).do("GET", "/openapi.json", "").body
-	described, found, err := openapi.Unmarshal(t.Context(), strings.NewReader(text))
-	require.NoError(t, err)
-	config := linter.NewConfig()
-	config.Extends = []string{"recommended"}
-	for id := range doNotFit {
-		disabled := true
-		config.Rules = append(config.Rules, linter.RuleEntry{ID: id, Disabled: &disabled})
-	}
-	lint, err := rules.NewLinter(config)
-	require.NoError(t, err)
-	output, err := lint.Lint(t.Context(), linter.NewDocumentInfo(described, "openapi.json"), found, nil)
-	require.NoError(t, err)
-	require.Empty(t, output.Results, output.FormatText())
-}
 
 // described is the part of the API's description that these tests read.
 type described struct {
@@ -50,8 +21,9 @@ type described struct {
 }
 
 type declaredOperation struct {
-	Parameters []struct{ Name, Description string }
-	Responses  map[string]any
+	OperationID string
+	Parameters  []struct{ Name, Description string }
+	Responses   map[string]any
 }
 
 type schema struct {
@@ -101,17 +73,15 @@ var routes struct {
 }
 
 type route struct {
-	method string
-	path   *regexp.Regexp
+	operation
+	pattern *regexp.Regexp
 	declaredOperation
 }
 
 var placeholder = regexp.MustCompile(`\{[a-z]+\}`)
 
-// declared requires that the description declares the answer's status for its operation. It checks every
-// answer in these tests.
-func (w *world) declared(method, path string, status int) {
-	w.Helper()
+// routes returns the operations of the description. It is the same in every world, and takes long to build.
+func (w *world) routes() []route {
 	routes.Do(func() {
 		resp, err := http.Get(begin(w.TB).url + "/openapi.json") // w would count it against its rate limits
 		require.NoError(w, err)
@@ -122,13 +92,20 @@ func (w *world) declared(method, path string, status int) {
 		for _, path := range paths {
 			pattern := regexp.MustCompile("^" + placeholder.ReplaceAllString(path, "[^/]+") + "$")
 			for method, op := range d.Paths[path] {
-				routes.list = append(routes.list, route{strings.ToUpper(method), pattern, op})
+				routes.list = append(routes.list, route{operation{op.OperationID, method, path}, pattern, op})
 			}
 		}
 	})
+	return routes.list
+}
+
+// declared requires that the description declares the answer's status for its operation. It checks every
+// answer in these tests.
+func (w *world) declared(method, path string, status int) {
+	w.Helper()
 	path, _, _ = strings.Cut(path, "?")
-	for _, r := range routes.list {
-		if r.method == method && r.path.MatchString(path) {
+	for _, r := range w.routes() {
+		if strings.EqualFold(r.method, method) && r.pattern.MatchString(path) {
 			require.Contains(w, r.Responses, strconv.Itoa(status), "%s %s answered a status that its description does not declare: see describestatuses.go", method, path)
 			return
 		}

@@ -2,8 +2,8 @@ package httpapi_test
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -63,16 +63,18 @@ func TestOversized_Group(t *testing.T) {
 func TestOversized_BodyIsAnswered(t *testing.T) {
 	t.Parallel()
 	w := begin(t)
-	body := strings.Repeat(" ", 20<<20)
+	const size = 20 << 20
+	body := bytes.Repeat([]byte(" "), size)
 	for path, status := range map[string]int{"/v1/jobs/web/devel/x/plan": 413, "/v1/jobs/web/devel/x/pause": 413, "/v1/nothing": 404} {
-		for _, sent := range []string{
-			fmt.Sprintf("Content-Length: %d\r\n\r\n%s", len(body), body),
-			fmt.Sprintf("Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", len(body), body),
+		for _, framing := range []struct{ before, after string }{
+			{fmt.Sprintf("Content-Length: %d\r\n\r\n", size), ""},
+			{fmt.Sprintf("Transfer-Encoding: chunked\r\n\r\n%x\r\n", size), "\r\n0\r\n\r\n"},
 		} {
 			conn, err := net.Dial("tcp", w.api.Listener.Addr().String())
 			require.NoError(t, err)
 			defer conn.Close()
-			_, err = io.WriteString(conn, "POST "+path+" HTTP/1.1\r\nHost: perigee\r\n"+sent)
+			head := "POST " + path + " HTTP/1.1\r\nHost: perigee\r\n" + framing.before
+			_, err = (&net.Buffers{[]byte(head), body, []byte(framing.after)}).WriteTo(conn)
 			require.NoError(t, err, path)
 			answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			require.NoError(t, err, path)
