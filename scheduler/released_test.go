@@ -105,7 +105,7 @@ func (r *released) serve(t *testing.T, from place) string {
 	c, _, err := config.LoadServer("", nil, nil)
 	require.NoError(t, err)
 	c.API.Listen, c.Access.Mode, c.Mesos.Master = "127.0.0.1:0", "token", away.Listener.Addr().String()
-	c.Executor.Path, c.Defaults.User = os.Args[0], "nobody"
+	c.Executor.Path, c.Defaults.User = executorPath, "nobody"
 	from(c)
 	begun, urls, ended := time.Now(), make(chan string, 1), make(chan error, 1)
 	ctx, stop := context.WithCancel(context.Background())

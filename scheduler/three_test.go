@@ -24,6 +24,9 @@ import (
 
 var zooKeeper zktest.Shared
 
+// executorPath stands in for the executor, which no agent runs here. It is small, since each scheduler hashes it.
+const executorPath = "testdata/executor"
+
 func TestMain(m *testing.M) {
 	code := m.Run()
 	zooKeeper.Close()
@@ -93,7 +96,7 @@ func (s *several) config(zookeeper string) *config.Server {
 	c.Cluster, c.API.Listen, c.Mesos.Master = "three", "127.0.0.1:0", s.master
 	c.Journal.URL, c.Journal.Credentials = "zk://"+zookeeper+s.chroot, "perigee:hush"
 	c.Journal.SessionTimeout = api.Duration(30 * time.Second) // long enough that a busy machine does not end a leadership
-	c.Executor.Path, c.Defaults.User = os.Args[0], "nobody"
+	c.Executor.Path, c.Defaults.User = executorPath, "nobody"
 	c.History.URL = "sqlite://" + filepath.Join(s.TempDir(), "history.db")
 	return c
 }
