@@ -262,12 +262,12 @@ func (ds *deploys) succeedAtOnce(j *job, d *deploy, reason string) {
 // rollBack returns to an earlier deploy: it undoes the one in progress, or deploys the
 // earlier spec again.
 func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) {
-	if r := j.rollout; r != nil && (op.To == 0 || op.To == r.rec.Back) {
-		return ds.undo(j, r, op, actor)
-	}
-	to, err := ds.rollBackTo(j, op)
+	to, undo, err := ds.rollBackTo(j, op)
 	if err != nil {
 		return Result{}, err
+	}
+	if undo {
+		return ds.undo(j, j.rollout, op, actor)
 	}
 	if j.underWay() != nil && !op.Supersede {
 		return Result{}, ds.busy(j)
@@ -325,25 +325,27 @@ func (ds *deploys) undo(j *job, r *rollout, op RollBack, actor string) (Result, 
 	return result, nil
 }
 
-// rollBackTo finds the deploy to return to.
-func (ds *deploys) rollBackTo(j *job, op RollBack) (*deploy, *Error) {
+// rollBackTo finds the deploy to return to. If undo is true, the job's rollout is to be reversed, and to may be nil.
+func (ds *deploys) rollBackTo(j *job, op RollBack) (to *deploy, undo bool, err *Error) {
+	var rollout *record.Rollout
+	if j.rollout != nil {
+		rollout = j.rollout.rec
+	}
+	var records []*record.Deploy
+	var kept []string
+	for _, d := range j.deploys {
+		records, kept = append(records, d.rec), append(kept, strconv.FormatUint(uint64(d.rec.Number), 10))
+	}
+	number, undo := j.rec.RollbackTarget(op.To, rollout, slices.Values(records))
+	if to = j.deploy(number); to != nil || undo {
+		return to, undo, nil
+	}
 	if op.To != 0 {
-		if d := j.deploy(op.To); d != nil {
-			return d, nil
-		}
-		var kept []string
-		for _, d := range j.deploys {
-			kept = append(kept, strconv.FormatUint(uint64(d.rec.Number), 10))
-		}
-		return nil, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no deploy %d, or it is no longer kept: choose one of %s", j.rec.Key, op.To, strings.Join(kept, ", "))}
+		return nil, false, &Error{Kind: NotFound, Detail: fmt.Sprintf(
+			"%s has no deploy %d, or it is no longer kept: choose one of %s", j.rec.Key, op.To, strings.Join(kept, ", "))}
 	}
-	target := j.target()
-	for _, d := range slices.Backward(j.deploys) {
-		if d.rec.Number < target.rec.Number && d.rec.State == deploySucceeded && d.rec.Digest != target.rec.Digest {
-			return d, nil
-		}
-	}
-	return nil, conflict("%s has no earlier successful deploy with another spec than deploy %d", j.rec.Key, target.rec.Number)
+	return nil, false, conflict("%s has no earlier successful deploy with another spec than deploy %d",
+		j.rec.Key, j.rec.Deploy)
 }
 
 // bounce replaces every task of a service, on the same spec.

@@ -19,7 +19,13 @@ import (
 // the deploy's artifacts and images still exist, and pins op to that deploy. It returns warnings about what it could not
 // check.
 func (r *Resolver) Rollback(ctx context.Context, v *engine.View, op *core.RollBack, unchecked bool) (warnings []string, err error) {
-	to := destination(v, op)
+	job, rollout := v.Job(op.Job), v.Rollout(op.Job)
+	if job == nil {
+		return nil, nil // core reports the error
+	}
+	deploys := func(yield func(*record.Deploy) bool) { v.Deploys(op.Job, yield) }
+	number, undoes := job.RollbackTarget(op.To, rollout, deploys)
+	to := v.Deploy(op.Job, number)
 	if to == nil {
 		return nil, nil // core reports the error
 	}
@@ -30,9 +36,7 @@ func (r *Resolver) Rollback(ctx context.Context, v *engine.View, op *core.RollBa
 	if !unchecked {
 		op.To = to.Number
 	}
-	rollout := v.Rollout(op.Job)
-	undoes := rollout != nil && rollout.Back == to.Number // core starts no deploy, and so admits nothing
-	if !undoes {
+	if !undoes { // otherwise core starts no deploy, and so admits nothing
 		if op.Resolved, err = r.reverify(ctx, v, to); err != nil {
 			return nil, err
 		}
@@ -138,27 +142,4 @@ func urisOf(artifacts []api.Artifact) (all []string) {
 		all = append(all, a.URI)
 	}
 	return all
-}
-
-// destination returns the deploy that the core would roll back to, or nil if it would refuse.
-func destination(v *engine.View, op *core.RollBack) *record.Deploy {
-	r := v.Job(op.Job)
-	if r == nil {
-		return nil
-	}
-	if op.To != 0 {
-		return v.Deploy(op.Job, op.To)
-	}
-	if roll := v.Rollout(op.Job); roll != nil {
-		return v.Deploy(op.Job, roll.Back)
-	}
-	now := v.Deploy(op.Job, r.Deploy)
-	var to *record.Deploy
-	v.Deploys(op.Job, func(d *record.Deploy) bool {
-		if now != nil && d.Number < now.Number && d.State == record.DeployState_DEPLOY_STATE_SUCCEEDED && d.Digest != now.Digest {
-			to = d
-		}
-		return true
-	})
-	return to
 }
