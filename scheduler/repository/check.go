@@ -118,7 +118,8 @@ func (f *follower) follow(ctx context.Context, now *record.Repository) (commit *
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	g := &git{url: f.URL, ref: f.Ref, knownHosts: f.KnownHosts, dir: filepath.Join(dir, "git"), size: f.Size, timeout: f.Timeout}
+	g := &git{url: f.URL, ref: f.Ref, knownHosts: f.KnownHosts, dir: filepath.Join(dir, "git"),
+		size: f.Size, timeout: f.Timeout, maxFiles: maxListed, maxObject: maxAllocation}
 	if f.Login != "" {
 		text, err := f.Secret(f.Login)
 		if err == nil {

@@ -97,7 +97,7 @@ func (g *git) export(ctx context.Context, directory, into string) error {
 func (g *git) entries(ctx context.Context, directory string) ([]entry, error) {
 	l := listing{directory: directory, parents: map[string]bool{}}
 	err := g.stream(ctx, nil, func(r *bufio.Reader) error {
-		for range maxListed + 1 {
+		for range g.maxFiles + 1 {
 			line, err := r.ReadSlice(0)
 			switch {
 			case errors.Is(err, io.EOF):
@@ -111,7 +111,7 @@ func (g *git) entries(ctx context.Context, directory string) ([]entry, error) {
 				return err
 			}
 		}
-		return fmt.Errorf("the commit has more than %d files: keep job files in a smaller repository", maxListed)
+		return fmt.Errorf("the commit has more than %d files: keep job files in a smaller repository", g.maxFiles)
 	}, "ls-tree", "-r", "-z", "--full-tree", fetched)
 	return l.entries, err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/gittest"
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
 // plumb runs a git command that reads its standard input, and returns the ID that it prints.
@@ -62,6 +63,43 @@ func TestExport_ChecksLimitsBeforeItWrites(t *testing.T) {
 		written, err := os.ReadDir(files)
 		require.NoError(t, err)
 		require.Empty(t, written, want)
+	}
+}
+
+// Files outside of the followed directory count, too.
+func TestExport_LimitsTheFilesOfACommit(t *testing.T) {
+	t.Parallel()
+	limit := testtier.Size(5000, maxListed)
+	r := commitCopies(t, "x", level{1000, "f"}, level{limit / 1000, "d"})
+	_, err := reads(t, &git{url: r.URL(), maxFiles: limit}, "jobs")
+	require.NoError(t, err)
+	_, err = reads(t, &git{url: r.URL(), maxFiles: limit - 1}, "jobs")
+	require.EqualError(t, err,
+		fmt.Sprintf("the commit has more than %d files: keep job files in a smaller repository", limit-1))
+}
+
+func TestGit_LimitsObjectsThatItCannotStream(t *testing.T) {
+	t.Parallel()
+	limit := testtier.Size(3<<20, maxAllocation)
+	large := strings.Repeat("x", limit+1)
+	read := func(r *gittest.Repository) error {
+		_, err := reads(t, &git{url: r.URL(), maxObject: limit}, "")
+		return err
+	}
+	require.NoError(t, read(commitCopies(t, large, level{1, "f"})), "a file is streamed")
+
+	commit, delta := gittest.New(t), gittest.New(t)
+	tree := plumb(t, commit, "", "mktree")
+	commit.Git("update-ref", "refs/heads/main",
+		plumb(t, commit, large, "-c", "user.name=Ann", "-c", "user.email=ann@example.com", "commit-tree", tree))
+	delta.Commit("Similar files", map[string]string{"a": large + "a", "b": large + "b"})
+	delta.Git("repack", "-a", "-d", "--quiet")
+	for name, r := range map[string]*gittest.Repository{
+		"directory": commitCopies(t, "x", level{limit/1000 + 1, strings.Repeat("n", 1000)}),
+		"commit":    commit,
+		"delta":     delta,
+	} {
+		require.ErrorContains(t, read(r), fmt.Sprintf("the commit has an object of more than %d MiB", limit>>20), name)
 	}
 }
 

@@ -30,6 +30,8 @@ type git struct {
 	dir        string
 	size       int64 // maximum of one download, in bytes
 	timeout    time.Duration
+	maxFiles   int    // in a commit: maxListed, except in tests
+	maxObject  int    // in bytes: maxAllocation, except in tests
 	found      string // what ref is at the server, set by tip
 }
 
@@ -163,7 +165,7 @@ func (g *git) stream(ctx context.Context, input []byte, read func(*bufio.Reader)
 	c := exec.CommandContext(ctx, "/bin/sh", append(append(options, g.login.options(g.url)...), args...)...)
 	c.Dir = filepath.Dir(g.dir)
 	c.Env = append(os.Environ(), "GIT_TERMINAL_PROMPT=0", "GIT_ALLOW_PROTOCOL=https:http:ssh:file", "LC_ALL=C", "GIT_SSH_COMMAND="+g.ssh())
-	c.Env = append(c.Env, fmt.Sprint("GIT_ALLOC_LIMIT=", maxAllocation))
+	c.Env = append(c.Env, fmt.Sprint("GIT_ALLOC_LIMIT=", g.maxObject))
 	if _, err := os.Stat(g.dir); err == nil {
 		c.Env = append(c.Env, "GIT_DIR="+g.dir)
 	}
@@ -233,7 +235,7 @@ func (g *git) failure(ctx context.Context, err error, said string) error {
 		return ctx.Err()
 	case strings.Contains(said, "attempting to allocate"):
 		return fmt.Errorf("the commit has an object of more than %d MiB: keep job files in a repository without it, or "+
-			"use a server that supports partial clones", maxAllocation>>20)
+			"use a server that supports partial clones", g.maxObject>>20)
 	case strings.Contains(said, fileTooLarge):
 		return fmt.Errorf("the download is larger than %d MiB (repositories.size)", g.size>>20)
 	case errors.As(err, &ended) && ended.ExitCode() == 127:

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"os"
@@ -25,6 +26,7 @@ func reads(t *testing.T, g *git, directory string) (files string, err error) {
 	if g.timeout == 0 {
 		g.timeout = time.Minute
 	}
+	g.maxFiles, g.maxObject = cmp.Or(g.maxFiles, maxListed), cmp.Or(g.maxObject, maxAllocation)
 	require.NoError(t, os.Mkdir(files, 0o700))
 	if _, err := g.tip(t.Context()); err != nil {
 		return "", err
