@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/gittest"
 )
 
@@ -79,12 +80,17 @@ func TestRepositories_ACrashDuringACheck(t *testing.T) {
 			c.git.Commit("Next", map[string]string{"readme.md": "hello"})
 			c.standby.checks("shop")
 		},
+		"until an operator releases it": func(c *stuckCheck) { // the same commit is then checked without a request
+			release := api.ReleaseRequest{Kind: api.QuarantineRepository, Name: "shop"}
+			_, err := c.standby.ReleaseQuarantine(c.standby.Context(), release, client.WriteOptions{})
+			require.NoError(c.standby, err)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := beginStuckCheck(t)
+			c.leader.proxy.Cut(true) // first, or the leader may reconnect and take its session back
 			require.NoError(t, c.leader.proxy.Expire())
-			c.leader.proxy.Cut(true)
 			next, _ := c.standby.leader(c.standby)
 			for range 2 {
 				checked := next.checks("shop")
@@ -97,6 +103,9 @@ func TestRepositories_ACrashDuringACheck(t *testing.T) {
 			lift(c)
 			next.eventually("the commit is deployed", func() bool { return next.command("shop/prod/a") == "2" })
 			require.Equal(t, api.RepositoryDeployed, next.checks("shop").State)
+			quarantines, err := next.Quarantines(t.Context())
+			require.NoError(t, err)
+			require.Empty(t, quarantines)
 			c.leader.proxy.Restore()
 		})
 	}
