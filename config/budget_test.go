@@ -108,6 +108,21 @@ func TestLoadDirectory_Limits(t *testing.T) {
 	}
 }
 
+// Each file is too long by itself, which saves the time to parse them. A repository reaches its limit of memory first.
+func TestLoadFiles_LimitsTheBytesOfAllFiles(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	var paths []string
+	for i := range 32 {
+		path := filepath.Join(root, fmt.Sprintf("a%d.yaml", i))
+		require.NoError(t, errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, 1<<20+1)))
+		paths = append(paths, path)
+	}
+	_, err := config.LoadFiles(paths, config.Options{})
+	require.ErrorContains(t, err, "a31.yaml: is too large: files that are read together may have 33554432 bytes")
+	require.NotContains(t, err.Error(), "a30.yaml: is too large")
+}
+
 func TestLoadDirectory_EndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancelCause(t.Context())

@@ -112,6 +112,29 @@ auto_memory: {by: test, min: 64MiB}
 	})
 }
 
+// Files in /dev/shm count against the memory of the next run in the container.
+func TestOOM_RunDoesNotInheritMoreThan8MiB(t *testing.T) {
+	w := beginLimited(t)
+	job, leftover := w.job("untidy"), "/dev/shm/"+filepath.Base(built.dir)+"-"+w.team
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(leftover)) })
+	w.must("deploy", w.file("untidy", `
+job: JOB
+kind: batch
+parameters: {mib: {type: int}}
+command: dd if=/dev/zero of=`+leftover+` bs=1M count=$PARAM_MIB
+resources: {cpus: 0.05, memory: 64MiB}
+`))
+	container := func(mib string) string {
+		w.must("run", job, "-p", "mib="+mib, "--wait")
+		_, executor, ok := strings.Cut(w.lastTask(job).Sandbox, "/executors/")
+		require.True(t, ok)
+		return strings.Split(executor, "/")[0]
+	}
+	first := container("4")
+	require.Equal(t, first, container("12"), "after a run that left 4 MiB")
+	require.NotEqual(t, first, container("0"), "after a run that left 12 MiB")
+}
+
 func TestImages_RootCannotChangeItsCgroups(t *testing.T) {
 	w := beginLimited(t)
 	const check = `'for f in /sys/fs/cgroup/*/ /sys/fs/cgroup/memory/memory.limit_in_bytes; do test -w $f && echo $f is writable; done; cat /sys/fs/cgroup/memory/memory.limit_in_bytes'`

@@ -5,16 +5,22 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler"
+	"github.com/perigee-sched/perigee/scheduler/singularity"
 )
 
 func withSingularity(o *scheduler.Options) {
@@ -97,4 +103,69 @@ func TestSingularity_DeployKeepsAConcurrentChange(t *testing.T) {
 	require.Contains(t, j.Spec.Command, "new")
 	require.Equal(t, []string{"ann@example.com"}, j.Spec.Owners)
 	require.EqualValues(t, 1, downloads.Load())
+}
+
+// Somebody changes the job before each attempt.
+func TestSingularity_DeployGivesUpAfterFiveAttempts(t *testing.T) {
+	t.Parallel()
+	p := beginLasting(t, 0, 0).start()
+	const job = "alpha/prod/report"
+	attempts := 0
+	change := func() {
+		spec := specOf(t, job, labelledBatch("Report", fmt.Sprintf(`"env":{"N":"%d"},`, attempts)))
+		_, err := p.PutJob(t.Context(), spec, client.PutOptions{})
+		assert.NoError(t, err)
+	}
+	change()
+	base, err := url.Parse(p.Base())
+	require.NoError(t, err)
+	interfering := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		if r.SetURL(base); r.In.Method != http.MethodGet {
+			attempts++
+			change()
+		}
+	}}
+	server := singularity.New(singularity.Options{API: interfering, PublicURL: p.Base(),
+		StageOf: func(string) string { return "alpha/prod" }})
+
+	resp, body := httptest.NewRecorder(), strings.NewReader(singularityDeploy("Report", ""))
+	server.ServeHTTP(resp, httptest.NewRequestWithContext(t.Context(), "POST", singularity.Root+"/deploys", body))
+	require.Equal(t, http.StatusConflict, resp.Code, resp.Body.String())
+	require.Contains(t, resp.Body.String(), "Report keeps being changed by others, so nothing was deployed")
+	require.Equal(t, 5, attempts)
+	require.Equal(t, "old", p.command(job))
+}
+
+func TestSingularity_KnowsTheLastThousandDeploys(t *testing.T) {
+	t.Parallel()
+	p := beginLasting(t, 0, 0).start(withSingularity)
+	const job, first = "alpha/prod/report", "/history/request/Report/deploy/d1"
+	notes := api.DeployNotes{Links: map[string]string{"singularity": p.Base() + singularity.Root + first}}
+	_, err := p.StartDeploy(t.Context(),
+		&api.DeployRequest{Spec: specOf(t, job, labelledBatch("Report", "")), DeployNotes: notes}, client.WriteOptions{})
+	require.NoError(t, err)
+	last := uint32(1)
+	// deploy adds n deploys, and waits until history has them.
+	deploy := func(n int) {
+		var deploying errgroup.Group
+		deploying.SetLimit(16)
+		for range n {
+			last++
+			spec := specOf(t, job, labelledBatch("Report", fmt.Sprintf(`"env":{"N":"%d"},`, last)))
+			deploying.Go(func() error {
+				_, err := p.PutJob(t.Context(), spec, client.PutOptions{})
+				return err
+			})
+		}
+		require.NoError(t, deploying.Wait())
+		p.eventually("history has the last deploy", func() bool {
+			page, err := p.PastDeploys(t.Context(), api.HistoryFilter{Job: job, Limit: 100})
+			return err == nil && slices.ContainsFunc(page.Items, func(d api.Deploy) bool { return d.Number == last })
+		})
+	}
+	deploy(0)
+	deploy(999)
+	require.Contains(t, p.singularity(http.StatusOK, "GET", first, ""), `"deployState":"SUCCEEDED"`)
+	deploy(1)
+	require.Contains(t, p.singularity(http.StatusNotFound, "GET", first, ""), "Couldn't find deploy d1")
 }

@@ -135,3 +135,18 @@ func TestTLS_AuthoritiesAreReadAgain(t *testing.T) {
 	s.at = s.at.Add(time.Second)
 	require.True(t, trust().RootCAs.Equal(other.Pool))
 }
+
+func TestTLS_WarnsOfAMesosCAThatExecutorsDoNotGet(t *testing.T) {
+	t.Parallel()
+	s := newSecured(t)
+	pem, err := os.ReadFile(s.File)
+	require.NoError(t, err)
+	s.process.Config.Mesos = config.Mesos{TLS: true, CA: s.File}
+	open := func(size int) string {
+		require.NoError(t, os.WriteFile(s.File, append(bytes.Repeat([]byte("\n"), size-len(pem)), pem...), 0o600))
+		require.NoError(t, s.process.openMesos())
+		return s.log.String()
+	}
+	require.Empty(t, open(64<<10))
+	require.Contains(t, open(64<<10+1), "mesos.ca is too large to pass to executors")
+}

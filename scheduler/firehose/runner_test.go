@@ -2,11 +2,13 @@ package firehose_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -78,6 +80,41 @@ func TestRunner_WaitsForItsDestination(t *testing.T) {
 		require.Zero(w, w.runner.Stats.Lag())
 		w.pass(time.Second)
 		require.Zero(w, w.engine.View().Firehose().FailingSince)
+	})
+}
+
+// recorder is a destination that records the size of each batch, once it is up.
+type recorder struct {
+	up      atomic.Bool
+	batches []int
+}
+
+func (r *recorder) Send(_ context.Context, events []firehose.Event) ([]firehose.Refused, error) {
+	if !r.up.Load() {
+		return nil, errors.New("the broker is down")
+	}
+	r.batches = append(r.batches, len(events))
+	return nil, nil
+}
+
+func (*recorder) Close() {}
+
+func TestRunner_SendsABacklogInBatches(t *testing.T) {
+	inBubble(t, func(w *world) {
+		to := new(recorder)
+		w.to = to
+		w.start()
+		w.job(job)
+		w.tell(job, 2100)
+		to.up.Store(true)
+		w.pass(time.Minute)
+		w.end()
+		sent := 0
+		for _, n := range to.batches {
+			require.LessOrEqual(w, n, 1000)
+			sent += n
+		}
+		require.Greater(w, sent, 2100)
 	})
 }
 
