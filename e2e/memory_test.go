@@ -14,15 +14,20 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/mesostest"
 	"github.com/perigee-sched/perigee/internal/registrytest"
 )
 
-// beginLimited returns a world whose agents enforce memory limits.
-func beginLimited(t *testing.T) *world {
+func needsMemoryLimits(t *testing.T) {
 	needsImages(t)
 	if !devcluster.LimitsMemory() {
 		t.Skip("needs the memory controller of cgroups v1")
 	}
+}
+
+// beginLimited returns a world whose agents enforce memory limits.
+func beginLimited(t *testing.T) *world {
+	needsMemoryLimits(t)
 	return begin(t)
 }
 
@@ -112,9 +117,15 @@ auto_memory: {by: test, min: 64MiB}
 	})
 }
 
-// Files in /dev/shm count against the memory of the next run in the container.
+// Files in /dev/shm count against the memory of the next run in the container. The cluster has one agent and no other
+// jobs, so that a run always gets the container that waits for it.
 func TestOOM_RunDoesNotInheritMoreThan8MiB(t *testing.T) {
-	w := beginLimited(t)
+	needsMemoryLimits(t)
+	t.Parallel()
+	c := startCluster(t, "shm", mesostest.Options{Agents: []mesostest.AgentOptions{{Images: true}}})
+	s, err := c.startScheduler(t.Context(), "shm")
+	require.NoError(t, err)
+	w := see(t, s.url)
 	job, leftover := w.job("untidy"), "/dev/shm/"+filepath.Base(built.dir)+"-"+w.team
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(leftover)) })
 	w.must("deploy", w.file("untidy", `

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/firehose"
 )
 
@@ -99,23 +100,42 @@ func (r *recorder) Send(_ context.Context, events []firehose.Event) ([]firehose.
 
 func (*recorder) Close() {}
 
+// history is a firehose.Backlog.
+type history []engine.Published
+
+func (h history) Events(_ context.Context, after engine.EventID, limit int) ([]engine.Published, error) {
+	rest := slices.DeleteFunc(slices.Clone(h), func(p engine.Published) bool { return p.ID.Compare(after) <= 0 })
+	return rest[:min(limit, len(rest))], nil
+}
+
 func TestRunner_SendsABacklogInBatches(t *testing.T) {
-	inBubble(t, func(w *world) {
-		to := new(recorder)
-		w.to = to
-		w.start()
-		w.job(job)
-		w.tell(job, 2100)
-		to.up.Store(true)
-		w.pass(time.Minute)
-		w.end()
-		sent := 0
-		for _, n := range to.batches {
-			require.LessOrEqual(w, n, 1000)
-			sent += n
-		}
-		require.Greater(w, sent, 2100)
-	})
+	for name, keep := range map[string]int{"from memory": 10_000, "from history": 10} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(w *world) {
+				to := new(recorder)
+				w.to = to
+				w.start()
+				before := w.engine.Newest()
+				w.job(job)
+				w.tell(job, 2100)
+				events, err := w.engine.After(before, 10_000)
+				require.NoError(w, err)
+				w.end()
+
+				w.keep, w.backlog = keep, history(events)
+				to.up.Store(true)
+				w.start()
+				w.pass(time.Minute)
+				w.end()
+				sent := 0
+				for _, n := range to.batches {
+					require.LessOrEqual(w, n, 1000)
+					sent += n
+				}
+				require.Greater(w, sent, 2100)
+			})
+		})
+	}
 }
 
 // inTurn fails with two errors in turn, as two brokers do.

@@ -31,6 +31,7 @@ type world struct {
 	engine  *engine.Engine
 	runner  *firehose.Runner
 	to      firehose.Destination
+	backlog firehose.Backlog
 	keep    int // number of events that the engine keeps
 	log     said
 	end     func() // stops the scheduler cleanly, as on SIGTERM
@@ -84,7 +85,8 @@ func (w *world) start() {
 	quiet := slog.New(slog.DiscardHandler)
 	w.engine = engine.New(engine.Options{Journal: w.storage.Open(), Caller: nobody{}, EventsKeep: w.keep, Logger: quiet,
 		Elected: core.Elected{Scheduler: "test", Address: "127.0.0.1:1", Incarnation: "i1"}})
-	w.runner = firehose.New(firehose.Options{Engine: w.engine, To: w.to, Cluster: "test", Log: slog.New(slog.NewTextHandler(&w.log, nil))})
+	w.runner = firehose.New(firehose.Options{Engine: w.engine, To: w.to, Backlog: w.backlog, Cluster: "test",
+		Log: slog.New(slog.NewTextHandler(&w.log, nil))})
 	sending, stopSending := context.WithCancel(context.Background())
 	ctx, stopEngine := context.WithCancel(context.Background())
 	var engines, runners sync.WaitGroup
