@@ -11,7 +11,7 @@ LDFLAGS := -s -w -X $(PACKAGE).Version=$(VERSION) -X $(PACKAGE).Commit=$(COMMIT)
 ARCHITECTURES ?= amd64 arm64
 export GO
 
-.PHONY: dev demo-deploy check test test-all test-mesos lint faults build client release bench sim clean
+.PHONY: dev demo-deploy check test test-all test-mesos lint faults build client release bench sim hunt clean
 
 ## dev: a Mesos cluster, a scheduler and three example jobs on this machine
 dev:
@@ -85,7 +85,13 @@ bench:
 ## sim: the simulation at length; ARGS go to its test
 sim:
 	CGO_ENABLED=0 $(GO) test -trimpath -timeout 30m -count 1 -v -run 'TestSeeds|TestWorkflows|TestLarge|TestMutants' ./scheduler/sim -sim.seeds 2000 -sim.large 20 -sim.mutants 300 $(ARGS)
-	CGO_ENABLED=0 $(GO) test -trimpath -timeout 30m -count 1 -v ./scheduler/sim/hunt -hunt.seeds 300
+	@$(MAKE) --no-print-directory hunt ARGS=
+
+## hunt: the search for expensive requests at length, with counts of executed code; ARGS go to its program
+hunt:
+	CGO_ENABLED=0 $(GO) build -trimpath -o build/hunt/ -cover -covermode=atomic \
+		-coverpkg=./api/...,./scheduler/admit,./scheduler/core/...,./scheduler/sim/hunt/cmd/hunt ./scheduler/sim/hunt/cmd/hunt
+	GOCOVERDIR=build/hunt build/hunt/hunt $(ARGS)
 
 clean:
 	rm -rf bin build .perigee

@@ -8,16 +8,17 @@ import (
 
 // dice makes the random choices of a seed. Each dimension, such as the number of tasks, is either large or small for
 // the whole seed. If every draw decided anew, hardly any seed would have five large ones together.
+//
+// A dimension is called "area: name". Each area has its own share of large dimensions, which may be none. Otherwise,
+// seeds with enough large ones would spend their budget, and the bytes of their specs, before they run anything.
 type dice struct {
 	*rand.Rand
-	percentLarge int
+	percentLarge map[string]int // by area
 	large        map[string]bool
 }
 
 func newDice(seed uint64) *dice {
-	d := &dice{Rand: rand.New(rand.NewPCG(seed, 0)), large: map[string]bool{}}
-	d.percentLarge = pick(d, 30, 60, 90)
-	return d
+	return &dice{Rand: rand.New(rand.NewPCG(seed, 0)), percentLarge: map[string]int{}, large: map[string]bool{}}
 }
 
 func pick[T any](d *dice, options ...T) T { return options[d.IntN(len(options))] }
@@ -28,7 +29,11 @@ func (d *dice) chance(percent int) bool { return d.IntN(100) < percent }
 func (d *dice) has(dimension string) bool {
 	large, ok := d.large[dimension]
 	if !ok {
-		large = d.chance(d.percentLarge)
+		area, _, _ := strings.Cut(dimension, ": ")
+		if _, ok := d.percentLarge[area]; !ok {
+			d.percentLarge[area] = pick(d, 0, 50, 90, 90)
+		}
+		large = d.chance(d.percentLarge[area])
 		d.large[dimension] = large
 	}
 	return large
@@ -53,7 +58,7 @@ type list struct {
 
 // texts draws distinct texts that fit into room, in bytes, and subtracts their size from it.
 func (d *dice) texts(l list, room *int) []string {
-	n, length := d.size(l.name, l.count), d.size("length of "+l.name, l.length)
+	n, length := d.size(l.name, l.count), d.size(l.name+", length", l.length)
 	const digits = 5 // of the number that makes a text distinct
 	if d.chance(50) {
 		n = min(n, *room/(l.overhead+max(length, digits)))

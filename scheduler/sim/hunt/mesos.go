@@ -33,7 +33,7 @@ type agent struct {
 }
 
 func newMesos(d *dice) *mesos {
-	m := &mesos{dice: d, slots: d.size("slots", 50), agents: map[string]*agent{}, tasks: map[string]string{},
+	m := &mesos{dice: d, slots: d.size("size: slots", 50), agents: map[string]*agent{}, tasks: map[string]string{},
 		percentEnding: pick(d, 0, 50, 100, 100), percentFailing: pick(d, 0, 0, 10, 100)}
 	for i := range 4 {
 		m.agents[fmt.Sprint("agent", i)] = &agent{}
@@ -81,7 +81,7 @@ func (m *mesos) updates() (inputs []core.Input, about string) {
 	if len(m.running) > 0 && m.chance(m.percentEnding) {
 		state, report, message := core.MesosFinished, api.Report{Phase: api.PhaseEnd, Exited: true}, ""
 		if m.chance(m.percentFailing) {
-			state, report.ExitCode, message = core.MesosFailed, 1, m.text("message of a task", 64<<10)
+			state, report.ExitCode, message = core.MesosFailed, 1, m.text("values: message of a task", 64<<10)
 			about = fmt.Sprintf("; tasks fail with a message of %d bytes", len(message))
 		} else {
 			values := m.values()

@@ -18,21 +18,21 @@ import (
 const runGroup = "build"
 
 func (u *user) startRuns() {
-	spec, n := u.specs[mainJob], u.size("runs", api.MaxRunsPerCall)
+	spec, n := u.specs[mainJob], u.size("runs: runs", api.MaxRunsPerCall)
 	if s := spec.Schedule; s != nil && (spec.Kind == api.KindWorkflow || s.Overlap == api.OverlapForbid) {
 		n = 1 // more are rejected
 	}
-	run, room := core.NewRun{Group: runGroup, Parameters: map[string]string{}}, maxRunsBody/n-50
-	if u.has("given parameters") && len(spec.Parameters) > 1 {
-		for i, text := range u.texts(list{"given values", len(spec.Parameters) - 1, api.MaxValues, 10}, &room) {
+	run, room := core.NewRun{Group: runGroup, Parameters: map[string]string{}}, min(maxRunsBody/n-50, maxRunInput)
+	if u.has("input: given parameters") && len(spec.Parameters) > 1 {
+		for i, text := range u.texts(list{"input: given values", len(spec.Parameters) - 1, api.MaxValues, 10}, &room) {
 			run.Parameters[fmt.Sprint("p", i+1)] = text
 		}
 	}
 	if first, ok := spec.Parameters["p0"]; ok && first.Default == nil {
 		run.Parameters["p0"] = append(slices.Clip(first.Values), "0")[0]
 	}
-	if u.has("variables of runs") && spec.Kind != api.KindWorkflow {
-		run.Env = named("R", u.texts(list{"given variables", maxParameters, maxParameter, 10}, &room))
+	if u.has("input: variables of runs") && spec.Kind != api.KindWorkflow {
+		run.Env = named("R", u.texts(list{"input: given variables", maxParameters, maxParameter, 10}, &room))
 	}
 	op := core.StartRuns{Job: mainJob, Runs: slices.Repeat([]core.NewRun{run}, n)}
 	u.started(u.send(op, fmt.Sprintf("%d times %s", n, abridge(run))))
@@ -46,18 +46,25 @@ func (u *user) backfill() {
 	if u.specs[mainJob].Schedule.Cron == "* * * * *" {
 		interval = time.Minute
 	}
-	from := u.backfilled.Add(-interval * time.Duration(u.size("intervals", api.MaxItems)))
+	from := u.backfilled.Add(-interval * time.Duration(u.size("runs: intervals", api.MaxItems)))
 	if from.Unix() < 0 {
 		return
 	}
 	u.started(u.do(core.Backfill{Job: mainJob, From: from.Unix(), To: u.backfilled.Unix(),
-		Abreast: u.size("limit of a backfill", api.MaxItems), Plan: u.chance(10)}))
+		Abreast: u.size("runs: limit of a backfill", api.MaxItems), Plan: u.chance(10)}))
 	u.backfilled = from
 }
 
-// someRun returns the oldest or the newest run, or any.
+// someRun returns the oldest or the newest run, or any. It prefers active runs.
 func (u *user) someRun() string {
-	return pick(u.dice, u.runs[0], u.runs[len(u.runs)-1], pick(u.dice, u.runs...))
+	runs := slices.DeleteFunc(slices.Clone(u.runs), func(id string) bool {
+		r, _ := u.records[record.RunKey(mainJob, id)].(*record.Run)
+		return r.GetState() != record.RunState_RUN_STATE_ACTIVE
+	})
+	if len(runs) == 0 || u.chance(10) {
+		runs = u.runs
+	}
+	return pick(u.dice, runs[0], runs[len(runs)-1], pick(u.dice, runs...))
 }
 
 func (u *user) cancel() {
@@ -77,7 +84,7 @@ func (u *user) rerun() {
 	ended, parts := u.workflowRuns()
 	op, graphs := core.StartRuns{Job: mainJob}, map[uint32]*api.Spec{}
 	var budget rerun.Budget
-	for _, w := range ended[:min(len(ended), u.size("reruns", api.MaxRunsPerCall))] {
+	for _, w := range ended[:min(len(ended), u.size("runs: reruns", api.MaxRunsPerCall))] {
 		if graphs[w.Deploy] == nil {
 			deploy, ok := u.records[record.DeployKey(mainJob, w.Deploy)].(*record.Deploy)
 			if !ok {

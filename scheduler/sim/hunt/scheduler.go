@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -29,6 +30,7 @@ type scheduler struct {
 	now     int64                  // Unix ms
 	wake    int64
 
+	failure  string // the first one
 	requests uint64
 	effort   int // units of work of all steps, with one more for 100 bytes written
 }
@@ -38,7 +40,7 @@ func (s *scheduler) tracef(format string, args ...any) { fmt.Fprintf(s.trace, fo
 func (s *scheduler) fail(format string, args ...any) {
 	failure := fmt.Sprintf(format, args...)
 	s.tracef("FAILURE: %s", failure)
-	s.report.Failures = append(s.report.Failures, failure)
+	s.failure = cmp.Or(s.failure, failure)
 }
 
 // exhausted reports whether the seed has done enough.
@@ -103,10 +105,8 @@ func (s *scheduler) step(name string, limit Cost, inputs ...core.Input) core.Rea
 		s.fail("%s: costs %s; the bounds are %s", name, cost, limit)
 	}
 	largest, size := "", 0
-	var buffer []byte
-	encode := func(key string, m core.Record) {
-		buffer = must(proto.MarshalOptions{}.MarshalAppend(buffer[:0], m))
-		if n := len(key) + len(buffer); n > size {
+	weigh := func(key string, m core.Record) {
+		if n := len(key) + proto.Size(m); n > size {
 			largest, size = key, n
 		}
 	}
@@ -115,14 +115,14 @@ func (s *scheduler) step(name string, limit Cost, inputs ...core.Input) core.Rea
 			delete(s.records, w.Key)
 		} else {
 			s.records[w.Key] = w.Record
-			encode(w.Key, w.Record)
+			weigh(w.Key, w.Record)
 		}
 	}
 	for _, m := range ready.Finished {
-		encode(record.KeyOf(m), m)
+		weigh(record.KeyOf(m), m)
 	}
 	for _, e := range ready.Events {
-		encode(e.Type, e)
+		weigh(e.Type, e)
 	}
 	if size > maxRecord {
 		s.fail("%s: %.80s has %d bytes, and an entry holds %d", name, largest, size, maxRecord)

@@ -40,21 +40,22 @@ func (u *user) spec(kind api.Kind, room int) api.Spec {
 		s.Schedule = u.schedule()
 	}
 	if kind == api.KindService {
-		s.Instances = new(u.size("instances", maxInstances))
+		s.Instances = new(u.size("size: instances", maxInstances))
 		s.Update = &api.Update{Strategy: pick(u.dice, api.StrategyRolling, api.StrategyBlueGreen)}
 	}
 	return s
 }
 
 func (u *user) schedule() *api.Schedule {
-	s := &api.Schedule{Cron: pick(u.dice, "* * * * *", "* * * * *", "30 2 * * *"), Zone: pick(u.dice, "", "Europe/Berlin"),
+	s := &api.Schedule{Cron: pick(u.dice, "* * * * *", "* * * * *", "30 2 * * *"),
+		Zone:    pick(u.dice, "", "Europe/Berlin"),
 		Overlap: pick(u.dice, api.OverlapAllow, api.OverlapQueue, api.OverlapReplace, api.OverlapForbid),
 		Missed:  pick(u.dice, api.MissedAll, api.MissedOnce, api.MissedSkip)}
 	if s.Overlap == api.OverlapAllow {
-		s.MaxRuns = u.size("concurrent runs", 1000)
+		s.MaxRuns = u.size("runs: concurrent runs", 1000)
 	}
 	if s.Missed == api.MissedAll {
-		s.MaxMissed = u.size("missed runs", 1000)
+		s.MaxMissed = u.size("runs: missed runs", 1000)
 	}
 	return s
 }
@@ -62,47 +63,48 @@ func (u *user) schedule() *api.Schedule {
 // program draws what a job or a workflow's task runs; kind is "" for a task. Its fields take from room in random order.
 func (u *user) program(kind api.Kind, room int) api.Spec {
 	s := api.Spec{Command: fmt.Sprint("v", u.IntN(10)), Resources: api.Resources{CPUs: 1, Memory: 64 * api.MiB}}
-	if u.has("images") && room > len(image) {
+	if u.has("images: images") && room > len(image) {
 		s.Image, room = image, room-len(image)-10
 	}
 	fields := map[string]func(){
-		"env":    func() { s.Env = named("V", u.texts(list{"variables", 1000, 32 << 10, 10}, &room)) },
-		"labels": func() { s.Labels = named("l", u.texts(list{"labels", 64, 1024, 10}, &room)) },
-		"setup":  func() { s.Setup = u.texts(list{"setup commands", 100, 64 << 10, 3}, &room) },
+		"env":    func() { s.Env = named("V", u.texts(list{"program: variables", 1000, 32 << 10, 10}, &room)) },
+		"labels": func() { s.Labels = named("l", u.texts(list{"program: labels", 64, 1024, 10}, &room)) },
+		"setup":  func() { s.Setup = u.texts(list{"program: setup commands", 100, 64 << 10, 3}, &room) },
 		"ports": func() {
-			for i := range u.texts(list{"ports", 100, 1, 6}, &room) {
+			for i := range u.texts(list{"program: ports", 100, 1, 6}, &room) {
 				s.Ports = append(s.Ports, fmt.Sprint("p", i))
 			}
 		},
 		"constraints": func() {
-			for _, rack := range u.texts(list{"constraints", 100, 60, 16}, &room) {
+			for _, rack := range u.texts(list{"program: constraints", 100, 60, 16}, &room) {
 				s.Constraints = append(s.Constraints, fmt.Sprintf("rack != %q", rack))
 			}
 		},
 		"secrets": func() {
 			s.Secrets = map[string]api.Secret{}
-			for i := range u.texts(list{"secrets", 100, 1, 65}, &room) {
+			for i := range u.texts(list{"program: secrets", 100, 1, 65}, &room) {
 				s.Secrets[fmt.Sprint("S", i)] = api.Secret{From: "db#f0"}
 			}
 		},
 		"sidecars": func() {
-			for i, command := range u.texts(list{"sidecars", maxProcesses, 64 << 10, 40 + len(s.Image)}, &room) {
+			commands := u.texts(list{"program: sidecars", maxProcesses, 64 << 10, 40 + len(s.Image)}, &room)
+			for i, command := range commands {
 				s.Sidecars = append(s.Sidecars, api.Sidecar{Name: fmt.Sprint("s", i), Image: s.Image, Command: command})
 			}
 		},
 		"hooks": func() {
-			for i, command := range u.texts(list{"hooks", maxProcesses, 64 << 10, 40 + len(s.Image)}, &room) {
+			for i, command := range u.texts(list{"program: hooks", maxProcesses, 64 << 10, 40 + len(s.Image)}, &room) {
 				s.After = append(s.After, api.Hook{Name: fmt.Sprint("h", i), Image: s.Image, Command: command})
 			}
 		},
 	}
 	if kind == api.KindBatch || kind == api.KindCron {
-		s.Retries = u.size("retries", 1000) - 1
+		s.Retries = u.size("program: retries", 1000) - 1
 		s.Parameters = u.parameters(&room)
 	}
 	names := []string{"env", "labels", "setup", "ports", "constraints", "secrets", "sidecars", "hooks"}
 	for _, i := range u.Perm(len(names)) {
-		if u.has("field " + names[i]) {
+		if u.has("program: field " + names[i]) {
 			fields[names[i]]()
 		}
 	}
@@ -112,17 +114,18 @@ func (u *user) program(kind api.Kind, room int) api.Spec {
 // parameters draws the parameters p0, p1 and so on. p0 may lack a default, and may allow only some values.
 func (u *user) parameters(room *int) map[string]api.Parameter {
 	first := api.Parameter{Default: new("0")}
-	if u.has("restricted parameter") {
-		if first.Values = u.texts(list{"allowed values", 1000, maxParameter, 3}, new(*room/2)); len(first.Values) > 0 {
+	if u.chance(60) {
+		first.Values = u.texts(list{"parameters: allowed values", 1000, maxParameter, 3}, new(*room/2))
+		if len(first.Values) > 0 {
 			first.Default = &first.Values[0]
 			*room -= (len(first.Values) + 1) * (len(first.Values[0]) + 6)
 		}
 	}
-	if u.chance(15) {
+	if u.chance(20) {
 		first.Default = nil
 	}
 	all := map[string]api.Parameter{"p0": first}
-	for i, text := range u.texts(list{"parameters", maxParameters - 1, maxParameter, 22}, room) {
+	for i, text := range u.texts(list{"parameters: parameters", maxParameters - 1, maxParameter, 22}, room) {
 		all[fmt.Sprint("p", i+1)] = api.Parameter{Default: &text}
 	}
 	return all
@@ -131,16 +134,16 @@ func (u *user) parameters(room *int) map[string]api.Parameter {
 // workflow draws a workflow with the task t0, which writes values, and copies of one more task.
 func (u *user) workflow(room int) api.Spec {
 	s := api.Spec{Tasks: map[string]*api.WorkflowTask{"t0": {Spec: u.program("", 0)}}}
-	if u.has("workflow parameters") {
+	if u.chance(70) {
 		own := room / pick(u.dice, 2, 20)
 		room -= own
 		s.Parameters = u.parameters(&own)
 		room += own
 	}
-	if u.chance(10) {
+	if u.chance(7) {
 		s.After = []api.Hook{{Job: workJob, Interval: api.IntervalLatest}}
 	}
-	n := u.size("tasks", maxTasks-1)
+	n := u.size("size: tasks", maxTasks-1)
 	task := u.task(&s, room/n-120)
 	needs := pick(u.dice,
 		func(int) []int { return nil },
@@ -167,30 +170,31 @@ func (u *user) workflow(room int) api.Spec {
 
 // task draws a task of a workflow, without its needs.
 func (u *user) task(workflow *api.Spec, room int) api.WorkflowTask {
-	t := api.WorkflowTask{When: pick(u.dice, "", "", "", api.WhenEnded, api.WhenFailed)}
+	t := api.WorkflowTask{When: pick(u.dice, "", "", "", api.WhenEnded, api.WhenEnded, api.WhenFailed)}
 	sources := []api.Input{{Value: "0"}, {From: "t0.text"}, {From: "t0.text"}, {From: "t0.items"}}
 	if workflow.Parameters != nil {
 		sources = append(sources, api.Input{From: "parameters.p0"})
 	}
-	if u.has("each") {
+	if u.has("items: each") {
 		t.Each = &api.Each{From: "t0.items"}
 		if u.chance(25) && room > 100 {
-			t.Each = &api.Each{Items: append(u.texts(list{"items", api.MaxItems - 1, maxParameter, 3}, &room), "last")}
+			items := u.texts(list{"items: items", api.MaxItems - 1, maxParameter, 3}, &room)
+			t.Each = &api.Each{Items: append(items, "last")}
 		}
-		t.Limit = pick(u.dice, 0, 0, u.size("limit of items", api.MaxItems))
+		t.Limit = pick(u.dice, 0, 0, u.size("items: limit of items", api.MaxItems))
 		sources = []api.Input{{From: api.FromItem}, {From: api.FromItem}, pick(u.dice, sources...)}
 	}
 	if u.chance(15) {
 		t.Pool = poolName
 	}
-	if t.Parameters = map[string]api.Input{}; u.chance(70) {
+	if t.Parameters = map[string]api.Input{}; u.chance(85) {
 		t.Parameters["p0"] = pick(u.dice, sources...)
 	}
-	if u.chance(50) {
+	if u.chance(60) {
 		t.Run = workJob
 		return t
 	}
-	for i := range u.texts(list{"parameters of a task", maxParameters - 5, 1, 30}, &room) {
+	for i := range u.texts(list{"program: parameters of a task", maxParameters - 5, 1, 30}, &room) {
 		t.Parameters[fmt.Sprint("p", i+1)] = pick(u.dice, sources...)
 	}
 	t.Spec = u.program("", room)
@@ -219,17 +223,15 @@ func (d *dice) values() map[string]string {
 	values, room := map[string]string{"items": "[0]", "text": "x"}, api.MaxValues-100
 	fields := []func(){
 		func() {
-			values["items"] = string(encode(d.texts(list{"items", api.MaxItems, maxParameter, 5}, &room)))
+			values["items"] = string(encode(d.texts(list{"items: items", api.MaxItems, maxParameter, 5}, &room)))
 		},
 		func() {
-			values["text"] = d.text("text value", max(1, room))
+			values["text"] = d.text("values: text value", max(1, room))
 			room -= len(values["text"])
 		},
 		func() {
-			if d.has("skip") {
-				n := d.size("skipped tasks", max(1, room/2))
-				values["skip"], room = "["+strings.Repeat("0,", n-1)+"0]", room-2*n
-			}
+			n := d.size("values: skipped tasks", max(1, room/2))
+			values["skip"], room = "["+strings.Repeat("0,", n-1)+pick(d, "0", `"t1"`)+"]", room-2*n
 		},
 	}
 	for _, i := range d.Perm(len(fields)) {

@@ -21,6 +21,7 @@ const (
 
 	maxGroupSpecs = 320 << 10 // bytes
 	maxRunsBody   = 8 << 20
+	maxRunInput   = 410 << 10 // of the parameters and variables of one run
 )
 
 // user sends requests that the API would pass on to core.
@@ -46,6 +47,7 @@ func (u *user) prepare() {
 		api.KindWorkflow, api.KindWorkflow, api.KindWorkflow, api.KindWorkflow, api.KindWorkflow)
 	u.setSecret()
 	u.setPool()
+	u.createWebhook()
 	for try := 0; try < 3 && u.specs[workJob] == nil; try++ {
 		u.deployWork()
 	}
@@ -54,27 +56,51 @@ func (u *user) prepare() {
 	}
 }
 
-// act performs a random action that suits the seed's jobs, and lets the scheduler work on it.
+// begin puts the main job to work. The costs of a workflow show after its first task, so that often ends at once.
+func (u *user) begin() {
+	u.perform(u.starter())
+	if u.kind == api.KindWorkflow && len(u.runs) > 0 && u.chance(70) {
+		u.perform(u.mark)
+	}
+}
+
+// starter returns the action that gives the seed's main job something to do.
+func (u *user) starter() func() {
+	switch spec := u.specs[mainJob]; {
+	case spec == nil:
+		return u.deploy
+	case u.kind == api.KindService:
+		return u.scale
+	case u.kind == api.KindWorkflow && spec.Schedule != nil:
+		return pick(u.dice, u.startRuns, u.backfill, u.backfill)
+	}
+	return u.startRuns
+}
+
+// act performs a random action. Most suit the kind of the seed's jobs.
 func (u *user) act() {
-	if u.specs[mainJob] == nil || u.exhausted() {
+	if u.exhausted() {
 		return
 	}
-	actions := []func(){u.deploy, u.plan, u.rollBack, u.remove, u.wait, u.failOver, u.administer}
+	actions := []func(){u.starter()}
 	switch {
+	case u.specs[mainJob] == nil:
+	case u.chance(45):
+		actions = []func(){u.deploy, u.plan, u.rollBack, u.remove, u.wait, u.failOver, u.administer}
 	case u.kind == api.KindService:
-		actions = append(actions, u.scale, u.scale, u.steer, u.steer, u.deploy, u.setSecret)
+		actions = append(actions, u.steer, u.steer, u.deploy, u.setSecret)
 	case len(u.runs) == 0:
-		actions = append(actions, slices.Repeat([]func(){u.startRuns}, 6)...)
 	case u.kind == api.KindWorkflow:
-		actions = append(actions, u.startRuns, u.cancel, u.cancel, u.mark, u.mark, u.mark, u.rerun, u.rerun, u.deployWork)
+		actions = append(actions, u.cancel, u.mark, u.mark, u.mark, u.rerun, u.deployWork)
 	default:
-		actions = append(actions, u.startRuns, u.startRuns, u.cancel, u.cancel)
+		actions = append(actions, u.cancel)
 	}
-	if u.kind == api.KindWorkflow && u.specs[mainJob].Schedule != nil {
-		actions = append(actions, slices.Repeat([]func(){u.backfill}, len(actions)/3)...)
-	}
-	action := pick(u.dice, actions...)
-	for range pick(u.dice, 1, 1, u.size("repeats", maxRepeats)) {
+	u.perform(pick(u.dice, actions...))
+}
+
+// perform performs an action once or repeatedly, and lets the scheduler work on it.
+func (u *user) perform(action func()) {
+	for range pick(u.dice, 1, u.size("runs: repeats", maxRepeats)) {
 		if u.effort < 4*seedBudget {
 			action()
 		}
@@ -85,7 +111,7 @@ func (u *user) act() {
 // send sends a request, and reports whether it was accepted. about describes it for the trace.
 func (u *user) send(op core.Op, about string) (core.Result, bool) {
 	r := core.Request{Actor: "ann", Op: op, By: core.By{Operation: "hunt"}}
-	if u.has("idempotency keys") {
+	if u.has("request: idempotency keys") {
 		r.IdempotencyKey, r.Digest = fmt.Sprintf("%0255d", u.Uint64()), strings.Repeat("0", 64)
 	}
 	return u.request(r, about)
@@ -95,11 +121,11 @@ func (u *user) send(op core.Op, about string) (core.Result, bool) {
 func (u *user) do(op core.Op) (core.Result, bool) { return u.send(op, abridge(op)) }
 
 func (u *user) notes() core.Notes {
-	links := u.texts(list{"links", api.MaxLinks, api.MaxLink - 20, 0}, new(api.MaxLinks*api.MaxLink))
+	links := u.texts(list{"request: links", api.MaxLinks, api.MaxLink - 20, 0}, new(api.MaxLinks*api.MaxLink))
 	for i := range links {
 		links[i] = "https://example.com/" + links[i]
 	}
-	return core.Notes{Message: u.text("message", api.MaxMessage), Links: named("l", links)}
+	return core.Notes{Message: u.text("request: message", api.MaxMessage), Links: named("l", links)}
 }
 
 // deployment is a number of jobs with the same spec, and the variable that their images have.
@@ -112,7 +138,7 @@ type deployment struct {
 func (u *user) draw(kind api.Kind, room int, jobs ...string) (d deployment, about string) {
 	spec := u.spec(kind, min(room, api.MaxSpec))
 	spec.Job = jobs[0]
-	d.imageEnv = u.text("image settings", maxImageSettings-100)
+	d.imageEnv = u.text("images: image settings", maxImageSettings-100)
 	text := encode(spec)
 	u.effort += len(text) / 4 // decoding and expanding it
 	about = fmt.Sprintf("%d of %d bytes, with %d bytes per image: %s",
@@ -134,10 +160,10 @@ func (u *user) draw(kind api.Kind, room int, jobs ...string) (d deployment, abou
 func (u *user) drawCopies(group bool) (deployment, string) {
 	n, room := 1, api.MaxSpec
 	if group {
-		n = u.size("members", api.MaxGroup)
+		n = u.size("copies: members", api.MaxGroup)
 		room = maxGroupSpecs / n
-	} else if u.has("several jobs") {
-		n = u.size("copies", maxCopies)
+	} else if u.has("copies: several jobs") {
+		n = u.size("copies: copies", maxCopies)
 	}
 	var jobs []string
 	for i := range n {
@@ -197,12 +223,12 @@ func (u *user) remove() {
 		u.deployWork()
 		return
 	}
-	u.runs = nil
+	u.runs, u.specs[mainJob] = nil, nil
 	u.deploy()
 }
 
 func (u *user) scale() {
-	u.do(core.ScaleJob{Job: mainJob, Instances: pick(u.dice, 0, u.size("instances", maxInstances), maxInstances)})
+	u.do(core.ScaleJob{Job: mainJob, Instances: pick(u.dice, 0, u.size("size: instances", maxInstances), maxInstances)})
 }
 
 func (u *user) steer() {
@@ -225,7 +251,7 @@ func (u *user) administer() {
 
 func (u *user) setSecret() {
 	op := core.SetSecret{Name: secretName, After: u.versions, Set: map[string]*record.Sealed{}}
-	values := u.texts(list{"secret fields", core.MaxSecretFields, int(api.MaxSecretValue), 20}, new(512<<10))
+	values := u.texts(list{"settings: secret fields", core.MaxSecretFields, int(api.MaxSecretValue), 20}, new(512<<10))
 	for field, value := range named("f", values) {
 		op.Set[field] = &record.Sealed{Key: "k", Value: []byte(value)}
 	}
@@ -235,14 +261,14 @@ func (u *user) setSecret() {
 }
 
 func (u *user) setPool() {
-	u.do(core.SetPool{Name: team + "/" + poolName, Slots: uint32(u.size("pool slots", api.MaxItems))})
+	u.do(core.SetPool{Name: team + "/" + poolName, Slots: uint32(u.size("items: pool slots", api.MaxItems))})
 }
 
 func (u *user) createWebhook() {
 	u.do(core.CreateWebhook{Webhook: &record.Webhook{Team: team,
-		Url:         "https://example.com/" + u.text("URL", api.MaxWebhookURL-20),
-		Description: u.text("description", api.MaxWebhookDescription),
-		Types:       slices.Repeat([]string{"task.*"}, u.size("event types", api.MaxWebhookTypes))}})
+		Url:         "https://example.com/" + u.text("settings: URL", api.MaxWebhookURL-20),
+		Description: u.text("settings: description", api.MaxWebhookDescription),
+		Types:       slices.Repeat([]string{"task.*"}, u.size("settings: event types", api.MaxWebhookTypes))}})
 }
 
 func (u *user) setQuota() {
