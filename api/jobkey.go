@@ -2,13 +2,17 @@ package api
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
 )
 
-var jobPart = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+// isJobPart reports whether s is a DNS label in lower case. A regular expression would take a tenth of the time of
+// deploying a large workflow.
+func isJobPart(s string) bool {
+	invalid := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' }
+	return s != "" && len(s) <= 63 && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, invalid)
+}
 
 // CheckJobPattern returns an error if a job pattern does not have three parts, since it would match
 // nothing.
@@ -31,7 +35,7 @@ func ParseJobKey(s string) (team, stage, name string, err error) {
 		return "", "", "", fmt.Errorf("%q is not a job: write it as team/stage/name, for example web/devel/hello", strict.Shorten(s))
 	}
 	for i, part := range parts {
-		if !jobPart.MatchString(part) {
+		if !isJobPart(part) {
 			return "", "", "", fmt.Errorf("%q is not a job: the %s %q must be 1 to 63 lower-case letters, digits and inner hyphens",
 				strict.Shorten(s), [...]string{"team", "stage", "name"}[i], strict.Shorten(part))
 		}

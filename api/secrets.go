@@ -106,7 +106,7 @@ func (s Secret) Source(team string) (SecretSource, error) {
 		owner, name = first, rest
 	}
 	switch {
-	case !jobPart.MatchString(name), owner != team && !jobPart.MatchString(owner):
+	case !isJobPart(name), owner != team && !isJobPart(owner):
 		return SecretSource{}, errors.New("has no name of a secret before the #: it must be 1 to 63 lower-case letters, digits and inner hyphens, without a stage; if this is the value, store it with `perigee secret set`")
 	case !secretField.MatchString(field):
 		return SecretSource{}, errors.New("has no field of a secret after the #: " + secretFieldRule)

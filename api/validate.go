@@ -234,7 +234,7 @@ func (p *problems) schedule(s Spec) {
 	if c == nil {
 		return
 	}
-	if _, err := cron.Parse("@daily", c.Zone); err != nil {
+	if err := cron.CheckZone(c.Zone); err != nil {
 		p.add("schedule.zone", c.Zone, "%v", err)
 	}
 	if p.line("schedule.cron", c.Cron, 1024) {

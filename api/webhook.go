@@ -232,7 +232,7 @@ func (r *WebhookRequest) Normalize() {
 		}
 	}
 	r.Types = types
-	if team, _, _ := strings.Cut(r.Job, "/"); r.Team == "" && jobPart.MatchString(team) {
+	if team, _, _ := strings.Cut(r.Job, "/"); r.Team == "" && isJobPart(team) {
 		r.Team = team
 	}
 }
@@ -240,7 +240,7 @@ func (r *WebhookRequest) Normalize() {
 // Validate returns an Invalid that lists everything that is wrong with a normalized request, or nil.
 func (r *WebhookRequest) Validate() error {
 	var p problems
-	if r.Team != AllTeams && !jobPart.MatchString(r.Team) {
+	if r.Team != AllTeams && !isJobPart(r.Team) {
 		if r.Team == "" {
 			p.add("team", nil, "is missing: name the team whose events to send, or %s for all", AllTeams)
 		} else {

@@ -124,7 +124,7 @@ func (p *problems) task(s *Spec, name string) {
 		p.add(at+".when", string(t.When), "depends on the tasks before this one, and it has none: it could never start, or would always")
 	}
 	p.inputs(s, at, t)
-	if t.Pool != "" && !jobPart.MatchString(t.Pool) {
+	if t.Pool != "" && !isJobPart(t.Pool) {
 		p.add(at+".pool", t.Pool, "%q is not a pool: it must be 1 to 63 lower-case letters, digits and inner hyphens", strict.Shorten(t.Pool))
 	}
 	switch {

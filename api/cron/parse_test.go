@@ -109,3 +109,11 @@ func TestParse_KnowsEveryZoneItSuggests(t *testing.T) {
 		require.Equal(t, name, s.Location().String())
 	}
 }
+
+func TestCheckZone(t *testing.T) {
+	require.NoError(t, cron.CheckZone(""))
+	require.NoError(t, cron.CheckZone("Europe/Berlin"))
+	for _, zone := range []string{"./localtime", "./posix/Europe/Berlin", "./right/UTC", "./posixrules", "Nowhere"} {
+		require.Error(t, cron.CheckZone(zone), zone)
+	}
+}

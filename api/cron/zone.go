@@ -3,6 +3,7 @@ package cron
 import (
 	_ "embed"
 	"fmt"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -27,18 +28,36 @@ func location(name string) (*time.Location, error) {
 	if loc, ok := zones.Load(name); ok {
 		return loc.(*time.Location), nil
 	}
-	switch root, _, _ := strings.Cut(name, "/"); root {
-	case "Local", "localtime", "posixrules", "posix", "right":
-		// These files in the zone directory differ between machines or count leap seconds.
-		return nil, fmt.Errorf("time zone %q: would depend on the machine; name a region such as Europe/Berlin, or UTC", name)
+	if err := checkPortable(name); err != nil {
+		return nil, err
 	}
 	loc, err := time.LoadLocation(name)
 	if err != nil {
 		return nil, fmt.Errorf("time zone %q: not in the IANA database; expected a region such as Europe/Berlin, or UTC%s",
 			name, suggestZone(name))
 	}
-	zones.Store(name, loc)
+	if name == path.Clean(name) { // each has endless other spellings
+		zones.Store(name, loc)
+	}
 	return loc, nil
+}
+
+// CheckZone returns an error unless a new schedule may have a time zone. Parse is more lenient, since stored schedules
+// may name the same files by other paths, such as ./localtime.
+func CheckZone(name string) error {
+	if _, err := location(name); err != nil {
+		return err
+	}
+	return checkPortable(path.Clean(name))
+}
+
+// checkPortable rejects the files in the zone directory that differ between machines or count leap seconds.
+func checkPortable(name string) error {
+	switch root, _, _ := strings.Cut(name, "/"); root {
+	case "Local", "localtime", "posixrules", "posix", "right":
+		return fmt.Errorf("time zone %q: would depend on the machine; name a region such as Europe/Berlin, or UTC", name)
+	}
+	return nil
 }
 
 // didYouMean returns a suggestion to end an error message with, or "" if there is none.

@@ -163,6 +163,9 @@ func (l *loader) setJobsAside() {
 	for _, rec := range l.estimates {
 		keep(rec.Job, record.EstimateKey(rec.Job, rec.Runs), rec)
 	}
+	for _, rec := range l.accepted {
+		keep(rec.Job, record.AcceptedKey(rec.Job, rec.Sequence), rec)
+	}
 	for _, rec := range l.coverages {
 		keep(rec.Job, record.CoverageKey(rec.Job), rec)
 	}

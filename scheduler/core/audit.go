@@ -16,6 +16,9 @@ import (
 func (rq *requests) executeAudited(r *Request) (Result, *Error) {
 	about := rq.subjectOf(r.Op)
 	rq.trace.set(Work{Owner: rq.ownerOf(r.Op, about), Activity: Executing, Request: r.ID})
+	if about.job != "" {
+		rq.tenants.noteRequest(teamOfJob(about.job), rq.now)
+	}
 	if r.By.Operation == "" {
 		return rq.execute(r, about.job)
 	}
@@ -66,6 +69,8 @@ func (rq *requests) subjectOf(op Op) (s subject) {
 	case ScaleJob:
 		s.job = op.Job
 	case StartRuns:
+		s.job = op.Job
+	case StageInputs:
 		s.job = op.Job
 	case CancelRun:
 		s.job, s.run = op.Job, rq.runs.findRun(op.Job, op.Run)
@@ -179,7 +184,7 @@ func (rq *requests) teamOf(s subject) string {
 	team := ""
 	if g := rq.deployGroups.byID[s.group]; g != nil {
 		for _, m := range g.rec.Members {
-			of, _, _ := strings.Cut(m.Job, "/")
+			of := teamOfJob(m.Job)
 			if team != "" && team != of {
 				return access.AllTeams
 			}

@@ -124,7 +124,7 @@ func TestAudit_TellsEveryOperation(t *testing.T) {
 	for _, op := range operations(t) {
 		switch op {
 		case "PlanJobs": // changes nothing
-		case "SaveDeliveries", "SaveRepository", "Quarantine", "UseTokens", "ReadSecrets": // the scheduler's own
+		case "SaveDeliveries", "SaveRepository", "Quarantine", "UseTokens", "ReadSecrets", "StageInputs": // the scheduler's own
 			require.False(t, a.seen[op], op)
 		case "Rebalance": // see TestRebalance_ByHand
 		case "PermitExec": // see TestPermitExec

@@ -1,14 +1,11 @@
 package core
 
 import (
+	"math"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 )
-
-// backlogPause is how long a team waits after it has used up the budget of a step, in ms. Without it, steps would fill
-// the journal's queue faster than it drains, and everybody's writes would wait there.
-const backlogPause = 20
 
 // work is an entry of the backlog: a job whose runs need attention, or a workflow's run to advance. It says only where
 // to look. What there is to do follows from the records, so a new leader needs no backlog of the last one.
@@ -41,12 +38,12 @@ func (fs *flows) advance() bool {
 	fs.moved = nil
 	var due []*tenant
 	for _, t := range ts.turns {
-		if t.restUntil <= fs.now {
+		if fs.endOf(t.pause) == 0 {
 			t.due, due = len(t.backlog), append(due, t)
 		}
 	}
 	worked := false
-	for ; len(due) > 0 && fs.costs.backlog.below(stepBudget); due = due[1:] {
+	for ; len(due) > 0 && fs.costs.backlog.below(backlogBudget); due = due[1:] {
 		t := due[0]
 		fs.takeTurn(t)
 		if worked = true; t.due > 0 {
@@ -92,22 +89,14 @@ func (fs *flows) takeTurn(t *tenant) {
 // restTeams ends the step's work on the backlog. Teams that have used up a turn pause, and the others continue in
 // whichever step comes next.
 func (fs *flows) restTeams() {
-	next := fs.now + backlogPause
+	next := never
 	for _, t := range fs.tenants.turns {
 		if t.busyStep == fs.step {
-			t.restUntil = fs.now + backlogPause
-		} else if t.restUntil > fs.now {
-			next = min(next, t.restUntil)
+			t.pause = fs.pauseAfter(t.name, fs.costs.backlog)
 		}
+		next = min(next, max(fs.endOf(t.pause), fs.now+minPause))
 	}
-	fs.retention.awaitBacklog(next)
-}
-
-// awaitBacklog makes sure that another step follows. Each step works on the backlog, and prunes.
-func (rt *retention) awaitBacklog(at int64) {
-	if rt.timers.pending[timerBacklog] == 0 {
-		rt.timers.add(timer{at: at, kind: timerBacklog})
-	}
+	fs.stepAt(next)
 }
 
 // continueJob does the work that a job has in the backlog until the turn is over, and reports whether it is done.
@@ -115,9 +104,9 @@ func (fs *flows) continueJob(j *job) bool {
 	switch {
 	case j.gone:
 		return true
-	case !fs.runs.sweep(j):
+	case !fs.runs.sweep(j), !fs.runs.createAccepted(j, math.MaxUint64):
 		return false
-	case j.rec.Removing && j.runs.n == 0:
+	case j.rec.Removing && j.runs.n == 0 && j.live == 0:
 		if fs.dependents.running(j) != nil {
 			return true
 		}

@@ -27,16 +27,23 @@ const (
 	visitsPerUnit   = 8  // runs, tasks or dependencies that are only looked at
 	parsedPerUnit   = 4  // bytes of JSON
 	checkedPerUnit  = 64 // bytes of parameters
+	bytesPerUnit    = 52 // written bytes that take as long as a unit
+	unitsPerCheck   = 8  // admitting a job or a task of a workflow
 )
 
+// costOf returns a budget that allows a number of units, or as many bytes as take the same time.
+func costOf(units int) Cost { return Cost{Units: units, Bytes: units * bytesPerUnit} }
+
 var (
-	// stepBudget is what a step spends on the backlog: enough to start 500 runs. It is checked after each piece of
+	// stepBudget is the cost of a step from which it leaves even small work to later ones, if that can wait.
+	stepBudget = costOf(20_000)
+	// backlogBudget is what a step spends on the backlog: enough to start 125 runs. It is checked after each piece of
 	// work, so a step may exceed it by one piece, such as one record.
-	stepBudget = Cost{Units: 20_000, Bytes: 1 << 20}
+	backlogBudget = costOf(5_000)
 	// turnBudget is what a team spends before the next one has its turn.
-	turnBudget = Cost{Units: stepBudget.Units / 8, Bytes: stepBudget.Bytes / 8}
+	turnBudget = costOf(2_500)
 	// pruneBudget is what a step spends on dropping expired records.
-	pruneBudget = stepBudget
+	pruneBudget = backlogBudget
 )
 
 // What a step may cost at most; see Core.StepCost.

@@ -62,8 +62,13 @@ func (w *budgetWorld) must(op Op) Result {
 	return w.reply.Result
 }
 
+// start starts runs, and waits until they exist, as the engine does.
 func (w *budgetWorld) start(job string, n int) []string {
-	return w.must(StartRuns{Job: job, Runs: make([]NewRun, n)}).Runs
+	result := w.must(StartRuns{Job: job, Runs: make([]NewRun, n)})
+	for w.records[result.Awaited] != nil {
+		w.wait(minPause)
+	}
+	return result.Runs
 }
 
 func (w *budgetWorld) run(job, id string) *record.Run {
@@ -118,7 +123,7 @@ func (w *budgetWorld) startFanOut(team string, tasks, items int) string {
 func TestFanOut_ContinuesOverStepsAndLeaders(t *testing.T) {
 	w := newBudgetWorld(t, 100_000)
 	id := w.startFanOut("a", 2, 1500)
-	require.InDelta(t, 500, w.states("a/prod/work")[runActive], 100)
+	require.InDelta(t, 125, w.states("a/prod/work")[runActive], 70)
 	w.do("fail over")
 	w.drain()
 	items := map[string]bool{}
@@ -148,10 +153,10 @@ func TestBacklog_TeamsTakeTurns(t *testing.T) {
 	w.startFanOut("c", 1, 20)
 	require.Equal(t, 20, w.states("c/prod/work")[runActive], "a small workflow does not wait for large ones")
 	a, b := w.states("a/prod/work")[runActive], w.states("b/prod/work")[runActive]
-	w.wait(2 * backlogPause)
+	w.wait(100)
 	a, b = w.states("a/prod/work")[runActive]-a, w.states("b/prod/work")[runActive]-b
-	require.InDelta(t, 500, a, 100)
-	require.InDelta(t, 500, b, 100)
+	require.Greater(t, a, 200)
+	require.InDelta(t, a, b, 130)
 }
 
 func TestMark_ContinuesToCancelItems(t *testing.T) {
@@ -274,6 +279,23 @@ func TestLaunch_LimitsLargeDefinitionsPerInterval(t *testing.T) {
 }
 
 // largeDefaults declares n parameters with defaults of 4,000 bytes.
+func TestLaunch_WaitsForMesosToAcceptLargeDefinitions(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	w.deploy("a/prod/work", "batch", object{"isolation": "fresh", "parameters": largeDefaults(25)})
+	w.start("a/prod/work", 60)
+	offer := func() {
+		for range 8 {
+			w.do("offer a1 cpus=4000 mem=4000000")
+			w.wait(launchInterval)
+		}
+	}
+	offer()
+	require.InDelta(t, maxUnaccepted/200_000, w.core.running, 2)
+	w.step(Accepted{Tasks: sortedKeys(w.core.taskByID)})
+	offer()
+	require.Equal(t, 60, w.core.running)
+}
+
 func largeDefaults(n int) object {
 	all := object{}
 	for i := range n {

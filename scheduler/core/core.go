@@ -55,7 +55,7 @@ func (c *Core) apply(e Input) {
 	case ClockBehind:
 		c.behind = e.By
 	case Congested:
-		c.holdBack()
+		c.costs.congested = true
 	case ClockLeapt:
 		c.clockLeapt(e.By)
 	case Rescinded:

@@ -4,7 +4,7 @@ package core
 // of core uses it to keep expensive requests from crowding out cheap ones.
 func (r *Request) Cost() int {
 	const (
-		bytesPerUnit = 256
+		bytesPerRun = 256
 		// unknown is the cost of operations whose work depends on the state, such as the number of runs.
 		unknown = 500
 	)
@@ -23,7 +23,7 @@ func (r *Request) Cost() int {
 		units = op.Instances
 	case SettleTask:
 		bytes = textBytes(op.Values)
-	case Backfill, CancelRuns, Rebalance, ResealSecrets:
+	case StageInputs, Backfill, CancelRuns, Rebalance, ResealSecrets:
 		units = unknown
 	}
 	for _, job := range admittedBy(r.Op) {
@@ -34,7 +34,7 @@ func (r *Request) Cost() int {
 			units += *spec.Instances
 		}
 	}
-	return max(units, 1) + bytes/bytesPerUnit
+	return max(units, 1) + bytes/bytesPerRun
 }
 
 func textBytes(m map[string]string) (n int) {

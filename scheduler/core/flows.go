@@ -79,7 +79,7 @@ func (fs *flows) wakeStarved(j *job) {
 			}
 		}
 		clear(p.starved[:n])
-		p.starved, wait = p.starved[n:], backlogPause
+		p.starved, wait = p.starved[n:], 4*minPause
 	}
 	if len(p.starved) > 0 {
 		fs.touchAt(j, fs.now+wait)

@@ -18,7 +18,7 @@ func (g *deployGroups) load(rec *record.Group) {
 	if g.byID == nil {
 		g.byID = map[string]*deployGroup{}
 	}
-	group := &deployGroup{entryOf(rec)}
+	group := &deployGroup{entry: entryOf(rec)}
 	g.byID[rec.Id] = group
 	if rec.State.Terminal() {
 		g.ended = append(g.ended, group)
@@ -44,14 +44,14 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 		units += 1 + len(job.Tasks())
 		rec.Members = append(rec.Members, memberOf(job))
 	}
-	g := &deployGroup{entryOf(rec)}
+	g := &deployGroup{entry: entryOf(rec), jobs: slices.Clone(op.Jobs)}
 	if gs.deployGroups.byID == nil {
 		gs.deployGroups.byID = map[string]*deployGroup{}
 	}
 	gs.deployGroups.byID[rec.Id] = g
 	gs.editGroup(g)
 	gs.emitGroup(g, "deploy_group.started", "")
-	if units >= largeGroup {
+	if gs.charge(units * unitsPerCheck); units >= largeGroup {
 		gs.rest(g)
 	} else {
 		gs.deployGroups.dirty = append(gs.deployGroups.dirty, g)
@@ -75,8 +75,12 @@ func memberOf(job *admit.Job) *record.GroupMember {
 	return m
 }
 
-// jobOf is the inverse of memberOf.
-func jobOf(m *record.GroupMember) (*admit.Job, error) {
+// job returns the job of a member that has not begun. After a failover, it is the inverse of memberOf.
+func (g *deployGroup) job(i int) (*admit.Job, error) {
+	if g.jobs != nil {
+		return g.jobs[i], nil
+	}
+	m := g.rec.Members[i]
 	lookups := admit.Lookups{"": {Image: m.Image, Signatures: m.Signatures}}
 	for task, part := range m.Parts {
 		lookups[task] = admit.Lookup{Image: part.Image, Signatures: part.Signatures}
@@ -199,7 +203,7 @@ const anotherJob = "the job was removed, and a new one has its name"
 // beginMember deploys one job of a group.
 func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 	m := g.rec.Members[i]
-	job, err := jobOf(m)
+	job, err := g.job(i)
 	if err != nil {
 		return &Error{Kind: Invalid, Detail: err.Error()}
 	}
@@ -329,10 +333,20 @@ func (gs *groups) returnMember(g *deployGroup, rec *record.GroupMember, j *job) 
 	return true
 }
 
+// keepsDeploy reports whether a member still runs the deploy that succeeded in the group.
+func (gs *groups) keepsDeploy(g *deployGroup, m *record.GroupMember) bool {
+	j := gs.jobByKey[m.Job]
+	if j == nil || j.rec.Removing || j.rec.Deploy != m.Deploy {
+		return false
+	}
+	d := j.target().rec
+	return d.Group == g.rec.Id && d.State == deploySucceeded
+}
+
 // endUndo ends a group that was rolled back. It has failed if a member could not return.
 func (gs *groups) endUndo(g *deployGroup) {
 	for _, m := range g.rec.Members {
-		if m.Reason != "" && m.Began && (m.Rollback != 0 || m.Deploy == 0) {
+		if m.Reason != "" && m.Began && (m.Rollback != 0 || m.Deploy == 0 || gs.keepsDeploy(g, m)) {
 			gs.endGroup(g, deployFailed, g.rec.Reason+"; "+m.Job+" "+m.Reason)
 			return
 		}
@@ -342,7 +356,7 @@ func (gs *groups) endUndo(g *deployGroup) {
 
 func (gs *groups) endGroup(g *deployGroup, state record.DeployState, reason string) {
 	rec := gs.editGroup(g)
-	rec.State, rec.Reason, rec.EndedAt = state, reason, gs.now
+	rec.State, rec.Reason, rec.EndedAt, g.jobs = state, reason, gs.now, nil
 	for _, m := range rec.Members {
 		m.Spec, m.Image, m.Signatures, m.Parts = nil, nil, nil, nil
 		if j := gs.jobByKey[m.Job]; j != nil {

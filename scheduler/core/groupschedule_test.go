@@ -30,5 +30,5 @@ func TestGroup_RollbackToAScheduleThatDoesNotParse(t *testing.T) {
 	require.Contains(t, g.Members[1].Reason, `its rollback failed: time zone "Europe/Nowhere"`)
 	require.EqualValues(t, 2, w.core.jobByKey["a/prod/tick"].rec.Deploy)
 	require.Equal(t, "old", w.core.jobByKey["a/prod/work"].target().class.spec.Command)
-	require.True(t, g.State.Terminal())
+	require.Equal(t, deployFailed, g.State, g.Reason)
 }

@@ -125,6 +125,9 @@ func (rq *requests) forgetReplies() {
 func (rq *requests) request(r *Request) {
 	reply := Reply{To: r.ID}
 	defer func() { rq.ready.Replies = append(rq.ready.Replies, reply) }()
+	if op, ok := r.Op.(StartRuns); ok {
+		defer rq.runs.dropStaged(op.Staged) // if it fails, or is a retry
+	}
 	if kept := rq.idempotency.replies[r.key()]; r.IdempotencyKey != "" && kept != nil {
 		if kept.Digest != r.Digest {
 			reply.Err = &Error{Kind: Mismatch, Detail: fmt.Sprintf("the idempotency key %q was already used for another request: choose a new one", r.IdempotencyKey)}

@@ -321,6 +321,8 @@ type StartRuns struct {
 	Runs []NewRun
 	// Older has the specs of deploys that runs are pinned to, with fresh lookups. For others, the stored ones count.
 	Older map[uint32]*admit.Job
+	// Staged has the results of Stages.
+	Staged []uint64
 }
 
 // NewRun is a run to start.

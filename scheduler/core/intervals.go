@@ -44,8 +44,8 @@ func (rn *runs) chooseIntervals(j *job, all []NewRun) ([]NewRun, *Error) {
 		if n.Instant > rn.wall()/1000 {
 			return nil, conflict("the interval of %s that ends at %s is not over", j.rec.Key, time.Unix(n.Instant, 0).UTC().Format(time.RFC3339))
 		}
-		if other := j.runs.byInstant[n.Instant]; other != nil {
-			return nil, conflict("run %s of %s covers the same interval: wait for it, or cancel it", other.rec.Id, j.rec.Key)
+		if other := j.coveringRun(n.Instant); other != "" {
+			return nil, conflict("run %s of %s covers the same interval: wait for it, or cancel it", other, j.rec.Key)
 		}
 		if chosen[n.Instant] {
 			return nil, conflict("two of these runs of %s cover the interval that ends at %s: an interval has one run at a time", j.rec.Key,
@@ -81,7 +81,7 @@ func (fs *flows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 		if i == 0 {
 			since = Before(j.cron, instant)
 		}
-		if since >= op.From && j.runs.byInstant[instant] == nil && (op.Again || !covers(coverage, instant)) {
+		if since >= op.From && j.coveringRun(instant) == "" && (op.Again || !covers(coverage, instant)) {
 			result.Instants, starts = append(result.Instants, instant), append(starts, since)
 		}
 		since = instant
@@ -105,12 +105,12 @@ func (fs *flows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 		return Result{}, err
 	}
 	group := "backfill-" + fs.nextID()
-	for i, instant := range result.Instants {
-		rec := &record.Run{Id: instantID(instant) + "-" + fs.nextID(), Instant: instant, Since: starts[i],
-			Group: group, Abreast: uint32(max(op.Abreast, 1)), RequestedBy: actor}
-		fs.runs.newRun(j, rec, values, runWaiting, "")
-		result.Runs = append(result.Runs, rec.Id)
-	}
+	fs.runs.accept(j, len(starts), nil, func(i int) (*record.Run, binding) {
+		instant := result.Instants[i]
+		return &record.Run{Id: instantID(instant) + "-" + fs.nextID(), Instant: instant, Since: starts[i],
+			State: runWaiting, Deploy: j.rec.Deploy, Group: group, Abreast: uint32(max(op.Abreast, 1)),
+			RequestedBy: actor}, values
+	}, &result)
 	fs.touch(j)
 	result.Changed, result.Group = true, group
 	return result, nil

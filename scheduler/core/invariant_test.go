@@ -132,6 +132,9 @@ func (w *world) checkAccounts() {
 	}
 	for _, j := range c.jobByKey {
 		states, deploys := map[record.RunState]int{}, map[uint32]int{}
+		for _, accepted := range j.accepted.records {
+			pending[j.team] += len(accepted.Runs)
+		}
 		for r := j.runs.first; r != nil; r = r.next {
 			deploys[r.rec.Deploy]++
 			if r.rec.Abreast == 0 {

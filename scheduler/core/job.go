@@ -15,6 +15,12 @@ func newJob(rec *record.Job) *job {
 	return &job{entry: entryOf(rec), team: team, stage: stage, siblings: placement.NewSiblings()}
 }
 
+// teamOfJob returns the team in the key of a job.
+func teamOfJob(key string) string {
+	team, _, _ := strings.Cut(key, "/")
+	return team
+}
+
 func (j *job) deploy(number uint32) *deploy {
 	for i := len(j.deploys) - 1; i >= 0; i-- {
 		if j.deploys[i].rec.Number == number {
@@ -50,7 +56,7 @@ func (j *job) refersTo(deploy uint32) bool {
 	if r := j.rollout; r != nil && (deploy == r.rec.Deploy || deploy == r.rec.Back || deploy == r.deploy.rec.From) {
 		return true
 	}
-	return j.runs.byDeploy[deploy] > 0 || j.neededByWorkflow(deploy)
+	return j.runs.byDeploy[deploy] > 0 || j.accepted.byDeploy[deploy] > 0 || j.neededByWorkflow(deploy)
 }
 
 func cmpString(a, b string) int {

@@ -32,14 +32,14 @@ func (js *jobs) removeJob(j *job, actor string) (Result, *Error) {
 // removeIfDone deletes a job that is being removed, once it has no live tasks or
 // unfinished runs.
 func (js *jobs) removeIfDone(j *job) {
-	if !j.rec.Removing || j.live > 0 || j.runs.n > 0 || j.upstreams != nil || j.gone {
+	if !j.rec.Removing || j.live > 0 || j.runs.n > 0 || j.accepted.n > 0 || j.upstreams != nil || j.gone {
 		return
 	}
 	if js.dependents.running(j) != nil { // a deploy has dropped the task of a workflow that another one runs
 		js.touchAt(j, js.now+retryEvery)
 		return
 	}
-	if j.finished.n > maxInline || j.finished.n > 0 && js.overBudget() {
+	if n := j.finishedLeft(); n > maxInline || n > 0 && js.overBudget() {
 		js.tenants.postpone(work{job: j})
 		return
 	}

@@ -30,10 +30,7 @@ func (o *offers) launch(t *task, at placement.Place) Launch {
 	key := o.taskKey(t)
 	def := definition(t, o.upload(t), key, o.cfg.CA)
 	if len(def) > largeDefinition {
-		if o.now >= o.large.until {
-			o.large = largeLaunches{until: o.now + launchInterval}
-		}
-		o.large.bytes += len(def)
+		o.large.add(rec.Id, len(def), o.now)
 	}
 	return Launch{
 		Key:      key,
@@ -44,17 +41,49 @@ func (o *offers) launch(t *task, at placement.Place) Launch {
 }
 
 // Tasks whose definitions exceed largeDefinition are launched until these have maxLaunched together, in bytes, within
-// launchInterval, in ms. Faster launches would only pile up in the driver's queue.
+// launchInterval, in ms, or until those that Mesos has not yet accepted have maxUnaccepted. More would only pile up in
+// the driver's queue.
 const (
 	largeDefinition = 4 << 10
 	maxLaunched     = 2 << 20
 	launchInterval  = 100
+	maxUnaccepted   = 8 << 20
 )
 
-// largeLaunches counts the bytes of large definitions in the current interval.
+// largeLaunches counts the bytes of large definitions.
 type largeLaunches struct {
-	bytes int
-	until int64 // Unix ms
+	bytes int   // in the current interval
+	until int64 // its end, Unix ms
+
+	unaccepted map[string]int // by task
+	inFlight   int            // their sum
+}
+
+func (l *largeLaunches) add(task string, bytes int, now int64) {
+	if now >= l.until {
+		l.bytes, l.until = 0, now+launchInterval
+	}
+	if l.unaccepted == nil {
+		l.unaccepted = map[string]int{}
+	}
+	l.bytes, l.inFlight, l.unaccepted[task] = l.bytes+bytes, l.inFlight+bytes, bytes
+}
+
+// accepted notes that the launch of a task has left the driver.
+func (l *largeLaunches) accepted(task string) {
+	l.inFlight -= l.unaccepted[task]
+	delete(l.unaccepted, task)
+}
+
+// retryAt returns when to try again to launch a large task, or 0 if one may be launched now.
+func (l *largeLaunches) retryAt(now int64) int64 {
+	switch {
+	case l.bytes >= maxLaunched && now < l.until:
+		return l.until
+	case l.inFlight >= maxUnaccepted:
+		return now + launchInterval
+	}
+	return 0
 }
 
 // defers reports whether a pending task must wait for a later step: its run is about to be cancelled or moved to
@@ -67,7 +96,8 @@ func (o *offers) defers(pending placement.Task) bool {
 	if t.run != nil && t.run.awaitsSweep() {
 		return true
 	}
-	if o.large.bytes < maxLaunched || o.now >= o.large.until {
+	retry := o.large.retryAt(o.now)
+	if retry == 0 {
 		return false
 	}
 	size := len(t.class.encoded()) + len(t.class.deploy.rec.Image)
@@ -77,7 +107,7 @@ func (o *offers) defers(pending placement.Task) bool {
 	if size <= largeDefinition/2 {
 		return false
 	}
-	o.due(o.large.until)
+	o.due(retry)
 	return true
 }
 

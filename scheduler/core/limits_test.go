@@ -150,6 +150,7 @@ func TestShare_OneTeamCannotTakeAll(t *testing.T) {
 	w := newBudgetWorld(t, 200)
 	w.deploy("b/prod/build", "batch", object{})
 	id := w.startFanOut("a", 1, 300)
+	w.drain()
 	require.Equal(t, 180, w.states("a/prod/work")[runActive])
 	const full = "team a has 180 pending tasks and waiting runs, and its share is 180 of the 200"
 	require.Contains(t, w.run("a/prod/flow", id).Reason, "waits to start more tasks, since "+full)

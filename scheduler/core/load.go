@@ -31,7 +31,7 @@ func LoadTraced(cfg Config, records iter.Seq2[string, Record], tracer Tracer) (*
 		l.take(key, m)
 	}
 	l.setAside()
-	for _, link := range []func() error{l.linkJobs, l.linkRuns, l.linkShared, l.linkTasks} {
+	for _, link := range []func() error{l.linkJobs, l.linkRuns, l.linkShared, l.linkTasks, l.linkAccepted} {
 		if err := link(); err != nil {
 			return nil, err
 		}
@@ -53,6 +53,15 @@ func LoadTraced(cfg Config, records iter.Seq2[string, Record], tracer Tracer) (*
 	return c, nil
 }
 
+// ScheduleError is the error of Load for a schedule that was valid for another leader, whose machine had its time zone.
+// With its owner in quarantine, the rest can be loaded.
+type ScheduleError struct {
+	Owner Owner
+	Err   error
+}
+
+func (e *ScheduleError) Error() string { return e.Err.Error() }
+
 type loader struct {
 	core     *Core
 	deploys  map[string][]*record.Deploy
@@ -65,6 +74,7 @@ type loader struct {
 	estimates []*record.Estimate
 	coverages []*record.Coverage
 	groups    []*record.Group
+	accepted  []*record.AcceptedRuns
 	deferred  []*record.DeferredUpdates
 	borrowed  []*record.Run                      // of loaded jobs, but set aside with their workflow
 	chunks    map[string]*record.IdempotentReply // by journal key
@@ -93,6 +103,8 @@ func (l *loader) take(key string, m Record) {
 		l.deferred = append(l.deferred, m)
 	case *record.Run:
 		l.runList = append(l.runList, m)
+	case *record.AcceptedRuns:
+		l.accepted = append(l.accepted, m)
 	case *record.Task:
 		l.taskList = append(l.taskList, m)
 	case *record.Recorder:
@@ -155,7 +167,7 @@ func (l *loader) linkJobs() error {
 			return err
 		}
 		if err := c.runs.setSchedule(j); err != nil {
-			return err
+			return &ScheduleError{Owner: j.owner(), Err: err}
 		}
 	}
 	return nil
@@ -354,7 +366,8 @@ func newCore(cfg Config) *Core {
 	c.tasks = tasks{state: s, offers: &c.offers, retention: &c.retention}
 	c.preemption = preemption{state: s, tasks: &c.tasks}
 	c.stops = stops{state: s, offers: &c.offers, tasks: &c.tasks}
-	c.runs = runs{state: s, tasks: &c.tasks, offers: &c.offers, retention: &c.retention}
+	c.runs = runs{state: s, tasks: &c.tasks, offers: &c.offers, retention: &c.retention,
+		staged: map[uint64]staged{}}
 	c.pools = pools{state: s, byName: map[string]*pool{}}
 	c.flows = flows{state: s, runs: &c.runs, pools: &c.pools, retention: &c.retention}
 	c.services = services{state: s, tasks: &c.tasks, offers: &c.offers}

@@ -44,6 +44,7 @@ func (m *master) subscribed(e Subscribed) {
 	m.mesos.subscribed, m.mesos.since, m.mesos.master = true, m.now, e.Master
 	m.emit(&record.Event{Type: "scheduler.subscribed", Object: m.leader.Scheduler, Message: e.Master})
 	m.touchRollouts()
+	m.offers.large = largeLaunches{}
 	stopping := m.launchedTasks(func(t *task) bool {
 		t.answered = true // or never will be: Mesos refuses calls of an older subscription
 		return t.stopping()
@@ -154,6 +155,7 @@ func (m *master) ask(tasks []*task) {
 // asked about it.
 func (m *master) accepted(e Accepted) {
 	for _, id := range e.Tasks {
+		m.offers.large.accepted(id)
 		t := m.taskByID[id]
 		if t == nil || !t.live() {
 			continue

@@ -17,6 +17,7 @@ func TestReconciliationIsPaced(t *testing.T) {
 	w := newWorld(t)
 	w.do("lead")
 	w.do(`put {"job":"web/prod/site","kind":"service","instances":1700}`)
+	w.wait(100)
 	w.do("offer a1 cpus=4000 mem=1000000")
 	w.do("fail over")
 	require.Len(t, w.core.taskByID, 1700)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
@@ -43,6 +44,8 @@ type job struct {
 	ended       []*run // finished runs of a cron that are kept
 
 	finished   runChain // finished runs that are kept
+	emptied    int      // number of slots whose finished tasks its removal has dropped
+	accepted   acceptedRuns
 	tenant     *tenant  // see tenants.of
 	backlogged bool     // is in the backlog of its tenant
 	parts      partLoad // of a workflow
@@ -168,15 +171,16 @@ type deployGroups struct {
 	byID  map[string]*deployGroup
 	ended []*deployGroup // oldest first
 	dirty []*deployGroup // to advance before the step ends
-	// resting lists the groups that continue at restUntil, Unix ms.
-	resting   []*deployGroup
-	restUntil int64
-	rested    bool // the next member may change, whatever the step has cost
+	// resting lists the groups that continue after the pause.
+	resting []*deployGroup
+	pause   pause
+	rested  bool // the next member may change, whatever the step has cost
 }
 
 // deployGroup is a set of jobs deployed one after the other.
 type deployGroup struct {
 	entry[*record.Group]
+	jobs []*admit.Job // of its members, as they were admitted; nil if another leader has begun it
 }
 
 // histories tracks the position of each history of finished records.

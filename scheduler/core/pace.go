@@ -1,62 +1,119 @@
 package core
 
-// This file spreads large deploys over several steps. Nothing of it is stored: a new leader reconciles every service
-// and advances every group anyway.
+// This file paces large work: after a step's worth of it, a team, service or group pauses. Nothing of it is stored: a
+// new leader reconciles every job and advances every group anyway.
 
 const (
-	// instanceBudget is the cost of a step, in units, up to which it creates the tasks of services, or stops them to
-	// scale down: about 2,000 of them.
-	instanceBudget = 40_000
-	// minInstanceChanges is how many of them each service gets regardless, so that small ones never wait.
-	minInstanceChanges = 100
-	// largeGroup is the number of jobs, with those of workflows' tasks, from which checking a group takes a step of
-	// its own.
-	largeGroup = 500
+	// Large work pauses for this many microseconds per unit of its cost. While other teams send requests, it leaves
+	// most of the time to them, also in the journal, the history and the garbage collector.
+	pausePerUnit       = 1
+	sharedPausePerUnit = 5
+	// activeFor is how long a team counts as sending requests after its last one, in ms.
+	activeFor = 1000
+
+	// minPause is the shortest pause, in ms, and how long Congested extends one.
+	minPause = 5
+	// maxPause is the longest pause, in ms, so that large work progresses however congested the scheduler is.
+	maxPause = 250
 )
 
-// Congested reports that earlier steps still wait for the journal with many writes. Large work that is pausing then
-// pauses longer, or else it would fill the journal's queue, where everybody's writes wait. It applies to one step.
+// Congested reports that the journal or the history is behind. Large work that is pausing then pauses longer, or else
+// it would fill their queues, where everybody's writes wait. It applies to one step.
 type Congested struct{}
 
 func (Congested) isInput() {}
 
-// congestedPause is how long large work waits after Congested, in ms.
-const congestedPause = 5
+// pause is the last pause of some large work, in Unix ms.
+type pause struct{ since, until int64 }
 
-// holdBack extends the pauses of teams and groups, and lets services make only their minimum of changes.
-func (s *state) holdBack() {
-	s.costs.congested = true
-	until := s.now + congestedPause
-	for _, t := range s.tenants.turns {
-		if t.restUntil != 0 {
-			t.restUntil = max(t.restUntil, until)
-		}
+// pauseAfter returns the pause that follows work of a team.
+func (l *ledger) pauseAfter(team string, work Cost) pause {
+	perUnit := pausePerUnit
+	if l.tenants.othersActive(team, l.now) {
+		perUnit = sharedPausePerUnit
 	}
-	if all := &s.deployGroups; len(all.resting) > 0 && all.restUntil <= s.now {
-		all.restUntil = until
-		s.timers.add(timer{at: until, kind: timerBacklog})
+	units := max(work.Units, work.Bytes/bytesPerUnit)
+	return pause{l.now, l.now + int64(min(max(units*perUnit/1000, minPause), maxPause))}
+}
+
+// endOf returns when a pause ends, or 0 if it is over.
+func (l *ledger) endOf(p pause) int64 {
+	switch {
+	case p.until > l.now:
+		return p.until
+	case l.costs.congested && p.since+maxPause > l.now:
+		return l.now + minPause
+	}
+	return 0
+}
+
+// stepAt makes sure that there is a step at a time. Each step continues the large work whose pause is over.
+func (s *state) stepAt(at int64) {
+	if s.nextStep <= s.now || at < s.nextStep {
+		s.nextStep = at
+		s.timers.add(timer{at: at, kind: timerBacklog})
 	}
 }
+
+// activity is the last request of a team.
+type activity struct {
+	team string
+	at   int64 // Unix ms
+}
+
+// noteRequest records that a team has sent a request.
+func (ts *tenants) noteRequest(team string, now int64) {
+	if ts.active[0].team != team {
+		ts.active[1] = ts.active[0]
+	}
+	ts.active[0] = activity{team, now}
+}
+
+// othersActive reports whether another team has recently sent a request.
+func (ts *tenants) othersActive(team string, now int64) bool {
+	last := ts.active[0]
+	if last.team == team {
+		last = ts.active[1]
+	}
+	return last.team != "" && now-last.at < activeFor
+}
+
+const (
+	// instanceBudget is the cost of a step, in units, up to which it creates the tasks of services, or stops them to
+	// scale down: about 400 of them.
+	instanceBudget = 8_000
+	// minInstanceChanges is how many of them each service gets regardless, so that small ones never wait.
+	minInstanceChanges = 100
+)
 
 // pace counts the tasks of a service that a step has created or stopped.
 type pace struct {
 	step    uint64
 	changes int
+	pause   pause
 }
 
 // takeInstanceChange reports whether this step may create or stop one more task of a service. If not, the service is
 // reconciled again after a pause.
 func (s *state) takeInstanceChange(j *job) bool {
-	if j.pace.step != s.step {
-		j.pace = pace{step: s.step}
+	p := &j.pace
+	if p.step != s.step {
+		p.step, p.changes = s.step, 0
 	}
-	if j.pace.changes >= minInstanceChanges && (s.costs.spent.Units >= instanceBudget || s.costs.congested) {
-		s.touchAt(j, s.now+backlogPause)
+	spent := s.costs.spent.Units >= instanceBudget || s.costs.congested
+	if p.changes >= minInstanceChanges && spent && p.pause.until <= s.now {
+		p.pause = s.pauseAfter(j.team, Cost{Units: instanceBudget})
+	}
+	if end := s.endOf(p.pause); end != 0 {
+		s.touchAt(j, end)
 		return false
 	}
-	j.pace.changes++
+	p.changes++
 	return true
 }
+
+// largeGroup is the number of jobs, with those of workflows' tasks, from which checking a group takes a step of its own.
+const largeGroup = 500
 
 // takeMemberChange reports whether this step may deploy or roll back one more member of a group. If not, the group
 // continues after a pause.
@@ -73,8 +130,8 @@ func (gs *groups) takeMemberChange(g *deployGroup) bool {
 func (gs *groups) rest(g *deployGroup) {
 	all := &gs.deployGroups
 	if len(all.resting) == 0 {
-		all.restUntil = gs.now + backlogPause
-		gs.timers.add(timer{at: all.restUntil, kind: timerBacklog})
+		all.pause = gs.pauseAfter(teamOfJob(g.rec.Members[0].Job), gs.costs.spent)
+		gs.stepAt(all.pause.until)
 	}
 	all.resting = append(all.resting, g)
 }
@@ -82,7 +139,12 @@ func (gs *groups) rest(g *deployGroup) {
 // wakeRested marks the groups whose pause is over as dirty.
 func (gs *groups) wakeRested() {
 	all := &gs.deployGroups
-	if len(all.resting) > 0 && all.restUntil <= gs.now {
-		all.dirty, all.resting, all.rested = append(all.dirty, all.resting...), nil, true
+	if len(all.resting) == 0 {
+		return
 	}
+	if end := gs.endOf(all.pause); end != 0 {
+		gs.stepAt(end)
+		return
+	}
+	all.dirty, all.resting, all.rested = append(all.dirty, all.resting...), nil, true
 }

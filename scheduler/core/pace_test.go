@@ -16,13 +16,13 @@ func TestService_ScalesOverStepsAndLeaders(t *testing.T) {
 	w := newBudgetWorld(t, 100_000)
 	live := func() int { return w.core.jobByKey["a/prod/web"].live }
 	w.deploy("a/prod/web", "service", object{"instances": 7000})
-	require.InDelta(t, 2000, live(), 500)
+	require.InDelta(t, 400, live(), 100)
 	w.do("fail over")
-	w.wait(5 * backlogPause)
+	w.wait(1000)
 	require.Equal(t, 7000, live())
 	w.must(ScaleJob{Job: "a/prod/web", Instances: 1})
-	require.InDelta(t, 5000, live(), 500)
-	w.wait(5 * backlogPause)
+	require.InDelta(t, 6600, live(), 100)
+	w.wait(1000)
 	require.Equal(t, 1, live())
 }
 
@@ -59,16 +59,16 @@ func TestGroup_DeploysLargeMembersOverSteps(t *testing.T) {
 
 	id := w.must(op).Group
 	require.Empty(t, w.core.jobByKey)
-	w.wait(backlogPause)
+	w.wait(w.core.nextStep - w.now)
 	require.Len(t, w.core.jobByKey, 601)
 	w.must(CancelGroup{ID: id})
-	w.wait(10 * backlogPause)
+	w.drain()
 	require.Equal(t, deployRolledBack, state(id))
 	require.Empty(t, w.core.jobByKey)
 
 	id = w.must(op).Group
 	w.do("fail over")
-	w.wait(10 * backlogPause)
+	w.drain()
 	require.Equal(t, deploySucceeded, state(id))
 	require.Len(t, w.core.jobByKey, 3*601)
 }
@@ -95,7 +95,7 @@ func TestCrons_CatchUpOverSteps(t *testing.T) {
 	}
 	w.now += 24 * 60 * minute
 	w.step()
-	w.wait(backlogPause)
+	w.wait(minPause)
 	for i := range 5 {
 		require.GreaterOrEqual(t, w.states(fmt.Sprint("a/prod/cron", i))[runActive], 900)
 	}
@@ -106,10 +106,52 @@ func TestCongested_HoldsBackOnlyLargeWork(t *testing.T) {
 	w.startFanOut("a", 1, 3000)
 	w.deploy("b/prod/flow", "workflow", fan(0, nil))
 	before := w.states("a/prod/work")[runActive]
-	w.now += backlogPause
+	w.now += maxPause / 2
 	w.step(Congested{}, Request{ID: 1000, Actor: "ann", Op: StartRuns{Job: "b/prod/flow", Runs: make([]NewRun, 1)}})
 	require.Equal(t, before, w.states("a/prod/work")[runActive])
 	require.Equal(t, 1, w.states("b/prod/flow--first")[runActive])
 	w.drain()
 	require.Equal(t, 3000, w.states("a/prod/work")[runActive])
+}
+
+func TestCongested_NeverStopsLargeWork(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	w.startFanOut("a", 1, 500)
+	w.deploy("a/prod/web", "service", object{"instances": 1000})
+	for range 10 * maxPause / minPause {
+		w.now += minPause
+		w.step(Congested{})
+	}
+	require.Equal(t, 500, w.states("a/prod/work")[runActive])
+	require.Equal(t, 1000, w.core.jobByKey["a/prod/web"].live)
+}
+
+func TestLargeWork_SlowsDownWhileOtherTeamsWrite(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	w.deploy("b/prod/work", "batch", object{})
+	w.wait(activeFor)
+	w.startFanOut("a", 1, 10_000)
+	startedIn := func(ms int64) int {
+		before := w.core.jobByKey["a/prod/work"].runs.n
+		w.wait(ms)
+		return w.core.jobByKey["a/prod/work"].runs.n - before
+	}
+	require.InEpsilon(t, 2500, startedIn(100), 0.2)
+	w.start("b/prod/work", 1)
+	require.InEpsilon(t, 500, startedIn(100), 0.3)
+}
+
+func TestService_IsRemovedOverSteps(t *testing.T) {
+	w := newBudgetWorld(t, 100_000)
+	w.deploy("a/prod/web", "service", object{"instances": 3000})
+	w.wait(1000)
+	seen := w.seen
+	w.seen = func(r Ready) {
+		seen(r)
+		require.Less(t, len(r.Writes), 800)
+	}
+	w.must(RemoveJob{Job: "a/prod/web"})
+	w.wait(1000)
+	require.Empty(t, w.core.jobByKey)
+	require.Empty(t, w.core.taskByID)
 }

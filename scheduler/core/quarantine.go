@@ -211,7 +211,7 @@ func (qs *quarantines) abandonGroup(g *asideGroup) Result {
 		rec.Members[i] = &record.GroupMember{Job: m.Job, Deploy: m.Deploy, Began: m.Began, Changed: m.Changed}
 	}
 	qs.put(record.GroupKey(rec.Id), rec)
-	qs.emitGroup(&deployGroup{entryOf(rec)}, "deploy_group.failed", rec.Reason)
+	qs.emitGroup(&deployGroup{entry: entryOf(rec)}, "deploy_group.failed", rec.Reason)
 	return Result{Group: rec.Id, Changed: true}
 }
 

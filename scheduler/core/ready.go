@@ -155,6 +155,10 @@ type Result struct {
 	Skipped  []string   `json:"skipped,omitempty"` // webhooks that have changed in the meantime
 	Moves    []api.Move `json:"moves,omitempty"`
 	Instants []int64    `json:"instants,omitempty"` // of a backfill, Unix seconds
+	// Awaited is the key of a record that exists until all Runs do; "" if they were created with the request.
+	Awaited string `json:"awaited,omitempty"`
+	// Staged is the result of StageInputs.
+	Staged []uint64 `json:"-"`
 	// Planned is the result of PlanJobs.
 	Planned *Planned `json:"-"`
 	// Repeated says that this is the answer to an earlier request with the same key.

@@ -33,6 +33,8 @@ func (rq *requests) execute(r *Request, named string) (Result, *Error) {
 			}
 			return rq.runs.startRuns(j, op, r.Actor)
 		})
+	case StageInputs:
+		return rq.onJob(op.Job, nil, func(*job) (Result, *Error) { return rq.runs.stage(op), nil })
 	case CancelRun:
 		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.cancelRun(j, op.Run, r.Actor) })
 	case CancelRuns:

@@ -68,14 +68,17 @@ func (rt *retention) prune() {
 	}
 	// Records that expire together, such as those of a cancelled backlog, go in several steps.
 	limit := rt.costs.spent.plus(pruneBudget)
-	hasBudget := func() bool {
-		if rt.costs.spent.below(limit) {
-			return true
+	hasBudget := func(j *job) bool {
+		if !rt.costs.spent.below(limit) && rt.pause.until <= rt.now {
+			rt.pause = rt.pauseAfter(j.team, pruneBudget)
 		}
-		rt.awaitBacklog(rt.now + backlogPause)
-		return false
+		end := rt.endOf(rt.pause)
+		if end != 0 {
+			rt.stepAt(end)
+		}
+		return end == 0
 	}
-	for len(rt.heldRuns) > 0 && hasBudget() {
+	for len(rt.heldRuns) > 0 && hasBudget(rt.heldRuns[0].job) {
 		rt.dropRun(rt.heldRuns[0])
 		rt.heldRuns[0], rt.heldRuns = nil, rt.heldRuns[1:]
 	}
@@ -84,9 +87,9 @@ func (rt *retention) prune() {
 	}
 	if rt.cfg.FinishedFor > 0 {
 		before := rt.now - rt.cfg.FinishedFor
-		cutFirst(&rt.tasks, func(t *task, _ int) bool { return t.recorded && t.rec.EndedAt <= before && hasBudget() },
+		cutFirst(&rt.tasks, func(t *task, _ int) bool { return t.recorded && t.rec.EndedAt <= before && hasBudget(t.job) },
 			rt.dropUnlessUsed)
-		cutFirst(&rt.runs, func(r *run, _ int) bool { return r.recorded && r.rec.EndedAt <= before && hasBudget() },
+		cutFirst(&rt.runs, func(r *run, _ int) bool { return r.recorded && r.rec.EndedAt <= before && hasBudget(r.job) },
 			rt.dropRunUnlessUsed)
 		rt.awaitAge()
 	}
@@ -279,16 +282,27 @@ func (rt *retention) forgetJob(j *job) {
 	rt.costs.jobRemoved = true
 }
 
-// dropFinished drops the finished runs of a job that is being removed until the turn is over, and reports whether none
-// is left.
+// dropFinished drops the finished runs and instances of a job that is being removed until the turn is over, and reports
+// whether none is left.
 func (rt *retention) dropFinished(j *job) bool {
-	for j.finished.first != nil {
-		if rt.dropRun(j.finished.first); rt.turnOver() {
+	for j.finishedLeft() > 0 {
+		if r := j.finished.first; r != nil {
+			rt.dropRun(r)
+		} else {
+			for _, t := range slices.Clone(j.slots[j.emptied].ended) {
+				rt.dropTask(t)
+			}
+			j.emptied++
+		}
+		if rt.turnOver() {
 			break
 		}
 	}
-	return j.finished.n == 0
+	return j.finishedLeft() == 0
 }
+
+// finishedLeft returns how many runs and instances dropFinished has left to drop.
+func (j *job) finishedLeft() int { return j.finished.n + len(j.slots) - j.emptied }
 
 // How many deploys of a job to keep, so that it can roll back without a history: the newest
 // ones of specsKept specs, deploysKept in total, and maxDeploys while a history lacks some.

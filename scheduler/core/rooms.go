@@ -18,6 +18,7 @@ type state struct {
 	leader   *record.Leader
 	features []string      // supported by every live scheduler
 	caller   *admit.Caller // of the request being executed
+	nextStep int64         // see stepAt
 
 	jobByKey     map[string]*job
 	taskByID     map[string]*task
@@ -58,6 +59,7 @@ type retention struct {
 	heldRuns     []*run  // likewise, but were held until the run of their workflow ended
 	rolloutEnded bool    // heldTasks must be checked again
 	dropped      int     // tasks and runs dropped but still in the lists above
+	pause        pause   // of pruning
 	histories    histories
 	through      uint64 // every history has what finished up to this step
 	unrecorded   int    // finished records dropped before every history had them
@@ -126,6 +128,8 @@ type runs struct {
 	tasks     *tasks
 	offers    *offers
 	retention *retention
+
+	staged map[uint64]staged // by sequence number
 }
 
 // pools limits how many runs of workflows' tasks use something at a time.

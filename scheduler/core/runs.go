@@ -254,12 +254,14 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	}
 	result := Result{Job: op.Job, Changed: true, Deploy: j.rec.Deploy, Revision: j.rec.Revision}
 	prefix := instantID(rn.now/1000) + "-"
-	for i, n := range op.Runs {
+	rn.accept(j, len(op.Runs), op.Staged, func(i int) (*record.Run, binding) {
+		n := op.Runs[i]
 		of, _ := j.deployFor(n, i)
 		spec := of.class.spec
 		rec := &record.Run{
 			Id: prefix + rn.nextID(), Env: n.Env, Group: n.Group, Priority: int32(spec.Priority), RequestedBy: actor,
-			Given: namesOf(n.Parameters), Deploy: n.Deploy, Pinned: n.Deploy != 0, RerunOf: n.RerunOf,
+			State: state, Parameters: n.Parameters,
+			Given: namesOf(n.Parameters), Deploy: of.rec.Number, Pinned: n.Deploy != 0, RerunOf: n.RerunOf,
 			OwnPriority: n.Priority != nil, OwnRetries: n.Retries != nil || spec.Kind == api.KindCron,
 		}
 		if n.Priority != nil {
@@ -274,9 +276,8 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		if j.kind() == api.KindWorkflow {
 			rec.Instant, rec.Since, rec.Unawaited, rec.Settled = n.Instant, j.since(n.Instant), n.Unawaited, n.Settled
 		}
-		rn.newRun(j, rec, bound[i], state, "")
-		result.Runs = append(result.Runs, rec.Id)
-	}
+		return rec, bound[i]
+	}, &result)
 	return result, nil
 }
 

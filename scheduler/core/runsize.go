@@ -47,6 +47,11 @@ func settledSize(all []*record.Settled) (n int) {
 	return n
 }
 
+// encodedInput returns at most how many bytes the input of a run takes in a record.
+func encodedInput(parameters, env map[string]string, settled []*record.Settled) int {
+	return sizeOf(parameters) + sizeOf(env) + (len(parameters)+len(env))*entryOverhead + settledSize(settled)
+}
+
 // requestTooLarge returns the error for a request of which only the first runs fit into MaxRequestInput.
 func requestTooLarge(job string, fit, runs int) *Error {
 	return &Error{Kind: Invalid, Detail: fmt.Sprintf("these %d runs of %s have more than %d MiB of parameters, "+

@@ -92,6 +92,7 @@ func TestCancelRuns_ContinuesAndSparesLaterRuns(t *testing.T) {
 		op.Runs[i].Group = "build"
 	}
 	ids := w.must(op).Runs
+	w.drain()
 	other := w.start("a/prod/work", 1)[0]
 	require.Equal(t, ids, w.must(CancelRuns{Job: "a/prod/work", Group: "build", Reason: "obsolete"}).Runs)
 	require.Equal(t, runActive, w.run("a/prod/work", ids[1499]).State)

@@ -76,12 +76,19 @@ func (rn *runs) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error)
 			found, result.Runs = append(found, r), append(result.Runs, r.rec.Id)
 		}
 	}
-	rn.charge(j.runs.n / visitsPerUnit)
-	result.Changed = len(found) > 0
+	for _, accepted := range j.accepted.records {
+		for _, rec := range accepted.Runs {
+			if r := (run{entry: entryOf(rec), job: j}); inScope(c, &r) && r.cancellation() == nil {
+				result.Runs = append(result.Runs, rec.Id)
+			}
+		}
+	}
+	rn.charge((j.runs.n + j.accepted.n) / visitsPerUnit)
+	result.Changed = len(result.Runs) > 0
 	full := len(j.rec.Cancellations) >= maxCancellations
 	switch {
 	case !result.Changed:
-	case rn.mayCancelInline(len(found)), full && len(found) <= maxInline:
+	case len(found) == len(result.Runs) && (rn.mayCancelInline(len(found)) || full && len(found) <= maxInline):
 		for _, r := range found {
 			rn.cancelRun(r, c.Reason)
 		}
@@ -96,10 +103,7 @@ func (rn *runs) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error)
 
 // cancelAll cancels all runs of a job, or all that its schedule counts.
 func (rn *runs) cancelAll(j *job, c *record.Cancellation) {
-	if j.runs.n == 0 {
-		return
-	}
-	if !rn.mayCancelInline(j.runs.n) {
+	if j.accepted.n > 0 || j.runs.n > 0 && !rn.mayCancelInline(j.runs.n) {
 		rn.addCancellation(j, c)
 		return
 	}
@@ -136,6 +140,9 @@ func (rn *runs) sweep(j *job) bool {
 	l := &j.runs
 	if !l.sweeping {
 		return true
+	}
+	if n := len(j.rec.Cancellations); n > 0 && !rn.createAccepted(j, j.rec.Cancellations[n-1].Sequence) {
+		return false
 	}
 	for l.cursor != nil {
 		r := l.cursor

@@ -15,6 +15,7 @@ type tenants struct {
 
 	turns      []*tenant // those with a backlog, in the order of their next turns
 	turnsTaken int64
+	active     [2]activity // of the two teams that have sent requests last, the latest first
 
 	sole     bool   // all jobs belong to one team
 	soleStep uint64 // the step that found out
@@ -28,12 +29,12 @@ type tenant struct {
 	bulk        int // see tenants.addRun
 	activeTasks int // see maxTeamActiveTasks
 
-	backlog   []work
-	inTurns   bool
-	due       int    // how much of the backlog the current round handles
-	lastTurn  int64  // tenants.turnsTaken after its last one
-	busyStep  uint64 // last step in which it used up a turn
-	restUntil int64  // Unix ms
+	backlog  []work
+	inTurns  bool
+	due      int    // how much of the backlog the current round handles
+	lastTurn int64  // tenants.turnsTaken after its last one
+	busyStep uint64 // last step in which it used up a turn
+	pause    pause
 }
 
 // partLoad is what the runs of a workflow have under way.

@@ -70,6 +70,7 @@ func (w *world) end(job string, how []string) {
 	w.step(Accepted{Tasks: []string{id}})
 	w.update([]string{id, "RUNNING"})
 	w.update(append([]string{id}, how...))
+	w.drain()
 }
 
 func (w *world) printFlows(j *job) {

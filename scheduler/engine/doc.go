@@ -19,7 +19,7 @@
 // # Fairness
 //
 // A step takes requests up to an estimated cost. Expensive ones wait in a backlog, which cheap ones overtake
-// (backlog.go).
+// (backlog.go). The parameters of a large request are written ahead of it, in parts (do.go).
 //
 // # Time
 //

@@ -13,6 +13,8 @@ type History interface {
 	// Through returns the journal index up to which everything is stored permanently. If shared is true,
 	// all schedulers use one history, and the index holds for all of them.
 	Through() (index uint64, shared bool)
+	// Behind reports whether the history works, but has so much to write that large work should wait for it.
+	Behind() bool
 }
 
 // Durable holds a journal group's changes for the history: finished records and events.

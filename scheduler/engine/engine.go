@@ -120,48 +120,6 @@ func New(opts Options) *Engine {
 	return e
 }
 
-// Do executes a user's write. It returns once the write is durable, with a view that includes it. Errors
-// are *core.Error, *TooBigError, *FailedError and ErrUnavailable (nothing changed), ErrUnknownOutcome, or
-// ctx's, in which case the write may still happen.
-func (e *Engine) Do(ctx context.Context, r core.Request) (core.Result, *View, error) {
-	l := e.current.Load()
-	if l == nil || !e.View().Leads {
-		return core.Result{}, nil, fmt.Errorf("%w: it does not lead%s", ErrUnavailable, e.whoLeads())
-	}
-	r.ID = e.nextID.Add(1)
-	w := &waiter{request: r, cost: r.Cost(), done: make(chan struct{})}
-	if err := l.submit(ctx, w); err != nil {
-		return core.Result{}, nil, err
-	}
-	for {
-		look := time.NewTimer(maxLimbo)
-		select {
-		case <-w.done:
-			look.Stop()
-			return w.result, e.View(), w.err
-		case <-l.stopped:
-			look.Stop()
-			select {
-			case <-w.done:
-				return w.result, e.View(), w.err
-			default: // submitted after all others were answered
-				return core.Result{}, nil, errShuttingDown
-			}
-		case <-ctx.Done():
-			look.Stop()
-			return core.Result{}, nil, ctx.Err()
-		case <-look.C:
-			if l.inLimbo() {
-				return core.Result{}, nil, ErrUnknownOutcome
-			}
-		}
-	}
-}
-
-// maxLimbo is how long a write waits while the journal cannot be written, before it fails with
-// ErrUnknownOutcome.
-const maxLimbo = 2 * time.Second
-
 func (e *Engine) whoLeads() string {
 	if leader := e.Leader(); leader != "" && leader != e.opts.Elected.Address {
 		return "; " + leader + " does"

@@ -52,6 +52,8 @@ func (f *failure) reason() string {
 	case errors.As(f.cause, &tooBig):
 		return fmt.Sprintf("a record grew to %d KiB, and the journal holds at most %d KiB", tooBig.Bytes>>10,
 			maxRecordBytes>>10)
+	case errors.As(f.cause, new(*core.ScheduleError)):
+		return "the leader could not " + f.cause.Error()
 	case f.record != nil:
 		return "a record could not be encoded"
 	case errors.Is(f.cause, errStuck):

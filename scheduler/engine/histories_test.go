@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ type shelf struct {
 	mu      sync.Mutex
 	told    []engine.Durable
 	through uint64
+	behind  atomic.Bool
 }
 
 func (s *shelf) Record(d engine.Durable) {
@@ -26,6 +28,8 @@ func (s *shelf) Record(d engine.Durable) {
 	defer s.mu.Unlock()
 	s.told = append(s.told, d)
 }
+
+func (s *shelf) Behind() bool { return s.behind.Load() }
 
 func (s *shelf) Through() (uint64, bool) {
 	s.mu.Lock()

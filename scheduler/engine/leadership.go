@@ -236,6 +236,9 @@ func (l *leadership) load(w *writer) error {
 	}); f != nil {
 		return f
 	}
+	if schedule := new(core.ScheduleError); errors.As(err, &schedule) {
+		return &failure{cause: err, work: core.Work{Owner: schedule.Owner, Activity: core.Loading}}
+	}
 	if err != nil {
 		return &unreadableError{fmt.Errorf("load the state: %w", err)}
 	}

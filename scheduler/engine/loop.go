@@ -122,7 +122,7 @@ func (l *leadership) step(ctx context.Context, w *writer, batch []input) error {
 	if by := l.clock.leap(); by > 0 {
 		events = append(events, core.ClockLeapt{By: by.Milliseconds()})
 	}
-	if w.isCongested() {
+	if w.isCongested() || l.e.opts.History != nil && l.e.opts.History.Behind() {
 		events = append(events, core.Congested{})
 	}
 	var waiters []*waiter

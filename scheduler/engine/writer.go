@@ -98,7 +98,7 @@ func (w *writer) queuedCost() int {
 }
 
 // congestedWrites is the number of queued writes from which core holds back large work: about one step of it.
-const congestedWrites = 900
+const congestedWrites = 250
 
 // isCongested reports whether many writes wait for the next append.
 func (w *writer) isCongested() bool {

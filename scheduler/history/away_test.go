@@ -136,3 +136,18 @@ func TestTooMuchIsNotLost(t *testing.T) {
 		require.Positive(p, s.Stats().Drops)
 	})
 }
+
+// Large work waits for a history with a long queue, but not for one whose database is unreachable.
+func TestBehind(t *testing.T) {
+	t.Parallel()
+	h, err := New(Options{URL: "sqlite://" + filepath.Join(t.TempDir(), "history.db"), Cluster: "test", queueItems: 60,
+		queueBytes: maxQueueBytes})
+	require.NoError(t, err)
+	for i := range 5 {
+		require.False(t, h.Behind())
+		h.Record(entry(uint64(i+2), task("web/prod/shop", i, finished)))
+	}
+	require.True(t, h.Behind())
+	h.outcome(os.ErrDeadlineExceeded)
+	require.False(t, h.Behind())
+}

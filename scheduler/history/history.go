@@ -141,6 +141,20 @@ func (h *History) Through() (index uint64, shared bool) {
 	return index, h.dialect.shared()
 }
 
+// Behind implements engine.History. Waiting would not help a history whose writes fail.
+func (h *History) Behind() bool {
+	items, bytes, _, _ := h.queue.state()
+	if items < h.queueItems/behindDivisor && bytes < h.queueBytes/behindDivisor {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.failed == nil
+}
+
+// behindDivisor gives the part of its queue from which a history is behind: a sixth.
+const behindDivisor = 6
+
 const (
 	// gather is how long to collect more entries for the same transaction.
 	gather = 200 * time.Millisecond

@@ -156,13 +156,18 @@ func (r row) with(body record.Message, ended int64) (row, error) {
 		r.began = ended
 	}
 	r.k, r.span = keyOf(ended, r.ident), spanOf(r.began, ended)
-	data, err := encode.Marshal(body)
-	if err != nil {
+	buf := buffers.Get().(*[]byte)
+	defer buffers.Put(buf)
+	var err error
+	if *buf, err = encode.MarshalAppend((*buf)[:0], body); err != nil {
 		return r, fmt.Errorf("encode for history: %w", err)
 	}
-	r.body = pack(data)
+	r.body = pack(*buf)
 	return r, nil
 }
+
+// buffers has room for encoded bodies, which pack copies. Each run of a task may have 400 KiB of parameters.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // The first byte of a stored body gives its encoding.
 const (

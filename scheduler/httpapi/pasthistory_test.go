@@ -46,6 +46,8 @@ func (s *shelf) stop() (goOn func()) {
 	}
 }
 
+func (s *shelf) Behind() bool { return false }
+
 func (s *shelf) Through() (uint64, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

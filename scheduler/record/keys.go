@@ -43,6 +43,7 @@ const (
 	PrefixQuarantine  = "quarantine/"
 	PrefixDeferred    = "deferred/"
 	PrefixReplyChunk  = "replychunk/"
+	PrefixAccepted    = "accepted/"
 
 	PrefixWebhook       = "webhook/"
 	PrefixWebhookCursor = "webhookcursor/"
@@ -160,6 +161,11 @@ func DeferredKey(task string) string { return PrefixDeferred + task }
 // ReplyChunkKey returns the key of the nth continuation of a stored reply, from 1.
 func ReplyChunkKey(key string, n int) string { return PrefixReplyChunk + key + "/" + strconv.Itoa(n) }
 
+// AcceptedKey returns the key of accepted runs.
+func AcceptedKey(job string, sequence uint64) string {
+	return PrefixAccepted + job + "/" + strconv.FormatUint(sequence, 10)
+}
+
 // TokenKey returns the key of a token.
 func TokenKey(id string) string { return PrefixToken + id }
 
@@ -228,6 +234,8 @@ func New(key string) proto.Message {
 		return new(Quarantine)
 	case strings.HasPrefix(key, PrefixDeferred):
 		return new(DeferredUpdates)
+	case strings.HasPrefix(key, PrefixAccepted):
+		return new(AcceptedRuns)
 	}
 	return nil
 }

@@ -63,6 +63,8 @@ func (p *past) Record(d engine.Durable) {
 }
 
 // Through implements engine.History.
+func (p *past) Behind() bool { return false }
+
 func (p *past) Through() (uint64, bool) { return 0, false }
 
 func (p *past) change(how func(*past)) {

@@ -1,0 +1,187 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// A request with many runs is accepted in one step, as a whole, but only as a few record.AcceptedRuns. Its team's turns
+// in later steps create the runs and their tasks, which costs ten times as much.
+
+// featureAcceptedRuns means that a scheduler creates the runs that another one has accepted.
+const featureAcceptedRuns = "accepted-runs"
+
+// maxInlineRuns is how many runs a request creates itself.
+const maxInlineRuns = 500
+
+// The size of one record.AcceptedRuns, about a turn's work. One run may have more bytes.
+const (
+	maxAcceptedRuns  = 60
+	maxAcceptedBytes = 128 << 10
+)
+
+// acceptedRuns has the runs of a job that are accepted, and not yet created.
+type acceptedRuns struct {
+	records   []*record.AcceptedRuns // oldest first
+	n         int
+	byDeploy  map[uint32]int
+	byInstant map[int64]*record.Run
+}
+
+// countAccepted adds a record to the indexes of its job and to the account of its team, or with -1 takes it out.
+func (rn *runs) countAccepted(j *job, rec *record.AcceptedRuns, n int) {
+	a := &j.accepted
+	if a.byDeploy == nil {
+		a.byDeploy, a.byInstant = map[uint32]int{}, map[int64]*record.Run{}
+	}
+	for _, r := range rec.Runs {
+		a.byDeploy[r.Deploy] += n
+		if n < 0 {
+			delete(a.byInstant, r.Instant)
+		} else if r.Instant != 0 {
+			a.byInstant[r.Instant] = r
+		}
+		rn.tenants.of(j).bulk += n * bulkOf(storedInput(r))
+	}
+	rn.tenants.countPending(j, 0, n*len(rec.Runs))
+	if a.n += n * len(rec.Runs); a.n == 0 {
+		*a = acceptedRuns{}
+	}
+}
+
+// coveringRun returns the ID of the unfinished run whose interval ends at an instant, "" if there is none.
+func (j *job) coveringRun(instant int64) string {
+	if r := j.runs.byInstant[instant]; r != nil {
+		return r.rec.Id
+	}
+	return j.accepted.byInstant[instant].GetId()
+}
+
+// accept creates the runs of a request that has passed all checks, or leaves that to later steps. build returns each
+// of them with its first state, its deploy and the parameters that it was given, and these with their defaults.
+func (rn *runs) accept(j *job, count int, staged []uint64, build func(int) (*record.Run, binding), result *Result) {
+	inline := count <= maxInlineRuns && len(staged) == 0 || !rn.hasFeature(featureAcceptedRuns)
+	var later []*record.Run
+	result.Runs = make([]string, count)
+	for i := range count {
+		rec, values := build(i)
+		if result.Runs[i] = rec.Id; inline {
+			rn.newRun(j, rec, values, rec.State, "")
+		} else {
+			later = append(later, rec)
+		}
+	}
+	if !inline {
+		result.Awaited = rn.storeAccepted(j, later, staged)
+	}
+}
+
+// storeAccepted writes accepted runs, and returns the key of the last record.
+func (rn *runs) storeAccepted(j *job, all []*record.Run, staged []uint64) (key string) {
+	for i := 0; len(all) > 0; i++ {
+		n, bytes := firstChunk(all)
+		rn.nextID()
+		rec := &record.AcceptedRuns{Job: j.rec.Key, Sequence: rn.seq, Runs: all[:n:n]}
+		all, key = all[n:], record.AcceptedKey(rec.Job, rec.Sequence)
+		if i < len(staged) && rn.takeStaged(staged[i]) != nil { // Stages has cut the same chunks
+			rec.Inputs = staged[i]
+			rn.put(key, withInputs(rec, nil))
+		} else {
+			rn.put(key, rec)
+			rn.chargeBytes(bytes)
+		}
+		rn.charge(2 * n)
+		j.accepted.records = append(j.accepted.records, rec)
+		rn.countAccepted(j, rec, 1)
+	}
+	t := rn.tenants.of(j)
+	if rn.endOf(t.pause) == 0 { // this step has done enough for the team
+		t.pause = rn.pauseAfter(t.name, rn.costs.spent)
+	}
+	rn.tenants.postpone(work{job: j})
+	return key
+}
+
+// firstChunk returns how many of some runs go into one record, and the size of their inputs.
+func firstChunk(all []*record.Run) (n, bytes int) {
+	for _, r := range all[:min(len(all), maxAcceptedRuns)] {
+		size := encodedInput(r.Parameters, r.Env, r.Settled)
+		if n > 0 && bytes+size > maxAcceptedBytes {
+			break
+		}
+		n, bytes = n+1, bytes+size
+	}
+	return n, bytes
+}
+
+// createAccepted creates the runs of a job that were accepted up to a sequence number, until the turn is over. It
+// reports whether it is done.
+func (rn *runs) createAccepted(j *job, through uint64) bool {
+	for a := &j.accepted; a.n > 0 && a.records[0].Sequence <= through; {
+		rec := a.records[0]
+		a.records[0], a.records = nil, a.records[1:]
+		rn.countAccepted(j, rec, -1)
+		if rn.delete(record.AcceptedKey(rec.Job, rec.Sequence)); rec.Inputs != 0 {
+			rn.delete(record.AcceptedKey(rec.Job, rec.Inputs))
+		}
+		for _, accepted := range rec.Runs {
+			rn.create(j, accepted.Copy())
+		}
+		if rn.touch(j); rn.turnOver() {
+			return false
+		}
+	}
+	return true
+}
+
+// create creates an accepted run, and applies the cancellations and deploys that have come since.
+func (rn *runs) create(j *job, rec *record.Run) {
+	values, problems := j.deploy(rec.Deploy).class.bind(&rn.ledger, rec.Parameters)
+	state, reason := rec.State, ""
+	if len(problems) > 0 { // the leader that accepted it was another version
+		state, reason = runFailed, clip(problems[0].Location+" "+problems[0].Message, maxRunReason)
+	}
+	rn.actor = rec.RequestedBy
+	r := rn.newRun(j, rec, values, state, reason)
+	if rn.actor = ""; !state.Terminal() && !rn.applyCancellation(r) {
+		rn.moveRun(r)
+	}
+}
+
+// linkAccepted restores the runs that an earlier leader has accepted.
+func (l *loader) linkAccepted() error {
+	c := l.core
+	slices.SortFunc(l.accepted, func(a, b *record.AcceptedRuns) int { return cmp.Compare(a.Sequence, b.Sequence) })
+	for _, rec := range l.accepted {
+		if c.quarantined.jobs[rec.Job] != nil {
+			continue
+		}
+		if rec.Staged { // it comes before the runs that refer to it
+			c.runs.staged[rec.Sequence] = staged{rec: rec}
+			continue
+		}
+		// An earlier version may have led since, and removed the job or the deploy.
+		j := c.jobByKey[rec.Job]
+		if j == nil || slices.ContainsFunc(rec.Runs, func(r *record.Run) bool { return j.deploy(r.Deploy) == nil }) {
+			c.delete(record.AcceptedKey(rec.Job, rec.Sequence))
+			continue
+		}
+		if c.trace.job(j, Loading); rec.Inputs != 0 {
+			inputs := c.runs.takeStaged(rec.Inputs)
+			if len(inputs.GetRuns()) != len(rec.Runs) {
+				return fmt.Errorf("%s refers to %s, which is missing", record.AcceptedKey(rec.Job, rec.Sequence),
+					record.AcceptedKey(rec.Job, rec.Inputs))
+			}
+			rec = withInputs(rec, inputs)
+		}
+		j.accepted.records = append(j.accepted.records, rec)
+		c.runs.countAccepted(j, rec, 1)
+		c.tenants.postpone(work{job: j})
+	}
+	c.runs.dropStaged(slices.Sorted(maps.Keys(c.runs.staged)))
+	return nil
+}

@@ -1,0 +1,97 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+)
+
+// Do executes a user's write. It returns once the write is durable, with a view that includes it. Errors
+// are *core.Error, *TooBigError, *FailedError and ErrUnavailable (nothing changed), ErrUnknownOutcome, or
+// ctx's, in which case the write may still happen.
+func (e *Engine) Do(ctx context.Context, r core.Request) (core.Result, *View, error) {
+	l := e.current.Load()
+	if l == nil || !e.View().Leads {
+		return core.Result{}, nil, fmt.Errorf("%w: it does not lead%s", ErrUnavailable, e.whoLeads())
+	}
+	submitting := ctx
+	if op, ok := r.Op.(core.StartRuns); ok {
+		if stages := op.Stages(); stages != nil {
+			submitting = context.WithoutCancel(ctx) // only the request frees what is staged
+			op.Staged = l.stage(submitting, r.Actor, stages)
+			r.Op = op
+		}
+	}
+	w := e.newWaiter(r)
+	if err := l.submit(submitting, w); err != nil {
+		return core.Result{}, nil, err
+	}
+	if err := l.await(ctx, w); err != nil {
+		return core.Result{}, nil, err
+	}
+	return w.result, e.awaitRuns(ctx, w.result), w.err
+}
+
+func (e *Engine) newWaiter(r core.Request) *waiter {
+	r.ID = e.nextID.Add(1)
+	return &waiter{request: r, cost: r.Cost(), done: make(chan struct{})}
+}
+
+// stage writes the inputs of a request's runs, one part after the other. After a failure, the request itself writes
+// the rest or reports the error.
+func (l *leadership) stage(ctx context.Context, actor string, stages []core.StageInputs) (staged []uint64) {
+	for _, op := range stages {
+		w := l.e.newWaiter(core.Request{Actor: actor, Op: op})
+		if l.submit(ctx, w) != nil || l.await(ctx, w) != nil || len(w.result.Staged) == 0 {
+			break
+		}
+		staged = append(staged, w.result.Staged...)
+	}
+	return staged
+}
+
+// await waits until a request is answered.
+func (l *leadership) await(ctx context.Context, w *waiter) error {
+	for {
+		look := time.NewTimer(maxLimbo)
+		select {
+		case <-w.done:
+			look.Stop()
+			return nil
+		case <-l.stopped:
+			look.Stop()
+			select {
+			case <-w.done:
+				return nil
+			default: // submitted after all others were answered
+				return errShuttingDown
+			}
+		case <-ctx.Done():
+			look.Stop()
+			return ctx.Err()
+		case <-look.C:
+			if l.inLimbo() {
+				return ErrUnknownOutcome
+			}
+		}
+	}
+}
+
+// awaitRuns returns a view with the runs that a request has started. Later steps create those of a large request,
+// perhaps under another leader. They are certain to, so the request has succeeded even if ctx ends first.
+func (e *Engine) awaitRuns(ctx context.Context, result core.Result) *View {
+	if result.Awaited == "" {
+		return e.View()
+	}
+	v, _ := e.Await(ctx, func(v *View) bool {
+		_, exists := v.records.Get(result.Awaited)
+		return !exists
+	})
+	return v
+}
+
+// maxLimbo is how long a write waits while the journal cannot be written, before it fails with
+// ErrUnknownOutcome.
+const maxLimbo = 2 * time.Second

@@ -1,0 +1,55 @@
+package engine_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+)
+
+func TestDo_AnswersALargeRequestWithAllOfItsRuns(t *testing.T) {
+	inBubble(t, func(w *world) {
+		w.start(withFeatures)
+		w.do(batch(w, "ci/prod/test"))
+		op := runs("ci/prod/test", 1000)
+		for i := range op.Runs {
+			op.Runs[i].Env = map[string]string{"TEXT": fmt.Sprintf("%02000d", i)}
+		}
+		request := core.Request{Actor: "tester", IdempotencyKey: "build", Op: op}
+		first, retry := w.askWith(w.Context(), request), w.askWith(w.Context(), request)
+		require.False(w, first.done || retry.done)
+		w.pass(time.Second)
+		for _, a := range []*answer{first, retry} {
+			require.NoError(w, a.err)
+			require.Len(w, a.result.Runs, 1000)
+			for i, id := range a.result.Runs {
+				require.Equal(w, op.Runs[i].Env, a.view.Run(op.Job, id).GetEnv())
+			}
+		}
+		require.Equal(w, first.result.Runs, retry.result.Runs)
+		for key := range w.engine.View().Keys() {
+			require.NotContains(w, key, "accepted/")
+		}
+		for _, group := range w.journal.written() {
+			require.LessOrEqual(w, len(group), 2, "entries in one append")
+		}
+	})
+}
+
+func TestDo_LargeWorkWaitsForAHistoryThatIsBehind(t *testing.T) {
+	inBubble(t, func(w *world) {
+		var s shelf
+		w.start(withFeatures, s.keeping)
+		w.do(batch(w, "ci/prod/test"))
+		s.behind.Store(true)
+		a := w.ask(w.Context(), runs("ci/prod/test", 2000))
+		w.pass(time.Second)
+		require.False(w, a.done)
+		s.behind.Store(false)
+		w.pass(200 * time.Millisecond)
+		require.True(w, a.done)
+	})
+}
