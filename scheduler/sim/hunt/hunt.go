@@ -73,5 +73,8 @@ func runSeed(seed uint64, report *Report, trace io.Writer) (failure string) {
 		u.act()
 	}
 	s.failOver()
+	u.do(core.RemoveJob{Job: mainJob})
+	s.effort = 0
+	u.work(3)
 	return s.failure
 }

@@ -76,6 +76,14 @@ func (s *scheduler) request(r core.Request, about string) (core.Result, bool) {
 	return reply.Result, true
 }
 
+// finishBacklog steps without inputs until core's backlog is done, or the seed's budget is spent.
+func (s *scheduler) finishBacklog() {
+	for steps := 0; steps < 200 && s.core.Backlog() > 0 && s.effort < 3*seedBudget; steps++ {
+		s.now = min(max(s.now, s.wake), s.now+2000)
+		s.step("a step without inputs", maxStep)
+	}
+}
+
 // work lets Mesos and core take turns.
 func (s *scheduler) work(rounds int) {
 	for range rounds {

@@ -60,6 +60,7 @@ func (u *user) prepare() {
 func (u *user) begin() {
 	u.perform(u.starter())
 	if u.kind == api.KindWorkflow && len(u.runs) > 0 && u.chance(70) {
+		u.finishBacklog() // core creates the runs of a large request over several steps
 		u.perform(u.mark)
 	}
 }
