@@ -69,6 +69,7 @@ type Options struct {
 // Run runs a scheduler until ctx ends, and then returns nil, or until one of its parts fails. The API is
 // available from the start, before the journal is loaded and a Mesos master is found.
 func Run(ctx context.Context, o Options) (err error) {
+	defer raiseMaxProcs()()
 	p := &process{Options: o}
 	defer func() { err = errors.Join(err, p.close()) }()
 	if err := p.open(ctx); err != nil {

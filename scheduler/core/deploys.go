@@ -100,7 +100,9 @@ func (ds *deploys) putUnit(p prepared, tasks []prepared, op PutJob, actor string
 		return ds.putUnchanged(j, instances, op.Resume, actor)
 	}
 	created, rollout := ds.jobByKey[j.rec.Key] == nil, &record.Rollout{}
-	if !created {
+	if created {
+		create(&ds.ledger, &j.entry, record.JobKey(j.rec.Key))
+	} else {
 		ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
 		ds.runs.decideCron(j) // by the old schedule
 	}
@@ -213,7 +215,7 @@ func (ds *deploys) addDeploy(cl *class, notes Notes, actor string) *deploy {
 	d.rec.From, d.rec.CreatedAt, d.rec.State, d.rec.Secrets = j.rec.Deploy, ds.now, deployInProgress, ds.secrets.pin(cl.spec)
 	ds.editJob(j).LastDeploy = d.rec.Number
 	j.deploys = append(j.deploys, d)
-	ds.editDeploy(d)
+	create(&ds.ledger, &d.entry, record.KeyOf(d.rec))
 	return d
 }
 
