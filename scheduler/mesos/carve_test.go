@@ -7,8 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
+	"weak"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/stretchr/testify/require"
@@ -276,4 +278,18 @@ func TestExecutorCommand_ChecksTheSum(t *testing.T) {
 	out, code = run(t, "", testSHA)
 	require.Equal(t, 1, code)
 	require.Contains(t, out, "is not started")
+}
+
+// An executor's Info is kept for as long as it runs.
+func TestLauncher_KeepsNoDefinition(t *testing.T) {
+	t.Parallel()
+	executor := new(placement.Executor)
+	launches := []core.Launch{{Task: "t", Name: "a/prod/b/0", Executor: executor, Definition: make([]byte, 1024)}}
+	definition := weak.Make(&launches[0].Definition[0])
+	_, err := newLauncher("f", testOptions().withDefaults(), func(string) string { return defaultSandbox }).tasks("a", launches,
+		[]*offer{{resources: []mesos.Resource{scalar("cpus", 8), scalar("mem", 100)}}})
+	require.NoError(t, err)
+	runtime.GC()
+	require.Nil(t, definition.Value())
+	require.NotNil(t, executor.Info)
 }

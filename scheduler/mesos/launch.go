@@ -89,12 +89,13 @@ func graceOf(launch *core.Launch) *mesos.DurationInfo {
 }
 
 func (l *launcher) executor(launch *core.Launch, command *mesos.CommandInfo, resources []mesos.Resource) *mesos.ExecutorInfo {
+	name := launch.Name // a pointer into launch would keep the definitions of all its call's tasks in memory
 	return &mesos.ExecutorInfo{
 		Type:                mesos.ExecutorInfo_CUSTOM,
 		ExecutorID:          mesos.ExecutorID{Value: launch.Task},
 		FrameworkID:         &l.framework,
-		Name:                &launch.Name,
-		Source:              &launch.Name,
+		Name:                &name,
+		Source:              &name,
 		Command:             command,
 		Resources:           resources,
 		ShutdownGracePeriod: graceOf(launch),
