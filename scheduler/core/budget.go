@@ -28,6 +28,7 @@ const (
 	parsedPerUnit   = 4  // bytes of JSON
 	checkedPerUnit  = 64 // bytes of parameters
 	bytesPerUnit    = 52 // written bytes that take as long as a unit
+	unitsPerClass   = 32 // preparing a deploy
 	unitsPerCheck   = 8  // admitting a job or a task of a workflow
 )
 

@@ -73,6 +73,7 @@ func (ds *deploys) prepare(admitted *admit.Job) ([]prepared, *Error) {
 		}
 		d := &deploy{entry: entryOf(&record.Deploy{Job: u.Spec.Job, Number: p.job.nextDeploy(), Spec: u.Canonical,
 			Image: u.Image, Signatures: u.Signatures, Digest: api.Digest(u.Canonical)})}
+		ds.charge(unitsPerClass)
 		var err error
 		if p.class, err = ds.classOf(p.job, d, u.Spec); err == nil {
 			err = p.class.checkSchedule()

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -123,7 +124,8 @@ func (fs *flows) settleTask(j *job, op SettleTask, actor string) (Result, *Error
 	case w == nil:
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no unfinished run %s", j.rec.Key, op.Run)}
 	case w.flow == nil:
-		return Result{}, conflict("run %s of %s has not started: %s", op.Run, j.rec.Key, w.rec.Reason)
+		return Result{}, conflict("run %s of %s has not started: %s", op.Run, j.rec.Key,
+			cmp.Or(w.rec.Reason, "waits for its turn"))
 	}
 	n := w.flow.graph.Node(op.Task)
 	if n == nil {

@@ -14,7 +14,7 @@ const (
 	// minPause is the shortest pause, in ms, and how long Congested extends one.
 	minPause = 5
 	// maxPause is the longest pause, in ms, so that large work progresses however congested the scheduler is.
-	maxPause = 250
+	maxPause = 500
 )
 
 // Congested reports that the journal or the history is behind. Large work that is pausing then pauses longer, or else

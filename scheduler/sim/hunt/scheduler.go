@@ -63,6 +63,13 @@ func (s *scheduler) failOver() {
 
 // request executes a request in a step of its own, and reports whether it was accepted.
 func (s *scheduler) request(r core.Request, about string) (core.Result, bool) {
+	if op, ok := r.Op.(core.StartRuns); ok { // as the engine does
+		for _, stage := range op.Stages() {
+			result, _ := s.request(core.Request{Actor: r.Actor, Op: stage}, "")
+			op.Staged = append(op.Staged, result.Staged...)
+		}
+		r.Op = op
+	}
 	s.requests++
 	r.ID = s.requests
 	name := reflect.TypeOf(r.Op).Name()
