@@ -19,12 +19,13 @@ func (s *state) move(t *task, to record.TaskState, message, reason string) {
 	}
 	rec.State, rec.StateAt = to, s.now
 	rec.Message, rec.Reason = message, reason
-	moment, err := proto.Marshal(&record.Timeline{Moments: []*record.Moment{
-		{At: s.now, State: to, Message: message, Reason: reason}}})
+	m := s.oneMoment.Moments[0]
+	m.At, m.State, m.Message, m.Reason = s.now, to, message, reason
+	timeline, err := proto.MarshalOptions{}.MarshalAppend(rec.Timeline, s.oneMoment)
 	if err != nil {
 		panic(err) // fails only for invalid UTF-8, which validText removes
 	}
-	rec.Timeline = trimTimeline(append(rec.Timeline, moment...))
+	rec.Timeline = trimTimeline(timeline)
 	s.emitTask(t, "task."+record.StateName(to), message, reason)
 }
 

@@ -1,7 +1,9 @@
 package core
 
 import (
+	"bytes"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -28,7 +30,7 @@ func (o *offers) launch(t *task, at placement.Place) Launch {
 		t.executor.Task = t
 	}
 	key := o.taskKey(t)
-	def := definition(t, o.upload(t), key, o.cfg.CA)
+	def := o.definitions.encode(t, o.upload(t), key, o.cfg.CA)
 	if len(def) > largeDefinition {
 		o.large.add(rec.Id, len(def), o.now)
 	}
@@ -121,13 +123,22 @@ func shutdownGrace(spec *api.Spec) int64 {
 	return grace
 }
 
-// definition returns what the executor gets, as the JSON of an api.Definition.
-func definition(t *task, upload *api.Upload, key, ca string) []byte {
-	d := struct {
-		api.Definition
-		Image json.RawMessage `json:"image,omitempty"`
-		Spec  *struct{}       `json:"spec,omitempty"` // appended below, since it is already encoded
-	}{
+// definitionEncoder has the memory that encoding a definition needs, which would otherwise be most of a launch's garbage.
+type definitionEncoder struct {
+	fields definitionFields
+	buf    bytes.Buffer
+}
+
+type definitionFields struct {
+	api.Definition
+	Image json.RawMessage `json:"image,omitempty"`
+	Spec  *struct{}       `json:"spec,omitempty"` // appended, since it is already encoded
+}
+
+// encode returns what the executor gets, as the JSON of an api.Definition.
+func (e *definitionEncoder) encode(t *task, upload *api.Upload, key, ca string) []byte {
+	d := &e.fields
+	*d = definitionFields{
 		Image: t.class.deploy.rec.Image,
 		Definition: api.Definition{
 			Task: t.rec.Id, Job: t.rec.Job, Deploy: t.rec.Deploy, Instance: t.rec.Instance, Run: t.rec.Run,
@@ -149,12 +160,10 @@ func definition(t *task, upload *api.Upload, key, ca string) []byte {
 			d.Ports[name] = t.rec.Ports[i]
 		}
 	}
-	b, err := json.Marshal(d)
-	if err != nil {
+	e.buf.Reset()
+	if err := json.NewEncoder(&e.buf).Encode(d); err != nil {
 		panic(err) // strings and numbers
 	}
-	spec := t.class.specOf(t)
-	whole := make([]byte, 0, len(b)+len(spec)+len(`,"spec":`))
-	whole = append(append(whole, b[:len(b)-1]...), `,"spec":`...)
-	return append(append(whole, spec...), '}')
+	open := e.buf.Bytes()[:e.buf.Len()-len("}\n")]
+	return slices.Concat(open, []byte(`,"spec":`), t.class.specOf(t), []byte("}"))
 }

@@ -358,6 +358,7 @@ func newCore(cfg Config) *Core {
 		stops: map[api.Work]*record.Stop{}, budgets: map[BudgetKey]*placement.Budget{}, dependents: dependents{}, secretByName: map[string]*record.Secret{}}}
 	s := &c.state
 	s.quarantined = newAside()
+	s.oneMoment = &record.Timeline{Moments: []*record.Moment{{}}}
 	c.retention = retention{state: s}
 	c.census = census{state: s, known: map[string]*record.Agent{}}
 	s.placer = placement.New(func(agent string) int64 { return c.census.known[agent].GetStartTurn() })

@@ -19,6 +19,8 @@ type state struct {
 	features []string      // supported by every live scheduler
 	caller   *admit.Caller // of the request being executed
 	nextStep int64         // see stepAt
+	// oneMoment is a timeline of one moment, which move reuses.
+	oneMoment *record.Timeline
 
 	jobByKey     map[string]*job
 	taskByID     map[string]*task
@@ -96,6 +98,8 @@ type offers struct {
 	// next instances will be pending soon.
 	deploying int
 	large     largeLaunches
+
+	definitions definitionEncoder
 }
 
 // tasks starts and stops tasks.
