@@ -167,8 +167,7 @@ func byFile(root string, jobs []Job) (all [][]Job, err error) {
 		last := &all[len(all)-1]
 		j.File = strings.TrimPrefix(j.File, root+"/")
 		for k := range j.Checksums {
-			place := &j.Checksums[k].place
-			place.File = strings.TrimPrefix(place.File, root+"/")
+			j.Checksums[k].place.makeRelative(root)
 		}
 		*last = append(*last, j)
 	}
@@ -184,15 +183,19 @@ func relativeTo(root string, err error) error {
 	if !is {
 		return err
 	}
-	short := func(text *string) { *text = strings.ReplaceAll(*text, root+"/", "") }
 	for i := range wrong.Problems {
-		p := &wrong.Problems[i]
-		short(&p.Where)
-		short(&p.File)
-		short(&p.Message)
-		for k := range p.Context {
-			short(&p.Context[k])
-		}
+		wrong.Problems[i].makeRelative(root)
 	}
 	return wrong
+}
+
+// makeRelative makes the paths in a problem relative to root.
+func (p *Problem) makeRelative(root string) {
+	short := func(text *string) { *text = strings.ReplaceAll(*text, root+"/", "") }
+	short(&p.Where)
+	short(&p.File)
+	short(&p.Message)
+	for k := range p.Context {
+		short(&p.Context[k])
+	}
 }

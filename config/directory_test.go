@@ -1,6 +1,8 @@
 package config_test
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -60,4 +62,17 @@ func TestLoadDirectory(t *testing.T) {
 	require.EqualError(t, err, "jobs/d.yaml: is outside of the repository, so it is not read")
 	_, err = config.LoadDirectory(t.Context(), root, "nothing", "")
 	require.EqualError(t, err, "there is no directory nothing in the repository")
+}
+
+func TestLoadDirectory_ChecksumErrorsHaveRelativePaths(t *testing.T) {
+	t.Parallel()
+	root, store := t.TempDir(), httptest.NewServer(http.NotFoundHandler())
+	defer store.Close()
+	text := "job: shop/prod/a\n" + jobLines + "artifacts: [{uri: '" + store.URL + "/a', sha256_from: '${uri}.sha256'}]\n"
+	require.NoError(t, os.WriteFile(filepath.Join(root, "a.yaml"), []byte(text), 0o600))
+	files, err := config.LoadDirectory(t.Context(), root, "", "")
+	require.NoError(t, err)
+	err = config.Resolve(t.Context(), store.Client(), &files[0][0])
+	require.ErrorContains(t, err, "a.yaml:5:")
+	require.NotContains(t, err.Error(), root)
 }
