@@ -17,9 +17,10 @@ import (
 // admission decides who may call what, and how often.
 type admission struct {
 	*identifier
-	operations operations
-	limits     *limits
-	refusals   *recentRefusals
+	operations  operations
+	limits      *limits
+	refusals    *recentRefusals
+	largeBodies *callerTurns
 }
 
 // limited answers 429 to callers above the rate limit. Only the first scheduler counts a request: the one

@@ -21,7 +21,7 @@ type routes struct {
 	router *mux.Router
 	api    huma.API
 	large  *semaphore.Weighted // for large bodies, in bytes
-	pages  *pageTurns
+	pages  *callerTurns
 	tag    string // of the operations that follow
 	failed *error
 }

@@ -27,7 +27,7 @@ func (r routes) register() error {
 	r.router.SkipClean(true) // a redirect would lose the body of a write
 	r.router.NotFoundHandler = http.HandlerFunc(notFound)
 	r.router.MethodNotAllowedHandler = methodNotAllowed(r.router)
-	r.router.Use(named, r.limited, r.toLeader, r.authorize)
+	r.router.Use(named, r.limited, r.oneLargeBody, r.toLeader, r.authorize)
 	r.undescribed()
 	r.jobs()
 	r.deploys()

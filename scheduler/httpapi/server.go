@@ -86,10 +86,10 @@ func New(o Options) (*Server, error) {
 	shared.resolver = shared.newResolver()
 	others := &peers{shared, peerTransport(o.PeerTLS)}
 	s := &Server{end: end, relay: &relay{&admission{identifier: &identifier{others, &tokenUses{peers: others}}, operations: operations{}, limits: newLimits(o.Limits),
-		refusals: newRefusals()}}}
+		refusals: newRefusals(), largeBodies: newCallerTurns(1)}}}
 	router := mux.NewRouter()
 	r := routes{relay: s.relay, router: router, api: humamux.New(router, apiConfig(o.Version)), large: semaphore.NewWeighted(maxRunsBody), failed: new(error),
-		pages: &pageTurns{callers: map[string]*turns{}}}
+		pages: newCallerTurns(maxPages)}
 	if err := r.register(); err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 func TestPageTurns_LimitOneCallerOnly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := &pageTurns{callers: map[string]*turns{}}
+		p := newCallerTurns(maxPages)
 		ctx, leave := context.WithCancel(t.Context())
 		var served atomic.Int32
 		unread := make(chan struct{})
