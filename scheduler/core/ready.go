@@ -157,6 +157,8 @@ type Result struct {
 	Instants []int64    `json:"instants,omitempty"` // of a backfill, Unix seconds
 	// Awaited is the key of a record that exists until all Runs do; "" if they were created with the request.
 	Awaited string `json:"awaited,omitempty"`
+	// Cancelling is the group of Job whose runs later steps continue to cancel; "" if that is done.
+	Cancelling string `json:"cancelling,omitempty"`
 	// Staged is the result of StageInputs.
 	Staged []uint64 `json:"-"`
 	// Planned is the result of PlanJobs.

@@ -98,6 +98,9 @@ func (rn *runs) cancelRuns(j *job, op CancelRuns, actor string) (Result, *Error)
 	default:
 		rn.addCancellation(j, c)
 	}
+	if j.rec.IsCancelling(op.Group) {
+		result.Cancelling = op.Group
+	}
 	return result, nil
 }
 

@@ -79,15 +79,15 @@ func (l *leadership) await(ctx context.Context, w *waiter) error {
 	}
 }
 
-// awaitRuns returns a view with the runs that a request has started. Later steps create those of a large request,
-// perhaps under another leader. They are certain to, so the request has succeeded even if ctx ends first.
+// awaitRuns returns a view in which the runs of a request are started or cancelled. For a large request, later steps
+// do that, perhaps under another leader. They are certain to, so the request has succeeded even if ctx ends first.
 func (e *Engine) awaitRuns(ctx context.Context, result core.Result) *View {
-	if result.Awaited == "" {
+	if result.Awaited == "" && result.Cancelling == "" {
 		return e.View()
 	}
 	v, _ := e.Await(ctx, func(v *View) bool {
 		_, exists := v.records.Get(result.Awaited)
-		return !exists
+		return !exists && !v.Job(result.Job).IsCancelling(result.Cancelling)
 	})
 	return v
 }

@@ -53,3 +53,25 @@ func TestDo_LargeWorkWaitsForAHistoryThatIsBehind(t *testing.T) {
 		require.True(w, a.done)
 	})
 }
+
+// Otherwise a rerun or a backfill that follows would leave out the runs that are not cancelled yet.
+func TestDo_AnswersACancellationOnceItsRunsHaveEnded(t *testing.T) {
+	inBubble(t, func(w *world) {
+		w.start(withFeatures)
+		w.do(batch(w, "ci/prod/test"))
+		op := runs("ci/prod/test", 1000)
+		for i := range op.Runs {
+			op.Runs[i].Group = "build"
+		}
+		started := w.ask(w.Context(), op)
+		w.pass(time.Second)
+		cancel := core.CancelRuns{Job: op.Job, Group: "build"}
+		first, second := w.ask(w.Context(), cancel), w.ask(w.Context(), cancel)
+		w.pass(time.Second)
+		require.Len(w, started.result.Runs, 1000)
+		for _, id := range started.result.Runs {
+			require.True(w, first.view.Run(op.Job, id).State.Terminal())
+			require.True(w, second.view.Run(op.Job, id).State.Terminal())
+		}
+	})
+}
