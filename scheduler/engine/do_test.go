@@ -20,7 +20,7 @@ func TestDo_AnswersALargeRequestWithAllOfItsRuns(t *testing.T) {
 		}
 		request := core.Request{Actor: "tester", IdempotencyKey: "build", Op: op}
 		first, retry := w.askWith(w.Context(), request), w.askWith(w.Context(), request)
-		require.False(w, first.done || retry.done)
+		require.Zero(w, count(w.engine.View()), "later steps create the runs")
 		w.pass(time.Second)
 		for _, a := range []*answer{first, retry} {
 			require.NoError(w, a.err)
@@ -47,7 +47,7 @@ func TestDo_LargeWorkWaitsForAHistoryThatIsBehind(t *testing.T) {
 		s.behind.Store(true)
 		a := w.ask(w.Context(), runs("ci/prod/test", 2000))
 		w.pass(time.Second)
-		require.False(w, a.done)
+		require.Less(w, count(w.engine.View()), 2000)
 		s.behind.Store(false)
 		w.pass(200 * time.Millisecond)
 		require.True(w, a.done)
