@@ -8,7 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 )
+
+func countRuns(v *engine.View) (n int) {
+	for range v.AllRuns {
+		n++
+	}
+	return n
+}
 
 func TestDo_AnswersALargeRequestWithAllOfItsRuns(t *testing.T) {
 	inBubble(t, func(w *world) {
@@ -20,7 +28,7 @@ func TestDo_AnswersALargeRequestWithAllOfItsRuns(t *testing.T) {
 		}
 		request := core.Request{Actor: "tester", IdempotencyKey: "build", Op: op}
 		first, retry := w.askWith(w.Context(), request), w.askWith(w.Context(), request)
-		require.Zero(w, count(w.engine.View()), "later steps create the runs")
+		require.Zero(w, countRuns(w.engine.View()), "later steps create the runs")
 		w.pass(time.Second)
 		for _, a := range []*answer{first, retry} {
 			require.NoError(w, a.err)
@@ -47,7 +55,7 @@ func TestDo_LargeWorkWaitsForAHistoryThatIsBehind(t *testing.T) {
 		s.behind.Store(true)
 		a := w.ask(w.Context(), runs("ci/prod/test", 2000))
 		w.pass(time.Second)
-		require.Less(w, count(w.engine.View()), 2000)
+		require.Less(w, countRuns(w.engine.View()), 2000)
 		s.behind.Store(false)
 		w.pass(200 * time.Millisecond)
 		require.True(w, a.done)
