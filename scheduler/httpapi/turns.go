@@ -1,12 +1,8 @@
 package httpapi
 
 import (
-	"bytes"
 	"context"
-	"io"
-	"net/http"
 	"sync"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 )
@@ -69,38 +65,4 @@ func (p *callerTurns) with(ctx context.Context, key string, do func()) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-// oneLargeBody lets each caller have one request with a large body in progress. The bodies of its others stay unread
-// until it is their turn, so they take no memory, and other callers' large requests wait for only one of them.
-func (s *admission) oneLargeBody(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.operations.of(r).most <= freely || !hasLargeBody(w, r) {
-			next.ServeHTTP(w, r)
-			return
-		}
-		c, _ := s.authenticate(r) // authorize reports the problem
-		waiting, cancel := context.WithTimeout(r.Context(), bodyTimeout)
-		defer cancel()
-		if !s.largeBodies.with(waiting, turnKey(c), func() { next.ServeHTTP(w, r) }) {
-			newProblem(http.StatusServiceUnavailable, "your other requests above %d KiB are still in progress; nothing "+
-				"was changed: send such requests one at a time", freely>>10).kind("unavailable").retryAfter(5).write(w)
-		}
-	})
-}
-
-// hasLargeBody reports whether a body exceeds freely. If its length is unknown, it reads that much ahead.
-func hasLargeBody(w http.ResponseWriter, r *http.Request) bool {
-	if r.ContentLength >= 0 {
-		return r.ContentLength > freely
-	}
-	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // recorders in tests have no deadlines
-	start, _ := io.ReadAll(io.LimitReader(r.Body, freely+1)) // after an error, readBody gets one too
-	_ = control.SetReadDeadline(time.Time{})
-	r.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(bytes.NewReader(start), r.Body), r.Body}
-	return len(start) > freely
 }
