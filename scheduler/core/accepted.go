@@ -82,18 +82,26 @@ func (rn *runs) accept(j *job, count int, staged []uint64, build func(int) (*rec
 
 // storeAccepted writes accepted runs, and returns the key of the last record.
 func (rn *runs) storeAccepted(j *job, all []*record.Run, staged []uint64) (key string) {
-	for i := 0; len(all) > 0; i++ {
-		n, bytes := firstChunk(all)
+	for len(all) > 0 {
+		var inputs *record.AcceptedRuns
+		if len(staged) > 0 {
+			inputs, staged = rn.takeStaged(staged[0]), staged[1:]
+		}
+		n, bytes := len(inputs.GetRuns()), 0
+		if inputs == nil {
+			n, bytes = firstChunk(all)
+			staged = nil // later inputs may not begin where a chunk does
+		}
 		rn.nextID()
 		rec := &record.AcceptedRuns{Job: j.rec.Key, Sequence: rn.seq, Runs: all[:n:n]}
 		all, key = all[n:], record.AcceptedKey(rec.Job, rec.Sequence)
-		if i < len(staged) && rn.takeStaged(staged[i]) != nil { // Stages has cut the same chunks
-			rec.Inputs = staged[i]
+		if inputs != nil {
+			rec.Inputs = inputs.Sequence
 			rn.put(key, withInputs(rec, nil))
 		} else {
 			rn.put(key, rec)
-			rn.chargeBytes(bytes)
 		}
+		rn.chargeBytes(bytes)
 		rn.charge(2 * n)
 		j.accepted.records = append(j.accepted.records, rec)
 		rn.countAccepted(j, rec, 1)
