@@ -1,0 +1,56 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+)
+
+// The request has too many runs for one step, and too many bytes for one journal entry.
+func TestLargeRequest_EveryRunRunsOnceAcrossACrash(t *testing.T) {
+	const runs, padding = 520, 1100
+	w, s := beginOwn(t, "large-request")
+	dir, err := os.MkdirTemp("", "perigee-large-") // tasks of any user write to it
+	require.NoError(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	require.NoError(t, os.Chmod(dir, 0o777))
+	ran := filepath.Join(dir, "ran")
+	job := w.job("many")
+	w.must("deploy", w.file("many", `
+job: JOB
+kind: batch
+command: echo "$PARAM_N ${#PARAM_PADDING}" >> `+ran+`
+parameters: {n: {type: int}, padding: {}}
+resources: {cpus: 0.5, memory: 16MiB}
+`))
+	var request []api.NewRun
+	var want []string
+	for n := range runs {
+		request = append(request, api.NewRun{Group: "large",
+			Parameters: map[string]string{"n": fmt.Sprint(n), "padding": strings.Repeat("x", padding+n)}})
+		want = append(want, fmt.Sprint(n, padding+n))
+	}
+	written, err := w.StartRuns(w.ctx, job, request, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Len(t, written.Runs, runs)
+
+	require.NoError(t, s.End(w.ctx, syscall.SIGKILL))
+	require.NoError(t, s.start(w.ctx, strings.TrimPrefix(s.url, "http://")))
+
+	var last *api.RunGroup
+	for last, err = range w.FollowRunGroup(w.ctx, job, "large") {
+		require.NoError(t, err)
+	}
+	require.Equal(t, api.RunCounts{Total: runs, Succeeded: runs}, last.Runs)
+	lines, err := os.ReadFile(ran)
+	require.NoError(t, err)
+	require.ElementsMatch(t, want, strings.Split(strings.TrimSpace(string(lines)), "\n"))
+}
