@@ -20,6 +20,11 @@ import (
 func BenchmarkDiscovery(b *testing.B) {
 	w := beginOn(b, manyJobs(b), func(w *world) { w.mesos.hold(true) })
 	const chosen = "?port=http&job=team0%3F/prod/*"
+	version := 0 // shared by the sub-benchmarks, so that the first deploy of each is a change too
+	redeploy := func() {
+		version++
+		w.put("team00/prod/changing", site(fmt.Sprintf(`"instances": 0, "ports": ["http", "p%d"]`, version%2)))
+	}
 	for _, reader := range []struct {
 		name, path, header string
 		every              time.Duration
@@ -33,7 +38,7 @@ func BenchmarkDiscovery(b *testing.B) {
 			n, took, size := 0, time.Duration(0), 0
 			for b.Loop() {
 				n++
-				w.put("team00/prod/changing", changing(n))
+				redeploy()
 				r := httptest.NewRequest("GET", "/v1/endpoints/"+reader.path, nil)
 				r.Header.Set("Accept-Encoding", reader.header)
 				answer := httptest.NewRecorder()
@@ -59,7 +64,7 @@ func BenchmarkDiscovery(b *testing.B) {
 		require.Greater(b, len(next(w.engine.View()).Services), 500-1)
 		for b.Loop() {
 			n++
-			w.put("team00/prod/changing", changing(n))
+			redeploy()
 			v := w.engine.View()
 			began := used(b)
 			change := next(v)
@@ -79,8 +84,4 @@ func used(b *testing.B) time.Duration {
 	var t unix.Timespec
 	require.NoError(b, unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t))
 	return time.Duration(t.Nano())
-}
-
-func changing(n int) string {
-	return site(fmt.Sprintf(`"instances": 0, "ports": ["http", "p%d"]`, n%2))
 }
