@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -156,8 +157,23 @@ func decodeEntry(text []byte) (*record.Entry, error) {
 	return e, proto.Unmarshal(text[4:], e)
 }
 
+// onlySuspect reports whether a group only writes or deletes the watchdog's suspect record. A leader whose load is slow
+// does so before it has written its own record.
+func onlySuspect(entries []entry) bool {
+	e := entries[0]
+	keys := slices.Clone(e.Deletes)
+	for _, p := range e.Puts {
+		keys = append(keys, p.Key)
+	}
+	return len(entries) == 1 && len(e.Events) == 0 && len(keys) > 0 &&
+		!slices.ContainsFunc(keys, func(key string) bool { return key != record.KeySuspect })
+}
+
 // apply applies a complete group.
 func (c *chronicle) apply(entries []entry) {
+	if onlySuspect(entries) {
+		return
+	}
 	last := entries[len(entries)-1]
 	g := group{at: last.at, last: last.Index, puts: map[string]proto.Message{}}
 	ep := c.epochOf(entries)
