@@ -63,13 +63,12 @@ func TestDrain_RackDuringADeployLosesNoRequest(t *testing.T) {
 	users := w.startLoad(w.balance(shopJob))
 	users.awaitOnly("v1")
 
-	w.must("deploy", "--detach", w.file("shop", version("{VERSION: v2}")+"spread: rack\n"))
-	w.await(shopJob, "the deploy moves instances", func() bool {
-		d, err := w.Deploy(w.ctx, shopJob, 2)
-		require.NoError(t, err)
-		require.False(t, d.State.Over(), "the deploy was over before the drain began")
-		return d.Updated > 0
-	})
+	// The manual step keeps the deploy from ending before the drain begins.
+	halfway := strings.Replace(version("{VERSION: v2}"), "update: {", "update: {strategy: canary, steps: [{instances: 2, manual: true}], ", 1)
+	w.must("deploy", "--detach", w.file("shop", halfway+"spread: rack\n"))
+	w.awaitPhase(shopJob, 2, api.PhasePromotion, 1)
+	w.must("agents", "drain", "rack=r1", "--reason", "new switch", "--detach")
+	w.must("promote", shopJob)
 	drained := w.cli("agents", "drain", "rack=r1", "--reason", "new switch")
 	require.Zero(t, drained.code, drained.out+drained.errors)
 	for _, host := range []string{"127.0.0.1", "127.0.0.2"} {
