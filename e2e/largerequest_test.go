@@ -12,12 +12,15 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
-// The request has too many runs for one step, and too many bytes for one journal entry.
+// The request has too many runs for one step, and too many bytes for one journal entry. Its runs saturate the
+// processors, so no other test runs beside it.
 func TestLargeRequest_EveryRunRunsOnceAcrossACrash(t *testing.T) {
 	const runs, padding = 520, 1100
-	w, s := beginOwn(t, "large-request")
+	testtier.Require(t, testtier.All)
+	w, s := beginAlone(t, "large-request")
 	dir, err := os.MkdirTemp("", "perigee-large-") // tasks of any user write to it
 	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })

@@ -18,6 +18,12 @@ import (
 func beginOwn(t *testing.T, name string, flags ...string) (*world, *scheduler) {
 	t.Helper()
 	t.Parallel()
+	return beginAlone(t, name, flags...)
+}
+
+// beginAlone is beginOwn for a test that must not run in parallel with others.
+func beginAlone(t *testing.T, name string, flags ...string) (*world, *scheduler) {
+	t.Helper()
 	require.NoError(t, shared.open())
 	s, err := shared.startScheduler(t.Context(), name, flags...)
 	require.NoError(t, err)
