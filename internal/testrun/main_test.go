@@ -74,6 +74,22 @@ func TestRun_ShowsTheOutputOfFailures(t *testing.T) {
 	require.Contains(t, output, "\n1 passed, 2 failed, 0 skipped")
 }
 
+func TestRun_EndsWithTheCauseOfEachFailure(t *testing.T) {
+	enterRepository(t, map[string]string{"a": `import "strings"
+		func TestPlain(t *testing.T) { t.Error("want 1, got 2") }
+		func TestVerbose(t *testing.T) {
+			t.Log(strings.Repeat("setup\n", 100))
+			t.Error("\n\tError Trace:\ta_test.go:7\n\tError:\t" + strings.Repeat("x", 1000))
+			t.Log(strings.Repeat("server log\n", 100))
+		}`})
+	output, err := runTests()
+	require.ErrorIs(t, err, errFailed)
+	_, summary, _ := strings.Cut(output, "\nFailed:\n")
+	require.Contains(t, summary, "  a TestPlain\n      a_test.go:4: want 1, got 2\n  a TestVerbose\n"+
+		"      Error Trace: a_test.go:7\n      Error: "+strings.Repeat("x", maxCauseWidth-len("Error: "))+"\n")
+	require.Equal(t, maxCauseLines-2, strings.Count(summary, "server log"))
+}
+
 func TestRun_FailsIfNoTestRuns(t *testing.T) {
 	enterRepository(t, map[string]string{"a": `func TestPasses(t *testing.T) {}`})
 	_, err := runTests("./a", "-run=TestTypo")

@@ -16,8 +16,11 @@ import (
 	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
-// maxSlowest is the length of the list of slowest packages.
-const maxSlowest = 8
+const (
+	maxSlowest    = 8   // length of the list of slowest packages
+	maxCauseLines = 8   // of each failure in the summary
+	maxCauseWidth = 300 // characters in each of those lines
+)
 
 var errFailed = errors.New("tests failed")
 
@@ -34,6 +37,19 @@ type result struct {
 }
 
 func (r result) name() string { return strings.TrimSpace(r.dir + " " + r.test) }
+
+// cause returns the lines of the first failed assertion, or else the first lines of the output. The summary repeats
+// them, because CI services show only the end of a long log.
+func (r result) cause() (lines []string) {
+	start := max(0, strings.Index(r.output, "Error Trace:"))
+	for line := range strings.Lines(r.output[start:]) {
+		if len(lines) == maxCauseLines || strings.HasPrefix(strings.TrimSpace(line), "--- ") {
+			break
+		}
+		lines = append(lines, strings.Join(strings.Fields(line), " "))
+	}
+	return lines
+}
 
 // report collects the events of concurrent `go test` commands. It prints a line for each package as it ends.
 type report struct {
@@ -146,6 +162,9 @@ func (r *report) summarize(elapsed time.Duration) error {
 		fmt.Fprintln(r.out, "\nFailed:")
 		for _, f := range failed {
 			fmt.Fprintln(r.out, " ", f.name())
+			for _, line := range f.cause() {
+				fmt.Fprintf(r.out, "      %.*s\n", maxCauseWidth, line)
+			}
 		}
 	}
 	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped, %d left to a higher tier, in %v\n",
