@@ -26,11 +26,20 @@ type load struct {
 	mu       sync.Mutex
 	requests int
 	failures []string
-	versions map[string]int // number of responses by version
-	row      int            // consecutive responses from the last version
+	versions map[string]int    // number of responses by version
+	row      int               // consecutive responses from the last version
+	inRow    map[loadUser]bool // users that got one of them
 	last     string
 	changed  chan struct{}
 }
+
+// loadUser sends one request at a time.
+type loadUser struct {
+	method string
+	fresh  bool // opens a new connection for each request
+}
+
+var loadUsers = []loadUser{{http.MethodGet, false}, {http.MethodGet, true}, {http.MethodPost, false}, {http.MethodPost, true}}
 
 // pace is the interval for each of four users, which makes 100 requests per second.
 const pace = 40 * time.Millisecond
@@ -38,11 +47,9 @@ const pace = 40 * time.Millisecond
 // startLoad starts users that send requests until end is called or the test ends.
 func (w *world) startLoad(url string) *load {
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &load{w: w, url: url, over: cancel, versions: map[string]int{}, changed: make(chan struct{})}
-	for _, method := range []string{http.MethodGet, http.MethodPost} {
-		for _, fresh := range []bool{false, true} {
-			l.work.Go(func() { l.ask(ctx, method, fresh) })
-		}
+	l := &load{w: w, url: url, over: cancel, versions: map[string]int{}, inRow: map[loadUser]bool{}, changed: make(chan struct{})}
+	for _, u := range loadUsers {
+		l.work.Go(func() { l.ask(ctx, u) })
 	}
 	w.Cleanup(l.end)
 	return l
@@ -53,8 +60,8 @@ func (l *load) end() {
 	l.work.Wait()
 }
 
-func (l *load) ask(ctx context.Context, method string, fresh bool) {
-	transport := &http.Transport{DisableKeepAlives: fresh}
+func (l *load) ask(ctx context.Context, u loadUser) {
+	transport := &http.Transport{DisableKeepAlives: u.fresh}
 	defer transport.CloseIdleConnections()
 	c := &http.Client{Transport: transport, Timeout: patience}
 	turn := time.NewTicker(pace)
@@ -64,7 +71,8 @@ func (l *load) ask(ctx context.Context, method string, fresh bool) {
 		case <-ctx.Done():
 			return
 		case <-turn.C:
-			l.note(one(c, method, l.url))
+			version, err := one(c, u.method, l.url)
+			l.note(u, version, err)
 		}
 	}
 }
@@ -88,7 +96,7 @@ func one(c *http.Client, method, url string) (version string, err error) {
 	return strings.TrimSpace(string(body)), err
 }
 
-func (l *load) note(version string, err error) {
+func (l *load) note(u loadUser, version string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.requests++
@@ -100,18 +108,21 @@ func (l *load) note(version string, err error) {
 	}
 	if l.row++; version != l.last {
 		l.row, l.last = 1, version
+		clear(l.inRow)
 	}
+	l.inRow[u] = true
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
 
-// awaitOnly waits for 50 consecutive responses from one version.
+// awaitOnly waits for 50 consecutive responses from one version. Every user must get one of them, so that no earlier
+// request is still in flight.
 func (l *load) awaitOnly(version string) {
 	l.w.Helper()
 	over := time.After(patience)
 	for {
 		l.mu.Lock()
-		there, changed, said := l.last == version && l.row >= 50, l.changed, fmt.Sprint(l.versions, l.failures)
+		there, changed, said := l.last == version && l.row >= 50 && len(l.inRow) == len(loadUsers), l.changed, fmt.Sprint(l.versions, l.failures)
 		l.mu.Unlock()
 		if there {
 			return

@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 
@@ -38,8 +36,7 @@ func version(env string) string { return strings.Replace(shop, "{VERSION: v1}", 
 func TestDeploy_RollingLosesNoRequest(t *testing.T) {
 	w := begin(t)
 	job := w.job("shop")
-	// Only the tasks of v1 stop while they get requests. On an overloaded machine, reloading HAProxy takes over 6 seconds.
-	w.must("deploy", w.file("shop", strings.Replace(shop, "drain: 8s", "drain: 25s", 1)))
+	w.must("deploy", w.file("shop", shop))
 	users := w.startLoad(w.balance(job))
 	users.awaitOnly("v1")
 
@@ -47,6 +44,7 @@ func TestDeploy_RollingLosesNoRequest(t *testing.T) {
 	require.Contains(t, out, "Deploy 2 of "+job+" succeeded")
 	users.awaitOnly("v2")
 
+	before := users.count()
 	unhealthy := w.cli("deploy", w.file("shop", version("{VERSION: v3, BAD: health}")))
 	require.Equal(t, 11, unhealthy.code, unhealthy.out+unhealthy.errors)
 	require.Contains(t, unhealthy.out+unhealthy.errors, "500", "why it was rolled back")
@@ -54,6 +52,7 @@ func TestDeploy_RollingLosesNoRequest(t *testing.T) {
 	require.Equal(t, 11, crashed.code, crashed.out+crashed.errors)
 	require.Contains(t, crashed.out+crashed.errors, "there is no database", "the last words of what crashed")
 	users.awaitOnly("v2")
+	require.Len(t, users.since(before), 1, "versions that answered while bad ones were deployed")
 
 	for n, state := range map[uint32]api.DeployState{2: api.DeploySucceeded, 3: api.DeployRolledBack, 4: api.DeployRolledBack} {
 		d, err := w.Deploy(w.ctx, job, n)
@@ -62,8 +61,6 @@ func TestDeploy_RollingLosesNoRequest(t *testing.T) {
 	}
 	w.awaitReady(job, 4)
 	users.lostNone()
-	// A slow response from v1 can arrive at any time, so the order of versions proves nothing.
-	require.Equal(t, []string{"v1", "v2"}, slices.Sorted(maps.Keys(users.count())), "versions that responded")
 }
 
 func badVersionIsRolledBack(w *world) {
