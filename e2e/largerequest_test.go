@@ -12,14 +12,12 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/internal/testtier"
 )
 
-// The request has too many runs for one step, and too many bytes for one journal entry. Its runs saturate the
-// processors, so no other test runs beside it.
+// The request has too many runs for one step, and too many bytes for one journal entry. The test saturates the
+// CPUs and the shared agents, so it does not run in parallel.
 func TestLargeRequest_EveryRunRunsOnceAcrossACrash(t *testing.T) {
 	const runs, padding = 520, 1100
-	testtier.Require(t, testtier.All)
 	w, s := beginAlone(t, "large-request")
 	dir, err := os.MkdirTemp("", "perigee-large-") // tasks of any user write to it
 	require.NoError(t, err)
