@@ -359,11 +359,13 @@ func TestDeploy_BounceAndRestart(t *testing.T) {
 	w.over(shop, 1, api.DeploySucceeded)
 	before, err := w.Endpoints(ctx, shop)
 	require.NoError(t, err)
+	w.mesos.stick(true) // or the first step may end before the response is built
 	b, err := w.Bounce(ctx, shop, api.BounceRequest{Incremental: true, DeployNotes: api.DeployNotes{Message: "leak"}}, client.WriteOptions{})
 	require.NoError(t, err)
 	require.Equal(t, api.DeployOfBounce, b.Kind)
 	require.EqualValues(t, 1, b.Of)
 	require.Equal(t, []int{1, 2}, []int{b.Rollout.Step, b.Rollout.Steps}, "one after the other")
+	w.mesos.stick(false)
 	w.over(shop, 2, api.DeploySucceeded)
 	after, err := w.Endpoints(ctx, shop)
 	require.NoError(t, err)
