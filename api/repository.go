@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Repository is a Git repository whose jobs are deployed.
 type Repository struct {
@@ -21,8 +24,41 @@ type Repository struct {
 	Problems []string   `json:"problems,omitempty"`
 	Failing  *Commit    `json:"failing,omitempty"` // commit with the problems, if one could be read
 	Since    *time.Time `json:"since,omitempty"`   // since when there have been problems
-	// Jobs that the repository has, or had; only for a single repository.
+	// Number of jobs and pools in each sync state.
+	Sync map[SyncState]int `json:"sync,omitempty"`
+	// One line each for the first ten jobs and pools that are out of sync, failed deploys first.
+	OutOfSync []string `json:"out_of_sync,omitempty"`
+	// Jobs that the repository has, or had. A list has none, or only the job that it is filtered by.
 	Jobs []RepositoryJob `json:"jobs,omitempty"`
+	// Pools that the repository declares, or declared; only for a single repository.
+	Pools []RepositoryPool `json:"pools,omitempty"`
+}
+
+// Trouble returns one line that says why the repository needs attention, or "" if all is well.
+func (r Repository) Trouble() string {
+	if r.State == RepositoryFailing {
+		line := "cannot be checked"
+		if r.Failing != nil {
+			line = fmt.Sprintf("commit %.8s was rejected", r.Failing.ID)
+		}
+		if len(r.Problems) > 0 {
+			line += ": " + r.Problems[0]
+		}
+		return line
+	}
+	if len(r.OutOfSync) == 0 {
+		return ""
+	}
+	total := 0
+	for state, n := range r.Sync {
+		if state.IsOutOfSync() {
+			total += n
+		}
+	}
+	if total > 1 {
+		return fmt.Sprintf("%s (and %d more out of sync)", r.OutOfSync[0], total-1)
+	}
+	return r.OutOfSync[0]
 }
 
 // RepositoryState says whether the newest commit of a repository is deployed.
@@ -34,7 +70,27 @@ const (
 	RepositoryDeployed  RepositoryState = "deployed"  // all deploys of its newest commit have begun
 	RepositoryWaiting   RepositoryState = "waiting"   // other deploys of its jobs are in progress
 	RepositoryFailing   RepositoryState = "failing"   // the last good commit stays
+	RepositoryDegraded  RepositoryState = "degraded"  // one of its deploys failed, was rolled back or was cancelled
 )
+
+// SyncState says whether a job or pool matches the commit that was last deployed from its repository.
+type SyncState string
+
+// Sync states of jobs and pools.
+const (
+	SyncSynced     SyncState = "synced"      // it matches
+	SyncDeploying  SyncState = "deploying"   // the repository's deploy is in progress
+	SyncFailed     SyncState = "failed"      // that deploy failed, was rolled back or was cancelled
+	SyncModified   SyncState = "modified"    // changed outside of the repository
+	SyncRolledBack SyncState = "rolled_back" // rolled back by hand to another version
+	SyncRemoved    SyncState = "removed"     // removed by hand
+	SyncOrphaned   SyncState = "orphaned"    // still exists, but is no longer in the repository
+)
+
+// IsOutOfSync reports whether the cluster differs from the repository, and will until somebody acts.
+func (s SyncState) IsOutOfSync() bool {
+	return s == SyncFailed || s == SyncModified || s == SyncRolledBack || s == SyncRemoved
+}
 
 // Commit is a commit of Git.
 type Commit struct {
@@ -56,4 +112,18 @@ type RepositoryJob struct {
 	State DeployState `json:"state,omitempty"`
 	// Gone is true if the repository no longer has the job, which still exists.
 	Gone bool `json:"gone,omitempty"`
+	// Whether the job matches its file.
+	Sync   SyncState `json:"sync,omitempty"`
+	Detail string    `json:"detail,omitempty"` // how it differs; absent if it is synced or deploying
+}
+
+// RepositoryPool is a pool that a repository declares.
+type RepositoryPool struct {
+	Pool   string    `json:"pool"`             // as team/name
+	File   string    `json:"file"`             // file that declares the pool
+	Commit string    `json:"commit"`           // hash of the commit that changed the pool last
+	Slots  int       `json:"slots"`            // as declared
+	Stages []string  `json:"stages,omitempty"` // stages that may use it; absent for all
+	Sync   SyncState `json:"sync"`             // whether the pool matches its declaration
+	Detail string    `json:"detail,omitempty"` // how it differs; absent if it is synced
 }
