@@ -15,7 +15,7 @@ func ParseValues(text string) (map[string]string, error) {
 	n := 0
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
 		n++
-		line = strings.TrimRight(line, "\r\n")
+		line = strict.TrimLineEnding(line)
 		if strings.TrimSpace(line) == "" {
 			continue
 		}
@@ -33,11 +33,13 @@ func ParseValues(text string) (map[string]string, error) {
 	}
 	for name, all := range repeated {
 		if len(all) > 1 {
-			list, err := json.Marshal(all)
-			if err != nil {
+			var list strings.Builder
+			enc := json.NewEncoder(&list)
+			enc.SetEscapeHTML(false) // tasks get this text, and expect the & of a URL in it
+			if err := enc.Encode(all); err != nil {
 				return nil, err
 			}
-			values[name] = string(list)
+			values[name] = strict.TrimLineEnding(list.String())
 		}
 	}
 	return values, nil

@@ -45,7 +45,8 @@ func secretSetCommand(a *app) *cobra.Command {
 start of their tasks, or by a deploy that begins now if they say on_change: deploy.
 
 VALUE is - to type it, or to read it from standard input; @FILE to read a file; or the value itself,
-which your shell keeps in its history.
+which your shell keeps in its history. One line of text on standard input loses its line ending;
+everything else is stored byte for byte.
 
 The secret called logins has the logins for registries and for the hosts that artifacts come from:
 a field for each host, with user:password or a token.`,

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
 )
 
 // readSecrets reads the values of FIELD=VALUE arguments into a request.
@@ -35,6 +36,9 @@ func (a *app) readSecrets(secret string, args []string, r *api.SecretRequest) er
 			if err != nil {
 				return fmt.Errorf("read %s: %w", field, err)
 			}
+			if strings.HasPrefix(string(typed), "-----BEGIN ") && !strings.Contains(string(typed), "-----END ") {
+				return usage("the prompt reads one line, and this key has several: write %s=@FILE", field)
+			}
 			value = typed
 		case text == "-":
 			if piped != "" {
@@ -45,7 +49,7 @@ func (a *app) readSecrets(secret string, args []string, r *api.SecretRequest) er
 			if err != nil {
 				return err
 			}
-			value = []byte(strings.TrimSuffix(strings.TrimSuffix(string(all), "\n"), "\r"))
+			value = strict.TrimSingleLine(all)
 		case ofFile:
 			f, err := os.Open(file)
 			if err != nil {
@@ -55,6 +59,9 @@ func (a *app) readSecrets(secret string, args []string, r *api.SecretRequest) er
 			f.Close()
 			if err != nil {
 				return err
+			}
+			if len(strict.TrimSingleLine(value)) < len(value) {
+				a.warn(fmt.Sprintf("%s ends with a newline, which becomes part of %s: to store it without, write %[2]s=- < %[1]s", file, field))
 			}
 		default:
 			a.warn(fmt.Sprintf("your shell may keep the value of %s in its history: write %s=- to type it", field, field))

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/base64"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,5 +32,24 @@ func TestReadSecrets(t *testing.T) {
 		_, _, err := read("hunter2", wrong...)
 		require.Error(t, err, wrong)
 		require.NotContains(t, err.Error(), "hunter2")
+	}
+}
+
+func TestReadSecrets_LineEndings(t *testing.T) {
+	t.Parallel()
+	for input, piped := range map[string]string{
+		"pw": "pw", "pw\n": "pw", " p\tw \r\n": " p\tw ", "pw\r": "pw\r", "pw\n\n": "pw\n\n",
+		"BEGIN\nEND\n": "BEGIN\nEND\n", "a\r\nb\r\n": "a\r\nb\r\n", "\xfe\r\n": "\xfe\r\n", "\x00\x01\n": "\x00\x01\n",
+	} {
+		var stderr strings.Builder
+		var r api.SecretRequest
+		a := &app{output: newOutput(Streams{Out: &stderr, Err: &stderr}), In: strings.NewReader(input)}
+		require.NoError(t, a.readSecrets("shop/db", []string{"piped=-", "file=@" + file(t, input)}, &r))
+		for field, want := range map[string]string{"piped": piped, "file": input} {
+			binary, err := base64.StdEncoding.DecodeString(r.Binary[field])
+			require.NoError(t, err)
+			require.Equal(t, want, r.Fields[field]+string(binary), field)
+		}
+		require.Equal(t, input != piped, strings.Contains(stderr.String(), "ends with a newline"), "%q", input)
 	}
 }

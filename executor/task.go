@@ -155,6 +155,7 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	}
 	o.message = t.secrets.Mask(o.message + o.missing)
 	t.runHooks(&o)
+	t.reportLateValues(&o)
 	return o
 }
 

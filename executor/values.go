@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"syscall"
 
 	"github.com/perigee-sched/perigee/api"
@@ -48,5 +49,33 @@ func (t *task) readValues() (string, error) {
 	case len(text) > api.MaxValues:
 		return "", fmt.Errorf("it is larger than %d KiB: write larger results to a store, and only their place here", api.MaxValues>>10)
 	}
-	return api.ValuesJSON(t.secrets.Mask(string(text)))
+	if err := t.checkNoSecrets(string(text)); err != nil {
+		return "", err
+	}
+	return api.ValuesJSON(string(text))
+}
+
+// checkNoSecrets rejects values that contain a secret. Passing them on would disclose it, and masking it would corrupt them.
+func (t *task) checkNoSecrets(text string) error {
+	secret, offset := t.secrets.Find(text)
+	if secret == "" {
+		return nil
+	}
+	lines := strings.Split(text[:offset], "\n")
+	where := fmt.Sprintf("line %d", len(lines))
+	if name, _, ok := strings.Cut(lines[len(lines)-1], "="); ok {
+		where += fmt.Sprintf(": the value %q", shorten(name))
+	}
+	return fmt.Errorf("%s contains the secret %s, and values are stored and shown in plain text: "+
+		"give the secret to the downstream task, or move it to env if it is not confidential", where, secret)
+}
+
+// reportLateValues adds to the task's message if a hook has changed the values. Hooks run when the outcome is decided.
+func (t *task) reportLateValues(o *outcome) {
+	if t.definition.Run == "" || o.state != agent.Finished || len(t.definition.Spec.After) == 0 {
+		return
+	}
+	if values, err := t.readValues(); err != nil || values != t.values {
+		o.message += "; a hook's changes to $PERIGEE_VALUES were ignored: write values in the main process"
+	}
 }

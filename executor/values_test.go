@@ -31,6 +31,7 @@ func TestValues_ThatCannotBeUsedFailTheRun(t *testing.T) {
 	for command, says := range map[string]string{
 		`echo 42 > "$PERIGEE_VALUES"`:                                                         "line 1 has no =: write name=value",
 		`head -c 70000 /dev/zero | tr '\0' x > "$PERIGEE_VALUES"`:                             "it is larger than 64 KiB",
+		`printf 'a=\377' > "$PERIGEE_VALUES"`:                                                 "the value of a is not text in UTF-8",
 		`mkfifo "$PERIGEE_VALUES"`:                                                            "it is not a file",
 		`ln -s /etc/hostname "$PERIGEE_VALUES"`:                                               "perigee-values",
 		`i=0; while [ $i -lt 9000 ]; do echo "a=\"\"" ; i=$((i+1)); done > "$PERIGEE_VALUES"`: "are more than 64 KiB as JSON",
@@ -42,4 +43,38 @@ func TestValues_ThatCannotBeUsedFailTheRun(t *testing.T) {
 			require.Contains(t, r.await("FAILED").Message, says)
 		})
 	}
+}
+
+// writingValues starts a run with two secrets, which writes values with a format of printf.
+func writingValues(t *testing.T, format string) *run {
+	k := newKeyring(t, map[string]string{"DB_USER": "orders", "KEY": "BEGIN\nc2VjcmV0==\nEND\n"})
+	d := aRun(`printf '` + format + `' > "$PERIGEE_VALUES"`)
+	return start(t, withSecrets(d, map[string]api.Secret{"DB_USER": {From: "db#user"}, "KEY": {From: "db#key"}}), at(k.URL))
+}
+
+func TestValues_WithASecretFailTheRun(t *testing.T) {
+	t.Parallel()
+	for format, want := range map[string]string{
+		`rows=1\nplace=exports/orders/monday`: `line 2: the value "place" contains the secret DB_USER`,
+		`orders=1`:                            "line 1 contains the secret DB_USER",
+		`a=\nc2VjcmV0==`:                      "line 2 contains the secret KEY",
+	} {
+		end := writingValues(t, format).await("FAILED")
+		require.Contains(t, end.Message, want)
+		require.NotRegexp(t, "orders|c2VjcmV0", end.Message)
+		require.Empty(t, end.report.Values)
+	}
+}
+
+func TestValues_AreNotAltered(t *testing.T) {
+	t.Parallel()
+	end := writingValues(t, `\357\273\277a= x\t\r\nb=x\r\r\nc=…ders\nurl=?a&b\nurl=<c>\nd=x\r`).await("FINISHED")
+	require.JSONEq(t, `{"a":" x\t","b":"x\r","c":"…ders","url":"[\"?a&b\",\"<c>\"]","d":"x\r"}`, end.report.Values)
+}
+
+func TestValues_OfHooksAreReportedAsIgnored(t *testing.T) {
+	t.Parallel()
+	end := start(t, withHooks(aRun(`echo a=1 > "$PERIGEE_VALUES"`), api.Hook{Name: "late", Command: `echo b=2 >> "$PERIGEE_VALUES"`})).await("FINISHED")
+	require.JSONEq(t, `{"a":"1"}`, end.report.Values)
+	require.Contains(t, end.Message, "a hook's changes to $PERIGEE_VALUES were ignored")
 }

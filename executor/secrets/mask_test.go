@@ -9,7 +9,7 @@ import (
 func TestMask(t *testing.T) {
 	t.Parallel()
 	s := &Secrets{values: map[string][]byte{"A": []byte("horse"), "B": []byte("correct-horse\n"), "key": []byte("BEGIN\nabcdefgh\nEND\n"), "short": []byte("no")},
-		old: [][]byte{[]byte("battery")}}
+		old: map[string][][]byte{"B": {[]byte("battery")}}}
 	for text, want := range map[string]string{
 		"":                              "",
 		"a horse, no correct-horse":     "a ***, no ***",
@@ -21,6 +21,9 @@ func TestMask(t *testing.T) {
 	} {
 		require.Equal(t, want, s.Mask(text))
 	}
+	name, offset := s.Find("no battery for a horse")
+	require.Equal(t, "B", name, "by a value that was replaced")
+	require.Equal(t, 3, offset)
 	s.Forget()
 	require.Equal(t, "horse", s.Mask("horse"))
 	require.Equal(t, "horse", (*Secrets)(nil).Mask("horse"))

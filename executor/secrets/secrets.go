@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/executor/leader"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/vaultapi"
@@ -52,9 +53,9 @@ type Secrets struct {
 	end        context.CancelFunc // ends keeper
 
 	mu     sync.Mutex
-	values map[string][]byte // by their names in the job
-	old    [][]byte          // values that were replaced, which processes may still have
-	masks  *strings.Replacer // nil until it is needed
+	values map[string][]byte   // by their names in the job
+	old    map[string][][]byte // values that were replaced, which processes may still have
+	masks  *strings.Replacer   // nil until it is needed
 	places []*place
 }
 
@@ -76,7 +77,7 @@ const (
 
 // Get gets the secrets of a task. It waits until all can be read, or fails if one never can. Close must be called in the end.
 func Get(ctx context.Context, t Task) (*Secrets, error) {
-	s := &Secrets{task: t, schedulers: leader.NewClient(t.CA), values: map[string][]byte{}, end: func() {}}
+	s := &Secrets{task: t, schedulers: leader.NewClient(t.CA), values: map[string][]byte{}, old: map[string][][]byte{}, end: func() {}}
 	began, told, again := time.Now(), "", false
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		err := s.get(ctx, again)
@@ -133,8 +134,8 @@ func (s *Secrets) get(ctx context.Context, again bool) error {
 			if err != nil {
 				return failed("secret %s: %w", name, err)
 			}
-			if !s.task.Wants[name].File { // like $(cat FILE) in a shell
-				value = bytes.TrimSuffix(value, []byte("\n"))
+			if !s.task.Wants[name].File {
+				value = strict.TrimSingleLine(value)
 			}
 			if err := s.set(name, value); err != nil {
 				return err
@@ -215,7 +216,7 @@ func (s *Secrets) set(name string, value []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if before := s.values[name]; before != nil && !bytes.Equal(before, value) {
-		s.old = append(s.old, before)
+		s.old[name] = append(s.old[name], before)
 	}
 	s.values[name], s.masks = value, nil
 	if !one.File {
@@ -324,22 +325,48 @@ func (s *Secrets) maskEnd(text string) string {
 }
 
 // all returns all values that the task has or had.
-func (s *Secrets) all() [][]byte { return slices.AppendSeq(slices.Clone(s.old), maps.Values(s.values)) }
+func (s *Secrets) all() [][]byte {
+	values := slices.Collect(maps.Values(s.values))
+	for _, old := range s.old {
+		values = append(values, old...)
+	}
+	return values
+}
 
 // hidden returns what Mask replaces, long texts first, each with its replacement.
 func (s *Secrets) hidden() (pairs []string) {
-	var all []string
-	for _, value := range s.all() {
-		all = append(all, strings.TrimSpace(string(value)))
+	all := fragments(s.all()...)
+	slices.SortFunc(all, func(a, b string) int { return len(b) - len(a) })
+	for _, text := range slices.Compact(all) {
+		pairs = append(pairs, text, "***")
+	}
+	return pairs
+}
+
+// fragments returns the texts that would disclose values: each value, and each of its lines.
+func fragments(values ...[]byte) (all []string) {
+	for _, value := range values {
+		all = append(all, string(bytes.TrimSpace(value)))
 		for line := range bytes.Lines(value) {
 			all = append(all, string(bytes.TrimSpace(line)))
 		}
 	}
-	slices.SortFunc(all, func(a, b string) int { return len(b) - len(a) })
-	for _, text := range slices.Compact(all) {
-		if len(text) >= minMasked {
-			pairs = append(pairs, text, "***")
+	return slices.DeleteFunc(all, func(text string) bool { return len(text) < minMasked })
+}
+
+// Find returns the name and the offset of the first secret that text discloses. The name is "" if there is none.
+func (s *Secrets) Find(text string) (name string, offset int) {
+	if s == nil {
+		return "", 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, candidate := range slices.Sorted(maps.Keys(s.values)) {
+		for _, fragment := range append(fragments(s.values[candidate]), fragments(s.old[candidate]...)...) {
+			if i := strings.Index(text, fragment); i >= 0 && (name == "" || i < offset) {
+				name, offset = candidate, i
+			}
 		}
 	}
-	return pairs
+	return name, offset
 }
