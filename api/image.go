@@ -40,10 +40,18 @@ type ImageConfig struct {
 // Argv returns the arguments of the main process of a task that gives no command: the image's own, with
 // args in place of its second part.
 func (c *ImageConfig) Argv(args []string) []string {
-	if len(args) > 0 {
-		return slices.Concat(c.Entrypoint, args)
+	if len(args) == 0 {
+		args = c.Command
 	}
-	return slices.Concat(c.Entrypoint, c.Command)
+	// ENTRYPOINT [""] clears that of a base image, as in Docker. So does CMD [""], unless it is an entrypoint's argument.
+	cleared := []string{""}
+	if !slices.Equal(c.Entrypoint, cleared) {
+		args = slices.Concat(c.Entrypoint, args)
+	}
+	if slices.Equal(args, cleared) {
+		return nil
+	}
+	return slices.Clone(args)
 }
 
 const (

@@ -58,3 +58,19 @@ func told(err error) string {
 	}
 	return err.Error()
 }
+
+func TestArgv_EmptyWords(t *testing.T) {
+	t.Parallel()
+	empty, serve := []string{""}, []string{"serve"}
+	for _, test := range []struct{ entrypoint, command, args, want []string }{
+		{empty, serve, nil, serve},
+		{empty, []string{"sh"}, serve, serve},
+		{empty, nil, nil, nil},
+		{empty, empty, nil, nil},
+		{nil, empty, nil, nil},
+		{serve, empty, nil, []string{"serve", ""}},
+	} {
+		c := api.ImageConfig{Entrypoint: test.entrypoint, Command: test.command}
+		require.Equal(t, test.want, c.Argv(test.args), "%q", test)
+	}
+}
