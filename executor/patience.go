@@ -18,11 +18,13 @@ type order struct {
 // A task ends in steps: its main process, its sidecars, and each of its hooks. Each step has a time of its own. An
 // order that gives a time of its own is for all of them together.
 type patience struct {
-	mu     sync.Mutex
-	grace  time.Duration
-	by     time.Time     // when the last process of this step is killed, regardless of the phase
-	last   time.Time     // when the last process of the task is killed; zero if there is no such order
-	shrunk chan struct{} // closed and replaced whenever the time shrinks
+	mu       sync.Mutex
+	grace    time.Duration
+	by       time.Time     // when the last process of this step is killed, regardless of the phase
+	last     time.Time     // when the last process of the task is killed; zero if there is no such order
+	lastSet  time.Time     // when last was set
+	sidecars int           // how many are stopped after this step, and need some of the time until last
+	shrunk   chan struct{} // closed and replaced whenever the time shrinks
 }
 
 func newPatience(grace time.Duration) *patience {
@@ -36,16 +38,35 @@ func (p *patience) renew(grace time.Duration, now time.Time) {
 	p.grace, p.by = grace, now.Add(grace)
 }
 
+// reserveFor sets the number of sidecars that have yet to get SIGTERM.
+func (p *patience) reserveFor(sidecars int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.sidecars = sidecars
+}
+
+// sidecarReserve is the time that is held back for each sidecar that has yet to get SIGTERM.
+const sidecarReserve = 2 * time.Second
+
+// reserved returns how much of the remaining time a process must leave to the sidecars that are stopped after it.
+func reserved(remaining time.Duration, sidecars int) time.Duration {
+	return min(time.Duration(sidecars)*sidecarReserve, max(remaining, 0)/2)
+}
+
 // shrink applies an order at the time now. before is the time needed before SIGTERM.
 func (p *patience) shrink(o order, now time.Time, before time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	previous := p.last
 	if o.grace != nil {
 		p.grace = min(p.grace, max(*o.grace, 0))
 		p.last = earlier(p.last, now.Add(before+max(*o.grace, 0)))
 	}
 	if o.within > 0 {
 		p.last = earlier(p.last, now.Add(o.within))
+	}
+	if !p.last.Equal(previous) {
+		p.lastSet = now
 	}
 	p.by = earlier(p.by, now.Add(before+p.grace))
 	close(p.shrunk)
@@ -74,7 +95,11 @@ func (p *patience) deadline(start time.Time, most time.Duration) (at time.Time, 
 	if most <= 0 {
 		most = p.grace
 	}
-	return earlier(earlier(start.Add(most), p.by), p.last), p.shrunk
+	last := p.last
+	if !last.IsZero() {
+		last = last.Add(-reserved(min(last.Sub(start), last.Sub(p.lastSet)), p.sidecars))
+	}
+	return earlier(earlier(start.Add(most), p.by), last), p.shrunk
 }
 
 // wait waits for done, and reports whether it was closed before the deadline.

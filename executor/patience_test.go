@@ -21,3 +21,23 @@ func TestPatience_EndsWithTheAgents(t *testing.T) {
 		require.Equal(t, now.Add(400*time.Millisecond), at)
 	}
 }
+
+func TestPatience_ReservesTimeForSidecars(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		sidecars     int
+		within, want time.Duration
+	}{
+		{0, 10 * time.Second, 10 * time.Second},
+		{2, 10 * time.Second, 6 * time.Second},
+		{9, 10 * time.Second, 5 * time.Second},
+		{1, time.Second, time.Second / 2},
+		{2, time.Hour, time.Minute}, // the rest of the grace period
+	} {
+		now, p := time.Now(), newPatience(2*time.Minute)
+		p.reserveFor(test.sidecars)
+		p.shrink(order{within: test.within}, now, 0)
+		at, _ := p.deadline(now.Add(-time.Minute), 0)
+		require.Equal(t, test.want, at.Sub(now), "%+v", test)
+	}
+}

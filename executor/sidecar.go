@@ -52,7 +52,20 @@ func (t *task) startSidecars(ctx context.Context, fail context.CancelCauseFunc) 
 			return all, context.Cause(ctx)
 		}
 	}
+	t.patience.reserveFor(countLive(all))
 	return all, nil
+}
+
+// countLive returns the number of sidecars that are running or will restart.
+func countLive(all []*sidecar) (n int) {
+	for _, s := range all {
+		select {
+		case <-s.ended:
+		default:
+			n++
+		}
+	}
+	return n
 }
 
 // joinSidecars waits for the sidecars that have work to finish after the main process.
@@ -71,10 +84,11 @@ func joinSidecars(ctx context.Context, all []*sidecar) error {
 
 // stopSidecars stops the sidecars, the last one first. It returns which were not running, for the message of the task.
 func (t *task) stopSidecars(all []*sidecar) (missing string) {
-	if len(all) > 0 {
-		t.patience.renew(t.definition.Spec.Stop.Grace.Std(), time.Now())
-	}
-	for _, s := range slices.Backward(all) {
+	start := time.Now()
+	for i, s := range slices.Backward(all) {
+		remaining, waiting := t.definition.Spec.Stop.Grace.Std()-time.Since(start), countLive(all[:i])
+		t.patience.reserveFor(waiting)
+		t.patience.renew(remaining-reserved(remaining, waiting), time.Now())
 		s.cancel()
 		<-s.ended
 		if s.missing != "" {

@@ -185,3 +185,14 @@ func TestSidecars_UsageOfEachProcess(t *testing.T) {
 	require.Less(t, uses["a"].CPUs, uses["main"].CPUs, "the main process has started the one that is busy")
 	require.WithinDuration(t, time.Now(), uses["main"].At, patienceOfTests)
 }
+
+func TestSidecars_OneThatIgnoresSIGTERMLeavesTimeForOthers(t *testing.T) {
+	t.Parallel()
+	shipper := api.Sidecar{Command: "trap 'sleep 0.05; echo sent >> order; exit' TERM; echo +a >> order; while :; do sleep 0.01; done", Health: whenWritten("+a")}
+	d := withSidecars("true", shipper, api.Sidecar{Command: "exec sleep 1000"},
+		api.Sidecar{Command: "trap '' TERM; echo +c >> order; exec sleep 1000", Health: whenWritten("+c")})
+	d.Spec.Stop = &api.Stop{Grace: new(api.Duration(8 * time.Second))}
+	r := start(t, d)
+	r.await("FINISHED")
+	require.Equal(t, "+a\n+c\nsent\n", r.file("order"))
+}
