@@ -26,6 +26,7 @@ directory and with the same environment. Without a command, it runs sh.
 
 On a terminal, the command has one too, and Ctrl-C goes to the command. In scripts and
 pipes, it gets stdin, stdout and stderr as they are. The exit status is the command's.
+Processes that it leaves running are killed, even with nohup or setsid.
 
 The audit log has your command, but not what you type into it. In production stages, this
 needs the role operator and a --reason.`,

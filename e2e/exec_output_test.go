@@ -141,3 +141,24 @@ func TestExec_ReportsProcessesThatItKills(t *testing.T) {
 	require.NoError(w, err)
 	w.await(w.job("app"), "the process has ended", func() bool { return !program.Alive(pid) })
 }
+
+func TestExec_DaemonsDoNotSurvive(t *testing.T) {
+	w := begin(t)
+	job := w.job("app")
+	w.must("deploy", w.file("app", sleeperJob))
+	const daemon = `echo $(setsid sh -c 'echo $$; exec sleep 1000 >/dev/null 2>&1' &) > pid; `
+	readPID := func() (pid int) {
+		_, err := fmt.Sscan(w.must("exec", job+"/0", "--", "cat", "pid"), &pid)
+		require.NoError(w, err)
+		return pid
+	}
+	require.Contains(w, w.cli("exec", job+"/0", "--", "sh", "-c", daemon).errors, "killed the processes")
+	pid := readPID()
+	w.await(job, "the daemon has ended with its command", func() bool { return !program.Alive(pid) })
+
+	w.awaitLine(w.following("exec", job+"/0", "--", "sh", "-c", daemon+"echo started; exec sleep 1000"), "started")
+	pid = readPID()
+	require.True(w, program.Alive(pid))
+	w.must("kill", w.tasks(job)[0].ID)
+	w.await(job, "the daemon has ended with its task", func() bool { return !program.Alive(pid) })
+}

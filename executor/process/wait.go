@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"syscall"
+	"time"
 )
 
 // WaitFor reaps children until the one with pid has exited. It is for programs without Children.
@@ -21,13 +22,15 @@ func WaitFor(pid int) (Exit, error) {
 }
 
 // KillOrphans kills the processes that still run below this subreaper, and reports whether there were any.
+// It repeats, because a daemon can fork between the scan and the signal. The caller must not reap children meanwhile.
 func KillOrphans() (found bool) {
-	if !hasChildren() {
-		return false
-	}
-	below, _ := descendants()
-	for _, m := range below {
-		found = !m.zombie && syscall.Kill(m.pid, syscall.SIGKILL) == nil || found
+	const timeout = 2 * time.Second // for processes that are stuck in the kernel, or that it may not signal
+	for start := time.Now(); hasChildren() && time.Since(start) < timeout; time.Sleep(killPoll) {
+		below, _ := descendants()
+		for _, m := range below {
+			found = syscall.Kill(m.pid, syscall.SIGKILL) == nil && !m.zombie || found
+			_, _ = syscall.Wait4(m.pid, nil, syscall.WNOHANG, nil) // fails unless it has become a child
+		}
 	}
 	return found
 }
