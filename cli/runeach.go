@@ -9,7 +9,9 @@ import (
 	"io"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -17,9 +19,15 @@ import (
 	"github.com/perigee-sched/perigee/api/strict"
 )
 
+// eachRow is a run in the file of --each.
+type eachRow struct {
+	parameters map[string]string
+	source     string // FILE:LINE
+}
+
 // readEach returns the parameters of the runs that --each describes. from is NAME=FILE, for a file with a value on each
 // line, or FILE, for a table in CSV whose first line names the parameters.
-func readEach(from string, in io.Reader) ([]map[string]string, error) {
+func readEach(from string, in io.Reader) ([]eachRow, error) {
 	name, file, lines := strings.Cut(from, "=")
 	if !lines {
 		file = from
@@ -27,6 +35,7 @@ func readEach(from string, in io.Reader) ([]map[string]string, error) {
 	var data []byte
 	var err error
 	if file == "-" {
+		file = "stdin"
 		data, err = io.ReadAll(in)
 	} else {
 		data, err = os.ReadFile(file)
@@ -37,14 +46,14 @@ func readEach(from string, in io.Reader) ([]map[string]string, error) {
 	if data, err = strict.Text(data); err != nil {
 		return nil, usage("--each %s: %v", from, err)
 	}
-	var all []map[string]string
+	var all []eachRow
 	if lines {
-		for line := range strings.Lines(string(data)) {
-			if line = strings.TrimRight(line, "\r\n"); strings.TrimSpace(line) != "" {
-				all = append(all, map[string]string{name: line})
+		for i, line := range slices.Collect(strings.Lines(string(data))) {
+			if line = strict.TrimLineEnding(line); strings.TrimSpace(line) != "" {
+				all = append(all, eachRow{map[string]string{name: line}, fmt.Sprintf("%s:%d", file, i+1)})
 			}
 		}
-	} else if all, err = readTable(data); err != nil {
+	} else if all, err = readTable(file, data); err != nil {
 		return nil, usage("--each %s: %v", from, err)
 	}
 	if len(all) == 0 {
@@ -54,7 +63,7 @@ func readEach(from string, in io.Reader) ([]map[string]string, error) {
 }
 
 // readTable reads a table in CSV, whose columns are separated by commas, semicolons or tabs.
-func readTable(data []byte) ([]map[string]string, error) {
+func readTable(file string, data []byte) ([]eachRow, error) {
 	r := csv.NewReader(bytes.NewReader(data))
 	first, _, _ := bytes.Cut(data, []byte("\n"))
 	for _, separator := range ";\t" {
@@ -74,7 +83,7 @@ func readTable(data []byte) ([]map[string]string, error) {
 			return nil, fmt.Errorf("the first line must name the parameter of each column once, and column %d is %q", i+1, names[i])
 		}
 	}
-	var all []map[string]string
+	var all []eachRow
 	for {
 		row, err := r.Read()
 		if errors.Is(err, io.EOF) {
@@ -87,7 +96,8 @@ func readTable(data []byte) ([]map[string]string, error) {
 		for i, value := range row {
 			run[names[i]] = value
 		}
-		all = append(all, run)
+		line, _ := r.FieldPos(0)
+		all = append(all, eachRow{run, fmt.Sprintf("%s:%d", file, line)})
 	}
 }
 
@@ -101,20 +111,51 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 		run.Group = newRunGroup(a.now())
 	}
 	runs := make([]api.NewRun, len(each))
-	for i, own := range each {
+	for i, row := range each {
 		runs[i] = run
 		runs[i].Parameters = maps.Clone(run.Parameters)
 		if runs[i].Parameters == nil {
-			runs[i].Parameters = own
+			runs[i].Parameters = row.parameters
 		}
-		maps.Copy(runs[i].Parameters, own)
+		maps.Copy(runs[i].Parameters, row.parameters)
 	}
 	ctx, cancel := within(ctx, f.timeout)
 	defer cancel()
 	ids, err := c.StartManyRuns(ctx, job, runs, client.WriteOptions{})
 	if err != nil {
-		return err
+		return locateRows(err, each, len(ids))
 	}
 	err = watchRuns(a.output, c, job, run.Group).started(ctx, ids, f.wait)
 	return late(err, ctx, "the runs of group %s have not finished after %s; they continue", run.Group, f.timeout)
+}
+
+// How the API refers to a run of a request: by index in a location, and by number in a detail.
+var (
+	runLocation = regexp.MustCompile(`^(?:body\.)?runs\[(\d+)\]\.?`)
+	runDetail   = regexp.MustCompile(`^run (\d+) of \d+ for \S+: `)
+)
+
+// locateRows rewrites an API error to name lines of the file. The request that failed began after the rows that were started.
+func locateRows(err error, rows []eachRow, started int) error {
+	var problem *api.Problem
+	if !errors.As(err, &problem) {
+		return err
+	}
+	pending := rows[min(started, len(rows)-1):]
+	locate := func(text string, reference *regexp.Regexp, base int) string {
+		if match := reference.FindStringSubmatch(text); match != nil {
+			if n, err := strconv.Atoi(match[1]); err == nil && n >= base && n-base < len(pending) {
+				return joined(": ", pending[n-base].source, text[len(match[0]):])
+			}
+		}
+		return text
+	}
+	problem.Detail = locate(locate(problem.Detail, runLocation, 0), runDetail, 1)
+	for i, field := range problem.Errors {
+		problem.Errors[i].Location = locate(field.Location, runLocation, 0)
+	}
+	if started > 0 {
+		problem.Detail = fmt.Sprintf("%d of %d runs were started, but none from %s on: %s", started, len(rows), pending[0].source, problem.Detail)
+	}
+	return problem
 }
