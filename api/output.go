@@ -2,11 +2,8 @@ package api
 
 import (
 	"path"
-	"slices"
 	"strings"
 	"time"
-
-	"github.com/perigee-sched/perigee/api/strict"
 )
 
 // UploadPath is where executors ask schedulers for permission to upload.
@@ -86,51 +83,4 @@ func CheckObject(name string) bool {
 		file, isFile = strings.CutPrefix(name, OutputLogs)
 	}
 	return isFile && len(name) <= maxObjectName && file != "" && path.Clean("/"+file) == "/"+file && !strings.ContainsRune(file, 0)
-}
-
-func (p *problems) outputs(patterns []string) {
-	for i, text := range patterns[:p.count("outputs", len(patterns), 100)] {
-		at := strict.Index("outputs", i)
-		if !p.text(at, text, 1024) {
-			continue
-		}
-		_, err := path.Match(text, "")
-		switch {
-		case text == "":
-			p.add(at, text, "is empty: write a path in the sandbox, such as junit.xml or shots/**")
-		case strings.HasPrefix(text, "/"):
-			p.add(at, text, "%q is absolute: paths are relative to the sandbox, as in shots/**", strict.Shorten(text))
-		case path.Clean("/"+text) != "/"+strings.TrimSuffix(text, "/"):
-			p.add(at, text, "%q must not have . or .. or empty parts: write it as %q", strict.Shorten(text), strict.Shorten(strings.TrimPrefix(path.Clean("/"+text), "/")))
-		case err != nil:
-			p.add(at, text, "%q has a [ without its ], or ends with a backslash", strict.Shorten(text))
-		}
-	}
-}
-
-// MatchOutput reports whether a path in the sandbox matches a pattern of `outputs`, and whether files below the path
-// may. In a pattern, * and ? match within a name, and ** matches any number of directories. A pattern that matches a
-// directory includes all files below it.
-func MatchOutput(pattern, file string) (matches, below bool) {
-	// reached[i] means that the first i parts of the pattern match the path so far.
-	parts := strings.Split(strings.TrimSuffix(pattern, "/"), "/")
-	reached := make([]bool, len(parts)+1)
-	skip := func() { // ** also matches nothing
-		for i, part := range parts {
-			reached[i+1] = reached[i+1] || reached[i] && part == "**"
-		}
-	}
-	reached[0] = true
-	skip()
-	for name := range strings.SplitSeq(file, "/") {
-		for i := len(parts); i > 0; i-- {
-			same, _ := path.Match(parts[i-1], name)
-			reached[i] = reached[i-1] && same || reached[i] && parts[i-1] == "**"
-		}
-		reached[0] = false
-		if skip(); reached[len(parts)] {
-			return true, true
-		}
-	}
-	return false, slices.Contains(reached, true)
 }

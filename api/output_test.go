@@ -51,6 +51,13 @@ func TestValidate_Outputs(t *testing.T) {
 	for pattern, says := range map[string]string{
 		"junit.xml": "", "shots/**": "", "shots/": "", "a [b]*": "",
 		"": "is empty", "/var/log/x": "is absolute", "../x": "must not have . or ..", "a//b": `write it as "a/b"`, "./a": `write it as "a"`, "a[": "has a [ without its ]",
+		"*.{png,jpg}": "", `\{a\}`: "", `\!a`: "", "[{]": "", "*(1).png": "", "TEST-A$Inner.xml": "", "a,b/*": "", "{*.a,*.b}": "", `\$HOME`: "",
+		"*.{png": "{ without its }", "jpg}": "} without its {", "{1..3}": "without a comma", "*.{png, jpg}": "space after a comma",
+		"{a,../b}": "must not have . or ..", "{a,/b}": "is absolute", "!": "is empty", "!a": "excludes nothing", "!!a": "has two !",
+		"$PARAM_TEST.xml": "has a variable", "$(X)": "has a variable", "~/a": "starts with ~", "*.@(a|b)": "extended glob", "!(a)": "extended glob",
+		"[[:digit:]]": "named character class", `shots\a.png`: "separate directories with /", "**.log": "** inside of a name",
+		"a\nb": "line break", "a ": "ends with a space", "*.xml,*.png": "comma between patterns", "[a/b]": "has a [ without its ]",
+		strings.Repeat("{a,b}", 8): "", strings.Repeat("{a,b}", 9): "more than 256", strings.Repeat("{a,b}", 200): "more than 256",
 	} {
 		p := new(problems)
 		p.outputs([]string{pattern})
@@ -60,5 +67,40 @@ func TestValidate_Outputs(t *testing.T) {
 		}
 		require.Len(t, *p, 1, pattern)
 		require.Contains(t, (*p)[0].Message, says)
+	}
+}
+
+func TestValidate_OutputExclusions(t *testing.T) {
+	t.Parallel()
+	for patterns, valid := range map[string]bool{
+		"shots !shots/a.key": true, "shots !**/*.key": true, "** !a": true, "a* !*b": true, "{a,b} !b/c": true, "[ab]c !ac": true,
+		"shots !*.key": false, "shots !login.key": false, "a !shots/a.key shots": false,
+	} {
+		p := new(problems)
+		p.outputs(strings.Fields(patterns))
+		require.Equal(t, valid, len(*p) == 0, "%s: %v", patterns, *p)
+	}
+}
+
+func TestOutputGlobs(t *testing.T) {
+	t.Parallel()
+	files := strings.Fields("a.png b.jpg c.jpeg s/a.png s/k/a.key s/k/pub.key !x {id} a,b")
+	for patterns, want := range map[string]string{
+		"*.{png,jp{,e}g}":     "a.png b.jpg c.jpeg",
+		"{s/k,none}/{a,b}.*":  "s/k/a.key",
+		"s !**/*.{key,pem}":   "s/a.png",
+		"s !s/k s/k/pub.key":  "s/a.png s/k/pub.key",
+		"[!a].*":              "b.jpg c.jpeg",
+		`\!x \{id\} {a\,b,z}`: "!x {id} a,b",
+		"{id}":                "{id}", // stored by an earlier version
+	} {
+		globs := ExpandOutputs(strings.Fields(patterns))
+		var got []string
+		for _, file := range files {
+			if ok, _ := globs.Match(file); ok {
+				got = append(got, file)
+			}
+		}
+		require.Equal(t, want, strings.Join(got, " "), patterns)
 	}
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +21,7 @@ import (
 )
 
 func outputsCommand(a *app) *cobra.Command {
-	var to string
+	var to, group string
 	var whole bool
 	c := &cobra.Command{
 		Use: "outputs JOB/RUN|JOB/INSTANCE|TASK [FILE...]", Short: "List or download the files that a task has uploaded", Args: cobra.MinimumNArgs(1),
@@ -28,13 +30,31 @@ file. Of a run or instance, they are those of the last attempt that has ended; n
 for another one.
 
 With FILEs, or --all, it downloads them into the current directory, or into --to. "--to -"
-writes them to stdout. A FILE may be a directory, or a pattern such as 'shots/*.png'.`,
-		Example:           "  perigee outputs ci/prod/test/r1\n  perigee outputs ci/prod/test/r1 junit.xml --to -\n  perigee outputs ci/prod/test/r1 --all --to results",
+writes them to stdout. A FILE may be a directory, or a pattern such as 'shots/*.{png,jpg}';
+'!PATTERN' excludes files.
+
+With JOB --group GROUP, it does the same for all finished runs of a group, failures first.
+Each run's files go into a directory named after the run.`,
+		Example: "  perigee outputs ci/prod/test/r1\n  perigee outputs ci/prod/test/r1 junit.xml --to -\n  perigee outputs ci/prod/test/r1 --all --to results\n" +
+			"  perigee outputs ci/prod/test --group build-812 junit.xml --to results",
 		ValidArgsFunction: completeTargets(a),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			t, err := parseTarget(args[0])
 			if err != nil {
 				return err
+			}
+			if cmd.Flags().Changed("group") {
+				if t.job == "" || t.rest != "" || group == "" {
+					return usage("name a job and a group of its runs: `perigee outputs JOB --group GROUP`")
+				}
+				runs, err := a.groupOutputs(cmd.Context(), c, t.job, group)
+				if err != nil {
+					return err
+				}
+				if len(args) == 1 && !whole {
+					return a.listGroupOutputs(runs)
+				}
+				return a.downloadGroup(cmd.Context(), c, runs, selection{args[1:], whole}, to)
 			}
 			task, err := endedTask(cmd.Context(), c, t)
 			if err != nil {
@@ -47,15 +67,19 @@ writes them to stdout. A FILE may be a directory, or a pattern such as 'shots/*.
 			if len(args) == 1 && !whole {
 				return a.listOutputs(list)
 			}
-			files, err := chosen(list, args[1:], whole)
+			files, err := selection{args[1:], whole}.from(list.Files, "task "+task)
 			if err != nil {
 				return err
+			}
+			if list.Problem != "" {
+				a.warn(list.Problem)
 			}
 			return a.download(cmd.Context(), c, task, files, to)
 		}),
 	}
 	c.Flags().BoolVar(&whole, "all", false, "download all files")
 	c.Flags().StringVar(&to, "to", ".", "directory to download into, which is made if it does not exist; - for stdout")
+	c.Flags().StringVar(&group, "group", "", "list or download the outputs of all finished runs in this group")
 	check(c.MarkFlagDirname("to"))
 	return c
 }
@@ -107,11 +131,7 @@ func (a *app) listOutputs(all *api.Outputs) error {
 		return a.printJSON(all)
 	}
 	err := list(a.output, all.Files, none, []string{"FILE", "SIZE", "NOTE"}, func(f api.Output) []string {
-		note := f.Error
-		if note != "" {
-			note = "not uploaded: " + note
-		}
-		return []string{f.Path, size(api.Bytes(f.Size)), note}
+		return []string{f.Path, size(api.Bytes(f.Size)), prefixed("not uploaded: ", f.Error)}
 	})
 	if all.Problem != "" {
 		a.warn(all.Problem)
@@ -119,27 +139,43 @@ func (a *app) listOutputs(all *api.Outputs) error {
 	return err
 }
 
-// chosen returns the outputs that were named, or all. A name may be a directory or a pattern, as in a job file.
-func chosen(all *api.Outputs, names []string, whole bool) (files []api.Output, err error) {
-	uploaded := slices.DeleteFunc(slices.Clone(all.Files), func(f api.Output) bool { return f.Error != "" })
-	for _, name := range names {
-		name = path.Clean(name)
-		found := slices.DeleteFunc(slices.Clone(uploaded), func(f api.Output) bool { is, _ := api.MatchOutput(name, f.Path); return !is })
-		if i := slices.IndexFunc(all.Files, func(f api.Output) bool { return f.Path == name }); i >= 0 {
-			found = all.Files[i : i+1]
+// selection says which outputs to download. A name may be a directory or a pattern, as in a job file.
+type selection struct {
+	names []string
+	all   bool
+}
+
+// from returns the selected outputs, each path once. owner names their task or group in errors.
+func (s selection) from(outputs []api.Output, owner string) (files []api.Output, err error) {
+	uploaded := slices.DeleteFunc(slices.Clone(outputs), func(f api.Output) bool { return f.Error != "" })
+	if s.all {
+		files = slices.Clone(uploaded)
+	}
+	for i, name := range s.names {
+		isNamed := func(f api.Output) bool { return f.Path == path.Clean(name) }
+		if at := slices.IndexFunc(uploaded, isNamed); at >= 0 {
+			files = append(files, uploaded[at])
+			continue
 		}
+		if at := slices.IndexFunc(outputs, isNamed); at >= 0 {
+			return nil, notFound("%s was not uploaded: %s", name, outputs[at].Error)
+		}
+		pattern, exclude := strings.CutPrefix(name, "!")
+		globs := api.ExpandOutputs([]string{path.Clean(pattern)})
+		matches := func(f api.Output) bool { ok, _ := globs.Match(f.Path); return ok }
 		switch {
-		case len(found) == 0:
-			return nil, notFound("task %s has no output %s", all.Task, name)
-		case found[0].Error != "":
-			return nil, notFound("%s was not uploaded: %s", name, found[0].Error)
+		case exclude && i == 0 && !s.all:
+			return nil, usage("%s has nothing to exclude from: name files before it, or add --all", name)
+		case exclude:
+			files = slices.DeleteFunc(files, matches)
+		case !slices.ContainsFunc(uploaded, matches):
+			return nil, notFound("%s has no output %s", owner, name)
+		default:
+			files = append(files, slices.DeleteFunc(slices.Clone(uploaded), func(f api.Output) bool { return !matches(f) })...)
 		}
-		files = append(files, found...)
 	}
-	if whole {
-		return uploaded, nil
-	}
-	return files, nil
+	seen := map[string]int{}
+	return slices.DeleteFunc(files, func(f api.Output) bool { seen[f.Path]++; return seen[f.Path] > 1 }), nil
 }
 
 // download writes files below a directory. Their names come from strangers, so they cannot lead out of it.
@@ -173,8 +209,7 @@ func (a *app) downloadOne(ctx context.Context, c *client.Client, task string, f 
 	}
 	defer from.Close()
 	if dir == nil {
-		_, err = io.Copy(a.Out, from)
-		return err
+		return copyVerified(a.Out, from, f)
 	}
 	if err := dir.MkdirAll(path.Dir(f.Path), 0o755); err != nil {
 		return err
@@ -183,11 +218,13 @@ func (a *app) downloadOne(ctx context.Context, c *client.Client, task string, f 
 	if err != nil {
 		return err
 	}
+	return errors.Join(copyVerified(into, from, f), into.Close())
+}
+
+// copyVerified copies an output, and compares its checksum.
+func copyVerified(to io.Writer, from io.Reader, f api.Output) error {
 	hash := sha256.New()
-	_, err = io.Copy(io.MultiWriter(into, hash), from)
-	if closed := into.Close(); err == nil {
-		err = closed
-	}
+	_, err := io.Copy(io.MultiWriter(to, hash), from)
 	if sum := hex.EncodeToString(hash.Sum(nil)); err == nil && sum != f.SHA256 {
 		err = fmt.Errorf("the store has something else than the task has uploaded: SHA-256 %s, and not %s", sum, f.SHA256)
 	}

@@ -20,11 +20,15 @@ func TestChosenOutputs(t *testing.T) {
 		{names: []string{"shots/b.txt", "./junit.xml"}, want: []string{"shots/b.txt", "junit.xml"}},
 		{names: []string{"shots/*.png"}, want: []string{"shots/a.png"}},
 		{names: []string{"shots/"}, want: []string{"shots/a.png", "shots/b.txt"}},
+		{names: []string{"shots/*.{png,txt}", "shots/a.png"}, want: []string{"shots/a.png", "shots/b.txt"}},
+		{names: []string{"shots", "!./**/*.png"}, want: []string{"shots/b.txt"}},
+		{names: []string{"!shots"}, whole: true, want: []string{"junit.xml", "x[1]"}},
+		{names: []string{"!shots"}, fails: "has nothing to exclude from"},
 		{names: []string{"x[1]"}, want: []string{"x[1]"}},
 		{names: []string{"shots/big.png"}, fails: "was not uploaded: it is too large"},
 		{names: []string{"junit.xml", "*.mp4"}, fails: "task t-1 has no output *.mp4"},
 	} {
-		files, err := chosen(all, c.names, c.whole)
+		files, err := selection{c.names, c.whole}.from(all.Files, "task t-1")
 		if c.fails != "" {
 			require.ErrorContains(t, err, c.fails)
 			continue

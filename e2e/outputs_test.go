@@ -106,3 +106,35 @@ resources: {cpus: 0.05, memory: 16MiB}
 	require.Equal(t, "oops\n", w.must("logs", job, "--stderr"))
 	require.Contains(t, w.must("logs", job, "--grep", "77777", "--since", "1h"), " 77777\n")
 }
+
+func TestOutputs_OfAGroup(t *testing.T) {
+	w := begin(t)
+	w.needsStore()
+	job := w.job("test")
+	w.must("deploy", w.file("test", `
+job: JOB
+kind: batch
+command: echo $PARAM_STATUS > junit.xml; [ $PARAM_STATUS = 0 ] || echo picture > shot.png; exit $PARAM_STATUS
+parameters: {status: {type: int}}
+outputs: ["*.{xml,png}"]
+resources: {cpus: 0.05, memory: 16MiB}
+`))
+	w.must("run", job, "--param", "status=0", "--group", "other", "--wait")
+	w.must("run", job, "--param", "status=0", "--group", "build", "--wait")
+	require.Equal(w, 1, w.cli("run", job, "--param", "status=3", "--group", "build", "--wait").code)
+	require.Equal(w, 1, w.cli("rerun", job, "--group", "build", "--wait").code)
+	require.Regexp(w, `^RUN.*\n.*failed +status=3 +junit.xml.*\n.*shot.png.*\n.*succeeded +status=0 +junit.xml.*\n$`, w.must("outputs", job, "--group", "build"))
+	require.Equal(w, "3\n0\n", w.must("outputs", job, "--group", "build", "junit.xml", "--to", "-"))
+
+	dir := w.TempDir()
+	r := w.cli("outputs", job, "--group", "build", "*.png", "--to", dir)
+	require.Zero(w, r.code, r.errors)
+	require.Contains(w, r.errors, "no matching outputs in 1 of 2 runs")
+	newest, err := w.Runs(w.ctx, job, client.RunFilter{Limit: 1})
+	require.NoError(w, err)
+	content, err := os.ReadFile(filepath.Join(dir, newest.Items[0].ID, "shot.png"))
+	require.NoError(w, err)
+	require.Equal(w, "picture\n", string(content))
+	require.Equal(w, 4, w.cli("outputs", job, "--group", "build", "*.mp4").code)
+	require.Equal(w, 4, w.cli("outputs", job, "--group", "none").code)
+}

@@ -212,3 +212,11 @@ func TestOutputs_WithTheLog(t *testing.T) {
 	require.Equal(t, "bye\n", s.objects["logs/collect/stdout.0"])
 	require.Len(t, s.index(t).Logs, 8, "with the times of both streams, of both processes")
 }
+
+func TestOutputs_ExclusionsAndAlternatives(t *testing.T) {
+	t.Parallel()
+	s := newDepot(t, nil)
+	d := definition("mkdir -p shots/raw; touch shots/a.png shots/a.key shots/raw/1 shots/raw/2 tmp/b.jpg tmp/b.key")
+	start(t, withOutputs(d, "{shots,tmp}", "!**/*.key", "!shots/raw", "shots/raw/2"), at(s.URL)).await("FINISHED")
+	require.Equal(t, []string{"files/shots/a.png", "files/shots/raw/2", "files/tmp/b.jpg", "index.json"}, s.names())
+}

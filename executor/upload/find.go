@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -36,11 +37,12 @@ func (u *Upload) find() (found []*file, more bool) {
 		}
 		found = append(found, f)
 	}
+	globs := api.ExpandOutputs(u.Patterns)
 	err := fs.WalkDir(u.Sandbox.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if name == "." {
 			return err
 		}
-		matches, below := u.matches(name)
+		matches, below := u.matches(globs, name)
 		directory := entry != nil && entry.IsDir()
 		switch {
 		case directory && !below:
@@ -84,19 +86,17 @@ func (u *Upload) find() (found []*file, more bool) {
 
 // matches reports whether a path is an output, and whether files below it may be. Patterns such as ** do not mean the
 // files of Mesos and Perigee, nor temporary ones.
-func (u *Upload) matches(name string) (matches, below bool) {
+func (u *Upload) matches(globs api.OutputGlobs, name string) (matches, below bool) {
 	top, _, _ := strings.Cut(name, "/")
 	if top == u.LogDir || strings.HasPrefix(top, ".perigee") || name == "stdout" || name == "stderr" {
 		return false, false
 	}
-	for _, p := range u.Patterns {
-		if first, _, _ := strings.Cut(p, "/"); top == "tmp" && first != "tmp" {
-			continue
-		}
-		is, leads := api.MatchOutput(p, name)
-		matches, below = matches || is, below || leads
+	if top == "tmp" {
+		globs = slices.DeleteFunc(slices.Clone(globs), func(g api.OutputGlob) bool {
+			return !g.Exclude && !strings.HasPrefix(g.Glob+"/", "tmp/")
+		})
 	}
-	return matches, below
+	return globs.Match(name)
 }
 
 // logs returns the files of the task's logs, with those of their times.

@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+)
+
+// maxOutputRequests is how many lists of outputs are fetched at a time.
+const maxOutputRequests = 8
+
+// runOutputs are the outputs of a run's last attempt.
+type runOutputs struct {
+	Run        string            `json:"run"`
+	State      string            `json:"state"`
+	Parameters map[string]string `json:"parameters,omitempty"`
+	Task       string            `json:"task,omitempty"`
+	Files      []api.Output      `json:"files"`
+	Problem    string            `json:"problem,omitempty"`
+}
+
+// finishedRuns returns the finished runs of a group, failures first. A rerun replaces the run that it repeats.
+func (a *app) finishedRuns(ctx context.Context, c *client.Client, job, group string) (runs []api.Run, err error) {
+	for g, err := range c.FollowRunGroup(ctx, job, group) {
+		if err != nil {
+			return nil, err
+		}
+		if runs = append(runs, g.Ended...); len(runs) >= g.Runs.Finished() {
+			if n := g.Runs.Waiting + g.Runs.Running; n > 0 {
+				a.warn(fmt.Sprintf("the outputs of group %s are incomplete: %d of its runs have not finished", group, n))
+			}
+			break
+		}
+	}
+	rank := map[string]int{"failed": -1, "succeeded": 1}
+	slices.SortFunc(runs, func(a, b api.Run) int { return cmp.Or(rank[a.State]-rank[b.State], cmp.Compare(a.ID, b.ID)) })
+	return runs, nil
+}
+
+// groupOutputs returns the outputs of a group's finished runs, and warns about those that are missing.
+func (a *app) groupOutputs(ctx context.Context, c *client.Client, job, group string) ([]runOutputs, error) {
+	runs, err := a.finishedRuns(ctx, c, job, group)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]runOutputs, len(runs))
+	requests, ctx := errgroup.WithContext(ctx)
+	requests.SetLimit(maxOutputRequests)
+	for i, run := range runs {
+		results[i] = runOutputs{Run: run.ID, State: run.State, Parameters: run.Parameters, Task: run.Task, Files: []api.Output{}}
+		if run.Task != "" {
+			requests.Go(func() error { return results[i].fetch(ctx, c) })
+		}
+	}
+	if err := requests.Wait(); err != nil {
+		return nil, err
+	}
+	for _, r := range results {
+		if r.Problem != "" {
+			a.warn("run " + r.Run + ": " + r.Problem)
+		}
+	}
+	return results, nil
+}
+
+func (r *runOutputs) fetch(ctx context.Context, c *client.Client) error {
+	outputs, err := c.Outputs(ctx, r.Task)
+	var problem *api.Problem
+	switch {
+	case errors.As(err, &problem) && problem.Status == http.StatusNotFound:
+		r.Problem = problem.Error()
+	case err != nil:
+		return fmt.Errorf("run %s: %w", r.Run, err)
+	default:
+		r.Files, r.Problem = outputs.Files, outputs.Problem
+	}
+	return nil
+}
+
+func (a *app) listGroupOutputs(runs []runOutputs) error {
+	if a.json() {
+		return a.printJSON(runs)
+	}
+	var rows [][]string
+	for _, r := range runs {
+		run := []string{r.Run, a.state(r.State), pairs(r.Parameters)}
+		if len(r.Files) == 0 {
+			rows = append(rows, append(run, "", "", "no files"))
+		}
+		for _, f := range r.Files {
+			rows = append(rows, slices.Concat(run, []string{f.Path, size(api.Bytes(f.Size)), prefixed("not uploaded: ", f.Error)}))
+		}
+	}
+	return list(a.output, rows, "No run of the group has finished.", []string{"RUN", "STATE", "PARAMETERS", "FILE", "SIZE", "NOTE"}, slices.Clone[[]string])
+}
+
+// downloadGroup downloads the selected outputs into a directory for each run. Each name must match in at least one run.
+func (a *app) downloadGroup(ctx context.Context, c *client.Client, runs []runOutputs, s selection, to string) error {
+	var outputs []api.Output
+	for _, r := range runs {
+		outputs = append(outputs, r.Files...)
+	}
+	outputs, err := s.from(outputs, "the group")
+	if err != nil {
+		return err
+	}
+	selected := map[string]bool{}
+	for _, f := range outputs {
+		selected[f.Path] = true
+	}
+	empty := 0
+	for _, r := range runs {
+		files, dir := slices.DeleteFunc(slices.Clone(r.Files), func(f api.Output) bool { return f.Error != "" || !selected[f.Path] }), to
+		switch {
+		case len(files) == 0:
+			empty++
+			continue
+		case !filepath.IsLocal(r.Run):
+			return fmt.Errorf("the run ID %q cannot be the name of a directory", r.Run)
+		case to != "-":
+			dir = filepath.Join(to, r.Run)
+		}
+		if err := a.download(ctx, c, r.Task, files, dir); err != nil {
+			return fmt.Errorf("run %s: %w", r.Run, err)
+		}
+	}
+	if empty > 0 {
+		a.warn(fmt.Sprintf("no matching outputs in %d of %d runs", empty, len(runs)))
+	}
+	return nil
+}
