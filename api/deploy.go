@@ -240,6 +240,7 @@ type Plan struct {
 	Action  PlanAction   `json:"action"`            // what deploying the spec would do
 	From    uint32       `json:"from,omitempty"`    // number of the deploy that the spec is compared with
 	Changes []SpecChange `json:"changes,omitempty"` // fields of the spec that would change
+	Digest  string       `json:"digest,omitempty"`  // SHA-256 of the canonical spec, with its images pinned
 	// Instances whose tasks would be replaced, batch by batch, in order.
 	Restarts []PlanBatch `json:"restarts,omitempty"`
 	Starts   int         `json:"starts"`             // how many instances would be added

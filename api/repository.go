@@ -32,6 +32,8 @@ type Repository struct {
 	Jobs []RepositoryJob `json:"jobs,omitempty"`
 	// Pools that the repository declares, or declared; only for a single repository.
 	Pools []RepositoryPool `json:"pools,omitempty"`
+	// The first YAML files and links that were left out, each with the reason; only for a single repository.
+	Ignored []string `json:"ignored,omitempty"`
 }
 
 // Trouble returns one line that says why the repository needs attention, or "" if all is well.

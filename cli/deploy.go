@@ -67,7 +67,8 @@ func deployCommand(a *app) *cobra.Command {
 		Use: "deploy FILE", Aliases: []string{"apply"}, Short: "Deploy the jobs of a file", Args: f.file.one,
 		Long: `Deploys the job of a file and shows the progress until the deploy ends. Several jobs in
 a file are deployed one after the other, in order. If one fails, those before it are
-rolled back.
+rolled back. Pools that the file declares are set first. A directory stands for all job
+files in it and below.
 
 A deploy of a paused job starts when you resume the job; this command does not wait for it.
 
@@ -99,13 +100,11 @@ func deployFile(ctx context.Context, a *app, path string, f deployFlags) error {
 	if err != nil {
 		return err
 	}
-	jobs, err := config.Load(path, f.file.options(a.In))
+	m, err := f.file.readSelection(a, path, f.only)
 	if err != nil {
 		return err
 	}
-	if jobs, err = only(jobs, f.only); err != nil {
-		return err
-	}
+	jobs := m.Jobs
 	if len(jobs) > 1 && f.resume {
 		return usage("--resume is for one job, and %s has %d: choose one with --only", path, len(jobs))
 	}
@@ -116,8 +115,24 @@ func deployFile(ctx context.Context, a *app, path string, f deployFlags) error {
 	if err := readChecksums(ctx, jobs); err != nil {
 		return err
 	}
-	if err := confirmDeploy(ctx, a, c, jobs, f.yes); err != nil {
+	pools, err := planPools(ctx, c, m.Pools)
+	if err != nil {
 		return err
+	}
+	if err := confirmDeploy(ctx, a, c, m, pools, f.yes); err != nil {
+		return err
+	}
+	changesPools := slices.ContainsFunc(pools, poolChange.differs)
+	if changesPools {
+		if err := checkDeployable(ctx, c, m, f.supersede); err != nil {
+			return inTheWay(a.output, err, "--replace")
+		}
+	}
+	if err := setPools(ctx, a.output, c, pools); err != nil {
+		return err
+	}
+	if len(jobs) == 0 {
+		return a.show(api.Changed{Changed: changesPools}, nil)
 	}
 	ctx, cancel := within(ctx, f.wait.timeout)
 	defer cancel()
@@ -167,10 +182,15 @@ func readChecksums(ctx context.Context, jobs []config.Job) error {
 	return nil
 }
 
-// confirmDeploy asks for confirmation if any job requires it. It first shows what the deploy would do.
-func confirmDeploy(ctx context.Context, a *app, c *client.Client, jobs []config.Job, yes bool) error {
+// confirmDeploy asks for confirmation if any job or pool requires it. It first shows what the deploy would do.
+func confirmDeploy(ctx context.Context, a *app, c *client.Client, m *config.Manifest, pools []poolChange, yes bool) error {
 	var asking []string
-	for _, j := range jobs {
+	for _, p := range pools {
+		if p.affectsProduction() {
+			asking = append(asking, "pool "+p.Name)
+		}
+	}
+	for _, j := range m.Jobs {
 		if j.Confirm {
 			asking = append(asking, j.Spec.Job)
 		}
@@ -179,10 +199,11 @@ func confirmDeploy(ctx context.Context, a *app, c *client.Client, jobs []config.
 		return nil
 	}
 	if isTerminal(a.In) && isTerminal(a.Err) {
-		plans, err := plansOf(ctx, c, jobs)
+		plans, err := plansOf(ctx, c, m)
 		if err != nil {
 			return err
 		}
+		printPoolPlans(a.Err, pools)
 		for _, p := range plans {
 			fmt.Fprint(a.Err, planText(a.output, p))
 		}

@@ -27,6 +27,8 @@ takes them over.`,
 			if options.FirstPort < 1024 || options.FirstPort > 60000 {
 				return usage("--first-port %d: it must be from 1024 to 60000", options.FirstPort)
 			}
+			options.RepositoriesFile = os.Getenv("PERIGEE_REPOSITORIES_FILE")
+			options.NoExamples = options.NoExamples || options.Repository != "" && options.Examples == ""
 			options.Command = commandName()
 			if options.Examples == "" {
 				options.Examples = findExamples()
@@ -55,6 +57,7 @@ takes them over.`,
 	c.Flags().BoolVar(&options.Fresh, "fresh", false, "start from scratch: stop the tasks of the last start, and delete its state")
 	c.Flags().StringVar(&options.Examples, "examples", "", "directory of the example jobs (default examples, in this directory or next to that of this program, or else built-in ones that need only a shell)")
 	c.Flags().BoolVar(&options.NoExamples, "no-examples", false, "deploy no example jobs")
+	c.Flags().StringVar(&options.Repository, "repository", "", "deploy the commits of `DIR`, a local Git repository or a directory in one, instead of the example jobs; overrides PERIGEE_REPOSITORIES_FILE")
 	c.Flags().StringVar(&options.User, "user", "", "user for tasks whose job names none (default nobody if you are root, else you)")
 	c.Flags().StringVar(&options.Volumes, "volumes", "", "directories of this machine that jobs in container images may have, such as /var/lib/models:ro,shop=/srv/shop")
 	return c

@@ -26,6 +26,9 @@ shows what its unfinished runs wait for.`,
 			if err != nil {
 				return err
 			}
+			if e.Sources, err = jobSources(cmd.Context(), c, e.Job.Job); err != nil {
+				return err
+			}
 			return a.show(e, func() { printExplanation(a.output, e) })
 		}),
 	}
@@ -49,6 +52,8 @@ type explanation struct {
 	// Runs are the newest unfinished runs of a workflow. Parts explain those jobs of their tasks that do not run as they should.
 	Runs  []api.WorkflowRun `json:"runs,omitempty"`
 	Parts []*explanation    `json:"parts,omitempty"`
+	// Sources are the Git repositories that deploy the job.
+	Sources []api.Repository `json:"sources,omitempty"`
 
 	placeless []api.Task // wait for an agent; Pending says why
 	// failedStarts counts the last tasks in a row that could not start, by the name of the instance or run.
@@ -118,6 +123,7 @@ func printExplanation(o *output, e *explanation) {
 		what = ", " + tasksOf(*j)
 	}
 	say("%s is %s%s.", o.paint(bold, j.Job), o.state(j.State), what)
+	printJobSources(o, e.Sources)
 	if j.Quarantine != nil {
 		printQuarantines(o, *j.Quarantine)
 		return // everything else is as it was when the quarantine began

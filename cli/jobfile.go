@@ -54,3 +54,33 @@ func (f *fileFlags) any(_ *cobra.Command, args []string) error {
 func (f *fileFlags) options(stdin io.Reader) config.Options {
 	return config.Options{Stage: f.stage, Set: f.set, SetFiles: f.files, Stdin: stdin}
 }
+
+// readManifest reads job files and directories, and warns of the files that it leaves out.
+func readManifest(o *output, paths []string, options config.Options) (*config.Manifest, error) {
+	m, err := config.Read(paths, options)
+	if err != nil {
+		return new(config.Manifest), err
+	}
+	for _, line := range m.Ignored {
+		o.warn("ignored " + line)
+	}
+	return m, nil
+}
+
+// readSelection reads a file or directory. With names, it keeps only those jobs and the pools that they use.
+func (f *fileFlags) readSelection(a *app, path string, names []string) (*config.Manifest, error) {
+	m, err := readManifest(a.output, []string{path}, f.options(a.In))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(m.Jobs)+len(m.Pools) == 0:
+		return nil, usage("%s has no job or pool in stage %q", path, f.stage)
+	case len(names) == 0:
+		return m, nil
+	}
+	m.Jobs, err = only(m.Jobs, names)
+	m.Pools = slices.DeleteFunc(m.Pools, func(p config.Pool) bool {
+		return !slices.ContainsFunc(m.Jobs, func(j config.Job) bool { return p.IsUsedBy(&j.Spec) })
+	})
+	return m, err
+}

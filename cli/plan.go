@@ -30,21 +30,22 @@ Exit status: 0 if there is nothing to change, 7 if there is, 3 if the file is no
 		Example:           "  perigee plan checkout.yaml --stage prod --set githash=9f86d08",
 		ValidArgsFunction: completeFiles,
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			jobs, err := config.Load(f.paths(args)[0], f.options(a.In))
+			m, err := f.readSelection(a, f.paths(args)[0], names)
 			if err != nil {
 				return err
 			}
-			if jobs, err = only(jobs, names); err != nil {
+			if err := readChecksums(cmd.Context(), m.Jobs); err != nil {
 				return err
 			}
-			if err := readChecksums(cmd.Context(), jobs); err != nil {
-				return err
-			}
-			plans, err := plansOf(cmd.Context(), c, jobs)
+			pools, err := planPools(cmd.Context(), c, m.Pools)
 			if err != nil {
 				return err
 			}
-			return showPlans(a.output, plans)
+			plans, err := plansOf(cmd.Context(), c, m)
+			if err != nil {
+				return err
+			}
+			return showPlans(a.output, plans, pools)
 		}),
 	}
 	f.add(c)
@@ -52,7 +53,8 @@ Exit status: 0 if there is nothing to change, 7 if there is, 3 if the file is no
 	return c
 }
 
-func plansOf(ctx context.Context, c *client.Client, jobs []config.Job) ([]*api.Plan, error) {
+func plansOf(ctx context.Context, c *client.Client, m *config.Manifest) ([]*api.Plan, error) {
+	jobs, pools := m.Jobs, config.PoolRequests(m.Pools)
 	plans := make([]*api.Plan, len(jobs))
 	// A workflow may need other jobs of the file. Older schedulers have no workflows, and cannot plan jobs together.
 	if len(jobs) > 1 && slices.ContainsFunc(jobs, func(j config.Job) bool { return j.Spec.Kind == api.KindWorkflow }) {
@@ -60,7 +62,7 @@ func plansOf(ctx context.Context, c *client.Client, jobs []config.Job) ([]*api.P
 		for i := range jobs {
 			together.Specs = append(together.Specs, jobs[i].Spec)
 		}
-		group, err := c.PlanGroup(ctx, together)
+		group, err := c.PlanGroupWithPools(ctx, together, pools)
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +73,7 @@ func plansOf(ctx context.Context, c *client.Client, jobs []config.Job) ([]*api.P
 	}
 	for i := range jobs {
 		var err error
-		if plans[i], err = c.Plan(ctx, &api.DeployRequest{Spec: &jobs[i].Spec}); err != nil {
+		if plans[i], err = c.PlanWithPools(ctx, &api.DeployRequest{Spec: &jobs[i].Spec}, pools); err != nil {
 			return nil, err
 		}
 	}
@@ -79,13 +81,15 @@ func plansOf(ctx context.Context, c *client.Client, jobs []config.Job) ([]*api.P
 }
 
 // showPlans shows plans. The returned error encodes whether there are changes.
-func showPlans(o *output, plans []*api.Plan) error {
+func showPlans(o *output, plans []*api.Plan, pools []poolChange) error {
+	printPoolPlans(poolOutput(o), pools)
 	texts := make([]string, len(plans))
 	for i, p := range plans {
 		texts[i] = planText(o, p)
 	}
 	err := o.show(plans, func() { o.print(strings.Join(texts, "\n")) })
-	if err == nil && slices.ContainsFunc(plans, func(p *api.Plan) bool { return p.Action != api.PlanNone }) {
+	changesJobs := slices.ContainsFunc(plans, func(p *api.Plan) bool { return p.Action != api.PlanNone })
+	if err == nil && (changesJobs || slices.ContainsFunc(pools, poolChange.differs)) {
 		return &exitError{code: codeChanges, err: errors.New("there is something to change"), quiet: true}
 	}
 	return err

@@ -27,10 +27,11 @@ an array of specs, as the HTTP API takes them.`,
 			}
 			o := f.options(a.In)
 			o.AllStages = allStages
-			jobs, err := config.LoadFiles(f.paths(args), o)
+			m, err := readManifest(a.output, f.paths(args), o)
 			if err != nil {
 				return err
 			}
+			jobs := m.Jobs
 			if checksums {
 				if err := readChecksums(cmd.Context(), jobs); err != nil {
 					return err
@@ -42,6 +43,11 @@ an array of specs, as the HTTP API takes them.`,
 				specs[i] = j.Spec
 				if files[i], err = config.Render(j); err != nil {
 					return err
+				}
+			}
+			for _, p := range m.Pools {
+				if files = append(files, p.Render()); a.json() {
+					a.warn("pool " + p.Name + " is left out: this format has only the specs of jobs")
 				}
 			}
 			return a.show(specs, func() { a.print(strings.Join(files, "---\n")) })

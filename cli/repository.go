@@ -44,11 +44,11 @@ func repositoryListCommand(a *app) *cobra.Command {
 			}
 			return list(a.output, all.Items, "No Git repositories are followed. Operators add them to the file in repositories.file.",
 				[]string{"REPOSITORY", "STATE", "COMMIT", "DEPLOYED", "CHECKED", "URL", "NOTE"}, func(r api.Repository) []string {
-					note := ""
+					note := r.Trouble()
 					if len(r.Problems) > 0 {
 						note = r.Problems[0]
 					}
-					return []string{r.Name, a.repositoryState(r.State), commitText(r.Commit), a.since(r.DeployedAt), a.since(r.CheckedAt), r.URL, note}
+					return []string{r.Name, a.repositoryState(&r), commitText(r.Commit), a.since(r.DeployedAt), a.since(r.CheckedAt), r.URL, note}
 				})
 		}),
 	}
@@ -72,7 +72,10 @@ func repositoryCheckCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "check REPOSITORY", Short: "Deploy the newest commit of a repository now", Args: cobra.ExactArgs(1),
 		Long: `Deploys the newest commit of a repository now, instead of at the next regular check. It waits
-until the deploys have begun, and fails if the commit cannot be deployed.`,
+until the deploys have begun.
+
+Exit status: 1 if the commit is rejected or one of its deploys has failed, 7 if a job or
+pool was changed by hand, otherwise 0.`,
 		ValidArgsFunction: completeFirst(a, repositoryNames),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			r, err := c.CheckRepository(cmd.Context(), args[0])
@@ -82,8 +85,13 @@ until the deploys have begun, and fails if the commit cannot be deployed.`,
 			if err := a.show(r, func() { printRepository(a.output, r) }); err != nil {
 				return err
 			}
-			if r.State == api.RepositoryFailing {
+			switch {
+			case r.State == api.RepositoryFailing:
 				return &exitError{code: codeFailed, err: errors.New("the newest commit is not deployed"), quiet: a.json()}
+			case r.Sync[api.SyncFailed] > 0:
+				return &exitError{code: codeFailed, err: errors.New(r.Trouble()), quiet: a.json()}
+			case len(r.OutOfSync) > 0:
+				return &exitError{code: codeChanges, err: errors.New(r.Trouble()), quiet: a.json()}
 			}
 			return nil
 		}),
@@ -91,14 +99,27 @@ until the deploys have begun, and fails if the commit cannot be deployed.`,
 }
 
 // repositoryState colours the state of a repository.
-func (o *output) repositoryState(s api.RepositoryState) string {
-	switch s {
-	case api.RepositoryFailing:
-		return o.paint(red, string(s))
-	case api.RepositoryDeployed:
-		return o.paint(green, string(s))
+func (o *output) repositoryState(r *api.Repository) string {
+	switch {
+	case r.State == api.RepositoryFailing, r.State == api.RepositoryDegraded:
+		return o.paint(red, string(r.State))
+	case len(r.OutOfSync) > 0:
+		return o.paint(yellow, string(r.State)+", out of sync")
+	case r.State == api.RepositoryDeployed:
+		return o.paint(green, string(r.State))
 	}
-	return o.paint(yellow, string(s))
+	return o.paint(yellow, string(r.State))
+}
+
+// syncState colours the sync state of a job or pool.
+func (o *output) syncState(s api.SyncState) string {
+	switch s {
+	case api.SyncSynced:
+		return o.paint(green, string(s))
+	case api.SyncFailed:
+		return o.paint(red, string(s))
+	}
+	return o.paint(yellow, strings.ReplaceAll(string(s), "_", " "))
 }
 
 // commitText names a commit in a table.
@@ -117,7 +138,7 @@ func printRepository(o *output, r *api.Repository) {
 	if r.Directory != "" {
 		where += ", directory " + r.Directory
 	}
-	o.printf("%s  %s\n  %s\n  jobs of %s%s\n", o.paint(bold, r.Name), o.repositoryState(r.State), where, strings.Join(r.Teams, ", "), prefixed(" in ", strings.Join(r.Stages, ", ")))
+	o.printf("%s  %s\n  %s\n  jobs of %s%s\n", o.paint(bold, r.Name), o.repositoryState(r), where, strings.Join(r.Teams, ", "), prefixed(" in ", strings.Join(r.Stages, ", ")))
 	if c := r.Commit; c != nil {
 		o.printf("\nDeployed %s ago: %s\n", o.since(r.DeployedAt), commitLine(c))
 	}
@@ -134,17 +155,31 @@ func printRepository(o *output, r *api.Repository) {
 			o.println("  " + p)
 		}
 	}
-	if len(r.Jobs) == 0 {
-		return
+	printRepositoryContents(o, r)
+}
+
+func printRepositoryContents(o *output, r *api.Repository) {
+	if len(r.Jobs) > 0 {
+		o.println()
+		printList(o, r.Jobs, "", []string{"JOB", "FILE", "COMMIT", "DEPLOY", "STATE", "SYNC", "NOTE"}, func(j api.RepositoryJob) []string {
+			if j.Gone { // older schedulers have no sync states
+				j.Sync = api.SyncOrphaned
+			}
+			return []string{j.Job, j.File, fmt.Sprintf("%.8s", j.Commit), numbered(j.Deploy), o.state(string(j.State)), o.syncState(j.Sync), j.Detail}
+		})
 	}
-	o.println()
-	printList(o, r.Jobs, "", []string{"JOB", "FILE", "COMMIT", "DEPLOY", "STATE", "NOTE"}, func(j api.RepositoryJob) []string {
-		note := ""
-		if j.Gone {
-			note = "no longer in the repository: `perigee remove " + j.Job + "` removes it"
-		}
-		return []string{j.Job, j.File, fmt.Sprintf("%.8s", j.Commit), numbered(j.Deploy), o.state(string(j.State)), note}
-	})
+	if len(r.Pools) > 0 {
+		o.println()
+		printList(o, r.Pools, "", []string{"POOL", "FILE", "COMMIT", "SLOTS", "SYNC", "NOTE"}, func(p api.RepositoryPool) []string {
+			return []string{p.Pool, p.File, fmt.Sprintf("%.8s", p.Commit), fmt.Sprint(p.Slots), o.syncState(p.Sync), p.Detail}
+		})
+	}
+	if len(r.OutOfSync) > 0 {
+		o.println("\nTo get back in sync, commit a change to the file, or run `perigee deploy FILE` in a checkout.")
+	}
+	if len(r.Ignored) > 0 {
+		o.println("\nIgnored\n  " + strings.Join(r.Ignored, "\n  "))
+	}
 }
 
 // commitLine describes a commit. Callers who see only a part of the repository get no message and no author.

@@ -17,7 +17,7 @@ func validateCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "validate FILE...", Short: "Check job files without deploying them", Args: f.any,
 		Long: `Checks job files, without a scheduler or a network. It checks all stages, unless --stage
-chooses one.`,
+chooses one. A directory stands for all job files in it and below.`,
 		Example:           "  perigee validate jobs/*.yaml --set githash=0000000",
 		ValidArgsFunction: completeFiles,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -26,14 +26,17 @@ chooses one.`,
 			}
 			o := f.options(a.In)
 			o.AllStages = o.Stage == ""
-			jobs, err := config.LoadFiles(f.paths(args), o)
+			m, err := readManifest(a.output, f.paths(args), o)
 			if a.json() {
-				return printValidity(a.output, jobs, err)
+				return printValidity(a.output, m, err)
 			}
 			if err != nil {
 				return err
 			}
-			printValid(a.output, jobs)
+			printValid(a.output, m.Jobs)
+			for _, p := range m.Pools {
+				a.printf("%s is valid: %s, a pool with %s\n", p.File, p.Name, p.Describe())
+			}
 			return nil
 		},
 	}
@@ -83,7 +86,16 @@ func whenRuns(spec api.Spec) string {
 type validity struct {
 	Valid    bool          `json:"valid"`
 	Jobs     []validJob    `json:"jobs"`
+	Pools    []validPool   `json:"pools,omitempty"`
 	Problems []fileProblem `json:"problems"`
+}
+
+type validPool struct {
+	Name   string   `json:"pool"`
+	Slots  int      `json:"slots"`
+	Stages []string `json:"stages,omitempty"`
+	File   string   `json:"file"`
+	Line   int      `json:"line"`
 }
 
 type validJob struct {
@@ -109,9 +121,12 @@ type fileProblem struct {
 }
 
 // printValidity prints the result as JSON.
-func printValidity(o *output, jobs []config.Job, err error) error {
+func printValidity(o *output, m *config.Manifest, err error) error {
 	v := validity{Valid: err == nil, Jobs: []validJob{}, Problems: []fileProblem{}}
-	for _, j := range jobs {
+	for _, p := range m.Pools {
+		v.Pools = append(v.Pools, validPool(p))
+	}
+	for _, j := range m.Jobs {
 		v.Jobs = append(v.Jobs, validJob{Job: j.Spec.Job, Kind: string(j.Spec.Kind), Stage: j.Stage, Confirm: j.Confirm, File: j.File, Line: j.Line, Warnings: j.Spec.Warnings()})
 	}
 	var wrong *config.Error

@@ -40,6 +40,10 @@ func (s *session) document(src *source, open []*source, t trail) {
 			}
 			continue
 		}
+		if declaresPool(doc) {
+			s.addPool(src, doc)
+			continue
+		}
 		s.units(src, doc, t)
 	}
 }
@@ -145,6 +149,9 @@ func (u *unit) template(src *source, n *strict.Node, open []*source) *strict.Nod
 	doc := next.docs[0]
 	if doc.Kind != strict.Map {
 		return refuse("is no template: it wants a map, not %s", doc.Describe())
+	}
+	if declaresPool(doc) {
+		return refuse("is no template: it declares a pool")
 	}
 	for _, name := range []string{"include", "jobs"} {
 		if doc.Field(name) != nil {

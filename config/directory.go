@@ -3,7 +3,7 @@ package config
 import (
 	"context"
 	"fmt"
-	"io/fs"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -13,19 +13,23 @@ import (
 	"github.com/perigee-sched/perigee/api/strict"
 )
 
-// templatesDirectory has files that others extend.
-const templatesDirectory = "templates"
+// Checkout is a directory with the files of a commit.
+type Checkout struct {
+	Root      string
+	Directory string // with the job files, relative to Root
+	SetFile   string // with values of variables, relative to Directory; may be ""
+	// Known lists the files that had jobs or pools before, relative to Root. If one cannot be parsed, that is an error
+	// whatever is left of it.
+	Known []string
+}
 
-// LoadDirectory returns the jobs of all job files in a directory and below, for all stages, grouped by the file that
-// lists them. Nothing outside of root is read, not even through a symbolic link: the files may come from somebody who may
-// not read those of this machine. Paths in jobs and errors are relative to root.
+// Read returns what the job files in the directory and below declare, for all stages. Nothing outside of Root is read,
+// not even through a symbolic link: the files may come from somebody who may not read those of this machine. Paths in
+// the result and in errors are relative to Root.
 //
-// Job files end in .yaml or .yml. Not among them are files in directories called templates, those whose names begin with a
-// dot, and those that describe no job. valueFile, if not "", has values of variables, as in Options.SetFiles.
-//
-// Loading takes a bounded amount of memory whatever the files say, and ends with the cause of ctx once that is done.
-func LoadDirectory(ctx context.Context, root, directory, valueFile string) ([][]Job, error) {
-	root = absolute(root)
+// Reading takes a bounded amount of memory whatever the files say, and ends with the cause of ctx once that is done.
+func (c Checkout) Read(ctx context.Context) (*Manifest, error) {
+	root, directory, valueFile := absolute(c.Root), c.Directory, c.SetFile
 	o := Options{AllStages: true, root: root}
 	if valueFile != "" {
 		path := filepath.Join(root, directory, valueFile)
@@ -41,57 +45,95 @@ func LoadDirectory(ctx context.Context, root, directory, valueFile string) ([][]
 	if info, err := os.Stat(top); err != nil || !info.IsDir() {
 		return nil, fmt.Errorf("there is no directory %s in the repository", directory)
 	}
-	paths, err := jobFiles(root, top)
-	if err != nil {
-		return nil, err
-	}
 	s := newSession(o)
 	s.budget = budget{ctx: ctx, limit: maxRepositoryMemory}
 	s.readValues()
-	skipped := s.survey(paths)
-	for _, path := range paths {
-		if !s.budget.use(0) {
-			break
-		}
-		if abs, _ := s.resolve(path); path != o.valueFile() && !skipped[abs] {
-			s.top(s.read(path))
-		}
+	known := map[string]bool{}
+	for _, path := range c.Known {
+		abs, _ := s.resolve(filepath.Join(root, path))
+		known[abs] = true
 	}
-	jobs, err := s.end()
+	if err := s.directory(top, known); err != nil {
+		return nil, err
+	}
+	m, err := s.manifest()
+	if err == nil {
+		err = checkArtifacts(root, m.Jobs)
+	}
 	if err != nil {
 		return nil, relativeTo(root, err)
 	}
-	return byFile(root, jobs)
+	m.makeRelative(root)
+	return m, nil
 }
 
-// survey reads files, and returns the resolved paths of those that are not loaded on their own: files that others
-// include, and files that describe no job. It drops the latter, so that they count against no limit unless a job extends
-// them.
-func (s *session) survey(paths []string) (skipped map[string]bool) {
-	skipped = map[string]bool{}
-	surveyed := map[string]bool{} // links may lead to one file many times
+// directory adds the job files in a directory and below, except for those that others include.
+func (s *session) directory(dir string, known map[string]bool) error {
+	paths, err := s.yamlFiles(dir)
+	if err != nil {
+		return err
+	}
+	r := &recognizer{session: s, known: known, roles: map[string]fileRole{}}
+	skipped := map[string]bool{} // by resolved path
+	for _, path := range s.o.SetFiles {
+		abs, _ := s.resolve(path)
+		skipped[abs] = true
+	}
+	surveyed := maps.Clone(skipped) // links may lead to one file many times
 	for _, path := range paths {
-		abs, allowed := s.resolve(path)
-		if !allowed || surveyed[abs] || !s.budget.use(0) {
-			continue
-		}
-		surveyed[abs] = true
-		src, err := s.read(path)
-		if err != nil {
-			continue // reported when the file is loaded
-		}
-		if !src.describesJobs() {
-			skipped[abs] = true
-			s.forget(src)
-		}
-		for _, doc := range src.docs {
-			if include := doc.Field("include"); include != nil {
-				s.skipIncluded(path, include, skipped)
+		abs, _ := s.resolve(path)
+		if !surveyed[abs] && r.roleOf(path) == roleJobs && s.sources[abs] != nil {
+			for _, doc := range s.sources[abs].docs {
+				if include := doc.Field("include"); include != nil {
+					s.skipIncluded(path, include, skipped)
+				}
 			}
 		}
+		surveyed[abs] = true
 	}
-	return skipped
+	var others []string
+	for _, path := range paths {
+		abs, allowed := s.resolve(path)
+		switch {
+		case skipped[abs] || !s.budget.use(0):
+		case r.roleOf(path) == roleJobs:
+			s.topInDirectory(path, known[abs])
+		default:
+			others = append(others, path)
+		}
+		skipped[abs] = allowed
+	}
+	for _, path := range others {
+		s.ignoreUnused(path, r.roleOf(path))
+	}
+	return nil
 }
+
+// topInDirectory adds the jobs of a file that was recognized as a job file.
+func (s *session) topInDirectory(path string, known bool) {
+	src, err := s.read(path)
+	if err == nil && src.docs == nil && src.bad != nil && s.o.root != "" && !known {
+		p := &src.bad.Problems[0]
+		p.Context = append(p.Context, "if this file belongs to another tool, set the repository's `directory` to one without it")
+	}
+	s.top(src, err)
+}
+
+// ignoreUnused lists a file without jobs as ignored, unless a job extends it.
+func (s *session) ignoreUnused(path string, role fileRole) {
+	abs, _ := s.resolve(path)
+	switch info, err := os.Stat(abs); {
+	case s.sources[abs] != nil:
+	case role == roleTemplate:
+		s.ignored = slices.Insert(s.ignored, 0, path+": has no field job, and no job extends it") // likely a mistake
+	case err == nil && info.Size() > maxFile:
+		s.ignore(path, "is larger than 1 MiB")
+	default:
+		s.ignore(path, "is not a job file")
+	}
+}
+
+func (s *session) ignore(path, reason string) { s.ignored = append(s.ignored, path+": "+reason) }
 
 // skipIncluded adds the existing files that an include in the file at path names to skipped.
 func (s *session) skipIncluded(path string, include *strict.Node, skipped map[string]bool) {
@@ -106,41 +148,10 @@ func (s *session) skipIncluded(path string, include *strict.Node, skipped map[st
 	}
 }
 
-func (o Options) valueFile() string { return strings.Join(o.SetFiles, "") }
-
-// jobFiles returns the files that may be job files, in order.
-func jobFiles(root, directory string) (paths []string, err error) {
-	err = filepath.WalkDir(directory, func(path string, e fs.DirEntry, err error) error {
-		switch name := e.Name(); {
-		case err != nil:
-			return err
-		case path == directory:
-			return nil
-		case e.IsDir() && (name == templatesDirectory || name[0] == '.'):
-			return filepath.SkipDir
-		case !e.IsDir() && name[0] != '.' && (filepath.Ext(name) == ".yaml" || filepath.Ext(name) == ".yml"):
-			if _, inside := resolveIn(root, path); !inside {
-				paths = append(paths, path) // reported when it is read, whatever it leads to
-			} else if info, err := os.Stat(path); err != nil || !info.IsDir() {
-				paths = append(paths, path)
-			}
-		}
-		return nil
-	})
-	return paths, err
-}
-
-// describesJobs reports whether a file describes jobs, rather than something else. One that cannot be parsed may.
-func (src *source) describesJobs() bool {
-	return src.docs == nil && src.bad != nil || slices.ContainsFunc(src.docs, func(doc *strict.Node) bool {
-		return slices.ContainsFunc([]string{"job", "jobs", "include", "extends"}, func(name string) bool { return doc.Field(name) != nil })
-	})
-}
-
-// byFile groups jobs by the file that lists them. It refuses files of the repository that agents or Resolve would read.
-func byFile(root string, jobs []Job) (all [][]Job, err error) {
+// checkArtifacts rejects files of the repository that agents would read, and files outside of it that Resolve would.
+func checkArtifacts(root string, jobs []Job) error {
 	wrong := &Error{}
-	for i, j := range jobs {
+	for _, j := range jobs {
 		refuse := func(format string, args ...any) {
 			if len(wrong.Problems) < strict.Most {
 				wrong.Problems = append(wrong.Problems, Problem{Where: fmt.Sprintf("%s:%d", j.File, j.Line), File: j.File,
@@ -161,20 +172,11 @@ func byFile(root string, jobs []Job) (all [][]Job, err error) {
 				}
 			}
 		}
-		if i == 0 || j.top != jobs[i-1].top {
-			all = append(all, nil)
-		}
-		last := &all[len(all)-1]
-		j.File = strings.TrimPrefix(j.File, root+"/")
-		for k := range j.Checksums {
-			j.Checksums[k].place.makeRelative(root)
-		}
-		*last = append(*last, j)
 	}
 	if len(wrong.Problems) > 0 {
-		return nil, relativeTo(root, wrong)
+		return wrong
 	}
-	return all, nil
+	return nil
 }
 
 // relativeTo makes the paths in an error relative to root.

@@ -46,19 +46,20 @@ type Options struct {
 	root string // if not "", files outside of this directory are not read
 }
 
-// Load returns the jobs in a job file, in order, for the chosen stage. An error is an *Error that lists
-// everything that is wrong. Load reads only files, never the network.
+// Load is like Read for one file that must have only jobs.
 func Load(path string, o Options) ([]Job, error) { return LoadFiles([]string{path}, o) }
 
-// LoadFiles is like Load for several files. At least one of their jobs must have each variable that is
-// set.
+// LoadFiles is like Load for several files.
 func LoadFiles(paths []string, o Options) ([]Job, error) {
-	s := newSession(o)
-	s.readValues()
-	for _, path := range paths {
-		s.top(s.open(path))
+	m, err := Read(paths, o)
+	if err != nil {
+		return nil, err
 	}
-	return s.end()
+	if len(m.Pools) > 0 {
+		p := m.Pools[0]
+		return nil, &Error{[]Problem{{Where: p.File, File: p.File, Message: "declares a pool, and only jobs are allowed here"}}}
+	}
+	return m.Jobs, nil
 }
 
 // Limits for everything that is loaded together.
@@ -76,15 +77,18 @@ const (
 
 // session loads a set of job files.
 type session struct {
-	o       Options
-	budget  budget
-	current string             // the file that is being read, or in which the budget was exceeded
-	sources map[string]*source // by absolute path
-	files   map[string]file    // by name
-	bytes   int
-	visits  int
-	jobs    []Job
-	given   givenValues
+	o        Options
+	budget   budget
+	current  string             // the file that is being read, or in which the budget was exceeded
+	sources  map[string]*source // by absolute path
+	files    map[string]file    // by name
+	bytes    int
+	visits   int
+	jobs     []Job
+	pools    []Pool
+	poolDocs int // documents that declare a pool, for any stage
+	ignored  []string
+	given    givenValues
 	// known has the names of all variables of any job, declared or built in.
 	known map[string]bool
 	laid  map[strict.Position]strict.Position // position of each map that overrides another, to that of the other
@@ -160,12 +164,12 @@ func (s *session) top(src *source, err *Error) {
 		s.add(err.Problems...)
 		return
 	}
-	first := len(s.jobs)
+	first, poolDocs := len(s.jobs), s.poolDocs
 	s.document(src, nil, trail{})
 	if s.more > 0 || len(s.found) > 0 {
 		return
 	}
-	if len(s.jobs) == first {
+	if len(s.jobs) == first && s.poolDocs == poolDocs {
 		s.add(Problem{Where: src.name, File: src.name, Message: fmt.Sprintf("has no job in stage %q", s.o.Stage)})
 	}
 	for i := first; i < len(s.jobs); i++ {

@@ -77,8 +77,8 @@ func (c *shape) want(n *strict.Node, path, wanted string) {
 
 func (c *shape) document(doc *strict.Node) {
 	c.repeated(doc, "")
-	if doc.Kind != strict.Map {
-		return // reported when the document is read as a job
+	if doc.Kind != strict.Map || declaresPool(doc) {
+		return // checked when the document is read as a job or pool
 	}
 	if extends := doc.Field("extends"); extends != nil {
 		c.paths(extends, "extends")

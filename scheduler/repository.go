@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -16,7 +18,7 @@ import (
 )
 
 // openRepositories creates the runner that follows Git repositories, if there is a file that lists them.
-func (p *process) openRepositories() error {
+func (p *process) openRepositories(registry prometheus.Registerer) error {
 	c := p.Config.Repositories
 	if c.File == "" {
 		return nil
@@ -31,12 +33,12 @@ func (p *process) openRepositories() error {
 		API: func() http.Handler { return p.api.Handler() }, As: asRepository, Stores: p.allowedStores(),
 		Size: int64(c.Size), Timeout: c.Timeout.Std(), Log: p.Log.With("part", "repositories"),
 	})
-	return nil
+	return registry.Register(repositorySyncMetrics(p.repositories.Followed))
 }
 
 // asRepository returns the context for requests with the permissions of a repository.
 func asRepository(ctx context.Context, r *config.Repository) context.Context {
-	who := &access.Principal{ID: "repository/" + r.Name, Name: "repository " + r.Name}
+	who := &access.Principal{ID: "repository/" + r.Name, Name: repository.Actor(r.Name)}
 	for _, team := range r.Teams {
 		who.Grants = append(who.Grants, access.Grant{Role: access.Deployer, Team: team, Stages: r.Stages})
 	}

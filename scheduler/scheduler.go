@@ -184,7 +184,7 @@ func (p *process) open(ctx context.Context) error {
 			return fmt.Errorf("register metrics: %w", err)
 		}
 	}
-	if err := errors.Join(p.openWebhooks(registry), p.openFirehose(registry), p.openRepositories()); err != nil {
+	if err := errors.Join(p.openWebhooks(registry), p.openFirehose(registry), p.openRepositories(registry)); err != nil {
 		return err
 	}
 	agents := p.mesos.Credentials.Transport(p.mesos.TLS)

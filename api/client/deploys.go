@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"net/http"
 	"net/url"
@@ -23,7 +24,12 @@ func (c *Client) StartDeploy(ctx context.Context, r *api.DeployRequest, o WriteO
 
 // Plan reports what deploying a request's spec would do. It changes nothing.
 func (c *Client) Plan(ctx context.Context, r *api.DeployRequest) (*api.Plan, error) {
-	w := jobWrite{method: http.MethodPost, rest: "/plan", body: r.Spec}
+	return c.PlanWithPools(ctx, r, nil)
+}
+
+// PlanWithPools is like Plan, as if these pools, by team/name, had been set first.
+func (c *Client) PlanWithPools(ctx context.Context, r *api.DeployRequest, pools map[string]api.PoolRequest) (*api.Plan, error) {
+	w := jobWrite{method: http.MethodPost, rest: "/plan", query: poolQuery(pools), body: r.Spec}
 	if r.Spec != nil {
 		w.job = r.Spec.Job
 	}
@@ -107,7 +113,31 @@ func (c *Client) StartGroup(ctx context.Context, r *api.DeployGroupRequest, o Wr
 
 // PlanGroup reports what deploying a request's specs together would do. It changes nothing.
 func (c *Client) PlanGroup(ctx context.Context, r *api.DeployGroupRequest) (*api.GroupPlan, error) {
-	return writeGroup[api.GroupPlan](ctx, c, "/plan", r, WriteOptions{})
+	return c.PlanGroupWithPools(ctx, r, nil)
+}
+
+// PlanGroupWithPools is like PlanGroup, as if these pools, by team/name, had been set first.
+func (c *Client) PlanGroupWithPools(ctx context.Context, r *api.DeployGroupRequest, pools map[string]api.PoolRequest) (*api.GroupPlan, error) {
+	body, err := encode(r)
+	if err != nil {
+		return nil, err
+	}
+	req := request{method: http.MethodPost, path: groupsPath + "/plan", query: poolQuery(pools), body: body}
+	return writeAs[api.GroupPlan](ctx, c, req, WriteOptions{})
+}
+
+func poolQuery(pools map[string]api.PoolRequest) url.Values {
+	query := url.Values{}
+	for name, pool := range pools {
+		name += fmt.Sprint("=", pool.Slots)
+		if pool.Stages != nil {
+			for _, stage := range *pool.Stages {
+				name += ":" + stage
+			}
+		}
+		query.Add("pool", name)
+	}
+	return query
 }
 
 // CancelGroup cancels and undoes a group in progress.

@@ -20,6 +20,15 @@ func (c *Client) Repository(ctx context.Context, name string) (*api.Repository, 
 	return get[api.Repository](ctx, c, repositoryPath(name), nil)
 }
 
+// JobSources returns the repositories that deploy a job, usually one or none. Each has only that job in Jobs.
+func (c *Client) JobSources(ctx context.Context, job string) ([]api.Repository, error) {
+	page, err := get[api.Page[api.Repository]](ctx, c, "/v1/repositories", url.Values{"job": {job}})
+	if err != nil {
+		return nil, err
+	}
+	return page.Items, nil
+}
+
 // CheckRepository deploys the newest commit of a Git repository, and returns when its deploys have begun.
 func (c *Client) CheckRepository(ctx context.Context, name string) (*api.Repository, error) {
 	return writeAs[api.Repository](ctx, c, request{method: http.MethodPost, path: repositoryPath(name) + "/check"}, WriteOptions{})

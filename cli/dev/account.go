@@ -30,6 +30,11 @@ func (o *Options) account(ctx context.Context, url, master string) error {
 	if o.noImages != nil {
 		o.Tell(fmt.Sprintf("Images   not available to jobs: %v", o.noImages))
 	}
+	if o.Repository != "" {
+		o.Tell(fmt.Sprintf("Git      %s, as the repository %s: commit a change to deploy it", o.Repository, localRepository))
+	} else if o.RepositoriesFile != "" {
+		o.Tell("Git      the repositories in " + shown(o.RepositoriesFile))
+	}
 	o.Tell(fmt.Sprintf("State    %s, with the log in %s", shown(o.Dir), shown(o.path("log"))))
 	o.Tell("")
 	events, err := c.Events(ctx, client.EventFilter{})
@@ -83,6 +88,9 @@ func (o *Options) whatNext(url string) {
 	if !o.NoExamples {
 		try = []string{"status", "logs -f web/devel/hello", "run web/devel/sum --param to=1000 --logs", "explain web/devel/hello"}
 	}
+	if o.RepositoriesFile != "" {
+		try = append(try, "repository list")
+	}
 	o.Tell("")
 	o.Tell("In another terminal:")
 	for _, what := range try {
@@ -96,7 +104,8 @@ func (o *Options) whatNext(url string) {
 func newsworthy(typ string) bool {
 	switch typ {
 	case "task.ready", "task.unhealthy", "task.failed", "task.lost", "run.succeeded", "run.failed", "run.skipped",
-		"run.missed", "run.cancelled", "deploy.succeeded", "deploy.failed", "deploy.superseded":
+		"run.missed", "run.cancelled", "deploy.succeeded", "deploy.failed", "deploy.superseded",
+		"repository.failed", "repository.recovered":
 		return true
 	}
 	return strings.HasPrefix(typ, "job.") && typ != "job.created"

@@ -45,6 +45,9 @@ type Options struct {
 	User string
 	// Volumes are the directories that jobs in container images may have, in the format of images.volumes.
 	Volumes string
+	// Repository is a directory in a Git working tree whose commits are deployed. If it is "", the repositories in
+	// RepositoriesFile are followed, if any.
+	Repository, RepositoriesFile string
 
 	Tell      func(line string)
 	TellEvent func(*api.Event)
@@ -68,6 +71,9 @@ func Run(ctx context.Context, o Options) error {
 		if err := o.wipe(); err != nil {
 			return err
 		}
+	}
+	if err := o.configureRepositories(ctx); err != nil {
+		return err
 	}
 	logFile, err := os.OpenFile(o.path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -143,6 +149,7 @@ func (o *Options) settings(master string) (*config.Server, error) {
 	c.Journal.URL = "file://" + o.path("journal")
 	c.Mesos.Master, c.Mesos.UsageInterval = master, api.Duration(5*time.Second)
 	c.Executor.CacheDir = o.path("cache")
+	c.Repositories.File = o.RepositoriesFile
 	c.Defaults.User = o.User
 	c.Secrets.Key = o.path("secrets.key")
 	if _, err := os.Stat(c.Secrets.Key); err != nil {

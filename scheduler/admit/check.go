@@ -27,6 +27,8 @@ type Request struct {
 	Caller *Caller
 	// Beside lists the specs that are deployed together, in order, including this one. They count as deployed.
 	Beside []*api.Spec
+	// Pools has the pools that will be set first, by name. Only a preview has any.
+	Pools map[string]*record.Pool
 	// Supersede allows replacing a deploy in progress.
 	Supersede bool
 	// Instances overrides the number of instances; nil uses the spec's, or else the job's current one.

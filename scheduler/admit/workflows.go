@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -91,7 +92,7 @@ func usablePools(c *checker, u *Unit) (fields []api.ProblemField) {
 			continue
 		}
 		name, location := team+"/"+t.Pool, strict.Join("tasks", task)+".pool"
-		switch pool := c.cluster.Pool(name); {
+		switch pool := cmp.Or(c.Pools[name], c.cluster.Pool(name)); {
 		case pool == nil, isForOthers(pool, stage) && !c.Caller.spansTeam(access.Viewer, team):
 			fields = append(fields, problem(location, t.Pool,
 				"there is no pool %s for the stage %s: create it with `perigee pool set %s SLOTS --stages %s`", name, stage, name, stage)...)

@@ -16,6 +16,8 @@ type PlanJobs struct {
 	Group bool // plan a PutGroup; otherwise, Jobs has one job
 	// Beside lists the specs that are about to be deployed, in order, including those of Jobs; nil if there are no others.
 	Beside []*api.Spec
+	// Pools has the pools that are about to be set, by name.
+	Pools map[string]*record.Pool
 }
 
 func (PlanJobs) isOp() {}
@@ -34,7 +36,7 @@ type PlannedJob struct {
 }
 
 func (ds *deploys) plan(op PlanJobs) Result {
-	r, planned := admit.Request{Caller: ds.caller, Beside: op.Beside, Preview: true}, &Planned{}
+	r, planned := admit.Request{Caller: ds.caller, Beside: op.Beside, Pools: op.Pools, Preview: true}, &Planned{}
 	var members []*admit.Rejection
 	if op.Group {
 		members, planned.Rejection = admit.CheckGroup(ds.admission, op.Jobs, r)

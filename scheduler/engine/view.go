@@ -279,6 +279,13 @@ func (v *View) AllSealed(yield func(string, *record.Sealed) bool) {
 	})
 }
 
+// Pool returns the pool named team/name, or nil.
+func (v *View) Pool(name string) *record.Pool {
+	m, _ := v.records.Get(record.PoolKey(name))
+	p, _ := m.(*record.Pool)
+	return p
+}
+
 // Repository returns how far a Git repository is deployed, or nil if it never was.
 func (v *View) Repository(name string) *record.Repository {
 	m, _ := v.records.Get(record.RepositoryKey(name))

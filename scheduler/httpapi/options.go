@@ -160,6 +160,8 @@ type Repositories interface {
 	// the reader may see; nil sees everything.
 	List(v *engine.View, reader *access.Principal) []api.Repository
 	Get(v *engine.View, name string, reader *access.Principal) (api.Repository, bool)
+	// Sources returns the repositories that deploy a job, each with only that job.
+	Sources(v *engine.View, job string, reader *access.Principal) []api.Repository
 	// Using returns the fields of a stored secret that repositories use, by repository.
 	Using(secret string) map[string][]string
 	// Check checks a repository now, and returns when that is over.

@@ -17,6 +17,7 @@ import (
 type planInput struct {
 	JobPath
 	Reading
+	PlannedPools
 }
 
 // read implements bodyReader: the path has the name of the spec's job.
@@ -31,11 +32,15 @@ func (s jobHandlers) planJob(ctx context.Context, in *planInput, spec *api.Spec)
 	if err != nil {
 		return nil, err
 	}
+	pools, err := in.pools()
+	if err != nil {
+		return nil, err
+	}
 	job, warnings, err := s.resolver.Job(ctx, v, spec)
 	if err != nil {
 		return nil, err
 	}
-	planned, v, err := s.dryRun(ctx, core.PlanJobs{Jobs: []*admit.Job{job}, Beside: resolve.Beside(ctx)})
+	planned, v, err := s.dryRun(ctx, core.PlanJobs{Jobs: []*admit.Job{job}, Beside: resolve.Beside(ctx), Pools: pools})
 	if err != nil {
 		return nil, err
 	}
@@ -60,6 +65,7 @@ func (s *common) dryRun(ctx context.Context, op core.PlanJobs) (*core.Planned, *
 
 func (s *common) planOf(v *engine.View, job *admit.Job, planned core.PlannedJob, warnings []string) api.Plan {
 	out := plan.Of(v, v.Observed, job.Spec())
+	out.Digest = api.Digest(job.Root().Canonical)
 	if out.Action != api.PlanNone {
 		out.Warnings = slices.Concat(planned.Warnings, out.Warnings)
 	}
@@ -73,7 +79,10 @@ func (s *common) planOf(v *engine.View, job *admit.Job, planned core.PlannedJob,
 	return out
 }
 
-type planGroupInput struct{ Reading }
+type planGroupInput struct {
+	Reading
+	PlannedPools
+}
 
 // read implements bodyReader: errors in a spec say which one it is.
 func (*planGroupInput) read(ctx context.Context, body []byte) (*api.DeployGroupRequest, error) {
@@ -96,11 +105,15 @@ func (s groupHandlers) planGroup(ctx context.Context, in *planGroupInput, body *
 	if err != nil {
 		return nil, err
 	}
+	pools, err := in.pools()
+	if err != nil {
+		return nil, err
+	}
 	jobs, warnings, err := s.resolver.Group(ctx, v, body.Specs)
 	if err != nil {
 		return nil, err
 	}
-	planned, v, err := s.dryRun(ctx, core.PlanJobs{Jobs: jobs, Group: true, Beside: resolve.Beside(ctx)})
+	planned, v, err := s.dryRun(ctx, core.PlanJobs{Jobs: jobs, Group: true, Beside: resolve.Beside(ctx), Pools: pools})
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -20,6 +21,26 @@ type PoolPath struct {
 }
 
 func (p PoolPath) name() string { return p.Team + "/" + p.Pool }
+
+// PlannedPools lists the pools that a plan counts as set.
+type PlannedPools struct {
+	Pool []string `query:"pool,explode" maxItems:"100" doc:"Pool that will be set first, as team/name=SLOTS for all stages, or team/name=SLOTS:STAGE:STAGE; may be repeated"`
+}
+
+func (in PlannedPools) pools() (map[string]*record.Pool, error) {
+	pools := map[string]*record.Pool{}
+	for _, text := range in.Pool {
+		name, settings, _ := strings.Cut(text, "=")
+		team, short, _ := strings.Cut(name, "/")
+		fields := strings.SplitN(settings, ":", 1+maxPoolStages)
+		slots, err := strconv.ParseUint(fields[0], 10, 32)
+		if err != nil || slices.ContainsFunc(append([]string{team, short}, fields[1:]...), func(s string) bool { return !jobPart.MatchString(s) }) {
+			return nil, wrongInput("query.pool", text, "is not a pool: write it as team/name=SLOTS, with :STAGE for each of up to %d stages", maxPoolStages)
+		}
+		pools[name] = &record.Pool{Name: name, Slots: uint32(slots), Stages: fields[1:]}
+	}
+	return pools, nil
+}
 
 // poolHandlers handles operations on pools.
 type poolHandlers struct{ *common }

@@ -37,11 +37,23 @@ func (s *common) seesRepository(c *caller, v *engine.View, name string) bool {
 	return ok
 }
 
-func (s repositoryHandlers) list(ctx context.Context, v *engine.View, in *Reading) (*answer[api.Page[api.Repository]], error) {
+type listRepositoriesInput struct {
+	Reading
+	Job string `query:"job" maxLength:"255" doc:"Only the repositories that deploy this job, given as team/stage/name. Each then lists only that job"`
+}
+
+func (s repositoryHandlers) list(ctx context.Context, v *engine.View, in *listRepositoriesInput) (*answer[api.Page[api.Repository]], error) {
 	if s.Repositories == nil {
 		return whole([]api.Repository{}), nil
 	}
-	return whole(s.Repositories.List(v, callerOf(ctx).asReader())), nil
+	reader := callerOf(ctx).asReader()
+	if in.Job == "" {
+		return whole(s.Repositories.List(v, reader)), nil
+	}
+	if _, _, _, err := api.ParseJobKey(in.Job); err != nil {
+		return nil, wrongInput("query.job", in.Job, "is not a job: write it as team/stage/name")
+	}
+	return whole(s.Repositories.Sources(v, in.Job, reader)), nil
 }
 
 type repositoryInput struct {

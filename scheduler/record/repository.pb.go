@@ -37,9 +37,11 @@ type Repository struct {
 	Problems     []*RepositoryProblem   `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"` // the parts of problem, for readers who see only some of the jobs
 	// ID of the commit that is being read and deployed for the first time in a leadership. If the next leader finds it,
 	// the last one ended abruptly during that check.
-	Checking      string `protobuf:"bytes,10,opt,name=checking,proto3" json:"checking,omitempty"`
-	CheckingEpoch uint64 `protobuf:"varint,11,opt,name=checking_epoch,json=checkingEpoch,proto3" json:"checking_epoch,omitempty"` // of the leader that set checking
-	Suspect       string `protobuf:"bytes,12,opt,name=suspect,proto3" json:"suspect,omitempty"`                                   // ID of the commit for which the repository was quarantined after such an end
+	Checking      string            `protobuf:"bytes,10,opt,name=checking,proto3" json:"checking,omitempty"`
+	CheckingEpoch uint64            `protobuf:"varint,11,opt,name=checking_epoch,json=checkingEpoch,proto3" json:"checking_epoch,omitempty"` // of the leader that set checking
+	Suspect       string            `protobuf:"bytes,12,opt,name=suspect,proto3" json:"suspect,omitempty"`                                   // ID of the commit for which the repository was quarantined after such an end
+	Pools         []*RepositoryPool `protobuf:"bytes,13,rep,name=pools,proto3" json:"pools,omitempty"`                                       // by name
+	Ignored       []string          `protobuf:"bytes,14,rep,name=ignored,proto3" json:"ignored,omitempty"`                                   // the first files and links of commit that were left out, each with the reason
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -156,6 +158,20 @@ func (x *Repository) GetSuspect() string {
 		return x.Suspect
 	}
 	return ""
+}
+
+func (x *Repository) GetPools() []*RepositoryPool {
+	if x != nil {
+		return x.Pools
+	}
+	return nil
+}
+
+func (x *Repository) GetIgnored() []string {
+	if x != nil {
+		return x.Ignored
+	}
+	return nil
 }
 
 // RepositoryProblem is one reason why a commit is not deployed.
@@ -282,14 +298,18 @@ func (x *Commit) GetAt() int64 {
 
 // RepositoryJob is a job that the repository has, or had.
 type RepositoryJob struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	File          string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
-	Digest        []byte                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`  // identifies its definition when it was last deployed from there
-	Commit        string                 `protobuf:"bytes,4,opt,name=commit,proto3" json:"commit,omitempty"`  // ID of the commit that changed it
-	Deploy        uint32                 `protobuf:"varint,5,opt,name=deploy,proto3" json:"deploy,omitempty"` // its deploy, unless that began later, as part of a group
-	Group         string                 `protobuf:"bytes,6,opt,name=group,proto3" json:"group,omitempty"`
-	Gone          bool                   `protobuf:"varint,7,opt,name=gone,proto3" json:"gone,omitempty"` // no longer in the repository
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Job    string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	File   string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
+	Digest []byte                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`  // identifies its definition when it was last deployed from there
+	Commit string                 `protobuf:"bytes,4,opt,name=commit,proto3" json:"commit,omitempty"`  // ID of the commit that changed it
+	Deploy uint32                 `protobuf:"varint,5,opt,name=deploy,proto3" json:"deploy,omitempty"` // its deploy, unless that began later, as part of a group
+	Group  string                 `protobuf:"bytes,6,opt,name=group,proto3" json:"group,omitempty"`
+	Gone   bool                   `protobuf:"varint,7,opt,name=gone,proto3" json:"gone,omitempty"` // no longer in the repository
+	// Prefixes of Deploy.digest that match the file: that of its own spec, and that of an equivalent one which the job
+	// already had. Empty in records of earlier versions.
+	Specs         []uint64 `protobuf:"fixed64,8,rep,packed,name=specs,proto3" json:"specs,omitempty"`
+	Instances     *uint32  `protobuf:"varint,9,opt,name=instances,proto3,oneof" json:"instances,omitempty"` // if the file sets them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -373,11 +393,110 @@ func (x *RepositoryJob) GetGone() bool {
 	return false
 }
 
+func (x *RepositoryJob) GetSpecs() []uint64 {
+	if x != nil {
+		return x.Specs
+	}
+	return nil
+}
+
+func (x *RepositoryJob) GetInstances() uint32 {
+	if x != nil && x.Instances != nil {
+		return *x.Instances
+	}
+	return 0
+}
+
+// RepositoryPool is a pool that the repository declares, or declared.
+type RepositoryPool struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // team/name
+	File          string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
+	Commit        string                 `protobuf:"bytes,3,opt,name=commit,proto3" json:"commit,omitempty"` // ID of the commit that changed it
+	Slots         uint32                 `protobuf:"varint,4,opt,name=slots,proto3" json:"slots,omitempty"`
+	Stages        []string               `protobuf:"bytes,5,rep,name=stages,proto3" json:"stages,omitempty"` // sorted; all if empty
+	Gone          bool                   `protobuf:"varint,6,opt,name=gone,proto3" json:"gone,omitempty"`    // no longer in the repository
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepositoryPool) Reset() {
+	*x = RepositoryPool{}
+	mi := &file_scheduler_record_repository_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepositoryPool) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepositoryPool) ProtoMessage() {}
+
+func (x *RepositoryPool) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_repository_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepositoryPool.ProtoReflect.Descriptor instead.
+func (*RepositoryPool) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_repository_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RepositoryPool) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RepositoryPool) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+func (x *RepositoryPool) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
+func (x *RepositoryPool) GetSlots() uint32 {
+	if x != nil {
+		return x.Slots
+	}
+	return 0
+}
+
+func (x *RepositoryPool) GetStages() []string {
+	if x != nil {
+		return x.Stages
+	}
+	return nil
+}
+
+func (x *RepositoryPool) GetGone() bool {
+	if x != nil {
+		return x.Gone
+	}
+	return false
+}
+
 var File_scheduler_record_repository_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\n" +
-	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\xd9\x03\n" +
+	"!scheduler/record/repository.proto\x12\x11perigee.record.v1\"\xac\x04\n" +
 	"\n" +
 	"Repository\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
@@ -393,7 +512,9 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\bchecking\x18\n" +
 	" \x01(\tR\bchecking\x12%\n" +
 	"\x0echecking_epoch\x18\v \x01(\x04R\rcheckingEpoch\x12\x18\n" +
-	"\asuspect\x18\f \x01(\tR\asuspect\"?\n" +
+	"\asuspect\x18\f \x01(\tR\asuspect\x127\n" +
+	"\x05pools\x18\r \x03(\v2!.perigee.record.v1.RepositoryPoolR\x05pools\x12\x18\n" +
+	"\aignored\x18\x0e \x03(\tR\aignored\"?\n" +
 	"\x11RepositoryProblem\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06scopes\x18\x02 \x03(\tR\x06scopes\"Z\n" +
@@ -401,7 +522,7 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\tR\x06author\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xa7\x01\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xee\x01\n" +
 	"\rRepositoryJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x16\n" +
@@ -409,7 +530,18 @@ const file_scheduler_record_repository_proto_rawDesc = "" +
 	"\x06commit\x18\x04 \x01(\tR\x06commit\x12\x16\n" +
 	"\x06deploy\x18\x05 \x01(\rR\x06deploy\x12\x14\n" +
 	"\x05group\x18\x06 \x01(\tR\x05group\x12\x12\n" +
-	"\x04gone\x18\a \x01(\bR\x04goneB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x04gone\x18\a \x01(\bR\x04gone\x12\x14\n" +
+	"\x05specs\x18\b \x03(\x06R\x05specs\x12!\n" +
+	"\tinstances\x18\t \x01(\rH\x00R\tinstances\x88\x01\x01B\f\n" +
+	"\n" +
+	"_instances\"\x92\x01\n" +
+	"\x0eRepositoryPool\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04file\x18\x02 \x01(\tR\x04file\x12\x16\n" +
+	"\x06commit\x18\x03 \x01(\tR\x06commit\x12\x14\n" +
+	"\x05slots\x18\x04 \x01(\rR\x05slots\x12\x16\n" +
+	"\x06stages\x18\x05 \x03(\tR\x06stages\x12\x12\n" +
+	"\x04gone\x18\x06 \x01(\bR\x04goneB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_repository_proto_rawDescOnce sync.Once
@@ -423,23 +555,25 @@ func file_scheduler_record_repository_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_repository_proto_rawDescData
 }
 
-var file_scheduler_record_repository_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_scheduler_record_repository_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_scheduler_record_repository_proto_goTypes = []any{
 	(*Repository)(nil),        // 0: perigee.record.v1.Repository
 	(*RepositoryProblem)(nil), // 1: perigee.record.v1.RepositoryProblem
 	(*Commit)(nil),            // 2: perigee.record.v1.Commit
 	(*RepositoryJob)(nil),     // 3: perigee.record.v1.RepositoryJob
+	(*RepositoryPool)(nil),    // 4: perigee.record.v1.RepositoryPool
 }
 var file_scheduler_record_repository_proto_depIdxs = []int32{
 	2, // 0: perigee.record.v1.Repository.commit:type_name -> perigee.record.v1.Commit
 	3, // 1: perigee.record.v1.Repository.jobs:type_name -> perigee.record.v1.RepositoryJob
 	2, // 2: perigee.record.v1.Repository.failing:type_name -> perigee.record.v1.Commit
 	1, // 3: perigee.record.v1.Repository.problems:type_name -> perigee.record.v1.RepositoryProblem
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	4, // 4: perigee.record.v1.Repository.pools:type_name -> perigee.record.v1.RepositoryPool
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_repository_proto_init() }
@@ -447,13 +581,14 @@ func file_scheduler_record_repository_proto_init() {
 	if File_scheduler_record_repository_proto != nil {
 		return
 	}
+	file_scheduler_record_repository_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_repository_proto_rawDesc), len(file_scheduler_record_repository_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

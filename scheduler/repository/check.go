@@ -153,11 +153,11 @@ func (f *follower) follow(ctx context.Context, now *record.Repository) (commit *
 	if err := f.mark(ctx, now, commit); err != nil {
 		return nil, err
 	}
-	jobs, err := f.load(ctx, files)
+	manifest, err := f.load(ctx, now, files)
 	if err != nil {
 		return commit, err
 	}
-	if err := f.deploy(ctx, now, commit, jobs); err != nil {
+	if err := f.deploy(ctx, now, commit, manifest); err != nil {
 		return commit, err
 	}
 	now.Commit, now.Settings, now.DeployedAt = commit, f.settingsHash(), time.Now().UnixMilli()
@@ -169,12 +169,23 @@ func (f *follower) isDeployed(now *record.Repository, commit string) bool {
 	return commit == now.Commit.GetId() && f.settingsHash() == now.Settings
 }
 
-// load returns the jobs in the files of a commit, by file.
-func (f *follower) load(ctx context.Context, files string) ([][]config.Job, error) {
+// load returns what the files of a commit declare.
+func (f *follower) load(ctx context.Context, now *record.Repository, files string) (*config.Manifest, error) {
 	tooSlow := fmt.Errorf("reading the job files took longer than %s (repositories.timeout)", f.Timeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, f.Timeout, tooSlow)
 	defer cancel()
-	return config.LoadDirectory(ctx, files, f.Directory, f.SetFile)
+	var known []string
+	for _, j := range now.Jobs {
+		if !j.Gone {
+			known = append(known, j.File)
+		}
+	}
+	for _, p := range now.Pools {
+		if !p.Gone {
+			known = append(known, p.File)
+		}
+	}
+	return config.Checkout{Root: files, Directory: f.Directory, SetFile: f.SetFile, Known: unique(known)}.Read(ctx)
 }
 
 // settingsHash identifies the settings that decide which jobs a commit has.

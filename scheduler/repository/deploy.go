@@ -20,9 +20,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// The jobs of a repository are in one record, which limits their number, and the bytes of their names and those of their files.
-const maxJobs, maxNames = 2_000, 256 << 10
-
 // change has the jobs of one file that a commit changes, in order.
 type change struct {
 	jobs []config.Job
@@ -31,9 +28,17 @@ type change struct {
 
 // deploy deploys what a commit changes, and notes it in now. If anything is wrong with the commit, nothing is deployed. What has
 // to wait is left to the next check.
-func (f *follower) deploy(ctx context.Context, now *record.Repository, commit *record.Commit, files [][]config.Job) error {
-	changes, all, err := f.changes(now, commit, files)
+func (f *follower) deploy(ctx context.Context, now *record.Repository, commit *record.Commit, m *config.Manifest) error {
+	changes, jobRecords, err := f.changes(now, commit, m.ByFile())
 	if err != nil {
+		return err
+	}
+	pools, poolRecords, err := f.poolChanges(now, commit, m.Pools, changes)
+	if err != nil {
+		return err
+	}
+	next := &record.Repository{Jobs: jobRecords, Pools: poolRecords, Ignored: abridge(m.Ignored)}
+	if err := checkContents(next, changes); err != nil {
 		return err
 	}
 	ctx = f.As(ctx, &f.Repository)
@@ -42,9 +47,27 @@ func (f *follower) deploy(ctx context.Context, now *record.Repository, commit *r
 	if err != nil {
 		return err
 	}
-	if err := f.prepare(ctx, c, now, changes); err != nil {
+	if err := f.prepare(ctx, c, now, changes, pools); err != nil {
 		return err
 	}
+	if pools, err = f.setPools(ctx, c, now, commit, pools); err != nil {
+		return err
+	}
+	if err := f.beginAll(ctx, c, now, commit, changes); err != nil {
+		return err
+	}
+	if pools, err = f.setPools(ctx, c, now, commit, pools); err != nil {
+		return err
+	}
+	if len(pools) > 0 {
+		return waitFor("pool %s is still used in a stage that the commit takes from it", pools[0].Name)
+	}
+	now.Jobs, now.Pools, now.Ignored = next.Jobs, next.Pools, next.Ignored
+	return nil
+}
+
+// beginAll begins the deploys of all files that need not wait.
+func (f *follower) beginAll(ctx context.Context, c *client.Client, now *record.Repository, commit *record.Commit, changes []change) error {
 	waits := new(waiting)
 	late := map[string]bool{} // jobs that wait
 	for _, one := range inOrder(changes) {
@@ -71,13 +94,12 @@ func (f *follower) deploy(ctx context.Context, now *record.Repository, commit *r
 	if len(waits.problems) > 0 {
 		return waits
 	}
-	now.Jobs = all
 	return nil
 }
 
 // findJob returns where the record of a job is, or belongs.
 func findJob(now *record.Repository, job string) (int, bool) {
-	return slices.BinarySearchFunc(now.Jobs, job, func(j *record.RepositoryJob, name string) int {
+	return slices.BinarySearchFunc(now.GetJobs(), job, func(j *record.RepositoryJob, name string) int {
 		return strings.Compare(j.Job, name)
 	})
 }
@@ -98,6 +120,7 @@ func (f *follower) changes(now *record.Repository, commit *record.Commit, files 
 	for _, j := range now.Jobs {
 		before[j.Job] = j
 	}
+	v := f.Engine.View()
 	var errs rejection
 	for _, file := range files {
 		var one change
@@ -116,8 +139,12 @@ func (f *follower) changes(now *record.Repository, commit *record.Commit, files 
 				return nil, nil, f.rejected([]config.Job{j}, err.Error())
 			}
 			rec := &record.RepositoryJob{Job: j.Spec.Job, File: j.File, Digest: digest, Commit: commit.Id}
-			if old := before[j.Spec.Job]; old != nil && bytes.Equal(old.Digest, digest) && !f.undone(old) {
-				rec.Commit, rec.Deploy, rec.Group = old.Commit, old.Deploy, old.Group
+			if n := j.Spec.Instances; n != nil {
+				rec.Instances = new(uint32(*n))
+			}
+			// A commit that waits is checked again and again, and must not retry its own failures each time.
+			if old := before[j.Spec.Job]; old != nil && bytes.Equal(old.Digest, digest) && (old.Commit == commit.Id || !needsRetry(v, old)) {
+				rec.Commit, rec.Deploy, rec.Group, rec.Specs = old.Commit, old.Deploy, old.Group, old.Specs
 			} else {
 				one.jobs, one.recs = append(one.jobs, j), append(one.recs, rec)
 			}
@@ -131,24 +158,13 @@ func (f *follower) changes(now *record.Repository, commit *record.Commit, files 
 	switch {
 	case len(errs.problems) > 0:
 		return nil, nil, &errs
-	case len(all) == 0:
-		return nil, nil, errors.New("the commit has no jobs here, so nothing changes: job files end in .yaml or .yml")
 	case len(all) > maxJobs:
 		return nil, nil, fmt.Errorf("the commit has %d jobs, and a repository may have %d: follow its directories separately", len(all), maxJobs)
 	}
-	v := f.Engine.View()
 	for name, old := range before { // which people remove, if they want to
 		if v.Job(name) != nil {
 			all = append(all, &record.RepositoryJob{Job: name, File: old.File, Commit: old.Commit, Deploy: old.Deploy, Group: old.Group, Gone: true})
 		}
-	}
-	names := 0
-	for _, j := range all {
-		names += len(j.Job) + len(j.File)
-	}
-	if names > maxNames {
-		return nil, nil, fmt.Errorf("the names of the jobs and their files have %d KiB together, with those of jobs that are no longer in the repository but still exist, and %d KiB are allowed: follow its directories separately",
-			names>>10, maxNames>>10)
 	}
 	slices.SortFunc(all, func(a, b *record.RepositoryJob) int { return strings.Compare(a.Job, b.Job) })
 	return changes, all, nil
@@ -191,11 +207,21 @@ func copyChecksum(to io.Writer, path string) error {
 // a group: who writes them into one file wants all or none. Files do not wait for each other.
 func (f *follower) begin(ctx context.Context, c *client.Client, now *record.Repository, one change, commit *record.Commit) error {
 	if f.stopped() {
-		return waitFor("deploys are stopped in the whole cluster")
+		return waitFor(deploysStopped)
+	}
+	v := f.Engine.View()
+	groups := activeGroups(v)
+	for _, job := range one.needs() {
+		if groups[job] != "" && v.Job(job) == nil && f.isInScope(scopeOf(job)) {
+			return waitFor("%s needs %s, which a deploy group has yet to create", one.jobs[0].Spec.Job, job)
+		}
 	}
 	replace := false
 	for _, j := range one.jobs {
 		d := f.inTheWay(j.Spec.Job)
+		if id := groups[j.Spec.Job]; d == nil && id != "" {
+			return waitFor("deploy group %s, which has %s, is in progress", id, j.Spec.Job)
+		}
 		if d == nil {
 			continue
 		}
@@ -208,13 +234,14 @@ func (f *follower) begin(ctx context.Context, c *client.Client, now *record.Repo
 	if page := f.page(commit.Id); page != "" {
 		notes.Links = map[string]string{"commit": page}
 	}
-	once := client.WriteOptions{IdempotencyKey: idempotencyKey(now, one, commit, replace)}
+	// No idempotency key is derived from the commit: if the ref returned to it, the stored response would deploy nothing.
 	if len(one.jobs) == 1 {
-		w, err := c.StartDeploy(ctx, &api.DeployRequest{Spec: &one.jobs[0].Spec, DeployNotes: notes, Replace: replace}, once)
+		w, err := c.StartDeploy(ctx, &api.DeployRequest{Spec: &one.jobs[0].Spec, DeployNotes: notes, Replace: replace}, client.WriteOptions{})
 		if err != nil {
 			return waitsFor(err)
 		}
-		if w.Changed {
+		addSpec(one.recs[0], w.Digest)
+		if w.Changed || replace { // an equivalent spec leaves the repository's deploy in progress
 			one.recs[0].Deploy = w.Number
 		}
 		return nil
@@ -223,7 +250,7 @@ func (f *follower) begin(ctx context.Context, c *client.Client, now *record.Repo
 	for _, j := range one.jobs {
 		group.Specs = append(group.Specs, j.Spec)
 	}
-	w, err := c.StartGroup(ctx, group, once)
+	w, err := c.StartGroup(ctx, group, client.WriteOptions{})
 	if err != nil {
 		return waitsFor(err)
 	}
@@ -231,21 +258,6 @@ func (f *follower) begin(ctx context.Context, c *client.Client, now *record.Repo
 		rec.Group = w.ID
 	}
 	return nil
-}
-
-// idempotencyKey identifies one transition of a file's jobs. It stays the same if the next leader repeats the check,
-// and differs if the ref returns to a commit that was deployed before: the stored response would deploy nothing.
-func idempotencyKey(now *record.Repository, one change, commit *record.Commit, replace bool) string {
-	sum := sha256.New()
-	fmt.Fprintln(sum, now.DeployedAt, replace)
-	for _, rec := range one.recs {
-		var old *record.RepositoryJob
-		if i, ok := findJob(now, rec.Job); ok {
-			old = now.Jobs[i]
-		}
-		fmt.Fprintln(sum, rec.Job, rec.Digest, old.GetCommit(), old.GetDeploy(), old.GetGroup())
-	}
-	return fmt.Sprintf("%s-%.16s-%x", now.Name, commit.Id, sum.Sum(nil)[:12])
 }
 
 // waitsFor tells a refusal because of another deploy, which ends, from others.
@@ -259,5 +271,5 @@ func waitsFor(err error) error {
 
 // own reports whether a deploy began for a commit of this repository.
 func own(now *record.Repository, d *record.Deploy) bool {
-	return slices.ContainsFunc(now.Jobs, func(j *record.RepositoryJob) bool { return j.Job == d.Job && j.Deploy == d.Number })
+	return slices.ContainsFunc(now.Jobs, func(j *record.RepositoryJob) bool { return isOwn(j, d) })
 }

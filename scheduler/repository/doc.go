@@ -1,4 +1,4 @@
-// Package repository follows Git repositories, and deploys the jobs that a commit changes.
+// Package repository follows Git repositories, and deploys the jobs and pools that a commit changes.
 //
 // It is a client of the API, as a build system is: whatever it deploys has passed the same checks, and has the permissions of
 // its repository. It owns when to check, what a commit changes, and what to tell about it. Package config reads job files,

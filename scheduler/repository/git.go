@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -42,8 +43,12 @@ const fetched = "refs/followed/tip"
 func (g *git) tip(ctx context.Context) (string, error) {
 	const peeled = "^{}" // the commit of an annotated tag
 	wanted := []string{"HEAD"}
-	if g.ref != "" {
-		wanted = []string{"refs/heads/" + g.ref, "refs/tags/" + g.ref + peeled, "refs/tags/" + g.ref}
+	branch, tag := "refs/heads/"+g.ref, "refs/tags/"+g.ref
+	switch {
+	case strings.HasPrefix(g.ref, "refs/heads/"), strings.HasPrefix(g.ref, "refs/tags/"):
+		wanted = []string{g.ref + peeled, g.ref}
+	case g.ref != "":
+		wanted = []string{branch, tag + peeled, tag}
 	}
 	out, err := g.run(ctx, nil, append([]string{"ls-remote", "--quiet", "--", g.url}, wanted...)...)
 	if err != nil {
@@ -53,6 +58,10 @@ func (g *git) tip(ctx context.Context) (string, error) {
 	for line := range strings.Lines(string(out)) {
 		id, name, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		ids[name] = id
+	}
+	// Preferring one would let whoever may create it override the other, however well that is protected.
+	if slices.Contains(wanted, branch) && ids[branch] != "" && ids[tag] != "" {
+		return "", fmt.Errorf("ref %s is ambiguous, since it is both a branch and a tag: delete one, or set ref to %s or %s", g.ref, tag, branch)
 	}
 	for _, name := range wanted {
 		if id := ids[name]; id != "" {

@@ -105,7 +105,7 @@ func (f *follower) abandon(ctx context.Context, now *record.Repository) {
 	}
 }
 
-// forgetUnrecorded removes the marker of an interrupted check. That check may have deployed jobs without recording it,
+// forgetUnrecorded removes the marker of an interrupted check. That check may have changed jobs and pools without recording it,
 // so they count as changed by whatever commit comes next, even if it is the one before.
 func (f *follower) forgetUnrecorded(now *record.Repository) {
 	v, suffix := f.Engine.View(), fmt.Sprintf("(%.8s)", now.Checking) // as in described
@@ -113,6 +113,12 @@ func (f *follower) forgetUnrecorded(now *record.Repository) {
 		job := v.Job(j.Job)
 		if job != nil && j.Commit != now.Checking && strings.HasSuffix(v.Deploy(j.Job, job.Deploy).GetMessage(), suffix) {
 			j.Digest, now.Settings = nil, ""
+		}
+	}
+	for _, p := range now.Pools {
+		live := v.Pool(p.Name)
+		if state, _ := poolSync(p, live); state == api.SyncModified && live.By == Actor(f.Name) {
+			p.Slots, p.Stages, p.Commit, now.Settings = live.Slots, live.Stages, now.Checking, ""
 		}
 	}
 	now.Checking, now.CheckingEpoch = "", 0

@@ -17,16 +17,19 @@ type preparation struct {
 	*follower
 	client *client.Client
 	record *record.Repository
+	pools  []config.Pool                    // that the commit sets
+	recs   map[string]*record.RepositoryJob // of the changed jobs, by name
 	errs   rejection
 }
 
 // prepare resolves the checksums of changes and plans them. It returns an error if any of them would be rejected.
-func (f *follower) prepare(ctx context.Context, c *client.Client, now *record.Repository, changes []change) error {
-	p := &preparation{follower: f, client: c, record: now}
+func (f *follower) prepare(ctx context.Context, c *client.Client, now *record.Repository, changes []change, pools []config.Pool) error {
+	p := &preparation{follower: f, client: c, record: now, pools: pools, recs: map[string]*record.RepositoryJob{}}
 	var specs []*api.Spec
 	for _, one := range inOrder(changes) {
 		for i := range one.jobs {
 			specs = append(specs, &one.jobs[i].Spec)
+			p.recs[one.recs[i].Job] = one.recs[i]
 		}
 	}
 	ctx = resolve.WithBeside(ctx, specs)
@@ -75,7 +78,7 @@ func (p *preparation) plan(ctx context.Context, jobs []config.Job) {
 	for i := range jobs {
 		group.Specs = append(group.Specs, jobs[i].Spec)
 	}
-	plans, err := p.client.PlanGroup(ctx, group)
+	plans, err := p.client.PlanGroupWithPools(ctx, group, config.PoolRequests(p.pools))
 	if err == nil {
 		for i := range plans.Plans {
 			p.review(jobs[i:i+1], &plans.Plans[i])
@@ -92,7 +95,7 @@ func (p *preparation) plan(ctx context.Context, jobs []config.Job) {
 func (p *preparation) planAlone(ctx context.Context, jobs []config.Job) {
 	for i := range jobs {
 		j := &jobs[i]
-		if plan, err := p.client.Plan(ctx, &api.DeployRequest{Spec: &j.Spec}); err != nil {
+		if plan, err := p.client.PlanWithPools(ctx, &api.DeployRequest{Spec: &j.Spec}, config.PoolRequests(p.pools)); err != nil {
 			p.reject(jobs[i:i+1], fmt.Sprintf("%s:%d: %s: %v", j.File, j.Line, j.Spec.Job, err))
 		} else {
 			p.review(jobs[i:i+1], plan)
@@ -100,9 +103,13 @@ func (p *preparation) planAlone(ctx context.Context, jobs []config.Job) {
 	}
 }
 
-// review records a problem if the plan of a job is blocked by anything that waiting does not resolve.
+// review records the specs that match a job's file, and a problem if its plan is blocked by anything that waiting does not resolve.
 func (p *preparation) review(job []config.Job, plan *api.Plan) {
 	j := &job[0]
+	addSpec(p.recs[j.Spec.Job], plan.Digest)
+	if plan.Action == api.PlanNone || plan.Action == api.PlanScale {
+		addSpec(p.recs[j.Spec.Job], p.Engine.View().Deploy(j.Spec.Job, plan.From).GetDigest())
+	}
 	if plan.Blocked != "" && !plan.Temporary {
 		p.reject(job, fmt.Sprintf("%s:%d: %s: %s", j.File, j.Line, j.Spec.Job, plan.Blocked))
 	}

@@ -62,6 +62,9 @@ const (
 	handoverTimeout = 10 * time.Second
 )
 
+// Actor returns the name under which a repository makes changes.
+func Actor(name string) string { return "repository " + name }
+
 // New returns a Runner. It does nothing until Run is called.
 func New(o Options) *Runner {
 	return &Runner{Options: o, turns: make(chan struct{}, maxAtOnce), marked: map[string]uint64{}}
@@ -165,7 +168,7 @@ var ErrNotFollowed = errors.New("the repository is not followed here")
 // Check checks a repository now, and returns when that is over.
 func (r *Runner) Check(ctx context.Context, name string) error {
 	f := r.follower(name)
-	if f == nil {
+	if f == nil || !reflect.DeepEqual(f.Repository, r.Settings()[name]) { // lead has yet to see new settings
 		return ErrNotFollowed
 	}
 	done := make(chan struct{})

@@ -3,6 +3,7 @@ package repository
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
+	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -21,11 +23,34 @@ func (r *Runner) List(v *engine.View, reader *access.Principal) []api.Repository
 	all := []api.Repository{}
 	for name := range r.Settings() {
 		if one, ok := r.Get(v, name, reader); ok {
-			one.Jobs = nil
+			one.Jobs, one.Pools, one.Ignored = nil, nil, nil
 			all = append(all, one)
 		}
 	}
 	slices.SortFunc(all, func(a, b api.Repository) int { return cmp.Compare(a.Name, b.Name) })
+	return all
+}
+
+// Followed is like List for the repositories that this scheduler is following: none unless it leads.
+func (r *Runner) Followed() []api.Repository {
+	return slices.DeleteFunc(r.List(r.Engine.View(), nil), func(one api.Repository) bool { return r.follower(one.Name) == nil })
+}
+
+// Sources returns the repositories that deploy a job, by name and each with only that job. The job of a workflow's task
+// comes from where its workflow does.
+func (r *Runner) Sources(v *engine.View, job string, reader *access.Principal) []api.Repository {
+	job = cmp.Or(v.Job(job).GetWorkflow(), job)
+	all := []api.Repository{}
+	for _, name := range slices.Sorted(maps.Keys(r.Settings())) {
+		if _, ok := findJob(v.Repository(name), job); !ok {
+			continue
+		}
+		one, _ := r.Get(v, name, reader)
+		one.Jobs = slices.DeleteFunc(one.Jobs, func(j api.RepositoryJob) bool { return j.Job != job })
+		if one.Pools, one.Ignored = nil, nil; len(one.Jobs) > 0 {
+			all = append(all, one)
+		}
+	}
 	return all
 }
 
@@ -39,12 +64,16 @@ func (r *Runner) Get(v *engine.View, name string, reader *access.Principal) (api
 	sees := visibilityOf(reader, &s)
 	out := api.Repository{Name: name, URL: secret.Text(s.URL), Ref: s.Ref, Directory: s.Directory, Teams: s.Teams, Stages: s.Stages, Every: s.Every, State: api.RepositoryUnchecked}
 	rec := v.Repository(name)
-	out.Jobs = jobsOf(v, rec, sees)
+	out.Jobs, out.Pools = jobsOf(v, rec, sees), poolsOf(v, rec, sees)
+	if sees.all {
+		out.Ignored = rec.GetIgnored()
+	}
 	if c := rec.GetCommit(); c != nil {
 		changedVisible := slices.ContainsFunc(out.Jobs, func(j api.RepositoryJob) bool { return j.Commit == c.Id })
 		out.State, out.DeployedAt = api.RepositoryDeployed, moment(rec.DeployedAt)
 		out.Commit = commitFor(&s, c, sees.all || changedVisible)
 	}
+	summarize(&out)
 	last := new(outcome)
 	if f := r.follower(name); f != nil {
 		out.CheckedAt, last = moment(f.checkedAt.Load()), cmp.Or(f.last.Load(), last)
@@ -61,7 +90,7 @@ func (r *Runner) Get(v *engine.View, name string, reader *access.Principal) (api
 		out.Problems = []string{fmt.Sprintf("the repository is quarantined: %s. An operator releases it with `%s`",
 			q.Reason, api.QuarantineRepository.ReleaseCommand(name))}
 	case last.waits:
-		out.State = api.RepositoryWaiting
+		out.State, out.Failing, out.Since = api.RepositoryWaiting, nil, nil // a rejected commit is no longer the newest
 		out.Problems, _ = sees.problems(last.text, last.problems)
 	case last.text != "" && rec.GetProblem() == "":
 		out.State = api.RepositoryFailing
@@ -76,14 +105,56 @@ func jobsOf(v *engine.View, rec *record.Repository, sees visibility) (jobs []api
 		if !sees.scope(scopeOf(j.Job)) {
 			continue
 		}
-		state, number := resultOf(v, j)
-		one := api.RepositoryJob{Job: j.Job, File: j.File, Commit: j.Commit, Deploy: cmp.Or(j.Deploy, number), Group: j.Group, Gone: j.Gone}
-		if state != record.DeployState_DEPLOY_STATE_UNSPECIFIED {
-			one.State = api.DeployState(record.StateName(state))
+		a := attemptOf(v, j)
+		one := api.RepositoryJob{Job: j.Job, File: j.File, Commit: j.Commit, Deploy: cmp.Or(j.Deploy, a.deploy.GetNumber()), Group: j.Group, Gone: j.Gone}
+		if a.state != record.DeployState_DEPLOY_STATE_UNSPECIFIED {
+			one.State = api.DeployState(record.StateName(a.state))
 		}
-		jobs = append(jobs, one)
+		if one.Sync, one.Detail = a.sync(v, j); one.Sync != "" {
+			one.Detail = plain.OneLine(one.Detail, maxDetail)
+			jobs = append(jobs, one)
+		}
 	}
 	return jobs
+}
+
+// poolsOf returns the visible pools of a repository.
+func poolsOf(v *engine.View, rec *record.Repository, sees visibility) (pools []api.RepositoryPool) {
+	for _, p := range rec.GetPools() {
+		one, live := api.RepositoryPool{Pool: p.Name, File: p.File, Commit: p.Commit, Slots: int(p.Slots), Stages: p.Stages}, v.Pool(p.Name)
+		if one.Sync, one.Detail = poolSync(p, live); one.Sync == api.SyncModified && !sees.pool(p.Name, live.Stages) {
+			one.Detail = "moved to other stages"
+		}
+		if one.Sync != "" && sees.pool(p.Name, p.Stages) {
+			pools = append(pools, one)
+		}
+	}
+	return pools
+}
+
+const (
+	maxOutOfSync = 10  // lines in a summary
+	maxDetail    = 400 // characters
+)
+
+// summarize sums up the sync states of a repository's jobs and pools.
+func summarize(r *api.Repository) {
+	var failed, drifted []string
+	r.Sync = map[api.SyncState]int{}
+	add := func(name string, state api.SyncState, detail string) {
+		if r.Sync[state]++; state == api.SyncFailed {
+			failed, r.State = append(failed, name+": "+detail), api.RepositoryDegraded
+		} else if state.IsOutOfSync() {
+			drifted = append(drifted, name+": "+detail)
+		}
+	}
+	for _, j := range r.Jobs {
+		add(j.Job, j.Sync, j.Detail)
+	}
+	for _, p := range r.Pools {
+		add("pool "+p.Pool, p.Sync, p.Detail)
+	}
+	r.OutOfSync = slices.Concat(failed, drifted)[:min(len(failed)+len(drifted), maxOutOfSync)]
 }
 
 // Using returns the fields of a stored secret that the settings of repositories name, by repository.

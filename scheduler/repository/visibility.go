@@ -31,6 +31,12 @@ func (v visibility) scope(scope string) bool {
 	return v.reader == nil || scope == anyReader || v.reader.May(access.Viewer, team, stage)
 }
 
+// pool reports whether the reader sees a job that could use a pool.
+func (v visibility) pool(name string, stages []string) bool {
+	team, _, _ := strings.Cut(name, "/")
+	return v.reader == nil || v.reader.MayAny(access.Viewer, []string{team}, stages)
+}
+
 // problems returns the lines that the reader gets for a failure, and whether any of them is a real problem. text has
 // all of them.
 func (v visibility) problems(text string, problems []*record.RepositoryProblem) (lines []string, anyVisible bool) {

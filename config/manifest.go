@@ -1,0 +1,99 @@
+package config
+
+import (
+	"maps"
+	"os"
+	"slices"
+	"strings"
+)
+
+// Manifest is what a set of job files declares.
+type Manifest struct {
+	Jobs  []Job
+	Pools []Pool
+	// Ignored lists the YAML files and links in directories that were left out, each as "path: reason".
+	Ignored []string
+}
+
+// Read returns the jobs and pools in files and directories, for the chosen stage. At least one job must have each
+// variable that is set. An error is an *Error that lists everything that is wrong. Read never uses the network.
+func Read(paths []string, o Options) (*Manifest, error) {
+	s := newSession(o)
+	s.readValues()
+	for _, path := range paths {
+		if info, err := os.Stat(path); path == "-" || err != nil || !info.IsDir() {
+			s.top(s.open(path))
+			continue
+		}
+		first, poolDocs := len(s.jobs), s.poolDocs
+		if err := s.directory(path, nil); err != nil {
+			return nil, unreadable(path, err)
+		}
+		if len(s.jobs) == first && s.poolDocs == poolDocs && len(s.found) == 0 {
+			s.add(Problem{Where: path, File: path, Message: "is a directory without job files"})
+		}
+		copy(s.jobs[first:], upstreamFirst(s.jobs[first:]))
+	}
+	return s.manifest()
+}
+
+func (s *session) manifest() (*Manifest, error) {
+	jobs, err := s.end()
+	if err != nil {
+		return nil, err
+	}
+	return &Manifest{Jobs: jobs, Pools: s.pools, Ignored: s.ignored}, nil
+}
+
+// upstreamFirst orders jobs so that each workflow follows the jobs that it waits for or runs.
+func upstreamFirst(jobs []Job) (ordered []Job) {
+	pending := map[string][]Job{} // duplicates are reported later
+	for _, j := range jobs {
+		pending[j.Spec.Job] = append(pending[j.Spec.Job], j)
+	}
+	var add func(name string)
+	add = func(name string) {
+		named := pending[name]
+		delete(pending, name)
+		for _, j := range named {
+			for _, upstream := range j.Spec.After {
+				add(upstream.Job)
+			}
+			for _, task := range slices.Sorted(maps.Keys(j.Spec.Tasks)) {
+				add(j.Spec.Tasks[task].Run)
+			}
+			ordered = append(ordered, j)
+		}
+	}
+	for _, j := range jobs {
+		add(j.Spec.Job)
+	}
+	return ordered
+}
+
+// ByFile groups the jobs of a Checkout by the file that lists them.
+func (m *Manifest) ByFile() (files [][]Job) {
+	start := 0
+	for i := range m.Jobs {
+		if end := i + 1; end == len(m.Jobs) || m.Jobs[end].top != m.Jobs[i].top {
+			files, start = append(files, m.Jobs[start:end:end]), end
+		}
+	}
+	return files
+}
+
+func (m *Manifest) makeRelative(root string) {
+	for i := range m.Jobs {
+		j := &m.Jobs[i]
+		j.File = strings.TrimPrefix(j.File, root+"/")
+		for k := range j.Checksums {
+			j.Checksums[k].place.makeRelative(root)
+		}
+	}
+	for i := range m.Pools {
+		m.Pools[i].File = strings.TrimPrefix(m.Pools[i].File, root+"/")
+	}
+	for i := range m.Ignored {
+		m.Ignored[i] = strings.TrimPrefix(m.Ignored[i], root+"/")
+	}
+}

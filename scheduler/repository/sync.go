@@ -1,0 +1,182 @@
+package repository
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// This file compares jobs and pools with what their repository deployed. It compares specs, not deploy numbers: a bounce
+// or a rotated secret is a new deploy of the same spec, and numbers start again when a job is removed.
+
+// specID abbreviates the digest of a spec.
+func specID(digest string) uint64 {
+	id, _ := strconv.ParseUint(digest[:min(len(digest), 16)], 16, 64) // 0 without a digest
+	return id
+}
+
+// addSpec records that the spec with a digest matches the job's file.
+func addSpec(j *record.RepositoryJob, digest string) {
+	if id := specID(digest); id != 0 && !slices.Contains(j.Specs, id) {
+		j.Specs = append(j.Specs, id)
+	}
+}
+
+// isOwn reports whether the repository started a deploy for a single job.
+func isOwn(j *record.RepositoryJob, d *record.Deploy) bool {
+	return d != nil && d.Job == j.Job && d.Number == j.Deploy && (len(j.Specs) == 0 || slices.Contains(j.Specs, specID(d.Digest)))
+}
+
+// attempt is the repository's last attempt to deploy a job.
+type attempt struct {
+	deploy *record.Deploy     // nil if there was nothing to change, it has not begun, or it is no longer kept
+	group  *record.Group      // nil if the job was deployed alone, or the group is no longer kept
+	state  record.DeployState // of the group, or else of the deploy
+}
+
+func attemptOf(v *engine.View, j *record.RepositoryJob) attempt {
+	if j.Group == "" {
+		if d := v.Deploy(j.Job, j.Deploy); isOwn(j, d) {
+			return attempt{deploy: d, state: d.State}
+		}
+		return attempt{}
+	}
+	a, rolledBack := attempt{group: v.Group(j.Group)}, false
+	v.Deploys(j.Job, func(d *record.Deploy) bool {
+		switch {
+		case d.Group != j.Group:
+		case d.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK:
+			rolledBack = true
+		default:
+			a.deploy, a.state = d, d.State
+		}
+		return true
+	})
+	if a.group != nil {
+		a.state = a.group.State
+	} else if rolledBack {
+		a.state = record.DeployState_DEPLOY_STATE_ROLLED_BACK
+	}
+	return a
+}
+
+// failures describes the states of a deploy that will not succeed.
+var failures = map[record.DeployState]string{
+	record.DeployState_DEPLOY_STATE_FAILED:       "failed",
+	record.DeployState_DEPLOY_STATE_ROLLING_BACK: "is being rolled back",
+	record.DeployState_DEPLOY_STATE_ROLLED_BACK:  "was rolled back",
+	record.DeployState_DEPLOY_STATE_CANCELLED:    "was cancelled",
+}
+
+func describeFailure(d *record.Deploy) string {
+	return strings.TrimSuffix(fmt.Sprintf("deploy %d %s: %s", d.Number, failures[d.State], d.Reason), ": ")
+}
+
+// failure says how the attempt failed. It omits the reason of a group, which names jobs that the reader may not see.
+func (a attempt) failure(j *record.RepositoryJob) string {
+	if failures[a.deploy.GetState()] != "" {
+		return describeFailure(a.deploy)
+	}
+	return fmt.Sprintf("deploy group %s %s", j.Group, failures[a.state])
+}
+
+// matches reports whether a deploy has the spec of the job's file.
+func (a attempt) matches(j *record.RepositoryJob, d *record.Deploy) bool {
+	if a.deploy == nil && len(j.Specs) == 0 { // an earlier version recorded nothing to compare with
+		return failures[a.state] == ""
+	}
+	return d.Digest == a.deploy.GetDigest() || slices.Contains(j.Specs, specID(d.Digest))
+}
+
+// precedes reports whether somebody else started a deploy after the attempt.
+func (a attempt) precedes(j *record.RepositoryJob, d *record.Deploy) bool {
+	switch {
+	case j.Group != "" && d.Group == j.Group:
+		return false
+	case a.deploy != nil:
+		return d.Number > a.deploy.Number
+	}
+	return d.CreatedAt > a.group.GetCreatedAt()
+}
+
+// currentOf returns the deploy that gave a job its spec, or nil if the job is removed. It looks past restarts.
+func currentOf(v *engine.View, job *record.Job) *record.Deploy {
+	if job == nil || job.Removing {
+		return nil
+	}
+	d := v.Deploy(job.Key, job.Deploy)
+	for d.GetKind() == record.DeployKind_DEPLOY_KIND_BOUNCE || d.GetKind() == record.DeployKind_DEPLOY_KIND_SECRET {
+		of := v.Deploy(job.Key, d.Of)
+		if of.GetState() != record.DeployState_DEPLOY_STATE_SUCCEEDED {
+			break
+		}
+		d = of
+	}
+	return d
+}
+
+// sync returns the sync state of a job, and how it differs. The state is "" for a job that neither side has any more.
+func (a attempt) sync(v *engine.View, j *record.RepositoryJob) (api.SyncState, string) {
+	job := v.Job(j.Job)
+	current, failed, rollout := currentOf(v, job), failures[a.state] != "", v.Rollout(j.Job)
+	switch {
+	case j.Gone && current == nil:
+		return "", ""
+	case j.Gone:
+		return api.SyncOrphaned, "no longer in the repository: `perigee remove " + j.Job + "` removes it"
+	case rollout != nil && rollout.Deploy == a.deploy.GetNumber() && steps.PausedByFailure(rollout):
+		return api.SyncFailed, fmt.Sprintf("deploy %d is paused: %s", rollout.Deploy, rollout.PauseReason)
+	case a.state == record.DeployState_DEPLOY_STATE_IN_PROGRESS:
+		return api.SyncDeploying, ""
+	case current == nil && failed && j.Group != "": // the rollback of a group removes its new jobs
+		return api.SyncFailed, a.failure(j)
+	case current == nil:
+		return api.SyncRemoved, "removed by hand"
+	}
+	matches := a.matches(j, current)
+	scaled := j.Instances != nil && *j.Instances != job.Instances
+	switch {
+	case matches && failures[current.State] != "": // there was nothing to roll back to
+		return api.SyncFailed, describeFailure(current)
+	case matches && !scaled:
+		return api.SyncSynced, ""
+	case failed && !a.precedes(j, current):
+		return api.SyncFailed, a.failure(j)
+	case matches:
+		return api.SyncModified, fmt.Sprintf("scaled by hand to %d, and its file has instances: %d", job.Instances, *j.Instances)
+	case current.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK:
+		return api.SyncRolledBack, fmt.Sprintf("rolled back to deploy %d by %s", current.Of, current.Author)
+	}
+	return api.SyncModified, fmt.Sprintf("changed outside of the repository: deploy %d by %s", current.Number, current.Author)
+}
+
+// needsRetry reports whether another commit deploys a job again although its definition is the same. A deploy that
+// somebody cancelled, or that is paused for somebody to decide, is left alone.
+func needsRetry(v *engine.View, j *record.RepositoryJob) bool {
+	a := attemptOf(v, j)
+	state, _ := a.sync(v, j)
+	return state == api.SyncFailed && a.state != record.DeployState_DEPLOY_STATE_CANCELLED &&
+		a.state != record.DeployState_DEPLOY_STATE_IN_PROGRESS
+}
+
+// poolSync is like attempt.sync for a pool. live is nil if it does not exist.
+func poolSync(p *record.RepositoryPool, live *record.Pool) (api.SyncState, string) {
+	switch {
+	case p.Gone && live == nil:
+		return "", ""
+	case p.Gone:
+		return api.SyncOrphaned, "no longer in the repository: `perigee pool remove " + p.Name + "` removes it"
+	case live == nil:
+		return api.SyncRemoved, "removed by hand"
+	case live.Slots != p.Slots || !slices.Equal(live.Stages, p.Stages):
+		return api.SyncModified, fmt.Sprintf("set to %s by %s", config.Pool{Slots: int(live.Slots), Stages: live.Stages}.Describe(), live.By)
+	}
+	return api.SyncSynced, ""
+}
