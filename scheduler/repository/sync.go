@@ -131,7 +131,7 @@ func (a attempt) sync(v *engine.View, j *record.RepositoryJob) (api.SyncState, s
 		return "", ""
 	case j.Gone:
 		return api.SyncOrphaned, "no longer in the repository: `perigee remove " + j.Job + "` removes it"
-	case rollout != nil && rollout.Deploy == a.deploy.GetNumber() && steps.PausedByFailure(rollout):
+	case rollout != nil && rollout.Deploy == a.deploy.GetNumber() && steps.PausedByFailure(rollout) != "":
 		return api.SyncFailed, fmt.Sprintf("deploy %d is paused: %s", rollout.Deploy, rollout.PauseReason)
 	case a.state == record.DeployState_DEPLOY_STATE_IN_PROGRESS:
 		return api.SyncDeploying, ""
