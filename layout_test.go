@@ -134,7 +134,7 @@ func TestImports(t *testing.T) {
 func TestPure(t *testing.T) {
 	impure := []string{"os", "net", "net/http", "io", "bufio", "sync", "sync/atomic", "context", "log", "log/slog", "math/rand", "math/rand/v2", "crypto/rand", "os/exec", "syscall"}
 	all := sources(t)
-	for _, dir := range []string{"scheduler/core", "scheduler/core/placement", "scheduler/core/steps", "scheduler/core/flow", "scheduler/admit", "scheduler/rerun",
+	for _, dir := range []string{"scheduler/core", "scheduler/core/placement", "scheduler/core/steps", "scheduler/core/flow", "scheduler/core/interval", "scheduler/admit", "scheduler/rerun",
 		"scheduler/plan", "scheduler/capacity", "devcluster/model", "scheduler/record"} {
 		s := all[dir]
 		require.NotNil(t, s, dir)

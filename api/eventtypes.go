@@ -81,7 +81,7 @@ var runEvents = kindTable{
 			example: exampleReason("cancelled by ann")},
 		{name: "succeeded", means: "A task of the run finished. A run of a workflow has succeeded when all of its tasks have ended and none has failed; its `task` is the run itself.", always: "task attempt", example: exampleState("succeeded")},
 		{name: "failed", means: "The run has failed and has no retries left.", always: "task attempt", example: func(d *EventData) {
-			d.State, d.Attempt, d.Reason = "failed", 3, "failed 3 times, the last time: exited with status 1 after 2s"
+			d.State, d.Attempt, d.Reason = "failed", 3, "failed after 3 attempts: exited with status 1 after 2s"
 		}},
 		{name: "cancelled", means: "The run was cancelled or replaced, or its job was removed; `reason` says which.", always: "reason", example: exampleEnd("cancelled", "cancelled by ann")},
 		{name: "skipped", means: "A scheduled run was skipped because others were in progress or waiting.", always: "reason", example: func(d *EventData) {

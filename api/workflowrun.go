@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // WorkflowRun is a run of a workflow, with its tasks.
 type WorkflowRun struct {
@@ -23,12 +26,15 @@ type TaskProgress struct {
 	Job   string   `json:"job"`             // job that the task runs, as team/stage/name
 	Needs []string `json:"needs,omitempty"` // tasks that come before it
 	When  When     `json:"when,omitempty"`  // how these must have ended
-	// State of the task: waiting, running, succeeded, failed, cancelled or skipped.
+	// State of the task: waiting, running, succeeded, failed, cancelled, skipped or upstream_failed.
 	State  string `json:"state"`
 	Reason string `json:"reason,omitempty"` // why the task is in its state, for people
 	// ID of the task's run of the job; of several, the one that matters most: the first that failed, or else the last.
 	Run   string     `json:"run,omitempty"`
 	Items *RunCounts `json:"items,omitempty"` // runs of a task with several items
+	// The first three failed items of a mapped task, without their times.
+	FailedItems []ItemProgress `json:"failed_items,omitempty"`
+	KeptItems   int            `json:"kept_items,omitempty"` // how many of the succeeded items a rerun has kept from earlier runs
 	// When the tasks before it had ended. Until it was queued, it waited for a pool, a limit or the end of a pause.
 	ReadyAt   *time.Time `json:"ready_at,omitempty"`
 	QueuedAt  *time.Time `json:"queued_at,omitempty"`  // when its first run was requested
@@ -40,51 +46,122 @@ type TaskProgress struct {
 	Values   map[string]string `json:"values,omitempty"`    // what the task wrote for later ones; absent in lists of runs
 }
 
+// ItemProgress is the state of one item of a mapped task.
+type ItemProgress struct {
+	Number int    `json:"number"` // position in the task's list, from 1
+	Name   string `json:"name"`   // the item as one line of at most 80 bytes, without secrets
+	// State of the item: waiting, running, succeeded, failed or cancelled.
+	State     string     `json:"state"`
+	Reason    string     `json:"reason,omitempty"`     // why the item is in its state, for people
+	Run       string     `json:"run,omitempty"`        // ID of the item's run of the task's job; absent if it has none in this run
+	Earlier   string     `json:"earlier,omitempty"`    // ID of the workflow's run from which a rerun has kept the item
+	StartedAt *time.Time `json:"started_at,omitempty"` // when its run started
+	EndedAt   *time.Time `json:"ended_at,omitempty"`   // when its run ended
+}
+
+// ItemLabel names an item of a mapped task for people: transform[apac].
+func ItemLabel(task, item string) string { return task + "[" + item + "]" }
+
 // RunInterval is the time that a run of a workflow covers.
 type RunInterval struct {
 	Start time.Time `json:"start"` // end of the interval before
 	End   time.Time `json:"end"`   // when the run was due
+	// The run's date: the day on which the interval starts in its zone. Tasks get it as PARAM_DATE.
+	Date string `json:"date,omitempty"`
+	Zone string `json:"zone,omitempty"` // IANA time zone of the schedule; may be absent for runs of earlier versions
+}
+
+// Location returns the time zone of the interval, or UTC if that is not known.
+func (i RunInterval) Location() *time.Location {
+	zone, err := time.LoadLocation(i.Zone)
+	if err != nil {
+		return time.UTC
+	}
+	return zone
+}
+
+// Label formats the start of the interval in its zone: "2026-01-05 02:30 CET".
+func (i RunInterval) Label() string { return i.Start.In(i.Location()).Format(i.layout() + " MST") }
+
+// Describe formats the interval in its zone: "2026-01-05 02:30 to 2026-01-06 02:30 Europe/Berlin".
+func (i RunInterval) Describe() string {
+	zone := i.Location()
+	return fmt.Sprintf("%s to %s %s", i.Start.In(zone).Format(i.layout()), i.End.In(zone).Format(i.layout()), zone)
+}
+
+func (i RunInterval) layout() string {
+	if i.Start.Second() != 0 || i.End.Second() != 0 {
+		return time.DateTime
+	}
+	return "2006-01-02 15:04"
+}
+
+// Gap is a range of a workflow's intervals that have neither a successful nor an unfinished run.
+type Gap struct {
+	RunInterval
+	Command string `json:"command"` // command line that fills the gap
 }
 
 // RunPart says which task of a workflow a run belongs to.
 type RunPart struct {
-	Workflow string `json:"workflow"`       // the workflow, as team/stage/name
-	Run      string `json:"run"`            // ID of the workflow's run
-	Task     string `json:"task"`           // name of the task
-	Item     int    `json:"item,omitempty"` // number of the task's item, from 1; absent without items
+	Workflow string `json:"workflow"`            // the workflow, as team/stage/name
+	Run      string `json:"run"`                 // ID of the workflow's run
+	Task     string `json:"task"`                // name of the task
+	Item     int    `json:"item,omitempty"`      // number of the task's item, from 1; absent without items
+	ItemName string `json:"item_name,omitempty"` // the item as one line of at most 80 bytes, without secrets
+}
+
+// Label names the task, with its item if it has one: transform[apac].
+func (p RunPart) Label() string {
+	if p.Item == 0 {
+		return p.Task
+	}
+	if p.ItemName == "" {
+		return ItemLabel(p.Task, fmt.Sprint("#", p.Item))
+	}
+	return ItemLabel(p.Task, p.ItemName)
 }
 
 // Backfill is a request for runs of a workflow in a range of time.
 type Backfill struct {
-	From time.Time `json:"from"` // start of the first interval
-	To   time.Time `json:"to"`   // end of the last interval
+	From time.Time `json:"from"` // selects the intervals that start at or after this time
+	To   time.Time `json:"to"`   // selects the intervals that start before this time
 	// How many of the runs are active at a time; 1 by default.
-	Limit int  `json:"limit,omitempty"`
-	Again bool `json:"again,omitempty"` // also cover intervals whose run has succeeded
-	Plan  bool `json:"plan,omitempty"`  // only say which intervals would be covered
+	Limit       int  `json:"limit,omitempty"`
+	Again       bool `json:"again,omitempty"`        // also cover intervals whose run has succeeded
+	Plan        bool `json:"plan,omitempty"`         // only say which intervals would be covered
+	IgnoreAfter bool `json:"ignore_after,omitempty"` // do not wait for the jobs in `after`
 }
 
 // Backfilled is the answer to a Backfill.
 type Backfilled struct {
-	Group     string        `json:"group,omitempty"` // group of the runs; absent if there are none
-	Runs      []string      `json:"runs,omitempty"`  // IDs of the runs, in the order of the intervals
-	Intervals []RunInterval `json:"intervals"`       // intervals that the runs cover
+	Group      string        `json:"group,omitempty"`      // group of the runs; absent if there are none
+	Runs       []string      `json:"runs,omitempty"`       // IDs of the runs, in the order of the intervals
+	Intervals  []RunInterval `json:"intervals"`            // intervals that the runs cover
+	Complete   int           `json:"complete,omitempty"`   // how many intervals were left out because their run has succeeded
+	Unfinished int           `json:"unfinished,omitempty"` // how many were left out because they have an unfinished run
+	Warnings   []string      `json:"warnings,omitempty"`   // what else was left out or will not be waited for, for people
 }
 
 // Rerun is a request to repeat runs of a workflow, as far as they did not succeed.
 type Rerun struct {
 	Runs []string `json:"runs"` // IDs of the runs
 	// Tasks to run again, with everything that comes after them; by default those that have not succeeded.
-	From []string `json:"from,omitempty"`
-	Plan bool     `json:"plan,omitempty"` // only say what would run
+	From        []string `json:"from,omitempty"`
+	Plan        bool     `json:"plan,omitempty"`         // only say what would run
+	IgnoreAfter bool     `json:"ignore_after,omitempty"` // do not wait for the jobs in `after`
 }
 
 // Rerunning is what happens to a run that is repeated.
 type Rerunning struct {
-	Run   string   `json:"run"`             // ID of the run that is repeated
+	Run   string   `json:"run"`             // ID of the run that is repeated: the requested one, or its latest rerun
 	New   string   `json:"new,omitempty"`   // ID of the run that repeats it; absent in a plan
-	Tasks []string `json:"tasks"`           // tasks that run again
+	Tasks []string `json:"tasks"`           // tasks of the newest definition that run if nothing fails
 	Keeps []string `json:"keeps,omitempty"` // tasks that do not, because they have succeeded
+	Skips []string `json:"skips,omitempty"` // tasks that are skipped if nothing fails
+	// How many succeeded items do not run again, by mapped task.
+	KeptItems map[string]int `json:"kept_items,omitempty"`
+	Interval  *RunInterval   `json:"interval,omitempty"` // time that the run covers
 }
 
 // TaskValues is what a task of a workflow would have written for later ones.

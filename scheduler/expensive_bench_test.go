@@ -107,7 +107,7 @@ var expensiveRequests = []struct {
 	{"mark", func(t *tenant) func() []byte {
 		t.startWith(heavyFlow, fan(maxTasks-1, program(object{"needs": []string{"first"}})))
 		run := t.call("POST", heavyFlow+"/runs", object{"runs": []object{{}}})[0]
-		return t.markFirst(run, "skip", make([]int, 32_000))
+		return t.markFirst(run, "skip", slices.Repeat([]string{"t1"}, 9000))
 	}},
 	{"backfill", func(t *tenant) func() []byte { // the fifth in a row
 		spec := chain("v1", maxTasks)
@@ -168,7 +168,7 @@ func (t *tenant) startFanOut() (run string) {
 }
 
 // markFirst returns the request that marks the task first of a run as succeeded, with a list as its value.
-func (t *tenant) markFirst(run, name string, list []int) func() []byte {
+func (t *tenant) markFirst(run, name string, list any) func() []byte {
 	value, err := json.Marshal(list)
 	require.NoError(t, err)
 	return t.request("POST", heavyFlow+"/workflow-runs/"+run+"/tasks/first/succeed",

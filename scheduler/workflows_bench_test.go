@@ -2,6 +2,8 @@ package scheduler_test
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -117,6 +119,19 @@ func flowJob(i int) string { return fmt.Sprintf("data/prod/flow-%d", i%flowJobs)
 
 // BenchmarkWorkflow_Items runs a task with 10,000 items, and reports how long that takes and how much memory the process needs for it.
 func BenchmarkWorkflow_Items(b *testing.B) {
+	_, run := deployItems(b)
+	before := heap()
+	b.ResetTimer()
+	for range b.N {
+		run()
+	}
+	b.StopTimer()
+	b.ReportMetric(float64(b.N*api.MaxItems)/b.Elapsed().Seconds(), "items/s")
+	b.ReportMetric((float64(heap())-float64(before))/float64(b.N)/(1<<20), "MB/run")
+}
+
+// deployItems deploys a workflow with 10,000 items, and returns a function that runs it to its end.
+func deployItems(b *testing.B) (*client.Client, func()) {
 	c := startBeside(b, 100, flowTask)
 	items := make([]string, api.MaxItems)
 	for i := range items {
@@ -125,19 +140,48 @@ func BenchmarkWorkflow_Items(b *testing.B) {
 	putWorkflow(b, c, "data/prod/files", ownTask("load", `,"each":[`+strings.Join(items, ",")+`]`), ownTask("report", `,"needs":["load"]`))
 	events, err := c.Events(b.Context(), client.EventFilter{Job: "data/prod/files", Type: "run.succeeded,run.failed"})
 	require.NoError(b, err)
-	defer events.Close()
-	before := heap()
-	b.ResetTimer()
-	for range b.N {
+	b.Cleanup(func() { events.Close() })
+	return c, func() {
 		_, err := c.StartRuns(b.Context(), "data/prod/files", make([]api.NewRun, 1), client.WriteOptions{})
 		require.NoError(b, err)
 		e, err := events.Next(b.Context())
 		require.NoError(b, err)
 		require.Equal(b, "succeeded", e.Data.State)
 	}
-	b.StopTimer()
-	b.ReportMetric(float64(b.N*api.MaxItems)/b.Elapsed().Seconds(), "items/s")
-	b.ReportMetric((float64(heap())-float64(before))/float64(b.N)/(1<<20), "MB/run")
+}
+
+// BenchmarkWorkflow_Grid loads twenty runs of 10,000 items each: the list of the API, and the page with the grid.
+func BenchmarkWorkflow_Grid(b *testing.B) {
+	const runs = 20
+	c, run := deployItems(b)
+	for range runs {
+		run()
+	}
+	measure := func(name string, load func(*testing.B)) {
+		b.Run(name, func(b *testing.B) {
+			var took []time.Duration
+			for b.Loop() {
+				start := time.Now()
+				load(b)
+				took = append(took, time.Since(start))
+			}
+			reportDelays(b, took)
+		})
+	}
+	measure("api", func(b *testing.B) {
+		page, err := c.WorkflowRuns(b.Context(), "data/prod/files", "", runs)
+		require.NoError(b, err)
+		require.Len(b, page.Items, runs)
+		require.Equal(b, api.MaxItems, page.Items[runs-1].Tasks[0].Items.Succeeded)
+	})
+	measure("page", func(b *testing.B) {
+		resp, err := http.Get(c.Base() + "/ui/jobs/data/prod/files")
+		require.NoError(b, err)
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		require.NoError(b, err)
+		require.GreaterOrEqual(b, strings.Count(string(body), "/tasks/load"), runs)
+	})
 }
 
 func reportDelays(b *testing.B, delays []time.Duration) {

@@ -13,6 +13,10 @@ const workflowRunsPath, poolsPath = "/workflow-runs", "/v1/pools"
 
 // WorkflowRuns returns a page of a workflow's runs with their tasks, newest first. Limit 0 is the server's default.
 func (c *Client) WorkflowRuns(ctx context.Context, job, cursor string, limit int) (*api.Page[api.WorkflowRun], error) {
+	return getOfJob[api.Page[api.WorkflowRun]](ctx, c, job, workflowRunsPath, pageQuery(cursor, limit))
+}
+
+func pageQuery(cursor string, limit int) url.Values {
 	query := url.Values{}
 	if cursor != "" {
 		query.Set("cursor", cursor)
@@ -20,12 +24,37 @@ func (c *Client) WorkflowRuns(ctx context.Context, job, cursor string, limit int
 	if limit != 0 {
 		query.Set("limit", strconv.Itoa(limit))
 	}
-	return getOfJob[api.Page[api.WorkflowRun]](ctx, c, job, workflowRunsPath, query)
+	return query
 }
 
 // WorkflowRun returns a run of a workflow with its tasks.
 func (c *Client) WorkflowRun(ctx context.Context, job, run string) (*api.WorkflowRun, error) {
 	return getOfJob[api.WorkflowRun](ctx, c, job, workflowRunsPath+"/"+url.PathEscape(run), nil)
+}
+
+// ItemFilter selects items of a mapped task.
+type ItemFilter struct {
+	Name   string // only items with this text or name
+	Cursor string
+	Limit  int // 0 is the server's default
+}
+
+// TaskItems returns a page of the items of a mapped task in a workflow's run, failures first.
+func (c *Client) TaskItems(ctx context.Context, job, run, task string, f ItemFilter) (*api.Page[api.ItemProgress], error) {
+	query := pageQuery(f.Cursor, f.Limit)
+	if f.Name != "" {
+		query.Set("name", f.Name)
+	}
+	return getOfJob[api.Page[api.ItemProgress]](ctx, c, job, workflowTaskPath(run, task)+"/items", query)
+}
+
+// Gaps returns the ranges of a workflow's intervals that have neither a successful nor an unfinished run, oldest first.
+func (c *Client) Gaps(ctx context.Context, job string) (*api.Page[api.Gap], error) {
+	return getOfJob[api.Page[api.Gap]](ctx, c, job, "/gaps", nil)
+}
+
+func workflowTaskPath(run, task string) string {
+	return workflowRunsPath + "/" + url.PathEscape(run) + "/tasks/" + url.PathEscape(task)
 }
 
 // Backfill starts runs of a workflow for the intervals in a range of time that have none with success.
@@ -41,7 +70,7 @@ func (c *Client) Rerun(ctx context.Context, job string, r api.Rerun, o WriteOpti
 // SucceedTask marks a task in a run of a workflow as succeeded. If the run has ended, the answer has the ID of a new one,
 // which continues from there.
 func (c *Client) SucceedTask(ctx context.Context, job, run, task string, v api.TaskValues, o WriteOptions) (*api.Written, error) {
-	return writeOfJob[api.Written](ctx, c, job, workflowRunsPath+"/"+url.PathEscape(run)+"/tasks/"+url.PathEscape(task)+"/succeed", v, o)
+	return writeOfJob[api.Written](ctx, c, job, workflowTaskPath(run, task)+"/succeed", v, o)
 }
 
 // Pools lists the pools.

@@ -119,7 +119,8 @@ func (fs *flows) continueJob(j *job) bool {
 		return true
 	}
 	fs.wakeStarved(j)
-	return fs.cancelTimedOut(j) && fs.beginRuns(j)
+	fs.releaseHeld(j)
+	return fs.stopTimedOut(j) && fs.beginRuns(j)
 }
 
 // continueFlow advances a workflow's run, and wakes it again if the turn is over first.

@@ -22,14 +22,15 @@ func (w Cost) below(o Cost) bool { return w.Units < o.Units && w.Bytes < o.Bytes
 const (
 	unitsPerWrite   = 16
 	unitsPerEvent   = 4
-	unitsPerInstant = 2  // finding an instant of a schedule
-	unitsPerParking = 8  // moving a waiting run between heaps
-	visitsPerUnit   = 8  // runs, tasks or dependencies that are only looked at
-	parsedPerUnit   = 4  // bytes of JSON
-	checkedPerUnit  = 64 // bytes of parameters
-	bytesPerUnit    = 52 // written bytes that take as long as a unit
-	unitsPerClass   = 32 // preparing a deploy
-	unitsPerCheck   = 8  // admitting a job or a task of a workflow
+	unitsPerInstant = 2   // finding an instant of a schedule
+	unitsPerParking = 8   // moving a waiting run between heaps
+	visitsPerUnit   = 8   // runs, tasks or dependencies that are only looked at
+	parsedPerUnit   = 4   // bytes of JSON
+	checkedPerUnit  = 64  // bytes of parameters
+	hashedPerUnit   = 256 // bytes of items
+	bytesPerUnit    = 52  // written bytes that take as long as a unit
+	unitsPerClass   = 32  // preparing a deploy
+	unitsPerCheck   = 8   // admitting a job or a task of a workflow
 )
 
 // costOf returns a budget that allows a number of units, or as many bytes as take the same time.
@@ -80,7 +81,7 @@ func estimateSize(m Record) int {
 	const fixed = 300
 	switch m := m.(type) {
 	case *record.Run:
-		return fixed + storedInput(m) + len(m.Values) + len(m.Reason)
+		return fixed + storedInput(m) + len(m.Values) + len(m.Reason) + progressSize(m.Progress)
 	case *record.Task:
 		return fixed + len(m.Timeline) + len(m.Message) + len(m.Processes)
 	}

@@ -176,7 +176,7 @@ func TestMark_ParsesALongSkipListOnce(t *testing.T) {
 	w.deploy("a/prod/work", "batch", object{})
 	w.deploy("a/prod/flow", "workflow", fan(400, object{"run": "a/prod/work", "needs": []string{"first"}}))
 	id := w.start("a/prod/flow", 1)[0]
-	w.mark("a/prod/flow", id, map[string]string{"skip": "[" + strings.Repeat("0,", 32_000) + `"t7","t8"]`})
+	w.mark("a/prod/flow", id, map[string]string{"skip": "[" + strings.Repeat(`"t7",`, 9000) + `"t7","t8"]`})
 	require.Less(t, w.core.StepCost().Units, 40_000)
 	w.drain()
 	require.Equal(t, 398, w.states("a/prod/work")[runActive])

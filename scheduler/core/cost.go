@@ -15,9 +15,7 @@ func (r *Request) Cost() int {
 		for i := range op.Runs {
 			run := &op.Runs[i]
 			bytes += textBytes(run.Parameters) + textBytes(run.Env)
-			for _, s := range run.Settled {
-				bytes += len(s.Task) + len(s.Values) + len(s.Reason)
-			}
+			bytes += settledSize(run.Settled)
 		}
 	case ScaleJob:
 		units = op.Instances

@@ -5,21 +5,74 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/scheduler/core/interval"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// setSchedule parses a cron's schedule from its current spec.
+// setSchedule builds the timeline of a job from its current and past schedules.
 func (rn *runs) setSchedule(j *job) error {
 	j.cron = nil
-	if s := j.target().class.spec.Schedule; s != nil {
-		parsed, err := cron.Parse(s.Cron, s.Zone)
-		if err != nil {
-			return fmt.Errorf("read the schedule of %s: %w", j.rec.Key, err)
-		}
-		j.cron = parsed
+	s := j.target().class.spec.Schedule
+	if s == nil && len(j.rec.PastSchedules) == 0 {
+		return nil
+	}
+	rn.charge(len(j.rec.PastSchedules) * unitsPerClass)
+	timeline, err := interval.NewTimeline(j.rec.PastSchedules, s)
+	if err != nil {
+		return fmt.Errorf("read the schedule of %s: %w", j.rec.Key, err)
+	}
+	if s != nil {
+		j.cron = timeline
 	}
 	return nil
+}
+
+// changeSchedule switches a job from an old schedule, which may be nil, to that of its current deploy.
+func (rn *runs) changeSchedule(j *job, old *api.Schedule) {
+	rec := rn.editJob(j)
+	now := max(rec.DecidedThrough, rn.wall()/1000) // another leader's clock may have been ahead
+	hasIntervals := len(rec.PastSchedules) > 0 ||
+		old != nil && (interval.KnownSince(j.coverage) != 0 || rec.LastRunAt != 0 || j.accepted.n > 0 || j.hasUndecided(now))
+	if hasIntervals && interval.IsChange(old, j.target().class.spec.Schedule) {
+		if n := len(rec.PastSchedules); n > 0 {
+			now = max(now, rec.PastSchedules[n-1].Until)
+		}
+		past := append(rec.PastSchedules, interval.Retire(old, now))
+		rec.PastSchedules = past[max(0, len(past)-interval.MaxPastSchedules):]
+	}
+	if err := rn.setSchedule(j); err != nil {
+		panic(err) // see checkSchedule
+	}
+	if j.cron != nil && !(hasIntervals && j.hasUndecided(now)) {
+		rec.DecidedThrough = now
+	}
+	rn.awaitInstant(j)
+}
+
+// hasUndecided reports whether intervals of a workflow have ended without a run or a record, as they do in a pause.
+func (j *job) hasUndecided(now int64) bool {
+	next := j.cron.Next(j.rec.DecidedThrough)
+	return j.kind() == api.KindWorkflow && next != 0 && next <= now
+}
+
+// resumeSchedule handles the instants that came during a pause. A workflow has missed them, and a cron skips them.
+func (rn *runs) resumeSchedule(j *job) {
+	now := rn.wall() / 1000
+	if j.kind() == api.KindWorkflow {
+		instants, more := j.dueInstants(now)
+		rn.decideMissed(j, instants, more, true)
+	}
+	rec := rn.editJob(j)
+	rec.DecidedThrough = max(rec.DecidedThrough, now)
+	rn.awaitInstant(j)
+}
+
+// dueInstants returns the latest undecided instants up to a time, and how many more there are before them.
+func (j *job) dueInstants(through int64) (instants []int64, more int) {
+	if instants, more = j.cron.Between(j.rec.DecidedThrough, through, maxInstants); more > 0 {
+		instants = j.cron.Latest(j.rec.DecidedThrough, through, maxInstants)
+	}
+	return instants, more
 }
 
 // awaitInstant sets the timer for a cron's next instant.
@@ -27,8 +80,7 @@ func (rn *runs) awaitInstant(j *job) {
 	if j.cron == nil || j.rec.Paused || j.rec.Removing || j.gone {
 		return
 	}
-	next := j.cron.Next(time.Unix(j.rec.DecidedThrough, 0))
-	if at := next.UnixMilli(); !next.IsZero() && at != j.nextInstant {
+	if at := j.cron.Next(j.rec.DecidedThrough) * 1000; at != 0 && at != j.nextInstant {
 		j.nextInstant = at // an older timer does nothing when it fires
 		rn.instants.add(timer{at: at, job: j})
 	}
@@ -53,36 +105,31 @@ func (rn *runs) decideCron(j *job) {
 		return
 	}
 	through := rn.wall() / 1000
-	instants, more := j.cron.Between(time.Unix(j.rec.DecidedThrough, 0), time.Unix(through, 0), maxInstants)
+	instants, more := j.dueInstants(through)
 	if len(instants) == 0 {
 		rn.awaitInstant(j)
 		return
 	}
-	if more > 0 {
-		// Between returns the oldest instants, but after an outage the latest ones count.
-		total := more + len(instants)
-		instants = j.cron.Latest(time.Unix(j.rec.DecidedThrough, 0), time.Unix(through, 0), maxInstants)
-		more = max(total-len(instants), 0)
-	}
 	schedule := j.target().class.spec.Schedule
 	onTime, least := 0, min(more, 1) // leave one late instant, to report the earlier ones with
-	for onTime < len(instants)-least && through-instants[len(instants)-1-onTime].Unix() <= int64(schedule.Deadline.Std()/time.Second) {
+	for onTime < len(instants)-least && through-instants[len(instants)-1-onTime] <= int64(schedule.Deadline.Std()/time.Second) {
 		onTime++
 	}
 	late, due := instants[:len(instants)-onTime], instants[len(instants)-onTime:]
-	rn.decideMissed(j, schedule, late, more)
+	rn.decideMissed(j, late, more, false)
 	for _, instant := range due {
-		rn.decideInstant(j, schedule, instant.Unix())
+		rn.decideInstant(j, schedule, instant)
 	}
 	rec := rn.editJob(j)
-	rec.DecidedThrough = max(rec.DecidedThrough, instants[len(instants)-1].Unix())
-	rn.awaitSuccess(j, instants[0].Unix())
+	rec.DecidedThrough = max(rec.DecidedThrough, instants[len(instants)-1])
+	rn.awaitSuccess(j, instants[0])
 	rn.awaitInstant(j)
 }
 
 // decideMissed applies the missed-run policy to instants that no scheduler decided in
-// time. before is how many more there were before those.
-func (rn *runs) decideMissed(j *job, s *api.Schedule, late []time.Time, before int) {
+// time, or that came during a pause. before is how many more there were before those.
+func (rn *runs) decideMissed(j *job, late []int64, before int, paused bool) {
+	s := j.target().class.spec.Schedule
 	caught, most := 0, len(late)-min(before, 1)
 	switch s.Missed {
 	case api.MissedOnce:
@@ -92,25 +139,43 @@ func (rn *runs) decideMissed(j *job, s *api.Schedule, late []time.Time, before i
 	}
 	lost := late[:len(late)-caught]
 	if n := len(lost) + before; n > 0 {
-		last := lost[len(lost)-1].Unix()
-		reason := "no scheduler started it in time"
-		if n > 1 {
-			reason = fmt.Sprintf("no scheduler started these %d runs in time; this is the last of them", n)
-		}
-		rn.newRun(j, &record.Run{Id: instantID(last), Instant: last, Since: j.since(last), Missed: uint32(n)}, binding{},
-			runMissed, reason)
+		rn.recordMissed(j, lost[len(lost)-1], n, paused)
 	}
 	for _, instant := range late[len(late)-caught:] {
 		if stop := rn.stopped(api.WorkCrons); stop != nil {
-			rn.scheduledRun(j, instant.Unix(), runSkipped, WhyStopped(stop))
+			rn.scheduledRun(j, instant, runSkipped, WhyStopped(stop))
 			continue
 		}
 		state := runWaiting
 		if j.runs.n == 0 || s.Overlap == api.OverlapAllow && j.runs.active < s.MaxRuns {
 			state = runActive
 		}
-		rn.scheduledRun(j, instant.Unix(), state, "")
+		rn.scheduledRun(j, instant, state, "")
 	}
+}
+
+// recordMissed records that the n undecided instants up to last get no run.
+func (rn *runs) recordMissed(j *job, last int64, n int, paused bool) {
+	reason := "no scheduler started it in time"
+	switch {
+	case paused:
+		reason = "the workflow was paused"
+	case n > 1:
+		reason = fmt.Sprintf("no scheduler started these %d runs in time; this is the last of them", n)
+	}
+	rec := &record.Run{Id: instantID(last), Instant: last, Missed: uint32(n)}
+	if j.kind() == api.KindWorkflow {
+		rec.Since = j.cron.Before(j.rec.DecidedThrough + 1)
+	}
+	rn.newRun(j, j.withInterval(rec), binding{}, runMissed, reason+j.howToFill(rec))
+}
+
+// howToFill continues the reason why intervals of a workflow get no run. It is "" for a cron.
+func (j *job) howToFill(rec *record.Run) string {
+	if rec.Since == 0 {
+		return ""
+	}
+	return "; `" + j.cron.BackfillCommand(j.rec.Key, rec.Since, rec.Instant) + "` fills the gap"
 }
 
 // decideInstant applies the overlap policy to an instant that is due.
@@ -160,11 +225,12 @@ func (rn *runs) scheduledRun(j *job, instant int64, state record.RunState, reaso
 	if !state.Terminal() {
 		rn.editJob(j).LastRunAt = instant
 	}
-	r := rn.newRun(j, &record.Run{Id: instantID(instant), Instant: instant, Since: j.since(instant),
-		Priority: int32(spec.Priority), Retries: uint32(spec.Retries)}, values, state, reason)
-	if state == runFailed {
-		rn.noteOutcome(r)
+	rec := j.withInterval(&record.Run{Id: instantID(instant), Instant: instant, Priority: int32(spec.Priority),
+		Retries: uint32(spec.Retries)})
+	if state == runSkipped {
+		reason += j.howToFill(rec)
 	}
+	rn.newRun(j, rec, values, state, reason)
 }
 
 // missingDefault says why a job's schedule cannot start runs.

@@ -223,7 +223,12 @@ func (ds *deploys) addDeploy(cl *class, notes Notes, actor string) *deploy {
 // startDeploy makes a deploy the job's current one, and starts its rollout with rec.
 func (ds *deploys) startDeploy(j *job, d *deploy, rec *record.Rollout) {
 	rec.Back = j.stableBefore(d)
+	var schedule *api.Schedule
+	if j.cron != nil {
+		schedule = j.target().class.spec.Schedule
+	}
 	ds.editJob(j).Deploy = d.rec.Number
+	ds.runs.changeSchedule(j, schedule)
 	ds.emitDeploy(j, d, "deploy.started", d.rec.Reason)
 	if rec.Resumed {
 		ds.jobs.setResumed(j, d.rec.Author)
@@ -238,15 +243,6 @@ func (ds *deploys) startDeploy(j *job, d *deploy, rec *record.Rollout) {
 		ds.rollouts.awaitResume(j, d, rec)
 	default:
 		ds.rollouts.beginRollout(j, d, rec)
-	}
-	if spec.Schedule != nil {
-		j.rec.DecidedThrough = max(j.rec.DecidedThrough, ds.wall()/1000) // another leader's clock may have been ahead
-		if err := ds.runs.setSchedule(j); err != nil {
-			panic(err) // see checkSchedule
-		}
-		ds.runs.awaitInstant(j)
-	} else {
-		j.cron = nil // a workflow may have had one
 	}
 	ds.runs.moveRuns(j)
 	ds.offers.dismissOthers(j, d)

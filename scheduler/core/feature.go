@@ -19,7 +19,7 @@ func (Features) isInput() {}
 var known = []string{featureHolds, featureStops, featureQuotas, admit.FeatureBalancers, admit.FeaturePlacing, admit.FeatureTemplates,
 	admit.FeatureImages, admit.FeatureSidecars, admit.FeatureOutputs, admit.FeatureMemory, admit.FeatureGuests, admit.FeatureSecrets,
 	admit.FeatureNotifications, featureRunEnv, admit.FeatureWorkflows, featurePoolStages, featureCancellations,
-	featureSharedParameters, featureAcceptedRuns}
+	featureSharedParameters, featureAcceptedRuns, featureKeptItems}
 
 // KnownFeatures returns the features of this version, to announce them to other
 // schedulers.

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -38,7 +39,7 @@ func (fs *flows) startPart(w *run, s *step) error {
 	}
 	spec, part := d.class.spec, &record.Part{Job: w.rec.Job, Run: w.rec.Id, Task: s.name}
 	if s.task.Each != nil {
-		part.Item = uint32(s.started + 1)
+		part.Item, part.ItemName = uint32(s.started+1), flow.ItemName(s.items.At(s.started))
 	}
 	rec := &record.Run{
 		Id: instantID(fs.now/1000) + "-" + fs.nextID(), Part: part, Group: w.rec.Id,
@@ -52,7 +53,7 @@ func (fs *flows) startPart(w *run, s *step) error {
 		rec.Priority, rec.OwnPriority = int32(s.task.Priority), true
 	}
 	s.active++
-	if s.started++; s.started == s.items.Len() {
+	if s.seek(s.started + 1); s.started == s.items.Len() {
 		s.input = nil
 	}
 	r := fs.runs.newRun(j, rec, values, runActive, "")

@@ -339,6 +339,8 @@ type NewRun struct {
 	Deploy uint32
 	// RerunOf is the ID of the run that this one repeats. It may be in history only.
 	RerunOf string
+	// CountsFor is the due time that a run of a cron stands for, Unix seconds. 0 is the last one.
+	CountsFor int64
 	// Flow is for runs of workflows.
 	Flow
 }
@@ -347,17 +349,21 @@ type NewRun struct {
 type Flow struct {
 	// Instant is the end of the interval that it covers, Unix seconds. 0 is the last one that is over.
 	Instant   int64
+	Since     int64             // start of that interval, if a rerun inherits it
+	Zone      string            // its time zone, likewise
+	Abreast   uint32            // limit of the backfill that it belongs to
 	Unawaited bool              // does not wait for other jobs
 	Settled   []*record.Settled // tasks that do not run again
 }
 
 // Backfill starts runs of a workflow for the intervals in a range of time that have had none with success.
 type Backfill struct {
-	Job      string
-	From, To int64 // Unix seconds: the intervals that begin at or after From, and end at or before To
-	Abreast  int   // how many run at a time
-	Again    bool  // also those that have succeeded
-	Plan     bool  // only report which
+	Job       string
+	From, To  int64 // Unix seconds: the intervals that start at or after From, and before To
+	Abreast   int   // how many run at a time
+	Again     bool  // also those that have succeeded
+	Unawaited bool  // the runs do not wait for other jobs
+	Plan      bool  // only report which
 }
 
 // SettleTask marks a task of a workflow's run as succeeded. If the run has ended, it has to be repeated for that.

@@ -7,16 +7,34 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/core/interval"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// since returns the start of the interval that a run of a workflow covers, 0 for other runs.
-func (j *job) since(instant int64) int64 {
-	if instant == 0 || j.cron == nil || j.kind() != api.KindWorkflow {
-		return 0
+// withInterval gives a workflow's run the start and the zone of the interval that ends at its instant, unless it has them.
+func (j *job) withInterval(rec *record.Run) *record.Run {
+	if rec.Instant == 0 || j.cron == nil || j.kind() != api.KindWorkflow {
+		return rec
 	}
-	return Before(j.cron, instant)
+	if rec.Since == 0 {
+		rec.Since = j.cron.Before(rec.Instant)
+	}
+	rec.Zone = cmp.Or(rec.Zone, j.cron.Zone(rec.Since).String())
+	return rec
+}
+
+// location returns the time zone of a run's interval.
+func (r *run) location() *time.Location {
+	cl := r.class()
+	if cl.spec.Schedule == nil {
+		return time.UTC
+	}
+	if name := r.rec.Zone; name != "" && name != cl.location().String() {
+		if zone, err := time.LoadLocation(name); err == nil {
+			return zone
+		}
+	}
+	return cl.location()
 }
 
 // refuseForWorkflow returns an error if runs of a workflow have settings that only runs with a task of their own can use.
@@ -36,21 +54,20 @@ func (rn *runs) chooseIntervals(j *job, all []NewRun) ([]NewRun, *Error) {
 	all, chosen := slices.Clone(all), map[int64]bool{}
 	for i := range all {
 		n := &all[i]
-		if n.Instant == 0 {
-			n.Instant = Before(j.cron, rn.wall()/1000+1)
-		} else if at := j.cron.Next(time.Unix(n.Instant-1, 0)); at.Unix() != n.Instant {
-			return nil, &Error{Kind: Invalid, Detail: fmt.Sprintf("no interval of %s ends at %s: the next one after it ends at %s", j.rec.Key,
-				time.Unix(n.Instant, 0).UTC().Format(time.RFC3339), at.Format(time.RFC3339))}
+		switch {
+		case n.Instant == 0 && n.RerunOf != "":
+			return nil, conflict("run %s of %s is older than its schedule, and covers no interval: start a new run", n.RerunOf, j.rec.Key)
+		case n.Instant == 0:
+			n.Instant = j.cron.Before(rn.wall()/1000 + 1)
+		case n.Instant > rn.wall()/1000:
+			return nil, conflict("the interval of %s that ends at %s is not over", j.rec.Key, j.cron.Format(n.Instant))
 		}
-		if n.Instant > rn.wall()/1000 {
-			return nil, conflict("the interval of %s that ends at %s is not over", j.rec.Key, time.Unix(n.Instant, 0).UTC().Format(time.RFC3339))
-		}
-		if other := j.coveringRun(n.Instant); other != "" {
+		if other := j.coveringRun(n.Instant); other != "" && other != n.RerunOf {
 			return nil, conflict("run %s of %s covers the same interval: wait for it, or cancel it", other, j.rec.Key)
 		}
 		if chosen[n.Instant] {
 			return nil, conflict("two of these runs of %s cover the interval that ends at %s: an interval has one run at a time", j.rec.Key,
-				time.Unix(n.Instant, 0).UTC().Format(time.RFC3339))
+				j.cron.Format(n.Instant))
 		}
 		chosen[n.Instant] = true
 	}
@@ -68,29 +85,11 @@ func (fs *flows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 	if !op.Plan {
 		fs.runs.decideCron(j) // the last interval may have ended just now
 	}
-	through := min(op.To, fs.wall()/1000)
-	instants, more := j.cron.Between(time.Unix(op.From, 0), time.Unix(through, 0), api.MaxItems)
-	if more > 0 {
-		return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("the range has more than %d intervals of %s: fill it in parts", api.MaxItems, j.rec.Key)}
-	}
-	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy}
-	var starts []int64 // of result.Instants
-	var since int64
-	coverage := fs.coverageOf(j)
-	for i, at := range instants {
-		instant := at.Unix()
-		if i == 0 {
-			since = Before(j.cron, instant)
-		}
-		if since >= op.From && j.coveringRun(instant) == "" && (op.Again || !covers(coverage, instant)) {
-			result.Instants, starts = append(result.Instants, instant), append(starts, since)
-		}
-		since = instant
-	}
-	fs.charge(len(instants) * unitsPerInstant)
+	result, err := fs.selectIntervals(j, op)
 	if len(result.Instants) == 0 {
-		return result, nil
+		return result, err
 	}
+	n := len(result.Instants)
 	values, problems := j.target().class.bind(&fs.ledger, nil)
 	if len(problems) > 0 {
 		return Result{}, conflict("%s", missingDefault(j, problems[0]))
@@ -99,81 +98,47 @@ func (fs *flows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 		return result, nil
 	}
 	size := fs.runs.storedSize(values)
-	if size*len(starts) > MaxRequestInput {
-		return Result{}, requestTooLarge(j.rec.Key, MaxRequestInput/size, len(starts))
+	if size*n > MaxRequestInput {
+		return Result{}, requestTooLarge(j.rec.Key, MaxRequestInput/size, n)
 	}
-	if err := fs.runs.checkShare(j, len(starts), len(starts)*bulkOf(size)); err != nil {
+	if err := fs.runs.checkShare(j, n, n*bulkOf(size)); err != nil {
 		return Result{}, err
 	}
 	group := "backfill-" + fs.nextID()
-	fs.runs.accept(j, len(starts), nil, func(i int) (*record.Run, binding) {
+	fs.runs.accept(j, n, nil, func(i int) (*record.Run, binding) {
 		instant := result.Instants[i]
-		return &record.Run{Id: instantID(instant) + "-" + fs.nextID(), Instant: instant, Since: starts[i],
+		return j.withInterval(&record.Run{Id: instantID(instant) + "-" + fs.nextID(), Instant: instant, Since: result.Starts[i],
 			State: runWaiting, Deploy: j.rec.Deploy, Group: group, Abreast: uint32(max(op.Abreast, 1)),
-			RequestedBy: actor}, values
+			RequestedBy: actor, Unawaited: op.Unawaited}), values
 	}, &result)
 	fs.touch(j)
 	result.Changed, result.Group = true, group
 	return result, nil
 }
 
-// settleTask marks a task as succeeded, so that those after it can start.
-func (fs *flows) settleTask(j *job, op SettleTask, actor string) (Result, *Error) {
-	w := fs.runs.findRun(j.rec.Key, op.Run)
-	switch {
-	case w == nil:
-		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no unfinished run %s", j.rec.Key, op.Run)}
-	case w.flow == nil:
-		return Result{}, conflict("run %s of %s has not started: %s", op.Run, j.rec.Key,
-			cmp.Or(w.rec.Reason, "waits for its turn"))
+// selectIntervals returns the intervals that a backfill runs, and counts those that it leaves out.
+func (fs *flows) selectIntervals(j *job, op Backfill) (Result, *Error) {
+	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy}
+	for n, start := 0, j.cron.Next(op.From-1); start != 0 && start < op.To; n++ {
+		end := j.cron.Next(start)
+		if fs.charge(unitsPerInstant); end == 0 || end > fs.wall()/1000 {
+			result.Warnings = append(result.Warnings, fmt.Sprintf("the intervals from %s on are not over yet", j.cron.Format(start)))
+			break
+		}
+		switch {
+		case n == api.MaxItems:
+			return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("the range has more than %d intervals of %s: fill it in parts", api.MaxItems, j.rec.Key)}
+		case j.coveringRun(end) != "":
+			result.Unfinished++
+		case !op.Again && interval.SpanAt(j.coverage, end) != nil:
+			result.Complete++
+		default:
+			result.Starts, result.Instants = append(result.Starts, start), append(result.Instants, end)
+		}
+		start = end
 	}
-	n := w.flow.graph.Node(op.Task)
-	if n == nil {
-		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("run %s of %s has no task %s: it has %s", op.Run,
-			j.rec.Key, op.Task, w.flow.graph.Spec.TaskNames())}
+	if len(result.Instants) > 0 && !op.Unawaited {
+		result.Warnings = append(result.Warnings, fs.unknownUpstreams(j, result.Instants[0])...)
 	}
-	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: w.rec.Deploy, Runs: []string{op.Run}}
-	if w.flow.state(n) == flow.Succeeded {
-		return result, nil
-	}
-	mark := &record.Settled{Task: n.Name, State: runSucceeded, Values: flow.Values(op.Values).Text(), By: actor}
-	if err := w.class().checkInput(w.binding().size(), nil, withSettled(w.rec.Settled, mark)); err != nil {
-		return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("run %s of %s: %v", op.Run, j.rec.Key, err)}
-	}
-	fs.settle(w, w.flow.step(n), mark)
-	result.Changed = true
 	return result, nil
-}
-
-// needing returns an unfinished run of another workflow that runs a job, or the job of one of its tasks; nil if there
-// is none. Its next leader needs the job's runs even if they have ended.
-func (s *state) needing(j *job) *run {
-	all := []*job{j}
-	if j.kind() == api.KindWorkflow {
-		all = append(all, s.partsOf(j)...)
-	}
-	for _, needed := range all {
-		if w := s.dependents.running(needed); w != nil {
-			return w
-		}
-	}
-	return nil
-}
-
-// running returns an unfinished run of a workflow with a task that names a job in run, and has run it or still may.
-// The workflow that the job belongs to does not count, since they are removed together.
-func (ds dependents) running(j *job) *run {
-	for _, workflow := range ds[j.rec.Key] {
-		if workflow == j.workflow {
-			continue
-		}
-		for _, w := range workflow.runs.begun.runs {
-			for _, n := range w.flow.graph.Running(j.rec.Key) {
-				if s := w.flow.steps[n.Index]; !w.flow.state(n).Ended() || s != nil && len(s.runs) > 0 {
-					return w
-				}
-			}
-		}
-	}
-	return nil
 }

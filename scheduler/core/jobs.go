@@ -83,6 +83,7 @@ func (js *jobs) setPaused(j *job, reason string, until int64) {
 	}
 	js.rollouts.suspend(j, reason, until)
 	js.rollouts.pauseRollout(j)
+	js.touchDependents(j)
 }
 
 func (js *jobs) resumeJob(j *job, actor string) (Result, *Error) {
@@ -100,9 +101,8 @@ func (js *jobs) setResumed(j *job, actor string) {
 	rec.Paused, rec.PauseReason = false, ""
 	js.dropTimed(j, timedPause)
 	if j.cron != nil {
-		// Skip the instants that came during the pause.
-		rec.DecidedThrough = max(rec.DecidedThrough, js.wall()/1000)
-		js.runs.awaitInstant(j)
+		js.runs.resumeSchedule(j)
+		js.touchDependents(j)
 	}
 	js.emit(&record.Event{Type: "job.resumed", Job: rec.Key, Actor: actor})
 	js.rollouts.resumeRollout(j)

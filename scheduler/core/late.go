@@ -3,7 +3,6 @@ package core
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -71,8 +70,8 @@ func (rn *runs) succeeded(r *run) {
 	}
 	next := int64(0)
 	if r.rec.Instant != 0 && j.cron != nil {
-		if at := j.cron.Next(time.Unix(r.rec.Instant, 0)); !at.IsZero() && at.Unix() <= j.rec.DecidedThrough {
-			next = at.Unix()
+		if at := j.cron.Next(r.rec.Instant); at <= j.rec.DecidedThrough {
+			next = at
 		}
 	}
 	rec := rn.editJob(j)

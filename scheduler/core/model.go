@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/core/interval"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -36,12 +36,12 @@ type job struct {
 	rerouted   bool       // is in balancers.changed
 	// deploying says that offers.deploying includes the job.
 	deploying   bool
-	workflow    *job             // whose task it belongs to; nil for other jobs
-	coverage    *record.Coverage // nil if it has done nothing yet
-	runs        runList          // unfinished, oldest first
-	cron        *cron.Schedule
-	nextInstant int64  // cron instant that a timer is set for, Unix ms; 0 if none
-	ended       []*run // finished runs of a cron that are kept
+	workflow    *job               // whose task it belongs to; nil for other jobs
+	coverage    *record.Coverage   // nil if it has done nothing yet
+	runs        runList            // unfinished, oldest first
+	cron        *interval.Timeline // nil if it has no schedule now
+	nextInstant int64              // cron instant that a timer is set for, Unix ms; 0 if none
+	ended       []*run             // finished runs of a cron that are kept
 
 	finished   runChain // finished runs that are kept
 	emptied    int      // number of slots whose finished tasks its removal has dropped

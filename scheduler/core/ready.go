@@ -154,7 +154,11 @@ type Result struct {
 	Token    string     `json:"token,omitempty"`   // its id
 	Skipped  []string   `json:"skipped,omitempty"` // webhooks that have changed in the meantime
 	Moves    []api.Move `json:"moves,omitempty"`
-	Instants []int64    `json:"instants,omitempty"` // of a backfill, Unix seconds
+	Instants []int64    `json:"instants,omitempty"` // the ends of a backfill's intervals, Unix seconds
+	Starts   []int64    `json:"-"`                  // their starts
+	// How many intervals a backfill has left out.
+	Complete   int `json:"complete,omitempty"`
+	Unfinished int `json:"unfinished,omitempty"`
 	// Awaited is the key of a record that exists until all Runs do; "" if they were created with the request.
 	Awaited string `json:"awaited,omitempty"`
 	// Cancelling is the group of Job whose runs later steps continue to cancel; "" if that is done.

@@ -75,7 +75,7 @@ func (rq *requests) execute(r *Request, named string) (Result, *Error) {
 	case Backfill:
 		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.flows.backfill(j, op, r.Actor) })
 	case SettleTask:
-		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.flows.settleTask(j, op, r.Actor) })
+		return rq.onJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.flows.markTask(j, op, r.Actor) })
 	case SetPool:
 		return rq.pools.set(op, r.Actor)
 	case RemovePool:

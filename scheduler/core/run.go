@@ -55,6 +55,7 @@ type runList struct {
 	added     int64 // how many runs were ever added
 	byInstant map[int64]*run
 	byDeploy  map[uint32]int
+	manual    map[int64]int // how many manual runs of a cron count for an instant
 
 	// The runs that the schedule counts. Backfills have a limit of their own, and must not keep scheduled runs from
 	// their interval.
@@ -66,7 +67,8 @@ type runList struct {
 	candidates runHeap              // may be able to begin
 	turn       runHeap              // wait for other runs that the schedule counts
 	overflow   runHeap              // of backfills: wait for the limits of active runs
-	awaiting   map[awaited]*runHeap // wait for other jobs
+	awaiting   map[awaited]*runHeap // wait for other jobs, or under the job's own name for marks
+	heldUntil  int64                // when the first of those that wait for marks stops waiting, Unix ms; 0 if none does
 
 	begun runHeap // active runs of a workflow, by deadline
 
@@ -137,6 +139,14 @@ func (l *runList) remove(r *run) {
 func (l *runList) count(r *run, n int) {
 	if l.byDeploy[r.rec.Deploy] += n; l.byDeploy[r.rec.Deploy] == 0 {
 		delete(l.byDeploy, r.rec.Deploy)
+	}
+	if at := r.rec.CountsFor; at != 0 {
+		if l.manual == nil {
+			l.manual = map[int64]int{}
+		}
+		if l.manual[at] += n; l.manual[at] == 0 {
+			delete(l.manual, at)
+		}
 	}
 	switch b, active := l.backfillOf(r), r.rec.State == runActive; {
 	case b == nil && active:

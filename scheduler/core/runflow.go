@@ -1,21 +1,17 @@
 package core
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
-	"strings"
-
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// runFlow is the progress of a workflow's run. It follows from the records of the run and of its tasks' runs.
+// runFlow is the progress of a workflow's run. Run.progress records it; see outcomes.go.
 type runFlow struct {
 	graph   *flow.Graph
 	steps   []*step // by the index of their nodes; nil for tasks that it has not reached
 	sources flow.Sources
+	skips   flow.Skips
 	items   int    // of all tasks that have started
 	ended   []*run // runs of its tasks that have ended since it last advanced
 	held    []*run // runs of its tasks that retention drops once it has ended
@@ -24,26 +20,31 @@ type runFlow struct {
 	moved     bool    // it is in state.moved, or in the backlog
 	starved   bool    // it is in partLoad.starved
 	noRoom    string  // why its last advance could not start a task; see whyNoRoom
+	resized   bool    // Run.settled has changed, and with it the room for details
 	cancelled bool    // the tasks that it has not reached are cancelled
 }
 
 // step is a task of a workflow in one of its runs.
 type step struct {
-	node   *flow.Node
-	name   string
-	task   *api.WorkflowTask
-	state  flow.State
-	reason string // why it could not start, or go on
+	node    *flow.Node
+	name    string
+	task    *api.WorkflowTask
+	state   flow.State
+	reason  string          // why it does not run, or why it could not start or go on
+	readyAt int64           // when it was decided to run
+	stopped bool            // by the run's timeout
+	outcome *record.Outcome // as last recorded; nil while it waits
 
-	items     flow.Items // a single empty one for a task without each
-	input     *taskInput // while items are left to start
-	started   int        // how many items have started
-	active    int        // how many of its runs have not ended
-	bad       int        // how many items have failed or were cancelled
-	cancelled int        // how many of those were cancelled
-	runs      []*run     // by item
+	items     flow.Items     // a single empty one for a task without each
+	input     *taskInput     // while items are left to start
+	started   int            // position of the next item to start
+	kept      map[int][]byte // the items that succeeded in earlier runs, by position
+	active    int            // how many of its runs have not ended
+	succeeded int            // how many items have, with the kept ones
+	failed    int
+	runs      []*run // in the order of their items
 	output    *flow.Output
-	settled   bool // see record.Settled
+	settled   *record.Settled // nil if there is none
 
 	cancelReason string // why its runs are cancelled; "" if they are not
 	cancelNext   int    // index of the next one to cancel
@@ -52,17 +53,17 @@ type step struct {
 func newRunFlow(l *ledger, w *run) *runFlow {
 	cl := w.class()
 	g := cl.tasksGraph()
-	f := &runFlow{graph: g, steps: make([]*step, len(g.Nodes))}
-	f.sources = flow.Sources{Parameters: w.binding().all(), Task: func(name string) (*flow.Output, bool) {
+	f := &runFlow{graph: g, steps: make([]*step, len(g.Nodes)), skips: flow.Skips{}}
+	f.sources = flow.Sources{Parameters: w.binding().all(), Task: func(name string) (*flow.Output, flow.State) {
 		n := g.Node(name)
-		return f.output(n), f.state(n) == flow.Succeeded
+		return f.output(n), f.state(n)
 	}}
 	if w.rec.Instant != 0 && cl.spec.Schedule != nil {
-		f.sources.Interval = flow.IntervalOf(w.rec.Since, w.rec.Instant, cl.location())
+		f.sources.Interval = flow.IntervalOf(w.rec.Since, w.rec.Instant, w.location())
 	}
 	for _, done := range w.rec.Settled {
 		if n := g.Node(done.Task); n != nil {
-			f.step(n).settle(l, done)
+			f.settle(l, f.step(n), done)
 		}
 	}
 	l.charge(len(g.Nodes) / visitsPerUnit)
@@ -107,220 +108,92 @@ func (f *runFlow) output(n *flow.Node) *flow.Output {
 	return f.steps[n.Index].output
 }
 
-// settle applies what the run has recorded about a task.
-func (s *step) settle(l *ledger, done *record.Settled) {
-	s.settled, s.state, s.reason = true, flow.StateOf(done.State), flow.ReasonOf(done)
+// settle applies what the run keeps of a task, or its mark.
+func (f *runFlow) settle(l *ledger, s *step, done *record.Settled) {
+	l.charge(1 + len(done.Values)/parsedPerUnit)
+	if s.settled = done; !done.State.Terminal() {
+		return
+	}
+	s.state, s.reason = flow.StateOf(done.State), flow.ReasonOf(done)
 	if s.state == flow.Succeeded {
-		s.output = flow.NewOutput(s.node, done.Values)
+		s.output = flow.SettledOutput(s.node, done)
+		f.skips.Add(s.output)
 	}
 	if done.By != "" {
 		s.cancelReason = "marked as succeeded by " + done.By
 	}
-	l.charge(1 + len(done.Values)/parsedPerUnit)
 }
 
-// adopt adds the runs of a task, which an earlier leader has started, in the order of their items.
-func (f *runFlow) adopt(l *ledger, s *step, runs []*run) {
-	s.runs, s.started = runs, len(runs)
-	for _, r := range runs {
-		if r.rec.State.Terminal() {
-			s.count(l, r)
-		} else {
-			s.active++
-		}
-	}
-	if items, err := f.sources.Items(s.task.Each); err == nil {
-		s.items = items
-		f.items += items.Len()
-	}
-	switch s.state {
-	case flow.Succeeded: // a user has marked it, and its runs may still stop
+// isSettled reports whether the task was marked, or kept as a whole.
+func (s *step) isSettled() bool { return s.settled.GetState() == runSucceeded }
+
+// expand gives a task its items. Those that succeeded in earlier runs count at once.
+func (f *runFlow) expand(l *ledger, s *step, items flow.Items) {
+	s.items = items
+	f.items += items.Len()
+	if s.task.Each == nil || s.isSettled() {
 		return
-	case flow.Failed: // it could not go on with its other items
-		s.bad++
-		s.started = max(s.started, s.items.Len())
-		if err := s.output.Check(s.items.Len()); err != nil {
-			s.cancelReason = s.name + " has failed: " + err.Error()
+	}
+	s.output = flow.NewMappedOutput(s.node, items.Len())
+	if s.kept = flow.MatchKept(s.node, items, s.settled.GetKept()); s.kept == nil {
+		return
+	}
+	for i := range items.Len() {
+		values, ok := s.kept[i]
+		if l.charge(1 + len(items.At(i))/hashedPerUnit + len(values)/parsedPerUnit); ok {
+			s.output.AddItem(i, values)
+			s.succeeded++
 		}
 	}
-	s.state = flow.Running
-	s.judge()
+	s.output.ForgiveSkips()
+	s.seek(0)
 }
 
-// next returns what becomes of a task that waits.
-func (f *runFlow) next(n *flow.Node) flow.State {
-	var few [16]flow.State
-	states := few[:0]
-	for _, need := range n.Needs {
-		state := f.state(need)
-		if !state.Ended() && n.Task.When != api.WhenFailed {
-			return flow.Waiting
+// seek moves to the first item from a position on that is not kept.
+func (s *step) seek(from int) {
+	for s.started = from; ; s.started++ {
+		if _, ok := s.kept[s.started]; !ok {
+			return
 		}
-		states = append(states, state)
 	}
-	next := flow.Next(n.Task.When, states)
-	skips := func(need *flow.Node) bool { return f.output(need).Skips(n.Name) }
-	if next == flow.Running && slices.ContainsFunc(n.Needs, skips) {
-		return flow.Skipped
-	}
-	return next
 }
 
-// passed reports whether a task after n has started. That is so if n was skipped for the failure of another, which a
-// user has then marked as succeeded.
-func (f *runFlow) passed(n *flow.Node) bool {
-	return slices.ContainsFunc(n.Next, func(later *flow.Node) bool {
-		s := f.steps[later.Index]
-		return s != nil && len(s.runs) > 0 && later.Task.When != api.WhenFailed
-	})
+// decide returns what becomes of a task that waits.
+func (f *runFlow) decide(n *flow.Node) flow.Decision {
+	return flow.Decide(n, func(need *flow.Node) flow.Decision {
+		if s := f.steps[need.Index]; s != nil {
+			return flow.Decision{State: s.state, Reason: s.reason}
+		}
+		return flow.Decision{State: f.state(need)}
+	}, f.skips)
 }
 
 // count counts a run that has ended.
 func (s *step) count(l *ledger, r *run) {
-	switch {
-	case s.state == flow.Succeeded: // the values of its mark count
-	case s.task.Each == nil:
-		s.output = flow.NewOutput(s.node, r.rec.Values)
-	default:
-		if s.output == nil {
-			s.output = flow.NewOutput(s.node, nil)
-		}
-		s.output.AddItem(int(r.rec.Part.Item)-1, r.rec.Values)
-	}
 	l.charge(1 + len(r.rec.Values)/parsedPerUnit)
-	switch r.rec.State {
-	case runFailed:
-		s.bad++
-	case runCancelled:
-		s.bad++
-		s.cancelled++
+	if r.rec.State == runFailed {
+		s.failed++
+	}
+	if r.rec.State != runSucceeded || s.isSettled() { // the values of a mark count
+		return
+	}
+	if s.succeeded++; s.task.Each == nil {
+		s.output = flow.NewOutput(s.node, r.rec.Values)
+	} else {
+		s.output.AddItem(int(r.rec.Part.Item)-1, r.rec.Values)
 	}
 }
 
-// judge ends a step whose runs have all ended.
-func (s *step) judge() {
-	if s.state != flow.Running || s.active > 0 || s.started < s.items.Len() {
-		return
-	}
+// endIfDone ends a task whose runs have all ended, and that starts no more.
+func (f *runFlow) endIfDone(s *step) {
 	switch {
-	case s.bad > s.cancelled:
+	case s.state != flow.Running || s.active > 0 || s.started < s.items.Len():
+	case s.failed > 0 || s.reason != "":
 		s.state = flow.Failed
-	case s.bad > 0:
+	case s.succeeded < s.items.Len():
 		s.state = flow.Cancelled
 	default:
 		s.state = flow.Succeeded
+		f.skips.Add(s.output)
 	}
-}
-
-// why says how a step has failed, after its name.
-func (s *step) why() string {
-	switch {
-	case s.reason != "" && len(s.runs) > 0:
-		return "failed: " + s.reason
-	case s.reason != "":
-		return "could not start: " + s.reason
-	}
-	for _, r := range s.runs {
-		if r.rec.State == runFailed {
-			return strings.TrimSuffix("failed: "+r.rec.Reason, ": ")
-		}
-	}
-	return "was cancelled"
-}
-
-// failed returns the steps that make their run fail.
-func (f *runFlow) failed() (all []*step) {
-	for s := range f.reached {
-		if s.state.Bad() {
-			all = append(all, s)
-		}
-	}
-	return all
-}
-
-// namesOfSteps lists steps in a reason, which people read in a message: at most ten by name.
-func namesOfSteps(steps []*step) string {
-	names := make([]string, min(len(steps), 10))
-	for i := range names {
-		names[i] = steps[i].name
-	}
-	if more := len(steps) - len(names); more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
-	}
-	return strings.Join(names, ", ")
-}
-
-// linkFlows restores the progress of unfinished runs of workflows.
-func (l *loader) linkFlows() {
-	for _, c := range l.coverages {
-		if j := l.core.jobByKey[c.Job]; j != nil {
-			j.coverage = c
-		}
-	}
-	for _, j := range l.core.jobByKey {
-		j.workflow = l.core.jobByKey[j.rec.Workflow]
-		for _, d := range j.deploys {
-			l.core.dependents.note(j, d)
-		}
-	}
-	parts := map[string][]*run{} // by the key of the workflow's run
-	for _, r := range l.runs {
-		if !r.rec.State.Terminal() {
-			l.core.tenants.addRun(r, workflowOf(l.core.jobByKey, r))
-		}
-		if p := r.rec.Part; p != nil {
-			key := record.RunKey(p.Job, p.Run)
-			parts[key] = append(parts[key], r)
-		}
-	}
-	for key, w := range l.runs {
-		if w.rec.State != runActive || w.job.kind() != api.KindWorkflow {
-			continue
-		}
-		l.core.trace.job(w.job, Loading)
-		w.flow = newRunFlow(&l.core.ledger, w)
-		l.core.tenants.countFlow(w, 1)
-		byTask := map[string][]*run{}
-		for _, r := range parts[key] {
-			r.owner = w
-			byTask[r.rec.Part.Task] = append(byTask[r.rec.Part.Task], r)
-		}
-		for _, n := range w.flow.graph.Nodes {
-			runs := byTask[n.Name]
-			if len(runs) == 0 {
-				continue
-			}
-			slices.SortFunc(runs, func(a, b *run) int { return cmp.Compare(a.rec.Part.Item, b.rec.Part.Item) })
-			w.flow.adopt(&l.core.ledger, w.flow.step(n), runs)
-		}
-	}
-}
-
-// Flows describes the progress of all unfinished runs of workflows, and the use of pools. The next leader works out the same
-// from the journal.
-func (c *Core) Flows() map[string]string {
-	all := map[string]string{}
-	for _, j := range c.jobByKey {
-		for w := j.runs.first; w != nil; w = w.next {
-			if w.flow == nil {
-				continue
-			}
-			var b strings.Builder
-			for i, n := range w.flow.graph.Nodes {
-				s := cmp.Or(w.flow.steps[i], &step{name: n.Name, state: w.flow.state(n)})
-				if s.state.Ended() {
-					fmt.Fprintf(&b, "%s is %s, %d runs are active\n", s.name, s.state, s.active)
-				} else {
-					fmt.Fprintf(&b, "%s has started %d runs, %d are active\n", s.name, len(s.runs), s.active)
-				}
-			}
-			all["run "+w.rec.Id+" of "+j.rec.Key] = b.String()
-		}
-	}
-	for name, p := range c.pools.byName {
-		if p.used > 0 {
-			all["pool "+name] = fmt.Sprintf("%d slots are in use", p.used)
-		}
-	}
-	return all
 }

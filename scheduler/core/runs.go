@@ -33,6 +33,7 @@ func (rn *runs) newRun(j *job, rec *record.Run, parameters binding, state record
 		rn.tenants.addRun(r, workflowOf(rn.jobByKey, r))
 	}
 	rn.emitRunState(r)
+	rn.updateCoverage(r)
 	if state == runActive {
 		rn.attempt(r, nil)
 	}
@@ -98,7 +99,7 @@ func failureReason(rec *record.Run, t *task) string {
 	if rec.Failures == 1 {
 		return t.rec.Message
 	}
-	return fmt.Sprintf("failed %d times, the last time: %s", rec.Failures, t.rec.Message)
+	return fmt.Sprintf("failed after %d attempts: %s", rec.Attempts, t.rec.Message)
 }
 
 func (rn *runs) endRun(r *run, state record.RunState, reason string) {
@@ -109,7 +110,7 @@ func (rn *runs) endRun(r *run, state record.RunState, reason string) {
 	rec.State, rec.Reason, rec.EndedAt = state, clip(reason, maxRunReason), rn.now
 	rn.retention.runEnded(r)
 	rn.emitRunState(r)
-	rn.noteOutcome(r)
+	rn.updateCoverage(r)
 	if w := r.owner; w != nil && w.flow != nil {
 		w.flow.ended = append(w.flow.ended, r)
 		rn.wakeFlow(w)
@@ -249,8 +250,19 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	if err != nil {
 		return Result{}, err
 	}
+	replaced, err := rn.checkReruns(j, op.Runs)
+	if err != nil {
+		return Result{}, err
+	}
 	if op.Runs, err = rn.chooseIntervals(j, op.Runs); err != nil {
 		return Result{}, err
+	}
+	for _, r := range replaced {
+		rn.cancelRun(r, "replaced by a rerun")
+	}
+	lastDue := int64(0)
+	if j.kind() == api.KindCron {
+		lastDue = j.cron.Before(rn.wall()/1000 + 1)
 	}
 	result := Result{Job: op.Job, Changed: true, Deploy: j.rec.Deploy, Revision: j.rec.Revision}
 	prefix := instantID(rn.now/1000) + "-"
@@ -273,10 +285,14 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		case spec.Kind == api.KindBatch:
 			rec.Retries = uint32(spec.Retries)
 		}
-		if j.kind() == api.KindWorkflow {
-			rec.Instant, rec.Since, rec.Unawaited, rec.Settled = n.Instant, j.since(n.Instant), n.Unawaited, n.Settled
+		switch j.kind() {
+		case api.KindWorkflow:
+			rec.Instant, rec.Since, rec.Zone = n.Instant, n.Since, n.Zone
+			rec.Abreast, rec.Unawaited, rec.Settled = n.Abreast, n.Unawaited, n.Settled
+		case api.KindCron:
+			rec.CountsFor = cmp.Or(n.CountsFor, lastDue)
 		}
-		return rec, bound[i]
+		return j.withInterval(rec), bound[i]
 	}, &result)
 	return result, nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -18,19 +20,24 @@ const (
 	// maxInput limits the parameters and variables of a run, and the values that it keeps, together. Released versions
 	// allowed 100 parameters of 4 KiB.
 	maxInput = 410 << 10
-	// maxKeptValues limits the values of tasks that a run of a workflow does not start again.
-	maxKeptValues = 256 << 10
+	// MaxKeptValues limits the values of tasks that a run of a workflow does not start again.
+	MaxKeptValues = 256 << 10
 	// maxKeptReasons limits the reasons why tasks of a run could not start. Later tasks fail without theirs.
 	maxKeptReasons = 64 << 10
+	// maxDetails limits the details of the outcomes of a run's tasks. Later tasks record only their state.
+	maxDetails = 256 << 10
 	// maxItemsInput limits the parameters that the items of a task get together.
 	maxItemsInput = 64 << 20
 	// MaxRequestInput limits the bytes that the runs of one request store together: parameters, variables and settled
 	// tasks, also those that they take over from earlier runs.
 	MaxRequestInput = 8 << 20
 
-	// What the encoding adds to an entry of a map, and to a settled task, at most.
+	// What the encoding adds to an entry of a map, to a settled task, an outcome, its detail and an item, at most.
 	entryOverhead   = 12
 	settledOverhead = 20
+	outcomeOverhead = 9
+	detailOverhead  = 56
+	itemOverhead    = 10
 )
 
 func sizeOf(texts map[string]string) (n int) {
@@ -43,8 +50,49 @@ func sizeOf(texts map[string]string) (n int) {
 func settledSize(all []*record.Settled) (n int) {
 	for _, s := range all {
 		n += len(s.Task) + len(s.Reason) + len(s.Values) + len(s.By) + len(s.Run) + settledOverhead
+		if s.Kept != nil {
+			n += proto.Size(s.Kept) + itemOverhead
+		}
 	}
 	return n
+}
+
+// KeptValuesSize returns the bytes of settled tasks that count against MaxKeptValues.
+func KeptValuesSize(all []*record.Settled) (n int) {
+	for _, s := range all {
+		n += len(s.Values)
+		for _, values := range s.Kept.GetValues() {
+			n += len(values)
+		}
+	}
+	return n
+}
+
+func detailSize(d *record.OutcomeDetail) int {
+	if d == nil {
+		return 0
+	}
+	n := detailOverhead + len(d.Reason) + len(d.Run)
+	for _, item := range d.FailedItems {
+		n += itemOverhead + len(item.Name) + len(item.Run)
+	}
+	return n
+}
+
+func progressSize(p *record.Progress) (n int) {
+	for _, o := range p.GetTasks() {
+		n += outcomeOverhead + detailSize(o.Detail)
+	}
+	return n
+}
+
+// roomForDetails returns how many bytes a run's record has left for the details of outcomes.
+func roomForDetails(w *run) int {
+	room := maxRunBody - w.class().bodySize(w.binding().size(), nil, w.rec.Settled)
+	for _, s := range w.rec.Settled {
+		room -= len(s.Reason)
+	}
+	return min(room, maxDetails)
 }
 
 // encodedInput returns at most how many bytes the input of a run takes in a record.
@@ -62,14 +110,14 @@ func requestTooLarge(job string, fit, runs int) *Error {
 func (r *run) inputSize() int { return r.binding().size() + sizeOf(r.rec.Env) }
 
 // bodySize returns the size that a run's record can reach, without the reasons of settled tasks. A workflow's run has
-// room for the failure of every task, and any other run for the values that it writes.
+// room for the state and the failure of every task, and any other run for the values that it writes.
 func (cl *class) bodySize(parameters int, env map[string]string, settled []*record.Settled) int {
 	size := parameters + sizeOf(env) + len(env)*entryOverhead + settledSize(settled)
 	if cl.spec.Kind != api.KindWorkflow {
 		return size + api.MaxValues
 	}
 	g := cl.tasksGraph()
-	size += g.NameBytes + len(g.Nodes)*settledOverhead
+	size += g.NameBytes + len(g.Nodes)*(settledOverhead+outcomeOverhead)
 	for _, s := range settled {
 		if size -= len(s.Reason); g.Node(s.Task) != nil {
 			size -= len(s.Task) + settledOverhead
@@ -80,20 +128,17 @@ func (cl *class) bodySize(parameters int, env map[string]string, settled []*reco
 
 // checkInput returns an error if a run cannot have parameters of this size and these variables, and keep these tasks.
 func (cl *class) checkInput(parameters int, env map[string]string, kept []*record.Settled) error {
-	values := 0
-	for _, s := range kept {
-		values += len(s.Values)
-	}
+	values := KeptValuesSize(kept)
 	switch given, body := parameters+sizeOf(env), cl.bodySize(parameters, env, kept); {
 	case given > maxInput:
 		return fmt.Errorf("its parameters and variables have %d KiB together, and at most %d KiB are allowed: put large data in a store, and pass only its place",
 			given>>10, maxInput>>10)
-	case values > min(maxKeptValues, maxInput-given):
+	case values > min(MaxKeptValues, maxInput-given):
 		return fmt.Errorf("the values of the tasks that do not run again have %d KiB, and it keeps at most %d KiB: repeat it from an earlier task",
-			values>>10, min(maxKeptValues, maxInput-given)>>10)
+			values>>10, min(MaxKeptValues, maxInput-given)>>10)
 	case body > maxRunBody:
 		return fmt.Errorf("with the results of its tasks, its record would have %d KiB, and at most %d KiB are "+
-			"allowed: pass smaller parameters or values", (body+1023)>>10, maxRunBody>>10)
+			"allowed: pass smaller parameters or values, or repeat it from an earlier task", (body+1023)>>10, maxRunBody>>10)
 	}
 	return nil
 }
@@ -109,7 +154,7 @@ func fitReasons(w *run, settled []*record.Settled) (fitted []*record.Settled, ch
 		if !changed {
 			settled, changed = slices.Clone(settled), true
 		}
-		settled[i] = &record.Settled{Task: s.Task, State: s.State}
+		settled[i] = &record.Settled{Task: s.Task, State: s.State, Run: s.Run, Kept: s.Kept}
 	}
 	return settled, changed
 }

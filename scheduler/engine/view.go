@@ -249,6 +249,13 @@ func (v *View) Stops(yield func(*record.Stop) bool) { ofKind(v.records, record.P
 // Quotas yields the quotas of teams, by name.
 func (v *View) Quotas(yield func(*record.Quota) bool) { ofKind(v.records, record.PrefixQuota, yield) }
 
+// Coverage returns which intervals of a job are complete, nil if nothing is known.
+func (v *View) Coverage(job string) *record.Coverage {
+	m, _ := v.records.Get(record.CoverageKey(job))
+	c, _ := m.(*record.Coverage)
+	return c
+}
+
 // Pools yields the pools by name.
 func (v *View) Pools(yield func(*record.Pool) bool) { ofKind(v.records, record.PrefixPool, yield) }
 

@@ -73,14 +73,10 @@ func runOf(r *record.Run) api.Run {
 		CreatedAt: millis(r.CreatedAt), StartedAt: moment(r.StartedAt), EndedAt: moment(r.EndedAt),
 		Attempts: int(r.Attempts), Failures: int(r.Failures), Retries: int(r.Retries), Task: r.Task,
 		RequestedBy: r.RequestedBy, Missed: int(r.Missed), RerunOf: r.RerunOf, Memory: api.Bytes(r.Memory) * api.MiB,
-		Values: flow.ParseValues(r.Values),
-	}
-	if r.Since != 0 {
-		covered := interval(r.Since, r.Instant)
-		out.Interval = &covered
+		Values: flow.ParseValues(r.Values), Interval: intervalOf(r),
 	}
 	if p := r.Part; p != nil {
-		out.Part = &api.RunPart{Workflow: p.Job, Run: p.Run, Task: p.Task, Item: int(p.Item)}
+		out.Part = &api.RunPart{Workflow: p.Job, Run: p.Run, Task: p.Task, Item: int(p.Item), ItemName: p.ItemName}
 	}
 	return out
 }
@@ -96,10 +92,6 @@ func envOf(r *record.Run) map[string]string {
 		shown[name] = secret.Value(name, value)
 	}
 	return shown
-}
-
-func interval(since, through int64) api.RunInterval {
-	return api.RunInterval{Start: time.Unix(since, 0).UTC(), End: time.Unix(through, 0).UTC()}
 }
 
 // task returns the API's form of a task, without its timeline.

@@ -212,11 +212,15 @@ func (r routes) workflows() {
 	read(r, operation{id: "list-workflow-runs", at: "GET " + runsPath, summary: "List the runs of a workflow with their tasks, newest first",
 		about: "The runs that are only in history follow those of the live state.", may: reader(ofJob)}, workflows.listWorkflowRuns)
 	read(r, operation{id: "get-workflow-run", at: "GET " + runsPath + "/{run}", summary: "Get a run of a workflow with its tasks", may: reader(ofJob)}, workflows.getWorkflowRun)
+	read(r, operation{id: "list-task-items", at: "GET " + runsPath + "/{run}/tasks/{task}/items", summary: "List the items of a mapped task, failures first",
+		about: "The order changes while the task runs. A task that a rerun has kept as a whole has its items in the earlier run.", may: reader(ofJob)}, workflows.listItems)
+	read(r, operation{id: "list-gaps", at: "GET " + jobPath + "/gaps", summary: "List the intervals of a workflow that have neither a successful nor an unfinished run",
+		about: "The intervals of a pause are listed once the workflow is resumed.", may: reader(ofJob)}, workflows.listGaps)
 	write(r, operation{id: "succeed-task", at: "POST " + runsPath + "/{run}/tasks/{task}/succeed", summary: "Mark a task as succeeded",
-		about: "If the run has ended, a new one continues from there.",
+		about: "If the run has ended, a new one continues from there. If it has a rerun already, the mark applies to that.",
 		may:   deployer(ofJob), most: maxNotesBody, optional: true}, workflows.succeed)
 	write(r, operation{id: "rerun", at: "POST " + jobPath + "/rerun", summary: "Repeat runs of a workflow, as far as they did not succeed",
-		about: "New runs cover the same intervals, with the newest definition. Tasks that have succeeded do not run again, unless `from` says so. With `plan`, only says what would run.",
+		about: "New runs cover the same intervals, with the newest definition. Tasks and items that have succeeded do not run again, unless they are downstream of a task that does. With `plan`, only says what would run.",
 		may:   deployer(ofJob), most: maxRunsBody}, workflows.rerun)
 	write(r, operation{id: "backfill", at: "POST " + jobPath + "/backfill", summary: "Start runs of a workflow for the intervals in a range of time that have none with success",
 		about: "With `plan`, only says which.",

@@ -9,7 +9,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/rerun"
@@ -24,7 +23,7 @@ func (s runHandlers) startRuns(ctx context.Context, in *JobPath, start *api.Star
 	}
 	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs))}
 	var budget rerun.Budget
-	reader := s.flowReader(s.Scheduler.View(), in.key())
+	reader := s.chainReader(s.Scheduler.View(), in.key())
 	for i, r := range start.Runs {
 		op.Runs[i] = core.NewRun{Parameters: r.Parameters, Group: r.Group, Priority: r.Priority, Retries: r.Retries, Deploy: r.Deploy, RerunOf: r.RerunOf, Env: r.Env}
 		if r.RerunOf != "" {
@@ -43,7 +42,7 @@ func (s runHandlers) startRuns(ctx context.Context, in *JobPath, start *api.Star
 }
 
 // repeat reads the earlier run that a run repeats, and completes the run with it. at is where the request names it.
-func (s runHandlers) repeat(ctx context.Context, reader *flowReader, job JobPath, at string, run *core.NewRun,
+func (s runHandlers) repeat(ctx context.Context, reader *chainReader, job JobPath, at string, run *core.NewRun,
 	budget *rerun.Budget) (err error) {
 	v := reader.v
 	earlier := v.Run(job.key(), run.RerunOf)
@@ -55,19 +54,30 @@ func (s runHandlers) repeat(ctx context.Context, reader *flowReader, job JobPath
 	if earlier == nil {
 		return wrongInput(at, run.RerunOf, "is not a run of %s, or it is no longer kept", job.key())
 	}
-	if err := rerun.Inherit(run, earlier, func(n uint32) bool { return v.Deploy(job.key(), n) != nil }); err != nil {
-		return wrongInput(at, run.RerunOf, "%v", err)
-	}
-	var tasks []*flow.Task
-	if s.isWorkflow(v, job) == nil {
-		var continued core.NewRun
-		if continued, tasks, err = s.rerunOf(ctx, reader, at, run.RerunOf, nil); err != nil {
+	id, tasks, isWorkflow := run.RerunOf, 0, s.isWorkflow(v, job) == nil
+	if isWorkflow {
+		if earlier, err = reader.latest(ctx, id); err != nil {
 			return err
 		}
-		run.Flow = continued.Flow
 	}
-	if err := budget.Add(*run, len(tasks)); err != nil {
-		return wrongInput(at, run.RerunOf, "%v", err)
+	if err := rerun.Inherit(run, earlier, func(n uint32) bool { return v.Deploy(job.key(), n) != nil }); err != nil {
+		return rerunProblem(at, id, earlier, err)
+	}
+	if isWorkflow {
+		request, err := reader.continuation(ctx, earlier, run.Deploy)
+		if err != nil {
+			return err
+		}
+		continued, _, err := request.Plan()
+		if err != nil {
+			return rerunProblem(at, id, earlier, err)
+		}
+		if run.RerunOf, run.Flow, tasks = earlier.Id, continued.Flow, len(request.Tasks); run.Group != earlier.Group {
+			run.Abreast = 0 // it leaves its backfill
+		}
+	}
+	if err := budget.Add(*run, tasks); err != nil {
+		return wrongInput(at, id, "%v", err)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/rerun"
 )
 
@@ -16,20 +17,21 @@ func (s workflowHandlers) backfill(ctx context.Context, in *JobPath, b *api.Back
 	case b.From.IsZero():
 		return nil, wrongInput("body.from", nil, "is missing: when the first interval starts, such as 2026-01-01T00:00:00Z")
 	case !b.To.After(b.From):
-		return nil, wrongInput("body.to", b.To, "must be after from: when the last interval ends")
+		return nil, wrongInput("body.to", b.To, "must be after from: the range includes from, but not to")
 	case b.Limit < 0 || b.Limit > api.MaxItems:
 		return nil, wrongInput("body.limit", b.Limit, "is %d: it must be from 1 to %d", b.Limit, api.MaxItems)
 	}
-	result, v, err := s.execute(ctx, core.Backfill{Job: in.key(), From: b.From.Unix(), To: b.To.Unix(), Abreast: b.Limit, Again: b.Again, Plan: b.Plan})
+	result, v, err := s.execute(ctx, core.Backfill{Job: in.key(), From: b.From.Unix(), To: b.To.Unix(), Abreast: b.Limit,
+		Again: b.Again, Plan: b.Plan, Unawaited: b.IgnoreAfter})
 	if err != nil {
 		return nil, err
 	}
-	out := api.Backfilled{Group: result.Group, Runs: result.Runs, Intervals: make([]api.RunInterval, len(result.Instants))}
-	if r := v.Job(in.key()); r != nil {
-		if p := s.specs.Of(v.Deploy(r.Key, r.Deploy)); p != nil && p.Schedule != nil {
-			for i, at := range result.Instants {
-				out.Intervals[i] = interval(core.Before(p.Schedule, at), at)
-			}
+	out := api.Backfilled{Group: result.Group, Runs: result.Runs, Intervals: make([]api.RunInterval, len(result.Instants)),
+		Complete: result.Complete, Unfinished: result.Unfinished, Warnings: result.Warnings}
+	if timeline := s.timelineOf(v, v.Job(in.key())); timeline != nil {
+		for i, end := range result.Instants {
+			start := timeline.Before(end)
+			out.Intervals[i] = runInterval(start, end, timeline.Zone(start))
 		}
 	}
 	return reply(out), nil
@@ -41,22 +43,27 @@ func (s workflowHandlers) rerun(ctx context.Context, in *JobPath, b *api.Rerun) 
 		return nil, wrongInput("body.runs", n, "has %d runs: name 1 to %d", n, api.MaxRunsPerCall)
 	}
 	op, all := core.StartRuns{Job: in.key()}, make([]api.Rerunning, len(b.Runs))
-	reader, seen := s.flowReader(s.Scheduler.View(), in.key()), map[string]bool{}
+	reader, seen := s.chainReader(s.Scheduler.View(), in.key()), map[string]bool{}
+	if err := s.isWorkflow(reader.v, *in); err != nil {
+		return nil, err
+	}
+	slices.Sort(b.From)
+	b.From = slices.Compact(b.From)
 	var budget rerun.Budget
 	for i, id := range b.Runs {
 		at := fmt.Sprintf("body.runs[%d]", i)
-		if seen[id] {
-			return nil, wrongInput(at, id, "is named twice: name each run once")
-		}
-		seen[id] = true
-		run, tasks, err := s.rerunOf(ctx, reader, at, id, b.From)
+		run, preview, err := planRerun(ctx, reader, at, id, b.From)
 		if err != nil {
 			return nil, err
 		}
-		if err := budget.Add(run, len(tasks)); err != nil {
+		if seen[run.RerunOf] {
+			return nil, wrongInput(at, id, "is named twice, or together with its rerun: name each run once")
+		}
+		if err := budget.Add(run, len(preview.Tasks)+len(preview.Keeps)+len(preview.Skips)); err != nil {
 			return nil, wrongInput(at, id, "%v", err)
 		}
-		op.Runs, all[i] = append(op.Runs, run), rerun.Describe(run, tasks)
+		seen[run.RerunOf], run.Unawaited = true, run.Unawaited || b.IgnoreAfter
+		op.Runs, all[i] = append(op.Runs, run), preview
 	}
 	if b.Plan {
 		return whole(all), nil
@@ -71,25 +78,27 @@ func (s workflowHandlers) rerun(ctx context.Context, in *JobPath, b *api.Rerun) 
 	return whole(all), nil
 }
 
-// rerunOf reads a run of a workflow, and returns its rerun and its tasks. at is where the request names the run.
-func (s *common) rerunOf(ctx context.Context, reader *flowReader, at, id string, from []string) (core.NewRun, []*flow.Task, error) {
-	if err := ctx.Err(); err != nil {
-		return core.NewRun{}, nil, err
-	}
-	w, tasks, err := reader.run(ctx, id)
+// planRerun returns the run that continues one of a workflow, and what it will do. at is where the request names it.
+func planRerun(ctx context.Context, reader *chainReader, at, id string, from []string) (run core.NewRun, preview api.Rerunning, err error) {
+	w, err := reader.latest(ctx, id)
 	if err != nil {
-		return core.NewRun{}, nil, err
+		return run, preview, err
+	}
+	request, err := reader.continuation(ctx, w, 0)
+	if err != nil {
+		return run, preview, err
 	}
 	for _, name := range from {
-		if err := hasTask("body.from", tasks, name); err != nil && tasks != nil {
-			return core.NewRun{}, nil, err
+		if _, err := findTask("body.from", request.Graph, name); err != nil {
+			return run, preview, err
 		}
 	}
-	run, err := rerun.Workflow(w, tasks, from)
-	if err != nil {
-		return run, nil, wrongInput(at, id, "%v", err)
+	request.From = from
+	if run, preview, err = request.Plan(); err != nil {
+		return run, preview, rerunProblem(at, id, w, err)
 	}
-	return run, tasks, nil
+	preview.Interval = intervalOf(w)
+	return run, preview, nil
 }
 
 type succeedInput struct {
@@ -103,23 +112,50 @@ func (s workflowHandlers) succeed(ctx context.Context, in *succeedInput, b *api.
 	if n := len(flow.Values(b.Values).Text()); n > api.MaxValues {
 		return nil, wrongInput("body.values", n, "are %d bytes as JSON: at most %d are allowed", n, api.MaxValues)
 	}
-	if w := s.Scheduler.View().Run(in.key(), in.Run); w != nil && !w.State.Terminal() {
-		return s.do(ctx, core.SettleTask{Job: in.key(), Run: in.Run, Task: in.Task, Values: b.Values})
+	var tried *record.Run
+	var failure error
+	for {
+		reader := s.chainReader(s.Scheduler.View(), in.key())
+		if err := s.isWorkflow(reader.v, in.JobPath); err != nil {
+			return nil, err
+		}
+		w, err := reader.latest(ctx, in.Run)
+		if err != nil {
+			return nil, err
+		}
+		// Retry only if the run has ended in the meantime, or another request has continued it.
+		if tried != nil && tried.Id == w.Id && tried.State.Terminal() == w.State.Terminal() {
+			return nil, failure
+		}
+		out, err := s.mark(ctx, reader, w, in, b.Values)
+		if err == nil {
+			return out, nil
+		}
+		tried, failure = w, err
 	}
-	w, tasks, err := s.flowReader(s.Scheduler.View(), in.key()).run(ctx, in.Run)
+}
+
+func (s workflowHandlers) mark(ctx context.Context, reader *chainReader, w *record.Run, in *succeedInput, values flow.Values) (*answer[api.Written], error) {
+	if !w.State.Terminal() || isRetry(ctx, reader.v) {
+		return s.do(ctx, core.SettleTask{Job: w.Job, Run: w.Id, Task: in.Task, Values: values})
+	}
+	request, err := reader.continuation(ctx, w, 0)
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(tasks, func(t *flow.Task) bool { return t.Name == in.Task && t.State == flow.Succeeded }) {
-		return reply(api.Written{Job: in.key(), Runs: []string{in.Run}}), nil // as for a run that has not ended
+	if slices.ContainsFunc(request.Tasks, func(t *flow.Task) bool { return t.Name == in.Task && t.State == flow.Succeeded }) {
+		return reply(api.Written{Job: w.Job, Runs: []string{w.Id}}), nil // as for a run that has not ended
 	}
-	run, err := rerun.Workflow(w, tasks, nil)
+	n, err := findTask("path.task", request.Graph, in.Task)
 	if err != nil {
-		return nil, wrongInput("path.run", in.Run, "%v", err)
-	}
-	if err := hasTask("path.task", tasks, in.Task); err != nil {
 		return nil, err
 	}
-	rerun.Mark(&run, in.Task, b.Values, writingOf(ctx).actor)
-	return s.do(ctx, core.StartRuns{Job: in.key(), Runs: []core.NewRun{run}})
+	if request.Mark, err = flow.NewMark(n, values, writingOf(ctx).actor); err != nil {
+		return nil, wrongInput("body.values", nil, "%v", err)
+	}
+	run, _, err := request.Plan()
+	if err != nil {
+		return nil, rerunProblem("path.run", in.Run, w, err)
+	}
+	return s.do(ctx, core.StartRuns{Job: w.Job, Runs: []core.NewRun{run}})
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"path"
@@ -24,7 +25,7 @@ type flowReader struct {
 	job string
 
 	definitions map[uint32]*definition // by the number of the deploy
-	historyErr  error                  // of looking one up
+	historyErr  error                  // the first one, after which history is left alone
 
 	parts   map[string][]*record.Run // live runs of tasks, by the ID of the workflow's run
 	indexed map[string]bool          // jobs whose runs are in parts
@@ -34,7 +35,15 @@ type flowReader struct {
 type definition struct {
 	deploy *record.Deploy // nil if it is no longer kept
 	graph  *flow.Graph    // nil if its spec is not known
-	zone   *time.Location
+}
+
+// zoneOf returns the time zone of a run's interval. Earlier versions did not record it.
+func (d *definition) zoneOf(w *record.Run) *time.Location {
+	name := w.Zone
+	if s := d.graph.Spec.Schedule; name == "" && s != nil {
+		name = s.Zone
+	}
+	return cmp.Or(loadZone(name), time.UTC)
 }
 
 func (s *common) flowReader(v *engine.View, job string) *flowReader {
@@ -42,20 +51,19 @@ func (s *common) flowReader(v *engine.View, job string) *flowReader {
 		parts: map[string][]*record.Run{}, indexed: map[string]bool{}}
 }
 
-// run returns a run with its tasks. These are nil if they are no longer known.
-func (f *flowReader) run(ctx context.Context, id string) (*record.Run, []*flow.Task, error) {
+// find returns a run from the live state or from history.
+func (f *flowReader) find(ctx context.Context, id string) (*record.Run, error) {
 	w := f.v.Run(f.job, id)
 	if w == nil && f.History != nil {
 		var err error
 		if w, err = f.History.FindRun(ctx, f.job, id); err != nil {
-			return nil, nil, unread(err)
+			return nil, unread(err)
 		}
 	}
 	if w == nil {
-		return nil, nil, newProblem(http.StatusNotFound, "%s has no run %s, or it is no longer kept", f.job, id).kind("not-found")
+		return nil, newProblem(http.StatusNotFound, "%s has no run %s, or it is no longer kept", f.job, id).kind("not-found")
 	}
-	tasks, err := f.tasks(ctx, []*record.Run{w})
-	return w, tasks[id], err
+	return w, nil
 }
 
 // inHistory begins the cursors of the pages that follow the live state. IDs of runs begin with a digit.
@@ -80,10 +88,12 @@ func (f *flowReader) page(ctx context.Context, in Paging) (*api.Page[*record.Run
 	return out, nil
 }
 
-// cost returns what it costs to show a run. A task counts as much as ten dependencies, ten items, or 256 bytes.
+// cost returns what it costs to show a run. A task counts as much as ten dependencies, ten items that have to be read, or 256 bytes.
 func (f *flowReader) cost(ctx context.Context, w *record.Run) int {
-	bytes := proto.Size(w)
-	cost := int(w.Parts)/10 + bytes/256
+	cost := (proto.Size(w) - proto.Size(w.Progress)) / 256
+	if !w.Progress.GetFinal() {
+		cost += int(w.Parts) / 10
+	}
 	if d, _ := f.definition(ctx, w.Deploy); d.graph != nil { // tasks reports the error
 		cost += len(d.graph.Nodes) + d.graph.Edges/10
 	}
@@ -103,7 +113,7 @@ func (f *flowReader) definition(ctx context.Context, number uint32) (*definition
 	}
 	if len(d.deploy.GetSpec()) > 0 {
 		if p := f.specs.Of(d.deploy); p != nil {
-			d.graph, d.zone = flow.NewGraph(&p.Spec), zoneOf(p.Spec.Schedule)
+			d.graph = flow.NewGraph(&p.Spec)
 		}
 	}
 	f.definitions[number] = d
@@ -157,38 +167,47 @@ func (f *flowReader) addPast(ctx context.Context, out *api.Page[*record.Run], cu
 	return nil
 }
 
-// tasks returns the tasks of runs, by ID. It leaves out a run of which something is missing: its tasks would seem not to have run. If
-// history fails, it returns that error, with the runs that need nothing from there.
-func (f *flowReader) tasks(ctx context.Context, all []*record.Run) (found map[string][]*flow.Task, err error) {
-	known := map[string]*definition{} // by the ID of the run
-	for _, w := range all {
-		var d *definition
-		d, err = f.definition(ctx, w.Deploy)
-		// A deploy that began after the run's end belongs to a new job with the same name.
-		if d.graph != nil && (!w.State.Terminal() || d.deploy.CreatedAt <= w.EndedAt) {
-			known[w.Id] = d
-			f.indexParts(d)
+// definitionOf returns the definition of a run, nil if it is not known.
+func (f *flowReader) definitionOf(ctx context.Context, w *record.Run) *definition {
+	d, _ := f.definition(ctx, w.Deploy)
+	// A deploy that began after the run's end belongs to a new job with the same name.
+	if d.graph == nil || w.State.Terminal() && d.deploy.CreatedAt > w.EndedAt {
+		return nil
+	}
+	return d
+}
+
+// outcomes returns the tasks of a run for lists, nil if they are not known. For a finished run it reads only that
+// run's record, so the tasks have neither runs nor values.
+func (f *flowReader) outcomes(ctx context.Context, w *record.Run) []*flow.Task {
+	if d := f.definitionOf(ctx, w); d != nil && (w.Progress.GetFinal() || w.StartedAt == 0) {
+		return d.graph.Progress(d.zoneOf(w), w, nil)
+	}
+	tasks, _ := f.tasks(ctx, w) // without history, some runs have no tasks; the others still help
+	return tasks
+}
+
+// tasks returns the tasks of a run with the runs of all their items, or nil if any of that is no longer known.
+func (f *flowReader) tasks(ctx context.Context, w *record.Run) ([]*flow.Task, error) {
+	var parts []*record.Run
+	d := f.definitionOf(ctx, w)
+	if d != nil {
+		f.indexParts(d)
+		if parts = slices.Clip(f.parts[w.Id]); len(parts) < int(w.Parts) && f.History != nil && f.historyErr == nil {
+			parts, f.historyErr = f.withPastParts(ctx, w, parts)
 		}
 	}
-	found = map[string][]*flow.Task{}
-	for _, w := range all {
-		d, parts := known[w.Id], slices.Clip(f.parts[w.Id])
-		if d != nil && len(parts) < int(w.Parts) && f.History != nil && err == nil {
-			parts, err = f.withPastParts(ctx, w, parts)
+	if d == nil || len(parts) < int(w.Parts) {
+		if f.historyErr != nil {
+			return nil, unread(f.historyErr)
 		}
-		if d == nil || len(parts) < int(w.Parts) {
-			continue
-		}
-		byTask := map[string][]*record.Run{}
-		for _, r := range parts {
-			byTask[r.Part.Task] = append(byTask[r.Part.Task], r)
-		}
-		found[w.Id] = d.graph.Progress(d.zone, w, byTask)
+		return nil, nil
 	}
-	if err != nil {
-		return found, unread(err)
+	byTask := map[string][]*record.Run{}
+	for _, r := range parts {
+		byTask[r.Part.Task] = append(byTask[r.Part.Task], r)
 	}
-	return found, nil
+	return d.graph.Progress(d.zoneOf(w), w, byTask), nil
 }
 
 // indexParts adds the live runs of a definition's tasks to f.parts. It takes one pass for each job, however many runs the
@@ -226,15 +245,4 @@ func (f *flowReader) withPastParts(ctx context.Context, w *record.Run, parts []*
 		filter.Cursor, more = next, next != ""
 	}
 	return parts, nil
-}
-
-func zoneOf(s *api.Schedule) *time.Location {
-	if s == nil || s.Zone == "" {
-		return time.UTC
-	}
-	zone, err := time.LoadLocation(s.Zone)
-	if err != nil {
-		return time.UTC
-	}
-	return zone
 }

@@ -1,10 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -32,10 +32,9 @@ func (s workflowHandlers) listWorkflowRuns(ctx context.Context, v *engine.View, 
 	if err != nil {
 		return nil, err
 	}
-	tasks, _ := reader.tasks(ctx, runs.Items) // without history, some runs have no tasks; the others still help
 	out := api.Page[api.WorkflowRun]{Items: make([]api.WorkflowRun, len(runs.Items)), Next: runs.Next}
 	for i, w := range runs.Items {
-		out.Items[i] = workflowRun(v, w, tasks[w.Id])
+		out.Items[i] = reader.show(ctx, w, reader.outcomes(ctx, w))
 	}
 	return reply(out), nil
 }
@@ -47,11 +46,19 @@ type workflowRunInput struct {
 }
 
 func (s workflowHandlers) getWorkflowRun(ctx context.Context, v *engine.View, in *workflowRunInput) (*answer[api.WorkflowRun], error) {
-	w, tasks, err := s.flowReader(v, in.key()).run(ctx, in.Run)
+	reader := s.flowReader(v, in.key())
+	w, err := reader.find(ctx, in.Run)
 	if err != nil {
 		return nil, err
 	}
-	out := workflowRun(v, w, tasks)
+	tasks, err := reader.tasks(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	if tasks == nil { // the values are gone with the runs of the tasks
+		return reply(reader.show(ctx, w, reader.outcomes(ctx, w))), nil
+	}
+	out := reader.show(ctx, w, tasks)
 	for i, t := range tasks {
 		out.Tasks[i].Values = t.Values()
 		if t.State == flow.Running && out.Tasks[i].Reason == "" {
@@ -89,64 +96,57 @@ func (s *common) isWorkflow(v *engine.View, at JobPath) error {
 	return nil
 }
 
-func workflowRun(v *engine.View, w *record.Run, tasks []*flow.Task) api.WorkflowRun {
-	out := api.WorkflowRun{Run: runOf(w), Tasks: []api.TaskProgress{}}
-	out.Archived = v.Run(w.Job, w.Id) == nil
-	for _, t := range tasks {
-		out.Tasks = append(out.Tasks, taskProgress(v, w, t))
+// show returns the API's form of a run and its tasks.
+func (f *flowReader) show(ctx context.Context, w *record.Run, tasks []*flow.Task) api.WorkflowRun {
+	out := api.WorkflowRun{Run: runOf(w), Tasks: make([]api.TaskProgress, len(tasks))}
+	out.Archived = f.v.Run(w.Job, w.Id) == nil
+	if d := f.definitionOf(ctx, w); d != nil && w.Since != 0 && w.Zone == "" {
+		*out.Interval = runInterval(w.Since, w.Instant, d.zoneOf(w))
+	}
+	paused := f.v.Job(w.Job).GetPaused()
+	for i, t := range tasks {
+		out.Tasks[i] = taskProgress(f.v, w, t)
+		if out.Tasks[i].Reason = t.Reason(w, tasks); t.IsQueued() && paused {
+			out.Tasks[i].Reason = "waits until the workflow is resumed"
+		}
 	}
 	return out
 }
 
 func taskProgress(v *engine.View, w *record.Run, t *flow.Task) api.TaskProgress {
-	p := api.TaskProgress{Name: t.Name, Needs: t.Needs(), When: t.Spec.When, State: t.State.String(), Reason: t.Reason,
-		ReadyAt: moment(t.ReadyAt), Job: t.Spec.Run}
-	if p.Job == "" {
-		p.Job = api.PartKey(w.Job, t.Name)
+	d := t.Detail
+	p := api.TaskProgress{Name: t.Name, Job: cmp.Or(t.Task.Run, api.PartKey(w.Job, t.Name)), When: t.Task.When,
+		State: t.State.String(), Run: d.Run, Earlier: t.Settled.GetRun(), MarkedBy: t.Settled.GetBy(),
+		ReadyAt: moment(d.ReadyAt), QueuedAt: moment(d.QueuedAt), StartedAt: moment(d.StartedAt)}
+	for _, n := range t.Needs {
+		p.Needs = append(p.Needs, n.Name)
 	}
-	if t.Settled != nil {
-		p.Earlier, p.MarkedBy = t.Settled.Run, t.Settled.By
+	if t.IsQueued() {
+		p.State = flow.Waiting.String()
 	}
-	if main := t.Main(); main != nil {
-		p.Run = main.Id
-		if p.Reason == "" {
-			p.Reason = main.Reason
-		}
-	}
-	if t.Spec.Each != nil && t.Settled == nil && (t.Items > 0 || len(t.Runs) > 0) {
-		p.Items = countItems(v, t)
-	}
-	queued, started := int64(0), int64(0)
-	for _, r := range t.Runs {
-		queued = earliest(queued, r.CreatedAt)
-		started = earliest(started, r.StartedAt)
-	}
-	p.QueuedAt, p.StartedAt = moment(queued), moment(started)
 	if t.State.Ended() {
-		p.EndedAt = moment(t.EndedAt())
+		p.EndedAt = moment(d.EndedAt)
+	}
+	if t.Task.Each != nil && d.Items > 0 && p.MarkedBy == "" {
+		p.Items, p.KeptItems = countItems(v, t), int(d.Kept)
+		for _, item := range d.FailedItems {
+			p.FailedItems = append(p.FailedItems, api.ItemProgress{Number: int(item.Number),
+				Name: cmp.Or(item.Name, fmt.Sprint("#", item.Number)), State: flow.Failed.String(), Run: item.Run})
+		}
 	}
 	return p
 }
 
-// earliest returns the earlier of two times, where 0 is none.
-func earliest(a, b int64) int64 {
-	if a == 0 || b != 0 && b < a {
-		return b
-	}
-	return a
-}
-
 func countItems(v *engine.View, t *flow.Task) *api.RunCounts {
-	c := &api.RunCounts{Total: max(t.Items, len(t.Runs))}
+	c := &api.RunCounts{Total: int(t.Detail.Items), Succeeded: int(t.Detail.Succeeded), Failed: int(t.Detail.Failed)}
+	if t.State.Ended() {
+		c.Cancelled = c.Total - c.Succeeded - c.Failed
+		return c
+	}
 	for _, r := range t.Runs {
-		switch task := v.Task(r.Task); {
-		case r.State == record.RunState_RUN_STATE_SUCCEEDED:
-			c.Succeeded++
-		case r.State == record.RunState_RUN_STATE_FAILED:
-			c.Failed++
-		case r.State.Terminal():
+		if r.State == record.RunState_RUN_STATE_CANCELLED {
 			c.Cancelled++
-		case task != nil && task.State == record.TaskState_TASK_STATE_RUNNING:
+		} else if isRunning(v, r) {
 			c.Running++
 		}
 	}
@@ -154,14 +154,14 @@ func countItems(v *engine.View, t *flow.Task) *api.RunCounts {
 	return c
 }
 
-// hasTask returns an error if a workflow's run has no such task.
-func hasTask(at string, tasks []*flow.Task, name string) error {
-	if !slices.ContainsFunc(tasks, func(t *flow.Task) bool { return t.Name == name }) {
-		names := make([]string, len(tasks))
-		for i, t := range tasks {
-			names[i] = t.Name
-		}
-		return wrongInput(at, name, "is not a task of this run: it has %v", names)
+func isRunning(v *engine.View, r *record.Run) bool {
+	return !r.State.Terminal() && r.StartedAt != 0 && v.Task(r.Task).GetState() == record.TaskState_TASK_STATE_RUNNING
+}
+
+// findTask returns a task of the definition that will run. at is where the request names it.
+func findTask(at string, g *flow.Graph, name string) (*flow.Node, error) {
+	if n := g.Node(name); n != nil {
+		return n, nil
 	}
-	return nil
+	return nil, wrongInput(at, name, "is not a task of this workflow: it has %v", g.Spec.TaskNames())
 }

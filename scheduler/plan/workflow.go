@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/interval"
 )
 
 // tasksNamed is how many tasks a warning names.
@@ -40,6 +41,10 @@ func (p *planning) workflow() {
 			names = append(names[:tasksNamed], fmt.Sprintf("and %d more", more))
 		}
 		p.warning("%s: %s", strings.Join(names, ", "), warning)
+	}
+	if p.old != nil && p.old.Schedule != nil && p.spec.Schedule != nil && interval.IsChange(p.old.Schedule, p.spec.Schedule) {
+		p.warning("the schedule changes: the next interval starts where the last one ended, so it may be longer or shorter " +
+			"than later ones, and share its date with another")
 	}
 	if p.paused() {
 		p.warning("the job is paused: nothing starts until it is resumed")

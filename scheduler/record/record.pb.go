@@ -374,6 +374,67 @@ func (RunState) EnumDescriptor() ([]byte, []int) {
 	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
 }
 
+type OutcomeState int32
+
+const (
+	OutcomeState_OUTCOME_STATE_WAITING         OutcomeState = 0
+	OutcomeState_OUTCOME_STATE_RUNNING         OutcomeState = 1 // decided to run; its items may still wait for a pool
+	OutcomeState_OUTCOME_STATE_SUCCEEDED       OutcomeState = 2
+	OutcomeState_OUTCOME_STATE_FAILED          OutcomeState = 3
+	OutcomeState_OUTCOME_STATE_CANCELLED       OutcomeState = 4
+	OutcomeState_OUTCOME_STATE_SKIPPED         OutcomeState = 5
+	OutcomeState_OUTCOME_STATE_UPSTREAM_FAILED OutcomeState = 6
+)
+
+// Enum value maps for OutcomeState.
+var (
+	OutcomeState_name = map[int32]string{
+		0: "OUTCOME_STATE_WAITING",
+		1: "OUTCOME_STATE_RUNNING",
+		2: "OUTCOME_STATE_SUCCEEDED",
+		3: "OUTCOME_STATE_FAILED",
+		4: "OUTCOME_STATE_CANCELLED",
+		5: "OUTCOME_STATE_SKIPPED",
+		6: "OUTCOME_STATE_UPSTREAM_FAILED",
+	}
+	OutcomeState_value = map[string]int32{
+		"OUTCOME_STATE_WAITING":         0,
+		"OUTCOME_STATE_RUNNING":         1,
+		"OUTCOME_STATE_SUCCEEDED":       2,
+		"OUTCOME_STATE_FAILED":          3,
+		"OUTCOME_STATE_CANCELLED":       4,
+		"OUTCOME_STATE_SKIPPED":         5,
+		"OUTCOME_STATE_UPSTREAM_FAILED": 6,
+	}
+)
+
+func (x OutcomeState) Enum() *OutcomeState {
+	p := new(OutcomeState)
+	*p = x
+	return p
+}
+
+func (x OutcomeState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (OutcomeState) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_record_proto_enumTypes[6].Descriptor()
+}
+
+func (OutcomeState) Type() protoreflect.EnumType {
+	return &file_scheduler_record_record_proto_enumTypes[6]
+}
+
+func (x OutcomeState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use OutcomeState.Descriptor instead.
+func (OutcomeState) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+}
+
 // TaskState is a step in a task's life. The order of the numbers has no meaning.
 type TaskState int32
 
@@ -435,11 +496,11 @@ func (x TaskState) String() string {
 }
 
 func (TaskState) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[6].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[7].Descriptor()
 }
 
 func (TaskState) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[6]
+	return &file_scheduler_record_record_proto_enumTypes[7]
 }
 
 func (x TaskState) Number() protoreflect.EnumNumber {
@@ -448,7 +509,7 @@ func (x TaskState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskState.Descriptor instead.
 func (TaskState) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 // Entry is the unit of durability: the changes of one step, or of a few steps written together. Replaying
@@ -832,6 +893,7 @@ type Job struct {
 	Late          bool            `protobuf:"varint,21,opt,name=late,proto3" json:"late,omitempty"`                                        // the deadline of that instant has passed, and an event has said so
 	Workflow      string          `protobuf:"bytes,25,opt,name=workflow,proto3" json:"workflow,omitempty"`                                 // the job belongs to a task of this workflow, and is deployed with it
 	Cancellations []*Cancellation `protobuf:"bytes,40,rep,name=cancellations,proto3" json:"cancellations,omitempty"`                       // in progress, oldest first
+	PastSchedules []*PastSchedule `protobuf:"bytes,41,rep,name=past_schedules,json=pastSchedules,proto3" json:"past_schedules,omitempty"`  // oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1027,6 +1089,74 @@ func (x *Job) GetCancellations() []*Cancellation {
 	return nil
 }
 
+func (x *Job) GetPastSchedules() []*PastSchedule {
+	if x != nil {
+		return x.PastSchedules
+	}
+	return nil
+}
+
+// PastSchedule is a schedule that a deploy has replaced. It still defines the intervals of its time.
+type PastSchedule struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cron          string                 `protobuf:"bytes,1,opt,name=cron,proto3" json:"cron,omitempty"` // empty if the job had no schedule
+	Zone          string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
+	Until         int64                  `protobuf:"varint,3,opt,name=until,proto3" json:"until,omitempty"` // it gave the due times up to and including this one (Unix seconds)
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PastSchedule) Reset() {
+	*x = PastSchedule{}
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PastSchedule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PastSchedule) ProtoMessage() {}
+
+func (x *PastSchedule) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PastSchedule.ProtoReflect.Descriptor instead.
+func (*PastSchedule) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PastSchedule) GetCron() string {
+	if x != nil {
+		return x.Cron
+	}
+	return ""
+}
+
+func (x *PastSchedule) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *PastSchedule) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 // Cancellation is a request to cancel more runs of a job than one step handles. It stays until all are cancelled.
 type Cancellation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1042,7 +1172,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1054,7 +1184,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1067,7 +1197,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Cancellation) GetScope() CancelScope {
@@ -1125,7 +1255,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1267,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1280,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -1213,7 +1343,7 @@ type Deploy struct {
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1355,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1368,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Deploy) GetJob() string {
@@ -1432,7 +1562,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1574,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1587,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Rollout) GetJob() string {
@@ -1711,7 +1841,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1723,7 +1853,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1736,7 +1866,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Group) GetId() string {
@@ -1836,7 +1966,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +1978,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +1991,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -1959,7 +2089,7 @@ type CheckedPart struct {
 
 func (x *CheckedPart) Reset() {
 	*x = CheckedPart{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2101,7 @@ func (x *CheckedPart) String() string {
 func (*CheckedPart) ProtoMessage() {}
 
 func (x *CheckedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2114,7 @@ func (x *CheckedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedPart.ProtoReflect.Descriptor instead.
 func (*CheckedPart) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckedPart) GetImage() []byte {
@@ -2040,13 +2170,17 @@ type Run struct {
 	Overdue       bool       `protobuf:"varint,45,opt,name=overdue,proto3" json:"overdue,omitempty"`     // stopped because it took longer than its timeout
 	Unawaited     bool       `protobuf:"varint,46,opt,name=unawaited,proto3" json:"unawaited,omitempty"` // does not wait for other jobs
 	Parts         uint32     `protobuf:"varint,47,opt,name=parts,proto3" json:"parts,omitempty"`         // how many runs its tasks had, once it has ended
+	Zone          string     `protobuf:"bytes,51,opt,name=zone,proto3" json:"zone,omitempty"`            // IANA time zone of the interval
+	Progress      *Progress  `protobuf:"bytes,52,opt,name=progress,proto3" json:"progress,omitempty"`    // unset until it begins, and if an earlier version ran it
+	TimedOutAt    int64      `protobuf:"varint,53,opt,name=timed_out_at,json=timedOutAt,proto3" json:"timed_out_at,omitempty"`
+	CountsFor     int64      `protobuf:"varint,54,opt,name=counts_for,json=countsFor,proto3" json:"counts_for,omitempty"` // for a manual run of a cron: the due time that it stands for (Unix seconds)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2192,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2205,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Run) GetJob() string {
@@ -2319,20 +2453,358 @@ func (x *Run) GetParts() uint32 {
 	return 0
 }
 
+func (x *Run) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *Run) GetProgress() *Progress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *Run) GetTimedOutAt() int64 {
+	if x != nil {
+		return x.TimedOutAt
+	}
+	return 0
+}
+
+func (x *Run) GetCountsFor() int64 {
+	if x != nil {
+		return x.CountsFor
+	}
+	return 0
+}
+
+// Progress is what core has decided about the tasks of a workflow's run.
+type Progress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Tasks without an entry wait for upstream tasks, or were cancelled with the run before that.
+	Tasks         []*Outcome `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Final         bool       `protobuf:"varint,2,opt,name=final,proto3" json:"final,omitempty"` // written with the end of the run; unset if an earlier version took over and ended it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Progress) GetTasks() []*Outcome {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+func (x *Progress) GetFinal() bool {
+	if x != nil {
+		return x.Final
+	}
+	return false
+}
+
+// Outcome is the state of a task in a workflow's run. That of an item is the state of its own run.
+type Outcome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Task          uint32                 `protobuf:"varint,1,opt,name=task,proto3" json:"task,omitempty"` // position among the sorted task names of the run's definition
+	State         OutcomeState           `protobuf:"varint,2,opt,name=state,proto3,enum=perigee.record.v1.OutcomeState" json:"state,omitempty"`
+	Stopped       bool                   `protobuf:"varint,3,opt,name=stopped,proto3" json:"stopped,omitempty"` // by the run's timeout
+	Detail        *OutcomeDetail         `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`    // left out if the record has no room
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outcome) Reset() {
+	*x = Outcome{}
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outcome) ProtoMessage() {}
+
+func (x *Outcome) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
+func (*Outcome) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Outcome) GetTask() uint32 {
+	if x != nil {
+		return x.Task
+	}
+	return 0
+}
+
+func (x *Outcome) GetState() OutcomeState {
+	if x != nil {
+		return x.State
+	}
+	return OutcomeState_OUTCOME_STATE_WAITING
+}
+
+func (x *Outcome) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *Outcome) GetDetail() *OutcomeDetail {
+	if x != nil {
+		return x.Detail
+	}
+	return nil
+}
+
+// OutcomeDetail lets readers show a task without reading the runs of its items.
+type OutcomeDetail struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Reason  string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	ReadyAt int64                  `protobuf:"varint,2,opt,name=ready_at,json=readyAt,proto3" json:"ready_at,omitempty"` // when it was decided to run
+	Items   uint32                 `protobuf:"varint,3,opt,name=items,proto3" json:"items,omitempty"`
+	Kept    uint32                 `protobuf:"varint,4,opt,name=kept,proto3" json:"kept,omitempty"` // items that succeeded in earlier runs
+	// The others are set when the task has ended.
+	Succeeded     uint32        `protobuf:"varint,5,opt,name=succeeded,proto3" json:"succeeded,omitempty"` // with the kept ones
+	Failed        uint32        `protobuf:"varint,6,opt,name=failed,proto3" json:"failed,omitempty"`
+	QueuedAt      int64         `protobuf:"varint,7,opt,name=queued_at,json=queuedAt,proto3" json:"queued_at,omitempty"`
+	StartedAt     int64         `protobuf:"varint,8,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`
+	EndedAt       int64         `protobuf:"varint,9,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
+	Run           string        `protobuf:"bytes,10,opt,name=run,proto3" json:"run,omitempty"`                                    // of its first failed item, or else of its last
+	FailedItems   []*FailedItem `protobuf:"bytes,11,rep,name=failed_items,json=failedItems,proto3" json:"failed_items,omitempty"` // the first few
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutcomeDetail) Reset() {
+	*x = OutcomeDetail{}
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutcomeDetail) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutcomeDetail) ProtoMessage() {}
+
+func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
+func (*OutcomeDetail) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *OutcomeDetail) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *OutcomeDetail) GetReadyAt() int64 {
+	if x != nil {
+		return x.ReadyAt
+	}
+	return 0
+}
+
+func (x *OutcomeDetail) GetItems() uint32 {
+	if x != nil {
+		return x.Items
+	}
+	return 0
+}
+
+func (x *OutcomeDetail) GetKept() uint32 {
+	if x != nil {
+		return x.Kept
+	}
+	return 0
+}
+
+func (x *OutcomeDetail) GetSucceeded() uint32 {
+	if x != nil {
+		return x.Succeeded
+	}
+	return 0
+}
+
+func (x *OutcomeDetail) GetFailed() uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *OutcomeDetail) GetQueuedAt() int64 {
+	if x != nil {
+		return x.QueuedAt
+	}
+	return 0
+}
+
+func (x *OutcomeDetail) GetStartedAt() int64 {
+	if x != nil {
+		return x.StartedAt
+	}
+	return 0
+}
+
+func (x *OutcomeDetail) GetEndedAt() int64 {
+	if x != nil {
+		return x.EndedAt
+	}
+	return 0
+}
+
+func (x *OutcomeDetail) GetRun() string {
+	if x != nil {
+		return x.Run
+	}
+	return ""
+}
+
+func (x *OutcomeDetail) GetFailedItems() []*FailedItem {
+	if x != nil {
+		return x.FailedItems
+	}
+	return nil
+}
+
+type FailedItem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"` // from 1
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Run           string                 `protobuf:"bytes,3,opt,name=run,proto3" json:"run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailedItem) Reset() {
+	*x = FailedItem{}
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailedItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailedItem) ProtoMessage() {}
+
+func (x *FailedItem) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
+func (*FailedItem) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *FailedItem) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *FailedItem) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FailedItem) GetRun() string {
+	if x != nil {
+		return x.Run
+	}
+	return ""
+}
+
 // Part is the task of a workflow that a run belongs to.
 type Part struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"` // the workflow: team/stage/name
 	Run           string                 `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"` // ID of the workflow's run
 	Task          string                 `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`
-	Item          uint32                 `protobuf:"varint,4,opt,name=item,proto3" json:"item,omitempty"` // number of the task's item, from 1; 0 if it has none
+	Item          uint32                 `protobuf:"varint,4,opt,name=item,proto3" json:"item,omitempty"`                        // number of the task's item, from 1; 0 if it has none
+	ItemName      string                 `protobuf:"bytes,5,opt,name=item_name,json=itemName,proto3" json:"item_name,omitempty"` // the item, shortened and masked for display
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2344,7 +2816,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2357,7 +2829,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Part) GetJob() string {
@@ -2388,6 +2860,13 @@ func (x *Part) GetItem() uint32 {
 	return 0
 }
 
+func (x *Part) GetItemName() string {
+	if x != nil {
+		return x.ItemName
+	}
+	return ""
+}
+
 // Settled is a task that a workflow's run does not start any more: it ended in the run that this one repeats, a user has
 // marked it, or it could not start.
 type Settled struct {
@@ -2395,16 +2874,18 @@ type Settled struct {
 	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
 	State         RunState               `protobuf:"varint,2,opt,name=state,proto3,enum=perigee.record.v1.RunState" json:"state,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Values        []byte                 `protobuf:"bytes,4,opt,name=values,proto3" json:"values,omitempty"` // JSON of what it wrote for later tasks
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`         // who has marked it
-	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`       // the run in which it ended
+	Values        []byte                 `protobuf:"bytes,4,opt,name=values,proto3" json:"values,omitempty"`                   // JSON of what it wrote for later tasks
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                           // who has marked it
+	Run           string                 `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`                         // the run in which it ended
+	NoItems       bool                   `protobuf:"varint,7,opt,name=no_items,json=noItems,proto3" json:"no_items,omitempty"` // a mapped task without items: each of its values is an empty list
+	Kept          *KeptItems             `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`                       // if the task still has to run its other items, state is unspecified
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Settled) Reset() {
 	*x = Settled{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2416,7 +2897,7 @@ func (x *Settled) String() string {
 func (*Settled) ProtoMessage() {}
 
 func (x *Settled) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2429,7 +2910,7 @@ func (x *Settled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settled.ProtoReflect.Descriptor instead.
 func (*Settled) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Settled) GetTask() string {
@@ -2474,6 +2955,81 @@ func (x *Settled) GetRun() string {
 	return ""
 }
 
+func (x *Settled) GetNoItems() bool {
+	if x != nil {
+		return x.NoItems
+	}
+	return false
+}
+
+func (x *Settled) GetKept() *KeptItems {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+// KeptItems are the items of a mapped task that succeeded in earlier runs.
+type KeptItems struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digests       []uint64               `protobuf:"fixed64,1,rep,packed,name=digests,proto3" json:"digests,omitempty"` // the first 8 bytes of each item's SHA-256, big endian
+	Values        [][]byte               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`            // JSON of what each wrote; empty if none wrote anything
+	Only          []string               `protobuf:"bytes,3,rep,name=only,proto3" json:"only,omitempty"`                // if set, only the values with these names were kept
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptItems) Reset() {
+	*x = KeptItems{}
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptItems) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptItems) ProtoMessage() {}
+
+func (x *KeptItems) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
+func (*KeptItems) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *KeptItems) GetDigests() []uint64 {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
+func (x *KeptItems) GetValues() [][]byte {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *KeptItems) GetOnly() []string {
+	if x != nil {
+		return x.Only
+	}
+	return nil
+}
+
 // Estimate is what the latest runs of a job with the same needs used: key "estimate/TEAM/STAGE/NAME/RUNS". Jobs whose
 // runs get memory by that have them.
 type Estimate struct {
@@ -2488,7 +3044,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2500,7 +3056,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2513,7 +3069,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Estimate) GetJob() string {
@@ -2609,7 +3165,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +3177,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +3190,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Task) GetId() string {
@@ -3018,7 +3574,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3586,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3599,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -3065,7 +3621,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3077,7 +3633,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3090,7 +3646,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -3134,7 +3690,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3146,7 +3702,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3159,7 +3715,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -3214,7 +3770,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3226,7 +3782,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3239,7 +3795,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Event) GetType() string {
@@ -3391,7 +3947,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3403,7 +3959,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3416,7 +3972,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Audit) GetOperation() string {
@@ -3504,7 +4060,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x1d\n" +
 	"\n" +
 	"elected_at\x18\x04 \x01(\x03R\telectedAt\x12$\n" +
-	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xeb\x05\n" +
+	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xb3\x06\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1d\n" +
@@ -3533,7 +4089,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0eawaits_success\x18\x14 \x01(\x03R\rawaitsSuccess\x12\x12\n" +
 	"\x04late\x18\x15 \x01(\bR\x04late\x12\x1a\n" +
 	"\bworkflow\x18\x19 \x01(\tR\bworkflow\x12E\n" +
-	"\rcancellations\x18( \x03(\v2\x1f.perigee.record.v1.CancellationR\rcancellations\"\xbe\x01\n" +
+	"\rcancellations\x18( \x03(\v2\x1f.perigee.record.v1.CancellationR\rcancellations\x12F\n" +
+	"\x0epast_schedules\x18) \x03(\v2\x1f.perigee.record.v1.PastScheduleR\rpastSchedules\"L\n" +
+	"\fPastSchedule\x12\x12\n" +
+	"\x04cron\x18\x01 \x01(\tR\x04cron\x12\x12\n" +
+	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x14\n" +
+	"\x05until\x18\x03 \x01(\x03R\x05until\"\xbe\x01\n" +
 	"\fCancellation\x124\n" +
 	"\x05scope\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.CancelScopeR\x05scope\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
@@ -3672,7 +4233,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\x90\t\n" +
+	"signatures\"\x9e\n" +
+	"\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -3714,25 +4276,65 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\asettled\x18, \x03(\v2\x1a.perigee.record.v1.SettledR\asettled\x12\x18\n" +
 	"\aoverdue\x18- \x01(\bR\aoverdue\x12\x1c\n" +
 	"\tunawaited\x18. \x01(\bR\tunawaited\x12\x14\n" +
-	"\x05parts\x18/ \x01(\rR\x05parts\x1a=\n" +
+	"\x05parts\x18/ \x01(\rR\x05parts\x12\x12\n" +
+	"\x04zone\x183 \x01(\tR\x04zone\x127\n" +
+	"\bprogress\x184 \x01(\v2\x1b.perigee.record.v1.ProgressR\bprogress\x12 \n" +
+	"\ftimed_out_at\x185 \x01(\x03R\n" +
+	"timedOutAt\x12\x1d\n" +
+	"\n" +
+	"counts_for\x186 \x01(\x03R\tcountsFor\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"R\n" +
+	"\bProgress\x120\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x1a.perigee.record.v1.OutcomeR\x05tasks\x12\x14\n" +
+	"\x05final\x18\x02 \x01(\bR\x05final\"\xa8\x01\n" +
+	"\aOutcome\x12\x12\n" +
+	"\x04task\x18\x01 \x01(\rR\x04task\x125\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x1f.perigee.record.v1.OutcomeStateR\x05state\x12\x18\n" +
+	"\astopped\x18\x03 \x01(\bR\astopped\x128\n" +
+	"\x06detail\x18\x04 \x01(\v2 .perigee.record.v1.OutcomeDetailR\x06detail\"\xcd\x02\n" +
+	"\rOutcomeDetail\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x19\n" +
+	"\bready_at\x18\x02 \x01(\x03R\areadyAt\x12\x14\n" +
+	"\x05items\x18\x03 \x01(\rR\x05items\x12\x12\n" +
+	"\x04kept\x18\x04 \x01(\rR\x04kept\x12\x1c\n" +
+	"\tsucceeded\x18\x05 \x01(\rR\tsucceeded\x12\x16\n" +
+	"\x06failed\x18\x06 \x01(\rR\x06failed\x12\x1b\n" +
+	"\tqueued_at\x18\a \x01(\x03R\bqueuedAt\x12\x1d\n" +
+	"\n" +
+	"started_at\x18\b \x01(\x03R\tstartedAt\x12\x19\n" +
+	"\bended_at\x18\t \x01(\x03R\aendedAt\x12\x10\n" +
+	"\x03run\x18\n" +
+	" \x01(\tR\x03run\x12@\n" +
+	"\ffailed_items\x18\v \x03(\v2\x1d.perigee.record.v1.FailedItemR\vfailedItems\"J\n" +
+	"\n" +
+	"FailedItem\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
+	"\x03run\x18\x03 \x01(\tR\x03run\"o\n" +
 	"\x04Part\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x12\n" +
-	"\x04item\x18\x04 \x01(\rR\x04item\"\xa2\x01\n" +
+	"\x04item\x18\x04 \x01(\rR\x04item\x12\x1b\n" +
+	"\titem_name\x18\x05 \x01(\tR\bitemName\"\xef\x01\n" +
 	"\aSettled\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06values\x18\x04 \x01(\fR\x06values\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x10\n" +
-	"\x03run\x18\x06 \x01(\tR\x03run\"X\n" +
+	"\x03run\x18\x06 \x01(\tR\x03run\x12\x19\n" +
+	"\bno_items\x18\a \x01(\bR\anoItems\x120\n" +
+	"\x04kept\x18\b \x01(\v2\x1c.perigee.record.v1.KeptItemsR\x04kept\"Q\n" +
+	"\tKeptItems\x12\x18\n" +
+	"\adigests\x18\x01 \x03(\x06R\adigests\x12\x16\n" +
+	"\x06values\x18\x02 \x03(\fR\x06values\x12\x12\n" +
+	"\x04only\x18\x03 \x03(\tR\x04only\"X\n" +
 	"\bEstimate\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
@@ -3887,7 +4489,15 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x10RUN_STATE_FAILED\x10\x04\x12\x17\n" +
 	"\x13RUN_STATE_CANCELLED\x10\x05\x12\x15\n" +
 	"\x11RUN_STATE_SKIPPED\x10\x06\x12\x14\n" +
-	"\x10RUN_STATE_MISSED\x10\a*\xb2\x02\n" +
+	"\x10RUN_STATE_MISSED\x10\a*\xd6\x01\n" +
+	"\fOutcomeState\x12\x19\n" +
+	"\x15OUTCOME_STATE_WAITING\x10\x00\x12\x19\n" +
+	"\x15OUTCOME_STATE_RUNNING\x10\x01\x12\x1b\n" +
+	"\x17OUTCOME_STATE_SUCCEEDED\x10\x02\x12\x18\n" +
+	"\x14OUTCOME_STATE_FAILED\x10\x03\x12\x1b\n" +
+	"\x17OUTCOME_STATE_CANCELLED\x10\x04\x12\x19\n" +
+	"\x15OUTCOME_STATE_SKIPPED\x10\x05\x12!\n" +
+	"\x1dOUTCOME_STATE_UPSTREAM_FAILED\x10\x06*\xb2\x02\n" +
 	"\tTaskState\x12\x1a\n" +
 	"\x16TASK_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TASK_STATE_PENDING\x10\x01\x12\x18\n" +
@@ -3915,8 +4525,8 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_record_proto_rawDescData
 }
 
-var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -3924,77 +4534,91 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(DeployKind)(0),         // 3: perigee.record.v1.DeployKind
 	(RolloutPhase)(0),       // 4: perigee.record.v1.RolloutPhase
 	(RunState)(0),           // 5: perigee.record.v1.RunState
-	(TaskState)(0),          // 6: perigee.record.v1.TaskState
-	(*Entry)(nil),           // 7: perigee.record.v1.Entry
-	(*Put)(nil),             // 8: perigee.record.v1.Put
-	(*Cluster)(nil),         // 9: perigee.record.v1.Cluster
-	(*Leader)(nil),          // 10: perigee.record.v1.Leader
-	(*Job)(nil),             // 11: perigee.record.v1.Job
-	(*Cancellation)(nil),    // 12: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 13: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 14: perigee.record.v1.Deploy
-	(*Rollout)(nil),         // 15: perigee.record.v1.Rollout
-	(*Group)(nil),           // 16: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 17: perigee.record.v1.GroupMember
-	(*CheckedPart)(nil),     // 18: perigee.record.v1.CheckedPart
-	(*Run)(nil),             // 19: perigee.record.v1.Run
-	(*Part)(nil),            // 20: perigee.record.v1.Part
-	(*Settled)(nil),         // 21: perigee.record.v1.Settled
-	(*Estimate)(nil),        // 22: perigee.record.v1.Estimate
-	(*Task)(nil),            // 23: perigee.record.v1.Task
-	(*Timeline)(nil),        // 24: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 25: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 26: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 27: perigee.record.v1.Event
-	(*Audit)(nil),           // 28: perigee.record.v1.Audit
-	nil,                     // 29: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 30: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 31: perigee.record.v1.Deploy.PartsEntry
-	nil,                     // 32: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 33: perigee.record.v1.Group.LinksEntry
-	nil,                     // 34: perigee.record.v1.GroupMember.PartsEntry
-	nil,                     // 35: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 36: perigee.record.v1.Run.EnvEntry
-	nil,                     // 37: perigee.record.v1.Task.PlacedOnEntry
-	(*Restored)(nil),        // 38: perigee.record.v1.Restored
+	(OutcomeState)(0),       // 6: perigee.record.v1.OutcomeState
+	(TaskState)(0),          // 7: perigee.record.v1.TaskState
+	(*Entry)(nil),           // 8: perigee.record.v1.Entry
+	(*Put)(nil),             // 9: perigee.record.v1.Put
+	(*Cluster)(nil),         // 10: perigee.record.v1.Cluster
+	(*Leader)(nil),          // 11: perigee.record.v1.Leader
+	(*Job)(nil),             // 12: perigee.record.v1.Job
+	(*PastSchedule)(nil),    // 13: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 14: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 15: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 16: perigee.record.v1.Deploy
+	(*Rollout)(nil),         // 17: perigee.record.v1.Rollout
+	(*Group)(nil),           // 18: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 19: perigee.record.v1.GroupMember
+	(*CheckedPart)(nil),     // 20: perigee.record.v1.CheckedPart
+	(*Run)(nil),             // 21: perigee.record.v1.Run
+	(*Progress)(nil),        // 22: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 23: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 24: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 25: perigee.record.v1.FailedItem
+	(*Part)(nil),            // 26: perigee.record.v1.Part
+	(*Settled)(nil),         // 27: perigee.record.v1.Settled
+	(*KeptItems)(nil),       // 28: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 29: perigee.record.v1.Estimate
+	(*Task)(nil),            // 30: perigee.record.v1.Task
+	(*Timeline)(nil),        // 31: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 32: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 33: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 34: perigee.record.v1.Event
+	(*Audit)(nil),           // 35: perigee.record.v1.Audit
+	nil,                     // 36: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 37: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 38: perigee.record.v1.Deploy.PartsEntry
+	nil,                     // 39: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 40: perigee.record.v1.Group.LinksEntry
+	nil,                     // 41: perigee.record.v1.GroupMember.PartsEntry
+	nil,                     // 42: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 43: perigee.record.v1.Run.EnvEntry
+	nil,                     // 44: perigee.record.v1.Task.PlacedOnEntry
+	(*Restored)(nil),        // 45: perigee.record.v1.Restored
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
-	8,  // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
-	8,  // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	38, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	13, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	12, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	0,  // 5: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 6: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 7: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 8: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	29, // 9: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	30, // 10: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	31, // 11: perigee.record.v1.Deploy.parts:type_name -> perigee.record.v1.Deploy.PartsEntry
-	4,  // 12: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	32, // 13: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	2,  // 14: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	2,  // 15: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	17, // 16: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	33, // 17: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	34, // 18: perigee.record.v1.GroupMember.parts:type_name -> perigee.record.v1.GroupMember.PartsEntry
-	5,  // 19: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	35, // 20: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	36, // 21: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	20, // 22: perigee.record.v1.Run.part:type_name -> perigee.record.v1.Part
-	21, // 23: perigee.record.v1.Run.settled:type_name -> perigee.record.v1.Settled
-	5,  // 24: perigee.record.v1.Settled.state:type_name -> perigee.record.v1.RunState
-	6,  // 25: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	37, // 26: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	25, // 27: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	6,  // 28: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	28, // 29: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	18, // 30: perigee.record.v1.GroupMember.PartsEntry.value:type_name -> perigee.record.v1.CheckedPart
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	9,  // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
+	9,  // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
+	45, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	15, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	14, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	13, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	0,  // 6: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 7: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 8: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 9: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	36, // 10: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	37, // 11: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	38, // 12: perigee.record.v1.Deploy.parts:type_name -> perigee.record.v1.Deploy.PartsEntry
+	4,  // 13: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	39, // 14: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	2,  // 15: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	2,  // 16: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	19, // 17: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	40, // 18: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	41, // 19: perigee.record.v1.GroupMember.parts:type_name -> perigee.record.v1.GroupMember.PartsEntry
+	5,  // 20: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	42, // 21: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	43, // 22: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	26, // 23: perigee.record.v1.Run.part:type_name -> perigee.record.v1.Part
+	27, // 24: perigee.record.v1.Run.settled:type_name -> perigee.record.v1.Settled
+	22, // 25: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	23, // 26: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 27: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	24, // 28: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	25, // 29: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 30: perigee.record.v1.Settled.state:type_name -> perigee.record.v1.RunState
+	28, // 31: perigee.record.v1.Settled.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 32: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	44, // 33: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	32, // 34: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 35: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	35, // 36: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	20, // 37: perigee.record.v1.GroupMember.PartsEntry.value:type_name -> perigee.record.v1.CheckedPart
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -4008,8 +4632,8 @@ func file_scheduler_record_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
-			NumEnums:      7,
-			NumMessages:   31,
+			NumEnums:      8,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

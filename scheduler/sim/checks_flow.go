@@ -20,7 +20,7 @@ const (
 type flowChecks struct {
 	parts   map[runName]map[string][]*record.Run // runs of tasks, by the workflow's run and the task
 	done    map[string]string                    // by interval, task and item: the run in which it succeeded
-	covered map[string]map[int64]bool            // by job: the instants whose run has succeeded
+	covered map[string]map[int64]bool            // by job: the instants that had a run, and whether the last one has succeeded
 
 	// In this entry:
 	made, begun, ended, partsMade []*record.Run
@@ -43,7 +43,7 @@ func (fc *flowChecks) forget(job string) {
 func (c *checks) flowWritten(before, after *record.Run) {
 	fc := &c.flows
 	ends := after.State.Terminal() && !before.GetState().Terminal()
-	if ends && after.State == runSucceeded {
+	if ends || before == nil {
 		c.cover(after)
 	}
 	if p := after.Part; p != nil {
@@ -65,7 +65,7 @@ func (c *checks) flowWritten(before, after *record.Run) {
 	if before.GetState() == runActive && before.Deploy != after.Deploy {
 		c.fail("a run keeps its definition: run %s of %s had that of deploy %d, and has that of deploy %d", after.Id, after.Job, before.Deploy, after.Deploy)
 	}
-	if before != nil && len(before.Settled) != len(after.Settled) {
+	if before != nil && !slices.EqualFunc(before.Settled, after.Settled, func(a, b *record.Settled) bool { return a.By == b.By }) {
 		fc.marked[after.Id] = true
 	}
 }
@@ -104,23 +104,20 @@ func (c *checks) partWritten(before, after *record.Run, ends bool) {
 	}
 }
 
-// cover notes for which instant a job has done its work. A run of a cron by hand stands for the last one.
+// cover notes for which instants a job had a run, and has done its work.
 func (c *checks) cover(r *record.Run) {
-	j := c.w.journal.job(r.Job)
-	if j == nil {
+	j, at := c.w.journal.job(r.Job), max(r.Instant, r.CountsFor)
+	if j == nil || at == 0 || !c.w.opts.Workflows {
 		return
-	}
-	at, s := r.Instant, c.spec(j).schedule
-	if s == nil {
-		return
-	}
-	if at == 0 {
-		at = s.Latest(time.Time{}, time.Unix(r.CreatedAt/1000, 0), 1)[0].Unix()
 	}
 	if c.flows.covered[r.Job] == nil {
 		c.flows.covered[r.Job] = map[int64]bool{}
 	}
-	c.flows.covered[r.Job][at] = true
+	covered := c.flows.covered[r.Job]
+	if r.Missed > 1 && r.Since != 0 {
+		at = c.spec(j).schedule.Next(time.Unix(r.Since, 0)).Unix()
+	}
+	covered[at] = r.State == runSucceeded || covered[at] && (r.StartedAt == 0 || !r.State.Terminal())
 }
 
 // partSucceeded checks that each task of an interval succeeds at most once, unless a user asks for the interval again, and

@@ -49,7 +49,7 @@ func (c *checks) flowBegins(w *record.Run) {
 		}
 	}
 	most := int(w.Abreast)
-	if r := c.w.users.byName[w.RequestedBy]; r != nil && most > 0 {
+	if r := c.w.users.byName[w.RequestedBy]; r != nil && most > 0 && w.RerunOf == "" {
 		most = r.Op.(core.Backfill).Abreast
 	}
 	if s := c.spec(c.w.journal.job(w.Job)).Schedule; most == 0 && s != nil {
@@ -64,38 +64,28 @@ func (c *checks) flowBegins(w *record.Run) {
 		return
 	}
 	for _, a := range f.spec.After {
-		if at := c.uncovered(a.Job, w.Since, w.Instant); a.Interval != api.IntervalLatest && at != 0 && !c.steered[a.Job] {
-			c.fail("a workflow waits for other jobs: run %s of %s begins before %s has succeeded for %v", w.Id, w.Job, a.Job, time.Unix(at, 0).UTC())
+		for _, at := range c.awaited(a.Job, w.Since, w.Instant) {
+			if a.Interval != api.IntervalLatest && !c.flows.covered[a.Job][at.Unix()] && !c.steered[a.Job] {
+				c.fail("a workflow waits for other jobs: run %s of %s begins before %s has succeeded for %v", w.Id, w.Job, a.Job, at)
+			}
 		}
 	}
 }
 
-// uncovered returns the first instant of a job in an interval, or else after it, that has no successful run, 0 if there is none.
-func (c *checks) uncovered(job string, since, through int64) int64 {
+// awaited returns the instants of a job that a workflow's interval depends on.
+func (c *checks) awaited(job string, since, through int64) []time.Time {
 	j := c.w.journal.job(job)
 	if j == nil {
-		return through
+		return []time.Time{time.Unix(through, 0)}
 	}
-	covered := c.flows.covered[job]
-	first := int64(0)
-	for at := range covered {
-		if first == 0 || at < first {
-			first = at
-		}
+	if known := slices.Collect(maps.Keys(c.flows.covered[job])); len(known) > 0 {
+		since = max(since, slices.Min(known)-1)
 	}
 	due, _ := c.spec(j).schedule.Between(time.Unix(since, 0), time.Unix(through, 0), 10_000)
 	if len(due) == 0 {
-		due = []time.Time{c.spec(j).schedule.Next(time.Unix(through, 0))}
+		due = []time.Time{c.spec(j).schedule.Next(time.Unix(since, 0))}
 	}
-	if len(covered) == 0 {
-		return due[len(due)-1].Unix()
-	}
-	for _, at := range due {
-		if at.Unix() >= first && !covered[at.Unix()] {
-			return at.Unix()
-		}
-	}
-	return 0
+	return due
 }
 
 // flowEnds checks that a run ends after all of its tasks, as they say, and with a reason.
@@ -124,7 +114,7 @@ func (c *checks) flowEnds(w *record.Run) {
 		}
 	}
 	switch {
-	case w.Cancel && (w.State == runCancelled) == w.Overdue, !w.Cancel && (w.State == runFailed) != (culprit != ""):
+	case (w.State == runCancelled) != (w.Cancel && !w.Overdue), (w.State == runFailed) != (w.Overdue || !w.Cancel && culprit != ""):
 		c.fail("a run ends as its tasks do: run %s of %s is %v (%s), cancelled: %v, and its bad task is %q", w.Id, w.Job, w.State, w.Reason, w.Cancel, culprit)
 	case w.Overdue:
 		c.w.sees("workflow run overdue")

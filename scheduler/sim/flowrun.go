@@ -3,14 +3,17 @@ package sim
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// flowRun is a run of a workflow in the journal. It works out by itself what has become of the tasks.
+// flowRun is a run of a workflow in the journal. It works out by itself what has become of the tasks
+// that ran. Why the others did not is for the oracle of the workflow rules to check.
 type flowRun struct {
 	c      *checks
 	rec    *record.Run
@@ -44,8 +47,14 @@ func (c *checks) flowRun(job, id string) *flowRun {
 
 // needs returns the tasks before one.
 func (f *flowRun) needs(task string) []string {
+	all := append(f.sources(task), f.spec.Tasks[task].Needs...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// sources returns the tasks whose values one takes.
+func (f *flowRun) sources(task string) (all []string) {
 	t := f.spec.Tasks[task]
-	all := slices.Clone(t.Needs)
 	if t.Each != nil && t.Each.From != "" {
 		before, _, _ := strings.Cut(t.Each.From, ".")
 		all = append(all, before)
@@ -54,55 +63,54 @@ func (f *flowRun) needs(task string) []string {
 		before, _, _ := strings.Cut(in.From, ".")
 		all = append(all, before)
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	return all
 }
 
 func (f *flowRun) settled(task string) (last *record.Settled) {
 	for _, s := range f.rec.Settled {
-		if s.Task == task {
+		if s.Task == task && s.State.Terminal() {
 			last = s
 		}
 	}
 	return last
 }
 
-// outcome works out what has become of a task.
-func (f *flowRun) outcome(task string) outcome {
-	s, list := f.settled(task), f.parts[task]
-	failed := s != nil && s.State == runFailed
-	for _, r := range list {
-		failed = failed || r.State != runSucceeded
-	}
-	switch {
-	case s != nil && s.State == runSucceeded:
-		return good
-	case slices.ContainsFunc(list, func(r *record.Run) bool { return !r.State.Terminal() }), s == nil && len(list) > 0 && len(list) < f.items(task):
-		return open
-	case failed:
-		return bad
-	case len(list) > 0:
-		return good
-	}
-	switch o := f.start(task); {
-	case o != good, f.items(task) == 0:
-		return o
-	case f.passed(task):
-		return skipped
-	}
-	return open // it should have started
-}
-
-// passed reports whether a task after this one has started in an earlier entry, so that this one cannot any more.
-func (f *flowRun) passed(task string) bool {
-	for later, t := range f.spec.Tasks {
-		if t.When != api.WhenFailed && slices.Contains(f.needs(later), task) && slices.ContainsFunc(f.parts[later], func(r *record.Run) bool {
-			return !slices.Contains(f.c.flows.partsMade, r)
-		}) {
-			return true
+// recorded returns the outcome that core has recorded for a task, nil if there is none.
+func (f *flowRun) recorded(task string) *record.Outcome {
+	rank := slices.Index(slices.Sorted(maps.Keys(f.spec.Tasks)), task)
+	for _, o := range f.rec.Progress.GetTasks() {
+		if int(o.Task) == rank {
+			return o
 		}
 	}
-	return false
+	return nil
+}
+
+// outcome works out what has become of a task.
+func (f *flowRun) outcome(task string) outcome {
+	s, list, recorded := f.settled(task), f.parts[task], f.recorded(task)
+	state, incomplete := recorded.GetState(), len(list) < f.toRun(task)
+	isActive := func(r *record.Run) bool { return !r.State.Terminal() }
+	switch {
+	case s.GetState() == runSucceeded:
+		return good
+	case slices.ContainsFunc(list, isActive), s == nil && recorded == nil:
+		return open
+	case len(list) == 0 && state == record.OutcomeState_OUTCOME_STATE_SKIPPED:
+		return skipped
+	case s != nil, incomplete && recorded.GetStopped(), len(list) == 0 && state >= record.OutcomeState_OUTCOME_STATE_CANCELLED:
+		return bad
+	case incomplete:
+		return open
+	case slices.ContainsFunc(list, func(r *record.Run) bool { return r.State != runSucceeded }):
+		return bad
+	}
+	return good
+}
+
+// toRun returns how many runs a task has in the end.
+func (f *flowRun) toRun(task string) int {
+	return f.items(task) - int(f.recorded(task).GetDetail().GetKept())
 }
 
 // start returns whether a task may start: good, skipped, or still open.
@@ -115,7 +123,7 @@ func (f *flowRun) start(task string) outcome {
 	}
 	when := f.spec.Tasks[task].When
 	starts := len(needs) == 0 || when == api.WhenFailed && n[bad] > 0
-	if !starts && n[open] > 0 {
+	if !starts && n[open] > 0 || slices.ContainsFunc(f.sources(task), func(source string) bool { return ends[source] == open }) {
 		return open
 	}
 	starts = starts || when == api.WhenEnded || when != api.WhenFailed && n[bad] == 0 && n[good] > 0
@@ -138,7 +146,8 @@ func (f *flowRun) tooEarly(task string) string {
 			return "" // this is another item of it
 		}
 	}
-	if f.start(task) == good {
+	// A handler that waited for a pool still runs if the failure was marked, or a later task skips it.
+	if f.start(task) == good || f.spec.Tasks[task].When == api.WhenFailed && f.recorded(task).GetDetail().GetReadyAt() < f.parts[task][0].CreatedAt {
 		return ""
 	}
 	return "the tasks are:\n" + f.String()
@@ -169,7 +178,7 @@ func (f *flowRun) values(task string) map[string]string {
 	return nil
 }
 
-// items returns how many runs a task has in the end. If it takes its items from one that has items itself, there is one for each.
+// items returns how many items a task has. If it takes its items from one that has items itself, there is one for each.
 func (f *flowRun) items(task string) int {
 	e := f.spec.Tasks[task].Each
 	if e == nil {
@@ -180,14 +189,14 @@ func (f *flowRun) items(task string) int {
 	}
 	of, name, _ := strings.Cut(e.From, ".")
 	if f.settled(of) == nil && f.spec.Tasks[of].Each != nil {
-		return len(f.parts[of])
+		return len(f.parts[of]) + int(f.recorded(of).GetDetail().GetKept())
 	}
 	return len(list(f.values(of)[name]))
 }
 
 func list(text string) []string {
 	var all []string
-	if json.Unmarshal([]byte(text), &all) != nil {
+	if text != "" && json.Unmarshal([]byte(text), &all) != nil {
 		return []string{text}
 	}
 	return all
@@ -215,8 +224,15 @@ func (c *checks) flowAtRest(w *record.Run) string {
 		case strings.Contains(why, "a successful run of"):
 			return true // the newest run is known to core alone
 		}
-		at := c.uncovered(a.Job, w.Since, w.Instant)
-		return at != 0 && strings.Contains(why, millis(at*1000).Format("2006-01-02 15:04 UTC"))
+		isUnfinished := func(r *record.Run) bool { return r.Job == a.Job && !r.State.Terminal() }
+		if strings.Contains(why, "has an unfinished run") {
+			return slices.ContainsFunc(c.w.journal.runs(), isUnfinished)
+		}
+		return slices.ContainsFunc(c.awaited(a.Job, w.Since, w.Instant), func(at time.Time) bool {
+			isRepeat := func(r *record.Run) bool { return isUnfinished(r) && max(r.Instant, r.CountsFor) == at.Unix() }
+			return strings.Contains(why, at.In(c.spec(other).schedule.Location()).Format("2006-01-02 15:04 MST")) &&
+				(!c.flows.covered[a.Job][at.Unix()] || slices.ContainsFunc(c.w.journal.runs(), isRepeat))
+		})
 	}
 	turn := strings.HasPrefix(why, "waits for its turn") && slices.ContainsFunc(c.w.journal.runs(), func(r *record.Run) bool { return r.Job == w.Job && r.State == runActive })
 	if j.Paused || turn || slices.ContainsFunc(f.spec.After, waits) {
@@ -242,7 +258,9 @@ func (f *flowRun) stuck(paused bool) string {
 		team, _, _ := strings.Cut(f.rec.Job, "/")
 		pool, _ := f.c.w.journal.decoded[record.PoolKey(team+"/"+t.Pool)].(*record.Pool)
 		switch {
-		case paused, f.rec.Cancel, f.start(name) != good && len(f.parts[name]) == 0, len(f.parts[name]) >= f.items(name), t.Limit > 0 && active >= t.Limit,
+		case f.recorded(name) == nil && !f.rec.Cancel && f.start(name) != open:
+			return fmt.Sprintf("%s of run %s of %s could be decided, and is not", name, f.rec.Id, f.rec.Job)
+		case paused, f.rec.Cancel, f.recorded(name) == nil, f.recorded(name).GetStopped(), len(f.parts[name]) >= f.toRun(name), t.Limit > 0 && active >= t.Limit,
 			f.settled(name) != nil, pool != nil && f.c.inPool(pool.Name) >= int(pool.Slots):
 			continue
 		}

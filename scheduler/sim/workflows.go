@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/rerun"
 )
 
 // flowJob is a workflow of the simulation. Its schedule never changes, so that the checks know the intervals.
@@ -188,7 +189,11 @@ func (u *users) rerun(job string) {
 	if names := spec.TaskNames(); u.w.chance(2) {
 		from = []string{names[u.w.rng.IntN(len(names))]}
 	}
-	again := core.NewRun{RerunOf: r.Id, Flow: core.Flow{Instant: r.Instant, Unawaited: true, Settled: flow.Keep(r.Id, flow.Progress(spec.Spec, zone, r, parts), from)}}
+	graph := flow.NewGraph(spec.Spec)
+	again, _, err := rerun.Workflow{Earlier: r, Tasks: graph.Progress(zone, r, parts), Graph: graph, From: from}.Plan()
+	if err != nil {
+		return // nothing would run
+	}
 	if u.w.chance(2) {
 		again.Deploy = r.Deploy
 	}

@@ -1,5 +1,6 @@
 // Package flow has the rules of workflows: which tasks start, which are skipped, how a run ends, and where the values of
-// parameters come from. Core acts on them, and the API shows them, so that both agree.
+// parameters come from. Core applies them and records the outcomes, which Graph.Progress reads.
+// docs/workflow-rules.md is their specification.
 //
 // Like core, it is deterministic and has no side effects.
 package flow
@@ -12,17 +13,18 @@ import (
 // State is where a task of a run is.
 type State uint8
 
-// The states of a task.
+// The states of a task, in the order of record.OutcomeState.
 const (
-	Waiting   State = iota // for the tasks that it needs
-	Running                // some of its runs have not ended, or have not started
-	Succeeded              // all of its runs have succeeded
-	Failed                 // one of its runs has failed, or it could not start
-	Cancelled              // a user has cancelled one of its runs
-	Skipped                // the tasks before it ended in another way than it needs
+	Waiting        State = iota // for the tasks that it needs
+	Running                     // some of its runs have not ended, or have not started
+	Succeeded                   // all of its runs have succeeded
+	Failed                      // one of its runs has failed, or it could not start
+	Cancelled                   // none has failed, but one was cancelled or never started
+	Skipped                     // it is on a branch that was not taken
+	UpstreamFailed              // it did not run because of an upstream failure
 )
 
-var names = [...]string{"waiting", "running", "succeeded", "failed", "cancelled", "skipped"}
+var names = [...]string{"waiting", "running", "succeeded", "failed", "cancelled", "skipped", "upstream_failed"}
 
 // StateOf returns the state of a task whose only run is in a state.
 func StateOf(s record.RunState) State {
@@ -45,30 +47,98 @@ func (s State) String() string { return names[s] }
 // Ended reports whether the state is final.
 func (s State) Ended() bool { return s >= Succeeded }
 
-// Bad reports whether a task in this state keeps the tasks after it from starting, unless they are for that.
-func (s State) Bad() bool { return s == Failed || s == Cancelled }
+// IsFailure reports whether the state counts as a failure, for downstream tasks and for the run.
+func (s State) IsFailure() bool { return s == Failed || s == Cancelled || s == UpstreamFailed }
 
-// Next returns what becomes of a task that waits, given the states of the tasks that it needs: Running, Skipped, or
-// still Waiting.
-func Next(when api.When, needs []State) State {
-	ended, bad, good := 0, 0, 0
-	for _, s := range needs {
-		switch {
-		case s.Bad():
-			ended, bad = ended+1, bad+1
+// Decision is the state of a task, and why it does not run if it is Skipped or UpstreamFailed.
+type Decision struct {
+	State  State
+	Reason string
+}
+
+// Skips maps each task that a succeeded one has named in its value skip to that task.
+type Skips map[*Node]*Node
+
+// Add adds the branch decisions in the output of a succeeded task. o may be nil.
+func (s Skips) Add(o *Output) {
+	if o == nil {
+		return
+	}
+	for n := range o.skips {
+		if by := s[n]; by == nil || by.Index > o.node.Index {
+			s[n] = o.node
+		}
+	}
+}
+
+// Decide applies the trigger rules to a waiting task: it is Running, Skipped, UpstreamFailed, or still Waiting.
+func Decide(n *Node, upstream func(*Node) Decision, skips Skips) Decision {
+	when := n.Task.When
+	var failure *Node
+	open, succeeded := false, false
+	for _, need := range n.Needs {
+		switch s := upstream(need).State; {
+		case !s.Ended():
+			// Wait even after a failure, so that a cleanup further downstream does not start while others run.
+			if when != api.WhenFailed || n.sources[need] {
+				return Decision{State: Waiting}
+			}
+			open = true
 		case s == Succeeded:
-			ended, good = ended+1, good+1
-		case s == Skipped:
-			ended++
+			succeeded = true
+		case s.IsFailure() && failure == nil:
+			failure = need
 		}
 	}
 	switch {
-	case len(needs) == 0, when == api.WhenFailed && bad > 0:
-		return Running
-	case ended < len(needs): // even if one has failed: a task for the end must not start while others run
-		return Waiting
-	case when == api.WhenEnded, when != api.WhenFailed && bad == 0 && good > 0:
-		return Running
+	case open && failure == nil:
+		return Decision{State: Waiting}
+	case skips[n] != nil:
+		return Decision{Skipped, skips[n].Name + " has decided to skip it"}
+	case len(n.Needs) == 0, when == api.WhenEnded, when == api.WhenFailed && failure != nil:
+		return Decision{State: Running}
+	case when == api.WhenFailed:
+		return Decision{Skipped, "no upstream task failed"}
+	case failure != nil:
+		return Decision{UpstreamFailed, rootCause(failure, upstream(failure))}
+	case succeeded:
+		return Decision{State: Running}
 	}
-	return Skipped
+	return Decision{Skipped, "all upstream tasks were skipped"}
+}
+
+// rootCause names the task at which an upstream failure began.
+func rootCause(n *Node, d Decision) string {
+	switch d.State {
+	case UpstreamFailed:
+		return d.Reason
+	case Cancelled:
+		return n.Name + " was cancelled"
+	}
+	return n.Name + " failed"
+}
+
+// Preview returns the tasks that run and those that are skipped in a run that begins with some tasks settled, if
+// everything that runs succeeds and skips nothing.
+func (g *Graph) Preview(settled []*record.Settled) (run, skipped []*Node) {
+	states, skips := make([]State, len(g.Nodes)), Skips{}
+	for _, s := range settled {
+		if n := g.Node(s.Task); n != nil && s.State.Terminal() {
+			states[n.Index] = StateOf(s.State)
+			skips.Add(SettledOutput(n, s))
+		}
+	}
+	upstream := func(n *Node) Decision { return Decision{State: states[n.Index]} }
+	for i, n := range g.Nodes {
+		if states[i].Ended() {
+			continue
+		}
+		switch states[i] = Decide(n, upstream, skips).State; states[i] {
+		case Running:
+			states[i], run = Succeeded, append(run, n)
+		case Skipped:
+			skipped = append(skipped, n)
+		}
+	}
+	return run, skipped
 }

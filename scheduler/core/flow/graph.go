@@ -1,6 +1,12 @@
 package flow
 
-import "github.com/perigee-sched/perigee/api"
+import (
+	"maps"
+	"math/big"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+)
 
 // Graph has the tasks of a workflow and their dependencies. It never changes, so all runs of a deploy share one.
 type Graph struct {
@@ -11,19 +17,23 @@ type Graph struct {
 	NameBytes int
 
 	byName map[string]*Node
+	byRank []*Node
 	byJob  map[string][]*Node // tasks with run, by that job
 }
 
 // Node is a task in a Graph.
 type Node struct {
-	Index int // in Graph.Nodes
+	Index int    // in Graph.Nodes
+	Rank  uint32 // position among the sorted names, by which records refer to it
 	Name  string
 	Task  *api.WorkflowTask
 	Needs []*Node // sorted by name
 	Next  []*Node // the tasks that need it
 
-	graph *Graph
-	used  map[string]bool // names of its values that other tasks take
+	graph    *Graph
+	used     map[string]bool // names of its values that other tasks take
+	sources  map[*Node]bool  // the tasks whose values it takes
+	upstream big.Int         // has the bit of each task that is upstream of it, at any distance
 }
 
 // NewGraph returns the graph of a valid workflow.
@@ -34,12 +44,13 @@ func NewGraph(spec *api.Spec) *Graph {
 		for _, need := range n.Task.AllNeeds() { // TaskNames leaves out a task if one of them is missing
 			before := g.byName[need]
 			n.Needs, before.Next = append(n.Needs, before), append(before.Next, n)
+			n.upstream.Or(&n.upstream, &before.upstream).SetBit(&n.upstream, before.Index, 1)
 		}
 		for _, in := range n.Task.Parameters {
-			g.use(in.From)
+			n.use(in.From)
 		}
 		if n.Task.Each != nil {
-			g.use(n.Task.Each.From)
+			n.use(n.Task.Each.From)
 		}
 		if job := n.Task.Run; job != "" {
 			g.byJob[job] = append(g.byJob[job], n)
@@ -48,19 +59,34 @@ func NewGraph(spec *api.Spec) *Graph {
 		g.Edges += len(n.Needs)
 		g.NameBytes += len(name)
 	}
+	for i, name := range slices.Sorted(maps.Keys(g.byName)) {
+		n := g.byName[name]
+		n.Rank, g.byRank = uint32(i), append(g.byRank, n)
+	}
 	return g
 }
 
-// use records that a task takes the value at a source such as extract.files.
-func (g *Graph) use(from string) {
+// use records that the task takes the value at a source such as extract.files.
+func (n *Node) use(from string) {
 	task, name := api.SplitSource(from)
-	if n := g.byName[task]; n != nil {
-		if n.used == nil {
-			n.used = map[string]bool{}
-		}
-		n.used[name] = true
+	source := n.graph.byName[task]
+	if source == nil {
+		return
 	}
+	if source.used == nil {
+		source.used = map[string]bool{}
+	}
+	if n.sources == nil {
+		n.sources = map[*Node]bool{}
+	}
+	source.used[name], n.sources[source] = true, true
 }
+
+// IsHandler reports whether the task also runs after an upstream failure.
+func (n *Node) IsHandler() bool { return n.Task.When == api.WhenFailed || n.Task.When == api.WhenEnded }
+
+// UsedValues returns the names of the task's values that matter to other tasks.
+func (n *Node) UsedValues() []string { return append(slices.Sorted(maps.Keys(n.used)), skipValue) }
 
 // Node returns the task with a name, nil if there is none.
 func (g *Graph) Node(name string) *Node { return g.byName[name] }

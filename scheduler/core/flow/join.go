@@ -1,19 +1,11 @@
 package flow
 
-import "github.com/perigee-sched/perigee/scheduler/record"
-
-// Join returns the values of a task from those of its runs. With items, each value is a JSON list with those of all items,
-// in their order.
-func Join(runs []*record.Run, items bool) Values {
-	all := make([]Values, len(runs))
-	for i, r := range runs {
-		all[i] = ParseValues(r.Values)
-	}
-	if !items {
-		if len(all) == 0 {
-			return nil
-		}
-		return all[0]
+// Join returns the values of a mapped task from the encoded ones of its items. Each value is a JSON list with one entry
+// per item.
+func Join(items [][]byte) Values {
+	all := make([]Values, len(items))
+	for i, text := range items {
+		all[i] = ParseValues(text)
 	}
 	joined, list := Values{}, make([]string, len(all))
 	for _, one := range all {

@@ -5,13 +5,16 @@ import (
 	"maps"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Output is what later tasks need of a task's values. Each text is parsed once, however many tasks read it, and the
 // values of items are never joined as a whole.
 type Output struct {
-	node  *Node
-	skips map[string]bool
+	node    *Node
+	skips   map[*Node]bool
+	badSkip string // the first name in skip that is not a downstream task
+	noItems bool   // see NewMappedOutput
 
 	values Values              // those that other tasks take; with items, the lists that were asked for
 	lists  map[string][]string // values that were split into items
@@ -22,13 +25,9 @@ type Output struct {
 	bytes   int
 }
 
-// NewOutput returns the output of a task from the values in a record: that of its only run, or a record.Settled.
-// For a task with items, pass nil and call AddItem.
+// NewOutput returns the output of a task from the values in a record: that of its only run.
 func NewOutput(n *Node, text []byte) *Output {
 	o := &Output{node: n}
-	if len(n.Next) == 0 {
-		return o
-	}
 	o.values = ParseValues(text)
 	if skip := o.values[skipValue]; skip != "" {
 		for _, list := range List(skip) { // the kept values of a task with items are a list of lists
@@ -37,6 +36,17 @@ func NewOutput(n *Node, text []byte) *Output {
 	}
 	maps.DeleteFunc(o.values, func(name, _ string) bool { return !n.used[name] })
 	return o
+}
+
+// NewMappedOutput returns the output of a mapped task, for AddItem. Without items, each value is an empty list.
+func NewMappedOutput(n *Node, items int) *Output { return &Output{node: n, noItems: items == 0} }
+
+// SettledOutput returns the output of a kept or marked task.
+func SettledOutput(n *Node, s *record.Settled) *Output {
+	if s.NoItems {
+		return NewMappedOutput(n, 0)
+	}
+	return NewOutput(n, s.Values)
 }
 
 // AddItem adds the values in the record of an item, which count from 0.
@@ -65,19 +75,23 @@ const skipValue = "skip"
 
 func (o *Output) addSkips(list string) {
 	for _, name := range List(list) {
-		if n := o.node.graph.Node(name); n != nil {
+		switch n := o.node.graph.Node(name); {
+		case n != nil && n.upstream.Bit(o.node.Index) == 1:
 			if o.skips == nil {
-				o.skips = map[string]bool{}
+				o.skips = map[*Node]bool{}
 			}
-			o.skips[n.Name] = true
+			o.skips[n] = true
+		case o.badSkip == "":
+			o.badSkip = ItemName(name)
 		}
 	}
 }
 
-// Skips reports whether the task has decided to skip one that needs it. o may be nil.
-func (o *Output) Skips(task string) bool { return o != nil && o.skips[task] }
+// ForgiveSkips makes Check accept the names in skip so far. Kept items may name tasks that a deploy has removed since.
+func (o *Output) ForgiveSkips() { o.badSkip = "" }
 
-// Check returns an error if the values so far are too large for a task with a number of items. Their own size is not
+// Check returns an error if skip names a task that it cannot skip, or if the values so far are too
+// large for a task with a number of items. Their own size is not
 // enough: each name gets a list with a place for each item, so items that all write other names take the square of
 // their number.
 func (o *Output) Check(items int) error {
@@ -86,6 +100,9 @@ func (o *Output) Check(items int) error {
 	}
 	places := len(o.names) * items * len(`"",`)
 	switch {
+	case o.badSkip != "":
+		return fmt.Errorf(`its value skip names %q, which is not a task downstream of it: write one name per line, `+
+			`or a JSON list such as ["a","b"]`, o.badSkip)
 	case o.bytes+places <= api.MaxJoinedValues:
 		return nil
 	case places > o.bytes:
@@ -102,7 +119,7 @@ func (o *Output) has(name string) bool {
 		return false
 	}
 	_, ok := o.values[name]
-	return ok || o.columns[name] != nil
+	return ok || o.noItems || o.columns[name] != nil
 }
 
 // value returns a value for a parameter. With items it is a JSON list with those of all items, in their order.

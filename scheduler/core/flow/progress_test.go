@@ -25,25 +25,24 @@ func TestProgress_HalfOfAFanOutHasNotSucceeded(t *testing.T) {
 	first := &record.Run{State: record.RunState_RUN_STATE_SUCCEEDED, Part: &record.Part{Task: "load", Item: 1}}
 	tasks := fanOut().Progress(time.UTC, w, map[string][]*record.Run{"load": {first}})
 	require.Equal(t, Cancelled, tasks[0].State)
-	require.Empty(t, Keep("run", tasks, nil))
 }
 
 func TestOutput_JoinsTheValuesOfItems(t *testing.T) {
 	t.Parallel()
 	g := fanOut()
 	given := func(texts ...string) (*Output, map[string]string, error) {
-		o := NewOutput(g.Node("load"), nil)
+		o := NewMappedOutput(g.Node("load"), len(texts))
 		for i := len(texts) - 1; i >= 0; i-- { // they end in any order
 			o.AddItem(i, []byte(texts[i]))
 		}
-		sources := Sources{Task: func(string) (*Output, bool) { return o, true }}
+		sources := Sources{Task: func(string) (*Output, State) { return o, Succeeded }}
 		common, _, err := sources.Given(g.Node("sum").Task)
 		return o, common, err
 	}
 	o, common, err := given(`{"rows":"1"}`, `{"skip":"[\"sum\"]"}`, `{"rows":"3"}`)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"rows": `["1","","3"]`}, common)
-	require.True(t, o.Skips("sum"))
+	require.True(t, o.skips[g.Node("sum")])
 
 	large := `{"rows":"` + strings.Repeat("x", 30<<10) + `"}`
 	_, _, err = given(large, large, large)

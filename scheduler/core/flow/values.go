@@ -31,6 +31,17 @@ func (v Values) Text() []byte {
 	return encode(v)
 }
 
+// Only returns those of the values that have one of some names.
+func (v Values) Only(names []string) Values {
+	only := Values{}
+	for name, value := range v {
+		if slices.Contains(names, name) {
+			only[name] = value
+		}
+	}
+	return only
+}
+
 func encode[T Values | []string](v T) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -39,9 +50,12 @@ func encode[T Values | []string](v T) []byte {
 	return text
 }
 
-// List returns the items of a value: those of a JSON list, or the value itself. Items that are no strings stay as they were written,
-// so that IDs keep all their digits.
+// List returns the items of a value: those of a JSON list, none if it is empty, or else the value itself.
+// Items that are not strings stay as they were written, so that IDs keep all their digits.
 func List(value string) []string {
+	if value == "" {
+		return nil
+	}
 	var items []json.RawMessage
 	if !strings.HasPrefix(strings.TrimSpace(value), "[") || json.Unmarshal([]byte(value), &items) != nil {
 		return []string{value}
@@ -78,23 +92,29 @@ func (i Interval) Parameters() map[string]string {
 type Sources struct {
 	Interval   Interval
 	Parameters map[string]string // of the workflow's run
-	// Task returns the output of a task, and whether it has succeeded in this run.
-	Task func(name string) (*Output, bool)
+	// Task returns the state of a task in this run, and its output if it has succeeded.
+	Task func(name string) (*Output, State)
 
 	lists map[string][]string // parameters that were split into items
 }
 
-// output returns the output that has the value at a source such as extract.files.
+// output returns the output that has the value at a source such as extract.files, or nil if its task was skipped.
 func (s *Sources) output(from string) (*Output, error) {
 	task, name := api.SplitSource(from)
-	o, ok := s.Task(task)
-	switch {
-	case !ok:
-		return nil, fmt.Errorf("%s is not known: %s did not run", from, task)
+	switch o, state := s.Task(task); {
+	case state == Skipped:
+		return nil, nil
+	case state == Failed:
+		return nil, fmt.Errorf("%s is not known: %s has failed", from, task)
+	case state == Cancelled:
+		return nil, fmt.Errorf("%s is not known: %s was cancelled", from, task)
+	case state != Succeeded:
+		return nil, fmt.Errorf("%s is not known: a task upstream of %s has failed", from, task)
 	case !o.has(name):
-		return nil, fmt.Errorf("%s is not known: %s wrote no value %s to $PERIGEE_VALUES", from, task, name)
+		return nil, fmt.Errorf("%s is not known: %s wrote no value %s to $PERIGEE_VALUES (an empty list is %[3]s=[])", from, task, name)
+	default:
+		return o, nil
 	}
-	return o, nil
 }
 
 // value returns the value at a source other than the item.
@@ -110,7 +130,7 @@ func (s *Sources) value(from string) (string, error) {
 		return s.Parameters[name], nil
 	}
 	o, err := s.output(from)
-	if err != nil {
+	if o == nil {
 		return "", err
 	}
 	return o.value(name)
@@ -135,7 +155,7 @@ func (s *Sources) split(from string) (Items, error) {
 	of, name := api.SplitSource(from)
 	if of != api.FromInterval && of != api.FromParameters {
 		o, err := s.output(from)
-		if err != nil {
+		if o == nil {
 			return Items{}, err
 		}
 		return o.split(name), nil

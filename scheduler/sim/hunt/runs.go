@@ -82,7 +82,7 @@ func (u *user) rerun() {
 	u.cancel()
 	u.work(2)
 	ended, parts := u.workflowRuns()
-	op, graphs := core.StartRuns{Job: mainJob}, map[uint32]*api.Spec{}
+	op, graphs := core.StartRuns{Job: mainJob}, map[uint32]*flow.Graph{}
 	var budget rerun.Budget
 	for _, w := range ended[:min(len(ended), u.size("runs: reruns", api.MaxRunsPerCall))] {
 		if graphs[w.Deploy] == nil {
@@ -90,10 +90,10 @@ func (u *user) rerun() {
 			if !ok {
 				continue
 			}
-			graphs[w.Deploy] = new(must(api.ParseSpec(deploy.Spec)).WithDefaults())
+			graphs[w.Deploy] = flow.NewGraph(new(must(api.ParseSpec(deploy.Spec)).WithDefaults()))
 		}
-		tasks := flow.Progress(graphs[w.Deploy], time.UTC, w, parts[w.Id])
-		run, err := rerun.Workflow(w, tasks, []string{tasks[len(tasks)-1].Name})
+		tasks := graphs[w.Deploy].Progress(time.UTC, w, parts[w.Id])
+		run, _, err := rerun.Workflow{Earlier: w, Tasks: tasks, Graph: graphs[w.Deploy], From: []string{tasks[len(tasks)-1].Name}}.Plan()
 		if err != nil || budget.Add(run, len(tasks)) != nil {
 			break
 		}

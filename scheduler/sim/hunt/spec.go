@@ -230,8 +230,9 @@ func (d *dice) values() map[string]string {
 			room -= len(values["text"])
 		},
 		func() {
-			n := d.size("values: skipped tasks", max(1, room/2))
-			values["skip"], room = "["+strings.Repeat("0,", n-1)+pick(d, "0", `"t1"`)+"]", room-2*n
+			const perName = len(`\"t1\",`)
+			n := d.size("values: skipped tasks", max(1, room/perName))
+			values["skip"], room = "["+strings.Repeat(`"t1",`, n-1)+pick(d, "0", `"t1"`, `"t1"`)+"]", room-perName*n
 		},
 	}
 	for _, i := range d.Perm(len(fields)) {

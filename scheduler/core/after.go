@@ -1,0 +1,134 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/interval"
+)
+
+// awaits returns why a run of a workflow cannot begin even if it is its turn, "" if it can, and what it waits for.
+func (fs *flows) awaits(w *run) (string, awaited) {
+	if why := fs.awaitsMarks(w); why != "" {
+		return why, awaited{job: w.rec.Job}
+	}
+	if w.rec.Unawaited {
+		return "", awaited{}
+	}
+	for _, a := range w.class().spec.After {
+		fs.charge(unitsPerInstant)
+		j, on := fs.jobByKey[a.Job], awaited{job: a.Job}
+		latest := a.Interval == api.IntervalLatest || w.rec.Instant == 0
+		switch {
+		case fs.quarantined.jobs[a.Job] != nil:
+			return fmt.Sprintf("waits for %s, which is quarantined", a.Job), on
+		case j == nil:
+			return fmt.Sprintf("waits for %s, which does not exist", a.Job), on
+		case !j.target().class.spec.MayDepend(w.rec.Job):
+			return fmt.Sprintf("waits for %s, whose owners do not allow that any more", a.Job), on
+		case latest && j.coverage.GetLatest() == "":
+			return fmt.Sprintf("waits for a successful run of %s", a.Job), on
+		case latest && j.isBusy(&fs.ledger):
+			return fmt.Sprintf("waits for %s, which has an unfinished run", a.Job), on
+		case latest:
+		case j.cron == nil:
+			return fmt.Sprintf("waits for %s, which has no schedule any more", a.Job), on
+		default:
+			if on.instant = j.firstUnready(&fs.ledger, w.rec.Since, w.rec.Instant); on.instant != 0 {
+				return fmt.Sprintf("waits for the run of %s that is due at %s%s", a.Job, j.cron.Format(on.instant),
+					j.remedy(on.instant)), on
+			}
+		}
+	}
+	return "", awaited{}
+}
+
+// remedy says what to do if the job's run for an instant will not come by itself, and is "" if it will.
+func (j *job) remedy(instant int64) string {
+	const stuck = ", which has not succeeded and will not run by itself: "
+	switch {
+	case j.rec.Paused:
+		return ", but that job is paused"
+	case instant > j.rec.DecidedThrough || j.hasUnfinished(instant):
+		return ""
+	case j.kind() == api.KindWorkflow:
+		return stuck + "rerun it, or `" + j.cron.BackfillCommand(j.rec.Key, j.cron.Before(instant), instant) + "`"
+	}
+	return stuck + "`perigee rerun` its run, or if it is the last due time, `perigee run " + j.rec.Key + "`; " +
+		"to go ahead without it, cancel this run and rerun it with --ignore-after"
+}
+
+// firstUnready returns an instant of a scheduled job in (since, through] that is not complete or has an unfinished run,
+// 0 if there is none. If no instant is in that range, the next one counts. Those before its first known run do not.
+func (j *job) firstUnready(l *ledger, since, through int64) int64 {
+	if known := interval.KnownSince(j.coverage); known != 0 {
+		since = max(since, known)
+	} else if last := j.cron.Before(through + 1); last > since {
+		return last
+	}
+	first := j.cron.Next(since)
+	through = max(through, first)
+	for at := first; at != 0 && at <= through; {
+		l.charge(unitsPerInstant)
+		span := interval.SpanAt(j.coverage, at)
+		if span == nil {
+			return at
+		}
+		at = j.cron.Next(span.Through)
+	}
+	return j.firstUnfinished(l, first, through)
+}
+
+// firstUnfinished returns the first instant from first up to through that has an unfinished run, 0 if there is none. It
+// visits the instants or the runs, whichever are fewer.
+func (j *job) firstUnfinished(l *ledger, first, through int64) (found int64) {
+	for left := (j.runs.n + j.accepted.n) / visitsPerUnit; left > 0; left-- {
+		if l.charge(unitsPerInstant); j.hasUnfinished(first) {
+			return first
+		}
+		if first = j.cron.Next(first); first == 0 || first > through {
+			return 0
+		}
+	}
+	for rec := range j.allRuns {
+		if rec.State.Terminal() {
+			break
+		}
+		if at := dueTimeOf(rec); at >= first && at <= through && (found == 0 || at < found) {
+			found = at
+		}
+	}
+	return found
+}
+
+func (j *job) hasUnfinished(instant int64) bool {
+	return j.coveringRun(instant) != "" || j.runs.manual[instant] > 0
+}
+
+// isBusy reports whether the job has unfinished runs, apart from waiting ones that are older than its newest result.
+func (j *job) isBusy(l *ledger) bool {
+	if j.runs.active > 0 || j.runs.begun.Len() > 0 || j.accepted.n > 0 {
+		return true
+	}
+	for r := j.runs.last; r != nil; r = r.prev {
+		if l.charge(1); isNewest(j.coverage, r.rec) {
+			return true
+		}
+	}
+	return false
+}
+
+// unknownUpstreams warns of the upstream jobs that a workflow's run for an instant would not really wait for.
+func (fs *flows) unknownUpstreams(j *job, instant int64) (warnings []string) {
+	for _, a := range j.target().class.spec.After {
+		up := fs.jobByKey[a.Job]
+		if a.Interval == api.IntervalLatest || up == nil || up.cron == nil || !up.target().class.spec.MayDepend(j.rec.Key) {
+			continue
+		}
+		if known := interval.KnownSince(up.coverage); known >= instant {
+			warnings = append(warnings, fmt.Sprintf("%s has no known runs for the time before %s, so earlier intervals "+
+				"do not wait for their own: if they need its data, backfill it first", a.Job, up.cron.Format(known)))
+		}
+	}
+	return warnings
+}

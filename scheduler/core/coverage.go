@@ -1,0 +1,94 @@
+package core
+
+import (
+	"cmp"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/interval"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// dueTimeOf returns the instant that a run stands for, 0 if there is none.
+func dueTimeOf(rec *record.Run) int64 { return cmp.Or(rec.Instant, rec.CountsFor) }
+
+// isNewest reports whether a run is newer than the newest finished one of its job.
+func isNewest(c *record.Coverage, rec *record.Run) bool {
+	if at, newest := dueTimeOf(rec), c.GetNewestInstant(); at != 0 && newest != 0 && at != newest {
+		return at > newest
+	}
+	return cmp.Or(cmp.Compare(rec.CreatedAt, c.GetNewestCreatedAt()), cmp.Compare(rec.Id, c.GetNewestRun())) >= 0
+}
+
+// updateCoverage records what the creation or the end of a run means for workflows that wait for its job, and wakes them.
+func (s *state) updateCoverage(r *run) {
+	j, rec, old := r.job, r.rec, r.job.coverage
+	hasDependents, succeeded := len(s.dependents[j.rec.Key]) > 0, rec.State == runSucceeded
+	switch {
+	case j.cron == nil && rec.Since == 0 && (!rec.State.Terminal() || !hasDependents && succeeded == (old.GetLatest() != "")):
+		return // a batch job may end thousands of runs a second
+	case old == nil && !hasDependents && j.kind() != api.KindWorkflow && !s.hasFeature(admit.FeatureWorkflows):
+		return // a scheduler that records nothing may lead next, which would leave a gap
+	}
+	if c := j.coverageWith(rec); c != nil {
+		j.coverage = c
+		s.put(record.CoverageKey(c.Job), c)
+		s.charge(len(c.Spans))
+	}
+	if !hasDependents {
+		return
+	}
+	if rec.Missed > 1 || interval.KnownSince(old) != interval.KnownSince(j.coverage) {
+		s.touchDependents(j)
+		return
+	}
+	flipped := (old.GetLatest() == "") != (j.coverage.GetLatest() == "")
+	mayBeReady := flipped || rec.State.Terminal() && !j.isBusy(&s.ledger)
+	for _, other := range s.dependents[j.rec.Key] {
+		if at := j.instantOf(rec); at != 0 {
+			other.runs.release(awaited{j.rec.Key, at})
+		}
+		if mayBeReady {
+			other.runs.release(awaited{job: j.rec.Key})
+		}
+		s.touch(other)
+	}
+}
+
+// instantOf is dueTimeOf, also for manual runs of crons that an earlier version has started.
+func (j *job) instantOf(rec *record.Run) int64 {
+	if at := dueTimeOf(rec); at != 0 || j.kind() != api.KindCron {
+		return at
+	}
+	return j.cron.Before(rec.CreatedAt/1000 + 1)
+}
+
+// coverageWith returns the coverage of a job once a run is in its current state, or nil if that does not change it.
+func (j *job) coverageWith(rec *record.Run) *record.Coverage {
+	old, instant, since := j.coverage, j.instantOf(rec), rec.Since
+	known := interval.KnownSince(old)
+	succeeded := rec.State == runSucceeded
+	hasResult := succeeded || rec.State == runFailed || rec.State == runCancelled && rec.StartedAt != 0
+	isEarliest := instant != 0 && (known == 0 || instant <= known)
+	if !hasResult && !isEarliest {
+		return nil
+	}
+	if since == 0 && instant != 0 && j.cron != nil {
+		since = j.cron.Before(instant)
+	}
+	c := &record.Coverage{Job: j.rec.Key, Spans: old.GetSpans(), Since: known, Latest: old.GetLatest(),
+		NewestInstant: old.GetNewestInstant(), NewestCreatedAt: old.GetNewestCreatedAt(), NewestRun: old.GetNewestRun()}
+	if isEarliest {
+		c.Since = since
+	}
+	if hasResult && since != 0 && (succeeded || rec.StartedAt != 0) {
+		interval.SetComplete(c, since, instant, succeeded)
+	}
+	if hasResult && isNewest(old, rec) {
+		c.NewestInstant, c.NewestCreatedAt, c.NewestRun, c.Latest = instant, rec.CreatedAt, rec.Id, ""
+		if succeeded {
+			c.Latest = rec.Id
+		}
+	}
+	return c
+}

@@ -1,0 +1,73 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+)
+
+// dependents has the workflows that wait for a job or run it, by the job's name, in any of their deploys: a run may keep an old one.
+// The lists are sorted.
+type dependents map[string][]*job
+
+// note notes the jobs that a deploy of a workflow waits for or runs.
+func (ds dependents) note(j *job, d *deploy) {
+	for _, key := range flow.OtherJobs(d.class.spec) {
+		list := ds[key]
+		if i, is := slices.BinarySearchFunc(list, j.rec.Key, func(o *job, key string) int { return cmpString(o.rec.Key, key) }); !is {
+			ds[key] = slices.Insert(list, i, j)
+		}
+	}
+}
+
+// forget forgets what a removed workflow needed.
+func (ds dependents) forget(j *job) {
+	if j.kind() != api.KindWorkflow {
+		return
+	}
+	for key, list := range ds {
+		ds[key] = slices.DeleteFunc(list, func(o *job) bool { return o == j })
+	}
+}
+
+// touchDependents lets workflows look again at a job that was deployed or removed.
+func (s *state) touchDependents(j *job) {
+	for _, other := range s.dependents[j.rec.Key] {
+		other.runs.releaseAll(j.rec.Key)
+		s.touch(other)
+	}
+}
+
+// needing returns an unfinished run of another workflow that runs a job, or the job of one of its tasks; nil if there
+// is none. Its next leader needs the job's runs even if they have ended.
+func (s *state) needing(j *job) *run {
+	all := []*job{j}
+	if j.kind() == api.KindWorkflow {
+		all = append(all, s.partsOf(j)...)
+	}
+	for _, needed := range all {
+		if w := s.dependents.running(needed); w != nil {
+			return w
+		}
+	}
+	return nil
+}
+
+// running returns an unfinished run of a workflow with a task that names a job in run, and has run it or still may.
+// The workflow that the job belongs to does not count, since they are removed together.
+func (ds dependents) running(j *job) *run {
+	for _, workflow := range ds[j.rec.Key] {
+		if workflow == j.workflow {
+			continue
+		}
+		for _, w := range workflow.runs.begun.runs {
+			for _, n := range w.flow.graph.Running(j.rec.Key) {
+				if s := w.flow.steps[n.Index]; !w.flow.state(n).Ended() || s != nil && len(s.runs) > 0 {
+					return w
+				}
+			}
+		}
+	}
+	return nil
+}

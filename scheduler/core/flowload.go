@@ -1,0 +1,125 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// linkFlows restores the progress of unfinished runs of workflows.
+func (l *loader) linkFlows() {
+	for _, c := range l.coverages {
+		if j := l.core.jobByKey[c.Job]; j != nil {
+			j.coverage = c
+		}
+	}
+	for _, j := range l.core.jobByKey {
+		j.workflow = l.core.jobByKey[j.rec.Workflow]
+		for _, d := range j.deploys {
+			l.core.dependents.note(j, d)
+		}
+	}
+	parts := map[string][]*run{} // by the key of the workflow's run
+	for _, r := range l.runs {
+		if !r.rec.State.Terminal() {
+			l.core.tenants.addRun(r, workflowOf(l.core.jobByKey, r))
+		}
+		if p := r.rec.Part; p != nil {
+			key := record.RunKey(p.Job, p.Run)
+			parts[key] = append(parts[key], r)
+		}
+	}
+	for key, w := range l.runs {
+		if w.rec.State != runActive || w.job.kind() != api.KindWorkflow {
+			continue
+		}
+		l.core.trace.job(w.job, Loading)
+		w.flow = newRunFlow(&l.core.ledger, w)
+		l.core.tenants.countFlow(w, 1)
+		w.flow.restore(&l.core.ledger, w, parts[key])
+	}
+}
+
+// restore continues from the outcomes that an earlier leader has recorded, and the runs that it has started.
+func (f *runFlow) restore(l *ledger, w *run, parts []*run) {
+	slices.SortFunc(parts, func(a, b *run) int { return cmp.Compare(a.rec.Part.Item, b.rec.Part.Item) })
+	runs, records := map[string][]*run{}, map[string][]*record.Run{}
+	for _, r := range parts {
+		task := r.rec.Part.Task
+		r.owner, runs[task], records[task] = w, append(runs[task], r), append(records[task], r.rec)
+	}
+	recorded := map[uint32]*record.Outcome{}
+	for _, o := range w.rec.Progress.GetTasks() {
+		recorded[o.Task] = o
+	}
+	resolved := w.rec.Copy()
+	resolved.Parameters = f.sources.Parameters
+	for _, t := range f.graph.Progress(w.location(), resolved, records) {
+		if t.State == flow.Waiting {
+			continue
+		}
+		s := f.step(t.Node)
+		s.state, s.readyAt, s.outcome = t.State, t.Detail.ReadyAt, recorded[t.Rank]
+		if len(t.Runs) > 0 || t.State == flow.Running || t.State == flow.Succeeded && !s.isSettled() {
+			f.adopt(l, s, runs[t.Name])
+		} else if t.State == flow.Skipped || t.State == flow.UpstreamFailed {
+			s.reason = t.Detail.Reason
+		}
+		if s.stopped = t.Stopped; s.stopped {
+			s.stop(f.timeoutReason())
+		}
+	}
+}
+
+// adopt gives a task its items, and the runs that an earlier leader has started for them.
+func (f *runFlow) adopt(l *ledger, s *step, runs []*run) {
+	items, _ := f.sources.Items(s.task.Each) // they were known when the task began
+	f.expand(l, s, items)
+	for _, r := range runs {
+		if s.seek(max(int(r.rec.Part.Item), 1)); r.rec.State.Terminal() {
+			s.count(l, r)
+		} else {
+			s.active++
+		}
+	}
+	switch s.runs = runs; {
+	case s.state == flow.Succeeded:
+		f.skips.Add(s.output)
+	case s.reason != "": // it could not go on with its other items
+		s.started = s.items.Len()
+	}
+}
+
+// Flows describes the progress of all unfinished runs of workflows, and the use of pools. The next leader works out the same
+// from the journal.
+func (c *Core) Flows() map[string]string {
+	all := map[string]string{}
+	for _, j := range c.jobByKey {
+		for w := j.runs.first; w != nil; w = w.next {
+			if w.flow == nil {
+				continue
+			}
+			var b strings.Builder
+			for i, n := range w.flow.graph.Nodes {
+				s := cmp.Or(w.flow.steps[i], &step{name: n.Name, state: w.flow.state(n)})
+				if s.state.Ended() {
+					fmt.Fprintf(&b, "%s is %s, %d runs are active\n", s.name, s.state, s.active)
+				} else {
+					fmt.Fprintf(&b, "%s has started %d runs, %d are active\n", s.name, len(s.runs), s.active)
+				}
+			}
+			all["run "+w.rec.Id+" of "+j.rec.Key] = b.String()
+		}
+	}
+	for name, p := range c.pools.byName {
+		if p.used > 0 {
+			all["pool "+name] = fmt.Sprintf("%d slots are in use", p.used)
+		}
+	}
+	return all
+}

@@ -1,0 +1,73 @@
+package core
+
+import (
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+)
+
+// minHandlerTime is how long handlers may run after their run's timeout at least, in ms.
+const minHandlerTime = 10 * 60_000
+
+// deadline returns when an active run of a workflow times out, or after that, when its handlers do; Unix ms.
+func (fs *flows) deadline(w *run) int64 {
+	switch limit := w.flow.graph.Spec.Timeout.Millis(); {
+	case limit == 0 || w.rec.Cancel:
+		return never
+	case w.rec.Overdue:
+		return fs.countsFrom(w.rec.TimedOutAt) + max(limit, minHandlerTime)
+	default:
+		return fs.countsFrom(w.rec.StartedAt) + limit
+	}
+}
+
+// setDeadline files an active run under its deadline, and sets the timer for it.
+func (fs *flows) setDeadline(w *run) {
+	l := &w.job.runs
+	l.dequeue(w)
+	w.key = fs.deadline(w)
+	if l.enqueue(w, &l.begun); w.key != never {
+		fs.touchAt(w.job, w.key)
+	}
+}
+
+// stopTimedOut stops the runs of a workflow that have exceeded their timeout until the turn is over, and reports
+// whether it is done.
+func (fs *flows) stopTimedOut(j *job) bool {
+	for w := j.runs.begun.first(); w != nil && w.key != never; w = j.runs.begun.first() {
+		if w.key > fs.now {
+			fs.touchAt(j, w.key)
+			break
+		}
+		if fs.deadline(w) <= fs.now {
+			fs.timeOut(w)
+		}
+		fs.setDeadline(w)
+		if fs.charge(1); fs.turnOver() {
+			return false
+		}
+	}
+	return true
+}
+
+// timeOut stops the running tasks of a run, after which only handlers start. The second time, it cancels those too.
+func (fs *flows) timeOut(w *run) {
+	reason := w.flow.timeoutReason()
+	if w.rec.Overdue {
+		fs.runs.cancelRun(w, reason+", and its handlers did not end in time")
+		return
+	}
+	rec := fs.editRun(w)
+	rec.Overdue, rec.TimedOutAt, rec.Reason = true, fs.now, reason
+	for s := range w.flow.reached {
+		if s.state == flow.Running && (len(s.runs) > 0 || !s.node.IsHandler()) {
+			s.stopped = true
+			s.stop(reason)
+		}
+	}
+	fs.recordProgress(w)
+	fs.emitRunEvent(w, "run.cancelling")
+	fs.wakeFlow(w)
+}
+
+func (f *runFlow) timeoutReason() string {
+	return "took longer than " + f.graph.Spec.Timeout.String() + ", its timeout"
+}

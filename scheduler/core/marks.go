@@ -1,0 +1,131 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// markWindow is how long a run that continues after a mark waits for marks of the other failed tasks, in ms.
+const markWindow = 10 * 60_000
+
+// markTask marks a task of an unfinished run as succeeded, so that downstream tasks can start.
+func (fs *flows) markTask(j *job, op SettleTask, actor string) (Result, *Error) {
+	w := fs.runs.findRun(j.rec.Key, op.Run)
+	switch {
+	case w == nil:
+		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no unfinished run %s", j.rec.Key, op.Run)}
+	case j.kind() != api.KindWorkflow:
+		return Result{}, conflict("%s is a %s job: only workflows have tasks to mark", j.rec.Key, j.kind())
+	case w.flow == nil && w.rec.RerunOf == "":
+		return Result{}, conflict("run %s of %s has not started: %s", op.Run, j.rec.Key,
+			cmp.Or(w.rec.Reason, "waits for its turn"))
+	}
+	graph := w.class().tasksGraph()
+	n := graph.Node(op.Task)
+	if n == nil {
+		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("run %s of %s has no task %s: it has %s", op.Run,
+			j.rec.Key, op.Task, graph.Spec.TaskNames())}
+	}
+	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: w.rec.Deploy, Runs: []string{op.Run}}
+	isKept := func(s *record.Settled) bool { return s.Task == n.Name && s.State == runSucceeded }
+	if w.flow != nil && w.flow.state(n) == flow.Succeeded || slices.ContainsFunc(w.rec.Settled, isKept) {
+		return result, nil
+	}
+	mark, err := flow.NewMark(n, op.Values, actor)
+	if err == nil {
+		err = w.class().checkInput(w.binding().size(), nil, withSettled(w.rec.Settled, mark))
+	}
+	if err != nil {
+		return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("run %s of %s: %v", op.Run, j.rec.Key, err)}
+	}
+	if w.flow == nil {
+		fs.markWaiting(w, mark)
+	} else if blocked := fs.markActive(w, w.flow.step(n), mark); len(blocked) > 0 {
+		result.Warnings = []string{fmt.Sprintf("%s will not run in this run, since downstream tasks have started: "+
+			"rerun it when it has ended", labelsOf(blocked))}
+	}
+	result.Changed = true
+	return result, nil
+}
+
+func (fs *flows) markWaiting(w *run, mark *record.Settled) {
+	fs.tenants.removeRun(w, nil)
+	fs.editRun(w).Settled, _ = fitReasons(w, withSettled(w.rec.Settled, mark))
+	fs.tenants.addRun(w, nil)
+	w.job.runs.enqueue(w, &w.job.runs.candidates)
+	fs.touch(w.job)
+}
+
+// markActive marks a task of an active run and cancels its runs. It returns the tasks for which that is too late.
+func (fs *flows) markActive(w *run, s *step, mark *record.Settled) (blocked []*step) {
+	w.flow.settle(&fs.ledger, s, fs.noteSettled(w, mark))
+	s.input = nil
+	if fs.runs.mayCancelInline(len(s.runs)) {
+		for _, r := range s.runs {
+			if !r.rec.State.Terminal() && !r.rec.Cancel {
+				fs.runs.cancelRun(r, s.cancelReason)
+			}
+		}
+	}
+	blocked = w.flow.reopen()
+	fs.charge(w.flow.graph.Edges / visitsPerUnit)
+	fs.recordProgress(w)
+	fs.wakeFlow(w)
+	return blocked
+}
+
+// reopen lets the tasks that did not run wait again, unless they would start after a task downstream of them. It
+// returns those that stay UpstreamFailed.
+func (f *runFlow) reopen() (blocked []*step) {
+	fixed := make([]bool, len(f.steps)) // the tasks that fix the states of their direct upstream tasks
+	for i, s := range slices.Backward(f.steps) {
+		if s == nil || s.state == flow.Waiting || s.isSettled() {
+			continue
+		}
+		ran := s.state != flow.Skipped && s.state != flow.UpstreamFailed
+		if !ran && !slices.ContainsFunc(s.node.Next, func(n *flow.Node) bool { return fixed[n.Index] }) {
+			s.state, s.reason = flow.Waiting, ""
+			continue
+		}
+		if fixed[i] = s.task.When != api.WhenFailed; s.state == flow.UpstreamFailed {
+			blocked = append(blocked, s)
+		}
+	}
+	slices.Reverse(blocked)
+	return blocked
+}
+
+// awaitsMarks returns why a waiting run is held for more marks, "" if it is not. It would only fail again.
+func (fs *flows) awaitsMarks(w *run) string {
+	failure, until := flow.CarriedFailure(w.rec), w.rec.CreatedAt+markWindow
+	if failure == nil || until <= fs.now {
+		return ""
+	}
+	graph := w.class().tasksGraph()
+	fs.charge((len(graph.Nodes)+graph.Edges)/visitsPerUnit + KeptValuesSize(w.rec.Settled)/parsedPerUnit)
+	if runs, _ := graph.Preview(w.rec.Settled); slices.ContainsFunc(runs, func(n *flow.Node) bool { return !n.IsHandler() }) {
+		return ""
+	}
+	l := &w.job.runs
+	l.heldUntil = min(cmp.Or(l.heldUntil, until), until)
+	fs.touchAt(w.job, l.heldUntil)
+	return fmt.Sprintf("waits up to %s, since %s has failed too: mark it, or retry it with `perigee workflow rerun %s/%s`",
+		formatMillis(markWindow), failure.Task, w.rec.Job, w.rec.Id)
+}
+
+// releaseHeld checks the runs that are held for marks again once the first has waited long enough.
+func (fs *flows) releaseHeld(j *job) {
+	switch l := &j.runs; {
+	case l.heldUntil == 0:
+	case l.heldUntil > fs.now:
+		fs.touchAt(j, l.heldUntil)
+	default:
+		l.heldUntil = 0
+		l.release(awaited{job: j.rec.Key})
+	}
+}

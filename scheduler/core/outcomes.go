@@ -1,0 +1,133 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// recordProgress writes the outcomes of a run's tasks, if any has changed. Call it in each step that changes one.
+func (fs *flows) recordProgress(w *run) {
+	f, changed, n := w.flow, w.rec.Progress == nil, 0
+	for s := range f.reached {
+		if flow.State(s.outcome.GetState()) != s.state || s.outcome.GetStopped() != s.stopped {
+			s.outcome, changed = s.newOutcome(), true
+			fs.charge(2 + len(s.runs)/visitsPerUnit)
+		}
+		n++
+	}
+	if fs.charge(len(f.steps) / visitsPerUnit); !changed && !f.resized {
+		return
+	}
+	progress, room := &record.Progress{Tasks: make([]*record.Outcome, 0, n)}, roomForDetails(w)
+	for s := range f.reached {
+		o := s.outcome
+		if o == nil {
+			continue
+		}
+		if room -= detailSize(o.Detail); room < 0 {
+			o = &record.Outcome{Task: o.Task, State: o.State, Stopped: o.Stopped}
+		}
+		progress.Tasks = append(progress.Tasks, o)
+	}
+	rec := fs.editRun(w)
+	fs.chargeBytes(max(progressSize(progress)-progressSize(rec.Progress), 0))
+	rec.Progress, f.resized = progress, false
+}
+
+// newOutcome returns the record of a task's current state, nil if it waits.
+func (s *step) newOutcome() *record.Outcome {
+	if s.state == flow.Waiting {
+		return nil
+	}
+	d := &record.OutcomeDetail{ReadyAt: s.readyAt, Items: uint32(s.items.Len()), Kept: uint32(len(s.kept))}
+	if !s.settled.GetState().Terminal() { // which has its own reason
+		d.Reason = s.reason
+	}
+	if s.state.Ended() {
+		records := make([]*record.Run, len(s.runs))
+		for i, r := range s.runs {
+			records[i] = r.rec
+		}
+		flow.Summarize(d, records)
+	}
+	if s.state == flow.Cancelled {
+		d.Reason = cmp.Or(s.cancelReason, d.Reason)
+	}
+	d.Reason = clip(d.Reason, maxTaskReason)
+	return &record.Outcome{Task: s.node.Rank, State: record.OutcomeState(s.state), Stopped: s.stopped, Detail: d}
+}
+
+// whyFailed returns why a run whose tasks have all ended has failed, "" if it has not.
+func (f *runFlow) whyFailed() string {
+	var failed, blocked []*step
+	for s := range f.reached {
+		if s.state == flow.UpstreamFailed {
+			blocked = append(blocked, s)
+		} else if s.state.IsFailure() {
+			failed = append(failed, s)
+		}
+	}
+	switch {
+	case len(failed) > 1:
+		return failed[0].whyFailed() + "; so did " + labelsOf(failed[1:])
+	case len(failed) > 0:
+		return failed[0].whyFailed()
+	case len(blocked) > 0:
+		return labelsOf(blocked) + " did not run, since downstream tasks had started before the mark: rerun to continue"
+	}
+	return ""
+}
+
+// whyFailed names a task and says how it has failed.
+func (s *step) whyFailed() string {
+	r := s.firstFailure()
+	switch {
+	case s.settled.GetState() == runFailed && s.settled.Run != "":
+		return fmt.Sprintf("%s failed in run %s: %s", s.name, s.settled.Run, s.reason)
+	case s.reason != "" && len(s.runs) > 0:
+		return s.name + " failed: " + s.reason
+	case s.reason != "":
+		return s.name + " could not start: " + s.reason
+	case r == nil:
+		return s.name + " was cancelled"
+	}
+	why := s.label() + " " + r.Reason
+	if r.Failures <= 1 { // see failureReason
+		why = strings.TrimSuffix(s.label()+" failed: "+r.Reason, ": ")
+	}
+	if s.failed > 1 {
+		why += fmt.Sprintf(" (%d of %d items failed)", s.failed, s.items.Len())
+	}
+	return why
+}
+
+func (s *step) firstFailure() *record.Run {
+	if i := slices.IndexFunc(s.runs, func(r *run) bool { return r.rec.State == runFailed }); i >= 0 {
+		return s.runs[i].rec
+	}
+	return nil
+}
+
+// label names a task with its first failed item, if it has one.
+func (s *step) label() string {
+	part := s.firstFailure().GetPart()
+	return api.RunPart{Task: s.name, Item: int(part.GetItem()), ItemName: part.GetItemName()}.Label()
+}
+
+// labelsOf lists tasks in a message: at most ten by name.
+func labelsOf(steps []*step) string {
+	labels := make([]string, min(len(steps), 10))
+	for i := range labels {
+		labels[i] = steps[i].label()
+	}
+	if more := len(steps) - len(labels); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(labels, ", "), more)
+	}
+	return strings.Join(labels, ", ")
+}

@@ -1,0 +1,71 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// featureKeptItems means that a scheduler knows record.KeptItems. Another one would take their task for succeeded.
+const featureKeptItems = "kept-items"
+
+// checkReruns returns an error if a run of a workflow would be continued twice. Callers look for reruns in history
+// themselves. It returns the waiting runs that the new ones replace; see flow.CarriedFailure.
+func (rn *runs) checkReruns(j *job, all []NewRun) (replaced []*run, err *Error) {
+	if j.kind() != api.KindWorkflow {
+		return nil, nil
+	}
+	repeated := map[string]bool{}
+	for _, n := range all {
+		if n.RerunOf == "" {
+			continue
+		}
+		if repeated[n.RerunOf] {
+			return nil, conflict("two of these runs repeat run %s of %s: repeat it once", n.RerunOf, j.rec.Key)
+		}
+		repeated[n.RerunOf] = true
+		if i := slices.IndexFunc(n.Settled, func(s *record.Settled) bool { return s.Kept != nil }); i >= 0 && !rn.hasFeature(featureKeptItems) {
+			return nil, conflict("not all schedulers can keep the succeeded items of %s yet: upgrade them first, "+
+				"or repeat all items with --from %[1]s", n.Settled[i].Task)
+		}
+	}
+	if len(repeated) == 0 {
+		return nil, nil
+	}
+	rn.charge((j.runs.n + j.finished.n + j.accepted.n) / visitsPerUnit)
+	for rec := range j.allRuns {
+		if repeated[rec.RerunOf] {
+			return nil, conflict("run %s of %s is already continued by run %s", rec.RerunOf, j.rec.Key, rec.Id)
+		}
+	}
+	for r := j.runs.first; r != nil; r = r.next {
+		if !repeated[r.rec.Id] {
+			continue
+		}
+		if flow.CarriedFailure(r.rec) == nil {
+			return nil, conflict("run %s of %s has not ended yet: cancel it first, or wait for its end", r.rec.Id, j.rec.Key)
+		}
+		replaced = append(replaced, r)
+	}
+	return replaced, nil
+}
+
+// allRuns yields the records of the job's accepted, unfinished and kept runs.
+func (j *job) allRuns(yield func(*record.Run) bool) {
+	for _, accepted := range j.accepted.records {
+		for _, rec := range accepted.Runs {
+			if !yield(rec) {
+				return
+			}
+		}
+	}
+	for _, r := range []*run{j.runs.first, j.finished.first} {
+		for ; r != nil; r = r.next {
+			if !yield(r.rec) {
+				return
+			}
+		}
+	}
+}

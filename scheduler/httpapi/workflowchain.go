@@ -1,0 +1,99 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/rerun"
+)
+
+// chainReader follows the reruns of a workflow's runs, for one request.
+type chainReader struct {
+	*flowReader
+	next map[string]string // ID of the newest rerun, by that of the run that it repeats
+
+	// History is read backwards, and only as far as the oldest run of the request.
+	cursor    string
+	reached   int64 // end of the last run that was read
+	exhausted bool
+}
+
+func (s *common) chainReader(v *engine.View, job string) *chainReader {
+	return &chainReader{flowReader: s.flowReader(v, job)}
+}
+
+// latest returns the last run in the chain of a run's reruns, which may be that run.
+func (c *chainReader) latest(ctx context.Context, id string) (*record.Run, error) {
+	w, err := c.find(ctx, id)
+	if err != nil || isRetry(ctx, c.v) { // a retry would find its own rerun
+		return w, err
+	}
+	if c.next == nil {
+		c.next = map[string]string{}
+		c.v.RunsDescending(c.job, "", func(r *record.Run) bool { c.link(r); return true })
+	}
+	if c.v.Run(c.job, id) == nil { // a rerun ends later, so it leaves the live state later
+		if err := c.readBackTo(ctx, w.EndedAt); err != nil {
+			return nil, unread(err)
+		}
+	}
+	for left := len(c.next); left > 0 && c.next[id] != ""; left-- {
+		id = c.next[id]
+	}
+	if id == w.Id {
+		return w, nil
+	}
+	return c.find(ctx, id)
+}
+
+func (c *chainReader) link(r *record.Run) {
+	if r.RerunOf != "" {
+		c.next[r.RerunOf] = max(c.next[r.RerunOf], r.Id)
+	}
+}
+
+func (c *chainReader) readBackTo(ctx context.Context, endedAt int64) error {
+	filter := api.HistoryFilter{Job: c.job, From: time.UnixMilli(c.v.Job(c.job).GetCreatedAt()), Limit: 200}
+	for !c.exhausted && (c.reached == 0 || c.reached >= endedAt) {
+		filter.Cursor = c.cursor
+		past, next, err := c.History.Runs(ctx, filter)
+		if err != nil {
+			return err
+		}
+		for _, r := range past {
+			c.link(r)
+			c.reached = r.EndedAt
+		}
+		c.cursor, c.exhausted = next, next == ""
+	}
+	return nil
+}
+
+// continuation reads what it takes to continue a run with the definition of a deploy, or with 0 the newest.
+func (c *chainReader) continuation(ctx context.Context, w *record.Run, deploy uint32) (rerun.Workflow, error) {
+	if err := ctx.Err(); err != nil {
+		return rerun.Workflow{}, err
+	}
+	if deploy == 0 {
+		deploy = c.v.Job(c.job).GetDeploy()
+	}
+	d, _ := c.definition(ctx, deploy) // tasks reports the error
+	if d.graph == nil {
+		return rerun.Workflow{}, newProblem(http.StatusNotFound, "%s has no deploy %d", c.job, deploy).kind("not-found")
+	}
+	tasks, err := c.tasks(ctx, w)
+	return rerun.Workflow{Earlier: w, Tasks: tasks, Graph: d.graph}, err
+}
+
+// rerunProblem reports why the run that a request names at a location cannot be continued. latest is its last rerun.
+func rerunProblem(at, id string, latest *record.Run, err error) error {
+	if latest.Id != id {
+		err = fmt.Errorf("was continued by run %s, which %w", latest.Id, err)
+	}
+	return wrongInput(at, id, "%v", err)
+}

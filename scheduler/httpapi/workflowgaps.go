@@ -1,0 +1,53 @@
+package httpapi
+
+import (
+	"context"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/interval"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+type listGapsInput struct {
+	JobPath
+	Reading
+}
+
+// listGaps lists the ranges of intervals that have neither a successful nor an unfinished run.
+func (s workflowHandlers) listGaps(_ context.Context, v *engine.View, in *listGapsInput) (*answer[api.Page[api.Gap]], error) {
+	if err := s.isWorkflow(v, in.JobPath); err != nil {
+		return nil, err
+	}
+	job, coverage, gaps := v.Job(in.key()), v.Coverage(in.key()), []api.Gap{}
+	timeline, since := s.timelineOf(v, job), interval.KnownSince(coverage)
+	if timeline == nil || since == 0 {
+		return whole(gaps), nil
+	}
+	spans := slices.Clone(coverage.Spans)
+	v.RunsDescending(job.Key, "", func(r *record.Run) bool {
+		if !r.State.Terminal() && r.Since != 0 {
+			spans = append(spans, &record.Span{Since: r.Since, Through: r.Instant})
+		}
+		return true
+	})
+	for _, gap := range interval.Gaps(spans, since, timeline.Before(job.DecidedThrough+1)) {
+		gaps = append(gaps, api.Gap{RunInterval: runInterval(gap.Since, gap.Through, timeline.Zone(gap.Since)),
+			Command: timeline.BackfillCommand(job.Key, gap.Since, gap.Through)})
+	}
+	return whole(gaps), nil
+}
+
+// timelineOf returns the timeline of a job, nil if it has no schedule. job may be nil.
+func (s *common) timelineOf(v *engine.View, job *record.Job) *interval.Timeline {
+	if job == nil {
+		return nil
+	}
+	p := s.specs.Of(v.Deploy(job.Key, job.Deploy))
+	if p == nil || p.Spec.Schedule == nil {
+		return nil
+	}
+	timeline, _ := interval.NewTimeline(job.PastSchedules, p.Spec.Schedule) // core quarantines a job with an unknown zone
+	return timeline
+}
