@@ -42,11 +42,6 @@ func (r *logReader) attempts(ctx context.Context, t target) ([]attempts, error) 
 		if err != nil {
 			return nil, err
 		}
-		if run.Task == "" {
-			if job, err := r.client.Job(ctx, t.job); err == nil && job.Kind == api.KindWorkflow {
-				return nil, noLogOfWorkflow(t.job, t.job+"/"+run.ID)
-			}
-		}
 		if run.Task == "" && !r.follow {
 			return nil, notFound("run %s of %s wrote nothing: it %s", run.ID, t.job, runIs(run.State))
 		}
@@ -56,17 +51,10 @@ func (r *logReader) attempts(ctx context.Context, t target) ([]attempts, error) 
 	if err != nil {
 		return nil, err
 	}
-	switch job.Kind {
-	case api.KindService:
+	if job.Kind == api.KindService {
 		return r.attemptsOfService(ctx, job)
-	case api.KindWorkflow:
-		return nil, noLogOfWorkflow(t.job, t.job)
 	}
 	return r.attemptsOfRuns(ctx, job)
-}
-
-func noLogOfWorkflow(job, target string) error {
-	return notFound("%s is a workflow, whose tasks each have their own log: `perigee workflow show %s` lists their runs", job, target)
 }
 
 func (r *logReader) attemptsOfInstances(ctx context.Context, job string) (map[int]attempts, error) {
@@ -111,6 +99,12 @@ func (r *logReader) attemptsOfRuns(ctx context.Context, job *api.Job) ([]attempt
 	if err != nil {
 		return nil, err
 	}
+	if len(page.Items) > 0 && !r.follow {
+		if item := r.failedSibling(ctx, page.Items[0].Part); item != nil {
+			r.notice("%s of run %s, which has failed", item.Part.Label(), item.Part.Run)
+			return r.attemptsOfRun(ctx, item)
+		}
+	}
 	var found []attempts
 	for i := range page.Items {
 		run := &page.Items[i]
@@ -127,6 +121,19 @@ func (r *logReader) attemptsOfRuns(ctx context.Context, job *api.Job) ([]attempt
 		return nil, notFound("no run of %s has written anything yet", job.Job)
 	}
 	return found, nil
+}
+
+// failedSibling returns the run of the first failed item of the mapped task that a run belongs to, or nil.
+func (r *logReader) failedSibling(ctx context.Context, part *api.RunPart) *api.Run {
+	if part == nil || part.Item == 0 {
+		return nil
+	}
+	task, err := workflowTask(ctx, r.client, part.Workflow, part.Run, part.Task)
+	if err != nil || len(task.FailedItems) == 0 {
+		return nil // the workflow may be gone
+	}
+	run, _ := r.client.Run(ctx, task.Job, task.FailedItems[0].Run)
+	return run
 }
 
 // attemptsOfRun returns more than one attempt only if the run was retried.

@@ -54,6 +54,7 @@ type explanation struct {
 	Parts []*explanation    `json:"parts,omitempty"`
 	// Sources are the Git repositories that deploy the job.
 	Sources []api.Repository `json:"sources,omitempty"`
+	Gaps    []api.Gap        `json:"gaps,omitempty"` // intervals of a workflow without a successful run
 
 	placeless []api.Task // wait for an agent; Pending says why
 	// failedStarts counts the last tasks in a row that could not start, by the name of the instance or run.

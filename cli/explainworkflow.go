@@ -14,6 +14,9 @@ const runsExplained, partsExplained = 3, 10
 // explainWorkflow adds the unfinished runs of a workflow, and what keeps the jobs of their tasks from running: a workflow has no
 // tasks in Mesos itself.
 func (e *explanation) explainWorkflow(ctx context.Context, c *client.Client) error {
+	if gaps, err := c.Gaps(ctx, e.Job.Job); err == nil { // older schedulers list none
+		e.Gaps = gaps.Items
+	}
 	var jobs []string
 	for _, state := range []string{"active", "waiting"} {
 		page, err := c.Runs(ctx, e.Job.Job, client.RunFilter{State: state, Limit: runsExplained})
@@ -55,7 +58,7 @@ func (e *explanation) explainWorkflow(ctx context.Context, c *client.Client) err
 // printWorkflow says how far the unfinished runs of a workflow are.
 func printWorkflow(o *output, e *explanation) {
 	for _, r := range e.Runs {
-		o.printf("Run %s %s%s.\n", r.ID, runIs(r.State), prefixed(": ", strings.TrimSuffix(r.Reason, ".")))
+		o.printf("Run %s%s %s%s.\n", r.ID, prefixed(" for ", dateOf(r.Interval)), runIs(r.State), prefixed(": ", strings.TrimSuffix(r.Reason, ".")))
 		told := 0
 		for _, t := range r.Tasks {
 			mayStart := t.State == "waiting" && t.ReadyAt != nil
@@ -73,6 +76,7 @@ func printWorkflow(o *output, e *explanation) {
 	if more := e.Job.ActiveRuns + e.Job.WaitingRuns - len(e.Runs); more > 0 {
 		o.printf("%d more have not ended: `perigee runs %s` lists them.\n", more, e.Job.Job)
 	}
+	printGaps(o, e.Job.Job, e.Gaps, gapsMentioned)
 	for _, part := range e.Parts {
 		o.println()
 		printExplanation(o, part)

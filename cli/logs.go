@@ -25,6 +25,9 @@ run. If the newest attempt has written nothing yet, because it waits to start or
 fetching its artifacts, you see the attempt before it, and a note on stderr. --previous
 shows the last finished attempt, even if a new one is running.
 
+For a workflow, JOB/RUN/TASK shows a task, and 'JOB/RUN/TASK[ITEM]' an item of a mapped
+task, by default the first that failed. JOB/RUN shows what has failed, or else every task.
+
 --since and --grep show the lines of all instances or runs, and of their earlier attempts,
 in the order in which they were written.
 
@@ -36,7 +39,7 @@ or run, the task and the line.`,
 		Example:           "  perigee logs -f web/devel/hello\n  perigee logs --stderr -n -1 web/devel/hello/0\n  perigee logs --previous web/devel/hello/0\n  perigee logs --since 10m --grep timeout web/devel/hello",
 		ValidArgsFunction: completeTargets(a),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			t, err := parseTarget(args[0])
+			t, err := logTarget(cmd.Context(), a.output, c, args[0])
 			if err != nil {
 				return err
 			}
@@ -63,6 +66,16 @@ or run, the task and the line.`,
 			r := &logReader{output: a.output, client: c, stream: api.LogStdout, process: process, lines: max(lines, -1), follow: follow, previous: previous}
 			if stderr {
 				r.stream = api.LogStderr
+			}
+			if t.job != "" && isWorkflow(cmd.Context(), c, t.job) {
+				if merged || previous {
+					return usage("--since, --grep and --previous need one task of a workflow: write it as JOB/RUN/TASK")
+				}
+				w, err := chosenRun(cmd.Context(), c, args[0])
+				if err != nil {
+					return err
+				}
+				return r.printWorkflow(cmd.Context(), w)
 			}
 			if merged {
 				return r.merged(t, o).read(cmd.Context())

@@ -35,13 +35,18 @@ func (r *logReader) writer(task, name string, several bool) *logWriter {
 		w.encode = r.encoded
 	}
 	if several {
-		sum := 0
-		for _, c := range w.runs {
-			sum += int(c)
-		}
-		w.prefix = r.paint(prefixPaints[sum%len(prefixPaints)], w.runs) + " │ "
+		w.prefix = r.linePrefix(w.runs)
 	}
 	return w
+}
+
+// linePrefix returns what stands in front of the lines of one of several logs.
+func (r *logReader) linePrefix(name string) string {
+	sum := 0
+	for _, c := range name {
+		sum += int(c)
+	}
+	return r.paint(prefixPaints[sum%len(prefixPaints)], name) + " │ "
 }
 
 // logLine is a line in the output of -o json.

@@ -179,7 +179,7 @@ var paints = map[string]paint{
 	"killing": yellow, "restarting": red, "stopped": dim, "stopping": yellow, "skipped": yellow, "missed": yellow,
 	"rolling_back": yellow, "rolled_back": red, instanceFailing: red, instanceNotReady: yellow, instanceToReturn: yellow,
 	instanceBack: green, instanceToMove: dim,
-	"failed": red, "lost": red, "no": red,
+	"failed": red, "upstream_failed": red, "lost": red, "no": red,
 	"killed": dim, "idle": dim, "cancelled": dim, "superseded": dim,
 }
 

@@ -123,5 +123,11 @@ func resumeJob(ctx context.Context, o *output, c *client.Client, job string, f c
 	if err != nil {
 		return err
 	}
-	return wrote(o, w, said, job+" is not paused.")
+	if err := wrote(o, w, said, job+" is not paused."); err != nil || !w.Changed || o.json() {
+		return err
+	}
+	if gaps, err := c.Gaps(ctx, job); err == nil { // only workflows have any
+		printGaps(o, job, gaps.Items, gapsMentioned)
+	}
+	return nil
 }

@@ -186,8 +186,10 @@ func (r *runWatch) see(e *api.Event) {
 // printLog prints what a run writes until it ends.
 func (r *runWatch) printLog(ctx context.Context, id string) {
 	run, err := r.client.Run(ctx, r.job, id)
-	if err == nil {
-		logs := &logReader{output: r.output, client: r.client, stream: api.LogStdout}
+	logs := &logReader{output: r.output, client: r.client, stream: api.LogStdout, lines: -1, follow: true}
+	if err == nil && run.Task == "" && isWorkflow(ctx, r.client, r.job) {
+		err = logs.printWorkflow(ctx, &api.WorkflowRun{Run: *run})
+	} else if err == nil {
 		log := logs.merged(target{job: r.job, rest: id}, client.JobLogOptions{Lines: -1, Follow: true, From: run.CreatedAt.Add(-time.Minute)}) // clocks may differ
 		log.quiet = true
 		err = log.read(ctx)
@@ -248,6 +250,8 @@ func (r *runWatch) verdict(ctx context.Context) error {
 			text += fmt.Sprintf("\n  task %s: %s", task.ID, task.Message)
 		}
 		text += r.whatItWrote(ctx, first)
+	} else if w, err := r.client.WorkflowRun(ctx, r.job, first.ID); err == nil {
+		text += prefixed("\n", logsOfFailure(w))
 	}
 	if len(r.bad) > 1 {
 		text = fmt.Sprintf("%d of %d runs did not succeed; the first: %s", len(r.bad), len(r.ids), text)

@@ -56,12 +56,17 @@ func runsCommand(a *app) *cobra.Command {
 	return c
 }
 
-// printRuns prints runs as a table, or the text none if there are none. The parameters have a column if a run has any.
+// printRuns prints runs as a table, or the text none if there are none. Intervals and parameters have a column if a
+// run has any.
 func printRuns(o *output, runs []api.Run, none string) {
 	header := []string{"RUN", "STATE", "DEPLOY", "ATTEMPTS", "BEGAN", "TOOK", "BY", "NOTE"}
 	parameters := slices.ContainsFunc(runs, func(r api.Run) bool { return len(r.Parameters) > 0 })
 	if parameters {
 		header = slices.Insert(header, len(header)-1, "PARAMETERS")
+	}
+	intervals := slices.ContainsFunc(runs, func(r api.Run) bool { return r.Interval != nil })
+	if intervals {
+		header[3] = "DATE" // a workflow's run has no attempts
 	}
 	printList(o, runs, none, header, func(r api.Run) []string {
 		note := r.Reason
@@ -71,13 +76,27 @@ func printRuns(o *output, runs []api.Run, none string) {
 		if r.RerunOf != "" {
 			note = joined("; ", "repeats "+r.RerunOf, note)
 		}
+		if r.Part != nil && r.Part.Item > 0 {
+			note = joined(": ", r.Part.Label(), note)
+		}
 		row := []string{r.ID, o.state(r.State), fmt.Sprint(r.Deploy), fmt.Sprint(r.Attempts), o.ago(r.CreatedAt) + " ago",
 			o.took(r.StartedAt, r.EndedAt), r.RequestedBy, note}
+		if intervals {
+			row[3] = dateOf(r.Interval)
+		}
 		if parameters {
 			row = slices.Insert(row, len(row)-1, pairs(r.Parameters))
 		}
 		return row
 	})
+}
+
+// dateOf returns when an interval starts, in the zone of its schedule. i may be nil.
+func dateOf(i *api.RunInterval) string {
+	if i == nil {
+		return ""
+	}
+	return i.Label()
 }
 
 // runIs says what a run does or did, as the end of a sentence that begins with "it".

@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +19,7 @@ func workflowCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(workflowRunsCommand(a), workflowShowCommand(a), runCommand(a), workflowRerunCommand(a), workflowMarkCommand(a), backfillCommand(a),
-		workflowCancelCommand(a), pauseCommand(a), resumeCommand(a))
+		workflowItemsCommand(a), gapsCommand(a), workflowCancelCommand(a), pauseCommand(a), resumeCommand(a))
 	return c
 }
 
@@ -25,7 +27,9 @@ func workflowShowCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "show JOB[/RUN]", Short: "Show the tasks of a workflow's run, by default of the newest", Args: cobra.ExactArgs(1),
 		Long: `Lists the tasks of a run in their order. WAITED is the time that a task could have started but had
-to wait: for a pool, for its limit, or for a place on an agent.`,
+to wait: for a pool, for its limit, or for a place on an agent.
+
+In all workflow commands and in logs, RUN is an ID or a date, which stands for the latest run with that date.`,
 		Example:           "  perigee workflow show growth/prod/report\n  perigee workflow show growth/prod/report/20260105T013000Z",
 		ValidArgsFunction: completeJobs(a, api.KindWorkflow),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -36,27 +40,6 @@ to wait: for a pool, for its limit, or for a place on an agent.`,
 			return a.show(r, func() { printWorkflowRun(a.output, r, definitionOf(cmd.Context(), c, r)) })
 		}),
 	}
-}
-
-// chosenRun returns the run in an argument, or the newest of a workflow.
-func chosenRun(ctx context.Context, c *client.Client, arg string) (*api.WorkflowRun, error) {
-	t, err := parseTarget(arg)
-	switch {
-	case err != nil:
-		return nil, err
-	case t.job == "" || t.rest != "" && !t.run():
-		return nil, usage("%q is not a workflow or one of its runs: write it as JOB or JOB/RUN", arg)
-	case t.run():
-		return c.WorkflowRun(ctx, t.job, t.rest)
-	}
-	page, err := c.WorkflowRuns(ctx, t.job, "", 1)
-	if err != nil {
-		return nil, err
-	}
-	if len(page.Items) == 0 {
-		return nil, notFound("%[1]s has no runs yet. `perigee run %[1]s` starts one", t.job)
-	}
-	return c.WorkflowRun(ctx, t.job, page.Items[0].ID) // lists have no values, and do not say why tasks have no agent
 }
 
 // definitionOf describes the deploy with whose definition a run began, and its commit.
@@ -74,9 +57,10 @@ func printWorkflowRun(o *output, r *api.WorkflowRun, definition string) {
 	facts.fact("run", r.Job+"/"+r.ID)
 	facts.fact("state", joined(": ", o.state(r.State), r.Reason))
 	facts.fact("definition", definition)
+	facts.fact("continues", r.RerunOf)
 	if i := r.Interval; i != nil {
-		const layout = "2006-01-02 15:04"
-		facts.fact("interval", fmt.Sprintf("%s to %s", i.Start.Local().Format(layout), i.End.Local().Format(layout)))
+		facts.fact("date", i.Date)
+		facts.fact("interval", i.Describe())
 	}
 	if r.StartedAt != nil {
 		if waited := r.StartedAt.Sub(r.CreatedAt); waited >= time.Second {
@@ -86,22 +70,31 @@ func printWorkflowRun(o *output, r *api.WorkflowRun, definition string) {
 	}
 	facts.print()
 	section(o, r.Tasks, []string{"TASK", "STATE", "WAITED", "TOOK", "RUN", "NOTE"}, func(t api.TaskProgress) []string { return workflowTaskRow(o, t) })
+	if hint := logsOfFailure(r); hint != "" {
+		o.printf("\n%s.\n", hint)
+	}
 }
 
 // taskNote says what is to know about a workflow's task besides its state.
 func taskNote(t api.TaskProgress) string {
-	note := t.Reason
+	items, kept := "", ""
 	if t.Items != nil {
-		done := fmt.Sprintf("%d of %s done", t.Items.Finished(), plural(t.Items.Total, "item"))
+		items = fmt.Sprintf("%d of %s done", t.Items.Succeeded, plural(t.Items.Total, "item"))
 		if n := t.Items.Failed; n > 0 {
-			done = fmt.Sprintf("%d of %s failed", n, plural(t.Items.Total, "item"))
+			var labels []string
+			for _, item := range t.FailedItems {
+				labels = append(labels, api.ItemLabel(t.Name, item.Name))
+			}
+			if len(labels) > 0 && n > len(labels) {
+				labels = append(labels, "…")
+			}
+			items = fmt.Sprintf("%d of %s failed%s", n, plural(t.Items.Total, "item"), prefixed(": ", strings.Join(labels, ", ")))
 		}
-		note = joined("; ", done, note)
 	}
-	if t.Earlier != "" {
-		note = joined("; ", "in run "+t.Earlier, note)
+	if t.KeptItems > 0 {
+		kept = fmt.Sprintf("%d kept", t.KeptItems)
 	}
-	return note
+	return joined("; ", prefixed("marked by ", t.MarkedBy), prefixed("in run ", t.Earlier), items, kept, t.Reason)
 }
 
 func workflowTaskRow(o *output, t api.TaskProgress) []string {
@@ -116,15 +109,44 @@ func workflowTaskRow(o *output, t api.TaskProgress) []string {
 	return []string{t.Name, o.state(t.State), waited, o.took(t.StartedAt, t.EndedAt), run, taskNote(t)}
 }
 
+func workflowItemsCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "items JOB[/RUN] TASK", Short: "List the items of a mapped task, failures first", Args: cobra.ExactArgs(2),
+		Example:           "  perigee workflow items growth/prod/report/2026-01-04 transform",
+		ValidArgsFunction: completeJobs(a, api.KindWorkflow),
+		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			r, err := chosenRun(cmd.Context(), c, args[0])
+			if err != nil {
+				return err
+			}
+			run, task := r.ID, args[1]
+			if i := slices.IndexFunc(r.Tasks, func(t api.TaskProgress) bool { return t.Name == task }); i >= 0 && r.Tasks[i].Earlier != "" {
+				run = r.Tasks[i].Earlier
+				a.notice("%s ran in run %s", task, run)
+			}
+			items, err := allItems(cmd.Context(), c, r.Job, run, task)
+			if err != nil {
+				return err
+			}
+			none := fmt.Sprintf("%s has no items in run %s.", task, run)
+			return list(a.output, items, none, []string{"#", "ITEM", "STATE", "TOOK", "RUN", "NOTE"}, func(item api.ItemProgress) []string {
+				return []string{fmt.Sprint(item.Number), item.Name, a.state(item.State), a.took(item.StartedAt, item.EndedAt), item.Run,
+					joined("; ", prefixed("kept from run ", item.Earlier), item.Reason)}
+			})
+		}),
+	}
+}
+
 func workflowMarkCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "mark JOB/RUN TASK [NAME=VALUE]…", Short: "Mark a task as succeeded, so that those after it run", Args: cobra.MinimumNArgs(2),
 		Long: `Marks a task as succeeded, for example because you have done its work by hand. Name the values that
-later tasks take from it. If the run has ended, a new one continues from there.`,
+later tasks take from it. If the run has ended, a new one continues from there, and further marks
+apply to that one. Other failed tasks are not retried: mark them too, or rerun.`,
 		Example:           "  perigee workflow mark growth/prod/report/20260105T013000Z extract rows=42",
 		ValidArgsFunction: completeJobs(a, api.KindWorkflow),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			t, err := runTarget(args[0])
+			t, err := runTarget(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
@@ -139,19 +161,13 @@ later tasks take from it. If the run has ended, a new one continues from there.`
 			said := fmt.Sprintf("%s has succeeded.", args[1])
 			if len(w.Runs) == 1 && w.Runs[0] != t.rest {
 				said += fmt.Sprintf(" Run %s continues from there.", w.Runs[0])
+				if r, err := c.Run(cmd.Context(), t.job, w.Runs[0]); err == nil && r.State == "waiting" && r.Reason != "" {
+					said += " It " + r.Reason + "."
+				}
 			}
 			return wrote(a.output, w, said, args[1]+" had succeeded already.")
 		}),
 	}
-}
-
-// runTarget parses the name of a run.
-func runTarget(arg string) (target, error) {
-	t, err := parseTarget(arg)
-	if err == nil && !t.run() {
-		err = usage("%q is not a run: write it as JOB/RUN", arg)
-	}
-	return t, err
 }
 
 func workflowCancelCommand(a *app) *cobra.Command {
@@ -159,7 +175,7 @@ func workflowCancelCommand(a *app) *cobra.Command {
 		Use: "cancel JOB/RUN", Short: "Cancel a run of a workflow, with its tasks", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(a, api.KindWorkflow),
 		RunE: a.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			t, err := runTarget(args[0])
+			t, err := runTarget(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}

@@ -3,7 +3,7 @@ package cli
 import (
 	"cmp"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -36,7 +36,7 @@ the runs with their IDs.`,
 }
 
 // cell is the width of a run in the grid, with the space before the next.
-const cell = 13
+const cell = 18
 
 // gridRuns returns how many runs fit on the terminal beside the names of the tasks.
 func gridRuns(o *output) int {
@@ -68,7 +68,7 @@ func printGrid(o *output, job string, runs []api.WorkflowRun) {
 	})
 	header, whole := []string{"TASK"}, []string{"whole run"}
 	for i := range runs {
-		header, whole = append(header, columnName(o, &runs[i])), append(whole, o.state(runs[i].State))
+		header, whole = append(header, columnTime(o, &runs[i]).Format("01-02 15:04 MST")), append(whole, o.state(runs[i].State))
 	}
 	t := o.table(header...)
 	t.add(whole...)
@@ -82,7 +82,10 @@ func printGrid(o *output, job string, runs []api.WorkflowRun) {
 	t.print()
 }
 
-// columnName returns the date that a run covers, or when it began.
-func columnName(o *output, r *api.WorkflowRun) string {
-	return strings.TrimSuffix(r.DueAt().In(o.now().Location()).Format("01-02 15:04"), " 00:00")
+// columnTime returns the start of a run's interval in the zone of its schedule, or else the local time of its request.
+func columnTime(o *output, r *api.WorkflowRun) time.Time {
+	if r.Interval != nil {
+		return r.Interval.Start.In(r.Interval.Location())
+	}
+	return r.CreatedAt.In(o.now().Location())
 }

@@ -34,7 +34,7 @@ func TestWorkflows_TheExample(t *testing.T) {
 	said := string(out)
 	require.Regexp(t, `load +failed .*1 of 3 items failed.*row 1001: n/a is not a number`, said)
 	require.Regexp(t, `state +waiting: waits for the run of data/devel/events`, said)
-	require.Regexp(t, `\S+ +\S+ +load +extract\n`, said, "only what failed runs again")
+	require.Regexp(t, `\S+ +\S+ +load +extract, 2 items of load\n`, said, "only what failed runs again")
 	require.Regexp(t, `\n1501500 events on \d{4}-\d\d-\d\d\n$`, said)
 }
 
@@ -93,7 +93,7 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 	require.Contains(t, w.must("runs", job, "--state", "failed"), "`perigee history runs --job "+job+"` lists earlier ones")
 	require.Contains(t, w.must("status", job), failed)
 	require.Equal(t, "listed\n", w.must("logs", job+"--list"))
-	require.Contains(t, w.cli("logs", job+"/"+failed).errors, "`perigee workflow show "+job+"/"+failed+"` lists their runs")
+	require.Equal(t, "listed\n", w.must("logs", job+"/2020-01-01/list"))
 	var paged []string
 	for r, err := range client.All(func(cursor string) (*api.Page[api.WorkflowRun], error) { return w.WorkflowRuns(w.ctx, job, cursor, 1) }) {
 		require.NoError(t, err)
@@ -101,9 +101,13 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 	}
 	require.Equal(t, []string{"2022 false", "2021 true", "2020 true"}, paged)
 
-	require.Regexp(t, `KEEPS\n`+failed+` +\S+ +check +list count\n$`, w.must("workflow", "rerun", job, "--since", "2020-01-01"))
+	require.Regexp(t, `SKIPS\n`+failed+` +2020-01-01 00:00 UTC +\S+ +check +list count\n$`, w.must("workflow", "rerun", job, "--since", "2020-01-01"))
 	w.await(job, "the new run succeeds", func() bool { return strings.Contains(w.must("workflow", "show", job), "state       succeeded") })
 	require.Contains(t, w.must("workflow", "rerun", job, "--since", "2020-01-01"), "No run of")
+
+	run(2023)
+	run(2024)
+	require.Regexp(t, `was continued by run \S+, which has succeeded`, w.cli("workflow", "rerun", job+"/"+failed).errors, "also from history")
 }
 
 // A workflow has no tasks in Mesos, but people ask about it, and not about the jobs of its tasks.

@@ -1,0 +1,216 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/api/plain"
+)
+
+// logTarget parses the argument of logs. It resolves a workflow's JOB/RUN/TASK and JOB/RUN/TASK[ITEM] to the run of that
+// task or item.
+func logTarget(ctx context.Context, o *output, c *client.Client, arg string) (target, error) {
+	parts := strings.SplitN(arg, "/", 5)
+	if len(parts) < 5 {
+		return resolveRun(ctx, c, arg)
+	}
+	t, err := runTarget(ctx, c, strings.Join(parts[:4], "/"))
+	if err != nil {
+		return t, err
+	}
+	name, item, hasItem := strings.Cut(parts[4], "[")
+	for id := t.rest; ; { // a rerun may have kept it from an earlier run
+		task, err := workflowTask(ctx, c, t.job, id, name)
+		if err != nil {
+			return t, err
+		}
+		found := api.ItemProgress{State: task.State, Reason: task.Reason, Run: task.Run, Earlier: task.Earlier}
+		if task.Earlier == "" && (hasItem || task.Items != nil) {
+			if found, err = findItem(ctx, c, t.job, id, name, strings.TrimSuffix(item, "]")); err != nil {
+				return t, err
+			}
+			if !hasItem && found.Run != "" {
+				o.notice("%s (%s), one of %s", api.ItemLabel(name, found.Name), found.State, plural(task.Items.Total, "item"))
+			}
+		}
+		if found.Run != "" {
+			return target{job: task.Job, rest: found.Run}, nil
+		}
+		if id = found.Earlier; id == "" {
+			return t, notFound("%s has no log, since it has not run: %s", arg, joined(": ", strings.ReplaceAll(found.State, "_", " "), found.Reason))
+		}
+	}
+}
+
+// notice says on stderr what the output is, unless that is for programs.
+func (o *output) notice(format string, args ...any) {
+	if !o.json() {
+		fmt.Fprintln(o.Err, o.paint(dim, plain.Line(fmt.Sprintf(format, args...))))
+	}
+}
+
+func workflowTask(ctx context.Context, c *client.Client, job, run, name string) (*api.TaskProgress, error) {
+	w, err := c.WorkflowRun(ctx, job, run)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(w.Tasks, func(t api.TaskProgress) bool { return t.Name == name }); i >= 0 {
+		return &w.Tasks[i], nil
+	}
+	return nil, notFound("run %s of %s has no task %s: `perigee workflow show %[2]s/%[1]s` lists its tasks", run, job, name)
+}
+
+// findItem returns an item by its name, or by its number as #3. Without either, it returns the first failure, if any.
+func findItem(ctx context.Context, c *client.Client, job, run, task, name string) (api.ItemProgress, error) {
+	page, err := c.TaskItems(ctx, job, run, task, client.ItemFilter{Name: name, Limit: 1})
+	if err != nil {
+		return api.ItemProgress{}, err
+	}
+	if len(page.Items) > 0 {
+		return page.Items[0], nil
+	}
+	if number, ok := strings.CutPrefix(name, "#"); ok {
+		items, err := allItems(ctx, c, job, run, task)
+		if err != nil {
+			return api.ItemProgress{}, err
+		}
+		if i := slices.IndexFunc(items, func(item api.ItemProgress) bool { return strconv.Itoa(item.Number) == number }); i >= 0 {
+			return items[i], nil
+		}
+	}
+	return api.ItemProgress{}, notFound("%s has no item %q: `perigee workflow items %s/%s %[1]s` lists them", task, name, job, run)
+}
+
+func allItems(ctx context.Context, c *client.Client, job, run, task string) ([]api.ItemProgress, error) {
+	return all(func(cursor string) (*api.Page[api.ItemProgress], error) {
+		return c.TaskItems(ctx, job, run, task, client.ItemFilter{Cursor: cursor, Limit: 1000})
+	})
+}
+
+// logsOfFailure returns the command that shows why a workflow's run has failed, "" if no task has a log for that.
+func logsOfFailure(w *api.WorkflowRun) string {
+	for _, t := range w.Tasks {
+		if t.State == "failed" && t.Run != "" {
+			return fmt.Sprintf("`perigee logs --stderr %s/%s/%s` shows the output of %s", w.Job, w.ID, t.Name, failureLabel(t))
+		}
+	}
+	return ""
+}
+
+// failureLabel names a task with its first failed item.
+func failureLabel(t api.TaskProgress) string {
+	if len(t.FailedItems) == 0 {
+		return t.Name
+	}
+	return api.ItemLabel(t.Name, t.FailedItems[0].Name)
+}
+
+// workflowLog prints the logs of a workflow's run, one task or item after the other, with its name on each line.
+type workflowLog struct {
+	*logReader
+	job, run string
+	printed  map[string]bool // by the ID of the task's run
+}
+
+// printWorkflow prints the logs of a workflow's run: only of its failures, if it has any. With follow, it prints that of
+// each task and item as it ends.
+func (r *logReader) printWorkflow(ctx context.Context, w *api.WorkflowRun) error {
+	once := *r
+	once.follow = false
+	l := &workflowLog{logReader: &once, job: w.Job, run: w.ID, printed: map[string]bool{}}
+	if r.follow {
+		return l.printAsTheyEnd(ctx)
+	}
+	hasFailure := logsOfFailure(w) != ""
+	if hasFailure {
+		r.notice("only what has failed: `perigee logs %s/%s/TASK` shows another task", w.Job, w.ID)
+	}
+	err := l.printTasks(ctx, w, func(state string) bool { return state == "failed" || !hasFailure && state != "waiting" })
+	if err == nil && len(l.printed) == 0 {
+		return notFound("no task of run %s of %s has started: it %s", w.ID, w.Job, runIs(w.State))
+	}
+	return err
+}
+
+func (l *workflowLog) printTasks(ctx context.Context, w *api.WorkflowRun, want func(state string) bool) error {
+	for _, t := range w.Tasks {
+		items := []api.ItemProgress{{State: t.State, Run: t.Run}}
+		if t.Items != nil {
+			var err error
+			if items, err = allItems(ctx, l.client, l.job, l.run, t.Name); err != nil {
+				return err
+			}
+		}
+		for _, item := range items {
+			if item.Run != "" && want(item.State) {
+				if err := l.printRun(ctx, t.Job, item.Run); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// printRun prints the last attempt of a run, once, if it belongs to the workflow's run.
+func (l *workflowLog) printRun(ctx context.Context, job, id string) error {
+	if l.printed[id] {
+		return nil
+	}
+	run, err := l.client.Run(ctx, job, id)
+	if err != nil || run.Part == nil || run.Part.Workflow != l.job || run.Part.Run != l.run {
+		return err
+	}
+	if l.printed[id] = true; run.StartedAt == nil && run.State != "failed" {
+		return nil
+	}
+	w := l.writer(run.Task, job+"/"+id, false)
+	w.prefix = l.linePrefix(plain.Line(run.Part.Label()))
+	switch err := l.print(ctx, w); {
+	case err != nil && ctx.Err() == nil:
+		l.warn(fmt.Sprintf("the log of %s cannot be read: %v", run.Part.Label(), err))
+	case w.place == "" && run.State == "failed":
+		l.notice("%s has written nothing to %s: %s", run.Part.Label(), l.stream, run.Reason)
+	}
+	return ctx.Err()
+}
+
+func (l *workflowLog) printAsTheyEnd(ctx context.Context) error {
+	events, err := openWatch(ctx, l.client, client.EventFilter{Job: path.Dir(l.job) + "/*", Type: "run.succeeded,run.failed,run.cancelled"})
+	if err != nil {
+		return err
+	}
+	defer events.close()
+	for {
+		w, err := l.client.WorkflowRun(ctx, l.job, l.run)
+		if err != nil {
+			return err
+		}
+		if err := l.printTasks(ctx, w, func(state string) bool { return overStates[state] }); err != nil || w.EndedAt != nil {
+			return err
+		}
+		if err := l.printEvents(ctx, events, w); err != nil {
+			return err
+		}
+	}
+}
+
+// printEvents prints the runs of tasks that events report, until the workflow's run ends or events were missed.
+func (l *workflowLog) printEvents(ctx context.Context, events *watch, w *api.WorkflowRun) error {
+	for {
+		switch e, missed, err := events.next(ctx, idle); {
+		case err != nil, missed, e != nil && e.Data.Job == l.job && e.Data.Run == l.run:
+			return err
+		case e != nil && slices.ContainsFunc(w.Tasks, func(t api.TaskProgress) bool { return t.Job == e.Data.Job }):
+			if err := l.printRun(ctx, e.Data.Job, e.Data.Run); err != nil {
+				return err
+			}
+		}
+	}
+}
