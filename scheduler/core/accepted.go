@@ -29,6 +29,7 @@ type acceptedRuns struct {
 	records   []*record.AcceptedRuns // oldest first
 	n         int
 	byDeploy  map[uint32]int
+	byGroup   groupCounts
 	byInstant map[int64]*record.Run
 }
 
@@ -40,6 +41,7 @@ func (rn *runs) countAccepted(j *job, rec *record.AcceptedRuns, n int) {
 	}
 	for _, r := range rec.Runs {
 		a.byDeploy[r.Deploy] += n
+		a.byGroup.add(r, n)
 		if n < 0 {
 			delete(a.byInstant, r.Instant)
 		} else if r.Instant != 0 {

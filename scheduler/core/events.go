@@ -46,7 +46,7 @@ func (s *state) emitRunEvent(r *run, typ string) {
 	if r.job.kind() == api.KindWorkflow && (rec.StartedAt != 0 || rec.State == runFailed) && typ != "run.active" {
 		id, attempt = rec.Id, 1
 	}
-	s.emit(&record.Event{Type: typ, Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy,
+	s.emit(&record.Event{Type: typ, Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy, Workflow: rec.Part.GetJob(),
 		State: record.StateName(rec.State), Reason: rec.Reason, Task: id, Attempt: attempt, Actor: cmp.Or(s.actor, rec.RequestedBy)})
 }
 
@@ -56,7 +56,7 @@ func (s *state) emitDeploy(j *job, d *deploy, typ, reason string) {
 		actor = cmp.Or(s.actor, actor) // another user may have paused, cancelled or promoted it
 	}
 	s.emit(&record.Event{Type: typ, Job: j.rec.Key, Deploy: d.rec.Number, State: record.StateName(d.rec.State),
-		Reason: reason, Message: d.rec.Message, Actor: actor})
+		Reason: reason, Message: d.rec.Message, Actor: actor, Workflow: j.rec.Workflow})
 }
 
 func (s *state) emitGroup(g *deployGroup, typ, reason string) {

@@ -56,6 +56,7 @@ type runList struct {
 	byInstant map[int64]*run
 	byDeploy  map[uint32]int
 	manual    map[int64]int // how many manual runs of a cron count for an instant
+	byGroup   groupCounts
 
 	// The runs that the schedule counts. Backfills have a limit of their own, and must not keep scheduled runs from
 	// their interval.
@@ -135,8 +136,9 @@ func (l *runList) remove(r *run) {
 	l.runChain.remove(r)
 }
 
-// count adds a run to the counts by state and deploy, or with -1 takes it out.
+// count adds a run to the counts by state, group and deploy, or with -1 takes it out.
 func (l *runList) count(r *run, n int) {
+	l.byGroup.add(r.rec, n)
 	if l.byDeploy[r.rec.Deploy] += n; l.byDeploy[r.rec.Deploy] == 0 {
 		delete(l.byDeploy, r.rec.Deploy)
 	}

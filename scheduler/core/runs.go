@@ -27,6 +27,7 @@ func (rn *runs) newRun(j *job, rec *record.Run, parameters binding, state record
 	switch {
 	case state.Terminal():
 		rec.EndedAt = rn.now
+		rn.recordResult(r)
 		rn.retention.runEnded(r)
 	default:
 		j.runs.add(r)
@@ -108,6 +109,7 @@ func (rn *runs) endRun(r *run, state record.RunState, reason string) {
 	j.runs.remove(r)
 	rn.tenants.removeRun(r, workflowOf(rn.jobByKey, r))
 	rec.State, rec.Reason, rec.EndedAt = state, clip(reason, maxRunReason), rn.now
+	rn.recordResult(r)
 	rn.retention.runEnded(r)
 	rn.emitRunState(r)
 	rn.updateCoverage(r)

@@ -894,6 +894,7 @@ type Job struct {
 	Workflow      string          `protobuf:"bytes,25,opt,name=workflow,proto3" json:"workflow,omitempty"`                                 // the job belongs to a task of this workflow, and is deployed with it
 	Cancellations []*Cancellation `protobuf:"bytes,40,rep,name=cancellations,proto3" json:"cancellations,omitempty"`                       // in progress, oldest first
 	PastSchedules []*PastSchedule `protobuf:"bytes,41,rep,name=past_schedules,json=pastSchedules,proto3" json:"past_schedules,omitempty"`  // oldest first
+	Results       *Results        `protobuf:"bytes,70,opt,name=results,proto3" json:"results,omitempty"`                                   // of its runs; unset until one has ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1092,6 +1093,13 @@ func (x *Job) GetCancellations() []*Cancellation {
 func (x *Job) GetPastSchedules() []*PastSchedule {
 	if x != nil {
 		return x.PastSchedules
+	}
+	return nil
+}
+
+func (x *Job) GetResults() *Results {
+	if x != nil {
+		return x.Results
 	}
 	return nil
 }
@@ -3764,6 +3772,7 @@ type Event struct {
 	// Jobs of a deploy group; or the team of a webhook, and its pattern of jobs. They decide who may see an
 	// event that is about no single job.
 	About         []string `protobuf:"bytes,19,rep,name=about,proto3" json:"about,omitempty"`
+	Workflow      string   `protobuf:"bytes,70,opt,name=workflow,proto3" json:"workflow,omitempty"` // set if the run or deploy is part of a run or deploy of this workflow
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3931,6 +3940,13 @@ func (x *Event) GetAbout() []string {
 	return nil
 }
 
+func (x *Event) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
 // Audit says who requested a write, how, and what it changed.
 type Audit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4028,7 +4044,7 @@ var File_scheduler_record_record_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1cscheduler/record/state.proto\"\xc8\x02\n" +
+	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1escheduler/record/results.proto\x1a\x1cscheduler/record/state.proto\"\xc8\x02\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1c\n" +
@@ -4060,7 +4076,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x1d\n" +
 	"\n" +
 	"elected_at\x18\x04 \x01(\x03R\telectedAt\x12$\n" +
-	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xb3\x06\n" +
+	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xe9\x06\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1d\n" +
@@ -4090,7 +4106,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x04late\x18\x15 \x01(\bR\x04late\x12\x1a\n" +
 	"\bworkflow\x18\x19 \x01(\tR\bworkflow\x12E\n" +
 	"\rcancellations\x18( \x03(\v2\x1f.perigee.record.v1.CancellationR\rcancellations\x12F\n" +
-	"\x0epast_schedules\x18) \x03(\v2\x1f.perigee.record.v1.PastScheduleR\rpastSchedules\"L\n" +
+	"\x0epast_schedules\x18) \x03(\v2\x1f.perigee.record.v1.PastScheduleR\rpastSchedules\x124\n" +
+	"\aresults\x18F \x01(\v2\x1a.perigee.record.v1.ResultsR\aresults\"L\n" +
 	"\fPastSchedule\x12\x12\n" +
 	"\x04cron\x18\x01 \x01(\tR\x04cron\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x14\n" +
@@ -4417,7 +4434,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fIdempotentReply\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\fR\x04body\"\xca\x03\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"\xe6\x03\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x10\n" +
@@ -4438,7 +4455,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\aattempt\x18\x10 \x01(\rR\aattempt\x12.\n" +
 	"\x05audit\x18\x11 \x01(\v2\x18.perigee.record.v1.AuditR\x05audit\x12\x16\n" +
 	"\x06object\x18\x12 \x01(\tR\x06object\x12\x14\n" +
-	"\x05about\x18\x13 \x03(\tR\x05about\"\xa3\x01\n" +
+	"\x05about\x18\x13 \x03(\tR\x05about\x12\x1a\n" +
+	"\bworkflow\x18F \x01(\tR\bworkflow\"\xa3\x01\n" +
 	"\x05Audit\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x12\n" +
@@ -4574,6 +4592,7 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	nil,                     // 43: perigee.record.v1.Run.EnvEntry
 	nil,                     // 44: perigee.record.v1.Task.PlacedOnEntry
 	(*Restored)(nil),        // 45: perigee.record.v1.Restored
+	(*Results)(nil),         // 46: perigee.record.v1.Results
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	9,  // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
@@ -4582,43 +4601,44 @@ var file_scheduler_record_record_proto_depIdxs = []int32{
 	15, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
 	14, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
 	13, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	0,  // 6: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 7: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 8: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 9: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	36, // 10: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	37, // 11: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	38, // 12: perigee.record.v1.Deploy.parts:type_name -> perigee.record.v1.Deploy.PartsEntry
-	4,  // 13: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	39, // 14: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	2,  // 15: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	2,  // 16: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	19, // 17: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	40, // 18: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	41, // 19: perigee.record.v1.GroupMember.parts:type_name -> perigee.record.v1.GroupMember.PartsEntry
-	5,  // 20: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	42, // 21: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	43, // 22: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	26, // 23: perigee.record.v1.Run.part:type_name -> perigee.record.v1.Part
-	27, // 24: perigee.record.v1.Run.settled:type_name -> perigee.record.v1.Settled
-	22, // 25: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	23, // 26: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 27: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	24, // 28: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	25, // 29: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 30: perigee.record.v1.Settled.state:type_name -> perigee.record.v1.RunState
-	28, // 31: perigee.record.v1.Settled.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 32: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	44, // 33: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	32, // 34: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 35: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	35, // 36: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	20, // 37: perigee.record.v1.GroupMember.PartsEntry.value:type_name -> perigee.record.v1.CheckedPart
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	46, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	0,  // 7: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 8: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 9: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 10: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	36, // 11: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	37, // 12: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	38, // 13: perigee.record.v1.Deploy.parts:type_name -> perigee.record.v1.Deploy.PartsEntry
+	4,  // 14: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	39, // 15: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	2,  // 16: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	2,  // 17: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	19, // 18: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	40, // 19: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	41, // 20: perigee.record.v1.GroupMember.parts:type_name -> perigee.record.v1.GroupMember.PartsEntry
+	5,  // 21: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	42, // 22: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	43, // 23: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	26, // 24: perigee.record.v1.Run.part:type_name -> perigee.record.v1.Part
+	27, // 25: perigee.record.v1.Run.settled:type_name -> perigee.record.v1.Settled
+	22, // 26: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	23, // 27: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 28: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	24, // 29: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	25, // 30: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 31: perigee.record.v1.Settled.state:type_name -> perigee.record.v1.RunState
+	28, // 32: perigee.record.v1.Settled.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 33: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	44, // 34: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	32, // 35: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 36: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	35, // 37: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	20, // 38: perigee.record.v1.GroupMember.PartsEntry.value:type_name -> perigee.record.v1.CheckedPart
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -4626,6 +4646,7 @@ func file_scheduler_record_record_proto_init() {
 	if File_scheduler_record_record_proto != nil {
 		return
 	}
+	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
