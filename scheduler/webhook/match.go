@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -11,13 +12,14 @@ import (
 
 // matcher selects the events that a webhook receives.
 type matcher struct {
-	team  string // with a trailing slash; "": all teams
-	job   pattern
-	types []pattern // empty: all types
+	team     string // with a trailing slash; "": all teams
+	job      pattern
+	types    []pattern // empty: all types
+	notifies bool      // it sends messages to people
 }
 
 func newMatcher(w *record.Webhook) matcher {
-	m := matcher{job: newPattern(w.Job)}
+	m := matcher{job: newPattern(w.Job), notifies: w.Format != ""}
 	if w.Team != api.AllTeams {
 		m.team = w.Team + "/"
 	}
@@ -26,6 +28,22 @@ func newMatcher(w *record.Webhook) matcher {
 	}
 	return m
 }
+
+// accepts reports whether the webhook receives an event.
+func (m *matcher) accepts(e *record.Event) bool {
+	if isAboutTeams(e) {
+		audience := record.AudienceOf(e)
+		addressed := m.team == "" && !audience.Excerpt ||
+			slices.Contains(audience.Teams, cmp.Or(strings.TrimSuffix(m.team, "/"), api.AllTeams))
+		return addressed && m.job.text == "" && m.matches(m.team, e.Type)
+	}
+	if m.notifies && e.Workflow != "" && m.ofJob(e.Workflow) {
+		return false // people get the event of the workflow instead
+	}
+	return m.matches(e.Job, e.Type)
+}
+
+func isAboutTeams(e *record.Event) bool { return strings.HasPrefix(e.Type, "repository.") }
 
 func (m *matcher) matches(job, typ string) bool {
 	if !m.ofJob(job) {
@@ -66,7 +84,7 @@ type index struct {
 }
 
 // about holds the properties of an event that determine its subscriptions.
-type about struct{ job, typ string }
+type about struct{ job, typ, workflow string }
 
 // maxFound bounds the cache of an index.
 const maxFound = 50_000
@@ -81,16 +99,16 @@ func newIndex(subs map[string]*subscription) *index {
 
 // of returns the subscriptions that receive an event.
 func (x *index) of(e *record.Event) []*subscription {
-	if strings.HasPrefix(e.Type, "repository.") {
+	if isAboutTeams(e) {
 		return x.ofTeams(e)
 	}
-	key := about{e.Job, e.Type}
+	key := about{e.Job, e.Type, e.Workflow}
 	found, ok := x.found[key]
 	if !ok {
 		team, _, _ := strings.Cut(e.Job, "/")
 		for _, list := range [][]*subscription{x.teams[api.AllTeams], x.teams[team]} {
 			for _, s := range list {
-				if s.wants.matches(e.Job, e.Type) {
+				if s.wants.accepts(e) {
 					found = append(found, s)
 				}
 			}
@@ -111,7 +129,7 @@ func (x *index) ofTeams(e *record.Event) (found []*subscription) {
 	}
 	for _, team := range audience.Teams {
 		for _, s := range x.teams[team] {
-			if s.wants.job.text == "" && s.wants.matches(s.wants.team, e.Type) {
+			if s.wants.accepts(e) {
 				found = append(found, s)
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/smtptest"
+	"github.com/perigee-sched/perigee/scheduler/admit"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/mail"
 	"github.com/perigee-sched/perigee/scheduler/notification"
@@ -227,4 +228,42 @@ func TestNotify_MassFailure(t *testing.T) {
 		require.Contains(w, text, "\nAnd 1490 events job.paused\n")
 		require.EqualValues(w, jobs, w.deliveries(id).Delivered)
 	})
+}
+
+// People get the event of a workflow's run, and not those of its tasks. Programs get both.
+func TestNotify_ReportsWorkflowOnce(t *testing.T) {
+	inBubble(t, func(w *world) {
+		w.start()
+		cancelled := func(r *record.Webhook) { r.Types = []string{"run.cancelled"} }
+		chat, _ := w.notify("chat", cancelled)
+		taskChat, _ := w.notify("task", cancelled, func(r *record.Webhook) { r.Job = "web/prod/etl--load" })
+		program := w.consumer("program")
+		w.hook("http://program/", cancelled)
+		spec, err := api.DecodeSpec([]byte(`{"job":"web/prod/etl","kind":"workflow",
+			"tasks":{"load":{"command":"./load","resources":{"cpus":0.1,"memory":"64MiB"}}}}`))
+		require.NoError(w, err)
+		job, err := admit.Expand(spec, nil)
+		require.NoError(w, err)
+		w.do(core.PutJob{Job: job})
+		w.do(core.StartRuns{Job: spec.Job, Runs: []core.NewRun{{Group: "g"}}})
+		w.pass(time.Second)
+		w.do(core.CancelRuns{Job: spec.Job, Group: "g"})
+		w.pass(time.Hour)
+
+		require.Len(w, chat.texts(), 1)
+		require.Contains(w, chat.texts()[0], "web/prod/etl: run was cancelled")
+		require.NotContains(w, chat.texts()[0], "etl--load")
+		require.Len(w, taskChat.texts(), 1)
+		require.Len(w, program.all(), 2)
+	})
+}
+
+// A webhook that catches up selects the events of repositories like one that is up to date.
+func TestMatcher_RepositoryEvents(t *testing.T) {
+	t.Parallel()
+	e := &record.Event{Type: "repository.failed", About: record.Audience{Teams: []string{"web"}, Excerpt: true}.About()}
+	for team, want := range map[string]bool{"web": true, "data": false, api.AllTeams: false} {
+		m := newMatcher(&record.Webhook{Team: team})
+		require.Equal(t, want, m.accepts(e), team)
+	}
 }

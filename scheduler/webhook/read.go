@@ -76,7 +76,7 @@ func (s *subscription) take(events []engine.Published, last engine.EventID) (all
 			s.through = p.ID
 			continue
 		}
-		if s.wants.matches(p.Event.Job, p.Event.Type) {
+		if s.wants.accepts(p.Event) {
 			if !s.room() {
 				return false
 			}

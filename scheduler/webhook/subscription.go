@@ -111,7 +111,7 @@ func newSubscription(p *policy, w *record.Webhook) *subscription {
 func (s *subscription) become(w *record.Webhook) {
 	s.hook, s.wants = w, newMatcher(w)
 	s.reset()
-	s.forget(func(e *entry) bool { return e.dead == nil && !s.wants.matches(e.event.Job, e.event.Type) })
+	s.forget(func(e *entry) bool { return e.dead == nil && !s.wants.accepts(e.event) })
 	s.saver.anew()
 }
 
