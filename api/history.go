@@ -26,6 +26,8 @@ type HistoryFilter struct {
 	Task, Object string
 	// Token and Operation are those of a write in the audit log.
 	Token, Operation string
+	// Workflow selects the deploys of the jobs for a workflow's tasks, or with "none" those of all other jobs.
+	Workflow string
 	// Limit is the maximum size of a page. Cursor is where the page starts; "" is the newest record.
 	Limit  int
 	Cursor string

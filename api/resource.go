@@ -34,6 +34,10 @@ type Job struct {
 	Pending      []PendingReason `json:"pending,omitempty"`       // why tasks are pending; absent when none are
 	ActiveRuns   int             `json:"active_runs,omitempty"`   // how many runs of a workflow have begun and not ended
 	WaitingRuns  int             `json:"waiting_runs,omitempty"`  // how many runs of a workflow wait for their turn, or for other jobs
+	// Newest unresolved failure of the job's runs, or else how its last run or run group ended; absent before the first.
+	LastResult *RunResult `json:"last_result,omitempty"`
+	// Unresolved problems of the job, the most severe first; absent when there are none.
+	Attention []Attention `json:"attention,omitempty"`
 	// Quarantine of the job, or of its workflow; absent unless the scheduler has set it aside.
 	Quarantine *Quarantine `json:"quarantine,omitempty"`
 	// Why instances are not in ZooKeeper as they should be; only in answers about a single job.

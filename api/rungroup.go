@@ -11,6 +11,11 @@ type RunGroup struct {
 	CreatedAt time.Time `json:"created_at"` // when the first of the runs was requested
 	// When the last run ended; absent while any run is unfinished.
 	EndedAt *time.Time `json:"ended_at,omitempty"`
+	// Runs that failed and were not repeated, by ID; at most 100, and only when a single group is requested.
+	Failures []Run `json:"failures,omitempty"`
+	// True when history was not read, so that `runs` leaves out finished runs that have left the live state. Unresolved
+	// failures of a finished group count in any case.
+	LiveOnly bool `json:"live_only,omitempty"`
 	// Runs that have ended since the event before, in the order in which they ended; only in
 	// a stream.
 	Ended []Run `json:"ended,omitempty"`

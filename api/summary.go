@@ -18,6 +18,10 @@ type Summary struct {
 	Deploys []Deploy `json:"deploys"`
 	// Why tasks wait for a place, most tasks first; at most 10 reasons.
 	Waiting []Waiting `json:"waiting"`
+	// Unresolved problems of jobs, repositories and deploy groups; at most 100. Those of runs come last, newest first.
+	Attention []Attention `json:"attention,omitempty"`
+	// How many more problems there are than `attention` lists.
+	AttentionOmitted int `json:"attention_omitted,omitempty"`
 	// Work that is held in the whole cluster; absent when there is none.
 	Holds []HeldWork `json:"holds,omitempty"`
 	// Jobs, deploy groups and repositories that are quarantined; absent when there are none.

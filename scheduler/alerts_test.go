@@ -94,6 +94,13 @@ var healthy = map[string]string{
 	`perigee_job_pending_tasks{team="web",stage="prod",job="web/prod/shop"}`:                    "0x75",
 	`perigee_queue_oldest_seconds{team="web",helped="yes"}`:                                     "60x75",
 	`perigee_job_last_success_timestamp_seconds{team="web",stage="prod",job="web/prod/report"}`: "0x75",
+
+	`perigee_repository_needs_attention{repository="ops"}`:                     "0x75",
+	`perigee_job_needs_attention{reason="run_failed",job="web/prod/etl"}`:      "",
+	`perigee_job_needs_attention{reason="group_failed",job="web/prod/etl"}`:    "",
+	`perigee_job_needs_attention{reason="run_missed",job="web/prod/etl"}`:      "",
+	`perigee_job_needs_attention{reason="run_late",job="web/prod/etl"}`:        "",
+	`perigee_job_needs_attention{reason="sidecar_failing",job="web/prod/etl"}`: "",
 }
 
 // Each alert fires when it should, and no other one does.
@@ -138,6 +145,13 @@ func TestAlerts_Fire(t *testing.T) {
 		{changes{"perigee_job_pending_tasks": "1x75"}, "TasksWait"},
 		{changes{"perigee_queue_oldest_seconds": "1860x75"}, "QueueGrows"},
 		{changes{"perigee_job_last_success": "-90000x75"}, "CronDoesNotSucceed"},
+		{changes{`perigee_job_needs_attention{reason="run_failed"`: "1x75"}, "RunFailed"},
+		{changes{`perigee_job_needs_attention{reason="group_failed"`: "1x75"}, "RunGroupFailed"},
+		{changes{`perigee_job_needs_attention{reason="run_missed"`: "1x75"}, "ScheduleBehind"},
+		{changes{`perigee_job_needs_attention{reason="run_late"`: "1x75"}, "ScheduleBehind"},
+		{changes{`perigee_job_needs_attention{reason="sidecar_failing"`: strings.Repeat("1 stale _ ", 25)}, "SidecarFailing"},
+		{changes{`perigee_job_needs_attention{reason="sidecar_failing"`: "_x62 1 stale"}, ""},
+		{changes{"perigee_repository": "1x75"}, "RepositoryFailing"},
 	}
 	rules, err := filepath.Abs(alertRules)
 	require.NoError(t, err)

@@ -27,8 +27,10 @@ var (
 	jobRestartsDesc  = prometheus.NewDesc("perigee_job_restarts_total", "Tasks of a service that ended by themselves or were lost, and were started again.", ofJob, nil)
 	jobDeploysDesc   = prometheus.NewDesc("perigee_job_deploys_total", "Deploys of a job that are over, by outcome: succeeded, failed, rolled_back, cancelled, superseded.", append(ofJob[:3:3], "outcome"), nil)
 	jobNoOutputsDesc = prometheus.NewDesc("perigee_job_outputs_failed_total", "Files that tasks of a job could not upload.", ofJob, nil)
-	jobSuccessDesc   = prometheus.NewDesc("perigee_job_last_success_timestamp_seconds", "When a run of a cron job succeeded last, or when the job was created if none has; in a sum, of the job for which that is longest ago.", ofJob, nil)
-	jobSummedDesc    = prometheus.NewDesc("perigee_job_metrics_summed", "0 while each job has metrics of its own, 1 while there are sums by team and stage because of too many jobs, 2 while there is one sum of all.", nil, nil)
+	jobSuccessDesc   = prometheus.NewDesc("perigee_job_last_success_timestamp_seconds", "When a run of a cron job or scheduled workflow succeeded last, or when the job was created if none has; in a sum, of the job for which that is longest ago.", ofJob, nil)
+	jobAttentionDesc = prometheus.NewDesc("perigee_job_needs_attention",
+		"Unresolved problems of a job, by reason; absent while there are none.", append(ofJob[:3:3], "reason"), nil)
+	jobSummedDesc = prometheus.NewDesc("perigee_job_metrics_summed", "0 while each job has metrics of its own, 1 while there are sums by team and stage because of too many jobs, 2 while there is one sum of all.", nil, nil)
 )
 
 var outcomes = []string{"succeeded", "failed", "rolled_back", "cancelled", "superseded"}
@@ -69,11 +71,11 @@ func (p *process) jobMetrics() Part {
 		}
 	}
 	return Part{"metrics", func(ctx context.Context) error {
-		if err := p.api.Metrics.Register(m); err != nil {
-			return fmt.Errorf("register metrics: %w", err)
-		}
-		if err := p.api.Metrics.Register(&queueMetrics{leads: p.engine.Leads, queue: p.api.Queue}); err != nil {
-			return fmt.Errorf("register metrics: %w", err)
+		for _, c := range []prometheus.Collector{m, &queueMetrics{leads: p.engine.Leads, queue: p.api.Queue},
+			&repositoryMetrics{leads: p.engine.Leads, problems: p.api.RepositoryProblems}} {
+			if err := p.api.Metrics.Register(c); err != nil {
+				return fmt.Errorf("register metrics: %w", err)
+			}
 		}
 		return m.run(ctx)
 	}}
@@ -114,10 +116,10 @@ func (m *jobMetrics) run(ctx context.Context) error {
 	return nil
 }
 
-// recall looks up when crons last succeeded before this scheduler started.
+// recall looks up when scheduled jobs last succeeded under a version that did not record it.
 func (m *jobMetrics) recall(ctx context.Context) {
 	for f := range m.figures {
-		if f.Kind != api.KindCron || ctx.Err() != nil {
+		if !f.Scheduled || f.SucceededAt > 0 || ctx.Err() != nil {
 			continue
 		}
 		at, err := m.past(ctx, f.Job)
@@ -138,9 +140,12 @@ func (m *jobMetrics) recall(ctx context.Context) {
 	m.recalled = ctx.Err() == nil
 }
 
-// lastSuccess returns when a cron last succeeded, or when it was created if it never did, so that an alert
+// lastSuccess returns when a scheduled job last succeeded, or when it was created if it never did, so that an alert
 // also notices the latter. It returns 0 if that is unknown.
 func (m *jobMetrics) lastSuccess(f httpapi.JobFigures) int64 {
+	if f.SucceededAt > 0 {
+		return f.SucceededAt
+	}
 	if at, known := m.succeeded[f.Job]; known || !m.recalled {
 		return at
 	}
@@ -200,7 +205,8 @@ func (m *jobMetrics) add(job string, count func(*jobCount)) {
 func teamAndStage(job string) string { return job[:max(strings.LastIndexByte(job, '/'), 0)] }
 
 func (m *jobMetrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{jobWantedDesc, jobReadyDesc, jobPendingDesc, jobRestartsDesc, jobDeploysDesc, jobNoOutputsDesc, jobSuccessDesc, jobSummedDesc} {
+	for _, d := range []*prometheus.Desc{jobWantedDesc, jobReadyDesc, jobPendingDesc, jobRestartsDesc, jobDeploysDesc, jobNoOutputsDesc, jobSuccessDesc,
+		jobAttentionDesc, jobSummedDesc} {
 		out <- d
 	}
 }
@@ -210,6 +216,7 @@ type jobSum struct {
 	services               bool
 	wanted, ready, pending float64
 	succeeded              int64 // 0: never
+	attention              map[api.AttentionReason]float64
 }
 
 func (m *jobMetrics) Collect(out chan<- prometheus.Metric) {
@@ -240,6 +247,9 @@ func (m *jobMetrics) Collect(out chan<- prometheus.Metric) {
 			tell(jobWantedDesc, prometheus.GaugeValue, s.wanted)
 			tell(jobReadyDesc, prometheus.GaugeValue, s.ready)
 			tell(jobRestartsDesc, prometheus.CounterValue, c.restarts)
+		}
+		for reason, n := range s.attention {
+			tell(jobAttentionDesc, prometheus.GaugeValue, n, string(reason))
 		}
 		if s.succeeded > 0 {
 			tell(jobSuccessDesc, prometheus.GaugeValue, float64(s.succeeded)/1000)
@@ -274,12 +284,18 @@ func (m *jobMetrics) sums() (sums map[string]*jobSum, summed int) {
 
 func (s *jobSum) add(f httpapi.JobFigures, succeeded int64) {
 	s.pending += float64(f.Tasks.Pending)
-	switch f.Kind {
-	case api.KindService:
+	for _, a := range f.Attention {
+		if s.attention == nil {
+			s.attention = map[api.AttentionReason]float64{}
+		}
+		s.attention[a.Reason]++
+	}
+	switch {
+	case f.Kind == api.KindService:
 		s.services = true
 		s.wanted += float64(f.Wanted)
 		s.ready += float64(f.Tasks.Ready)
-	case api.KindCron:
+	case f.Scheduled:
 		if succeeded > 0 && (s.succeeded == 0 || succeeded < s.succeeded) {
 			s.succeeded = succeeded
 		}

@@ -49,7 +49,9 @@ func TestJobMetrics(t *testing.T) {
 	t.Parallel()
 	jobs := []httpapi.JobFigures{
 		{Job: "web/prod/shop", Kind: api.KindService, Wanted: 3, Tasks: api.Counts{Ready: 2, Pending: 1}},
-		{Job: "web/prod/nightly", Kind: api.KindCron, CreatedAt: 500},
+		{Job: "web/prod/nightly", Kind: api.KindCron, Scheduled: true, CreatedAt: 500},
+		{Job: "web/prod/etl", Kind: api.KindWorkflow, Scheduled: true, SucceededAt: 7000,
+			Attention: []api.Attention{{Reason: api.AttentionRunFailed}}},
 	}
 	m := newJobMetrics(func(yield func(httpapi.JobFigures) bool) {
 		for _, j := range jobs {
@@ -67,6 +69,8 @@ func TestJobMetrics(t *testing.T) {
 	require.Equal(t, "0", got["perigee_job_metrics_summed"])
 	require.NotContains(t, got, "perigee_job_instances_wanted"+nightly)
 	require.NotContains(t, got, "perigee_job_last_success_timestamp_seconds"+nightly, "it is not known yet")
+	require.Equal(t, "7", got[`perigee_job_last_success_timestamp_seconds{job="web/prod/etl",stage="prod",team="web"}`])
+	require.Equal(t, "1", got[`perigee_job_needs_attention{job="web/prod/etl",reason="run_failed",stage="prod",team="web"}`])
 	m.recalled = true
 	require.Equal(t, "0.5", scrape(t, m)["perigee_job_last_success_timestamp_seconds"+nightly], "it never did")
 

@@ -100,6 +100,7 @@ func (c *Client) PastDeploys(ctx context.Context, f api.HistoryFilter) (*api.His
 	q := past(f)
 	set(q, "text", f.Text)
 	set(q, "actor", f.Actor)
+	set(q, "workflow", f.Workflow)
 	return get[api.HistoryPage[api.Deploy]](ctx, c, historyPath+"/deploys", q)
 }
 

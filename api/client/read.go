@@ -21,6 +21,7 @@ type JobFilter struct {
 	State       string
 	Labels      []string // "name" or "name=value"; all must match
 	Failing     bool     // only jobs with tasks that keep failing or are unreachable
+	Attention   bool     // only jobs that need attention, for any reason
 	Limit       int      // page size; the server's default if 0
 	Cursor      string   // Next of the previous page
 }
@@ -56,6 +57,9 @@ func (c *Client) Jobs(ctx context.Context, f JobFilter) (*api.Page[api.Job], err
 	for _, l := range f.Labels {
 		q.Add("label", l)
 	}
+	if f.Attention {
+		q.Set("attention", "true")
+	}
 	if f.Failing {
 		q.Set("failing", "true")
 	}
@@ -75,6 +79,16 @@ func (c *Client) Deploys(ctx context.Context, job string, limit int, cursor stri
 // Deploy returns one deploy with its spec.
 func (c *Client) Deploy(ctx context.Context, job string, number uint32) (*api.Deploy, error) {
 	return getOfJob[api.Deploy](ctx, c, job, "/deploys/"+strconv.FormatUint(uint64(number), 10), nil)
+}
+
+// OriginalSpec returns the spec of a deploy as it was submitted, without defaults. Deploying it again changes nothing.
+func (c *Client) OriginalSpec(ctx context.Context, job string, number uint32) (*api.Spec, error) {
+	path := "/deploys/" + strconv.FormatUint(uint64(number), 10)
+	d, err := getOfJob[api.Deploy](ctx, c, job, path, url.Values{"original": {"true"}})
+	if err != nil {
+		return nil, err
+	}
+	return d.Spec, nil
 }
 
 // Runs returns one page of a job's runs, newest first.

@@ -174,10 +174,47 @@ groups:
         annotations:
           summary: "tasks of {{ $labels.team }} have waited for {{ $value | humanizeDuration }}, and more machines would help"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#queuegrows
-      # For crons that run at least once a day. Add rules for those that run more often.
+      # For crons and scheduled workflows that run at least once a day. Add rules for those that run more often.
       - alert: CronDoesNotSucceed
         expr: time() - perigee_job_last_success_timestamp_seconds > 26 * 3600
         labels: {severity: ticket}
         annotations:
           summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: no run has succeeded for {{ $value | humanizeDuration }}"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#crondoesnotsucceed
+      - alert: RunFailed
+        expr: perigee_job_needs_attention{reason="run_failed"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a run failed, and no later one has succeeded"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#runfailed
+      # Builds fail in the course of normal work, so this leaves time for a fix.
+      - alert: RunGroupFailed
+        expr: perigee_job_needs_attention{reason="group_failed"} > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a build or backfill has failed runs"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#rungroupfailed
+      - alert: ScheduleBehind
+        expr: perigee_job_needs_attention{reason=~"run_missed|run_late"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a scheduled run was missed or is late"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#schedulebehind
+      # The series is absent while the sidecar runs between two crashes.
+      - alert: SidecarFailing
+        expr: max_over_time(perigee_job_needs_attention{reason="sidecar_failing"}[10m]) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a sidecar is crash-looping or has failed"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#sidecarfailing
+      - alert: RepositoryFailing
+        expr: perigee_repository_needs_attention > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "repository {{ $labels.repository }}: its newest commit is not what runs"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#repositoryfailing

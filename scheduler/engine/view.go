@@ -99,6 +99,8 @@ func (v *View) put(key string, m record.Message) {
 		v.forget(rest[:max(strings.LastIndexByte(rest, '/'), 0)])
 	} else if r, ok := m.(*record.Run); ok && r.Task == "" {
 		v.forget(r.Job)
+	} else if job, ok := strings.CutPrefix(key, jobQuarantinePrefix); ok {
+		v.forget(job)
 	}
 }
 
@@ -123,8 +125,8 @@ func (v *View) forget(job string) {
 	}
 }
 
-// Memo holds what a reader has derived from a job, its deploys, its tasks and its runs without a task, such as those of a
-// workflow, until one of them changes. It is nil if there is no such job.
+// Memo holds what a reader has derived from a job, its deploys, its tasks, its quarantine and its runs without a task,
+// such as those of a workflow, until one of them changes. It is nil if there is no such job.
 func (v *View) Memo(job string) *atomic.Value {
 	memo, _ := v.memos.Get(job)
 	return memo

@@ -6,6 +6,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
+var jobQuarantinePrefix = core.Owner{Kind: api.QuarantineJob}.Key()
+
 // Quarantine returns the quarantine of a job, deploy group or repository, or nil if there is none.
 func (v *View) Quarantine(kind api.QuarantineKind, name string) *record.Quarantine {
 	m, _ := v.records.Get(core.Owner{Kind: kind, Name: name}.Key())

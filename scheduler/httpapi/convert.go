@@ -31,6 +31,7 @@ func (s *common) job(ctx context.Context, v *engine.View, r *record.Job, withSpe
 		Deploy: r.Deploy, State: facts.state, Paused: r.Paused, PauseReason: r.PauseReason, Tasks: tasks.Counts,
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.whyWaiting(ctx, v, r.Key), Timed: timedOf(r), SkipHealth: r.SkipHealth,
 		ActiveRuns: facts.active, WaitingRuns: facts.waiting,
+		LastResult: lastResult(r), Attention: callerOf(ctx).redactAttention(s.attentionOf(v, r, facts)),
 	}
 	unconfirmed := v.Observed.Unconfirmed[r.Key]
 	j.Tasks.Unconfirmed = len(unconfirmed)
@@ -59,6 +60,15 @@ func (s *common) job(ctx context.Context, v *engine.View, r *record.Job, withSpe
 		j.LatestDeploy = &d
 	}
 	return j
+}
+
+// originalSpec returns the spec of a deploy without defaults, or nil if it is not kept or has a newer format.
+func originalSpec(c *caller, d *record.Deploy) *api.Spec {
+	spec, err := api.ParseSpec(d.Spec)
+	if err != nil {
+		return nil
+	}
+	return c.spec(*spec)
 }
 
 // announces reports whether the instances of a spec are announced in ZooKeeper.

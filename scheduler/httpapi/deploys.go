@@ -118,6 +118,7 @@ type getDeployInput struct {
 	Reading
 	Waiting
 	IfNoneMatch string `header:"If-None-Match" doc:"Return 304 if the deploy still has this ETag; with wait, return as soon as it has another"`
+	Original    bool   `query:"original" doc:"Return the spec as it was submitted, without defaults"`
 }
 
 // getDeploy returns a deploy, either at once, or after waiting until it has ended or has stalled because
@@ -130,7 +131,7 @@ func (s deployHandlers) getDeploy(ctx context.Context, v *engine.View, in *getDe
 	_, d, err := in.in(v)
 	if err != nil {
 		if n, wrong := in.number(); n > 0 && wrong == nil && s.History != nil {
-			return s.pastDeploy(ctx, in.JobPath, n)
+			return s.pastDeploy(ctx, in.JobPath, n, in.Original)
 		}
 		return nil, err
 	}
@@ -151,6 +152,9 @@ func (s deployHandlers) getDeploy(ctx context.Context, v *engine.View, in *getDe
 	}
 	if wait == 0 {
 		out, err = s.deployAsOf(ctx, v, in.DeployPath)
+	}
+	if err == nil && in.Original {
+		out.Body.Spec = originalSpec(callerOf(ctx), d)
 	}
 	if err == nil && sameTag(out.ETag, known) {
 		out.Status = http.StatusNotModified

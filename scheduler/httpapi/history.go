@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -196,6 +197,8 @@ type pastDeploysInput struct {
 	State string `query:"state" maxLength:"255" doc:"States of the deploys, separated by commas: succeeded, failed, superseded, rolled_back, cancelled"`
 	Text  string `query:"text" maxLength:"1024" doc:"Words that the message or reason must contain, in any order and case"`
 	Actor string `query:"actor" maxLength:"255" doc:"Who requested or caused it"`
+
+	Workflow string `query:"workflow" maxLength:"255" doc:"Only jobs for the tasks of this workflow; with none, all other jobs"`
 }
 
 func (s historyHandlers) listPastDeploys(ctx context.Context, in *pastDeploysInput) (*answer[api.HistoryPage[api.Deploy]], error) {
@@ -212,11 +215,25 @@ func (s historyHandlers) listPastDeploys(ctx context.Context, in *pastDeploysInp
 		return nil, err
 	}
 	v := s.Scheduler.View()
+	if c := callerOf(ctx); in.Workflow != "" {
+		f.Sees = func(job string) bool { return c.sees(job) && in.Workflow == cmp.Or(pastWorkflow(v, job), "none") }
+	}
 	return pastPage(ctx, s.common, f, h.Deploys, func(d *record.Deploy) api.Deploy {
 		out := deployOf(d)
 		out.Archived = v.Deploy(d.Job, d.Number) == nil
 		return out
 	})
+}
+
+// pastWorkflow returns the workflow that a job belongs to, or "". Of a removed job, only the name is left to tell.
+func pastWorkflow(v *engine.View, job string) string {
+	if r := v.Job(job); r != nil {
+		return r.Workflow
+	}
+	if i := strings.LastIndex(job, api.PartKey("", "")); i > strings.LastIndexByte(job, '/') {
+		return job[:i]
+	}
+	return ""
 }
 
 type pastEventsInput struct {

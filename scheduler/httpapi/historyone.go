@@ -29,7 +29,7 @@ type pastDeployInput struct {
 }
 
 func (s historyHandlers) getPastDeploy(ctx context.Context, in *pastDeployInput) (*answer[api.Deploy], error) {
-	return s.pastDeploy(ctx, in.JobPath, in.Number)
+	return s.pastDeploy(ctx, in.JobPath, in.Number, false)
 }
 
 type pastEventInput struct {

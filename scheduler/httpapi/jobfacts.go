@@ -30,6 +30,11 @@ type facts struct {
 	// the number of those tasks.
 	asked  placement.Amounts
 	placed int64
+
+	scheduled                 bool
+	latest                    *record.Deploy // the newest deploy, or nil
+	quarantine                *record.Quarantine
+	taskProblems, runProblems []api.Attention
 }
 
 // factsOf returns the facts about a job. It computes them once per change of the job, because lists need
@@ -42,13 +47,17 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *facts {
 		}
 	}
 	f, needs := new(facts), s.newNeeds(v, r.Key)
+	var failingSidecar *record.Task
 	f.tasks = countTasks(v, r, func(t *record.Task) {
+		if failingSidecar == nil && sidecarFailure(t) != "" {
+			failingSidecar = t
+		}
 		if need := needs.of(t); t.Agent != "" && need != nil {
 			f.asked, f.placed = f.asked.Plus(*need), f.placed+1
 		}
 	})
 	if p := s.specs.Of(v.Deploy(r.Key, r.Deploy)); p != nil {
-		f.kind = p.Spec.Kind
+		f.kind, f.scheduled = p.Spec.Kind, p.Schedule != nil
 	}
 	latest := v.Deploy(r.Key, r.LastDeploy)
 	if moves(latest) {
@@ -58,6 +67,8 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *facts {
 		f.countRuns(v, r.Key)
 	}
 	f.state = jobState(r, latest, f)
+	f.latest, f.quarantine = latest, v.Quarantine(api.QuarantineJob, r.Key)
+	f.taskProblems, f.runProblems = taskProblems(v, r, f.tasks.Counts, failingSidecar), runProblems(r)
 	if memo != nil {
 		memo.Store(f)
 	}
@@ -193,26 +204,4 @@ func (n *needs) of(t *record.Task) *placement.Amounts {
 		return &need
 	}
 	return n.need
-}
-
-// JobFigures holds the numbers of a job for metrics.
-type JobFigures struct {
-	Job       string
-	Kind      api.Kind
-	CreatedAt int64 // Unix ms
-	Wanted    int   // instances that should serve; 0 for a paused service
-	Tasks     api.Counts
-}
-
-// Figures yields the figures of all jobs, by name. It recomputes only those of jobs that have changed.
-func (s *common) Figures(yield func(JobFigures) bool) {
-	v := s.Scheduler.View()
-	v.Jobs("", func(r *record.Job) bool {
-		f := s.factsOf(v, r)
-		out := JobFigures{Job: r.Key, Kind: f.kind, CreatedAt: r.CreatedAt, Tasks: f.tasks.Counts}
-		if f.kind == api.KindService && !r.Paused && !r.Removing {
-			out.Wanted = int(r.Instances)
-		}
-		return yield(out)
-	})
 }

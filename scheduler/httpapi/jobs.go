@@ -28,10 +28,10 @@ type listJobsInput struct {
 	Kind  string `query:"kind" enum:"service,cron,batch,workflow" doc:"Kind of the jobs"`
 	State string `query:"state" enum:"running,deploying,waiting,paused,removing,idle" doc:"State of the jobs"`
 	// Workflow chooses by the workflow that a job belongs to.
-	Workflow string   `query:"workflow" doc:"Only jobs for the tasks of this workflow, as team/stage/name; with none, only jobs that belong to no workflow"`
-	Label    []string `query:"label,explode" doc:"Label as name or name=value; may be repeated, and all must match"`
-	// Failing jobs need somebody's attention now.
-	Failing bool `query:"failing" doc:"Only jobs with tasks that keep failing, or that are on unreachable agents"`
+	Workflow  string   `query:"workflow" doc:"Only jobs for the tasks of this workflow, as team/stage/name; with none, only jobs that belong to no workflow"`
+	Label     []string `query:"label,explode" doc:"Label as name or name=value; may be repeated, and all must match"`
+	Failing   bool     `query:"failing" doc:"Only jobs with tasks that keep failing, or that are on unreachable agents"`
+	Attention bool     `query:"attention" doc:"Only jobs that need attention, for any reason"`
 }
 
 // prefix returns the common prefix of the keys of all jobs that may match.
@@ -76,6 +76,9 @@ func (s jobHandlers) chosen(v *engine.View, r *record.Job, in *listJobsInput) bo
 		if in.Kind != "" && in.Kind != string(f.kind) || in.State != "" && in.State != f.state || in.Failing && f.tasks.Failing+f.tasks.Unreachable == 0 {
 			return false
 		}
+	}
+	if in.Attention && len(s.attentionOf(v, r, s.factsOf(v, r))) == 0 {
+		return false
 	}
 	if len(in.Label) == 0 {
 		return true

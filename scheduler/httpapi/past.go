@@ -59,7 +59,7 @@ func (s *common) pastRun(ctx context.Context, p JobPath, id string) (*answer[api
 }
 
 // pastDeploy returns a deploy from history, with its spec.
-func (s *common) pastDeploy(ctx context.Context, p JobPath, number uint32) (*answer[api.Deploy], error) {
+func (s *common) pastDeploy(ctx context.Context, p JobPath, number uint32, original bool) (*answer[api.Deploy], error) {
 	h, err := s.past()
 	if err != nil {
 		return nil, err
@@ -73,7 +73,9 @@ func (s *common) pastDeploy(ctx context.Context, p JobPath, number uint32) (*ans
 	}
 	out := reply(deployOf(d))
 	out.Body.Archived = s.Scheduler.View().Deploy(d.Job, d.Number) == nil
-	if len(d.Spec) > 0 {
+	if original {
+		out.Body.Spec = originalSpec(callerOf(ctx), d)
+	} else if len(d.Spec) > 0 {
 		if spec := s.specs.Of(d); spec != nil {
 			out.Body.Spec = callerOf(ctx).spec(spec.Spec)
 		}

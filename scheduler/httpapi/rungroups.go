@@ -25,10 +25,12 @@ type runGroup struct {
 	shared    map[string]*record.SharedParameters // that its runs refer to, by ID
 	first     string                              // the least ID
 	told      map[string]bool                     // runs whose end a stream has sent
+	intervals bool                                // it is a backfill, whose IDs begin with the times of their intervals
+	archived  bool                                // it includes the runs in history
 }
 
 func (g *runGroup) add(r *record.Run) {
-	g.runs[r.Id] = r
+	g.runs[r.Id], g.intervals = r, g.intervals || r.Instant != 0
 	if g.first == "" || r.Id < g.first {
 		g.first = r.Id
 	}
@@ -47,7 +49,7 @@ func (g *runGroup) from() string {
 // look adds what has changed in the live state.
 func (g *runGroup) look(v *engine.View) {
 	from := ""
-	if g.first != "" {
+	if g.first != "" && !g.intervals {
 		from = g.from()
 	}
 	v.RunsDescending(g.job, "", func(r *record.Run) bool {
@@ -70,7 +72,7 @@ func (g *runGroup) look(v *engine.View) {
 
 // report returns the group's state. Runs that others repeat do not count.
 func (g *runGroup) report(v *engine.View) api.RunGroup {
-	out := api.RunGroup{Job: g.job, Group: g.name}
+	out := api.RunGroup{Job: g.job, Group: g.name, LiveOnly: !g.archived}
 	created, ended := int64(0), int64(0)
 	for _, r := range g.standing() {
 		if created == 0 || r.CreatedAt < created {
@@ -85,15 +87,34 @@ func (g *runGroup) report(v *engine.View) api.RunGroup {
 			out.Runs.Failed++
 		case r.State.Terminal():
 			out.Runs.Cancelled++
-		case t != nil && t.State == record.TaskState_TASK_STATE_RUNNING:
+		case t != nil && t.State == record.TaskState_TASK_STATE_RUNNING,
+			r.Task == "" && r.State == record.RunState_RUN_STATE_ACTIVE: // of a workflow
 			out.Runs.Running++
 		default:
 			out.Runs.Waiting++
 		}
 	}
-	out.CreatedAt = millis(created)
 	if out.Runs.Finished() == out.Runs.Total {
+		set := v.Job(g.job).GetResults().FailuresOf(g.name)
+		if dropped := set.Count() - out.Runs.Failed - out.Runs.Cancelled; dropped > 0 { // by retention
+			out.Runs.Failed, out.Runs.Total = out.Runs.Failed+dropped, out.Runs.Total+dropped
+			created, ended = cmp.Or(created, set.CreatedAt), max(ended, set.FailedAt)
+		}
 		out.EndedAt = moment(ended)
+	}
+	out.CreatedAt = millis(created)
+	return out
+}
+
+// maxGroupFailures is how many failed runs a group lists.
+const maxGroupFailures = 100
+
+// failures returns the first runs that failed and were not repeated.
+func (g *runGroup) failures() (out []api.Run) {
+	failed := slices.DeleteFunc(g.standing(), func(r *record.Run) bool { return r.State != record.RunState_RUN_STATE_FAILED })
+	slices.SortFunc(failed, func(a, b *record.Run) int { return cmp.Compare(a.Id, b.Id) })
+	for _, r := range failed[:min(len(failed), maxGroupFailures)] {
+		out = append(out, runOf(r.Resolve(g.shared[r.Shared])))
 	}
 	return out
 }
@@ -134,7 +155,7 @@ func (g *runGroup) news() (ended []api.Run, more bool) {
 // group returns a group with all its runs: those that are live, and those that are only in history.
 func (s runGroupHandlers) group(ctx context.Context, v *engine.View, job, name string) (*runGroup, error) {
 	g := &runGroup{job: job, name: name, runs: map[string]*record.Run{}, told: map[string]bool{},
-		shared: map[string]*record.SharedParameters{}}
+		shared: map[string]*record.SharedParameters{}, archived: s.History != nil}
 	f := api.HistoryFilter{Job: job, Group: name, Limit: 1000}
 	values := map[string]string{}
 	for more := s.History != nil; more; {
@@ -152,7 +173,7 @@ func (s runGroupHandlers) group(ctx context.Context, v *engine.View, job, name s
 		f.Cursor, more = next, next != ""
 	}
 	g.look(v)
-	if len(g.runs) == 0 {
+	if len(g.runs) == 0 && v.Job(job).GetResults().FailuresOf(name) == nil {
 		return nil, newProblem(http.StatusNotFound, "%s has no runs in group %q, or they are no longer kept", job, name).kind("not-found")
 	}
 	return g, nil
@@ -167,15 +188,21 @@ type listRunGroupsInput struct {
 // maxRunGroups bounds the number of groups in a list.
 const maxRunGroups = 1000
 
+// maxArchivedGroups is the number of groups at the start of a list that may be completed from history.
+const maxArchivedGroups = 20
+
 func (s runGroupHandlers) list(ctx context.Context, v *engine.View, in *listRunGroupsInput) (*answer[api.Page[api.RunGroup]], error) {
 	if in.Group != "" {
 		g, err := s.group(ctx, v, in.key(), in.Group)
 		if err != nil {
 			return nil, err
 		}
-		return whole([]api.RunGroup{g.report(v)}), nil
+		report := g.report(v)
+		report.Failures = g.failures()
+		return whole([]api.RunGroup{report}), nil
 	}
-	if _, err := in.in(v); err != nil {
+	job, err := in.in(v)
+	if err != nil {
 		return nil, err
 	}
 	groups, names := map[string]*runGroup{}, []string{}
@@ -190,9 +217,21 @@ func (s runGroupHandlers) list(ctx context.Context, v *engine.View, in *listRunG
 		}
 		return true
 	})
+	for _, set := range slices.Backward(job.Results.GetFailures()) {
+		if set.Group != "" && groups[set.Group] == nil {
+			groups[set.Group], names = &runGroup{job: job.Key, name: set.Group}, append(names, set.Group)
+		}
+	}
 	all := make([]api.RunGroup, len(names))
 	for i, name := range names {
-		all[i] = groups[name].report(v)
+		g := groups[name]
+		// A scheduled job keeps fewer runs than a backfill may have. Reading history for every build would cost too much.
+		if s.History != nil && (g.intervals && i < maxArchivedGroups || len(g.runs) == 0) {
+			if complete, err := s.group(ctx, v, job.Key, name); err == nil { // otherwise the report is marked as live only
+				g = complete
+			}
+		}
+		all[i] = g.report(v)
 	}
 	return whole(all), nil
 }

@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// maxSummaryDeploys and maxSummaryReasons limit the length of a summary.
-	maxSummaryDeploys = 50
-	maxSummaryReasons = 10
+	// These limit the length of a summary.
+	maxSummaryAttention = 100
+	maxSummaryDeploys   = 50
+	maxSummaryReasons   = 10
 )
 
 type summaryInput struct {
@@ -38,8 +39,32 @@ func (s clusterHandlers) getSummary(ctx context.Context, v *engine.View, in *sum
 		}
 	}
 	s.sumJobs(&out.Body, v, callerOf(ctx).sees)
+	s.completeAttention(&out.Body, v, callerOf(ctx))
 	out.Body.Waiting = s.sumWaiting(ctx, v)
 	return out, nil
+}
+
+// completeAttention adds the problems of repositories and deploy groups to those of jobs, and keeps the most urgent.
+func (s clusterHandlers) completeAttention(out *api.Summary, v *engine.View, c *caller) {
+	all := quarantineProblems(out.Quarantines)
+	if s.Repositories != nil {
+		all = append(all, repositoryProblems(s.Repositories.List(v, c.asReader()))...)
+	}
+	// Failed runs can be many, and must not displace an outage.
+	var runs []*api.Attention
+	for i, a := range out.Attention {
+		if a.At != nil && (a.Run != "" || a.Group != "") {
+			runs = append(runs, &out.Attention[i])
+		} else {
+			all = append(all, a)
+		}
+	}
+	out.AttentionOmitted = max(len(all)+len(runs)-maxSummaryAttention, 0)
+	slices.SortStableFunc(runs, func(a, b *api.Attention) int { return b.At.Compare(*a.At) })
+	for _, a := range runs[:min(len(runs), maxSummaryAttention)] {
+		all = append(all, *a)
+	}
+	out.Attention = c.redactAttention(all[:min(len(all), maxSummaryAttention)])
 }
 
 // room is the sum of the agents' resources.
@@ -106,6 +131,9 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 		used = used.Plus(f.asked).Plus(v.Observed.Overhead.Times(f.placed))
 		if f.deploying != nil {
 			deploying = append(deploying, f.deploying)
+		}
+		if r.Workflow == "" { // a workflow reports the problems of its internal jobs
+			out.Attention = append(out.Attention, s.attentionOf(v, r, f)...)
 		}
 		out.Jobs[f.state]++
 		team := &out.Teams[len(out.Teams)-1]

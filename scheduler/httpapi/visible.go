@@ -36,6 +36,9 @@ func (c *caller) forAdmission() *admit.Caller {
 
 // spec returns a spec as c may see it: with secrets only for those who may deploy the job.
 func (c *caller) spec(s api.Spec) *api.Spec {
+	if s.Kind == api.KindWorkflow { // these defaults are for processes, and a deploy would reject them
+		s.Stop, s.Logs = nil, nil
+	}
 	if !c.free && !c.MayJob(access.Deployer, s.Job) {
 		s = s.WithoutSecrets()
 	}
@@ -149,6 +152,9 @@ func (c *caller) seesSeries(labels []*dto.LabelPair) bool {
 	value, of := map[string]string{}, false
 	for _, l := range labels {
 		value[l.GetName()], of = l.GetValue(), of || l.GetName() == "team"
+	}
+	if value["repository"] != "" { // its state may concern any of its teams
+		return c.seesAll()
 	}
 	return !of || c.sees(cmp.Or(value["job"], value["team"]+"/"+value["stage"]+"/"))
 }

@@ -1,0 +1,85 @@
+package api
+
+import (
+	"fmt"
+	"time"
+)
+
+// Attention is an unresolved problem of a job, a repository or a deploy group.
+type Attention struct {
+	Reason      AttentionReason `json:"reason"`                 // kind of the problem
+	Message     string          `json:"message"`                // the problem in one line, for people
+	At          *time.Time      `json:"at,omitempty"`           // when it occurred; absent if that is unknown
+	Job         string          `json:"job,omitempty"`          // job with the problem, as team/stage/name
+	Repository  string          `json:"repository,omitempty"`   // name of the repository with the problem
+	DeployGroup string          `json:"deploy_group,omitempty"` // ID of the deploy group with the problem
+	Deploy      uint32          `json:"deploy,omitempty"`       // number of the deploy that failed
+	Group       string          `json:"group,omitempty"`        // build or backfill with failed runs
+	Run         string          `json:"run,omitempty"`          // ID of the newest run that failed or was missed
+	Task        string          `json:"task,omitempty"`         // ID of a task with the problem
+}
+
+// Subject names the job, repository or deploy group.
+func (a Attention) Subject() string {
+	switch {
+	case a.Repository != "":
+		return "repository " + a.Repository
+	case a.DeployGroup != "":
+		return "deploy group " + a.DeployGroup
+	}
+	return a.Job
+}
+
+// AttentionReason is why something needs attention.
+type AttentionReason string
+
+// The reasons why something needs attention.
+const (
+	AttentionQuarantined       AttentionReason = "quarantined"        // the scheduler has set it aside
+	AttentionTasksFailing      AttentionReason = "tasks_failing"      // tasks keep failing soon after their start
+	AttentionTasksUnreachable  AttentionReason = "tasks_unreachable"  // tasks are on unreachable agents
+	AttentionSidecarFailing    AttentionReason = "sidecar_failing"    // a sidecar is crash-looping, or has failed for good
+	AttentionDeployFailed      AttentionReason = "deploy_failed"      // the newest deploy failed
+	AttentionRunFailed         AttentionReason = "run_failed"         // a run failed, and no later one has succeeded
+	AttentionGroupFailed       AttentionReason = "group_failed"       // a build or backfill has failed runs
+	AttentionRunMissed         AttentionReason = "run_missed"         // a scheduled run was not started
+	AttentionRunLate           AttentionReason = "run_late"           // no run succeeded within schedule.succeed_within
+	AttentionRepositoryFailing AttentionReason = "repository_failing" // the newest commit is not what runs
+)
+
+// RunResult is how a run or a run group ended.
+type RunResult struct {
+	State   string    `json:"state"`           // succeeded, failed, cancelled or missed
+	Run     string    `json:"run,omitempty"`   // ID of the run; absent for a group
+	Group   string    `json:"group,omitempty"` // name of the build or backfill
+	EndedAt time.Time `json:"ended_at"`        // when the run ended, or the run that decided the group's result
+}
+
+// Status returns the job's state for a list. For an idle job, that is its last result.
+func (j Job) Status() string {
+	if j.State == "idle" && j.LastResult != nil {
+		return j.LastResult.State
+	}
+	return j.State
+}
+
+// SidecarFailure describes the first sidecar of a live task that is crash-looping or has failed for good. It returns ""
+// if there is none.
+func (t Task) SidecarFailure() string {
+	if t.State != "running" && t.State != "starting" {
+		return ""
+	}
+	for _, p := range t.Processes {
+		crashed := p.ExitCode == nil || *p.ExitCode != 0 // a periodic sidecar restarts after each success
+		switch {
+		case p.State == ProcessFailed:
+			return fmt.Sprintf("sidecar %s has failed: %s", p.Name, p.Message)
+		case p.State == ProcessRestarting && crashed && p.Restarts >= crashLoopRestarts:
+			return fmt.Sprintf("sidecar %s is crash-looping (%d restarts): %s", p.Name, p.Restarts, p.Message)
+		}
+	}
+	return ""
+}
+
+// crashLoopRestarts is the number of restarts from which another crash of a sidecar counts as a loop.
+const crashLoopRestarts = 2

@@ -1,0 +1,116 @@
+package httpapi
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// This file decides what needs attention. Jobs, the summary and the metrics all report its results, and the web
+// interface and the command line only show them.
+
+// rolledBackFor is how long a deploy that was rolled back needs attention. The job runs as before, and reverting its
+// file creates no deploy that could resolve the failure.
+const rolledBackFor = 24 * time.Hour
+
+// attentionOf returns the problems of a job of any kind, the most severe first. For a healthy job it reads only the
+// cached facts, since overviews call it for all jobs.
+func (s *common) attentionOf(v *engine.View, r *record.Job, f *facts) (all []api.Attention) {
+	if q := f.quarantine; q != nil {
+		all = append(all, quarantineProblem(q.Reason, millis(q.At)))
+	}
+	if !r.Removing {
+		all = append(all, f.taskProblems...)
+		if f.active > 0 {
+			all = append(all, s.workflowTaskProblems(v, r.Key)...)
+		}
+		all = append(all, deployProblems(v, f.latest, time.Now())...)
+		all = append(all, f.runProblems...)
+	}
+	for i := range all {
+		all[i].Job = r.Key
+	}
+	return all
+}
+
+// workflowTaskProblems returns the first problem of each reason among the live tasks of a workflow's internal jobs.
+func (s *common) workflowTaskProblems(v *engine.View, workflow string) (all []api.Attention) {
+	prefix, seen := api.PartKey(workflow, ""), map[api.AttentionReason]bool{}
+	v.Jobs(prefix, func(r *record.Job) bool {
+		task, ok := strings.CutPrefix(r.Key, prefix)
+		if r.Workflow != workflow {
+			return ok
+		}
+		for _, a := range s.factsOf(v, r).taskProblems {
+			if !seen[a.Reason] {
+				seen[a.Reason], a.Message = true, task+": "+a.Message
+				all = append(all, a)
+			}
+		}
+		return true
+	})
+	return all
+}
+
+// deployProblems returns the failure of a job's newest deploy, which may be nil.
+func deployProblems(v *engine.View, d *record.Deploy, now time.Time) []api.Attention {
+	outcome, reason := "", d.GetReason()
+	switch d.GetState() {
+	case record.DeployState_DEPLOY_STATE_FAILED:
+		outcome = "failed"
+	case record.DeployState_DEPLOY_STATE_ROLLED_BACK:
+		if now.Sub(millis(d.EndedAt)) < rolledBackFor {
+			outcome = "was rolled back"
+		}
+	case record.DeployState_DEPLOY_STATE_IN_PROGRESS:
+		if r := v.Rollout(d.Job); r != nil && steps.PausedByFailure(r) != "" {
+			outcome, reason = "is paused after a failure", steps.PausedByFailure(r)
+		}
+	}
+	if outcome == "" {
+		return nil
+	}
+	return []api.Attention{{Reason: api.AttentionDeployFailed, Deploy: d.Number, At: moment(d.EndedAt),
+		Message: problemMessage(fmt.Sprintf("deploy %d %s", d.Number, outcome), reason)}}
+}
+
+// repositoryProblems returns the problems of repositories, which must be described for their reader.
+func repositoryProblems(repositories []api.Repository) (all []api.Attention) {
+	for _, r := range repositories {
+		if trouble := r.Trouble(); trouble != "" {
+			all = append(all, api.Attention{Reason: api.AttentionRepositoryFailing, Repository: r.Name, At: r.Since,
+				Message: problemMessage(trouble)})
+		}
+	}
+	return all
+}
+
+// quarantineProblems returns the quarantines of repositories and deploy groups. attentionOf has those of jobs.
+func quarantineProblems(quarantines []api.Quarantine) (all []api.Attention) {
+	for _, q := range quarantines {
+		a := quarantineProblem(q.Reason, q.Since)
+		switch q.Kind {
+		case api.QuarantineRepository:
+			a.Repository = q.Name
+		case api.QuarantineGroup:
+			a.DeployGroup = q.Name
+		default:
+			continue
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+// redactAttention hides the names of other teams' tasks in messages, in place.
+func (c *caller) redactAttention(all []api.Attention) []api.Attention {
+	for i := range all {
+		all[i].Message = c.withoutPreemptor(all[i].Message)
+	}
+	return all
+}

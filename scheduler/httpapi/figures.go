@@ -1,0 +1,47 @@
+package httpapi
+
+import (
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// JobFigures holds the numbers of a job for metrics.
+type JobFigures struct {
+	Job         string
+	Kind        api.Kind
+	CreatedAt   int64 // Unix ms
+	Wanted      int   // instances that should serve; 0 for a paused service
+	Tasks       api.Counts
+	Scheduled   bool
+	SucceededAt int64 // Unix ms; 0 if core has recorded no success
+	Attention   []api.Attention
+}
+
+// Figures yields the figures of all jobs, by name. It recomputes only those of jobs that have changed.
+func (s *common) Figures(yield func(JobFigures) bool) {
+	v := s.Scheduler.View()
+	v.Jobs("", func(r *record.Job) bool {
+		f := s.factsOf(v, r)
+		out := JobFigures{Job: r.Key, Kind: f.kind, CreatedAt: r.CreatedAt, Tasks: f.tasks.Counts,
+			Scheduled: f.scheduled, SucceededAt: r.Results.GetSucceededAt()}
+		if r.Workflow == "" {
+			out.Attention = s.attentionOf(v, r, f)
+		}
+		if f.kind == api.KindService && !r.Paused && !r.Removing {
+			out.Wanted = int(r.Instances)
+		}
+		return yield(out)
+	})
+}
+
+// RepositoryProblems yields the name of each Git repository with the number of its problems, for metrics.
+func (s *common) RepositoryProblems(yield func(string, int) bool) {
+	if s.Repositories == nil {
+		return
+	}
+	for _, r := range s.Repositories.List(s.Scheduler.View(), nil) {
+		if !yield(r.Name, len(repositoryProblems([]api.Repository{r}))) {
+			return
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package httpapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	plaintext "github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// This file describes the problems in a job's own records, which are cached with its facts. Readers use attentionOf.
+
+// maxAttentionMessage limits the message about a problem, in bytes.
+const maxAttentionMessage = 600
+
+// problemMessage joins the parts that are not empty into one line.
+func problemMessage(parts ...string) string {
+	parts = slices.DeleteFunc(parts, func(s string) bool { return s == "" })
+	return plaintext.OneLine(strings.Join(parts, ": "), maxAttentionMessage)
+}
+
+func countPhrase(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
+func quarantineProblem(reason string, since time.Time) api.Attention {
+	return api.Attention{Reason: api.AttentionQuarantined, Message: problemMessage("quarantined", reason), At: &since}
+}
+
+// sidecarFailure is api.Task.SidecarFailure for a record. It decodes nothing for healthy tasks.
+func sidecarFailure(r *record.Task) string {
+	if !strings.Contains(r.Processes, string(api.ProcessRestarting)) &&
+		!strings.Contains(r.Processes, string(api.ProcessFailed)) {
+		return ""
+	}
+	t := api.Task{State: record.StateName(r.State)}
+	if json.Unmarshal([]byte(r.Processes), &t.Processes) != nil {
+		return ""
+	}
+	return t.SidecarFailure()
+}
+
+// taskProblems returns the problems of a job's live tasks. sidecar is a task with a failing sidecar, or nil.
+func taskProblems(v *engine.View, r *record.Job, counts api.Counts, sidecar *record.Task) (all []api.Attention) {
+	if counts.Failing > 0 || r.Failing {
+		summary := "instances failed repeatedly, and are not stable yet"
+		if counts.Failing > 0 {
+			summary = countPhrase(counts.Failing, "task keeps failing", "tasks keep failing")
+		}
+		t := newestTask(v, r.Key, record.TaskState_TASK_STATE_FAILED)
+		if t == nil {
+			t = newestTask(v, r.Key, record.TaskState_TASK_STATE_LOST)
+		}
+		all = append(all, api.Attention{Reason: api.AttentionTasksFailing, Task: t.GetId(), At: moment(t.GetEndedAt()),
+			Message: problemMessage(summary, t.GetMessage())})
+	}
+	if counts.Unreachable > 0 {
+		t := newestTask(v, r.Key, record.TaskState_TASK_STATE_UNREACHABLE)
+		all = append(all, api.Attention{Reason: api.AttentionTasksUnreachable, Task: t.Id, At: moment(t.StateAt),
+			Message: problemMessage(countPhrase(counts.Unreachable, "task is", "tasks are")+" unreachable", t.Message)})
+	}
+	if sidecar != nil {
+		all = append(all, api.Attention{Reason: api.AttentionSidecarFailing, Task: sidecar.Id,
+			Message: problemMessage(sidecarFailure(sidecar))})
+	}
+	return all
+}
+
+// newestTask returns the job's task that entered a state last, or nil if none is in it.
+func newestTask(v *engine.View, job string, state record.TaskState) (newest *record.Task) {
+	v.JobTasks(job, "", func(t *record.Task) bool {
+		if t.State == state && t.StateAt >= newest.GetStateAt() {
+			newest = t
+		}
+		return true
+	})
+	return newest
+}
+
+// runProblems returns the unresolved failures that core has recorded for a job, newest first.
+func runProblems(r *record.Job) (all []api.Attention) {
+	for _, set := range slices.Backward(r.Results.GetFailures()) {
+		f := set.Newest()
+		a := api.Attention{Group: set.Group, Run: f.GetId(), At: moment(cmp.Or(f.GetEndedAt(), set.FailedAt))}
+		var summary string
+		switch {
+		case set.Group != "":
+			a.Reason, summary = api.AttentionGroupFailed, countPhrase(set.Count(), "run", "runs")+" of "+set.Group+" failed"
+		case f.GetMissed():
+			a.Reason, summary = api.AttentionRunMissed, "run was missed"
+		default:
+			a.Reason, summary = api.AttentionRunFailed, "run failed"
+		}
+		a.Message = problemMessage(summary, f.GetParameters(), f.GetReason())
+		all = append(all, a)
+	}
+	if r.Late && !r.Paused {
+		all = append(all, api.Attention{Reason: api.AttentionRunLate, At: second(r.AwaitsSuccess),
+			Message: "run is late: none has succeeded within schedule.succeed_within"})
+	}
+	return all
+}
+
+// lastResult returns a job's newest unresolved failure, or else how its last run ended. It is nil before the first.
+func lastResult(r *record.Job) *api.RunResult {
+	if sets := r.Results.GetFailures(); len(sets) > 0 {
+		set := slices.MaxFunc(sets, func(a, b *record.FailureSet) int { return cmp.Compare(a.FailedAt, b.FailedAt) })
+		result := &api.RunResult{State: "failed", Group: set.Group, EndedAt: millis(set.FailedAt)}
+		if f := set.Newest(); set.Group == "" {
+			if result.Run, result.EndedAt = f.GetId(), millis(f.GetEndedAt()); f.GetMissed() {
+				result.State = "missed"
+			}
+		}
+		return result
+	}
+	last := r.Results.GetLast()
+	if last == nil {
+		return nil
+	}
+	result := &api.RunResult{State: "succeeded", Run: last.Run, Group: last.Group, EndedAt: millis(last.EndedAt)}
+	if last.Cancelled {
+		result.State = "cancelled"
+	}
+	return result
+}
