@@ -45,6 +45,7 @@ func jobsCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&kind, "kind", "", "only service, cron or batch jobs, or workflows: workflow")
 	c.Flags().StringVar(&f.Workflow, "workflow", "", "the jobs for the tasks of this workflow, which are not listed otherwise")
 	c.Flags().StringVar(&f.State, "state", "", "only jobs that are running, deploying, waiting, paused, removing or idle")
+	c.Flags().BoolVar(&f.Attention, "attention", false, "only jobs that need attention, such as after a failed run or deploy")
 	c.Flags().StringArrayVarP(&f.Labels, "label", "l", nil, "only jobs with a label, NAME or NAME=VALUE; may be repeated")
 	return c
 }
@@ -133,7 +134,7 @@ func printJobs(o *output, jobs []api.Job) {
 	}
 	printList(o, jobs, "No matching jobs. `perigee deploy FILE` creates one, such as those in examples/.",
 		append(header, "NOTE"), func(j api.Job) []string {
-			row := []string{j.Job, string(j.Kind), o.state(j.State), tasksOf(j), deployOf(o, j)}
+			row := []string{j.Job, string(j.Kind), o.state(j.Status()), tasksOf(j), deployOf(o, j)}
 			if o.wide {
 				row = append(row, o.ago(j.CreatedAt)+" ago", o.ago(j.UpdatedAt)+" ago", fmt.Sprint(j.Revision))
 			}
@@ -200,6 +201,8 @@ func noteOf(o *output, j api.Job) string {
 		return fmt.Sprintf("%d keeps failing: `perigee explain %s`", j.Tasks.Failing, j.Job)
 	case j.Tasks.Unconfirmed > 0:
 		return fmt.Sprintf("an agent has not returned to the new Mesos master: `perigee explain %s`", j.Job)
+	case len(j.Attention) > 0:
+		return j.Attention[0].Message
 	case j.NextRun != nil:
 		return "next run in " + short(j.NextRun.Sub(o.now()))
 	}

@@ -73,6 +73,11 @@ func overviewStatus(ctx context.Context, o *output, c *client.Client) error {
 	if all.Quarantines, err = c.Quarantines(ctx); err != nil && !isNotFound(err) { // older schedulers have none
 		return err
 	}
+	if s, err := c.Summary(ctx, ""); err == nil {
+		all.Attention, all.AttentionOmitted = s.Attention, s.AttentionOmitted
+	} else if !isNotFound(err) {
+		return err
+	}
 	if s, err := c.Scheduler(ctx); err == nil { // otherwise the caller may not see schedulers
 		all.Firehose = s.Firehose
 	}
@@ -96,6 +101,7 @@ func overviewStatus(ctx context.Context, o *output, c *client.Client) error {
 		if problem := firehoseProblem(o, all.Firehose); problem != "" {
 			o.println(o.paint(yellow, problem))
 		}
+		printAttention(o, all.Attention, all.AttentionOmitted)
 		o.println()
 		printJobs(o, withoutParts(all.Jobs))
 	})
@@ -142,6 +148,9 @@ type overview struct {
 	NotReady string      `json:"not_ready,omitempty"`
 	Agents   []api.Agent `json:"agents"`
 	Jobs     []api.Job   `json:"jobs"`
+	// Attention and AttentionOmitted are those of api.Summary.
+	Attention        []api.Attention `json:"attention,omitempty"`
+	AttentionOmitted int             `json:"attention_omitted,omitempty"`
 	// Held has the work that is held in the whole cluster.
 	Held []api.HeldWork `json:"held,omitempty"`
 	// Quarantines has what the scheduler has set aside.
@@ -177,13 +186,14 @@ func order(t *api.Task) string {
 func printStatus(o *output, s *jobStatus) {
 	j := s.Job
 	what := []string{string(j.Kind), o.state(j.State)}
+	if r := j.LastResult; r != nil {
+		what = append(what, fmt.Sprintf("last result: %s %s ago", o.state(r.State), o.ago(r.EndedAt)))
+	}
 	if j.Kind == api.KindService {
 		what = append(what, tasksOf(*j))
 	}
 	o.printf("%s  %s\n", o.paint(bold, j.Job), strings.Join(what, ", "))
-	if j.Quarantine != nil {
-		printQuarantines(o, *j.Quarantine)
-	}
+	printJobAttention(o, j)
 	if j.Spec != nil && j.Spec.Image != "" {
 		o.println("image " + value(j.Spec.Image))
 	}

@@ -36,6 +36,7 @@ func printSummary(o *output, s *api.Summary, drains map[string]drained) {
 	if tasks := countsOf(s.Tasks, false); tasks != "" {
 		o.println("tasks: " + tasks)
 	}
+	printAttention(o, s.Attention, s.AttentionOmitted)
 	section(o, s.Places, []string{strings.ToUpper(s.By), "AGENTS", "CPUS", "FREE", "MEMORY", "FREE", "DISK", "FREE", "NOTE"}, func(p api.Place) []string {
 		total, free := p.Resources.Total, p.Resources.Free
 		return []string{p.Value, fmt.Sprint(p.Agents.Total), number(total.CPUs), number(free.CPUs), size(total.Memory), size(free.Memory),

@@ -36,18 +36,29 @@ func (v *visit) specText() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	d, err := v.Deploy(v.ctx(), v.job(), j.Deploy)
+	spec, err := v.OriginalSpec(v.ctx(), v.job(), j.Deploy)
 	if err != nil {
 		return "", err
 	}
-	if d.Spec.Kind == api.KindService {
-		d.Spec.Instances = &j.Instances // the job may have been scaled since the deploy
+	if spec == nil {
+		return "", errors.New("this scheduler cannot read the job's spec: upgrade it")
 	}
-	text, err := json.Marshal(d.Spec)
+	var shown any = spec
+	switch spec.Kind {
+	case api.KindService:
+		spec.Instances = &j.Instances // the job may have been scaled since the deploy
+	case api.KindWorkflow: // hide the fields that a spec encodes even if they are empty
+		shown = struct {
+			*api.Spec
+			Command   any `json:"command,omitempty"`
+			Resources any `json:"resources,omitempty"`
+		}{Spec: spec}
+	}
+	text, err := json.Marshal(shown)
 	if err != nil {
 		return "", err
 	}
-	text, err = plain.YAML(text)
+	text, err = plain.YAML(plain.JSON(text)) // YAML allows fewer unescaped characters than JSON
 	return strings.TrimPrefix(string(text), "---\n"), err
 }
 

@@ -54,6 +54,9 @@ func (s *Server) functions() template.FuncMap {
 		"span":      span,
 		"uses":      usesOf,
 		"agentPath": agentPath,
+
+		"attentionPath": attentionPath,
+		"runBar":        runBar,
 	}
 }
 
@@ -245,7 +248,8 @@ func runGrid(runs []api.Run) template.HTML {
 		return ""
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, `<svg class="grid" width="%d" height="%d" role="img" aria-label="Duration and outcome of the latest runs">`, len(runs)*width, height)
+	fmt.Fprintf(&b, `<svg class="grid" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" preserveAspectRatio="none" `+
+		`role="img" aria-label="Duration and outcome of the latest runs">`, len(runs)*width, height)
 	for i, r := range runs {
 		tall, text := height, titleOf(r)
 		if r.StartedAt != nil && r.EndedAt != nil {
@@ -260,4 +264,24 @@ func runGrid(runs []api.Run) template.HTML {
 
 func titleOf(r api.Run) string {
 	return strings.TrimSpace(r.ID + " " + r.State + " " + took(r.StartedAt, r.EndedAt))
+}
+
+// runBar draws the progress of a run group, with a segment for each outcome. Failures come first, and stay visible among
+// thousands of runs.
+func runBar(c api.RunCounts) template.HTML {
+	const minPercent = 3
+	var b strings.Builder
+	b.WriteString(`<svg class="outcomes" aria-hidden="true">`)
+	x := 0.0
+	for _, segment := range []struct {
+		tone string
+		runs int
+	}{{"bad", c.Failed}, {"off", c.Cancelled}, {"good", c.Succeeded}} {
+		if segment.runs > 0 {
+			width := max(100*float64(segment.runs)/float64(c.Total), minPercent)
+			fmt.Fprintf(&b, `<rect class="%s" x="%.1f%%" width="%.1f%%" height="100%%"/>`, segment.tone, x, width)
+			x += width
+		}
+	}
+	return template.HTML(b.String() + "</svg>")
 }

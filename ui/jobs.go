@@ -33,7 +33,12 @@ type jobPage struct {
 	Runs    []api.Run
 	Flow    *flowGrid // of a workflow
 	usages
+
+	Parameters map[string]map[string]string // of the runs in Failed, by ID
 }
+
+// Problems returns what needs attention, apart from a quarantine.
+func (j *jobPage) Problems() []api.Attention { return withoutQuarantines(j.Attention) }
 
 // changing is a deploy with the fields of the spec that it changed.
 type changing struct {
@@ -57,7 +62,7 @@ func (s *Server) jobPages() {
 		l := &jobList{Team: v.query("team"), Stage: v.query("stage"), Name: v.query("name"), Kind: v.query("kind"), State: v.query("state")}
 		f := client.JobFilter{Team: l.Team, Stage: l.Stage, Kind: api.Kind(l.Kind), Limit: 100, Cursor: v.query("cursor")}
 		if f.State = l.State; l.State == "failing" {
-			f.State, f.Failing = "", true
+			f.State, f.Attention = "", true
 		}
 		if f.Name = l.Name; l.Name != "" && !strings.ContainsAny(l.Name, "*?[") {
 			f.Name = "*" + l.Name + "*"
@@ -95,13 +100,13 @@ func (v *visit) loadJob() (string, any, error) {
 	for _, t := range tasks.Items {
 		if t.EndedAt == nil {
 			j.Tasks = append(j.Tasks, t)
-		} else if t.Failed() {
-			j.Failed = append(j.Failed, t)
 		}
 	}
 	slices.SortStableFunc(j.Tasks, func(a, b api.Task) int { return instanceOf(a) - instanceOf(b) })
-	slices.SortStableFunc(j.Failed, func(a, b api.Task) int { return b.EndedAt.Compare(*a.EndedAt) })
-	j.Failed = j.Failed[:min(len(j.Failed), 5)]
+	if j.Failed, err = v.lastFailures(tasks); err != nil {
+		return "", nil, err
+	}
+	j.Parameters = v.parametersOf(j.Failed)
 	j.usages = v.usages(client.UsageFilter{Job: v.job()})
 	deploys, err := v.Deploys(v.ctx(), v.job(), 10, "")
 	if err != nil {
@@ -147,22 +152,34 @@ func (v *visit) changesOf(deploys []api.Deploy) ([]changing, error) {
 	return all, nil
 }
 
-// whyFailing returns the reason for a failing job's last failure, if it is known.
-func (v *visit) whyFailing(job string) string {
-	tasks, err := v.Client.Tasks(v.ctx(), client.TaskFilter{Job: job, Ended: true, Limit: 500})
-	if err != nil {
-		return ""
+// lastFailures returns the job's newest failed tasks. first is the first page of all its tasks.
+func (v *visit) lastFailures(first *api.Page[api.Task]) ([]api.Task, error) {
+	tasks := slices.Clone(first.Items)
+	if first.Next != "" { // a large build has its failures anywhere
+		filter := client.TaskFilter{Job: v.job(), Ended: true, State: "failed", Limit: 500, Cursor: first.Next}
+		rest, err := v.Client.Tasks(v.ctx(), filter)
+		if err != nil {
+			return nil, err
+		}
+		tasks = append(tasks, rest.Items...)
 	}
-	var last api.Task
-	for _, t := range tasks.Items {
-		switch {
-		case t.EndedAt == nil && (t.State == "running" && !t.Ready || t.State == "unreachable") && trouble(t) != "":
-			return trouble(t)
-		case t.State == "failed" && (last.EndedAt == nil || t.EndedAt.After(*last.EndedAt)):
-			last = t
+	tasks = slices.DeleteFunc(tasks, func(t api.Task) bool { return !t.Failed() })
+	slices.SortStableFunc(tasks, func(a, b api.Task) int { return b.EndedAt.Compare(*a.EndedAt) })
+	return tasks[:min(len(tasks), 5)], nil
+}
+
+// parametersOf returns the parameters of the tasks' runs by ID, as far as the runs are kept.
+func (v *visit) parametersOf(tasks []api.Task) map[string]map[string]string {
+	byRun := map[string]map[string]string{}
+	for _, t := range tasks {
+		if t.Run == "" {
+			continue
+		}
+		if r, err := v.Run(v.ctx(), t.Job, t.Run); err == nil {
+			byRun[t.Run] = r.Parameters
 		}
 	}
-	return last.Message
+	return byRun
 }
 
 // trouble returns why a task is not serving, if that is known.

@@ -9,7 +9,8 @@ import (
 
 // now is an overview for the person on call.
 type now struct {
-	Failing     []failing
+	Attention   []api.Attention
+	Omitted     int // problems that Attention leaves out
 	Deploying   []api.Job
 	Pending     []api.JobPending
 	Barred      []api.Agent // agents that get no new tasks, although no user asked for that
@@ -22,17 +23,9 @@ type now struct {
 	Recent      []api.Deploy    // deploys that ended within the last hour
 }
 
-type failing struct {
-	api.Job
-	Why string
-}
-
-// explained is the maximum number of failing jobs whose tasks are read to find the reason.
-const explained = 5
-
 // Well reports whether nothing needs attention.
 func (n *now) Well() bool {
-	return len(n.Failing)+len(n.Pending)+len(n.Barred)+len(n.Down)+len(n.Works)+len(n.Quarantines) == 0 &&
+	return len(n.Attention)+len(n.Pending)+len(n.Barred)+len(n.Down)+len(n.Works)+len(n.Quarantines) == 0 &&
 		n.Leader != nil
 }
 
@@ -40,24 +33,11 @@ func (s *Server) nowPages() {
 	s.page("/ui", "now", func(v *visit) (string, any, error) {
 		n := &now{}
 		ctx := v.ctx()
-		bad, err := v.Jobs(ctx, client.JobFilter{Failing: true, Limit: 50})
-		if err != nil {
-			return "", nil, err
-		}
-		deploying, err := v.Jobs(ctx, client.JobFilter{State: "deploying", Limit: 50})
+		deploying, err := v.Jobs(ctx, client.JobFilter{State: "deploying", Workflow: "none", Limit: 50})
 		if err != nil {
 			return "", nil, err
 		}
 		n.Deploying = deploying.Items
-		for i, j := range bad.Items {
-			f := failing{Job: j}
-			if d := j.LatestDeploy; d != nil && d.State == api.DeployFailed {
-				f.Why = d.Reason
-			} else if i < explained {
-				f.Why = v.whyFailing(j.Job)
-			}
-			n.Failing = append(n.Failing, f)
-		}
 		if n.Pending, err = v.Pending(ctx, ""); err != nil {
 			return "", nil, err
 		}
@@ -66,6 +46,7 @@ func (s *Server) nowPages() {
 			return "", nil, err
 		}
 		n.Agents, n.Works, n.Quarantines = summary.Agents.Total, summary.Holds, summary.Quarantines
+		n.Attention, n.Omitted = withoutQuarantines(summary.Attention), summary.AttentionOmitted
 		if summary.Agents.Inactive+summary.Agents.Barred > 0 {
 			agents, err := v.Agents(ctx)
 			if err != nil {
@@ -90,7 +71,7 @@ func (s *Server) nowPages() {
 				n.Leader = &schedulers[i]
 			}
 		}
-		recent, err := v.PastDeploys(ctx, api.HistoryFilter{From: s.Now().Add(-time.Hour), Limit: 20})
+		recent, err := v.PastDeploys(ctx, api.HistoryFilter{From: s.Now().Add(-time.Hour), Workflow: "none", Limit: 20})
 		if err == nil { // there may be no history
 			n.Recent = recent.Items
 		}

@@ -22,6 +22,21 @@ type runList struct {
 	Groups    []api.RunGroup // newest first, if the runs of all are shown
 }
 
+// putFailuresFirst moves the failures of the group from all pages to the top of the first one.
+func (l *runList) putFailuresFirst(firstPage bool) {
+	l.Runs = slices.DeleteFunc(l.Runs, func(r api.Run) bool {
+		return slices.ContainsFunc(l.Group.Failures, func(failed api.Run) bool { return failed.ID == r.ID })
+	})
+	if firstPage {
+		l.Runs = slices.Concat(l.Group.Failures, l.Runs)
+	}
+}
+
+// LiveOnly reports whether the counts of any listed group may leave out older runs.
+func (l *runList) LiveOnly() bool {
+	return slices.ContainsFunc(l.Groups, func(g api.RunGroup) bool { return g.LiveOnly })
+}
+
 // maxGroupsShown is how many groups a page of runs lists.
 const maxGroupsShown = 20
 
@@ -40,7 +55,9 @@ func (s *Server) runPages() {
 		}
 		l.Runs, l.Next = page.Items, page.Next
 		if name := v.query("group"); name != "" {
-			l.Group, err = v.RunGroup(v.ctx(), v.job(), name)
+			if l.Group, err = v.RunGroup(v.ctx(), v.job(), name); err == nil && l.State == "" {
+				l.putFailuresFirst(v.query("cursor") == "")
+			}
 			return name, l, err
 		}
 		groups, err := v.RunGroups(v.ctx(), v.job())
@@ -151,5 +168,5 @@ func (v *visit) parameterFields() ([]field, error) {
 
 // groupPath returns the path of the group in the query.
 func (v *visit) groupPath() string {
-	return pathOf("ui/jobs", v.job(), "runs") + "?" + url.Values{"group": {v.query("group")}}.Encode()
+	return runGroupPath(v.job(), v.query("group"))
 }
