@@ -21,13 +21,9 @@ import (
 func zooKeeperNodesKilled(w *world) {
 	first := slices.IndexFunc(w.zookeeper, func(s *zktest.Server) bool { return s.Leads() })
 	require.GreaterOrEqual(w, first, 0, "no ZooKeeper server leads")
-	second := (first + 1) % len(w.zookeeper)
+	second, third := (first+1)%3, (first+2)%3
 	w.zookeeper[first].Kill()
-	for n, server := range w.zookeeper {
-		if n != first {
-			require.NoError(w, server.WaitServing(patience))
-		}
-	}
+	zktest.AwaitQuorum(w.T, w.zookeeper[second], w.zookeeper[third])
 	w.awaitWrite(w.schedulers[0])
 	before, pids := w.living(web)
 	ends := w.holdRun("zookeeper")
@@ -45,9 +41,7 @@ func zooKeeperNodesKilled(w *world) {
 	for _, n := range []int{first, second} {
 		require.NoError(w, w.zookeeper[n].Restart())
 	}
-	for _, n := range []int{first, second} {
-		require.NoError(w, w.zookeeper[n].WaitServing(patience))
-	}
+	zktest.AwaitQuorum(w.T, w.zookeeper...)
 	for _, s := range w.schedulers {
 		w.awaitWrite(s)
 		require.NoError(w, s.alive())

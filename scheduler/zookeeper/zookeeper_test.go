@@ -164,7 +164,7 @@ func TestEnsemble(t *testing.T) {
 	leader.Kill()
 	write("two")
 	require.NoError(t, leader.Restart())
-	require.NoError(t, leader.WaitServing(time.Minute))
+	zktest.AwaitQuorum(t, servers...)
 	require.NoError(t, servers[0].Stop())
 	write("three")
 	require.NoError(t, servers[0].Cont())

@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -153,6 +154,9 @@ func (s *Server) Restart() error {
 	if s.cmd != nil {
 		return errors.New("the server runs already")
 	}
+	if err := s.removeEmptyLogs(); err != nil {
+		return err
+	}
 	cmd := exec.Command("java", fmt.Sprintf("-Xmx%dm", s.mib), "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto",
 		// During an election, servers repeat their votes at least this often. By default the interval
 		// doubles up to a minute, so a lost vote can delay an election by as long.
@@ -188,9 +192,13 @@ func (s *Server) WaitServing(patience time.Duration) error {
 			return nil
 		}
 	}
-	said, _ := os.ReadFile(s.logFile())
-	return fmt.Errorf("zookeeper at %s does not serve after %v; it said at last:\n%s", s.Address, patience, said[max(0, len(said)-4<<10):])
+	log, _ := os.ReadFile(s.logFile())
+	log = logNoise.ReplaceAll(log, nil)
+	return fmt.Errorf("zookeeper at %s does not serve after %v; the end of its log:\n%s", s.Address, patience, log[max(0, len(log)-4<<10):])
 }
+
+// logNoise matches stack frames, and the lines about each client that a server turns away.
+var logNoise = regexp.MustCompile(`(?m)^(\tat .*|.*Close of session 0x0|.*ZooKeeperServer not running)\n`)
 
 func (s *Server) logFile() string { return filepath.Join(s.dir, "log") }
 
