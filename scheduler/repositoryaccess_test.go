@@ -30,7 +30,8 @@ func asJSON(t *testing.T, value any) string {
 func TestRepositories_ShowOnlyWhatTheCallerMaySee(t *testing.T) {
 	t.Parallel()
 	s, r := beginLasting(t, 0, 0), gittest.New(t)
-	r.Commit("Begin", map[string]string{"a.yaml": batchFile("alpha/devel/a", "one"), "p.yaml": batchFile("alpha/prod/p", "one")})
+	r.Commit("Begin", map[string]string{"a.yaml": batchFile("alpha/devel/a", "one"), "p.yaml": batchFile("alpha/prod/p", "one"),
+		"pool.yaml": poolFile("alpha/payroll", "prod"), "payroll.yml": "of: another tool\n"})
 	const code = "a code of more than 20 letters"
 	p := s.start(following(t, "shared: {url: '"+r.URL()+"', every: 24h, teams: [alpha, beta]}\n"+
 		"live: {url: '"+r.URL()+"', every: 24h, teams: [alpha], stages: [prod]}\n"), func(o *scheduler.Options) {
@@ -59,6 +60,21 @@ func TestRepositories_ShowOnlyWhatTheCallerMaySee(t *testing.T) {
 	list, err := devel.Repositories(t.Context())
 	require.NoError(t, err)
 	require.NotContains(t, asJSON(t, list), "live")
+
+	_, err = p.PutJob(t.Context(), specOf(t, "alpha/prod/p", labelledBatch("x", "")), client.PutOptions{})
+	require.NoError(t, err)
+	sources, err := alpha.JobSources(t.Context(), "alpha/prod/p")
+	require.NoError(t, err)
+	require.Len(t, sources, 2)
+	require.Len(t, sources[1].Jobs, 1)
+	require.Equal(t, api.SyncModified, sources[1].Jobs[0].Sync)
+	sources, err = devel.JobSources(t.Context(), "alpha/prod/p")
+	require.NoError(t, err)
+	require.Empty(t, sources)
+	sources, err = devel.JobSources(t.Context(), "alpha/devel/a")
+	require.NoError(t, err)
+	require.Equal(t, "a.yaml", sources[0].Jobs[0].File)
+	require.Empty(t, sources[0].Trouble())
 
 	delivered := make(chan api.Event, 10)
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -184,7 +184,7 @@ func digestOf(j *config.Job) ([]byte, error) {
 			sum.Write([]byte(c.URL))
 			continue
 		}
-		// The content counts, since the directory differs each time. LoadDirectory has checked that u.Path is in it.
+		// The content counts, since the directory differs each time. Checkout.Read has checked that u.Path is in it.
 		if err := copyChecksum(sum, u.Path); err != nil {
 			return nil, fmt.Errorf("%s:%d: the checksum file cannot be read: %w", j.File, j.Line, errors.Unwrap(err))
 		}
