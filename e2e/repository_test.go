@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -67,10 +68,43 @@ func TestRepository_DeploysCommits(t *testing.T) {
 	require.EqualValues(t, 1, w.jobNow("shop/prod/web").Deploy)
 	require.EqualValues(t, 1, w.jobNow("shop/prod/report").Deploy)
 
+	require.Regexp(t, `Source: repository shop, jobs/web.yaml, commit \w{8} \(synced\)\n  commit `+broken[:8]+` was rejected`, w.must("explain", "shop/prod/web"))
+
 	fixed := r.Commit("Mend", map[string]string{"jobs/web.yaml": committedService + "instances: 2\nenv: {MORE: '1'}\n"})
 	state(api.RepositoryDeployed, fixed)
 	w.awaitOver("shop/prod/web", 2, api.DeploySucceeded)
 	require.Contains(t, w.must("repository", "check", "shop"), fixed[:8]+" Mend")
 	require.EqualValues(t, 2, w.jobNow("shop/prod/report").Deploy)
 	require.Contains(t, w.must("deploys", "shop/prod/web"), "Mend ("+fixed[:8]+")")
+
+	w.must("remove", "--yes", "shop/prod/report")
+	require.Equal(t, 7, w.cli("repository", "check", "shop").code)
+	require.Regexp(t, `deployed, out of sync .*shop/prod/report: removed by hand`, w.must("repository", "list"))
+
+	r.Commit("Crash", map[string]string{"jobs/web.yaml": strings.Replace(committedService, "exec sleep 3600", "exit 1", 1) +
+		"ready: {after: 5m}\nupdate: {retries: 0}\n"})
+	w.cli("repository", "check", "shop")
+	w.awaitOver("shop/prod/web", 3, api.DeployRolledBack)
+	require.Equal(t, 1, w.cli("repository", "check", "shop").code)
+	require.Regexp(t, `degraded .*shop/prod/web: deploy 3 was rolled back`, w.must("repository", "list"))
+}
+
+// The command line takes the same directory as a repository does, with its pools.
+func TestRepository_DeployedByHand(t *testing.T) {
+	w, dir := begin(t), t.TempDir()
+	write := func(name, text string) {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(strings.ReplaceAll(text, "TEAM", w.team)), 0o600))
+	}
+	write("a.yaml", "job: TEAM/devel/flow\nkind: workflow\ntasks: {load: {run: TEAM/devel/load, pool: db}}\n")
+	write("pool.yaml", "pool: TEAM/db\nslots: 2\nstages: [devel]\n")
+	require.Contains(t, w.must("validate", dir), w.team+"/db, a pool with 2 slots for devel")
+	require.Equal(t, 3, w.cli("deploy", dir).code, "the job of its task is missing")
+
+	write("b.yaml", "job: TEAM/devel/load\nkind: batch\ncommand: 'true'\nresources: {cpus: 0.1, memory: 32MiB}\n")
+	plan := w.cli("plan", dir)
+	require.Equal(t, 7, plan.code)
+	require.Contains(t, plan.out, "/db  would be created with 2 slots for devel")
+	require.NotContains(t, plan.out, "there is no pool")
+	require.Contains(t, w.must("deploy", dir), "/db has 2 slots for devel")
+	require.Contains(t, w.must("plan", dir), "/db  nothing to change")
 }

@@ -26,8 +26,6 @@ func TestWorkflows_TheExample(t *testing.T) {
 	c.Env = append(os.Environ(), "PERIGEE_API="+w.url, "PATH="+filepath.Dir(built.perigee)+":"+os.Getenv("PATH"), "TZ=UTC")
 	out, err := c.CombinedOutput()
 	t.Cleanup(func() {
-		w.must("remove", "--yes", "growth/devel/report")
-		w.must("remove", "--yes", "data/devel/events")
 		require.NoError(t, os.RemoveAll("/tmp/perigee-warehouse"))
 	})
 	require.NoError(t, err, "%s", out)

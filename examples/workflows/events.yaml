@@ -14,7 +14,7 @@ tasks:
       done
   load:
     each: {from: extract.countries}
-    limit: 2
+    pool: warehouse
     env: {WAREHOUSE: "${warehouse}"}
     command: |
       mkdir -p "$WAREHOUSE/$PARAM_DATE"
