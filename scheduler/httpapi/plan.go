@@ -65,7 +65,9 @@ func (s *common) dryRun(ctx context.Context, op core.PlanJobs) (*core.Planned, *
 
 func (s *common) planOf(v *engine.View, job *admit.Job, planned core.PlannedJob, warnings []string) api.Plan {
 	out := plan.Of(v, v.Observed, job.Spec())
-	out.Digest = api.Digest(job.Root().Canonical)
+	if r := planned.Rejection; r == nil || r.Temporary { // otherwise, no deploy will have it
+		out.Digest = api.Digest(job.Root().Canonical)
+	}
 	if out.Action != api.PlanNone {
 		out.Warnings = slices.Concat(planned.Warnings, out.Warnings)
 	}
