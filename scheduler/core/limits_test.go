@@ -41,6 +41,9 @@ func TestSettled_FitsIntoTheRecord(t *testing.T) {
 			require.Contains(t, r.Reason, "or one of 183 more")
 			require.Len(t, r.Settled, 999)
 			require.Contains(t, flow.ReasonOf(r.Settled[998]), "the reason is not kept")
+			last := r.Progress.Tasks[999]
+			require.Equal(t, record.OutcomeState_OUTCOME_STATE_FAILED, last.State)
+			require.Equal(t, parameters > 0, last.Detail == nil, "details fill only what is left")
 		})
 	}
 }

@@ -116,11 +116,11 @@ func (s workflowHandlers) succeed(ctx context.Context, in *succeedInput, b *api.
 	var failure error
 	for {
 		reader := s.chainReader(s.Scheduler.View(), in.key())
-		if err := s.isWorkflow(reader.v, in.JobPath); err != nil {
-			return nil, err
-		}
 		w, err := reader.latest(ctx, in.Run)
 		if err != nil {
+			return nil, err
+		}
+		if err := s.isWorkflow(reader.v, in.JobPath); err != nil {
 			return nil, err
 		}
 		// Retry only if the run has ended in the meantime, or another request has continued it.

@@ -39,12 +39,46 @@ func TestOutput_JoinsTheValuesOfItems(t *testing.T) {
 		common, _, err := sources.Given(g.Node("sum").Task)
 		return o, common, err
 	}
-	o, common, err := given(`{"rows":"1"}`, `{"skip":"[\"sum\"]"}`, `{"rows":"3"}`)
+	o, common, err := given(`{"rows":"1"}`, `{"skip":"[\"sum\"]"}`, `{"rows":"a&b"}`)
 	require.NoError(t, err)
-	require.Equal(t, map[string]string{"rows": `["1","","3"]`}, common)
+	require.Equal(t, map[string]string{"rows": `["1","","a&b"]`}, common)
 	require.True(t, o.skips[g.Node("sum")])
 
 	large := `{"rows":"` + strings.Repeat("x", 30<<10) + `"}`
 	_, _, err = given(large, large, large)
 	require.ErrorContains(t, err, "load.rows is a list of 90 KiB, and a parameter has at most 64 KiB")
+}
+
+func TestProgress_ShowsWhatWasRecorded(t *testing.T) {
+	t.Parallel()
+	w := &record.Run{State: record.RunState_RUN_STATE_FAILED, StartedAt: 1, Progress: &record.Progress{Final: true, Tasks: []*record.Outcome{
+		{Task: 0, State: record.OutcomeState_OUTCOME_STATE_FAILED}, {Task: 1, State: record.OutcomeState_OUTCOME_STATE_SKIPPED}}}}
+	tasks := fanOut().Progress(time.UTC, w, nil)
+	require.Equal(t, []State{Failed, Skipped}, []State{tasks[0].State, tasks[1].State}, "the rules are not applied again")
+}
+
+func TestProgress_OfAnEarlierVersion(t *testing.T) {
+	t.Parallel()
+	begun := &record.Progress{Tasks: []*record.Outcome{{State: record.OutcomeState_OUTCOME_STATE_RUNNING}}}
+	for name, progress := range map[string]*record.Progress{"began the run": nil, "took it over": begun} {
+		var runs []*record.Run
+		for item := range uint32(3) {
+			runs = append(runs, &record.Run{State: record.RunState_RUN_STATE_SUCCEEDED, Part: &record.Part{Task: "load", Item: item + 1}})
+		}
+		runs[1].State = record.RunState_RUN_STATE_FAILED
+		w := &record.Run{State: record.RunState_RUN_STATE_FAILED, StartedAt: 1, Progress: progress}
+		tasks := fanOut().Progress(time.UTC, w, map[string][]*record.Run{"load": runs})
+		require.Equal(t, []State{Failed, UpstreamFailed}, []State{tasks[0].State, tasks[1].State}, name)
+		require.Equal(t, Item{Text: "b", Run: runs[1]}, tasks[0].Items()[1], name)
+	}
+}
+
+func TestItemName(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "a b [2J", ItemName("a\nb\x1b[2J"))
+	require.NotContains(t, ItemName("postgres://etl:hunter2@db/sales"), "hunter2")
+	long := ItemName("s3://bucket/" + strings.Repeat("ü", 100) + "/part-7.csv")
+	require.Regexp(t, `^s3://bucket/ü+…ü+/part-7.csv$`, long)
+	require.LessOrEqual(t, len(long), maxItemName)
+	require.Len(t, ItemName(strings.Repeat("x", 4000)), maxItemName)
 }

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -42,12 +43,15 @@ func (v Values) Only(names []string) Values {
 	return only
 }
 
+// encode returns JSON in which &, < and > stay as they are, since tasks read lists with shell tools too.
 func encode[T Values | []string](v T) []byte {
-	text, err := json.Marshal(v)
-	if err != nil {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(v); err != nil {
 		panic(err) // all strings can be encoded
 	}
-	return text
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 }
 
 // List returns the items of a value: those of a JSON list, none if it is empty, or else the value itself.

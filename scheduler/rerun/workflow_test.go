@@ -1,0 +1,36 @@
+package rerun
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+func TestPlan_KeepsOnlyUsedValuesIfAllAreTooLarge(t *testing.T) {
+	t.Parallel()
+	var items []string
+	var runs []*record.Run
+	for i := range uint32(10) {
+		items = append(items, fmt.Sprint(i))
+		runs = append(runs, &record.Run{State: record.RunState_RUN_STATE_SUCCEEDED, Part: &record.Part{Task: "load", Item: i + 1},
+			Values: flow.Values{"rows": "7", "trace": strings.Repeat("x", 40<<10)}.Text()})
+	}
+	runs[3].State = record.RunState_RUN_STATE_FAILED
+	taking := func(value string) *flow.Graph {
+		return flow.NewGraph(&api.Spec{Tasks: map[string]*api.WorkflowTask{
+			"load": {Each: &api.Each{Items: items}}, "next": {Each: &api.Each{From: "load." + value}}}})
+	}
+	earlier, graph := &record.Run{State: record.RunState_RUN_STATE_FAILED, StartedAt: 1}, taking("rows")
+	run, preview, err := Workflow{Earlier: earlier, Graph: graph, Tasks: graph.Progress(time.UTC, earlier, map[string][]*record.Run{"load": runs})}.Plan()
+	require.NoError(t, err)
+	require.Equal(t, map[string]int{"load": 9}, preview.KeptItems)
+	require.JSONEq(t, `{"rows":"7"}`, string(run.Settled[0].Kept.Values[0]))
+	require.Zero(t, flow.CountKept(taking("trace").Node("load"), run.Settled[0].Kept), "a definition that takes a dropped value repeats the items")
+}
