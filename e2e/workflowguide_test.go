@@ -77,6 +77,7 @@ func TestWorkflowGuide_RepairsARun(t *testing.T) {
 	require.Equal(t, map[string]string{"succeeded": "extract clean", "failed": "transform", "upstream_failed": "publish"}, tasksByState(r))
 	require.Regexp(t, `^transform\[apac\] failed: `, r.Reason)
 	require.Contains(t, w.must("workflow", "show", run), "2026-01-05 02:30 to 2026-01-06 02:30 Europe/Berlin")
+	require.Contains(t, w.must("status", sales), "failed (2026-01-05): transform[apac] failed")
 	require.Regexp(t, `NOTE\n2 +apac +failed`, w.must("workflow", "items", run, "transform"))
 	require.Contains(t, w.must("logs", "--stderr", run+"/transform"), "no exchange rate for 2026-01-05\n")
 	require.Contains(t, w.must("logs", "--stderr", sales+"--transform"), "no exchange rate for ")

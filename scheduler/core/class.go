@@ -3,7 +3,6 @@ package core
 import (
 	"encoding/json"
 	"fmt"
-	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
@@ -112,15 +111,4 @@ func (cl *class) standing(yield func(t *record.Task, stays bool) bool) {
 			}
 		}
 	}
-}
-
-// location returns the time zone of the schedule that a workflow had in this deploy.
-func (cl *class) location() *time.Location {
-	if cl.zone == nil {
-		cl.zone = time.UTC
-		if zone, err := time.LoadLocation(cl.spec.Schedule.Zone); err == nil {
-			cl.zone = zone
-		}
-	}
-	return cl.zone
 }

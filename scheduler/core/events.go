@@ -46,7 +46,11 @@ func (s *state) emitRunEvent(r *run, typ string) {
 	if r.job.kind() == api.KindWorkflow && (rec.StartedAt != 0 || rec.State == runFailed) && typ != "run.active" {
 		id, attempt = rec.Id, 1
 	}
-	s.emit(&record.Event{Type: typ, Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy, Workflow: rec.Part.GetJob(),
+	date := ""
+	if rec.State.Terminal() {
+		date = r.date()
+	}
+	s.emit(&record.Event{Type: typ, Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy, Workflow: rec.Part.GetJob(), Date: date,
 		State: record.StateName(rec.State), Reason: rec.Reason, Task: id, Attempt: attempt, Actor: cmp.Or(s.actor, rec.RequestedBy)})
 }
 

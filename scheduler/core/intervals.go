@@ -23,18 +23,25 @@ func (j *job) withInterval(rec *record.Run) *record.Run {
 	return rec
 }
 
+// date returns the date of a workflow's run, "" if it covers no interval.
+func (r *run) date() string {
+	if r.rec.Since == 0 {
+		return ""
+	}
+	return time.Unix(r.rec.Since, 0).In(r.location()).Format(time.DateOnly)
+}
+
 // location returns the time zone of a run's interval.
 func (r *run) location() *time.Location {
-	cl := r.class()
-	if cl.spec.Schedule == nil {
-		return time.UTC
+	j, name := r.job, r.rec.Zone
+	if name == "" && r.class().spec.Schedule != nil { // earlier versions did not record it
+		name = r.class().spec.Schedule.Zone
 	}
-	if name := r.rec.Zone; name != "" && name != cl.location().String() {
-		if zone, err := time.LoadLocation(name); err == nil {
-			return zone
-		}
+	if j.zone == nil || j.zone.String() != name {
+		zone, _ := time.LoadLocation(name) // the job is quarantined if one of its zones is unknown
+		j.zone = cmp.Or(zone, time.UTC)
 	}
-	return cl.location()
+	return j.zone
 }
 
 // refuseForWorkflow returns an error if runs of a workflow have settings that only runs with a task of their own can use.

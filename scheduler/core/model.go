@@ -40,6 +40,7 @@ type job struct {
 	coverage    *record.Coverage   // nil if it has done nothing yet
 	runs        runList            // unfinished, oldest first
 	cron        *interval.Timeline // nil if it has no schedule now
+	zone        *time.Location     // the last one that run.location has loaded
 	nextInstant int64              // cron instant that a timer is set for, Unix ms; 0 if none
 	ended       []*run             // finished runs of a cron that are kept
 
@@ -73,11 +74,10 @@ type class struct {
 	specJSON     json.RawMessage // see encoded
 	tasks        int             // number of live ones
 	replaceAfter int64
-	restart      api.Restart    // backoff between attempts; the defaults for runs
-	binder       *binder        // see class.bind
-	graph        *flow.Graph    // of a workflow; see class.tasksGraph
-	rollsSecrets bool           // new versions of its secrets are deployed
-	zone         *time.Location // see location
+	restart      api.Restart // backoff between attempts; the defaults for runs
+	binder       *binder     // see class.bind
+	graph        *flow.Graph // of a workflow; see class.tasksGraph
+	rollsSecrets bool        // new versions of its secrets are deployed
 }
 
 // slot is an instance of a service.

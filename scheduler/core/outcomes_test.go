@@ -54,6 +54,8 @@ func TestRerun_KeepsAllButOneOfTheMostItems(t *testing.T) {
 	w.end("a/prod/flow--t0", []string{"FAILED"})
 	require.Equal(t, map[record.RunState]int{runFailed: 1}, w.states("a/prod/flow--t0"))
 	require.Equal(t, "t0[7777] failed", w.run("a/prod/flow", id).Reason)
+	w.do("fail over")
+	require.Equal(t, id, w.core.jobByKey["a/prod/flow"].rec.Results.FailuresOf("").Newest().Id, "it still needs attention")
 }
 
 func TestPastSchedules_AreLimited(t *testing.T) {

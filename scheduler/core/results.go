@@ -29,7 +29,7 @@ func (s *state) recordResult(r *run) {
 	}
 	switch rec.State {
 	case runFailed, runMissed:
-		addFailure(s.editResults(j), rec)
+		addFailure(s.editResults(j), rec, r.date())
 	case runCancelled:
 		s.recordCancellation(j, rec)
 	case runSucceeded:
@@ -110,8 +110,8 @@ func supersedeFailures(set *record.FailureSet, r *record.Run, requestedAt int64)
 	}
 }
 
-func addFailure(results *record.Results, r *record.Run) {
-	f := &record.FailedRun{Id: r.Id, Instant: r.Instant, EndedAt: r.EndedAt, Missed: r.State == runMissed,
+func addFailure(results *record.Results, r *record.Run, date string) {
+	f := &record.FailedRun{Id: r.Id, Instant: r.Instant, Date: date, EndedAt: r.EndedAt, Missed: r.State == runMissed,
 		DueAt:      cmp.Or(r.Instant*1000, removeOriginal(results, r), r.CreatedAt),
 		Parameters: givenParameters(r), Reason: clip(r.Reason, maxFailureReason)}
 	if f.Instant != 0 { // an interval counts once

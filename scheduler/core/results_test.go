@@ -17,6 +17,7 @@ func resultsAfter(all []*record.Run) *record.Results {
 	s, j := &state{}, newJob(&record.Job{Key: "ci/prod/test"})
 	for i, rec := range all {
 		rec = rec.Copy()
+		rec.Zone = "UTC"
 		if rec.EndedAt = int64(10*i + 15); rec.CreatedAt == 0 {
 			rec.CreatedAt = rec.EndedAt - 5
 		}

@@ -82,7 +82,7 @@ func TestAttention_Workflow(t *testing.T) {
 	failed := w.attention(job)
 	require.Len(t, failed, 1)
 	require.Equal(t, started.Runs[0], failed[0].Run)
-	require.Contains(t, failed[0].Message, "run failed: load")
+	require.Regexp(t, `run failed \(\d{4}-\d\d-\d\d\): load`, failed[0].Message)
 
 	old := api.Backfill{From: time.Now().AddDate(0, 0, -9), To: time.Now().AddDate(0, 0, -7)}
 	filled, err := w.Backfill(ctx, job, old, client.WriteOptions{})

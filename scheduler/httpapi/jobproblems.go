@@ -100,6 +100,9 @@ func runProblems(r *record.Job) (all []api.Attention) {
 		default:
 			a.Reason, summary = api.AttentionRunFailed, "run failed"
 		}
+		if f.GetDate() != "" {
+			summary += " (" + f.Date + ")"
+		}
 		a.Message = problemMessage(summary, f.GetParameters(), f.GetReason())
 		all = append(all, a)
 	}

@@ -105,6 +105,9 @@ func (c Counts) text(order []string) string {
 
 func describe(e *record.Event, site string) Item {
 	title, why := join(": ", cmp.Or(e.Job, e.Object, e.Host), phraseOf(e.Type).of(e)), reason(e)
+	if e.Date != "" {
+		title += " (" + e.Date + ")"
+	}
 	item := Item{Title: plain.OneLine(join(": ", title, why), maxTitle), Link: link(e, site)}
 	detail := time.UnixMilli(e.At).UTC().Format("2006-01-02 15:04:05 UTC")
 	if e.Actor != "" {

@@ -25,6 +25,12 @@ https://perigee.example.com/ui/jobs/shop/prod/checkout/deploys/42
 `, m.Text())
 }
 
+func TestCompose_NamesTheDateOfARun(t *testing.T) {
+	t.Parallel()
+	e := &record.Event{Type: "run.failed", Job: "data/prod/sales", Run: "20260106T013000Z", Date: "2026-01-05", Reason: "load[eu] failed"}
+	require.Contains(t, Compose([]*record.Event{e}, nil, site).Title, "failed (2026-01-05): load[eu] failed")
+}
+
 func TestCompose_ManyEvents(t *testing.T) {
 	t.Parallel()
 	var events []*record.Event

@@ -3773,6 +3773,7 @@ type Event struct {
 	// event that is about no single job.
 	About         []string `protobuf:"bytes,19,rep,name=about,proto3" json:"about,omitempty"`
 	Workflow      string   `protobuf:"bytes,70,opt,name=workflow,proto3" json:"workflow,omitempty"` // set if the run or deploy is part of a run or deploy of this workflow
+	Date          string   `protobuf:"bytes,71,opt,name=date,proto3" json:"date,omitempty"`         // of a workflow's run that has ended, for notifications
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3943,6 +3944,13 @@ func (x *Event) GetAbout() []string {
 func (x *Event) GetWorkflow() string {
 	if x != nil {
 		return x.Workflow
+	}
+	return ""
+}
+
+func (x *Event) GetDate() string {
+	if x != nil {
+		return x.Date
 	}
 	return ""
 }
@@ -4434,7 +4442,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fIdempotentReply\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\fR\x04body\"\xe6\x03\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"\xfa\x03\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x10\n" +
@@ -4456,7 +4464,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05audit\x18\x11 \x01(\v2\x18.perigee.record.v1.AuditR\x05audit\x12\x16\n" +
 	"\x06object\x18\x12 \x01(\tR\x06object\x12\x14\n" +
 	"\x05about\x18\x13 \x03(\tR\x05about\x12\x1a\n" +
-	"\bworkflow\x18F \x01(\tR\bworkflow\"\xa3\x01\n" +
+	"\bworkflow\x18F \x01(\tR\bworkflow\x12\x12\n" +
+	"\x04date\x18G \x01(\tR\x04date\"\xa3\x01\n" +
 	"\x05Audit\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x12\n" +

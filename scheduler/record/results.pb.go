@@ -241,6 +241,7 @@ type FailedRun struct {
 	Missed         bool                   `protobuf:"varint,6,opt,name=missed,proto3" json:"missed,omitempty"`
 	Parameters     string                 `protobuf:"bytes,7,opt,name=parameters,proto3" json:"parameters,omitempty"` // those that it was started with, shortened: test=login
 	Reason         string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`         // shortened; only the last few of a set keep parameters and reason
+	Date           string                 `protobuf:"bytes,9,opt,name=date,proto3" json:"date,omitempty"`             // of a workflow's run
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -331,6 +332,13 @@ func (x *FailedRun) GetReason() string {
 	return ""
 }
 
+func (x *FailedRun) GetDate() string {
+	if x != nil {
+		return x.Date
+	}
+	return ""
+}
+
 var File_scheduler_record_results_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_results_proto_rawDesc = "" +
@@ -352,7 +360,7 @@ const file_scheduler_record_results_proto_rawDesc = "" +
 	"\boverflow\x18\x03 \x01(\rR\boverflow\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x04 \x01(\x03R\tcreatedAt\x12\x1b\n" +
-	"\tfailed_at\x18\x05 \x01(\x03R\bfailedAt\"\xe0\x01\n" +
+	"\tfailed_at\x18\x05 \x01(\x03R\bfailedAt\"\xf4\x01\n" +
 	"\tFailedRun\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
 	"\x0fcancelled_rerun\x18\x02 \x01(\tR\x0ecancelledRerun\x12\x18\n" +
@@ -363,7 +371,8 @@ const file_scheduler_record_results_proto_rawDesc = "" +
 	"\n" +
 	"parameters\x18\a \x01(\tR\n" +
 	"parameters\x12\x16\n" +
-	"\x06reason\x18\b \x01(\tR\x06reasonB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x06reason\x18\b \x01(\tR\x06reason\x12\x12\n" +
+	"\x04date\x18\t \x01(\tR\x04dateB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_results_proto_rawDescOnce sync.Once
