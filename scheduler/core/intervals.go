@@ -92,7 +92,7 @@ func (fs *flows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 	if !op.Plan {
 		fs.runs.decideCron(j) // the last interval may have ended just now
 	}
-	result, err := fs.selectIntervals(j, op)
+	result, starts, err := fs.selectIntervals(j, op)
 	if len(result.Instants) == 0 {
 		return result, err
 	}
@@ -114,7 +114,7 @@ func (fs *flows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 	group := "backfill-" + fs.nextID()
 	fs.runs.accept(j, n, nil, func(i int) (*record.Run, binding) {
 		instant := result.Instants[i]
-		return j.withInterval(&record.Run{Id: instantID(instant) + "-" + fs.nextID(), Instant: instant, Since: result.Starts[i],
+		return j.withInterval(&record.Run{Id: instantID(instant) + "-" + fs.nextID(), Instant: instant, Since: starts[i],
 			State: runWaiting, Deploy: j.rec.Deploy, Group: group, Abreast: uint32(max(op.Abreast, 1)),
 			RequestedBy: actor, Unawaited: op.Unawaited}), values
 	}, &result)
@@ -124,8 +124,8 @@ func (fs *flows) backfill(j *job, op Backfill, actor string) (Result, *Error) {
 }
 
 // selectIntervals returns the intervals that a backfill runs, and counts those that it leaves out.
-func (fs *flows) selectIntervals(j *job, op Backfill) (Result, *Error) {
-	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy}
+func (fs *flows) selectIntervals(j *job, op Backfill) (result Result, starts []int64, err *Error) {
+	result = Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy}
 	for n, start := 0, j.cron.Next(op.From-1); start != 0 && start < op.To; n++ {
 		end := j.cron.Next(start)
 		if fs.charge(unitsPerInstant); end == 0 || end > fs.wall()/1000 {
@@ -134,18 +134,18 @@ func (fs *flows) selectIntervals(j *job, op Backfill) (Result, *Error) {
 		}
 		switch {
 		case n == api.MaxItems:
-			return Result{}, &Error{Kind: Invalid, Detail: fmt.Sprintf("the range has more than %d intervals of %s: fill it in parts", api.MaxItems, j.rec.Key)}
+			return Result{}, nil, &Error{Kind: Invalid, Detail: fmt.Sprintf("the range has more than %d intervals of %s: fill it in parts", api.MaxItems, j.rec.Key)}
 		case j.coveringRun(end) != "":
 			result.Unfinished++
 		case !op.Again && interval.SpanAt(j.coverage, end) != nil:
 			result.Complete++
 		default:
-			result.Starts, result.Instants = append(result.Starts, start), append(result.Instants, end)
+			starts, result.Instants = append(starts, start), append(result.Instants, end)
 		}
 		start = end
 	}
 	if len(result.Instants) > 0 && !op.Unawaited {
 		result.Warnings = append(result.Warnings, fs.unknownUpstreams(j, result.Instants[0])...)
 	}
-	return result, nil
+	return result, starts, nil
 }

@@ -155,7 +155,6 @@ type Result struct {
 	Skipped  []string   `json:"skipped,omitempty"` // webhooks that have changed in the meantime
 	Moves    []api.Move `json:"moves,omitempty"`
 	Instants []int64    `json:"instants,omitempty"` // the ends of a backfill's intervals, Unix seconds
-	Starts   []int64    `json:"-"`                  // their starts
 	// How many intervals a backfill has left out.
 	Complete   int `json:"complete,omitempty"`
 	Unfinished int `json:"unfinished,omitempty"`
