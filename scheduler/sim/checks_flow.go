@@ -65,6 +65,11 @@ func (c *checks) flowWritten(before, after *record.Run) {
 	if before.GetState() == runActive && before.Deploy != after.Deploy {
 		c.fail("a run keeps its definition: run %s of %s had that of deploy %d, and has that of deploy %d", after.Id, after.Job, before.Deploy, after.Deploy)
 	}
+	for _, s := range before.GetSettled() {
+		if !slices.ContainsFunc(after.Settled, func(now *record.Settled) bool { return now.Task == s.Task }) {
+			c.fail("a settled task stays so: run %s of %s has forgotten %s", after.Id, after.Job, s.Task)
+		}
+	}
 	if before != nil && !slices.EqualFunc(before.Settled, after.Settled, func(a, b *record.Settled) bool { return a.By == b.By }) {
 		fc.marked[after.Id] = true
 	}

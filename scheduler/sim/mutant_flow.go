@@ -16,6 +16,7 @@ const (
 	MutantForgetPools   Mutant = "pools are forgotten"
 	MutantForgetAbreast Mutant = "the limit of a backfill is forgotten"
 	MutantForgetMarks   Mutant = "marked tasks are forgotten"
+	MutantWrongOutcomes Mutant = "running tasks are taken for succeeded"
 	MutantNewDefinition Mutant = "an unfinished run gets the newest definition"
 	MutantNoReason      Mutant = "a workflow's run ends without a reason"
 )
@@ -38,13 +39,19 @@ func (b *broken) flowRecord(s *schedulerProcess, m core.Record) core.Record {
 	case *record.Run:
 		switch s.w.opts.Mutant {
 		case MutantForgetParts:
-			if m.Part != nil && m.State.Terminal() {
+			if m.Progress = nil; m.Part != nil && m.State.Terminal() {
 				return nil
 			}
 		case MutantForgetAbreast:
 			m.Abreast = min(100*m.Abreast, 100)
 		case MutantForgetMarks:
-			m.Settled = nil
+			m.Settled, m.Progress = nil, nil
+		case MutantWrongOutcomes:
+			for _, o := range m.Progress.GetTasks() {
+				if o.State == record.OutcomeState_OUTCOME_STATE_RUNNING {
+					o.State = record.OutcomeState_OUTCOME_STATE_SUCCEEDED
+				}
+			}
 		case MutantNewDefinition:
 			if isFlow(m.Job) && m.State == runActive {
 				m.Deploy = s.w.journal.job(m.Job).Deploy

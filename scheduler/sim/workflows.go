@@ -208,7 +208,7 @@ func (u *users) steerRun(job string) {
 		return
 	}
 	parts := u.w.checks.flows.parts[runName{job, r.Id}]
-	switch task := taskName(u.w.rng.IntN(5)); u.w.rng.IntN(5) {
+	switch id, task := r.Id, taskName(u.w.rng.IntN(5)); u.w.rng.IntN(5) {
 	case 0:
 		u.ask(core.CancelRun{Job: job, Run: r.Id})
 	case 1:
@@ -218,6 +218,12 @@ func (u *users) steerRun(job string) {
 	case 2:
 		u.ask(core.CancelRuns{Job: job, Group: r.Group, Reason: "sim"})
 	default:
-		u.ask(core.SettleTask{Job: job, Run: r.Id, Task: task, Values: map[string]string{"by": "user", "files": `["u"]`}})
+		newest := ""
+		for _, part := range u.w.journal.runs() { // most runs wait, and most names are not tasks of theirs
+			if part.Part != nil && !part.State.Terminal() && part.Id > newest {
+				newest, job, id, task = part.Id, part.Part.Job, part.Part.Run, part.Part.Task
+			}
+		}
+		u.ask(core.SettleTask{Job: job, Run: id, Task: task, Values: map[string]string{"by": "user", "files": `["u"]`}})
 	}
 }

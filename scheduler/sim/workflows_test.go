@@ -46,10 +46,11 @@ func TestWorkflowMutants(t *testing.T) {
 		{MutantForgetNeeds, 1, "no task starts before what it needs"},
 		{MutantNoReason, 1, "every run ends with a reason"},
 		{MutantForgetAfter, 1, "a workflow waits for other jobs"},
-		{MutantForgetLimits, 13, "limits are respected"},
+		{MutantForgetLimits, 23, "limits are respected"},
 		{MutantForgetPools, 144, "pools are respected"},
 		{MutantForgetAbreast, 20, "runs wait for their turn"},
-		{MutantForgetMarks, 48, "the next leader continues where this one was"},
+		{MutantForgetMarks, 48, "a settled task stays so"},
+		{MutantWrongOutcomes, 15, "the next leader continues where this one was"},
 		{MutantNewDefinition, 1, "a run keeps its definition"},
 	} {
 		t.Run(string(m.mutant), func(t *testing.T) {
