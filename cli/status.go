@@ -41,6 +41,9 @@ func statusCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if s.Sources, err = jobSources(cmd.Context(), c, args[0]); err != nil {
+				return err
+			}
 			return a.show(s, func() { printStatus(a.output, s) })
 		}),
 	}
@@ -167,6 +170,8 @@ type jobStatus struct {
 	Runs     []api.Run  `json:"runs,omitempty"` // newest first
 	// Deploy is the deploy in progress, with its spec.
 	Deploy *api.Deploy `json:"deploy,omitempty"`
+	// Sources are the Git repositories that deploy the job.
+	Sources []api.Repository `json:"sources,omitempty"`
 }
 
 const (
@@ -194,6 +199,7 @@ func printStatus(o *output, s *jobStatus) {
 	}
 	o.printf("%s  %s\n", o.paint(bold, j.Job), strings.Join(what, ", "))
 	printJobAttention(o, j)
+	printJobSources(o, s.Sources)
 	if j.Spec != nil && j.Spec.Image != "" {
 		o.println("image " + value(j.Spec.Image))
 	}
