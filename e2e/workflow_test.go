@@ -32,7 +32,7 @@ func TestWorkflows_TheExample(t *testing.T) {
 	said := string(out)
 	require.Regexp(t, `load +failed .*1 of 3 items failed.*row 1001: n/a is not a number`, said)
 	require.Regexp(t, `state +waiting: waits for the run of data/devel/events`, said)
-	require.Regexp(t, `\S+ +\S+ +load +extract, 2 items of load\n`, said, "only what failed runs again")
+	require.Regexp(t, `\S+ +\S+ +load +extract, 2 items of load +-\n`, said, "only what failed runs again")
 	require.Regexp(t, `\n1501500 events on \d{4}-\d\d-\d\d\n$`, said)
 }
 
@@ -78,7 +78,7 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 	deploy(0)
 	failed := run(2020)
 	require.Regexp(t, `list +succeeded.*\ncount +succeeded.*\ncheck +failed`, w.must("workflow", "show", job))
-	require.Regexp(t, failed+` .* check +list count\n`, w.must("workflow", "rerun", job+"/"+failed, "--plan"))
+	require.Regexp(t, failed+` .* check +list count +-\n`, w.must("workflow", "rerun", job+"/"+failed, "--plan"))
 
 	require.Contains(t, w.must("workflow", "mark", job+"/"+failed, "count"), "count had succeeded already")
 
@@ -99,7 +99,7 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 	}
 	require.Equal(t, []string{"2022 false", "2021 true", "2020 true"}, paged)
 
-	require.Regexp(t, `SKIPS\n`+failed+` +2020-01-01 00:00 UTC +\S+ +check +list count\n$`, w.must("workflow", "rerun", job, "--since", "2020-01-01"))
+	require.Regexp(t, `SKIPS\n`+failed+` +2020-01-01 00:00 UTC +\S+ +check +list count +-\n$`, w.must("workflow", "rerun", job, "--since", "2020-01-01"))
 	w.await(job, "the new run succeeds", func() bool { return strings.Contains(w.must("workflow", "show", job), "state       succeeded") })
 	require.Contains(t, w.must("workflow", "rerun", job, "--since", "2020-01-01"), "No run of")
 

@@ -86,7 +86,7 @@ func TestWorkflowGuide_RepairsARun(t *testing.T) {
 	require.Contains(t, w.must("explain", report), "due at 2026-01-06 02:30 CET, which has not succeeded")
 
 	w.deployText(regexp.MustCompile(`.*= apac.*\n`).ReplaceAllString(guideFile(t, "sales.yaml"), ""))
-	require.Regexp(t, `transform publish clean +extract, 2 items of transform\n`, w.must("workflow", "rerun", run))
+	require.Regexp(t, `transform publish clean +extract, 2 items of transform +-\n`, w.must("workflow", "rerun", run))
 	require.Equal(t, "succeeded", w.finishedRun(sales).State)
 	require.Equal(t, "published [\"42\",\"42\",\"42\"]\n", w.must("logs", run+"/publish"))
 	require.Empty(t, w.must("logs", run+"/transform[emea]"), "a kept item has its log in the earlier run")
