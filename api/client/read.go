@@ -18,6 +18,7 @@ type JobFilter struct {
 	Name        string // a pattern such as check*
 	Kind        api.Kind
 	Workflow    string // the jobs for its tasks; "none" for jobs that belong to no workflow
+	After       string // only workflows that wait for this job
 	State       string
 	Labels      []string // "name" or "name=value"; all must match
 	Failing     bool     // only jobs with tasks that keep failing or are unreachable
@@ -53,6 +54,7 @@ func (c *Client) Jobs(ctx context.Context, f JobFilter) (*api.Page[api.Job], err
 	set(q, "name", f.Name)
 	set(q, "kind", string(f.Kind))
 	set(q, "workflow", f.Workflow)
+	set(q, "after", f.After)
 	set(q, "state", f.State)
 	for _, l := range f.Labels {
 		q.Add("label", l)

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -32,6 +33,7 @@ type listJobsInput struct {
 	Label     []string `query:"label,explode" doc:"Label as name or name=value; may be repeated, and all must match"`
 	Failing   bool     `query:"failing" doc:"Only jobs with tasks that keep failing, or that are on unreachable agents"`
 	Attention bool     `query:"attention" doc:"Only jobs that need attention, for any reason"`
+	After     string   `query:"after" maxLength:"255" doc:"Only workflows that wait for this job, as team/stage/name"`
 }
 
 // prefix returns the common prefix of the keys of all jobs that may match.
@@ -66,7 +68,7 @@ func (s jobHandlers) listJobs(ctx context.Context, v *engine.View, in *listJobsI
 	})
 }
 
-// chosen reports whether a job has the requested workflow, kind, state and labels.
+// chosen reports whether a job has the requested workflow, kind, state, upstream job and labels.
 func (s jobHandlers) chosen(v *engine.View, r *record.Job, in *listJobsInput) bool {
 	if in.Workflow != "" && in.Workflow != cmp.Or(r.Workflow, "none") {
 		return false
@@ -80,11 +82,14 @@ func (s jobHandlers) chosen(v *engine.View, r *record.Job, in *listJobsInput) bo
 	if in.Attention && len(s.attentionOf(v, r, s.factsOf(v, r))) == 0 {
 		return false
 	}
-	if len(in.Label) == 0 {
+	if len(in.Label) == 0 && in.After == "" {
 		return true
 	}
 	p := s.specs.Of(v.Deploy(r.Key, r.Deploy))
 	if p == nil {
+		return false
+	}
+	if in.After != "" && !slices.ContainsFunc(p.Spec.After, func(a api.Hook) bool { return a.Job == in.After }) {
 		return false
 	}
 	for _, wanted := range in.Label {
