@@ -164,12 +164,17 @@ func quality(f field, word string) int {
 
 func alphanumeric(c byte) bool { return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c >= 0x80 }
 
+// hides reports whether a job is the internal one of a workflow's task, and the query does not name such a job.
+func (f *finder) hides(job *record.Job) bool {
+	return job.GetWorkflow() != "" && !slices.ContainsFunc(f.Words, func(word string) bool { return strings.Contains(word, "--") })
+}
+
 // jobs searches jobs and their deploys.
 func (f *finder) jobs() {
 	var deployed []*record.Job // jobs with deploys that may match
 	for _, j := range f.index.jobTexts(f.view) {
 		own, deploys := j.value.text[:j.value.own], j.value.text[j.value.own:]
-		if !containsAll(j.value.text, f.Words) || !f.Sees(j.record.Key) {
+		if !containsAll(j.value.text, f.Words) || !f.Sees(j.record.Key) || f.hides(j.record) {
 			continue
 		}
 		if containsAll(own, f.Words) {
@@ -260,16 +265,21 @@ func (f *finder) task(t *record.Task, own field) {
 func (f *finder) runs() {
 	var common *runsText
 	var sees, own bool // own: the group or requester contains a word
+	var hidden bool    // only the whole ID finds the run
 	var rest []string  // words that the ID must contain
 	for _, r := range f.index.runTexts(f.view) {
 		if common != r.value.common {
 			common = r.value.common
+			hidden = f.hides(f.view.Job(common.job.text))
 			sees, own, rest = f.Sees(common.job.text), f.containsAny(common.group.lower) || f.containsAny(common.requester.lower), rest[:0]
 			for _, word := range f.Words {
 				if !strings.Contains(common.group.lower, word) && !strings.Contains(common.requester.lower, word) && !strings.Contains(common.job.lower, word) {
 					rest = append(rest, word)
 				}
 			}
+		}
+		if hidden && !slices.Contains(f.Words, r.value.id) {
+			continue
 		}
 		if sees && containsAll(r.value.id, rest) && (own || f.containsAny(r.value.id)) {
 			f.compare(api.FoundRun, r.record, r.record.CreatedAt, field{name: "id", text: r.record.Id, lower: r.value.id}, common.group, common.requester, common.job)

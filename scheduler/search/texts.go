@@ -58,6 +58,9 @@ func (x *Index) jobFields(v *engine.View, r *record.Job) []field {
 		for _, owner := range p.Spec.Owners {
 			fields = append(fields, newField("owner", owner))
 		}
+		for _, task := range p.Spec.TaskNames() {
+			fields = append(fields, newField("task", task))
+		}
 		for name, value := range p.Spec.Labels {
 			fields = append(fields, newField("label", name+"="+value))
 		}
