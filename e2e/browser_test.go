@@ -19,7 +19,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 )
 
-var screenshot = flag.String("screenshot", "", "write a picture of a job's page during a deploy to this file")
+var screenshot = flag.String("screenshot", "", "write the selected test's picture for the docs to this file")
 
 // browser is a tab in Chromium.
 type browser struct {
@@ -150,9 +150,14 @@ func (w *world) photograph(path string) {
 	b.sees("4/4 ready")
 	deploy("{VERSION: v2}", "--author", "jenkins", "-m", "Faster checkout", "--detach")
 	b.sees("step 2 of 2")
+	b.saveScreenshot(path)
+}
+
+func (b *browser) saveScreenshot(path string) {
+	b.Helper()
 	png, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
-	require.NoError(w, err)
-	require.NoError(w, os.WriteFile(path, png, 0o644))
+	require.NoError(b, err)
+	require.NoError(b, os.WriteFile(path, png, 0o644))
 }
 
 // A form with the job's parameters starts a run, and its output can be read in the sandbox.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
@@ -40,7 +41,7 @@ tasks:
 	b.sees("Critical path extract → load")
 	first := w.latestRun(job)
 
-	b.do("open a task in the graph", chromedp.Click(`.graph a[aria-label^="extract"]`))
+	b.do("open a task in the graph", chromedp.Click(`.graph.horizontal a[aria-label^="extract"]`))
 	b.sees("files\t[\"a\",\"b\"]")
 	b.do("run again from there", chromedp.Click(`dialog a[href*="do/again"]`))
 	b.sees("Runs again: extract, load, report.")
@@ -56,14 +57,15 @@ tasks:
 	b.open("/ui/jobs/" + job + "/runs/" + first.ID)
 	b.click("Mark as succeeded")
 	b.do("mark", chromedp.Click("dialog button"))
-	b.sees("load counts as succeeded.")
-	b.sees("marked by")
+	b.sees("Nothing changed: load had already succeeded") // a mark applies to the latest rerun
+	b.sees("repeats " + first.ID)
 	b.open("/ui/jobs/" + job)
-	require.Equal(t, 3, b.count(".matrix .whole td a"), "runs in the grid")
+	require.Equal(t, 2, b.count(".matrix .whole td a"), "runs in the grid")
 	require.Equal(t, 1, b.count(`.matrix td a.bad[title^="load"]`), "the task that failed")
+	require.Equal(t, 1, b.count(".matrix input"), "only the latest run of a chain can be chosen")
 	b.do("choose the run", chromedp.Click(".matrix input"))
 	b.click("Run again")
-	b.sees("Keeps the results of extract")
+	b.sees("Runs again: extract, load, report.")
 }
 
 // latestRun returns the newest run of a job.
@@ -99,11 +101,15 @@ tasks:
 	b.open("/ui/jobs/" + job)
 	b.click("Backfill")
 	b.sees("7 runs: ")
+	b.fill("from", "2026-03-07T01:00")
+	b.fill("to", "2026-03-08T00:00")
+	b.click("Show what would run")
+	b.sees("no interval in that range")
 	b.fill("from", "2026-03-07T00:00")
 	b.fill("to", "2026-03-10T00:00")
 	b.fill("limit", "3")
 	b.click("Show what would run")
-	b.sees("3 runs: 2026-03-07, 2026-03-08, 2026-03-09.") // one of them has 23 hours
+	b.sees("3 runs: 2026-03-07 00:00 EST, 2026-03-08 00:00 EST, 2026-03-09 00:00 EDT.") // one of them has 23 hours
 	b.do("backfill", chromedp.Click("dialog button.primary"))
 	b.sees("3 runs have been added.")
 	b.sees("3 of 3 finished")
@@ -144,7 +150,79 @@ tasks:
 	require.NotContains(t, b.text(), "Edit and deploy")
 
 	w.must("run", w.job("nightly"), "--wait")
+	for query, want := range map[string]string{"nightly": w.job("nightly"), "tidy": w.job("nightly"), "nightly--tidy": tidy} {
+		found, err := w.Search(w.ctx, w.team+" "+query, 0)
+		require.NoError(t, err)
+		require.NotEmpty(t, found.Items, query)
+		require.Equal(t, want, found.Items[0].Title)
+		require.Equal(t, want == tidy, strings.Contains(fmt.Sprint(found.Items), tidy), found.Items)
+	}
 	b.open("/ui/jobs/" + tidy + "/runs/" + w.latestRun(tidy).ID)
 	b.click("Run again from here")
 	b.sees("Runs again: tidy.")
+}
+
+// The guide's run names its failed item and its date, in a browser for which that run began on the day before.
+func TestUI_NamesTheFailedItem(t *testing.T) {
+	w := begin(t)
+	if *screenshot != "" {
+		w.photographWorkflow(*screenshot)
+		return
+	}
+	for _, name := range []string{"sales.yaml", "mail.yaml", "report.yaml"} {
+		w.deployText(guideFile(t, name))
+	}
+	sales := w.job("sales")
+	w.must("workflow", "backfill", sales, "--from", "2026-01-05", "--to", "2026-01-06")
+	run := "/ui/jobs/" + sales + "/runs/" + w.finishedRun(sales).ID
+	b := browse(t, w.url)
+	_, err := chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "America/New_York"})
+	require.NoError(t, err)
+
+	b.open("/ui/jobs/" + w.job("report"))
+	require.Regexp(t, `(?s)Upstream.*`+sales, b.text())
+	require.NotContains(t, b.text(), "Downstream")
+	b.open("/ui/jobs/" + sales)
+	require.Regexp(t, `(?s)dates in Europe/Berlin.*5 Jan.*Gaps.*2026-01-05 02:30 to .*Downstream.*`+w.job("report"), b.text())
+	require.Equal(t, 1, b.count(`.matrix .blocked[title^="publish: upstream failed"][title*="2026-01-05"]`))
+	require.Equal(t, 1, b.count(`.matrix .bad[title*="failed: transform[apac] (2026-01-05 02:30 CET)"]`))
+	b.click("Fill")
+	b.sees("the first for 2026-01-05 02:30 CET")
+
+	b.click("Cancel")
+	b.open(run)
+	b.sees("2026-01-05 02:30 CET")
+	require.Equal(t, 2, b.count(".graph.horizontal .blocked, .timeline .blocked"))
+	b.click("transform[apac]")
+	b.sees("Logs of transform[apac]")
+	b.sees("no exchange rate for 2026-01-05")
+	b.open(run + "/tasks/publish")
+	b.sees("transform failed")
+	require.NotContains(t, b.text(), "Run again from here")
+	b.click("Retry failures")
+	b.sees("For 2026-01-05 02:30 CET.")
+	b.sees("Keeps 2 items of transform.")
+	b.do("rerun", chromedp.Click("dialog button.primary"))
+	b.sees("repeats ")
+	b.open("/ui/jobs/" + sales + "/runs/" + w.finishedRun(sales).ID + "/tasks/transform")
+	require.Regexp(t, `(?s)Items.*transform\[apac\]\s+failed.*transform\[emea\]\s+succeeded\s+kept`, b.text())
+	b.click("Mark as succeeded")
+	b.fill("values", "rows=42")
+	b.do("mark", chromedp.Click("dialog button.primary"))
+	b.sees("transform counts as succeeded.")
+	b.sees("marked as succeeded by")
+}
+
+// photographWorkflow writes the guide's picture: the failed run of its first workflow.
+func (w *world) photographWorkflow(path string) {
+	w.Helper()
+	w.team = "data" // its jobs are removed at the end
+	const job = "data/prod/sales"
+	w.must("deploy", "--yes", w.file("sales", guideFile(w.T, "sales.yaml")))
+	w.must("workflow", "backfill", job, "--from", "2026-01-05", "--to", "2026-01-06")
+	b := browse(w.T, w.url)
+	b.do("crop", chromedp.EmulateViewport(1280, 740))
+	b.open("/ui/jobs/" + job + "/runs/" + w.finishedRun(job).ID)
+	b.sees("transform[apac]")
+	b.saveScreenshot(path)
 }

@@ -70,6 +70,14 @@ func (f form) Explain() string { return f.explain }
 func (f form) Danger() bool    { return f.danger }
 func (f form) Previews() bool  { return f.preview != nil }
 
+// Dismiss returns the text of the button that closes the form, which must differ from the one that cancels a run or deploy.
+func (f form) Dismiss() string {
+	if strings.HasPrefix(f.label, "Cancel") {
+		return "Back"
+	}
+	return "Cancel"
+}
+
 // show fills in the preview.
 func (f *form) show(v *visit, values url.Values) (err error) {
 	if f.preview != nil {

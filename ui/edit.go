@@ -20,12 +20,13 @@ type editPage struct {
 	Confirm       string // text that must be typed before deploying
 	Plan          *api.Plan
 	Problem       *api.Problem
+	Source        jobSource
 }
 
 func (s *Server) editPages() {
 	s.page(jobRoute+"/edit", "edit", func(v *visit) (string, any, error) {
 		text, err := v.specText()
-		return "Edit " + v.job(), &editPage{Job: v.job(), Path: pathOf("ui/jobs", v.job()), Text: text}, err
+		return "Edit " + v.job(), &editPage{Job: v.job(), Path: pathOf("ui/jobs", v.job()), Text: text, Source: loadJobSource(v)}, err
 	})
 	s.router.HandleFunc(jobRoute+"/edit", s.edited).Methods(http.MethodPost)
 }
@@ -92,6 +93,7 @@ func (s *Server) edited(w http.ResponseWriter, r *http.Request) {
 	if err != nil && !errors.As(err, &p.Problem) {
 		p.Problem = &api.Problem{Title: "This is no job", Detail: err.Error()}
 	}
+	p.Source = loadJobSource(v)
 	status := http.StatusOK
 	if p.Problem != nil {
 		status = http.StatusUnprocessableEntity

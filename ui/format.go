@@ -57,6 +57,11 @@ func (s *Server) functions() template.FuncMap {
 
 		"attentionPath": attentionPath,
 		"runBar":        runBar,
+		"runLabel":      runLabel,
+		"stateLabel":    stateLabel,
+		"itemLabel":     api.ItemLabel,
+		"taskTitle":     taskTitle,
+		"jobLink":       jobLink,
 	}
 }
 
@@ -133,6 +138,7 @@ var tones = map[string]string{
 	"rolling_back": "warn", "degraded": "warn", "killing": "warn", "stopping": "warn", "paused": "off",
 	"idle": "off", "standby": "off", "killed": "off", "cancelled": "off", "superseded": "off", "skipped": "off", "removing": "off", "scaled_to_zero": "off",
 	"restarting": "bad", "stopped": "off", "draining": "busy", "empty": "good", "frozen": "off", "gone": "off",
+	"deployed": "good", "unchecked": "wait", "synced": "good", "modified": "warn", "removed": "warn", "orphaned": "off",
 }
 
 // stateElement shows a state with the shape of its tone.
@@ -142,8 +148,11 @@ func stateElement(state any) template.HTML {
 	if tone == "" {
 		tone = "off"
 	}
-	return template.HTML(fmt.Sprintf(`<span class="state %s">%s</span>`, tone, template.HTMLEscapeString(strings.ReplaceAll(text, "_", " "))))
+	return template.HTML(fmt.Sprintf(`<span class="state %s">%s</span>`, tone, template.HTMLEscapeString(stateLabel(text))))
 }
+
+// stateLabel spells a state of the API for people.
+func stateLabel(state string) string { return strings.ReplaceAll(state, "_", " ") }
 
 // plural returns a number with its noun.
 func plural(n int, one, many string) string {
@@ -262,8 +271,16 @@ func runGrid(runs []api.Run) template.HTML {
 	return template.HTML(b.String())
 }
 
+// runLabel names a run by its date in the zone of its schedule, or by its ID if it has no data interval.
+func runLabel(r api.Run) string {
+	if r.Interval != nil {
+		return r.Interval.Label()
+	}
+	return r.ID
+}
+
 func titleOf(r api.Run) string {
-	return strings.TrimSpace(r.ID + " " + r.State + " " + took(r.StartedAt, r.EndedAt))
+	return strings.TrimSpace(runLabel(r) + " " + r.State + " " + took(r.StartedAt, r.EndedAt))
 }
 
 // runBar draws the progress of a run group, with a segment for each outcome. Failures come first, and stay visible among

@@ -33,6 +33,8 @@ type jobPage struct {
 	Runs    []api.Run
 	Flow    *flowGrid // of a workflow
 	usages
+	flowOverview
+	Source jobSource
 
 	Parameters map[string]map[string]string // of the runs in Failed, by ID
 }
@@ -113,6 +115,10 @@ func (v *visit) loadJob() (string, any, error) {
 		return "", nil, err
 	}
 	if j.Deploys, err = v.changesOf(deploys.Items); err != nil {
+		return "", nil, err
+	}
+	j.Source = loadJobSource(v)
+	if j.flowOverview, err = loadFlowOverview(v, j.Job); err != nil {
 		return "", nil, err
 	}
 	if j.Kind == api.KindWorkflow {

@@ -25,7 +25,8 @@ type logsPage struct {
 	Query                             template.URL // these filters
 	Plain                             bool
 	Lines                             []api.JobLogLine
-	Why                               string // there are no lines
+	Why                               string       // there are no lines
+	Part                              *api.RunPart // set if Run belongs to a workflow
 }
 
 // plainLines is the number of lines on the plain page.
@@ -41,6 +42,9 @@ func (s *Server) logPages() {
 		j, err := v.Job(v.ctx(), v.job())
 		if err == nil && j.Spec != nil {
 			p.Processes = j.Spec.ProcessNames()
+		}
+		if r := v.anyRun(v.job(), p.Run); r != nil {
+			p.Part = r.Part
 		}
 		if err != nil || !p.Plain {
 			return "Logs of " + v.job(), p, err

@@ -26,7 +26,8 @@ type visit struct {
 	r       *http.Request
 	session *session
 	// key is the same for visitors with the same permissions.
-	key string
+	key   string
+	specs map[string]*api.Spec // see cachedSpec
 }
 
 // client returns an API client that uses a token.
@@ -42,7 +43,7 @@ func (s *Server) client(r *http.Request, token string) *client.Client {
 // visit identifies the visitor who made a request. An error comes from the API. The returned visit is
 // never nil.
 func (s *Server) visit(r *http.Request) (*visit, error) {
-	v := &visit{ui: s, r: r, session: s.sessions.open(r)}
+	v := &visit{ui: s, r: r, session: s.sessions.open(r), specs: map[string]*api.Spec{}}
 	token := ""
 	if v.session != nil {
 		token = v.session.Token
@@ -168,7 +169,7 @@ func (v *visit) Within(part string) bool {
 
 // Subject returns what the page is about, for its heading.
 func (v *visit) Subject() string {
-	for _, name := range []string{"task", "agent", "webhook", "token", "run"} {
+	for _, name := range []string{"task", "agent", "webhook", "token", "run", "repository"} {
 		if v.arg(name) != "" {
 			return v.arg(name)
 		}
@@ -176,5 +177,5 @@ func (v *visit) Subject() string {
 	if v.arg("number") != "" {
 		return v.job() + " deploy " + v.arg("number")
 	}
-	return cmp.Or(v.job(), v.secret(), v.arg("team"))
+	return cmp.Or(v.job(), v.secret(), poolOf(v), v.arg("team"))
 }

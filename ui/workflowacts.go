@@ -3,11 +3,11 @@ package ui
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -23,15 +23,17 @@ const mostAgain = 100
 
 // rerunOf returns the request to repeat the runs in the query, as the form says.
 func (v *visit) rerunOf(form url.Values) (api.Rerun, error) {
-	r := api.Rerun{Runs: v.r.URL.Query()["run"]}
+	r := api.Rerun{Runs: v.r.URL.Query()["run"], IgnoreAfter: form.Get("ignore_after") != ""}
 	switch from := form.Get("from"); from {
 	case everything:
-		first, err := v.WorkflowRun(v.ctx(), v.job(), r.Runs[0])
+		j, err := v.Job(v.ctx(), v.job())
 		if err != nil {
 			return r, err
 		}
-		for _, t := range first.Tasks {
-			r.From = append(r.From, t.Name)
+		for name, t := range j.Spec.Tasks {
+			if len(t.AllNeeds()) == 0 { // all others are downstream of these
+				r.From = append(r.From, name)
+			}
 		}
 	case unfinished:
 		if failed := v.unsuccessful(r.Runs); len(failed) > 0 {
@@ -54,7 +56,8 @@ func (v *visit) unsuccessful(runs []string) []string {
 // rerunTasks returns the action that repeats runs of a workflow, which are in the query. The form shows what would run.
 func rerunTasks() *action {
 	return &action{name: "again", operation: "rerun", label: "Run again",
-		explain: "Starts new runs for the same intervals, with the newest definition. Tasks that have succeeded do not run again, unless they come after the one that you choose.",
+		explain: "Starts new runs for the same intervals, with the newest definition. " +
+			"Succeeded tasks and items are kept, unless you choose their task or an upstream task runs again.",
 		fields: func(v *visit) ([]field, error) {
 			runs := v.r.URL.Query()["run"]
 			if n := len(runs); n == 0 || n > mostAgain {
@@ -68,7 +71,8 @@ func rerunTasks() *action {
 			if from == unfinished && len(v.unsuccessful(runs)) == 0 {
 				from = everything
 			}
-			return []field{{Name: "from", Label: "From", Type: "select", Value: from, Options: append([]string{unfinished, everything}, j.Spec.TaskNames()...)}}, nil
+			options := append([]string{unfinished, everything}, j.Spec.TaskNames()...)
+			return append([]field{{Name: "from", Label: "From", Type: "select", Value: from, Options: options}}, ignoreAfterFields(j.Spec)...), nil
 		},
 		preview: func(v *visit, form url.Values) ([]string, error) {
 			r, err := v.rerunOf(form)
@@ -80,7 +84,7 @@ func rerunTasks() *action {
 			if err != nil {
 				return nil, err
 			}
-			return plansInWords(plan.Items), nil
+			return append(describeRerunTargets(r.Runs, plan.Items), plansInWords(plan.Items)...), nil
 		},
 		do: func(v *visit, form url.Values) (string, string, error) {
 			r, err := v.rerunOf(form)
@@ -98,6 +102,23 @@ func rerunTasks() *action {
 		}}
 }
 
+// describeRerunTargets lists the dates of a rerun, and the requested runs that already have one.
+func describeRerunTargets(requested []string, plans []api.Rerunning) (lines []string) {
+	var dates []string
+	for i, plan := range plans {
+		if plan.Interval != nil {
+			dates = append(dates, plan.Interval.Label())
+		}
+		if plan.Run != requested[i] {
+			lines = append(lines, fmt.Sprintf("%s was already rerun, so this continues %s.", requested[i], plan.Run))
+		}
+	}
+	if len(dates) > 0 {
+		lines = append(lines, "For "+few(dates)+".")
+	}
+	return lines
+}
+
 // plansInWords says what would run again. Runs for which it is the same are told together.
 func plansInWords(all []api.Rerunning) (lines []string) {
 	count := map[string]int{}
@@ -105,6 +126,12 @@ func plansInWords(all []api.Rerunning) (lines []string) {
 		text := ": " + cmp.Or(few(r.Tasks), "nothing") + "."
 		if len(r.Keeps) > 0 {
 			text += " Keeps the results of " + few(r.Keeps) + "."
+		}
+		for _, task := range slices.Sorted(maps.Keys(r.KeptItems)) {
+			text += fmt.Sprintf(" Keeps %s of %s.", plural(r.KeptItems[task], "item", "items"), task)
+		}
+		if len(r.Skips) > 0 {
+			text += " Skips " + few(r.Skips) + "."
 		}
 		if count[text]++; count[text] == 1 {
 			lines = append(lines, text)
@@ -129,84 +156,19 @@ func few(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }
 
-// fieldTime is the form of times in fields of the type datetime-local.
-const fieldTime = "2006-01-02T15:04"
-
-// backfill returns the action that runs a workflow for the intervals in a range of time.
-func backfill() *action {
-	read := func(v *visit, form url.Values) (b api.Backfill, zone *time.Location, err error) {
-		j, err := v.Job(v.ctx(), v.job())
-		if err != nil {
-			return b, nil, err
-		}
-		zone = zoneOf(j.Spec)
-		for name, to := range map[string]*time.Time{"from": &b.From, "to": &b.To} {
-			if *to, err = time.ParseInLocation(fieldTime, form.Get(name), zone); err != nil {
-				return b, nil, fmt.Errorf("%s has to be a date and a time, such as 2026-01-31T00:00", name)
-			}
-		}
-		if b.Limit, err = numberOf(form, "limit", "the number of runs at a time"); err != nil {
-			return b, nil, err
-		}
-		b.Again = form.Get("again") != ""
-		return b, zone, nil
+// ignoreAfterFields returns the option not to wait for upstream jobs, if the workflow has any.
+func ignoreAfterFields(workflow *api.Spec) []field {
+	if workflow == nil || len(workflow.After) == 0 {
+		return nil
 	}
-	return &action{name: "backfill", operation: "backfill", label: "Backfill",
-		explain: "Starts a run for each interval in a range of time that has none with success.",
-		fields: func(v *visit) ([]field, error) {
-			j, err := v.Job(v.ctx(), v.job())
-			if err != nil {
-				return nil, err
-			}
-			zone := zoneOf(j.Spec)
-			today := v.ui.Now().In(zone)
-			today = time.Date(today.Year(), today.Month(), today.Day(), 0, 0, 0, 0, zone)
-			return []field{
-				{Name: "from", Label: "From (" + zone.String() + ")", Type: "datetime-local", Value: today.AddDate(0, 0, -7).Format(fieldTime), Required: true},
-				{Name: "to", Label: "To", Type: "datetime-local", Value: today.Format(fieldTime), Required: true},
-				{Name: "limit", Label: "Runs at a time", Type: "number", Value: "1", Required: true},
-				{Name: "again", Label: "Also intervals whose run has succeeded", Type: "checkbox"}}, nil
-		},
-		preview: func(v *visit, form url.Values) ([]string, error) {
-			b, zone, err := read(v, form)
-			if err != nil {
-				return nil, err
-			}
-			b.Plan = true
-			plan, err := v.Backfill(v.ctx(), v.job(), b, writing())
-			if err != nil {
-				return nil, err
-			}
-			return intervalsInWords(plan.Intervals, zone), nil
-		},
-		do: func(v *visit, form url.Values) (string, string, error) {
-			b, _, err := read(v, form)
-			if err != nil {
-				return "", "", err
-			}
-			done, err := v.Backfill(v.ctx(), v.job(), b, writing())
-			if err != nil || len(done.Runs) == 0 {
-				return "There is nothing to fill.", "", err
-			}
-			return plural(len(done.Runs), "run has", "runs have") + " been added.", pathOf("ui/jobs", v.job(), "runs") + "?" + url.Values{"group": {done.Group}}.Encode(), nil
-		}}
-}
-
-func intervalsInWords(all []api.RunInterval, zone *time.Location) []string {
-	if len(all) == 0 {
-		return []string{"Nothing: every interval in this range has a run that succeeded, or has not ended."}
-	}
-	names := make([]string, len(all))
-	for i := range all {
-		names[i] = covers(&api.Run{Interval: &all[i]}, zone)
-	}
-	return []string{fmt.Sprintf("%s: %s.", plural(len(all), "run", "runs"), few(names))}
+	return []field{{Name: "ignore_after", Label: "Do not wait for upstream jobs", Type: "checkbox"}}
 }
 
 // markSucceeded returns the action that marks a task as succeeded.
 func markSucceeded() *action {
 	return &action{name: "succeed", operation: "succeed-task", label: "Mark as succeeded",
-		explain: "The tasks after this one start as if it had succeeded. If the run has ended, a new one continues from there.",
+		explain: "Downstream tasks start as if this one had succeeded. Other failed tasks are not retried. " +
+			"A finished run continues in a rerun; if it already has one, the mark applies to the latest.",
 		fields: func(*visit) ([]field, error) {
 			return []field{{Name: "values", Label: "Values for later tasks", Type: "textarea", Help: "What the task would have written, as NAME=VALUE, one on each line. Leave it empty if no task takes a value from this one."}}, nil
 		},
@@ -223,6 +185,10 @@ func markSucceeded() *action {
 			if len(w.Runs) > 0 {
 				run = w.Runs[0]
 			}
-			return v.arg("task") + " counts as succeeded.", pathOf("ui/jobs", v.job(), "runs", run), nil
+			note := v.arg("task") + " counts as succeeded."
+			if !w.Changed {
+				note = "Nothing changed: " + v.arg("task") + " had already succeeded in this run."
+			}
+			return strings.Join(append([]string{note}, w.Warnings...), " "), pathOf("ui/jobs", v.job(), "runs", run), nil
 		}}
 }

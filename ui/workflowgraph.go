@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"html/template"
-	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/ui/graph"
@@ -23,19 +21,56 @@ type box struct {
 	name, detail, state, path string
 	title                     string
 	critical                  bool
+	dialog                    bool // path opens over the page
 }
 
-// Graph draws the tasks of a run and what they need.
+// Graph draws the tasks of a run and their dependencies.
 func (p *flowPage) Graph() template.HTML {
-	at, needs, states := map[string]int{}, make([][]int, len(p.Tasks)), make([]string, len(p.Tasks))
 	critical := map[string]bool{}
 	for _, r := range p.Time.Critical {
 		critical[r.Name] = true
 	}
-	widest := 0
-	for i, t := range p.Tasks {
+	return taskGraph(p.Tasks, func(group []int) box { return p.box(group, critical) })
+}
+
+// definitionGraph draws the tasks of a workflow without states.
+func definitionGraph(workflow *api.Spec) template.HTML {
+	var tasks []api.TaskProgress
+	for _, name := range workflow.TaskNames() {
+		tasks = append(tasks, api.TaskProgress{Name: name, Needs: workflow.Tasks[name].AllNeeds()})
+	}
+	return taskGraph(tasks, func(group []int) box {
+		b := box{name: groupName(tasks, group)}
+		if len(group) == 1 {
+			b.detail = describeDefinition(workflow.Tasks[b.name])
+		}
+		b.title = strings.TrimSuffix(b.name+": "+b.detail, ": ")
+		return b
+	})
+}
+
+func describeDefinition(t *api.WorkflowTask) string {
+	var traits []string
+	if t.Each != nil {
+		traits = append(traits, "mapped")
+	}
+	if t.When != "" && t.When != api.WhenSucceeded {
+		traits = append(traits, "when "+string(t.When))
+	}
+	if t.Pool != "" {
+		traits = append(traits, "pool "+t.Pool)
+	}
+	if t.Run != "" {
+		traits = append(traits, "runs "+t.Run)
+	}
+	return strings.Join(traits, ", ")
+}
+
+// taskGraph folds tasks, which are in dependency order, into groups, and draws a box for each.
+func taskGraph(tasks []api.TaskProgress, boxOf func(group []int) box) template.HTML {
+	at, needs, states := map[string]int{}, make([][]int, len(tasks)), make([]string, len(tasks))
+	for i, t := range tasks {
 		at[t.Name], states[i] = i, t.State
-		widest = max(widest, utf8.RuneCountInString(t.Name))
 		for _, n := range t.Needs {
 			needs[i] = append(needs[i], at[n])
 		}
@@ -43,37 +78,60 @@ func (p *flowPage) Graph() template.HTML {
 	groups := graph.Fold(needs, states, mostBoxes, mostBelow)
 	boxes := make([]box, len(groups))
 	for i, group := range groups {
-		boxes[i] = p.box(group, critical)
+		boxes[i] = boxOf(group)
 	}
-	size := graph.Size{Width: 44 + 8*min(max(widest, 14), longestName), Height: 44, Across: 36, Down: 14}
-	return drawn(graph.Lay(graph.Between(needs, groups), size), size, boxes)
+	return drawGraph(graph.Between(needs, groups), boxes)
+}
+
+// groupName returns the name of a single task, or the common prefix and the number of several.
+func groupName(tasks []api.TaskProgress, group []int) string {
+	name := tasks[group[0]].Name
+	if len(group) == 1 {
+		return name
+	}
+	for _, i := range group {
+		name = name[:common(name, tasks[i].Name)]
+	}
+	return fmt.Sprintf("%s… (%d)", name, len(group))
+}
+
+// taskTitle describes a task in one line, with its first failed items.
+func taskTitle(t *api.TaskProgress) string {
+	var labels []string
+	for _, item := range t.FailedItems {
+		labels = append(labels, api.ItemLabel(t.Name, item.Name))
+	}
+	detail := firstLine(t.Reason)
+	if t.Items != nil && len(labels) > 0 {
+		detail = fmt.Sprintf("%d of %d failed: %s", t.Items.Failed, t.Items.Total, strings.Join(labels, ", "))
+	}
+	return strings.TrimSuffix(t.Name+": "+stateLabel(t.State)+", "+detail, ", ")
 }
 
 // box returns the box of a task, or of several.
 func (p *flowPage) box(group []int, critical map[string]bool) box {
 	first := p.Tasks[group[0]]
 	if len(group) == 1 {
-		return box{name: first.Name, detail: briefly(&first), state: first.State, path: p.Path + pathOf("tasks", first.Name), critical: critical[first.Name],
-			title: strings.TrimSuffix(first.Name+": "+first.State+", "+first.Reason, ", ")}
+		return box{name: first.Name, detail: briefly(&first), state: first.State, path: p.Path + pathOf("tasks", first.Name),
+			critical: critical[first.Name], title: taskTitle(&first), dialog: true}
 	}
-	b := box{name: first.Name, state: first.State, path: p.Path + "?state=" + first.State + "#tasks"}
+	b := box{name: groupName(p.Tasks, group), state: first.State, path: p.Path + "?state=" + first.State + "#tasks"}
 	counts := map[string]int{}
 	for _, i := range group {
 		t := &p.Tasks[i]
 		counts[t.State]++
 		b.critical = b.critical || critical[t.Name]
-		b.name = b.name[:common(b.name, t.Name)]
 		if urgency(t.State) < urgency(b.state) {
 			b.state = t.State
 		}
 	}
-	if b.name = fmt.Sprintf("%s… (%d)", b.name, len(group)); len(counts) > 1 {
+	if len(counts) > 1 {
 		b.path = p.Path + "#tasks"
 	}
 	var parts []string
 	for _, state := range taskStates {
 		if n := counts[state]; n > 0 {
-			parts = append(parts, fmt.Sprint(n, " ", state))
+			parts = append(parts, fmt.Sprint(n, " ", stateLabel(state)))
 		}
 	}
 	b.detail, b.title = parts[0], b.name+": "+strings.Join(parts, ", ")
@@ -93,6 +151,13 @@ func briefly(t *api.TaskProgress) string {
 	took := took(t.StartedAt, t.EndedAt)
 	switch i := t.Items; {
 	case i != nil && (t.State == "running" || t.State == "failed"):
+		if len(t.FailedItems) > 0 {
+			label := api.ItemLabel("", t.FailedItems[0].Name)
+			if i.Failed > 1 {
+				label += fmt.Sprint(" +", i.Failed-1)
+			}
+			return label + " failed"
+		}
 		if i.Failed > 0 {
 			return fmt.Sprintf("%d of %d failed", i.Failed, i.Total)
 		}
@@ -110,68 +175,5 @@ func briefly(t *api.TaskProgress) string {
 	case t.State == "waiting" && t.ReadyAt != nil:
 		return cmp.Or(t.Reason, "waits for its turn")
 	}
-	return t.State
-}
-
-// drawn writes a graph as SVG. Each box leads to its task.
-func drawn(d *graph.Drawing, size graph.Size, boxes []box) template.HTML {
-	const margin = 3
-	var b strings.Builder
-	fmt.Fprintf(&b, `<svg class="graph" width="%d" height="%d" viewBox="%d %d %d %d" role="group" aria-label="Tasks, each after those that it needs">`,
-		d.Width+2*margin, d.Height+2*margin, -margin, -margin, d.Width+2*margin, d.Height+2*margin)
-	lines := slices.Clone(d.Lines)
-	crucial := func(l graph.Line) bool { return boxes[l.From].critical && boxes[l.To].critical }
-	slices.SortStableFunc(lines, func(a, b graph.Line) int { // the critical path is on top
-		if crucial(a) == crucial(b) {
-			return 0
-		} else if crucial(b) {
-			return -1
-		}
-		return 1
-	})
-	for _, l := range lines {
-		class := ""
-		if crucial(l) {
-			class = ` class="critical"`
-		}
-		fmt.Fprintf(&b, `<path%s d="%s"/>`, class, course(l.Points))
-	}
-	for i, at := range d.Boxes {
-		x, class := boxes[i], stepTone(boxes[i].state)
-		if x.critical {
-			class += " critical"
-		}
-		fmt.Fprintf(&b, `<a href="%s" data-dialog class="%s" aria-label="%s"><title>%s</title><rect x="%d" y="%d" width="%d" height="%d" rx="5"/>`+
-			`<text class="mark" x="%d" y="%d">%s</text><text x="%d" y="%d">%s</text><text class="detail" x="%d" y="%d">%s</text></a>`,
-			template.HTMLEscapeString(x.path), class, template.HTMLEscapeString(x.title), template.HTMLEscapeString(x.title), at.X, at.Y, size.Width, size.Height,
-			at.X+10, at.Y+19, stepMarks[stepTone(x.state)], at.X+28, at.Y+19, template.HTMLEscapeString(shortened(x.name, longestName)),
-			at.X+28, at.Y+35, template.HTMLEscapeString(shortened(x.detail, (size.Width-32)*2/13)))
-	}
-	b.WriteString("</svg>")
-	return template.HTML(b.String())
-}
-
-// course returns the path of a line: curves between the columns, and level across them.
-func course(points []graph.Point) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "M%d %d", points[0].X, points[0].Y)
-	for i := 1; i < len(points); i++ {
-		from, to := points[i-1], points[i]
-		if from.Y == to.Y {
-			fmt.Fprintf(&b, "H%d", to.X)
-			continue
-		}
-		middle := (from.X + to.X) / 2
-		fmt.Fprintf(&b, "C%d %d %d %d %d %d", middle, from.Y, middle, to.Y, to.X, to.Y)
-	}
-	return b.String()
-}
-
-// shortened leaves out the middle of a text that is too long: names that differ often do so at the end.
-func shortened(text string, most int) string {
-	letters := []rune(text)
-	if len(letters) <= most {
-		return text
-	}
-	return string(letters[:most/2]) + "…" + string(letters[len(letters)-(most-1-most/2):])
+	return stateLabel(t.State)
 }

@@ -30,7 +30,9 @@ type flowGrid struct {
 type flowColumn struct {
 	*api.WorkflowRun
 	Path      string
-	Covers    string // its interval
+	Label     string // see runLabel
+	Zone      string // of Day and Hour
+	HasRerun  bool   // a later column continues it
 	Day, Hour string // what tells it from the run before
 	Tall      int    // height of the bar that shows how long it took, in pixels
 }
@@ -40,6 +42,14 @@ func (c flowColumn) Top() int { return tallest - c.Tall }
 
 // States returns the states for the legend.
 func (*flowGrid) States() []string { return taskStates }
+
+// Zones returns the time zones of the columns: several if the schedule's has changed.
+func (g *flowGrid) Zones() (zones []string) {
+	for _, c := range g.Runs {
+		zones = append(zones, c.Zone)
+	}
+	return slices.Compact(zones)
+}
 
 // flowRow is a task in each of the runs, nil in runs that did not have it.
 type flowRow struct {
@@ -75,12 +85,16 @@ func flowColumns(runs []api.WorkflowRun, zone *time.Location, now time.Time) []f
 	day, daily := "", true
 	for i := range runs {
 		r := &runs[i]
-		at := r.DueAt().In(zone)
+		at := r.CreatedAt.In(zone)
+		if r.Interval != nil {
+			at = r.Interval.Start.In(r.Interval.Location())
+		}
 		if r.Interval == nil || r.Interval.End.Sub(r.Interval.Start) < 20*time.Hour {
 			daily = false
 		}
-		all[i] = flowColumn{WorkflowRun: r, Path: pathOf("ui/jobs", r.Job, "runs", r.ID), Covers: covers(&r.Run, zone),
-			Day: at.Format("2 Jan"), Hour: at.Format("15:04"), Tall: max(2, int(tallest*tookUntil(&r.Run, now)/longest))}
+		all[i] = flowColumn{WorkflowRun: r, Path: pathOf("ui/jobs", r.Job, "runs", r.ID), Label: runLabel(r.Run), Zone: at.Location().String(),
+			HasRerun: slices.ContainsFunc(runs, func(other api.WorkflowRun) bool { return other.RerunOf == r.ID }),
+			Day:      at.Format("2 Jan"), Hour: at.Format("15:04"), Tall: max(2, int(tallest*tookUntil(&r.Run, now)/longest))}
 	}
 	for i := range all {
 		if daily {
@@ -158,20 +172,4 @@ func zoneOf(spec *api.Spec) *time.Location {
 		return zone
 	}
 	return time.UTC
-}
-
-// covers returns the interval of a run in the time zone of its schedule, "" if it has none.
-func covers(r *api.Run, zone *time.Location) string {
-	if r.Interval == nil {
-		return ""
-	}
-	const day, minute = "2006-01-02", "2006-01-02 15:04"
-	from, to := r.Interval.Start.In(zone), r.Interval.End.In(zone)
-	switch {
-	case from.Hour()+from.Minute()+to.Hour()+to.Minute() == 0 && from.AddDate(0, 0, 1).Equal(to):
-		return from.Format(day)
-	case from.Format(day) == to.Format(day):
-		return from.Format(minute) + " to " + to.Format("15:04")
-	}
-	return from.Format(minute) + " to " + to.Format(minute)
 }

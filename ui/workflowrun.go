@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/ui/timeline"
 )
 
@@ -18,7 +17,6 @@ const mostRows = 200
 type flowPage struct {
 	*api.WorkflowRun
 	Path, JobPath string
-	Covers        string    // its interval
 	spec          *api.Spec // with which the run began; empty if it is no longer kept
 	Time          *timeline.Timeline
 	Rows          []*timeline.Row // tasks that the filters choose
@@ -26,8 +24,8 @@ type flowPage struct {
 	Name, Only    string          // filters: a part of the task's name, and its state
 	Failures      []failure       // the first few
 	Failed        int             // how many tasks have failed
-	Awaited       []awaited
-	Paused        bool // the workflow is, so no further tasks start
+	Upstream      []api.Job       // set if the run had to wait
+	Paused        bool            // the workflow is, so no further tasks start
 }
 
 // Template implements shaped.
@@ -55,7 +53,7 @@ func (v *visit) loadFlow(r *api.Run) *flowPage {
 	if d, err := v.Deploy(v.ctx(), v.job(), r.Deploy); err == nil && d.Spec != nil { // else it is no longer kept
 		spec = d.Spec
 	}
-	return &flowPage{WorkflowRun: w, Path: pathOf("ui/jobs", v.job(), "runs", r.ID), JobPath: pathOf("ui/jobs", v.job()), Covers: covers(&w.Run, zoneOf(spec)),
+	return &flowPage{WorkflowRun: w, Path: pathOf("ui/jobs", v.job(), "runs", r.ID), JobPath: pathOf("ui/jobs", v.job()),
 		Time: timeline.Of(w, v.ui.Now()), spec: spec}
 }
 
@@ -65,7 +63,7 @@ func (v *visit) explain(p *flowPage) {
 	p.choose()
 	p.Failures, p.Failed = v.failures(p.Tasks)
 	if p.Waited() != "" {
-		p.Awaited = v.awaited(&p.Run, p.spec.After)
+		p.Upstream = upstreamJobs(v, p.spec)
 	}
 	if p.EndedAt == nil {
 		j, err := v.Job(v.ctx(), p.Job)
@@ -107,7 +105,9 @@ func (p *flowPage) Waited() string {
 
 // Why returns the reason for the run's state, "" if the failures say it.
 func (p *flowPage) Why() string {
-	if len(p.Failures) > 0 && strings.HasPrefix(p.Reason, p.Failures[0].Name+" failed") {
+	if slices.ContainsFunc(p.Failures, func(f failure) bool {
+		return strings.HasPrefix(p.Reason, f.Name+" failed") || strings.HasPrefix(p.Reason, f.Name+"[")
+	}) {
 		return ""
 	}
 	return p.Reason
@@ -185,50 +185,4 @@ func (v *visit) anyRun(job, id string) *api.Run {
 		return nil
 	}
 	return r
-}
-
-// awaited is a run of another job that a run of a workflow waits for.
-type awaited struct {
-	Job    string
-	Run    *api.Run // nil if there is none, or the visitor may not read it
-	Paused bool     // the job starts no runs
-}
-
-// awaited returns the runs of other jobs that a run waits for, or waited for.
-func (v *visit) awaited(w *api.Run, after []api.Hook) (all []awaited) {
-	for _, a := range after {
-		var runs []api.Run
-		if page, err := v.RunsAndPast(v.ctx(), a.Job, client.RunFilter{Limit: 100}, time.Time{}); err == nil {
-			runs = runsFor(w, a.Interval, page.Items)
-		}
-		for i := range runs {
-			all = append(all, awaited{Job: a.Job, Run: &runs[i]})
-		}
-		if len(runs) == 0 {
-			j, err := v.Job(v.ctx(), a.Job)
-			all = append(all, awaited{Job: a.Job, Paused: err == nil && j.Paused})
-		}
-	}
-	return all
-}
-
-// runsFor returns those of another job's runs, newest first, that a run waits for: the newest that had succeeded when it began, or those that
-// were due in its interval, or else the next one.
-func runsFor(w *api.Run, interval api.Interval, runs []api.Run) []api.Run {
-	if interval == api.IntervalLatest || w.Interval == nil {
-		i := slices.IndexFunc(runs, func(r api.Run) bool {
-			return r.State == "succeeded" && r.EndedAt != nil && (w.StartedAt == nil || !r.EndedAt.After(*w.StartedAt))
-		})
-		if i < 0 {
-			return nil
-		}
-		return runs[i : i+1]
-	}
-	due := slices.DeleteFunc(slices.Clone(runs), func(r api.Run) bool { return r.Instant == nil || !r.Instant.After(w.Interval.Start) })
-	slices.SortStableFunc(due, func(a, b api.Run) int { return a.Instant.Compare(*b.Instant) })
-	n := 0
-	for n < len(due) && (n == 0 || !due[n].Instant.After(w.Interval.End)) {
-		n++
-	}
-	return due[:n]
 }

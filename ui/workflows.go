@@ -3,7 +3,6 @@ package ui
 import (
 	"cmp"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -12,17 +11,22 @@ import (
 )
 
 // The pages of workflows: workflowgrid.go has their latest runs, workflowrun.go one of these, with its graph (workflowgraph.go) and its
-// timeline (workflowtime.go), and workflowacts.go what users can do.
+// timeline (workflowtime.go), and workflowacts.go and backfill.go what users can do.
 
 const flowTaskRoute = runRoute + "/tasks/{task}"
+
+// itemsPerPage is how many items of a mapped task a page lists.
+const itemsPerPage = 50
 
 // flowTaskPage shows a task of a workflow in one of its runs.
 type flowTaskPage struct {
 	*api.TaskProgress
-	Flow      *flowPage
-	Spans     []phaseSpan // what it did in the run
-	ItemsPath string      // of the runs of its items, "" if it has none
-	Output    []output
+	Flow       *flowPage
+	Spans      []phaseSpan                 // what it did in the run
+	Upstream   []api.TaskProgress          // its direct upstream tasks
+	ItemPage   *api.Page[api.ItemProgress] // nil unless it is mapped
+	ItemsError string                      // why its items cannot be listed
+	Output     []output
 }
 
 // phaseSpan is a phase of a task in words.
@@ -57,8 +61,18 @@ func (v *visit) loadFlowTask(r *api.Run) (*flowTaskPage, error) {
 			p.Spans = append(p.Spans, phaseSpan{strings.TrimSuffix(sentence(flow.did(name, s.Phase)), "."), span(s.Took())})
 		}
 	}
-	if t.Items != nil && t.Run != "" {
-		p.ItemsPath = pathOf("ui/jobs", t.Job, "runs") + "?" + url.Values{"group": {flow.ID}}.Encode()
+	for _, other := range flow.Tasks {
+		if slices.Contains(t.Needs, other.Name) {
+			p.Upstream = append(p.Upstream, other)
+		}
+	}
+	if def := flow.spec.Tasks[name]; t.Items != nil || def != nil && def.Each != nil {
+		var err error
+		filter := client.ItemFilter{Cursor: v.query("cursor"), Limit: itemsPerPage}
+		if p.ItemPage, err = v.TaskItems(v.ctx(), flow.Job, cmp.Or(t.Earlier, flow.ID), name, filter); err != nil {
+			p.ItemsError = sentence(problemText(err))
+		}
+		return p, nil // each item has its own output
 	}
 	if run := v.anyRun(t.Job, t.Run); run != nil && run.Task != "" {
 		p.Output, _ = v.lastLines(run.Task)

@@ -6,7 +6,7 @@ import (
 )
 
 // taskStates are the states of a task in a workflow's run.
-var taskStates = []string{"failed", "cancelled", "running", "waiting", "skipped", "succeeded"}
+var taskStates = []string{"failed", "cancelled", "upstream_failed", "running", "waiting", "skipped", "succeeded"}
 
 // urgency orders the states by how much they matter to somebody who looks for trouble; 0 is the most.
 func urgency(state string) int {
@@ -19,7 +19,7 @@ func urgency(state string) int {
 }
 
 // stepMarks has the shape of each tone, for graphs. perigee.css has the same for the rest of the pages.
-var stepMarks = map[string]string{"good": "●", "busy": "◐", "idle": "○", "bad": "✕", "stop": "■", "off": "–"}
+var stepMarks = map[string]string{"good": "●", "busy": "◐", "idle": "○", "bad": "✕", "blocked": "⊘", "stop": "■", "off": "–"}
 
 // stepTone returns the tone of a task's state. It differs from those of services, for which running is the end.
 func stepTone(state string) string {
@@ -32,6 +32,8 @@ func stepTone(state string) string {
 		return "idle"
 	case "failed", "missed":
 		return "bad"
+	case "upstream_failed":
+		return "blocked"
 	case "cancelled":
 		return "stop"
 	}
@@ -40,5 +42,5 @@ func stepTone(state string) string {
 
 // stepElement shows the state of a task in a workflow's run.
 func stepElement(state string) template.HTML {
-	return template.HTML(fmt.Sprintf(`<span class="state %s">%s</span>`, stepTone(state), template.HTMLEscapeString(state)))
+	return template.HTML(fmt.Sprintf(`<span class="state %s">%s</span>`, stepTone(state), template.HTMLEscapeString(stateLabel(state))))
 }

@@ -16,7 +16,7 @@ var phases = map[timeline.Phase]struct {
 	tall int // height of its bar, in pixels
 	what string
 }{
-	timeline.Needs: {2, "waited for the tasks before it"},
+	timeline.Needs: {2, "waited for upstream tasks"},
 	timeline.Turn:  {6, "waited for its turn: a pool, a limit, or the end of a pause"},
 	timeline.Place: {10, "waited for a place"},
 	timeline.Runs:  {16, "ran"},
@@ -56,7 +56,7 @@ func (p *flowPage) Instead(r *timeline.Row) string {
 	case r.MarkedBy != "":
 		return "marked as succeeded by " + r.MarkedBy
 	case r.Earlier != "":
-		return "succeeded in an earlier run"
+		return stateLabel(r.State) + " in an earlier run"
 	}
 	return r.Reason
 }

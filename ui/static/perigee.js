@@ -170,6 +170,9 @@ dialog?.addEventListener('change', (event) => {
   if (preview && (at.localName === 'select' || at.type === 'checkbox')) at.form?.requestSubmit(preview);
 });
 
+// A preview is out of date once its form is edited.
+document.addEventListener('input', (event) => /** @type {HTMLInputElement} */ (event.target).form?.querySelector('.preview')?.replaceChildren());
+
 /** @type {HTMLInputElement | null} */
 let last = null;
 
@@ -228,9 +231,6 @@ document.addEventListener('keydown', (event) => {
 });
 
 document.querySelector('.top [aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'center' }); // on a phone
-const trouble = document.querySelector('.graph .bad') ?? document.querySelector('.graph .busy');
-const graph = trouble?.closest('.wide');
-if (trouble && graph) graph.scrollLeft = trouble.getBoundingClientRect().right - graph.getBoundingClientRect().right + 40;
 showTimes(document);
 setInterval(() => { if (!document.hidden) showTimes(document); }, 5000);
 if (document.body.hasAttribute('data-live')) whileSeen(follow);

@@ -33,7 +33,11 @@ type Row struct {
 	*api.TaskProgress
 	Spans    []Span
 	Critical bool // the run would have ended earlier if the task had
+	cause    *Row // the upstream task whose end decided this one, or nil
 }
+
+// isBypassed reports whether the trigger rules decided that the task does not run.
+func (r *Row) isBypassed() bool { return r.State == "skipped" || r.State == "upstream_failed" }
 
 // Took returns how long the task was in a phase.
 func (r *Row) Took(p Phase) time.Duration {
@@ -65,10 +69,10 @@ func Of(run *api.WorkflowRun, now time.Time) *Timeline {
 	rows := map[string]*Row{}
 	for i := range run.Tasks {
 		r := &Row{TaskProgress: &run.Tasks[i]}
-		r.Spans = r.phases(t.From, t.To)
+		r.Spans, r.cause = r.phases(t.From, t.To), before(r, rows)
 		rows[r.Name], t.Rows = r, append(t.Rows, r)
 	}
-	for r := t.last(); r != nil; r = before(r, rows) {
+	for r := t.last(); r != nil; r = r.cause {
 		if len(r.Spans) > 0 {
 			r.Critical, t.Critical = true, append(t.Critical, r)
 		}
@@ -77,9 +81,9 @@ func Of(run *api.WorkflowRun, now time.Time) *Timeline {
 	return t
 }
 
-// phases returns what the task did in a run. A task that a run took over from an earlier one, or that was skipped, did nothing.
+// phases returns what the task did in a run. A task that a run took over from an earlier one, or that was bypassed, did nothing.
 func (r *Row) phases(from, to time.Time) (all []Span) {
-	if r.Earlier != "" || r.State == "skipped" || r.ReadyAt == nil && r.QueuedAt == nil && r.State != "waiting" {
+	if r.Earlier != "" || r.isBypassed() || r.ReadyAt == nil && r.QueuedAt == nil && r.State != "waiting" {
 		return nil
 	}
 	if r.EndedAt != nil {
@@ -125,7 +129,7 @@ func (t *Timeline) last() (last *Row) {
 func before(r *Row, rows map[string]*Row) (last *Row) {
 	var end time.Time
 	for _, name := range r.Needs {
-		at, need := endOf(rows[name], rows)
+		at, need := endOf(rows[name])
 		if need != nil && at.After(end) && (r.ReadyAt == nil || !at.After(*r.ReadyAt)) {
 			last, end = need, at
 		}
@@ -133,16 +137,14 @@ func before(r *Row, rows map[string]*Row) (last *Row) {
 	return last
 }
 
-// endOf returns when a task ended, and that task. One that was skipped ended with the last of those before it.
-func endOf(r *Row, rows map[string]*Row) (at time.Time, last *Row) {
+// endOf returns when a task ended, and that task. A bypassed task ended with its cause.
+func endOf(r *Row) (at time.Time, last *Row) {
 	switch {
 	case r == nil || r.Earlier != "":
+	case r.isBypassed():
+		return endOf(r.cause)
 	case r.EndedAt != nil:
 		return *r.EndedAt, r
-	case r.State == "skipped":
-		if last = before(r, rows); last != nil {
-			return *last.EndedAt, last
-		}
 	}
 	return at, nil
 }

@@ -1,0 +1,68 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/gittest"
+)
+
+// A workflow and its pool come from Git. The pages show its waiting task, a change by hand, and a rejected commit.
+func TestUI_ShowsRepositoriesPoolsAndTheQueue(t *testing.T) {
+	t.Parallel()
+	const job = "shop/test/report"
+	const workflow = "job: " + job + `
+kind: workflow
+tasks:
+  load: {pool: db, command: "true", resources: {cpus: 500, memory: 32MiB}}
+`
+	r := gittest.New(t)
+	commit := r.Commit("Begin", map[string]string{"report.yaml": workflow, "pools.yaml": "pool: shop/db\nslots: 2\nstages: [test]\n"})
+	settings := filepath.Join(t.TempDir(), "repositories.yaml")
+	require.NoError(t, os.WriteFile(settings, []byte("shop: {url: '"+r.URL()+"', teams: [shop], every: 1h}\n"), 0o600))
+	require.NoError(t, shared.open())
+	s, err := shared.startScheduler(t.Context(), "repository-pages", "--repositories-file", settings)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		require.NoError(t, s.End(ctx, syscall.SIGTERM))
+	})
+	w, b := see(t, s.url), browse(t, s.url)
+	w.must("repository", "check", "shop")
+	b.open("/ui/repositories")
+	b.sees(commit[:12] + " Begin")
+	b.open("/ui/jobs/" + job + "/edit")
+	b.sees("Git owns this job. Edit report.yaml")
+
+	b.open("/ui/queue")
+	b.sees("None of your tasks")
+	w.must("run", job)
+	b.sees(job + " task load")
+	require.NotContains(t, b.text(), "report--load")
+	b.open("/ui/pools")
+	b.sees("1 of 2\ttest")
+	b.click("Change")
+	b.fill("slots", "3")
+	b.do("set", chromedp.Click("dialog button"))
+	b.sees("1 of 3\ttest")
+
+	broken := r.Commit("Break", map[string]string{"report.yaml": workflow + "timeout: soon\n"})
+	b.open("/ui/repositories/shop")
+	b.sees("shop/db\tmodified")
+	b.click("Check now")
+	b.do("check", chromedp.Click("dialog button"))
+	b.sees("Checked shop: failing.")
+	b.sees("report.yaml:5:")
+	b.open("/ui/jobs/" + job)
+	b.sees("from shop, report.yaml")
+	b.sees("commit " + broken[:8] + " was rejected")
+	b.open("/ui")
+	b.do("find the link", chromedp.WaitReady(`main [href="/ui/repositories/shop"]`))
+}

@@ -1,0 +1,114 @@
+package ui
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// fieldTime is the form of times in fields of the type datetime-local.
+const fieldTime = "2006-01-02T15:04"
+
+// backfill returns the action that runs a workflow for the intervals in a range of time.
+func backfill() *action {
+	return &action{name: "backfill", operation: "backfill", label: "Backfill",
+		explain: "Starts a run for each interval that starts in this range, is over, and has no successful run.",
+		fields:  backfillFields,
+		preview: func(v *visit, form url.Values) ([]string, error) {
+			plan, err := requestBackfill(v, form, true)
+			if err != nil {
+				return nil, err
+			}
+			return describeBackfill(plan), nil
+		},
+		do: func(v *visit, form url.Values) (string, string, error) {
+			done, err := requestBackfill(v, form, false)
+			if err != nil {
+				return "", "", err
+			}
+			lines, next := describeBackfill(done), ""
+			if len(done.Runs) > 0 {
+				lines[0], next = plural(len(done.Runs), "run has", "runs have")+" been added.", runGroupPath(v.job(), done.Group)
+			}
+			return strings.Join(lines, " "), next, nil
+		}}
+}
+
+// backfillFields suggests the gap in the query, or else the last week.
+func backfillFields(v *visit) ([]field, error) {
+	j, err := v.Job(v.ctx(), v.job())
+	if err != nil {
+		return nil, err
+	}
+	zone := zoneOf(j.Spec)
+	today := v.ui.Now().In(zone)
+	today = time.Date(today.Year(), today.Month(), today.Day(), 0, 0, 0, 0, zone)
+	kind, from, to := "datetime-local", today.AddDate(0, 0, -7).Format(fieldTime), today.Format(fieldTime)
+	if v.query("start") != "" { // as text with an offset, since a local time may occur twice
+		kind, from, to = "", v.query("start"), v.query("end")
+	}
+	return append([]field{
+		{Name: "from", Label: "From (" + zone.String() + ")", Type: kind, Value: from, Required: true},
+		{Name: "to", Label: "To (exclusive)", Type: kind, Value: to, Required: true},
+		{Name: "limit", Label: "Runs at a time", Type: "number", Value: "1", Required: true},
+		{Name: "again", Label: "Also intervals whose run has succeeded", Type: "checkbox"},
+	}, ignoreAfterFields(j.Spec)...), nil
+}
+
+func requestBackfill(v *visit, form url.Values, plan bool) (*api.Backfilled, error) {
+	j, err := v.Job(v.ctx(), v.job())
+	if err != nil {
+		return nil, err
+	}
+	b := api.Backfill{Plan: plan, Again: form.Get("again") != "", IgnoreAfter: form.Get("ignore_after") != ""}
+	if b.From, err = parseBound(form, "from", zoneOf(j.Spec)); err != nil {
+		return nil, err
+	}
+	if b.To, err = parseBound(form, "to", zoneOf(j.Spec)); err != nil {
+		return nil, err
+	}
+	if b.Limit, err = numberOf(form, "limit", "the number of runs at a time"); err != nil {
+		return nil, err
+	}
+	return v.Backfill(v.ctx(), v.job(), b, writing())
+}
+
+func parseBound(form url.Values, name string, zone *time.Location) (time.Time, error) {
+	for _, layout := range []string{fieldTime, time.RFC3339, time.DateOnly} {
+		if at, err := time.ParseInLocation(layout, form.Get(name), zone); err == nil {
+			return at, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("%s must be a date and a time, such as 2026-01-31T00:00", name)
+}
+
+// describeBackfill returns a line with the dates that run, followed by omissions and warnings.
+func describeBackfill(b *api.Backfilled) []string {
+	const maxDates = 12
+	lines := []string{"Nothing to run."}
+	switch n := len(b.Intervals); {
+	case n > maxDates:
+		lines[0] = fmt.Sprintf("%d runs: the first for %s, the last for %s.", n, b.Intervals[0].Label(), b.Intervals[n-1].Label())
+	case n > 0:
+		dates := make([]string, n)
+		for i, interval := range b.Intervals {
+			dates[i] = interval.Label()
+		}
+		lines[0] = plural(n, "run", "runs") + ": " + strings.Join(dates, ", ") + "."
+	case b.Complete+b.Unfinished == 0:
+		lines[0] = "Nothing to run: no interval in that range is over."
+	}
+	if b.Complete > 0 {
+		lines = append(lines, "Left out: "+plural(b.Complete, "interval", "intervals")+" with a successful run.")
+	}
+	if b.Unfinished > 0 {
+		lines = append(lines, "Left out: "+plural(b.Unfinished, "interval", "intervals")+" with an unfinished run.")
+	}
+	for _, warning := range b.Warnings {
+		lines = append(lines, "Warning: "+warning)
+	}
+	return lines
+}

@@ -1,0 +1,46 @@
+package ui
+
+import (
+	"fmt"
+	"html/template"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// jobLink links to a job in a list of tasks. For the internal job of a workflow's task, it names the workflow and the task.
+func jobLink(v *visit, job string) template.HTML {
+	owner, task := ownerOf(v, job)
+	link := fmt.Sprintf(`<a href="%s">%s</a>`, template.HTMLEscapeString(pathOf("ui/jobs", owner)), template.HTMLEscapeString(owner))
+	if task != "" {
+		link += ` <span class="faint">task</span> ` + template.HTMLEscapeString(task)
+	}
+	return template.HTML(link)
+}
+
+// ownerOf returns the workflow and task of an internal job, or else the job itself. The name alone does not say which it
+// is, since any job or task may have two hyphens in its name.
+func ownerOf(v *visit, job string) (owner, task string) {
+	for i := range job {
+		task, ok := strings.CutPrefix(job[i:], "--")
+		if !ok {
+			continue
+		}
+		if spec := cachedSpec(v, job[:i]); spec != nil && spec.Part(task) != nil {
+			return job[:i], task
+		}
+	}
+	return job, ""
+}
+
+// cachedSpec reads the spec of a job once per visit. It returns nil if the job is unknown.
+func cachedSpec(v *visit, job string) *api.Spec {
+	spec, ok := v.specs[job]
+	if !ok {
+		if j, err := v.Job(v.ctx(), job); err == nil {
+			spec = j.Spec
+		}
+		v.specs[job] = spec
+	}
+	return spec
+}

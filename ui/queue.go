@@ -1,0 +1,26 @@
+package ui
+
+import (
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+)
+
+type queuePage struct {
+	*api.Queue
+	Reasons map[string][]api.PendingReason // by job
+}
+
+func (s *Server) queuePages() {
+	s.page("/ui/queue", "queue", func(v *visit) (string, any, error) {
+		queue, err := v.Queue(v.ctx(), client.QueueFilter{})
+		if err != nil {
+			return "", nil, err
+		}
+		p := queuePage{queue, map[string][]api.PendingReason{}}
+		pending, err := v.Pending(v.ctx(), "")
+		for _, job := range pending {
+			p.Reasons[job.Job] = job.Reasons
+		}
+		return "Queue", p, err
+	})
+}

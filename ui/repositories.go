@@ -1,0 +1,52 @@
+package ui
+
+import (
+	"net/url"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+const repositoryRoute = "/ui/repositories/{repository}"
+
+type repositoryPage struct {
+	*api.Repository
+	MayCheck bool
+}
+
+// jobSource has the repositories that deploy a job, each with only that job.
+type jobSource struct {
+	Repositories []api.Repository
+	Error        string // why they are unknown; the rest of the page does not need them
+}
+
+func loadJobSource(v *visit) jobSource {
+	repositories, err := v.JobSources(v.ctx(), v.job())
+	if err != nil {
+		return jobSource{Error: problemText(err)}
+	}
+	return jobSource{Repositories: repositories}
+}
+
+func (s *Server) repositoryPages() {
+	s.page("/ui/repositories", "repositories", func(v *visit) (string, any, error) {
+		page, err := v.Repositories(v.ctx())
+		return "Repositories", page, err
+	})
+	s.page(repositoryRoute, "repository", func(v *visit) (string, any, error) {
+		r, err := v.Repository(v.ctx(), v.arg("repository"))
+		if err != nil {
+			return "", nil, err
+		}
+		p := v.principal()
+		return r.Name, repositoryPage{r, v.Who.Everything || p.MayAny(s.Role("check-repository"), r.Teams, r.Stages)}, nil
+	})
+	s.act(repositoryRoute, &action{name: "check", operation: "check-repository", label: "Check now",
+		explain: "Fetches the newest commit and deploys it.",
+		do: func(v *visit, _ url.Values) (string, string, error) {
+			r, err := v.CheckRepository(v.ctx(), v.arg("repository"))
+			if err != nil {
+				return "", "", err
+			}
+			return "Checked " + r.Name + ": " + string(r.State) + ".", "", nil
+		}})
+}
