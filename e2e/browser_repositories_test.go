@@ -10,6 +10,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/gittest"
 )
 
@@ -36,6 +37,7 @@ tasks:
 	})
 	w, b := see(t, s.url), browse(t, s.url)
 	w.must("repository", "check", "shop")
+	w.awaitOver(job, 1, api.DeploySucceeded)
 	b.open("/ui/repositories")
 	b.sees(commit[:12] + " Begin")
 	b.open("/ui/jobs/" + job + "/edit")
