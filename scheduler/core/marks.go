@@ -36,6 +36,10 @@ func (fs *flows) markTask(j *job, op SettleTask, actor string) (Result, *Error) 
 	if w.flow != nil && w.flow.state(n) == flow.Succeeded || slices.ContainsFunc(w.rec.Settled, isKept) {
 		return result, nil
 	}
+	if reader := w.flow.emptyValueReader(n); reader != nil {
+		return Result{}, conflict("%s was skipped in run %s of %s, and %s has already taken its empty values: "+
+			"mark it when the run has ended, then rerun with --from %[4]s", n.Name, op.Run, j.rec.Key, reader.Name)
+	}
 	mark, err := flow.NewMark(n, op.Values, actor)
 	if err == nil {
 		err = w.class().checkInput(w.binding().size(), nil, withSettled(w.rec.Settled, mark))
@@ -72,7 +76,9 @@ func (fs *flows) markActive(w *run, s *step, mark *record.Settled) (blocked []*s
 			}
 		}
 	}
-	blocked = w.flow.reopen()
+	if !w.rec.Cancel {
+		blocked = w.flow.reopen()
+	}
 	fs.charge(w.flow.graph.Edges / visitsPerUnit)
 	fs.recordProgress(w)
 	fs.wakeFlow(w)
@@ -84,11 +90,11 @@ func (fs *flows) markActive(w *run, s *step, mark *record.Settled) (blocked []*s
 func (f *runFlow) reopen() (blocked []*step) {
 	fixed := make([]bool, len(f.steps)) // the tasks that fix the states of their direct upstream tasks
 	for i, s := range slices.Backward(f.steps) {
-		if s == nil || s.state == flow.Waiting || s.isSettled() {
+		if s == nil || s.state == flow.Waiting || s.isInherited() {
 			continue
 		}
-		ran := s.state != flow.Skipped && s.state != flow.UpstreamFailed
-		if !ran && !slices.ContainsFunc(s.node.Next, func(n *flow.Node) bool { return fixed[n.Index] }) {
+		if !f.isCommitted(s.node) && f.emptyValueReader(s.node) == nil &&
+			!slices.ContainsFunc(s.node.Next, func(n *flow.Node) bool { return fixed[n.Index] }) {
 			s.state, s.reason = flow.Waiting, ""
 			continue
 		}
@@ -98,6 +104,32 @@ func (f *runFlow) reopen() (blocked []*step) {
 	}
 	slices.Reverse(blocked)
 	return blocked
+}
+
+// isInherited reports whether the task has its state from a mark or from an earlier run.
+func (s *step) isInherited() bool { return s.isSettled() || s.settled.GetRun() != "" }
+
+// isCommitted reports whether this run has decided to run or to cancel a task.
+func (f *runFlow) isCommitted(n *flow.Node) bool {
+	s := f.steps[n.Index]
+	if s == nil {
+		return f.cancelled
+	}
+	return !s.isInherited() && s.state != flow.Waiting && s.state != flow.Skipped && s.state != flow.UpstreamFailed
+}
+
+// emptyValueReader returns a task that is committed to the empty values of a skipped one, or nil. These values must
+// not change any more: the API and the next leader derive the reader's items and parameters from them. f may be nil.
+func (f *runFlow) emptyValueReader(source *flow.Node) *flow.Node {
+	if f == nil || f.state(source) != flow.Skipped {
+		return nil
+	}
+	for _, n := range source.Next {
+		if n.TakesValuesOf(source) && f.isCommitted(n) {
+			return n
+		}
+	}
+	return nil
 }
 
 // awaitsMarks returns why a waiting run is held for more marks, "" if it is not. It would only fail again.

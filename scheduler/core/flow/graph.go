@@ -93,3 +93,6 @@ func (g *Graph) Node(name string) *Node { return g.byName[name] }
 
 // Running returns the tasks that name a job in run.
 func (g *Graph) Running(job string) []*Node { return g.byJob[job] }
+
+// TakesValuesOf reports whether a parameter or the items of the task come from another one.
+func (n *Node) TakesValuesOf(source *Node) bool { return n.sources[source] }
