@@ -73,7 +73,9 @@ func (j *job) coverageWith(rec *record.Run) *record.Coverage {
 	if !hasResult && !isEarliest {
 		return nil
 	}
-	if since == 0 && instant != 0 && j.cron != nil {
+	if since == 0 && rec.Missed > 1 { // of a cron: it stands for all instants that are still undecided, up to its own
+		since = j.cron.Before(j.rec.DecidedThrough + 1)
+	} else if since == 0 && instant != 0 && j.cron != nil {
 		since = j.cron.Before(instant)
 	}
 	c := &record.Coverage{Job: j.rec.Key, Spans: old.GetSpans(), Since: known, Latest: old.GetLatest(),
