@@ -71,7 +71,7 @@ func itemProgress(v *engine.View, w *record.Run, t *flow.Task, item flow.Item) a
 	switch {
 	case item.Kept:
 		state, p.Earlier = flow.Succeeded, w.RerunOf
-	case r == nil && t.State.Ended():
+	case r == nil && t.StartsNoMore(w):
 		state, p.Reason = flow.Cancelled, "it never started"
 	case r != nil && (r.State.Terminal() || isRunning(v, r)):
 		state = flow.StateOf(r.State)

@@ -123,12 +123,14 @@ func taskProgress(v *engine.View, w *record.Run, t *flow.Task) api.TaskProgress 
 	}
 	if t.IsQueued() {
 		p.State = flow.Waiting.String()
+	} else if t.State == flow.Waiting && w.Cancel { // a cancelled run records no outcomes of the tasks that it has not reached
+		p.State = flow.Cancelled.String()
 	}
 	if t.State.Ended() {
 		p.EndedAt = moment(d.EndedAt)
 	}
 	if t.Task.Each != nil && d.Items > 0 && p.MarkedBy == "" {
-		p.Items, p.KeptItems = countItems(v, t), int(d.Kept)
+		p.Items, p.KeptItems = countItems(v, w, t), int(d.Kept)
 		for _, item := range d.FailedItems {
 			p.FailedItems = append(p.FailedItems, api.ItemProgress{Number: int(item.Number),
 				Name: cmp.Or(item.Name, fmt.Sprint("#", item.Number)), State: flow.Failed.String(), Run: item.Run})
@@ -137,7 +139,7 @@ func taskProgress(v *engine.View, w *record.Run, t *flow.Task) api.TaskProgress 
 	return p
 }
 
-func countItems(v *engine.View, t *flow.Task) *api.RunCounts {
+func countItems(v *engine.View, w *record.Run, t *flow.Task) *api.RunCounts {
 	c := &api.RunCounts{Total: int(t.Detail.Items), Succeeded: int(t.Detail.Succeeded), Failed: int(t.Detail.Failed)}
 	if t.State.Ended() {
 		c.Cancelled = c.Total - c.Succeeded - c.Failed
@@ -149,6 +151,9 @@ func countItems(v *engine.View, t *flow.Task) *api.RunCounts {
 		} else if isRunning(v, r) {
 			c.Running++
 		}
+	}
+	if t.StartsNoMore(w) {
+		c.Cancelled += c.Total - int(t.Detail.Kept) - len(t.Runs)
 	}
 	c.Waiting = c.Total - c.Finished() - c.Running
 	return c

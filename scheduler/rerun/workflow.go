@@ -91,7 +91,8 @@ func (w Workflow) keep() (kept []*record.Settled) {
 		case t.State == flow.Failed && marked != nil && !slices.Contains(n.Needs, marked):
 			s = w.keepFailure(t)
 		default:
-			repeated[n] = t.State.IsFailure()
+			// A run that was cancelled before it began has decided nothing, so what it kept stays valid.
+			repeated[n] = t.State == flow.Failed || t.State.IsFailure() && w.Earlier.StartedAt != 0
 			if items := keepItems(t); items != nil && n.Task.Each != nil {
 				s = &record.Settled{Task: n.Name, Kept: items}
 			}

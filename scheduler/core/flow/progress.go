@@ -61,7 +61,7 @@ func (t *Task) complete(w *record.Run) {
 	case t.State != Waiting:
 	case t.Settled.GetState().Terminal():
 		t.State = StateOf(t.Settled.State)
-	case w.State.Terminal() && w.StartedAt == 0:
+	case w.State.Terminal() && w.StartedAt == 0 && StateOf(w.State) != Cancelled:
 		t.State = Skipped
 	case w.State.Terminal():
 		t.State = Cancelled
@@ -75,10 +75,15 @@ func (t *Task) complete(w *record.Run) {
 // IsQueued reports whether the task was decided to run, but none of its items has started. People see it as waiting.
 func (t *Task) IsQueued() bool { return t.State == Running && len(t.Runs) == 0 }
 
+// StartsNoMore reports whether the items that have not started never will. w is the task's run.
+func (t *Task) StartsNoMore(w *record.Run) bool {
+	return t.State.Ended() || t.Stopped || w.Cancel || t.Settled.GetState().Terminal()
+}
+
 // Reason says why the task is in its state. all has the tasks of its run w.
 func (t *Task) Reason(w *record.Run, all []*Task) string {
 	switch {
-	case t.State == Waiting && w.StartedAt == 0, t.IsQueued() && w.Reason != "" && !w.Overdue:
+	case t.State == Waiting && (w.StartedAt == 0 || w.Cancel), t.IsQueued() && w.Reason != "" && !w.Overdue:
 		return w.Reason
 	case t.IsQueued() && t.Task.Pool != "":
 		return "waits for the pool " + t.Task.Pool
