@@ -11,7 +11,7 @@ LDFLAGS := -s -w -X $(PACKAGE).Version=$(VERSION) -X $(PACKAGE).Commit=$(COMMIT)
 ARCHITECTURES ?= amd64 arm64
 export GO
 
-.PHONY: dev demo-deploy check test test-all test-mesos lint faults build client release bench sim hunt clean
+.PHONY: dev demo-deploy check test test-all test-mesos lint faults build client release bench sim oracle hunt clean
 
 ## dev: a Mesos cluster, a scheduler and three example jobs on this machine
 dev:
@@ -85,7 +85,11 @@ bench:
 ## sim: the simulation at length; ARGS go to its test
 sim:
 	CGO_ENABLED=0 $(GO) test -trimpath -timeout 30m -count 1 -v -run 'TestSeeds|TestWorkflows|TestLarge|TestMutants' ./scheduler/sim -sim.seeds 2000 -sim.large 20 -sim.mutants 300 $(ARGS)
-	@$(MAKE) --no-print-directory hunt ARGS=
+	@$(MAKE) --no-print-directory oracle hunt ARGS=
+
+## oracle: workflows against a model of their rules, on 10,000 seeds; ARGS go to its test
+oracle:
+	CGO_ENABLED=0 $(GO) test -trimpath -timeout 60m -count 1 -run TestSeeds ./scheduler/oracle -oracle.seeds 10000 $(ARGS)
 
 ## hunt: the search for expensive requests at length, with counts of executed code; ARGS go to its program
 hunt:

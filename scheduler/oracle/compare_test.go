@@ -1,0 +1,284 @@
+package oracle
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file compares the model with the launched tasks and with the API, whose JSON it decodes with its own types.
+
+type page[T any] struct{ Items []T }
+
+type shownInterval struct {
+	Start, End time.Time
+	Date, Zone string
+}
+
+type shownRun struct {
+	ID, State string
+	RerunOf   string `json:"rerun_of"`
+	Interval  shownInterval
+	Tasks     []shownTask
+}
+
+type shownTask struct {
+	Name, State string
+	MarkedBy    string `json:"marked_by"`
+	Values      values
+	Items       counts
+}
+
+type counts struct{ Total, Succeeded, Failed, Cancelled int }
+
+type shownItem struct {
+	Number      int
+	Name, State string
+}
+
+type shownRerun struct {
+	preview
+	Run string
+}
+
+func expect(what string, model, product any) {
+	if want, got := fmt.Sprintf("%+v", model), fmt.Sprintf("%+v", product); want != got {
+		failf("%s:\n  model:   %s\n  product: %s", what, want, got)
+	}
+}
+
+func (i interval) span() string {
+	return i.start.UTC().Format("01-02T15:04") + ".." + i.end.UTC().Format("01-02T15:04")
+}
+
+func (i interval) show() shownInterval {
+	return shownInterval{i.start, i.end, i.date(), i.start.Location().String()}
+}
+
+func showIntervals(all []interval) (shown []shownInterval) {
+	for _, i := range all {
+		shown = append(shown, i.show())
+	}
+	return shown
+}
+
+func (i shownInterval) String() string {
+	if i.End.IsZero() {
+		return ""
+	}
+	return interval{i.Start, i.End}.span() + " (" + i.Date + " " + i.Zone + ")"
+}
+
+func (r shownRun) String() string {
+	words := []string{r.State, r.Interval.String()}
+	for _, t := range r.Tasks {
+		words = append(words, t.Name+"="+t.State)
+		if t.MarkedBy != "" {
+			words = append(words, "(marked)")
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func (r *run) show() shownRun {
+	shown := shownRun{State: r.state}
+	if r.job.isCron {
+		return shown
+	}
+	shown.Interval = r.interval.show()
+	for _, t := range r.tasks {
+		task := shownTask{Name: t.name, State: t.state}
+		if t.marked {
+			task.MarkedBy = "user"
+		}
+		shown.Tasks = append(shown.Tasks, task)
+	}
+	return shown
+}
+
+func (j *job) runsPath() string {
+	if j.isCron {
+		return j.name + "/runs"
+	}
+	return j.name + "/workflow-runs"
+}
+
+func (s *scenario) path(r *run) string { return r.job.runsPath() + "/" + s.ids[r] }
+
+// compareChanges compares the tasks in Mesos, and the runs that have changed in the model. Reads take most of
+// the time, so it samples the changes of unfinished runs.
+func (s *scenario) compareChanges() {
+	for _, j := range s.jobs {
+		s.identifyRuns(j)
+		for _, r := range j.runs {
+			if hasEnded(r.state) && strings.HasPrefix(s.compared[r], r.state) {
+				continue
+			}
+			if now := r.show().String(); now != s.compared[r] {
+				s.compared[r] = now
+				s.logf("    %s is %s", r, now)
+				if hasEnded(r.state) || *everyChange || s.sampling.IntN(4) == 0 {
+					s.compareDetails(r)
+				}
+			}
+		}
+	}
+	s.compareLaunches()
+}
+
+// identifyRuns finds the IDs of the model's new runs.
+func (s *scenario) identifyRuns(j *job) {
+	created := filter(j.runsByInterval(), func(r *run) bool { return s.ids[r] == "" })
+	ids := filter(s.cluster.runIDs(j.name), func(id string) bool {
+		return !some(j.runs, func(r *run) bool { return s.ids[r] == id })
+	})
+	if len(ids) != len(created) {
+		var want []shownRun
+		for _, r := range created {
+			want = append(want, r.show())
+		}
+		got := make([]shownRun, len(ids))
+		for n, id := range ids {
+			s.cluster.get(j.runsPath()+"/"+id, &got[n])
+		}
+		expect("new runs of "+j.name, want, got)
+	}
+	for n, r := range created {
+		s.ids[r] = ids[n]
+	}
+}
+
+func (s *scenario) compareRun(r *run, got shownRun) {
+	slices.SortFunc(got.Tasks, func(a, b shownTask) int { return cmp.Compare(a.Name, b.Name) })
+	expect("run "+r.String(), r.show(), got)
+	expect("run that "+r.String()+" repeats", s.ids[r.rerunOf], got.RerunOf)
+	for n, shown := range got.Tasks {
+		if t := r.tasks[n]; t.hasOwnItems() {
+			want := counts{len(t.items), t.count(succeeded), t.count(failed), t.count(cancelled)}
+			expect("item counts of "+r.String()+" "+t.name, want, shown.Items)
+		}
+	}
+}
+
+func (t *task) hasOwnItems() bool { return t.isMapped() && len(t.items) > 0 && !t.marked }
+
+func (s *scenario) compareDetails(r *run) {
+	var got shownRun
+	s.cluster.get(s.path(r), &got)
+	s.compareRun(r, got)
+	for _, shown := range got.Tasks {
+		t := r.task(shown.Name)
+		if t.state == succeeded && !maps.Equal(t.values, shown.Values) {
+			expect("values of "+r.String()+" "+t.name, t.values, shown.Values)
+		}
+		if t.hasOwnItems() && (hasEnded(r.state) || !hasEnded(t.state)) {
+			s.compareItems(r, t)
+		}
+	}
+}
+
+func (s *scenario) compareItems(r *run, t *task) {
+	var got page[shownItem]
+	s.cluster.get(s.path(r)+"/tasks/"+t.name+"/items", &got)
+	slices.SortFunc(got.Items, func(a, b shownItem) int { return a.Number - b.Number })
+	var want []shownItem
+	for n, i := range t.items {
+		want = append(want, shownItem{n + 1, i.text, i.state})
+	}
+	expect("items of "+r.String()+" "+t.name, want, got.Items)
+}
+
+// compareAll compares the lists of runs and of gaps.
+func (s *scenario) compareAll() {
+	for _, j := range s.jobs {
+		var runs page[shownRun]
+		s.cluster.get(j.runsPath()+"?limit=100", &runs)
+		expect("number of runs of "+j.name, len(j.runs), len(runs.Items))
+		for _, r := range j.runs {
+			s.compareRun(r, first(runs.Items, func(got shownRun) bool { return got.ID == s.ids[r] }))
+		}
+		s.compareGaps(j)
+	}
+}
+
+func (s *scenario) compareGaps(j *job) {
+	if !j.isCron && j.spec.schedule != nil {
+		var gaps page[shownInterval]
+		s.cluster.get(j.name+"/gaps", &gaps)
+		expect("gaps of "+j.name, showIntervals(j.gaps()), gaps.Items)
+	}
+}
+
+func (s *scenario) comparePreview(r *run, got shownRerun) {
+	slices.Sort(got.Tasks)
+	slices.Sort(got.Keeps)
+	slices.Sort(got.Skips)
+	expect("preview", shownRerun{r.preview(), s.ids[r.rerunOf]}, got)
+}
+
+// compareLaunches checks that each running item has one task, always the same, and that there was no other launch.
+func (s *scenario) compareLaunches() {
+	fresh := map[part]*launch{}
+	for _, l := range s.cluster.takeLaunches() {
+		p := s.cluster.partOf(l)
+		if fresh[p] != nil {
+			failf("%+v was launched twice", p)
+		}
+		fresh[p] = l
+	}
+	live := 0
+	for _, j := range s.jobs {
+		for _, i := range j.runningItems() {
+			if live++; s.launches[i.item] == nil {
+				p := part{jobPrefix + j.name, s.ids[i.run], i.task.name, i.number}
+				if fresh[p] == nil {
+					failf("%s was not launched", i)
+				}
+				s.launches[i.item] = fresh[p]
+				expect("parameters of "+i.String(), i.parameters(), fresh[p].Parameters)
+				delete(fresh, p)
+			}
+			l := s.launches[i.item]
+			if killed := l.killed || s.cluster.live[l.Task] == nil; killed != i.item.stopping {
+				expect(i.String()+" was killed", i.item.stopping, killed)
+			}
+		}
+	}
+	if len(fresh) > 0 {
+		failf("unexpected launches: %+v", slices.Collect(maps.Keys(fresh)))
+	}
+	expect("number of tasks in Mesos", live, len(s.cluster.live))
+}
+
+// part identifies the item that a task was launched for.
+type part struct {
+	Workflow, Run, Task string
+	Item                int
+}
+
+func (c *cluster) partOf(l *launch) part {
+	if p := c.View().Run(l.Job, l.Run).GetPart(); p != nil {
+		return part{p.Job, p.Run, p.Task, int(p.Item)}
+	}
+	return part{l.Job, l.Run, "a", 0} // of a cron job
+}
+
+func (i runningItem) parameters() values {
+	if i.run.job.isCron {
+		return nil
+	}
+	v := values{"mode": i.run.mode}
+	if i.task.takes != "" {
+		v["in"] = i.task.input
+	}
+	if i.task.isMapped() {
+		v["item"] = i.item.text
+	}
+	if r := i.run; !r.end.IsZero() {
+		v["start"], v["end"], v["date"] = r.start.Format(time.RFC3339), r.end.In(r.start.Location()).Format(time.RFC3339), r.date()
+	}
+	return v
+}

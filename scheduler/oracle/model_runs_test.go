@@ -1,0 +1,203 @@
+package oracle
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// This file models jobs, when their runs begin, and the passing of time.
+
+const (
+	maxRuns   = 3 // schedule.max_runs of every job
+	maxMissed = 2 // schedule.max_missed
+	day       = 24 * time.Hour
+	horizon   = 12 * day // no scenario gets that far
+)
+
+// rule names a row or a sentence of the specification.
+type rule string
+
+type model struct {
+	origin, now time.Time
+	jobs        []*job // upstream first
+	reached     map[rule]bool
+	slowKills   bool // a stopped item runs until endItem
+
+	// tieBreak says whether a run goes first if a run of its upstream job may begin at the same moment. The rules allow both.
+	tieBreak func(*run) bool
+}
+
+func (m *model) reach(r rule) { m.reachIf(r != "", r) }
+
+func (m *model) reachIf(applies bool, r rule) {
+	if applies {
+		m.reached[r] = true
+	}
+}
+
+type spec struct {
+	tasks           []taskSpec // upstream first
+	timeout         time.Duration
+	schedule        *schedule
+	overlap, missed string
+	after           *job
+	afterInterval   string
+}
+
+// job is a workflow, or a cron job, which is modelled as a workflow with one task.
+type job struct {
+	name    string
+	isCron  bool
+	spec    spec
+	paused  bool
+	due     []time.Time // past and future
+	decided time.Time   // due times up to this one were handled
+	runs    []*run      // by creation
+}
+
+type run struct {
+	interval
+	job            *job
+	number         int
+	spec           spec
+	mode           string // the workflow's parameter
+	state          string
+	tasks          []*task
+	everyTask      map[string]*task // with those of the definitions that it had while waiting
+	begun          bool
+	cancelled      bool
+	timedOut       bool
+	ignoreAfter    bool
+	notBefore      time.Time
+	deadline       time.Time
+	backfill       *backfill
+	rerun, rerunOf *run
+}
+
+func (j *job) newRun(i interval) *run {
+	r := &run{interval: i, job: j, everyTask: map[string]*task{}, mode: "default", state: waiting}
+	r.define(j.spec)
+	return r
+}
+
+// define gives a waiting run a definition. What it keeps of earlier runs stays.
+func (r *run) define(d spec) {
+	r.spec, r.tasks = d, nil
+	for _, s := range d.tasks {
+		t := cmp.Or(r.everyTask[s.name], &task{state: waiting})
+		t.taskSpec, r.everyTask[s.name], r.tasks = s, t, append(r.tasks, t)
+	}
+}
+
+func (j *job) add(r *run) {
+	j.runs = append(j.runs, r)
+	r.number = len(j.runs)
+}
+
+func (j *job) unfinished() []*run {
+	return filter(j.runs, func(r *run) bool { return !hasEnded(r.state) })
+}
+
+func (j *job) runsByInterval() []*run {
+	return slices.SortedStableFunc(slices.Values(j.runs), func(a, b *run) int { return a.end.Compare(b.end) })
+}
+
+func (m *model) deploy(j *job, s spec) {
+	before := j.spec
+	if j.spec = s; s.schedule != before.schedule {
+		m.reschedule(j)
+	}
+	for _, r := range j.runs {
+		if r.state == waiting {
+			m.reach("deploy: changes a waiting run")
+			r.define(s)
+		}
+	}
+}
+
+// startManual reports whether the request is accepted.
+func (m *model) startManual(j *job, mode string) bool {
+	r := j.newRun(last(j.endingWithin(time.Time{}, m.now)))
+	r.mode = mode
+	return m.request(r)
+}
+
+// request adds a run that a user has requested, and reports whether it is accepted.
+func (m *model) request(r *run) bool {
+	j := r.job
+	switch {
+	case j.paused, j.isCron && j.spec.overlap == "forbid" && len(j.unfinished()) > 0:
+		return false
+	case !j.isCron && j.isBusy(r.interval):
+		m.reach("interval: one unfinished run")
+		return false
+	case j.isCron && j.spec.overlap == "allow": // max_runs limits only its schedule
+		r.state, r.begun = active, true
+	}
+	j.add(r)
+	return true
+}
+
+func (r *run) hasRoom() bool {
+	peers := len(filter(r.job.runs, func(o *run) bool { return o.state == active && o.backfill == r.backfill }))
+	switch {
+	case r.backfill != nil:
+		return peers < r.backfill.limit
+	case r.job.spec.schedule == nil:
+		return true
+	case r.job.spec.overlap == "allow":
+		return peers < maxRuns
+	}
+	return peers == 0
+}
+
+// settle applies everything that follows at the current time.
+func (m *model) settle() {
+	for _, j := range m.jobs {
+		if !j.paused {
+			m.catchUp(j)
+		}
+		for _, r := range j.runs {
+			if r.state == active {
+				m.advanceRun(r)
+			}
+		}
+	}
+	for _, j := range m.jobs {
+		for _, r := range j.runs {
+			if !m.mayBegin(r) {
+				continue
+			}
+			for _, down := range last(m.jobs).runs {
+				if down.spec.after == j && m.mayBegin(down) && m.tieBreak(down) {
+					m.beginRun(down)
+				}
+			}
+			m.beginRun(r)
+		}
+	}
+}
+
+func (m *model) mayBegin(r *run) bool {
+	return r.state == waiting && !r.job.paused && !m.awaitsMarks(r) && r.hasRoom() && m.isUpstreamReady(r)
+}
+
+func (m *model) beginRun(r *run) {
+	r.state, r.begun, r.deadline = active, true, m.now.Add(r.spec.timeout)
+	m.advanceRun(r)
+}
+
+// nextEvent returns the next due time or deadline, or limit if that is sooner.
+func (m *model) nextEvent(limit time.Time) time.Time {
+	times := []time.Time{limit}
+	for _, j := range m.jobs {
+		times = append(times, first(j.due, m.now.Before))
+		for _, r := range j.runs {
+			if !hasEnded(r.state) {
+				times = append(times, r.deadline, r.notBefore)
+			}
+		}
+	}
+	return slices.MinFunc(filter(times, m.now.Before), time.Time.Compare).UTC()
+}

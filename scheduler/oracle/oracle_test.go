@@ -1,0 +1,89 @@
+package oracle
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime/debug"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const defaultSeeds = 500
+
+// rareSeeds reach the rules that the default seeds miss. A change of the generator may need others.
+var rareSeeds = []uint64{864}
+
+var (
+	firstSeed   = flag.Uint64("oracle.first", 1, "first seed")
+	seeds       = flag.Uint64("oracle.seeds", defaultSeeds, "number of seeds")
+	everyChange = flag.Bool("oracle.every", false, "read a run from the API after each change, not only after some and at its end")
+	maxFailures = flag.Int("oracle.failures", 3, "stop after this many failing seeds")
+)
+
+// play returns the first difference between the model and the cluster, with the history that led to it.
+func play(c *cluster, seed uint64, reached map[rule]bool, script func(*scenario)) (err error) {
+	s := &scenario{
+		model: model{reached: reached, tieBreak: c.hasJustBegun}, cluster: c,
+		rand: rand.New(rand.NewPCG(seed, 1)), failovers: rand.New(rand.NewPCG(seed, 2)), sampling: rand.New(rand.NewPCG(seed, 3)),
+		ids: map[*run]string{}, launches: map[*item]*launch{}, compared: map[*run]string{},
+	}
+	defer func() {
+		if cause := recover(); cause != nil {
+			if _, ok := cause.(mismatch); !ok {
+				cause = fmt.Sprintf("panic: %v\n%s", cause, debug.Stack())
+			}
+			err = fmt.Errorf("seed %d:\n%s\nMISMATCH %v", seed, strings.Join(s.history, "\n"), cause)
+		}
+	}()
+	s.begin()
+	script(s)
+	return nil
+}
+
+func TestSeeds(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is tiny, so collections would take much of the time
+	c, reached, failures := newCluster(), map[rule]bool{}, 0
+	for n := uint64(0); n < *seeds && failures < *maxFailures; n++ {
+		if err := play(c, *firstSeed+n, reached, (*scenario).playRandomly); err != nil {
+			t.Error(err)
+			failures++
+		}
+	}
+	if *firstSeed == 1 && *seeds >= defaultSeeds && failures == 0 {
+		for _, seed := range rareSeeds {
+			require.NoError(t, play(c, seed, reached, (*scenario).playRandomly))
+		}
+		require.Empty(t, filter(modelRules(t), func(r rule) bool { return !reached[r] }), "rules that no seed reaches")
+	}
+}
+
+// modelRules returns every "topic: rule" in the model's source, so that no list of them can go stale.
+func modelRules(t *testing.T) (rules []rule) {
+	for _, match := range regexp.MustCompile(`"([a-z]+: [a-z ,]+)"`).FindAllStringSubmatch(modelSource(t), -1) {
+		rules = append(rules, rule(match[1]))
+	}
+	require.NotEmpty(t, rules)
+	return rules
+}
+
+func modelSource(t *testing.T) (source string) {
+	files, err := filepath.Glob("model_*_test.go")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		source += string(text)
+	}
+	return source
+}
+
+func TestModel_ImportsNothingOfPerigee(t *testing.T) {
+	require.NotContains(t, modelSource(t), "perigee-sched")
+}

@@ -1,0 +1,96 @@
+package oracle
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// These histories are too rare for the default seeds. They are scripts, since a seed changes with the generator.
+
+// playRun starts a run of a workflow with these tasks, and continues with a script.
+func playRun(t *testing.T, tasks []taskSpec, script func(*scenario, *run)) {
+	t.Helper()
+	require.NoError(t, play(newCluster(), 0, map[rule]bool{}, func(s *scenario) {
+		j := &job{name: "flow"}
+		s.jobs = []*job{j}
+		s.put(j, spec{tasks: tasks})
+		s.start(j)
+		s.sync()
+		script(s, j.runs[0])
+		s.compareAll()
+	}))
+}
+
+// finish ends the first running item of a task.
+func (s *scenario) finish(r *run, name, state string, v values) {
+	i := first(r.job.runningItems(), func(i runningItem) bool { return i.task == r.task(name) })
+	s.logf("%s has %s with %v", i, state, v)
+	if s.endItem(r, i.task, i.item, state, v); state == succeeded {
+		s.cluster.succeed(s.launches[i.item].Task, v)
+	} else {
+		s.cluster.fail(s.launches[i.item].Task)
+	}
+	s.sync()
+}
+
+func TestMark_KeepsTheEmptyValueThatATaskHasTaken(t *testing.T) {
+	tasks := []taskSpec{
+		{name: "a"},
+		{name: "b", needs: []string{"a"}},
+		{name: "c", needs: []string{"b"}},
+		{name: "d"},
+		{name: "e", needs: []string{"d"}, when: failed, takes: "c", each: []string{"x", "y"}, limit: 1},
+	}
+	for _, marked := range []string{"b", "c"} {
+		playRun(t, tasks, func(s *scenario, r *run) {
+			s.finish(r, "a", succeeded, values{"skip": "b"})
+			s.finish(r, "d", failed, nil)
+			s.markTask(r, marked, values{"v": "late"})
+			s.failOver(nil)
+			s.finish(r, "e", succeeded, nil)
+			require.Equal(t, values{"mode": "m0", "item": "y", "in": ""}, s.launches[r.task("e").items[1]].Parameters)
+		})
+	}
+}
+
+func TestRerun_OfARunThatNeverBeganKeepsWhatItKept(t *testing.T) {
+	tasks := []taskSpec{
+		{name: "a"},
+		{name: "b", needs: []string{"a"}, when: failed},
+		{name: "c", needs: []string{"a", "b"}},
+		{name: "d"},
+		{name: "e"},
+	}
+	playRun(t, tasks, func(s *scenario, r *run) {
+		s.finish(r, "a", succeeded, nil)
+		s.finish(r, "c", succeeded, nil)
+		s.finish(r, "d", failed, nil)
+		s.finish(r, "e", failed, nil)
+		s.markTask(r, "d", values{})
+		s.cancelRun(r.job)
+		s.sync()
+		var resp page[shownRerun]
+		s.post(true, "flow/rerun", object{"runs": []string{s.ids[r]}, "plan": true}, &resp)
+		require.Equal(t, []string{"e"}, resp.Items[0].Tasks)
+	})
+}
+
+func TestAfter_WaitsForEveryDueTimeThatANewCronHasMissed(t *testing.T) {
+	require.NoError(t, play(newCluster(), 0, map[rule]bool{}, func(s *scenario) {
+		cron, flow := &job{name: "cron", isCron: true}, &job{name: "flow"}
+		s.jobs = []*job{cron, flow}
+		d := spec{tasks: []taskSpec{{name: "a"}}, schedule: &schedule{0, []int{0}, time.UTC}, overlap: "allow", missed: "skip"}
+		s.put(cron, d)
+		d.after, d.afterInterval, d.missed = cron, "same", "all"
+		s.put(flow, d)
+		s.goDown(2 * day)
+		s.sync()
+		s.start(cron)
+		s.sync()
+		s.finish(last(cron.runs), "a", succeeded, nil)
+		s.compareAll()
+		require.Equal(t, []string{waiting, active}, []string{flow.runs[0].state, flow.runs[1].state})
+	}))
+}

@@ -1,0 +1,379 @@
+package oracle
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// scenario applies the random actions of one seed to the model and to the cluster.
+type scenario struct {
+	model
+	cluster   *cluster
+	rand      *rand.Rand
+	failovers *rand.Rand // separate, so that the actions of a seed do not depend on how many steps core takes
+	sampling  *rand.Rand
+	history   []string
+	ids       map[*run]string
+	launches  map[*item]*launch
+	compared  map[*run]string // each run as it was last compared
+}
+
+const actionsPerSeed = 18
+
+// mismatch is the panic that ends a scenario.
+type mismatch string
+
+func failf(format string, args ...any) { panic(mismatch(fmt.Sprintf(format, args...))) }
+
+func must(err error) {
+	if err != nil {
+		failf("%v", err)
+	}
+}
+
+func (s *scenario) logf(format string, args ...any) {
+	s.history = append(s.history, s.now.Format("01-02 15:04:05 ")+fmt.Sprintf(format, args...))
+}
+
+func (r *run) String() string { return fmt.Sprintf("%s#%d", r.job.name, r.number) }
+
+func (s *scenario) begin() {
+	var err error
+	s.origin, err = time.Parse(time.DateOnly, pick(s, origins...))
+	must(err)
+	s.now = s.origin.Add(time.Duration(s.rand.IntN(24))*time.Hour + 7*time.Minute)
+	s.cluster.reset(s.now)
+}
+
+func (s *scenario) playRandomly() {
+	actions := s.setUp()
+	for done := 0; done < actionsPerSeed && s.now.Sub(s.origin) < horizon-4*day; {
+		before := len(s.history)
+		if pick(s, actions...)(pick(s, s.jobs...)); len(s.history) > before { // else it did not apply
+			s.sync()
+			s.pass(time.Second)
+			done++
+		}
+	}
+	s.compareAll()
+}
+
+// setUp deploys the jobs, and returns the actions, each as often as its weight. A seed has either a large graph or
+// schedules, and leaves out some actions, so that short histories get deep into the others.
+func (s *scenario) setUp() (actions []func(*job)) {
+	add := func(percent, weight int, action func(*job)) {
+		if s.chance(percent) {
+			actions = append(actions, slices.Repeat([]func(*job){action}, weight)...)
+		}
+	}
+	create := func(name string, d spec) *job {
+		j := &job{name: name, isCron: name == "cron"}
+		s.jobs = append(s.jobs, j)
+		s.put(j, d)
+		return j
+	}
+	switch kind := pick(s, "graph", "graph", "graph", "schedule", "up", "cron"); kind {
+	case "graph":
+		d := s.randomSpec(pick(s, 3, 4, 5, 6), false)
+		if d.timeout < time.Hour && s.chance(40) { // core would repeat its kills for hours
+			s.logf("kills are slow")
+			s.slowKills, s.cluster.slowKills = true, true
+		}
+		create("flow", d)
+	case "schedule":
+		create("flow", s.randomSpec(pick(s, 1, 2, 3), true))
+	default:
+		up, down := s.randomSpec(1, true), s.randomSpec(1, true)
+		if kind == "cron" {
+			up.tasks, up.timeout = []taskSpec{{name: "a"}}, 0
+		}
+		down.after, down.afterInterval = create(kind, up), pick(s, "same", "same", "latest")
+		create("flow", down)
+	}
+	add(100, 24, s.succeedItem)
+	add(90, pick(s, 5, 16), s.failItem)
+	add(100, 4, s.start)
+	add(100, 1, s.wait)
+	add(40, 2, s.cancelItem)
+	add(40, 2, s.cancelRun)
+	add(80, 5, s.rerun)
+	add(60, 5, s.markTasks)
+	add(50, 1, s.redeploy)
+	add(40, 4, s.togglePause)
+	add(40, 1, s.outage)
+	add(40, 1, s.failOver)
+	if s.jobs[0].spec.schedule != nil {
+		add(100, 6, s.wait)
+		add(60, 3, s.backfill)
+		add(50, 2, s.changeSchedule)
+	}
+	return actions
+}
+
+// sync lets the model and the cluster settle, with failovers between any two steps, and compares them.
+func (s *scenario) sync() {
+	s.cluster.settle(func() {
+		if s.failovers.IntN(50) == 0 {
+			s.history[len(s.history)-1] += " (failover)"
+			s.cluster.failOver()
+		}
+	})
+	s.settle()
+	s.compareChanges()
+}
+
+func (s *scenario) pass(d time.Duration) {
+	end := s.now.Add(d)
+	for {
+		next := s.nextEvent(end.Add(time.Second))
+		if next.After(end) {
+			break
+		}
+		s.now = next
+		s.cluster.advanceTo(next)
+		s.sync()
+	}
+	s.now = end
+	s.cluster.advanceTo(end)
+}
+
+func (s *scenario) randomDuration(j *job) time.Duration {
+	if j.spec.schedule == nil {
+		return pick(s, 4*time.Minute, 11*time.Minute, max(j.spec.timeout, time.Minute))
+	}
+	return pick(s, 11*time.Minute, 5*time.Hour, 9*time.Hour, 14*time.Hour, 25*time.Hour)
+}
+
+func (s *scenario) wait(j *job) {
+	if j.spec.schedule == nil && len(j.unfinished()) == 0 {
+		return
+	}
+	d := s.randomDuration(j)
+	s.logf("wait %s", d)
+	s.pass(d)
+}
+
+func (s *scenario) outage(j *job) { s.goDown(2 * s.randomDuration(j)) }
+
+func (s *scenario) goDown(d time.Duration) {
+	s.logf("outage of %s", d)
+	s.now = s.now.Add(d)
+	s.cluster.now = s.now.UnixMilli()
+	s.cluster.failOver()
+}
+
+func (s *scenario) failOver(*job) {
+	s.logf("failover")
+	s.cluster.failOver()
+	s.sync()
+	s.compareAll()
+}
+
+func (s *scenario) put(j *job, d spec) {
+	s.logf("deploy %s%s", j.name, d)
+	s.deploy(j, d)
+	must(s.cluster.request("PUT", j.name, j.file(), nil))
+}
+
+func (s *scenario) redeploy(j *job) {
+	if d := j.spec; !j.isCron {
+		d.tasks = s.changeTasks(d.tasks)
+		s.put(j, d)
+	}
+}
+
+func (s *scenario) changeSchedule(j *job) {
+	d, old, next := j.spec, j.spec.schedule, s.randomSchedule()
+	d.schedule = pick(s, next, &schedule{old.minute, old.hours, next.zone}, &schedule{next.minute, next.hours, old.zone})
+	if d.schedule.cron() != old.cron() || d.schedule.zone != old.zone {
+		s.put(j, d)
+	}
+}
+
+func (s *scenario) togglePause(j *job) {
+	if j.isCron || !j.paused && s.chance(50) {
+		return
+	}
+	verb := "pause"
+	if j.paused {
+		verb = "resume"
+		s.catchUp(j)
+	}
+	j.paused = !j.paused
+	s.logf("%s %s", verb, j.name)
+	must(s.cluster.request("POST", j.name+"/"+verb, nil, nil))
+}
+
+// post sends a request that the model has accepted or rejected.
+func (s *scenario) post(accepted bool, path string, body, out any) {
+	switch err := s.cluster.request("POST", path, body, out); {
+	case accepted && err != nil:
+		failf("the model accepts the request, but the API responds with %v", err)
+	case !accepted && err == nil:
+		failf("the model rejects the request, but the API accepts it")
+	case !accepted:
+		s.history[len(s.history)-1] += " (rejected)"
+	}
+}
+
+func (s *scenario) start(j *job) {
+	if (j.paused || len(j.unfinished()) > 0) && s.chance(80) {
+		return
+	}
+	s.logf("run %s", j.name)
+	mode, body := fmt.Sprint("m", len(j.runs)), object{}
+	if !j.isCron {
+		body["parameters"] = values{"mode": mode}
+	}
+	s.post(s.startManual(j, mode), j.name+"/runs", object{"runs": []object{body}}, nil)
+}
+
+// runningItem is an item that has a task in Mesos.
+type runningItem struct {
+	run    *run
+	task   *task
+	item   *item
+	number int // from 1; 0 if the task is not mapped
+}
+
+func (i runningItem) String() string { return fmt.Sprintf("%s %s[%d]", i.run, i.task.name, i.number) }
+
+func (j *job) runningItems() (all []runningItem) {
+	for _, r := range j.runs {
+		for _, t := range r.tasks {
+			for n, i := range t.items {
+				if t.isMapped() {
+					n++
+				}
+				if i.state == running {
+					all = append(all, runningItem{r, t, i, n})
+				}
+			}
+		}
+	}
+	return all
+}
+
+func (s *scenario) succeedItem(j *job) {
+	if i := pick(s, j.runningItems()...); i.item != nil {
+		v := s.randomValues(i.run, i.task)
+		s.logf("%s succeeds with %v", i, v)
+		s.endItem(i.run, i.task, i.item, succeeded, v)
+		s.cluster.succeed(s.launches[i.item].Task, v)
+	}
+}
+
+func (s *scenario) failItem(j *job) {
+	if i := pick(s, j.runningItems()...); i.item != nil {
+		s.logf("%s fails", i)
+		s.endItem(i.run, i.task, i.item, failed, nil)
+		s.cluster.fail(s.launches[i.item].Task)
+	}
+}
+
+func (l *launch) path() string { return strings.TrimPrefix(l.Job, jobPrefix) + "/runs/" + l.Run }
+
+func (s *scenario) cancelItem(j *job) {
+	if i := pick(s, j.runningItems()...); i.item != nil && !j.isCron {
+		s.logf("cancel %s", i)
+		i.item.stopping = true
+		must(s.cluster.request("DELETE", s.launches[i.item].path(), nil, nil))
+	}
+}
+
+func (s *scenario) cancelRun(j *job) {
+	if r := pick(s, j.unfinished()...); r != nil {
+		s.logf("cancel %s", r)
+		r.cancel()
+		must(s.cluster.request("DELETE", j.name+"/runs/"+s.ids[r], nil, nil))
+	}
+}
+
+// randomRun returns a run that spans no more than one interval, most often the newest one, or nil.
+func (s *scenario) randomRun(j *job) *run {
+	runs := filter(j.runs, func(r *run) bool { return r.state != missed || len(j.endingWithin(r.start, r.end)) == 1 })
+	return pick(s, last(runs), pick(s, runs...))
+}
+
+func (s *scenario) rerun(j *job) {
+	old := s.randomRun(j)
+	if old == nil || old.state == active && s.chance(85) {
+		return
+	}
+	if j.isCron {
+		s.rerunCron(old)
+		return
+	}
+	from, plan, ignoreAfter := pick(s, "", "", pick(s, j.spec.tasks...).name), s.chance(20), j.spec.after != nil && s.chance(30)
+	s.logf("rerun %s%s", old, fields("from", from, "plan", plan, "ignore-after", ignoreAfter))
+	body := object{"runs": []string{s.ids[old]}, "plan": plan}
+	if from != "" {
+		body["from"] = []string{from}
+	}
+	if ignoreAfter {
+		body["ignore_after"] = true
+	}
+	var resp page[shownRerun]
+	r := s.planRerun(old, from)
+	accepted := r != nil && (plan || r.mayStart())
+	if s.post(accepted, j.name+"/rerun", body, &resp); !accepted {
+		return
+	}
+	s.comparePreview(r, resp.Items[0])
+	if !plan {
+		r.ignoreAfter = r.ignoreAfter || ignoreAfter
+		s.startRerun(r)
+	}
+}
+
+func (s *scenario) rerunCron(old *run) {
+	s.logf("rerun %s", old)
+	r := old.job.newRun(old.interval)
+	r.rerunOf = old
+	s.post(hasEnded(old.state) && s.request(r), old.job.name+"/runs", object{"runs": []object{{"rerun_of": s.ids[old]}}}, nil)
+}
+
+// markTasks marks a task of a run, or two in a row. It prefers failed and skipped tasks.
+func (s *scenario) markTasks(j *job) {
+	r := s.randomRun(j)
+	if r == nil || j.isCron {
+		return
+	}
+	tasks := filter(r.tasks, func(t *task) bool { return t.state == failed || t.state == skipped && s.chance(70) || s.chance(12) })
+	s.rand.Shuffle(len(tasks), func(a, b int) { tasks[a], tasks[b] = tasks[b], tasks[a] })
+	for _, t := range tasks[:min(len(tasks), pick(s, 1, 2))] {
+		s.markTask(r, t.name, s.randomValues(r, t))
+	}
+}
+
+func (s *scenario) markTask(r *run, name string, v values) {
+	s.logf("mark %s %s with %v", r, name, v)
+	s.post(s.mark(r, name, v), s.path(r)+"/tasks/"+name+"/succeed", object{"values": v}, nil)
+	s.sync()
+}
+
+func (s *scenario) backfill(j *job) {
+	if j.isCron {
+		return
+	}
+	from := s.now.Truncate(time.Hour).Add(-time.Duration(s.rand.IntN(120)) * 30 * time.Minute)
+	b := &backfill{from: from, to: from.Add(pick(s, day/2, day, 3*day/2)), limit: pick(s, 1, 2), again: s.chance(40)}
+	plan, ignoreAfter := j.paused || s.chance(25), j.spec.after != nil && s.chance(30)
+	s.logf("backfill %s %s%s", j.name, interval{b.from, b.to}.span(), fields("limit", b.limit, "again", b.again, "plan", plan, "ignore-after", ignoreAfter))
+	var resp struct{ Intervals []shownInterval }
+	body := object{"from": b.from, "to": b.to, "limit": b.limit, "again": b.again, "plan": plan, "ignore_after": ignoreAfter}
+	intervals := s.planBackfill(j, b)
+	s.post(true, j.name+"/backfill", body, &resp)
+	expect("intervals of the backfill", showIntervals(intervals), resp.Intervals)
+	if plan {
+		return
+	}
+	for _, i := range intervals {
+		r := j.newRun(i)
+		r.backfill, r.ignoreAfter = b, ignoreAfter
+		j.add(r)
+	}
+}
