@@ -96,3 +96,21 @@ func TestRepositories_ScalingByHandIsDrift(t *testing.T) {
 	r.Commit("Leave it to the autoscaler", map[string]string{"a.yaml": file})
 	require.Empty(t, p.checks("shop").Trouble())
 }
+
+func TestRepositories_AJobMovesToAnother(t *testing.T) {
+	t.Parallel()
+	s, from, to := beginLasting(t, 0, 0), gittest.New(t), gittest.New(t)
+	batch := func(job, version string) string {
+		return strings.Replace(serviceFile(job, version), "service", "batch", 1)
+	}
+	from.Commit("Begin", map[string]string{"a.yaml": batch("shop/prod/a", "1"), "b.yaml": batch("shop/prod/b", "1")})
+	to.Commit("Begin", map[string]string{"c.yaml": batch("shop/prod/c", "1")})
+	s.start(following(t, fmt.Sprintf("from: {url: '%s', every: 24h, teams: [shop]}\nto: {url: '%s', every: 24h, teams: [shop]}\n", from.URL(), to.URL())))
+	p, _ := s.leader(s.all...)
+	p.checks("from")
+	to.Commit("Take a", map[string]string{"a.yaml": batch("shop/prod/a", "2")})
+	p.checks("to")
+	require.Contains(t, p.checks("from").Jobs[0].Detail, "repository to defines it too")
+	from.Commit("Leave a", map[string]string{"a.yaml": ""})
+	require.Len(t, p.checks("from").Jobs, 1, "nobody is advised to remove it")
+}

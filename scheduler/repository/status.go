@@ -64,7 +64,7 @@ func (r *Runner) Get(v *engine.View, name string, reader *access.Principal) (api
 	sees := visibilityOf(reader, &s)
 	out := api.Repository{Name: name, URL: secret.Text(s.URL), Ref: s.Ref, Directory: s.Directory, Teams: s.Teams, Stages: s.Stages, Every: s.Every, State: api.RepositoryUnchecked}
 	rec := v.Repository(name)
-	out.Jobs, out.Pools = jobsOf(v, rec, sees), poolsOf(v, rec, sees)
+	out.Jobs, out.Pools = r.withOtherOwners(v, name, jobsOf(v, rec, sees)), poolsOf(v, rec, sees)
 	if sees.all {
 		out.Ignored = rec.GetIgnored()
 	}
@@ -116,6 +116,33 @@ func jobsOf(v *engine.View, rec *record.Repository, sees visibility) (jobs []api
 		}
 	}
 	return jobs
+}
+
+// withOtherOwners accounts for jobs that another repository defines too. One that has moved there is not an orphan.
+func (r *Runner) withOtherOwners(v *engine.View, name string, jobs []api.RepositoryJob) (own []api.RepositoryJob) {
+	for _, j := range jobs {
+		other := ""
+		if j.Sync == api.SyncOrphaned || j.Sync == api.SyncModified {
+			other = r.otherOwner(v, name, j.Job)
+		}
+		if other != "" {
+			j.Detail += "; repository " + other + " defines it too: delete it from one of them"
+		}
+		if other == "" || !j.Gone {
+			own = append(own, j)
+		}
+	}
+	return own
+}
+
+func (r *Runner) otherOwner(v *engine.View, name, job string) (owner string) {
+	for other := range r.Settings() {
+		rec := v.Repository(other)
+		if i, ok := findJob(rec, job); ok && other != name && !rec.Jobs[i].Gone {
+			owner = max(owner, other)
+		}
+	}
+	return owner
 }
 
 // poolsOf returns the visible pools of a repository.
