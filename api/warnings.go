@@ -45,8 +45,30 @@ func (s Spec) Warnings() (all []string) {
 	for at, program := range s.Programs() {
 		program.exposed(func(format string, args ...any) { warn("%s%s", at, fmt.Sprintf(format, args...)) })
 	}
+	s.unusedParameters(warn)
 	slices.Sort(all)
 	return all
+}
+
+// unusedParameters warns of a workflow's parameters that do not reach its tasks. Unlike in a batch job, each task has
+// to take them.
+func (s *Spec) unusedParameters(warn func(format string, args ...any)) {
+	if s.Kind != KindWorkflow || len(s.Parameters) == 0 {
+		return
+	}
+	taken := map[string]bool{}
+	for _, t := range s.Tasks {
+		if t != nil {
+			for _, from := range t.sources() {
+				taken[from] = true
+			}
+		}
+	}
+	for name := range s.Parameters {
+		if !taken[FromParameters+"."+name] {
+			warn("parameters.%s reaches no task: add parameters: {%[1]s: {from: parameters.%[1]s}} to the tasks that need it", name)
+		}
+	}
 }
 
 // exposed warns of secrets that more people can read than need to.

@@ -61,3 +61,10 @@ func TestWorkflow_RunsOnlyJobsOfItsStage(t *testing.T) {
 	_, err := DecodeSpec([]byte(strings.Replace(report, "growth/prod/report", "growth/prod-like/report", 1)))
 	require.ErrorContains(t, err, "tasks.extract.run: growth/prod/extract is in another stage")
 }
+
+func TestWarnings_NameParametersThatNoTaskTakes(t *testing.T) {
+	t.Parallel()
+	s := Spec{Job: "a/prod/flow", Kind: KindWorkflow, Parameters: map[string]Parameter{"mode": {}, "files": {}},
+		Tasks: map[string]*WorkflowTask{"load": {Each: &Each{From: "parameters.files"}}}}
+	require.Equal(t, []string{"parameters.mode reaches no task: add parameters: {mode: {from: parameters.mode}} to the tasks that need it"}, s.Warnings())
+}
