@@ -43,6 +43,7 @@ const (
 	AttentionRunFailed         AttentionReason = "run_failed"         // a run failed, and no later one has succeeded
 	AttentionGroupFailed       AttentionReason = "group_failed"       // a build or backfill has failed runs
 	AttentionRunMissed         AttentionReason = "run_missed"         // a scheduled run was not started
+	AttentionRunBlocked        AttentionReason = "run_blocked"        // a workflow's run waits for an upstream run that will not come by itself
 	AttentionRunLate           AttentionReason = "run_late"           // no run succeeded within schedule.succeed_within
 	AttentionRepositoryFailing AttentionReason = "repository_failing" // the newest commit is not what runs
 )

@@ -197,11 +197,11 @@ groups:
           summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a build or backfill has failed runs"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#rungroupfailed
       - alert: ScheduleBehind
-        expr: perigee_job_needs_attention{reason=~"run_missed|run_late"} > 0
+        expr: perigee_job_needs_attention{reason=~"run_missed|run_blocked|run_late"} > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a scheduled run was missed or is late"
+          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a scheduled run was missed, is blocked or is late"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#schedulebehind
       # The series is absent while the sidecar runs between two crashes.
       - alert: SidecarFailing

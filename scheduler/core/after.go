@@ -8,12 +8,13 @@ import (
 )
 
 // awaits returns why a run of a workflow cannot begin even if it is its turn, "" if it can, and what it waits for.
-func (fs *flows) awaits(w *run) (string, awaited) {
+// blocked means that this will not happen unless somebody acts.
+func (fs *flows) awaits(w *run) (why string, on awaited, blocked bool) {
 	if why := fs.awaitsMarks(w); why != "" {
-		return why, awaited{job: w.rec.Job}
+		return why, awaited{job: w.rec.Job}, false
 	}
 	if w.rec.Unawaited {
-		return "", awaited{}
+		return "", awaited{}, false
 	}
 	for _, a := range w.class().spec.After {
 		fs.charge(unitsPerInstant)
@@ -21,26 +22,27 @@ func (fs *flows) awaits(w *run) (string, awaited) {
 		latest := a.Interval == api.IntervalLatest || w.rec.Instant == 0
 		switch {
 		case fs.quarantined.jobs[a.Job] != nil:
-			return fmt.Sprintf("waits for %s, which is quarantined", a.Job), on
+			return fmt.Sprintf("waits for %s, which is quarantined", a.Job), on, true
 		case j == nil:
-			return fmt.Sprintf("waits for %s, which does not exist", a.Job), on
+			return fmt.Sprintf("waits for %s, which does not exist", a.Job), on, true
 		case !j.target().class.spec.MayDepend(w.rec.Job):
-			return fmt.Sprintf("waits for %s, whose owners do not allow that any more", a.Job), on
+			return fmt.Sprintf("waits for %s, whose owners do not allow that any more", a.Job), on, true
 		case latest && j.coverage.GetLatest() == "":
-			return fmt.Sprintf("waits for a successful run of %s", a.Job), on
+			return fmt.Sprintf("waits for a successful run of %s", a.Job), on, false
 		case latest && j.isBusy(&fs.ledger):
-			return fmt.Sprintf("waits for %s, which has an unfinished run", a.Job), on
+			return fmt.Sprintf("waits for %s, which has an unfinished run", a.Job), on, false
 		case latest:
 		case j.cron == nil:
-			return fmt.Sprintf("waits for %s, which has no schedule any more", a.Job), on
+			return fmt.Sprintf("waits for %s, which has no schedule any more", a.Job), on, true
 		default:
 			if on.instant = j.firstUnready(&fs.ledger, w.rec.Since, w.rec.Instant); on.instant != 0 {
+				remedy := j.remedy(on.instant)
 				return fmt.Sprintf("waits for the run of %s that is due at %s%s", a.Job, j.cron.Format(on.instant),
-					j.remedy(on.instant)), on
+					remedy), on, remedy != ""
 			}
 		}
 	}
-	return "", awaited{}
+	return "", awaited{}, false
 }
 
 // remedy says what to do if the job's run for an instant will not come by itself, and is "" if it will.

@@ -57,7 +57,7 @@ func (fs *flows) beginRuns(j *job) bool {
 func (fs *flows) beginOrPark(w *run) {
 	j, q := w.job, &w.job.runs
 	fs.charge(unitsPerParking)
-	why, on := fs.awaits(w)
+	why, on, blocked := fs.awaits(w)
 	switch backfill := q.backfillOf(w); {
 	case why != "":
 		q.await(w, on)
@@ -71,8 +71,10 @@ func (fs *flows) beginOrPark(w *run) {
 		fs.beginFlow(w)
 		return
 	}
-	if why = cmp.Or(why, "waits for its turn, since earlier runs are active"); w.rec.Reason != why {
-		fs.editRun(w).Reason = why
+	why = cmp.Or(why, "waits for its turn, since earlier runs are active")
+	if w.rec.Reason != why || w.rec.Blocked != blocked {
+		rec := fs.editRun(w)
+		rec.Reason, rec.Blocked = why, blocked
 	}
 }
 

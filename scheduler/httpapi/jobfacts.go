@@ -63,28 +63,33 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *facts {
 	if moves(latest) {
 		f.deploying = latest
 	}
+	var blocked *record.Run
 	if f.kind == api.KindWorkflow {
-		f.countRuns(v, r.Key)
+		blocked = f.countRuns(v, r.Key)
 	}
 	f.state = jobState(r, latest, f)
 	f.latest, f.quarantine = latest, v.Quarantine(api.QuarantineJob, r.Key)
-	f.taskProblems, f.runProblems = taskProblems(v, r, f.tasks.Counts, failingSidecar), runProblems(r)
+	f.taskProblems, f.runProblems = taskProblems(v, r, f.tasks.Counts, failingSidecar), runProblems(r, blocked)
 	if memo != nil {
 		memo.Store(f)
 	}
 	return f
 }
 
-func (f *facts) countRuns(v *engine.View, job string) {
+// countRuns counts the unfinished runs of a workflow, and returns the oldest blocked one, or nil.
+func (f *facts) countRuns(v *engine.View, job string) (blocked *record.Run) {
 	v.RunsDescending(job, "", func(r *record.Run) bool {
 		switch r.State {
 		case record.RunState_RUN_STATE_ACTIVE:
 			f.active++
 		case record.RunState_RUN_STATE_WAITING:
-			f.waiting++
+			if f.waiting++; r.Blocked {
+				blocked = r
+			}
 		}
 		return true
 	})
+	return blocked
 }
 
 // generations maps each deploy to its generation. Equivalent deploys, whose tasks need no replacement,

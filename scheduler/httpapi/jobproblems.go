@@ -86,8 +86,8 @@ func newestTask(v *engine.View, job string, state record.TaskState) (newest *rec
 	return newest
 }
 
-// runProblems returns the unresolved failures that core has recorded for a job, newest first.
-func runProblems(r *record.Job) (all []api.Attention) {
+// runProblems returns the unresolved failures that core has recorded for a job, newest first. blocked may be nil.
+func runProblems(r *record.Job, blocked *record.Run) (all []api.Attention) {
 	for _, set := range slices.Backward(r.Results.GetFailures()) {
 		f := set.Newest()
 		a := api.Attention{Group: set.Group, Run: f.GetId(), At: moment(cmp.Or(f.GetEndedAt(), set.FailedAt))}
@@ -105,6 +105,10 @@ func runProblems(r *record.Job) (all []api.Attention) {
 		}
 		a.Message = problemMessage(summary, f.GetParameters(), f.GetReason())
 		all = append(all, a)
+	}
+	if blocked != nil && !r.Paused {
+		all = append(all, api.Attention{Reason: api.AttentionRunBlocked, Run: blocked.Id, At: moment(blocked.CreatedAt),
+			Message: problemMessage("run is blocked", blocked.Reason)})
 	}
 	if r.Late && !r.Paused {
 		all = append(all, api.Attention{Reason: api.AttentionRunLate, At: second(r.AwaitsSuccess),

@@ -39,7 +39,7 @@ func (r *Run) Copy() *Run {
 		RerunOf: r.RerunOf, Env: r.Env,
 		Memory: r.Memory,
 		Values: r.Values, Part: r.Part, Since: r.Since, Abreast: r.Abreast, Settled: slices.Clip(r.Settled), Overdue: r.Overdue, Unawaited: r.Unawaited,
-		Parts: r.Parts, Shared: r.Shared, Zone: r.Zone, Progress: r.Progress, TimedOutAt: r.TimedOutAt, CountsFor: r.CountsFor,
+		Parts: r.Parts, Shared: r.Shared, Zone: r.Zone, Progress: r.Progress, TimedOutAt: r.TimedOutAt, CountsFor: r.CountsFor, Blocked: r.Blocked,
 	}
 	c.unknownFields = r.unknownFields
 	return c

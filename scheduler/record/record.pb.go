@@ -2181,6 +2181,7 @@ type Run struct {
 	Zone          string     `protobuf:"bytes,51,opt,name=zone,proto3" json:"zone,omitempty"`            // IANA time zone of the interval
 	Progress      *Progress  `protobuf:"bytes,52,opt,name=progress,proto3" json:"progress,omitempty"`    // unset until it begins, and if an earlier version ran it
 	TimedOutAt    int64      `protobuf:"varint,53,opt,name=timed_out_at,json=timedOutAt,proto3" json:"timed_out_at,omitempty"`
+	Blocked       bool       `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`                      // while it waits: what it waits for will not happen unless somebody acts
 	CountsFor     int64      `protobuf:"varint,54,opt,name=counts_for,json=countsFor,proto3" json:"counts_for,omitempty"` // for a manual run of a cron: the due time that it stands for (Unix seconds)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2480,6 +2481,13 @@ func (x *Run) GetTimedOutAt() int64 {
 		return x.TimedOutAt
 	}
 	return 0
+}
+
+func (x *Run) GetBlocked() bool {
+	if x != nil {
+		return x.Blocked
+	}
+	return false
 }
 
 func (x *Run) GetCountsFor() int64 {
@@ -4258,7 +4266,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\x9e\n" +
+	"signatures\"\xb8\n" +
 	"\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
@@ -4305,7 +4313,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x04zone\x183 \x01(\tR\x04zone\x127\n" +
 	"\bprogress\x184 \x01(\v2\x1b.perigee.record.v1.ProgressR\bprogress\x12 \n" +
 	"\ftimed_out_at\x185 \x01(\x03R\n" +
-	"timedOutAt\x12\x1d\n" +
+	"timedOutAt\x12\x18\n" +
+	"\ablocked\x187 \x01(\bR\ablocked\x12\x1d\n" +
 	"\n" +
 	"counts_for\x186 \x01(\x03R\tcountsFor\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
