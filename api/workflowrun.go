@@ -32,7 +32,7 @@ type TaskProgress struct {
 	// ID of the task's run of the job; of several, the one that matters most: the first that failed, or else the last.
 	Run   string     `json:"run,omitempty"`
 	Items *RunCounts `json:"items,omitempty"` // runs of a task with several items
-	// The first three failed items of a mapped task, without their times.
+	// The first three failed items of a mapped task, without their times and reasons.
 	FailedItems []ItemProgress `json:"failed_items,omitempty"`
 	KeptItems   int            `json:"kept_items,omitempty"` // how many of the succeeded items a rerun has kept from earlier runs
 	// When the tasks before it had ended. Until it was queued, it waited for a pool, a limit or the end of a pause.
@@ -162,6 +162,7 @@ type Rerunning struct {
 	// How many succeeded items do not run again, by mapped task.
 	KeptItems map[string]int `json:"kept_items,omitempty"`
 	Interval  *RunInterval   `json:"interval,omitempty"` // time that the run covers
+	Warnings  []string       `json:"warnings,omitempty"` // for people: kept results that had other inputs than the new definition gives
 }
 
 // TaskValues is what a task of a workflow would have written for later ones.

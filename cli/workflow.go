@@ -183,7 +183,7 @@ func workflowCancelCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return wrote(a.output, w, "Run "+t.rest+" is cancelled.", "Run "+t.rest+" was cancelled already.")
+			return wrote(a.output, w, "Run "+t.rest+" is cancelled. It ends when its tasks have stopped.", "Run "+t.rest+" was cancelled already.")
 		}),
 	}
 }

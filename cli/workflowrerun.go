@@ -50,6 +50,15 @@ a task runs again with everything downstream of it. A run that has a rerun alrea
 				}
 				reruns = append(reruns, page.Items...)
 			}
+			warned := map[string]bool{}
+			for _, r := range reruns {
+				for _, warning := range r.Warnings {
+					if !warned[warning] {
+						warned[warning] = true
+						a.warn(warning)
+					}
+				}
+			}
 			return list(a.output, reruns, "", []string{"RUN", "DATE", "REPEATED BY", "RUNS AGAIN", "KEEPS", "SKIPS"}, rerunRow)
 		}),
 	}

@@ -133,6 +133,9 @@ func plansInWords(all []api.Rerunning) (lines []string) {
 		if len(r.Skips) > 0 {
 			text += " Skips " + few(r.Skips) + "."
 		}
+		for _, warning := range r.Warnings {
+			text += " Warning: " + warning + "."
+		}
 		if count[text]++; count[text] == 1 {
 			lines = append(lines, text)
 		}

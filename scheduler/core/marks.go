@@ -34,6 +34,7 @@ func (fs *flows) markTask(j *job, op SettleTask, actor string) (Result, *Error) 
 	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: w.rec.Deploy, Runs: []string{op.Run}}
 	isKept := func(s *record.Settled) bool { return s.Task == n.Name && s.State == runSucceeded }
 	if w.flow != nil && w.flow.state(n) == flow.Succeeded || slices.ContainsFunc(w.rec.Settled, isKept) {
+		result.Warnings = flow.IgnoredValues(n.Name, op.Values)
 		return result, nil
 	}
 	if reader := w.flow.emptyValueReader(n); reader != nil {
@@ -53,7 +54,7 @@ func (fs *flows) markTask(j *job, op SettleTask, actor string) (Result, *Error) 
 		result.Warnings = []string{fmt.Sprintf("%s will not run in this run, since downstream tasks have started: "+
 			"rerun it when it has ended", labelsOf(blocked))}
 	}
-	result.Changed = true
+	result.Changed, result.Warnings = true, append(result.Warnings, flow.MarkWarnings(n, op.Values)...)
 	return result, nil
 }
 

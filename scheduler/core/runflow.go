@@ -161,10 +161,14 @@ func (s *step) seek(from int) {
 // decide returns what becomes of a task that waits.
 func (f *runFlow) decide(n *flow.Node) flow.Decision {
 	return flow.Decide(n, func(need *flow.Node) flow.Decision {
-		if s := f.steps[need.Index]; s != nil {
+		switch s := f.steps[need.Index]; {
+		case s == nil:
+			return flow.Decision{State: f.state(need)}
+		case s.active > 0: // also if it was marked: it may write until it has stopped
+			return flow.Decision{State: flow.Running}
+		default:
 			return flow.Decision{State: s.state, Reason: s.reason}
 		}
-		return flow.Decision{State: f.state(need)}
 	}, f.skips)
 }
 

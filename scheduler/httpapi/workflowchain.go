@@ -1,12 +1,15 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/rerun"
@@ -15,7 +18,8 @@ import (
 // chainReader follows the reruns of a workflow's runs, for one request.
 type chainReader struct {
 	*flowReader
-	next map[string]string // ID of the newest rerun, by that of the run that it repeats
+	next   map[string]string       // ID of the newest rerun, by that of the run that it repeats
+	newest map[runSubject]runOrder // of the runs that began
 
 	// History is read backwards, and only as far as the oldest run of the request.
 	cursor    string
@@ -34,7 +38,7 @@ func (c *chainReader) latest(ctx context.Context, id string) (*record.Run, error
 		return w, err
 	}
 	if c.next == nil {
-		c.next = map[string]string{}
+		c.next, c.newest = map[string]string{}, map[runSubject]runOrder{}
 		c.v.RunsDescending(c.job, "", func(r *record.Run) bool { c.link(r); return true })
 	}
 	if c.v.Run(c.job, id) == nil { // a rerun ends later, so it leaves the live state later
@@ -55,6 +59,40 @@ func (c *chainReader) link(r *record.Run) {
 	if r.RerunOf != "" {
 		c.next[r.RerunOf] = max(c.next[r.RerunOf], r.Id)
 	}
+	if r.Instant != 0 && r.StartedAt != 0 {
+		if subject, order := c.subjectOf(r), (runOrder{r.CreatedAt, r.Id}); order.isAfter(c.newest[subject]) {
+			c.newest[subject] = order
+		}
+	}
+}
+
+// runSubject is what runs have in common if they produce the same data: their interval and given parameters.
+type runSubject struct {
+	instant    int64
+	parameters uint64
+}
+
+func (c *chainReader) subjectOf(r *record.Run) runSubject {
+	subject := runSubject{instant: r.Instant}
+	if len(r.Given) > 0 && r.Shared != "" {
+		r = c.v.Resolve(r)
+	}
+	for _, name := range r.Given {
+		subject.parameters ^= flow.Digest(name + "=" + r.Parameters[name])
+	}
+	return subject
+}
+
+// runOrder orders runs by their creation. IDs alone do not: those of backfills begin with their interval.
+type runOrder struct {
+	createdAt int64
+	id        string
+}
+
+func (a runOrder) isAfter(b runOrder) bool {
+	_, seqA, _ := strings.Cut(a.id, "-")
+	_, seqB, _ := strings.Cut(b.id, "-")
+	return cmp.Or(cmp.Compare(a.createdAt, b.createdAt), cmp.Compare(seqA, seqB)) > 0
 }
 
 func (c *chainReader) readBackTo(ctx context.Context, endedAt int64) error {
@@ -87,7 +125,11 @@ func (c *chainReader) continuation(ctx context.Context, w *record.Run, deploy ui
 		return rerun.Workflow{}, newProblem(http.StatusNotFound, "%s has no deploy %d", c.job, deploy).kind("not-found")
 	}
 	tasks, err := c.tasks(ctx, w)
-	return rerun.Workflow{Earlier: w, Tasks: tasks, Graph: d.graph}, err
+	request := rerun.Workflow{Earlier: w, Tasks: tasks, Graph: d.graph}
+	if newest := c.newest[c.subjectOf(w)]; newest.isAfter(runOrder{w.CreatedAt, w.Id}) {
+		request.SupersededBy = newest.id
+	}
+	return request, err
 }
 
 // rerunProblem reports why the run that a request names at a location cannot be continued. latest is its last rerun.

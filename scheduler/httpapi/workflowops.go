@@ -144,7 +144,7 @@ func (s workflowHandlers) mark(ctx context.Context, reader *chainReader, w *reco
 		return nil, err
 	}
 	if slices.ContainsFunc(request.Tasks, func(t *flow.Task) bool { return t.Name == in.Task && t.State == flow.Succeeded }) {
-		return reply(api.Written{Job: w.Job, Runs: []string{w.Id}}), nil // as for a run that has not ended
+		return reply(api.Written{Job: w.Job, Runs: []string{w.Id}, Warnings: flow.IgnoredValues(in.Task, values)}), nil // as for a run that has not ended
 	}
 	n, err := findTask("path.task", request.Graph, in.Task)
 	if err != nil {
@@ -153,9 +153,13 @@ func (s workflowHandlers) mark(ctx context.Context, reader *chainReader, w *reco
 	if request.Mark, err = flow.NewMark(n, values, writingOf(ctx).actor); err != nil {
 		return nil, wrongInput("body.values", nil, "%v", err)
 	}
-	run, _, err := request.Plan()
+	run, preview, err := request.Plan()
 	if err != nil {
 		return nil, rerunProblem("path.run", in.Run, w, err)
 	}
-	return s.do(ctx, core.StartRuns{Job: w.Job, Runs: []core.NewRun{run}})
+	out, err := s.do(ctx, core.StartRuns{Job: w.Job, Runs: []core.NewRun{run}})
+	if err == nil {
+		out.Body.Warnings = slices.Concat(out.Body.Warnings, preview.Warnings, flow.MarkWarnings(n, values))
+	}
+	return out, err
 }

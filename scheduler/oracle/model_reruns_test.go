@@ -56,6 +56,7 @@ func (m *model) continuation(old *run, from string, mark *task) *run {
 			m.reach("rerun: repeats a failure")
 			repeated[t], t.reusable = true, was.succeededItems()
 		default:
+			repeated[t] = old.task(t.name) == nil
 			t.reusable = was.succeededItems()
 		}
 	}
@@ -101,6 +102,9 @@ func (m *model) planRerun(old *run, from string) *run {
 	case !hasEnded(old.state) && !old.isReplaceable():
 		m.reach("rerun: rejected while unfinished")
 		return nil
+	case old.isSuperseded():
+		m.reach("rerun: rejected if superseded")
+		return nil
 	case old.state == succeeded && from == "":
 		m.reach("rerun: rejected after success")
 		return nil
@@ -111,6 +115,18 @@ func (m *model) planRerun(old *run, from string) *run {
 		return nil
 	}
 	return r
+}
+
+func (r *run) isSuperseded() bool {
+	return !r.end.IsZero() && some(r.job.runs, func(o *run) bool { return o.begun && o.number > r.number && o.end.Equal(r.end) && o.mode == r.mode })
+}
+
+// lacksValue reports whether marking a task with some values would make another one fail.
+func (r *run) lacksValue(name string, v values) bool {
+	_, ok := v["v"]
+	return !ok && some(r.tasks, func(d *task) bool {
+		return d.takesValueOf(name) && d.when != failed && !slices.Contains(asList(v["skip"]), d.name)
+	})
 }
 
 // isReplaceable reports whether a mark has started the run, which still waits and has failed tasks.
@@ -142,7 +158,7 @@ func (m *model) mark(r *run, name string, v values) bool {
 		return true
 	case hasEnded(r.state):
 		r = m.continuation(r, "", &task{taskSpec: taskSpec{name: name}, state: succeeded, marked: true, values: v})
-		if r.task(name) == nil || !r.mayStart() || r.hasBadSkip(r.task(name), v) {
+		if r.task(name) == nil || r.rerunOf.isSuperseded() || !r.mayStart() || r.hasBadSkip(r.task(name), v) || r.lacksValue(name, v) {
 			return false
 		}
 		m.reach("mark: finished run")
@@ -150,7 +166,7 @@ func (m *model) mark(r *run, name string, v values) bool {
 		r.notBefore = m.now.Add(10 * time.Minute)
 		m.reachIf(m.awaitsMarks(r), "mark: waits for more marks")
 		return true
-	case t == nil, r.hasBadSkip(t, v), !r.begun && r.rerunOf == nil:
+	case t == nil, r.hasBadSkip(t, v), r.lacksValue(name, v), !r.begun && r.rerunOf == nil:
 		return false
 	case r.gaveEmptyValue(t):
 		m.reach("mark: its empty value was taken")

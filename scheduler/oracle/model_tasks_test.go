@@ -106,7 +106,7 @@ func (r *run) skipper(t *task) *task {
 // trigger is the table of trigger rules.
 func (r *run) trigger(t *task) (string, rule) {
 	upstream := r.directUpstream(t)
-	open := filter(upstream, func(u *task) bool { return !hasEnded(u.state) })
+	open := filter(upstream, func(u *task) bool { return !hasEnded(u.state) || u.count(running) > 0 })
 	failure := some(upstream, func(u *task) bool { return isFailure(u.state) })
 	early := t.when == failed && failure && !some(open, func(u *task) bool { return t.takesValueOf(u.name) })
 	if len(open) > 0 && !early {

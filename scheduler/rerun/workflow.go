@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -23,6 +25,8 @@ type Workflow struct {
 	Earlier *record.Run
 	Tasks   []*flow.Task // of the earlier run; nil if they are no longer known
 	Graph   *flow.Graph  // the definition that will run
+	// SupersededBy is the ID of a newer run that began with the same interval and parameters, if there is one.
+	SupersededBy string
 
 	From []string        // tasks to repeat with everything downstream, besides those that did not succeed
 	Mark *record.Settled // a task that a user marks; other failed tasks then stay failed
@@ -36,6 +40,9 @@ func (w Workflow) Plan() (core.NewRun, api.Rerunning, error) {
 		return core.NewRun{}, api.Rerunning{}, errUnfinished
 	case earlier.Missed > 1:
 		return core.NewRun{}, api.Rerunning{}, fmt.Errorf("stands for %d intervals: backfill them", earlier.Missed)
+	case w.SupersededBy != "":
+		return core.NewRun{}, api.Rerunning{}, fmt.Errorf("is superseded by run %s of the same interval, so its results may be stale: "+
+			"continue that run instead", w.SupersededBy)
 	case w.Tasks == nil:
 		return core.NewRun{}, api.Rerunning{}, errForgotten
 	case earlier.State == record.RunState_RUN_STATE_SUCCEEDED && len(w.From) == 0 && w.Mark == nil:
@@ -92,7 +99,7 @@ func (w Workflow) keep() (kept []*record.Settled) {
 			s = w.keepFailure(t)
 		default:
 			// A run that was cancelled before it began has decided nothing, so what it kept stays valid.
-			repeated[n] = t.State == flow.Failed || t.State.IsFailure() && w.Earlier.StartedAt != 0
+			repeated[n] = earlier[n.Name] == nil || t.State == flow.Failed || t.State.IsFailure() && w.Earlier.StartedAt != 0
 			if items := keepItems(t); items != nil && n.Task.Each != nil {
 				s = &record.Settled{Task: n.Name, Kept: items}
 			}
@@ -162,7 +169,7 @@ func withUsedValues(n *flow.Node, s *record.Settled) *record.Settled {
 }
 
 func (w Workflow) preview(kept []*record.Settled) api.Rerunning {
-	out := api.Rerunning{Run: w.Earlier.Id, Tasks: []string{}}
+	out := api.Rerunning{Run: w.Earlier.Id, Tasks: []string{}, Warnings: w.staleInputs(kept)}
 	runs, skipped := w.Graph.Preview(kept)
 	for _, n := range runs {
 		out.Tasks = append(out.Tasks, n.Name)
@@ -181,4 +188,24 @@ func (w Workflow) preview(kept []*record.Settled) api.Rerunning {
 		}
 	}
 	return out
+}
+
+// staleInputs warns of the first kept task whose inputs a deploy has changed.
+func (w Workflow) staleInputs(kept []*record.Settled) []string {
+	isKept := map[string]bool{}
+	for _, s := range kept {
+		isKept[s.Task] = s.By == ""
+	}
+	for _, t := range w.Tasks {
+		n := w.Graph.Node(t.Name)
+		if !isKept[t.Name] || n == t.Node {
+			continue
+		}
+		otherItems := t.State == flow.Succeeded && !reflect.DeepEqual(t.Task.Each, n.Task.Each)
+		if otherItems || !maps.Equal(t.Task.Parameters, n.Task.Parameters) || !slices.Equal(t.Task.AllNeeds(), n.Task.AllNeeds()) {
+			return []string{fmt.Sprintf("results of %s are kept, although its parameters, items or upstream tasks have changed: "+
+				"--from %[1]s repeats it", t.Name)}
+		}
+	}
+	return nil
 }

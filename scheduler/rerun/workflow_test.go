@@ -31,6 +31,12 @@ func TestPlan_KeepsOnlyUsedValuesIfAllAreTooLarge(t *testing.T) {
 	run, preview, err := Workflow{Earlier: earlier, Graph: graph, Tasks: graph.Progress(time.UTC, earlier, map[string][]*record.Run{"load": runs})}.Plan()
 	require.NoError(t, err)
 	require.Equal(t, map[string]int{"load": 9}, preview.KeptItems)
+	require.Empty(t, preview.Warnings)
+	changed := taking("rows")
+	changed.Node("load").Task.Parameters = map[string]api.Input{"currency": {Value: "eur"}}
+	_, preview, err = Workflow{Earlier: earlier, Graph: changed, Tasks: graph.Progress(time.UTC, earlier, map[string][]*record.Run{"load": runs})}.Plan()
+	require.NoError(t, err)
+	require.Contains(t, preview.Warnings[0], "results of load are kept, although its parameters")
 	require.JSONEq(t, `{"rows":"7"}`, string(run.Settled[0].Kept.Values[0]))
 	require.Zero(t, flow.CountKept(taking("trace").Node("load"), run.Settled[0].Kept), "a definition that takes a dropped value repeats the items")
 }

@@ -92,7 +92,7 @@ func (f *flowRun) outcome(task string) outcome {
 	state, incomplete := recorded.GetState(), len(list) < f.toRun(task)
 	isActive := func(r *record.Run) bool { return !r.State.Terminal() }
 	switch {
-	case s.GetState() == runSucceeded:
+	case s.GetState() == runSucceeded && !slices.ContainsFunc(list, isActive):
 		return good
 	case slices.ContainsFunc(list, isActive), s == nil && recorded == nil:
 		return open

@@ -80,7 +80,7 @@ func Decide(n *Node, upstream func(*Node) Decision, skips Skips) Decision {
 		switch s := upstream(need).State; {
 		case !s.Ended():
 			// Wait even after a failure, so that a cleanup further downstream does not start while others run.
-			if when != api.WhenFailed || n.sources[need] {
+			if when != api.WhenFailed || n.TakesValuesOf(need) {
 				return Decision{State: Waiting}
 			}
 			open = true

@@ -31,9 +31,9 @@ type Node struct {
 	Next  []*Node // the tasks that need it
 
 	graph    *Graph
-	used     map[string]bool // names of its values that other tasks take
-	sources  map[*Node]bool  // the tasks whose values it takes
-	upstream big.Int         // has the bit of each task that is upstream of it, at any distance
+	used     map[string]bool    // names of its values that other tasks take
+	sources  map[*Node][]string // names of the values that it takes, by task
+	upstream big.Int            // has the bit of each task that is upstream of it, at any distance
 }
 
 // NewGraph returns the graph of a valid workflow.
@@ -46,8 +46,8 @@ func NewGraph(spec *api.Spec) *Graph {
 			n.Needs, before.Next = append(n.Needs, before), append(before.Next, n)
 			n.upstream.Or(&n.upstream, &before.upstream).SetBit(&n.upstream, before.Index, 1)
 		}
-		for _, in := range n.Task.Parameters {
-			n.use(in.From)
+		for _, parameter := range slices.Sorted(maps.Keys(n.Task.Parameters)) {
+			n.use(n.Task.Parameters[parameter].From)
 		}
 		if n.Task.Each != nil {
 			n.use(n.Task.Each.From)
@@ -77,9 +77,9 @@ func (n *Node) use(from string) {
 		source.used = map[string]bool{}
 	}
 	if n.sources == nil {
-		n.sources = map[*Node]bool{}
+		n.sources = map[*Node][]string{}
 	}
-	source.used[name], n.sources[source] = true, true
+	source.used[name], n.sources[source] = true, append(n.sources[source], name)
 }
 
 // IsHandler reports whether the task also runs after an upstream failure.
@@ -95,4 +95,4 @@ func (g *Graph) Node(name string) *Node { return g.byName[name] }
 func (g *Graph) Running(job string) []*Node { return g.byJob[job] }
 
 // TakesValuesOf reports whether a parameter or the items of the task come from another one.
-func (n *Node) TakesValuesOf(source *Node) bool { return n.sources[source] }
+func (n *Node) TakesValuesOf(source *Node) bool { return n.sources[source] != nil }

@@ -2,7 +2,6 @@ package flow
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -49,25 +48,4 @@ func ReasonOf(s *record.Settled) string {
 		return "a mark does not retry other tasks, but a rerun does"
 	}
 	return "the reason is not kept, since too many tasks of this run have failed: see those that failed first"
-}
-
-// NewMark returns the record of a task that a user marks as succeeded, with the values that it would have written.
-func NewMark(n *Node, values Values, actor string) (*record.Settled, error) {
-	mark := &record.Settled{Task: n.Name, State: record.RunState_RUN_STATE_SUCCEEDED, Values: values.Text(), By: actor}
-	o := &Output{node: n}
-	o.addSkips(values[skipValue])
-	if err := o.Check(0); err != nil {
-		return nil, fmt.Errorf("%s cannot be marked: %w", n.Name, err)
-	}
-	return mark, nil
-}
-
-// CarriedFailure returns the first task that stays failed in a waiting run which a mark has started, or nil.
-func CarriedFailure(w *record.Run) *record.Settled {
-	for _, s := range w.Settled {
-		if w.State == record.RunState_RUN_STATE_WAITING && s.State == record.RunState_RUN_STATE_FAILED {
-			return s
-		}
-	}
-	return nil
 }

@@ -18,8 +18,9 @@ type Task struct {
 	Runs    []*record.Run         // in the order of their items
 	Settled *record.Settled       // nil if there is none
 
-	sources *Sources
-	output  *Output // see written
+	stopping bool // it was marked, and has runs that have not ended
+	sources  *Sources
+	output   *Output // see written
 }
 
 // Progress reads the tasks of a workflow's run, in the order of the graph. runs has the runs of its tasks by name, in
@@ -66,6 +67,7 @@ func (t *Task) complete(w *record.Run) {
 	case w.State.Terminal():
 		t.State = Cancelled
 	}
+	t.stopping = t.isSettled() && slices.ContainsFunc(t.Runs, func(r *record.Run) bool { return !r.State.Terminal() })
 	if d := t.Detail; d == nil || t.State == Running {
 		t.Detail = &record.OutcomeDetail{ReadyAt: d.GetReadyAt(), Items: max(d.GetItems(), uint32(len(t.Runs))), Kept: d.GetKept()}
 		Summarize(t.Detail, t.Runs)
@@ -92,6 +94,8 @@ func (t *Task) Reason(w *record.Run, all []*Task) string {
 		for _, n := range t.Needs {
 			if t.State == Waiting && !all[n.Index].State.Ended() {
 				open = append(open, n.Name)
+			} else if t.State == Waiting && all[n.Index].stopping {
+				open = append(open, n.Name+" to stop")
 			}
 		}
 		return "waits for " + cmp.Or(strings.Join(open, ", "), "its turn")

@@ -82,3 +82,21 @@ func TestItemName(t *testing.T) {
 	require.LessOrEqual(t, len(long), maxItemName)
 	require.Len(t, ItemName(strings.Repeat("x", 4000)), maxItemName)
 }
+
+func TestItems_RejectsAMalformedList(t *testing.T) {
+	t.Parallel()
+	for value, ok := range map[string]bool{`['a', 'b']`: false, `["a","b",]`: false, `["a"]`: true, `[draft] a.csv`: true} {
+		sources := Sources{Parameters: map[string]string{"files": value}}
+		_, err := sources.Items(&api.Each{From: "parameters.files"})
+		require.Equal(t, ok, err == nil, value)
+	}
+}
+
+func TestMark_ChecksItsValues(t *testing.T) {
+	t.Parallel()
+	load := fanOut().Node("load")
+	_, err := NewMark(load, nil, "ann")
+	require.EqualError(t, err, "load cannot be marked without its value rows, which sum takes: add rows=VALUE")
+	require.Equal(t, []string{"no task takes the value skpi of load"}, MarkWarnings(load, Values{"rows": "[1]", "skpi": "sum"}))
+	require.Contains(t, MarkWarnings(load, Values{"rows": "5"})[0], "is not a JSON list")
+}

@@ -152,7 +152,15 @@ func (s *Sources) Items(each *api.Each) (Items, error) {
 	if err == nil && items.Len() > api.MaxItems {
 		return Items{}, fmt.Errorf("%s has %d items: at most %d are allowed", each.From, items.Len(), api.MaxItems)
 	}
+	if items.Len() == 1 && items.column == nil && isBrokenList(items.At(0)) {
+		return Items{}, fmt.Errorf(`%s looks like a list, but is not valid JSON: write it as ["a","b"], not as %s`, each.From, ItemName(items.At(0)))
+	}
 	return items, err
+}
+
+// isBrokenList reports whether a value starts like a list of strings but is not JSON, as the lists that Python prints.
+func isBrokenList(value string) bool {
+	return (strings.HasPrefix(value, `['`) || strings.HasPrefix(value, `["`)) && !json.Valid([]byte(value))
 }
 
 func (s *Sources) split(from string) (Items, error) {
