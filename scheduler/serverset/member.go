@@ -23,8 +23,12 @@ type member struct {
 // waits reports whether the task becomes ready only once it is announced.
 func (m member) waits() bool { return m.rec.Proven }
 
+// sameMembers reports whether nothing has to be written or reported. A waiting task with a new record may have been
+// ready in between, and then has to be released again.
 func sameMembers(a, b []member) bool {
-	return slices.EqualFunc(a, b, func(a, b member) bool { return a.name == b.name && a.waits() == b.waits() })
+	return slices.EqualFunc(a, b, func(a, b member) bool {
+		return a.name == b.name && a.waits() == b.waits() && (!a.waits() || a.rec == b.rec)
+	})
 }
 
 // instance is the content of a member's znode. Readers ignore metadata or pass it on.
