@@ -120,7 +120,8 @@ func TestExamplesFollowTheSchema(t *testing.T) {
 	schema := compiledSchema(t)
 	n := 0
 	require.NoError(t, filepath.WalkDir("../examples", func(path string, d os.DirEntry, err error) error {
-		if err != nil || filepath.Ext(path) != ".yaml" || strings.Contains(path, "values") {
+		isJobFile := filepath.Ext(path) == ".yaml" && !strings.Contains(path, "values") && filepath.Base(path) != "pools.yaml"
+		if err != nil || !isJobFile {
 			return err
 		}
 		n++

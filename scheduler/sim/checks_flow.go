@@ -119,8 +119,8 @@ func (c *checks) cover(r *record.Run) {
 		c.flows.covered[r.Job] = map[int64]bool{}
 	}
 	covered := c.flows.covered[r.Job]
-	if r.Missed > 1 && r.Since != 0 {
-		at = c.spec(j).schedule.Next(time.Unix(r.Since, 0)).Unix()
+	if r.Missed > 1 { // it stands for earlier instants too
+		at = c.spec(j).schedule.Latest(time.Time{}, time.Unix(at, 0), int(r.Missed))[0].Unix()
 	}
 	covered[at] = r.State == runSucceeded || covered[at] && (r.StartedAt == 0 || !r.State.Terminal())
 }
