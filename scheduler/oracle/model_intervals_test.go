@@ -72,7 +72,7 @@ func (j *job) isBusy(i interval) bool {
 }
 
 func (j *job) isComplete(i interval) bool {
-	r := last(filter(j.runs, func(r *run) bool { return r.end.Equal(i.end) && r.begun && hasEnded(r.state) }))
+	r := last(filter(j.finished, func(r *run) bool { return r.end.Equal(i.end) }))
 	return r != nil && r.state == succeeded
 }
 

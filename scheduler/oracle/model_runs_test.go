@@ -47,13 +47,14 @@ type spec struct {
 
 // job is a workflow, or a cron job, which is modelled as a workflow with one task.
 type job struct {
-	name    string
-	isCron  bool
-	spec    spec
-	paused  bool
-	due     []time.Time // past and future
-	decided time.Time   // due times up to this one were handled
-	runs    []*run      // by creation
+	name     string
+	isCron   bool
+	spec     spec
+	paused   bool
+	due      []time.Time // past and future
+	decided  time.Time   // due times up to this one were handled
+	runs     []*run      // by creation
+	finished []*run      // those that had begun, in the order of their ends
 }
 
 type run struct {

@@ -333,4 +333,7 @@ func (m *model) advanceRun(r *run) {
 	default:
 		r.state = succeeded
 	}
+	if hasEnded(r.state) {
+		r.job.finished = append(r.job.finished, r)
+	}
 }

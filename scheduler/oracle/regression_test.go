@@ -94,3 +94,8 @@ func TestAfter_WaitsForEveryDueTimeThatANewCronHasMissed(t *testing.T) {
 		require.Equal(t, []string{waiting, active}, []string{flow.runs[0].state, flow.runs[1].state})
 	}))
 }
+
+// Two runs of a cron overlap, and the older one fails after the newer one has succeeded.
+func TestAfter_TheLastRunToEndDecides(t *testing.T) {
+	require.NoError(t, play(newCluster(), 53425, map[rule]bool{}, (*scenario).playRandomly))
+}
