@@ -173,7 +173,7 @@ func markSucceeded() *action {
 		explain: "Downstream tasks start as if this one had succeeded. Other failed tasks are not retried. " +
 			"A finished run continues in a rerun; if it already has one, the mark applies to the latest.",
 		fields: func(*visit) ([]field, error) {
-			return []field{{Name: "values", Label: "Values for later tasks", Type: "textarea", Help: "What the task would have written, as NAME=VALUE, one on each line. Leave it empty if no task takes a value from this one."}}, nil
+			return []field{{Name: "values", Label: "Values for later tasks", Type: "textarea", Help: "What the task would have written, as NAME=VALUE, one on each line. For a mapped task, each value is a JSON list with one entry per item. Leave it empty if no task takes a value from this one."}}, nil
 		},
 		do: func(v *visit, form url.Values) (string, string, error) {
 			values, err := api.ParseValues(form.Get("values"))

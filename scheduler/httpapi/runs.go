@@ -68,7 +68,10 @@ func (s runHandlers) repeat(ctx context.Context, reader *chainReader, job JobPat
 		if err != nil {
 			return err
 		}
-		continued, _, err := request.Plan()
+		continued, preview, err := request.Plan()
+		if err == nil && len(preview.Warnings) > 0 { // this route has neither a preview nor a way to repeat kept tasks
+			err = fmt.Errorf("needs `perigee workflow rerun`, since %s", preview.Warnings[0])
+		}
 		if err != nil {
 			return rerunProblem(at, id, earlier, err)
 		}

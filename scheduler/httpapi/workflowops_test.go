@@ -12,13 +12,15 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 )
 
-const joinJob = "data/prod/join"
+const (
+	joinJob    = "data/prod/join"
+	taskFields = `"resources":{"cpus":0.1,"memory":"64MiB"},"command":`
+)
 
 // failJoin runs a workflow whose tasks a, b and c fail before their join, and returns the ID of the run.
 func (w *world) failJoin() string {
-	const task = `"resources":{"cpus":0.1,"memory":"64MiB"},"command":`
 	w.put(joinJob, fmt.Sprintf(`{"kind":"workflow","tasks":{"a":{%[1]s"./broken"},"b":{%[1]s"./broken"},`+
-		`"c":{%[1]s"./broken","each":["x","y","z"]},"join":{%[1]s"./join","needs":["a","b","c"]}}}`, task))
+		`"c":{%[1]s"./broken","each":["x","y","z"]},"join":{%[1]s"./join","needs":["a","b","c"]}}}`, taskFields))
 	started, err := w.StartRuns(ctx, joinJob, make([]api.NewRun, 1), client.WriteOptions{})
 	require.NoError(w, err)
 	w.eventually("the run fails", func() bool { return w.engine.View().Run(joinJob, started.Runs[0]).State.Terminal() })
@@ -66,4 +68,18 @@ func TestTaskItems_ArePaged(t *testing.T) {
 		names = append(names, item.Name+" "+item.State)
 	}
 	require.Equal(t, []string{"x failed", "y failed", "z failed"}, names)
+}
+
+func TestRerunOf_DoesNotKeepStaleResultsSilently(t *testing.T) {
+	t.Parallel()
+	const spec = `{"kind":"workflow","tasks":{"a":{%[1]s"./a","parameters":{"currency":%[2]q}},"z":{%[1]s"./broken","needs":["a"]}}}`
+	w := begin(t)
+	w.put(joinJob, fmt.Sprintf(spec, taskFields, "usd"))
+	started, err := w.StartRuns(ctx, joinJob, make([]api.NewRun, 1), client.WriteOptions{})
+	require.NoError(t, err)
+	w.end(w.running(joinJob+"--a", 1)[0].ID, 0)
+	w.eventually("the run fails", func() bool { return w.engine.View().Run(joinJob, started.Runs[0]).State.Terminal() })
+	w.put(joinJob, fmt.Sprintf(spec, taskFields, "eur"))
+	_, err = w.StartRuns(ctx, joinJob, []api.NewRun{{RerunOf: started.Runs[0]}}, client.WriteOptions{})
+	require.ErrorContains(t, err, "needs `perigee workflow rerun`, since results of a are kept")
 }

@@ -46,6 +46,11 @@ func (p *planning) workflow() {
 		p.warning("the schedule changes: the next interval starts where the last one ended, so it may be longer or shorter " +
 			"than later ones, and share its date with another")
 	}
+	for _, warning := range p.sent.Warnings() {
+		if !strings.HasPrefix(warning, "tasks") { // those are above
+			p.warning("%s", warning)
+		}
+	}
 	if p.paused() {
 		p.warning("the job is paused: nothing starts until it is resumed")
 	}

@@ -38,7 +38,7 @@ func MarkWarnings(n *Node, values Values) []string {
 		case name == skipValue:
 		case !n.used[name]:
 			return []string{fmt.Sprintf("no task takes the value %s of %s", ItemName(name), n.Name)}
-		case n.Task.Each != nil && !strings.HasPrefix(values[name], "["):
+		case n.Task.Each != nil && (!strings.HasPrefix(values[name], "[") || isBrokenList(values[name])):
 			return []string{fmt.Sprintf("%s is a mapped task, but its value %s is not a JSON list: it replaces those of all items", n.Name, name)}
 		}
 	}
