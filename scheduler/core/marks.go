@@ -135,11 +135,12 @@ func (f *runFlow) emptyValueReader(source *flow.Node) *flow.Node {
 
 // awaitsMarks returns why a waiting run is held for more marks, "" if it is not. It would only fail again.
 func (fs *flows) awaitsMarks(w *run) string {
-	failure, until := flow.CarriedFailure(w.rec), w.rec.CreatedAt+markWindow
-	if failure == nil || until <= fs.now {
+	graph, until := w.class().tasksGraph(), w.rec.CreatedAt+markWindow
+	// A deploy may have removed a failed task.
+	failure := slices.IndexFunc(w.rec.Settled, func(s *record.Settled) bool { return s.State == runFailed && graph.Node(s.Task) != nil })
+	if failure < 0 || until <= fs.now {
 		return ""
 	}
-	graph := w.class().tasksGraph()
 	fs.charge((len(graph.Nodes)+graph.Edges)/visitsPerUnit + KeptValuesSize(w.rec.Settled)/parsedPerUnit)
 	if runs, _ := graph.Preview(w.rec.Settled); slices.ContainsFunc(runs, func(n *flow.Node) bool { return !n.IsHandler() }) {
 		return ""
@@ -148,7 +149,7 @@ func (fs *flows) awaitsMarks(w *run) string {
 	l.heldUntil = min(cmp.Or(l.heldUntil, until), until)
 	fs.touchAt(w.job, l.heldUntil)
 	return fmt.Sprintf("waits up to %s, since %s has failed too: mark it, or retry it with `perigee workflow rerun %s/%s`",
-		formatMillis(markWindow), failure.Task, w.rec.Job, w.rec.Id)
+		formatMillis(markWindow), w.rec.Settled[failure].Task, w.rec.Job, w.rec.Id)
 }
 
 // releaseHeld checks the runs that are held for marks again once the first has waited long enough.

@@ -99,3 +99,7 @@ func TestAfter_WaitsForEveryDueTimeThatANewCronHasMissed(t *testing.T) {
 func TestAfter_TheLastRunToEndDecides(t *testing.T) {
 	require.NoError(t, play(newCluster(), 53425, map[rule]bool{}, (*scenario).playRandomly))
 }
+
+func TestMark_DoesNotWaitForARemovedTask(t *testing.T) {
+	require.NoError(t, play(newCluster(), 60305, map[rule]bool{}, (*scenario).playRandomly))
+}
