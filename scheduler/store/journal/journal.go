@@ -74,7 +74,8 @@ type Follower interface {
 	// it still needs were compacted away, Lead starts over by itself.
 	//
 	// ErrBehind means that Follow itself missed compacted entries. Discard what apply has received: the
-	// next Follow or Lead starts over. Follow also starts over after leading and after an error.
+	// next Follow or Lead starts over. Follow also starts over after an error, and after leading
+	// unless apply is a Resumer.
 	//
 	// If apply is a Reader, Follow calls Reached after the initial read.
 	Follow(ctx context.Context, apply Applier) error
@@ -116,6 +117,15 @@ type Reader interface {
 	// Reached reports that all groups up to index were delivered. index was the last durable entry at the time of the
 	// read, or 0 if the journal is empty. Follow calls it at least once, after the initial read.
 	Reached(index uint64) error
+}
+
+// Resumer is an Applier that also has the groups that its own scheduler has appended. If it has exactly those up to the
+// last append, Follow may continue from there, so that a former leader does not load a second copy of the state.
+type Resumer interface {
+	Applier
+
+	// Applied returns the index of the last entry that it has.
+	Applied() uint64
 }
 
 // Source is an immutable view of the records, which Compact can read at its own pace.

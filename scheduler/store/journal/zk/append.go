@@ -33,6 +33,7 @@ func (j *Journal) Append(ctx context.Context, group []*record.Entry) error {
 	err = j.write(b)
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.failed = err != nil
 	switch {
 	case err == nil:
 		j.markCommitted(group[len(group)-1].GetIndex())
@@ -87,7 +88,7 @@ func (j *Journal) checkSession() error {
 
 // markCommitted records that entries up to last are durable. The caller holds mu.
 func (j *Journal) markCommitted(last uint64) {
-	j.pending = nil
+	j.pending, j.failed = nil, false
 	j.pos.Index = last + 1
 	j.publishStat(last)
 }

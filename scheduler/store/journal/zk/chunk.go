@@ -2,12 +2,13 @@ package zk
 
 import (
 	"bytes"
-	"compress/flate"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"sync"
+
+	"github.com/klauspost/compress/flate"
 )
 
 // A chunk is a sequence of records, sorted by key: key and value, each after its length as a varint. Its

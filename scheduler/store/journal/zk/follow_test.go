@@ -295,3 +295,40 @@ func TestAnExpiredSessionEndsTheLeadership(t *testing.T) {
 	require.Equal(t, upTo(3), k.seen())
 	fill(t, j, at, 2)
 }
+
+// resumer is the Applier of a scheduler that has the entries up to applied.
+type resumer struct {
+	*recorder
+	applied uint64
+}
+
+func (r resumer) Applied() uint64 { return r.applied }
+
+func TestFollowAfterLead(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		applied uint64
+		fenced  bool
+		want    []uint64
+	}{
+		"continues after the last append":     {applied: 5, want: []uint64{6, 7}},
+		"replays if an append is missing":     {applied: 4, want: upTo(7)},
+		"replays after an append that failed": {applied: 5, fenced: true, want: upTo(7)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			chroot := server.Chroot(t)
+			first, second := openOn(t, connect(t, chroot)), openOn(t, connect(t, chroot))
+			at := fill(t, first, lead(t, first), 5)
+			fill(t, second, lead(t, second), 2)
+			if c.fenced {
+				require.ErrorIs(t, first.Append(t.Context(), []*record.Entry{entryAt(at, 1)}), journal.ErrFenced)
+			}
+			k := new(recorder)
+			stop := follow(t, first, resumer{k, c.applied})
+			waitFor(t, k, 7)
+			require.ErrorIs(t, stop(), context.Canceled)
+			require.Equal(t, c.want, k.seen())
+		})
+	}
+}

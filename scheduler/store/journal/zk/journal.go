@@ -61,6 +61,7 @@ type Journal struct {
 	mu           sync.Mutex
 	closed       bool
 	leading      bool
+	failed       bool    // the last append was fenced, or its outcome is unknown
 	session      session // of this leadership
 	epochVersion int32   // version of the epoch znode in this leadership
 	pos          journal.Position

@@ -70,7 +70,7 @@ func (j *Journal) lead(ctx context.Context, c *cursor, apply journal.Applier) (j
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.leading, j.session, j.epochVersion = true, s, version
+	j.leading, j.failed, j.session, j.epochVersion = true, false, s, version
 	j.pos = journal.Position{Epoch: epoch, Index: c.next}
 	j.publishStat(c.next - 1)
 	return j.pos, nil
@@ -115,17 +115,16 @@ func raiseEpoch(s session, floor uint64) (epoch uint64, version int32, err error
 	}
 }
 
-// Follow implements journal.Follower. It replays the whole journal first, and survives lost connections
-// and expired sessions.
+// Follow implements journal.Follower. It survives lost connections and expired sessions.
 func (j *Journal) Follow(ctx context.Context, apply journal.Applier) error {
 	j.mu.Lock()
 	err := j.checkOpen(ctx)
+	j.cursor = j.cursorAfterLeading(apply)
 	j.leading, j.pending = false, nil
 	j.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	j.cursor = nil
 	for {
 		s, err := j.sessions(ctx)
 		if err == nil {
@@ -140,6 +139,16 @@ func (j *Journal) Follow(ctx context.Context, apply journal.Applier) error {
 		}
 		j.log.Warn("lost contact while following the journal", "error", err)
 	}
+}
+
+// cursorAfterLeading returns a cursor after the last append, or nil if apply needs a replay. After an expired session
+// it always does, since the journal may have been restored meanwhile. The caller holds mu.
+func (j *Journal) cursorAfterLeading(apply journal.Applier) *cursor {
+	r, ok := apply.(journal.Resumer)
+	if !ok || !j.leading || j.failed || r.Applied()+1 != j.pos.Index || j.checkSession() != nil {
+		return nil
+	}
+	return &cursor{apply: apply, next: j.pos.Index, snapshotIndex: j.snapshot.Index, manifestVersion: -1}
 }
 
 // follow replays the journal and then tails it, on a single session.

@@ -296,7 +296,7 @@ func fill(t testing.TB, j *Journal, at journal.Position, n int) journal.Position
 
 // follow follows the journal in the background until the test ends or stop is called. stop returns
 // Follow's error.
-func follow(t testing.TB, j *Journal, k *recorder) (stop func() error) {
+func follow(t testing.TB, j *Journal, k journal.Applier) (stop func() error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
