@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +24,7 @@ type leadership struct {
 	conn        connection
 	driverEnded chan error // receives the error of a driver that ended by itself
 
-	inbox    chan []input
+	inbox    inbox
 	resigned chan struct{} // closed by resign
 	resign   func()
 	stopped  chan struct{} // closed when all requests have their replies
@@ -47,7 +48,7 @@ type leadership struct {
 func newLeadership(e *Engine, term lease.Term) *leadership {
 	l := &leadership{
 		e: e, term: term, caller: e.opts.Caller,
-		inbox:       make(chan []input, inboxSize),
+		inbox:       newInbox(),
 		resigned:    make(chan struct{}),
 		stopped:     make(chan struct{}),
 		released:    make(chan struct{}),
@@ -73,11 +74,12 @@ func (l *leadership) isBlocked() bool {
 }
 
 func (l *leadership) deliver(ctx context.Context, events ...core.Input) error {
-	inputs := make([]input, len(events))
-	for i, ev := range events {
-		inputs[i] = input{event: ev}
+	for chunk := range slices.Chunk(slices.Clone(events), eventsPerChunk) {
+		if err := send(ctx, l.inbox.events, chunk, l.stopped); err != nil {
+			return err
+		}
 	}
-	return l.send(ctx, inputs)
+	return nil
 }
 
 func (l *leadership) submit(ctx context.Context, w *waiter) error {
@@ -87,23 +89,7 @@ func (l *leadership) submit(ctx context.Context, w *waiter) error {
 	if !l.isInTerm(rejectAfter) {
 		return fmt.Errorf("%w: %s; nothing was changed", ErrUnavailable, leaseNotRenewed)
 	}
-	return l.send(ctx, []input{{event: w.request, waiter: w}})
-}
-
-func (l *leadership) send(ctx context.Context, inputs []input) error {
-	select {
-	case <-l.stopped:
-		return errShuttingDown
-	default:
-	}
-	select {
-	case l.inbox <- inputs:
-		return nil
-	case <-l.stopped:
-		return errShuttingDown
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return send(ctx, l.inbox.requests, w, l.stopped)
 }
 
 // Reasons for a leadership to end without a failure.

@@ -10,12 +10,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
 
-// input is an event, and the waiter for its reply, if any.
-type input struct {
-	event  core.Input
-	waiter *waiter
-}
-
 // waiter is a request whose caller waits for the reply.
 type waiter struct {
 	request core.Request
@@ -33,22 +27,16 @@ func (w *waiter) reply(result core.Result, err error) {
 	close(w.done)
 }
 
-// maxBatch bounds the events of one step, inboxSize the deliveries waiting for it.
-const (
-	maxBatch  = 4096
-	inboxSize = 1024
-)
-
-// loop steps the core whenever inputs arrive or a timer is due, starting with the inputs in batch. It returns a
+// loop steps the core whenever inputs arrive or a timer is due, starting with the inputs in next. It returns a
 // *failure if the core fails, and errReload if the core requests a reload.
-func (l *leadership) loop(ctx context.Context, w *writer, batch []input) error {
+func (l *leadership) loop(ctx context.Context, w *writer, next stepInputs) error {
 	observeAt := time.Time{}
 	dirty := true
 	wake := time.NewTimer(0)
 	defer wake.Stop()
 	for {
-		if len(batch) > 0 || l.isWakeDue() {
-			if err := l.step(ctx, w, batch); err != nil {
+		if next.size() > 0 || l.isWakeDue() {
+			if err := l.step(ctx, w, next); err != nil {
 				return err
 			}
 			dirty = true
@@ -67,20 +55,38 @@ func (l *leadership) loop(ctx context.Context, w *writer, batch []input) error {
 			sleep = 0
 		}
 		wake.Reset(sleep)
-		var taken <-chan struct{}
-		if len(l.backlog.waiting) > 0 {
-			taken = w.taken
+		var err error
+		if next, err = l.awaitInputs(ctx, w, wake.C); err != nil {
+			return err
 		}
-		var first []input
+	}
+}
+
+// awaitInputs waits until there may be work for a step. While a full append is queued, only a request starts one:
+// events and timers would make the append longer, and every request would wait for it.
+func (l *leadership) awaitInputs(ctx context.Context, w *writer, wake <-chan time.Time) (stepInputs, error) {
+	for {
+		events, timer, taken := l.inbox.events, wake, w.taken
+		full := w.hasFullAppend()
+		if full {
+			events, timer = nil, nil
+		} else if len(l.backlog.waiting) == 0 {
+			taken = nil
+		}
 		select {
-		case first = <-l.inbox:
-		case <-wake.C:
+		case request := <-l.inbox.requests:
+			return l.gather(w, nil, request), nil
+		case chunk := <-events:
+			return l.gather(w, chunk, nil), nil
+		case <-timer:
 		case <-taken:
+			if full && w.hasFullAppend() {
+				continue // the signal is from an earlier append
+			}
 		case <-ctx.Done():
-			return ctx.Err()
+			return stepInputs{}, ctx.Err()
 		}
-		clear(batch)
-		batch = l.gather(w, batch[:0], first)
+		return l.gather(w, nil, nil), nil
 	}
 }
 
@@ -114,9 +120,9 @@ func (l *leadership) idleTime(dirty bool, observeAt time.Time) time.Duration {
 
 // step calls core.Step with a batch of inputs, preceded by any clock and congestion notices, and queues its effects for
 // the writer.
-func (l *leadership) step(ctx context.Context, w *writer, batch []input) error {
+func (l *leadership) step(ctx context.Context, w *writer, in stepInputs) error {
 	now, behind := l.clock.now()
-	events := make([]core.Input, 0, len(batch)+3)
+	events := make([]core.Input, 0, in.size()+3)
 	if behind != l.behind {
 		l.behind = behind
 		events = append(events, core.ClockBehind{By: behind})
@@ -129,21 +135,21 @@ func (l *leadership) step(ctx context.Context, w *writer, batch []input) error {
 	}
 	var waiters []*waiter
 	cost := 0
-	for _, in := range batch {
-		events = append(events, in.event)
-		if _, ok := in.event.(core.Request); ok {
-			waiters = append(waiters, in.waiter)
+	for _, event := range in.events {
+		if _, ok := event.(core.Request); ok {
+			waiters = append(waiters, nil) // delivered, so nobody waits for the reply
 		}
-		if in.waiter != nil {
-			cost += in.waiter.cost
-		}
+	}
+	events = append(events, in.events...)
+	for _, r := range in.requests {
+		events, waiters, cost = append(events, r.request), append(waiters, r), cost+r.cost
 	}
 	start := time.Now()
 	var ready core.Ready
 	if f := l.watchdog.guard(w, waiters, func() { ready = l.core.Step(now, events) }); f != nil {
 		return f
 	}
-	l.e.Stats.recordStep(len(batch), time.Since(start))
+	l.e.Stats.recordStep(in.size(), time.Since(start))
 	l.wake, l.instant = ready.Wake, ready.Instant
 	if ready.Empty() {
 		return nil
@@ -176,16 +182,7 @@ func (l *leadership) abandon(w *writer, cause error) {
 	for _, pending := range l.backlog.waiting {
 		pending.reply(core.Result{}, err)
 	}
-	for {
-		select {
-		case in := <-l.inbox:
-			for _, i := range in {
-				if i.waiter != nil {
-					i.waiter.reply(core.Result{}, err)
-				}
-			}
-		default:
-			return
-		}
+	for len(l.inbox.requests) > 0 {
+		(<-l.inbox.requests).reply(core.Result{}, err)
 	}
 }

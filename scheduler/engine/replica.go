@@ -25,7 +25,8 @@ type replica struct {
 	events      []Published
 	historyOnly []record.Message // records that entries carry only for the history
 
-	names interner
+	names      interner
+	attributes record.AttributeSets
 }
 
 // interner interns strings that many records share, such as agent ids. Each decoded record has its own copy
@@ -117,6 +118,9 @@ func (r *replica) Apply(group []*record.Entry) error {
 	}
 	return nil
 }
+
+// Applied implements journal.Resumer.
+func (r *replica) Applied() uint64 { return r.index }
 
 // Reached implements journal.Reader. The journal has passed everything durable up to index.
 func (r *replica) Reached(index uint64) error {
@@ -211,6 +215,7 @@ func (r *replica) put(v *View, key string, m record.Message) {
 	switch m := m.(type) {
 	case *record.Task:
 		r.names.intern(&m.Job, &m.Agent, &m.Host, &m.AgentUrl, &m.SandboxRoot, &m.Group, &m.Reason)
+		m.PlacedOn = r.attributes.Intern(m.PlacedOn)
 	case *record.Run:
 		r.names.intern(&m.Job, &m.Group, &m.RequestedBy)
 	}

@@ -78,7 +78,7 @@ func (l *leadership) runCore(ctx context.Context, w *writer, reloaded bool) erro
 		defer close(loopDone)
 		err := l.load(w)
 		if err == nil {
-			err = l.loop(groupCtx, w, []input{{event: elected}, {event: core.Features{Names: features}}})
+			err = l.loop(groupCtx, w, stepInputs{events: []core.Input{elected, core.Features{Names: features}}})
 		}
 		out := effects{end: err}
 		if f := (*failure)(nil); errors.As(err, &f) {
@@ -201,12 +201,11 @@ func (l *leadership) reconnect(ctx context.Context, w *writer) {
 	l.conn.flush()
 	l.conn.close()
 	l.requeue(w.take())
-	for range len(l.inbox) {
-		for _, in := range <-l.inbox {
-			if in.waiter != nil {
-				l.backlog.waiting = append(l.backlog.waiting, in.waiter)
-			}
-		}
+	for range len(l.inbox.events) {
+		<-l.inbox.events
+	}
+	for range len(l.inbox.requests) {
+		l.backlog.waiting = append(l.backlog.waiting, <-l.inbox.requests)
 	}
 	l.e.changeView(func(v *View) { v.reloads++ })
 	l.conn = l.connect(ctx)

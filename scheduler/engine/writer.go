@@ -108,6 +108,15 @@ func (w *writer) isCongested() bool {
 	return w.writes >= congestedWrites
 }
 
+// fullAppend is the number of writes that take about as long to encode and publish as a request should wait.
+const fullAppend = 512
+
+func (w *writer) hasFullAppend() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.writes >= fullAppend
+}
+
 // putBack returns effects that were taken but not written to the front of the queue.
 func (w *writer) putBack(batch []effects) {
 	w.mu.Lock()

@@ -23,7 +23,10 @@ func (t *Task) SplitSandbox(dir string) (root, own string) {
 // Executor returns the ID of the task's executor: the task's own ID, or that of an earlier task of the
 // same executor.
 func (t *Task) Executor() string {
-	if _, rest, ok := strings.Cut(t.Sandbox, "/executors/"); ok && t.SandboxRoot == "" {
+	if t.SandboxRoot != "" {
+		return t.Id
+	}
+	if _, rest, ok := strings.Cut(t.Sandbox, "/executors/"); ok {
 		if id, _, ok := strings.Cut(rest, "/runs/"); ok {
 			return id
 		}
