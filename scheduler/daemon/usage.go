@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -28,6 +29,7 @@ func (p *process) openUsage(registry *prometheus.Registry, agents http.RoundTrip
 					a = &usage.Agent{URL: t.AgentUrl, Host: t.Host, CurrentTasks: map[string]string{}}
 					known[t.AgentUrl] = a
 				}
+				a.Tasks++
 				if executor := t.Executor(); executor != t.Id {
 					a.CurrentTasks[executor] = t.Id
 				}
@@ -43,8 +45,11 @@ func (p *process) openUsage(registry *prometheus.Registry, agents http.RoundTrip
 			return time.UnixMilli(t.LaunchedAt), true
 		},
 	})
-	if err := registry.Register(counter("perigee_usage_failures_total",
-		"Times that an agent did not report the usage of its tasks.", p.usage.Failed.Load)); err != nil {
+	failures := counter("perigee_usage_failures_total",
+		"Times that an agent did not report the usage of its tasks.", p.usage.Failed.Load)
+	measured := gauge("perigee_usage_measured_tasks", "Tasks whose usage this leader has measured.",
+		func() float64 { return float64(p.usage.Measured()) })
+	if err := errors.Join(registry.Register(failures), registry.Register(measured)); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
 	return nil

@@ -16,6 +16,8 @@ import (
 // Agent is an agent with running tasks.
 type Agent struct {
 	URL, Host string
+	// Tasks is their number.
+	Tasks int
 	// CurrentTasks maps executors to their current tasks, for executors that have run other tasks before. The
 	// first task of an executor has the executor's id.
 	CurrentTasks map[string]string
@@ -64,6 +66,8 @@ const (
 	// agent reads all of /proc for each container. maxThrottle is the longest delay.
 	throttleFactor = 50
 	maxThrottle    = 5 * time.Minute
+	// timePerTask stretches the interval in a large cluster, so that parsing takes at most a tenth of a core.
+	timePerTask = 100 * time.Microsecond
 	// leaderPollInterval is how often a scheduler checks whether it has become the leader.
 	leaderPollInterval = time.Second
 )
@@ -87,7 +91,7 @@ func (m *Meter) Run(ctx context.Context) error {
 			retry.Sleep(ctx, min(m.Interval, leaderPollInterval))
 			continue
 		}
-		next := time.Now()
+		next, gap := time.Now(), m.roundTime(agents)/time.Duration(len(agents))
 		for _, a := range agents {
 			select {
 			case sem <- struct{}{}:
@@ -101,11 +105,20 @@ func (m *Meter) Run(ctx context.Context) error {
 					m.throttle(a.Host, start, time.Now())
 				}
 			})
-			next = next.Add(m.Interval / time.Duration(len(agents)))
+			next = next.Add(gap)
 			retry.Sleep(ctx, time.Until(next))
 		}
 	}
 	return nil
+}
+
+// roundTime returns the time in which each agent is queried once.
+func (m *Meter) roundTime(agents []*Agent) time.Duration {
+	tasks := 0
+	for _, a := range agents {
+		tasks += a.Tasks
+	}
+	return max(m.Interval, time.Duration(tasks)*timePerTask)
 }
 
 func (m *Meter) isThrottled(host string, now time.Time) bool {
@@ -127,13 +140,18 @@ func (m *Meter) throttle(host string, start, ended time.Time) {
 
 // prune drops the measurements of tasks that have ended, or all if another scheduler leads.
 func (m *Meter) prune() {
-	isLeader := m.IsLeader()
+	if !m.IsLeader() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.tasks = map[string]*series{}
+		return
+	}
 	m.mu.RLock()
-	known := slices.Collect(maps.Keys(m.tasks))
+	known := slices.AppendSeq(make([]string, 0, len(m.tasks)), maps.Keys(m.tasks))
 	m.mu.RUnlock()
 	stale := slices.DeleteFunc(known, func(task string) bool {
 		_, running := m.Running(task)
-		return running && isLeader
+		return running
 	})
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -194,12 +212,19 @@ func (m *Meter) add(task string, reused bool, stats *statistics, now, launched t
 	s.add(now, use)
 }
 
+// Measured returns the number of tasks with measurements.
+func (m *Meter) Measured() int {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return len(m.tasks)
+}
+
 // Latest returns the latest measurement of a task, or false if there is none.
 func (m *Meter) Latest(task string) (u Sample, at time.Time, known bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if s := m.tasks[task]; s != nil {
-		return s.latest, s.at, true
+	if s := m.tasks[task]; s != nil && s.at != 0 {
+		return s.latest, time.UnixMilli(s.at), true
 	}
 	return Sample{}, time.Time{}, false
 }

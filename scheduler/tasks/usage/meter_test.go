@@ -30,6 +30,7 @@ type cluster struct {
 	later    map[string]string   // current tasks of executors that have run others
 	down     map[string]bool
 	leads    bool
+	perAgent int // tasks that each agent is said to have
 	requests []time.Time
 	latency  time.Duration // response time of the agent "slow"
 }
@@ -76,7 +77,7 @@ func (c *cluster) meter() *usage.Meter {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			for host := range c.tasks {
-				all = append(all, &usage.Agent{URL: "http://" + host, Host: host, CurrentTasks: c.later})
+				all = append(all, &usage.Agent{URL: "http://" + host, Host: host, Tasks: c.perAgent, CurrentTasks: c.later})
 			}
 			return all
 		},
@@ -224,5 +225,14 @@ func TestMeter_ClockSetBack(t *testing.T) {
 		c.set(func() { c.begun = c.begun.Add(90 * time.Second) })
 		time.Sleep(2 * time.Minute)
 		require.InDelta(t, .5, now(t, m, "one").CPUs, .01)
+	})
+}
+
+func TestMeter_StretchesTheIntervalForAMillionTasks(t *testing.T) {
+	c := &cluster{leads: true, memory: mib, perAgent: 500_000, tasks: map[string][]string{"a": {"one"}, "b": {"two"}}}
+	withMeter(t, c, func(m *usage.Meter) {
+		time.Sleep(2 * time.Minute)
+		c.set(func() { require.Equal(t, 100*time.Second, c.requests[2].Sub(c.requests[0])) })
+		require.Equal(t, 2, m.Measured())
 	})
 }

@@ -60,13 +60,12 @@ func (h *Hour) Add(other *Hour) {
 // series has the measurements of a task.
 type series struct {
 	latest Sample
-	at     time.Time // time of latest
+	points [Points]point // by period number modulo Points
+	at     int64         // time of latest, Unix ms; 0 before the first
+	last   int64         // number of the newest period
 
 	// The agent's CPU time counter and clock at the last measurement.
 	seconds, clock float64
-
-	points [Points]Sample // by period number modulo Points
-	last   int64          // number of the newest period
 }
 
 func periodOf(at time.Time) int64 { return at.UnixNano() / int64(Width) }
@@ -74,16 +73,11 @@ func periodOf(at time.Time) int64 { return at.UnixNano() / int64(Width) }
 func (s *series) add(at time.Time, u Sample) {
 	n := periodOf(at)
 	for i := max(s.last+1, n-Points+1); i <= n; i++ {
-		s.points[i%Points] = Sample{}
+		s.points[i%Points] = point{}
 	}
 	s.last = max(s.last, n)
-	p := &s.points[n%Points]
-	if p.Memory == 0 {
-		*p = u
-	} else {
-		*p = p.max(u)
-	}
-	s.latest, s.at = u, at
+	s.points[n%Points].raiseTo(u)
+	s.latest, s.at = u, at.UnixMilli()
 }
 
 // hour returns the hour that ends at the given time.
@@ -92,7 +86,7 @@ func (s *series) hour(at time.Time) (h Hour) {
 	for i := range h {
 		number := n - Points + 1 + int64(i)
 		if number > s.last-Points && number <= s.last {
-			h[i] = s.points[number%Points]
+			h[i] = s.points[number%Points].sample()
 		}
 	}
 	return h
