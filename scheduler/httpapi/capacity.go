@@ -44,6 +44,28 @@ func (s *common) capacityState(v *engine.View) *capacity.State {
 		}}
 }
 
+// queueState is like capacityState, but has only the sum of the services whose instances are all placed. These are most
+// of a large cluster, and each scrape of the metrics needs the queue.
+func (s *common) queueState(v *engine.View) *capacity.State {
+	state := s.capacityState(v)
+	var others []string
+	v.Jobs("", func(r *record.Job) bool {
+		if f := s.factsOf(v, r); f.kind == api.KindService && f.tasks.Pending+f.tasks.Unreachable == 0 && !f.pinned {
+			state.Settled = state.Settled.Plus(f.requested).Plus(v.Observed.Overhead.Times(f.placed))
+		} else {
+			others = append(others, r.Key)
+		}
+		return true
+	})
+	state.Tasks = func(yield func(*record.Task) bool) {
+		more := true
+		for i := 0; i < len(others) && more; i++ {
+			v.JobTasks(others[i], "", func(t *record.Task) bool { more = yield(t); return more })
+		}
+	}
+	return state
+}
+
 // newMachine returns a hypothetical machine modeled on the agent at host or, if host is "", on the usable agent that
 // joined last. It returns nil if there is no such agent.
 func newMachine(v *engine.View, host string) *placement.Status {
@@ -113,7 +135,7 @@ func (s clusterHandlers) getQueue(ctx context.Context, v *engine.View, in *queue
 	if memory != 0 {
 		machine.Total.Memory = int64(memory.Mebi() * 1000)
 	}
-	q := capacity.Queue(s.capacityState(v), machine, horizon.Milliseconds())
+	q := capacity.Queue(s.queueState(v), machine, horizon.Milliseconds())
 	q.Machine, q.Within, q.Like = resources(machine.Total), api.Duration(horizon), in.Like
 	for i := range v.Observed.Agents {
 		if v.Observed.Agents[i].UnschedulableReason() == "" {
@@ -146,5 +168,5 @@ func (s *common) Queue() *api.Queue {
 	if machine == nil {
 		return nil
 	}
-	return capacity.Queue(s.capacityState(v), machine, defaultHorizon.Milliseconds())
+	return capacity.Queue(s.queueState(v), machine, defaultHorizon.Milliseconds())
 }

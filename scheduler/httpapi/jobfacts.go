@@ -34,6 +34,7 @@ type jobFacts struct {
 
 	// unplaced is the task that has waited longest for the agent that it is pinned to, or nil.
 	unplaced *record.Task
+	pinned   bool // some live task is pinned to an agent
 
 	scheduled                 bool
 	latest                    *record.Deploy // the newest deploy, or nil
@@ -56,6 +57,7 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 		if failingSidecar == nil && sidecarFailure(t) != "" {
 			failingSidecar = t
 		}
+		f.pinned = f.pinned || t.Pin != ""
 		if t.Pin != "" && t.Agent == "" && (f.unplaced == nil || queuedAt(t) < queuedAt(f.unplaced)) {
 			f.unplaced = t
 		}

@@ -20,6 +20,7 @@ const headroom = 1.2
 // there are no more. horizon is in ms.
 func Idle(s *State, horizon int64, limit int) *api.IdleAgents {
 	l := measure(s, horizon)
+	l.index()
 	out := &api.IdleAgents{Items: []api.IdleAgent{}}
 	remaining := slices.DeleteFunc(slices.Clone(s.Observed.Agents), func(a placement.Status) bool {
 		return a.UnschedulableReason() != ""
@@ -29,8 +30,9 @@ func Idle(s *State, horizon int64, limit int) *api.IdleAgents {
 		return out
 	}
 	candidates := make([]candidate, 0, len(remaining))
+	var total placement.Amounts
 	for _, a := range remaining {
-		candidates = append(candidates, l.candidate(s, a))
+		candidates, total = append(candidates, l.candidate(s, a)), total.Plus(l.usable(&a))
 	}
 	slices.SortStableFunc(candidates, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(a.services, b.services), cmp.Compare(a.endsIn, b.endsIn), cmp.Compare(a.Host, b.Host))
@@ -39,12 +41,18 @@ func Idle(s *State, horizon int64, limit int) *api.IdleAgents {
 		if len(out.Items) == limit {
 			return out
 		}
+		left := total.Minus(l.usable(&c.Status))
+		if len(remaining) > 1 && l.isTooFull(left) {
+			out.Why = cmp.Or(out.Why, c.Host+
+				": the others would be too full for the running tasks, and for new runs at the rate of the last hour")
+			continue
+		}
 		rest := slices.DeleteFunc(slices.Clone(remaining), func(a placement.Status) bool { return a.ID == c.ID })
 		if reason := l.neededReason(s, c, rest); reason != "" {
 			out.Why = cmp.Or(out.Why, c.Host+": "+reason)
 			continue
 		}
-		remaining = rest
+		remaining, total = rest, left
 		out.Items = append(out.Items, c.idle())
 	}
 	return out
@@ -101,21 +109,19 @@ func (c *candidate) idle() api.IdleAgent {
 	return out
 }
 
-// neededReason returns why the cluster needs an agent, given those that would be left.
-func (l *load) neededReason(s *State, c candidate, rest []placement.Status) string {
-	if len(rest) == 0 {
-		return "it is the last agent"
-	}
-	var total placement.Amounts
-	for i := range rest {
-		total = total.Plus(l.usable(&rest[i]))
-	}
+// isTooFull reports whether agents with these resources would leave too little headroom.
+func (l *load) isTooFull(total placement.Amounts) bool {
 	sum := demand{
 		l.busy.cpus + l.arriving.cpus, l.busy.memory + l.arriving.memory, l.busy.disk + l.arriving.disk,
 		l.busy.gpus + l.arriving.gpus,
 	}
-	if sum.share(total, float64(l.horizon))*headroom > maxUtilization {
-		return "the others would be too full for the running tasks, and for new runs at the rate of the last hour"
+	return sum.share(total, float64(l.horizon))*headroom > maxUtilization
+}
+
+// neededReason returns why the cluster needs an agent, given those that would be left.
+func (l *load) neededReason(s *State, c candidate, rest []placement.Status) string {
+	if len(rest) == 0 {
+		return "it is the last agent"
 	}
 	if attr := l.uniqueSpreadValue(s, c, rest); attr != "" {
 		return "it is the last agent with " + attr + ", over which services are spread"

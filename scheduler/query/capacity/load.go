@@ -11,7 +11,9 @@ import (
 
 // State is the input of an estimate.
 type State struct {
-	Tasks    func(yield func(*record.Task) bool) // all retained tasks, live and ended
+	Tasks func(yield func(*record.Task) bool) // all retained tasks, live and ended
+	// Settled is the sum of the service instances, with their executors, that Tasks omits. Only Queue supports it.
+	Settled  placement.Amounts
 	Spec     func(job string, deploy uint32) *api.Spec
 	Deploy   func(job string, number uint32) *record.Deploy
 	Observed *core.Observed
@@ -35,8 +37,10 @@ type load struct {
 	perAgentJobs map[string]*record.Task
 
 	delayed, unreachable int
-	hosted               map[string][]*record.Task // launched, live tasks by agent
-	services             map[string][]*record.Task // launched, live tasks of services, by job
+	running              []*record.Task // launched and live
+
+	// Set by index: running by agent, and that of services by job.
+	hosted, services map[string][]*record.Task
 }
 
 // demand is an amount of resources times milliseconds. It would overflow an int64 on large clusters.
@@ -96,11 +100,9 @@ func measure(s *State, horizon int64) *load {
 		perAgentJobs: map[string]*record.Task{},
 		groups:       map[groupKey]*group{},
 		durations:    map[string]*average{},
-		hosted:       map[string][]*record.Task{},
-		services:     map[string][]*record.Task{},
 	}
 	lanes := map[laneKey]*lane{}
-	var running, recent []*record.Task
+	var recent []*record.Task
 	s.Tasks(func(t *record.Task) bool {
 		if t.Run != "" && t.CreatedAt > s.Now-rateWindow && t.Attempt == 1 &&
 			t.State != record.TaskState_TASK_STATE_PENDING {
@@ -127,24 +129,32 @@ func measure(s *State, horizon int64) *load {
 				l.addPerAgent(s, t)
 				break
 			}
-			running = append(running, t)
-			l.hosted[t.Agent] = append(l.hosted[t.Agent], t)
-			if t.Run == "" {
-				l.services[t.Job] = append(l.services[t.Job], t)
-			}
+			l.running = append(l.running, t)
 		}
 		return true
 	})
 	l.applyMaxRunning(s)
-	for _, t := range running {
+	l.busy.add(s.Settled, float64(horizon))
+	needs := needsCache{state: s}
+	for _, t := range l.running {
 		if t.State != record.TaskState_TASK_STATE_UNREACHABLE {
-			l.busy.add(needsOf(s, t), float64(min(l.remainingTime(t, s.Now), horizon)))
+			l.busy.add(needs.of(t), float64(min(l.remainingTime(t, s.Now), horizon)))
 		}
 	}
 	for _, t := range recent {
-		l.arriving.add(needsOf(s, t), float64(min(l.duration(t.Job), horizon))*float64(horizon)/rateWindow)
+		l.arriving.add(needs.of(t), float64(min(l.duration(t.Job), horizon))*float64(horizon)/rateWindow)
 	}
 	return l
+}
+
+func (l *load) index() {
+	l.hosted, l.services = map[string][]*record.Task{}, map[string][]*record.Task{}
+	for _, t := range l.running {
+		l.hosted[t.Agent] = append(l.hosted[t.Agent], t)
+		if t.Run == "" {
+			l.services[t.Job] = append(l.services[t.Job], t)
+		}
+	}
 }
 
 // applyMaxRunning divides the runs that each job may still launch among its lanes.
@@ -197,6 +207,20 @@ func needsOf(s *State, t *record.Task) placement.Amounts {
 		a.CPUs, a.Memory = int64(t.Cpus), int64(t.Memory)*1000
 	}
 	return a.Plus(s.Observed.Overhead)
+}
+
+// needsCache remembers the last result of needsOf, which consecutive tasks mostly share.
+type needsCache struct {
+	state *State
+	key   laneKey
+	needs placement.Amounts
+}
+
+func (c *needsCache) of(t *record.Task) placement.Amounts {
+	if key := (laneKey{t.Job, t.Deploy, t.Memory}); key != c.key {
+		c.key, c.needs = key, needsOf(c.state, t)
+	}
+	return c.needs
 }
 
 const forever = int64(1) << 50
