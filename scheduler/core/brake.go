@@ -27,7 +27,7 @@ const (
 type losses struct {
 	times    []int64 // oldest first
 	baseline int     // tasks that were running before the first loss
-	next     int64   // when the next replacement may start
+	next     int64   // when the next replacement may start, Unix µs
 }
 
 // byPerigee is the actor if the scheduler acts by itself.
@@ -49,7 +49,7 @@ func (st *stops) recordLoss(t *task) {
 	}
 	l.times, l.baseline = append(l.times, st.now), max(l.baseline, st.running)
 	if n := len(l.times); n >= minLosses && n*lossDivisor > l.baseline && !braked && st.hasFeature(featureStops) {
-		l.next = st.now
+		l.next = st.now * 1000
 		st.put(&record.Stop{What: string(api.WorkReplacements), By: byPerigee, At: st.now,
 			Reason: fmt.Sprintf("%d of %d tasks were lost within %s: they are replaced slowly, "+
 				"since their agents may return", n, l.baseline, formatMillis(lossWindow))})
@@ -61,23 +61,11 @@ func (st *stops) maybeReleaseBrake() {
 	if rec := st.stops[api.WorkReplacements]; rec == nil {
 		return
 	}
-	if missing := len(st.throttledTasks()); missing*lossDivisor > st.running {
+	if st.missing.exceed(st.running/lossDivisor, st.now) {
 		st.timers.add(timer{at: st.now + brakeCheckInterval, kind: timerStop})
 		return
 	}
 	st.end(api.WorkReplacements, "most tasks are back, or were replaced")
-}
-
-// throttledTasks returns the lost tasks and the replacements that the brake is delaying.
-func (st *stops) throttledTasks() (all []*task) {
-	for _, t := range st.taskByID {
-		if t.rec.State == taskUnreachable && t.rec.RunningAt > 0 ||
-			t.rec.State == taskPending && t.rec.NotBefore > st.now && t.rec.QuickFailures == 0 {
-			all = append(all, t)
-		}
-	}
-	slices.SortFunc(all, func(a, b *task) int { return cmpString(a.rec.Id, b.rec.Id) })
-	return all
 }
 
 // reserveReplacement reserves and returns the next time at which a lost task may be replaced.
@@ -86,15 +74,26 @@ func (s *state) reserveReplacement() int64 {
 		return s.now
 	}
 	// Lost tasks no longer run.
-	s.losses.next = max(s.losses.next, s.now) + brakeDuration/int64(max(s.running, s.losses.baseline, 1))
-	return s.losses.next
+	s.losses.next = max(s.losses.next, s.now*1000) + brakeDuration*1000/int64(max(s.running, s.losses.baseline, 1))
+	return s.losses.next / 1000
 }
 
-// replaceAll immediately replaces all tasks that the brake was delaying.
+// replaceAll replaces all tasks that the brake was delaying.
 func (st *stops) replaceAll() {
-	st.losses = losses{}
-	for _, t := range st.throttledTasks() {
-		switch {
+	st.losses, st.released = losses{}, slices.Clone(st.missing.tasks)
+	st.replaceReleased()
+}
+
+// replaceReleased continues replaceAll within the budget of a step.
+func (st *stops) replaceReleased() {
+	for limit := st.costs.spent.Units + instanceBudget; len(st.released) > 0; st.released = st.released[1:] {
+		if st.costs.spent.Units >= limit {
+			st.timers.add(timer{at: st.now + 1, kind: timerRelease})
+			return
+		}
+		st.charge(1)
+		switch t := st.released[0]; {
+		case !t.isMissing(st.now):
 		case t.rec.State == taskPending:
 			st.editTask(t).NotBefore = 0
 			st.offers.enqueue(t)
@@ -103,4 +102,50 @@ func (st *stops) replaceAll() {
 			st.tasks.expireUnreachable(t)
 		}
 	}
+	st.released = nil
+}
+
+// isMissing reports whether a task is lost, or is a replacement that the brake delays.
+func (t *task) isMissing(now int64) bool {
+	return t.rec.State == taskUnreachable && t.rec.RunningAt > 0 ||
+		t.rec.State == taskPending && t.rec.NotBefore > now && t.rec.QuickFailures == 0
+}
+
+// missingTasks lists the missing tasks, and some that no longer are, so that the brake need not scan all tasks.
+type missingTasks struct {
+	tasks []*task
+	next  int // the one that add checks next
+}
+
+// add lists a task if it is missing. In exchange it checks two others, which keeps the list from growing forever.
+func (m *missingTasks) add(t *task, now int64) {
+	if t.listedMissing || !t.isMissing(now) {
+		return
+	}
+	for range min(2, len(m.tasks)) {
+		if m.next %= len(m.tasks); m.keep(m.next, now) {
+			m.next++
+		}
+	}
+	m.tasks, t.listedMissing = append(m.tasks, t), true
+}
+
+// keep reports whether the task at an index is still missing. If not, the last one takes its place.
+func (m *missingTasks) keep(i int, now int64) bool {
+	t, last := m.tasks[i], len(m.tasks)-1
+	if t.listedMissing = t.isMissing(now); !t.listedMissing {
+		m.tasks[i], m.tasks[last] = m.tasks[last], nil
+		m.tasks = m.tasks[:last]
+	}
+	return t.listedMissing
+}
+
+// exceed reports whether more than n tasks are missing.
+func (m *missingTasks) exceed(n int, now int64) bool {
+	for i := 0; i <= n && len(m.tasks) > n; {
+		if m.keep(i, now) {
+			i++
+		}
+	}
+	return len(m.tasks) > n
 }

@@ -22,6 +22,8 @@ func (w Cost) below(o Cost) bool { return w.Units < o.Units && w.Bytes < o.Bytes
 const (
 	unitsPerWrite   = 16
 	unitsPerEvent   = 4
+	unitsPerTimer   = 1
+	slotsPerUnit    = 2   // instances of a service that is reconciled
 	unitsPerInstant = 2   // finding an instant of a schedule
 	unitsPerParking = 8   // moving a waiting run between heaps
 	visitsPerUnit   = 8   // runs, tasks or dependencies that are only read
@@ -32,6 +34,9 @@ const (
 	unitsPerClass   = 32  // preparing a deploy
 	unitsPerCheck   = 8   // admitting a job or a task of a workflow
 )
+
+// timerBudget limits a step's work on timers, in units: enough to change about 500 tasks.
+const timerBudget = 10_000
 
 // costOf returns a budget that allows a number of units, or as many bytes as take the same time.
 func costOf(units int) Cost { return Cost{Units: units, Bytes: units * bytesPerUnit} }

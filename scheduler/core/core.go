@@ -130,13 +130,14 @@ func (c *Core) traceInput(e Input) {
 	}
 }
 
-// fireTimers handles all timers that are due.
+// fireTimers handles the timers that are due. Those beyond its budget stay due, so the next step follows immediately.
 func (c *Core) fireTimers() {
-	for {
+	for limit := c.costs.spent.Units + timerBudget; c.costs.spent.Units < limit; {
 		t, ok := c.timers.pop(c.now)
 		if !ok {
 			break
 		}
+		c.charge(unitsPerTimer)
 		if t.task != nil {
 			c.trace.task(t.task, Firing)
 		} else {
@@ -170,6 +171,8 @@ func (c *Core) fireTimers() {
 			c.services.rebalance(t.job)
 		case timerHold:
 			c.holds.handleTimer()
+		case timerRelease:
+			c.stops.replaceReleased()
 		case timerGone:
 			c.master.finishGone(t.task)
 		case timerPreempt: // Step calls maybePreempt in every step
@@ -280,7 +283,8 @@ func (c *Core) isLooping(j *job) bool {
 
 // handleTouchTimer handles the timers of touchAt.
 func (c *Core) handleTouchTimer(j *job) {
-	if !j.gone {
+	if !j.gone && !j.dirty {
+		c.charge(len(j.slots) / slotsPerUnit)
 		c.touch(j)
 	}
 }

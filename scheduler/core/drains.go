@@ -30,15 +30,12 @@ const drainInterval = 10_000
 func (h *holds) tasksByHost(hosts []string) map[string][]*task {
 	all := make(map[string][]*task, len(hosts))
 	for _, host := range hosts {
-		all[host] = nil
-	}
-	for _, t := range h.taskByID {
-		if hosted, ok := all[t.rec.Host]; ok && t.live() && t.launched() {
-			all[t.rec.Host] = append(hosted, t)
+		var hosted []*task
+		for _, t := range h.placer.TasksOn(host) {
+			hosted = append(hosted, t.(*task))
 		}
-	}
-	for _, hosted := range all {
 		slices.SortFunc(hosted, func(a, b *task) int { return cmpString(a.rec.Id, b.rec.Id) })
+		all[host] = hosted
 	}
 	return all
 }

@@ -19,6 +19,7 @@ func (s *state) setTaskState(t *task, to record.TaskState, message, reason strin
 	}
 	rec.State, rec.StateAt = to, s.now
 	rec.Message, rec.Reason = message, reason
+	s.missing.add(t, s.now)
 	m := s.scratchTimeline.Moments[0]
 	m.At, m.State, m.Message, m.Reason = s.now, to, message, reason
 	timeline, err := proto.MarshalOptions{}.MarshalAppend(rec.Timeline, s.scratchTimeline)

@@ -228,16 +228,15 @@ func (l *loader) linkRuns() error {
 
 func (l *loader) linkTasks() error {
 	c := l.core
-	slices.SortFunc(l.taskList, func(a, b *record.Task) int {
-		return cmp.Or(cmp.Compare(a.EndedAt, b.EndedAt), cmp.Compare(a.Id, b.Id))
-	})
 	c.taskByID = make(map[string]*task, len(l.taskList))
-	for _, rec := range l.taskList {
-		j := c.jobByKey[rec.Job]
-		if j == nil {
-			return fmt.Errorf("task %s belongs to job %s, which is missing", rec.Id, rec.Job)
+	var j *job
+	for _, rec := range sortByEnd(l.taskList) {
+		if j == nil || j.rec.Key != rec.Job {
+			if j = c.jobByKey[rec.Job]; j == nil {
+				return fmt.Errorf("task %s belongs to job %s, which is missing", rec.Id, rec.Job)
+			}
+			c.trace.job(j, Loading)
 		}
-		c.trace.job(j, Loading)
 		t := &task{entry: entryOf(rec), job: j}
 		if rec.Run != "" {
 			t.run = l.runs[record.RunKey(rec.Job, rec.Run)]
@@ -256,6 +255,23 @@ func (l *loader) linkTasks() error {
 	return nil
 }
 
+// sortByEnd sorts tasks in place: the live ones by ID, and then the others by their end. That takes linear time for
+// the live ones if they are in the order of their keys.
+func sortByEnd(tasks []*record.Task) []*record.Task {
+	var ended []*record.Task
+	live := slices.DeleteFunc(tasks, func(t *record.Task) bool {
+		if t.EndedAt != 0 {
+			ended = append(ended, t)
+		}
+		return t.EndedAt != 0
+	})
+	slices.SortFunc(live, func(a, b *record.Task) int { return strings.Compare(a.Id, b.Id) })
+	slices.SortFunc(ended, func(a, b *record.Task) int {
+		return cmp.Or(cmp.Compare(a.EndedAt, b.EndedAt), strings.Compare(a.Id, b.Id))
+	})
+	return append(live, ended...)
+}
+
 // attachTask adds a task to its job, and a live one to its agent too.
 func (l *loader) attachTask(t *task) {
 	c := l.core
@@ -264,6 +280,11 @@ func (l *loader) attachTask(t *task) {
 		c.tasks.track(t)
 		if t.run != nil {
 			t.run.task = t
+		} else {
+			t.job.steadyOn(t.rec.Instance) // caches the result, while the task is in the processor's cache
+		}
+		if !t.rec.Ready {
+			c.unready = append(c.unready, t)
 		}
 	default:
 		if t.run == nil {
@@ -321,20 +342,18 @@ func (c *Core) resume() {
 	for _, rec := range c.state.stops {
 		c.stops.armTimer(rec)
 	}
-	var tasks []*task
-	for _, t := range c.taskByID {
-		if t.live() && !t.rec.Ready { // ready tasks wait for nothing
-			tasks = append(tasks, t)
+	for _, t := range c.unready { // ready tasks wait for nothing
+		if !t.live() {
+			continue
 		}
-	}
-	slices.SortFunc(tasks, func(a, b *task) int { return cmp.Compare(a.rec.Id, b.rec.Id) })
-	for _, t := range tasks {
 		c.trace.task(t, Loading)
 		c.clampTask(t)
+		c.missing.add(t, c.now)
 		c.offers.enqueue(t)
 		c.tasks.expireUnreachable(t)
 		c.tasks.maybeMarkReady(t)
 	}
+	c.unready = nil
 }
 
 // newCore returns an empty Core.

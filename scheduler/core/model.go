@@ -100,6 +100,7 @@ type task struct {
 	retentionState
 	placement.TaskState
 
+	listedMissing      bool                // is in state.missing
 	draining           bool                // its machine is being drained
 	replaceAt          int64               // when it may be replaced if it is unreachable; 0 while not known
 	acceptDone         bool                // Mesos responded to its ACCEPT, or the subscription that sent it ended

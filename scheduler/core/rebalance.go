@@ -68,6 +68,7 @@ func (sv *services) rebalance(j *job) {
 	if j.gone || !sv.mesos.subscribed || !j.isSpread() || !j.isQuiescent() {
 		return // checked again when that changes
 	}
+	sv.charge(len(j.slots) + sv.placer.Size()/visitsPerUnit)
 	u := sv.placer.Unevenness(j.target().class.placing)
 	from := j.taskToMove(u)
 	switch feasible, offered := u.Capacity(); {

@@ -31,10 +31,11 @@ type state struct {
 	noExpiryUntil int64 // nothing expires by age before this time
 
 	timers    timers
-	instants  timers // cron instants, by the wall clock
-	dirty     []*job // to reconcile before the step ends
-	wokenRuns []*run // workflow runs to advance before the step ends
-	holdsDue  int64  // when the next timerHold is due, 0 if none is set
+	instants  timers  // cron instants, by the wall clock
+	dirty     []*job  // to reconcile before the step ends
+	unready   []*task // the live tasks that were not ready when they were loaded, by ID, until resume
+	wokenRuns []*run  // workflow runs to advance before the step ends
+	holdsDue  int64   // when the next timerHold is due, 0 if none is set
 
 	dependents dependents
 
@@ -47,6 +48,7 @@ type state struct {
 	secretByName map[string]*record.Secret
 	running      int // launched, live tasks
 	losses       losses
+	missing      missingTasks
 	hasPerAgent  bool // this leader has seen a per-agent service
 }
 
@@ -116,8 +118,9 @@ type tasks struct {
 // stops suspends kinds of work in the whole cluster.
 type stops struct {
 	*state
-	offers *offers
-	tasks  *tasks
+	offers   *offers
+	tasks    *tasks
+	released []*task // see replaceAll
 }
 
 // preemption stops other tasks to free capacity for production tasks.

@@ -25,6 +25,7 @@ const (
 	timerLinger                       // forget executors that have waited long enough
 	timerHold                         // a hold ends, or its deadline passes
 	timerStop                         // a stop of cluster-wide work expires
+	timerRelease                      // replace more of the tasks that the brake was delaying
 	timerGone                         // task: Mesos reported it as gone, and it should have stopped by now
 	timerPreempt                      // check whether production tasks fit nowhere
 	timerBacklog                      // continue work that did not fit into the budget of a step

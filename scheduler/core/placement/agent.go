@@ -42,7 +42,8 @@ func (a Attributes) Attribute(name string) (value string, ok bool) {
 type agent struct {
 	id, host, url string
 	attributes    Attributes
-	set           int // number of its set of attributes, see Placer.sets
+	set           int  // number of its set of attributes, see Placer.sets
+	described     bool // host, attributes and set have been set
 	total         Amounts
 	totalPorts    []PortRange
 	active        bool // as reported by the master; true while unknown
@@ -158,18 +159,24 @@ func (p *Placer) Agents() []Status {
 			}
 		}
 	}
-	var all []Status
-	for _, a := range p.agents {
+	all := slices.Grow([]Status(nil), len(p.all))
+	for _, a := range p.sortedAgents() {
 		all = append(all, Status{ID: a.id, Host: a.host, URL: a.url, Attributes: a.attributes,
 			Total: a.total, TotalPorts: a.totalPorts, Offered: a.free,
 			Holds: len(a.offers) > 0, Ports: a.nports, Used: a.used, Tasks: a.tasks, Lingering: a.lingering,
 			Active: a.active, Barred: a.barred, Held: a.held, Maintenance: a.maintenance, Images: a.images,
 			Claims: claims[a.host], MesosBarred: a.mesosBarred, Drain: p.drains[a.host], Unregistered: !a.registered})
 	}
-	slices.SortFunc(all, func(a, b Status) int {
-		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.ID, b.ID))
-	})
 	return all
+}
+
+func (p *Placer) sortedAgents() []*agent {
+	if p.sorted == nil {
+		p.sorted = slices.SortedFunc(slices.Values(p.all), func(a, b *agent) int {
+			return cmp.Or(strings.Compare(a.host, b.host), strings.Compare(a.id, b.id))
+		})
+	}
+	return p.sorted
 }
 
 // SyncAgents updates all agents from the master's list. It reports whether an agent joined or became active.
@@ -259,7 +266,7 @@ func (p *Placer) agent(id, host, url string) *agent {
 		p.agents[id] = a
 		a.allIndex = len(p.all)
 		p.all = append(p.all, a)
-		p.groupings, p.hosts = nil, nil
+		p.groupings, p.hosts, p.sorted = nil, nil, nil
 		p.setAttributes(a, host, nil)
 	}
 	if url != "" && url != a.url { // otherwise keep the old string, which its tasks share
@@ -278,12 +285,16 @@ func (p *Placer) forgetUnused(a *agent) {
 		p.all[a.allIndex], last.allIndex = last, a.allIndex
 		p.all[len(p.all)-1] = nil
 		p.all = p.all[:len(p.all)-1]
-		p.groupings, p.hosts = nil, nil
+		p.groupings, p.hosts, p.sorted = nil, nil, nil
 	}
 }
 
 // setAttributes updates the host name and the attributes of an agent.
 func (p *Placer) setAttributes(a *agent, host string, attributes Attributes) {
+	if a.host == host && a.described && slices.Equal(a.attributes, attributes) {
+		return // as for nearly every offer
+	}
+	a.described = true
 	var b strings.Builder
 	for _, at := range attributes {
 		b.WriteString(at.Name + "\x00" + at.Value + "\x00")
@@ -297,7 +308,7 @@ func (p *Placer) setAttributes(a *agent, host string, attributes Attributes) {
 	}
 	if a.host != host || a.set != set || a.attributes == nil {
 		a.host, a.attributes, a.set, a.held, a.lastResort = host, attributes, set, p.held[host], p.lastResort[host]
-		p.groupings, p.hosts = nil, nil
+		p.groupings, p.hosts, p.sorted = nil, nil, nil
 		if a.tasks > 0 {
 			p.reindexAgent(a)
 		}

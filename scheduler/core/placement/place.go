@@ -4,6 +4,7 @@ import (
 	"container/heap"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Placer knows the agents, their offers and the pending tasks. In each step of core, call
@@ -33,6 +34,7 @@ type Placer struct {
 	agents       map[string]*agent
 	all          []*agent          // the same, in no particular order
 	hosts        map[string]*agent // the same by host name, see agentAt; nil after agents have changed
+	sorted       []*agent          // the same by host name and ID; nil after agents have changed
 	agentByOffer map[string]*agent // agents by the ids of held offers
 	// offered are the agents with held offers, in no particular order.
 	offered []*agent
@@ -63,6 +65,8 @@ type Placer struct {
 	affinityList                           []*affinityIndex // in the order in which they were created
 	affinityEpoch, keptAffinities, changes int
 	siblingsByJob                          map[string]*Siblings // the tasks of each job with launched ones
+	laidOut                                []*Siblings          // those with a layout
+	placedOn                               record.AttributeSets
 	// tied has the domains that a search considers equally good, by level.
 	tied [api.MaxSpread + 1][]*domain
 }
@@ -74,7 +78,7 @@ func New(savedStartTime func(agent string) int64) *Placer {
 		drains: map[string]DrainStage{}, strays: map[string]map[string]int64{},
 		siblingsByJob:    map[string]*Siblings{},
 		portReservations: portReservations{kept: map[string][]keptPort{}},
-		queue:            queue{lanes: map[laneKey]*lane{}, shares: map[string]*share{}}}
+		queue:            queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}}}
 }
 
 // Begin starts a step. now is in Unix ms.
@@ -107,6 +111,7 @@ type Use struct {
 // place in the task's record.
 func (p *Placer) Pass(launch func(Task, Place)) []Use {
 	defer p.clearFresh()
+	defer p.dropLayouts()
 	p.retryAt = 0
 	if p.queued == 0 || len(p.offered) == 0 {
 		return nil
@@ -140,8 +145,8 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			heap.Pop(h)
 			continue
 		}
-		if l.running != l.share.running {
-			l.running = l.share.running
+		if size := p.sizeOf(l); l.running != size {
+			l.running = size
 			heap.Fix(h, 0)
 			continue
 		}
@@ -210,7 +215,7 @@ func (p *Placer) allocate(a *agent, cl *Class) Place {
 		Ports:      p.takePorts(a, cl),
 		Docker:     a.images.Choose(cl.runtime) == api.ContainerizerDocker,
 		Use:        a.batch - 1,
-		Attributes: a.valuesFor(cl),
+		Attributes: p.placedOn.Intern(a.valuesFor(cl)),
 	}
 	a.free = a.free.Minus(cl.need)
 	return placed

@@ -3,6 +3,7 @@ package placement
 import (
 	"container/heap"
 	"iter"
+	"math/bits"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -41,7 +42,8 @@ type queue struct {
 	order  []*lane // those with tasks, oldest first
 	seq    uint64  // of the newest lane
 	queued int
-	shares map[string]*share
+	coarse bool // in this pass; see sizeOf
+	shares map[shareKey]*share
 }
 
 type laneKey struct {
@@ -56,21 +58,23 @@ type lane struct {
 	pins    *pins  // nil unless its tasks are pinned
 	tasks   []Task // first in, first out; may include tasks that are no longer queued
 	n       int    // queued
-	running int    // share.running when the lane was last sorted
+	running int    // sizeOf when the lane was last sorted
 	seq     uint64 // age of the lane, which is roughly that of its first task
 }
 
 // share is the unit of fair sharing: the tasks of one job for one build.
 type share struct {
-	key     string
+	key     shareKey
 	running int // launched, live tasks
 	live    int
 }
 
+type shareKey struct{ job, group string }
+
 // Track counts a live task in its share until Untrack.
 func (p *Placer) Track(t Task) {
 	rec := t.Record()
-	key := rec.Job + "\x00" + rec.Group
+	key := shareKey{rec.Job, rec.Group}
 	s := p.shares[key]
 	if s == nil {
 		s = &share{key: key}
@@ -229,10 +233,26 @@ func (h *laneHeap) Pop() any {
 	return l
 }
 
+// coarseQueue is the number of queued tasks from which services take turns in batches.
+const coarseQueue = 10_000
+
+// sizeOf returns the size of a lane's share, by which lanes take turns. Each turn of a service costs a pass over its
+// instances, and so does each step with its status updates. So in a long queue, sizes are rounded down to 0, 1, 2, 3,
+// 4, 6, 8, 12 and so on: every service still gets its first instances early, but 200 take only 16 turns.
+func (q *queue) sizeOf(l *lane) int {
+	n := l.share.running
+	if !q.coarse || !l.class.isService {
+		return n
+	}
+	dropped := max(bits.Len(uint(n))-2, 0)
+	return n >> dropped << dropped
+}
+
 // candidates returns the lanes to try in this pass: those that are not blocked, or all if
 // there are fresh offers.
 func (q *queue) candidates(fresh bool) *laneHeap {
 	h := make(laneHeap, 0, len(q.lanes))
+	q.coarse = q.queued >= coarseQueue
 	kept := q.order[:0]
 	for _, l := range q.order {
 		if l.n == 0 {
@@ -240,7 +260,7 @@ func (q *queue) candidates(fresh bool) *laneHeap {
 		}
 		kept = append(kept, l)
 		if !l.class.blocked || fresh || l.pinned {
-			l.running = l.share.running
+			l.running = q.sizeOf(l)
 			h = append(h, l)
 		}
 	}

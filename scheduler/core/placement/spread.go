@@ -32,7 +32,9 @@ func (l *layout) allowTier(tier int) {
 // tally counts staying and leaving tasks by place.
 type tally struct{ staying, leaving map[string]int }
 
-func newTally() tally { return tally{staying: map[string]int{}, leaving: map[string]int{}} }
+func newTally(size int) tally {
+	return tally{staying: make(map[string]int, size), leaving: map[string]int{}}
+}
 
 // rank orders places for the next instance, lowest first: by staying tasks, then by leaving ones.
 func (t *tally) rank(value string) int { return rank(t.staying[value], t.leaving[value]) }
@@ -85,12 +87,29 @@ func (p *Placer) layoutOf(cl *Class) *layout {
 	if l := cl.siblings.layout; l != nil && l.pass == p.pass && l.class == cl {
 		return l
 	}
+	return p.setLayout(cl)
+}
+
+func (p *Placer) setLayout(cl *Class) *layout {
+	if cl.siblings.layout == nil {
+		p.laidOut = append(p.laidOut, cl.siblings)
+	}
 	cl.siblings.layout = p.newLayout(cl)
 	return cl.siblings.layout
 }
 
+// dropLayouts frees the layouts after a pass. Those with minimum shares stay, since the rule for shares reads them.
+func (p *Placer) dropLayouts() {
+	for _, s := range p.laidOut {
+		if len(s.layout.class.shares.all) == 0 {
+			s.layout = nil
+		}
+	}
+	p.laidOut = nil
+}
+
 func (p *Placer) newLayout(cl *Class) *layout {
-	l := &layout{pass: p.pass, class: cl, hosts: newTally()}
+	l := &layout{pass: p.pass, class: cl, hosts: newTally(min(cl.siblings.live, cl.instances, len(p.all)))}
 	if cl.hasPreference() {
 		l.lowest = map[*domain]int64{}
 	}
@@ -118,9 +137,9 @@ func (p *Placer) prepareRules(cl *Class) {
 
 // renewLayout computes the layout anew. The next pass does that again.
 func (p *Placer) renewLayout(cl *Class) *layout {
-	cl.siblings.layout = p.newLayout(cl)
-	cl.siblings.layout.pass = 0
-	return cl.siblings.layout
+	l := p.setLayout(cl)
+	l.pass = 0
+	return l
 }
 
 // taskLocation returns where a task runs.
