@@ -30,10 +30,10 @@ type agentProcess struct {
 	options AgentOptions
 	files   *sandbox.Files
 
-	records    *records
+	records    *records     // nil if it shares a port
 	listener   net.Listener // set by newAgentProcess, used by the first start
 	up         bool
-	server     *http.Server // nil while the agent is down
+	server     *http.Server // nil while the agent is down, and if it shares a port
 	ctx        context.Context
 	cancel     context.CancelFunc
 	containers map[string]*container
@@ -72,22 +72,10 @@ func newAgentProcess(c *Cluster, n int, o AgentOptions) (*agentProcess, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Simulated != nil {
-		a.simulator = newSimulator(a, *o.Simulated)
-	}
-	if a.records, err = openRecords(filepath.Join(a.dir, "meta", "records")); err != nil {
-		return nil, err
-	}
-	if o.Images {
-		if a.images, err = image.Open(filepath.Join(a.dir, "images"),
-			cmp.Or(o.DockerRegistry, image.DockerHub)); err != nil {
-			return nil, errors.Join(err, a.records.close())
-		}
-	}
-	if err := errors.Join(a.listen(n), a.listenOnBridge()); err != nil {
+	ip, port, err := a.open(n)
+	if err != nil {
 		return nil, errors.Join(err, a.release())
 	}
-	ip, port := splitAddr(a.listener.Addr())
 	a.spec = model.AgentSpec{
 		Name: a.name, Hostname: o.Hostname, IP: ip, Port: port, Resources: resources, Attributes: attributes,
 		Durable:                       o.Simulated == nil,
@@ -102,6 +90,42 @@ func newAgentProcess(c *Cluster, n int, o AgentOptions) (*agentProcess, error) {
 	return a, nil
 }
 
+// open opens the agent's files and ports, and returns its address.
+func (a *agentProcess) open(n int) (ip string, port int, err error) {
+	o := &a.options
+	if o.Simulated != nil {
+		a.simulator = newSimulator(a, *o.Simulated)
+	}
+	if a.sharesPort() {
+		port, err = a.c.sharedPort.add(loopbackIP(n), a)
+		return loopbackIP(n), port, err
+	}
+	if a.records, err = openRecords(filepath.Join(a.dir, "meta", "records")); err != nil {
+		return "", 0, err
+	}
+	if o.Images {
+		registry := cmp.Or(o.DockerRegistry, image.DockerHub)
+		if a.images, err = image.Open(filepath.Join(a.dir, "images"), registry); err != nil {
+			return "", 0, err
+		}
+	}
+	if err := errors.Join(a.listen(n), a.listenOnBridge()); err != nil {
+		return "", 0, err
+	}
+	ip, port = splitAddr(a.listener.Addr())
+	return ip, port, nil
+}
+
+// sharesPort reports whether the agent is simulated and has the default address. Such an agent has no listener, server
+// or files of its own.
+func (a *agentProcess) sharesPort() bool {
+	o := &a.options
+	return o.Simulated != nil && o.IP == "" && o.Hostname == "" && o.Port == 0
+}
+
+// loopbackIP returns the default address of agent n, from 0.
+func loopbackIP(n int) string { return fmt.Sprintf("127.%d.%d.%d", n/250/256, n/250%256, n%250+1) }
+
 // listen opens the agent's port: the configured one, its previous one, or any free port. Agents use the
 // addresses 127.0.0.1, 127.0.0.2 and so on, which every Linux has, so that they look like different
 // hosts.
@@ -112,7 +136,7 @@ func (a *agentProcess) listen(n int) error {
 	}
 	hosts := []string{host}
 	if a.options.IP == "" && a.options.Hostname == "" {
-		hosts = []string{fmt.Sprintf("127.0.%d.%d", n/250, n%250+1), host}
+		hosts = []string{loopbackIP(n), host}
 	}
 	ports := []string{strconv.Itoa(a.options.Port)}
 	if saved := a.records.values["port"]; a.options.Port == 0 && saved != nil {
@@ -151,6 +175,11 @@ func (a *agentProcess) start() error {
 	if err := a.c.ctx.Err(); err != nil {
 		return fmt.Errorf("start %s: the cluster has ended: %w", a.name, err)
 	}
+	if a.sharesPort() {
+		a.markUp()
+		a.c.doLocked(func(now time.Time) { a.c.model.StartAgent(now, a.name, nil) })
+		return nil
+	}
 	l := a.listener
 	a.listener = nil
 	if l == nil {
@@ -163,8 +192,7 @@ func (a *agentProcess) start() error {
 	if err := os.RemoveAll(a.cacheDir()); err != nil {
 		return errors.Join(fmt.Errorf("start %s: %w", a.name, err), l.Close())
 	}
-	a.up = true
-	a.ctx, a.cancel = context.WithCancel(a.c.ctx)
+	a.markUp()
 	a.server = a.c.serve(l, a.c.requireAuth(agentRealm, a.serve))
 	a.serveBridge()
 	a.c.doLocked(func(now time.Time) {
@@ -183,6 +211,10 @@ func (a *agentProcess) kill() error {
 		a.c.doLocked(func(now time.Time) { a.c.model.StopAgent(now, a.name) })
 	}
 	a.c.mu.Unlock()
+	return closeServer(server)
+}
+
+func closeServer(server *http.Server) error {
 	if server == nil {
 		return nil
 	}
@@ -200,6 +232,11 @@ func (a *agentProcess) abort(reason string) {
 	})
 }
 
+func (a *agentProcess) markUp() {
+	a.up = true
+	a.ctx, a.cancel = context.WithCancel(a.c.ctx)
+}
+
 // markDown discards the agent's in-memory state.
 func (a *agentProcess) markDown() {
 	a.up, a.server = false, nil
@@ -209,6 +246,9 @@ func (a *agentProcess) markDown() {
 	}
 	for _, n := range a.nested {
 		n.detach()
+	}
+	if a.simulator != nil {
+		a.simulator.reset()
 	}
 	clear(a.docker)
 	a.containers, a.nested = map[string]*container{}, map[string]*nestedContainer{}
@@ -220,7 +260,7 @@ func (a *agentProcess) handleExit() {
 	server := a.server
 	a.markDown()
 	a.c.work.Go(func() {
-		if err := server.Close(); err != nil {
+		if err := closeServer(server); err != nil {
 			a.c.opts.Logger.Warn("close agent's server", "agent", a.name, "error", err)
 		}
 		if a.c.opts.RestartAgents == 0 {
@@ -299,18 +339,26 @@ func (c *Cluster) NewAgent(name string) error {
 		c.mu.Unlock()
 		return fmt.Errorf("%s is running; stop it first", name)
 	}
+	err = a.clearRecords()
+	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return a.start()
+}
+
+// clearRecords deletes all records except the agent's ports.
+func (a *agentProcess) clearRecords() error {
+	if a.records == nil {
+		return nil
+	}
 	var puts []put
 	for key := range a.records.values {
 		if key != "port" && key != "bridge-port" {
 			puts = append(puts, put{key: key})
 		}
 	}
-	err = a.records.write(puts)
-	c.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	return a.start()
+	return a.records.write(puts)
 }
 
 func (c *Cluster) agent(name string) (*agentProcess, error) {

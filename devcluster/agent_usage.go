@@ -16,13 +16,13 @@ import (
 
 // executorUsage is a running executor and the resource usage of its container.
 type executorUsage struct {
-	model.ExecutorView
+	model.RunningContainer
 	stats    *mesos.ResourceStatistics
 	inDocker bool
 }
 
 func (e executorUsage) status() *mesos.ContainerStatus {
-	status := &mesos.ContainerStatus{ContainerID: &mesos.ContainerID{Value: e.Container}}
+	status := &mesos.ContainerStatus{ContainerID: &mesos.ContainerID{Value: e.ID}}
 	if !e.inDocker {
 		status.ExecutorPID = &e.PID
 	}
@@ -31,23 +31,19 @@ func (e executorUsage) status() *mesos.ContainerStatus {
 
 // measure returns the resource usage of all running executors.
 func (a *agentProcess) measure() ([]executorUsage, error) {
-	usageOf, err := process.ReadUsage()
+	usageOf, err := a.usageReader()
 	if err != nil {
 		return nil, err
 	}
 	a.c.mu.Lock()
-	var out []executorUsage
-	var sandboxes []string
-	for _, e := range a.c.model.Executors(a.name) {
-		if e.PID != 0 {
-			out = append(out, executorUsage{ExecutorView: e, inDocker: a.docker[e.Container] != nil})
-			sandboxes = append(sandboxes,
-				a.sandboxDir(a.c.model.AgentID(a.name), e.Framework, e.Info.ExecutorID.Value, e.Container))
-		}
+	agentID, containers := a.c.model.AgentID(a.name), a.c.model.RunningContainers(a.name)
+	out := make([]executorUsage, len(containers))
+	for i, c := range containers {
+		out[i] = executorUsage{RunningContainer: c, inDocker: a.docker[c.ID] != nil}
 	}
 	a.c.mu.Unlock()
-	for i := range out {
-		out[i].stats = statistics(out[i].Used, usageOf(int(out[i].PID), out[i].inDocker))
+	for i, e := range out {
+		out[i].stats = statistics(e.CPUs, e.Memory, usageOf(e))
 		if out[i].inDocker { // isolators do not apply
 			out[i].stats.MemSoftLimitBytes = nil
 			continue
@@ -56,26 +52,31 @@ func (a *agentProcess) measure() ([]executorUsage, error) {
 			addCgroupStatistics(out[i].stats)
 		}
 		if a.c.opts.MeasureDisk {
-			out[i].stats.DiskLimitBytes, out[i].stats.DiskUsedBytes = resourceBytes(out[i].Used, "disk"),
-				diskUsed(sandboxes[i])
+			out[i].stats.DiskLimitBytes, out[i].stats.DiskUsedBytes = mibToBytes(e.Disk),
+				diskUsed(a.sandboxDir(agentID, e.Framework, e.Executor.ExecutorID.Value, e.ID))
 		}
 	}
 	return out, nil
 }
 
-// statistics returns the statistics of the posix/cpu and posix/mem isolators.
-func statistics(allocated []mesos.Resource, usage process.Usage) *mesos.ResourceStatistics {
-	var cpus float64
-	for _, r := range allocated {
-		if r.Name == "cpus" {
-			cpus = r.GetScalar().GetValue()
-		}
+// usageReader returns a function that looks up containers in a snapshot of all processes.
+func (a *agentProcess) usageReader() (func(executorUsage) process.Usage, error) {
+	if a.simulator != nil {
+		return func(e executorUsage) process.Usage { return simulatedUsage(e.RunningContainer) }, nil
 	}
-	memory := resourceBytes(allocated, "mem")
+	usageOf, err := process.ReadUsage()
+	return func(e executorUsage) process.Usage { return usageOf(int(e.PID), e.inDocker) }, err
+}
+
+// statistics returns the statistics of the posix/cpu and posix/mem isolators.
+func statistics(cpus, memoryMiB float64, usage process.Usage) *mesos.ResourceStatistics {
+	memory := mibToBytes(memoryMiB)
 	return &mesos.ResourceStatistics{Timestamp: float64(time.Now().UnixMicro()) / 1e6,
 		CPUsSoftLimit: &cpus, CPUsUserTimeSecs: &usage.User, CPUsSystemTimeSecs: &usage.System,
 		MemLimitBytes: memory, MemSoftLimitBytes: memory, MemRSSBytes: &usage.Memory}
 }
+
+func mibToBytes(mib float64) *uint64 { return new(uint64(mib) << 20) }
 
 // resourceBytes returns, in bytes, a resource that Mesos counts in MiB.
 func resourceBytes(allocated []mesos.Resource, name string) *uint64 {
@@ -105,6 +106,9 @@ func diskUsed(dir string) *uint64 {
 
 // legacyContainers returns the response to /containers.
 func (a *agentProcess) legacyContainers() (any, error) {
+	if a.simulator != nil {
+		return a.simulator.containers(), nil
+	}
 	all, err := a.measure()
 	out := []any{}
 	for _, e := range all {
@@ -113,8 +117,8 @@ func (a *agentProcess) legacyContainers() (any, error) {
 			stats["mem_kmem_usage_bytes"], stats["mem_kmem_tcp_usage_bytes"] = 0, 0
 		}
 		out = append(out, wire.Object{
-			"container_id": e.Container, "executor_id": e.Info.ExecutorID.Value, "executor_name": e.Info.GetName(),
-			"framework_id": e.Framework, "source": e.Info.GetSource(), "statistics": stats,
+			"container_id": e.ID, "executor_id": e.Executor.ExecutorID.Value, "executor_name": e.Executor.GetName(),
+			"framework_id": e.Framework, "source": e.Executor.GetSource(), "statistics": stats,
 			"status": wire.Encode(e.status()),
 		})
 	}
@@ -125,10 +129,10 @@ func (a *agentProcess) getContainers() (*agentapi.Response_GetContainers, error)
 	all, err := a.measure()
 	out := &agentapi.Response_GetContainers{}
 	for _, e := range all {
-		name := e.Info.GetName()
-		id := mesos.ContainerID{Value: e.Container}
+		name := e.Executor.GetName()
+		id := mesos.ContainerID{Value: e.ID}
 		out.Containers = append(out.Containers, agentapi.Response_GetContainers_Container{
-			FrameworkID: &mesos.FrameworkID{Value: e.Framework}, ExecutorID: &e.Info.ExecutorID, ExecutorName: &name,
+			FrameworkID: &mesos.FrameworkID{Value: e.Framework}, ExecutorID: &e.Executor.ExecutorID, ExecutorName: &name,
 			ContainerID: id, ContainerStatus: e.status(),
 			ResourceStatistics: e.stats,
 		})

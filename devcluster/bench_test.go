@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -90,15 +91,7 @@ func (f *benchFramework) run() {
 	var workers sync.WaitGroup
 	in := bufio.NewReaderSize(resp.Body, 1<<20)
 	for f.unfinished > 0 {
-		line, err := in.ReadString('\n')
-		require.NoError(f.b, err)
-		n, err := strconv.Atoi(strings.TrimSpace(line))
-		require.NoError(f.b, err)
-		text := make([]byte, n)
-		_, err = io.ReadFull(in, text)
-		require.NoError(f.b, err)
-		e := &scheduler.Event{}
-		require.NoError(f.b, e.Unmarshal(text))
+		e := readEvent(f.b, in)
 		if e.Type == scheduler.Event_SUBSCRIBED {
 			f.id = e.Subscribed.FrameworkID
 			for range 2 * runtime.NumCPU() {
@@ -113,6 +106,17 @@ func (f *benchFramework) run() {
 	}
 	close(f.acks)
 	workers.Wait()
+}
+
+func readEvent(b *testing.B, in *bufio.Reader) *scheduler.Event {
+	line, lineErr := in.ReadString('\n')
+	n, lengthErr := strconv.Atoi(strings.TrimSpace(line))
+	text, e := make([]byte, n), &scheduler.Event{}
+	_, readErr := io.ReadFull(in, text)
+	if err := errors.Join(lineErr, lengthErr, readErr, e.Unmarshal(text)); err != nil {
+		b.Fatal(err)
+	}
+	return e
 }
 
 func (f *benchFramework) handle(e *scheduler.Event) {

@@ -32,6 +32,7 @@ type Cluster struct {
 	ctx      context.Context // the context of Run
 	failed   chan error      // an error that ends Run
 
+	sharedPort sharedPort
 	fileServer *fileServer // nil as root, and without Docker
 
 	mu      sync.Mutex
@@ -142,7 +143,7 @@ func newUUID() (b [16]byte) {
 // Close releases the cluster's files and ports. Run calls it when it returns.
 func (c *Cluster) Close() error {
 	var errs []error
-	listeners := []net.Listener{c.standby}
+	listeners := []net.Listener{c.standby, c.sharedPort.listener}
 	for _, m := range c.masters {
 		listeners = append(listeners, m.listener)
 	}
@@ -201,22 +202,14 @@ func (c *Cluster) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c.ctx = ctx
-	var standby *http.Server
+	var standby, shared *http.Server
 	if c.standby != nil {
 		standby = c.serve(c.standby, http.HandlerFunc(c.serveStandby))
 	}
-	var err error
-	for _, m := range c.masters {
-		err = errors.Join(err, m.start())
+	if l := c.sharedPort.listener; l != nil {
+		shared = c.serve(l, &c.sharedPort)
 	}
-	for _, a := range c.agents {
-		if err != nil || ctx.Err() != nil { // a cluster may be run only to destroy leftover containers
-			break
-		}
-		if err = a.start(); ctx.Err() != nil {
-			err = nil
-		}
-	}
+	err := c.startProcesses()
 	if err == nil {
 		c.opts.Logger.Info("cluster runs", "master", c.MasterAddr(), "agents", len(c.agents))
 		err = c.tickLoop(ctx)
@@ -228,9 +221,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	for _, m := range c.masters {
 		err = errors.Join(err, m.kill())
 	}
-	if standby != nil {
-		err = errors.Join(err, standby.Close())
-	}
+	err = errors.Join(err, closeServer(standby), closeServer(shared))
 	c.work.Wait()
 	if c.opts.Ephemeral { // only now, since no agent can launch containers any more
 		for _, a := range c.agents {
@@ -241,6 +232,34 @@ func (c *Cluster) Run(ctx context.Context) error {
 		}
 	}
 	return errors.Join(err, c.Close())
+}
+
+// startProcesses starts all masters and agents. Simulated agents come first, so that they register in one step:
+// otherwise each would cause an allocation over all the others.
+func (c *Cluster) startProcesses() error {
+	err := c.startAgents(true)
+	for _, m := range c.masters {
+		err = errors.Join(err, m.start())
+	}
+	if err != nil {
+		return err
+	}
+	return c.startAgents(false)
+}
+
+func (c *Cluster) startAgents(simulated bool) error {
+	for _, a := range c.agents {
+		if c.ctx.Err() != nil { // a cluster may be run only to destroy leftover containers
+			break
+		}
+		if (a.simulator != nil) != simulated {
+			continue
+		}
+		if err := a.start(); err != nil && c.ctx.Err() == nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // serve starts an HTTP server that runs until it is closed.

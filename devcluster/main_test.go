@@ -3,6 +3,7 @@ package devcluster_test
 import (
 	"context"
 	"fmt"
+	"log"
 	"log/slog"
 	"os"
 	"testing"
@@ -22,6 +23,12 @@ func TestMain(m *testing.M) {
 	}
 	if len(os.Args) > 2 && os.Args[1] == clusterArgument {
 		os.Exit(runCluster(os.Args[2]))
+	}
+	if len(os.Args) > 3 && os.Args[1] == simulatedArgument {
+		if err := runSimulated(os.Args[2], os.Args[3]); err != nil {
+			log.Fatal(err)
+		}
+		return
 	}
 	os.Exit(m.Run())
 }

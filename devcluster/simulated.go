@@ -2,6 +2,7 @@ package devcluster
 
 import (
 	"container/heap"
+	"slices"
 	"time"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
@@ -12,7 +13,7 @@ import (
 
 // Simulation configures the tasks of a simulated agent. Each task is TASK_RUNNING immediately and TASK_FINISHED after
 // Duration, or after the duration in its data, if that is a Go duration such as "250ms". KILL ends a task immediately
-// with TASK_KILLED. Nothing is fetched, and no processes run.
+// with TASK_KILLED. Nothing is fetched, and no processes run. Containers report half of their memory as used.
 //
 // Simulated agents serve to measure schedulers through the real HTTP API.
 type Simulation struct {
@@ -31,17 +32,24 @@ type simulator struct {
 
 type simulatedExecutor struct {
 	container string
-	call      executor.Call // with the ids filled in
-	tasks     map[string]*taskEnd
-	exited    bool
+	id        *mesos.ExecutorID
+	framework *mesos.FrameworkID
+	tasks     []*simulatedTask // the running ones
 }
 
-// taskEnd is a running task and the time when it finishes.
-type taskEnd struct {
-	at       time.Time
+type simulatedTask struct {
 	id       string
 	executor *simulatedExecutor
-	killed   bool
+}
+
+// taskEnd is the time when a task finishes, if it is still running.
+type taskEnd struct {
+	at   time.Time
+	task *simulatedTask
+}
+
+func (x *simulatedExecutor) call(typ executor.Call_Type) executor.Call {
+	return executor.Call{Type: typ, ExecutorID: *x.id, FrameworkID: *x.framework}
 }
 
 type taskEnds []*taskEnd
@@ -61,15 +69,20 @@ func newSimulator(a *agentProcess, config Simulation) *simulator {
 	return &simulator{agent: a, config: config, executors: map[string]*simulatedExecutor{}}
 }
 
+// reset discards all executors, since a simulated agent has no checkpoints to recover them from.
+func (s *simulator) reset() {
+	clear(s.executors)
+	s.ends = nil
+}
+
 // launch simulates an executor that subscribes immediately.
 func (s *simulator) launch(l model.LaunchContainer) {
-	x := &simulatedExecutor{container: l.Container, tasks: map[string]*taskEnd{}, call: executor.Call{
-		ExecutorID: l.Executor.ExecutorID, FrameworkID: *l.Framework.ID}}
+	x := &simulatedExecutor{container: l.Container, id: &l.Executor.ExecutorID, framework: l.Framework.ID}
 	s.executors[l.Container] = x
 	m, now := s.agent.c.model, time.Now()
 	m.ContainerStarted(now, s.agent.name, l.Container, 1)
-	call := x.call
-	call.Type, call.Subscribe = executor.Call_SUBSCRIBE, &executor.Call_Subscribe{}
+	call := x.call(executor.Call_SUBSCRIBE)
+	call.Subscribe = &executor.Call_Subscribe{}
 	m.ExecutorSubscribe(now, s.agent.name, &call)
 }
 
@@ -83,31 +96,32 @@ func (s *simulator) handleEvent(e model.ExecutorEvent) {
 		s.run(x, &e.Event.Launch.Task)
 	case executor.Event_KILL:
 		id := e.Event.Kill.TaskID.Value
-		if t := x.tasks[id]; t != nil {
-			t.killed = true
-			delete(x.tasks, id)
-			s.update(x, id, mesos.TASK_KILLED)
-			s.exitIfIdle(x)
+		if i := slices.IndexFunc(x.tasks, func(t *simulatedTask) bool { return t.id == id }); i >= 0 {
+			s.end(x.tasks[i], mesos.TASK_KILLED)
 		}
 	case executor.Event_SHUTDOWN:
 		s.exit(x, 0)
 	}
 }
 
+// maxDurationLength avoids copying and parsing data that is a whole task definition.
+const maxDurationLength = 32
+
 func (s *simulator) run(x *simulatedExecutor, info *mesos.TaskInfo) {
-	t := &taskEnd{id: info.TaskID.Value, executor: x}
-	x.tasks[t.id] = t
+	t := &simulatedTask{id: info.TaskID.Value, executor: x}
+	x.tasks = append(x.tasks, t)
 	if s.config.Starting {
 		s.update(x, t.id, mesos.TASK_STARTING)
 	}
 	s.update(x, t.id, mesos.TASK_RUNNING)
 	duration := s.config.Duration
-	if d, err := time.ParseDuration(string(info.Data)); err == nil {
-		duration = d
+	if len(info.Data) <= maxDurationLength {
+		if d, err := time.ParseDuration(string(info.Data)); err == nil {
+			duration = d
+		}
 	}
 	if duration > 0 {
-		t.at = time.Now().Add(duration)
-		heap.Push(&s.ends, t)
+		heap.Push(&s.ends, &taskEnd{time.Now().Add(duration), t})
 		s.rearm()
 	}
 }
@@ -134,13 +148,7 @@ func (s *simulator) finishDue() {
 	}
 	c.doLocked(func(now time.Time) {
 		for len(s.ends) > 0 && !s.ends[0].at.After(now) {
-			t := heap.Pop(&s.ends).(*taskEnd)
-			if t.killed || t.executor.exited {
-				continue
-			}
-			delete(t.executor.tasks, t.id)
-			s.update(t.executor, t.id, mesos.TASK_FINISHED)
-			s.exitIfIdle(t.executor)
+			s.end(heap.Pop(&s.ends).(*taskEnd).task, mesos.TASK_FINISHED)
 		}
 	})
 	s.rearm()
@@ -149,15 +157,21 @@ func (s *simulator) finishDue() {
 func (s *simulator) update(x *simulatedExecutor, task string, state mesos.TaskState) {
 	uuid, now := newUUID(), time.Now()
 	at := float64(now.UnixMicro()) / 1e6
-	call := x.call
-	call.Type = executor.Call_UPDATE
+	call := x.call(executor.Call_UPDATE)
 	call.Update = &executor.Call_Update{Status: mesos.TaskStatus{TaskID: mesos.TaskID{Value: task}, State: state.Enum(),
-		Source: mesos.SOURCE_EXECUTOR.Enum(), ExecutorID: &call.ExecutorID, UUID: uuid[:], Timestamp: &at}}
+		Source: mesos.SOURCE_EXECUTOR.Enum(), ExecutorID: x.id, UUID: uuid[:], Timestamp: &at}}
 	s.agent.c.model.ExecutorCall(now, s.agent.name, &call)
 }
 
-// exitIfIdle ends an executor without tasks, as Perigee's own executor does, which runs one task.
-func (s *simulator) exitIfIdle(x *simulatedExecutor) {
+// end ends a task unless it has ended already. An executor exits with its last task.
+func (s *simulator) end(t *simulatedTask, state mesos.TaskState) {
+	x := t.executor
+	i := slices.Index(x.tasks, t)
+	if i < 0 {
+		return
+	}
+	x.tasks = slices.Delete(x.tasks, i, i+1)
+	s.update(x, t.id, state)
 	if len(x.tasks) == 0 {
 		s.exit(x, 0)
 	}
@@ -172,7 +186,7 @@ func (s *simulator) destroy(container string) {
 }
 
 func (s *simulator) exit(x *simulatedExecutor, status int) {
-	x.exited = true
+	x.tasks = nil
 	delete(s.executors, x.container)
 	s.agent.c.model.ContainerExited(time.Now(), s.agent.name, x.container, status)
 }

@@ -1,6 +1,10 @@
 package devcluster_test
 
 import (
+	"encoding/json"
+	"net/http"
+	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -26,4 +30,45 @@ func TestSimulated_TasksFinishOrAreKilled(t *testing.T) {
 	f.launch("torn-down", "whatever")
 	f.awaitState("torn-down", "TASK_RUNNING")
 	f.call("TEARDOWN", nil)
+}
+
+func TestSimulated_AgentsShareAPort(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := start(t, devcluster.Options{Dir: dir, Listen: "127.0.0.1:0",
+		Agents: slices.Repeat([]devcluster.AgentOptions{{Simulated: &devcluster.Simulation{}}}, 300)})
+	f := subscribe(t, "http://"+c.MasterAddr(), "")
+	f.launch("task", "whatever")
+	f.awaitState("task", "TASK_RUNNING")
+	require.NoDirExists(t, filepath.Join(dir, "agents"))
+
+	containers := func(agent string) (all []map[string]any, err error) {
+		resp, err := http.Get("http://" + c.AgentAddr(agent) + "/containers")
+		if err != nil {
+			return nil, err
+		}
+		defer resp.Body.Close()
+		err = json.NewDecoder(resp.Body).Decode(&all)
+		return all, err
+	}
+	var busy []string
+	for _, agent := range c.Agents() {
+		all, err := containers(agent)
+		require.NoError(t, err)
+		for _, x := range all {
+			busy = append(busy, agent)
+			require.Equal(t, "task", x["executor_id"])
+			require.Positive(t, object(x, "statistics")["mem_rss_bytes"])
+		}
+	}
+	require.Len(t, busy, 1, "each agent reports only its own containers")
+
+	require.NoError(t, c.StopAgent("agent2"))
+	_, err := containers("agent2")
+	require.Error(t, err, "a stopped agent does not respond")
+	_, err = containers("agent3")
+	require.NoError(t, err)
+	require.NoError(t, c.NewAgent("agent2"))
+	_, err = containers("agent2")
+	require.NoError(t, err)
 }

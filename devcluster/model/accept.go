@@ -103,14 +103,15 @@ func (ma *master) launch(f *framework, s *slave, role string, infos []mesos.Task
 		if info.Executor != nil {
 			if newExecutor = !s.executors.has(taskKey{f.id, info.Executor.ExecutorID.Value}); newExecutor {
 				e := ma.addExecutor(s, f, info.Executor)
-				remaining = remaining.sub(e.bag)
+				remaining, info.Executor = remaining.sub(e.bag), e.info
 			}
 		}
-		t := ma.addTask(s, f, newTask(info, mesos.TASK_STAGING, f.id))
-		ma.publishTaskAdded(t.Task)
+		info.AgentID.Value = s.id // an equal string, shared by all tasks of the agent
+		t := ma.addTask(s, f, ma.m.compactTask(newTask(info, f.id)))
+		ma.publishTaskAdded(t)
 		remaining = remaining.sub(t.bag)
 		frameworkInfo := f.info
-		ma.sendToAgent(s, func(a *agent) { a.runTask(frameworkInfo, info, newExecutor) })
+		ma.sendToAgent(s, func(a *agent) { a.runTask(frameworkInfo, &queuedTask{t.taskSpec, info}, newExecutor) })
 	}
 	return remaining
 }
@@ -146,15 +147,20 @@ func allocateAll(resources []mesos.Resource, role string) []mesos.Resource {
 
 // addTask records a task of the framework on the agent. Unless the task is already terminal, the caller
 // must deduct its resources.
-func (ma *master) addTask(s *slave, f *framework, t *mesos.Task) *task {
-	out := &task{Task: t, bag: bagOf(t.Resources, ""), framework: f, slave: s}
-	f.tasks.set(t.TaskID.Value, out)
-	s.tasks.set(taskKey{f.id, t.TaskID.Value}, out)
+func (ma *master) addTask(s *slave, f *framework, t taskState) *task {
+	out := &task{taskState: t, framework: f, slave: s}
+	f.tasks.set(t.id, out)
+	s.tasks.set(taskKey{f.id, t.id}, out)
+	if !isTerminal(t.state) {
+		s.addUsed(f, t.bag)
+	}
 	return out
 }
 
 func (ma *master) addExecutor(s *slave, f *framework, info *mesos.ExecutorInfo) *slaveExecutor {
-	e := &slaveExecutor{info: info, bag: bagOf(info.Resources, ""), framework: f}
+	e := &slaveExecutor{framework: f}
+	e.info, e.bag = ma.m.internExecutor(info)
+	s.addUsed(f, e.bag)
 	s.executors.set(taskKey{f.id, info.ExecutorID.Value}, e)
 	return e
 }

@@ -150,13 +150,13 @@ func (a *agent) registration() registration {
 		r.frameworks = append(r.frameworks, f.info)
 		for _, e := range f.executors.all() {
 			for _, t := range e.launched.all() {
-				r.tasks = append(r.tasks, copyTask(t))
+				r.tasks = append(r.tasks, *t)
 			}
 			for _, t := range e.terminated.all() {
-				r.tasks = append(r.tasks, copyTask(t))
+				r.tasks = append(r.tasks, *t)
 			}
-			for _, info := range e.queued.all() {
-				r.tasks = append(r.tasks, newTask(info, mesos.TASK_STAGING, f.id()))
+			for _, t := range e.queued.all() {
+				r.tasks = append(r.tasks, *t.staging())
 			}
 			if !e.command && e.state != executorTerminated {
 				r.executors = append(r.executors, e.info)

@@ -29,10 +29,11 @@ type agentExecutor struct {
 	pid       uint32   // 0 without a process
 	cause     *termination
 	seq       int
+	timeout   *timer // of its registration; nil once it has subscribed
 
-	queued     *ordered[string, *mesos.TaskInfo] // until the executor subscribes
-	launched   *ordered[string, *mesos.Task]
-	terminated *ordered[string, *mesos.Task] // until the last update is acknowledged
+	queued     ordered[string, *queuedTask] // until the executor subscribes
+	launched   ordered[string, *taskState]
+	terminated ordered[string, *taskState] // until the last update is acknowledged
 }
 
 // termination is the status for the remaining tasks of an executor, if the agent knows why the executor exited.
@@ -55,7 +56,7 @@ func (a *agent) addExecutor(f *agentFramework, t *mesos.TaskInfo) *agentExecutor
 		launch.Resources = bagOf(e.info.Resources, "").add(bagOf(t.Resources, "")).proto()
 	}
 	a.m.emit(launch)
-	a.after(a.spec.ExecutorRegistrationTimeout, func() {
+	e.timeout = a.after(a.spec.ExecutorRegistrationTimeout, func() {
 		if e.state == executorRegistering && !f.terminating && f.executors.get(e.info.ExecutorID.Value) == e {
 			a.destroy(e, &termination{mesos.TASK_FAILED, mesos.REASON_EXECUTOR_REGISTRATION_TIMEOUT,
 				"Executor did not register within " + FormatDuration(a.spec.ExecutorRegistrationTimeout)})
@@ -68,9 +69,7 @@ func (a *agent) newExecutor(
 	f *agentFramework, info *mesos.ExecutorInfo, container string, command bool,
 ) *agentExecutor {
 	a.seq++
-	e := &agentExecutor{framework: f, info: info, container: container, command: command, seq: a.seq,
-		queued:   newOrdered[string, *mesos.TaskInfo](),
-		launched: newOrdered[string, *mesos.Task](), terminated: newOrdered[string, *mesos.Task]()}
+	e := &agentExecutor{framework: f, info: info, container: container, command: command, seq: a.seq}
 	f.executors.set(info.ExecutorID.Value, e)
 	a.containers[container] = e
 	return e
@@ -220,10 +219,10 @@ func (a *agent) executorTerminated(e *agentExecutor, status int32) {
 	}
 	if !f.terminating {
 		for _, t := range e.launched.values() {
-			a.failTask(e, t.TaskID.Value)
+			a.failTask(e, t.id)
 		}
 		for _, t := range e.queued.values() {
-			a.failTask(e, t.TaskID.Value)
+			a.failTask(e, t.id)
 		}
 	}
 	a.removeIfDone(e)

@@ -84,7 +84,8 @@ func (a *agent) subscribe(f *agentFramework, e *agentExecutor, c *executor.Call_
 		a.m.emit(CloseStream{e.stream})
 		delete(a.streams, e.stream)
 	}
-	e.state, e.stream = executorRunning, stream
+	a.m.stop(e.timeout)
+	e.state, e.stream, e.timeout = executorRunning, stream, nil
 	a.streams[stream] = e
 	a.dropUndelivered(f, e, c)
 	if !e.everSentTask() && e.queued.len() == 0 {
@@ -109,8 +110,8 @@ func (a *agent) dropUndelivered(f *agentFramework, e *agentExecutor, c *executor
 		reported[c.UnacknowledgedTasks[i].TaskID.Value] = true
 	}
 	for _, t := range e.launched.values() {
-		if t.GetState() == mesos.TASK_STAGING && !reported[t.TaskID.Value] {
-			s := a.m.status(statusFields{task: t.TaskID.Value, agent: a.id,
+		if t.state == mesos.TASK_STAGING && !reported[t.id] {
+			s := a.m.status(statusFields{task: t.id, agent: a.id,
 				state:  orLost(f.partitionAware, mesos.TASK_DROPPED),
 				source: mesos.SOURCE_AGENT, reason: mesos.REASON_AGENT_RESTARTED,
 				message: "Task launched during agent restart", executor: &e.info.ExecutorID})

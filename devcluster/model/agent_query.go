@@ -67,13 +67,13 @@ func (a *agent) getTasks() *agentapi.Response_GetTasks {
 	for _, f := range a.frameworks.all() {
 		for _, e := range f.executors.all() {
 			for _, t := range e.queued.all() {
-				out.QueuedTasks = append(out.QueuedTasks, *newTask(t, mesos.TASK_STAGING, f.id()))
+				out.QueuedTasks = append(out.QueuedTasks, *t.staging().proto())
 			}
 			for _, t := range e.launched.all() {
-				out.LaunchedTasks = append(out.LaunchedTasks, *copyTask(t))
+				out.LaunchedTasks = append(out.LaunchedTasks, *t.proto())
 			}
 			for _, t := range e.terminated.all() {
-				out.TerminatedTasks = append(out.TerminatedTasks, *copyTask(t))
+				out.TerminatedTasks = append(out.TerminatedTasks, *t.proto())
 			}
 		}
 	}
@@ -89,12 +89,53 @@ func (m *Model) Allocated(name, container string) []mesos.Resource {
 	e := a.containers[container]
 	total := bagOf(e.info.Resources, "")
 	for _, t := range e.queued.all() {
-		total = total.add(bagOf(t.Resources, ""))
+		total = total.add(t.bag)
 	}
 	for _, t := range e.launched.all() {
-		total = total.add(bagOf(t.Resources, ""))
+		total = total.add(t.bag)
 	}
 	return total.proto()
+}
+
+// RunningContainer is the container of an executor that has a process.
+type RunningContainer struct {
+	ID, Framework string
+	Executor      *mesos.ExecutorInfo
+	PID           uint32
+	// The resources of the executor and its launched tasks. Memory and Disk are in MiB.
+	CPUs, Memory, Disk float64
+}
+
+// RunningContainers returns the containers of a running agent, oldest first. It is much cheaper than Executors.
+func (m *Model) RunningContainers(name string) []RunningContainer {
+	a := m.agentOf(name)
+	if a == nil {
+		return nil
+	}
+	out := make([]RunningContainer, 0, len(a.containers))
+	for _, f := range a.frameworks.all() {
+		for _, e := range f.executors.all() {
+			if e.pid != 0 {
+				out = append(out, RunningContainer{ID: e.container, Framework: f.id(), Executor: e.info, PID: e.pid,
+					CPUs: e.scalar("cpus"), Memory: e.scalar("mem"), Disk: e.scalar("disk")})
+			}
+		}
+	}
+	return out
+}
+
+// scalar sums a resource over the executor and its launched tasks.
+func (e *agentExecutor) scalar(name string) float64 {
+	var milli int64
+	for i := range e.info.Resources {
+		if r := &e.info.Resources[i]; r.Name == name {
+			milli += toMilli(r.GetScalar().GetValue())
+		}
+	}
+	for _, t := range e.launched.all() {
+		milli += t.bag.scalar(name)
+	}
+	return float64(milli) / 1000
 }
 
 // ExecutorView describes an executor to the driver.
@@ -121,15 +162,17 @@ func (m *Model) Executors(name string) []ExecutorView {
 	for _, f := range a.frameworks.all() {
 		for _, e := range f.executors.all() {
 			v := ExecutorView{Framework: f.id(), FrameworkInfo: f.info, Info: e.info,
-				Container: e.container, PID: e.pid,
-				Queued: e.queued.values()}
+				Container: e.container, PID: e.pid}
+			for _, t := range e.queued.all() {
+				v.Queued = append(v.Queued, t.info)
+			}
 			used := bagOf(e.info.Resources, "")
 			for _, t := range e.launched.all() {
-				v.Launched = append(v.Launched, copyTask(t))
-				used = used.add(bagOf(t.Resources, ""))
+				v.Launched = append(v.Launched, t.proto())
+				used = used.add(t.bag)
 			}
 			for _, t := range e.terminated.all() {
-				v.Completed = append(v.Completed, copyTask(t))
+				v.Completed = append(v.Completed, t.proto())
 			}
 			v.Used = used.proto()
 			out = append(out, v)

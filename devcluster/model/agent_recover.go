@@ -99,11 +99,11 @@ func (a *agent) deleteExecutorRecord(e *agentExecutor) {
 	}
 }
 
-func (a *agent) storeTask(e *agentExecutor, t *mesos.Task) {
+func (a *agent) storeTask(e *agentExecutor, t *taskState) {
 	if a.shouldStore(e.framework) {
 		a.seq++
-		a.store("task/"+e.framework.id()+"/"+t.TaskID.Value,
-			encodeJSON(taskRecord{a.seq, e.info.ExecutorID.Value, encode(t)}))
+		a.store("task/"+e.framework.id()+"/"+t.id,
+			encodeJSON(taskRecord{a.seq, e.info.ExecutorID.Value, encode(t.proto())}))
 	}
 }
 
@@ -268,15 +268,15 @@ func (a *agent) recoverTasks(records map[string][]byte) {
 			continue
 		}
 		e := f.executors.get(r.value.Executor)
-		t.StatusUpdateState, t.StatusUpdateUUID = nil, nil // until this process sends an update of the task
+		task := a.m.compactTask(t)
 		f.tasks[t.TaskID.Value] = e
 		e.reported = e.reported || slices.ContainsFunc(t.Statuses, func(s mesos.TaskStatus) bool {
 			return s.GetSource() == mesos.SOURCE_EXECUTOR
 		})
 		if isTerminal(t.GetState()) {
-			e.terminated.set(t.TaskID.Value, &t)
+			e.terminated.set(t.TaskID.Value, &task)
 		} else {
-			e.launched.set(t.TaskID.Value, &t)
+			e.launched.set(t.TaskID.Value, &task)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 
 // runTask handles a task from the master. newExecutor is true if the master knows no executor with the task's executor
 // id.
-func (a *agent) runTask(info *mesos.FrameworkInfo, t *mesos.TaskInfo, newExecutor bool) {
-	if a.state == recovering || a.state == shuttingDown || t.AgentID.Value != a.id {
+func (a *agent) runTask(info *mesos.FrameworkInfo, t *queuedTask, newExecutor bool) {
+	if a.state == recovering || a.state == shuttingDown || t.agentID != a.id {
 		return
 	}
 	f := a.frameworks.get(info.ID.Value)
@@ -18,20 +18,20 @@ func (a *agent) runTask(info *mesos.FrameworkInfo, t *mesos.TaskInfo, newExecuto
 	if f.terminating {
 		return
 	}
-	id := executorIDOf(t)
+	id := executorIDOf(t.info)
 	drop := func(reason mesos.TaskStatus_Reason, text string) {
-		s := a.m.status(statusFields{task: t.TaskID.Value, agent: a.id,
+		s := a.m.status(statusFields{task: t.id, agent: a.id,
 			state:  orLost(f.partitionAware, mesos.TASK_DROPPED),
 			source: mesos.SOURCE_AGENT, reason: reason, message: text, executor: &mesos.ExecutorID{Value: id}})
 		a.enqueueUpdate(f.id(), a.withUUID(s))
 		a.removeIfIdle(f)
 	}
 	e := f.executors.get(id)
-	command := t.Executor == nil
+	command := t.info.Executor == nil
 	switch {
 	case a.drainConfig != nil:
 		drop(mesos.REASON_AGENT_DRAINING, "Task was received while agent was already draining")
-		a.exitUnlaunched(f, t, newExecutor)
+		a.exitUnlaunched(f, t.info, newExecutor)
 		return
 	case command && e != nil:
 		drop(mesos.REASON_TASK_INVALID, "Cannot reuse an already existing executor for a command task")
@@ -49,7 +49,7 @@ func (a *agent) runTask(info *mesos.FrameworkInfo, t *mesos.TaskInfo, newExecuto
 		return
 	}
 	if e == nil {
-		e = a.addExecutor(f, t)
+		e = a.addExecutor(f, t.info)
 	}
 	a.queueTask(f, e, t)
 }
@@ -73,8 +73,8 @@ func executorIDOf(t *mesos.TaskInfo) string {
 }
 
 // queueTask queues a task until its executor can take it.
-func (a *agent) queueTask(f *agentFramework, e *agentExecutor, t *mesos.TaskInfo) {
-	id := t.TaskID.Value
+func (a *agent) queueTask(f *agentFramework, e *agentExecutor, t *queuedTask) {
+	id := t.id
 	switch e.state {
 	case executorTerminating, executorTerminated:
 		name := "terminating"
@@ -87,7 +87,7 @@ func (a *agent) queueTask(f *agentFramework, e *agentExecutor, t *mesos.TaskInfo
 	case executorRegistering, executorRunning:
 		f.tasks[id] = e
 		e.queued.set(id, t)
-		a.storeTask(e, newTask(t, mesos.TASK_STAGING, f.id()))
+		a.storeTask(e, t.staging())
 		if e.state == executorRunning {
 			a.deliver(e, t)
 		}
@@ -96,22 +96,22 @@ func (a *agent) queueTask(f *agentFramework, e *agentExecutor, t *mesos.TaskInfo
 
 // deliver launches queued tasks once the container's limits allow for them. Until then they can be killed
 // without the executor, and end with it.
-func (a *agent) deliver(e *agentExecutor, tasks ...*mesos.TaskInfo) {
+func (a *agent) deliver(e *agentExecutor, tasks ...*queuedTask) {
 	a.after(a.spec.ContainerUpdateTime, func() {
 		for _, t := range tasks {
-			if e.state == executorRunning && e.queued.get(t.TaskID.Value) == t {
-				e.queued.delete(t.TaskID.Value)
+			if e.state == executorRunning && e.queued.get(t.id) == t {
+				e.queued.delete(t.id)
 				a.launch(e, t)
 			}
 		}
 	})
 }
 
-func (a *agent) launch(e *agentExecutor, t *mesos.TaskInfo) {
-	task := newTask(t, mesos.TASK_STAGING, e.framework.id())
-	e.launched.set(t.TaskID.Value, task)
+func (a *agent) launch(e *agentExecutor, t *queuedTask) {
+	task := t.staging()
+	e.launched.set(t.id, task)
 	a.storeTask(e, task)
-	a.send(e, &executor.Event{Type: executor.Event_LAUNCH, Launch: &executor.Event_Launch{Task: *t}})
+	a.send(e, &executor.Event{Type: executor.Event_LAUNCH, Launch: &executor.Event_Launch{Task: *t.info}})
 }
 
 // killTask handles a KILL from the master.
@@ -177,10 +177,10 @@ func (a *agent) drain(config *mesos.DrainConfig) {
 	for _, f := range a.frameworks.values() {
 		for _, e := range f.executors.values() {
 			for _, t := range e.launched.values() {
-				a.kill(e, t.TaskID.Value, policy(t.KillPolicy))
+				a.kill(e, t.id, policy(t.message.KillPolicy))
 			}
 			for _, t := range e.queued.values() {
-				a.kill(e, t.TaskID.Value, policy(t.KillPolicy))
+				a.kill(e, t.id, policy(t.message.KillPolicy))
 			}
 		}
 	}

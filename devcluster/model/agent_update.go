@@ -88,13 +88,13 @@ func (a *agent) ackToExecutor(e *agentExecutor, s mesos.TaskStatus, fromExecutor
 func (a *agent) updateTaskState(e *agentExecutor, s mesos.TaskStatus, fromExecutor bool) (mesos.TaskStatus, bool) {
 	id := s.TaskID.Value
 	final := isTerminal(s.GetState())
-	var t *mesos.Task
-	if info := e.queued.get(id); info != nil {
+	var t *taskState
+	if queued := e.queued.get(id); queued != nil {
 		if !final {
 			return s, false
 		}
 		e.queued.delete(id)
-		t = newTask(info, s.GetState(), e.framework.id())
+		t = queued.staging()
 	} else if t = e.launched.get(id); t != nil {
 		dropped := s.GetState() == mesos.TASK_DROPPED || s.GetState() == mesos.TASK_LOST
 		if fromExecutor || !dropped {
@@ -106,8 +106,8 @@ func (a *agent) updateTaskState(e *agentExecutor, s mesos.TaskStatus, fromExecut
 	} else {
 		return s, false
 	}
-	addStatus(t, s)
-	t.State = s.State
+	a.m.addStatus(t, s)
+	t.state = s.GetState()
 	e.reported = e.reported || fromExecutor
 	if final {
 		e.terminated.set(id, t)
@@ -176,14 +176,14 @@ func (a *agent) sendUpdate(stream *updateStream) {
 	s := stream.pending[0].status
 	latest := s.GetState()
 	if t := a.task(stream.key); t != nil {
-		latest = t.GetState()
-		t.StatusUpdateState, t.StatusUpdateUUID = s.State, s.UUID
+		latest = t.state
+		t.updateState, t.updateUUID = s.GetState(), s.UUID
 	}
 	framework := stream.key.framework
 	a.sendToMaster(func(ma *master) { ma.statusUpdate(a.id, framework, s, latest) })
 }
 
-func (a *agent) task(key taskKey) *mesos.Task {
+func (a *agent) task(key taskKey) *taskState {
 	f := a.frameworks.get(key.framework)
 	if f == nil || f.tasks[key.id] == nil {
 		return nil

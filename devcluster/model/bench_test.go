@@ -35,7 +35,7 @@ func runTaskLifecycle(f *testFramework, id string) int {
 		c.m.Tick(c.now)
 		c.perform()
 	}
-	for _, out := range c.m.master.frameworks.first.value.offers.all() {
+	for _, out := range c.m.master.frameworks.get(f.id).offers.all() {
 		o.ID.Value, o.AgentID.Value = out.id, out.slave.id
 		break
 	}

@@ -332,11 +332,17 @@ func (c *cluster) requireResourcesBalanced() {
 		for _, o := range s.offers.all() {
 			sum = sum.add(o.bag.allocatedTo(""))
 		}
+		totaled := sum.clone()
+		for _, used := range s.used.all() {
+			totaled = totaled.add(used.allocatedTo(""))
+		}
+		require.True(c.t, totaled.contains(s.total) && s.total.contains(totaled), "agent %s has %v, its totals are %v",
+			s.id, s.total, totaled)
 		for _, e := range s.executors.all() {
 			sum = sum.add(e.bag.allocatedTo(""))
 		}
 		for _, t := range s.tasks.all() {
-			if !isTerminal(t.GetState()) {
+			if !isTerminal(t.state) {
 				sum = sum.add(t.bag.allocatedTo(""))
 			}
 		}

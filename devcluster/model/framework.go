@@ -46,8 +46,7 @@ type framework struct {
 
 // task is the master's state of a task.
 type task struct {
-	*mesos.Task
-	bag       bag
+	taskState
 	framework *framework
 	slave     *slave // nil once the agent was removed
 }

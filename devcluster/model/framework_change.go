@@ -73,9 +73,9 @@ func (ma *master) removeFramework(f *framework) {
 		ma.sendToAgent(s, func(a *agent) { a.shutdownFramework(f.id) })
 	}
 	for _, t := range append(f.tasks.values(), f.unreachable.values()...) {
-		s := m.status(statusFields{task: t.TaskID.Value, agent: t.AgentID.Value, state: mesos.TASK_KILLED,
+		s := m.status(statusFields{task: t.id, agent: t.agentID, state: mesos.TASK_KILLED,
 			source: mesos.SOURCE_MASTER, reason: mesos.REASON_FRAMEWORK_REMOVED,
-			message: "Framework " + f.id + " removed", executor: t.ExecutorID})
+			message: "Framework " + f.id + " removed", executor: t.executorID})
 		ma.updateTask(t, s, mesos.TASK_KILLED)
 		ma.removeTask(t, false)
 	}
@@ -96,7 +96,7 @@ func (ma *master) removeFramework(f *framework) {
 	ma.alloc.removeFramework(f)
 	ma.completed.set(f.id, f)
 	if ma.completed.len() > maxCompleted {
-		ma.completed.delete(ma.completed.first.key)
+		ma.completed.deleteOldest()
 	}
 	ma.publishFrameworkRemoved(f)
 }

@@ -79,6 +79,11 @@ type Model struct {
 	master     *master          // nil while no master runs
 	elected    mesos.MasterInfo // see Elect
 	hosts      *ordered[string, *host]
+
+	taskTemplates     templates[mesos.Task]
+	executorTemplates templates[mesos.ExecutorInfo]
+	lastHistory       *statusHistory // see addStatus
+	scratch           []byte         // see encodeScratch
 }
 
 // host is an agent's machine. It outlives the agent's process.

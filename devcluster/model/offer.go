@@ -1,6 +1,7 @@
 package model
 
 import (
+	"slices"
 	"time"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
@@ -135,8 +136,9 @@ func (o *offer) proto() mesos.Offer {
 		AllocationInfo: &mesos.Resource_AllocationInfo{Role: &role},
 		Unavailability: s.machine.unavailability,
 	}
-	for key, e := range s.executors.all() {
-		if e.framework == o.framework {
+	out.ExecutorIDs = slices.Grow(out.ExecutorIDs, s.executors.len())
+	for key := range s.executors.all() {
+		if key.framework == o.framework.id {
 			out.ExecutorIDs = append(out.ExecutorIDs, mesos.ExecutorID{Value: key.id})
 		}
 	}

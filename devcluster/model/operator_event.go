@@ -37,17 +37,17 @@ func (ma *master) publish(event func() *operator.Event) {
 	}
 }
 
-func (ma *master) publishTaskAdded(t *mesos.Task) {
+func (ma *master) publishTaskAdded(t *task) {
 	ma.publish(func() *operator.Event {
 		return &operator.Event{Type: operator.Event_TASK_ADDED,
-			TaskAdded: &operator.Event_TaskAdded{Task: *copyTask(t)}}
+			TaskAdded: &operator.Event_TaskAdded{Task: *t.proto()}}
 	})
 }
 
 func (ma *master) publishTaskUpdated(t *task, s mesos.TaskStatus) {
 	ma.publish(func() *operator.Event {
 		return &operator.Event{Type: operator.Event_TASK_UPDATED, TaskUpdated: &operator.Event_TaskUpdated{
-			FrameworkID: t.FrameworkID, Status: s, State: t.GetState().Enum()}}
+			FrameworkID: t.message.FrameworkID, Status: s, State: t.state.Enum()}}
 	})
 }
 

@@ -82,13 +82,8 @@ func (ma *master) describeAgent(s *slave) operator.Response_GetAgents_Agent {
 		out.EstimatedDrainStartTime = timeInfo(s.drainStart)
 	}
 	var used, offered bag
-	for _, e := range s.executors.all() {
-		used = used.add(e.bag)
-	}
-	for _, t := range s.tasks.all() {
-		if !isTerminal(t.GetState()) {
-			used = used.add(t.bag)
-		}
+	for _, b := range s.used.all() {
+		used = used.add(b)
 	}
 	for _, o := range s.offers.all() {
 		offered = offered.add(o.bag)
@@ -110,7 +105,7 @@ func (ma *master) getFrameworks() *operator.Response_GetFrameworks {
 	out := &operator.Response_GetFrameworks{}
 	for _, f := range ma.frameworks.all() {
 		d := describeFramework(f)
-		d.AllocatedResources, d.OfferedResources = withRole(f.used().proto()), withRole(f.offered().proto())
+		d.AllocatedResources, d.OfferedResources = withRole(ma.usedBy(f).proto()), withRole(f.offered().proto())
 		for _, o := range f.offers.all() {
 			d.Offers = append(d.Offers, o.proto())
 		}
@@ -133,22 +128,10 @@ func describeFramework(f *framework) operator.Response_GetFrameworks_Framework {
 		RegisteredTime: timeInfo(f.registered), ReregisteredTime: timeInfo(f.reregistered)}
 }
 
-func (f *framework) used() bag {
+func (ma *master) usedBy(f *framework) bag {
 	var out bag
-	seen := map[*slave]bool{}
-	for _, t := range f.tasks.all() {
-		if !isTerminal(t.GetState()) {
-			out = out.add(t.bag)
-		}
-		if seen[t.slave] {
-			continue
-		}
-		seen[t.slave] = true
-		for _, e := range t.slave.executors.all() {
-			if e.framework == f {
-				out = out.add(e.bag)
-			}
-		}
+	for _, s := range ma.slaves.all() {
+		out = out.add(s.used.get(f))
 	}
 	return out
 }
@@ -177,13 +160,13 @@ func (ma *master) getTasks() *operator.Response_GetTasks {
 	frameworks := append(ma.frameworks.values(), ma.completed.values()...)
 	for _, f := range frameworks {
 		for _, t := range f.tasks.all() {
-			out.Tasks = append(out.Tasks, *copyTask(t.Task))
+			out.Tasks = append(out.Tasks, *t.proto())
 		}
 		for _, t := range f.unreachable.all() {
-			out.UnreachableTasks = append(out.UnreachableTasks, *copyTask(t.Task))
+			out.UnreachableTasks = append(out.UnreachableTasks, *t.proto())
 		}
 		for _, t := range f.done[max(0, len(f.done)-maxCompletedTasks):] {
-			out.CompletedTasks = append(out.CompletedTasks, *copyTask(t.Task))
+			out.CompletedTasks = append(out.CompletedTasks, *t.proto())
 		}
 	}
 	return out
@@ -200,7 +183,7 @@ func (ma *master) getRoles() *operator.Response_GetRoles {
 				names = append(names, name)
 			}
 			byName[name].Frameworks = append(byName[name].Frameworks, mesos.FrameworkID{Value: f.id})
-			for _, r := range append(f.used(), f.offered()...) {
+			for _, r := range append(ma.usedBy(f), f.offered()...) {
 				if r.role == name {
 					used[name] = used[name].add(bag{r}.allocatedTo(""))
 				}

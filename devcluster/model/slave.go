@@ -22,6 +22,7 @@ type slave struct {
 	registered, reregistered, drainStart time.Time
 
 	total, free    bag
+	used           ordered[*framework, bag] // by executors, and by tasks that are not terminal
 	tasks          *ordered[taskKey, *task]
 	executors      *ordered[taskKey, *slaveExecutor]
 	offers         *ordered[string, *offer]
@@ -40,6 +41,16 @@ type slaveExecutor struct {
 	framework *framework
 }
 
+func (s *slave) addUsed(f *framework, b bag) { s.used.set(f, s.used.get(f).add(b)) }
+
+func (s *slave) subUsed(f *framework, b bag) {
+	if rest := s.used.get(f).sub(b); len(rest) > 0 {
+		s.used.set(f, rest)
+	} else {
+		s.used.delete(f)
+	}
+}
+
 // isUsedBy reports whether the framework has offers, executors or running tasks on the agent.
 func (s *slave) isUsedBy(f *framework) bool {
 	for _, o := range s.offers.all() {
@@ -53,7 +64,7 @@ func (s *slave) isUsedBy(f *framework) bool {
 		}
 	}
 	for _, t := range s.tasks.all() {
-		if t.framework == f && !isTerminal(t.GetState()) {
+		if t.framework == f && !isTerminal(t.state) {
 			return true
 		}
 	}
@@ -79,7 +90,7 @@ type registration struct {
 	info       *mesos.AgentInfo
 	frameworks []*mesos.FrameworkInfo
 	executors  []*mesos.ExecutorInfo
-	tasks      []*mesos.Task
+	tasks      []taskState
 }
 
 // register registers a new agent and assigns its id.
@@ -146,10 +157,10 @@ func (ma *master) addReported(s *slave, r registration) {
 		}
 	}
 	for _, t := range r.tasks {
-		if f := ma.frameworks.get(t.FrameworkID.Value); f != nil {
-			f.unreachable.delete(t.TaskID.Value)
-			added := ma.addTask(s, f, copyTask(t))
-			if !isTerminal(t.GetState()) {
+		if f := ma.frameworks.get(t.frameworkID()); f != nil {
+			f.unreachable.delete(t.id)
+			added := ma.addTask(s, f, t)
+			if !isTerminal(t.state) {
 				allocate(f, added.bag)
 			}
 		}
@@ -198,13 +209,13 @@ func (ma *master) reregister(r registration) {
 
 // notifyReregistered sends frameworks an update for each task on an agent that was unreachable. The
 // agent's own update follows, if there is one.
-func (ma *master) notifyReregistered(tasks []*mesos.Task, text string) {
+func (ma *master) notifyReregistered(tasks []taskState, text string) {
 	for _, t := range tasks {
-		if f := ma.frameworks.get(t.FrameworkID.Value); f != nil {
-			s := ma.m.status(statusFields{task: t.TaskID.Value, agent: t.AgentID.Value, state: t.GetState(),
+		if f := ma.frameworks.get(t.frameworkID()); f != nil {
+			s := ma.m.status(statusFields{task: t.id, agent: t.agentID, state: t.state,
 				source: mesos.SOURCE_MASTER, reason: mesos.REASON_AGENT_REREGISTERED, message: text,
-				executor: t.ExecutorID})
-			inheritStatus(&s, t)
+				executor: t.executorID})
+			inheritStatus(&s, t.history)
 			ma.forward(f, s)
 		}
 	}
@@ -225,7 +236,7 @@ func (ma *master) reconnect(s *slave, r registration) {
 	s.reregistered, s.connected = ma.m.now, true
 	tasks, executors := map[taskKey]bool{}, map[taskKey]bool{}
 	for _, t := range r.tasks {
-		tasks[taskKey{t.FrameworkID.Value, t.TaskID.Value}] = true
+		tasks[taskKey{t.frameworkID(), t.id}] = true
 	}
 	for _, e := range r.executors {
 		executors[taskKey{e.FrameworkID.GetValue(), e.ExecutorID.Value}] = true
@@ -243,7 +254,7 @@ func (ma *master) reconnect(s *slave, r registration) {
 		}
 	}
 	for _, t := range r.tasks {
-		if key := (taskKey{t.FrameworkID.Value, t.TaskID.Value}); s.killed[key] && !isTerminal(t.GetState()) {
+		if key := (taskKey{t.frameworkID(), t.id}); s.killed[key] && !isTerminal(t.state) {
 			ma.sendToAgent(s, func(a *agent) { a.killTask(key.framework, key.id, nil) })
 		}
 	}

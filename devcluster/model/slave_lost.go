@@ -34,9 +34,9 @@ func (ma *master) agentDisconnected(id string) {
 func (ma *master) removeFromSlave(s *slave, f *framework) {
 	for _, t := range s.tasks.values() {
 		if t.framework == f {
-			u := ma.m.status(statusFields{task: t.TaskID.Value, agent: s.id, state: mesos.TASK_LOST,
+			u := ma.m.status(statusFields{task: t.id, agent: s.id, state: mesos.TASK_LOST,
 				source: mesos.SOURCE_MASTER, reason: mesos.REASON_AGENT_DISCONNECTED,
-				message: "Agent " + s.info.Hostname + " disconnected", executor: t.ExecutorID})
+				message: "Agent " + s.info.Hostname + " disconnected", executor: t.executorID})
 			ma.updateTask(t, u, mesos.TASK_LOST)
 			ma.removeTask(t, false)
 			ma.forward(f, u)
@@ -88,13 +88,13 @@ func (ma *master) markGone(id string) {
 	ma.unreachable.delete(id)
 	for _, f := range ma.frameworks.all() {
 		for _, t := range f.unreachable.values() {
-			if t.AgentID.Value != id {
+			if t.agentID != id {
 				continue
 			}
-			u := ma.m.status(statusFields{task: t.TaskID.Value, agent: id,
+			u := ma.m.status(statusFields{task: t.id, agent: id,
 				state:  orLost(f.partitionAware, mesos.TASK_GONE_BY_OPERATOR),
 				source: mesos.SOURCE_MASTER, reason: mesos.REASON_AGENT_REMOVED_BY_OPERATOR, message: text,
-				executor: t.ExecutorID})
+				executor: t.executorID})
 			if !f.partitionAware {
 				u.Reason = mesos.REASON_AGENT_REMOVED.Enum()
 			}
@@ -120,8 +120,8 @@ func (ma *master) removeSlave(s *slave, cause removal) {
 	ma.alloc.candidates.delete(s.id)
 	for _, t := range s.tasks.values() {
 		f := t.framework
-		u := ma.m.status(statusFields{task: t.TaskID.Value, agent: s.id, state: orLost(f.partitionAware, cause.state),
-			source: mesos.SOURCE_MASTER, reason: cause.reason, message: cause.text, executor: t.ExecutorID})
+		u := ma.m.status(statusFields{task: t.id, agent: s.id, state: orLost(f.partitionAware, cause.state),
+			source: mesos.SOURCE_MASTER, reason: cause.reason, message: cause.text, executor: t.executorID})
 		if unreachable {
 			u.UnreachableTime = timeInfo(ma.m.now)
 		} else if !f.partitionAware {

@@ -51,33 +51,14 @@ func (m *Model) status(fields statusFields) mesos.TaskStatus {
 	return s
 }
 
-// addStatus appends a status to the task's history. It replaces the last one if the state is the same.
-func addStatus(t *mesos.Task, s mesos.TaskStatus) (newState bool) {
-	if n := len(t.Statuses); n > 0 && t.Statuses[n-1].GetState() == s.GetState() {
-		t.Statuses = t.Statuses[: n-1 : n-1]
-	} else {
-		newState = true
-	}
-	t.Statuses = append(t.Statuses, s)
-	return newState
-}
-
-// copyTask returns a copy whose fields can be changed without affecting t. Elements of Statuses are
-// never modified in place.
-func copyTask(t *mesos.Task) *mesos.Task {
-	c := *t
-	c.Statuses = append([]mesos.TaskStatus(nil), t.Statuses...)
-	return &c
-}
-
 // newTask converts a TaskInfo to a Task, as Mesos does.
-func newTask(info *mesos.TaskInfo, state mesos.TaskState, framework string) *mesos.Task {
-	t := &mesos.Task{
+func newTask(info *mesos.TaskInfo, framework string) mesos.Task {
+	t := mesos.Task{
 		Name:        info.Name,
 		TaskID:      info.TaskID,
 		FrameworkID: mesos.FrameworkID{Value: framework},
 		AgentID:     info.AgentID,
-		State:       state.Enum(),
+		State:       mesos.TASK_STAGING.Enum(),
 		Resources:   info.Resources,
 		Labels:      info.Labels,
 		Discovery:   info.Discovery,
@@ -86,8 +67,7 @@ func newTask(info *mesos.TaskInfo, state mesos.TaskState, framework string) *mes
 		KillPolicy:  info.KillPolicy,
 	}
 	if info.Executor != nil {
-		id := info.Executor.ExecutorID
-		t.ExecutorID = &id
+		t.ExecutorID = &info.Executor.ExecutorID
 	}
 	if info.Command.GetUser() != "" {
 		t.User = info.Command.User

@@ -10,7 +10,7 @@ import (
 func (ma *master) forward(f *framework, s mesos.TaskStatus) {
 	if s.UUID != nil {
 		if t := f.tasks.get(s.TaskID.Value); t != nil {
-			t.StatusUpdateState, t.StatusUpdateUUID = s.State, s.UUID
+			t.updateState, t.updateUUID = s.GetState(), s.UUID
 		}
 	}
 	ma.send(f, &scheduler.Event{Type: scheduler.Event_UPDATE, Update: &scheduler.Event_Update{Status: s}})
@@ -35,12 +35,15 @@ func (ma *master) statusUpdate(agentID, frameworkID string, s mesos.TaskStatus, 
 // acknowledgement.
 func (ma *master) updateTask(t *task, s mesos.TaskStatus, latest mesos.TaskState) {
 	isInactive := func(s mesos.TaskState) bool { return isTerminal(s) || s == mesos.TASK_UNREACHABLE }
-	ends := !isInactive(t.GetState()) && isInactive(latest)
-	if !isTerminal(t.GetState()) {
-		t.State = latest.Enum()
+	ends := !isInactive(t.state) && isInactive(latest)
+	if !isTerminal(t.state) {
+		t.state = latest
+		if isTerminal(latest) && t.slave != nil {
+			t.slave.subUsed(t.framework, t.bag)
+		}
 	}
 	s.Data = nil
-	if addStatus(t.Task, s) {
+	if ma.m.addStatus(&t.taskState, s) {
 		ma.publishTaskUpdated(t, s)
 	}
 	if ends && t.slave != nil {
@@ -58,9 +61,12 @@ func roleOfBag(b bag) string {
 // removeTask moves a task to the completed ones, which operators can still list. Unreachable tasks are
 // kept separately, so that they are recognized when they return.
 func (ma *master) removeTask(t *task, unreachable bool) {
-	id := t.TaskID.Value
+	id := t.id
 	t.framework.tasks.delete(id)
 	if t.slave != nil {
+		if !isTerminal(t.state) {
+			t.slave.subUsed(t.framework, t.bag)
+		}
 		t.slave.tasks.delete(taskKey{t.framework.id, id})
 		delete(t.slave.killed, taskKey{t.framework.id, id})
 		t.slave = nil
@@ -68,7 +74,7 @@ func (ma *master) removeTask(t *task, unreachable bool) {
 	if unreachable {
 		t.framework.unreachable.set(id, t)
 		if t.framework.unreachable.len() > maxCompletedTasks {
-			t.framework.unreachable.delete(t.framework.unreachable.first.key)
+			t.framework.unreachable.deleteOldest()
 		}
 		return
 	}
@@ -81,6 +87,7 @@ func (ma *master) removeTask(t *task, unreachable bool) {
 
 func (ma *master) removeExecutor(s *slave, e *slaveExecutor) {
 	s.executors.delete(taskKey{e.framework.id, e.info.ExecutorID.Value})
+	s.subUsed(e.framework, e.bag)
 	ma.recoverResources(e.framework, s, roleOfBag(e.bag), e.bag, noFilter)
 }
 
@@ -92,10 +99,10 @@ func (ma *master) acknowledge(f *framework, c *scheduler.Call_Acknowledge) {
 		return
 	}
 	if t := s.tasks.get(taskKey{f.id, c.TaskID.Value}); t != nil {
-		if t.StatusUpdateState == nil {
+		if t.updateUUID == nil {
 			return
 		}
-		if isTerminal(*t.StatusUpdateState) && string(t.StatusUpdateUUID) == string(c.UUID) {
+		if isTerminal(t.updateState) && string(t.updateUUID) == string(c.UUID) {
 			ma.removeTask(t, false)
 		}
 	}
@@ -113,7 +120,7 @@ func (ma *master) kill(f *framework, c *scheduler.Call_Kill) {
 		ma.reconcileTask(f, id, c.AgentID)
 		return
 	}
-	if c.AgentID != nil && c.AgentID.Value != t.AgentID.Value {
+	if c.AgentID != nil && c.AgentID.Value != t.agentID {
 		return
 	}
 	t.slave.killed[taskKey{f.id, id}] = true
@@ -172,25 +179,25 @@ func (ma *master) reconcile(f *framework, c *scheduler.Call_Reconcile) {
 
 // latestStatus returns the last state sent to the framework. The agent may know a newer one.
 func (ma *master) latestStatus(t *task) mesos.TaskStatus {
-	state := t.GetState()
-	if t.StatusUpdateState != nil {
-		state = *t.StatusUpdateState
+	state := t.state
+	if t.updateUUID != nil {
+		state = t.updateState
 	}
-	s := ma.m.status(statusFields{task: t.TaskID.Value, agent: t.AgentID.Value, state: state,
+	s := ma.m.status(statusFields{task: t.id, agent: t.agentID, state: state,
 		source: mesos.SOURCE_MASTER,
-		reason: mesos.REASON_RECONCILIATION, message: "Reconciliation: Latest task state", executor: t.ExecutorID})
-	inheritStatus(&s, t.Task)
+		reason: mesos.REASON_RECONCILIATION, message: "Reconciliation: Latest task state", executor: t.executorID})
+	inheritStatus(&s, t.history)
 	return s
 }
 
 // inheritStatus copies the health of the task's last status and the container of its last status that had one.
-func inheritStatus(s *mesos.TaskStatus, t *mesos.Task) {
-	n := len(t.Statuses)
-	if n > 0 {
-		s.Healthy, s.CheckStatus = t.Statuses[n-1].Healthy, t.Statuses[n-1].CheckStatus
-	}
-	for i := n - 1; i >= 0 && s.ContainerStatus == nil; i-- {
-		s.ContainerStatus = t.Statuses[i].ContainerStatus
+func inheritStatus(s *mesos.TaskStatus, history *statusHistory) {
+	for h := history; h != nil && s.ContainerStatus == nil; h = h.earlier {
+		past := h.newest()
+		if h == history {
+			s.Healthy, s.CheckStatus = past.Healthy, past.CheckStatus
+		}
+		s.ContainerStatus = past.ContainerStatus
 	}
 }
 
