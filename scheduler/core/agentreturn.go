@@ -16,39 +16,34 @@ func (m *master) handleAgentList(list Agents) {
 	if !m.mesos.subscribed {
 		return
 	}
-	m.mesos.listed = true
+	m.mesos.listed, m.listedAt = true, m.now
 	m.awaitAgents(list.Recovered)
 	m.mesos.overdue = make(map[string]bool, len(list.Overdue))
 	for _, id := range list.Overdue {
 		m.mesos.overdue[id] = true
 	}
-	if len(list.Overdue) > 0 {
-		m.markOverdueUnreachable()
+	if m.overdue.isDone() {
+		m.overdue.agents = slices.Clone(list.Overdue)
 	}
-	returned := map[string]bool{}
 	for i := range list.Agents {
-		if a := &list.Agents[i]; a.Active && m.mesos.unreachable[a.ID] {
-			returned[a.ID] = true
+		if a := &list.Agents[i]; a.Active {
+			m.markAgentReachable(a.ID)
 		}
 	}
-	m.queryReturned(returned)
+	m.maybeQueryStrays()
 }
 
-// handleOffers queries the tasks of unreachable agents that have sent an offer, and so have returned.
+// handleOffers notices unreachable agents that have sent an offer, and so have returned.
 func (m *master) handleOffers(offers []placement.Offer) {
-	returned := map[string]bool{}
 	for i := range offers {
-		if id := offers[i].Agent; m.mesos.unreachable[id] {
-			returned[id] = true
-		}
+		m.markAgentReachable(offers[i].Agent)
 	}
-	m.queryReturned(returned)
 }
 
-// markOverdueUnreachable marks the tasks on overdue agents as unreachable. Their jobs' policies then apply, as after
-// any other loss of an agent.
+// markOverdueUnreachable marks the next tasks on overdue agents as unreachable. Their jobs' policies then apply, as
+// after any other loss of an agent.
 func (m *master) markOverdueUnreachable() {
-	for _, t := range m.launchedTasks(func(t *task) bool { return m.mesos.overdue[t.rec.Agent] }) {
+	for _, t := range m.scan(&m.overdue, maxTasksPerQuery, func(t *task) bool { return m.mesos.overdue[t.rec.Agent] }) {
 		if t.rec.State == taskUnreachable {
 			m.tasks.expireUnreachable(t)
 			continue
@@ -68,19 +63,19 @@ func (m *master) markAgentUnreachable(t *task) {
 	m.mesos.unreachable[t.rec.Agent] = true
 }
 
+func (m *master) markAgentReachable(id string) {
+	if m.mesos.unreachable[id] {
+		delete(m.mesos.unreachable, id)
+		m.returned.agents = append(m.returned.agents, id)
+	}
+}
+
 // queryReturned queries the unreachable tasks of agents that have returned. If the sign of their return was stale,
 // Mesos responds that they are still unreachable.
-func (m *master) queryReturned(agents map[string]bool) {
-	if len(agents) == 0 {
-		return
-	}
-	for id := range agents {
-		delete(m.mesos.unreachable, id)
-	}
-	unreachable := m.launchedTasks(func(t *task) bool {
-		return agents[t.rec.Agent] && t.acceptDone && t.rec.State == taskUnreachable
-	})
-	for batch := range slices.Chunk(unreachable, maxTasksPerQuery) {
-		m.query(batch)
+func (m *master) queryReturned() {
+	if m.mesos.windows.queries.isOpen() {
+		m.query(m.scan(&m.returned, m.queryRoom(), func(t *task) bool {
+			return t.rec.State == taskUnreachable && m.isAcceptDone(t)
+		}))
 	}
 }

@@ -14,6 +14,7 @@ func (c *Core) Step(now int64, inputs []Input) Ready {
 	c.trace.current = Work{}
 	c.trace.cluster(Applying)
 	c.placer.Begin(c.now)
+	c.mesos.windows.expire(c.now)
 	for _, e := range inputs {
 		c.apply(e)
 	}
@@ -21,6 +22,7 @@ func (c *Core) Step(now int64, inputs []Input) Ready {
 		return c.ready
 	}
 	c.fireTimers()
+	c.master.continuePaced()
 	c.reconcileDirty()
 	c.trace.cluster(Placing)
 	c.offers.place()
@@ -68,6 +70,8 @@ func (c *Core) apply(e Input) {
 		}
 	case Accepted:
 		c.master.handleAccepted(e)
+	case Responded:
+		c.master.handleResponded(e)
 	case ListingAgents:
 		c.census.beginListing()
 	case Agents:

@@ -31,6 +31,9 @@ type Connecting struct{}
 type Subscribed struct {
 	FrameworkID string
 	Master      string // host:port
+	// Window is how many launches, and kills, may be in flight at first. 0 disables flow control, for callers that
+	// send no Responded.
+	Window int
 }
 
 // Disconnected reports that the subscription ended, which invalidates all offers.

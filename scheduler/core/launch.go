@@ -21,6 +21,7 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	// handleAccepted sets a timer to query it, so this round need not.
 	t.updateRound = o.mesos.round
 	o.running++
+	o.countLaunch(t)
 	o.setTaskState(t, taskLaunching, "", "")
 	program := o.placer.Program(place.Agent)
 	t.executor, t.usesCachedExecutor = place.Executor, place.Executor == nil && program != ""
@@ -40,6 +41,35 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 		Executor: t.executor, Program: program,
 		Task: rec.Id, Name: rec.Name(), Needs: t.Class().Requests(), Ports: rec.Ports,
 		Spec: cl.spec, Image: cl.image, Docker: rec.Docker, Definition: def, ShutdownGrace: shutdownGrace(cl.spec),
+	}
+}
+
+// beginPass starts a placement pass, unless the launch window is too full for one. While the window is what limits
+// launches, production gets seven eighths of it first. The rest goes by priority and fair share, so that a single run
+// need not wait until a whole cluster has started.
+func (o *offers) beginPass() bool {
+	w := &o.mesos.windows.launches
+	if !w.isOpen() {
+		if o.placer.Queued() > 0 {
+			o.throttledAt = o.now
+		}
+		return false
+	}
+	o.room, o.placer.ProductionFirst = w.room(), 0
+	if o.isStillThrottled(o.throttledAt) {
+		o.placer.ProductionFirst = o.room - (o.room+7)/8
+	}
+	return true
+}
+
+// countLaunch counts a task against the launch window.
+func (o *offers) countLaunch(t *task) {
+	o.room--
+	t.acceptingIn = o.mesos.number
+	if th := &t.job.throttling; th.waiting {
+		if th.waiting = false; t.rec.QuickFailures == 0 { // a crash loop must not postpone its deploy's deadline
+			th.launchedAt = o.now
+		}
 	}
 }
 
@@ -89,13 +119,17 @@ func (l *largeLaunches) retryAt(now int64) int64 {
 }
 
 // shouldDefer reports whether a pending task must wait for a later step: its run is about to be cancelled or moved to
-// another deploy, or enough large tasks were launched for now.
+// another deploy, the launch window is full, or enough large tasks were launched for now.
 func (o *offers) shouldDefer(pending placement.Task) bool {
 	t, ok := pending.(*task)
 	if !ok {
 		return false
 	}
 	if t.run != nil && t.run.awaitsSweep() {
+		return true
+	}
+	if o.room <= 0 {
+		o.throttledAt, t.job.throttling.waiting, t.job.throttling.at = o.now, true, o.now
 		return true
 	}
 	retry := o.large.retryAt(o.now)

@@ -58,9 +58,6 @@ func (l *ledger) flush() {
 	l.edits = l.edits[:0]
 }
 
-// call queues a call to Mesos, to be made once the step is durable.
-func (l *ledger) call(call Call) { l.ready.Calls = append(l.ready.Calls, call) }
-
 func (l *ledger) write(key string, current func() Record) {
 	l.charge(unitsPerWrite)
 	l.edits = append(l.edits, edit{key, current})

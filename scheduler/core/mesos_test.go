@@ -21,7 +21,7 @@ func TestReconciliationIsPaced(t *testing.T) {
 	w.do("offer a1 cpus=4000 mem=1000000")
 	w.do("fail over")
 	require.Len(t, w.core.taskByID, 1700)
-	ids := w.core.master.launchedTasks(func(*task) bool { return true })
+	ids := w.core.scan(&taskScan{agents: []string{"a1"}}, 1700, func(*task) bool { return true })
 
 	hear := func(subset []*task) {
 		var updates []Input

@@ -56,6 +56,8 @@ type job struct {
 	siblings  *placement.Siblings
 	balance   balance
 	reserved  placement.Amounts // a service's reservation in its budget
+
+	throttling throttling
 }
 
 // deploy is a deploy of a job, with its parsed spec.
@@ -103,11 +105,14 @@ type task struct {
 	listedMissing      bool                // is in state.missing
 	draining           bool                // its machine is being drained
 	replaceAt          int64               // when it may be replaced if it is unreachable; 0 while not known
-	acceptDone         bool                // Mesos responded to its ACCEPT, or the subscription that sent it ended
+	acceptingIn        uint32              // number of the subscription in which its ACCEPT is in flight, or 0
+	stoppingIndex      int32               // 1 + its index in tasks.stopping, or 0
 	updateRound        uint64              // last reconciliation round with an update for it
 	queryBackoff       int64               // delay before the next query of an unconfirmed launch, ms
 	killBackoff        int64               // delay before resending KILL, ms
 	killNext           int64               // earliest time of the next KILL, Unix ms
+	killQueued         bool                // its KILL waits for room in the window
+	killUrgent         bool                // a user waits for this one task, so its next KILL ignores the window
 	relaunched         bool                // another task has taken over its attempt
 	executor           *placement.Executor // of a run; nil if another leader launched it
 	usesCachedExecutor bool                // its executor starts from its agent's cached copy
@@ -254,4 +259,9 @@ type subscription struct {
 	unreachable map[string]bool // agents with tasks that Mesos reported as unreachable
 	overdue     map[string]bool // by agent: see Agents.Overdue
 	recovered   map[string]bool // by agent: see Agents.Recovered
+
+	number  uint32 // counts this leader's subscriptions
+	windows windows
+	stalls  stalls
+	kills   killQueue
 }

@@ -60,6 +60,9 @@ func (o *offers) place() {
 	var launches [][]Launch
 	o.expireExecutors()
 	o.launchPulls()
+	if !o.beginPass() {
+		return // without Skip, so that new offers stay fresh
+	}
 	if o.placer.Defer == nil {
 		o.placer.Defer = o.shouldDefer
 	}
@@ -184,7 +187,11 @@ func (o *offers) declineOlderThan(hold int64) {
 		o.checkDue(o.holdUntil)
 	}
 	if len(ids) > 0 {
-		o.call(Decline{Offers: ids, RefuseSeconds: refuseSeconds})
+		decline := Decline{Offers: ids, RefuseSeconds: refuseSeconds}
+		if o.isStillThrottled(o.throttledAt) {
+			decline.RefuseSeconds = 0 // pending tasks may fit on them
+		}
+		o.call(decline)
 	}
 }
 

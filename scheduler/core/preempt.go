@@ -27,7 +27,7 @@ func (pr *preemption) maybePreempt() {
 		if cl := t.Class(); !cl.Production || cl.OverBudgetReason() != "" || t.job.siblings.Launchable() == 0 {
 			continue
 		}
-		since := pr.since(t.rec.CreatedAt, t.rec.NotBefore, t.job.siblings.CappedAt())
+		since := pr.awaitsCapacitySince(t, t.job.siblings.CappedAt())
 		if due := since + pr.cfg.PreemptAfter; due > pr.now {
 			retryAt = earliest(retryAt, due)
 			continue
@@ -67,7 +67,7 @@ func earliest(a, b int64) int64 {
 func (pr *preemption) preemptForPinned(first *task, limit int) (ended int) {
 	for _, pending := range pr.placer.PreemptionWindow(first) {
 		t := pending.(*task)
-		if ended < limit && pr.since(t.rec.CreatedAt, t.rec.NotBefore)+pr.cfg.PreemptAfter <= pr.now {
+		if ended < limit && pr.awaitsCapacitySince(t, 0)+pr.cfg.PreemptAfter <= pr.now {
 			ended += pr.preemptFor(t, pr.placer.PreemptPinned(t, pr.mayPreempt))
 		}
 	}

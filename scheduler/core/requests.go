@@ -164,6 +164,9 @@ func (rq *requests) removeJob(j *job, actor string) (Result, *Error) {
 func (rq *requests) cancelRun(j *job, id, actor string) (Result, *Error) {
 	for r := j.runs.first; r != nil; r = r.next {
 		if r.rec.Id == id {
+			if r.task != nil {
+				rq.tasks.expediteKill(r.task)
+			}
 			rq.runs.cancelRun(r, "cancelled by "+actor)
 			return Result{Job: j.rec.Key, Revision: j.rec.Revision, Runs: []string{id}, Changed: true}, nil
 		}
@@ -195,6 +198,7 @@ func (rq *requests) killTask(op KillTask, actor string) (Result, *Error) {
 		}
 	}
 	rq.tasks.forceKill(t)
+	rq.tasks.expediteKill(t)
 	rq.tasks.stop(t, reason)
 	return Result{Job: t.job.rec.Key, Task: op.Task, Changed: changed}, nil
 }

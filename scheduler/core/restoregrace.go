@@ -35,6 +35,7 @@ func (m *master) armGraceTimer() {
 
 // queryAll sends an implicit RECONCILE, followed by one for the sentinel during the restore grace period.
 func (m *master) queryAll() {
+	m.implicitAt = m.now
 	m.call(Reconcile{})
 	if m.inRestoreGrace() {
 		m.call(Reconcile{Tasks: []TaskAgent{{Task: m.sentinelTask()}}})
@@ -55,7 +56,9 @@ func (m *master) handleGraceTimer() {
 		m.endGrace("Mesos did not report all of its tasks in time")
 		return
 	}
-	m.queryAll()
+	if m.mesos.windows.queries.isOpen() { // otherwise the master is still busy with the last query
+		m.queryAll()
+	}
 	m.armGraceTimer()
 }
 

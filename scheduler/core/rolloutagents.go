@@ -62,7 +62,7 @@ func (ro *rollouts) lacksAgents(j *job) string {
 
 // awaitAgents holds a deploy that lacksAgents until its deadline.
 func (ro *rollouts) awaitAgents(r *rollout) {
-	due := ro.since(r.rec.ProgressAt) + r.policy.Deadline.Millis()
+	due := ro.awaitsProgressSince(r.job, r.rec.ProgressAt) + r.policy.Deadline.Millis()
 	switch {
 	case r.rec.Phase == phaseRollingBack:
 		ro.checkRollbackDeadline(r, int(r.job.rec.Instances))
@@ -182,7 +182,7 @@ func (ro *rollouts) isLeftBehind(r *rollout, s *slot) bool {
 		!t.launched() && s.wasTakenDown(r.rec.StepAt) {
 		return false
 	}
-	due := ro.since(r.rec.StepAt, t.rec.CreatedAt) + rollbackAgentWait
+	due := ro.awaitsProgressSince(r.job, max(r.rec.StepAt, t.rec.CreatedAt)) + rollbackAgentWait
 	if due > ro.now {
 		ro.touchAt(r.job, due)
 	}

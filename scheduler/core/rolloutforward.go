@@ -82,7 +82,7 @@ func (ro *rollouts) newMoveBudget(r *rollout, n int, step steps.Step) *moveBudge
 		}
 	}
 	if down == 0 && m.unavailable <= 0 && allowed > 0 {
-		if due := ro.since(r.rec.ProgressAt) + r.policy.Deadline.Millis()/2; due > ro.now {
+		if due := ro.awaitsProgressSince(r.job, r.rec.ProgressAt) + r.policy.Deadline.Millis()/2; due > ro.now {
 			ro.touchAt(r.job, due)
 		} else {
 			m.unavailable = 1

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -36,7 +37,8 @@ func (ro *rollouts) checkProgressDeadline(r *rollout, step steps.Step) {
 	if !ro.mesos.subscribed {
 		return // checked again on subscription
 	}
-	if due := r.policy.FailsAt(r.rec, step, ro.since()); due > ro.now {
+	since := ro.awaitsProgressSince(r.job, cmp.Or(r.rec.FirstStableAt, max(r.rec.ProgressAt, r.rec.StepAt)))
+	if due := r.policy.FailsAt(r.rec, step, since); due > ro.now {
 		ro.touchAt(r.job, due)
 		return
 	}

@@ -21,7 +21,7 @@ func (sv *services) needsCapacityOf(t, old *task) bool {
 	if t.rec.Pin != "" {
 		return sv.pinnedNeedsCapacityOf(t, old)
 	}
-	since, limited := sv.since(t.rec.CreatedAt, t.rec.NotBefore), sv.placer.LimitedEverywhere(t.Class())
+	since, limited := sv.awaitsCapacitySince(t, 0), sv.placer.LimitedEverywhere(t.Class())
 	if due := since + capacityWait; due > sv.now && !limited {
 		sv.touchAt(t.job, due)
 		return false
@@ -32,7 +32,7 @@ func (sv *services) needsCapacityOf(t, old *task) bool {
 
 // pinnedNeedsCapacityOf is needsCapacityOf for a task that has only one agent to choose from.
 func (sv *services) pinnedNeedsCapacityOf(t, old *task) bool {
-	waited := sv.now - sv.since(t.rec.CreatedAt, t.rec.NotBefore)
+	waited := sv.now - sv.awaitsCapacitySince(t, 0)
 	sv.touchAt(t.job, sv.now+capacityWait)
 	return (waited >= capacityWait || t.Class().NeedsPortOf(old)) && sv.placer.FitsOnlyWithout(t, old, waited)
 }

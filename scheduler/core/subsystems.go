@@ -98,9 +98,11 @@ type offers struct {
 	holdUntil      int64 // no held offer has to be returned before then; 0 if unknown
 	// deploying counts the services with a deploy in progress that is not paused: their
 	// next instances will be pending soon.
-	deploying int
-	large     largeLaunches
-	pulls     []pendingPull
+	deploying   int
+	large       largeLaunches
+	pulls       []pendingPull
+	room        int   // how many more tasks this placement pass may launch
+	throttledAt int64 // when the launch window last had no room for a pending task, Unix ms
 
 	definitions definitionEncoder
 }
@@ -113,6 +115,9 @@ type tasks struct {
 	// onEnd is called when a task ends. It is the only call to a subsystem listed later: a run or an instance may need
 	// its next task immediately.
 	onEnd func(*task)
+
+	stopping []*task // live and launched tasks that are being stopped
+	toResend []*task // those whose KILL this subscription has yet to repeat
 }
 
 // stops suspends kinds of work in the whole cluster.
@@ -267,12 +272,14 @@ type master struct {
 	offers *offers
 	census *census
 
-	grace         restoreGrace
-	needsImplicit bool             // this round's implicit RECONCILE has not been sent yet
-	queryAt       int64            // when to send the next RECONCILE, Unix ms; 0 while not subscribed
-	queryBackoff  int64            // how long to wait for responses before retrying, ms
-	toQuery       []*task          // tasks still to query in this pass
-	strays        map[string]int64 // tasks that should not be running: when to send the next KILL
+	grace      restoreGrace
+	round      round
+	implicitAt int64            // when the last implicit RECONCILE was sent, Unix ms
+	listedAt   int64            // when the last list of agents came, Unix ms
+	overdue    taskScan         // of overdue agents, to mark their tasks as unreachable
+	returned   taskScan         // of agents that have returned, to query their tasks
+	toConfirm  []*task          // launched tasks without an update, to query
+	strays     map[string]int64 // tasks that should not be running: when to send the next KILL
 }
 
 // quarantines begins and ends quarantines, and handles the requests and status updates for quarantined objects.

@@ -48,6 +48,9 @@ func (ts *tasks) track(t *task) {
 	if t.launched() {
 		ts.running++
 		ts.placer.Occupy(t)
+		if t.stopping() {
+			ts.addStopping(t)
+		}
 	} else {
 		ts.tenants.countTask(t, workflowOf(ts.jobByKey, t.run), 1)
 	}
@@ -77,42 +80,9 @@ func (ts *tasks) stop(t *task, reason string) {
 	}
 	rec.Withdrawn, rec.Ready, rec.Proven = true, false, false
 	ts.emitTask(t, "task.stopping", reason, "")
+	ts.addStopping(t)
 	ts.kill(t)
 	ts.touch(t.job)
-}
-
-// Bounds of the exponential backoff for resending an unconfirmed KILL, in ms.
-const (
-	killWaitMin = 10_000
-	killWaitMax = 120_000
-)
-
-// kill sends KILL when it is due, and repeats it until the task has ended.
-func (ts *tasks) kill(t *task) {
-	due := ts.countsFrom(t.rec.StopAt) + t.rec.KillAt - t.rec.StopAt
-	switch {
-	case !t.live() || !t.stopping() || !t.launched():
-		return
-	case due > ts.now:
-		ts.timers.add(timer{at: due, kind: timerKill, task: t})
-		return
-	case !ts.mesos.subscribed:
-		return // handleSubscribed sends it
-	case ts.now < t.killNext:
-		return // the timer is for an earlier KILL
-	}
-	ts.call(Kill{Task: t.rec.Id, Agent: t.rec.Agent})
-	t.killBackoff = min(max(2*t.killBackoff, killWaitMin), killWaitMax)
-	t.killNext = ts.now + t.killBackoff
-	ts.timers.add(timer{at: t.killNext, kind: timerKill, task: t})
-}
-
-// forceKill ends the hooks of a stopping task after a second request to stop it. Plain KILLs are resent anyway, so the
-// signal for this is a KILL with its own grace period.
-func (ts *tasks) forceKill(t *task) {
-	if t.rec.State == taskKilling && t.stopping() && len(t.class.spec.After) > 0 && ts.mesos.subscribed {
-		ts.call(ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: t.class.spec.Stop.Grace.Millis()})
-	}
 }
 
 // end puts a task into a terminal state, frees its resources, and notifies its run or service.
@@ -121,6 +91,7 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	if t.launched() {
 		ts.running--
 		ts.placer.Vacate(t)
+		ts.removeStopping(t)
 	} else {
 		ts.placer.Dequeue(t)
 	}

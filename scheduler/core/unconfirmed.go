@@ -24,9 +24,11 @@ func (m *master) unconfirmedTasks() map[string][]api.UnconfirmedTask {
 		return nil
 	}
 	byJob := map[string][]api.UnconfirmedTask{}
-	for _, t := range m.launchedTasks(func(t *task) bool {
-		return m.mesos.recovered[t.rec.Agent] && t.rec.State != taskUnreachable
-	}) {
+	var tasks []*task
+	for sc := (taskScan{agents: sortedKeys(m.mesos.recovered)}); !sc.isDone(); {
+		tasks = append(tasks, m.scan(&sc, unlimited, func(t *task) bool { return t.rec.State != taskUnreachable })...)
+	}
+	for _, t := range tasks {
 		u := api.UnconfirmedTask{ID: t.rec.Id, Run: t.rec.Run, Host: t.rec.Host}
 		if u.Run == "" {
 			u.Instance = new(int(t.rec.Instance))

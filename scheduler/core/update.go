@@ -265,7 +265,7 @@ func (m *master) handleStray(u *Update) {
 		clear(m.strays) // to limit the size; a forgotten stray just gets another KILL
 	}
 	m.strays[u.Task] = m.now + strayKillInterval
-	m.call(Kill{Task: u.Task, Agent: u.Agent})
+	m.tasks.killStray(Kill{Task: u.Task, Agent: u.Agent})
 }
 
 // endByUpdate ends a task in a state that determines whether it counts as a failure: FAILED does, LOST does not, and

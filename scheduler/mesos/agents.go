@@ -159,6 +159,9 @@ func coreAgent(a *master.Response_GetAgents_Agent, f FrameworkOptions) placement
 		TotalPorts: portsOf(a.TotalResources, isOurs),
 		Active:     a.Active && !a.GetDeactivated(),
 	}
+	agent.AllocatedMemory = sumResources(a.AllocatedResources, func(r *mesos.Resource) bool {
+		return r.AllocationInfo == nil || r.AllocationInfo.GetRole() == f.Role
+	}).Memory
 	if a.AgentInfo.ID != nil {
 		agent.ID = a.AgentInfo.ID.Value
 	}

@@ -153,14 +153,19 @@ func callType(c core.Call) scheduler.Call_Type {
 	panic(fmt.Sprintf("mesos: no such call: %T", c))
 }
 
-// isBarrier reports whether a call must wait for the responses to all earlier calls, and all later calls for its
-// response.
-func isBarrier(c core.Call) bool {
+// isOfferControl reports whether a call changes which offers Mesos makes. Such calls undo each other, so they must
+// stay in order.
+func isOfferControl(c core.Call) bool {
 	switch c.(type) {
-	case core.Suppress, core.Revive:
+	case core.Decline, core.Suppress, core.Revive:
 		return true
 	}
 	return false
+}
+
+func isRevive(c core.Call) bool {
+	_, ok := c.(core.Revive)
+	return ok
 }
 
 // isQuery reports whether a call only requests information. A query changes nothing, so it needs no ordering, and no
@@ -186,11 +191,7 @@ func laneKey(c core.Call) string {
 		return c.Agent
 	case core.Acknowledge:
 		return c.Agent
-	case core.Decline: // for any number of agents; the order of offers does not matter
-		if len(c.Offers) > 0 {
-			return c.Offers[0]
-		}
-	case core.RespondInverse: // likewise
+	case core.RespondInverse: // for any number of agents; the order of offers does not matter
 		if len(c.Offers) > 0 {
 			return c.Offers[0]
 		}

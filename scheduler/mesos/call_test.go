@@ -79,7 +79,7 @@ func TestFlush_WaitsForResponses(t *testing.T) {
 		defer cancel()
 		err := b.Flush(ctx)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.ErrorContains(t, err, "2 calls are not sent and 2 are in flight")
+		require.ErrorContains(t, err, "1 calls are not sent and 3 are in flight")
 		flushed := make(chan error, 1)
 		go func() { flushed <- b.Flush(t.Context()) }()
 		synctest.Wait()
@@ -156,8 +156,8 @@ func TestCalls_BigReconcileIsSplit(t *testing.T) {
 }
 
 // Under load and over real sockets, the calls of one agent arrive in the order
-// in which they were performed, and each stands on its side of the barriers.
-func TestOrder_OfLanesAndBarriers(t *testing.T) {
+// in which they were performed, and no offer control overtakes one.
+func TestOrder_OfLanesAndOfferControls(t *testing.T) {
 	t.Parallel()
 	m := &fakeMaster{t: t, done: make(chan struct{})}
 	var delay sync.Mutex
@@ -199,16 +199,18 @@ func TestOrder_OfLanesAndBarriers(t *testing.T) {
 			}
 			b.Perform(calls)
 		}
-		b.Perform([]core.Call{core.Revive{}})
+		b.Perform([]core.Call{core.Suppress{}})
 	}
 	require.Eventually(t, func() bool { return len(m.received()) == agents*rounds*each+rounds }, 2*time.Minute,
 		20*time.Millisecond)
 	next := make(map[string]int)
-	barriers := 0
-	for i, c := range m.received() {
-		if c.Type == scheduler.Call_REVIVE {
-			barriers++
-			require.Equal(t, barriers*(agents*each+1)-1, i, "a barrier stands between the calls before and after it")
+	controls := 0
+	for _, c := range m.received() {
+		if c.Type == scheduler.Call_SUPPRESS {
+			controls++
+			for a := range agents {
+				require.GreaterOrEqual(t, next[fmt.Sprint("a", a)], controls*each)
+			}
 			continue
 		}
 		agent := c.Kill.AgentID.Value
@@ -219,7 +221,7 @@ func TestOrder_OfLanesAndBarriers(t *testing.T) {
 	require.NoError(t, <-ended)
 }
 
-func TestBarrier_WaitsForResponses(t *testing.T) {
+func TestOfferControls_WaitForEarlierCallsOnly(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, m *fakeMaster, b *harness) {
 		require.NotEqual(t, laneOf("a", 8), laneOf("b", 8))
@@ -228,23 +230,16 @@ func TestBarrier_WaitsForResponses(t *testing.T) {
 		m.respond = func(*scheduler.Call) (int, string) { <-responses; return 202, "" }
 		m.mu.Unlock()
 		b.Perform([]core.Call{
-			core.Kill{Task: "1", Agent: "a"}, core.Kill{Task: "2", Agent: "b"}, core.Revive{}, core.Suppress{},
-			core.Kill{Task: "3", Agent: "c"},
+			core.Kill{Task: "1", Agent: "a"}, core.Revive{}, core.Decline{Offers: []string{"o1"}},
+			core.Revive{}, core.Revive{}, core.Suppress{}, core.Kill{Task: "2", Agent: "b"},
 		})
 		synctest.Wait()
 		require.ElementsMatch(t, []string{"KILL 1", "KILL 2"}, summaries(m.received()))
-		require.Equal(t, 3, b.Stats().Queued)
-		responses <- struct{}{}
+		require.Equal(t, 5, b.Stats().Queued)
+		close(responses)
 		synctest.Wait()
-		require.Len(t, m.received(), 2, "one response is outstanding")
-		for n, want := range []string{"REVIVE", "SUPPRESS", "KILL 3"} {
-			responses <- struct{}{}
-			synctest.Wait()
-			require.Equal(t, want, summaries(m.received())[2+n])
-			require.Len(t, m.received(), 3+n)
-		}
-		responses <- struct{}{}
-		synctest.Wait()
+		require.Equal(t, []string{"DECLINE o1 0s", "REVIVE", "SUPPRESS"}, summaries(m.received())[2:],
+			"the last REVIVE replaces the others")
 		require.Zero(t, b.Stats().InFlight)
 	})
 }
@@ -267,8 +262,8 @@ func TestReconcile_WaitsForNothing(t *testing.T) {
 		b.Perform([]core.Call{core.Kill{Task: "1", Agent: "a"}, core.Suppress{}, core.Reconcile{}, core.Reconcile{}})
 		synctest.Wait()
 		require.ElementsMatch(t, []string{"KILL 1", "RECONCILE"}, summaries(m.received()), "one after the other")
-		b.Perform([]core.Call{core.Revive{}, core.Kill{Task: "2", Agent: "a"}})
-		for n, want := range []string{"SUPPRESS", "REVIVE", "KILL 2"} {
+		b.Perform([]core.Call{core.Revive{}})
+		for n, want := range []string{"SUPPRESS", "REVIVE"} {
 			others <- struct{}{}
 			synctest.Wait()
 			require.Len(t, m.received(), 3+n)
@@ -384,11 +379,11 @@ func TestAccept_Outcomes(t *testing.T) {
 			m.mu.Lock()
 			m.respond = func(*scheduler.Call) (int, string) { <-stuck; return 202, "" }
 			m.mu.Unlock()
-			b.Perform([]core.Call{
-				accept("o1"), core.Revive{}, core.Accept{
-					Agent: "b", Offers: []string{"o2"}, Launches: []core.Launch{{Task: "t3"}},
-				},
-			})
+			b.Perform([]core.Call{accept("o1"), core.Revive{}})
+			for range maxInFlight {
+				b.Perform([]core.Call{core.Kill{Task: "t", Agent: "b"}})
+			}
+			b.Perform([]core.Call{core.Accept{Agent: "b", Offers: []string{"o2"}, Launches: []core.Launch{{Task: "t3"}}}})
 			synctest.Wait()
 			m.endStream()
 			time.Sleep(time.Second)
@@ -403,7 +398,7 @@ func TestAccept_Outcomes(t *testing.T) {
 			synctest.Wait()
 			require.Equal(t, []core.Input{core.Accepted{Tasks: []string{"t1", "t2"}, Err: "there is no subscription"}},
 				b.got())
-			require.EqualValues(t, 4, b.Stats().Dropped)
+			require.EqualValues(t, 4+maxInFlight, b.Stats().Dropped)
 		})
 	})
 }
@@ -444,44 +439,6 @@ func TestResponses_ThatEndTheSubscription(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestCalls_LateResponseEndsTheSubscription(t *testing.T) {
-	t.Parallel()
-	bubble(t, func(t *testing.T, m *fakeMaster, b *harness) {
-		stuck := make(chan struct{})
-		defer close(stuck)
-		m.mu.Lock()
-		m.respond = func(*scheduler.Call) (int, string) { <-stuck; return 202, "" }
-		m.mu.Unlock()
-		b.Perform([]core.Call{core.Kill{Task: "t", Agent: "a"}})
-		time.Sleep(10*time.Second - time.Millisecond)
-		require.Empty(t, b.got())
-		time.Sleep(100 * time.Millisecond)
-		require.Equal(t, []core.Input{core.Disconnected{Reason: "the master did not respond to a call within 10s"}},
-			b.got())
-	})
-}
-
-func TestCalls_EachHasItsOwnDeadline(t *testing.T) {
-	t.Parallel()
-	bubble(t, func(t *testing.T, m *fakeMaster, b *harness) {
-		responses := make(chan struct{})
-		m.mu.Lock()
-		m.respond = func(*scheduler.Call) (int, string) { <-responses; return 202, "" }
-		m.mu.Unlock()
-		defer close(responses)
-		b.Perform([]core.Call{core.Kill{Task: "1", Agent: "a"}, core.Kill{Task: "2", Agent: "a"}})
-		time.Sleep(6 * time.Second)
-		responses <- struct{}{}
-		time.Sleep(3 * time.Second)
-		b.Perform([]core.Call{core.Kill{Task: "3", Agent: "a"}})
-		synctest.Wait()
-		require.Empty(t, b.got())
-		time.Sleep(1100 * time.Millisecond)
-		require.Equal(t, []core.Input{core.Disconnected{Reason: "the master did not respond to a call within 10s"}},
-			b.got())
-	})
 }
 
 func TestCalls_ConnectionClosedWhileIdle(t *testing.T) {

@@ -378,14 +378,14 @@ func (b *harness) deliver(ctx context.Context, events ...core.Input) error {
 	return ctx.Err()
 }
 
-// got returns the events since the last call, without those about lists of agents.
+// got returns the events since the last call, without those about lists of agents and response times.
 func (b *harness) got() []core.Input {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var out []core.Input
 	for _, e := range b.events {
 		switch e.(type) {
-		case core.Agents, core.ListingAgents:
+		case core.Agents, core.ListingAgents, core.Responded:
 		default:
 			out = append(out, e)
 		}
@@ -412,9 +412,13 @@ func bubble(t *testing.T, test func(t *testing.T, m *fakeMaster, b *harness)) {
 		m := c.start(t, "m1:5050")
 		b := c.run(t, testOptions(), &harness{})
 		synctest.Wait()
-		require.Equal(t, []core.Input{core.Connecting{}, core.Subscribed{FrameworkID: "f", Master: "m1:5050"}}, b.got())
+		require.Equal(t, []core.Input{core.Connecting{}, subscribedTo("m1:5050", "f")}, b.got())
 		test(t, m, b)
 	})
 }
 
 var errTest = errors.New("test")
+
+func subscribedTo(master, framework string) core.Subscribed {
+	return core.Subscribed{FrameworkID: framework, Master: master, Window: core.InitialWindow}
+}

@@ -96,7 +96,7 @@ func (l *lane) write(ctx context.Context, conn net.Conn) error {
 		if !l.session.driver.o.IsLeader() {
 			return errDeposed
 		}
-		if err := conn.SetWriteDeadline(time.Now().Add(l.session.driver.o.CallTimeout)); err != nil {
+		if err := conn.SetWriteDeadline(time.Now().Add(l.session.driver.o.StallTimeout)); err != nil {
 			return disconnectf("write to the master: %v", err)
 		}
 		if _, err := conn.Write(requests); err != nil {
@@ -144,7 +144,7 @@ func (l *lane) write(ctx context.Context, conn net.Conn) error {
 	}
 }
 
-// read reads responses. It fails if one does not arrive within CallTimeout.
+// read reads responses. It fails if calls are in flight and none arrives for StallTimeout.
 func (l *lane) read(conn net.Conn) error {
 	r := bufio.NewReaderSize(conn, 16<<10)
 	for {
@@ -152,7 +152,7 @@ func (l *lane) read(conn net.Conn) error {
 			var timeout net.Error
 			switch {
 			case errors.As(err, &timeout) && timeout.Timeout():
-				return disconnectf("the master did not respond to a call within %v", l.session.driver.o.CallTimeout)
+				return disconnectf("the master did not respond to a call within %v", l.session.driver.o.StallTimeout)
 			case l.peek() == nil:
 				return errIdleClosed
 			}
@@ -176,9 +176,8 @@ func (l *lane) read(conn net.Conn) error {
 func (l *lane) push(conn net.Conn, c *call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c.deadline = time.Now().Add(l.session.driver.o.CallTimeout)
 	if l.sent = append(l.sent, c); len(l.sent) == 1 {
-		conn.SetReadDeadline(c.deadline) // if it fails, so does reading
+		conn.SetReadDeadline(time.Now().Add(l.session.driver.o.StallTimeout)) // if it fails, so does reading
 	}
 }
 
@@ -193,7 +192,7 @@ func (l *lane) pop(conn net.Conn) *call {
 	l.sent[0], l.sent = nil, l.sent[1:]
 	var deadline time.Time
 	if len(l.sent) > 0 {
-		deadline = l.sent[0].deadline
+		deadline = time.Now().Add(l.session.driver.o.StallTimeout)
 	}
 	conn.SetReadDeadline(deadline)
 	signal(l.slotFreed)

@@ -55,9 +55,11 @@ type Options struct {
 	// MinBackoff and MaxBackoff bound the delay before the next search for the master. The delay doubles
 	// with each attempt, and jitter shortens it by up to half. The defaults are 200 ms and 15 s.
 	MinBackoff, MaxBackoff time.Duration
-	// CallTimeout limits the time to connect, and the time from writing a call to its response. After that the outcome
-	// of the call is unknown, and the subscription ends. The default is 10 s.
+	// CallTimeout limits the time to connect, and requests outside a subscription. The default is 10 s.
 	CallTimeout time.Duration
+	// StallTimeout limits how long a master that still sends heartbeats may respond to none of a connection's calls.
+	// After that their outcome is unknown, and the subscription ends. The default is 5 min.
+	StallTimeout time.Duration
 	// MinAgentsInterval and MaxAgentsInterval bound the time between two GET_AGENTS; the defaults are 1 s and 30 s.
 	// Without demand Mesos makes no offers, so only this list shows that an agent joined.
 	MinAgentsInterval, MaxAgentsInterval time.Duration
@@ -149,6 +151,7 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.MinBackoff, 200*time.Millisecond)
 	setDefault(&o.MaxBackoff, 15*time.Second)
 	setDefault(&o.CallTimeout, 10*time.Second)
+	setDefault(&o.StallTimeout, 5*time.Minute)
 	setDefault(&o.MinAgentsInterval, time.Second)
 	setDefault(&o.MaxAgentsInterval, 30*time.Second)
 	setDefault(&o.Lanes, 8)

@@ -14,8 +14,11 @@ const maxOutbox = 8192
 type outbox struct {
 	mu     sync.Mutex
 	events []core.Input
-	ready  chan struct{} // signals new events; capacity 1
-	space  chan struct{} // signals that events were taken; capacity 1
+	// responded is 1 + the index of the Responded in events, or 0. It cannot be of an earlier subscription, since the
+	// next one starts only after the engine has taken Connecting.
+	responded int
+	ready     chan struct{} // signals new events; capacity 1
+	space     chan struct{} // signals that events were taken; capacity 1
 }
 
 func newOutbox() *outbox {
@@ -28,6 +31,20 @@ func (o *outbox) put(events ...core.Input) {
 	o.events = append(o.events, events...)
 	o.mu.Unlock()
 	signal(o.ready)
+}
+
+// putResponded adds a report, or merges it into one that is waiting.
+func (o *outbox) putResponded(e core.Responded) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.responded == 0 {
+		o.events = append(o.events, e)
+		o.responded = len(o.events)
+		signal(o.ready)
+		return
+	}
+	waiting := o.events[o.responded-1].(core.Responded)
+	o.events[o.responded-1] = core.Responded{Load: waiting.Load.Plus(e.Load), Took: max(waiting.Took, e.Took)}
 }
 
 // putBlocking adds an event, and blocks while the outbox is full. Only one goroutine may use it.
@@ -69,7 +86,7 @@ func (o *outbox) take() []core.Input {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	events := o.events
-	o.events = nil
+	o.events, o.responded = nil, 0
 	signal(o.space)
 	return events
 }

@@ -10,7 +10,15 @@ import (
 // call is a core.Call that is queued or in flight.
 type call struct {
 	core.Call
-	deadline time.Time // for its response; set when it is written
+	load     core.CallLoad
+	queuedAt time.Time
+	batch    *batch // nil for queries and offer controls
+}
+
+// batch counts the incomplete calls that were performed between two offer controls.
+type batch struct {
+	incomplete int
+	control    *call // the one that follows them
 }
 
 type queueState uint8
@@ -21,30 +29,35 @@ const (
 	queueOpen
 )
 
-// queue orders calls as Mesos must see them. A call goes to the lane of its agent immediately. A barrier waits in the
-// backlog until all earlier calls have completed, and blocks all later calls. Queries have their own lane, the last
-// one, and never wait.
+// queue orders calls as Mesos must see them. A call goes to the lane of its agent immediately, and a query to the last
+// lane. An offer control waits until all earlier calls for agents have completed, and goes to the first lane.
 type queue struct {
 	mu             sync.Mutex
 	state          queueState
-	expected       bool // a Subscribe is expected in response to Connecting
-	backlog        []*call
-	queries        []*call // held until there are lanes
+	expected       bool    // a Subscribe is expected in response to Connecting
+	backlog        []*call // held until there are lanes
 	lanes          []*lane
-	pending        int           // incomplete calls in lanes, excluding queries
-	pendingQueries int           // incomplete queries in their lane
-	barrier        bool          // the one pending call is a barrier
+	batches        []*batch            // those whose offer control waits, oldest first
+	current        *batch              // of the calls since the last offer control
+	reviving       bool                // a REVIVE is in its lane
+	acks           map[ackKey]struct{} // incomplete acknowledgements
+	pending        int                 // incomplete calls, excluding queries
+	pendingQueries int
 	drained        chan struct{} // closed when only queries are left; nil if there is no waiter
 }
+
+type ackKey struct{ task, uuid string }
 
 // perform queues calls. It returns the calls that it dropped, and the Subscribe if one was expected.
 func (q *queue) perform(calls []core.Call) (dropped []core.Call, subscribe *core.Subscribe) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	now := time.Now()
 	for _, c := range calls {
 		s, isSubscribe := c.(core.Subscribe)
 		if isSubscribe && q.expected {
 			q.expected, q.state, subscribe = false, queueHeld, &s
+			q.current, q.acks = new(batch), map[ackKey]struct{}{}
 			continue
 		}
 		if isSubscribe || q.state == queueClosed {
@@ -52,15 +65,37 @@ func (q *queue) perform(calls []core.Call) (dropped []core.Call, subscribe *core
 			continue
 		}
 		if !isQuery(c) {
-			q.backlog = append(q.backlog, &call{Call: c})
+			q.add(&call{Call: c, load: core.LoadOf(c), queuedAt: now})
 			continue
 		}
 		for _, chunk := range splitCall(c) {
-			q.queries = append(q.queries, &call{Call: chunk})
+			q.pendingQueries++
+			q.backlog = append(q.backlog, &call{Call: chunk, load: core.LoadOf(chunk), queuedAt: now})
 		}
 	}
 	q.dispatch()
 	return dropped, subscribe
+}
+
+// add queues a call other than a query. Agents resend updates while a slow master has yet to handle their
+// acknowledgements; one for each update is enough.
+func (q *queue) add(c *call) {
+	if ack, ok := c.Call.(core.Acknowledge); ok {
+		key := ackKey{ack.Task, string(ack.UUID)}
+		if _, repeated := q.acks[key]; repeated {
+			return
+		}
+		q.acks[key] = struct{}{}
+	}
+	q.pending++
+	if isOfferControl(c.Call) {
+		q.current.control = c
+		q.batches, q.current = append(q.batches, q.current), new(batch)
+		return
+	}
+	c.batch = q.current
+	c.batch.incomplete++
+	q.backlog = append(q.backlog, c)
 }
 
 // dispatch passes calls on to the lanes, as far as the order allows.
@@ -69,38 +104,58 @@ func (q *queue) dispatch() {
 		return
 	}
 	last := len(q.lanes) - 1
-	if len(q.queries) > 0 {
-		q.pendingQueries += len(q.queries)
-		q.lanes[last].enqueue(q.queries...)
-		q.queries = nil
-	}
-	n := 0
-	for ; n < len(q.backlog) && !q.barrier; n++ {
-		c := q.backlog[n]
-		if q.barrier = isBarrier(c.Call); q.barrier && q.pending > 0 {
-			q.barrier = false
-			break
+	for _, c := range q.backlog {
+		if isQuery(c.Call) {
+			q.lanes[last].enqueue(c)
+		} else {
+			q.lanes[laneOf(laneKey(c.Call), last)].enqueue(c)
 		}
-		q.pending++
-		q.lanes[laneOf(laneKey(c.Call), last)].enqueue(c)
 	}
-	if q.backlog = q.backlog[n:]; len(q.backlog) == 0 {
-		q.backlog = nil
+	q.backlog = nil
+	q.dispatchControls()
+}
+
+// dispatchControls passes on the offer controls whose turn has come. Each REVIVE makes Mesos examine all agents, so
+// only one is in flight, and the last of those that have waited for it replaces the others.
+func (q *queue) dispatchControls() {
+	if q.reviving {
+		return
 	}
+	var revive *call
+	n := 0
+	for ; n < len(q.batches) && q.batches[n].incomplete == 0; n++ {
+		if c := q.batches[n].control; isRevive(c.Call) {
+			revive, q.reviving = c, true
+		}
+	}
+	for _, b := range q.batches[:n] {
+		if isRevive(b.control.Call) && b.control != revive {
+			q.pending--
+			continue
+		}
+		b.control.queuedAt = time.Now() // the calls that it waited for have reported their own time
+		q.lanes[0].enqueue(b.control)
+	}
+	q.batches = q.batches[n:]
 }
 
 // complete marks a call as finished, and dispatches the calls that were waiting for it.
 func (q *queue) complete(c *call) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if isQuery(c.Call) {
+	switch c := c.Call.(type) {
+	case core.Reconcile:
 		q.pendingQueries--
 		return
+	case core.Revive:
+		q.reviving = false
+	case core.Acknowledge:
+		delete(q.acks, ackKey{c.Task, string(c.UUID)})
 	}
-	if q.pending--; q.pending == 0 {
-		q.barrier = false
-		q.dispatch()
+	if q.pending--; c.batch != nil {
+		c.batch.incomplete--
 	}
+	q.dispatchControls()
 	q.signalDrained()
 }
 
@@ -118,7 +173,7 @@ func (q *queue) whenDrained() <-chan struct{} {
 }
 
 func (q *queue) signalDrained() {
-	if q.drained != nil && q.pending+len(q.backlog) == 0 {
+	if q.drained != nil && q.pending == 0 {
 		close(q.drained)
 		q.drained = nil
 	}
@@ -154,9 +209,12 @@ func (q *queue) close() []*call {
 	for _, l := range q.lanes {
 		unsent = append(append(unsent, l.taken...), l.waiting...)
 	}
-	unsent = append(append(unsent, q.queries...), q.backlog...)
-	q.state, q.lanes, q.backlog, q.queries = queueClosed, nil, nil, nil
-	q.pending, q.pendingQueries, q.barrier = 0, 0, false
+	unsent = append(unsent, q.backlog...)
+	for _, b := range q.batches {
+		unsent = append(unsent, b.control)
+	}
+	q.state, q.lanes, q.backlog, q.batches = queueClosed, nil, nil, nil
+	q.pending, q.pendingQueries, q.reviving = 0, 0, false
 	q.signalDrained()
 	return unsent
 }
@@ -165,11 +223,11 @@ func (q *queue) close() []*call {
 func (q *queue) depth() (queued, inFlight int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	waiting := 0
+	waiting := len(q.backlog) + len(q.batches)
 	for _, l := range q.lanes {
 		waiting += len(l.waiting)
 	}
-	return len(q.backlog) + len(q.queries) + waiting, q.pending + q.pendingQueries - waiting
+	return waiting, q.pending + q.pendingQueries - waiting
 }
 
 // laneOf returns the lane of a key. It uses FNV-1a, so that the lane does not change between runs.

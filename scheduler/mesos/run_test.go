@@ -31,7 +31,7 @@ func TestSubscribe_WaitsForTheEngine(t *testing.T) {
 
 		b.Perform([]core.Call{core.Subscribe{FrameworkID: "f", Suppressed: true}})
 		synctest.Wait()
-		require.Equal(t, []core.Input{core.Subscribed{FrameworkID: "f", Master: "m1:5050"}}, b.got())
+		require.Equal(t, []core.Input{subscribedTo("m1:5050", "f")}, b.got())
 		week, yes := (7 * 24 * time.Hour).Seconds(), true
 		id := &mesos.FrameworkID{Value: "f"}
 		require.Equal(t, []*scheduler.Call{{
@@ -60,7 +60,7 @@ func TestSubscribe_NewFrameworkHasNoID(t *testing.T) {
 		synctest.Wait()
 		b.Perform([]core.Call{core.Subscribe{}})
 		synctest.Wait()
-		require.Equal(t, core.Subscribed{FrameworkID: "framework-1", Master: "m1:5050"}, b.got()[1])
+		require.Equal(t, subscribedTo("m1:5050", "framework-1"), b.got()[1])
 		require.Nil(t, m.subscribed()[0].FrameworkID)
 		require.Nil(t, m.subscribed()[0].Subscribe.FrameworkInfo.ID)
 		require.Empty(t, m.subscribed()[0].Subscribe.SuppressedRoles)
@@ -107,7 +107,7 @@ func TestDetect_FollowsRedirect(t *testing.T) {
 		o.Master = "gone:5050,m1:5050"
 		b := c.run(t, o, &harness{})
 		synctest.Wait()
-		require.Equal(t, []core.Input{core.Connecting{}, core.Subscribed{FrameworkID: "f", Master: "m2:5050"}}, b.got())
+		require.Equal(t, []core.Input{core.Connecting{}, subscribedTo("m2:5050", "f")}, b.got())
 		require.Empty(t, old.subscribed())
 		b.Perform([]core.Call{core.Kill{Task: "t", Agent: "a"}})
 		synctest.Wait()
@@ -128,7 +128,7 @@ func TestDetect_WaitsForALeaderThatHasRecovered(t *testing.T) {
 		m.recovering = false
 		m.mu.Unlock()
 		time.Sleep(16 * time.Second) // the longest wait
-		require.Equal(t, []core.Input{core.Connecting{}, core.Subscribed{FrameworkID: "f", Master: "m1:5050"}}, b.got())
+		require.Equal(t, []core.Input{core.Connecting{}, subscribedTo("m1:5050", "f")}, b.got())
 	})
 }
 
@@ -151,7 +151,7 @@ func TestFailover_ToAnotherMaster(t *testing.T) {
 		events := b.got()
 		require.Len(t, events, 3)
 		require.IsType(t, core.Disconnected{}, events[0])
-		require.Equal(t, []core.Input{core.Connecting{}, core.Subscribed{FrameworkID: "f", Master: "m2:5050"}},
+		require.Equal(t, []core.Input{core.Connecting{}, subscribedTo("m2:5050", "f")},
 			events[1:])
 	})
 }

@@ -91,7 +91,8 @@ func (d *Driver) serve(
 	for range d.o.Lanes + 1 { // one for queries
 		lanes = append(lanes, newLane(s))
 	}
-	if err := d.outbox.putBlocking(ctx, core.Subscribed{FrameworkID: framework, Master: master}); err != nil {
+	subscribed := core.Subscribed{FrameworkID: framework, Master: master, Window: core.InitialWindow}
+	if err := d.outbox.putBlocking(ctx, subscribed); err != nil {
 		return false, err
 	}
 	d.stats.subscriptions.Add(1)
@@ -106,6 +107,7 @@ func (d *Driver) serve(
 	g.Go(func() error { return s.pollAgents(inner) })
 	g.Go(func() error { return s.queryFlagsLoop(inner) })
 	g.Go(func() error { return s.readDockerErrors(inner) })
+	g.Go(func() error { return s.reportOverdue(inner, lanes) })
 	g.Go(func() error { return watch(inner) })
 	for _, l := range lanes {
 		g.Go(func() error { return l.run(inner) })
@@ -209,7 +211,7 @@ func (s *session) appendRequest(b []byte, c *call) []byte {
 		s.driver.log.Error("cannot launch", "error", err)
 		s.driver.drop(c.Call, err.Error())
 		if m == nil {
-			s.driver.queue.complete(c)
+			s.complete(c)
 			return b
 		}
 		c.Call = core.Decline{} // the master will respond to this DECLINE
@@ -221,7 +223,7 @@ func (s *session) appendRequest(b []byte, c *call) []byte {
 // handleResponse handles the response to a call. The responses of a lane arrive in order. An error ends the
 // subscription.
 func (s *session) handleResponse(c *call, status int, text string) error {
-	defer s.driver.queue.complete(c)
+	defer s.complete(c)
 	accept, isAccept := c.Call.(core.Accept)
 	if status == http.StatusAccepted {
 		if isAccept {

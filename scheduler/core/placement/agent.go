@@ -16,6 +16,8 @@ type Agent struct {
 	Barred        Barred
 	Maintenance   Window
 	Images        Images
+	// AllocatedMemory is used by the tasks and executors of our role, in the unit of Amounts.
+	AllocatedMemory int64
 }
 
 // Window is a maintenance of an agent that is planned in Mesos, in Unix ms. The zero value means none.
@@ -70,14 +72,15 @@ type agent struct {
 	hasGPUs    bool // has GPUs
 	offersGPUs bool // has GPUs and an offer
 
-	lastFree  Amounts    // free when its offers were used or returned
-	residents []resident // live and launched tasks
-	claim     *Class     // class that its free capacity is reserved for, nil if none
-	tasks     int        // live and launched
-	used      Amounts
-	starts    startLimiter
-	batch     int    // 1 + index among the agents used in this pass, 0 if unused
-	nextPort  uint32 // where the search for ports starts
+	lastFree   Amounts    // free when its offers were used or returned
+	residents  []resident // live and launched tasks
+	claim      *Class     // class that its free capacity is reserved for, nil if none
+	tasks      int        // live and launched
+	used       Amounts
+	allocation allocation
+	starts     startLimiter
+	batch      int    // 1 + index among the agents used in this pass, 0 if unused
+	nextPort   uint32 // where the search for ports starts
 
 	holders   map[uint32]string // see portHolders
 	keepers   map[uint32]string // see portReservations.kept
@@ -193,6 +196,7 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 		p.setAttributes(a, known.Host, known.Attributes)
 		a.total, a.active, a.listed, a.listedBarred = known.Total, known.Active, true, known.Barred
 		a.maintenance, a.totalPorts = known.Maintenance, known.TotalPorts
+		a.compareAllocated(known.AllocatedMemory, p.now)
 		p.setImages(a, known.Images)
 		a.updateBarred()
 		a.starts.initLimit(a.total.CPUs)

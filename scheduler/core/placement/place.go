@@ -8,7 +8,7 @@ import (
 )
 
 // Placer knows the agents, their offers and the pending tasks. In each step of core, call
-// Begin, then report what happened, then call either Pass or Skip.
+// Begin, then report what happened, then call either Pass or Skip. After neither, new offers wait for the next Pass.
 type Placer struct {
 	queue
 	// Quotas are Mesos's limits for the framework's role.
@@ -20,6 +20,8 @@ type Placer struct {
 	EligibilityChanged bool
 	// Defer, if set, reports whether a task must not be placed in this pass. The rest of its lane waits with it.
 	Defer func(Task) bool
+	// ProductionFirst is for how many placements of the next pass production goes ahead of the queue's order.
+	ProductionFirst int
 	// OnSearch, if not nil, is called before Pass looks for an agent for a task.
 	OnSearch func(Task)
 
@@ -123,8 +125,12 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			a.batch = len(used)
 		}
 		p.assign(t, a, executor, launch)
+		p.ProductionFirst--
 	}
-	for h := p.candidates(len(p.fresh) > 0); h.Len() > 0; {
+	for h := p.candidates(len(p.fresh) > 0, p.ProductionFirst > 0); h.Len() > 0; {
+		if (*h)[0].ahead && p.ProductionFirst <= 0 {
+			h.restoreOrder()
+		}
 		l := (*h)[0]
 		t := l.head()
 		if t == nil {
@@ -274,6 +280,7 @@ func (p *Placer) Vacate(t Task) {
 	a := p.agent(rec.Agent, rec.Host, rec.AgentUrl)
 	a.tasks--
 	a.used = a.used.Minus(cl.need)
+	a.allocation.released += cl.need.Memory
 	p.releaseStart(t, a)
 	state.share.running--
 	cl.running--

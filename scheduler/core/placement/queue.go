@@ -60,6 +60,7 @@ type lane struct {
 	n       int    // queued
 	running int    // sizeOf when the lane was last sorted
 	seq     uint64 // age of the lane, which is roughly that of its first task
+	ahead   bool   // see Placer.ProductionFirst
 }
 
 // share is the unit of fair sharing: the tasks of one job for one build.
@@ -214,6 +215,8 @@ func (h laneHeap) Len() int { return len(h) }
 func (h laneHeap) Less(i, j int) bool {
 	a, b := h[i], h[j]
 	switch {
+	case a.ahead != b.ahead:
+		return a.ahead
 	case a.priority != b.priority:
 		return a.priority > b.priority
 	case a.pinned != b.pinned:
@@ -248,9 +251,17 @@ func (q *queue) sizeOf(l *lane) int {
 	return n >> dropped << dropped
 }
 
+// restoreOrder ends the precedence of production.
+func (h *laneHeap) restoreOrder() {
+	for _, l := range *h {
+		l.ahead = false
+	}
+	heap.Init(h)
+}
+
 // candidates returns the lanes to try in this pass: those that are not blocked, or all if
 // there are fresh offers.
-func (q *queue) candidates(fresh bool) *laneHeap {
+func (q *queue) candidates(fresh, productionFirst bool) *laneHeap {
 	h := make(laneHeap, 0, len(q.lanes))
 	q.coarse = q.queued >= coarseQueue
 	kept := q.order[:0]
@@ -260,7 +271,7 @@ func (q *queue) candidates(fresh bool) *laneHeap {
 		}
 		kept = append(kept, l)
 		if !l.class.blocked || fresh || l.pinned {
-			l.running = q.sizeOf(l)
+			l.running, l.ahead = q.sizeOf(l), productionFirst && l.class.Production
 			h = append(h, l)
 		}
 	}
