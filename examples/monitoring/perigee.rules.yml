@@ -26,6 +26,13 @@ groups:
         annotations:
           summary: "no connection to Mesos: no task starts"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#perigeewithoutmesos
+      - alert: PerigeeMesosSlow
+        expr: max(quantile_over_time(0.5, perigee_mesos_response_seconds[10m])) > 2
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the Mesos master takes {{ $value }} s to respond: tasks start and stop late"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/incidents.md#perigeemesosslow
       - alert: PerigeeAgentsLost
         expr: max(perigee_agents) < 0.8 * max(max_over_time(perigee_agents[15m]))
         for: 2m

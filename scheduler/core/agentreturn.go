@@ -17,6 +17,9 @@ func (m *master) handleAgentList(list Agents) {
 		return
 	}
 	m.mesos.listed, m.listedAt = true, m.now
+	if list.OfferTimeout != m.mesos.offerTimeout {
+		m.mesos.offerTimeout, m.offers.holdUntil = list.OfferTimeout, 0
+	}
 	m.awaitAgents(list.Recovered)
 	m.mesos.overdue = make(map[string]bool, len(list.Overdue))
 	for _, id := range list.Overdue {

@@ -32,6 +32,8 @@ type cluster struct {
 	started int
 	// needsRevive means that the unused rest of an accepted offer is re-offered only after a REVIVE.
 	needsRevive bool
+	// intercept, if set, gets the calls instead of the master.
+	intercept func(Call)
 }
 
 type laterEvent struct {
@@ -83,7 +85,11 @@ func (c *cluster) play(events ...Input) {
 	for events = append(c.waiting, events...); ; events = c.waiting {
 		c.waiting = nil
 		for _, call := range c.step(events...).Calls {
-			c.react(call)
+			if c.intercept != nil {
+				c.intercept(call)
+			} else {
+				c.react(call)
+			}
 		}
 		if len(c.waiting) == 0 {
 			return

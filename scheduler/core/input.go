@@ -92,6 +92,8 @@ type Agents struct {
 	Overdue []string
 	// Quotas are Mesos's limits for the framework's role.
 	Quotas []placement.Quota
+	// OfferTimeout is the master's --offer_timeout in ms; 0 if it has none, or does not tell.
+	OfferTimeout int64
 }
 
 // ImageSupport reports which agents can run container images, by ID, as soon as that is known. Later agent lists

@@ -74,7 +74,7 @@ func (ts *tasks) kill(t *task) {
 		ts.timers.add(timer{at: due, kind: timerKill, task: t})
 	case !ts.mesos.subscribed: // resendKills sends it
 	case ts.now < t.killNext: // the timer is for an earlier KILL
-	case t.killBackoff > 0 && t.killBackoff < killWaitMax && ts.mesos.stalls.after(ts.now-stallResponse) > 0:
+	case t.killBackoff > 0 && t.killBackoff < killWaitMax && ts.isStalled():
 		ts.scheduleKillRetry(t) // the last KILL, or its result, is probably still in the master's queue
 	case t.killUrgent || !t.killQueued && ts.hasRoomToKill():
 		ts.sendKill(t)

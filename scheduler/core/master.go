@@ -75,6 +75,10 @@ func (m *master) continuePaced() {
 	m.queryReturned()
 	m.queryUnconfirmed()
 	m.continueRound()
+	if w := &m.mesos.windows; w.took > 0 && m.expiryAt <= m.now { // Observe follows steps only
+		m.expiryAt = w.tookAt + responseExpiry
+		m.timers.add(timer{at: m.expiryAt, kind: timerReconcile})
+	}
 	if more || !m.overdue.isDone() ||
 		m.mesos.windows.queries.isOpen() && (len(m.toConfirm) > 0 || !m.returned.isDone()) {
 		m.offers.checkDue(m.now + queryInterval)

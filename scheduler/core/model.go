@@ -260,8 +260,9 @@ type subscription struct {
 	overdue     map[string]bool // by agent: see Agents.Overdue
 	recovered   map[string]bool // by agent: see Agents.Recovered
 
-	number  uint32 // counts this leader's subscriptions
-	windows windows
-	stalls  stalls
-	kills   killQueue
+	number       uint32 // counts this leader's subscriptions
+	windows      windows
+	stalls       stalls
+	offerTimeout int64 // see Agents.OfferTimeout
+	kills        killQueue
 }

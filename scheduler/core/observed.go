@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -30,8 +31,12 @@ type Observed struct {
 	Pinned map[string]string
 	// Launchable has how many more runs may be launched, for each job with max_running and pending tasks.
 	Launchable map[string]int
-	// Unconfirmed has the tasks on agents that have not reregistered with a new master, by job.
-	Unconfirmed map[string][]api.UnconfirmedTask
+	// Recovered has the agents that have not reregistered with a new master.
+	Recovered map[string]bool
+	Flow      FlowStatus
+	// DeadlineStarts has, by job, when its deploy's deadline starts, Unix ms. It is nil unless the master has caused
+	// delays.
+	DeadlineStarts map[string]int64
 	// Features lists the features that all live schedulers support.
 	Features []string
 	// Gauges for metrics.
@@ -63,7 +68,10 @@ func (c *Core) Observe() *Observed {
 	if c.mesos.subscribed && !c.inRestoreGrace() {
 		o.Pinned = c.placer.PinnedReasons()
 	}
-	o.Unconfirmed = c.master.unconfirmedTasks()
+	o.Recovered, o.Flow = c.mesos.recovered, c.flowStatus()
+	if c.offers.deploying > 0 && (c.offers.throttledAt != 0 || len(c.mesos.stalls) > 0) {
+		o.DeadlineStarts = c.deadlineStarts()
+	}
 	o.Production, o.Budgets = c.cfg.Production, map[BudgetKey]placement.Budget{}
 	for key, b := range c.budgets {
 		if b.Limit != placement.Unlimited {
@@ -73,6 +81,7 @@ func (c *Core) Observe() *Observed {
 	for i := range o.Agents {
 		o.LiveTasks += o.Agents[i].Tasks
 	}
+	waits := cmp.Or(c.offers.masterWaitReason(), placement.WaitsForTurn)
 	explained := map[*placement.Class]bool{}
 	for cl, n := range c.placer.Waiting() {
 		if j := c.jobByKey[cl.Job]; j.target().class.spec.MaxRunning > 0 {
@@ -80,11 +89,11 @@ func (c *Core) Observe() *Observed {
 		}
 		reasons := o.Pending[cl.Job]
 		i := slices.IndexFunc(reasons, func(r api.PendingReason) bool { return r.Deploy == cl.Deploy })
-		if i >= 0 && (explained[cl] || reasons[i].Summary != placement.WaitsForTurn) {
+		if i >= 0 && (explained[cl] || reasons[i].Summary != waits) {
 			reasons[i].Tasks += n
 			continue
 		}
-		reason := api.PendingReason{Deploy: cl.Deploy, Summary: placement.WaitsForTurn}
+		reason := api.PendingReason{Deploy: cl.Deploy, Summary: waits}
 		if len(explained) < maxExplained {
 			c.trace.job(c.jobByKey[cl.Job], Explaining)
 			reason = c.offers.explain(c.jobByKey[cl.Job].deploy(cl.Deploy).class, cl)

@@ -105,6 +105,9 @@ func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason 
 		blocker = "waits until tasks of lower priority have stopped for it"
 	}
 	reason := o.placer.Explain(placing, blocker)
+	if wait := o.masterWaitReason(); wait != "" && blocker == "" && placement.MayFit(reason) {
+		reason.Summary = wait
+	}
 	full := func(r api.Refusal) bool {
 		return slices.Contains([]string{"cpus", "memory", "disk", "free-gpus"}, r.Filter)
 	}
@@ -145,7 +148,7 @@ func (o *offers) adjustOffers() {
 		o.placer.WantsOffers, o.suppressed, o.needsRevive, o.revivedAt = false, false, false, o.now
 		o.call(Revive{})
 	}
-	o.declineOlderThan(maxHold)
+	o.declineOlderThan(o.holdTime())
 }
 
 // adjustIdle suppresses and declines offers once there has been no demand for a while.
@@ -164,7 +167,7 @@ func (o *offers) adjustIdle() {
 			o.needsRevive, o.revivedAt = false, o.now
 			o.call(Revive{})
 		}
-		o.declineOlderThan(maxHold) // intermittent demand must not hold offers forever
+		o.declineOlderThan(o.holdTime()) // intermittent demand must not hold offers forever
 		return
 	}
 	if !o.suppressed {
@@ -172,6 +175,15 @@ func (o *offers) adjustIdle() {
 		o.call(Suppress{})
 	}
 	o.declineOlderThan(0)
+}
+
+// holdTime returns how long to hold offers while there is demand. Mesos drops a launch whose offer times out before
+// it gets to the ACCEPT, so half of that timeout is left for the master's queue.
+func (o *offers) holdTime() int64 {
+	if o.mesos.offerTimeout == 0 {
+		return maxHold
+	}
+	return min(maxHold, (o.mesos.offerTimeout+1)/2)
 }
 
 // declineOlderThan declines all offers of agents that have had one for longer than hold.
@@ -188,8 +200,8 @@ func (o *offers) declineOlderThan(hold int64) {
 	}
 	if len(ids) > 0 {
 		decline := Decline{Offers: ids, RefuseSeconds: refuseSeconds}
-		if o.isStillThrottled(o.throttledAt) {
-			decline.RefuseSeconds = 0 // pending tasks may fit on them
+		if o.isStillThrottled(o.throttledAt) || hold > 0 && hold <= maxHold/2 {
+			decline.RefuseSeconds = 0 // pending tasks may fit on them, or Mesos was about to offer them anew
 		}
 		o.call(decline)
 	}

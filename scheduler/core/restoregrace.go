@@ -28,7 +28,7 @@ func (m *master) beginGrace() {
 // armGraceTimer sets the timer for handleGraceTimer.
 func (m *master) armGraceTimer() {
 	s := &m.grace
-	s.retryAt = min(m.now+s.backoff, s.since+maxGracePeriod)
+	s.retryAt = min(m.now+s.backoff, m.afterStall(s.since+maxGracePeriod))
 	s.backoff = min(2*s.backoff, maxGraceBackoff)
 	m.timers.add(timer{at: s.retryAt, kind: timerGrace})
 }
@@ -49,10 +49,10 @@ func (m *master) handleGraceTimer() {
 	switch {
 	case !m.inRestoreGrace() || !m.mesos.subscribed || m.now < s.retryAt: // a timer of an earlier subscription
 		return
-	case m.now >= s.since+maxGracePeriod && s.reported:
+	case m.now >= m.afterStall(s.since+maxGracePeriod) && s.reported:
 		m.endGrace(fmt.Sprintf("%d tasks that the backup did not know could not be killed in time", len(s.strays)))
 		return
-	case m.now >= s.since+maxGracePeriod:
+	case m.now >= m.afterStall(s.since+maxGracePeriod):
 		m.endGrace("Mesos did not report all of its tasks in time")
 		return
 	}

@@ -192,7 +192,7 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 	if !ro.mesos.subscribed {
 		return // checked again on subscription
 	}
-	if due := r.policy.FailsAt(r.rec, steps.Step{}, ro.awaitsProgressSince(r.job, r.rec.ProgressAt)); due > ro.now {
+	if due := r.policy.FailsAt(r.rec, steps.Step{}, ro.deadlineStart(r)); due > ro.now {
 		ro.touchAt(r.job, due)
 		return
 	}

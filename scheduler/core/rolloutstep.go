@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -37,8 +36,7 @@ func (ro *rollouts) checkProgressDeadline(r *rollout, step steps.Step) {
 	if !ro.mesos.subscribed {
 		return // checked again on subscription
 	}
-	since := ro.awaitsProgressSince(r.job, cmp.Or(r.rec.FirstStableAt, max(r.rec.ProgressAt, r.rec.StepAt)))
-	if due := r.policy.FailsAt(r.rec, step, since); due > ro.now {
+	if due := r.policy.FailsAt(r.rec, step, ro.deadlineStart(r)); due > ro.now {
 		ro.touchAt(r.job, due)
 		return
 	}
@@ -63,7 +61,7 @@ func (ro *rollouts) checkBake(r *rollout, step steps.Step) bool {
 	if step.Bake == 0 || r.rec.Promoted || r.rec.PromotedFully {
 		return true
 	}
-	due := max(ro.countsFrom(r.rec.StableAt)+step.Bake.Millis(), ro.mesos.since+resendTime)
+	due := ro.afterStall(max(ro.countsFrom(r.rec.StableAt)+step.Bake.Millis(), ro.mesos.since+resendTime))
 	if ro.mesos.subscribed && due <= ro.now {
 		return true
 	}

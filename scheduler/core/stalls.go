@@ -1,12 +1,17 @@
 package core
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // A timeout must not blame a job, or a lack of capacity, for time that was spent waiting for the master.
 
 const (
 	// stallResponse is the response time from which the master counts as stalled, in ms.
 	stallResponse = 2_000
+	// maxUpdateWait limits how long a decision waits for the updates that a stalled master withholds, in ms.
+	maxUpdateWait = 5 * 60_000
 	maxStalls     = 256
 )
 
@@ -35,6 +40,16 @@ func (s stalls) after(at int64) (total int64) {
 		total += s[i].until - max(s[i].from, at)
 	}
 	return total
+}
+
+func (s *state) isStalled() bool { return s.mesos.stalls.after(s.now-stallResponse) > 0 }
+
+// afterStall postpones a decision that rests on the absence of status updates until the master has caught up.
+func (s *state) afterStall(due int64) int64 {
+	if n := len(s.mesos.stalls); n > 0 {
+		return min(max(due, s.mesos.stalls[n-1].until+resendTime), due+maxUpdateWait)
+	}
+	return due
 }
 
 // throttling records how the launch window has delayed a job.
@@ -68,4 +83,23 @@ func (s *state) awaitsProgressSince(j *job, at int64) int64 {
 		return s.now
 	}
 	return s.sinceUnstalled(at, j.throttling.launchedAt)
+}
+
+// deadlineStart returns the time from which the progress deadline of a deploy or rollback counts.
+func (s *state) deadlineStart(r *rollout) int64 {
+	if r.rec.Phase == phaseRollingBack {
+		return s.awaitsProgressSince(r.job, r.rec.ProgressAt)
+	}
+	return s.awaitsProgressSince(r.job, cmp.Or(r.rec.FirstStableAt, max(r.rec.ProgressAt, r.rec.StepAt)))
+}
+
+// deadlineStarts returns deadlineStart for the jobs whose instances are moving.
+func (s *state) deadlineStarts() map[string]int64 {
+	starts := map[string]int64{}
+	for key, j := range s.jobByKey {
+		if j.deploying && j.rollout != nil {
+			starts[key] = s.deadlineStart(j.rollout)
+		}
+	}
+	return starts
 }

@@ -275,6 +275,7 @@ type master struct {
 	grace      restoreGrace
 	round      round
 	implicitAt int64            // when the last implicit RECONCILE was sent, Unix ms
+	expiryAt   int64            // of the timer that expires the response time, Unix ms
 	listedAt   int64            // when the last list of agents came, Unix ms
 	overdue    taskScan         // of overdue agents, to mark their tasks as unreachable
 	returned   taskScan         // of agents that have returned, to query their tasks

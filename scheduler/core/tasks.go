@@ -207,7 +207,7 @@ func (ts *tasks) expireUnreachable(t *task) {
 	if t.rec.State != taskUnreachable || wait < 0 {
 		return
 	}
-	if due := ts.countsFrom(t.rec.StateAt) + wait; due > ts.now {
+	if due := ts.afterStall(ts.countsFrom(t.rec.StateAt) + wait); due > ts.now {
 		ts.timers.add(timer{at: due, kind: timerUnreachable, task: t})
 		return
 	}

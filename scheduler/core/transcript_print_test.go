@@ -155,8 +155,9 @@ func (w *world) printPending() {
 
 func (w *world) printUnconfirmed() {
 	var lines []string
-	for job, tasks := range w.core.Observe().Unconfirmed {
-		for _, t := range tasks {
+	for _, each := range w.core.taskByID {
+		job := each.rec.Job
+		for _, t := range w.core.Observe().Unconfirmed(slices.Values([]*record.Task{each.rec})) {
 			name := t.Run
 			if t.Instance != nil {
 				name = fmt.Sprint(*t.Instance)

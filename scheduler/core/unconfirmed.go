@@ -1,6 +1,11 @@
 package core
 
-import "github.com/perigee-sched/perigee/api"
+import (
+	"iter"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
 
 // A new master reports nothing about the tasks of an agent until it reregisters. That briefly applies to all agents
 // after every failover, so their tasks keep their state and stay in routing. Their state is only shown as unconfirmed.
@@ -8,7 +13,7 @@ import "github.com/perigee-sched/perigee/api"
 // awaitAgents remembers the agents that have not reregistered. The journal records only whether there are any, so
 // that standbys know when to forward reads to the leader.
 func (m *master) awaitAgents(ids []string) {
-	m.mesos.recovered = make(map[string]bool, len(ids))
+	m.mesos.recovered = make(map[string]bool, len(ids)) // readers share the old one
 	for _, id := range ids {
 		m.mesos.recovered[id] = true
 	}
@@ -17,23 +22,21 @@ func (m *master) awaitAgents(ids []string) {
 	}
 }
 
-// unconfirmedTasks returns the tasks on agents that have not reregistered, by job. It omits those that are
-// already unreachable.
-func (m *master) unconfirmedTasks() map[string][]api.UnconfirmedTask {
-	if len(m.mesos.recovered) == 0 {
+// Unconfirmed returns those of some tasks that are on agents that have not reregistered. It omits those that are
+// already unreachable. Readers do this for one job at a time, since it may apply to all tasks of the cluster.
+func (o *Observed) Unconfirmed(tasks iter.Seq[*record.Task]) (unconfirmed []api.UnconfirmedTask) {
+	if len(o.Recovered) == 0 {
 		return nil
 	}
-	byJob := map[string][]api.UnconfirmedTask{}
-	var tasks []*task
-	for sc := (taskScan{agents: sortedKeys(m.mesos.recovered)}); !sc.isDone(); {
-		tasks = append(tasks, m.scan(&sc, unlimited, func(t *task) bool { return t.rec.State != taskUnreachable })...)
-	}
-	for _, t := range tasks {
-		u := api.UnconfirmedTask{ID: t.rec.Id, Run: t.rec.Run, Host: t.rec.Host}
-		if u.Run == "" {
-			u.Instance = new(int(t.rec.Instance))
+	for t := range tasks {
+		if !o.Recovered[t.Agent] || t.State == taskUnreachable || t.State.Terminal() {
+			continue
 		}
-		byJob[t.rec.Job] = append(byJob[t.rec.Job], u)
+		u := api.UnconfirmedTask{ID: t.Id, Run: t.Run, Host: t.Host}
+		if u.Run == "" {
+			u.Instance = new(int(t.Instance))
+		}
+		unconfirmed = append(unconfirmed, u)
 	}
-	return byJob
+	return unconfirmed
 }

@@ -48,6 +48,8 @@ const (
 	targetResponse = 500
 	// windowExpiry is how long a window keeps its growth without being full, in ms. The master may be slower by then.
 	windowExpiry = 10_000
+	// responseExpiry is how long a response time is reported unless a longer one follows, in ms.
+	responseExpiry = 5_000
 	// unlimited is the room in the windows of a subscription without flow control.
 	unlimited = 1 << 30
 )
@@ -104,7 +106,7 @@ type windows struct {
 
 	shrunkAt int64 // Unix ms
 	shrunkBy int64 // the longest response time of the calls sent before then, ms
-	took     int64 // the last response time, ms
+	took     int64 // the longest recent response time, ms
 	tookAt   int64 // when it was reported, Unix ms
 }
 
@@ -117,6 +119,9 @@ func newWindows(initial int) windows {
 func (w *windows) all() [3]*window { return [...]*window{&w.launches, &w.kills, &w.queries} }
 
 func (w *windows) expire(now int64) {
+	if now >= w.tookAt+responseExpiry {
+		w.took = 0
+	}
 	for _, each := range w.all() {
 		each.expire(now)
 	}
@@ -125,7 +130,9 @@ func (w *windows) expire(now int64) {
 // observe frees room, and adapts the windows. The master has one queue for everything, so a late response of any kind
 // shrinks all of them, to the size at which it would have met the target.
 func (w *windows) observe(e Responded, now int64) {
-	w.took, w.tookAt = e.Took, now
+	if e.Took >= w.took {
+		w.took, w.tookAt = e.Took, now
+	}
 	w.launches.complete(e.Load.Launches, e.Took)
 	w.kills.complete(e.Load.Kills, e.Took)
 	w.queries.complete(e.Load.Queries, e.Took)

@@ -72,6 +72,7 @@ var healthy = map[string]string{
 	`perigee_writable{instance="s1"}`:                                                           "1x75",
 	`perigee_mesos_subscribed{instance="s1"}`:                                                   "1x75",
 	`perigee_mesos_subscribed{instance="s2"}`:                                                   "0x75",
+	`perigee_mesos_response_seconds{instance="s1"}`:                                             "0.4x68 30 0.4x5",
 	`perigee_agents{instance="s1"}`:                                                             "100x75",
 	`perigee_agents{instance="s2"}`:                                                             "0x75",
 	`perigee_epoch{instance="s1"}`:                                                              "3x50 4x25",
@@ -122,6 +123,7 @@ func TestAlerts_Fire(t *testing.T) {
 		{changes{`perigee_leads{instance="s2"}`: "1x75"}, "PerigeeNobodyLeads"},            // two lead
 		{changes{"perigee_writable": "0x75"}, "PerigeeNotWritable"},
 		{changes{"perigee_mesos_subscribed": "0x75"}, "PerigeeWithoutMesos"},
+		{changes{"perigee_mesos_response_seconds": "3x75"}, "PerigeeMesosSlow"},
 		{changes{`perigee_agents{instance="s1"}`: "100x62 79x13"}, "PerigeeAgentsLost"},
 		{changes{`perigee_agents{instance="s1"}`: "100x62 81x13"}, ""},
 		{changes{"perigee_knows_leader": "0x75"}, "PerigeeSchedulerCutOff"},

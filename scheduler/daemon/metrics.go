@@ -29,6 +29,7 @@ func registerMetrics(
 	all := []prometheus.Collector{step, appended, batched, events, &mesosCollector{driver}, &deployCollector{e},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})}
 	all = append(all, engineMetrics(e)...)
+	all = append(all, flowMetrics(e)...)
 	all = append(all, journalMetrics(e, j)...)
 	if measured, ok := l.(interface {
 		Skew() (time.Duration, bool)

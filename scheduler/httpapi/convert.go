@@ -34,7 +34,7 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 		ActiveRuns: facts.active, WaitingRuns: facts.waiting,
 		LastResult: lastResult(r), Attention: callerOf(ctx).redactAttention(s.attentionOf(v, r, facts)),
 	}
-	unconfirmed := v.Observed.Unconfirmed[r.Key]
+	unconfirmed := v.Observed.Unconfirmed(func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
 	j.Tasks.Unconfirmed = len(unconfirmed)
 	if withSpec {
 		j.Unconfirmed = unconfirmed

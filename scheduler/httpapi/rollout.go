@@ -155,7 +155,8 @@ func (g *liveRollout) toAPI() *api.Rollout {
 			record.OptionalTime(g.policy.PulseUntil(rec, g.timeoutStart()))
 		// Else no progress is visible.
 		if rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_GATE || !g.v.Leads || g.v.Observed.Subscribed {
-			out.Deadline = record.OptionalTime(g.policy.FailsAt(rec, step, g.timeoutStart()))
+			start := max(g.timeoutStart(), g.v.Observed.DeadlineStarts[rec.Job])
+			out.Deadline = record.OptionalTime(g.policy.FailsAt(rec, step, start))
 		}
 	}
 	out.Progress = make([]api.InstanceProgress, len(g.slots))

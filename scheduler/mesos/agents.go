@@ -15,15 +15,20 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
-// agentsThrottleFactor limits listing agents to 1/agentsThrottleFactor of the time, because a large cluster's response
-// is long.
-const agentsThrottleFactor = 100
+// A large cluster's list of agents occupies its master for long. So the pause after a list is a multiple of the time
+// that it took: one factor for periodic lists, and a lower one for lists on request.
+const (
+	agentsThrottleFactor    = 100
+	requestedThrottleFactor = 4
+	maxAgentsThrottle       = 5 * time.Minute
+)
 
 // pollAgents lists the master's agents on request and periodically, until ctx ends. Failures are logged, and
 // retried with increasing delay. Scheduling needs offers, not this list. It is for totals, for users, and
 // to find out which agents joined or were lost.
 func (s *session) pollAgents(ctx context.Context) error {
 	o := &s.driver.o
+	ctx = withRequestTimeout(ctx, o.StallTimeout) // a retry would only queue up behind the abandoned request
 	timer := time.NewTimer(o.MaxAgentsInterval)
 	defer timer.Stop()
 	presence := agentPresence{}
@@ -51,13 +56,15 @@ func (s *session) pollAgents(ctx context.Context) error {
 			if presence.update(agents.Agents, time.Now()) || len(agents.Recovered) > 0 {
 				next = o.MinAgentsInterval
 			}
-			timer.Reset(max(next, agentsThrottleFactor*time.Since(start)))
+			timer.Reset(max(next, min(agentsThrottleFactor*time.Since(start), maxAgentsThrottle)))
 		case ctx.Err() == nil:
 			s.driver.log.Warn("cannot list agents", "error", err)
 			failures++
 			timer.Reset(retry.Backoff{Min: o.MinAgentsInterval, Max: o.MaxAgentsInterval}.Delay(failures))
 		}
-		if retry.Sleep(ctx, o.MinAgentsInterval-time.Since(start)) != nil {
+		took := time.Since(start)
+		pause := max(o.MinAgentsInterval-took, min(requestedThrottleFactor*took, o.MaxAgentsInterval))
+		if retry.Sleep(ctx, pause) != nil {
 			return ctx.Err()
 		}
 	}
@@ -80,6 +87,7 @@ func (s *session) listAgents(ctx context.Context) (agents core.Agents, queries [
 	if len(agents.Recovered) > 0 && s.reregisterTimeLeft(ctx) <= 0 {
 		agents.Recovered, agents.Overdue = nil, agents.Recovered
 	}
+	agents.OfferTimeout = s.queryOfferTimeout(ctx).Milliseconds()
 	if agents.Quotas, err = d.quotas(ctx, s.master); err != nil {
 		s.logFailure(readQuota, err)
 	}
@@ -107,16 +115,32 @@ func (s *session) reregisterTimeLeft(ctx context.Context) time.Duration {
 
 // queryReregisterTimeout returns the master's --agent_reregister_timeout.
 func (d *Driver) queryReregisterTimeout(ctx context.Context, address string) (time.Duration, error) {
+	return d.queryDurationFlag(ctx, address, "agent_reregister_timeout")
+}
+
+// queryOfferTimeout returns the master's --offer_timeout, 0 if it has none or does not tell. It asks only once.
+func (s *session) queryOfferTimeout(ctx context.Context) time.Duration {
+	if s.offerTimeout == nil {
+		timeout, err := s.driver.queryDurationFlag(ctx, s.master, "offer_timeout")
+		if err != nil {
+			s.driver.log.Debug("assuming that offers do not time out", "reason", err)
+		}
+		s.offerTimeout = &timeout
+	}
+	return *s.offerTimeout
+}
+
+func (d *Driver) queryDurationFlag(ctx context.Context, address, name string) (time.Duration, error) {
 	response, err := d.operatorCall(ctx, address, master.Call_GET_FLAGS)
 	if err != nil {
 		return 0, err
 	}
 	for _, f := range response.GetGetFlags().GetFlags() {
-		if f.Name == "agent_reregister_timeout" {
+		if f.Name == name {
 			return libprocess.ParseDuration(f.GetValue())
 		}
 	}
-	return 0, errors.New("the master has no flag agent_reregister_timeout")
+	return 0, errors.New("the master has no flag " + name)
 }
 
 // withAgentScheme returns an agent's URL with the scheme that agents use. Masters do not know the scheme and put http

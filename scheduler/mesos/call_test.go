@@ -86,7 +86,7 @@ func TestFlush_WaitsForResponses(t *testing.T) {
 		require.Empty(t, flushed)
 		close(release)
 		require.NoError(t, <-flushed)
-		require.Equal(t, []string{"REVIVE", "KILL t3"}, summaries(m.received())[2:])
+		require.Equal(t, []string{"REVIVE"}, summaries(m.received())[3:])
 
 		m.mu.Lock()
 		m.respond = func(*scheduler.Call) (int, string) { <-t.Context().Done(); return http.StatusAccepted, "" }

@@ -154,7 +154,7 @@ func (d *Driver) findLeader(ctx context.Context, host string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("query %s: %w", host, err)
 		}
-		resp, err := d.http.Do(request)
+		resp, err := d.do(request)
 		if err != nil {
 			return "", fmt.Errorf("query %s: %w", host, err)
 		}

@@ -53,7 +53,6 @@ func New(o Options) *Driver {
 		})
 	}
 	d.http = &http.Client{
-		Timeout: o.CallTimeout,
 		// Its URLs have the scheme http, even if connect uses TLS.
 		Transport:     o.Credentials.wrap(&http.Transport{DialContext: d.connect, DisableKeepAlives: true}),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -150,14 +149,17 @@ func (d *Driver) Run(ctx context.Context) error {
 
 // subscribeLoop subscribes whenever there is no subscription.
 func (d *Driver) subscribeLoop(ctx context.Context, masters detector) error {
+	timeout := d.o.CallTimeout
 	for failures := 0; ; failures++ {
 		if failures > 0 {
 			if err := d.backOff(ctx, failures); err != nil {
 				return err
 			}
 		}
-		master, err := masters.detect(ctx)
+		attempt, start, granted := withRequestTimeout(ctx, timeout), time.Now(), d.stats.subscriptions.Load()
+		master, err := masters.detect(attempt)
 		if err != nil {
+			timeout = d.nextTimeout(timeout, time.Since(start))
 			d.log.Warn("no leading mesos master found", "masters", redactMaster(d.o.Master),
 				"attempt", failures+1, "error", err)
 			continue
@@ -173,9 +175,12 @@ func (d *Driver) subscribeLoop(ctx context.Context, masters detector) error {
 			return ctx.Err()
 		}
 		watch := func(ctx context.Context) error { return masters.watch(ctx, master) }
-		stable, err := d.serve(ctx, master, watch, subscribe)
+		stable, err := d.serve(attempt, master, watch, subscribe)
 		if ctx.Err() != nil {
 			return ctx.Err()
+		}
+		if timeout = d.nextTimeout(timeout, time.Since(start)); d.stats.subscriptions.Load() > granted {
+			timeout = d.o.CallTimeout
 		}
 		if stable {
 			failures = 0

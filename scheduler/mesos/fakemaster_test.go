@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/mesos/mesos-go/api/v1/lib/maintenance"
@@ -59,6 +60,7 @@ type fakeMaster struct {
 	mu                sync.Mutex
 	leader            string // redirect there, unless it is ""
 	recovering        bool
+	delay             time.Duration // before each response; set before the driver runs
 	subscribes        []*scheduler.Call
 	calls             []*scheduler.Call
 	listed            int // GET_AGENTS
@@ -122,6 +124,12 @@ func (m *fakeMaster) Close() error {
 func (m *fakeMaster) kill() { m.server.Close() }
 
 func (m *fakeMaster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if m.delay > 0 {
+		select {
+		case <-time.After(m.delay):
+		case <-m.done:
+		}
+	}
 	m.mu.Lock()
 	leader, recovering := m.leader, m.recovering
 	m.mu.Unlock()

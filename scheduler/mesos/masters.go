@@ -91,7 +91,7 @@ func (d *Driver) queryMaster(ctx context.Context, host string) Master {
 		return m
 	}
 	start := time.Now()
-	resp, err := d.http.Do(request)
+	resp, err := d.do(request)
 	if err != nil {
 		m.Err = err
 		if u := (*url.Error)(nil); errors.As(err, &u) {

@@ -35,7 +35,7 @@ func (d *Driver) roles(ctx context.Context, address string) (*rolesResponse, err
 	if err != nil {
 		return nil, err
 	}
-	resp, err := d.http.Do(request)
+	resp, err := d.do(request)
 	if err != nil {
 		return nil, err
 	}

@@ -85,3 +85,21 @@ func TestSlowMaster_GetsOneAcknowledgementForResentUpdates(t *testing.T) {
 		require.Len(t, m.received(), 3, "the first one may not have reached the agent")
 	})
 }
+
+func TestSlowMaster_IsFoundAndListsItsAgents(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var c cluster
+		m := c.start(t, "m1:5050")
+		m.delay = 15 * time.Second
+		b := c.run(t, testOptions(), &harness{})
+		time.Sleep(41 * time.Second) // a timeout, the search, SUBSCRIBE
+		require.True(t, b.Stats().Subscribed)
+		m.beatFor(4 * time.Minute)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		require.Len(t, only[core.ListingAgents](b.events), 1)
+		require.Len(t, only[core.Agents](b.events), 1)
+		require.Empty(t, only[core.Disconnected](b.events))
+	})
+}

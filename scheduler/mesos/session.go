@@ -45,8 +45,9 @@ type session struct {
 	planned  map[machine]placement.Window
 	rejected map[optionalCall]bool // calls whose rejection was logged
 
-	subscribedAt      time.Time     // when it was accepted
-	reregisterTimeout time.Duration // how long agents may take to reregister with a new master; 0 until queried
+	subscribedAt      time.Time      // when it was accepted
+	reregisterTimeout time.Duration  // how long agents may take to reregister with a new master; 0 until queried
+	offerTimeout      *time.Duration // nil until queried
 }
 
 // serve subscribes, and returns the reason when the subscription ends. It reports incomplete calls to the outbox.
@@ -65,7 +66,7 @@ func (d *Driver) serve(
 	var lanes []*lane
 	defer func() { s.close(lanes) }()
 
-	dialCtx, cancel := context.WithTimeout(ctx, d.o.CallTimeout)
+	dialCtx, cancel := context.WithTimeout(ctx, d.requestTimeout(ctx))
 	defer cancel()
 	conn, err := d.dial(dialCtx, master)
 	if err != nil {
@@ -75,7 +76,7 @@ func (d *Driver) serve(
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 
-	idleConn := &idleTimeoutConn{Conn: conn, timeout: d.o.CallTimeout}
+	idleConn := &idleTimeoutConn{Conn: conn, timeout: d.requestTimeout(ctx)}
 	records, stream, err := s.subscribe(idleConn, subscribeCall(d.o.Framework, sub))
 	if err != nil {
 		return false, err

@@ -163,7 +163,7 @@ func (d *Driver) operatorCall(ctx context.Context, address string, kind master.C
 	}
 	request.Header.Set("Content-Type", protobufType)
 	request.Header.Set("Accept", protobufType)
-	resp, err := d.http.Do(request)
+	resp, err := d.do(request)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", kind, err)
 	}

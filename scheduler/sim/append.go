@@ -136,7 +136,7 @@ func (s *schedulerProcess) applyVerdict(v verdict) {
 func (s *schedulerProcess) releaseOutputs(bare bool) {
 	for _, r := range s.append.readys {
 		for _, c := range r.Calls {
-			s.calls = append(s.calls, queuedCall{c, bare || len(r.Writes) == 0})
+			s.calls = append(s.calls, queuedCall{c, bare || len(r.Writes) == 0, s.w.now})
 		}
 		s.replies = append(s.replies, r.Replies...)
 		s.gateQueries = append(s.gateQueries, r.GateQueries...)

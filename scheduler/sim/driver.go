@@ -13,7 +13,7 @@ import (
 // sendNextCall sends the next call to Mesos. SUBSCRIBE, and calls that no write precedes, are sent only while no
 // other scheduler can have been elected.
 func (s *schedulerProcess) sendNextCall() bool {
-	if len(s.calls) == 0 {
+	if len(s.calls) == 0 || s.isMasterBusy() {
 		return false
 	}
 	c := s.calls[0]
@@ -28,6 +28,7 @@ func (s *schedulerProcess) sendNextCall() bool {
 		s.subscribe(sub)
 	} else {
 		s.sendCall(c)
+		s.reportResponse(c)
 	}
 	return true
 }
@@ -162,7 +163,7 @@ func (s *schedulerProcess) handleEvent(e model.SchedulerEvent) {
 		id := e.Event.Subscribed.FrameworkID.Value
 		s.translator.Subscribed(id)
 		s.listing.since = s.w.now
-		s.inbox = append(s.inbox, core.Subscribed{FrameworkID: id, Master: "master:5050"})
+		s.inbox = append(s.inbox, core.Subscribed{FrameworkID: id, Master: "master:5050", Window: s.w.initialWindow()})
 		s.listAgents()
 		return
 	case scheduler.Event_ERROR:

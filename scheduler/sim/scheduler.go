@@ -47,6 +47,7 @@ type leadership struct {
 	uuid      string
 	listing   listing // of agents
 	reconnect bool    // Connecting is due
+	slow      slowMaster
 
 	inbox           []core.Input   // arrived, not processed yet
 	decided         []core.Ready   // not durable
@@ -68,7 +69,8 @@ type leadership struct {
 // queuedCall is a call that may be sent to Mesos.
 type queuedCall struct {
 	core.Call
-	bare bool // no write precedes it
+	bare     bool // no write precedes it
+	queuedAt time.Time
 }
 
 func (s *schedulerProcess) isRunning() bool { return s.up && !s.paused }
@@ -219,6 +221,7 @@ func (s *schedulerProcess) step(events ...core.Input) {
 	ready := s.core.Step(now, s.mutant.mutateInputs(s, events))
 	s.w.checks.checkInstantsDue(s, ready)
 	s.w.checks.checkHolds(s, ready)
+	s.w.checks.checkWindows(s, events, ready)
 	if alone {
 		s.w.checks.checkRejected(ready)
 	}

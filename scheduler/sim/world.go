@@ -28,6 +28,8 @@ type Options struct {
 	Balanced bool
 	// PerAgent makes most specs of services per-agent, and gives batch jobs a max_running.
 	PerAgent bool
+	// SlowMaster delays calls to the master, and turns on flow control.
+	SlowMaster bool
 	// Workflows adds workflows to the work.
 	Workflows bool
 	// Mutant breaks the schedulers on purpose, to verify that the checks detect it.

@@ -86,6 +86,12 @@ func (cl *Class) example(f filter, a *agent) string {
 	return ""
 }
 
+// MayFit reports whether a reason leaves an agent that has capacity, and at most lacks an offer.
+func MayFit(r api.PendingReason) bool {
+	return strings.HasPrefix(r.Summary, WaitsForTurn) ||
+		slices.ContainsFunc(r.Refused, func(f api.Refusal) bool { return f.Filter == filterNames[byOffer] })
+}
+
 // WaitsForTurn is why a task is pending although it fits somewhere.
 const WaitsForTurn = "waits for its turn"
 
