@@ -128,7 +128,8 @@ scheduler that PERIGEE_API or --api names, ` + DefaultAPI + ` by default.`,
 			quotaCommand(a), poolCommand(a)}},
 		{"Control access:", []*cobra.Command{tokenCommand(a), secretCommand(a), auditCommand(a)}},
 		{"Run servers:",
-			slices.Concat([]*cobra.Command{schedulerCommand(a), stateCommand(a)}, machineCommands(a), extra)},
+			slices.Concat([]*cobra.Command{schedulerCommand(a), stateCommand(a), profileCommand(a)},
+				machineCommands(a), extra)},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, c := range group.commands {

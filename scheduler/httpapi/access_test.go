@@ -127,7 +127,7 @@ func TestAccess_EveryOperationByEveryRole(t *testing.T) {
 					ids := strings.NewReplacer("{team}", "web", "{stage}", "prod", "{name}", "hello", "{task}", task,
 						"{group}", group.ID,
 						"{token}", victim, "{webhook}", hook, "{number}", "1", "{run}", "none", "{instance}", "0",
-						"{agent}", "host-1")
+						"{agent}", "host-1", "{kind}", "cpu")
 					fmt.Fprintf(&out, " %-13s", w.outcome(op, ids, c.header))
 				}
 				out.WriteString("\n")

@@ -537,6 +537,11 @@ func (r routes) cluster() {
 			description: "Returns a file for `perigee state restore`. It contains all secrets.",
 			perm:        admin(ofCluster), content: octets},
 		backupHandlers{r.common, make(chan struct{}, maxBackups)}.backupState)
+	handle(r, operation{id: "get-profile", route: "GET /v1/profiles/{kind}",
+		summary:     "Take a CPU or memory profile of this scheduler",
+		description: "Returns a file for `go tool pprof` or `go tool trace`. A standby profiles itself.",
+		perm:        admin(ofCluster), content: octets, extraStatuses: []int{http.StatusConflict}},
+		profileHandlers{r.common}.getProfile)
 }
 
 func (r routes) secrets() {
