@@ -4,11 +4,11 @@ import (
 	"errors"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // FileName returns the name of a's file in the sandbox: Name, or else the last segment of the URI's path, or "" if that
@@ -38,9 +38,9 @@ func (a Artifact) Archive() bool {
 }
 
 var (
-	sha256Hex = regexp.MustCompile(`^[0-9a-fA-F]{64}$`)
+	sha256Hex = lazyregexp.New(`^[0-9a-fA-F]{64}$`)
 	// reservedFileName matches the names that Mesos and the executor use in the sandbox.
-	reservedFileName = regexp.MustCompile(`^((stdout|stderr)(\..*)?|tmp|logs|\.perigee.*)$`)
+	reservedFileName = lazyregexp.New(`^((stdout|stderr)(\..*)?|tmp|logs|\.perigee.*)$`)
 )
 
 func (p *problems) checkArtifacts(list []Artifact) {
@@ -114,7 +114,7 @@ func (p *problems) checkChecksum(at string, a Artifact) {
 	switch {
 	case a.SHA256 == "" && !strings.HasPrefix(strings.ToLower(a.URI), "file:"):
 		p.add(at, nil, "is missing: artifacts from the network need a checksum; sha256sum prints it")
-	case a.SHA256 != "" && !sha256Hex.MatchString(a.SHA256):
+	case a.SHA256 != "" && !sha256Hex().MatchString(a.SHA256):
 		p.add(at, a.SHA256, "is not a SHA-256: it has %d characters, and must be 64 hexadecimal digits", len(a.SHA256))
 	}
 }
@@ -126,7 +126,7 @@ func (p *problems) checkArtifactName(at, name string) {
 	case !p.checkText(at, name, 255):
 	case name == "." || name == ".." || strings.ContainsAny(name, `/\`):
 		p.add(at, name, "%q must be a file name, without slashes", strict.Shorten(name))
-	case reservedFileName.MatchString(name):
+	case reservedFileName().MatchString(name):
 		p.add(at, name, "%q is reserved: Mesos and Perigee use that name in the sandbox", strict.Shorten(name))
 	case strings.HasPrefix(name, "-") || strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == 0x7f }):
 		p.add(at, name, "%q must not begin with a hyphen or have control characters", strict.Shorten(name))

@@ -5,13 +5,13 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // ConfigFile is a small file that is written before a task starts.
@@ -34,12 +34,12 @@ const (
 )
 
 var (
-	fileMode  = regexp.MustCompile(`^0?[0-7]{3}$`)
-	fileField = regexp.MustCompile(`^(tasks\.[\w-]+\.)?files(\.[\w-]+|\[".*"\])(\.content)?$`)
+	fileMode  = lazyregexp.New(`^0?[0-7]{3}$`)
+	fileField = lazyregexp.New(`^(tasks\.[\w-]+\.)?files(\.[\w-]+|\[".*"\])(\.content)?$`)
 )
 
 // IsFile reports whether the change is to a whole ConfigFile, or to its content.
-func (c SpecChange) IsFile() bool { return fileField.MatchString(c.Field) }
+func (c SpecChange) IsFile() bool { return fileField().MatchString(c.Field) }
 
 // Perm returns the permissions of a valid file.
 func (f ConfigFile) Perm() fs.FileMode {
@@ -69,7 +69,7 @@ func (p *problems) checkFiles(s Spec) {
 		if p.checkRequired(at, name, 1024) {
 			p.checkFilePath(at, name, &s)
 		}
-		if f.Mode != "" && !fileMode.MatchString(f.Mode) {
+		if f.Mode != "" && !fileMode().MatchString(f.Mode) {
 			p.add(at+".mode", f.Mode, "%q is not a mode: write three octal digits, such as 644 or 755",
 				strict.Shorten(f.Mode))
 		}

@@ -4,11 +4,11 @@ import (
 	"maps"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Containerizer is the part of a Mesos agent that starts a container.
@@ -47,8 +47,8 @@ func ParseCapability(text string) (name string, number int) {
 }
 
 var (
-	hostName   = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
-	devicePath = regexp.MustCompile(`^/dev/[A-Za-z0-9_./-]+$`)
+	hostName   = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
+	devicePath = lazyregexp.New(`^/dev/[A-Za-z0-9_./-]+$`)
 )
 
 // checkContainer checks the settings of a task's container.
@@ -94,7 +94,7 @@ func (p *problems) checkUlimits(limits map[string]Ulimit) {
 func (p *problems) checkExtraHosts(hosts map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(hosts))[:p.checkCount("extra_hosts", len(hosts), 100)] {
 		at := strict.Join("extra_hosts", name)
-		if len(name) > 253 || !hostName.MatchString(name) {
+		if len(name) > 253 || !hostName().MatchString(name) {
 			p.add(at, name, "%q is not a host name", strict.Shorten(name))
 		}
 		if address, err := netip.ParseAddr(hosts[name]); err != nil || address.Zone() != "" {
@@ -118,7 +118,7 @@ func (p *problems) checkPrivileges(s Spec) {
 		}
 	}
 	for i, device := range s.Devices[:p.checkCount("devices", len(s.Devices), 32)] {
-		if len(device) > 1024 || !devicePath.MatchString(device) || path.Clean(device) != device {
+		if len(device) > 1024 || !devicePath().MatchString(device) || path.Clean(device) != device {
 			p.add(strict.Index("devices", i), device, "%q is not the path of a device, such as /dev/fuse",
 				strict.Shorten(device))
 		}

@@ -3,13 +3,13 @@ package api
 import (
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // checkLifecycle checks the health check, stop and log settings, which all kinds of jobs have.
@@ -77,14 +77,14 @@ func (p *problems) checkProbe(at string, h *Health, ports []string) {
 	}
 }
 
-var headerName = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
+var headerName = lazyregexp.New(`^[A-Za-z0-9_.-]+$`)
 
 func (p *problems) checkHeaders(path string, headers map[string]string) {
 	seen := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(headers))[:p.checkCount(path, len(headers), 32)] {
 		at, key, value := strict.Join(path, name), strings.ToLower(name), headers[name]
 		switch {
-		case len(name) > 128 || !headerName.MatchString(name):
+		case len(name) > 128 || !headerName().MatchString(name):
 			p.add(at, name, "%q is not a header name: it must be up to 128 letters, digits, _, . and -",
 				strict.Shorten(name))
 		case key == "connection" || key == "content-length" || key == "transfer-encoding":

@@ -3,11 +3,11 @@ package api
 import (
 	"encoding/json"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Volume is a directory that a task in a container image gets in addition to the image's files.
@@ -86,9 +86,9 @@ const (
 )
 
 var (
-	imageName = regexp.MustCompile(`^(([a-zA-Z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?/)?[a-z0-9]+([._/-]+[a-z0-9]+)*(:[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?(@sha256:[0-9a-f]{64})?$`)
+	imageName = lazyregexp.New(`^(([a-zA-Z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?/)?[a-z0-9]+([._/-]+[a-z0-9]+)*(:[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?(@sha256:[0-9a-f]{64})?$`)
 	// imageUser matches the syntax of a user in an image. The image's /etc/passwd decides which users exist.
-	imageUser = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,31}(:[A-Za-z0-9_][A-Za-z0-9_.-]{0,31})?$`)
+	imageUser = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,31}(:[A-Za-z0-9_][A-Za-z0-9_.-]{0,31})?$`)
 )
 
 // ImageDigest returns the digest at the end of an image's name, sha256:…, or "".
@@ -126,7 +126,7 @@ func (p *problems) checkImage(s Spec) {
 
 // checkImageCommand checks an image name, and the command and arguments to run in it. at is empty, or ends in a dot.
 func (p *problems) checkImageCommand(at, image, command string, args []string) {
-	if p.checkRequired(at+"image", image, maxImage) && !imageName.MatchString(image) {
+	if p.checkRequired(at+"image", image, maxImage) && !imageName().MatchString(image) {
 		p.add(at+"image", image, "%q is not the name of an image: write it as registry.example.com/team/name:tag, "+
 			"with the name in lower case", strict.Shorten(image))
 	}

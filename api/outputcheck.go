@@ -9,25 +9,26 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // unsupportedGlobs is syntax of other tools, which would match other files than its author expects, or none.
 var unsupportedGlobs = []struct {
-	syntax  *regexp.Regexp
+	syntax  func() *regexp.Regexp
 	raw     bool // match the pattern itself, not its globSyntax
 	message string
 }{
-	{regexp.MustCompile(`\$([({]|[A-Z_][A-Z0-9_]+\b)`), false,
+	{lazyregexp.New(`\$([({]|[A-Z_][A-Z0-9_]+\b)`), false,
 		`has a variable, which is not expanded: use *, or write \$ for the character itself`},
-	{regexp.MustCompile(`^~/`), false, "starts with ~, which is not expanded: paths are relative to the sandbox"},
-	{regexp.MustCompile(`[@+!]\(|\(.*\|.*\)|^\^`), false, "is an extended glob or a regular expression: " +
+	{lazyregexp.New(`^~/`), false, "starts with ~, which is not expanded: paths are relative to the sandbox"},
+	{lazyregexp.New(`[@+!]\(|\(.*\|.*\)|^\^`), false, "is an extended glob or a regular expression: " +
 		"write {a,b} for alternatives and !pattern to exclude, or escape the character with a backslash"},
-	{regexp.MustCompile(`^!!`), false, "has two !: to include files again, list their pattern after the exclusion"},
-	{regexp.MustCompile(`\{[^}]*, `), false,
+	{lazyregexp.New(`^!!`), false, "has two !: to include files again, list their pattern after the exclusion"},
+	{lazyregexp.New(`\{[^}]*, `), false,
 		"has a space after a comma in braces: remove it, or escape it with a backslash"},
-	{regexp.MustCompile(`\n`), false, "has a line break: write each pattern as an entry of the list"},
-	{regexp.MustCompile(`\[:[a-z]+:\]`), true, "has a named character class: write a range, such as [0-9]"},
-	{regexp.MustCompile(`(^|[^\\])\\[A-Za-z0-9]`), true,
+	{lazyregexp.New(`\n`), false, "has a line break: write each pattern as an entry of the list"},
+	{lazyregexp.New(`\[:[a-z]+:\]`), true, "has a named character class: write a range, such as [0-9]"},
+	{lazyregexp.New(`(^|[^\\])\\[A-Za-z0-9]`), true,
 		"has a backslash before a letter or digit: separate directories with /"},
 }
 
@@ -57,7 +58,7 @@ type outputChecker struct {
 func (c *outputChecker) add(pattern string) error {
 	syntax := globSyntax(pattern)
 	for _, u := range unsupportedGlobs {
-		if u.raw && u.syntax.MatchString(pattern) || u.syntax.MatchString(syntax) {
+		if u.raw && u.syntax().MatchString(pattern) || u.syntax().MatchString(syntax) {
 			return errors.New(u.message)
 		}
 	}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 const (
@@ -138,14 +138,14 @@ func (p Parameter) bindDefault(name string, bound map[string]string, found *prob
 	bound[name] = v
 }
 
-var parameterName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
+var parameterName = lazyregexp.New(`^[a-z][a-z0-9_-]{0,62}$`)
 
 func (p *problems) checkParameters(s Spec) {
 	names := slices.Sorted(maps.Keys(s.Parameters))[:p.checkCount("parameters", len(s.Parameters), maxParameters)]
 	paths := make([]string, len(names))
 	for i, name := range names {
 		paths[i] = strict.Join("parameters", name)
-		if !parameterName.MatchString(name) {
+		if !parameterName().MatchString(name) {
 			p.add(paths[i], name, "%q is not a parameter name: it must be a lower-case letter, "+
 				"then up to 62 lower-case letters, digits, - and _", strict.Shorten(name))
 		}

@@ -38,7 +38,7 @@ func (p *problems) checkSpread(s Spec) {
 	}
 	for i, name := range levels {
 		switch {
-		case !attributeName.MatchString(name):
+		case !attributeName().MatchString(name):
 			p.checkAttribute("spread", name)
 		case slices.Contains(levels[:i], name):
 			p.add("spread", s.Spread, "has %s twice", name)

@@ -6,12 +6,12 @@ import (
 	"maps"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Secret is a reference to a secret: where a task finds it, and where its value comes from. It never contains the
@@ -64,16 +64,16 @@ const (
 )
 
 var (
-	secretField = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.:-]{0,254}$`)
-	secretFile  = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$`)
-	secretMode  = regexp.MustCompile(`^0?[0-7]{3}$`)
+	secretField = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.:-]{0,254}$`)
+	secretFile  = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$`)
+	secretMode  = lazyregexp.New(`^0?[0-7]{3}$`)
 )
 
 const secretFieldRule = "it must be up to 255 letters, digits, _, ., : and -, and begin with a letter, digit or _"
 
 // CheckSecretField returns an error if name is not a valid field name for a stored secret.
 func CheckSecretField(name string) error {
-	if !secretField.MatchString(name) {
+	if !secretField().MatchString(name) {
 		return fmt.Errorf("%q is not a field of a secret: %s", strict.Shorten(name), secretFieldRule)
 	}
 	return nil
@@ -116,7 +116,7 @@ func (s Secret) Source(team string) (SecretSource, error) {
 		return SecretSource{}, errors.New("has no name of a secret before the #: it must be 1 to 63 lower-case " +
 			"letters, digits and inner hyphens, without a stage; if this is the value, " +
 			"store it with `perigee secret set`")
-	case !secretField.MatchString(field):
+	case !secretField().MatchString(field):
 		return SecretSource{}, errors.New("has no field of a secret after the #: " + secretFieldRule)
 	case owner != team && owner != ownTeam:
 		return SecretSource{}, fmt.Errorf("is a secret of the team %s: a job of %s can only use those of its own team",
@@ -132,7 +132,7 @@ func (p *problems) checkSecrets(s Spec) {
 		at, ref := strict.Join("secrets", name), s.Secrets[name]
 		_, inEnv := s.Env[name]
 		switch err := CheckVariable(name); {
-		case ref.File && !secretFile.MatchString(name):
+		case ref.File && !secretFile().MatchString(name):
 			p.add(at, name, "%q is not the name of a file: it must be up to 128 letters, digits, _, . and -, "+
 				"and not begin with . or -", strict.Shorten(name))
 		case !ref.File && err != nil:
@@ -154,7 +154,7 @@ func (p *problems) checkSecrets(s Spec) {
 		}
 		p.checkEnum(at+".on_change", string(ref.OnChange), string(SecretAtStart), string(SecretByDeploy))
 		p.forbid(ref.Mode != "" && !ref.File, at+".mode", "only a file has permissions: add file: true")
-		if ref.Mode != "" && !secretMode.MatchString(ref.Mode) {
+		if ref.Mode != "" && !secretMode().MatchString(ref.Mode) {
 			p.add(at+".mode", ref.Mode, "%q is not a mode: write it as \"0400\"", strict.Shorten(ref.Mode))
 		}
 	}
@@ -184,13 +184,13 @@ func (s *Spec) VaultPaths() (paths []string) {
 }
 
 // argVariable matches a variable reference in args, or an escaped $.
-var argVariable = regexp.MustCompile(`\$\$|\$\(([A-Za-z0-9_]+)\)`)
+var argVariable = lazyregexp.New(`\$\$|\$\(([A-Za-z0-9_]+)\)`)
 
 // checkSecretArgs rejects secrets in args: everyone on the agent can list the arguments of processes.
 func (p *problems) checkSecretArgs(s Spec) {
 	for _, process := range s.InImages() {
 		for i, text := range process.Args {
-			for _, found := range argVariable.FindAllStringSubmatch(text, -1) {
+			for _, found := range argVariable().FindAllStringSubmatch(text, -1) {
 				if ref, ok := s.Secrets[found[1]]; ok && !ref.File {
 					at := strict.Index(strings.TrimSuffix(process.Path, "image")+"args", i)
 					p.add(at, text, "has the secret %s, which everyone on the agent could read in the list of "+

@@ -1,10 +1,10 @@
 package api
 
 import (
-	"regexp"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Sidecar is a process that runs alongside the main one, in the same sandbox and with the same ports.
@@ -66,7 +66,7 @@ const MainProcess = "main"
 // maxProcesses limits sidecars and hooks, each.
 const maxProcesses = 32
 
-var processName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$`)
+var processName = lazyregexp.New(`^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$`)
 
 // Needs returns the resources of a task: the sum of its main process and its sidecars, or a hook's resources where they
 // are larger.
@@ -166,7 +166,7 @@ func (p *problems) checkProcesses(s Spec) {
 	checkProcess := func(at, name, image, command string, args []string, r *Resources) {
 		switch {
 		case !p.checkRequired(at+".name", name, 1024):
-		case !processName.MatchString(name):
+		case !processName().MatchString(name):
 			p.add(at+".name", name, "%q is not a name: it must be a lower-case letter, "+
 				"then up to 31 lower-case letters, digits and inner hyphens", strict.Shorten(name))
 		case first[name] != "":

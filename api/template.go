@@ -2,16 +2,16 @@ package api
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // placeholder matches $(NAME) for a variable of Perigee, $(agent.NAME) for an attribute, and $(PERIGEE_INSTANCE+1).
-var placeholder = regexp.MustCompile(
+var placeholder = lazyregexp.New(
 	`\$\((PORT|MESOS_SANDBOX|(?:PORT|PARAM|PERIGEE)_\w+(?:\+\d+)?|agent\.[\w.-]+)\)`)
 
 const (
@@ -25,7 +25,7 @@ const (
 // FillTemplate replaces the placeholders in a file or an entry of env_templates. values is the result of
 // Definition.TemplateValues.
 func FillTemplate(text string, values map[string]string) string {
-	return placeholder.ReplaceAllStringFunc(text, func(match string) string {
+	return placeholder().ReplaceAllStringFunc(text, func(match string) string {
 		return values[match[len("$("):len(match)-len(")")]]
 	})
 }
@@ -46,7 +46,7 @@ func (d *Definition) TemplateValues(sandbox string) map[string]string {
 // placeholders yields the path of each template with each name in it.
 func (s *Spec) placeholders(yield func(path, name string) bool) {
 	scan := func(field, key, text string) bool {
-		return !slices.ContainsFunc(placeholder.FindAllStringSubmatch(text, maxPlaceholders+1),
+		return !slices.ContainsFunc(placeholder().FindAllStringSubmatch(text, maxPlaceholders+1),
 			func(match []string) bool { return !yield(strict.Join(field, key), match[1]) })
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Files)) {
@@ -78,7 +78,7 @@ func (p *problems) checkEnvTemplates(s Spec) {
 		at, text := strict.Join("env_templates", name), s.EnvTemplates[name]
 		_, inEnv := s.Env[name]
 		ref, inSecrets := s.Secrets[name]
-		isPort := envName.MatchString(name) && strings.HasPrefix(name+"_", "PORT_")
+		isPort := envName().MatchString(name) && strings.HasPrefix(name+"_", "PORT_")
 		if err := CheckVariable(name); err != nil && !isPort {
 			p.add(at, name, "%v", err)
 		} else if inEnv || inSecrets && !ref.File {

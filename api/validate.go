@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 const (
@@ -30,10 +30,10 @@ const (
 )
 
 var (
-	portName      = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`)
-	userName      = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
-	envName       = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,254}$`)
-	attributeName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$`)
+	portName      = lazyregexp.New(`^[a-z][a-z0-9_-]{0,31}$`)
+	userName      = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
+	envName       = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]{0,254}$`)
+	attributeName = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$`)
 )
 
 // Validate returns all problems of s, in the order of its fields, or nil if s is valid. Locations are paths in the
@@ -57,12 +57,12 @@ func (s Spec) Validate() []ProblemField {
 	}
 	p.checkImage(s)
 	if s.Image != "" {
-		if s.User != "" && !imageUser.MatchString(s.User) {
+		if s.User != "" && !imageUser().MatchString(s.User) {
 			p.add("user", s.User,
 				"%q is not a user of an image: it must be a name or an ID, perhaps with a group, as in app:app",
 				strict.Shorten(s.User))
 		}
-	} else if s.User != "" && !userName.MatchString(s.User) {
+	} else if s.User != "" && !userName().MatchString(s.User) {
 		p.add("user", s.User, "%q is not a user name: it must be up to 32 letters, digits, _, . and -, "+
 			"and not begin with a digit, . or -", strict.Shorten(s.User))
 	}
@@ -180,7 +180,7 @@ func (p *problems) checkEnv(env map[string]string, limit, maxLen int) {
 // CheckVariable returns an error if a name is not allowed for a variable in the environment of tasks.
 func CheckVariable(name string) error {
 	switch {
-	case !envName.MatchString(name):
+	case !envName().MatchString(name):
 		return fmt.Errorf("%q is not a variable name: it must be letters, digits and _, and not begin with a digit",
 			strict.Shorten(name))
 	case name == "PORT", name == "MESOS_SANDBOX", strings.HasPrefix(name, "PORT_"), strings.HasPrefix(name, "PARAM_"),
@@ -217,7 +217,7 @@ func (p *problems) checkPorts(ports []string) []string {
 	paths := make([]string, len(ports))
 	for i, name := range ports {
 		paths[i] = strict.Index("ports", i)
-		if !portName.MatchString(name) {
+		if !portName().MatchString(name) {
 			p.add(paths[i], name, "%q is not a port name: it must be a lower-case letter, "+
 				"then up to 31 lower-case letters, digits, - and _; for a number, write ports: {http: 80}",
 				strict.Shorten(name))
@@ -255,7 +255,7 @@ func (p *problems) checkPlacement(s Spec) {
 }
 
 func (p *problems) checkAttribute(at, name string) {
-	if !attributeName.MatchString(name) {
+	if !attributeName().MatchString(name) {
 		p.add(at, name, "%q is not an attribute name: it must be host, or up to 64 letters, digits, _, . and -",
 			strict.Shorten(name))
 	}

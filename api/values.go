@@ -23,7 +23,7 @@ func ParseValues(text string) (map[string]string, error) {
 		switch {
 		case !ok:
 			return nil, fmt.Errorf("line %d has no =: write name=value", n)
-		case !valueName.MatchString(name):
+		case !valueName().MatchString(name):
 			return nil, fmt.Errorf("line %d: %q is not a name: it must be a letter or _, then up to 62 letters, "+
 				"digits, _, . and -", n, strict.Shorten(name))
 		case strings.ToValidUTF8(value, "") != value || strings.ContainsRune(value, 0):

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Warnings describes settings that are valid but probably mistakes: values that service discovery cannot pass on,
@@ -84,20 +84,20 @@ func (s *Spec) warnUnusedParameters(warn func(format string, args ...any)) {
 
 // shellVariable matches an argument that has a variable of Perigee, in a shell's syntax. An argument with spaces
 // may be a script for the image's shell.
-var shellVariable = regexp.MustCompile(`^[^\s$]*\$\{?(PORT|MESOS_SANDBOX|(?:PORT|PARAM|PERIGEE)_\w+)\b\S*$`)
+var shellVariable = lazyregexp.New(`^[^\s$]*\$\{?(PORT|MESOS_SANDBOX|(?:PORT|PARAM|PERIGEE)_\w+)\b\S*$`)
 
 // warnUnfilledVariables warns of variables in places where they stay literal text.
 func (s *Spec) warnUnfilledVariables(warn func(format string, args ...any)) {
 	for _, process := range s.InImages() {
 		for i, arg := range process.Args {
-			if m := shellVariable.FindStringSubmatch(arg); m != nil {
+			if m := shellVariable().FindStringSubmatch(arg); m != nil {
 				warn("%sargs[%d] has $%s, but no shell expands args: write $(%[3]s)",
 					strings.TrimSuffix(process.Path, "image"), i, m[1])
 			}
 		}
 	}
 	for name, value := range s.Env {
-		if found := placeholder.FindString(value); found != "" {
+		if found := placeholder().FindString(value); found != "" {
 			warn("env.%s has %s, which stays as it is: move it to env_templates", name, strict.Shorten(found))
 		}
 	}
@@ -131,7 +131,7 @@ func (s *Spec) warnExposedSecrets(warn func(format string, args ...any)) {
 		commands[strict.Index("after", i)+".command"] = h.Command
 	}
 	for at, command := range commands {
-		for _, m := range flagWithVariable.FindAllStringSubmatch(command, -1) {
+		for _, m := range flagWithVariable().FindAllStringSubmatch(command, -1) {
 			if ref, ok := s.Secrets[m[1]]; ok && !ref.File {
 				warn("%s passes the secret %s as an argument, which everyone on the agent can read: "+
 					"have the program take it from its environment, or from a file", at, m[1])
@@ -141,7 +141,7 @@ func (s *Spec) warnExposedSecrets(warn func(format string, args ...any)) {
 }
 
 // flagWithVariable matches an option whose value is a variable, as in --password=$NAME.
-var flagWithVariable = regexp.MustCompile(`(?:^|\s)-[^\s=]*[=\s]+["']?\$\{?([A-Za-z_][A-Za-z0-9_]*)`)
+var flagWithVariable = lazyregexp.New(`(?:^|\s)-[^\s=]*[=\s]+["']?\$\{?([A-Za-z_][A-Za-z0-9_]*)`)
 
 // isIllegalInZKPath reports whether ZooKeeper rejects a character in a path.
 func isIllegalInZKPath(r rune) bool {

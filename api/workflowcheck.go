@@ -4,11 +4,11 @@ import (
 	"maps"
 	"path"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 const (
@@ -28,7 +28,7 @@ var workflowFields = []string{
 	"job", "kind", "after", "tasks", "dependents", "schedule", "parameters", "timeout", "owners", "labels",
 }
 
-var valueName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,62}$`)
+var valueName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]{0,62}$`)
 
 // checkWorkflow checks a workflow and its task jobs.
 func (p *problems) checkWorkflow(s Spec) {
@@ -112,7 +112,7 @@ func (p *problems) checkTask(s *Spec, name string) {
 	case t == nil:
 		p.add(at, nil, "is empty: a task needs a command, an image, or a job to run")
 		return
-	case !processName.MatchString(name):
+	case !processName().MatchString(name):
 		p.add(at, name, "%q is not a task name: it must be a lower-case letter, then up to 31 lower-case letters, "+
 			"digits and inner hyphens", strict.Shorten(name))
 		return
@@ -196,7 +196,7 @@ func (p *problems) checkInputs(s *Spec, at string, t *WorkflowTask) {
 	for i, name := range names {
 		in := t.Parameters[name]
 		paths[i] = strict.Join(at+".parameters", name)
-		if !parameterName.MatchString(name) {
+		if !parameterName().MatchString(name) {
 			p.add(paths[i], name, "%q is not a parameter name: it must be a lower-case letter, "+
 				"then up to 62 lower-case letters, digits, - and _", strict.Shorten(name))
 		}
@@ -244,7 +244,7 @@ func (p *problems) checkSource(s *Spec, at string, t *WorkflowTask, from string)
 				strict.Shorten(name), suggestKey(p, name, s.Parameters))
 		}
 	default:
-		if p.checkTaskRef(s, at, scope); !valueName.MatchString(name) {
+		if p.checkTaskRef(s, at, scope); !valueName().MatchString(name) {
 			p.add(at, from, "%q is not a value of a task: write it as extract.files", strict.Shorten(from))
 		}
 	}

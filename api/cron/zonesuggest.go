@@ -2,11 +2,11 @@ package cron
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/nearest"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // zoneAbbreviations maps abbreviations that are not IANA zones to the region that users usually mean. It leaves
@@ -25,7 +25,7 @@ var zoneAbbreviations = map[string]string{
 }
 
 // fixedOffset matches a fixed offset: GMT-5, UTC+02:00, +2.
-var fixedOffset = regexp.MustCompile(`^(?i:Etc/)?(?i:GMT|UTC)? ?([+-])0?(\d{1,2})(?::?00)?$`)
+var fixedOffset = lazyregexp.New(`^(?i:Etc/)?(?i:GMT|UTC)? ?([+-])0?(\d{1,2})(?::?00)?$`)
 
 // suggestZone returns the end of an error message about an unknown zone, with a suggestion: the region of
 // an abbreviation, the zone with a given offset, the zone of a city, or a zone with a similar name. It
@@ -34,7 +34,7 @@ func suggestZone(name string) string {
 	if region := zoneAbbreviations[strings.ToUpper(name)]; region != "" {
 		return didYouMean(region)
 	}
-	if m := fixedOffset.FindStringSubmatch(name); m != nil {
+	if m := fixedOffset().FindStringSubmatch(name); m != nil {
 		return suggestOffset(m[1], m[2])
 	}
 	var regions []string

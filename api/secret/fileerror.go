@@ -1,14 +1,18 @@
 package secret
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
+)
 
 var (
 	// systemError matches the end of a quoted name, and an error of the operating system.
-	systemError = lazyRegexp(`^["']: (?i:no such file|permission denied|operation not permitted|(?:is|not) a directory|file exists|read-only file system)`)
+	systemError = lazyregexp.New(`^["']: (?i:no such file|permission denied|operation not permitted|(?:is|not) a directory|file exists|read-only file system)`)
 	// sentenceStart matches the end of a quoted name, and the first two words of a sentence.
-	sentenceStart = lazyRegexp(`^["']: [A-Za-z][a-z/'-]*:? [A-Za-z]`)
+	sentenceStart = lazyregexp.New(`^["']: [A-Za-z][a-z/'-]*:? [A-Za-z]`)
 	// secretFileExt matches the name of a file that may hold secrets.
-	secretFileExt = lazyRegexp(`\.(?:key|pem|crt|p12|jks|txt|json|ya?ml|toml|conf|cfg|ini|env)$`)
+	secretFileExt = lazyregexp.New(`\.(?:key|pem|crt|p12|jks|txt|json|ya?ml|toml|conf|cfg|ini|env)$`)
 )
 
 // isFileError reports whether an apparent assignment to name is really an error about a file, such as 'tls.key': No

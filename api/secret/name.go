@@ -3,6 +3,8 @@ package secret
 import (
 	"strings"
 	"unicode"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // IsSensitive reports whether the value with this name is probably a secret: DB_PASSWORD, apiKey, tls.private-key. It
@@ -23,7 +25,7 @@ func IsSensitive(name string) bool {
 
 var (
 	// secretSuffix matches words that end in one of these, such as PGPASSWORD.
-	secretSuffix = lazyRegexp(`(password|passwd|passphrase|secret|token|apikey|credentials?)$`)
+	secretSuffix = lazyregexp.New(`(password|passwd|passphrase|secret|token|apikey|credentials?)$`)
 	secretWords  = wordSet("password passwords passwd passwort pass pwd passphrase secret secrets token tokens " +
 		"credential credentials creds apikey authkey privatekey secretkey")
 	keyWords = wordSet("key keys pem")

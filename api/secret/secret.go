@@ -6,10 +6,10 @@
 package secret
 
 import (
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Hidden is the mask that replaces a secret.
@@ -63,22 +63,17 @@ func MaskJSON(name string, value any) any {
 	return value
 }
 
-// lazyRegexp compiles an expression when it is first used, because the executor uses none as long as nothing fails.
-func lazyRegexp(expression string) func() *regexp.Regexp {
-	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
-}
-
 var (
 	// urlPattern matches a URL in a text. Its groups are the scheme, the authority, and the rest.
-	urlPattern = lazyRegexp(`([A-Za-z][A-Za-z0-9+.-]*://)([^\s"'<>/?#]*)((?:[^\s"'<>]*[^\s"'<>.,;:)])?)`)
+	urlPattern = lazyregexp.New(`([A-Za-z][A-Za-z0-9+.-]*://)([^\s"'<>/?#]*)((?:[^\s"'<>]*[^\s"'<>.,;:)])?)`)
 	// urlParam matches a parameter in a URL's query or fragment.
-	urlParam = lazyRegexp(`([?&#;])([^=&#;\s"'<>]+)=([^&#;\s"'<>]*)`)
+	urlParam = lazyregexp.New(`([?&#;])([^=&#;\s"'<>]+)=([^&#;\s"'<>]*)`)
 	// assignment matches NAME=VALUE, "name": "value", --name=value and --name value.
-	assignment = lazyRegexp(`([A-Za-z][A-Za-z0-9_.-]*)(?:=|["']: ?)("[^"\n]*"|'[^'\n]*'|[^\s"'&;,]+)` +
+	assignment = lazyregexp.New(`([A-Za-z][A-Za-z0-9_.-]*)(?:=|["']: ?)("[^"\n]*"|'[^'\n]*'|[^\s"'&;,]+)` +
 		`|--?([A-Za-z][A-Za-z0-9-]*) +("[^"\n]*"|'[^'\n]*'|[^\s"'-][^\s"']*)`)
 	// knownSecret matches formats that are secret wherever they appear: private keys, JSON web tokens, and tokens with
 	// their issuer's prefix.
-	knownSecret = lazyRegexp(`-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*?)(?:-----END [A-Z ]*PRIVATE KEY-----|$)` +
+	knownSecret = lazyregexp.New(`-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*?)(?:-----END [A-Z ]*PRIVATE KEY-----|$)` +
 		`|\beyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]+` +
 		`|\b(?:gh[oprsu]_|github_pat_|glpat-|xox[abeoprs]-|sk_live_|rk_live_|hvs\.|pgt_|npm_|pypi-)[A-Za-z0-9_-]{16,}` +
 		`|(?i:\b(?:bearer|basic) )[A-Za-z0-9+/=._~-]{16,}`)

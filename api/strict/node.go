@@ -2,11 +2,12 @@ package strict
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Kind is the kind of a node.
@@ -134,7 +135,7 @@ func Shorten(s string) string {
 // middle of lines that are still long.
 func ShortenMessage(message string) string {
 	const longWord, longLine = 240, 2000 // characters
-	message = wordPattern.ReplaceAllStringFunc(message, func(word string) string {
+	message = wordPattern().ReplaceAllStringFunc(message, func(word string) string {
 		if utf8.RuneCountInString(word) < longWord {
 			return word
 		}
@@ -150,7 +151,7 @@ func ShortenMessage(message string) string {
 }
 
 // wordPattern has no counted repetition, which would multiply the cost of matching by the count.
-var wordPattern = regexp.MustCompile(`\S+`)
+var wordPattern = lazyregexp.New(`\S+`)
 
 func elideMiddle(s string, begin, end int) string {
 	return strings.ToValidUTF8(s[:begin], "") + "…" + strings.ToValidUTF8(s[len(s)-end:], "")

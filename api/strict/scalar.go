@@ -1,13 +1,14 @@
 package strict
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 var (
-	wholeNumber = regexp.MustCompile(`^(-?(?:0|[1-9][0-9]*))(?:\.0+)?$`)
-	anyNumber   = regexp.MustCompile(`^[-+]?[0-9]*\.?[0-9]+([eE][-+]?[0-9]+)?$`)
+	wholeNumber = lazyregexp.New(`^(-?(?:0|[1-9][0-9]*))(?:\.0+)?$`)
+	anyNumber   = lazyregexp.New(`^[-+]?[0-9]*\.?[0-9]+([eE][-+]?[0-9]+)?$`)
 )
 
 // Whole returns the whole number in n, in the syntax of strconv. It accepts quoted numbers, which
@@ -16,7 +17,7 @@ func (n *Node) Whole() (text string, ok bool) {
 	if n.Kind != Number && n.Kind != String {
 		return "", false
 	}
-	parts := wholeNumber.FindStringSubmatch(strings.TrimSpace(n.Text))
+	parts := wholeNumber().FindStringSubmatch(strings.TrimSpace(n.Text))
 	if parts == nil {
 		return "", false
 	}
@@ -26,7 +27,7 @@ func (n *Node) Whole() (text string, ok bool) {
 // Number returns the number in n, which may be quoted.
 func (n *Node) Number() (text string, ok bool) {
 	text = strings.TrimSpace(n.Text)
-	return text, (n.Kind == Number || n.Kind == String) && anyNumber.MatchString(text)
+	return text, (n.Kind == Number || n.Kind == String) && anyNumber().MatchString(text)
 }
 
 // Truth returns the boolean in n, which may be quoted. ok is false if n is neither true nor false.

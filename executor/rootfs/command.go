@@ -6,11 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
-var reference = regexp.MustCompile(`\$\$|\$\([A-Za-z_][A-Za-z0-9_]*\)`)
+var reference = lazyregexp.New(`\$\$|\$\([A-Za-z_][A-Za-z0-9_]*\)`)
 
 // Expand replaces $(NAME) in arguments by the value of a variable, and $$ by $, as Kubernetes does. A reference to
 // an unknown variable stays as it is.
@@ -23,7 +24,7 @@ func Expand(args, env []string) []string {
 	args = spliceLists(args, values)
 	out := make([]string, len(args))
 	for i, a := range args {
-		out[i] = reference.ReplaceAllStringFunc(a, func(match string) string {
+		out[i] = reference().ReplaceAllStringFunc(a, func(match string) string {
 			if match == "$$" {
 				return "$"
 			}

@@ -1,14 +1,15 @@
 package rootfs
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 var (
-	listReference = regexp.MustCompile(`^\$\([A-Za-z_]\w*\.\.\.\)$`)
-	word          = regexp.MustCompile(`(?s)(?:'[^']*'|\\.|\S)+`)
-	quoted        = regexp.MustCompile(`(?s)'[^']*'|\\.`)
+	listReference = lazyregexp.New(`^\$\([A-Za-z_]\w*\.\.\.\)$`)
+	word          = lazyregexp.New(`(?s)(?:'[^']*'|\\.|\S)+`)
+	quoted        = lazyregexp.New(`(?s)'[^']*'|\\.`)
 )
 
 // spliceLists replaces each argument $(NAME...) by the words in a variable, escaped for Expand. Single quotes and
@@ -16,12 +17,12 @@ var (
 func spliceLists(args []string, values map[string]string) (out []string) {
 	for _, arg := range args {
 		value, known := values[strings.Trim(arg, "$(.)")]
-		if !known || !listReference.MatchString(arg) {
+		if !known || !listReference().MatchString(arg) {
 			out = append(out, arg)
 			continue
 		}
-		for _, w := range word.FindAllString(value, -1) {
-			out = append(out, strings.ReplaceAll(quoted.ReplaceAllStringFunc(w, unquote), "$", "$$"))
+		for _, w := range word().FindAllString(value, -1) {
+			out = append(out, strings.ReplaceAll(quoted().ReplaceAllStringFunc(w, unquote), "$", "$$"))
 		}
 	}
 	return out
