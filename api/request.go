@@ -159,6 +159,8 @@ type Scheduler struct {
 	// How many journal entries a standby is behind the leader; absent when the leader does not respond.
 	Lag         *uint64 `json:"lag,omitempty"`
 	NotWritable string  `json:"not_writable,omitempty"` // why nothing can be written now; absent when writes work
+	// How slow the Mesos master is; absent when it keeps up, and for standbys.
+	SlowMaster string `json:"slow_master,omitempty"`
 	// Why the scheduler did not respond; the other fields are then from its last report to ZooKeeper.
 	Unreachable string `json:"unreachable,omitempty"`
 	// How far the scheduler's clock is ahead of ZooKeeper's, negative when it is behind;

@@ -26,7 +26,7 @@ type nowPage struct {
 // Well reports whether nothing needs attention.
 func (n *nowPage) Well() bool {
 	return len(n.Attention)+len(n.Pending)+len(n.Barred)+len(n.Down)+len(n.Works)+len(n.Quarantines) == 0 &&
-		n.Leader != nil
+		n.Leader != nil && n.Leader.SlowMaster == ""
 }
 
 func (s *Server) addNowPages() {

@@ -32,6 +32,7 @@ type runner interface {
 	kill() // the master and all agents
 	start()
 	restartMaster() // agents are left as they are
+	SignalMaster(os.Signal) error
 	killAgent(host string)
 	startAgent(host string)
 }

@@ -73,6 +73,9 @@ func (c *devCluster) restartMaster()         { c.send("restart " + c.master) }
 func (c *devCluster) killAgent(host string)  { c.controlAgent("stop", host) }
 func (c *devCluster) startAgent(host string) { c.controlAgent("start", host) }
 
+// SignalMaster signals the agents too, since they share its process.
+func (c *devCluster) SignalMaster(s os.Signal) error { return c.Cmd.Process.Signal(s) }
+
 func (c *devCluster) controlAgent(verb, host string) {
 	c.t.Helper()
 	n, err := strconv.Atoi(host[strings.LastIndex(host, ".")+1:])

@@ -135,7 +135,9 @@ func (ts *tasks) sendQueuedKills() (more bool) {
 			return true
 		}
 		if k := ts.mesos.kills.pop(); k.task == nil {
-			ts.call(*k.stray)
+			if t := ts.taskByID[k.stray.Task]; t == nil || !t.live() || !t.launched() { // still a stray
+				ts.call(*k.stray)
+			}
 		} else if k.task.killQueued && k.task.live() {
 			ts.sendKill(k.task)
 		}

@@ -56,7 +56,7 @@ func (m *master) handleGraceTimer() {
 		m.endGrace("Mesos did not report all of its tasks in time")
 		return
 	}
-	if m.mesos.windows.queries.isOpen() { // otherwise the master is still busy with the last query
+	if m.mesos.windows.queries.isOpen() && m.mesos.kills.byJob[nil] == nil { // otherwise the last query is not done
 		m.queryAll()
 	}
 	m.armGraceTimer()

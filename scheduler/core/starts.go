@@ -14,8 +14,10 @@ func (m *master) observeStart(t *task, to record.TaskState, reason string) {
 	if !t.Starting() || !t.rec.Started && (to == taskStaging || to == taskUnreachable) {
 		return
 	}
-	// Updates may have been missed before this subscription, so earlier launches cannot be timed.
-	timed := t.rec.LaunchedAt >= m.mesos.since && (t.rec.Started || reason == registrationTimeout)
+	// Updates may have been missed before this subscription, so earlier launches cannot be timed. A stalled master
+	// says nothing about the agent.
+	timed := t.rec.LaunchedAt >= m.mesos.since && m.mesos.stalls.after(t.rec.LaunchedAt) == 0 &&
+		(t.rec.Started || reason == registrationTimeout)
 	m.census.saveStartTime(t.rec.Agent, m.placer.FinishStart(t, timed))
 }
 

@@ -62,7 +62,7 @@ func summaries(calls []*scheduler.Call) []string {
 	return out
 }
 
-// Flush waits for the responses to all calls, even those behind a barrier, unless its context ends.
+// Flush waits for the responses to all calls, even those not sent yet, unless its context ends.
 func TestFlush_WaitsForResponses(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, m *fakeMaster, b *harness) {
@@ -86,7 +86,7 @@ func TestFlush_WaitsForResponses(t *testing.T) {
 		require.Empty(t, flushed)
 		close(release)
 		require.NoError(t, <-flushed)
-		require.Equal(t, []string{"REVIVE"}, summaries(m.received())[3:])
+		require.ElementsMatch(t, []string{"REVIVE", "KILL t3"}, summaries(m.received())[2:])
 
 		m.mu.Lock()
 		m.respond = func(*scheduler.Call) (int, string) { <-t.Context().Done(); return http.StatusAccepted, "" }

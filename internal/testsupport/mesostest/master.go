@@ -3,6 +3,7 @@ package mesostest
 import (
 	"errors"
 	"fmt"
+	"os"
 )
 
 // These log lines show a master's state regardless of its TLS, credentials and ACLs.
@@ -57,6 +58,15 @@ func (c *Cluster) leader() *daemon {
 		}
 	}
 	return nil
+}
+
+// SignalMaster sends a signal to all masters, such as SIGSTOP.
+func (c *Cluster) SignalMaster(signal os.Signal) error {
+	var errs []error
+	for _, m := range c.masters {
+		errs = append(errs, m.process.Signal(signal))
+	}
+	return errors.Join(errs...)
 }
 
 // KillMaster kills all masters with SIGKILL.
