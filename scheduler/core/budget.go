@@ -35,6 +35,9 @@ const (
 	unitsPerCheck   = 8   // admitting a job or a task of a workflow
 )
 
+// scanBudget limits the scans of all agents that one check for preemption or one Observe starts; see Placer.Visits.
+const scanBudget = 200_000
+
 // timerBudget limits a step's work on timers, in units: enough to change about 500 tasks.
 const timerBudget = 10_000
 
@@ -66,6 +69,8 @@ type budget struct {
 	spent   Cost // total; Bytes is an estimate
 	backlog Cost // the share spent on the backlog
 	turnEnd Cost // the value of spent at which the current turn ends
+
+	instanceChanges int // see takeInstanceChange
 
 	congested  bool // see Congested
 	jobRemoved bool // retention must purge removed jobs' records from its lists, in one pass

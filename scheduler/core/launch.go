@@ -44,6 +44,9 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	}
 }
 
+// maxLaunchesPerStep keeps a step short even if the window is large.
+const maxLaunchesPerStep = 512
+
 // beginPass starts a placement pass, unless the launch window is too full for one. While the window is what limits
 // launches, production gets seven eighths of it first. The rest goes by priority and fair share, so that a single run
 // need not wait until a whole cluster has started.
@@ -56,6 +59,9 @@ func (o *offers) beginPass() bool {
 		return false
 	}
 	o.room, o.placer.ProductionFirst = w.room(), 0
+	if o.room != unlimited {
+		o.room = min(o.room, maxLaunchesPerStep)
+	}
 	if o.isStillThrottled(o.throttledAt) {
 		o.placer.ProductionFirst = o.room - (o.room+7)/8
 	}
@@ -130,6 +136,9 @@ func (o *offers) shouldDefer(pending placement.Task) bool {
 	}
 	if o.room <= 0 {
 		o.throttledAt, t.job.throttling.waiting, t.job.throttling.at = o.now, true, o.now
+		if o.mesos.windows.launches.room() > maxLaunchesPerStep {
+			o.checkDue(o.now + 1)
+		}
 		return true
 	}
 	retry := o.large.retryAt(o.now)

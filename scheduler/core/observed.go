@@ -27,6 +27,8 @@ type Observed struct {
 	Overhead placement.Amounts
 	// Pending has the reasons why tasks are pending, by job.
 	Pending map[string][]api.PendingReason
+	// Partial means that some of them are outdated or missing, and that the next Observe continues with these.
+	Partial bool
 	// Pinned has the reasons why single tasks of per-agent services are pending, by task. It may lack some.
 	Pinned map[string]string
 	// Launchable has how many more runs may be launched, for each job with max_running and pending tasks.
@@ -49,11 +51,8 @@ type Observed struct {
 	FinishedTasks, FinishedRuns, Unrecorded int
 }
 
-// maxExplained is how many classes one Observe explains, since each takes a scan of all agents.
-const maxExplained = 200
-
-// Observe returns the current state of the cluster. It costs the number of agents times
-// the number of pending deploys, so call it from time to time, not in every step.
+// Observe returns the current state of the cluster. Its cost grows with the number of agents, so call it from time to
+// time, not in every step.
 func (c *Core) Observe() *Observed {
 	c.trace.current = Work{}
 	c.trace.cluster(Explaining)
@@ -81,24 +80,19 @@ func (c *Core) Observe() *Observed {
 	for i := range o.Agents {
 		o.LiveTasks += o.Agents[i].Tasks
 	}
+	o.Partial = c.refreshExplanations()
 	waits := cmp.Or(c.offers.masterWaitReason(), placement.WaitsForTurn)
-	explained := map[*placement.Class]bool{}
 	for cl, n := range c.placer.Waiting() {
 		if j := c.jobByKey[cl.Job]; j.target().class.spec.MaxRunning > 0 {
 			o.Launchable[cl.Job] = j.siblings.Launchable()
 		}
 		reasons := o.Pending[cl.Job]
 		i := slices.IndexFunc(reasons, func(r api.PendingReason) bool { return r.Deploy == cl.Deploy })
-		if i >= 0 && (explained[cl] || reasons[i].Summary != waits) {
+		if i >= 0 && reasons[i].Summary != waits && reasons[i].Summary != notExplained {
 			reasons[i].Tasks += n
 			continue
 		}
-		reason := api.PendingReason{Deploy: cl.Deploy, Summary: waits}
-		if len(explained) < maxExplained {
-			c.trace.job(c.jobByKey[cl.Job], Explaining)
-			reason = c.offers.explain(c.jobByKey[cl.Job].deploy(cl.Deploy).class, cl)
-		}
-		explained[cl] = true
+		reason := c.explanations[cl].reason
 		if reason.Tasks = n; i < 0 {
 			o.Pending[cl.Job] = append(reasons, reason)
 			continue

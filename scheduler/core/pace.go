@@ -88,6 +88,8 @@ const (
 	instanceBudget = 8_000
 	// minInstanceChanges is how many of them each service gets regardless, so that small ones never wait.
 	minInstanceChanges = 100
+	// maxInstanceChanges limits that for all services together, except those that the step has changed itself.
+	maxInstanceChanges = 500
 )
 
 // pace counts the tasks of a service that a step has created or stopped.
@@ -105,7 +107,8 @@ func (s *state) takeInstanceChange(j *job) bool {
 		p.step, p.changes = s.step, 0
 	}
 	spent := s.costs.spent.Units >= instanceBudget || s.costs.congested
-	if p.changes >= minInstanceChanges && spent && p.pause.until <= s.now {
+	crowded := s.costs.instanceChanges >= maxInstanceChanges && j.edited != s.step
+	if (p.changes >= minInstanceChanges && spent || crowded) && p.pause.until <= s.now {
 		p.pause = s.pauseAfter(j.team, Cost{Units: instanceBudget})
 	}
 	if end := s.pauseEnd(p.pause); end != 0 {
@@ -113,6 +116,7 @@ func (s *state) takeInstanceChange(j *job) bool {
 		return false
 	}
 	p.changes++
+	s.costs.instanceChanges++
 	return true
 }
 

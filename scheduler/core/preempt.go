@@ -21,7 +21,16 @@ func (pr *preemption) maybePreempt() {
 	}
 	pr.next = pr.now + preemptInterval
 	left, retryAt := maxPreemptions, int64(0)
+	limit, skip := pr.placer.Visits+scanBudget, pr.resumeAt
+	pr.resumeAt = 0
+	if skip > 0 {
+		retryAt = pr.next // for the lanes that are skipped
+	}
+	lane := -1
 	for first, n := range pr.placer.Lanes {
+		if lane++; lane < skip {
+			continue
+		}
 		t := first.(*task)
 		pr.trace.task(t, Placing)
 		if cl := t.Class(); !cl.Production || cl.OverBudgetReason() != "" || t.job.siblings.Launchable() == 0 {
@@ -38,12 +47,20 @@ func (pr *preemption) maybePreempt() {
 		} else if pr.placer.FitsNowhere(t.Class(), pr.now-since) {
 			for range pr.placer.Unclaimed(t.Class(), n) {
 				ended := pr.preemptFor(t, pr.placer.Preempt(t.Class(), t.rec.Priority, pr.mayPreempt))
-				if left -= ended; ended == 0 || left <= 0 {
+				if left -= ended; ended == 0 || left <= 0 || pr.placer.Visits >= limit {
 					break
 				}
 			}
 		}
 		if left <= 0 {
+			break
+		}
+		if pr.placer.Visits >= limit { // continue soon, but stop no more tasks a second
+			pr.next = pr.now + int64(max(maxPreemptions-left, 1))*preemptInterval/maxPreemptions
+			retryAt, pr.resumeAt = pr.next, lane
+			if left == maxPreemptions {
+				pr.resumeAt++
+			}
 			break
 		}
 	}

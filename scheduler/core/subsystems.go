@@ -131,8 +131,9 @@ type stops struct {
 // preemption stops other tasks to free capacity for production tasks.
 type preemption struct {
 	*state
-	tasks *tasks
-	next  int64 // earliest time of the next attempt, Unix ms
+	tasks    *tasks
+	next     int64 // earliest time of the next attempt, Unix ms
+	resumeAt int   // the lane at which the last attempt used up its budget
 }
 
 // runs starts and retries the runs of crons and batch jobs.
@@ -337,8 +338,9 @@ type requests struct {
 // Core is the scheduler's state and its decisions. The package comment says how to use it.
 type Core struct {
 	state
-	elected  *Elected // nil until this scheduler leads
-	loopsCut int      // how often isLooping was true
+	elected      *Elected                         // nil until this scheduler leads
+	loopsCut     int                              // how often isLooping was true
+	explanations map[*placement.Class]explanation // as of the last Observe
 
 	retention   retention
 	census      census

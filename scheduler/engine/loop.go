@@ -48,7 +48,7 @@ func (l *leadership) loop(ctx context.Context, w *writer, next stepInputs) error
 			}
 			w.observe(observed)
 			observeAt = now.Add(max(observeInterval, 20*time.Since(now)))
-			dirty = false
+			dirty = observed.Partial
 		}
 		sleep := l.idleTime(dirty, observeAt)
 		if l.backlog.isDue(w) {

@@ -82,6 +82,9 @@ type agent struct {
 	batch      int    // 1 + index among the agents used in this pass, 0 if unused
 	nextPort   uint32 // where the search for ports starts
 
+	nonProduction int   // residents
+	minPriority   int32 // no resident has a lower one
+
 	holders   map[uint32]string // see portHolders
 	keepers   map[uint32]string // see portReservations.kept
 	sandboxes string            // common prefix of its tasks' sandbox paths

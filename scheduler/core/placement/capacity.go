@@ -30,8 +30,8 @@ func (p *Placer) FitsNowhere(cl *Class, waited int64) bool {
 		return cl.blocked && !cl.startsLater // if not blocked, placement has yet to try again after something ended
 	}
 	p.prepareRules(cl)
-	for _, a := range p.agents {
-		if a.total == (Amounts{}) {
+	for _, a := range p.all {
+		if p.Visits++; a.total == (Amounts{}) {
 			return false
 		}
 		if f, _ := cl.wouldReject(a); (f == fits || f == byOffer || f == byStarts) && waited < offerWait {

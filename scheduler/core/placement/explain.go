@@ -31,7 +31,8 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	var examples [numFilters]*agent
 	var nearest *agent
 	shortest := int64(0)
-	for _, a := range p.agents {
+	p.Visits += len(p.all)
+	for _, a := range p.all {
 		f, short := cl.wouldReject(a)
 		counts[f]++
 		examples[f] = firstByName(examples[f], a)

@@ -24,6 +24,8 @@ type Placer struct {
 	ProductionFirst int
 	// OnSearch, if not nil, is called before Pass looks for an agent for a task.
 	OnSearch func(Task)
+	// Visits counts the agents and tasks that explanations and searches for victims have examined.
+	Visits int
 
 	now              int64  // Unix ms
 	pass             uint64 // number of the current pass
@@ -119,6 +121,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		return nil
 	}
 	var used []*agent
+	var tooLarge []Amounts
 	place := func(t Task, a *agent, executor *Executor) {
 		if a.batch == 0 {
 			used = append(used, a)
@@ -169,7 +172,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			a = p.homeOf(l.class, t.Record().Home)
 		}
 		if a == nil {
-			a = p.find(l.class, t.Record().Avoid)
+			a = p.findUnlessTooLarge(l.class, t.Record().Avoid, &tooLarge)
 		}
 		if a == nil {
 			l.class.blocked = true // until an agent offers, or has started an executor

@@ -37,11 +37,17 @@ type claim struct {
 // addResident and removeResident maintain the list of an agent's tasks.
 func (a *agent) addResident(t Task) {
 	t.Placement().residentIndex = int32(len(a.residents))
-	a.residents = append(a.residents, resident{t, t.Class(), t.Record().Priority, t.Record().LaunchedAt})
+	r := resident{t, t.Class(), t.Record().Priority, t.Record().LaunchedAt}
+	if len(a.residents) == 0 || r.priority < a.minPriority {
+		a.minPriority = r.priority
+	}
+	a.nonProduction += boolDelta(false, !r.class.Production)
+	a.residents = append(a.residents, r)
 }
 
 func (a *agent) removeResident(t Task) {
 	i, last := t.Placement().residentIndex, len(a.residents)-1
+	a.nonProduction += boolDelta(!a.residents[i].class.Production, false)
 	a.residents[i] = a.residents[last]
 	a.residents[i].task.Placement().residentIndex = i
 	a.residents[last] = resident{}
@@ -91,11 +97,14 @@ type candidate struct {
 // others need at least as many tasks to end.
 const preemptTries = 2 * sampleSize
 
+// residentsPerVisit is how many tasks take as long to examine as one agent.
+const residentsPerVisit = 4
+
 // Preempt returns the smallest set of victims that frees capacity for a task of a class, nil if there is none or if the
 // task fits somewhere anyway. mayEnd can veto each victim; its second argument has the victims already chosen.
 func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bool) *Preemption {
 	p.prepareRules(cl)
-	candidates, ok := p.preemptionCandidates(cl, priority)
+	candidates, ok := p.preemptionCandidates(cl, priority, len(p.all))
 	if !ok {
 		return nil
 	}
@@ -129,13 +138,14 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 
 // MayPreempt reports whether preemption could free enough capacity for a class on any agent.
 func (p *Placer) MayPreempt(cl *Class, priority int32) bool {
-	all, _ := p.preemptionCandidates(cl, priority)
+	all, _ := p.preemptionCandidates(cl, priority, 1)
 	return len(all) > 0
 }
 
-// preemptionCandidates returns the agents where enough tasks may end, starting with those that need the fewest. ok
-// is false if the class only waits for its turn.
-func (p *Placer) preemptionCandidates(cl *Class, priority int32) (all []candidate, ok bool) {
+// preemptionCandidates returns about limit agents where enough tasks may end, starting with those that need the
+// fewest. ok is false if the class only waits for its turn.
+func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all []candidate, ok bool) {
+	p.Visits += len(p.all)
 	for _, a := range p.all {
 		if !a.active || a.total == (Amounts{}) || a.claim != nil || len(a.residents) == 0 ||
 			len(a.offers) > 0 && (a.nports < cl.ports || cl.missesPortInOffers(a)) {
@@ -145,7 +155,14 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32) (all []candidat
 		if len(a.offers) == 0 {
 			free = a.lastFree
 		}
-		victims := a.minVictims(cl, priority, free)
+		victims := 0
+		if !free.covers(cl.need) {
+			if len(all) >= limit || a.nonProduction == 0 && a.minPriority >= priority {
+				continue
+			}
+			p.Visits += len(a.residents) / residentsPerVisit
+			victims = a.minVictims(cl, priority, free)
+		}
 		if victims < 0 || cl.rulesReject(a) != fits {
 			continue
 		}

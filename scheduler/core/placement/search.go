@@ -1,6 +1,32 @@
 package placement
 
-import "math"
+import (
+	"math"
+	"slices"
+)
+
+const (
+	// manyLanes is the number of lanes from which a pass remembers the needs that no offer covers.
+	manyLanes = 100
+	// maxTooLarge bounds these needs.
+	maxTooLarge = 64
+)
+
+// findUnlessTooLarge is like find, but spares a full cluster from checking each of thousands of classes against each
+// offer. tooLarge has needs that no offer covers, which stays true until the end of the pass.
+func (p *Placer) findUnlessTooLarge(cl *Class, avoid string, tooLarge *[]Amounts) *agent {
+	if slices.ContainsFunc(*tooLarge, cl.need.covers) {
+		cl.startsLater = false
+		return nil
+	}
+	isLongSearch := !cl.blocked || len(p.fresh) >= len(p.offered)/manyLanes
+	found := p.find(cl, avoid)
+	if found == nil && isLongSearch && len(p.lanes) >= manyLanes && len(*tooLarge) < maxTooLarge &&
+		!slices.ContainsFunc(p.offered, func(a *agent) bool { return a.free.covers(cl.need) }) {
+		*tooLarge = append(*tooLarge, cl.need)
+	}
+	return found
+}
 
 // find returns the best agent for a task of a class, nil if none of the offers fits. It
 // returns the agent to avoid only if no other one fits.
