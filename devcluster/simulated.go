@@ -19,6 +19,8 @@ import (
 type Simulation struct {
 	Duration time.Duration // 0 means that tasks run until they are killed
 	Starting bool          // send TASK_STARTING first
+	// Report, if not nil, returns the data of an executor's status updates.
+	Report func(agent, executor, container string) []byte
 }
 
 // simulator runs the executors of a simulated agent. The cluster's mutex guards it.
@@ -160,6 +162,9 @@ func (s *simulator) update(x *simulatedExecutor, task string, state mesos.TaskSt
 	call := x.call(executor.Call_UPDATE)
 	call.Update = &executor.Call_Update{Status: mesos.TaskStatus{TaskID: mesos.TaskID{Value: task}, State: state.Enum(),
 		Source: mesos.SOURCE_EXECUTOR.Enum(), ExecutorID: x.id, UUID: uuid[:], Timestamp: &at}}
+	if s.config.Report != nil {
+		call.Update.Status.Data = s.config.Report(s.agent.name, x.id.Value, x.container)
+	}
 	s.agent.c.model.ExecutorCall(now, s.agent.name, &call)
 }
 
