@@ -36,7 +36,7 @@ func (w *world) checkCounts() {
 	w.checkAccounts()
 	w.checkDeploys(classes)
 	for _, j := range c.jobByKey {
-		w.checkSteady(j)
+		w.checkSummaries(j)
 	}
 	for _, a := range c.placer.Agents() {
 		if agents[a.ID] != a.Tasks {
@@ -88,15 +88,14 @@ func (w *world) checkDeploys(classes map[*class]taskCounts) {
 	}
 }
 
-// checkSteady checks that each instance that is cached as steady has one task, which is ready and stays.
-func (w *world) checkSteady(j *job) {
-	if len(j.steady) != len(j.slots) {
-		w.t.Fatalf("%s has %d instances, but caches %d", j.rec.Key, len(j.slots), len(j.steady))
+// checkSummaries checks that no cached summary of an instance is outdated.
+func (w *world) checkSummaries(j *job) {
+	if len(j.summaries) != len(j.slots) {
+		w.t.Fatalf("%s has %d instances, but caches %d", j.rec.Key, len(j.slots), len(j.summaries))
 	}
-	for i, known := range j.steady {
-		s := j.slots[i]
-		if known != 0 && (len(s.live) != 1 || s.live[0] != s.ready(known-1) || s.live[0].rec.Replace) {
-			w.t.Fatalf("instance %d of %s, with %d live tasks, is wrongly cached as steady", i, j.rec.Key, len(s.live))
+	for i, cached := range j.summaries {
+		if actual := j.slots[i].summarize(); cached.phase != slotUnknown && cached != actual {
+			w.t.Fatalf("instance %d of %s is %v, but cached as %v", i, j.rec.Key, actual, cached)
 		}
 	}
 }

@@ -238,37 +238,15 @@ func (j *job) taskToMove(u *placement.Unevenness) *task {
 	return nil
 }
 
-// steadyOn reports whether an instance is steady: its only task serves and should stay. gen is the generation of that
-// task. Every update of a task reconciles its service, so this must be cheap: it caches the result, because reading the
-// tasks of thousands of instances from all over memory is slow.
-func (j *job) steadyOn(instance uint32) (gen uint32, isSteady bool) {
-	if int(instance) < len(j.steady) && j.steady[instance] != 0 {
-		return j.steady[instance] - 1, true
-	}
-	s := j.slot(instance)
-	if len(s.live) != 1 {
-		return 0, false
-	}
-	t := s.live[0]
-	if !t.rec.Ready || t.rec.Replace || t.stopping() {
-		return 0, false
-	}
-	j.steady[instance] = t.class.gen + 1
-	return t.class.gen, true
-}
-
-// clearSteady forgets that the instance of a task is steady, because the task changes or another one
-// starts beside it.
-func (j *job) clearSteady(t *task) {
-	if t.run == nil && int(t.rec.Instance) < len(j.steady) {
-		j.steady[t.rec.Instance] = 0
-	}
-}
-
+// slot returns the slot of an instance. Missing ones are allocated together, up to the job's size.
 func (j *job) slot(instance uint32) *slot {
 	for int(instance) >= len(j.slots) {
-		j.slots = append(j.slots, &slot{})
-		j.steady = append(j.steady, 0)
+		if len(j.spareSlots) == 0 {
+			n := max(int(instance)+1, int(j.rec.Instances)) - len(j.slots)
+			j.spareSlots, j.slots, j.summaries = make([]slot, n), slices.Grow(j.slots, n), slices.Grow(j.summaries, n)
+		}
+		j.slots, j.summaries = append(j.slots, &j.spareSlots[0]), append(j.summaries, slotSummary{})
+		j.spareSlots = j.spareSlots[1:]
 	}
 	return j.slots[instance]
 }

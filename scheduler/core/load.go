@@ -281,7 +281,7 @@ func (l *loader) attachTask(t *task) {
 		if t.run != nil {
 			t.run.task = t
 		} else {
-			t.job.steadyOn(t.rec.Instance) // caches the result, while the task is in the processor's cache
+			t.job.summaryOf(t.rec.Instance) // caches the result, while the task is in the processor's cache
 		}
 		if !t.rec.Ready {
 			c.unready = append(c.unready, t)

@@ -30,11 +30,12 @@ type job struct {
 	spare   int       // see canSpareInstance
 	// spareKnown is true while spare is up to date.
 	spareKnown bool
-	steady     []uint32   // by instance: the generation that steadyOn found, plus 1; 0 if it has to check
-	rollout    *rollout   // of a service; see rollout
-	roster     *roster    // nil unless it is a per-agent service
-	upstreams  *upstreams // nil while its load balancer has none
-	syncQueued bool       // is in balancers.changed
+	summaries  []slotSummary // by instance
+	spareSlots []slot        // allocated, but not yet in slots
+	rollout    *rollout      // of a service; see rollout
+	roster     *roster       // nil unless it is a per-agent service
+	upstreams  *upstreams    // nil while its load balancer has none
+	syncQueued bool          // is in balancers.changed
 	// deploying is true while offers.deploying counts the job.
 	deploying   bool
 	workflow    *job               // the owner of a task job; nil for other jobs

@@ -14,7 +14,9 @@ func (ro *rollouts) reconcileService(j *job) {
 		wanted = 0
 	}
 	for i := len(j.slots) - 1; i >= int(j.rec.InstanceAt(wanted)); i-- { // the highest first
-		ro.stopUnwanted(j, j.slots[i])
+		if phase := j.summaryOf(uint32(i)).phase; phase != slotEmpty && phase != slotStopping {
+			ro.stopUnwanted(j, j.slots[i])
+		}
 	}
 	for _, instance := range j.rec.Vacant {
 		ro.stopUnwanted(j, j.slot(instance))
@@ -25,7 +27,7 @@ func (ro *rollouts) reconcileService(j *job) {
 		ro.services.rebalanceSoon(j)
 		for i := range wanted {
 			instance := j.rec.InstanceAt(i)
-			if _, isSteady := j.steadyOn(instance); !isSteady {
+			if phase := j.summaryOf(instance).phase; phase == slotEmpty || phase == slotChanging {
 				ro.services.maintainInstance(j, j.slot(instance), instance)
 			}
 		}

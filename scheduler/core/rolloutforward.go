@@ -16,8 +16,10 @@ func (ro *rollouts) advance(r *rollout, n int) {
 	stable := 0
 	for i := range n {
 		instance := r.job.rec.InstanceAt(i)
-		if gen, isSteady := r.job.steadyOn(instance); isSteady && !r.isBlueGreen() && (gen == m.gen || i >= target) {
-			if i < target {
+		summary := r.job.summaryOf(instance)
+		stays := summary.phase == slotSteady || summary.phase == slotStarting && r.job.roster == nil
+		if stays && !r.isBlueGreen() && (summary.gen == m.gen || i >= target) {
+			if i < target && (summary.phase == slotSteady || r.isOutOfRetries(instance)) {
 				stable++
 			}
 			continue
@@ -61,9 +63,18 @@ func (ro *rollouts) newMoveBudget(r *rollout, n int, step steps.Step) *moveBudge
 	m := &moveBudget{rollout: r, gen: r.deploy.class.gen}
 	m.surge, m.unavailable = r.policy.MoveLimits(n, size)
 	allowed, down := m.unavailable, 0
+	countUnavailable := func(position int) {
+		if m.unavailable--; position < target {
+			down++
+		}
+	}
 	for i := range n {
 		instance := r.job.rec.InstanceAt(i)
-		if _, isSteady := r.job.steadyOn(instance); isSteady {
+		switch phase := r.job.summaryOf(instance).phase; {
+		case phase == slotSteady:
+			continue
+		case phase == slotStarting && r.job.roster == nil:
+			countUnavailable(i)
 			continue
 		}
 		s := r.job.slot(instance)
@@ -75,10 +86,7 @@ func (ro *rollouts) newMoveBudget(r *rollout, n int, step steps.Step) *moveBudge
 		}
 		m.freeing = m.freeing || s.isFreeing() && !r.isOutOfRetries(instance)
 		if s.serving() == nil {
-			m.unavailable--
-			if i < target {
-				down++
-			}
+			countUnavailable(i)
 		}
 	}
 	if down == 0 && m.unavailable <= 0 && allowed > 0 {

@@ -102,8 +102,8 @@ func (ro *rollouts) describeProgress(r *rollout) string {
 	}
 	n, gen := 0, r.deploy.class.gen
 	for i, s := range r.job.slots {
-		if steadyGen, isSteady := r.job.steadyOn(uint32(i)); isSteady && steadyGen == gen ||
-			!isSteady && s.ready(gen) != nil {
+		if summary := r.job.summaryOf(uint32(i)); summary == (slotSummary{slotSteady, gen}) ||
+			summary.phase == slotChanging && s.ready(gen) != nil {
 			n++
 		}
 	}

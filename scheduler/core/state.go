@@ -92,7 +92,7 @@ func (s *state) editDeploy(d *deploy) *record.Deploy {
 }
 
 func (s *state) editTask(t *task) *record.Task {
-	t.job.clearSteady(t)
+	t.job.clearSummary(t)
 	return change(&s.ledger, &t.entry, (*record.Task).Copy, func(t *record.Task) string { return record.TaskKey(t.Id) })
 }
 

@@ -43,7 +43,7 @@ func (ts *tasks) track(t *task) {
 	ts.placer.Track(t)
 	if t.run == nil {
 		t.job.slot(t.rec.Instance).add(t)
-		t.job.clearSteady(t)
+		t.job.clearSummary(t)
 	}
 	if t.launched() {
 		ts.running++

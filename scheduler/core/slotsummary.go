@@ -1,0 +1,56 @@
+package core
+
+// slotSummary is enough to reconcile most instances. Every update of a task reconciles its service, and reading the
+// tasks of all instances from all over memory would be most of that cost, so job.summaries caches them in one array.
+type slotSummary struct {
+	phase slotPhase
+	gen   uint32 // of its only task
+}
+
+type slotPhase uint8
+
+const (
+	slotUnknown  slotPhase = iota // not cached
+	slotEmpty                     // no live task
+	slotStarting                  // its only task should stay, but does not serve
+	slotSteady                    // its only task should stay, and serves
+	slotStopping                  // its only task is being stopped
+	slotChanging                  // several tasks, or one that is marked for replacement
+)
+
+func (s *slot) summarize() slotSummary {
+	if len(s.live) == 0 {
+		return slotSummary{phase: slotEmpty}
+	}
+	switch t := s.live[0]; {
+	case len(s.live) > 1, t.rec.Replace:
+		return slotSummary{phase: slotChanging}
+	case t.stopping():
+		return slotSummary{slotStopping, t.class.gen}
+	case t.rec.Ready:
+		return slotSummary{slotSteady, t.class.gen}
+	default:
+		return slotSummary{slotStarting, t.class.gen}
+	}
+}
+
+func (j *job) summaryOf(instance uint32) slotSummary {
+	if int(instance) >= len(j.summaries) || j.summaries[instance].phase == slotUnknown {
+		summary := j.slot(instance).summarize()
+		j.summaries[instance] = summary
+	}
+	return j.summaries[instance]
+}
+
+// steadyOn reports whether an instance is steady, and on which generation.
+func (j *job) steadyOn(instance uint32) (gen uint32, isSteady bool) {
+	summary := j.summaryOf(instance)
+	return summary.gen, summary.phase == slotSteady
+}
+
+// clearSummary forgets the summary of a task's instance, because the task changes or is new.
+func (j *job) clearSummary(t *task) {
+	if t.run == nil && int(t.rec.Instance) < len(j.summaries) {
+		j.summaries[t.rec.Instance] = slotSummary{}
+	}
+}
