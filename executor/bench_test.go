@@ -21,8 +21,14 @@ import (
 )
 
 // BenchmarkExecutor_MemoryWhileCheckingHealth reports the resident memory of an executor that has
-// fetched an artifact and made 200 HTTP health checks.
+// fetched an artifact and makes HTTP health checks: the median and the maximum over the last quarter of the checks.
 func BenchmarkExecutor_MemoryWhileCheckingHealth(b *testing.B) {
+	b.Run("200 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 200, 10*time.Millisecond) })
+	b.Run("3000 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 3000, 10*time.Millisecond) })
+	b.Run("a minute", func(b *testing.B) { reportMemoryAfterChecks(b, 60, time.Second) })
+}
+
+func reportMemoryAfterChecks(b *testing.B, n int64, interval time.Duration) {
 	var checks atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { checks.Add(1) }))
 	defer server.Close()
@@ -32,10 +38,18 @@ func BenchmarkExecutor_MemoryWhileCheckingHealth(b *testing.B) {
 		d.Spec.Artifacts = []api.Artifact{writeArtifact(b, 1<<20)}
 		d.Spec.Ports = []string{"http"}
 		d.Ports["http"] = portOf(b, server.Listener.Addr().String())
-		d.Spec.Health = &api.Health{HTTP: &api.HTTPCheck{Port: "http"}, Interval: api.Duration(10 * time.Millisecond)}
+		d.Spec.Health = &api.Health{HTTP: &api.HTTPCheck{Port: "http"}, Interval: api.Duration(interval)}
 		r := start(b, d, option{plain: true})
-		r.eventually("200 checks", func() bool { return checks.Load() >= 200 })
-		b.ReportMetric(float64(r.statusKB("VmRSS"))*1024/1e6, "MB-resident")
+		var resident []float64
+		for done := range n {
+			r.eventually("another check", func() bool { return checks.Load() > done })
+			if done >= n*3/4 {
+				resident = append(resident, float64(r.statusKB("VmRSS"))*1024/1e6)
+			}
+		}
+		slices.Sort(resident)
+		b.ReportMetric(resident[len(resident)/2], "MB-resident")
+		b.ReportMetric(slices.Max(resident), "MB-resident-max")
 		b.ReportMetric(float64(r.statusKB("RssAnon"))*1024/1e6, "MB-anonymous")
 		r.close()
 	}
@@ -128,7 +142,7 @@ func digest(content []byte) string {
 }
 
 // BenchmarkExecutor_Sidecar reports what each of ten sidecars adds to the time from LAUNCH to the main process, and to
-// the resident memory of the executor while all run.
+// the anonymous memory of the executor while all run.
 func BenchmarkExecutor_Sidecar(b *testing.B) {
 	const sidecars = 10
 	var took, memory [2][]float64 // without and with sidecars
@@ -150,14 +164,11 @@ func BenchmarkExecutor_Sidecar(b *testing.B) {
 				return whole
 			})
 			took[with] = append(took[with], time.Unix(0, int64(began)).Sub(launched).Seconds()*1000)
-			least := r.statusKB("VmRSS")
-			looks := 0
+			before := r.statusKB("RssFile")
 			r.eventually("memory that was only needed to start is released", func() bool {
-				least = min(least, r.statusKB("VmRSS"))
-				looks++
-				return looks > 30
+				return r.statusKB("RssFile") < before
 			})
-			memory[with] = append(memory[with], float64(least)*1024/1e6)
+			memory[with] = append(memory[with], float64(r.statusKB("RssAnon"))*1024/1e6)
 			r.close()
 		}
 	}

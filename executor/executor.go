@@ -137,7 +137,7 @@ func (x *Executor) lingerOrExit() {
 		x.exitAfter(0)
 		return
 	}
-	x.idleTimer.Reset(idleReleaseDelay)
+	x.releaseIdleMemory()
 	x.exitAfter(x.task.definition.Linger.Std())
 }
 

@@ -29,19 +29,13 @@ type shared struct {
 }
 
 func newShared(lifetime time.Duration) *shared {
-	timer := time.AfterFunc(time.Hour, releaseMemory)
-	timer.Stop() // started by the first task
 	return &shared{
 		retireAt:  time.Now().Add(lifetime),
-		idleTimer: timer,
+		idleTimer: newReleaseTimer(releaseMemory),
 		verified:  artifact.Verified{},
 		container: new(containerSetup),
 	}
 }
-
-// idleReleaseDelay is how long a lingering executor is idle before it releases memory, which takes longer than
-// many short tasks.
-const idleReleaseDelay = time.Second
 
 // mayLinger reports whether another task may follow this one. Tasks with a disk limit need their own
 // executor, because agents measure the sandbox as a whole. Lingering also ends after some time, because
@@ -56,15 +50,6 @@ func (t *task) isLingering() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.lingers
-}
-
-// releaseIdleMemory releases memory that a running task does not need.
-func (t *task) releaseIdleMemory() {
-	if t.definition.Linger > 0 {
-		t.idleTimer.Reset(idleReleaseDelay)
-		return
-	}
-	releaseMemory()
 }
 
 // exitAfter makes loop return once wait has passed and the agent has acknowledged all updates. A new task cancels it.

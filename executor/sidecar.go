@@ -238,6 +238,7 @@ func (s *sidecar) watchHealth(ctx context.Context, template process.Command) str
 	template.Name, template.Path, template.Stdout, template.Stderr = "", "", nil, nil
 	o := health.Options{
 		Health: *s.Health, Ports: s.t.listenPorts(), Dial: s.t.dial, Children: s.t.children, Command: template,
+		AfterCheck: releaseGarbage,
 	}
 	if !s.isReady() {
 		o.Health.Startup = max(s.Health.Startup-api.Duration(time.Since(s.startedAt)), 1)

@@ -304,7 +304,10 @@ func (t *task) newChecker() (*health.Checker, error) {
 	if spec.Health == nil {
 		return nil, nil
 	}
-	o := health.Options{Health: *spec.Health, Ports: t.listenPorts(), Children: t.children, Command: t.command("")}
+	o := health.Options{
+		Health: *spec.Health, Ports: t.listenPorts(), Children: t.children, Command: t.command(""),
+		AfterCheck: releaseGarbage,
+	}
 	if o.Host = t.container.address; o.Host == "" { // in a bridge network, only the address that gets traffic counts
 		o.Dial = t.dial
 	}
@@ -324,6 +327,7 @@ func (t *task) reportHealth(v health.Verdict) {
 	}
 	log.Printf("healthy: %v %s", v.Healthy, v.FailReason)
 	t.reportStatus(agent.Status{State: agent.Running, Message: v.FailReason, Healthy: &v.Healthy}, r)
+	t.releaseIdleMemory()
 }
 
 // watch waits until a process exits, or stops it when ctx is done.

@@ -25,15 +25,17 @@ import (
 
 // Checker runs the health checks of a task.
 type Checker struct {
-	health    api.Health
-	evaluator *Evaluator
-	timeout   time.Duration
-	check     func(context.Context) Result
-	ports     map[string]uint32
-	host      string
-	dial      func(ctx context.Context, address string) (net.Conn, error)
-	children  *process.Children
-	command   process.Command
+	health     api.Health
+	evaluator  *Evaluator
+	timeout    time.Duration
+	check      func(context.Context) Result
+	ports      map[string]uint32
+	host       string
+	dial       func(ctx context.Context, address string) (net.Conn, error)
+	children   *process.Children
+	command    process.Command
+	afterCheck func()
+	response   *bufio.Reader // reused by HTTP checks, which never overlap
 }
 
 // Options configure a Checker.
@@ -47,19 +49,22 @@ type Options struct {
 	Children *process.Children
 	// Command is the template for a command check. Args are filled in.
 	Command process.Command
+	// AfterCheck, if not nil, is called between checks.
+	AfterCheck func()
 }
 
 // NewChecker returns a Checker, or an error if the job's health check is invalid.
 func NewChecker(o Options) (*Checker, error) {
 	c := &Checker{
-		health:    o.Health,
-		evaluator: NewEvaluator(o.Health, o.Successes),
-		timeout:   orDefault(o.Health.Timeout.Std(), 5*time.Second),
-		ports:     o.Ports,
-		host:      cmp.Or(o.Host, "127.0.0.1"),
-		dial:      o.Dial,
-		children:  o.Children,
-		command:   o.Command,
+		health:     o.Health,
+		evaluator:  NewEvaluator(o.Health, o.Successes),
+		timeout:    orDefault(o.Health.Timeout.Std(), 5*time.Second),
+		ports:      o.Ports,
+		host:       cmp.Or(o.Host, "127.0.0.1"),
+		dial:       o.Dial,
+		children:   o.Children,
+		command:    o.Command,
+		afterCheck: o.AfterCheck,
 	}
 	if c.dial == nil {
 		c.dial = Dial
@@ -102,6 +107,9 @@ func (c *Checker) Run(ctx context.Context, report func(Verdict)) (reason string)
 			return v.FailReason
 		}
 		timer.Reset(c.evaluator.NextDelay(elapsed))
+		if c.afterCheck != nil {
+			c.afterCheck()
+		}
 	}
 }
 
@@ -167,13 +175,18 @@ func (c *Checker) useHTTP(h api.HTTPCheck) error {
 	}
 	req.Host = req.Header.Get("Host") // net/http ignores the header itself
 	req.Close = true                  // use a new connection for each check
-	c.check = func(ctx context.Context) Result { return c.checkHTTP(ctx, req, h.FailAtOnce) }
+	c.response = bufio.NewReaderSize(nil, 1<<10)
+	var encoded bytes.Buffer
+	if err := req.Write(&encoded); err != nil {
+		return fmt.Errorf("health: %w", err)
+	}
+	c.check = func(ctx context.Context) Result { return c.checkHTTP(ctx, req, encoded.Bytes(), h.FailAtOnce) }
 	return nil
 }
 
 // checkHTTP sends a request over a new connection. It avoids http.Client, whose connection management would be
 // most of a check's cost.
-func (c *Checker) checkHTTP(ctx context.Context, req *http.Request, fatalStatuses []int) Result {
+func (c *Checker) checkHTTP(ctx context.Context, req *http.Request, encoded []byte, fatalStatuses []int) Result {
 	failed := func(err error) Result {
 		return Result{Err: fmt.Errorf("GET %s: %w", req.URL, rootCause(ctx, err))}
 	}
@@ -183,10 +196,12 @@ func (c *Checker) checkHTTP(ctx context.Context, req *http.Request, fatalStatuse
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err := req.Write(conn); err != nil {
+	if _, err := conn.Write(encoded); err != nil {
 		return failed(err)
 	}
-	resp, err := http.ReadResponse(bufio.NewReaderSize(io.LimitReader(conn, maxResponse), 1<<10), req)
+	c.response.Reset(io.LimitReader(conn, maxResponse))
+	defer c.response.Reset(nil)
+	resp, err := http.ReadResponse(c.response, req)
 	if err != nil {
 		return failed(err)
 	}

@@ -51,18 +51,36 @@ func descendants() ([]procStat, error) {
 }
 
 // readProcStat parses /proc/PID/stat: "pid (name) state ppid pgrp …". The name may contain any characters.
+//
+// Each sample calls it for every process of the machine, so it avoids the garbage of os.ReadFile.
 func readProcStat(pid int) (procStat, bool) {
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return procStat{}, false
-	}
-	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-	if len(fields) < 3 {
-		return procStat{}, false
+	var buf [256]byte // a name has at most 64 bytes, and no later field has a parenthesis
+	stat := readStart("/proc/"+strconv.Itoa(pid)+"/stat", buf[:])
+	rest := bytes.TrimSpace(stat[bytes.LastIndexByte(stat, ')')+1:])
+	var fields [3][]byte
+	for i := range fields {
+		if fields[i], rest, _ = bytes.Cut(rest, []byte(" ")); len(fields[i]) == 0 {
+			return procStat{}, false
+		}
 	}
 	parent, err1 := strconv.Atoi(string(fields[1]))
 	group, err2 := strconv.Atoi(string(fields[2]))
 	return procStat{pid, parent, group, fields[0][0] == 'Z'}, err1 == nil && err2 == nil
+}
+
+// readStart reads the start of a file in /proc into buf, and returns that part, or nothing on failure.
+func readStart(path string, buf []byte) []byte {
+	for {
+		n := 0
+		fd, err := syscall.Open(path, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
+		if err == nil {
+			n, err = syscall.Read(fd, buf)
+			syscall.Close(fd)
+		}
+		if err != syscall.EINTR {
+			return buf[:max(n, 0)]
+		}
+	}
 }
 
 // isGroupAlive reports whether any process in p's group is running, including p.
