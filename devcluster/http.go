@@ -1,6 +1,7 @@
 package devcluster
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,9 @@ const (
 
 // maxBody bounds the size of a call.
 const maxBody = 64 << 20
+
+// maxPrealloc bounds the buffer that a Content-Length reserves.
+const maxPrealloc = 1 << 20
 
 // message is a Protocol Buffers message of mesos-go.
 type message interface {
@@ -85,10 +89,12 @@ func readCall(w http.ResponseWriter, r *http.Request, call message, prefix strin
 	if format != typeJSON && format != typeProtobuf {
 		return &rejection{415, "Expecting 'Content-Type' of application/json or application/x-protobuf"}
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	buf := bytes.NewBuffer(make([]byte, 0, min(r.ContentLength, maxPrealloc)+bytes.MinRead))
+	_, err := buf.ReadFrom(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
 		return &rejection{400, "Failed to read body: " + err.Error()}
 	}
+	body := buf.Bytes()
 	if format == typeProtobuf {
 		if call.Unmarshal(body) != nil {
 			return &rejection{400, "Failed to parse body into Call protobuf"}

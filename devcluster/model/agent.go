@@ -23,6 +23,7 @@ type agent struct {
 	spec        AgentSpec // for this run
 	id          string    // "" until the master assigns one
 	info        *mesos.AgentInfo
+	network     []mesos.NetworkInfo // of containers without their own
 	state       agentState
 	frameworks  *ordered[string, *agentFramework]
 	updates     *ordered[taskKey, *updateStream]

@@ -146,6 +146,8 @@ func (m *Model) StartAgent(now time.Time, name string, records map[string][]byte
 		port := int32(a.spec.Port)
 		a.info = &mesos.AgentInfo{Hostname: a.spec.Hostname, Port: &port,
 			Resources: a.spec.Resources, Attributes: a.spec.Attributes}
+		a.network = []mesos.NetworkInfo{{IPAddresses: []mesos.NetworkInfo_IPAddress{{
+			IPAddress: new(a.spec.IP), Protocol: mesos.IPv4.Enum()}}}}
 		h.agent = a
 		a.recover(records)
 		if a.frameworks.len() == 0 {

@@ -126,14 +126,12 @@ func (a *agent) containerStatus(e *agentExecutor, reported *mesos.ContainerStatu
 	if reported != nil {
 		*out = *reported
 	}
-	pid, ip := e.pid, a.spec.IP
 	out.ContainerID = &mesos.ContainerID{Value: e.container}
 	if !inDocker {
-		out.ExecutorPID = &pid
+		out.ExecutorPID = new(e.pid)
 	}
 	if len(out.NetworkInfos) == 0 {
-		out.NetworkInfos = []mesos.NetworkInfo{{IPAddresses: []mesos.NetworkInfo_IPAddress{{
-			IPAddress: &ip, Protocol: mesos.IPv4.Enum()}}}}
+		out.NetworkInfos = a.network
 	}
 	return out
 }

@@ -192,12 +192,11 @@ func (ma *master) latestStatus(t *task) mesos.TaskStatus {
 
 // inheritStatus copies the health of the task's last status and the container of its last status that had one.
 func inheritStatus(s *mesos.TaskStatus, history *statusHistory) {
+	if history != nil {
+		s.Healthy, s.CheckStatus = history.healthy, history.check
+	}
 	for h := history; h != nil && s.ContainerStatus == nil; h = h.earlier {
-		past := h.newest()
-		if h == history {
-			s.Healthy, s.CheckStatus = past.Healthy, past.CheckStatus
-		}
-		s.ContainerStatus = past.ContainerStatus
+		s.ContainerStatus = h.container
 	}
 }
 

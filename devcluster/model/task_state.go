@@ -1,8 +1,6 @@
 package model
 
 import (
-	"bytes"
-
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 )
 
@@ -25,8 +23,13 @@ type taskState struct {
 
 // statusHistory is an immutable list of a task's statuses, newest first.
 type statusHistory struct {
-	state   mesos.TaskState
-	encoded []byte // a quarter of the size of a decoded mesos.TaskStatus, without pointers
+	state mesos.TaskState
+	// These fields of the status are decoded, because every reconciliation needs them.
+	healthy   *bool
+	check     *mesos.CheckStatusInfo
+	container *mesos.ContainerStatus
+
+	encoded string // the other fields
 	earlier *statusHistory
 }
 
@@ -70,19 +73,23 @@ func (m *Model) addStatus(t *taskState, s mesos.TaskStatus) (newState bool) {
 	if newState = earlier == nil || earlier.state != s.GetState(); !newState {
 		earlier = earlier.earlier
 	}
+	h := statusHistory{state: s.GetState(), earlier: earlier,
+		healthy: s.Healthy, check: s.CheckStatus, container: s.ContainerStatus}
+	s.Healthy, s.CheckStatus, s.ContainerStatus = nil, nil, nil
+	h.encoded = string(m.encodeScratch(&s))
 	// The master usually adds the status that the agent has just added.
-	encoded := m.encodeScratch(&s)
-	if h := m.lastHistory; h == nil || h.earlier != earlier || !bytes.Equal(h.encoded, encoded) {
-		m.lastHistory = &statusHistory{s.GetState(), bytes.Clone(encoded), earlier}
+	if m.lastHistory == nil || *m.lastHistory != h {
+		m.lastHistory = new(h)
 	}
 	t.history = m.lastHistory
 	return newState
 }
 
 func (h *statusHistory) newest() (s mesos.TaskStatus) {
-	if err := s.Unmarshal(h.encoded); err != nil {
+	if err := s.Unmarshal([]byte(h.encoded)); err != nil {
 		panic(err) // addStatus has encoded it
 	}
+	s.Healthy, s.CheckStatus, s.ContainerStatus = h.healthy, h.check, h.container
 	return s
 }
 

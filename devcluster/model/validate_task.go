@@ -31,10 +31,10 @@ func validateTask(t *mesos.TaskInfo, f *framework, s *slave, remaining bag) erro
 	if len(t.Resources) == 0 {
 		return errors.New("Task uses no resources")
 	}
-	if err := validateGPUs(t.Resources); err != nil {
+	needed := bagOf(t.Resources, "")
+	if err := validateGPUs(needed); err != nil {
 		return fmt.Errorf("Task uses invalid resources: %w", err)
 	}
-	needed := bagOf(t.Resources, "")
 	if (t.Executor == nil) == (t.Command == nil) {
 		return errors.New("Task should have at least one (but not both) of CommandInfo or ExecutorInfo present")
 	}
@@ -54,8 +54,8 @@ func validateTask(t *mesos.TaskInfo, f *framework, s *slave, remaining bag) erro
 }
 
 // validateGPUs rejects fractions of a GPU, as src/common/validation.cpp does.
-func validateGPUs(resources []mesos.Resource) error {
-	if bagOf(resources, "").scalar("gpus")%1000 != 0 {
+func validateGPUs(resources bag) error {
+	if resources.scalar("gpus")%1000 != 0 {
 		return errors.New("Invalid 'gpus' resource: The 'gpus' resource must be an unsigned integer")
 	}
 	return nil
