@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
@@ -48,47 +49,73 @@ func (w *writer) encode(batch []effects) (entry *record.Entry, n int, end error)
 	}
 }
 
-// buildEntry encodes the changes of a batch, or returns nil if there are none. If a record was written several
-// times, only its last version is kept.
-func (w *writer) buildEntry(batch []effects) (*record.Entry, *failure) {
-	last := map[string]record.Message{}
-	var order []string
-	entry := &record.Entry{At: w.e.now().UnixMilli()}
+// encoder has the buffers that all entries reuse.
+type encoder struct {
+	index  map[string]int // in writes, by key
+	writes []core.Write
+	bytes  []byte
+}
+
+// maxReusedBytes keeps the buffers of an exceptionally large entry from staying forever.
+const maxReusedBytes = 4 << 20
+
+// begin starts an entry, and returns the last write of each key in a batch.
+func (c *encoder) begin(batch []effects) []core.Write {
+	if c.index == nil || cap(c.bytes) > maxReusedBytes {
+		*c = encoder{index: map[string]int{}}
+	}
+	for _, wr := range c.writes {
+		delete(c.index, wr.Key) // clear would take as long as for the largest entry
+	}
+	clear(c.writes)
+	c.writes, c.bytes = c.writes[:0], c.bytes[:0]
 	for _, out := range batch {
 		for _, wr := range out.ready.Writes {
-			if _, seen := last[wr.Key]; !seen {
-				order = append(order, wr.Key)
+			if i, seen := c.index[wr.Key]; seen {
+				c.writes[i] = wr
+			} else {
+				c.index[wr.Key], c.writes = len(c.writes), append(c.writes, wr)
 			}
-			last[wr.Key] = wr.Record
 		}
+	}
+	return c.writes
+}
+
+// buildEntry encodes the changes of a batch, or returns nil if there are none. If a record was written several
+// times, only its last version is kept. The entry is valid until the next call.
+func (w *writer) buildEntry(batch []effects) (*record.Entry, *failure) {
+	writes := w.encoder.begin(batch)
+	entry := &record.Entry{At: w.e.now().UnixMilli(), Puts: make([]*record.Put, 0, len(writes))}
+	for _, out := range batch {
+		entry.Events = slices.Grow(entry.Events, len(out.ready.Events))
 		for _, m := range out.ready.Finished {
 			key := record.KeyOf(m)
-			value, f := marshal(key, m)
+			value, f := w.encoder.marshal(key, m)
 			if f != nil {
 				return nil, f
 			}
 			entry.Finished = append(entry.Finished, &record.Put{Key: key, Value: value})
 		}
 		for _, ev := range out.ready.Events {
-			b, f := marshal(ev.Type, ev)
+			b, f := w.encoder.marshal(ev.Type, ev)
 			if f != nil {
 				return nil, f
 			}
 			entry.Events = append(entry.Events, b)
 		}
 	}
-	if len(order)+len(entry.Events) == 0 {
+	if len(writes)+len(entry.Events) == 0 {
 		return nil, nil
 	}
-	for _, key := range order {
-		value, f := marshal(key, last[key])
+	for _, wr := range writes {
+		value, f := w.encoder.marshal(wr.Key, wr.Record)
 		switch {
 		case f != nil:
 			return nil, f
-		case last[key] == nil:
-			entry.Deletes = append(entry.Deletes, key)
+		case wr.Record == nil:
+			entry.Deletes = append(entry.Deletes, wr.Key)
 		default:
-			entry.Puts = append(entry.Puts, &record.Put{Key: key, Value: value})
+			entry.Puts = append(entry.Puts, &record.Put{Key: wr.Key, Value: value})
 		}
 	}
 	entry.Epoch, entry.Index = w.l.position.Epoch, w.l.position.Index
@@ -98,8 +125,10 @@ func (w *writer) buildEntry(batch []effects) (*record.Entry, *failure) {
 }
 
 // marshal encodes a record or an event, unless no journal could store it. m is nil for a deletion.
-func marshal(key string, m record.Message) ([]byte, *failure) {
-	value, err := proto.Marshal(m)
+func (c *encoder) marshal(key string, m record.Message) ([]byte, *failure) {
+	all, err := proto.MarshalOptions{}.MarshalAppend(c.bytes, m)
+	value := slices.Clip(all[min(len(c.bytes), len(all)):])
+	c.bytes = all
 	switch size := len(key) + len(value); {
 	case err != nil:
 		err = fmt.Errorf("encode %q: %w", key, err)

@@ -97,7 +97,7 @@ func (l *eventLog) append(events []Published, through uint64) {
 	// Trim only now and then, so that the cost of a publish depends on its own events.
 	if extra := len(l.events) - l.capacity; extra > l.capacity/4 {
 		l.dropped = l.events[extra-1].ID
-		l.events = append([]Published(nil), l.events[extra:]...)
+		l.events = append(make([]Published, 0, l.capacity+l.capacity/3), l.events[extra:]...)
 	}
 	close(l.changed)
 	l.changed = make(chan struct{})

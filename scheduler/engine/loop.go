@@ -47,7 +47,8 @@ func (l *leadership) loop(ctx context.Context, w *writer, next stepInputs) error
 				return f
 			}
 			w.observe(observed)
-			observeAt = now.Add(max(observeInterval, 20*time.Since(now)))
+			bySize := time.Duration(len(observed.Agents)) * observeIntervalPerAgent
+			observeAt = now.Add(max(observeInterval, bySize, 20*time.Since(now)))
 			dirty = observed.Partial
 		}
 		sleep := l.idleTime(dirty, observeAt)
@@ -91,8 +92,11 @@ func (l *leadership) awaitInputs(ctx context.Context, w *writer, wake <-chan tim
 }
 
 // observeInterval is the shortest interval between two updates of View.Observed, the state that is not
-// durable.
-const observeInterval = 200 * time.Millisecond
+// durable. Each copies all agents, so it grows to a second for 10,000.
+const (
+	observeInterval         = 200 * time.Millisecond
+	observeIntervalPerAgent = 100 * time.Microsecond
+)
 
 func (l *leadership) isWakeDue() bool {
 	now, behind := l.clock.now()

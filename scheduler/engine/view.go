@@ -33,6 +33,10 @@ type View struct {
 	byAgent *btree.BTreeG[agentTask]           // by agent and id
 	memos   *btree.Map[string, *atomic.Value]  // by job
 
+	// Consecutive writes are mostly of neighboring tasks.
+	jobHint     btree.PathHint // of byJob
+	invalidated string         // a job whose memo is new since the last clone
+
 	// Observed holds the leader's observations of the cluster: agents, offers and pending reasons. Never nil.
 	Observed *core.Observed
 }
@@ -45,14 +49,17 @@ type taskItem struct{ task *record.Task }
 // task changes.
 type agentTask struct{ agent, task string }
 
+// scatteredDegree is for trees whose changes are scattered: each one copies a few nodes, so these should be small.
+const scatteredDegree = 12
+
 func newView() *View {
 	return &View{
 		records: new(btree.Map[string, record.Message]),
 		tasks:   new(btree.Map[string, taskItem]),
 		// Changed only before it is published.
 		byJob:    btree.NewBTreeGOptions(lessByJob, btree.Options{NoLocks: true}),
-		byAgent:  btree.NewBTreeGOptions(lessByAgent, btree.Options{NoLocks: true}),
-		memos:    new(btree.Map[string, *atomic.Value]),
+		byAgent:  btree.NewBTreeGOptions(lessByAgent, btree.Options{NoLocks: true, Degree: scatteredDegree}),
+		memos:    btree.NewMap[string, *atomic.Value](scatteredDegree),
 		Observed: new(core.Observed),
 	}
 }
@@ -88,7 +95,7 @@ func (v *View) put(key string, m record.Message) {
 	default:
 		t := taskItem{m.(*record.Task)}
 		old, _ := v.tasks.Set(t.task.Id, t) // use the record's string, so that the key's can be freed
-		v.byJob.Set(t)
+		v.byJob.SetHint(t, &v.jobHint)
 		v.reindexAgent(t.task.Id, old.task.GetAgent(), t.task.Agent)
 		v.invalidateMemo(t.task.Job)
 	}
@@ -121,6 +128,10 @@ func (v *View) reindexAgent(task, before, agent string) {
 // invalidateMemo replaces the memo of a job that has changed. Readers of earlier views may still fill the old
 // memo, even if it is empty now.
 func (v *View) invalidateMemo(job string) {
+	if job == v.invalidated {
+		return
+	}
+	v.invalidated = job
 	if _, ok := v.memos.Get(job); ok {
 		v.memos.Set(job, new(atomic.Value))
 	}
@@ -136,6 +147,7 @@ func (v *View) Memo(job string) *atomic.Value {
 // clone returns a copy that can be changed without affecting v.
 func (v *View) clone() *View {
 	c := *v
+	c.invalidated = ""
 	c.records, c.tasks, c.memos = v.records.IsoCopy(), v.tasks.IsoCopy(), v.memos.IsoCopy()
 	c.byJob, c.byAgent = v.byJob.IsoCopy(), v.byAgent.IsoCopy()
 	return &c

@@ -30,6 +30,8 @@ type writer struct {
 	l *leadership
 	e *Engine
 
+	encoder encoder
+
 	mu         sync.Mutex
 	queue      []effects
 	writes     int           // in queue
@@ -432,16 +434,20 @@ func finishedOf(group []*record.Entry, batch []effects) []record.Message {
 // assignEventIDs gives a batch's events their ids, from the journal entries that hold the same events in the
 // same order.
 func assignEventIDs(incarnation string, group []*record.Entry, batch []effects) []Published {
-	var ids []EventID
+	n := 0
+	for _, entry := range group {
+		n += len(entry.GetEvents())
+	}
+	events := make([]Published, 0, n)
 	for _, entry := range group {
 		for i := range entry.GetEvents() {
-			ids = append(ids, EventID{incarnation, entry.GetIndex(), i})
+			events = append(events, Published{ID: EventID{incarnation, entry.GetIndex(), i}})
 		}
 	}
-	events := make([]Published, 0, len(ids))
+	rest := events
 	for _, out := range batch {
 		for _, ev := range out.ready.Events {
-			events = append(events, Published{ids[len(events)], ev})
+			rest[0].Event, rest = ev, rest[1:]
 		}
 	}
 	return events

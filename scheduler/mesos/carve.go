@@ -64,23 +64,21 @@ func (p *resourcePool) add(r *mesos.Resource) {
 
 // allocate takes resources out of the pool. The error names the missing resource.
 func (p *resourcePool) allocate(needs placement.Amounts, ports []uint32) ([]mesos.Resource, error) {
-	var out []mesos.Resource
+	out := make([]mesos.Resource, 0, 2+min(needs.Disk, 1)+int64(min(len(ports), 1)))
 	for _, n := range []struct {
 		name   string
 		amount int64
 	}{{"cpus", needs.CPUs}, {"mem", needs.Memory}, {"disk", needs.Disk}, {"gpus", needs.GPUs}} {
-		allocated, err := p.allocateScalar(n.name, n.amount)
-		if err != nil {
+		var err error
+		if out, err = p.appendScalar(out, n.name, n.amount); err != nil {
 			return nil, err
 		}
-		out = append(out, allocated...)
 	}
 	allocated, err := p.allocatePorts(ports)
 	return append(out, allocated...), err
 }
 
-func (p *resourcePool) allocateScalar(name string, amount int64) ([]mesos.Resource, error) {
-	var out []mesos.Resource
+func (p *resourcePool) appendScalar(out []mesos.Resource, name string, amount int64) ([]mesos.Resource, error) {
 	remaining := amount
 	portions := p.scalars[name]
 	for i := range portions {

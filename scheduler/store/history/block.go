@@ -2,12 +2,12 @@ package history
 
 import (
 	"bytes"
-	"compress/flate"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/klauspost/compress/flate"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -46,6 +46,7 @@ type packer struct {
 	out    bytes.Buffer
 	writer *flate.Writer
 	raw    []byte
+	event  []byte
 	seen   map[eventTerm]bool
 }
 
@@ -67,8 +68,10 @@ func (p *packer) buildBlocks(events []engine.Published) ([]block, error) {
 func (p *packer) buildBlock(events []engine.Published) (b block, n int, err error) {
 	if p.writer == nil {
 		p.writer, _ = flate.NewWriter(nil, flate.BestSpeed)
+		p.seen = map[eventTerm]bool{}
 	}
-	p.raw, p.seen = p.raw[:0], map[eventTerm]bool{}
+	p.raw, b.terms = p.raw[:0], make([]string, 0, len(p.seen))
+	clear(p.seen)
 	b.first = events[0].ID
 	low, high := events[0].Event.At, events[0].Event.At
 	for ; n < len(events) && n < maxBlockEvents && len(p.raw) < maxBlockBytes; n++ {
@@ -101,14 +104,14 @@ func (p *packer) buildBlock(events []engine.Published) (b block, n int, err erro
 
 // add appends an event: its index relative to the block's first, its ordinal, its size and its encoding.
 func (p *packer) add(first uint64, e engine.Published) error {
-	data, err := deterministic.Marshal(e.Event)
+	data, err := deterministic.MarshalAppend(p.event[:0], e.Event)
 	if err != nil {
 		return fmt.Errorf("encode event %s for history: %w", e.ID, err)
 	}
 	p.raw = binary.AppendUvarint(p.raw, e.ID.Index-first)
 	p.raw = binary.AppendUvarint(p.raw, uint64(e.ID.Ordinal))
 	p.raw = binary.AppendUvarint(p.raw, uint64(len(data)))
-	p.raw = append(p.raw, data...)
+	p.raw, p.event = append(p.raw, data...), data
 	return nil
 }
 

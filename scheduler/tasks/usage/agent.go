@@ -1,12 +1,14 @@
 package usage
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/libprocess"
@@ -34,6 +36,8 @@ type statistics struct {
 	Disk      *float64 `json:"disk_used_bytes"`
 }
 
+var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
 // queryContainers returns the containers of an agent.
 func (m *Meter) queryContainers(ctx context.Context, a *Agent) ([]container, error) {
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
@@ -55,8 +59,14 @@ func (m *Meter) queryContainers(ctx context.Context, a *Agent) ([]container, err
 		return nil, fmt.Errorf("it responded with %s", resp.Status)
 	}
 	m.rejected.Store(false)
+	body := buffers.Get().(*bytes.Buffer)
+	defer buffers.Put(body)
+	body.Reset()
+	if _, err := body.ReadFrom(io.LimitReader(resp.Body, maxResponse)); err != nil {
+		return nil, err
+	}
 	var all []container
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&all); err != nil {
+	if err := json.Unmarshal(body.Bytes(), &all); err != nil {
 		return nil, fmt.Errorf("it sent an invalid response: %w", err)
 	}
 	return all, nil

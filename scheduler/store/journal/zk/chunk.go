@@ -29,7 +29,7 @@ var compressors = sync.Pool{New: func() any {
 // pack compresses raw if that makes it smaller.
 func pack(raw []byte) []byte {
 	var b bytes.Buffer
-	b.Grow(len(raw) + 1)
+	b.Grow(len(raw) / 3) // enough for tasks
 	b.WriteByte(packedFlate)
 	w := compressors.Get().(*flate.Writer)
 	defer compressors.Put(w)
