@@ -16,20 +16,27 @@ import (
 // Load returns a Core with the state of a journal, whose records may come in any order. It fails if a record refers to
 // a missing one, or if a spec cannot be parsed, because a scheduler that continued would lose state.
 func Load(cfg Config, records iter.Seq2[string, Record]) (*Core, error) {
-	return LoadTraced(cfg, records, nil)
+	return NewPreloader(cfg).Load(records, nil)
 }
 
-// LoadTraced is like Load, but the Core reports its work to tracer, starting with the load.
-func LoadTraced(cfg Config, records iter.Seq2[string, Record], tracer Tracer) (*Core, error) {
-	c := newCore(cfg)
+// Load completes the Core, and uses up the Preloader. records may omit those that were passed to Add for the jobs that
+// it has. The Core reports its work to tracer, if that is not nil, starting with the load.
+func (p *Preloader) Load(records iter.Seq2[string, Record], tracer Tracer) (*Core, error) {
+	c := p.core
 	c.trace.tracer = tracer
 	c.trace.cluster(Loading)
 	l := loader{core: c, deploys: map[string][]*record.Deploy{}, rollouts: map[string]*record.Rollout{},
 		runs:   map[string]*run{},
 		chunks: map[string]*record.IdempotentReply{}}
 	for key, m := range records {
-		l.add(key, m)
+		if !p.covers(m) {
+			l.add(key, m)
+		}
 	}
+	for _, rest := range p.rest {
+		l.taskList = append(l.taskList, rest...)
+	}
+	c.placer.LoadStartTimes()
 	l.isolateQuarantined()
 	for _, link := range []func() error{l.linkJobs, l.linkRuns, l.linkShared, l.linkTasks, l.linkAccepted} {
 		if err := link(); err != nil {
@@ -152,18 +159,8 @@ func (l *loader) linkJobs() error {
 	for _, key := range slices.Sorted(maps.Keys(c.jobByKey)) {
 		j := c.jobByKey[key]
 		c.trace.job(j, Loading)
-		for _, rec := range l.deploys[key] {
-			d := &deploy{entry: entryOf(rec)}
-			cl, err := c.newClass(j, d)
-			if err != nil {
-				return err
-			}
-			d.class = cl
-			j.deploys = append(j.deploys, d)
-		}
-		slices.SortFunc(j.deploys, func(a, b *deploy) int { return cmp.Compare(a.rec.Number, b.rec.Number) })
-		if j.target() == nil {
-			return fmt.Errorf("job %s wants deploy %d, which is missing", key, j.rec.Deploy)
+		if err := c.linkDeploys(j, l.deploys[key]); err != nil {
+			return err
 		}
 		if err := l.linkRollout(j); err != nil {
 			return err
@@ -171,6 +168,23 @@ func (l *loader) linkJobs() error {
 		if err := c.runs.setSchedule(j); err != nil {
 			return &ScheduleError{Owner: j.owner(), Err: err}
 		}
+	}
+	return nil
+}
+
+func (c *Core) linkDeploys(j *job, deploys []*record.Deploy) error {
+	for _, rec := range deploys {
+		d := &deploy{entry: entryOf(rec)}
+		cl, err := c.newClass(j, d)
+		if err != nil {
+			return err
+		}
+		d.class = cl
+		j.deploys = append(j.deploys, d)
+	}
+	slices.SortFunc(j.deploys, func(a, b *deploy) int { return cmp.Compare(a.rec.Number, b.rec.Number) })
+	if j.target() == nil {
+		return fmt.Errorf("job %s wants deploy %d, which is missing", j.rec.Key, j.rec.Deploy)
 	}
 	return nil
 }
@@ -228,7 +242,9 @@ func (l *loader) linkRuns() error {
 
 func (l *loader) linkTasks() error {
 	c := l.core
-	c.taskByID = make(map[string]*task, len(l.taskList))
+	if len(c.taskByID) == 0 {
+		c.taskByID = make(map[string]*task, len(l.taskList))
+	}
 	var j *job
 	for _, rec := range sortByEnd(l.taskList) {
 		if j == nil || j.rec.Key != rec.Job {
@@ -249,8 +265,7 @@ func (l *loader) linkTasks() error {
 		} else if t.live() {
 			return fmt.Errorf("task %s belongs to deploy %d of %s, which is missing", rec.Id, rec.Deploy, rec.Job)
 		}
-		c.taskByID[rec.Id] = t
-		l.attachTask(t)
+		c.attachTask(t)
 	}
 	return nil
 }
@@ -273,8 +288,8 @@ func sortByEnd(tasks []*record.Task) []*record.Task {
 }
 
 // attachTask adds a task to its job, and a live one to its agent too.
-func (l *loader) attachTask(t *task) {
-	c := l.core
+func (c *Core) attachTask(t *task) {
+	c.taskByID[t.rec.Id] = t
 	switch {
 	case t.live():
 		c.tasks.track(t)

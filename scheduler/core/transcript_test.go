@@ -124,13 +124,13 @@ func (w *world) load() {
 	cfg.Overhead, cfg.DefaultUser, cfg.MaxPending = placement.Amounts{CPUs: 10, Memory: 32_000}, "nobody",
 		max(cfg.MaxPending, 50)
 	cfg.Balancer = true
-	c, err := Load(cfg, func(yield func(string, Record) bool) {
+	c, err := preloaded(cfg, w.records).Load(func(yield func(string, Record) bool) {
 		for key, m := range w.records {
 			if !yield(key, proto.Clone(m)) {
 				return
 			}
 		}
-	})
+	}, nil)
 	require.NoError(w.t, err)
 	w.core = c
 }

@@ -3,7 +3,8 @@
 // together (group commit).
 //
 // While another scheduler leads, the engine follows the journal and serves the same view and events. The
-// lease decides when to lead; the journal's fence confirms that this scheduler may.
+// lease decides when to lead; the journal's fence confirms that this scheduler may. A standby also keeps most of a core
+// loaded (preload.go).
 //
 // The package owns the order of effects, the view for readers, the event log for consumers, the core's
 // clock, and the start and end of leaderships. Decisions belong to the core, calls to Mesos to the

@@ -92,6 +92,7 @@ type Engine struct {
 	publishMu sync.Mutex
 
 	replica *replica // owned by Run
+	preload *preload // likewise
 	current atomic.Pointer[leadership]
 }
 
@@ -111,7 +112,7 @@ func New(opts Options) *Engine {
 		events:  newEventLog(opts.MaxEvents),
 		changed: make(chan struct{}),
 	}
-	e.replica = newReplica(e)
+	e.replica, e.preload = newReplica(e), newPreload(opts.Core)
 	e.view.Store(newView())
 	if opts.Lease == nil {
 		e.current.Store(newLeadership(e, nil))

@@ -214,11 +214,12 @@ func (l *leadership) readJournal(ctx context.Context) error {
 // load loads a core from the view.
 func (l *leadership) load(w *writer) error {
 	e, v := l.e, l.e.View()
-	read := e.now()
+	read, preloaded := e.now(), e.preload
+	e.preload = newPreload(e.opts.Core)
 	var loaded *core.Core
 	var err error
 	if f := l.watchdog.guard(w, nil, func() {
-		loaded, err = core.LoadTraced(e.opts.Core, v.scan(""), l.watchdog.trace)
+		loaded, err = preloaded.load(v, l.watchdog.trace)
 	}); f != nil {
 		return f
 	}

@@ -67,6 +67,7 @@ func (e *Engine) standBy(ctx context.Context) (lease.Term, error) {
 		case <-groupCtx.Done():
 			return groupCtx.Err()
 		}
+		group.Go(func() error { e.preloadLoop(followCtx); return nil })
 		term, err = e.acquire(groupCtx)
 		return err
 	})
@@ -107,6 +108,9 @@ type reader struct {
 
 // Reached implements journal.Reader.
 func (r *reader) Reached(index uint64) error {
+	if !r.e.View().Loaded { // a standby that reports itself as ready must be able to take over quickly
+		r.e.updatePreload(context.Background(), r.loading)
+	}
 	err := r.replica.Reached(index)
 	if err == nil {
 		r.loaded()

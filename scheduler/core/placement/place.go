@@ -279,24 +279,37 @@ func (p *Placer) Occupy(t Task) {
 
 // Vacate stops counting a launched task that has ended.
 func (p *Placer) Vacate(t Task) {
-	rec, cl, state := t.Record(), t.Class(), t.Placement()
-	a := p.agent(rec.Agent, rec.Host, rec.AgentUrl)
-	a.tasks--
-	a.used = a.used.Minus(cl.need)
-	a.allocation.released += cl.need.Memory
-	p.releaseStart(t, a)
-	state.share.running--
-	cl.running--
-	cl.spend(-1)
-	a.removeResident(t)
-	p.vacatePorts(a, rec, cl)
-	cl.timings.singleUse = cl.timings.runTime == 0 // see AddLingering
+	cl := t.Class()
 	if cl.siblings.isCapped() {
 		cl.siblings.cappedAt = p.now
 	}
-	cl.siblings.count(rec, -1)
-	p.countInAffinities(rec, cl, -1)
+	a := p.uncount(t)
+	a.allocation.released += cl.need.Memory
+	p.vacatePorts(a, t.Record(), cl)
+	cl.timings.singleUse = cl.timings.runTime == 0 // see AddLingering
 	if !a.active {
 		p.forgetUnused(a)
 	}
+}
+
+// Unload undoes Track and Occupy before the first step, as if the task had never been loaded.
+func (p *Placer) Unload(t Task) {
+	p.forgetUnused(p.uncount(t))
+	p.Untrack(t)
+}
+
+// uncount reverses the counts of Occupy, and returns the task's agent.
+func (p *Placer) uncount(t Task) *agent {
+	rec, cl := t.Record(), t.Class()
+	a := p.agent(rec.Agent, rec.Host, rec.AgentUrl)
+	a.tasks--
+	a.used = a.used.Minus(cl.need)
+	p.releaseStart(t, a)
+	t.Placement().share.running--
+	cl.running--
+	cl.spend(-1)
+	a.removeResident(t)
+	cl.siblings.count(rec, -1)
+	p.countInAffinities(rec, cl, -1)
+	return a
 }
