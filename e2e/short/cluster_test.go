@@ -1,24 +1,23 @@
 package short
 
 import (
-	"context"
-	"fmt"
 	"os"
-	"path/filepath"
-	"strings"
-	"syscall"
+	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
 )
 
-// buildPrograms builds perigee and its executor, and returns the path of perigee.
+// buildPrograms builds perigee and its executor, and returns the path of perigee. It skips the benchmark if there is no
+// Mesos to run them on.
 func buildPrograms(b *testing.B) string {
 	b.Helper()
+	if !mesostest.Enabled() {
+		b.Skip("needs real Mesos: set " + mesostest.Variable)
+	}
 	perigee, err := program.Perigee("../..", publicTempDir(b))
 	require.NoError(b, err)
 	return perigee
@@ -34,51 +33,15 @@ func publicTempDir(b *testing.B) string {
 	return dir
 }
 
-func start(b *testing.B, dir, perigee string, args ...string) *program.Process {
+// startMesos starts a cluster with Mesos's default allocation interval. It ends with the benchmark, or when stop is
+// called.
+func startMesos(b *testing.B, agents ...mesostest.AgentOptions) (c *mesostest.Cluster, stop func()) {
 	b.Helper()
-	p, err := program.Start(dir, args[0], perigee, args...)
-	require.NoError(b, err)
-	b.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		require.NoError(b, p.End(ctx, syscall.SIGTERM))
+	c, err := mesostest.Start(mesostest.Options{
+		Dir: publicTempDir(b), Agents: agents, MasterFlags: []string{"--allocation_interval=1secs"},
 	})
-	return p
-}
-
-// awaitOutput waits for a line that contains before, and returns the rest of the line.
-func awaitOutput(b *testing.B, p *program.Process, before string) string {
-	b.Helper()
-	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
-	defer cancel()
-	line, err := p.Stdout.Await(ctx, before)
 	require.NoError(b, err)
-	_, rest, _ := strings.Cut(line, before)
-	return rest
-}
-
-// startMesos starts a new agent with the costs that devcluster's DESIGN.md gives for Mesos, and returns
-// its master.
-func startMesos(b *testing.B, perigee string, more ...string) string {
-	b.Helper()
-	dir := publicTempDir(b)
-	p := start(b, dir, perigee,
-		append([]string{"devcluster", "--dir", filepath.Join(dir, "mesos"), "--listen", "127.0.0.1:0", "--ephemeral",
-			"--resources", "cpus:4;mem:8192;disk:8192;ports:[31000-31999]", "--container-cost", "200ms", "--fetch-cost",
-			"200ms"}, more...)...)
-	return awaitOutput(b, p, "master http://")
-}
-
-// startScheduler starts a scheduler, waits until it has subscribed, and returns a client.
-func startScheduler(b *testing.B, perigee, master string) *client.Client {
-	b.Helper()
-	dir := publicTempDir(b)
-	p := start(b, dir, perigee, "scheduler", "--config", os.DevNull, "--mesos-master", master,
-		"--api-listen", "127.0.0.1:0",
-		"--journal-url", "file://"+filepath.Join(dir, "journal"), "--executor-cache-dir", filepath.Join(dir, "cache"))
-	c, err := client.New(awaitOutput(b, p, "answers at "))
-	require.NoError(b, err)
-	require.Eventually(b, func() bool { err = c.Ready(b.Context()); return err == nil }, time.Minute,
-		10*time.Millisecond, fmt.Sprint(err))
-	return c
+	stop = sync.OnceFunc(func() { require.NoError(b, c.Close()) })
+	b.Cleanup(stop)
+	return c, stop
 }

@@ -1,3 +1,3 @@
-// Package short measures short runs with real processes, on a cluster whose containers cost as much as
-// Mesos's. It compares them with a framework that starts a container for each task.
+// Package short measures short runs on real Mesos, and compares them with a bare framework that stores nothing and
+// isolates nothing. e2e/README.md has the commands, and explains the figures.
 package short

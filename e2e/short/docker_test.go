@@ -4,7 +4,6 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/dockertest"
 	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
 	"github.com/perigee-sched/perigee/internal/testsupport/registrytest"
@@ -24,30 +22,25 @@ import (
 // framework, and in a warm container with those without an image. Each is timed from the request until the task's
 // process connects to the benchmark, so that the way in which executors report does not count.
 func BenchmarkDocker(b *testing.B) {
-	if !mesostest.Enabled() {
-		b.Skip("the bare framework needs the Docker executor of real Mesos: set PERIGEE_TEST_MESOS_DIR")
-	}
+	perigee := buildPrograms(b)
 	engine, clock := dockertest.New(b), newStartClock(b)
 	image, _ := registrytest.Start(b).Push("bench:1", registrytest.Image{
 		Programs: map[string]string{"/bin/busybox": "/bin/busybox"}, Command: strings.Fields(clock.command), OCI: true,
 	})
-	c := startScheduler(b, buildPrograms(b), startMesosWithDocker(b, engine))
+	s := startScheduler(b, perigee, startMesosWithDocker(b, engine))
 	deploy := func(name string, spec api.Spec) (run func()) {
-		spec.Job, spec.Kind = "bench/devel/"+name, api.KindBatch
-		spec.Resources = api.Resources{CPUs: 0.1, Memory: 32 << 20}
-		_, err := c.PutJob(b.Context(), &spec, client.PutOptions{})
-		require.NoError(b, err)
-		return func() { jobs{b, c, spec.Job}.run(1, 0) }
+		job := s.deployBatch(name, spec)
+		return func() { job.run(1, 0) }
 	}
-	bare := startBare(b, startMesosWithDocker(b, engine))
-	bare.container = &mesos.ContainerInfo{
-		Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: image},
-	}
-	runBare := func() {
-		bare.run(bare.ended+1, 0)
-		for len(bare.offers) == 0 { // it holds an offer before each request
-			bare.handle(<-bare.events)
+	bare := startBare(b, startMesosWithDocker(b, engine), func(t *mesos.TaskInfo) {
+		t.Command = &mesos.CommandInfo{Shell: new(false)}
+		t.Container = &mesos.ContainerInfo{
+			Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: image},
 		}
+	})
+	runBare := func() {
+		bare.run(1, 0)
+		bare.awaitOffer() // for the next request
 	}
 	for b.Loop() {
 		clock.compare(map[string]func(){
@@ -64,11 +57,7 @@ func BenchmarkDocker(b *testing.B) {
 
 func startMesosWithDocker(b *testing.B, engine *dockertest.Engine) (master string) {
 	b.Helper()
-	c, err := mesostest.Start(mesostest.Options{
-		Dir: filepath.Join(publicTempDir(b), "mesos"), Agents: []mesostest.AgentOptions{{Docker: engine}},
-	})
-	require.NoError(b, err)
-	b.Cleanup(func() { require.NoError(b, c.Close()) })
+	c, _ := startMesos(b, mesostest.AgentOptions{Docker: engine})
 	return c.Master()
 }
 

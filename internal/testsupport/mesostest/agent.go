@@ -106,6 +106,9 @@ func (c *Cluster) newAgent(n int, opts AgentOptions) (*Agent, error) {
 // Address returns the agent's host:port.
 func (a *Agent) Address() string { return a.address }
 
+// PID returns the ID of the agent's latest process.
+func (a *Agent) PID() int { return a.process.Pid }
+
 // Agent returns the agent with a host name, or nil.
 func (c *Cluster) Agent(hostname string) *Agent {
 	for _, a := range c.Agents {

@@ -1,6 +1,7 @@
 package mesostest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -38,6 +39,9 @@ func (c *Cluster) Master() string {
 	}
 	return c.masters[0].address
 }
+
+// MasterPID returns the process ID of the master whose address Master returns.
+func (c *Cluster) MasterPID() int { return cmp.Or(c.leader(), c.masters[0]).process.Pid }
 
 // Standby returns host:port of a master that does not lead, or "" if there is only one.
 func (c *Cluster) Standby() string {
