@@ -20,6 +20,10 @@ type Definition struct {
 	// Linger is how long the executor waits for another run of the same deploy after this one has ended. With 0, it
 	// exits immediately.
 	Linger Duration `json:"linger,omitempty"`
+	// Coalesce is how long the executor may hold TASK_STARTING, to report it with the next update; see Coalesced. With
+	// CoalesceRunning, it may hold TASK_RUNNING until the same time.
+	Coalesce        Duration `json:"coalesce,omitempty"`
+	CoalesceRunning bool     `json:"coalesce_running,omitempty"`
 	// Image has the settings of the spec's images, nil if it has none.
 	Image *ImageConfig `json:"image,omitempty"`
 	// Pulls describes how agents pull the separate images of sidecars and hooks, by their names in the spec.
@@ -112,6 +116,15 @@ type Report struct {
 	Values string `json:"values,omitempty"`
 	// Used is set at the end, if any process was started.
 	Used *Consumption `json:"used,omitempty"`
+	// Coalesced is set in a task's first update if the executor has held any.
+	Coalesced *Coalesced `json:"coalesced,omitempty"`
+}
+
+// Coalesced has the states whose updates an executor has held, as milliseconds before the update that reports them. So
+// the agent's clock need not agree with the scheduler's.
+type Coalesced struct {
+	Starting int64  `json:"starting"`
+	Running  *int64 `json:"running,omitempty"` // nil unless TASK_RUNNING was held
 }
 
 // Consumption is the resource usage of an ended task, as its executor measured it. The executor itself is not included.

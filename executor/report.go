@@ -27,7 +27,9 @@ func (t *task) reportStatus(s agent.Status, r api.Report) {
 	r.Sandbox, r.Program = t.config.Agent.Directory, t.program
 	s.Task, s.Message, r.Check = t.id, t.secrets.Mask(s.Message), t.secrets.Mask(r.Check)
 	log.Printf("%s %s", s.State, s.Message)
-	t.sendLocked(s, r)
+	if !t.holdLocked(s, r) {
+		t.sendLocked(s, r)
+	}
 }
 
 // reportProcesses resends the last update with the states of sidecars and hooks, if they have changed since.
@@ -63,6 +65,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 		}
 	}
 	t.lastStatus, t.lastReport = s, r
+	r.Coalesced = t.held.take()
 	if r.Phase == api.PhaseRun {
 		r.Check = cmp.Or(r.Check, t.portProblem)
 	}

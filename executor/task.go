@@ -47,7 +47,8 @@ type task struct {
 	lastStatus  agent.Status // the last update
 	lastReport  api.Report   // the report in lastStatus
 	lingers     bool         // the last update announced that the executor waits for another task
-	portProblem string       // see reportPortProblem
+	held        heldUpdates
+	portProblem string // see reportPortProblem
 
 	done chan struct{} // closed after cleaning up
 

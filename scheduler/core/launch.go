@@ -199,6 +199,7 @@ func (e *definitionEncoder) encode(t *task, upload *api.Upload, key, execKey, ca
 	}
 	if t.class.placing.ReusesExecutors() {
 		d.Linger = api.Duration(placement.Linger * time.Millisecond)
+		d.Coalesce, d.CoalesceRunning = t.coalescing()
 	}
 	if len(t.rec.Ports) > 0 {
 		d.Ports = make(map[string]uint32, len(t.rec.Ports))

@@ -61,6 +61,9 @@ func (w *world) printCall(call Call) {
 			if l.Executor != nil && l.Executor.ID != l.Task {
 				from = " in executor " + l.Executor.ID
 			}
+			if strings.Contains(string(l.Definition), `"coalesce_running":true`) {
+				from += ", which may hold RUNNING"
+			}
 			w.printf("  LAUNCH %s %s cpus %s mem %s ports %v%s",
 				l.Task, l.Name, thousandths(l.Needs.CPUs), thousandths(l.Needs.Memory), l.Ports, from)
 		}

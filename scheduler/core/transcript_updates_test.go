@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -51,6 +52,11 @@ func (w *world) update(args []string) {
 			u.Timestamp = w.now - w.millis(value)
 		case "stops":
 			u.Report = &api.Report{Phase: api.PhaseStop}
+		case "starting":
+			u.Report = cmp.Or(u.Report, &api.Report{})
+			u.Report.Coalesced = &api.Coalesced{Starting: w.millis(value)}
+		case "running":
+			u.Report.Coalesced.Running = new(w.millis(value))
 		case "keeps-limit":
 			u.Report.KeepsLimit = true
 		case "lingers":

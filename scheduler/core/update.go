@@ -65,6 +65,7 @@ func (m *master) handleUpdate(u *Update) {
 	if u.State == MesosUnknown && t.rec.State == taskLaunching {
 		to = taskLost // the launch never arrived
 	}
+	m.replayCoalesced(t, u)
 	changes := canTransition(t.rec.State, to)
 	if !changes && to != t.rec.State {
 		return // stale
@@ -348,13 +349,14 @@ func (m *master) skippedCleanup(t *task) string {
 // ms.
 const reasonWait = 60_000
 
-// awaitsReason reports whether to ignore a terminal update that lacks the reason, or the task's output values for its
-// workflow. Mesos remembers such a task until the agent's own update is acknowledged, so that one should follow with
-// the details. If it does not arrive in time, the next incomplete update ends the task.
+// awaitsReason reports whether to ignore a terminal update that lacks the reason, the task's output values for its
+// workflow, or its earlier states. Mesos remembers such a task until the agent's own update is acknowledged, so that
+// one should follow with the details. If it does not arrive in time, the next incomplete update ends the task.
 func (m *master) awaitsReason(t *task, to record.TaskState, u *Update) bool {
 	lacksReason := (to == taskFailed || to == taskKilled) && !t.stopping() && Causes[u.Reason].By == ByUnknown
 	lacksValues := to == taskFinished && t.run != nil && t.run.rec.Parent != nil
-	if len(u.UUID) > 0 || !lacksReason && !lacksValues {
+	lacksStates := t.mayHaveCoalesced() && (to == taskFinished || u.State == MesosFailed)
+	if len(u.UUID) > 0 || !lacksReason && !lacksValues && !lacksStates {
 		return false
 	}
 	if t.endReportedAt == 0 {

@@ -117,8 +117,12 @@ func (c *checks) checkTimelines() {
 	c.events.written = c.events.written[:0]
 }
 
-func sameMoment(a, b *record.Moment) bool {
-	return a.At == b.At && a.State == b.State && a.Message == b.Message && a.Reason == b.Reason
+// sameMoment compares an entry of a timeline with its event. A state whose update the executor has held begins before
+// its event.
+func sameMoment(entry, event *record.Moment) bool {
+	held := entry.At < event.At && (entry.State == taskStarting || entry.State == record.TaskState_TASK_STATE_RUNNING)
+	return (entry.At == event.At || held) && entry.State == event.State && entry.Message == event.Message &&
+		entry.Reason == event.Reason
 }
 
 func (c *checks) checkAgentEvent(e *record.Event, verb string) {

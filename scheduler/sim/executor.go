@@ -36,6 +36,8 @@ type executorProcess struct {
 	taskEnded  bool
 	lingers    bool // its task has ended, and another one may follow
 
+	held []time.Time // when the task was starting, and then running, while those updates are held
+
 	rebooted bool   // its machine restarted while the task ran
 	used     int    // MiB that the task used until it ended, 0 if that is not simulated
 	status   int    // exit status
@@ -168,7 +170,7 @@ func (x *executorProcess) startTask(t mesosapi.TaskInfo) {
 		panic(violation(fmt.Sprintf("definition of %s: %v", t.TaskID.Value, err)))
 	}
 	w.checks.checkTaskStarted(x)
-	x.update(mesosapi.TASK_STARTING, "fetching", nil)
+	x.reportStarting()
 	x.after(w.rng.IntN(3000), func() {
 		if x.ending {
 			return
@@ -178,7 +180,11 @@ func (x *executorProcess) startTask(t mesosapi.TaskInfo) {
 			panic(err)
 		}
 		x.running = true
-		x.update(mesosapi.TASK_RUNNING, "", nil)
+		if x.held != nil && x.def.CoalesceRunning {
+			x.held = append(x.held, w.now)
+		} else {
+			x.update(mesosapi.TASK_RUNNING, "", nil)
+		}
 		if x.def.Spec.Health != nil {
 			x.runHealthChecks(b)
 		}
@@ -192,6 +198,34 @@ func (x *executorProcess) startTask(t mesosapi.TaskInfo) {
 			})
 		}
 	})
+}
+
+// reportStarting sends or holds the first update. Simulated tasks take seconds where real ones take milliseconds, so
+// updates are held longer, too.
+func (x *executorProcess) reportStarting() {
+	if x.def.Coalesce == 0 {
+		x.update(mesosapi.TASK_STARTING, "fetching", nil)
+		return
+	}
+	x.held = []time.Time{x.a.w.now}
+	x.after(40*int(x.def.Coalesce.Millis()), func() {
+		if x.held != nil {
+			x.update(mesosapi.TASK_RUNNING, "", nil)
+		}
+	})
+}
+
+// takeHeld returns the report of the held updates, nil if there are none.
+func (x *executorProcess) takeHeld() *api.Coalesced {
+	held, now := x.held, x.a.w.now
+	if x.held = nil; held == nil {
+		return nil
+	}
+	c := &api.Coalesced{Starting: now.Sub(held[0]).Milliseconds()}
+	if len(held) > 1 {
+		c.Running = new(now.Sub(held[1]).Milliseconds())
+	}
+	return c
 }
 
 // runHealthChecks simulates the health checks of a behaviour.
@@ -269,6 +303,7 @@ func (x *executorProcess) update(state mesosapi.TaskState, message string, healt
 	uuid[6], uuid[8] = uuid[6]&0x0f|0x40, uuid[8]&0x3f|0x80
 	source, timestamp := mesosapi.SOURCE_EXECUTOR, float64(w.now.UnixMilli())/1000
 	report := api.Report{Phase: api.PhaseRun, Sandbox: "/sandbox/" + x.container, Lingers: x.lingers}
+	report.Coalesced = x.takeHeld()
 	if x.taskEnded {
 		report.Values = x.values
 	}

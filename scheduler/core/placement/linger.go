@@ -38,6 +38,9 @@ const (
 // ReusesExecutor reports whether the task's executor has run another task before.
 func (n *TaskState) ReusesExecutor() bool { return n.reuses }
 
+// HasQueued reports whether tasks wait that could use the executors of a class.
+func (cl *Class) HasQueued() bool { return cl.waiting > 0 }
+
 // AddLingering records that the executor of a task that ended at a time waits for another run. It returns false if
 // the executor should end instead, or has done so.
 func (p *Placer) AddLingering(t Task, x *Executor, ended int64) bool {
