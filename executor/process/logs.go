@@ -3,6 +3,7 @@ package process
 import (
 	"errors"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -79,9 +80,14 @@ func openLogStream(o LogOptions, name string) (*logStream, error) {
 // copyBufferSize is the maximum size of a read from a pipe.
 const copyBufferSize = 32 << 10
 
+// copyBuffers would otherwise be much of a short run's garbage.
+var copyBuffers = sync.Pool{New: func() any { return new([copyBufferSize]byte) }}
+
 func (s *logStream) copy() {
 	defer close(s.done)
-	buf := make([]byte, copyBufferSize)
+	pooled := copyBuffers.Get().(*[copyBufferSize]byte)
+	defer copyBuffers.Put(pooled)
+	buf := pooled[:]
 	for {
 		n, err := s.read.Read(buf)
 		s.file.write(buf[:n])
