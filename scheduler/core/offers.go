@@ -18,6 +18,16 @@ const (
 // immediately, which short runs depend on, but makes it examine all of its agents.
 func (o *offers) reviveInterval() int64 { return min(max(10, int64(o.placer.Size())/5), 200) }
 
+// busyReviveInterval replaces a shorter reviveInterval while only short runs are queued, and most of their executors
+// are busy, in ms. A REVIVE, its offers and an ACCEPT cost the master as much as a run, so several should share them.
+const busyReviveInterval = 100
+
+// isReviveDue reports whether to request offers for queued tasks now, and sets a timer if not.
+func (o *offers) isReviveDue() bool {
+	return o.checkDue(o.revivedAt+o.reviveInterval()) &&
+		(!o.placer.AwaitsBusyExecutors() || o.checkDue(o.revivedAt+busyReviveInterval))
+}
+
 // refuseSeconds is the filter duration for declined offers. REVIVE clears the filters.
 const refuseSeconds = 3600
 
@@ -144,7 +154,7 @@ func (o *offers) adjustOffers() {
 	}
 	o.idleSince = 0
 	o.placer.WantsOffers = o.placer.WantsOffers || o.suppressed || freed && o.placer.Queued() > 0
-	if o.placer.WantsOffers && o.checkDue(o.revivedAt+o.reviveInterval()) {
+	if o.placer.WantsOffers && o.isReviveDue() {
 		o.placer.WantsOffers, o.suppressed, o.needsRevive, o.revivedAt = false, false, false, o.now
 		o.call(Revive{})
 	}

@@ -74,5 +74,15 @@ func (p *Placer) awaitExecutor(cl *Class) bool {
 	return ok
 }
 
+// AwaitsBusyExecutors reports whether all queued tasks are short runs, of classes whose idle executors are fewer than
+// the busy ones, and than the queued runs. More will be idle soon.
+func (p *Placer) AwaitsBusyExecutors() bool {
+	return p.queued > 0 && !slices.ContainsFunc(p.order, func(l *lane) bool {
+		cl := l.class
+		isShort := cl.timings.runTime > 0 && cl.timings.runTime < maxExecutorWait
+		return l.hasDemand() && !(isShort && cl.waiting > len(cl.lingering) && cl.running > len(cl.lingering))
+	})
+}
+
 // RetryAt returns when to call Pass again if nothing else happens, 0 for never.
 func (p *Placer) RetryAt() int64 { return p.retryAt }
