@@ -19,7 +19,7 @@ const (
 func (o *offers) reviveInterval() int64 { return min(max(10, int64(o.placer.Size())/5), 200) }
 
 // busyReviveInterval replaces a shorter reviveInterval while only short runs are queued, and most of their executors
-// are busy, in ms. A REVIVE, its offers and an ACCEPT cost the master as much as a run, so several should share them.
+// are busy, in ms. A REVIVE, its offers and an ACCEPT are expensive for the master, so several runs share them.
 const busyReviveInterval = 100
 
 // isReviveDue reports whether to request offers for queued tasks now, and sets a timer if not.
