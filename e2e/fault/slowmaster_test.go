@@ -49,7 +49,7 @@ func TestSlowMaster(t *testing.T) {
 	requireNoLoss(t, s, 3+6+1)
 }
 
-// TestStarvedMaster starts more tasks than the initial window while a real master runs for 1% of the time. The
+// TestStarvedMaster starts more tasks than the initial window while a real master runs for 0.3% of the time. The
 // scheduler's calls do not pass the recording proxy, which would end their pipelining.
 func TestStarvedMaster(t *testing.T) {
 	const instances = 80
@@ -62,19 +62,18 @@ func TestStarvedMaster(t *testing.T) {
 	require.NoError(t, mesos.SignalMaster(syscall.SIGSTOP))
 	w.put(sleeper(web, instances))
 	w.put(sleeper(elastic, instances))
-	for second := range 40 {
-		for range 2 {
-			require.NoError(t, mesos.SignalMaster(syscall.SIGSTOP))
-			<-time.After(495 * time.Millisecond)
-			require.NoError(t, mesos.SignalMaster(syscall.SIGCONT))
-			<-time.After(5 * time.Millisecond)
-		}
+	for start := time.Now(); time.Since(start) < time.Minute; {
+		<-time.After(1500 * time.Millisecond)
+		require.NoError(t, mesos.SignalMaster(syscall.SIGCONT))
+		<-time.After(5 * time.Millisecond)
+		require.NoError(t, mesos.SignalMaster(syscall.SIGSTOP))
 		m, err := s.metrics()
 		require.NoError(t, err)
-		t.Logf("%2d s: %v launched, %v in flight, window %v, response %v s, %v disconnects", second,
+		t.Logf("%2.0f s: %v launched, %v in flight, window %v, response %v s, %v disconnects", time.Since(start).Seconds(),
 			m["perigee_launches_total"], m[launchesInFlight], m[launchWindow], m["perigee_mesos_response_seconds"],
 			m["perigee_mesos_disconnects_total"])
 	}
+	require.NoError(t, mesos.SignalMaster(syscall.SIGCONT))
 	awaitMetric(t, s, "perigee_launches_total", 2*instances)
 	w.awaitReady(web, instances)
 	w.awaitReady(elastic, instances)

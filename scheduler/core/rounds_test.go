@@ -26,9 +26,10 @@ type largeCluster struct {
 func newLargeCluster(t testing.TB, agents int) *largeCluster {
 	c := &largeCluster{world: newWorld(t)}
 	c.do("lead")
-	c.do(`put {"job":"web/prod/site","kind":"service","instances":100}`)
+	c.do(`put {"job":"web/prod/site","kind":"service","instances":100,"ready":{"after":"0s"}}`)
 	c.do("offer a1 cpus=4000 mem=1000000")
-	c.do("serve web/prod/site")
+	c.do("settle web/prod/site")
+	require.Equal(t, deploySucceeded, c.core.jobByKey["web/prod/site"].target().rec.State)
 	model, used := c.core, c.core.placer.Agents()[0].Used.Memory
 	var err error
 	c.core, err = Load(model.cfg, func(yield func(string, Record) bool) {

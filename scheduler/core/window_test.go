@@ -202,3 +202,31 @@ func TestStalls_KeepTheirTotalBeyondTheLimit(t *testing.T) {
 	require.Len(t, s, maxStalls)
 	require.EqualValues(t, 3*2*maxStalls, s.after(-1))
 }
+
+// Mesos would respond that the task is gone, and then launch it.
+func TestStall_NoQueryOvertakesALaunch(t *testing.T) {
+	t.Parallel()
+	c := newSlowCluster(t, 16)
+	c.service("web/prod/site", 1, `,"update":{"deadline":"1h"}`)
+	c.respond(10)
+	require.Equal(t, 1, c.queuedByJob()["web/prod/site"])
+	for c.queue = nil; c.core.mesos.round < 5; c.respond(400) { // only the ACCEPT gets no response
+		for _, call := range c.queue {
+			if r, ok := call.(Reconcile); ok {
+				require.Empty(t, r.Tasks)
+			}
+		}
+	}
+}
+
+func TestStall_WaitsForTheUpdateOfAReturnedTask(t *testing.T) {
+	t.Parallel()
+	c := newSlowCluster(t, 16)
+	c.service("web/prod/site", 8, `,"unreachable":{"replace_after":"30s"}`)
+	c.respondTimes(10, 400)
+	c.cutOff("r1", true)
+	c.respond(maxUpdateWait)
+	require.Len(t, c.core.taskByID, 8)
+	c.respond(minute)
+	require.Greater(t, len(c.core.taskByID), 8, "but not forever")
+}
