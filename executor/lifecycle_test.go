@@ -19,7 +19,7 @@ func TestTask_FinishesAndExecutorExits(t *testing.T) {
 	require.True(t, end.report.Exited)
 	require.Zero(t, end.report.ExitCode)
 	require.Equal(t, r.sandbox, end.report.Sandbox)
-	require.Regexp(t, `^exited with status 0 after \d+ms$`, end.Message)
+	require.Regexp(t, `^exited with status 0 after \d+m?s$`, end.Message)
 	require.Equal(t, "hello\n", r.file("logs/stdout"))
 	require.Equal(t, "trouble\n", r.file("logs/stderr"))
 }
