@@ -59,6 +59,7 @@ var lifecycleTests = []test{
 	{"CommandNotFound", commandNotFound},
 	{"LogsOfTheAttemptThatFailed", logsOfTheAttemptThatFailed},
 	{"RunWithParameters", runWithParameters},
+	{"ShortRunsHaveAllStates", shortRunsHaveAllStates},
 	{"RunIsRetried", runIsRetried},
 	{"RunGetsMemoryByEarlierRuns", runGetsMemoryByEarlierRuns},
 	{"RunCancelled", runCancelled},

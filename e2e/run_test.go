@@ -54,6 +54,32 @@ resources: {cpus: 0.05, memory: 16MiB}
 	require.Equal(w, 6, strings.Count(w.must("runs", job), "succeeded"), "a rejected run started")
 }
 
+// Runs after the first reuse its executor, which reports several states in one update.
+func shortRunsHaveAllStates(w *world) {
+	job := w.job("quick")
+	w.must("deploy", w.file("quick", `
+job: JOB
+kind: batch
+command: echo "$PERIGEE_RUN"
+max_running: 1
+resources: {cpus: 0.05, memory: 16MiB}
+`))
+	w.must("run", job, "--wait", "--count", "4")
+	page, err := w.Runs(w.ctx, job, client.RunFilter{})
+	require.NoError(w, err)
+	require.Len(w, page.Items, 4)
+	for _, run := range page.Items {
+		task, err := w.Task(w.ctx, run.Task)
+		require.NoError(w, err)
+		var states []string
+		for _, m := range task.Timeline {
+			states = append(states, m.State)
+		}
+		require.Regexp(w, "^pending launching (staging )?starting running finished$", strings.Join(states, " "))
+		require.Contains(w, w.must("logs", job+"/"+run.ID), run.ID)
+	}
+}
+
 func runIsRetried(w *world) {
 	job := w.job("flaky")
 	w.must("deploy", w.file("flaky", `
