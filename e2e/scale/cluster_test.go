@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -35,6 +36,7 @@ func runMesos(dir, agents string) error {
 	if err != nil {
 		return err
 	}
+	debug.SetGCPercent(300) // leaves more CPU time to the scheduler
 	options := devcluster.Options{Dir: dir, Listen: "127.0.0.1:0", Ephemeral: true}
 	for i := range n {
 		options.Agents = append(options.Agents, devcluster.AgentOptions{
@@ -63,7 +65,6 @@ type cluster struct {
 	testing.TB
 	dir, perigee    string
 	master, journal string
-	mesos           *program.Process
 }
 
 func newCluster(t testing.TB, perigee string, agents int, inZooKeeper bool) *cluster {
@@ -71,21 +72,26 @@ func newCluster(t testing.TB, perigee string, agents int, inZooKeeper bool) *clu
 	c := &cluster{TB: t, dir: t.TempDir(), perigee: perigee}
 	c.journal = "file://" + filepath.Join(c.dir, "journal")
 	if inZooKeeper {
-		s, err := zktest.Start(t.TempDir(), zktest.Options{Sync: true, Tick: 2 * time.Second, Heap: 2048})
+		s, err := zktest.Start(t.TempDir(), zktest.Options{Sync: true, Tick: 2 * time.Second, Heap: 2048,
+			GC: []string{"-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Xms2g", "-Xmn32m", "-XX:+AlwaysPreTouch"}})
 		zktest.Require(t, err)
 		t.Cleanup(s.Close)
 		c.journal = "zk://" + s.Address + "/perigee"
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)
-	c.mesos = c.start("mesos", self, mesosArgument, filepath.Join(c.dir, "mesos"), strconv.Itoa(agents))
-	c.master = c.awaitOutput(c.mesos, "master ")
+	mesos := c.start("mesos", mesosNiceness, self, mesosArgument, filepath.Join(c.dir, "mesos"), strconv.Itoa(agents))
+	c.master = c.awaitOutput(mesos, "master ")
 	return c
 }
 
-func (c *cluster) start(name, path string, args ...string) *program.Process {
+// Clients, ZooKeeper, schedulers and Mesos would each have their own machines. Here, those that a write waits for get
+// the CPU first.
+const schedulerNiceness, mesosNiceness = "8", "13"
+
+func (c *cluster) start(name, niceness, path string, args ...string) *program.Process {
 	c.Helper()
-	p, err := program.Start(c.dir, name, path, args...)
+	p, err := program.Start(c.dir, name, "nice", append([]string{"-n", niceness, path}, args...)...)
 	require.NoError(c, err)
 	c.Cleanup(func() { require.NoError(c, p.End(context.Background(), syscall.SIGKILL)) })
 	return p

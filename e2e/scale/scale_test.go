@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	sizes    = flag.String("scale.tasks", "1000,10000,100000", "numbers of tasks; 1000000 needs 12 GiB of memory")
+	sizes    = flag.String("scale.tasks", "1000,10000,100000", "numbers of tasks; 1000000 needs 16 GiB of memory")
 	profiles = flag.String("scale.profiles", "", "directory for CPU and heap profiles of the leader")
 )
 
@@ -154,7 +154,12 @@ func (s *scheduler) startServices(tasks int) {
 		}
 		s.deploy(spec)
 	}
-	s.await("all instances are ready", 500*time.Millisecond, func() bool { return s.summary().Tasks.Ready == tasks })
+	s.await("all deploys have ended", 250*time.Millisecond, func() bool {
+		jobs, err := s.api.Jobs(s.Context(), client.JobFilter{State: "deploying", Limit: 1})
+		require.NoError(s, err)
+		return len(jobs.Items) == 0
+	})
+	require.Equal(s, tasks, s.summary().Tasks.Ready)
 }
 
 // handOver makes a standby the leader, and returns how long it took to accept a run, and to launch it.

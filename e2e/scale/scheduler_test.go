@@ -29,7 +29,7 @@ type scheduler struct {
 func (c *cluster) startScheduler(name string, flags ...string) *scheduler {
 	c.Helper()
 	s := &scheduler{cluster: c}
-	s.process = c.start(name, c.perigee, append([]string{
+	s.process = c.start(name, schedulerNiceness, c.perigee, append([]string{
 		"scheduler", "--config", os.DevNull, "--mesos-master", c.master, "--api-listen", "127.0.0.1:0",
 		"--journal-url", c.journal, "--history-url", "sqlite://" + filepath.Join(c.dir, name+".db"),
 		"--limits-requests", "0",

@@ -16,7 +16,7 @@ import (
 const (
 	probeJob       = "probe/prod/run"
 	writeInterval  = 50 * time.Millisecond
-	scrapeInterval = 5 * time.Second
+	scrapeInterval = 15 * time.Second
 )
 
 // latencies are sorted durations.

@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -40,6 +41,8 @@ type Options struct {
 	Tick time.Duration // session timeouts are 2 to 20 ticks; 0 means 250ms
 	Log  string        // log level of the servers; "" means warn
 	Heap int           // heap of each server's JVM in MiB; 0 means 384
+	// GC has the JVM's flags for garbage collection. The default collector starts fastest, but pauses longest.
+	GC []string
 
 	// ReadOnly lets a server without a quorum serve clients that only read.
 	ReadOnly bool
@@ -52,6 +55,7 @@ type Server struct {
 	dir      string // also contains the log
 	logLevel string
 	heapMiB  int
+	gc       []string
 	readOnly bool
 	cmd      *exec.Cmd
 	ports    *testport.Range
@@ -76,6 +80,9 @@ func StartEnsemble(dir string, n int, o Options) ([]*Server, error) {
 	if _, noJar := os.Stat(jar); noJava != nil || noJar != nil {
 		return nil, ErrMissing
 	}
+	if o.GC == nil {
+		o.GC = []string{"-XX:+UseSerialGC"}
+	}
 	if o.Tick == 0 {
 		o.Tick = 250 * time.Millisecond
 	}
@@ -97,7 +104,7 @@ func StartEnsemble(dir string, n int, o Options) ([]*Server, error) {
 	for i := range servers {
 		servers[i] = &Server{
 			Address: ports[i].Address(), ports: ports[i],
-			dir: filepath.Join(dir, strconv.Itoa(i+1)), logLevel: o.Log, heapMiB: cmp.Or(o.Heap, 384),
+			dir: filepath.Join(dir, strconv.Itoa(i+1)), logLevel: o.Log, gc: o.GC, heapMiB: cmp.Or(o.Heap, 384),
 			readOnly: o.ReadOnly, spawn: make(chan func()),
 		}
 		go servers[i].spawnLoop()
@@ -165,7 +172,7 @@ func (s *Server) Restart() error {
 	if err := s.removeEmptyLogs(); err != nil {
 		return err
 	}
-	cmd := exec.Command("java", fmt.Sprintf("-Xmx%dm", s.heapMiB), "-XX:+UseSerialGC",
+	cmd := exec.Command("java", fmt.Sprintf("-Xmx%dm", s.heapMiB),
 		"-XX:TieredStopAtLevel=1", "-Xshare:auto",
 		// During an election, servers repeat their votes at least this often. By default the interval
 		// doubles up to a minute, so a lost vote can delay an election by as long.
@@ -183,6 +190,7 @@ func (s *Server) Restart() error {
 		return err
 	}
 	defer log.Close() // the process has its own copy
+	cmd.Args = slices.Insert(cmd.Args, 1, s.gc...)
 	cmd.Stdout, cmd.Stderr = log, log
 	// With autogroup scheduling, a session of its own keeps the server from starving beside the processes of busy
 	// tests.
