@@ -14,8 +14,8 @@ import (
 // is long-lived, so it trades some CPU time for much memory by collecting sooner.
 const (
 	defaultGCPercent = 100
-	minGCPercent     = 30
-	maxGarbage       = 600 << 20 // bytes, unless that is less than minGCPercent
+	minGCPercent     = 25
+	maxGarbage       = 512 << 20 // bytes, unless that is less than minGCPercent
 	gcTuneInterval   = 500 * time.Millisecond
 )
 

@@ -37,6 +37,7 @@ func (c Credentials) transport(
 	t := &http.Transport{
 		DialContext:           dial,
 		ResponseHeaderTimeout: timeout,
+		MaxIdleConns:          256, // each costs a file descriptor and two goroutines
 		MaxIdleConnsPerHost:   4,
 		IdleConnTimeout:       30 * time.Second,
 		DisableCompression:    true,

@@ -93,4 +93,5 @@ func TestStat_CompactDueKeepsWritesBounded(t *testing.T) {
 	require.False(t, journal.Stat{LogBytes: 20 << 20, SnapshotBytes: 100 << 20}.CompactDue(),
 		"a big state is not rewritten for a little log")
 	require.True(t, journal.Stat{LogBytes: 101 << 20, SnapshotBytes: 100 << 20}.CompactDue())
+	require.False(t, journal.Stat{LogBytes: 101 << 20, SnapshotBytes: 10 << 20, SnapshotRecords: 1e6}.CompactDue())
 }

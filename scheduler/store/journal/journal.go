@@ -140,16 +140,23 @@ type Source interface {
 
 // Stat describes a journal's size.
 type Stat struct {
-	Index         uint64 // of the last durable entry; 0 if there is none
-	Snapshot      uint64 // index of the newest snapshot; 0 if there is none
-	SnapshotBytes int64  // size of that snapshot
-	LogBytes      int64  // size of the entries after it
+	Index           uint64 // of the last durable entry; 0 if there is none
+	Snapshot        uint64 // index of the newest snapshot; 0 if there is none
+	SnapshotBytes   int64  // size of that snapshot
+	SnapshotRecords uint64 // in that snapshot, if it is compressed
+	LogBytes        int64  // size of the entries after it
 }
 
 // minCompactBytes is the log size from which compaction pays off for a small state. Replaying that much
 // takes about a tenth of a second.
 const minCompactBytes = 16 << 20
 
+// minRecordBytes is the size that a record counts for at least. A snapshot takes time for each record, however well
+// they compress.
+const minRecordBytes = 200
+
 // CompactDue reports whether the log has outgrown the snapshot. Compacting only then writes no more bytes
 // in total than the appends did.
-func (s Stat) CompactDue() bool { return s.LogBytes > max(minCompactBytes, s.SnapshotBytes) }
+func (s Stat) CompactDue() bool {
+	return s.LogBytes > max(minCompactBytes, s.SnapshotBytes, int64(s.SnapshotRecords)*minRecordBytes)
+}

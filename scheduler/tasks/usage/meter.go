@@ -66,8 +66,8 @@ const (
 	// agent reads all of /proc for each container. maxThrottle is the longest delay.
 	throttleFactor = 50
 	maxThrottle    = 5 * time.Minute
-	// timePerTask stretches the interval in a large cluster, so that parsing takes at most a tenth of a core.
-	timePerTask = 100 * time.Microsecond
+	// These stretch the interval in a large cluster, so that measuring takes about a tenth of a core at most.
+	timePerTask, timePerAgent = 100 * time.Microsecond, 10 * time.Millisecond
 	// leaderPollInterval is how often a scheduler checks whether it has become the leader.
 	leaderPollInterval = time.Second
 )
@@ -118,7 +118,7 @@ func (m *Meter) roundTime(agents []*Agent) time.Duration {
 	for _, a := range agents {
 		tasks += a.Tasks
 	}
-	return max(m.Interval, time.Duration(tasks)*timePerTask)
+	return max(m.Interval, time.Duration(tasks)*timePerTask, time.Duration(len(agents))*timePerAgent)
 }
 
 func (m *Meter) isThrottled(host string, now time.Time) bool {

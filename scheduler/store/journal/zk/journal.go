@@ -141,7 +141,7 @@ func (j *Journal) Stat() journal.Stat { return *j.stat.Load() }
 func (j *Journal) publishStat(last uint64) {
 	j.stat.Store(&journal.Stat{
 		Index: last, LogBytes: j.size.bytes(),
-		Snapshot: j.snapshot.Index, SnapshotBytes: j.snapshot.Bytes,
+		Snapshot: j.snapshot.Index, SnapshotBytes: j.snapshot.Bytes, SnapshotRecords: j.snapshot.Records,
 	})
 }
 
