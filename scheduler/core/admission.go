@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
@@ -237,13 +236,7 @@ func (a *admission) Unplaced(job string, adding int) (unplaced, limit int) {
 			a.isProduction(j) != a.isProductionStage(stage) {
 			continue
 		}
-		missing := j.reservedInstances()
-		for _, s := range j.slots {
-			if slices.ContainsFunc(s.live, (*task).launched) {
-				missing--
-			}
-		}
-		unplaced += max(missing, 0)
+		unplaced += max(j.reservedInstances()-j.placedInstances(), 0)
 	}
 	return unplaced, limit
 }

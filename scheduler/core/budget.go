@@ -38,8 +38,8 @@ const (
 // scanBudget limits the scans of all agents that one check for preemption or one Observe starts; see Placer.Visits.
 const scanBudget = 200_000
 
-// timerBudget limits a step's work on timers, in units: enough to change about 500 tasks.
-const timerBudget = 10_000
+// timerBudget limits a step's work on timers, in units: enough to change about 200 tasks.
+const timerBudget = 4_000
 
 // costOf returns a budget that allows a number of units, or as many bytes as take the same time.
 func costOf(units int) Cost { return Cost{Units: units, Bytes: units * bytesPerUnit} }

@@ -23,7 +23,7 @@ const reasonDraining = "AGENT_DRAINING"
 // deferGone postpones the end of such a task, and the acknowledgement of its update.
 func (m *master) deferGone(t *task, uuid []byte) {
 	if len(uuid) > 0 {
-		t.goneUUID = uuid
+		t.goneUUID = string(uuid)
 	}
 	if t.goneDeadline == 0 {
 		t.goneDeadline = m.now + shutdownGrace(t.class.spec)
@@ -40,9 +40,9 @@ func (m *master) finishGone(t *task) {
 		}
 		m.tasks.end(t, taskKilled, message, reasonDraining)
 	}
-	if len(t.goneUUID) > 0 {
-		m.call(Acknowledge{Task: t.rec.Id, Agent: t.rec.Agent, UUID: t.goneUUID})
-		t.goneUUID = nil
+	if t.goneUUID != "" {
+		m.call(Acknowledge{Task: t.rec.Id, Agent: t.rec.Agent, UUID: []byte(t.goneUUID)})
+		t.goneUUID = ""
 	}
 }
 

@@ -44,9 +44,6 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	}
 }
 
-// maxLaunchesPerStep keeps a step short even if the window is large.
-const maxLaunchesPerStep = 512
-
 // beginPass starts a placement pass, unless the launch window is too full for one. While the window is what limits
 // launches, production gets seven eighths of it first. The rest goes by priority and fair share, so that a single run
 // need not wait until a whole cluster has started.
@@ -60,7 +57,11 @@ func (o *offers) beginPass() bool {
 	}
 	o.room, o.placer.ProductionFirst = w.room(), 0
 	if o.room != unlimited {
-		o.room = min(o.room, maxLaunchesPerStep)
+		launches, interval := o.passLimits()
+		if !o.checkDue(o.passedAt + interval) {
+			return false
+		}
+		o.room, o.passedAt = min(o.room, launches), o.now
 	}
 	if o.isStillThrottled(o.throttledAt) {
 		o.placer.ProductionFirst = o.room - (o.room+7)/8
@@ -136,7 +137,7 @@ func (o *offers) shouldDefer(pending placement.Task) bool {
 	}
 	if o.room <= 0 {
 		o.throttledAt, t.job.throttling.waiting, t.job.throttling.at = o.now, true, o.now
-		if o.mesos.windows.launches.room() > maxLaunchesPerStep {
+		if launches, _ := o.passLimits(); o.mesos.windows.launches.room() > launches {
 			o.checkDue(o.now + 1)
 		}
 		return true

@@ -100,30 +100,32 @@ type task struct {
 	job   *job
 	class *class
 	run   *run // nil for a service
-	retentionState
 	placement.TaskState
 
-	listedMissing      bool                // is in state.missing
-	draining           bool                // its machine is being drained
-	replaceAt          int64               // when it may be replaced if it is unreachable; 0 while not known
-	acceptingIn        uint32              // number of the subscription in which its ACCEPT is in flight, or 0
-	stoppingIndex      int32               // 1 + its index in tasks.stopping, or 0
-	updateRound        uint64              // last reconciliation round with an update for it
-	queryBackoff       int64               // delay before the next query of an unconfirmed launch, ms
-	killBackoff        int64               // delay before resending KILL, ms
-	killNext           int64               // earliest time of the next KILL, Unix ms
-	killQueued         bool                // its KILL waits for room in the window
-	killUrgent         bool                // a user waits for this one task, so its next KILL ignores the window
-	relaunched         bool                // another task has taken over its attempt
-	executor           *placement.Executor // of a run; nil if another leader launched it
-	usesCachedExecutor bool                // its executor starts from its agent's cached copy
-	upstream           upstreamState       // its state in its load balancer
-	announced          bool                // it is in its ServerSets
-	endReportedAt      int64               // when Mesos first reported its end without a reason, Unix ms
-	exited             bool                // its executor has exited, and the update of its end may not have come yet
+	replaceAt     int64               // when it may be replaced if it is unreachable; 0 while not known
+	acceptingIn   uint32              // number of the subscription in which its ACCEPT is in flight, or 0
+	stoppingIndex int32               // 1 + its index in tasks.stopping, or 0
+	updateRound   uint64              // last reconciliation round with an update for it
+	queryBackoff  int64               // delay before the next query of an unconfirmed launch, ms
+	killBackoff   int64               // delay before resending KILL, ms
+	killNext      int64               // earliest time of the next KILL, Unix ms
+	executor      *placement.Executor // of a run; nil if another leader launched it
+	endReportedAt int64               // when Mesos first reported its end without a reason, Unix ms
 	// Latest end of a task that Mesos already reports as gone, Unix ms; see deferGone.
 	goneDeadline int64
-	goneUUID     []byte // of that update, to acknowledge after the task ends
+	goneUUID     string // of that update, to acknowledge after the task ends
+
+	// The small fields are together, which saves padding.
+	retentionState
+	listedMissing      bool          // is in state.missing
+	draining           bool          // its machine is being drained
+	killQueued         bool          // its KILL waits for room in the window
+	killUrgent         bool          // a user waits for this one task, so its next KILL ignores the window
+	relaunched         bool          // another task has taken over its attempt
+	usesCachedExecutor bool          // its executor starts from its agent's cached copy
+	upstream           upstreamState // its state in its load balancer
+	announced          bool          // it is in its ServerSets
+	exited             bool          // its executor has exited, and the update of its end may not have come yet
 }
 
 // retentionState is the state that retention tracks for a finished task or run.

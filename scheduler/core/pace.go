@@ -120,6 +120,30 @@ func (s *state) takeInstanceChange(j *job) bool {
 	return true
 }
 
+const (
+	// maxLaunchesPerStep keeps a step short even if the launch window is large.
+	maxLaunchesPerStep = 512
+	// While teams send requests, a queue of manyInstances or more starts at 5,000 a second at most. The small passes
+	// also keep the resulting bursts of status updates small.
+	manyInstances         = 1000
+	sharedLaunchesPerStep = 125
+	sharedPassInterval    = 25 // ms
+	// A pass sorts all lanes, so passes are a millisecond apart for each lanesPerMilli.
+	lanesPerMilli = 200
+)
+
+// passLimits returns how many tasks a placement pass may launch, and how many ms after the last pass.
+func (s *state) passLimits() (launches int, interval int64) {
+	interval = int64(s.placer.NumLanes() / lanesPerMilli)
+	if s.placer.QueuedInstances() < manyInstances || !s.tenants.othersActive("", s.now) {
+		return maxLaunchesPerStep, interval
+	}
+	if interval = max(interval, sharedPassInterval); s.costs.congested {
+		interval *= 4
+	}
+	return sharedLaunchesPerStep, interval
+}
+
 // largeGroup is the number of jobs, including task jobs, from which checking a group takes a step of its own.
 const largeGroup = 500
 

@@ -48,6 +48,24 @@ func (j *job) steadyOn(instance uint32) (gen uint32, isSteady bool) {
 	return summary.gen, summary.phase == slotSteady
 }
 
+// placedInstances counts the instances with a launched task.
+func (j *job) placedInstances() int {
+	n := j.siblings.Len()
+	for i, s := range j.slots {
+		if j.summaryOf(uint32(i)).phase != slotChanging {
+			continue
+		}
+		launched := 0
+		for _, t := range s.live {
+			if t.launched() {
+				launched++
+			}
+		}
+		n -= max(launched-1, 0)
+	}
+	return n
+}
+
 // clearSummary forgets the summary of a task's instance, because the task changes or is new.
 func (j *job) clearSummary(t *task) {
 	if t.run == nil && int(t.rec.Instance) < len(j.summaries) {

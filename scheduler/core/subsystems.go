@@ -91,6 +91,7 @@ type offers struct {
 	suppressed     bool
 	freed          bool  // a task ended in this step
 	needsRevive    bool  // no REVIVE was sent since a task ended
+	passedAt       int64 // when the last placement pass began, Unix ms
 	revivedAt      int64 // Unix ms
 	idleSince      int64 // when demand ended, Unix ms; 0 while there is some
 	rebalanceUntil int64 // keep requesting offers until then, to rebalance spread services

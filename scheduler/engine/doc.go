@@ -20,7 +20,7 @@
 // # Fairness
 //
 // A step takes requests up to an estimated cost. Expensive ones wait in a backlog, which cheap ones overtake
-// (backlog.go). The parameters of a large request are written ahead of it, in chunks (do.go). Events are taken a few
+// (backlog.go). The parameters of a large request are written ahead of it, in chunks (do.go). Events are taken about a
 // hundred at a time, and only as fast as the journal stores their results; requests overtake the rest (inbox.go).
 //
 // # Time

@@ -11,7 +11,7 @@ const (
 	inboxSize      = 1024
 	eventsPerChunk = 64
 	// eventsPerStep is the number of events from which a step takes no more.
-	eventsPerStep = 256
+	eventsPerStep = 128
 )
 
 // inbox has separate queues for requests and events, so that a request overtakes a flood of status updates.

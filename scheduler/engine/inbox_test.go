@@ -37,7 +37,7 @@ func TestRequest_OvertakesAFloodOfUpdates(t *testing.T) {
 		require.NoError(w, small.err)
 		events := w.engine.Recent(before)
 		isSmall := func(e engine.Published) bool { return e.Event.Job == "etl/prod/load" }
-		require.InDelta(w, 1024, slices.IndexFunc(events, isSmall), 512, "two appends at most are ahead of it")
+		require.InDelta(w, 512, slices.IndexFunc(events, isSmall), 400, "two appends at most are ahead of it")
 		require.Len(w, slices.DeleteFunc(slices.Clone(events), isSmall), 3000)
 	})
 }

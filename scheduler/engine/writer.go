@@ -111,7 +111,7 @@ func (w *writer) isCongested() bool {
 }
 
 // fullAppend is the number of writes that take about as long to encode and publish as a request should wait.
-const fullAppend = 512
+const fullAppend = 256
 
 func (w *writer) hasFullAppend() bool {
 	w.mu.Lock()

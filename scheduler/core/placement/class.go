@@ -223,6 +223,9 @@ func NewSiblings() *Siblings {
 	return &Siblings{by: map[string]map[string]int{hostAttribute: {}}}
 }
 
+// Len returns the number of tasks.
+func (s *Siblings) Len() int { return s.live }
+
 // count adds n to the count of the places where a task runs.
 func (s *Siblings) count(t *record.Task, n int) {
 	for attribute, counts := range s.by {

@@ -122,6 +122,8 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 	}
 	var used []*agent
 	var tooLarge []Amounts
+	var lastLane *lane
+	firstCursor := p.cursor
 	place := func(t Task, a *agent, executor *Executor) {
 		if a.batch == 0 {
 			used = append(used, a)
@@ -161,6 +163,9 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		}
 		if p.OnSearch != nil {
 			p.OnSearch(t)
+		}
+		if p.coarse && l != lastLane && l.class.isService {
+			lastLane, p.cursor = l, firstCursor // services that sample the same agents share ACCEPTs
 		}
 		p.resolveAffinity(l.class)
 		a, executor := p.reuse(l.class, t.Record().Avoid)

@@ -38,12 +38,13 @@ func (n *TaskState) Queued() bool { return n.queued }
 // queue holds the pending tasks in lanes of interchangeable ones: if one fits nowhere,
 // neither do the others of its lane.
 type queue struct {
-	lanes  map[laneKey]*lane
-	order  []*lane // those with tasks, oldest first
-	seq    uint64  // of the newest lane
-	queued int
-	coarse bool // in this pass; see sizeOf
-	shares map[shareKey]*share
+	lanes     map[laneKey]*lane
+	order     []*lane // those with tasks, oldest first
+	seq       uint64  // of the newest lane
+	queued    int
+	instances int  // queued tasks of services
+	coarse    bool // in this pass; see sizeOf
+	shares    map[shareKey]*share
 }
 
 type laneKey struct {
@@ -122,6 +123,7 @@ func (p *Placer) Enqueue(t Task) {
 	l.tasks = append(l.tasks, t)
 	l.n++
 	p.queued++
+	p.instances += boolDelta(false, key.class.isService)
 }
 
 // Dequeue removes a task that was placed or is no longer wanted.
@@ -138,6 +140,7 @@ func (p *Placer) Dequeue(t Task) {
 	}
 	l.n--
 	p.queued--
+	p.instances += boolDelta(key.class.isService, false)
 	key.class.waiting--
 	if key.class.queued--; key.class.queued == 0 {
 		key.class.blocked = false // it is no longer checked against new offers
@@ -167,6 +170,12 @@ func (p *Placer) KeepAge(t Task, age uint64) {
 
 // Queued returns the number of queued tasks.
 func (p *Placer) Queued() int { return p.queued }
+
+// QueuedInstances returns how many of them belong to services.
+func (p *Placer) QueuedInstances() int { return p.instances }
+
+// NumLanes returns the number of lanes with queued tasks. A pass takes time for each.
+func (p *Placer) NumLanes() int { return len(p.lanes) }
 
 // Waiting yields the classes with queued tasks, and how many. A class may come more than
 // once.
