@@ -69,7 +69,8 @@ func TestStarvedMaster(t *testing.T) {
 		require.NoError(t, mesos.SignalMaster(syscall.SIGSTOP))
 		m, err := s.metrics()
 		require.NoError(t, err)
-		t.Logf("%2.0f s: %v launched, %v in flight, window %v, response %v s, %v disconnects", time.Since(start).Seconds(),
+		t.Logf("%2.0f s: %v launched, %v in flight, window %v, response %v s, %v disconnects",
+			time.Since(start).Seconds(),
 			m["perigee_launches_total"], m[launchesInFlight], m[launchWindow], m["perigee_mesos_response_seconds"],
 			m["perigee_mesos_disconnects_total"])
 	}
@@ -87,7 +88,8 @@ const (
 
 func newSingleScheduler(t *testing.T, mesos *cluster) (*world, *scheduler) {
 	t.Helper()
-	s := newScheduler(t, schedulerOptions{name: t.Name(), cluster: "slow", directory: t.TempDir(), master: mesos.master})
+	s := newScheduler(t,
+		schedulerOptions{name: t.Name(), cluster: "slow", directory: t.TempDir(), master: mesos.master})
 	s.start()
 	return &world{T: t, whole: t, mesos: mesos, schedulers: []*scheduler{s},
 		responses: &responses{at: map[string]time.Time{}}}, s

@@ -131,12 +131,13 @@ func (s *scheduler) deploy(spec api.Spec) {
 	require.NoError(s, err)
 }
 
-// prepare waits for the agents, and deploys the job for small writes.
+// prepare waits for the agents, and deploys the job for small writes. Its runs never end, so without a priority, they
+// would queue behind all services until their team exceeds limits.pending.
 func (s *scheduler) prepare(agents int) {
 	s.await("all agents are known", 100*time.Millisecond, func() bool {
 		return s.metrics()["perigee_agents"] == float64(agents)
 	})
-	s.deploy(api.Spec{Job: probeJob, Kind: api.KindBatch, Isolation: api.IsolationFresh,
+	s.deploy(api.Spec{Job: probeJob, Kind: api.KindBatch, Isolation: api.IsolationFresh, Priority: 1,
 		Resources: api.Resources{CPUs: 0.01, Memory: 32 * api.MiB}})
 }
 
