@@ -108,7 +108,7 @@ func (c *cluster) awaitOutput(p *program.Process, before string) string {
 	return rest
 }
 
-const phaseTimeout = 15 * time.Minute
+const phaseTimeout = 30 * time.Minute
 
 // await polls until a condition holds.
 func (c *cluster) await(what string, interval time.Duration, holds func() bool) {

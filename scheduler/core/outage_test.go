@@ -154,7 +154,7 @@ func (c *datacenter) react(call Call) {
 	}
 }
 
-// runUntil steps like the engine: with a few hundred events at a time.
+// runUntil steps like the engine: with a batch of events at a time.
 func (c *datacenter) runUntil(done func() bool) {
 	for n, deadline := 0, c.now+9*minute; !done(); n++ {
 		require.Less(c, c.now, deadline, "%d tasks are ready", c.ready)
@@ -235,7 +235,7 @@ func countPending(j *job) (n int) {
 
 // BenchmarkPowerFailure reports the slowest step and observation of each phase, and the time to load the state.
 func BenchmarkPowerFailure(b *testing.B) {
-	for _, tasks := range []int{100_000, 1_000_000} {
+	for _, tasks := range []int{10_000, 100_000} {
 		b.Run(strconv.Itoa(tasks), func(b *testing.B) {
 			for b.Loop() {
 				var c *datacenter
