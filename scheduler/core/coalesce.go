@@ -26,6 +26,15 @@ func (t *task) coalescing() (window api.Duration, running bool) {
 // states. A new leader does not know which tasks reuse an executor.
 func (t *task) mayHaveCoalesced() bool { return !t.rec.Started && t.class.placing.ReusesExecutors() }
 
+// markUnreported handles a task that is lost together with its executor. If that may have held updates, the command may
+// have run, so the task must stay visible as an attempt of its own. It returns a suffix for the task's message.
+func (t *task) markUnreported() string {
+	if t.mayHaveRun = t.mayHaveCoalesced() && (t.executor == nil || t.executor.ID != t.rec.Id); !t.mayHaveRun {
+		return ""
+	}
+	return "; its command may have started"
+}
+
 // replayCoalesced moves a task through the states that it had before an update.
 func (m *master) replayCoalesced(t *task, u *Update) {
 	switch {

@@ -121,6 +121,7 @@ type task struct {
 	draining           bool          // its machine is being drained
 	killQueued         bool          // its KILL waits for room in the window
 	killUrgent         bool          // a user waits for this one task, so its next KILL ignores the window
+	mayHaveRun         bool          // see markUnreported
 	relaunched         bool          // another task has taken over its attempt
 	usesCachedExecutor bool          // its executor starts from its agent's cached copy
 	upstream           upstreamState // its state in its load balancer

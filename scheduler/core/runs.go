@@ -47,7 +47,7 @@ func (rn *runs) startAttempt(r *run, last *task) {
 	rn.useNewest(r)
 	rec := rn.editRun(r)
 	next := &record.Task{Run: rec.Id, Group: rec.Group, Priority: rn.priority(r.job, rec.Priority)}
-	if last != nil && last.rec.State == taskLost && !last.rec.Started {
+	if last != nil && last.rec.State == taskLost && !last.rec.Started && !last.mayHaveRun {
 		last.relaunched, next.Timeline, next.Message = true, slices.Clip(last.rec.Timeline), last.rec.Message
 	} else {
 		rec.Attempts++

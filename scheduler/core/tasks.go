@@ -221,6 +221,6 @@ func (ts *tasks) expireUnreachable(t *task) {
 		ts.timers.add(timer{at: t.replaceAt, kind: timerUnreachable, task: t})
 		return
 	}
-	ts.end(t, taskLost, "unreachable for "+formatMillis(ts.now-t.rec.StateAt)+"; it will be killed if it returns",
-		t.rec.Reason)
+	message := "unreachable for " + formatMillis(ts.now-t.rec.StateAt) + "; it will be killed if it returns"
+	ts.end(t, taskLost, message+t.markUnreported(), t.rec.Reason)
 }

@@ -323,6 +323,9 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	if to == taskLost && rec.State != taskUnreachable && rec.RunningAt > 0 && !t.stopping() && cause.By != ByOperator {
 		m.stops.recordLoss(t)
 	}
+	if to == taskLost && (exited || u.State == MesosGone || u.State == MesosGoneByOperator) {
+		message += t.markUnreported()
+	}
 	m.tasks.end(t, to, message, u.Reason)
 	if u.Report != nil && u.Report.Lingers {
 		m.offers.handleLingering(t, u)
