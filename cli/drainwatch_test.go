@@ -72,6 +72,7 @@ func TestHolds_Lists(t *testing.T) {
 func TestAgents_Choose(t *testing.T) {
 	t.Parallel()
 	agents := drainingAgents(2, 0)
+	*agents[1].Hold.DrainedAt = time.Now().Add(-72 * time.Hour)
 	agents = append(agents, api.Agent{ID: "S9", Host: "shop1.example.com", Attributes: map[string]string{"rack": "r2"}})
 	r := newFakeAPI(t, map[string]any{
 		"GET /v1/agents": api.Page[api.Agent]{Items: agents}, "GET /v1/events": []*api.Deploy{},
@@ -94,7 +95,7 @@ func TestAgents_Choose(t *testing.T) {
 	}
 	_, out, errs := r.run("agents")
 	require.Regexp(t, `(?m)^10\.0\.0\.0 .* 2 tasks left; no new tasks: drained by ann: new switch$`, out)
-	require.Regexp(t, `(?m)^10\.0\.0\.1 .* empty for 0s; no new tasks: drained by ann: new switch$`, out)
+	require.Regexp(t, `(?m)^10\.0\.0\.1 .* empty for 3d; no new tasks: drained by ann: new switch$`, out)
 	require.Equal(t, "Drained agents: 1 empty, 1 with 2 tasks left\n", errs)
 
 	for command, want := range map[string]string{
