@@ -144,7 +144,8 @@ func MatchOutput(pattern, file string) (matches, below bool) {
 			reached[i] = reached[i-1] && same || reached[i] && parts[i-1] == "**"
 		}
 		reached[0] = false
-		if skip(); reached[len(parts)] {
+		skip()
+		if reached[len(parts)] {
 			return true, true
 		}
 	}

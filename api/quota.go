@@ -50,7 +50,8 @@ func ParseAllowance(text string) (*Allowance, error) {
 		switch name {
 		case "cpus":
 			a.CPUs = new(float64)
-			if *a.CPUs, err = strconv.ParseFloat(value, 64); !(*a.CPUs >= 0 && *a.CPUs <= math.MaxInt32) {
+			*a.CPUs, err = strconv.ParseFloat(value, 64)
+			if !(*a.CPUs >= 0 && *a.CPUs <= math.MaxInt32) {
 				err = strconv.ErrRange
 			}
 		case "memory":
@@ -59,7 +60,8 @@ func ParseAllowance(text string) (*Allowance, error) {
 			a.Disk, err = parseLimit(value)
 		case "gpus":
 			a.GPUs = new(int)
-			if *a.GPUs, err = strconv.Atoi(value); *a.GPUs < 0 {
+			*a.GPUs, err = strconv.Atoi(value)
+			if *a.GPUs < 0 {
 				err = strconv.ErrRange
 			}
 		default:

@@ -245,7 +245,8 @@ func (p *problems) checkSource(s *Spec, at string, t *WorkflowTask, from string)
 				strict.Shorten(name), suggestKey(p, name, s.Parameters))
 		}
 	default:
-		if p.checkTaskRef(s, at, scope); !valueName().MatchString(name) {
+		p.checkTaskRef(s, at, scope)
+		if !valueName().MatchString(name) {
 			p.add(at, from, "%q is not a value of a task: write it as extract.files", strict.Shorten(from))
 		}
 	}

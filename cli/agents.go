@@ -51,7 +51,8 @@ func selectAgentsCommand(a *app, details bool) *cobra.Command {
 works in the same way. --watch waits until the drained agents are empty.`,
 		ValidArgsFunction: completeAgents(a),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if f.names, err = agentNames(args); err != nil {
+			f.names, err = agentNames(args)
+			if err != nil {
 				return err
 			}
 			if err := f.parse(); err != nil {

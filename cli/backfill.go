@@ -33,10 +33,12 @@ The runs start as others end, --limit at a time.`,
 			if err != nil {
 				return err
 			}
-			if b.From, err = parseTimeIn("--from", from, zone); err != nil {
+			b.From, err = parseTimeIn("--from", from, zone)
+			if err != nil {
 				return err
 			}
-			if b.To, err = parseTimeIn("--to", to, zone); err != nil {
+			b.To, err = parseTimeIn("--to", to, zone)
+			if err != nil {
 				return err
 			}
 			return backfill(cmd.Context(), a.output, c, args[0], b, f)
@@ -124,7 +126,8 @@ func gapsCommand(a *app) *cobra.Command {
 				return err
 			}
 			return a.show(page.Items, func() {
-				if printGaps(a.output, args[0], page.Items, len(page.Items)); len(page.Items) == 0 {
+				printGaps(a.output, args[0], page.Items, len(page.Items))
+				if len(page.Items) == 0 {
 					a.printf("%s has no gaps between its first run and its latest.\n", args[0])
 				}
 			})

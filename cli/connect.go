@@ -46,7 +46,8 @@ func (a *app) connection() (*connection, error) {
 	conn.http.CheckRedirect = redirect.WithoutCredentials
 	switch {
 	case a.hasExplicitToken():
-		if conn.token, err = a.credentials(); err != nil {
+		conn.token, err = a.credentials()
+		if err != nil {
 			return nil, err
 		}
 	case a.skipSavedToken:

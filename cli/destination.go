@@ -84,7 +84,8 @@ func (a *app) destination() (*destination, error) {
 		}
 		f = new(contexts.File) // tasks and CI jobs need no readable home directory
 	}
-	if a.selected, err = a.selectDestination(f); err != nil {
+	a.selected, err = a.selectDestination(f)
+	if err != nil {
 		return nil, err
 	}
 	a.selected.isOneOfSeveral = len(f.Contexts) > 1

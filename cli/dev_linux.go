@@ -41,7 +41,8 @@ root. The engine must run as root on this machine: not rootless, remote, or in D
 			}
 			if options.Examples != "" {
 				var err error
-				if options.Examples, err = filepath.Abs(options.Examples); err != nil {
+				options.Examples, err = filepath.Abs(options.Examples)
+				if err != nil {
 					return err
 				}
 			}

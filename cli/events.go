@@ -59,7 +59,8 @@ func showEvents(ctx context.Context, o *output, c *client.Client, f client.Event
 		last = math.MaxInt
 	case last > 0:
 		var err error
-		if f.After, err = oldestEventID(ctx, c); err != nil {
+		f.After, err = oldestEventID(ctx, c)
+		if err != nil {
 			return err
 		}
 	}

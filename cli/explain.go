@@ -28,7 +28,8 @@ shows what its unfinished runs wait for.`,
 			if err != nil {
 				return err
 			}
-			if e.Sources, err = jobSources(cmd.Context(), c, e.Job.Job); err != nil {
+			e.Sources, err = jobSources(cmd.Context(), c, e.Job.Job)
+			if err != nil {
 				return err
 			}
 			return a.show(e, func() { printExplanation(a.output, e) })
@@ -98,7 +99,8 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 		Containerizers: map[api.Containerizer]int{},
 	}
 	var err error
-	if e.Job, err = c.Job(ctx, name); err != nil {
+	e.Job, err = c.Job(ctx, name)
+	if err != nil {
 		return nil, err
 	}
 	e.Pending = append(e.Pending, e.Job.Pending...)

@@ -71,10 +71,12 @@ func (p *historyFlags) add(c *cobra.Command) {
 // filter returns the filter that the flags specify.
 func (p *historyFlags) filter(now time.Time) (f api.HistoryFilter, err error) {
 	f = p.f
-	if f.From, err = parseTime("--from", p.from); err != nil {
+	f.From, err = parseTime("--from", p.from)
+	if err != nil {
 		return f, err
 	}
-	if f.To, err = parseTime("--to", p.to); err != nil {
+	f.To, err = parseTime("--to", p.to)
+	if err != nil {
 		return f, err
 	}
 	if p.since != "" {
@@ -136,7 +138,8 @@ func fetchHistory[T any](ctx context.Context, c *client.Client, f api.HistoryFil
 			return nil, nil, err
 		}
 		items = append(items, page.Items...)
-		if f.Cursor = page.Next; f.Cursor == "" || len(items) >= want {
+		f.Cursor = page.Next
+		if f.Cursor == "" || len(items) >= want {
 			return items, page, nil
 		}
 	}

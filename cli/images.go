@@ -38,7 +38,8 @@ With --job, it uses that job's containerizer, and the registry login that its te
 		Example: "  perigee image warm registry.example.com/ci/tests:7\n" +
 			"  perigee image warm registry.example.com/ci/tests:7 --where 'pool = ci'",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if f.names, err = agentNames(args[1:]); err != nil {
+			f.names, err = agentNames(args[1:])
+			if err != nil {
 				return err
 			}
 			if err := f.parse(); err != nil {

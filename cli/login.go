@@ -107,7 +107,8 @@ func (a *app) login(ctx context.Context, args []string, flags loginFlags) error 
 func (a *app) loginContext(f *contexts.File, args []string) (c *contexts.Context, err error) {
 	c = new(contexts.Context)
 	if len(args) > 0 {
-		if c.URL, err = parseLoginURL(args[0]); err != nil {
+		c.URL, err = parseLoginURL(args[0])
+		if err != nil {
 			return nil, err
 		}
 		if other, _ := normalizeURL(a.api); a.api != "" && other != c.URL {
@@ -199,7 +200,8 @@ func (a *app) authenticate(ctx context.Context, c *contexts.Context, oidc *api.L
 	var token string
 	switch {
 	case oidc != nil && !f.withToken && a.token == "":
-		if c.Session, err = a.signInWithBrowser(ctx, *oidc, f); err != nil {
+		c.Session, err = a.signInWithBrowser(ctx, *oidc, f)
+		if err != nil {
 			return failuref("%w", err) // not to be reported as an unreachable scheduler
 		}
 		token = c.Session.Bearer()
@@ -225,7 +227,8 @@ func (a *app) authenticate(ctx context.Context, c *contexts.Context, oidc *api.L
 		return err
 	}
 	c.AddURLs(otherSchedulers(ctx, signedIn)...)
-	if c.User = caller.Name; len(caller.Grants) == 0 {
+	c.User = caller.Name
+	if len(caller.Grants) == 0 {
 		a.warn(c.User + " has no role in this cluster: ask an admin for one")
 		for _, claim := range caller.Claims {
 			a.warn(describeClaim(claim))

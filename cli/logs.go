@@ -54,7 +54,8 @@ or run, the task and the line.`,
 				if err != nil {
 					return err
 				}
-				if o.From = a.now().Add(-ago); !cmd.Flags().Changed("lines") && !cmd.Flags().Changed("tail") {
+				o.From = a.now().Add(-ago)
+				if !cmd.Flags().Changed("lines") && !cmd.Flags().Changed("tail") {
 					o.Lines = -1
 				}
 			}

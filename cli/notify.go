@@ -72,12 +72,14 @@ It also accepts types of events, such as task.lost.`,
 			"  perigee notification create --team shop --on runs --format slack https://chat.example.com/hooks/XXXX",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			r.URL = api.NotificationURL(args[0])
-			if r.Format = cmp.Or(r.Format, api.FormatFor(r.URL)); r.Format == "" {
+			r.Format = cmp.Or(r.Format, api.FormatFor(r.URL))
+			if r.Format == "" {
 				return usageErrorf("the URL is neither Slack's nor Teams': say with --format which messages it " +
 					"accepts, slack or teams")
 			}
 			var err error
-			if r.Types, err = topicsToTypes(topics); err != nil {
+			r.Types, err = topicsToTypes(topics)
+			if err != nil {
 				return err
 			}
 			created, err := c.CreateWebhook(cmd.Context(), r, client.WriteOptions{})

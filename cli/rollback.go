@@ -28,7 +28,8 @@ Exit status: 0 once the instances are back, otherwise that of a deploy.`,
 		Example:           "  perigee rollback web/prod/checkout\n  perigee rollback web/prod/checkout --to 12 --yes",
 		ValidArgsFunction: completeJobs(a),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
-			if r.DeployNotes, err = notes.notes(); err != nil {
+			r.DeployNotes, err = notes.notes()
+			if err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("to") && to == 0 {

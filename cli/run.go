@@ -83,7 +83,8 @@ func (f runFlags) newRun(cmd *cobra.Command) (api.NewRun, error) {
 		run.Retries = &f.retries
 	}
 	var err error
-	if run.Parameters, err = parsePairs("--param", "NAME=VALUE", f.parameters); err != nil {
+	run.Parameters, err = parsePairs("--param", "NAME=VALUE", f.parameters)
+	if err != nil {
 		return run, err
 	}
 	run.Env, err = parsePairs("--env", "NAME=VALUE", f.env)

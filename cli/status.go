@@ -43,7 +43,8 @@ func statusCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if s.Sources, err = jobSources(cmd.Context(), c, args[0]); err != nil {
+			s.Sources, err = jobSources(cmd.Context(), c, args[0])
+			if err != nil {
 				return err
 			}
 			return a.show(s, func() { printStatus(a.output, s) })
@@ -58,12 +59,14 @@ func statusCommand(a *app) *cobra.Command {
 func showOverview(ctx context.Context, o *output, c *client.Client) error {
 	status := overview{API: c.Base()}
 	var err error
-	if status.Jobs, err = listJobs(ctx, c, client.JobFilter{Limit: 1000}); err != nil {
+	status.Jobs, err = listJobs(ctx, c, client.JobFilter{Limit: 1000})
+	if err != nil {
 		return err
 	}
 	agents := ""
 	var p *api.Problem
-	if status.Agents, err = c.Agents(ctx); errors.As(err, &p) && p.Status == http.StatusServiceUnavailable {
+	status.Agents, err = c.Agents(ctx)
+	if errors.As(err, &p) && p.Status == http.StatusServiceUnavailable {
 		agents = "its agents are not known" // there is no leader to query
 	} else if err != nil {
 		return err
@@ -71,12 +74,14 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 	if err := c.Ready(ctx); err != nil {
 		status.NotReady = err.Error()
 	}
-	if status.Held, err = c.HeldWork(ctx); isNotFound(err) {
+	status.Held, err = c.HeldWork(ctx)
+	if isNotFound(err) {
 		status.Held = nil // an older scheduler
 	} else if err != nil {
 		return err
 	}
-	if status.Quarantines, err = c.Quarantines(ctx); err != nil && !isNotFound(err) { // older schedulers have none
+	status.Quarantines, err = c.Quarantines(ctx)
+	if err != nil && !isNotFound(err) { // older schedulers have none
 		return err
 	}
 	if s, err := c.Summary(ctx, ""); err == nil {
@@ -119,11 +124,13 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 func fetchJobStatus(ctx context.Context, c *client.Client, job string) (*jobStatus, error) {
 	s := &jobStatus{Tasks: []api.Task{}, Failures: []api.Task{}}
 	var err error
-	if s.Job, err = c.Job(ctx, job); err != nil {
+	s.Job, err = c.Job(ctx, job)
+	if err != nil {
 		return nil, err
 	}
 	if d := s.Job.LatestDeploy; d != nil && (!d.State.Over() || d.Rollout != nil) {
-		if s.Deploy, err = c.Deploy(ctx, job, d.Number); err != nil {
+		s.Deploy, err = c.Deploy(ctx, job, d.Number)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -175,7 +175,8 @@ task stops first. This also happens, one instance at a time, if no agent has cap
 both. --incremental replaces one instance after the other.`,
 		ValidArgsFunction: completeJobs(a, api.KindService),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
-			if r.DeployNotes, err = notes.notes(); err != nil {
+			r.DeployNotes, err = notes.notes()
+			if err != nil {
 				return err
 			}
 			ctx, cancel := withOptionalTimeout(cmd.Context(), wait.timeout)

@@ -175,7 +175,8 @@ func (l *workflowLog) printRun(ctx context.Context, job, id string) error {
 	if err != nil || run.Part == nil || run.Part.Workflow != l.job || run.Part.Run != l.run {
 		return err
 	}
-	if l.printed[id] = true; run.StartedAt == nil && run.State != "failed" {
+	l.printed[id] = true
+	if run.StartedAt == nil && run.State != "failed" {
 		return nil
 	}
 	w := l.writer(run.Task, job+"/"+id, false)

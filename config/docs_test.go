@@ -144,7 +144,8 @@ func TestDocumentedFieldsAreThoseOfSpec(t *testing.T) {
 			"sidecars":[{"name":"a","command":"x"}],"after":[{"name":"b","command":"x"}],
 			"metrics":{"port":"p"},"balancer":{"groups":["g"],"path":"/"}}`))
 		require.NoError(t, err)
-		if s.Kind = api.Kind(kind); kind == "cron" {
+		s.Kind = api.Kind(kind)
+		if kind == "cron" {
 			s.Schedule = &api.Schedule{Cron: "@daily"}
 			s.Parameters = map[string]api.Parameter{"*": {}}
 			s.AutoMemory = &api.AutoMemory{}

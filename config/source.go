@@ -47,7 +47,8 @@ func (s *session) read(path string) (*source, *Error) {
 		if err != nil {
 			return nil, readError(path, err)
 		}
-		if s.bytes += len(data); s.bytes <= maxBytes {
+		s.bytes += len(data)
+		if s.bytes <= maxBytes {
 			return s.addSource(abs, newFile(path, data)), nil
 		}
 	}
@@ -103,7 +104,8 @@ func (s *session) addSource(abs string, f file) *source {
 	for _, tree := range trees {
 		c.checkDocument(tree)
 	}
-	if src.docs = trees; len(c.problems) > 0 {
+	src.docs = trees
+	if len(c.problems) > 0 {
 		src.err = &Error{c.problems}
 	}
 	for _, p := range c.problems {
@@ -174,7 +176,8 @@ func (s *session) openReference(src *source, n *strict.Node, field string, stack
 		s.add(p)
 		return nil
 	}
-	if s.visits += fileCost; s.limitReached(n.At) {
+	s.visits += fileCost
+	if s.limitReached(n.At) {
 		return nil
 	}
 	path := filepath.FromSlash(n.Text)

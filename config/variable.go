@@ -217,7 +217,8 @@ func (b *builder) resolveVariable(name string) *variable {
 	result, problem := v.convert(value)
 	if problem != "" {
 		t := b.fail(at, path, "%s", problem)
-		if t.where = given.flag; isGiven {
+		t.where = given.flag
+		if isGiven {
 			t.context = []string{fmt.Sprintf("declared in %s:%d", v.at.File, v.at.Line)}
 		}
 		return v

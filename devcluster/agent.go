@@ -102,12 +102,14 @@ func (a *agentProcess) open(n int) (ip string, port int, err error) {
 		port, err = a.c.sharedPort.add(loopbackIP(n), a)
 		return loopbackIP(n), port, err
 	}
-	if a.records, err = openRecords(filepath.Join(a.dir, "meta", "records")); err != nil {
+	a.records, err = openRecords(filepath.Join(a.dir, "meta", "records"))
+	if err != nil {
 		return "", 0, err
 	}
 	if o.Images {
 		registry := cmp.Or(o.DockerRegistry, image.DockerHub)
-		if a.images, err = image.Open(filepath.Join(a.dir, "images"), registry); err != nil {
+		a.images, err = image.Open(filepath.Join(a.dir, "images"), registry)
+		if err != nil {
 			return "", 0, err
 		}
 	}
@@ -147,7 +149,8 @@ func (a *agentProcess) listen(n int) error {
 	var err error
 	for _, port := range ports {
 		for _, h := range hosts {
-			if a.listener, err = a.c.bind(net.JoinHostPort(h, port)); err == nil {
+			a.listener, err = a.c.bind(net.JoinHostPort(h, port))
+			if err == nil {
 				_, got := splitAddr(a.listener.Addr())
 				return a.records.write([]put{{"port", []byte(strconv.Itoa(got))}})
 			}

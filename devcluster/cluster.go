@@ -56,11 +56,13 @@ func Open(opts Options) (*Cluster, error) {
 }
 
 func (c *Cluster) open() (err error) {
-	if c.registry, err = openRecords(filepath.Join(c.opts.Dir, "master", "registry")); err != nil {
+	c.registry, err = openRecords(filepath.Join(c.opts.Dir, "master", "registry"))
+	if err != nil {
 		return err
 	}
 	if c.opts.Standby != "" {
-		if c.standby, err = c.listen(c.opts.Standby, "standby-port"); err != nil {
+		c.standby, err = c.listen(c.opts.Standby, "standby-port")
+		if err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,8 @@ func (c *Cluster) openFileServer() (err error) {
 	if err := os.MkdirAll(filepath.Join(s.dir, fileServerDir), 0o700); err != nil {
 		return err
 	}
-	if s.socketDir, err = os.Open(filepath.Join(s.dir, fileServerDir)); err != nil {
+	s.socketDir, err = os.Open(filepath.Join(s.dir, fileServerDir))
+	if err != nil {
 		return err
 	}
 	c.fileServer = s

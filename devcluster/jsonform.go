@@ -52,7 +52,8 @@ func addCheckpointField(o wire.Object) wire.Object {
 	for key, value := range o {
 		switch v := value.(type) {
 		case wire.Object:
-			if addCheckpointField(v); key == "agent_info" {
+			addCheckpointField(v)
+			if key == "agent_info" {
 				v["checkpoint"] = true
 			}
 		case []any:

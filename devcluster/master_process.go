@@ -38,7 +38,8 @@ func newMasterProcess(c *Cluster, n int) (*masterProcess, error) {
 		listen, key = net.JoinHostPort(host, "0"), fmt.Sprintf("port%d", n+1)
 	}
 	var err error
-	if m.listener, err = c.listen(listen, key); err != nil {
+	m.listener, err = c.listen(listen, key)
+	if err != nil {
 		return nil, err
 	}
 	m.addr = addrOf(m.listener)

@@ -20,7 +20,8 @@ type sharedPort struct {
 // add assigns an address to an agent, and returns the port.
 func (p *sharedPort) add(ip string, a *agentProcess) (port int, err error) {
 	if p.listener == nil {
-		if p.listener, err = listenOnLoopback(); err != nil {
+		p.listener, err = listenOnLoopback()
+		if err != nil {
 			return 0, fmt.Errorf("open the port of simulated agents: %w", err)
 		}
 		p.agents = map[string]*agentProcess{}

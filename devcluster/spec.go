@@ -71,7 +71,8 @@ func (a *agentProcess) configureSidecar(
 		return err
 	}
 	parent := filepath.Dir(filepath.Dir(s.Sandbox))
-	if s.Mounts, err = a.prepareMounts(n.ctx, info.GetVolumes(), s.Sandbox, parent, s.User, img != nil); err != nil {
+	s.Mounts, err = a.prepareMounts(n.ctx, info.GetVolumes(), s.Sandbox, parent, s.User, img != nil)
+	if err != nil {
 		return err
 	}
 	sandboxPath, env := sandboxAndEnv(img, s.Sandbox)
@@ -95,7 +96,8 @@ func (a *agentProcess) configureSession(
 		return setCommand(s, command, nil)
 	}
 	var err error
-	if s.Inside, err = parent.CommandPid(); err != nil {
+	s.Inside, err = parent.CommandPid()
+	if err != nil {
 		return err
 	}
 	return setCommand(s, command, nil)

@@ -56,7 +56,8 @@ type cluster struct {
 func (c *cluster) open() error {
 	c.once.Do(func() {
 		if c.withDocker {
-			if c.engine, c.err = dockertest.Start(); c.err != nil {
+			c.engine, c.err = dockertest.Start()
+			if c.err != nil {
 				return
 			}
 			c.schedulerIP = c.engine.IP()
@@ -66,7 +67,8 @@ func (c *cluster) open() error {
 			racks[i].Attributes = fmt.Sprintf("rack:r%d", i+1)
 			racks[i].Images, racks[i].Docker = !c.withDocker && checkImages() == nil, c.engine
 		}
-		if c.err = c.startMesos("shared", mesostest.Options{Agents: racks}); c.err != nil {
+		c.err = c.startMesos("shared", mesostest.Options{Agents: racks})
+		if c.err != nil {
 			return
 		}
 		args := []string{"--mesos-usage-interval", "2s",

@@ -115,7 +115,8 @@ func (l *load) record(u loadUser, version string, err error) {
 	} else {
 		l.versions[version]++
 	}
-	if l.streak++; version != l.last {
+	l.streak++
+	if version != l.last {
 		l.streak, l.last = 1, version
 		clear(l.inStreak)
 	}

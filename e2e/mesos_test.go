@@ -56,7 +56,8 @@ func (c *cluster) startMesos(name string, opts mesostest.Options) (err error) {
 	if !mesostest.Enabled() {
 		return c.startDevcluster(name, opts)
 	}
-	if c.real, err = mesostest.Start(opts); err == nil {
+	c.real, err = mesostest.Start(opts)
+	if err == nil {
 		c.master = c.real.Master()
 	}
 	return err

@@ -76,7 +76,8 @@ func ReadConfig(getenv func(string) string, environ []string) (Config, error) {
 		Lifetime:      duration("PERIGEE_LIFETIME", time.Hour),
 	}
 	if v := getenv("PERIGEE_CACHE_SIZE"); v != "" {
-		if c.CacheSize, err = strconv.ParseInt(v, 10, 64); err != nil || c.CacheSize < 0 {
+		c.CacheSize, err = strconv.ParseInt(v, 10, 64)
+		if err != nil || c.CacheSize < 0 {
 			errs = append(errs, fmt.Errorf("PERIGEE_CACHE_SIZE: %q is not a number of bytes", v))
 		}
 	}

@@ -49,7 +49,8 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition) (e
 		}
 	}
 	if d.Spec.NetworkMode() == api.NetworkBridge {
-		if s.address, err = c.prepareBridge(&d.Spec); err != nil {
+		s.address, err = c.prepareBridge(&d.Spec)
+		if err != nil {
 			return err
 		}
 	}
@@ -90,7 +91,8 @@ func (s *containerSetup) protect(c Config, sandbox string, spec *api.Spec) error
 
 // addCertificates adds CA certificates if the image has none, also for the executor's own downloads.
 func (s *containerSetup) addCertificates() (err error) {
-	if s.certificates, err = rootfs.EnsureCABundle(); err != nil {
+	s.certificates, err = rootfs.EnsureCABundle()
+	if err != nil {
 		log.Print(err)
 	}
 	if s.certificates == "" {

@@ -47,10 +47,12 @@ func Run(ctx context.Context, c Config) error {
 	}
 	x.execs = execserver.New(x.children)
 	var err error
-	if x.limit, err = process.NewMemoryLimit(filepath.Base(c.Agent.Directory)); err != nil {
+	x.limit, err = process.NewMemoryLimit(filepath.Base(c.Agent.Directory))
+	if err != nil {
 		log.Printf("tasks have no memory limit: %v", err)
 	}
-	if x.pinErr = c.pinProgram(); x.pinErr != nil {
+	x.pinErr = c.pinProgram()
+	if x.pinErr != nil {
 		log.Printf("`perigee exec` cannot run commands here: %v", x.pinErr)
 	}
 	if err := removeProgram(c.Agent.Sandbox); err != nil {

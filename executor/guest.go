@@ -187,7 +187,8 @@ func (t *task) setUpGuest(g api.Guest) (c process.Command, removeSecrets func(),
 	}
 	c = process.Command{Dir: cmp.Or(image.Directory, sandbox), User: user.User, Confined: true, Limit: t.limit,
 		Env: t.environment(t.imageEnvironment(image, user.Home, certificates), secretsDir), Isolation: t.isolation}
-	if c.StopSignal, err = stopSignal("", image); err != nil {
+	c.StopSignal, err = stopSignal("", image)
+	if err != nil {
 		return c, nil, err
 	}
 	if err := makeWorkDir(c.Dir, c.User); err != nil {

@@ -246,7 +246,8 @@ func (t *task) checkShell() error {
 func (t *task) mainCommand() (c process.Command, err error) {
 	spec := &t.definition.Spec
 	c = t.command(spec.Command)
-	if c.StopSignal, err = stopSignal(spec.Stop.Signal, t.definition.Image); err != nil || spec.Command != "" {
+	c.StopSignal, err = stopSignal(spec.Stop.Signal, t.definition.Image)
+	if err != nil || spec.Command != "" {
 		return c, err
 	}
 	if t.definition.Image == nil {
@@ -264,7 +265,8 @@ func setProgram(c *process.Command, image *api.ImageConfig, line string, args []
 		}
 		return nil
 	}
-	if c.Args = image.Argv(rootfs.Expand(args, c.Env)); len(c.Args) == 0 {
+	c.Args = image.Argv(rootfs.Expand(args, c.Env))
+	if len(c.Args) == 0 {
 		return errors.New("neither the job nor its image has a command")
 	}
 	c.Path, err = rootfs.LookPath(c.Args[0], c.Dir, c.Env)

@@ -44,7 +44,8 @@ func (t *task) checkSettings() error {
 // isolate prepares the capabilities, resource limits and network of the task's processes.
 func (t *task) isolate() (err error) {
 	spec := &t.definition.Spec
-	if t.isolation.Capabilities, err = extraCapabilities(spec); err != nil {
+	t.isolation.Capabilities, err = extraCapabilities(spec)
+	if err != nil {
 		return err
 	}
 	ulimits := maps.Clone(spec.Ulimits)
@@ -52,10 +53,12 @@ func (t *task) isolate() (err error) {
 		log.Print("ulimits.core does not apply: a task with secrets makes no core dumps")
 		delete(ulimits, "core")
 	}
-	if t.isolation.Rlimits, err = process.Rlimits(ulimits); err != nil || spec.Network != api.NetworkNone {
+	t.isolation.Rlimits, err = process.Rlimits(ulimits)
+	if err != nil || spec.Network != api.NetworkNone {
 		return err
 	}
-	if t.isolation.Network, err = process.NewNetwork(); err != nil {
+	t.isolation.Network, err = process.NewNetwork()
+	if err != nil {
 		return fmt.Errorf("network: none is not possible on this agent: %w; "+
 			"its executors need CAP_SYS_ADMIN and CAP_NET_ADMIN", err)
 	}

@@ -56,7 +56,8 @@ func (t *task) reportPortProblem(problem string) {
 
 // sendLocked sends an update. The caller holds mu.
 func (t *task) sendLocked(s agent.Status, r api.Report) {
-	if r.Processes = nil; t.processes != nil {
+	r.Processes = nil
+	if t.processes != nil {
 		if changed := t.processes.takeIfChanged(); changed != nil {
 			for i := range changed {
 				changed[i].Message = t.secrets.Mask(changed[i].Message)
@@ -70,7 +71,8 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 		r.Check = cmp.Or(r.Check, t.portProblem)
 	}
 	var err error
-	if s.Data, err = json.Marshal(r); err != nil {
+	s.Data, err = json.Marshal(r)
+	if err != nil {
 		panic(err) // cannot happen for a struct of strings and numbers
 	}
 	t.send(s)

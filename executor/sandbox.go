@@ -33,7 +33,8 @@ func (t *task) openSandbox(ctx context.Context) error {
 	if err := t.openVolumes(ctx); err != nil { // while the task's user cannot replace their links
 		return err
 	}
-	if t.root, err = os.OpenRoot(t.config.Agent.Sandbox); err != nil {
+	t.root, err = os.OpenRoot(t.config.Agent.Sandbox)
+	if err != nil {
 		return fmt.Errorf("open the sandbox: %w", err)
 	}
 	for _, dir := range []string{"tmp", "logs", logSegmentDir} {

@@ -49,7 +49,8 @@ func (t *task) fetchSecrets(ctx context.Context) (err error) {
 		t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
 	}
 	log.SetOutput(maskingWriter{t.secrets, os.Stderr})
-	if t.secretsDir, _, err = t.secrets.WriteFiles(t.user); err != nil || t.secretsDir == "" {
+	t.secretsDir, _, err = t.secrets.WriteFiles(t.user)
+	if err != nil || t.secretsDir == "" {
 		return err
 	}
 	return t.root.Symlink(t.secretsDir, secretsLink)

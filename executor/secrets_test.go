@@ -51,7 +51,8 @@ func (k *secretServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		resp := k.TaskSecrets
 		if logIn := k.vault.Load(); logIn != nil {
 			var err error
-			if resp.Vault, err = (*logIn)(); err != nil {
+			resp.Vault, err = (*logIn)()
+			if err != nil {
 				w.WriteHeader(http.StatusServiceUnavailable)
 				_ = json.NewEncoder(w).Encode(api.Problem{Detail: err.Error()})
 				return

@@ -41,7 +41,8 @@ func (t *task) startSidecars(ctx context.Context, fail context.CancelCauseFunc) 
 	for _, spec := range t.definition.Spec.Sidecars {
 		s := &sidecar{Sidecar: spec, t: t, policy: restartPolicy{spec: spec}, fail: fail, startedAt: time.Now(),
 			ready: make(chan struct{}), done: make(chan struct{})}
-		if s.logs, err = t.openLogs(s.Name); err != nil {
+		s.logs, err = t.openLogs(s.Name)
+		if err != nil {
 			return sidecars, err
 		}
 		s.ctx, s.cancel = context.WithCancel(context.Background())

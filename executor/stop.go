@@ -157,7 +157,8 @@ func (t *task) tearDown() (ok bool) {
 	// Uploads come afterwards, so that they do not depend on the job's /etc/hosts and /etc/resolv.conf.
 	err := errors.Join(t.killRemaining(), t.removeSecrets(), t.restoreContainer())
 	t.uploadOutputs()
-	if t.removals.Wait(); t.removalFailed.Load() {
+	t.removals.Wait()
+	if t.removalFailed.Load() {
 		err = errors.Join(err, errors.New("a container of this task is left"))
 	}
 	if err = errors.Join(err, t.revokeFolderAccess()); err != nil {

@@ -164,7 +164,8 @@ func (t *task) runPhases(ctx context.Context) outcome {
 		return t.errorOutcome(ctx, err)
 	}
 	var err error
-	if t.logs, err = t.openLogs(api.MainProcess); err != nil {
+	t.logs, err = t.openLogs(api.MainProcess)
+	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
 	o := t.runLimited(ctx)
@@ -226,7 +227,8 @@ func (t *task) fetch(ctx context.Context) error {
 		return nil
 	}
 	var err error
-	if t.manifest, err = artifact.NewManifest(t.root); err != nil {
+	t.manifest, err = artifact.NewManifest(t.root)
+	if err != nil {
 		return err
 	}
 	f := artifact.Fetcher{
@@ -318,7 +320,8 @@ func (t *task) newChecker() (*health.Checker, error) {
 		Health: *spec.Health, Ports: t.listenPorts(), Children: t.children, Command: t.command(""),
 		AfterCheck: releaseGarbage,
 	}
-	if o.Host = t.container.address; o.Host == "" { // in a bridge network, only the address that gets traffic counts
+	o.Host = t.container.address
+	if o.Host == "" { // in a bridge network, only the address that gets traffic counts
 		o.Dial = t.dial
 	}
 	o.Command.Stdout, o.Command.Stderr = nil, nil

@@ -75,7 +75,8 @@ func (t *task) lockVolume(ctx context.Context, v *volume.Volume) error {
 	t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, fmt.Sprintf("waits for volume %s: a process of an "+
 		"earlier task still uses it; if it does not exit, kill it on %s", v.Name, t.definition.Host))
 	for !locked && err == nil {
-		if retry.Sleep(ctx, volumeLockInterval); ctx.Err() != nil {
+		retry.Sleep(ctx, volumeLockInterval)
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		locked, err = v.TryLock()

@@ -123,7 +123,8 @@ func (h actionHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.Confirm = v.confirmationText()
 	}
 	if h.a.fields != nil {
-		if f.Fields, err = h.a.fields(v); err != nil {
+		f.Fields, err = h.a.fields(v)
+		if err != nil {
 			h.s.fail(w, r, err)
 			return
 		}

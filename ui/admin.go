@@ -34,7 +34,8 @@ func (s *Server) addAdminPages() {
 			return "", nil, err
 		}
 		p := &webhookPage{Webhook: w, Path: pathOf("ui/webhooks", w.ID)}
-		if p.Deliveries, err = v.Client.Deliveries(v.ctx(), w.ID); err != nil {
+		p.Deliveries, err = v.Client.Deliveries(v.ctx(), w.ID)
+		if err != nil {
 			return "", nil, err
 		}
 		letters, err := v.Client.DeadLetters(v.ctx(), w.ID, 100, "")

@@ -81,7 +81,8 @@ func (s *Server) addAgentPages() {
 			return "", nil, err
 		}
 		p := &agentsPage{Agents: list.Items, Next: list.Next}
-		if p.Summary, err = v.Summary(v.ctx(), v.query("by")); err != nil {
+		p.Summary, err = v.Summary(v.ctx(), v.query("by"))
+		if err != nil {
 			return "", nil, err
 		}
 		p.By = attributeNames(p.Agents, p.Summary.By)

@@ -66,13 +66,16 @@ func requestBackfill(v *visit, form url.Values, plan bool) (*api.Backfilled, err
 		return nil, err
 	}
 	b := api.Backfill{Plan: plan, Again: form.Get("again") != "", IgnoreAfter: form.Get("ignore_after") != ""}
-	if b.From, err = parseBound(form, "from", zoneOf(j.Spec)); err != nil {
+	b.From, err = parseBound(form, "from", zoneOf(j.Spec))
+	if err != nil {
 		return nil, err
 	}
-	if b.To, err = parseBound(form, "to", zoneOf(j.Spec)); err != nil {
+	b.To, err = parseBound(form, "to", zoneOf(j.Spec))
+	if err != nil {
 		return nil, err
 	}
-	if b.Limit, err = formInt(form, "limit", "the number of runs at a time"); err != nil {
+	b.Limit, err = formInt(form, "limit", "the number of runs at a time")
+	if err != nil {
 		return nil, err
 	}
 	return v.Backfill(v.ctx(), v.job(), b, writeOptions())

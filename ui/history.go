@@ -24,10 +24,12 @@ func loadHistory[T any](v *visit, get func(api.HistoryFilter) (*api.HistoryPage[
 		Job: p.Job, Agent: p.Agent, Text: p.Text, Actor: p.Actor, Limit: 50, Cursor: v.query("cursor"),
 	}
 	var err error
-	if f.From, err = parseQueryTime(v.query("from")); err != nil {
+	f.From, err = parseQueryTime(v.query("from"))
+	if err != nil {
 		return nil, err
 	}
-	if f.To, err = parseQueryTime(v.query("to")); err != nil {
+	f.To, err = parseQueryTime(v.query("to"))
+	if err != nil {
 		return nil, err
 	}
 	p.From, p.To = formatInputTime(f.From), formatInputTime(f.To)

@@ -174,7 +174,8 @@ func (h *holdOp) action(agents func(*visit, url.Values) []string) *action {
 				return "", "", err
 			}
 			if form.Get("batch") != "" {
-				if r.Batch, err = formInt(form, "batch", "the number of agents at a time"); err != nil {
+				r.Batch, err = formInt(form, "batch", "the number of agents at a time")
+				if err != nil {
 					return "", "", err
 				}
 			}

@@ -19,7 +19,8 @@ type identityPage struct {
 func (s *Server) addIdentityPages() {
 	s.addPage(identityRoute, "identity", func(v *visit) (_ string, _ any, err error) {
 		var p identityPage
-		if p.Issuer, err = v.Client.Issuer(v.ctx()); err == nil && v.May("list-job-grants", "") {
+		p.Issuer, err = v.Client.Issuer(v.ctx())
+		if err == nil && v.May("list-job-grants", "") {
 			p.Grants, err = v.JobGrants(v.ctx(), "")
 		}
 		return "Workload identity", p, err

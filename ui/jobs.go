@@ -72,10 +72,12 @@ func (s *Server) addJobPages() {
 		f := client.JobFilter{
 			Team: l.Team, Stage: l.Stage, Kind: api.Kind(l.Kind), Limit: 100, Cursor: v.query("cursor"),
 		}
-		if f.State = l.State; l.State == "failing" {
+		f.State = l.State
+		if l.State == "failing" {
 			f.State, f.Attention = "", true
 		}
-		if f.Name = l.Name; l.Name != "" && !strings.ContainsAny(l.Name, "*?[") {
+		f.Name = l.Name
+		if l.Name != "" && !strings.ContainsAny(l.Name, "*?[") {
 			f.Name = "*" + l.Name + "*"
 		}
 		page, err := v.Jobs(v.ctx(), hideTaskJobs(f))
@@ -101,7 +103,8 @@ func (s *Server) addJobPages() {
 func (v *visit) loadJob() (string, any, error) {
 	j := &jobPage{Path: pathOf("ui/jobs", v.job())}
 	var err error
-	if j.Job, err = v.Job(v.ctx(), v.job()); err != nil {
+	j.Job, err = v.Job(v.ctx(), v.job())
+	if err != nil {
 		return "", nil, err
 	}
 	tasks, err := v.Client.Tasks(v.ctx(), client.TaskFilter{Job: v.job(), Ended: true, Limit: 500})
@@ -114,7 +117,8 @@ func (v *visit) loadJob() (string, any, error) {
 		}
 	}
 	slices.SortStableFunc(j.Tasks, func(a, b api.Task) int { return instanceOf(a) - instanceOf(b) })
-	if j.Failed, err = v.lastFailures(tasks); err != nil {
+	j.Failed, err = v.lastFailures(tasks)
+	if err != nil {
 		return "", nil, err
 	}
 	j.Parameters = v.runParameters(j.Failed)
@@ -123,15 +127,18 @@ func (v *visit) loadJob() (string, any, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	if j.Deploys, err = v.diffDeploys(deploys.Items); err != nil {
+	j.Deploys, err = v.diffDeploys(deploys.Items)
+	if err != nil {
 		return "", nil, err
 	}
 	j.Source = loadJobSource(v)
-	if j.workflowOverview, err = loadWorkflowOverview(v, j.Job); err != nil {
+	j.workflowOverview, err = loadWorkflowOverview(v, j.Job)
+	if err != nil {
 		return "", nil, err
 	}
 	if j.Kind == api.KindWorkflow {
-		if j.Flow, err = v.loadWorkflowGrid(j.Spec); err != nil {
+		j.Flow, err = v.loadWorkflowGrid(j.Spec)
+		if err != nil {
 			return "", nil, err
 		}
 	} else if !j.Service() {

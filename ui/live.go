@@ -139,7 +139,8 @@ func (r *liveHub) subscribe(
 func (r *liveHub) unsubscribe(view *liveView, tab chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if delete(view.tabs, tab); len(view.tabs) == 0 {
+	delete(view.tabs, tab)
+	if len(view.tabs) == 0 {
 		r.remove(view)
 	}
 }

@@ -54,7 +54,8 @@ func (s *Server) addLogPages() {
 		if err != nil {
 			return "", nil, err
 		}
-		if o.Lines = plainLines; !o.From.IsZero() {
+		o.Lines = plainLines
+		if !o.From.IsZero() {
 			o.Lines, p.From = -1, formatInputTime(o.From) // the first lines since then
 		}
 		log, err := v.ReadJobLog(v.ctx(), v.job(), o)

@@ -66,7 +66,8 @@ func notifyAction() *action {
 				}
 			}
 			slices.Sort(q.Types)
-			switch q.Types = slices.Compact(q.Types); {
+			q.Types = slices.Compact(q.Types)
+			switch {
 			case q.Format == "":
 				return "", "", errors.New("the URL is neither Slack's nor Teams': choose which messages it accepts")
 			case len(q.Types) == 0:

@@ -38,7 +38,8 @@ func (s *Server) addNowPages() {
 			return "", nil, err
 		}
 		n.Deploying = deploying.Items
-		if n.Pending, err = v.Pending(ctx, ""); err != nil {
+		n.Pending, err = v.Pending(ctx, "")
+		if err != nil {
 			return "", nil, err
 		}
 		summary, err := v.Summary(ctx, "")

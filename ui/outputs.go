@@ -33,7 +33,8 @@ func (s *Server) addOutputPages() {
 	s.addPage(taskRoute+"/outputs", "outputs", func(v *visit) (string, any, error) {
 		p := &outputsPage{Path: pathOf("ui/tasks", v.arg("task"), "outputs")}
 		var err error
-		if p.Outputs, err = v.Client.Outputs(v.ctx(), v.arg("task")); err != nil {
+		p.Outputs, err = v.Client.Outputs(v.ctx(), v.arg("task"))
+		if err != nil {
 			return "", nil, err
 		}
 		name := v.query("path")
@@ -53,7 +54,8 @@ func (s *Server) addOutputPages() {
 			}
 		}
 		p.Source = "/ui/api/v1/tasks/" + escapeSegment(p.Task) + "/outputs/content?path=" + url.QueryEscape(name)
-		if p.Kind = mediaKinds[strings.ToLower(path.Ext(name))]; p.Kind == "" {
+		p.Kind = mediaKinds[strings.ToLower(path.Ext(name))]
+		if p.Kind == "" {
 			p.Text, err = v.previewText(p.Task, name)
 			if err == nil && p.Text != "" {
 				p.Kind = "text"

@@ -57,7 +57,8 @@ func (s *Server) addRunPages() {
 		}
 		l.Runs, l.Next = page.Items, page.Next
 		if name := v.query("group"); name != "" {
-			if l.Group, err = v.RunGroup(v.ctx(), v.job(), name); err == nil && l.State == "" {
+			l.Group, err = v.RunGroup(v.ctx(), v.job(), name)
+			if err == nil && l.State == "" {
 				l.putFailuresFirst(v.query("cursor") == "")
 			}
 			return name, l, err

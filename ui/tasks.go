@@ -131,7 +131,8 @@ func (s *Server) addTaskPages() {
 		}
 		if t.EndedAt == nil {
 			u := v.loadUsage(client.UsageFilter{Task: t.ID, Points: true}).Use(t.ID)
-			if p.Usage = hourlyUsage(u); u != nil {
+			p.Usage = hourlyUsage(u)
+			if u != nil {
 				p.Shares = u.Processes
 			}
 		}
@@ -146,7 +147,8 @@ func (s *Server) addTaskPages() {
 			return "", nil, err
 		}
 		p := &taskPage{Task: t, Path: pathOf("ui/tasks", t.ID)}
-		if p.Output, p.Why = v.lastLines(t.ID); len(p.Output) == 0 && p.Why == "" {
+		p.Output, p.Why = v.lastLines(t.ID)
+		if len(p.Output) == 0 && p.Why == "" {
 			p.Why = v.noOutputReason(*t)
 		}
 		return "Output of " + t.ID, p, nil
@@ -175,7 +177,8 @@ func (s *Server) addTaskPages() {
 			p.Up = strings.Trim(path.Dir(p.Path), "./")
 		}
 		var err error
-		if p.Files, err = v.Files(v.ctx(), p.Task, p.Path); err != nil {
+		p.Files, err = v.Files(v.ctx(), p.Task, p.Path)
+		if err != nil {
 			return "", nil, err
 		}
 		return "Files of " + p.Task, p, nil

@@ -104,14 +104,17 @@ func setQuotaAction(team func(*visit, url.Values) string) *action {
 		do: func(v *visit, form url.Values) (string, string, error) {
 			var r api.QuotaRequest
 			var err error
-			if r.Production, err = api.ParseAllowance(form.Get("production")); err != nil {
+			r.Production, err = api.ParseAllowance(form.Get("production"))
+			if err != nil {
 				return "", "", err
 			}
-			if r.Other, err = api.ParseAllowance(form.Get("other")); err != nil {
+			r.Other, err = api.ParseAllowance(form.Get("other"))
+			if err != nil {
 				return "", "", err
 			}
 			if text := form.Get("weight"); text != "" {
-				if r.Weight, err = strconv.ParseFloat(text, 64); err != nil {
+				r.Weight, err = strconv.ParseFloat(text, 64)
+				if err != nil {
 					return "", "", fmt.Errorf("the weight %q is not a number", text)
 				}
 			}

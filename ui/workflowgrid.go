@@ -136,7 +136,8 @@ func (g *workflowGrid) addRows(runs []api.WorkflowRun) {
 			rows[row].Cells[i] = task
 		}
 	}
-	if g.More = len(rows) - maxGridRows; g.More > 0 {
+	g.More = len(rows) - maxGridRows
+	if g.More > 0 {
 		rows = mostUrgent(rows, maxGridRows, func(r gridRow) int {
 			worst := 9
 			for _, c := range r.Cells {

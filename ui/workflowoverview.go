@@ -36,7 +36,8 @@ func loadWorkflowOverview(v *visit, j *api.Job) (o workflowOverview, err error) 
 	if err != nil {
 		return o, err
 	}
-	if o.Downstream = *downstream; j.Kind != api.KindWorkflow {
+	o.Downstream = *downstream
+	if j.Kind != api.KindWorkflow {
 		return o, nil
 	}
 	o.Graph, o.Upstream = definitionGraph(j.Spec), upstreamJobs(v, j.Spec)

@@ -80,7 +80,8 @@ func (p *workflowRunPage) applyFilters() {
 			p.Rows = append(p.Rows, r)
 		}
 	}
-	if p.More = max(0, len(p.Rows)-maxRows); p.More > 0 {
+	p.More = max(0, len(p.Rows)-maxRows)
+	if p.More > 0 {
 		p.Rows = mostUrgent(p.Rows, maxRows, func(r *timeline.Row) int {
 			if r.Critical {
 				return 0

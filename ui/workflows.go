@@ -73,8 +73,9 @@ func (v *visit) loadWorkflowTask(r *api.Run) (*workflowTaskPage, error) {
 	if def := runView.spec.Tasks[name]; t.Items != nil || def != nil && def.Each != nil {
 		var err error
 		filter := client.ItemFilter{Cursor: v.query("cursor"), Limit: itemsPerPage}
-		if p.ItemPage, err = v.TaskItems(v.ctx(), runView.Job, cmp.Or(t.Earlier, runView.ID), name,
-			filter); err != nil {
+		p.ItemPage, err = v.TaskItems(v.ctx(), runView.Job, cmp.Or(t.Earlier, runView.ID), name,
+			filter)
+		if err != nil {
 			p.ItemsError = sentence(problemText(err))
 		}
 		return p, nil // each item has its own output

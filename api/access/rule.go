@@ -48,7 +48,8 @@ func parseRule(text string) (Rule, error) {
 	}
 	var r Rule
 	var err error
-	if r.grant.Role, err = ParseRole(strings.TrimSpace(granted[0])); err != nil {
+	r.grant.Role, err = ParseRole(strings.TrimSpace(granted[0]))
+	if err != nil {
 		return Rule{}, err
 	}
 	r.grant.Team = strings.TrimSpace(granted[1])

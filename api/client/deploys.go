@@ -190,7 +190,8 @@ const groupsPath = "/v1/deploy-groups"
 func writeGroup[T any](ctx context.Context, c *Client, rest string, body any, o WriteOptions) (*T, error) {
 	r := request{method: http.MethodPost, path: groupsPath + rest}
 	var err error
-	if r.body, err = encode(body); err != nil {
+	r.body, err = encode(body)
+	if err != nil {
 		return nil, err
 	}
 	return writeAs[T](ctx, c, r, o)

@@ -79,7 +79,8 @@ func (c *Client) writeWebhook(
 func writeTo[T any](ctx context.Context, c *Client, method, path string, body any, o WriteOptions) (*T, error) {
 	r := request{method: method, path: path}
 	var err error
-	if r.body, err = encode(body); err != nil {
+	r.body, err = encode(body)
+	if err != nil {
 		return nil, err
 	}
 	return writeAs[T](ctx, c, r, o)

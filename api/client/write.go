@@ -194,7 +194,8 @@ func writeJobAs[T any](ctx context.Context, c *Client, w jobWrite, o WriteOption
 		return nil, err
 	}
 	r := request{method: w.method, path: path + w.rest, query: w.query}
-	if r.body, err = encode(w.body); err != nil {
+	r.body, err = encode(w.body)
+	if err != nil {
 		return nil, err
 	}
 	return writeAs[T](ctx, c, r, o)

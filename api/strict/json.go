@@ -147,7 +147,8 @@ func (r *jsonReader) parseValue(depth int) (*Node, error) {
 	if depth > maxDepth {
 		return nil, r.fail("is nested more than %d levels deep", maxDepth)
 	}
-	if r.values++; r.values > maxValues {
+	r.values++
+	if r.values > maxValues {
 		return nil, r.limitError("has more than %d values", maxValues)
 	}
 	if err := r.ctx.Err(); err != nil {

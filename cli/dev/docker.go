@@ -24,7 +24,8 @@ func (o *Options) findDocker(ctx context.Context) (err error) {
 	if !o.Docker {
 		return nil
 	}
-	if o.engine, o.bridge, err = docker.Find(ctx); err != nil {
+	o.engine, o.bridge, err = docker.Find(ctx)
+	if err != nil {
 		return fmt.Errorf("--docker: %w", err)
 	}
 	// Only loopback bypasses an HTTP proxy by default.
@@ -56,12 +57,15 @@ func (o *Options) openGateway(c *config.Server, log *slog.Logger) (*gateway, err
 	}
 	defer probe.Close()
 	g := &gateway{}
-	if g.api, err = url.Parse(c.API.URL(probe.Addr())); err != nil {
+	g.api, err = url.Parse(c.API.URL(probe.Addr()))
+	if err != nil {
 		return nil, err
 	}
 	// With the API's port, executors that outlive a kill -9 find the gateway again.
-	if g.listener, err = net.Listen("tcp", net.JoinHostPort(o.executorHost(), g.api.Port())); err != nil {
-		if g.listener, err = net.Listen("tcp", net.JoinHostPort(o.executorHost(), "0")); err != nil {
+	g.listener, err = net.Listen("tcp", net.JoinHostPort(o.executorHost(), g.api.Port()))
+	if err != nil {
+		g.listener, err = net.Listen("tcp", net.JoinHostPort(o.executorHost(), "0"))
+		if err != nil {
 			return nil, fmt.Errorf("listen on Docker's bridge: %w", err)
 		}
 	}

@@ -28,7 +28,8 @@ func (d *doctor) checkFramework(ctx context.Context) []Finding {
 		v.Download, v.Cache = d.downloadURL()
 	}
 	var err error
-	if d.visited, err = d.driver.Probe(ctx, v); err != nil {
+	d.visited, err = d.driver.Probe(ctx, v)
+	if err != nil {
 		return []Finding{d.registrationFailure(err)}
 	}
 	findings := []Finding{passed("Mesos accepts role %s%s", d.Config.Mesos.Role, d.principalSuffix())}

@@ -61,7 +61,8 @@ func (d *doctor) fetchSpecs(ctx context.Context) (specs []*api.Spec, err error) 
 				specs = append(specs, job.Spec)
 			}
 		}
-		if filter.Cursor = page.Next; page.Next == "" {
+		filter.Cursor = page.Next
+		if page.Next == "" {
 			return specs, nil
 		}
 	}

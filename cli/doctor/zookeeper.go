@@ -46,7 +46,8 @@ func (d *doctor) checkZooKeeperJournal(ctx context.Context, servers []string, pa
 		return append(findings, openFailure(err))
 	}
 	_ = j.Close() // opened only to check it
-	if d.members, err = store.Members(ctx); err != nil {
+	d.members, err = store.Members(ctx)
+	if err != nil {
 		findings = append(findings,
 			warning("correct the access lists of the znodes", "the other schedulers are not known: %v", err))
 	}

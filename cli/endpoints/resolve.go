@@ -114,7 +114,8 @@ func (r *resolver) withAddresses(services []*discovery.Service) ([]*discovery.Se
 		c := *s
 		c.Instances = nil
 		for _, instance := range s.Instances {
-			if instance.Host = r.last[instance.Host]; instance.Host != "" {
+			instance.Host = r.last[instance.Host]
+			if instance.Host != "" {
 				c.Instances = append(c.Instances, instance)
 			}
 		}

@@ -92,7 +92,8 @@ func (s *Stream) open(ctx context.Context, selection discovery.Selection) (io.Re
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "application/problem+json") {
 		_ = json.Unmarshal(text, p)
 	}
-	if p.Status = resp.StatusCode; p.Status == http.StatusNotFound {
+	p.Status = resp.StatusCode
+	if p.Status == http.StatusNotFound {
 		p.Detail = "the scheduler is older than this program, and cannot list services: upgrade it first"
 	}
 	return nil, p

@@ -45,8 +45,9 @@ func ReadTemplate(name, port string) (*Template, error) {
 	}
 	t := &Template{port: port, hosts: newHosts()}
 	var err error
-	if t.t, err = template.New(name).Option("missingkey=zero").Funcs(functions).Funcs(t.functions(nil)).
-		Parse(text); err != nil {
+	t.t, err = template.New(name).Option("missingkey=zero").Funcs(functions).Funcs(t.functions(nil)).
+		Parse(text)
+	if err != nil {
 		return nil, fmt.Errorf("the template is not valid: %w", err)
 	}
 	if err := t.validate(); err != nil {

@@ -69,7 +69,8 @@ func (d *draft) listFiles(dir string) (size int64, err error) {
 		}
 		if matchesAny(excluded, strings.ToLower(entry.Name())) || matchesAny(reserved, name) ||
 			entry.Type()&^fs.ModeDir != 0 || !entry.IsDir() && hasPrivateKey(filepath.Join(dir, name)) {
-			if d.Skipped = append(d.Skipped, name); entry.IsDir() {
+			d.Skipped = append(d.Skipped, name)
+			if entry.IsDir() {
 				return fs.SkipDir
 			}
 			return nil

@@ -36,7 +36,8 @@ func (d *draft) describeImage(ctx context.Context, o Options) {
 	if !image.HasCommand && d.Command == "" {
 		d.warnf("the image has neither an ENTRYPOINT nor a CMD: set a command in %s before you deploy it", d.File)
 	}
-	if d.addPorts(image.Ports); len(d.Ports) > 0 {
+	d.addPorts(image.Ports)
+	if len(d.Ports) > 0 {
 		d.Kind = cmp.Or(d.Kind, "service")
 	}
 	d.Kind = cmp.Or(d.Kind, "batch")

@@ -118,7 +118,8 @@ func executorMain(mode string) int {
 		afterAck:  map[string]func(){},
 	}
 	var err error
-	if x.file, err = os.Create(sessionFile); err != nil {
+	x.file, err = os.Create(sessionFile)
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}

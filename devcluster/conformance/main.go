@@ -137,7 +137,8 @@ func runScenarios(env *Env, pattern, golden string, update bool) (failed int, er
 	if err != nil {
 		return 0, err
 	}
-	if env.Program, err = os.Executable(); err != nil {
+	env.Program, err = os.Executable()
+	if err != nil {
 		return 0, err
 	}
 	u, err := user.Current()

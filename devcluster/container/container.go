@@ -132,7 +132,8 @@ func start(spec Spec) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	if spec.StateDir, err = filepath.Abs(spec.StateDir); err != nil {
+	spec.StateDir, err = filepath.Abs(spec.StateDir)
+	if err != nil {
 		return nil, err
 	}
 	o, err := spec.config(owner)

@@ -109,7 +109,8 @@ type source struct {
 func (o launchConfig) openSource(m Mount, n int) (s source, err error) {
 	s.Mount = m
 	if m.Layers != nil {
-		if m.Source, err = mountOverlay(m.Layers, filepath.Join(o.StateDir, "volume"+strconv.Itoa(n))); err != nil {
+		m.Source, err = mountOverlay(m.Layers, filepath.Join(o.StateDir, "volume"+strconv.Itoa(n)))
+		if err != nil {
 			return s, err
 		}
 	}

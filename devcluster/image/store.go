@@ -155,7 +155,8 @@ func (s *Store) awaitPull(ctx context.Context, ref reference, config []byte) (in
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.waiters--; p.waiters == 0 {
+	p.waiters--
+	if p.waiters == 0 {
 		p.cancel()
 		if s.pulls[key] == p {
 			delete(s.pulls, key)
@@ -183,7 +184,8 @@ func (s *Store) pull(ctx context.Context, ref reference, config []byte) (indexEn
 	}
 	r := &registry{base: ref.url(s.registry), http: s.http}
 	var err error
-	if r.login, err = loginFor(config, r.base.Host); err != nil {
+	r.login, err = loginFor(config, r.base.Host)
+	if err != nil {
 		return indexEntry{}, err
 	}
 	m, err := r.manifest(ctx, ref.version())

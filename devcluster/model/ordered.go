@@ -86,7 +86,8 @@ func (o *ordered[K, V]) delete(key K) {
 	if l == 0 {
 		return
 	}
-	if o.count--; o.count == 0 {
+	o.count--
+	if o.count == 0 {
 		*o = ordered[K, V]{}
 		return
 	}

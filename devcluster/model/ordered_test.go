@@ -17,7 +17,8 @@ func TestOrdered_AgreesWithASlice(t *testing.T) {
 		key := random.IntN(3 * maxUnindexed)
 		require.Equal(t, slices.Contains(want, key), o.has(key))
 		if random.IntN(10) > 0 {
-			if o.set(key, key); !slices.Contains(want, key) {
+			o.set(key, key)
+			if !slices.Contains(want, key) {
 				want = append(want, key)
 			}
 		} else {

@@ -26,10 +26,12 @@ func LookupOwner(name string) (*Owner, error) {
 		return nil, fmt.Errorf("find user %q: %w", name, err)
 	}
 	o := &Owner{Name: name}
-	if o.UID, err = parseID(u.Uid); err != nil {
+	o.UID, err = parseID(u.Uid)
+	if err != nil {
 		return nil, fmt.Errorf("user %q: %w", name, err)
 	}
-	if o.GID, err = parseID(u.Gid); err != nil {
+	o.GID, err = parseID(u.Gid)
+	if err != nil {
 		return nil, fmt.Errorf("user %q: %w", name, err)
 	}
 	if int(o.UID) == os.Geteuid() {

@@ -26,7 +26,8 @@ func (w *world) pushImage() {
 
 // inImage lets a job run in the image.
 func (w *world) inImage(spec *api.Spec) *api.Spec {
-	if spec.Image = w.image; w.image != "" {
+	spec.Image = w.image
+	if w.image != "" {
 		spec.Volumes = []api.Volume{{Path: effectsDir(), Host: effectsDir()}}
 	}
 	return spec

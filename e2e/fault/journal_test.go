@@ -142,7 +142,8 @@ func (c *journalReader) addEntry(path string, text []byte, at time.Time) {
 	if n := len(c.open); n > 0 && c.open[n-1].Epoch != e.Epoch {
 		c.open = nil // left incomplete by its writer
 	}
-	if c.open = append(c.open, entry{e, at}); e.Continued {
+	c.open = append(c.open, entry{e, at})
+	if e.Continued {
 		return
 	}
 	c.apply(c.open)

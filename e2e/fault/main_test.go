@@ -72,7 +72,8 @@ func build() error {
 	if err != nil {
 		return err
 	}
-	if built.perigee, err = program.Perigee(root, built.dir); err != nil {
+	built.perigee, err = program.Perigee(root, built.dir)
+	if err != nil {
 		return err
 	}
 	built.remote = filepath.Join(built.dir, "remote")

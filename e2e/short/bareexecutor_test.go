@@ -44,7 +44,8 @@ func (x bareExecutor) serve() error {
 func (x bareExecutor) run(task *mesos.TaskInfo) {
 	cmd, end := exec.Command("/bin/sh", "-c", string(task.Data)), mesos.TASK_FAILED
 	if cmd.Start() == nil {
-		if x.report(task, mesos.TASK_RUNNING); cmd.Wait() == nil {
+		x.report(task, mesos.TASK_RUNNING)
+		if cmd.Wait() == nil {
 			end = mesos.TASK_FINISHED
 		}
 	}

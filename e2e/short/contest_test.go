@@ -119,7 +119,8 @@ func (s scoreboard) print(title, ranged string) {
 	for _, figure := range slices.Sorted(maps.Keys(s["bare"])) {
 		fmt.Fprint(w, figure)
 		for _, name := range names {
-			if fmt.Fprintf(w, "\t%.2f", s.median(name, figure)); figure == ranged {
+			fmt.Fprintf(w, "\t%.2f", s.median(name, figure))
+			if figure == ranged {
 				fmt.Fprintf(w, " (%.0f to %.0f)", slices.Min(s[name][figure]), slices.Max(s[name][figure]))
 			}
 		}

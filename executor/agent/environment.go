@@ -67,11 +67,13 @@ func ReadEnvironment(getenv func(string) string) (Environment, error) {
 		ShutdownGrace:   duration("MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD", 5*time.Second),
 	}
 	var err error
-	if e.TLS, err = readTLS(getenv); err != nil {
+	e.TLS, err = readTLS(getenv)
+	if err != nil {
 		errs = append(errs, err)
 	}
 	e.Host = getenv("PERIGEE_AGENT_HOST")
-	if e.Directory = getenv("MESOS_DIRECTORY"); e.Sandbox == "" {
+	e.Directory = getenv("MESOS_DIRECTORY")
+	if e.Sandbox == "" {
 		e.Sandbox = required("MESOS_DIRECTORY")
 	}
 	e.Directory = cmp.Or(e.Directory, e.Sandbox)

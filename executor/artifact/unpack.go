@@ -148,7 +148,8 @@ func (u *unpacker) writeZipEntry(f *zip.File) error {
 
 // entryPath validates an entry's name, counts the entry, and returns its path in the sandbox.
 func (u *unpacker) entryPath(name string) (string, error) {
-	if u.entries++; u.entries > maxEntries {
+	u.entries++
+	if u.entries > maxEntries {
 		return "", fmt.Errorf("more than %d entries", maxEntries)
 	}
 	clean := path.Clean(name)
@@ -200,7 +201,8 @@ func (u *unpacker) writeFile(name string, mode fs.FileMode, modified time.Time, 
 	if err != nil {
 		return err
 	}
-	if u.remaining -= n; u.remaining < 0 {
+	u.remaining -= n
+	if u.remaining < 0 {
 		return fmt.Errorf("the archive is larger than %s", formatSize(MaxSize))
 	}
 	if err := f.Chmod(mode | 0o400); err != nil {

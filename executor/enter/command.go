@@ -71,12 +71,14 @@ func newSession(verb, task string) (*session, error) {
 		return nil, err
 	}
 	if id := os.Getenv(api.SessionVariable); id != "" && attrs.Sandbox != "" {
-		if s.copies, err = unlinkCopies(attrs.Sandbox, id); err != nil {
+		s.copies, err = unlinkCopies(attrs.Sandbox, id)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if term.IsTerminal(0) {
-		if s.terminal, err = openTerminal(attrs.User); err != nil {
+		s.terminal, err = openTerminal(attrs.User)
+		if err != nil {
 			return nil, err
 		}
 		if !slices.ContainsFunc(attrs.Env, func(v string) bool { return strings.HasPrefix(v, "TERM=") }) {

@@ -105,7 +105,8 @@ func (s *Store) list() (entries []entry, total int64, err error) {
 		if err1 != nil || err2 != nil {
 			continue // being removed
 		}
-		if e.size, err = strconv.ParseInt(string(text), 10, 64); err != nil {
+		e.size, err = strconv.ParseInt(string(text), 10, 64)
+		if err != nil {
 			continue // being written
 		}
 		e.lastUsed = lock.ModTime()

@@ -60,7 +60,8 @@ func (s *Store) Acquire(user process.User, key string) (*Root, error) {
 	}
 	r := &Root{store: s, dir: filepath.Join(userDir, key)}
 	var err error
-	if r.lock, err = lockfile.Try(r.dir+".lock", syscall.LOCK_SH); r.lock == nil || err != nil {
+	r.lock, err = lockfile.Try(r.dir+".lock", syscall.LOCK_SH)
+	if r.lock == nil || err != nil {
 		return nil, err
 	}
 	now := time.Now()

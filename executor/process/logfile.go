@@ -36,7 +36,8 @@ const maxLastLine = 200
 func openLogFile(o LogOptions, name string) (*logFile, error) {
 	f := &logFile{LogOptions: o, name: name}
 	var err error
-	if f.segments, err = openLogSegments(o.Dir, o.Segments); err != nil {
+	f.segments, err = openLogSegments(o.Dir, o.Segments)
+	if err != nil {
 		return nil, fmt.Errorf("create log %s: %w", name, err)
 	}
 	if err := f.create(); err != nil {

@@ -21,7 +21,8 @@ type Network struct {
 // NewNetwork creates a Network, which needs CAP_SYS_ADMIN and CAP_NET_ADMIN.
 func NewNetwork() (n *Network, err error) {
 	n = new(Network)
-	if n.executor, err = os.Open("/proc/self/ns/net"); err != nil {
+	n.executor, err = os.Open("/proc/self/ns/net")
+	if err != nil {
 		return nil, err
 	}
 	err = OnOwnThread(func() (err error) {

@@ -42,7 +42,8 @@ func LookupAccount(name string) (Account, error) {
 		return a, fmt.Errorf("the image has no user %q in /etc/passwd", username)
 	}
 	if hasGroup {
-		if a.GID, err = groupID(group); err != nil {
+		a.GID, err = groupID(group)
+		if err != nil {
 			return a, err
 		}
 		a.Groups = nil // as in Docker, an explicit group replaces the supplementary ones

@@ -87,20 +87,23 @@ func newDirectory(owner process.User, name string) (_ *directory, err error) {
 			_ = d.remove()
 		}
 	}()
-	if d.parent, err = os.OpenRoot(tmpfs); err != nil {
+	d.parent, err = os.OpenRoot(tmpfs)
+	if err != nil {
 		return nil, err
 	}
 	for d.lock == nil { // Sweep of another executor may lock it first, and remove it
 		d.name = cmp.Or(name, prefix+strings.ToLower(rand.Text()[:16]))
 		name = "" // taken if the agent lets containers share /dev/shm; the link then leads to the first directory
-		if d.lock, err = lockfile.Try(filepath.Join(tmpfs, d.name+lockSuffix), syscall.LOCK_EX); err != nil {
+		d.lock, err = lockfile.Try(filepath.Join(tmpfs, d.name+lockSuffix), syscall.LOCK_EX)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if err := d.parent.Mkdir(d.name, 0o700); err != nil {
 		return nil, err
 	}
-	if d.dir, err = d.parent.OpenRoot(d.name); err != nil {
+	d.dir, err = d.parent.OpenRoot(d.name)
+	if err != nil {
 		return nil, err
 	}
 	return d, d.chown(".")

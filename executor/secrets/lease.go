@@ -45,7 +45,8 @@ func (l *lease) isExpiring() bool {
 // maintain renews the lease for as long as possible, then marks it as expiring. A lease without a TTL never expires.
 func (l *lease) maintain(ctx context.Context, client *vaultapi.Client) {
 	for l.ttl > 0 && retry.Sleep(ctx, time.Until(l.expires)-l.ttl/2) == nil {
-		if l.reason = l.renew(ctx, client); l.reason != "" && ctx.Err() == nil {
+		l.reason = l.renew(ctx, client)
+		if l.reason != "" && ctx.Err() == nil {
 			close(l.expiring)
 			return
 		}

@@ -54,7 +54,8 @@ func (u *Upload) findOutputs() (found []*file, truncated bool) {
 			truncated = true
 			return fs.SkipAll
 		case !utf8.ValidString(name):
-			if add(name, nil, "its name is not UTF-8", false); isDir {
+			add(name, nil, "its name is not UTF-8", false)
+			if isDir {
 				return fs.SkipDir
 			}
 			return nil

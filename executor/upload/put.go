@@ -43,7 +43,8 @@ func (s *sender) put(ctx context.Context, f *file, src source, grant api.UploadG
 	if err != nil {
 		return 0, errors.New("the scheduler's grant has no valid URL")
 	}
-	if req.ContentLength = f.Size; f.Size == 0 {
+	req.ContentLength = f.Size
+	if f.Size == 0 {
 		req.Body = http.NoBody
 	}
 	for name, value := range grant.Headers {
@@ -91,7 +92,8 @@ func (r *progressReader) Read(p []byte) (int, error) {
 	r.idle.Reset(idleTimeout)
 	r.active.Store(int64(time.Since(r.start)))
 	n, err := r.Reader.Read(p)
-	if r.remaining -= int64(n); err != nil && r.remaining > 0 {
+	r.remaining -= int64(n)
+	if err != nil && r.remaining > 0 {
 		r.truncated.Store(true)
 	}
 	r.complete.Store(r.remaining == 0)

@@ -134,7 +134,8 @@ func (u *Upload) sendIndex(ctx context.Context, c clients, index *api.Outputs, d
 	}
 	f := &file{object: api.OutputIndex, open: func() (source, error) { return content{bytes.NewReader(data)}, nil }}
 	f.Size = int64(len(data))
-	if u.send(indexCtx, c, f); f.Error != "" {
+	u.send(indexCtx, c, f)
+	if f.Error != "" {
 		return errors.New(f.Error)
 	}
 	return nil

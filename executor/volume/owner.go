@@ -95,7 +95,8 @@ func (c chowner) chown(ctx context.Context, parent *os.Root, name string) error 
 		}
 	} else if stat.Nlink > 1 {
 		file := inode{stat.Dev, stat.Ino}
-		if c.links[file]++; c.links[file] < uint64(stat.Nlink) {
+		c.links[file]++
+		if c.links[file] < uint64(stat.Nlink) {
 			return nil
 		}
 		delete(c.links, file)

@@ -36,7 +36,8 @@ func (b *builder) artifactOf(uri, options value) api.Artifact {
 		a.URI = "file://" + a.URI
 	}
 	if target := options.get("destPath").or(options.get("output_file")); target.text() != "" {
-		if a.Name = path.Base(target.text()); a.Name != path.Clean(target.text()) {
+		a.Name = path.Base(target.text())
+		if a.Name != path.Clean(target.text()) {
 			b.note(migrate.Missing, target, "the file is at the top of the sandbox: move it in `setup`")
 		}
 	}

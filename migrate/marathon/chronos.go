@@ -130,14 +130,16 @@ func (s *step) setChronosTrigger(job value) {
 	switch schedule, parents := job.get("schedule"), job.get("parents").items(); {
 	case job.get("disabled").flag(false): // the table reports it
 	case len(parents) > 0:
-		if s.parentNames = parents; schedule.text() != "" {
+		s.parentNames = parents
+		if schedule.text() != "" {
 			s.note(migrate.Ignored, schedule, "a job with parents has no schedule, as in Chronos")
 		}
 	case schedule.text() == "":
 		s.note(migrate.Changed, schedule, "Chronos ran it once, when it was added: use `perigee run`")
 	default:
 		if c, ok := s.isoSchedule(schedule, job.get("scheduleTimeZone")); ok {
-			if c.Overlap = api.OverlapAllow; s.isSerial {
+			c.Overlap = api.OverlapAllow
+			if s.isSerial {
 				c.Overlap = api.OverlapForbid
 			}
 			s.setEpsilon(&c, job.get("epsilon"))

@@ -19,7 +19,8 @@ func (b *builder) addDockerOptions(docker value) {
 		}
 		return
 	}
-	if b.Spec.Privileged = privileged.flag(false); b.Spec.Privileged {
+	b.Spec.Privileged = privileged.flag(false)
+	if b.Spec.Privileged {
 		b.requirePrivilege(privileged, "privileged")
 	}
 	for _, p := range parameters.items() {

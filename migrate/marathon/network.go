@@ -195,7 +195,8 @@ func (b *builder) addPort(p port) port {
 		return p
 	}
 	name := b.portNames.claim("port", cmp.Or(p.oldName, strconv.Itoa(i)))
-	if p.name = name; s.Network != api.NetworkBridge {
+	p.name = name
+	if s.Network != api.NetworkBridge {
 		p.Container = 0
 	}
 	if p.Host != 0 {

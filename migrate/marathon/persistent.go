@@ -49,7 +49,8 @@ func (b *builder) addPersistentVolume(v value, at string) {
 		b.note(migrate.Missing, disk, "Perigee uses no path disks: the volume is on the root disk, or set `disk: mount`")
 	}
 	if !isVolumePath(b.Spec.Image, volume) {
-		if volume.Path = "volume-" + volume.Name; b.Spec.Image != "" {
+		volume.Path = "volume-" + volume.Name
+		if b.Spec.Image != "" {
 			volume.Path = "/" + volume.Path
 		}
 		b.note(migrate.Missing, v, "the volume is at %s, so **data at %s is lost with each task**: let the program "+

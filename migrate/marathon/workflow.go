@@ -64,7 +64,8 @@ func (im *importer) assemble(f *flow) {
 	case len(f.schedules) > 0:
 		f.job.Spec.Kind = api.KindCron
 	default:
-		if f.job.Spec.Kind = api.KindBatch; first.isSerial {
+		f.job.Spec.Kind = api.KindBatch
+		if first.isSerial {
 			f.job.Spec.MaxRunning = 1
 		}
 	}
@@ -128,7 +129,8 @@ func (im *importer) waitFor(f *flow, upstream []*flow) {
 			f.schedules = other.schedules[:1]
 		}
 	}
-	if f.job.Spec.After = after; isScheduled {
+	f.job.Spec.After = after
+	if isScheduled {
 		f.job.AddNote(migrate.Decide, "parents", "they have different schedules: it gets the slowest, and waits for "+
 			"all their runs in each interval; check `schedule` and `after`")
 	} else {

@@ -59,7 +59,8 @@ func prune(value any, at string, unknown map[string]bool) {
 		}
 	case map[string]any:
 		for name, field := range value {
-			if prune(field, at+"."+name, unknown); field == nil || unknown[at+"."+name] {
+			prune(field, at+"."+name, unknown)
+			if field == nil || unknown[at+"."+name] {
 				delete(value, name)
 			}
 		}

@@ -69,7 +69,8 @@ type Request struct {
 // ParseRequest decodes a request. Like Singularity, it fills in the type, and both names of renamed fields.
 func ParseRequest(object []byte) (r *Request, err error) {
 	r = new(Request)
-	if r.Document, err = Decode(object, RequestSchema, r); err != nil {
+	r.Document, err = Decode(object, RequestSchema, r)
+	if err != nil {
 		return nil, err
 	}
 	if JobName(r.ID) == "" {

@@ -71,7 +71,8 @@ func rootFS(o options) (_ []byte, err error) {
 	w := tar.NewWriter(&buf)
 	for _, e := range entries(o) {
 		if e.source != "" {
-			if e.content, err = os.ReadFile(e.source); err != nil {
+			e.content, err = os.ReadFile(e.source)
+			if err != nil {
 				return nil, err
 			}
 		}

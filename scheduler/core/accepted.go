@@ -50,7 +50,8 @@ func (rn *runs) countAccepted(j *job, rec *record.AcceptedRuns, n int) {
 		rn.tenants.forJob(j).bulk += n * bulkOf(storedInput(r))
 	}
 	rn.tenants.countPending(j, 0, n*len(rec.Runs))
-	if a.n += n * len(rec.Runs); a.n == 0 {
+	a.n += n * len(rec.Runs)
+	if a.n == 0 {
 		*a = acceptedRuns{}
 	}
 }
@@ -71,7 +72,8 @@ func (rn *runs) accept(j *job, count int, staged []uint64, build func(int) (*rec
 	result.Runs = make([]string, count)
 	for i := range count {
 		rec, values := build(i)
-		if result.Runs[i] = rec.Id; inline {
+		result.Runs[i] = rec.Id
+		if inline {
 			rn.newRun(j, rec, values, rec.State, "")
 		} else {
 			deferred = append(deferred, rec)
@@ -135,13 +137,15 @@ func (rn *runs) createAccepted(j *job, through uint64) bool {
 		rec := a.records[0]
 		a.records[0], a.records = nil, a.records[1:]
 		rn.countAccepted(j, rec, -1)
-		if rn.delete(record.AcceptedKey(rec.Job, rec.Sequence)); rec.Inputs != 0 {
+		rn.delete(record.AcceptedKey(rec.Job, rec.Sequence))
+		if rec.Inputs != 0 {
 			rn.delete(record.AcceptedKey(rec.Job, rec.Inputs))
 		}
 		for _, accepted := range rec.Runs {
 			rn.create(j, accepted.Copy())
 		}
-		if rn.touch(j); rn.turnOver() {
+		rn.touch(j)
+		if rn.turnOver() {
 			return false
 		}
 	}
@@ -157,7 +161,8 @@ func (rn *runs) create(j *job, rec *record.Run) {
 	}
 	rn.actor = rec.RequestedBy
 	r := rn.newRun(j, rec, values, state, reason)
-	if rn.actor = ""; !state.Terminal() && !rn.applyCancellation(r) {
+	rn.actor = ""
+	if !state.Terminal() && !rn.applyCancellation(r) {
 		rn.moveRun(r)
 	}
 }
@@ -180,7 +185,8 @@ func (l *loader) linkAccepted() error {
 			c.delete(record.AcceptedKey(rec.Job, rec.Sequence))
 			continue
 		}
-		if c.trace.job(j, Loading); rec.Inputs != 0 {
+		c.trace.job(j, Loading)
+		if rec.Inputs != 0 {
 			inputs := c.runs.takeStaged(rec.Inputs)
 			if len(inputs.GetRuns()) != len(rec.Runs) {
 				return fmt.Errorf("%s refers to %s, which is missing", record.AcceptedKey(rec.Job, rec.Sequence),

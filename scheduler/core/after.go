@@ -35,7 +35,8 @@ func (fs *workflows) upstreamWait(w *run) (reason string, dep dependency, blocke
 		case j.cron == nil:
 			return fmt.Sprintf("waits for %s, which has no schedule any more", a.Job), dep, true
 		default:
-			if dep.instant = j.firstUnready(&fs.ledger, w.rec.Since, w.rec.Instant); dep.instant != 0 {
+			dep.instant = j.firstUnready(&fs.ledger, w.rec.Since, w.rec.Instant)
+			if dep.instant != 0 {
 				remedy := j.remedy(dep.instant)
 				return fmt.Sprintf("waits for the run of %s that is due at %s%s", a.Job, j.cron.Format(dep.instant),
 					remedy), dep, remedy != ""
@@ -86,7 +87,8 @@ func (j *job) firstUnready(l *ledger, since, through int64) int64 {
 // visits the instants or the runs, whichever are fewer.
 func (j *job) firstUnfinished(l *ledger, first, through int64) (found int64) {
 	for left := (j.runs.n + j.accepted.n) / visitsPerUnit; left > 0; left-- {
-		if l.charge(unitsPerInstant); j.hasUnfinished(first) {
+		l.charge(unitsPerInstant)
+		if j.hasUnfinished(first) {
 			return first
 		}
 		if first = j.cron.Next(first); first == 0 || first > through {
@@ -114,7 +116,8 @@ func (j *job) isBusy(l *ledger) bool {
 		return true
 	}
 	for r := j.runs.last; r != nil; r = r.prev {
-		if l.charge(1); isNewest(j.coverage, r.rec) {
+		l.charge(1)
+		if isNewest(j.coverage, r.rec) {
 			return true
 		}
 	}

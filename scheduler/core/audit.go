@@ -81,11 +81,13 @@ func (rq *requests) subjectOf(op Op) (s subject) {
 	case CancelRuns:
 		s.job = op.Job
 	case KillTask:
-		if s.task = rq.taskByID[op.Task]; s.task != nil {
+		s.task = rq.taskByID[op.Task]
+		if s.task != nil {
 			s.job = s.task.job.rec.Key
 		}
 	case PermitExec:
-		if s.task = rq.taskByID[op.Task]; s.task != nil {
+		s.task = rq.taskByID[op.Task]
+		if s.task != nil {
 			s.job = s.task.job.rec.Key
 		}
 	case RollBack:

@@ -23,7 +23,8 @@ func (ts *tenants) postpone(w work) {
 		w.job.backlogged = true
 	}
 	t := ts.forJob(w.job)
-	if t.backlog = append(t.backlog, w); !t.inTurns {
+	t.backlog = append(t.backlog, w)
+	if !t.inTurns {
 		t.inTurns, ts.turns = true, append(ts.turns, t)
 	}
 }
@@ -75,12 +76,16 @@ func (fs *workflows) takeTurn(t *tenant) {
 		fs.trace.job(w.job, Advancing)
 		if w.run != nil {
 			fs.continueWorkflow(w.run)
-		} else if w.job.backlogged = false; !fs.continueJob(w.job) {
-			fs.tenants.postpone(w)
+		} else {
+			w.job.backlogged = false
+			if !fs.continueJob(w.job) {
+				fs.tenants.postpone(w)
+			}
 		}
 	}
 	fs.tenants.turnsTaken++
-	if t.lastTurn = fs.tenants.turnsTaken; fs.turnOver() {
+	t.lastTurn = fs.tenants.turnsTaken
+	if fs.turnOver() {
 		t.busyStep = fs.step
 	}
 	fs.costs.backlog = fs.costs.backlog.plus(fs.costs.spent.minus(start))

@@ -123,7 +123,8 @@ func (m *missingTasks) add(t *task, now int64) {
 		return
 	}
 	for range min(2, len(m.tasks)) {
-		if m.next %= len(m.tasks); m.keep(m.next, now) {
+		m.next %= len(m.tasks)
+		if m.keep(m.next, now) {
 			m.next++
 		}
 	}
@@ -133,7 +134,8 @@ func (m *missingTasks) add(t *task, now int64) {
 // keep reports whether the task at an index is still missing. If not, the last one takes its place.
 func (m *missingTasks) keep(i int, now int64) bool {
 	t, last := m.tasks[i], len(m.tasks)-1
-	if t.listedMissing = t.isMissing(now); !t.listedMissing {
+	t.listedMissing = t.isMissing(now)
+	if !t.listedMissing {
 		m.tasks[i], m.tasks[last] = m.tasks[last], nil
 		m.tasks = m.tasks[:last]
 	}

@@ -56,7 +56,8 @@ func (c *census) reportBatch() {
 	for _, a := range c.joining[:n] {
 		c.recordJoined(a)
 	}
-	if c.joining = c.joining[n:]; len(c.joining)+len(c.leaving) > 0 {
+	c.joining = c.joining[n:]
+	if len(c.joining)+len(c.leaving) > 0 {
 		c.nextBatchAt = c.now + censusInterval
 		c.timers.add(timer{at: c.nextBatchAt, kind: timerCensus})
 	}

@@ -51,7 +51,8 @@ func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 	runtime := placement.RuntimeOf(&full, cl.image)
 	cl.placing = placement.NewClass(u.Requirements, runtime, d.rec.Number, s.cfg.Overhead, j.siblings)
 	cl.placing.Launched, cl.placing.Budget = cl.launchedTasks, s.budgetOf(j)
-	if cl.volumes = full.PersistentVolumes(); cl.isStateful() {
+	cl.volumes = full.PersistentVolumes()
+	if cl.isStateful() {
 		cl.replaceAfter, cl.placing.IsMountTaken = -1, s.storage.isMountTaken
 		cl.placing.Launched = func(yield func(*record.Task, bool) bool) { s.storage.homes(j.rec.Key, yield) }
 	}

@@ -209,7 +209,8 @@ func (c *cluster) rack(name string, up bool) {
 		if a.rack != name || a.up == up {
 			continue
 		}
-		if a.up = up; up {
+		a.up = up
+		if up {
 			continue
 		}
 		if a.offer != "" {

@@ -29,7 +29,8 @@ func (t *task) mayHaveCoalesced() bool { return !t.rec.Started && t.class.placin
 // markUnreported handles a task that is lost together with its executor. If that may have held updates, the command may
 // have run, so the task must stay visible as an attempt of its own. It returns a suffix for the task's message.
 func (t *task) markUnreported() string {
-	if t.mayHaveRun = t.mayHaveCoalesced() && (t.executor == nil || t.executor.ID != t.rec.Id); !t.mayHaveRun {
+	t.mayHaveRun = t.mayHaveCoalesced() && (t.executor == nil || t.executor.ID != t.rec.Id)
+	if !t.mayHaveRun {
 		return ""
 	}
 	return "; its command may have started"
@@ -40,7 +41,8 @@ func (m *master) replayCoalesced(t *task, u *Update) {
 	switch {
 	case u.Report != nil && u.Report.Coalesced != nil:
 		c := u.Report.Coalesced
-		if m.replayState(t, taskStarting, c.Starting); c.Running != nil {
+		m.replayState(t, taskStarting, c.Starting)
+		if c.Running != nil {
 			m.replayState(t, taskRunning, *c.Running)
 		}
 	case len(u.UUID) == 0 && t.mayHaveCoalesced() && u.State == MesosRunning:

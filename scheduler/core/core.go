@@ -283,7 +283,8 @@ func (c *Core) isLooping(j *job) bool {
 	if j.reconciledStep != c.step {
 		j.reconciledStep, j.reconciles = c.step, 0
 	}
-	if j.reconciles++; j.reconciles <= maxReconciles {
+	j.reconciles++
+	if j.reconciles <= maxReconciles {
 		return false
 	}
 	c.loopsCut++

@@ -111,7 +111,8 @@ func TestLimit_PreemptionsPerSecond(t *testing.T) {
 		return n
 	}
 	for range 600 {
-		if w.wait(100); stopping() > 0 {
+		w.wait(100)
+		if stopping() > 0 {
 			break
 		}
 	}

@@ -58,7 +58,8 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	gs.deployGroups.byID[rec.Id] = g
 	gs.editGroup(g)
 	gs.emitGroup(g, "deploy_group.started", "")
-	if gs.charge(units * unitsPerCheck); units >= largeGroup {
+	gs.charge(units * unitsPerCheck)
+	if units >= largeGroup {
 		gs.throttle(g)
 	} else {
 		gs.deployGroups.dirty = append(gs.deployGroups.dirty, g)
@@ -335,7 +336,8 @@ func (gs *groups) redeployMember(g *deployGroup, rec *record.GroupMember, j *job
 	gs.deploys.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK,
 		Notes{Author: g.rec.Author, Message: "deploy group " + g.rec.Id + " is rolled back"}, g.rec.Actor,
 		&record.Rollout{})
-	if gs.restoreInstances(j, rec.InstancesBefore, g.rec.Actor); j.rollout != nil {
+	gs.restoreInstances(j, rec.InstancesBefore, g.rec.Actor)
+	if j.rollout != nil {
 		gs.editRollout(j.rollout).InstancesChanged = false
 	}
 	rec.Changed, rec.Rollback = true, j.rec.Deploy
@@ -376,7 +378,8 @@ func (gs *groups) endGroup(g *deployGroup, state record.DeployState, reason stri
 	}
 	gs.emitGroup(g, "deploy_group."+record.StateName(state), reason)
 	all := &gs.deployGroups
-	if all.ended = append(all.ended, g); len(all.ended) > maxFinishedGroups {
+	all.ended = append(all.ended, g)
+	if len(all.ended) > maxFinishedGroups {
 		old := all.ended[0]
 		gs.editGroup(old)
 		old.gone = true

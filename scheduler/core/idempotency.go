@@ -100,7 +100,8 @@ func JoinWarnings(lists ...[]string) (all []string) {
 func (rq *requests) indexReply(key string, reply *record.IdempotentReply) {
 	i := &rq.idempotency
 	i.replies[key] = reply
-	if i.order = append(i.order, key); len(i.order) == 1 {
+	i.order = append(i.order, key)
+	if len(i.order) == 1 {
 		rq.timers.add(timer{at: reply.At + replyTTL, kind: timerIdempotency})
 	}
 }

@@ -137,7 +137,8 @@ func (fs *workflows) selectIntervals(j *job, op Backfill) (result Result, starts
 	result = Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy}
 	for n, start := 0, j.cron.Next(op.From-1); start != 0 && start < op.To; n++ {
 		end := j.cron.Next(start)
-		if fs.charge(unitsPerInstant); end == 0 || end > fs.wall()/1000 {
+		fs.charge(unitsPerInstant)
+		if end == 0 || end > fs.wall()/1000 {
 			result.Warnings = append(result.Warnings, fmt.Sprintf("the intervals from %s on are not over yet",
 				j.cron.Format(start)))
 			break

@@ -41,7 +41,8 @@ func (q *killQueue) pop() queuedKill {
 	} else {
 		q.byJob[j], q.turns = kills[1:], append(q.turns, j)
 	}
-	if q.len--; q.len == 0 {
+	q.len--
+	if q.len == 0 {
 		*q = killQueue{}
 	}
 	return kills[0]
@@ -86,7 +87,8 @@ func (ts *tasks) kill(t *task) {
 
 // expediteKill lets the next KILL of a task that a user has singled out bypass the window.
 func (ts *tasks) expediteKill(t *task) {
-	if t.killUrgent = true; t.killQueued {
+	t.killUrgent = true
+	if t.killQueued {
 		ts.kill(t)
 	}
 }

@@ -76,7 +76,8 @@ func (o *offers) countLaunch(t *task) {
 	o.room--
 	t.acceptingIn = o.mesos.number
 	if th := &t.job.throttling; th.waiting {
-		if th.waiting = false; t.rec.QuickFailures == 0 { // a crash loop must not postpone its deploy's deadline
+		th.waiting = false
+		if t.rec.QuickFailures == 0 { // a crash loop must not postpone its deploy's deadline
 			th.launchedAt = o.now
 		}
 	}
@@ -139,7 +140,8 @@ func (o *offers) shouldDefer(pending placement.Task) bool {
 	}
 	if o.room <= 0 {
 		o.throttledAt, t.job.throttling.waiting, t.job.throttling.at = o.now, true, o.now
-		if o.placer.Full = true; o.paced {
+		o.placer.Full = true
+		if o.paced {
 			o.checkDue(o.now + 1)
 		}
 		return true

@@ -94,7 +94,8 @@ func (c *Core) Observe() *Observed {
 			continue
 		}
 		reason := c.explanations[cl].reason
-		if reason.Tasks = n; i < 0 {
+		reason.Tasks = n
+		if i < 0 {
 			o.Pending[cl.Job] = append(reasons, reason)
 			continue
 		}

@@ -113,7 +113,8 @@ func (c *datacenter) step(inputs ...Input) {
 	r := c.core.Step(c.now, inputs)
 	c.maxStep, c.maxWrites, c.wake = max(c.maxStep, time.Since(start)), max(c.maxWrites, len(r.Writes)), r.Wake
 	for _, w := range r.Writes {
-		if c.records[w.Key] = w.Record; w.Record == nil {
+		c.records[w.Key] = w.Record
+		if w.Record == nil {
 			delete(c.records, w.Key)
 		}
 	}
@@ -158,7 +159,8 @@ func (c *datacenter) react(call Call) {
 func (c *datacenter) runUntil(done func() bool) {
 	for n, deadline := 0, c.now+9*minute; !done(); n++ {
 		require.Less(c, c.now, deadline, "%d tasks are ready", c.ready)
-		if c.now += 5; len(c.inputs) == 0 {
+		c.now += 5
+		if len(c.inputs) == 0 {
 			c.now = max(c.now, c.wake)
 		}
 		inputs := c.inputs[:min(len(c.inputs), 256)]

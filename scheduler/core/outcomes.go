@@ -22,7 +22,8 @@ func (fs *workflows) recordProgress(w *run) {
 		}
 		n++
 	}
-	if fs.charge(len(f.tasks) / visitsPerUnit); !changed && !f.resized {
+	fs.charge(len(f.tasks) / visitsPerUnit)
+	if !changed && !f.resized {
 		return
 	}
 	progress, space := &record.Progress{Tasks: make([]*record.Outcome, 0, n)}, spaceForDetails(w)

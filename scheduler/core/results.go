@@ -129,7 +129,8 @@ func addFailure(results *record.Results, r *record.Run, date string) {
 	set.Runs, set.FailedAt = append(set.Runs, f), r.EndedAt
 	slices.SortStableFunc(set.Runs, func(a, b *record.FailedRun) int { return cmp.Compare(a.DueAt, b.DueAt) })
 	if len(set.Runs) > maxFailedRuns {
-		if set.Runs = slices.Delete(set.Runs, 0, 1); set.Group != "" {
+		set.Runs = slices.Delete(set.Runs, 0, 1)
+		if set.Group != "" {
 			set.Overflow++
 		}
 	}

@@ -18,7 +18,8 @@ func resultsAfter(all []*record.Run) *record.Results {
 	for i, rec := range all {
 		rec = rec.Copy()
 		rec.Zone = "UTC"
-		if rec.EndedAt = int64(10*i + 15); rec.CreatedAt == 0 {
+		rec.EndedAt = int64(10*i + 15)
+		if rec.CreatedAt == 0 {
 			rec.CreatedAt = rec.EndedAt - 5
 		}
 		if rec.State == 0 {

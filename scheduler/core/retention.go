@@ -31,7 +31,8 @@ func markRecorded[T finishedRecord](l *finishedList[T], through uint64, drop fun
 			return n
 		}
 		n++
-		if k.recorded = true; k.surplus {
+		k.recorded = true
+		if k.surplus {
 			drop(e)
 		}
 	}
@@ -196,7 +197,8 @@ func (rt *retention) retainTask(t *task) {
 		return
 	}
 	s := t.job.slot(t.rec.Instance)
-	if s.ended = append(s.ended, t); len(s.ended) > instanceTasksKept {
+	s.ended = append(s.ended, t)
+	if len(s.ended) > instanceTasksKept {
 		oldest := s.ended[0]
 		s.ended = slices.Delete(s.ended, 0, 1) // first, since dropping it would also remove it here
 		dropSurplus(rt.cfg.History, oldest, rt.dropTask)
@@ -211,7 +213,8 @@ func (rt *retention) retainRun(r *run) {
 	if j.cron == nil {
 		return
 	}
-	if j.ended = append(j.ended, r); len(j.ended) > cronRunsKept {
+	j.ended = append(j.ended, r)
+	if len(j.ended) > cronRunsKept {
 		dropSurplus(rt.cfg.History, j.ended[0], rt.dropRun)
 		j.ended = slices.Delete(j.ended, 0, 1)
 	}

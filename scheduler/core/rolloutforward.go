@@ -67,7 +67,8 @@ func (ro *rollouts) newMoveBudget(r *rollout, n int, step steps.Step) *moveBudge
 	m.surge, m.unavailable = r.policy.MoveLimits(n, size)
 	allowed, down := m.unavailable, 0
 	countUnavailable := func(position int) {
-		if m.unavailable--; position < target {
+		m.unavailable--
+		if position < target {
 			down++
 		}
 	}

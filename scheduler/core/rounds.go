@@ -92,7 +92,8 @@ func (m *master) continuePass() {
 	}
 	batch := m.scan(&r.pass, m.queryRoom(), m.needsQuery)
 	m.query(batch)
-	switch r.queried = r.queried || len(batch) > 0; {
+	r.queried = r.queried || len(batch) > 0
+	switch {
 	case !r.pass.isDone():
 		m.scheduleQuery(queryInterval)
 	case r.phase == roundUnsettled:

@@ -78,7 +78,8 @@ func (c *largeCluster) run(ms int64) {
 }
 
 func (c *largeCluster) respond(r Reconcile) {
-	if c.queried += len(r.Tasks); len(r.Tasks) == 0 {
+	c.queried += len(r.Tasks)
+	if len(r.Tasks) == 0 {
 		c.implicit++
 	}
 	if c.silent {

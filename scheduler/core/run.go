@@ -16,7 +16,8 @@ type runChain struct {
 }
 
 func (l *runChain) add(r *run) {
-	if r.prev = l.last; r.prev == nil {
+	r.prev = l.last
+	if r.prev == nil {
 		l.first = r
 	} else {
 		r.prev.next = r
@@ -108,7 +109,8 @@ func (l *runList) add(r *run) {
 	}
 	l.count(r, 1)
 	l.added++
-	if r.key = l.added; r.rec.State == runWaiting {
+	r.key = l.added
+	if r.rec.State == runWaiting {
 		l.enqueue(r, &l.candidates)
 	}
 }
@@ -122,7 +124,8 @@ func (l *runList) remove(r *run) {
 	}
 	if b := l.backfillOf(r); b != nil {
 		l.promoteBackfill(r)
-		if b.n--; b.n == 0 {
+		b.n--
+		if b.n == 0 {
 			delete(l.backfills, r.rec.Group)
 		}
 	}
@@ -140,14 +143,16 @@ func (l *runList) remove(r *run) {
 // count adds a run to the counts by state, group and deploy if n is 1, and removes it if n is -1.
 func (l *runList) count(r *run, n int) {
 	l.byGroup.add(r.rec, n)
-	if l.byDeploy[r.rec.Deploy] += n; l.byDeploy[r.rec.Deploy] == 0 {
+	l.byDeploy[r.rec.Deploy] += n
+	if l.byDeploy[r.rec.Deploy] == 0 {
 		delete(l.byDeploy, r.rec.Deploy)
 	}
 	if at := r.rec.CountsFor; at != 0 {
 		if l.manual == nil {
 			l.manual = map[int64]int{}
 		}
-		if l.manual[at] += n; l.manual[at] == 0 {
+		l.manual[at] += n
+		if l.manual[at] == 0 {
 			delete(l.manual, at)
 		}
 	}
@@ -181,7 +186,8 @@ func (l *runList) dequeue(r *run) {
 	if h == nil {
 		return
 	}
-	if heap.Remove(h, int(r.index)); h.Len() == 0 {
+	heap.Remove(h, int(r.index))
+	if h.Len() == 0 {
 		h.runs = nil
 		delete(l.awaiting, h.dep)
 	}

@@ -257,7 +257,8 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if op.Runs, err = rn.chooseIntervals(j, op.Runs); err != nil {
+	op.Runs, err = rn.chooseIntervals(j, op.Runs)
+	if err != nil {
 		return Result{}, err
 	}
 	for _, r := range replaced {

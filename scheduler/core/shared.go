@@ -87,7 +87,8 @@ func (l *ledger) unshare(s *sharedParameters) {
 	if s == nil {
 		return
 	}
-	if s.runs--; s.runs == 0 {
+	s.runs--
+	if s.runs == 0 {
 		key := record.ParametersKey(s.rec.Job, s.rec.Id)
 		delete(l.shared, key)
 		l.delete(key)
@@ -110,7 +111,8 @@ func (l *loader) linkShared() error {
 		if r.rec.Shared == "" {
 			continue
 		}
-		if r.shared = c.shared[r.rec.SharedKey()]; r.shared == nil {
+		r.shared = c.shared[r.rec.SharedKey()]
+		if r.shared == nil {
 			c.trace.job(r.job, Loading)
 			return fmt.Errorf("%s refers to %s, which is missing", key, r.rec.SharedKey())
 		}

@@ -64,7 +64,8 @@ func (c *storageCluster) describe(a *clusterAgent) placement.Agent {
 
 // reoffer replaces the offer of an agent.
 func (c *storageCluster) reoffer(a *clusterAgent) {
-	if c.waiting = append(c.waiting, Rescinded{a.offer}); !a.up {
+	c.waiting = append(c.waiting, Rescinded{a.offer})
+	if !a.up {
 		return
 	}
 	d := c.describe(a)
@@ -96,7 +97,8 @@ func (c *storageCluster) handle(call Call) {
 		a := c.agent(call.Agent)
 		for _, op := range call.Operations {
 			require.Contains(c.t, c.records, record.VolumeKey(op.Label.Job, op.Label.ID), "the intent comes first")
-			if c.sent = append(c.sent, op.Kind); c.drops == nil || !c.drops(op) {
+			c.sent = append(c.sent, op.Kind)
+			if c.drops == nil || !c.drops(op) {
 				c.apply(a, op)
 			}
 		}
@@ -142,7 +144,8 @@ func (c *storageCluster) apply(a *clusterAgent, op VolumeOperation) {
 	default:
 		r.Spare, r.Size = r.Spare.Minus(op.Amounts), r.Size+op.Amounts.Disk
 	}
-	if c.reserved[a] = others; r.Reservation != (placement.Reservation{}) {
+	c.reserved[a] = others
+	if r.Reservation != (placement.Reservation{}) {
 		c.reserved[a] = append(others, r)
 	}
 }

@@ -153,7 +153,8 @@ func (rn *runs) sweep(j *job) bool {
 		if !rn.applyCancellation(r) {
 			rn.moveRun(r)
 		}
-		if rn.charge(1); rn.turnOver() {
+		rn.charge(1)
+		if rn.turnOver() {
 			return false
 		}
 	}

@@ -78,7 +78,8 @@ func (ts *tenants) countPending(j *job, tasks, waiting int) {
 
 // countTask counts a task that becomes pending, or with -1 one that no longer is.
 func (ts *tenants) countTask(t *task, workflow *job, n int) {
-	if ts.countPending(t.job, n, 0); workflow != nil {
+	ts.countPending(t.job, n, 0)
+	if workflow != nil {
 		workflow.children.pending += n
 	}
 }

@@ -339,7 +339,8 @@ func (w *world) restore(incarnation string) {
 	require.NoError(w.t, err)
 	w.records, w.deployStates = maps.Clone(w.backup), map[deployID]record.DeployState{}
 	for _, wr := range writes {
-		if w.records[wr.Key] = wr.Record; wr.Record == nil {
+		w.records[wr.Key] = wr.Record
+		if wr.Record == nil {
 			delete(w.records, wr.Key)
 		}
 	}

@@ -92,7 +92,8 @@ func (st *storage) isMountTaken(host, root string) bool { return st.mounts[hostM
 
 func (st *storage) countMount(rec *record.Volume, n int) {
 	if key := (hostMount{rec.Host, rec.Mount}); rec.Mount != "" {
-		if st.mounts[key] += n; st.mounts[key] == 0 {
+		st.mounts[key] += n
+		if st.mounts[key] == 0 {
 			delete(st.mounts, key)
 		}
 	}

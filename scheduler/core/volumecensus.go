@@ -48,7 +48,8 @@ func (vs *volumes) handleAgentList(list Agents) {
 	if len(vs.storage.byID)+len(c.byID) > 0 {
 		for i := range list.Agents {
 			if a := &list.Agents[i]; vs.placer.IsConnected(a.ID) {
-				if c.agents[a.ID] = (a.Total != placement.Amounts{}); c.agents[a.ID] {
+				c.agents[a.ID] = (a.Total != placement.Amounts{})
+				if c.agents[a.ID] {
 					c.addresses[address{a.Host, a.URL}] = a.ID
 				}
 			}
@@ -171,7 +172,8 @@ func (vs *volumes) confirm(v *volume, actual placement.Reservation) {
 		v.drops = 0
 	} else if v.sentAt != 0 && !v.delivery.failed {
 		v.retryAt = vs.now + min(int64(1000)<<min(v.drops, 6)-1000, maxBackoff)
-		if v.drops++; v.drops > 1 {
+		v.drops++
+		if v.drops > 1 {
 			vs.setProblem(v, "cannot be reserved or changed: Mesos drops the operations, and the master's log says "+
 				"why; its ACLs must let the scheduler's principal reserve resources and manage volumes for its role")
 		}
@@ -213,7 +215,8 @@ func (vs *volumes) markAbsent(v *volume, isReplaced bool) {
 		if v.reserved != (placement.Reservation{}) {
 			return
 		}
-		if vs.dropVolume(v); rec.State == volumeRemoving {
+		vs.dropVolume(v)
+		if rec.State == volumeRemoving {
 			vs.emitVolume(v, "volume.removed", "no longer exists")
 		}
 	case rec.State == volumeLost:
@@ -241,7 +244,8 @@ func (vs *volumes) adopt(seen sighting) {
 		rec.State = volumeReady
 	}
 	v := vs.createVolume(rec)
-	if vs.confirm(v, seen.Reservation); seen.Size == 0 {
+	vs.confirm(v, seen.Reservation)
+	if seen.Size == 0 {
 		return
 	}
 	vs.emitVolume(v, "volume.found", "is on its agent, but was not in the scheduler's state")

@@ -62,7 +62,8 @@ func (vs *volumes) homeOf(set *volumeSet, t *task) (home placement.Place, ok boo
 	if attached := set.attached(t.rec.Instance); len(attached) > 0 {
 		return placeOf(attached[0]), true
 	}
-	if vs.storage.demand = true; vs.now < t.class.searchAt {
+	vs.storage.demand = true
+	if vs.now < t.class.searchAt {
 		return home, false
 	}
 	if set.homedIn != vs.step {
@@ -88,7 +89,8 @@ func (vs *volumes) addMissing(set *volumeSet, cl *class, instance uint32, home p
 	missing := slices.DeleteFunc(slices.Clone(cl.volumes), func(spec api.Volume) bool {
 		return set.named(instance, spec.Name) != nil
 	})
-	if delete(set.refusals, instance); len(missing) == 0 || !vs.hasCensus() || !vs.placer.IsConnected(home.Agent) {
+	delete(set.refusals, instance)
+	if len(missing) == 0 || !vs.hasCensus() || !vs.placer.IsConnected(home.Agent) {
 		return nil
 	}
 	mounts, refusal := vs.chooseDisks(set, cl, missing, home)
@@ -121,7 +123,8 @@ func (vs *volumes) chooseDisks(
 	var sizes []int64
 	var charged placement.Amounts // in advance
 	for _, spec := range specs {
-		if charged.Disk += placement.SizeOf(spec); spec.Disk == api.DiskMount {
+		charged.Disk += placement.SizeOf(spec)
+		if spec.Disk == api.DiskMount {
 			sizes = append(sizes, placement.SizeOf(spec))
 		}
 	}

@@ -77,11 +77,13 @@ func (vs *volumes) serveBusy() {
 	limit := vs.placer.Visits + scanBudget
 	for range len(vs.busy) {
 		set := vs.busy[0]
-		if vs.busy = vs.busy[1:]; !set.dirty && len(set.pending)+len(set.unsettled) == 0 {
+		vs.busy = vs.busy[1:]
+		if !set.dirty && len(set.pending)+len(set.unsettled) == 0 {
 			set.busy = false
 			continue
 		}
-		if vs.busy = append(vs.busy, set); !set.dirty {
+		vs.busy = append(vs.busy, set)
+		if !set.dirty {
 			vs.serve(set)
 		}
 		if vs.room <= 0 || vs.placer.Visits >= limit {
@@ -178,7 +180,8 @@ func (vs *volumes) dismantle(v *volume, offered placement.Reservation) {
 		if v.rec.State != volumeRemoving {
 			return
 		}
-		if vs.send(v, Destroy, placement.Amounts{Disk: offered.Size}, offered.Mount); offered.Mount == "" {
+		vs.send(v, Destroy, placement.Amounts{Disk: offered.Size}, offered.Mount)
+		if offered.Mount == "" {
 			offered.Spare.Disk += offered.Size
 		}
 	}
@@ -195,25 +198,30 @@ func (vs *volumes) send(v *volume, kind VolumeOperationKind, amounts placement.A
 	accept.Operations = append(accept.Operations, VolumeOperation{Kind: kind, Amounts: amounts, Mount: mount,
 		Label: placement.VolumeLabel{Cluster: vs.clusterLabel(), ID: rec.Id, Job: rec.Job, Name: rec.Name,
 			Instance: rec.Instance, CreatedAt: rec.CreatedAt}})
-	if v.sentAt = vs.now; v.delivery.session != vs.mesos.number {
+	v.sentAt = vs.now
+	if v.delivery.session != vs.mesos.number {
 		v.delivery = delivery{session: vs.mesos.number}
 	}
 	v.delivery.inFlight++
 	switch kind {
 	case Reserve:
-		if r.Spare = r.Spare.Plus(amounts); mount != "" {
+		r.Spare = r.Spare.Plus(amounts)
+		if mount != "" {
 			r.Mount = mount
 		}
 	case Unreserve:
-		if r.Spare = r.Spare.Minus(amounts); mount != "" {
+		r.Spare = r.Spare.Minus(amounts)
+		if mount != "" {
 			r.Mount = ""
 		}
 	case Create, Grow:
-		if r.Size, r.Spare = r.Size+amounts.Disk, r.Spare.Minus(amounts); mount != "" {
+		r.Size, r.Spare = r.Size+amounts.Disk, r.Spare.Minus(amounts)
+		if mount != "" {
 			r.Size = rec.Size
 		}
 	case Destroy:
-		if r.Size = 0; mount == "" {
+		r.Size = 0
+		if mount == "" {
 			r.Spare = r.Spare.Plus(amounts)
 		}
 	}

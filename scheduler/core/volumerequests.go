@@ -92,7 +92,8 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 			"check the disk, and use --force", vs.mountDoubt(rec), rec.Id, rec.Mount)
 	default:
 		vs.editVolume(v).State, v.drops, v.retryAt = volumeRemoving, 0, 0
-		if v.detach(); v.isKnown && v.sentAt == 0 && v.reserved.Size == 0 {
+		v.detach()
+		if v.isKnown && v.sentAt == 0 && v.reserved.Size == 0 {
 			vs.markAbsent(v, false)
 		}
 	}

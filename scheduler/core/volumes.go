@@ -49,14 +49,18 @@ func (vs *volumes) reconcile(set *volumeSet) {
 		vs.updateOrphaned(v, j)
 		if !v.isSettled() {
 			set.unsettled = append(set.unsettled, v)
-		} else if v.shortSince = 0; v.isKnown && v.sentAt == 0 {
-			vs.setProblem(v, "")
+		} else {
+			v.shortSince = 0
+			if v.isKnown && v.sentAt == 0 {
+				vs.setProblem(v, "")
+			}
 		}
 	}
 	vs.charge(1 + len(set.all))
 	switch {
 	case len(set.pending)+len(set.unsettled) > 0:
-		if vs.isDue, vs.reviveAt = true, 0; !set.busy {
+		vs.isDue, vs.reviveAt = true, 0
+		if !set.busy {
 			set.busy, vs.busy = true, append(vs.busy, set)
 		}
 	case len(set.all) == 0 && (j == nil || !j.target().class.isStateful()):
@@ -166,7 +170,8 @@ func (vs *volumes) updateOrphaned(v *volume, j *job) {
 		reason = unusedName(v)
 	}
 	if was := v.rec.Orphaned; was != reason {
-		if vs.editVolume(v).Orphaned = reason; was == "" {
+		vs.editVolume(v).Orphaned = reason
+		if was == "" {
 			vs.emitVolume(v, "volume.orphaned", "is kept, but not used: "+reason)
 		}
 	}
@@ -175,7 +180,8 @@ func (vs *volumes) updateOrphaned(v *volume, j *job) {
 // release gives up a volume that Mesos has not created.
 func (vs *volumes) release(v *volume) {
 	vs.editVolume(v).State, v.goal = volumeReleasing, volumeGoal{}
-	if v.detach(); v.reserved == (placement.Reservation{}) {
+	v.detach()
+	if v.reserved == (placement.Reservation{}) {
 		vs.dropVolume(v)
 	}
 }
@@ -195,7 +201,8 @@ func (v *volume) isSettled() bool {
 
 func (vs *volumes) setProblem(v *volume, problem string) {
 	if v.rec.Problem != problem {
-		if vs.editVolume(v).Problem = problem; problem != "" {
+		vs.editVolume(v).Problem = problem
+		if problem != "" {
 			vs.emitVolume(v, "volume.stuck", problem)
 		}
 	}

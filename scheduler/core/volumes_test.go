@@ -110,7 +110,8 @@ func TestVolumes_SurviveEachDroppedOperation(t *testing.T) {
 		c := newStorageCluster(t, 1)
 		c.drops = func(VolumeOperation) bool { return len(c.sent) == 1+dropped/2 }
 		then := func(op Op) {
-			if c.submit(op); dropped%2 == 1 {
+			c.submit(op)
+			if dropped%2 == 1 {
 				c.run(1)
 				c.failOver()
 			}

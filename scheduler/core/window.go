@@ -77,7 +77,8 @@ func (w *window) room() int {
 func (w *window) isOpen() bool { return w.room() > w.size/4 }
 
 func (w *window) add(n int, now int64) {
-	if w.inFlight += n; n > 0 && !w.isOpen() {
+	w.inFlight += n
+	if n > 0 && !w.isOpen() {
 		w.ceiling, w.fullAt = min(2*w.size, maxGrowth*w.initial), now
 	}
 }

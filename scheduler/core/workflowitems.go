@@ -53,7 +53,8 @@ func (fs *workflows) startChild(w *run, s *workflowTask) error {
 		rec.Priority, rec.OwnPriority = int32(s.spec.Priority), true
 	}
 	s.active++
-	if s.seek(s.started + 1); s.started == s.items.Len() {
+	s.seek(s.started + 1)
+	if s.started == s.items.Len() {
 		s.input = nil
 	}
 	r := fs.runs.newRun(j, rec, values, runActive, "")
@@ -69,7 +70,8 @@ func (fs *workflows) bindItem(w *run, s *workflowTask, cl *class) (binding, erro
 	b, ok := s.input.bind(cl, item)
 	if !ok {
 		var err error
-		if s.input, err = fs.newTaskInput(w, s, cl, item); err != nil {
+		s.input, err = fs.newTaskInput(w, s, cl, item)
+		if err != nil {
 			return binding{}, err
 		}
 		if b, ok = s.input.bind(cl, item); !ok {
@@ -93,7 +95,8 @@ func (in *taskInput) bind(cl *class, item string) (b binding, ok bool) {
 		maps.Copy(b.own, in.own)
 	}
 	for _, name := range in.fromItem {
-		if b.own[name], ok = cl.parameters().check(name, item); !ok {
+		b.own[name], ok = cl.parameters().check(name, item)
+		if !ok {
 			return binding{}, false
 		}
 	}

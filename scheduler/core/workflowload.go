@@ -70,7 +70,8 @@ func (f *workflowRun) restore(l *ledger, w *run, children []*run) {
 		} else if t.State == flow.Skipped || t.State == flow.UpstreamFailed {
 			s.reason = t.Detail.Reason
 		}
-		if s.stopped = t.Stopped; s.stopped {
+		s.stopped = t.Stopped
+		if s.stopped {
 			s.stop(f.timeoutReason())
 		}
 	}
@@ -81,13 +82,15 @@ func (f *workflowRun) adopt(l *ledger, s *workflowTask, runs []*run) {
 	items, _ := f.sources.Items(s.spec.Each) // they were known when the task began
 	f.expand(l, s, items)
 	for _, r := range runs {
-		if s.seek(max(int(r.rec.Parent.Item), 1)); r.rec.State.Terminal() {
+		s.seek(max(int(r.rec.Parent.Item), 1))
+		if r.rec.State.Terminal() {
 			s.recordChild(l, r)
 		} else {
 			s.active++
 		}
 	}
-	switch s.runs = runs; {
+	s.runs = runs
+	switch {
 	case s.state == flow.Succeeded:
 		f.skips.Add(s.output)
 	case s.reason != "": // its remaining items could not be started

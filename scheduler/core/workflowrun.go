@@ -111,7 +111,8 @@ func (f *workflowRun) output(n *flow.Node) *flow.Output {
 // resolve applies an entry of Run.settled to a task: a result kept from an earlier run, a recorded failure or a mark.
 func (f *workflowRun) resolve(l *ledger, s *workflowTask, done *record.ResolvedTask) {
 	l.charge(1 + len(done.Values)/parsedPerUnit)
-	if s.resolved = done; !done.State.Terminal() {
+	s.resolved = done
+	if !done.State.Terminal() {
 		return
 	}
 	s.state, s.reason = flow.StateOf(done.State), flow.ReasonOf(done)
@@ -135,12 +136,14 @@ func (f *workflowRun) expand(l *ledger, s *workflowTask, items flow.Items) {
 		return
 	}
 	s.output = flow.NewMappedOutput(s.node, items.Len())
-	if s.kept = flow.MatchKept(s.node, items, s.resolved.GetKept()); s.kept == nil {
+	s.kept = flow.MatchKept(s.node, items, s.resolved.GetKept())
+	if s.kept == nil {
 		return
 	}
 	for i := range items.Len() {
 		values, ok := s.kept[i]
-		if l.charge(1 + len(items.At(i))/hashedPerUnit + len(values)/parsedPerUnit); ok {
+		l.charge(1 + len(items.At(i))/hashedPerUnit + len(values)/parsedPerUnit)
+		if ok {
 			s.output.AddItem(i, values)
 			s.succeeded++
 		}
@@ -181,7 +184,8 @@ func (s *workflowTask) recordChild(l *ledger, r *run) {
 	if r.rec.State != runSucceeded || s.isMarkedOrKept() { // a mark's values take precedence
 		return
 	}
-	if s.succeeded++; s.spec.Each == nil {
+	s.succeeded++
+	if s.spec.Each == nil {
 		s.output = flow.NewOutput(s.node, r.rec.Values)
 	} else {
 		s.output.AddItem(int(r.rec.Parent.Item)-1, r.rec.Values)

@@ -53,7 +53,8 @@ func (fs *workflows) wakeStarved(j *job) {
 // returns false if the turn ends first, but always makes progress.
 func (fs *workflows) advanceWorkflow(w *run) bool {
 	done, allEnded := fs.advanceTasks(w)
-	switch fs.recordProgress(w); {
+	fs.recordProgress(w)
+	switch {
 	case allEnded:
 		fs.endWorkflow(w)
 	case done && !w.rec.Cancel && !w.rec.TimedOut && (w.rec.Reason == "") != (w.workflow.starvedReason == ""):
@@ -70,7 +71,8 @@ func (fs *workflows) advanceTasks(w *run) (done, allEnded bool) {
 	for len(f.ended) > 0 {
 		r := f.ended[0]
 		f.ended[0], f.ended = nil, f.ended[1:]
-		if fs.handleChildEnd(f, r); fs.turnOver() && len(f.ended) > 0 {
+		fs.handleChildEnd(f, r)
+		if fs.turnOver() && len(f.ended) > 0 {
 			return false, false
 		}
 	}
@@ -82,7 +84,8 @@ func (fs *workflows) advanceTasks(w *run) (done, allEnded bool) {
 			continue
 		}
 		s, before := f.task(n), fs.costs.spent
-		switch fs.checkOutput(w, s); {
+		fs.checkOutput(w, s)
+		switch {
 		case s.state.Ended():
 		case f.cancelled:
 			s.stop(w.rec.Reason)
@@ -182,7 +185,8 @@ func (fs *workflows) checkOutput(w *run, s *workflowTask) {
 		return
 	}
 	if err := s.output.Check(s.items.Len()); err != nil {
-		if s.stop(s.name + " has failed: " + err.Error()); s.reason == "" {
+		s.stop(s.name + " has failed: " + err.Error())
+		if s.reason == "" {
 			fs.failTask(w, s, err.Error())
 		}
 	}
@@ -216,7 +220,8 @@ func (fs *workflows) cancelChildren(s *workflowTask) {
 			fs.runs.cancelRun(r, s.cancelReason)
 		}
 		// An earlier version would not resume cancelling the child runs of a resolved task.
-		if fs.charge(1); fs.turnOver() && fs.hasFeature(featureCancellations) {
+		fs.charge(1)
+		if fs.turnOver() && fs.hasFeature(featureCancellations) {
 			return
 		}
 	}

@@ -24,7 +24,8 @@ func (fs *workflows) setDeadline(w *run) {
 	l := &w.job.runs
 	l.dequeue(w)
 	w.key = fs.deadline(w)
-	if l.enqueue(w, &l.begun); w.key != never {
+	l.enqueue(w, &l.begun)
+	if w.key != never {
 		fs.touchAt(w.job, w.key)
 	}
 }
@@ -41,7 +42,8 @@ func (fs *workflows) stopTimedOut(j *job) bool {
 			fs.timeOut(w)
 		}
 		fs.setDeadline(w)
-		if fs.charge(1); fs.turnOver() {
+		fs.charge(1)
+		if fs.turnOver() {
 			return false
 		}
 	}

@@ -146,7 +146,8 @@ func (p *process) open(ctx context.Context) error {
 	if err := p.openMesos(); err != nil {
 		return err
 	}
-	if p.listener, err = network.Listen(p.Config.API.Listen); err != nil {
+	p.listener, err = network.Listen(p.Config.API.Listen)
+	if err != nil {
 		return fmt.Errorf("listen on api.listen: %w; if another scheduler runs there, choose another address", err)
 	}
 	p.url = p.Config.API.URL(p.listener.Addr())

@@ -82,7 +82,8 @@ func (p *process) requireStored(runs []string) {
 			ids, next, err := page(f)
 			require.NoError(p, err)
 			all = append(all, ids...)
-			if f.Cursor = next; next == "" {
+			f.Cursor = next
+			if next == "" {
 				return all
 			}
 		}

@@ -15,7 +15,8 @@ func (p *process) openJournal(ctx context.Context) (err error) {
 		p.journal, p.lease = p.openStorage(p.url, p.features())
 		return nil
 	}
-	if p.storage, err = storage.Connect(ctx, p.Config, p.Log); err != nil {
+	p.storage, err = storage.Connect(ctx, p.Config, p.Log)
+	if err != nil {
 		return err
 	}
 	mode := storage.Join

@@ -16,7 +16,8 @@ func MailServer(c config.SMTP) (*mail.Server, error) {
 	}
 	if c.CA != "" {
 		var err error
-		if s.CA, err = readCertPool("notify.smtp.ca", c.CA); err != nil {
+		s.CA, err = readCertPool("notify.smtp.ca", c.CA)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -12,7 +12,8 @@ import (
 
 // openMesos prepares the options for connections to masters and agents.
 func (p *process) openMesos() (err error) {
-	if p.mesos, err = MesosOptions(p.Config); err != nil || p.mesos.TLS == nil {
+	p.mesos, err = MesosOptions(p.Config)
+	if err != nil || p.mesos.TLS == nil {
 		return err
 	}
 	if n := len(p.mesos.TLS.Authorities()); n > mesos.MaxAuthorities {

@@ -74,7 +74,8 @@ func (w *reloader[T]) reload() T {
 	}
 	w.seen = seen
 	value, err := w.load()
-	if w.err = err; err != nil {
+	w.err = err
+	if err != nil {
 		w.log.Error(w.name+" changed but cannot be loaded; keeping the previous one", "error", err)
 		return w.value
 	}

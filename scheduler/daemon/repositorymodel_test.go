@@ -55,7 +55,8 @@ func (m *repositoryModel) check(ref string, c *modelCommit) {
 		m.deploy(c, file)
 	}
 	for name, e := range m.entries {
-		if e.version = c.versions[name]; e.version == 0 && m.live[name] == 0 {
+		e.version = c.versions[name]
+		if e.version == 0 && m.live[name] == 0 {
 			delete(m.entries, name)
 		}
 	}

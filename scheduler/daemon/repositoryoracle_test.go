@@ -204,7 +204,8 @@ func (h *gitHistory) commitOn(parent *modelCommit) *modelCommit {
 	c := &modelCommit{versions: maps.Clone(parent.versions)}
 	for range h.rand.IntN(6) {
 		name := pickOne(h.rand, oracleObjects)
-		if c.versions[name] = h.rand.IntN(4); c.versions[name] == 0 {
+		c.versions[name] = h.rand.IntN(4)
+		if c.versions[name] == 0 {
 			delete(c.versions, name)
 		} else if isOracleService(name) && h.rand.IntN(3) == 0 {
 			c.versions[name] = badVersion

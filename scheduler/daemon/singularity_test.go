@@ -131,7 +131,8 @@ func testSingularity_DeployGivesUpAfterFiveAttempts(t *testing.T) {
 	base, err := url.Parse(p.Base())
 	require.NoError(t, err)
 	interfering := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		if r.SetURL(base); r.In.Method != http.MethodGet {
+		r.SetURL(base)
+		if r.In.Method != http.MethodGet {
 			attempts++
 			change()
 		}

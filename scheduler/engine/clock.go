@@ -53,7 +53,8 @@ func (c *clock) now() (at, behind int64) {
 	if delta := wall.Sub(c.core.Add(elapsed)); delta >= minReportedLeap {
 		c.leapt += delta
 	}
-	if c.core = c.core.Add(elapsed / 2); c.core.Before(wall) {
+	c.core = c.core.Add(elapsed / 2)
+	if c.core.Before(wall) {
 		c.core = wall
 	}
 	at = c.core.UnixMilli()

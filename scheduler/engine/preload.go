@@ -54,7 +54,8 @@ func (p *preload) update(ctx context.Context, v *View) {
 
 // load completes a core with the state of a view.
 func (p *preload) load(v *View, tracer core.Tracer) (*core.Core, error) {
-	if p.dropChanged(v); len(p.memos) == 0 {
+	p.dropChanged(v)
+	if len(p.memos) == 0 {
 		return p.Load(v.scan(""), tracer) // in this order, tasks need no sorting
 	}
 	return p.Load(v.withoutTasksOf(p.Has), tracer)

@@ -283,7 +283,8 @@ type Status struct {
 func (e *Engine) Status() Status {
 	s := Status{Leads: e.Leads(), Address: e.opts.Elected.Address, Leader: e.Leader()}
 	if l := e.current.Load(); l != nil {
-		if s.Stalled = l.stall.reason(); s.Stalled == "" && e.View().Leads && !s.Leads {
+		s.Stalled = l.stall.reason()
+		if s.Stalled == "" && e.View().Leads && !s.Leads {
 			s.Stalled = leaseNotRenewed
 		}
 	}

@@ -84,7 +84,8 @@ func (d *watchdog) check() {
 	if d.w == nil || d.stuck {
 		return
 	}
-	if d.checks++; d.checks >= maxWatchdogChecks {
+	d.checks++
+	if d.checks >= maxWatchdogChecks {
 		d.stuck = true
 		d.w.push(effects{end: &failure{work: d.work, cause: errStuck, stack: allStacks()}, waiters: d.waiters})
 		return

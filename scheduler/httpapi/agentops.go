@@ -46,7 +46,8 @@ func (s agentHandlers) holdAgents(
 	op := core.HoldAgents{Hosts: selected.hostsOutsideAreas(), Areas: selected.areas, Drain: state == api.AgentDraining,
 		Decommission: state == api.AgentDecommissioned,
 		Batch:        in.Batch, Reason: in.Reason, DrainTimeout: in.Deadline.Millis()}
-	if op.Until, err = expiryAfter("body.for", in.For); err != nil {
+	op.Until, err = expiryAfter("body.for", in.For)
+	if err != nil {
 		return nil, err
 	}
 	if _, err = expiryAfter("body.deadline", in.Deadline); err != nil {

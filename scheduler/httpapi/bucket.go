@@ -101,7 +101,8 @@ func (l *rateLimiter) evict(now time.Time) {
 			return
 		}
 		b := e.Value.(*bucket)
-		if l.refill(b, now); b.tokens < l.burst && len(l.buckets) < maxCallers {
+		l.refill(b, now)
+		if b.tokens < l.burst && len(l.buckets) < maxCallers {
 			return
 		}
 		l.recent.Remove(e)

@@ -53,7 +53,8 @@ func (p *concurrencyLimiter) withSlot(ctx context.Context, key string, do func()
 	defer func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if t.requests--; t.requests == 0 {
+		t.requests--
+		if t.requests == 0 {
 			delete(p.callers, key)
 		}
 	}()

@@ -80,7 +80,8 @@ func (f *outputStream) run(ctx context.Context) bool {
 		}
 		switch {
 		case err != nil:
-			if f.failures++; f.failures >= maxFollowFailures {
+			f.failures++
+			if f.failures >= maxFollowFailures {
 				f.s.Log.Info("stopped following a task's output", "task", f.task.Id, "error", err)
 				return false
 			}

@@ -32,10 +32,12 @@ func (p HistoryParams) filter(ctx context.Context) (f api.HistoryFilter, err err
 	if _, err := jobGlob(p.Job); err != nil {
 		return f, err
 	}
-	if f.From, err = parseTime("query.from", p.From); err != nil {
+	f.From, err = parseTime("query.from", p.From)
+	if err != nil {
 		return f, err
 	}
-	if f.To, err = parseTime("query.to", p.To); err != nil {
+	f.To, err = parseTime("query.to", p.To)
+	if err != nil {
 		return f, err
 	}
 	if !f.From.IsZero() && !f.To.IsZero() && !f.From.Before(f.To) {
@@ -144,7 +146,8 @@ func (s historyHandlers) listPastTasks(
 		return nil, err
 	}
 	f.Agent, f.Run = in.Agent, in.Run
-	if f.Text, err = checkSearchText(in.Text); err != nil {
+	f.Text, err = checkSearchText(in.Text)
+	if err != nil {
 		return nil, err
 	}
 	if f.Run != "" && (in.Job == "" || strings.ContainsAny(in.Job, `*?[\`)) {
@@ -180,7 +183,8 @@ func (s historyHandlers) listPastRuns(
 		return nil, err
 	}
 	f.Actor, f.Group = in.Actor, in.Group
-	if f.Text, err = checkSearchText(in.Text); err != nil {
+	f.Text, err = checkSearchText(in.Text)
+	if err != nil {
 		return nil, err
 	}
 	for _, p := range in.Parameter {
@@ -222,7 +226,8 @@ func (s historyHandlers) listPastDeploys(
 		return nil, err
 	}
 	f.Actor = in.Actor
-	if f.Text, err = checkSearchText(in.Text); err != nil {
+	f.Text, err = checkSearchText(in.Text)
+	if err != nil {
 		return nil, err
 	}
 	f.States, err = parseFinalStates(in.State, deployStates, func(n int32) bool {
@@ -272,7 +277,8 @@ func (s historyHandlers) listPastEvents(
 		return nil, err
 	}
 	f.Agent, f.Actor, f.Task, f.Run, f.Object = in.Agent, in.Actor, in.Task, in.Run, in.Object
-	if f.Types, err = parseTypePatterns(in.Type); err != nil {
+	f.Types, err = parseTypePatterns(in.Type)
+	if err != nil {
 		return nil, err
 	}
 	f.Audits = neverAudits

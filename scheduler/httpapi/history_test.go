@@ -112,7 +112,8 @@ func testHistory_Pagination(t *testing.T) {
 				require.False(t, task.EndedAt.After(*page.Items[i-1].EndedAt), "newest first")
 			}
 		}
-		if f.Cursor = page.Next; f.Cursor == "" {
+		f.Cursor = page.Next
+		if f.Cursor == "" {
 			require.Equal(t, 2, pages)
 			break
 		}

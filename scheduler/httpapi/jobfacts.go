@@ -92,7 +92,8 @@ func (f *jobFacts) countRuns(v *engine.View, job string) (blocked *record.Run) {
 		case record.RunState_RUN_STATE_ACTIVE:
 			f.active++
 		case record.RunState_RUN_STATE_WAITING:
-			if f.waiting++; r.Blocked {
+			f.waiting++
+			if r.Blocked {
 				blocked = r
 			}
 		}

@@ -161,13 +161,16 @@ func (in *readJobLogInput) log() (log *tasklog.JobLog, err error) {
 	log = &tasklog.JobLog{
 		Stream: in.Stream, Grep: in.Grep, Lines: in.Lines, Follow: in.Follow, After: map[string]string{},
 	}
-	if log.From, err = parseTime("query.from", in.From); err != nil {
+	log.From, err = parseTime("query.from", in.From)
+	if err != nil {
 		return nil, err
 	}
-	if log.To, err = parseTime("query.to", in.To); err != nil {
+	log.To, err = parseTime("query.to", in.To)
+	if err != nil {
 		return nil, err
 	}
-	if log.Timeout, err = parseDuration("query.patience", in.Patience, tasklog.MaxTimeout); err != nil {
+	log.Timeout, err = parseDuration("query.patience", in.Patience, tasklog.MaxTimeout)
+	if err != nil {
 		return nil, err
 	}
 	if in.Follow && in.To != "" {

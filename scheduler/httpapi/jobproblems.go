@@ -123,7 +123,8 @@ func lastResult(r *record.Job) *api.RunResult {
 		set := slices.MaxFunc(sets, func(a, b *record.FailureSet) int { return cmp.Compare(a.FailedAt, b.FailedAt) })
 		result := &api.RunResult{State: "failed", Group: set.Group, EndedAt: millis(set.FailedAt)}
 		if f := set.Newest(); set.Group == "" {
-			if result.Run, result.EndedAt = f.GetId(), millis(f.GetEndedAt()); f.GetMissed() {
+			result.Run, result.EndedAt = f.GetId(), millis(f.GetEndedAt())
+			if f.GetMissed() {
 				result.State = "missed"
 			}
 		}

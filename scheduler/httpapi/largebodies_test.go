@@ -43,7 +43,8 @@ func testLargeBodies_OfOneCallerAreReadInTurn(t *testing.T) {
 					statuses <- 0
 					return
 				}
-				if resp.Body.Close(); resp.StatusCode != http.StatusContinue {
+				resp.Body.Close()
+				if resp.StatusCode != http.StatusContinue {
 					statuses <- resp.StatusCode
 					return
 				}

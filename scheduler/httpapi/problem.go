@@ -267,7 +267,8 @@ func fileProblem(e *tasklog.Error) *problem {
 		return newProblem(http.StatusInternalServerError, "internal error of the scheduler: %v", e)
 	}
 	p := newProblem(mapping.status, "%s", e.Detail).withKind(mapping.kind)
-	if p.Errors = e.Fields; mapping.retry > 0 {
+	p.Errors = e.Fields
+	if mapping.retry > 0 {
 		p.retryAfter(mapping.retry)
 	}
 	return p

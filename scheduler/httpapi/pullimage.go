@@ -77,7 +77,8 @@ func (s agentHandlers) pullImage(
 	}
 	select {
 	case <-entry.done:
-		if out.Body.State = api.PullDone; entry.err != nil {
+		out.Body.State = api.PullDone
+		if entry.err != nil {
 			out.Body.State, out.Body.Error = api.PullFailed, entry.err.Error()
 		}
 	default:

@@ -260,7 +260,8 @@ func (g *liveRollout) progress(i int) api.InstanceProgress {
 	out.Moved = s.newest != nil && s.gen == g.gen || !g.isRollingBack() && i < g.step.Target()
 	if t := s.newest; t != nil {
 		out.Deploy, out.Task, out.State, out.Host = t.Deploy, t.Id, enumName(taskStates, int32(t.State)), t.Host
-		if out.Ready = isProven(t); !out.Ready {
+		out.Ready = isProven(t)
+		if !out.Ready {
 			out.Message = notReadyReason(t)
 		}
 	}

@@ -88,7 +88,8 @@ func (s runHandlers) prepareRerun(ctx context.Context, reader *chainReader, job 
 		if err != nil {
 			return rerunProblem(location, id, earlier, err)
 		}
-		if run.RerunOf, run.Flow, tasks = earlier.Id, continued.Flow, len(request.Tasks); run.Group != earlier.Group {
+		run.RerunOf, run.Flow, tasks = earlier.Id, continued.Flow, len(request.Tasks)
+		if run.Group != earlier.Group {
 			run.MaxParallel = 0 // the rerun is no longer in the backfill
 		}
 	}

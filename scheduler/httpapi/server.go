@@ -104,7 +104,8 @@ func New(o Options) (*Server, error) {
 	}
 	s.handler = s.baseMiddleware(router)
 	if o.Front != nil {
-		if s.handler, err = o.Front(s.handler); err != nil {
+		s.handler, err = o.Front(s.handler)
+		if err != nil {
 			return nil, err
 		}
 	}

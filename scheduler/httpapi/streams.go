@@ -49,7 +49,8 @@ func (o *openStreams) add(entry *openStream) {
 func (o *openStreams) remove(entry *openStream) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if delete(o.open[entry.ID], entry); len(o.open[entry.ID]) == 0 {
+	delete(o.open[entry.ID], entry)
+	if len(o.open[entry.ID]) == 0 {
 		delete(o.open, entry.ID)
 	}
 	if len(o.open) == 0 && o.stop != nil {

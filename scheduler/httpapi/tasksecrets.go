@@ -61,7 +61,8 @@ func (s probeHandlers) taskSecrets(r *http.Request, req *api.SecretsRequest) (*a
 	out, versions := &api.TaskSecrets{Values: map[string][]byte{}}, map[string]uint32{}
 	if s.Vault != nil {
 		var err error
-		if out.Vault, err = s.Vault(r.Context(), t, &spec.Spec); err != nil {
+		out.Vault, err = s.Vault(r.Context(), t, &spec.Spec)
+		if err != nil {
 			return nil, newProblem(http.StatusServiceUnavailable, "%v", err).withKind("vault-unavailable").retryAfter(5)
 		}
 	}

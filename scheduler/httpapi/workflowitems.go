@@ -51,7 +51,8 @@ func (s workflowHandlers) listItems(
 	for i, item := range tasks[at].Items() {
 		p := itemProgress(v, w, tasks[at], item)
 		// Only an item that has a run matches by its text, which that run shows anyway.
-		if p.Number = i + 1; in.Name == "" || in.Name == p.Name || item.Run != nil && in.Name == item.Text {
+		p.Number = i + 1
+		if in.Name == "" || in.Name == p.Name || item.Run != nil && in.Name == item.Text {
 			all = append(all, p)
 		}
 	}

@@ -167,7 +167,8 @@ func (s workflowHandlers) mark(
 	if err != nil {
 		return nil, err
 	}
-	if request.Mark, err = flow.NewMark(n, values, writeRequestOf(ctx).actor); err != nil {
+	request.Mark, err = flow.NewMark(n, values, writeRequestOf(ctx).actor)
+	if err != nil {
 		return nil, invalidInput("body.values", nil, "%v", err)
 	}
 	run, preview, err := request.Plan()

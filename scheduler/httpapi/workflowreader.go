@@ -143,7 +143,8 @@ func (f *workflowReader) fullPage(ctx context.Context, in Paging) (*api.Page[*re
 	}
 	// History has the live runs, too. Only a first page has all of them, which bounds how many it must skip to fill
 	// itself.
-	if out.Next = cursorOf(historyCursorPrefix); after == "" {
+	out.Next = cursorOf(historyCursorPrefix)
+	if after == "" {
 		// Otherwise return the live runs; the next page fails.
 		if err := f.addArchived(ctx, out, "", in.limit()); err != nil && len(out.Items) == 0 {
 			return nil, err

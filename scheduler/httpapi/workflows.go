@@ -111,7 +111,8 @@ func (f *workflowReader) apiRun(ctx context.Context, w *record.Run, tasks []*flo
 	paused := f.v.Job(w.Job).GetPaused()
 	for i, t := range tasks {
 		out.Tasks[i] = taskProgress(f.v, w, t)
-		if out.Tasks[i].Reason = t.Reason(w, tasks); t.IsQueued() && paused {
+		out.Tasks[i].Reason = t.Reason(w, tasks)
+		if t.IsQueued() && paused {
 			out.Tasks[i].Reason = "waits until the workflow is resumed"
 		}
 	}

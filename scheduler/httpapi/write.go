@@ -93,7 +93,8 @@ func parseWriteRequest(w http.ResponseWriter, r *http.Request, maxBody int64, op
 		return nil, err
 	}
 	var err error
-	if in.body, err = readBody(w, r, maxBody); err != nil {
+	in.body, err = readBody(w, r, maxBody)
+	if err != nil {
 		return nil, err
 	}
 	if err := checkContentType(r); len(in.body) > 0 && err != nil {

@@ -102,7 +102,8 @@ func (s *session) listAgents(ctx context.Context) (agents core.Agents, queries [
 		agents.Recovered, agents.Overdue = nil, agents.Recovered
 	}
 	agents.OfferTimeout = s.queryOfferTimeout(ctx).Milliseconds()
-	if agents.Quotas, err = d.quotas(ctx, s.master); err != nil {
+	agents.Quotas, err = d.quotas(ctx, s.master)
+	if err != nil {
 		s.logFailure(readQuota, err)
 	}
 	for i := range agents.Agents {
@@ -119,7 +120,8 @@ const defaultReregisterTimeout = 10 * time.Minute
 func (s *session) reregisterDeadline(ctx context.Context) time.Time {
 	if s.reregisterTimeout == 0 {
 		var err error
-		if s.reregisterTimeout, err = s.driver.queryReregisterTimeout(ctx, s.master); err != nil {
+		s.reregisterTimeout, err = s.driver.queryReregisterTimeout(ctx, s.master)
+		if err != nil {
 			s.logFailure(readTimeout, err)
 			s.reregisterTimeout = defaultReregisterTimeout
 		}

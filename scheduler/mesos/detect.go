@@ -40,7 +40,8 @@ func parseMaster(s string) (masterAddress, error) {
 		if at := strings.LastIndex(servers, "@"); at >= 0 {
 			zk.auth, servers = servers[:at], servers[at+1:]
 		}
-		if zk.path = pathpkg.Clean("/" + path); zk.path == "/" {
+		zk.path = pathpkg.Clean("/" + path)
+		if zk.path == "/" {
 			return masterAddress{}, fmt.Errorf("the mesos master %q has no path, as in zk://host:2181/mesos: %s",
 				redactMaster(s), want)
 		}

@@ -118,7 +118,8 @@ func (l *lane) write(ctx context.Context, conn net.Conn) error {
 	}
 	for {
 		if len(l.taken) == 0 {
-			if l.taken = l.session.driver.queue.take(l); len(l.taken) == 0 {
+			l.taken = l.session.driver.queue.take(l)
+			if len(l.taken) == 0 {
 				if err := wait(l.wake); err != nil {
 					return err
 				}
@@ -176,7 +177,8 @@ func (l *lane) read(conn net.Conn) error {
 func (l *lane) push(conn net.Conn, c *call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.sent = append(l.sent, c); len(l.sent) == 1 {
+	l.sent = append(l.sent, c)
+	if len(l.sent) == 1 {
 		conn.SetReadDeadline(time.Now().Add(l.session.driver.o.StallTimeout)) // if it fails, so does reading
 	}
 }

@@ -69,7 +69,8 @@ func (l *launcher) operation(op core.VolumeOperation, unreserved, own *resourceP
 			GrowVolume: &mesos.Offer_Operation_GrowVolume{Volume: volume, Addition: addition}}, err
 	case core.Destroy:
 		disk := volume
-		if disk.Disk = nil; volume.Disk.Source != nil {
+		disk.Disk = nil
+		if volume.Disk.Source != nil {
 			disk.Disk = &mesos.Resource_DiskInfo{Source: volume.Disk.Source}
 		}
 		own.add(&disk)

@@ -292,7 +292,8 @@ func (r *prober) taskInfo(o *mesos.Offer) (t mesos.TaskInfo, err error) {
 	id := o.AgentID.Value
 	p := newResourcePool(r.driver.o.Framework.Role, []*offer{{o.Hostname, o.Resources}})
 	t = mesos.TaskInfo{Name: r.Name, TaskID: mesos.TaskID{Value: id}, AgentID: o.AgentID}
-	if t.Resources, err = p.allocate(probeResources, nil); err != nil {
+	t.Resources, err = p.allocate(probeResources, nil)
+	if err != nil {
 		return t, err
 	}
 	shell, extract, name := true, false, DownloadFile

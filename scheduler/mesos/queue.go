@@ -152,7 +152,8 @@ func (q *queue) complete(c *call) {
 	case core.Acknowledge:
 		delete(q.acks, ackKey{c.Task, string(c.UUID)})
 	}
-	if q.pending--; c.batch != nil {
+	q.pending--
+	if c.batch != nil {
 		c.batch.incomplete--
 	}
 	q.dispatchControls()

@@ -109,7 +109,8 @@ func addStorage(
 	agent *placement.Agent, total []mesos.Resource, capabilities []mesos.AgentInfo_Capability,
 	isOurs func(*mesos.Resource) bool,
 ) {
-	if agent.Storage = storageOf(total, isOurs); agent.Storage == nil {
+	agent.Storage = storageOf(total, isOurs)
+	if agent.Storage == nil {
 		return
 	}
 	for _, r := range agent.Storage.Reserved {

@@ -23,7 +23,8 @@ func (r *Run) Resolve(shared *SharedParameters) *Run {
 		return r
 	}
 	c := r.Copy()
-	if c.Shared, c.Parameters = "", shared.Values; len(r.Parameters) > 0 {
+	c.Shared, c.Parameters = "", shared.Values
+	if len(r.Parameters) > 0 {
 		c.Parameters = maps.Clone(shared.Values)
 		maps.Copy(c.Parameters, r.Parameters)
 	}

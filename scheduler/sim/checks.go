@@ -43,7 +43,8 @@ func newChecks(w *world) *checks {
 const recentLines = 60
 
 func (c *checks) recordTrace(line string) {
-	if c.lines = append(c.lines, line); len(c.lines) > 2*recentLines {
+	c.lines = append(c.lines, line)
+	if len(c.lines) > 2*recentLines {
 		c.lines = slices.Clone(c.lines[recentLines:])
 	}
 }
@@ -75,7 +76,8 @@ func (c *checks) specOf(d *record.Deploy) *parsedSpec {
 		c.fail("the command of deploy %d of %s cannot be read: %v", d.Number, d.Job, err)
 	}
 	if full.Schedule != nil {
-		if s.schedule, err = cron.Parse(full.Schedule.Cron, full.Schedule.Zone); err != nil {
+		s.schedule, err = cron.Parse(full.Schedule.Cron, full.Schedule.Zone)
+		if err != nil {
 			c.fail("%v", err)
 		}
 	}
@@ -242,7 +244,8 @@ const slowCheckInterval = 48
 func (c *checks) afterStep() {
 	c.checkOffersNotHoarded()
 	c.excuseUndiscovered()
-	if c.steps++; c.steps%(slowCheckInterval*c.w.scale) == 0 {
+	c.steps++
+	if c.steps%(slowCheckInterval*c.w.scale) == 0 {
 		c.checkPendingReasons()
 		c.checkDerivedProgress()
 	}

@@ -142,7 +142,8 @@ func (c *checks) checkAgentEvent(e *record.Event, verb string) {
 	}
 	delete(ev.agents, e.Agent)
 	c.w.cover("agent lost")
-	if ev.lost[e.Agent]++; ev.lost[e.Agent] > ev.removed[e.Agent] {
+	ev.lost[e.Agent]++
+	if ev.lost[e.Agent] > ev.removed[e.Agent] {
 		c.fail("no agent is lost that the master has: %s is lost for the %d. time, and it gave it up %d times",
 			e.Agent, ev.lost[e.Agent], ev.removed[e.Agent])
 	}

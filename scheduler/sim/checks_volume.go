@@ -67,7 +67,8 @@ func (c *checks) excuseUndiscovered() {
 func (c *checks) volumeWritten(before, after *record.Volume) {
 	vc, id := &c.volumes, max(before.GetId(), after.GetId())
 	c.w.trace("volume %s: %v", id, after)
-	if vc.recorded[id] = true; vc.retired[id] && after != nil && after.IsAttached() {
+	vc.recorded[id] = true
+	if vc.retired[id] && after != nil && after.IsAttached() {
 		c.fail("a volume that was given up is not used again: %v", after)
 	}
 	if vc.removalRequested[id] && (after == nil || after.State == volumeRemoving) ||

@@ -301,7 +301,8 @@ func (c *checks) coverKill(s *schedulerProcess, call core.Kill) {
 	if t != nil && t.State == taskLost && strings.HasPrefix(t.Message, "unreachable for") {
 		c.w.cover("replaced task returns and is killed")
 	}
-	if tc.killed[call.Task]++; tc.killed[call.Task] > 1 && t != nil && !t.State.Terminal() {
+	tc.killed[call.Task]++
+	if tc.killed[call.Task] > 1 && t != nil && !t.State.Terminal() {
 		c.w.cover("KILL sent again")
 	}
 }

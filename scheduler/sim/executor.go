@@ -190,7 +190,8 @@ func (x *executorProcess) startTask(t mesosapi.TaskInfo) {
 		}
 		if b.For > 0 {
 			x.after(b.For, func() {
-				if x.used = min(b.Uses, x.memory()); b.Uses > x.used {
+				x.used = min(b.Uses, x.memory())
+				if b.Uses > x.used {
 					b.Exit = 137
 				}
 				x.writeValues(b)
@@ -218,7 +219,8 @@ func (x *executorProcess) reportStarting() {
 // takeHeld returns the report of the held updates, nil if there are none.
 func (x *executorProcess) takeHeld() *api.Coalesced {
 	held, now := x.held, x.a.w.now
-	if x.held = nil; held == nil {
+	x.held = nil
+	if held == nil {
 		return nil
 	}
 	c := &api.Coalesced{Starting: now.Sub(held[0]).Milliseconds()}

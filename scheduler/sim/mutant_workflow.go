@@ -41,7 +41,8 @@ func (b *mutantState) mutateWorkflowRecord(s *schedulerProcess, m core.Record) c
 	case *record.Run:
 		switch s.w.opts.Mutant {
 		case MutantForgetChildRuns:
-			if m.Progress = nil; m.Parent != nil && m.State.Terminal() {
+			m.Progress = nil
+			if m.Parent != nil && m.State.Terminal() {
 				return nil
 			}
 		case MutantForgetMaxParallel:

@@ -45,7 +45,8 @@ func (inv *inventory) add(r *mesosapi.Resource) {
 	case id == "":
 		inv.mounts = append(inv.mounts, root)
 	default:
-		if sum.Mount += root; r.Disk.GetPersistence() != nil {
+		sum.Mount += root
+		if r.Disk.GetPersistence() != nil {
 			sum.Size += amountsOf(r).Disk
 		} else if root == "" {
 			sum.Spare = sum.Spare.Plus(amountsOf(r))

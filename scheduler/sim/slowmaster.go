@@ -65,7 +65,8 @@ func (c *checks) checkWindows(s *schedulerProcess, inputs []core.Input, ready co
 			}
 		}
 	}
-	if m.launches += sent; sent > 0 {
+	m.launches += sent
+	if sent > 0 {
 		if limit := s.core.Observe().Flow.Window.Launches; m.launches > limit {
 			c.fail("launches respect their window: %d are in flight, of %d", m.launches, limit)
 		}

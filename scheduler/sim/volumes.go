@@ -64,7 +64,8 @@ func (u *users) maybeAddVolumes(spec *api.Spec) *api.Spec {
 		s.Overlap = api.OverlapQueue
 	}
 	if up := spec.Update; up != nil {
-		if up.Surge, up.MaxUnavailable = "", ""; up.Strategy == api.StrategyBlueGreen {
+		up.Surge, up.MaxUnavailable = "", ""
+		if up.Strategy == api.StrategyBlueGreen {
 			up.Strategy, up.Keep = api.StrategyRolling, nil
 		}
 	}

@@ -109,7 +109,8 @@ func plainText(root ast.Node, source []byte) string {
 		case *ast.FencedCodeBlock:
 			b.Write(n.Lines().Value(source))
 		case *ast.Text:
-			if b.Write(n.Value(source)); n.SoftLineBreak() {
+			b.Write(n.Value(source))
+			if n.SoftLineBreak() {
 				b.WriteByte(' ')
 			}
 		}

@@ -88,14 +88,16 @@ func Start() (*Engine, error) {
 
 func (e *Engine) start() (err error) {
 	// A test's own directory can be too long for the paths of sockets.
-	if e.dir, err = os.MkdirTemp("", "perigee-docker-"); err != nil {
+	e.dir, err = os.MkdirTemp("", "perigee-docker-")
+	if err != nil {
 		return err
 	}
 	e.Socket = e.path("docker.sock")
 	if err := errors.Join(os.Chmod(e.dir, 0o755), e.writeConfiguration()); err != nil {
 		return err
 	}
-	if e.namespace, err = isolation.NewNamespace(hideMachine); err != nil {
+	e.namespace, err = isolation.NewNamespace(hideMachine)
+	if err != nil {
 		return err
 	}
 	if err := e.startContainerd(); err != nil {

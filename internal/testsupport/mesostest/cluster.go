@@ -118,7 +118,8 @@ func Start(opts Options) (*Cluster, error) {
 	}
 	isolation.RemoveStaleCgroups()
 	c := &Cluster{Dir: opts.Dir, opts: opts, programs: programs}
-	if c.namespace, err = isolation.NewNamespace(func() error { return prepareMounts(opts.TrustedCAs) }); err != nil {
+	c.namespace, err = isolation.NewNamespace(func() error { return prepareMounts(opts.TrustedCAs) })
+	if err != nil {
 		return nil, fmt.Errorf("start Mesos: %w", err)
 	}
 	if err := c.start(); err != nil {

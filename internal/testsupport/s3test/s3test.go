@@ -56,10 +56,12 @@ func Run(dir string, env ...string) (*Server, error) {
 	}
 	s := &Server{home: dir, Dir: filepath.Join(dir, "data")}
 	// An mc in PATH may be Midnight Commander, so take the one beside the server.
-	if s.mc, err = testenv.LookPath(filepath.Join(filepath.Dir(minio), "mc")); err != nil {
+	s.mc, err = testenv.LookPath(filepath.Join(filepath.Dir(minio), "mc"))
+	if err != nil {
 		return nil, err
 	}
-	if s.policy, err = documentedPolicy(); err != nil {
+	s.policy, err = documentedPolicy()
+	if err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Join(s.Dir, bucket), 0o755); err != nil {

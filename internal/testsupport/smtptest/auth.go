@@ -63,7 +63,8 @@ func (g *authSession) Auth(mechanism string) (sasl.Server, error) {
 }
 
 func (g *authSession) check(user, password string) error {
-	if g.allowed = user == User && password == Password; !g.allowed {
+	g.allowed = user == User && password == Password
+	if !g.allowed {
 		return smtp.ErrAuthFailed
 	}
 	return nil
@@ -93,7 +94,8 @@ func (g *authSession) xoauth2(response []byte) ([]byte, bool, error) {
 	if !ok {
 		return nil, true, smtp.ErrAuthFailed
 	}
-	if g.allowed = g.server.auth.Load().IsValidToken(strings.TrimSuffix(token, "\x01\x01")); !g.allowed {
+	g.allowed = g.server.auth.Load().IsValidToken(strings.TrimSuffix(token, "\x01\x01"))
+	if !g.allowed {
 		return []byte(`{"status":"401","schemes":"bearer"}`), false, nil
 	}
 	return nil, true, nil

@@ -51,7 +51,8 @@ func listPackages(patterns []string) ([]testPackage, error) {
 			if err != nil {
 				return nil, err
 			}
-			if p.concurrent = concurrency.Match(source); p.concurrent {
+			p.concurrent = concurrency.Match(source)
+			if p.concurrent {
 				break
 			}
 		}

@@ -118,7 +118,8 @@ func (k *keySet) get(force bool) ([]jose.JSONWebKey, error) {
 	if (force || now.Sub(k.fetchedAt) >= keysTTL) && now.Sub(k.attemptedAt) >= minFetchInterval {
 		k.attemptedAt = now
 		var fetched []jose.JSONWebKey
-		if fetched, k.err = k.fetch(); k.err == nil {
+		fetched, k.err = k.fetch()
+		if k.err == nil {
 			k.all, k.fetchedAt = fetched, now
 		} else {
 			k.log.Warn("cannot fetch the OIDC issuer's keys", "issuer", k.issuer, "error", k.err)

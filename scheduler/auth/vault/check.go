@@ -25,7 +25,8 @@ const probeLease = "perigee/doctor/probe"
 func (v *Vault) Check(ctx context.Context, name string) (err error) {
 	files := v.Files()
 	client := v.client(files)
-	if client.Token, err = v.wrappedLogin(ctx, files, name); err != nil {
+	client.Token, err = v.wrappedLogin(ctx, files, name)
+	if err != nil {
 		return err
 	}
 	problem := func(text, advice string) error {

@@ -46,7 +46,8 @@ func ReadFiles(logins, ca string) (f Files, err error) {
 		f.modified = info.ModTime()
 	}
 	if logins != "" {
-		if f.Logins, err = ReadLogins(logins); err != nil {
+		f.Logins, err = ReadLogins(logins)
+		if err != nil {
 			return f, fmt.Errorf("secrets.vault.logins: %w", err)
 		}
 	}
@@ -57,7 +58,8 @@ func ReadFiles(logins, ca string) (f Files, err error) {
 		}
 		f.ca = string(text)
 	}
-	if f.client, err = vaultapi.NewClient(f.ca); err != nil {
+	f.client, err = vaultapi.NewClient(f.ca)
+	if err != nil {
 		return f, fmt.Errorf("secrets.vault.ca: %w", err)
 	}
 	return f, nil

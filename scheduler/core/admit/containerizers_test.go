@@ -37,7 +37,8 @@ func TestContainerizersFor(t *testing.T) {
 		"now needs Docker": {oci: true, current: released, want: list{docker}},
 	} {
 		image := &api.ImageConfig{}
-		if c.spec.Image = "app:1"; c.oci {
+		c.spec.Image = "app:1"
+		if c.oci {
 			image.NotForMesos = "has an OCI manifest"
 		}
 		require.Equal(t, c.want, c.policy.ContainerizersFor(&c.spec, image, c.current), name)

@@ -42,7 +42,8 @@ func Expand(spec *api.Spec, lookups Lookups) (*Job, error) {
 	var previous *Unit
 	for _, u := range units {
 		var err error
-		if u.Canonical, err = u.Spec.Canonical(); err != nil {
+		u.Canonical, err = u.Spec.Canonical()
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", u.Spec.Job, err)
 		}
 		u.Lookup = lookups[u.Task]

@@ -23,7 +23,8 @@ func Summarize(d *record.OutcomeDetail, runs []*record.Run) {
 		case Succeeded:
 			d.Succeeded++
 		case Failed:
-			if d.Failed++; r.Parent.Item > 0 && d.Failed <= maxFailedItems {
+			d.Failed++
+			if r.Parent.Item > 0 && d.Failed <= maxFailedItems {
 				d.FailedItems = append(d.FailedItems,
 					&record.FailedItem{Number: r.Parent.Item, Name: r.Parent.ItemName, Run: r.Id})
 			}

@@ -42,7 +42,8 @@ func SetComplete(c *record.Coverage, since, through int64, complete bool) {
 		middle = slices.DeleteFunc([]*record.Span{{Since: low, Through: since}, {Since: through, Through: high}},
 			func(s *record.Span) bool { return s.Since == s.Through })
 	}
-	if c.Spans = slices.Concat(c.Spans[:first], middle, c.Spans[end:]); len(c.Spans) > MaxSpans {
+	c.Spans = slices.Concat(c.Spans[:first], middle, c.Spans[end:])
+	if len(c.Spans) > MaxSpans {
 		c.Spans = c.Spans[len(c.Spans)-MaxSpans:]
 		c.Since = c.Spans[0].Since
 	}

@@ -40,7 +40,8 @@ func NewTimeline(past []*record.PastSchedule, current *api.Schedule, known ...*T
 		e := era{after: after, until: p.Until, cron: p.Cron, zone: p.Zone, schedule: findSchedule(known, p)}
 		if p.Cron != "" && e.schedule == nil {
 			var err error
-			if e.schedule, err = cron.Parse(p.Cron, p.Zone); err != nil {
+			e.schedule, err = cron.Parse(p.Cron, p.Zone)
+			if err != nil {
 				return nil, err
 			}
 		}

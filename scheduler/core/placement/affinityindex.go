@@ -78,7 +78,8 @@ func (p *Placer) countOnHost(c *affinityIndex, host, value string, known bool, n
 		g = &hostCount{value: value, known: known}
 		c.hosts[host] = g
 	}
-	if g.n += n; g.n == 0 {
+	g.n += n
+	if g.n == 0 {
 		delete(c.hosts, host)
 	}
 	if g.known {
@@ -89,7 +90,8 @@ func (p *Placer) countOnHost(c *affinityIndex, host, value string, known bool, n
 // countValue adds n tasks to a value, and unblocks the waiting classes if the value appears or disappears.
 func (p *Placer) countValue(c *affinityIndex, value string, n int) {
 	before := c.values[value]
-	if c.values[value] += n; before > 0 && before+n > 0 {
+	c.values[value] += n
+	if before > 0 && before+n > 0 {
 		return
 	}
 	if before+n == 0 {
@@ -116,7 +118,8 @@ func (p *Placer) reindexAgent(a *agent) {
 			if g.known {
 				p.countValue(c, g.value, -g.n)
 			}
-			if g.value, g.known = value, known; known {
+			g.value, g.known = value, known
+			if known {
 				p.countValue(c, value, g.n)
 			}
 		}
@@ -172,7 +175,8 @@ func (p *Placer) pruneAffinities() {
 	p.affinityList = slices.DeleteFunc(p.affinityList, func(c *affinityIndex) bool {
 		unused := c.used < p.now-affinityIdleTTL &&
 			!slices.ContainsFunc(c.waiting, func(cl *Class) bool { return cl.blocked })
-		if c.dropped = c.repeller == "" && unused || c.repeller != "" && len(c.hosts) == 0; c.dropped {
+		c.dropped = c.repeller == "" && unused || c.repeller != "" && len(c.hosts) == 0
+		if c.dropped {
 			delete(p.affinities, c.affinityKey)
 		}
 		return c.dropped
@@ -207,7 +211,8 @@ func (p *Placer) linkAffinities(s *Siblings) {
 // countInAffinities adds n to the count of a launched task in each of its indexes.
 func (p *Placer) countInAffinities(t *record.Task, cl *Class, n int) {
 	s := cl.siblings
-	if s.live += n; s.live == 0 {
+	s.live += n
+	if s.live == 0 {
 		delete(p.siblingsByJob, s.job)
 	} else if s.live == n {
 		p.siblingsByJob[s.job] = s

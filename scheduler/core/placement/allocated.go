@@ -33,7 +33,8 @@ type allocation struct {
 func (a *agent) compareAllocated(memory, now int64) {
 	excess := memory > a.used.Memory+a.allocation.released && a.lingering == 0
 	hidden := memory == 0 && a.tasks > 0 && a.allocation.released == 0
-	switch a.allocation.released = 0; {
+	a.allocation.released = 0
+	switch {
 	case !a.active || !excess && !hidden:
 		a.allocation.unexplainedSince = 0
 	case a.allocation.unexplainedSince == 0:

@@ -31,7 +31,8 @@ func (p *Placer) FitsNowhere(cl *Class, waited int64) bool {
 	}
 	p.prepareRules(cl)
 	for _, a := range p.all {
-		if p.Visits++; a.total == (Amounts{}) {
+		p.Visits++
+		if a.total == (Amounts{}) {
 			return false
 		}
 		if f, _ := cl.wouldReject(a); (f == fits || f == byOffer || f == byStarts) && waited < offerWait {

@@ -123,7 +123,8 @@ func (p *Placer) Expire() int64 {
 		}
 		p.lingering[n] = nil
 	}
-	if p.lingering = p.lingering[n:]; len(p.lingering) == 0 {
+	p.lingering = p.lingering[n:]
+	if len(p.lingering) == 0 {
 		return 0
 	}
 	return p.lingering[0].until

@@ -102,7 +102,8 @@ func (p *Placer) forPinned(a *agent) *agent {
 		return a
 	}
 	open := *a
-	if open.barred = a.mesosBarred; open.barred == BarredMaintenance {
+	open.barred = a.mesosBarred
+	if open.barred == BarredMaintenance {
 		open.barred = BarredNot
 	}
 	return &open

@@ -89,7 +89,8 @@ func (p *Placer) Track(t Task) {
 // Untrack stops counting a task that has ended.
 func (p *Placer) Untrack(t Task) {
 	s := t.Placement().share
-	if s.live--; s.live == 0 {
+	s.live--
+	if s.live == 0 {
 		delete(p.shares, s.key)
 	}
 }
@@ -142,7 +143,8 @@ func (p *Placer) Dequeue(t Task) {
 	p.queued--
 	p.instances += boolDelta(key.class.isService, false)
 	key.class.waiting--
-	if key.class.queued--; key.class.queued == 0 {
+	key.class.queued--
+	if key.class.queued == 0 {
 		key.class.blocked = false // it is no longer checked against new offers
 	}
 	if l.n == 0 {

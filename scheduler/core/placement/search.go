@@ -36,7 +36,8 @@ func (p *Placer) find(cl *Class, avoid string) *agent {
 		s.layout = p.layoutOf(cl)
 		s.tiered = s.layout.shares.underfilled != 0
 	}
-	if s.avoidsGPUs = p.avoidsGPUs(cl); s.avoidsGPUs {
+	s.avoidsGPUs = p.avoidsGPUs(cl)
+	if s.avoidsGPUs {
 		s.layout, s.tiered = p.layoutOf(cl), true
 	}
 	switch {

@@ -131,7 +131,8 @@ func (u *Unevenness) findUnderfilled() (short uint32) {
 			}
 		}
 		short = bit
-		if u.agent = u.placer.agentWithCapacity(u.class, better); u.agent != nil {
+		u.agent = u.placer.agentWithCapacity(u.class, better)
+		if u.agent != nil {
 			break
 		}
 	}

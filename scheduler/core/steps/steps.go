@@ -81,7 +81,8 @@ func (s Step) Label() string {
 // last one if there are fewer steps by now.
 func (p *Policy) Step(index uint32, n int) Step {
 	if p.targets == nil || p.targetsFor != n {
-		if p.targets, p.targetsFor = []int{n}, n; !p.first {
+		p.targets, p.targetsFor = []int{n}, n
+		if !p.first {
 			p.targets = p.Targets(n)
 		}
 	}

@@ -65,7 +65,8 @@ func (d *Directory) Service(job string) *discovery.Service {
 	if !found {
 		return nil // removed in the meantime
 	}
-	if d.jobs[i] = d.updateEntry(v, r, d.jobs[i]); d.jobs[i].Listing == nil {
+	d.jobs[i] = d.updateEntry(v, r, d.jobs[i])
+	if d.jobs[i].Listing == nil {
 		return nil
 	}
 	return d.jobs[i].Service

@@ -59,7 +59,8 @@ func (e *ensemble) run(ctx context.Context) {
 			<-ctx.Done()
 			return
 		}
-		if e.setOutage(err); e.shouldAbandon() {
+		e.setOutage(err)
+		if e.shouldAbandon() {
 			return
 		}
 		retry.Sleep(ctx, reconnectPause)

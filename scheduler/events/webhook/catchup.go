@@ -153,7 +153,8 @@ func (dp *dispatcher) fetchPending(s *subscription) func() (done func()) {
 		f := dp.fetchAll(ctx, ids)
 		return func() {
 			dp.onPendingFetched(s, f)
-			if s.reader.problem = ""; f.err != nil {
+			s.reader.problem = ""
+			if f.err != nil {
 				s.reader.problem, s.reader.retryAt = readErrorText(f.err), dp.nowMillis()+readRetryDelay
 			}
 		}

@@ -51,7 +51,8 @@ func (dp *dispatcher) followEvents(at engine.EventID) {
 	for dp.ctx.Err() == nil {
 		f, err := dp.Engine.Follow(at.String())
 		for err == nil {
-			if b.events, err = f.Next(dp.ctx); err == nil {
+			b.events, err = f.Next(dp.ctx)
+			if err == nil {
 				dp.sendToLoop(b)
 				at, b = b.events[len(b.events)-1].ID, batch{}
 			}

@@ -32,7 +32,8 @@ func (dp *dispatcher) addSubscription(v *engine.View, w *record.Webhook) {
 		s.clampToNow(dp.nowMillis())
 	}
 	s.through = through
-	if s.atTail = len(s.reader.pending) == 0 && through == dp.pos && !s.awaitsStart; !s.atTail {
+	s.atTail = len(s.reader.pending) == 0 && through == dp.pos && !s.awaitsStart
+	if !s.atTail {
 		s.reader.source = fromLog
 		if c.GetAtTail() { // the saved tail moves on without it
 			s.saver.markDirty()

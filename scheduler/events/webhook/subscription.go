@@ -421,7 +421,8 @@ func (s *subscription) detectOutage(q *queue, now int64) {
 		s.retryAt = max(s.retryAt, now+s.backoff(s.probes))
 		return
 	}
-	if s.suspects[q.job] = true; len(s.suspects) < maxSuspects {
+	s.suspects[q.job] = true
+	if len(s.suspects) < maxSuspects {
 		return
 	}
 	s.probes = 1

@@ -143,7 +143,8 @@ func (l *streamLimiter) release(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.total--
-	if l.byToken[token]--; l.byToken[token] == 0 {
+	l.byToken[token]--
+	if l.byToken[token] == 0 {
 		delete(l.byToken, token)
 	}
 }

@@ -35,7 +35,8 @@ func (f *follower) check(ctx context.Context) {
 	prev := f.storedRecord()
 	f.clearMarker(repo, commit)
 	quarantined := errors.Is(err, errQuarantined)
-	if f.quarantined.Store(quarantined); quarantined {
+	f.quarantined.Store(quarantined)
+	if quarantined {
 		err = nil
 	}
 	last := f.outcomeOf(repo, commit, err)

@@ -31,7 +31,8 @@ func newLogin(remote, source string, text []byte, dir string) (login, error) {
 		return l, errors.New("has several lines, and is not a private key")
 	}
 	var hasUser bool
-	if l.user, l.password, hasUser = strings.Cut(content, ":"); !hasUser {
+	l.user, l.password, hasUser = strings.Cut(content, ":")
+	if !hasUser {
 		l.user, l.password = tokenUser(remote, content), content
 	}
 	return l, nil

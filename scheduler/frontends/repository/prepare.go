@@ -88,7 +88,8 @@ func (p *preflight) plan(ctx context.Context, jobs []config.Job) {
 		return
 	}
 	before := len(p.errs.problems)
-	if p.planEach(ctx, jobs); len(p.errs.problems) == before { // no single job is to blame
+	p.planEach(ctx, jobs)
+	if len(p.errs.problems) == before { // no single job is to blame
 		p.reject(jobs, fmt.Sprintf("%s: %v", jobs[0].File, err))
 	}
 }

@@ -49,7 +49,8 @@ func (r *Runner) Sources(v *engine.View, job string, reader *access.Principal) [
 		}
 		repo, _ := r.Get(v, name, reader)
 		repo.Jobs = slices.DeleteFunc(repo.Jobs, func(j api.RepositoryJob) bool { return j.Job != job })
-		if repo.Pools, repo.Ignored = nil, nil; len(repo.Jobs) > 0 {
+		repo.Pools, repo.Ignored = nil, nil
+		if len(repo.Jobs) > 0 {
 			all = append(all, repo)
 		}
 	}
@@ -134,7 +135,8 @@ func visibleJobs(v *engine.View, rec *record.Repository, vis visibility) (jobs [
 		if a.state != record.DeployState_DEPLOY_STATE_UNSPECIFIED {
 			job.State = api.DeployState(record.StateName(a.state))
 		}
-		if job.Sync, job.Detail = a.syncState(v, j); job.Sync != "" {
+		job.Sync, job.Detail = a.syncState(v, j)
+		if job.Sync != "" {
 			job.Detail = plain.OneLine(job.Detail, maxDetail)
 			jobs = append(jobs, job)
 		}
@@ -174,7 +176,8 @@ func visiblePools(v *engine.View, rec *record.Repository, vis visibility) (pools
 	for _, p := range rec.GetPools() {
 		pool, live := api.RepositoryPool{Pool: p.Name, File: p.File, Commit: p.Commit, Slots: int(p.Slots),
 			Stages: p.Stages}, v.Pool(p.Name)
-		if pool.Sync, pool.Detail = poolSync(p, live); pool.Sync == api.SyncModified &&
+		pool.Sync, pool.Detail = poolSync(p, live)
+		if pool.Sync == api.SyncModified &&
 			!vis.canSeePool(p.Name, live.Stages) {
 			pool.Detail = "moved to other stages"
 		}
@@ -195,7 +198,8 @@ func summarize(r *api.Repository) {
 	var failed, drifted []string
 	r.Sync = map[api.SyncState]int{}
 	add := func(name string, state api.SyncState, detail string) {
-		if r.Sync[state]++; state == api.SyncFailed {
+		r.Sync[state]++
+		if state == api.SyncFailed {
 			failed, r.State = append(failed, name+": "+detail), api.RepositoryDegraded
 		} else if state.IsOutOfSync() {
 			drifted = append(drifted, name+": "+detail)

@@ -85,7 +85,8 @@ func (f *follower) newEvents(repo *record.Repository, eventType string) []*recor
 		if repo.Problem != "" {
 			reader := &access.Principal{Grants: []access.Grant{{Role: access.Viewer, Team: team, Stages: f.Stages}}}
 			lines, anyVisible := visibility{reader: reader}.filterProblems(repo.Problem, repo.Problems)
-			if e.Reason = strings.Join(lines, "\n"); anyVisible {
+			e.Reason = strings.Join(lines, "\n")
+			if anyVisible {
 				e.Message = full.Message
 			}
 		}

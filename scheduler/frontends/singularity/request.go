@@ -104,7 +104,8 @@ func (c *call) modify(id string, build func(*api.Job) (*api.DeployRequest, error
 			return nil, err
 		}
 		// Not all defaults may be written out: a blue-green deploy has a batch, but must not name one.
-		if j.Spec, err = c.OriginalSpec(c.Context(), j.Job, j.Deploy); err != nil {
+		j.Spec, err = c.OriginalSpec(c.Context(), j.Job, j.Deploy)
+		if err != nil {
 			return nil, err
 		}
 		req, err := build(j)

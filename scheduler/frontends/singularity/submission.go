@@ -29,7 +29,8 @@ func (c *call) startDeploy() (_ any, err error) {
 	if err := c.decodeBody(sub); err != nil {
 		return nil, err
 	}
-	if sub.deploy, err = migrate.ParseDeploy(toJSON(sub.Deploy)); err != nil {
+	sub.deploy, err = migrate.ParseDeploy(toJSON(sub.Deploy))
+	if err != nil {
 		return nil, err
 	}
 	id := sub.deploy.RequestID

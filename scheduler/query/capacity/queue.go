@@ -33,10 +33,12 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 		if duration := l.duration(w.job); w.spec.Kind != api.KindService && duration != forever {
 			q.Lasts = millis(duration)
 		}
-		if q.Why = w.blocker(); q.Why == "" && i < maxTrialLanes {
+		q.Why = w.blocker()
+		if q.Why == "" && i < maxTrialLanes {
 			q.Why = unplaceableReason(s, []placement.Status{*machine}, w)
 		}
-		if q.Helped = q.Why == ""; q.Helped {
+		q.Helped = q.Why == ""
+		if q.Helped {
 			duration := l.duration(w.job)
 			if w.spec.Kind == api.KindService {
 				duration = forever

@@ -11,7 +11,8 @@ func (l *load) addVolumes(s *State) {
 	}
 	l.homes, l.volumeHosts = map[instanceKey]bool{}, map[string]bool{}
 	for v := range s.Volumes {
-		if l.volumeHosts[v.Host] = true; v.IsAttached() && v.Orphaned == "" {
+		l.volumeHosts[v.Host] = true
+		if v.IsAttached() && v.Orphaned == "" {
 			l.homes[instanceKey{v.Job, v.Instance}] = true
 		}
 	}

@@ -99,7 +99,8 @@ func (p *planner) simulatePlacement() {
 			return
 		}
 	}
-	switch p.Fit.Room = p.Fit.Needs; {
+	p.Fit.Room = p.Fit.Needs
+	switch {
 	case p.Fit.Needs == 0:
 	case p.spec.Kind != api.KindService:
 		p.Fit.Summary = "fits: a run has a place now"

@@ -20,7 +20,8 @@ func (p *planner) estimateMemory() {
 	}
 	p.state.Estimates(p.Job, func(e *record.Estimate) bool {
 		size := auto.After(api.Bytes(e.Expected()) * api.MiB)
-		if m.Known++; m.Known == 1 {
+		m.Known++
+		if m.Known == 1 {
 			m.Least = size
 		}
 		m.Least, m.Most = min(m.Least, size), max(m.Most, size)

@@ -97,7 +97,8 @@ func (s *scheduler) runRounds(rounds int) {
 		if s.effort > 2*seedBudget {
 			return
 		}
-		if s.now += 20; s.wake > s.now && s.wake < s.now+2000 {
+		s.now += 20
+		if s.wake > s.now && s.wake < s.now+2000 {
 			s.now = s.wake
 		}
 		s.step("a step without inputs", maxStep)

@@ -193,7 +193,8 @@ func (u *user) task(workflow *api.Spec, budget int) api.WorkflowTask {
 	if u.chance(15) {
 		t.Pool = poolName
 	}
-	if t.Parameters = map[string]api.Input{}; u.chance(85) {
+	t.Parameters = map[string]api.Input{}
+	if u.chance(85) {
 		t.Parameters["p0"] = pick(u.dice, sources...)
 	}
 	if u.chance(60) {

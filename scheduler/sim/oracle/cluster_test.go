@@ -99,7 +99,8 @@ func (c *cluster) failOver() {
 	c.core, err = core.Load(core.Config{}, func(yield func(string, core.Record) bool) {
 		for key, value := range c.View().Records("") {
 			r, err := record.Decode(key, value)
-			if must(err); !yield(key, r) {
+			must(err)
+			if !yield(key, r) {
 				return
 			}
 		}
@@ -112,7 +113,8 @@ func (c *cluster) failOver() {
 
 func (c *cluster) step(inputs ...core.Input) core.Ready {
 	ready := c.core.Step(c.now, inputs)
-	if c.wake = ready.Wake; c.wake == 0 || ready.Instant != 0 && ready.Instant < c.wake {
+	c.wake = ready.Wake
+	if c.wake == 0 || ready.Instant != 0 && ready.Instant < c.wake {
 		c.wake = ready.Instant
 	}
 	c.store(ready.Writes)
@@ -230,7 +232,8 @@ func (c *cluster) deliver() {
 // quiesce exchanges updates and offers with core until nothing more happens. It calls between before each step.
 func (c *cluster) quiesce(between func()) {
 	for range 100 {
-		if between(); len(c.inbox) > 0 {
+		between()
+		if len(c.inbox) > 0 {
 			c.deliver()
 			continue
 		}
@@ -241,7 +244,8 @@ func (c *cluster) quiesce(between func()) {
 		if len(c.inbox) > 0 {
 			continue
 		}
-		if c.step(core.Rescinded{Offer: offer.ID}); c.wake/1000 == c.now/1000 {
+		c.step(core.Rescinded{Offer: offer.ID})
+		if c.wake/1000 == c.now/1000 {
 			c.now = max(c.now, c.wake) // core spreads expensive work over some milliseconds
 		} else if len(c.inbox) == 0 {
 			return
@@ -254,7 +258,8 @@ func (c *cluster) quiesce(between func()) {
 func (c *cluster) advanceTo(t time.Time) {
 	for c.wake != 0 && c.wake <= t.UnixMilli() {
 		c.now = max(c.now, c.wake)
-		if c.deliver(); len(c.inbox) > 0 && c.now < t.UnixMilli() {
+		c.deliver()
+		if len(c.inbox) > 0 && c.now < t.UnixMilli() {
 			c.deliver()
 		}
 	}

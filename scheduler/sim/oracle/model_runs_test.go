@@ -107,7 +107,8 @@ func (j *job) runsByInterval() []*run {
 
 func (m *model) deploy(j *job, s spec) {
 	before := j.spec
-	if j.spec = s; s.schedule != before.schedule {
+	j.spec = s
+	if s.schedule != before.schedule {
 		m.reschedule(j)
 	}
 	for _, r := range j.runs {

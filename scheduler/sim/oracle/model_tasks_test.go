@@ -78,7 +78,8 @@ func (t *task) count(state string) int {
 
 func (t *task) cancelItems() {
 	for _, i := range t.items {
-		if i.stopping = true; i.state == waiting {
+		i.stopping = true
+		if i.state == waiting {
 			i.state = cancelled
 		}
 	}
@@ -270,7 +271,8 @@ func (r *run) hasBadSkip(t *task, v values) bool {
 
 func (m *model) endItem(r *run, t *task, i *item, state string, v values) {
 	m.reachIf(i.stopping && state == succeeded, "cancel: the item succeeds first")
-	if i.state, i.values = state, v; i.stopping && state == failed {
+	i.state, i.values = state, v
+	if i.stopping && state == failed {
 		i.state = cancelled
 	}
 	if r.hasBadSkip(t, v) {
@@ -296,7 +298,8 @@ func (r *run) cancel() {
 	for _, t := range r.tasks {
 		t.stop()
 	}
-	if r.cancelled = true; !r.begun {
+	r.cancelled = true
+	if !r.begun {
 		r.state = cancelled
 	}
 }

@@ -27,7 +27,8 @@ func playRun(t *testing.T, tasks []taskSpec, script func(*scenario, *run)) {
 func (s *scenario) finish(r *run, name, state string, v values) {
 	i := first(r.job.runningItems(), func(i runningItem) bool { return i.task == r.task(name) })
 	s.logf("%s has %s with %v", i, state, v)
-	if s.endItem(r, i.task, i.item, state, v); state == succeeded {
+	s.endItem(r, i.task, i.item, state, v)
+	if state == succeeded {
 		s.cluster.succeed(s.launches[i.item].Task, v)
 	} else {
 		s.cluster.fail(s.launches[i.item].Task)

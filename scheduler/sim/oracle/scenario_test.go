@@ -52,7 +52,8 @@ func (s *scenario) playRandomly() {
 	actions := s.setUp()
 	for done := 0; done < actionsPerSeed && s.now.Sub(s.origin) < horizon-4*day; {
 		before := len(s.history)
-		if pick(s, actions...)(pick(s, s.jobs...)); len(s.history) > before { // else it did not apply
+		pick(s, actions...)(pick(s, s.jobs...))
+		if len(s.history) > before { // else it did not apply
 			s.sync()
 			s.advanceTime(time.Second)
 			done++
@@ -321,7 +322,8 @@ func (s *scenario) rerun(j *job) {
 	var resp page[apiRerun]
 	r := s.planRerun(old, from)
 	accepted := r != nil && (plan || r.mayStart())
-	if s.post(accepted, j.name+"/rerun", body, &resp); !accepted {
+	s.post(accepted, j.name+"/rerun", body, &resp)
+	if !accepted {
 		return
 	}
 	s.comparePreview(r, resp.Items[0])

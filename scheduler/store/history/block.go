@@ -96,7 +96,8 @@ func (p *packer) buildBlock(events []engine.Published) (b block, n int, err erro
 	p.writer.Reset(&p.out)
 	p.writer.Write(p.raw)
 	p.writer.Close()
-	if b.body = bytes.Clone(p.out.Bytes()); len(b.body) > len(p.raw) {
+	b.body = bytes.Clone(p.out.Bytes())
+	if len(b.body) > len(p.raw) {
 		b.body = append([]byte{plain}, p.raw...)
 	}
 	return b, n, nil

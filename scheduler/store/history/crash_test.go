@@ -61,7 +61,8 @@ func (s *scheduler) requireEachOnce(first, last uint64) {
 		for _, t := range page {
 			found = append(found, t.Id)
 		}
-		if f.Cursor = next; next == "" {
+		f.Cursor = next
+		if next == "" {
 			break
 		}
 	}

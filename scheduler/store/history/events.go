@@ -145,7 +145,8 @@ func (h *History) FindEvent(ctx context.Context, id engine.EventID) (out *engine
 			return err
 		}
 		before := id
-		if before.Ordinal--; before.Ordinal < 0 {
+		before.Ordinal--
+		if before.Ordinal < 0 {
 			before.Index, before.Ordinal = before.Index-1, 1<<31-1
 		}
 		block, err := r.blockAfter(ctx, incarnations[0], before)

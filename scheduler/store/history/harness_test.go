@@ -84,7 +84,8 @@ func (p *env) open(change ...func(*Options)) (*scheduler, error) {
 		c(&o)
 	}
 	var err error
-	if s.History, err = New(o); err != nil {
+	s.History, err = New(o)
+	if err != nil {
 		return nil, err
 	}
 	if p.wrapDialect != nil {

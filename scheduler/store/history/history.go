@@ -244,7 +244,8 @@ func (h *History) runOnce(ctx context.Context) (wait time.Duration, err error) {
 		if err != nil {
 			return 0, err
 		}
-		if h.nextPrune = now.Add(retentionInterval); more {
+		h.nextPrune = now.Add(retentionInterval)
+		if more {
 			h.nextPrune, n = now, 1
 		}
 	}

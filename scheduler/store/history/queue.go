@@ -167,7 +167,8 @@ func (q *queue) remove(n int) {
 		q.bytes -= q.entries[i].bytes
 		q.entries[i] = queueEntry{}
 	}
-	if q.entries = q.entries[n:]; len(q.entries) == 0 {
+	q.entries = q.entries[n:]
+	if len(q.entries) == 0 {
 		q.entries = nil
 	}
 }

@@ -72,11 +72,13 @@ func rowOf(m record.Message, version int64, n interner) (row, error) {
 
 func taskRow(t *record.Task, version int64, n interner) (r row, err error) {
 	r = row{kind: tasks, version: version, ident: hash("task", t.Id), state: int32(t.State)}
-	if r.job, err = n.job(t.Job); err != nil {
+	r.job, err = n.job(t.Job)
+	if err != nil {
 		return r, err
 	}
 	if t.Agent != "" || t.Host != "" {
-		if r.agent, err = n.agent(agent{t.Agent, t.Host, t.AgentUrl, t.SandboxRoot}); err != nil {
+		r.agent, err = n.agent(agent{t.Agent, t.Host, t.AgentUrl, t.SandboxRoot})
+		if err != nil {
 			return r, err
 		}
 	}
@@ -106,10 +108,12 @@ func runLink(job, run string) int64 { return hash("run", job, run) }
 
 func runRow(run *record.Run, version int64, n interner) (r row, err error) {
 	r = row{kind: runs, version: version, ident: runLink(run.Job, run.Id), state: int32(run.State)}
-	if r.job, err = n.job(run.Job); err != nil {
+	r.job, err = n.job(run.Job)
+	if err != nil {
 		return r, err
 	}
-	if r.began = run.StartedAt; r.began == 0 {
+	r.began = run.StartedAt
+	if r.began == 0 {
 		r.began = run.CreatedAt
 	}
 	if isRunTextIndexed(run.State) {
@@ -139,7 +143,8 @@ func deployRow(d *record.Deploy, version int64, n interner) (r row, err error) {
 	r = row{
 		kind: deploys, version: version, ident: deployIdent(d.Job, d.Number), state: int32(d.State), began: d.CreatedAt,
 	}
-	if r.job, err = n.job(d.Job); err != nil {
+	r.job, err = n.job(d.Job)
+	if err != nil {
 		return r, err
 	}
 	r.link = specLink(d.Digest)

@@ -31,7 +31,8 @@ func (h *History) State(ctx context.Context) api.HistoryState {
 		}
 	}
 	err := h.withReader(ctx, func(ctx context.Context, r *reader) (err error) {
-		if out.Rows, out.Bytes, err = r.counts(ctx); err == nil {
+		out.Rows, out.Bytes, err = r.counts(ctx)
+		if err == nil {
 			out.Gaps, err = r.gaps(ctx)
 		}
 		return err

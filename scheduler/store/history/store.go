@@ -185,7 +185,8 @@ const rollbackTimeout = 5 * time.Second
 // the response to COMMIT was lost.
 func (s *store) inTransaction(ctx context.Context, fn func() error) (err error) {
 	if s.conn == nil {
-		if s.conn, err = s.write.Conn(ctx); err != nil {
+		s.conn, err = s.write.Conn(ctx)
+		if err != nil {
 			return err
 		}
 		s.prepared = map[string]statement{}
@@ -215,7 +216,8 @@ func (s *store) withBatch(ctx context.Context, fn func(*batch) error) (lost int,
 				return fmt.Errorf("wait for other schedulers to write to history: %w", err)
 			}
 		}
-		if b.mark, err = scanMark(s.conn.QueryRowContext(ctx, selectMark)); err != nil {
+		b.mark, err = scanMark(s.conn.QueryRowContext(ctx, selectMark))
+		if err != nil {
 			return fmt.Errorf("read the history's mark: %w", err)
 		}
 		if err := fn(b); err != nil {

@@ -201,7 +201,8 @@ func (b *batch) storeEvents(events []engine.Published) error {
 				return err
 			}
 		}
-		if e.k, err = b.freeKey(e.k); err != nil {
+		e.k, err = b.freeKey(e.k)
+		if err != nil {
 			return err
 		}
 		if err := b.insertBlock(b, e); err != nil {
@@ -261,7 +262,8 @@ func (b *batch) addRecords(d engine.Durable) error {
 			}
 		}
 		b.pending[r.kind] = append(b.pending[r.kind], r)
-		if b.pendingBytes += len(r.body); b.pendingBytes > maxPendingBytes {
+		b.pendingBytes += len(r.body)
+		if b.pendingBytes > maxPendingBytes {
 			if err := b.flushRows(); err != nil {
 				return err
 			}

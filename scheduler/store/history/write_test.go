@@ -130,7 +130,8 @@ func TestSearchesManyJobs(t *testing.T) {
 					require.True(p, strings.HasPrefix(t.Job, "web/"), t.Job)
 					ids = append(ids, t.Id)
 				}
-				if f.Cursor = next; next == "" {
+				f.Cursor = next
+				if next == "" {
 					return ids
 				}
 			}
@@ -170,7 +171,8 @@ func TestFindsCommonAndRareWords(t *testing.T) {
 				for _, t := range page {
 					ids = append(ids, t.Id)
 				}
-				if f.Cursor = next; next == "" {
+				f.Cursor = next
+				if next == "" {
 					return ids
 				}
 			}

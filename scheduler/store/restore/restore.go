@@ -135,7 +135,8 @@ func (r *restorer) prepare(ctx context.Context) error {
 		MadeAt: r.Header.At.UnixMilli(), NewFramework: r.NewFramework}
 	r.plan.Incarnation = inc.Incarnation
 	var err error
-	if r.next, r.events, err = Begin(r.State, inc); err != nil {
+	r.next, r.events, err = Begin(r.State, inc)
+	if err != nil {
 		return err
 	}
 	if framework := r.State.Cluster().GetFrameworkId(); r.NewFramework {

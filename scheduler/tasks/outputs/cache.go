@@ -65,7 +65,8 @@ func (c *cache) refresh() {
 	if err == nil && !isValid(&creds) {
 		err = fmt.Errorf("the credentials from %s expired at %s", creds.Source, creds.Expires.Format(time.RFC3339))
 	}
-	if c.err = err; err != nil {
+	c.err = err
+	if err != nil {
 		c.failures++
 		c.refreshAt = time.Now().Add(fetchBackoff.Delay(c.failures))
 		c.log.Error("cannot refresh S3 credentials", "error", err)

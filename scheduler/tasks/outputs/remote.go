@@ -96,7 +96,8 @@ func (r *Remote) Open(ctx context.Context, object string, offset, length int64) 
 	out := &Object{resp.Body, resp.ContentLength}
 	if resp.StatusCode == http.StatusPartialContent {
 		_, size, _ := strings.Cut(resp.Header.Get("Content-Range"), "/")
-		if out.Size, err = strconv.ParseInt(size, 10, 64); err != nil {
+		out.Size, err = strconv.ParseInt(size, 10, 64)
+		if err != nil {
 			resp.Body.Close()
 			return nil, errors.New("the response has no valid Content-Range")
 		}

@@ -122,10 +122,12 @@ const cursorSeparator = "~"
 func (l *fingerprintLog) next(ctx context.Context, files Files) ([]byte, int64, error) {
 	l.tail.read = files.Read
 	data, err := l.pending, error(nil)
-	if l.pending = nil; len(data) == 0 {
+	l.pending = nil
+	if len(data) == 0 {
 		data, err = l.tail.next(ctx)
 	}
-	if l.seen = append(l.seen, data...); len(l.seen) > 4*api.MaxLogLine {
+	l.seen = append(l.seen, data...)
+	if len(l.seen) > 4*api.MaxLogLine {
 		l.seen = bytes.Clone(l.seen[len(l.seen)-2*api.MaxLogLine:])
 	}
 	return data, 0, err

@@ -102,7 +102,8 @@ func (l *JobLog) openStreams(t *record.Task, joined bool) (streams []*taskStream
 		case !l.From.IsZero():
 			s.since = l.From
 		case len(l.After) > 0:
-			if s.log.Lines = 0; t.State.Terminal() {
+			s.log.Lines = 0
+			if t.State.Terminal() {
 				continue
 			}
 		}

@@ -51,7 +51,8 @@ func seekLastLines(
 	readers := make([]*reverseReader, len(streams))
 	for i, s := range streams {
 		readers[i] = &reverseReader{taskStream: s, page: tailPage, upperBound: time.Now()}
-		if s.files.Files, s.err = files(s.task.record); s.err != nil {
+		s.files.Files, s.err = files(s.task.record)
+		if s.err != nil {
 			readers[i].exhausted, readers[i].failed = true, true
 		}
 		if at := s.task.record.EndedAt; at > 0 {
@@ -189,15 +190,18 @@ func (t *reverseReader) open(ctx context.Context) error {
 		return err
 	}
 	t.opened = true
-	if t.segments = segments; len(segments) == 0 { // the files have no permanent names, or do not exist yet
+	t.segments = segments
+	if len(segments) == 0 { // the files have no permanent names, or do not exist yet
 		rotated, err := listRotated(ctx, &t.files, t.log.Stream)
 		t.exhausted, t.empty = true, len(rotated) == 0
 		return ignoreMissing(err)
 	}
 	end := segments[len(segments)-1].end()
 	t.pos = end
-	if t.exhausted = end == segments[0].begin; !t.until.IsZero() {
-		if t.pos, err = t.times.positionAt(ctx, &t.files, segments, t.until); err != nil {
+	t.exhausted = end == segments[0].begin
+	if !t.until.IsZero() {
+		t.pos, err = t.times.positionAt(ctx, &t.files, segments, t.until)
+		if err != nil {
 			return err
 		}
 	}

@@ -52,7 +52,8 @@ func (l *Log) Next(ctx context.Context, files Files) ([]api.LogLine, error) {
 		if err != nil {
 			return nil, err
 		}
-		if l.remaining -= int64(len(data)) + missing; l.Snapshot && l.remaining < 0 {
+		l.remaining -= int64(len(data)) + missing
+		if l.Snapshot && l.remaining < 0 {
 			l.excess = min(len(data), int(-l.remaining))
 			data = data[:len(data)-l.excess]
 		}
@@ -62,7 +63,8 @@ func (l *Log) Next(ctx context.Context, files Files) ([]api.LogLine, error) {
 			lines = append(lines, api.LogLine{Place: l.cursor(len(data)), Partial: true, Missing: missing})
 		}
 		if len(data) == 0 {
-			if l.idle++; l.idle == maxIdleCalls {
+			l.idle++
+			if l.idle == maxIdleCalls {
 				lines = l.flushPartial(lines, 0, false)
 			}
 			return lines, nil

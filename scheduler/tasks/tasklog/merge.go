@@ -209,7 +209,8 @@ func (m *merge) removeFinished() {
 		if s.reading || len(s.lines) > 0 || !s.ended && !m.abandoned[s.task.record.AgentUrl] {
 			return false
 		}
-		if s.task.openCount--; s.task.openCount == 0 && m.Follow {
+		s.task.openCount--
+		if s.task.openCount == 0 && m.Follow {
 			t := m.Tasks.State(s.task.record)
 			line := newNote(t, t.EndedAt, "task %s ended: %s", t.Id, formatOutcome(t))
 			line.Ended = true
@@ -302,7 +303,8 @@ func (m *merge) startRead(ctx context.Context, s *taskStream, now time.Time) {
 func (m *merge) handleRead(s *taskStream) {
 	agent := s.task.record.AgentUrl
 	s.reading = false
-	if m.agentReads[agent]--; m.agentReads[agent] == 0 {
+	m.agentReads[agent]--
+	if m.agentReads[agent] == 0 {
 		delete(m.agentReads, agent)
 	}
 	task := s.task
@@ -315,7 +317,8 @@ func (m *merge) handleRead(s *taskStream) {
 			m.reported[agent] = true
 			m.writeNote(task.record, 0, "%v: the output of its tasks is missing here", s.err)
 		}
-		if s.ended = (s.taskEnded || !m.Follow) && s.failures >= maxAttempts; s.ended && !m.Follow {
+		s.ended = (s.taskEnded || !m.Follow) && s.failures >= maxAttempts
+		if s.ended && !m.Follow {
 			m.abandoned[agent] = isAgentError(s.err)
 		}
 		return

@@ -88,7 +88,8 @@ func (l *segmentLog) next(ctx context.Context, files Files) (data []byte, missin
 		if listings == maxListings {
 			return nil, missing, newError(Rotating, "the log is rotated faster than it can be read")
 		}
-		if l.segments, err = listSegments(ctx, files, l.stream); err != nil || len(l.segments) == 0 {
+		l.segments, err = listSegments(ctx, files, l.stream)
+		if err != nil || len(l.segments) == 0 {
 			return nil, missing, err
 		}
 		if i := l.find(); i == len(l.segments)-1 && l.pos > l.segments[i].end() {

@@ -60,16 +60,19 @@ type timedLine struct {
 func (s *taskStream) read(ctx context.Context, follow bool) {
 	s.caughtUp = false
 	s.times.refresh()
-	if s.err = s.seek(ctx); s.err != nil {
+	s.err = s.seek(ctx)
+	if s.err != nil {
 		return
 	}
 	found, err := s.log.Next(ctx, &s.files)
-	if s.err = err; err != nil {
+	s.err = err
+	if err != nil {
 		return
 	}
 	if len(found) == 0 {
 		s.caughtUp = true
-		if s.ended = s.taskEnded || !follow; s.ended {
+		s.ended = s.taskEnded || !follow
+		if s.ended {
 			found = s.log.Flush()
 		}
 	}
@@ -103,7 +106,8 @@ func (s *taskStream) seek(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if s.skipPartial = at > segments[0].begin; s.skipPartial { // include the line end before it
+		s.skipPartial = at > segments[0].begin
+		if s.skipPartial { // include the line end before it
 			at--
 		}
 		s.log.After = strconv.FormatInt(at, 10)
@@ -124,8 +128,11 @@ func (s *taskStream) add(ctx context.Context, found []api.LogLine) {
 			at, exact, err := s.times.timeAt(ctx, &s.files, segments, pos-1)
 			if err != nil { // lines without times are better than none
 				segments = nil
-			} else if l.at = at; exact {
-				l.writtenAt = at
+			} else {
+				l.at = at
+				if exact {
+					l.writtenAt = at
+				}
 			}
 		}
 		if !s.until.IsZero() && !l.at.Before(s.until) {
@@ -139,7 +146,8 @@ func (s *taskStream) add(ctx context.Context, found []api.LogLine) {
 		l.at = later(s.last, l.at)
 		s.last, s.from = l.at, later(s.from, l.at)
 		skip := s.skipPartial
-		if s.skipPartial = skip && l.Partial; skip && l.Missing == 0 {
+		s.skipPartial = skip && l.Partial
+		if skip && l.Missing == 0 {
 			continue
 		}
 		if l.Missing > 0 || s.match == nil || s.match.Match(l.Text()) {

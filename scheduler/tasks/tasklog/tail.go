@@ -52,7 +52,8 @@ func (t *tail) start(ctx context.Context, offset int64) error {
 		return err
 	}
 	t.off, _ = Range(offset, -1, size)
-	if t.off = min(t.off, size); t.off == 0 {
+	t.off = min(t.off, size)
+	if t.off == 0 {
 		return t.startAfter(ctx, 1)
 	}
 	t.fingerprint, err = t.fingerprintAt(ctx, 0, t.off)

@@ -41,7 +41,8 @@ func (c *cluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.requests = append(c.requests, time.Now()); c.down[r.Host] {
+	c.requests = append(c.requests, time.Now())
+	if c.down[r.Host] {
 		return nil, errors.New("no route")
 	}
 	var entries []string

@@ -35,10 +35,12 @@ type copier struct {
 // copyImage returns the name of the finished copy.
 func (m *Mirror) copyImage(ctx context.Context, image Image, t *transfer) (name string, err error) {
 	c := &copier{Mirror: m, transfer: t}
-	if c.from, err = m.Images.Repository(image.Name, t.key.login, registry.Pull); err != nil {
+	c.from, err = m.Images.Repository(image.Name, t.key.login, registry.Pull)
+	if err != nil {
 		return "", err
 	}
-	if c.to, err = m.target(image.Job); err != nil {
+	c.to, err = m.target(image.Job)
+	if err != nil {
 		return "", err
 	}
 	o, err := withRetries(ctx, func() (original, error) {

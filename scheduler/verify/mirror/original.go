@@ -66,7 +66,8 @@ func readOriginal(ctx context.Context, source *registry.Repository, digest strin
 		return o, err
 	}
 	defer body.Close()
-	if o.config, err = io.ReadAll(io.LimitReader(body, maxConfigBytes)); err != nil {
+	o.config, err = io.ReadAll(io.LimitReader(body, maxConfigBytes))
+	if err != nil {
 		return o, err
 	}
 	if digestOf(o.config) != manifest.Config.Digest {

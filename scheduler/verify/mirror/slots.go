@@ -45,7 +45,8 @@ func (s *slots) enter(name string, limit int) *semaphore {
 func (s *slots) leave(name string, sem *semaphore) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if sem.users--; sem.users == 0 {
+	sem.users--
+	if sem.users == 0 {
 		delete(s.byName, name)
 	}
 }

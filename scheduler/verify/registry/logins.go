@@ -81,7 +81,8 @@ func (a dockerAuth) login() (Login, error) {
 	if a.Auth != "" {
 		text, err := base64.StdEncoding.DecodeString(a.Auth)
 		var ok bool
-		if l.user, l.password, ok = strings.Cut(string(text), ":"); err != nil || !ok {
+		l.user, l.password, ok = strings.Cut(string(text), ":")
+		if err != nil || !ok {
 			return l, errors.New("has an auth that is not user:password in base64")
 		}
 	}

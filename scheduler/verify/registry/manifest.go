@@ -47,7 +47,8 @@ func (c *Client) fetchImage(
 	if configFile.OS != "linux" || configFile.Architecture != c.Architecture {
 		return found, c.architectureError(r, []string{configFile.OS + "/" + configFile.Architecture})
 	}
-	if found.config, err = imageSettings(r, configFile.Config); err != nil {
+	found.config, err = imageSettings(r, configFile.Config)
+	if err != nil {
 		return found, err
 	}
 	found.digest, found.config.Index, found.config.NotForMesos = digest, index, whyNotForMesos(d.MediaType, manifest)

@@ -32,7 +32,8 @@ func parseReference(image string) (*reference, error) {
 		return nil, errorf("%s: Mesos's agents cannot use a registry by its IPv6 address: give it a name", image)
 	}
 	var err error
-	if r.repository, err = name.NewRepository(rest); err != nil {
+	r.repository, err = name.NewRepository(rest)
+	if err != nil {
 		return nil, errorf("%s is not the name of an image: write it as registry.example.com/team/name:tag", image)
 	}
 	return r, nil

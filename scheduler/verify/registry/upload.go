@@ -70,7 +70,8 @@ func (u *upload) stream(ctx context.Context, write func(context.Context, io.Writ
 	var writer sync.WaitGroup
 	writer.Go(func() {
 		err := write(ctx, io.MultiWriter(pipe, sum, size))
-		if complete.Store(err == nil); err != nil {
+		complete.Store(err == nil)
+		if err != nil {
 			fail(err)
 		}
 		pipe.CloseWithError(err)

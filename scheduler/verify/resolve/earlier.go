@@ -43,7 +43,8 @@ func (r *Resolver) Rollback(
 		op.To = target.Number
 	}
 	if !undoes { // otherwise core starts no deploy, and so admits nothing
-		if op.Resolved, err = r.reverify(ctx, v, target); err != nil {
+		op.Resolved, err = r.reverify(ctx, v, target)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -38,7 +38,8 @@ func (r *Resolver) resolveImage(
 	config.NotForMesos = ""
 	config.Mirror, err = r.Mirror.Find(ctx, mirror.Image{Job: process.Job, Name: name})
 	if e, ok := errors.AsType[*mirror.Error](err); ok && e.Down {
-		if config.Mirror = r.deployedCopy(v, process.Job, name); config.Mirror != "" {
+		config.Mirror = r.deployedCopy(v, process.Job, name)
+		if config.Mirror != "" {
 			err = nil // as without a mirror, a job can keep its image during an outage
 		}
 	}

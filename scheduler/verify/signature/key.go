@@ -78,7 +78,8 @@ func parseKey(file string, text []byte) (*key, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a public key: %w", file, err)
 	}
-	if k.cosign, err = loadVerifiers(public); err != nil {
+	k.cosign, err = loadVerifiers(public)
+	if err != nil {
 		return nil, fmt.Errorf("%s cannot be used: %w", file, err)
 	}
 	der, err := x509.MarshalPKIXPublicKey(public)

@@ -31,8 +31,11 @@ func Dump(out io.Writer, s *State, prefix string) error {
 		d := dumpLine{Key: key}
 		if m == nil {
 			d.Unknown = value
-		} else if d.Record, err = recordJSON(m); err != nil {
-			return fmt.Errorf("record %q: %w", key, err)
+		} else {
+			d.Record, err = recordJSON(m)
+			if err != nil {
+				return fmt.Errorf("record %q: %w", key, err)
+			}
 		}
 		if err := e.Encode(d); err != nil {
 			return err

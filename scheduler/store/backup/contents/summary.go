@@ -169,7 +169,8 @@ func (b *summarizer) loadKind(s *State, j *Job) error {
 	if err := json.Unmarshal(d.Spec, &spec); err != nil {
 		return fmt.Errorf("read the spec of %s, deploy %d: %w", j.Job, j.Deploy, err)
 	}
-	if j.Kind = spec.Kind; j.Kind != api.KindService {
+	j.Kind = spec.Kind
+	if j.Kind != api.KindService {
 		j.Instances = 0
 	}
 	return nil

@@ -97,7 +97,8 @@ func (j *Journal) open() error {
 		return err
 	}
 	var err error
-	if j.lockFile, err = lock(j.dir); err != nil {
+	j.lockFile, err = lock(j.dir)
+	if err != nil {
 		return err
 	}
 	if j.restore {

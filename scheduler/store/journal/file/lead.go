@@ -146,7 +146,8 @@ func (j *Journal) replayLog(ctx context.Context, r *replay) (next uint64, last l
 		last.data = data
 	}
 	s := j.segments[len(j.segments)-1]
-	if last.acked, err = m.check(s, next); err != nil {
+	last.acked, err = m.check(s, next)
+	if err != nil {
 		return 0, last, err
 	}
 	return next, last, nil
@@ -215,7 +216,8 @@ func (m mark) check(last *segment, next uint64) (acked int64, err error) {
 func (j *Journal) repairTail(last logTail, next uint64) error {
 	s := j.segments[len(j.segments)-1]
 	var err error
-	if j.active, err = j.disk.open(s.path, os.O_WRONLY); err != nil {
+	j.active, err = j.disk.open(s.path, os.O_WRONLY)
+	if err != nil {
 		return err
 	}
 	if last.torn {

@@ -46,7 +46,8 @@ func newPowerDisk(rng *rand.Rand) *powerDisk {
 
 // spend counts one operation against the budget. The caller holds mu.
 func (d *powerDisk) spend() error {
-	if d.budget--; d.budget < 0 {
+	d.budget--
+	if d.budget < 0 {
 		return errPower
 	}
 	return nil

@@ -73,7 +73,8 @@ func (j *Journal) replayReadOnly(ctx context.Context, apply journal.Applier) err
 		return err
 	}
 	var err error
-	if j.manifest, err = readManifest(j.dir); err != nil {
+	j.manifest, err = readManifest(j.dir)
+	if err != nil {
 		return err
 	}
 	r, err := j.replaySnapshot(ctx, apply)

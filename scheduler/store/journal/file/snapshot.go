@@ -54,7 +54,8 @@ func writeSnapshot(ctx context.Context, d disk, dir string, src journal.Source) 
 	}
 	path := filepath.Join(dir, w.ref.File)
 	var err error
-	if w.file, err = d.open(path+tmpSuffix, os.O_CREATE|os.O_TRUNC|os.O_WRONLY); err != nil {
+	w.file, err = d.open(path+tmpSuffix, os.O_CREATE|os.O_TRUNC|os.O_WRONLY)
+	if err != nil {
 		return w.ref, err
 	}
 	err = w.write(ctx, src)

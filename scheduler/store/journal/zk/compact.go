@@ -141,7 +141,8 @@ func (c *compaction) write(ctx context.Context, src journal.Source, old manifest
 		return ref, err
 	}
 	packed := pack(table)
-	if ref.Table, err = c.createNode(packed); err != nil {
+	ref.Table, err = c.createNode(packed)
+	if err != nil {
 		return ref, err
 	}
 	ref.CRC32C, ref.Bytes = checksum(packed), int64(len(packed))+znodeBytes

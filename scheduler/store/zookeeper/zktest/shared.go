@@ -27,7 +27,8 @@ type Shared struct {
 func (s *Shared) Server(t testing.TB) *Server {
 	t.Helper()
 	s.once.Do(func() {
-		if s.dir, s.err = os.MkdirTemp("", "perigee-zookeeper-"); s.err == nil {
+		s.dir, s.err = os.MkdirTemp("", "perigee-zookeeper-")
+		if s.err == nil {
 			s.server, s.err = Start(s.dir, s.Options)
 		}
 	})
