@@ -20,7 +20,13 @@ type PlanJobs struct {
 	Pools map[string]*record.Pool
 }
 
-func (PlanJobs) isOp() {}
+func (op PlanJobs) cost() int { return admissionCost(op.Jobs...) }
+
+func (op PlanJobs) subject(rq *requests) subject {
+	return subject{quarantine: rq.quarantined.blocking(op.Jobs...)}
+}
+
+func (op PlanJobs) apply(rq *requests) (Result, *Error) { return rq.deploys.plan(op), nil }
 
 // Planned is the result of PlanJobs.
 type Planned struct {
@@ -53,19 +59,6 @@ func (ds *deploys) plan(op PlanJobs) Result {
 		planned.Jobs = append(planned.Jobs, result)
 	}
 	return Result{Planned: planned}
-}
-
-// jobsToAdmit returns the jobs that an operation deploys or plans.
-func jobsToAdmit(op Op) []*admit.Job {
-	switch op := op.(type) {
-	case PutJob:
-		return []*admit.Job{op.Job}
-	case PutGroup:
-		return op.Jobs
-	case PlanJobs:
-		return op.Jobs
-	}
-	return nil
 }
 
 // ErrorOf converts an admission rejection to an Error. It returns nil for nil.

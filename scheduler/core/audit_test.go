@@ -135,7 +135,7 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 		case "Rebalance": // see TestRebalance_ByHand
 		case "PermitExec": // see TestPermitExec
 		default:
-			require.True(t, a.seen[op], "the audit log tells nothing of %s: add it to subjectOf, and here", op)
+			require.True(t, a.seen[op], "the audit log tells nothing of %s: test it here", op)
 		}
 	}
 }
@@ -148,7 +148,7 @@ func operations(t *testing.T) (names []string) {
 		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
 		require.NoError(t, err)
 		for _, d := range parsed.Decls {
-			if f, ok := d.(*ast.FuncDecl); ok && f.Name.Name == "isOp" {
+			if f, ok := d.(*ast.FuncDecl); ok && f.Name.Name == "subject" {
 				names = append(names, f.Recv.List[0].Type.(*ast.Ident).Name)
 			}
 		}
@@ -197,7 +197,7 @@ func (a *auditor) checkJobOps() {
 	_, change = a.audited(StartRuns{
 		Job: "ci/prod/build", Runs: []NewRun{{}, {Parameters: map[string]string{"key": "hush"}}, {}},
 	})
-	require.Regexp(t, `^ \{"runs":3,"first":".+","last":".+"\}$`, change, "one for all")
+	require.Regexp(t, `^ \{"first":".+","last":".+","runs":3\}$`, change, "one for all")
 	run := a.result.Runs[0]
 	e, change = a.audited(CancelRun{Job: "ci/prod/build", Run: run})
 	require.Equal(t, run, e.Run)

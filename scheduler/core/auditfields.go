@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -10,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -25,45 +23,23 @@ type auditField struct {
 	value any
 }
 
-// fieldsOf returns the user-changeable fields of a subject, nil if the subject does not exist. It omits secrets and
-// token hashes, and includes only the digest of a spec.
-func (rq *requests) fieldsOf(s subject) []auditField {
-	switch {
-	case s.task != nil:
-		rec := s.task.rec
-		return []auditField{
-			{"state", record.StateName(rec.State)}, {"stop_reason", truncateAudit(rec.StopReason)},
-			{"replace", rec.Replace}, {"not_before", formatTime(rec.NotBefore)},
-		}
-	case s.run != nil:
-		rec := s.run.rec
-		return []auditField{
-			{"state", record.StateName(rec.State)},
-			{"cancelled", rec.Cancel || rec.State == record.RunState_RUN_STATE_CANCELLED},
-			{"reason", truncateAudit(rec.Reason)},
-		}
-	case s.volume != "":
-		return rq.volumeFields(s.volume)
-	case s.job != "":
-		return rq.jobFields(s.job)
-	case s.group != "":
-		return rq.groupFields(s.group)
-	case s.webhook != "":
-		return rq.webhookFields(s.webhook)
-	case s.token != "":
-		return rq.tokenFields(s.token)
-	case s.quota != "":
-		return rq.quotas.fields(s.quota)
-	case s.signingKey != "":
-		return rq.identities.keyFields()
-	case s.grant.job != "":
-		return rq.identities.grantFields(s.grant)
-	case s.secret != "":
-		return rq.secrets.fields(s.secret)
-	case s.pool != "":
-		if p := rq.pools.byName[s.pool]; p != nil && p.rec != nil {
-			return []auditField{{"slots", int64(p.rec.Slots)}, {"stages", strings.Join(p.rec.Stages, ",")}}
-		}
+func taskFields(rec *record.Task) []auditField {
+	return []auditField{
+		{"state", record.StateName(rec.State)}, {"stop_reason", truncateAudit(rec.StopReason)},
+		{"replace", rec.Replace}, {"not_before", formatTime(rec.NotBefore)},
+	}
+}
+
+func runFields(rec *record.Run) []auditField {
+	return []auditField{
+		{"state", record.StateName(rec.State)}, {"cancelled", rec.Cancel || rec.State == runCancelled},
+		{"reason", truncateAudit(rec.Reason)},
+	}
+}
+
+func (rq *requests) poolFields(name string) []auditField {
+	if p := rq.pools.byName[name]; p != nil && p.rec != nil {
+		return []auditField{{"slots", int64(p.rec.Slots)}, {"stages", strings.Join(p.rec.Stages, ",")}}
 	}
 	return nil
 }
@@ -160,64 +136,6 @@ func (rq *requests) tokenFields(id string) []auditField {
 		{"expires_at", formatTime(t.ExpiresAt)}, {"revoked_at", formatTime(t.RevokedAt)}}
 }
 
-// addRequested adds the request arguments and results that the subject's fields do not show.
-func (rq *requests) addRequested(newValues map[string]any, op Op, result Result) map[string]any {
-	add := func(name string, value any) {
-		if newValues == nil {
-			newValues = map[string]any{}
-		}
-		newValues[name] = value
-	}
-	addReason := func(reason string, until int64) {
-		if reason != "" {
-			add("reason", truncateAudit(reason))
-		}
-		if until != 0 {
-			add("until", formatTime(until))
-		}
-	}
-	switch op := op.(type) {
-	case RestartInstance:
-		add("restarted_instance", op.Instance)
-	case CancelRuns:
-		add("cancelled_runs", len(result.Runs))
-		add("group", truncateAudit(op.Group))
-		addReason(op.Reason, 0)
-	case ReleaseQuarantine:
-		add("quarantined", false)
-	case Redeliver:
-		add("to_redeliver", result.Count)
-	case Backfill:
-		add("started_runs", len(result.Runs))
-		add("group", result.Group)
-	case MarkTask:
-		add("succeeded", truncateAudit(op.Task))
-	case ResealSecrets:
-		add("resealed", result.Count)
-	case HoldAgents:
-		addReason(op.Reason, op.Until)
-		if op.DrainTimeout != 0 {
-			add("deadline", formatMillis(op.DrainTimeout))
-		}
-		if op.Batch != 0 {
-			add("batch", op.Batch)
-		}
-	case PermitExec:
-		add("command", truncateAudit(secret.MaskText(op.commandLine())))
-		if op.Process != "" {
-			add("process", op.Process)
-		}
-		addReason(op.Reason, 0)
-	case StopWork:
-		addReason(op.Reason, op.Until)
-	case SteerDeploy:
-		if op.Action == SteerPulse {
-			add("pulse_at", formatTime(rq.now))
-		}
-	}
-	return newValues
-}
-
 // formatTime returns a readable time, "" for 0.
 func formatTime(ms int64) string {
 	if ms == 0 {
@@ -232,22 +150,6 @@ func truncateAudit(s string) string {
 		return s
 	}
 	return firstBytes(s, maxAuditText) + "…"
-}
-
-// summarizeRuns summarizes which runs were started, as JSON.
-func summarizeRuns(n int, ids []string) []byte {
-	out := struct {
-		Runs  int    `json:"runs"`
-		First string `json:"first,omitempty"`
-		Last  string `json:"last,omitempty"`
-	}{Runs: n}
-	if len(ids) > 0 {
-		out.First = ids[0]
-	}
-	if len(ids) > 1 {
-		out.Last = ids[len(ids)-1]
-	}
-	return encodeJSON(out)
 }
 
 // diffFields returns the fields that differ. oldValues is nil if the subject did not exist before, and newValues if it
@@ -286,8 +188,8 @@ func valuesOf(fields []auditField) map[string]any {
 func isZero(value any) bool { return value == "" || value == false || value == int64(0) }
 
 // encodeJSON returns JSON with sorted keys, so that equal values give equal bytes. It returns nil for a nil map.
-func encodeJSON(values any) []byte {
-	if m, ok := values.(map[string]any); ok && m == nil {
+func encodeJSON(values map[string]any) []byte {
+	if values == nil {
 		return nil
 	}
 	b, err := json.Marshal(values)
@@ -295,23 +197,4 @@ func encodeJSON(values any) []byte {
 		panic(err) // only strings, numbers and booleans
 	}
 	return b
-}
-
-// subject identifies the object of a request in the audit log.
-type subject struct {
-	job                            string
-	volume                         string // ID
-	task                           *task
-	run                            *run
-	group, webhook, token, cluster string
-	quota                          string // team
-	secret                         string
-	pool                           string // team/name
-	signingKey                     string
-	grant                          grantKey
-}
-
-func (s *subject) object() string {
-	return cmp.Or(s.volume, s.group, s.webhook, s.token, s.cluster, s.quota, s.secret, s.pool,
-		s.signingKey, s.grant.job)
 }

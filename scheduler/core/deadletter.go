@@ -22,6 +22,11 @@ type SaveDeliveries struct {
 	Firehose *record.WebhookCursor
 }
 
+func (SaveDeliveries) cost() int                 { return 1 }
+func (SaveDeliveries) subject(*requests) subject { return subject{} }
+
+func (op SaveDeliveries) apply(rq *requests) (Result, *Error) { return rq.webhooks.saveDeliveries(op) }
+
 // DeliveryProgress is the delivery state of one webhook. If Revision is stale, it is ignored and listed in
 // Result.Skipped.
 type DeliveryProgress struct {
@@ -45,15 +50,31 @@ type Redeliver struct {
 	Events []*record.Position // nil: all
 }
 
+func (Redeliver) cost() int                       { return 1 }
+func (op Redeliver) subject(rq *requests) subject { return rq.webhookSubject(op.ID) }
+
+func (op Redeliver) apply(rq *requests) (Result, *Error) {
+	return rq.withWebhook(op.ID, nil, func(w *webhook) (Result, *Error) {
+		result, err := rq.webhooks.redeliver(w, op, rq.actor)
+		rq.note("to_redeliver", result.Count)
+		return result, err
+	})
+}
+
 // DropDeadLetters deletes the dead letters of some events, or all.
 type DropDeadLetters struct {
 	ID     string
 	Events []*record.Position // nil: all
 }
 
-func (SaveDeliveries) isOp()  {}
-func (Redeliver) isOp()       {}
-func (DropDeadLetters) isOp() {}
+func (DropDeadLetters) cost() int                       { return 1 }
+func (op DropDeadLetters) subject(rq *requests) subject { return rq.webhookSubject(op.ID) }
+
+func (op DropDeadLetters) apply(rq *requests) (Result, *Error) {
+	return rq.withWebhook(op.ID, nil, func(w *webhook) (Result, *Error) {
+		return rq.webhooks.dropDeadLetters(w, op, rq.actor)
+	})
+}
 
 // Limits on the dead letters of one webhook, and in total. Beyond them, the oldest are dropped.
 const (

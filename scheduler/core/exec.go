@@ -3,6 +3,7 @@ package core
 import (
 	"strings"
 
+	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -14,9 +15,10 @@ type PermitExec struct {
 	Reason  string
 }
 
-func (PermitExec) isOp() {}
+func (PermitExec) cost() int                       { return 1 }
+func (op PermitExec) subject(rq *requests) subject { return rq.taskSubject(op.Task) }
 
-func (rq *requests) permitExec(op PermitExec) (Result, *Error) {
+func (op PermitExec) apply(rq *requests) (Result, *Error) {
 	t := rq.taskByID[op.Task]
 	switch {
 	case t == nil:
@@ -28,6 +30,11 @@ func (rq *requests) permitExec(op PermitExec) (Result, *Error) {
 	case t.rec.State != taskRunning && t.rec.State != taskKilling:
 		return Result{}, conflict("task %s is not running yet: it is %s", op.Task, record.StateName(t.rec.State))
 	}
+	rq.note("command", truncateAudit(secret.MaskText(op.commandLine())))
+	if op.Process != "" {
+		rq.note("process", op.Process)
+	}
+	rq.noteReason(op.Reason, 0)
 	return Result{Job: t.job.rec.Key, Task: op.Task, Changed: true}, nil
 }
 

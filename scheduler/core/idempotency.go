@@ -150,10 +150,11 @@ func (rq *requests) handleRequest(r *Request) {
 		return
 	}
 	rq.actor, rq.caller = r.Actor, r.Caller
-	reply.Result, reply.Err = rq.executeAudited(r)
+	s := r.Op.subject(rq)
+	reply.Result, reply.Err = rq.execute(r, s)
 	rq.actor, rq.caller = "", nil
 	reply.Result.Warnings = JoinWarnings(reply.Result.Warnings)
-	if reply.Err == nil && r.IdempotencyKey != "" && !isPreview(r.Op) {
+	if reply.Err == nil && r.IdempotencyKey != "" && !s.preview {
 		rq.storeReply(r, reply.Result)
 	}
 }

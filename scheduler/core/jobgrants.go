@@ -18,11 +18,18 @@ type GrantJob struct {
 	Stages          []string
 }
 
+func (GrantJob) cost() int                       { return 1 }
+func (op GrantJob) subject(rq *requests) subject { return rq.grantSubject(op.Job, op.Team) }
+
+func (op GrantJob) apply(rq *requests) (Result, *Error) { return rq.identities.grant(op, rq.actor) }
+
 // RemoveJobGrant removes a job's role in a team.
 type RemoveJobGrant struct{ Job, Team string }
 
-func (GrantJob) isOp()       {}
-func (RemoveJobGrant) isOp() {}
+func (RemoveJobGrant) cost() int                       { return 1 }
+func (op RemoveJobGrant) subject(rq *requests) subject { return rq.grantSubject(op.Job, op.Team) }
+
+func (op RemoveJobGrant) apply(rq *requests) (Result, *Error) { return rq.identities.removeGrant(op) }
 
 // maxJobGrants limits the grants to one team's jobs, which share a record.
 const maxJobGrants = 100
@@ -81,6 +88,13 @@ func (id *identities) removeGrant(op RemoveJobGrant) (Result, *Error) {
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("%s has no role in team %s", op.Job, op.Team)}
 	}
 	return id.storeGrants(api.JobKey(op.Job).Team(), slices.Delete(all, i, i+1)), nil
+}
+
+func (rq *requests) grantSubject(job, team string) subject {
+	return subject{
+		object: job, team: func(string) string { return team },
+		fields: func(string) []auditField { return rq.identities.grantFields(grantKey{job, team}) },
+	}
 }
 
 // grantFields returns a grant for the audit log, nil if there is none.

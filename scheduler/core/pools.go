@@ -25,11 +25,18 @@ type SetPool struct {
 	Stages []string
 }
 
+func (SetPool) cost() int                       { return 1 }
+func (op SetPool) subject(rq *requests) subject { return teamSubject(op.Name, rq.poolFields) }
+
+func (op SetPool) apply(rq *requests) (Result, *Error) { return rq.pools.set(op, rq.actor) }
+
 // RemovePool removes a pool that no workflow uses.
 type RemovePool struct{ Name string }
 
-func (SetPool) isOp()    {}
-func (RemovePool) isOp() {}
+func (RemovePool) cost() int                       { return 1 }
+func (op RemovePool) subject(rq *requests) subject { return teamSubject(op.Name, rq.poolFields) }
+
+func (op RemovePool) apply(rq *requests) (Result, *Error) { return rq.pools.remove(op) }
 
 func poolOf(w *run, s *workflowTask) string { return w.job.team + "/" + s.spec.Pool }
 

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -19,11 +20,29 @@ type Quarantine struct {
 	About []string
 }
 
+func (Quarantine) cost() int                 { return 1 }
+func (Quarantine) subject(*requests) subject { return subject{} }
+
+func (op Quarantine) apply(rq *requests) (Result, *Error) { return rq.quarantines.begin(op) }
+
 // ReleaseQuarantine ends a quarantine.
 type ReleaseQuarantine struct{ Owner }
 
-func (Quarantine) isOp()        {}
-func (ReleaseQuarantine) isOp() {}
+func (ReleaseQuarantine) cost() int { return 1 }
+
+func (op ReleaseQuarantine) subject(rq *requests) subject {
+	if op.Kind != api.QuarantineJob {
+		return subject{object: string(op.Kind) + " " + op.Name}
+	}
+	s := rq.jobSubject(op.Name)
+	s.quarantine = nil
+	return s
+}
+
+func (op ReleaseQuarantine) apply(rq *requests) (Result, *Error) {
+	rq.note("quarantined", false)
+	return rq.quarantines.release(op)
+}
 
 // quarantineEvents has the types of the events that begin and end a quarantine.
 var quarantineEvents = map[api.QuarantineKind]struct{ begin, end string }{
@@ -87,49 +106,29 @@ func (qs *quarantines) reloadFor(o Owner) {
 	qs.ready.Reload = qs.ready.Reload || o.Kind != api.QuarantineRepository
 }
 
-// intercept handles a request about a quarantined object: it removes the object, or rejects the request. ok is false
-// for all other requests. job is the job that the request names, if any.
-func (qs *quarantines) intercept(op Op, job string) (result Result, err *Error, ok bool) {
-	set := &qs.quarantined
-	if len(set.jobs)+len(set.groups) == 0 {
-		return Result{}, nil, false
+// blocking returns a quarantine that forbids deploying one of the jobs, or nil.
+func (set *quarantineSet) blocking(jobs ...*admit.Job) *record.Quarantine {
+	if len(set.jobs) == 0 {
+		return nil
 	}
-	q := set.jobs[job].quarantine()
-	switch op := op.(type) {
-	case ReleaseQuarantine:
-		return Result{}, nil, false
-	case RemoveJob:
-		if q != nil && q.Name == job && set.records[OwnerOf(q)] != nil {
-			result, err = qs.removeJob(set.jobs[job], op.IfMatch)
-			return result, err, true
-		}
-		if q == nil {
-			q = set.borrowed[job]
-		}
-	case CancelGroup:
-		g := set.groups[op.ID]
-		if g != nil && OwnerOf(g.cause).Kind == api.QuarantineGroup && set.records[OwnerOf(g.cause)] != nil {
-			return qs.abandonGroup(g), nil, true
-		}
-		if g != nil {
-			q = g.cause
-		}
-	case KillTask:
-		q = set.tasks[op.Task].quarantine()
-	case PermitExec:
-		q = set.tasks[op.Task].quarantine()
-	case ReadSecrets:
-		q = set.tasks[op.Task].quarantine()
-	}
-	for _, job := range jobsToAdmit(op) {
-		if q == nil {
-			q = set.overlapping(job.Spec())
+	for _, job := range jobs {
+		if q := set.overlapping(job.Spec()); q != nil {
+			return q
 		}
 	}
-	if q == nil {
-		return Result{}, nil, false
+	return nil
+}
+
+// isCause reports whether q is o's own quarantine, and still in force. Only then may a request remove o.
+func (set *quarantineSet) isCause(o Owner, q *record.Quarantine) bool {
+	return OwnerOf(q) == o && set.records[o] != nil
+}
+
+func (set *quarantineSet) removableJob(key string) *quarantinedJob {
+	if j := set.jobs[key]; j != nil && set.isCause(Owner{api.QuarantineJob, key}, j.cause) {
+		return j
 	}
-	return Result{}, qs.errQuarantined(q), true
+	return nil
 }
 
 func (s *state) errQuarantined(q *record.Quarantine) *Error {

@@ -58,6 +58,26 @@ type Accept struct {
 	Launches   []Launch
 }
 
+// Accepted is the response to an Accept call; Err is "" for 202. After an error the call may still have reached Mesos,
+// which only reconciliation can determine.
+type Accepted struct {
+	Tasks   []string
+	Volumes []string // the ID of each operation's volume
+	Err     string
+}
+
+// Response returns the input that reports the call's outcome.
+func (a Accept) Response(err string) Accepted {
+	r := Accepted{Tasks: make([]string, len(a.Launches)), Err: err}
+	for i := range a.Launches {
+		r.Tasks[i] = a.Launches[i].Task
+	}
+	for i := range a.Operations {
+		r.Volumes = append(r.Volumes, a.Operations[i].Label.ID)
+	}
+	return r
+}
+
 // Launch is a task to launch.
 type Launch struct {
 	Task  string

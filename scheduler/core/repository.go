@@ -3,6 +3,7 @@ package core
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -14,9 +15,13 @@ type SaveRepository struct {
 	Event *record.Event
 }
 
-func (SaveRepository) isOp() {}
+func (SaveRepository) cost() int { return 1 }
 
-func (rq *requests) saveRepository(op SaveRepository) (Result, *Error) {
+func (op SaveRepository) subject(*requests) subject {
+	return subject{owner: Owner{api.QuarantineRepository, op.Repository.GetName()}}
+}
+
+func (op SaveRepository) apply(rq *requests) (Result, *Error) {
 	if size := proto.Size(op.Repository); size > maxRepository {
 		return Result{}, conflict("the state of the repository %s would have %d KiB, and may have %d KiB: "+
 			"follow its directories separately", op.Repository.Name, size>>10, maxRepository>>10)

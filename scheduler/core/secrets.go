@@ -23,15 +23,34 @@ type SetSecret struct {
 	Force bool                      // even if a job uses a field that is left out
 }
 
+func (SetSecret) cost() int                       { return 1 }
+func (op SetSecret) subject(rq *requests) subject { return teamSubject(op.Name, rq.secrets.fields) }
+
+func (op SetSecret) apply(rq *requests) (Result, *Error) { return rq.secrets.set(op, rq.actor) }
+
 // RemoveSecret removes a stored secret with all its versions.
 type RemoveSecret struct {
 	Name  string
 	Force bool // even if a job uses it
 }
 
+func (RemoveSecret) cost() int                       { return 1 }
+func (op RemoveSecret) subject(rq *requests) subject { return teamSubject(op.Name, rq.secrets.fields) }
+
+func (op RemoveSecret) apply(rq *requests) (Result, *Error) { return rq.secrets.remove(op) }
+
 // ResealSecrets replaces encrypted values by the same values, encrypted with another key.
 type ResealSecrets struct {
 	Sealed map[string]*record.Sealed // by key in the journal
+}
+
+func (ResealSecrets) cost() int                 { return unknownCost }
+func (ResealSecrets) subject(*requests) subject { return subject{} }
+
+func (op ResealSecrets) apply(rq *requests) (Result, *Error) {
+	result, err := rq.secrets.reseal(op)
+	rq.note("resealed", result.Count)
+	return result, err
 }
 
 // ReadSecrets records that a task gets stored secrets, a login for Vault, or its first identity tokens. It comes from
@@ -44,10 +63,13 @@ type ReadSecrets struct {
 	Audiences []string          // of its identity tokens
 }
 
-func (SetSecret) isOp()     {}
-func (RemoveSecret) isOp()  {}
-func (ResealSecrets) isOp() {}
-func (ReadSecrets) isOp()   {}
+func (ReadSecrets) cost() int { return 1 }
+
+func (op ReadSecrets) subject(rq *requests) subject {
+	return subject{quarantine: rq.quarantined.tasks[op.Task].quarantine()}
+}
+
+func (op ReadSecrets) apply(rq *requests) (Result, *Error) { return rq.secrets.recordRead(op) }
 
 // Limits on stored secrets.
 const (

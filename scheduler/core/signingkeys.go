@@ -1,7 +1,6 @@
 package core
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -19,43 +18,49 @@ type CreateSigningKey struct {
 	OnlyIfFirst bool
 }
 
+func (CreateSigningKey) cost() int                       { return 1 }
+func (op CreateSigningKey) subject(rq *requests) subject { return rq.keySubject(op.ID) }
+
+func (op CreateSigningKey) apply(rq *requests) (Result, *Error) {
+	return rq.identities.createKey(op, rq.actor)
+}
+
 // NoteSigningKey records whether the issuer's URL serves the pending key. It comes from the scheduler itself.
 type NoteSigningKey struct {
 	ID        string
 	Published bool
 }
 
+func (NoteSigningKey) cost() int                       { return 1 }
+func (op NoteSigningKey) subject(rq *requests) subject { return rq.keySubject(op.ID) }
+
+func (op NoteSigningKey) apply(rq *requests) (Result, *Error) { return rq.identities.noteKey(op), nil }
+
 // ActivateSigningKey makes the pending key sign, and retires the active one.
 type ActivateSigningKey struct{ ID string }
+
+func (ActivateSigningKey) cost() int                       { return 1 }
+func (op ActivateSigningKey) subject(rq *requests) subject { return rq.keySubject(op.ID) }
+
+func (op ActivateSigningKey) apply(rq *requests) (Result, *Error) {
+	return rq.identities.activateKey(op.ID)
+}
 
 // RemoveSigningKey removes a pending or retired key.
 type RemoveSigningKey struct{ ID string }
 
-func (CreateSigningKey) isOp()   {}
-func (NoteSigningKey) isOp()     {}
-func (ActivateSigningKey) isOp() {}
-func (RemoveSigningKey) isOp()   {}
+func (RemoveSigningKey) cost() int                       { return 1 }
+func (op RemoveSigningKey) subject(rq *requests) subject { return rq.keySubject(op.ID) }
+
+func (op RemoveSigningKey) apply(rq *requests) (Result, *Error) {
+	return rq.identities.removeKey(op.ID)
+}
 
 // maxSigningKeys keeps the published set small, since verifiers limit it.
 const maxSigningKeys = 8
 
-// execute executes an operation on signing keys or grants.
-func (id *identities) execute(op Op, actor string) (Result, *Error) {
-	switch op := op.(type) {
-	case CreateSigningKey:
-		return id.createKey(op, actor)
-	case NoteSigningKey:
-		return id.noteKey(op), nil
-	case ActivateSigningKey:
-		return id.activateKey(op.ID)
-	case RemoveSigningKey:
-		return id.removeKey(op.ID)
-	case GrantJob:
-		return id.grant(op, actor)
-	case RemoveJobGrant:
-		return id.removeGrant(op)
-	}
-	panic(fmt.Sprintf("core: %T is not about workload identity", op))
+func (rq *requests) keySubject(id string) subject {
+	return subject{object: id, fields: func(string) []auditField { return rq.identities.keyFields() }}
 }
 
 func errNoIdentityFeature() *Error {

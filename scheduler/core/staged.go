@@ -29,7 +29,12 @@ type StageInputs struct {
 	chunks [][]*record.Run
 }
 
-func (StageInputs) isOp() {}
+func (StageInputs) cost() int                       { return unknownCost }
+func (op StageInputs) subject(rq *requests) subject { return rq.jobSubject(op.Job) }
+
+func (op StageInputs) apply(rq *requests) (Result, *Error) {
+	return rq.withJob(op.Job, nil, func(*job) (Result, *Error) { return rq.runs.stage(op), nil })
+}
 
 // Stages returns the operations to send before this one, in order, and nil if it needs none. Append the Staged of their
 // results to its own, up to the first that fails.

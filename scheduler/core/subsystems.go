@@ -364,6 +364,7 @@ type requests struct {
 	tokens      *tokens
 	quarantines *quarantines
 	idempotency idempotency
+	notes       []auditField // for the audit entry of the current request
 }
 
 // Core is the scheduler's state and its decisions. The package comment says how to use it.

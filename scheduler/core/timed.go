@@ -33,33 +33,13 @@ func (js *jobs) revertExpired(j *job) {
 	}
 }
 
-// withStepTime converts the expiry of a temporary change from the wall clock to step time, which may be ahead.
-// Otherwise the change would end early, or immediately.
-func (s *state) withStepTime(op Op) Op {
-	until := func(at int64) int64 {
-		if at == 0 {
-			return 0
-		}
-		return at + s.behind
+// stepTime converts the expiry of a temporary change from the wall clock to step time, which may be ahead. Otherwise
+// the change would end early, or immediately.
+func (s *state) stepTime(until int64) int64 {
+	if until == 0 {
+		return 0
 	}
-	switch op := op.(type) {
-	case PauseJob:
-		op.Until = until(op.Until)
-		return op
-	case ScaleJob:
-		op.Until = until(op.Until)
-		return op
-	case SkipHealth:
-		op.Until = until(op.Until)
-		return op
-	case HoldAgents:
-		op.Until = until(op.Until)
-		return op
-	case StopWork:
-		op.Until = until(op.Until)
-		return op
-	}
-	return op
+	return until + s.behind
 }
 
 // TimedActionName returns the API's name of a temporary change: scale, pause or skip-health.

@@ -13,15 +13,39 @@ import (
 // CreateToken creates a token. Core adds the time and the creator.
 type CreateToken struct{ Token *record.Token }
 
+func (CreateToken) cost() int                    { return 1 }
+func (CreateToken) subject(rq *requests) subject { return rq.tokenSubject("") }
+
+func (op CreateToken) apply(rq *requests) (Result, *Error) {
+	return rq.tokens.create(op.Token, rq.actor)
+}
+
 // InitToken creates the first token. It fails if there has been any.
 type InitToken struct{ Token *record.Token }
+
+func (InitToken) cost() int                    { return 1 }
+func (InitToken) subject(rq *requests) subject { return rq.tokenSubject("") }
+
+func (op InitToken) apply(rq *requests) (Result, *Error) {
+	return rq.tokens.createFirst(op.Token, rq.actor)
+}
 
 // RevokeToken revokes a token.
 type RevokeToken struct{ ID string }
 
+func (RevokeToken) cost() int                       { return 1 }
+func (op RevokeToken) subject(rq *requests) subject { return rq.tokenSubject(op.ID) }
+
+func (op RevokeToken) apply(rq *requests) (Result, *Error) { return rq.tokens.revoke(op.ID, rq.actor) }
+
 // UseTokens saves when and from where tokens were last used. It comes from the scheduler
 // itself, not from a user.
 type UseTokens struct{ Uses []TokenUse }
+
+func (UseTokens) cost() int                 { return 1 }
+func (UseTokens) subject(*requests) subject { return subject{} }
+
+func (op UseTokens) apply(rq *requests) (Result, *Error) { return rq.tokens.recordUses(op.Uses) }
 
 // TokenUse is the last use of a token.
 type TokenUse struct {
@@ -29,30 +53,15 @@ type TokenUse struct {
 	At       int64 // Unix ms
 }
 
-func (CreateToken) isOp() {}
-func (InitToken) isOp()   {}
-func (RevokeToken) isOp() {}
-func (UseTokens) isOp()   {}
-
 // maxTokens limits the stored tokens. Beyond it, expired and revoked ones are evicted.
 const maxTokens = 10_000
 
 // TokenUseInterval is the minimum time between two saved uses of a token, in ms.
 const TokenUseInterval = 60 * 1000
 
-// execute executes an operation on tokens.
-func (k *tokens) execute(op Op, actor string) (Result, *Error) {
-	switch op := op.(type) {
-	case CreateToken:
-		return k.create(op.Token, actor)
-	case InitToken:
-		return k.createFirst(op.Token, actor)
-	case RevokeToken:
-		return k.revoke(op.ID, actor)
-	case UseTokens:
-		return k.recordUses(op.Uses)
-	}
-	panic(fmt.Sprintf("core: %T is not about tokens", op))
+func (rq *requests) tokenSubject(id string) subject {
+	team := func(id string) string { return rq.tokens.byID[id].GetTeam() }
+	return subject{object: id, fields: rq.tokenFields, team: team}
 }
 
 func (k *tokens) store(t *record.Token) {

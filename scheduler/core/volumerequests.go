@@ -14,6 +14,13 @@ import (
 // empty ones, if possible on another agent.
 type AbandonVolume struct{ ID string }
 
+func (AbandonVolume) cost() int                       { return 1 }
+func (op AbandonVolume) subject(rq *requests) subject { return rq.volumeSubject(op.ID) }
+
+func (op AbandonVolume) apply(rq *requests) (Result, *Error) {
+	return rq.volumes.abandonInstance(op, rq.actor)
+}
+
 // RemoveVolume destroys a volume with its data. Forget only deletes the record of one whose agent is unreachable.
 type RemoveVolume struct {
 	ID     string
@@ -21,8 +28,10 @@ type RemoveVolume struct {
 	Force  bool // erase a mount disk although it may not have the volume's data
 }
 
-func (AbandonVolume) isOp() {}
-func (RemoveVolume) isOp()  {}
+func (RemoveVolume) cost() int                       { return 1 }
+func (op RemoveVolume) subject(rq *requests) subject { return rq.volumeSubject(op.ID) }
+
+func (op RemoveVolume) apply(rq *requests) (Result, *Error) { return rq.volumes.remove(op) }
 
 func noSuchVolume(id string) *Error {
 	return &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no volume %s", id)}
@@ -127,6 +136,15 @@ func (vs *volumes) isNeeded(v *volume, j *job) bool {
 	return v.goal.room > 0 || j.target().class.hasVolume(v.rec.Name)
 }
 
+// removalWarnings says what remains of a job that is removed.
+func (s *storage) removalWarnings(job string) []string {
+	if set := s.byJob[job]; set == nil || len(set.all) == 0 {
+		return nil
+	}
+	return []string{"its persistent volumes are kept, and count toward the team's quota: see " +
+		"`perigee volume list " + job + "`"}
+}
+
 // movedVolumeWarnings names the volumes that leave their paths between two deploys, either of which may be nil.
 func movedVolumeWarnings(from, to *deploy) (warnings []string) {
 	if from == nil || to == nil {
@@ -141,12 +159,12 @@ func movedVolumeWarnings(from, to *deploy) (warnings []string) {
 	return warnings
 }
 
-// volumeSubject returns the subject of a request about a volume.
-func (s *state) volumeSubject(id string) subject {
-	if v := s.storage.byID[id]; v != nil {
-		return subject{job: v.rec.Job, volume: id}
+func (rq *requests) volumeSubject(id string) (s subject) {
+	if v := rq.storage.byID[id]; v != nil {
+		s = rq.jobSubject(v.rec.Job)
+		s.object, s.fields = id, rq.volumeFields
 	}
-	return subject{}
+	return s
 }
 
 // volumeFields returns the fields of a volume for the audit log, nil if it does not exist.

@@ -16,6 +16,13 @@ import (
 // ignored.
 type CreateWebhook struct{ Webhook *record.Webhook }
 
+func (CreateWebhook) cost() int                    { return 1 }
+func (CreateWebhook) subject(rq *requests) subject { return rq.webhookSubject("") }
+
+func (op CreateWebhook) apply(rq *requests) (Result, *Error) {
+	return rq.webhooks.create(op, rq.actor)
+}
+
 // UpdateWebhook changes which events a webhook delivers, and where.
 type UpdateWebhook struct {
 	ID      string
@@ -27,6 +34,15 @@ type UpdateWebhook struct {
 	Description string
 }
 
+func (UpdateWebhook) cost() int                       { return 1 }
+func (op UpdateWebhook) subject(rq *requests) subject { return rq.webhookSubject(op.ID) }
+
+func (op UpdateWebhook) apply(rq *requests) (Result, *Error) {
+	return rq.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) {
+		return rq.webhooks.update(w, op, rq.actor)
+	})
+}
+
 // RotateSecret adds a secret to sign deliveries with. Earlier ones stay valid for at most
 // Keep (ms).
 type RotateSecret struct {
@@ -36,11 +52,29 @@ type RotateSecret struct {
 	Keep    int64
 }
 
+func (RotateSecret) cost() int                       { return 1 }
+func (op RotateSecret) subject(rq *requests) subject { return rq.webhookSubject(op.ID) }
+
+func (op RotateSecret) apply(rq *requests) (Result, *Error) {
+	return rq.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) {
+		return rq.webhooks.rotate(w, op, rq.actor)
+	})
+}
+
 // EnableWebhook enables a disabled webhook. It continues where it stopped, or after From.
 type EnableWebhook struct {
 	ID      string
 	IfMatch *uint64
 	From    *record.Position
+}
+
+func (EnableWebhook) cost() int                       { return 1 }
+func (op EnableWebhook) subject(rq *requests) subject { return rq.webhookSubject(op.ID) }
+
+func (op EnableWebhook) apply(rq *requests) (Result, *Error) {
+	return rq.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) {
+		return rq.webhooks.enable(w, op, rq.actor)
+	})
 }
 
 // DisableWebhook stops the deliveries of a webhook.
@@ -50,52 +84,45 @@ type DisableWebhook struct {
 	Reason  string
 }
 
+func (DisableWebhook) cost() int                       { return 1 }
+func (op DisableWebhook) subject(rq *requests) subject { return rq.webhookSubject(op.ID) }
+
+func (op DisableWebhook) apply(rq *requests) (Result, *Error) {
+	return rq.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) {
+		return rq.webhooks.disable(w, op.Reason, rq.actor), nil
+	})
+}
+
 // RemoveWebhook removes a webhook.
 type RemoveWebhook struct {
 	ID      string
 	IfMatch *uint64
 }
 
-func (CreateWebhook) isOp()  {}
-func (UpdateWebhook) isOp()  {}
-func (RotateSecret) isOp()   {}
-func (EnableWebhook) isOp()  {}
-func (DisableWebhook) isOp() {}
-func (RemoveWebhook) isOp()  {}
+func (RemoveWebhook) cost() int                       { return 1 }
+func (op RemoveWebhook) subject(rq *requests) subject { return rq.webhookSubject(op.ID) }
+
+func (op RemoveWebhook) apply(rq *requests) (Result, *Error) {
+	return rq.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) {
+		return rq.webhooks.remove(w, rq.actor)
+	})
+}
 
 // maxWebhookSecrets is how many secrets of a webhook are valid at a time.
 const maxWebhookSecrets = 3
 
-// execute executes an operation on webhooks.
-func (h *webhooks) execute(op Op, actor string) (Result, *Error) {
-	switch op := op.(type) {
-	case CreateWebhook:
-		return h.create(op, actor)
-	case UpdateWebhook:
-		return h.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) { return h.update(w, op, actor) })
-	case RotateSecret:
-		return h.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) { return h.rotate(w, op, actor) })
-	case EnableWebhook:
-		return h.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) { return h.enable(w, op, actor) })
-	case DisableWebhook:
-		return h.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) {
-			return h.disable(w, op.Reason, actor), nil
-		})
-	case RemoveWebhook:
-		return h.withWebhook(op.ID, op.IfMatch, func(w *webhook) (Result, *Error) { return h.remove(w, actor) })
-	case Redeliver:
-		return h.withWebhook(op.ID, nil, func(w *webhook) (Result, *Error) { return h.redeliver(w, op, actor) })
-	case DropDeadLetters:
-		return h.withWebhook(op.ID, nil, func(w *webhook) (Result, *Error) { return h.dropDeadLetters(w, op, actor) })
-	case SaveDeliveries:
-		return h.saveDeliveries(op)
-	}
-	panic(fmt.Sprintf("core: %T is not about webhooks", op))
+func (rq *requests) webhookSubject(id string) subject {
+	return subject{object: id, fields: rq.webhookFields, team: func(id string) string {
+		if w := rq.webhooks.byID[id]; w != nil {
+			return w.rec.Team
+		}
+		return ""
+	}}
 }
 
 // withWebhook calls fn if the webhook exists and still has the expected revision.
-func (h *webhooks) withWebhook(id string, ifMatch *uint64, fn func(*webhook) (Result, *Error)) (Result, *Error) {
-	w := h.byID[id]
+func (rq *requests) withWebhook(id string, ifMatch *uint64, fn func(*webhook) (Result, *Error)) (Result, *Error) {
+	w := rq.webhooks.byID[id]
 	if w == nil {
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no webhook %s", id)}
 	}

@@ -1,0 +1,193 @@
+package core
+
+import (
+	"cmp"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
+)
+
+// PutJob creates a job or deploys a new spec of it.
+type PutJob struct {
+	Job     *admit.Job
+	IfMatch *uint64
+	// Create rejects the request if the job exists (If-None-Match: *).
+	Create bool
+	Notes
+	// Supersede replaces an unfinished deploy, which would otherwise cause the request to be rejected.
+	Supersede bool
+	// Resume resumes a paused job. It is paused again if the deploy fails.
+	Resume bool
+}
+
+func (op PutJob) cost() int { return admissionCost(op.Job) }
+
+func (op PutJob) subject(rq *requests) subject {
+	s := rq.jobSubject(op.Job.Key())
+	s.quarantine = cmp.Or(s.quarantine, rq.quarantined.blocking(op.Job))
+	return s
+}
+
+func (op PutJob) apply(rq *requests) (Result, *Error) {
+	return rq.deploys.putJob(op, admit.Deploy, rq.actor)
+}
+
+// Notes describe a deploy for people.
+type Notes struct {
+	Author, Message string // Author defaults to the actor
+	Links           map[string]string
+}
+
+// RollBack returns a job to an earlier deploy. With To 0 it undoes the deploy in
+// progress, or one whose old set is kept; if there is neither, it returns to the last
+// successful deploy before the current one.
+type RollBack struct {
+	Job     string
+	To      uint32
+	IfMatch *uint64
+	Notes
+	Supersede bool
+	// Resolved has the spec of deploy To with fresh lookups. If it is nil, the stored lookups are used.
+	Resolved *admit.Job
+}
+
+func (RollBack) cost() int                       { return 1 }
+func (op RollBack) subject(rq *requests) subject { return rq.jobSubject(op.Job) }
+
+func (op RollBack) apply(rq *requests) (Result, *Error) {
+	return rq.withJob(op.Job, op.IfMatch, func(j *job) (Result, *Error) {
+		if err := rejectTaskJob(j); err != nil {
+			return Result{}, err
+		}
+		return rq.deploys.rollBack(j, op, rq.actor)
+	})
+}
+
+// Bounce replaces every task of a service, all at once or one instance at a time. New
+// tasks start first, unless the job stops first.
+type Bounce struct {
+	Job         string
+	Incremental bool
+	IfMatch     *uint64
+	Notes
+}
+
+func (Bounce) cost() int                       { return 1 }
+func (op Bounce) subject(rq *requests) subject { return rq.jobSubject(op.Job) }
+
+func (op Bounce) apply(rq *requests) (Result, *Error) {
+	if err := rq.rejectIfStopped(api.WorkBounces); err != nil {
+		return Result{}, err
+	}
+	return rq.withJob(op.Job, op.IfMatch, func(j *job) (Result, *Error) { return rq.deploys.bounce(j, op, rq.actor) })
+}
+
+// RestartInstance replaces the task of one instance. The new task starts first, unless
+// the job stops first.
+type RestartInstance struct {
+	Job      string
+	Instance uint32
+	Reason   string
+}
+
+func (RestartInstance) cost() int { return 1 }
+
+func (op RestartInstance) subject(rq *requests) subject {
+	if j := rq.jobByKey[op.Job]; j != nil && j.rec.HasInstance(op.Instance) {
+		if t := j.slot(op.Instance).newest(); t != nil {
+			return rq.taskSubject(t.rec.Id)
+		}
+	}
+	return rq.jobSubject(op.Job)
+}
+
+func (op RestartInstance) apply(rq *requests) (Result, *Error) {
+	if err := rq.rejectIfStopped(api.WorkBounces); err != nil {
+		return Result{}, err
+	}
+	rq.note("restarted_instance", op.Instance)
+	return rq.withJob(op.Job, nil, func(j *job) (Result, *Error) {
+		return rq.deploys.restartInstance(j, op, rq.actor)
+	})
+}
+
+// SteerDeploy controls a deploy in progress.
+type SteerDeploy struct {
+	Job    string
+	Number uint32 // 0: the one in progress
+	Action Steer
+	Reason string
+	Full   bool // for SteerPromote: skip the conditions of all remaining steps
+}
+
+func (SteerDeploy) cost() int                       { return 1 }
+func (op SteerDeploy) subject(rq *requests) subject { return rq.jobSubject(op.Job) }
+
+func (op SteerDeploy) apply(rq *requests) (Result, *Error) {
+	if op.Action == SteerPulse {
+		rq.note("pulse_at", formatTime(rq.now))
+	}
+	return rq.withJob(op.Job, nil, func(j *job) (Result, *Error) { return rq.rollouts.steer(j, op, rq.actor) })
+}
+
+// Steer is a way to control a deploy in progress.
+type Steer uint8
+
+// The ways to control a deploy in progress.
+const (
+	SteerPause   Steer = iota + 1
+	SteerResume        // after a pause by a user or a failure
+	SteerPromote       // skip the remaining conditions of the current deploy step
+	SteerCancel        // roll its instances back to the previous deploy
+	SteerPulse         // allow it to continue for another interval
+)
+
+// PutGroup deploys several jobs one after the other, and rolls all of them back if one
+// fails.
+type PutGroup struct {
+	Jobs []*admit.Job
+	Notes
+	Supersede bool
+}
+
+func (op PutGroup) cost() int { return admissionCost(op.Jobs...) }
+
+func (op PutGroup) subject(rq *requests) subject {
+	return subject{fields: rq.groupFields, team: rq.groupTeam, quarantine: rq.quarantined.blocking(op.Jobs...)}
+}
+
+func (op PutGroup) apply(rq *requests) (Result, *Error) { return rq.groups.putGroup(op, rq.actor) }
+
+// CancelGroup rolls back a group in progress.
+type CancelGroup struct{ ID, Reason string }
+
+func (CancelGroup) cost() int { return 1 }
+
+func (op CancelGroup) subject(rq *requests) subject {
+	s := subject{object: op.ID, fields: rq.groupFields, team: rq.groupTeam, owner: Owner{api.QuarantineGroup, op.ID}}
+	if g := rq.quarantined.groups[op.ID]; g != nil && !rq.quarantined.isCause(s.owner, g.cause) {
+		s.quarantine = g.cause
+	}
+	return s
+}
+
+func (op CancelGroup) apply(rq *requests) (Result, *Error) {
+	if g := rq.quarantined.groups[op.ID]; g != nil {
+		return rq.quarantines.abandonGroup(g), nil
+	}
+	return rq.groups.cancelGroup(op, rq.actor)
+}
+
+// groupTeam returns the team of a deploy group's jobs, or "" if they have several.
+func (rq *requests) groupTeam(id string) (team string) {
+	if g := rq.deployGroups.byID[id]; g != nil {
+		for _, m := range g.rec.Members {
+			memberTeam := api.JobKey(m.Job).Team()
+			if team != "" && team != memberTeam {
+				return ""
+			}
+			team = memberTeam
+		}
+	}
+	return team
+}
