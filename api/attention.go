@@ -43,8 +43,10 @@ const (
 	AttentionTasksUnreachable AttentionReason = "tasks_unreachable" // tasks are on unreachable agents
 	// a per-agent service lacks its instance on some matching agents
 	AttentionAgentsUncovered AttentionReason = "agents_uncovered"
-	// a persistent volume is unreachable or lost, or its reservation is stuck
+	// a persistent volume is unreachable or lost, its reservation is stuck, or a restored job runs without it
 	AttentionVolumeUnavailable AttentionReason = "volume_unavailable"
+	// an instance with persistent volumes breaks a placement rule, or makes the spread uneven
+	AttentionMisplaced AttentionReason = "misplaced"
 	// a sidecar is crash-looping, or has failed permanently
 	AttentionSidecarFailing AttentionReason = "sidecar_failing"
 	AttentionDeployFailed   AttentionReason = "deploy_failed" // the newest deploy failed

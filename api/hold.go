@@ -18,6 +18,8 @@ type AgentHold struct {
 	// True while the machine waits for its turn to be drained; see `batch` of the request.
 	Waits   bool          `json:"waits,omitempty"`
 	Leaving []LeavingTask `json:"leaving,omitempty"` // tasks that have yet to leave a drained machine
+	// Why the drain does not begin or end, if that is because of instances with persistent volumes.
+	Blocked string `json:"blocked,omitempty"`
 }
 
 // HoldState is the kind of an agent hold.

@@ -21,8 +21,10 @@ type Quota struct {
 	By     string     `json:"by,omitempty"` // who set the quota; absent without one
 	At     *time.Time `json:"at,omitempty"` // when it was set
 	// Resources that production services request, plus those that production runs use now; without executors.
-	ProductionUsed Resources `json:"production_used"`
-	OtherUsed      Resources `json:"other_used"` // the same outside production
+	ProductionUsed  Resources `json:"production_used"`
+	OtherUsed       Resources `json:"other_used"`                 // the same outside production
+	ProductionPorts int       `json:"production_ports,omitempty"` // ports, counted like production_used
+	OtherPorts      int       `json:"other_ports,omitempty"`      // the same outside production
 }
 
 // Allowance limits resources; an absent resource is unlimited.
@@ -31,6 +33,7 @@ type Allowance struct {
 	Memory *Bytes   `json:"memory,omitempty"` // memory
 	Disk   *Bytes   `json:"disk,omitempty"`   // disk space
 	GPUs   *int     `json:"gpus,omitempty"`   // whole GPUs
+	Ports  *int     `json:"ports,omitempty"`  // ports of agents, assigned or fixed
 }
 
 // ParseAllowance parses limits such as cpus=40,memory=200GiB,disk=1TiB,gpus=4. It returns nil for blank
@@ -39,6 +42,7 @@ func ParseAllowance(text string) (*Allowance, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
 	}
+	const example = "cpus=40,memory=200GiB,disk=1TiB,gpus=4,ports=100"
 	a, seen := &Allowance{}, map[string]bool{}
 	for part := range strings.SplitSeq(text, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(part), "=")
@@ -59,20 +63,25 @@ func ParseAllowance(text string) (*Allowance, error) {
 		case "disk":
 			a.Disk, err = parseLimit(value)
 		case "gpus":
-			a.GPUs = new(int)
-			*a.GPUs, err = strconv.Atoi(value)
-			if *a.GPUs < 0 {
-				err = strconv.ErrRange
-			}
+			a.GPUs, err = parseCount(value)
+		case "ports":
+			a.Ports, err = parseCount(value)
 		default:
-			return nil, fmt.Errorf("%q is not a resource: write it as cpus=40,memory=200GiB,disk=1TiB,gpus=4", name)
+			return nil, fmt.Errorf("%q is not a resource: write it as %s", name, example)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%q is not an amount of %s: write it as cpus=40,memory=200GiB,disk=1TiB,gpus=4",
-				value, name)
+			return nil, fmt.Errorf("%q is not an amount of %s: write it as %s", value, name, example)
 		}
 	}
 	return a, nil
+}
+
+func parseCount(text string) (*int, error) {
+	n, err := strconv.Atoi(text)
+	if n < 0 {
+		err = strconv.ErrRange
+	}
+	return &n, err
 }
 
 // parseLimit parses a size. It requires a unit, since a limit of 200 bytes would be a mistake.
@@ -101,6 +110,9 @@ func (a *Allowance) String() string {
 	}
 	if a.GPUs != nil {
 		parts = append(parts, "gpus="+strconv.Itoa(*a.GPUs))
+	}
+	if a.Ports != nil {
+		parts = append(parts, "ports="+strconv.Itoa(*a.Ports))
 	}
 	return strings.Join(parts, ",")
 }

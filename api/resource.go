@@ -47,6 +47,8 @@ type Job struct {
 	Quarantine *Quarantine `json:"quarantine,omitempty"`
 	// Why instances are not announced correctly in ZooKeeper; only in responses about a single job.
 	Unannounced string `json:"unannounced,omitempty"`
+	// Why an instance keeps a task that a deploy, restart or drain has to stop first; absent if none does.
+	StopWait string `json:"stop_wait,omitempty"`
 	// Tasks whose agents have not reregistered since the Mesos master failed over; only in responses about a single
 	// job.
 	Unconfirmed []UnconfirmedTask `json:"unconfirmed,omitempty"`
@@ -177,6 +179,25 @@ type PendingReason struct {
 	Agents  int       `json:"agents"`            // how many agents were considered
 	Refused []Refusal `json:"refused,omitempty"` // why agents were ruled out
 	Nearest string    `json:"nearest,omitempty"` // agent that came closest to having enough capacity
+	// Up to ten jobs that hold a port or idle resources that the tasks need; only in the response for one job.
+	Holders []Holder `json:"holders,omitempty"`
+}
+
+// Holder is a job that holds resources of an agent.
+type Holder struct {
+	Job   string `json:"job,omitempty"` // as team/stage/name; absent if the caller may not see it
+	Host  string `json:"host"`          // host name of the agent
+	Holds string `json:"holds"`         // the resources, for people: "port 5432"
+}
+
+// Reservation is a persistent volume on an agent, with the resources that are reserved for its instance.
+type Reservation struct {
+	Volume    string    `json:"volume,omitempty"` // ID of the volume; absent if the caller may not see its job
+	Job       string    `json:"job,omitempty"`    // as team/stage/name; absent likewise
+	Instance  int       `json:"instance"`         // number of the instance; 0 for cron and batch jobs
+	Resources Resources `json:"resources"`        // including the volume itself
+	Ports     []uint32  `json:"ports,omitempty"`  // fixed ports that the instance holds
+	InUse     bool      `json:"in_use"`           // true while a task runs on it
 }
 
 // Refusal is a reason why agents were ruled out for a task.
@@ -199,6 +220,8 @@ type Agent struct {
 	Tasks      int               `json:"tasks"`                // how many of Perigee's tasks run on the agent
 	// How many executors have ended a run there, and wait for another of its deploy.
 	WaitingExecutors int `json:"waiting_executors,omitempty"`
+	// Reservations of persistent volumes; only in the response for one agent.
+	Reservations []Reservation `json:"reservations,omitempty"`
 	// Hold on the agent; absent unless the agent is frozen or drained.
 	Hold *AgentHold `json:"hold,omitempty"`
 	// Why no new tasks are placed on the agent; absent when they may be.

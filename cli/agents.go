@@ -139,6 +139,13 @@ func showAgent(ctx context.Context, o *output, c *client.Client, g api.Agent) er
 	if err != nil {
 		return err
 	}
+	if !g.Gone {
+		full, err := c.Agent(ctx, g.ID)
+		if err != nil {
+			return err
+		}
+		g = *full
+	}
 	return o.show(agentStatus{g, tasks}, func() { printAgent(o, &g, tasks) })
 }
 
@@ -166,12 +173,29 @@ func printAgent(o *output, g *api.Agent, tasks []api.Task) {
 	o.println()
 	sortTasks(tasks)
 	printTasks(o, tasks, "No tasks.")
+	if len(g.Reservations) > 0 {
+		o.println()
+		printList(o, g.Reservations, "", []string{"RESERVED FOR", "VOLUME", "STATE", "CPUS", "MEMORY", "DISK", "PORTS"},
+			reservationRow)
+	}
 	if left := leavingTasks(g); len(left) > 0 {
 		o.println()
 		printList(o, left, "", []string{"YET TO LEAVE", "NOTE"}, func(t api.LeavingTask) []string {
 			return []string{leavingName(t), t.Waits}
 		})
 	}
+}
+
+func reservationRow(r api.Reservation) []string {
+	holder, state := "another job", "idle"
+	if r.Job != "" {
+		holder = fmt.Sprintf("%s/%d", r.Job, r.Instance)
+	}
+	if r.InUse {
+		state = "in use"
+	}
+	return []string{holder, r.Volume, state, formatNumber(r.Resources.CPUs), formatSize(r.Resources.Memory),
+		formatSize(r.Resources.Disk), strings.Trim(fmt.Sprint(r.Ports), "[]")}
 }
 
 // describeIdleExecutors describes idle executors that wait for another run, or returns "".

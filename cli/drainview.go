@@ -25,11 +25,11 @@ type drainView struct {
 	empty  int     // number of machines that are or were empty
 
 	// Only for printing lines:
-	started            map[string]bool // machines that have started to drain
-	jobs               map[string]jobProgress
-	lastSummaryAt      time.Time // when the last line with the number of remaining tasks was printed
-	lastSummary        string
-	activationReported bool // whether the hint to activate a machine has been printed
+	started       map[string]bool // machines that have started to drain
+	jobs          map[string]jobProgress
+	lastSummaryAt time.Time // when the last line with the number of remaining tasks was printed
+	lastSummary   string
+	lastHint      string // of activationHint
 }
 
 // jobProgress tracks the number of remaining tasks of a job, and when it last changed.
@@ -50,10 +50,10 @@ func (v *drainView) show(agents []api.Agent) {
 		v.started, v.jobs, v.lastSummaryAt = map[string]bool{}, map[string]jobProgress{}, v.now()
 	}
 	text := activationHint(agents)
-	if text != "" && !v.activationReported {
+	if text != "" && text != v.lastHint {
 		v.line(v.now(), "%s", text)
 	}
-	v.activationReported = text != ""
+	v.lastHint = text
 	tasks, hosts, byJob := 0, 0, map[string][]string{}
 	for _, g := range agents {
 		left := leavingTasks(&g)
@@ -105,8 +105,13 @@ func leavingTasks(g *api.Agent) []api.LeavingTask {
 }
 
 // activationHint returns a message if users must activate a machine before the next ones can drain. It
-// returns "" if any drain is still in progress.
+// returns "" if any drain is still in progress, unless a machine waits for a job that has no task to show there.
 func activationHint(agents []api.Agent) string {
+	for _, g := range agents {
+		if g.Hold != nil && g.Hold.Blocked != "" && len(g.Hold.Leaving) == 0 {
+			return g.Host + " " + g.Hold.Blocked
+		}
+	}
 	if len(agents) == 0 ||
 		slices.ContainsFunc(agents,
 			func(g api.Agent) bool { return g.Hold == nil || !g.Hold.Waits || g.Hold.State != api.AgentDraining }) {

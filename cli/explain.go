@@ -71,7 +71,21 @@ type explanation struct {
 func (e *explanation) hasProblems() bool {
 	return len(e.Pending)+len(e.Waiting)+len(e.NotReady)+len(e.Troubled)+e.Job.Tasks.Pending+
 		e.Job.Tasks.Unconfirmed > 0 ||
-		e.Job.Paused || e.Job.Quarantine != nil || coverageProblem(e.Job)+volumeProblem(e.Job) != ""
+		e.Job.Paused || e.Job.Quarantine != nil || len(jobProblems(e.Job)) > 0
+}
+
+// jobProblems returns the problems of a job that none of its tasks shows, as sentences.
+func jobProblems(j *api.Job) []string {
+	all := []string{coverageProblem(j), volumeProblem(j)}
+	for _, a := range j.Attention {
+		if a.Reason == api.AttentionMisplaced {
+			all = append(all, "Its "+a.Message+".")
+		}
+	}
+	if d := j.LatestDeploy; j.StopWait != "" && (d == nil || d.Rollout == nil || len(j.Pending) > 0) {
+		all = append(all, "Its "+j.StopWait+".") // otherwise the deploy's progress has it
+	}
+	return slices.DeleteFunc(all, func(problem string) bool { return problem == "" })
 }
 
 // coverageProblem returns why a per-agent service lacks instances although no task is pending for them, or "".
@@ -189,7 +203,7 @@ func printExplanation(o *output, e *explanation) {
 		}
 	}
 	printUnconfirmed(o, j)
-	if problem := coverageProblem(j) + volumeProblem(j); problem != "" {
+	for _, problem := range jobProblems(j) {
 		o.println(problem)
 	}
 	for _, p := range e.Pending {
@@ -291,6 +305,9 @@ func printOldFailures(o *output, e *explanation) {
 func printPending(o *output, p api.PendingReason) {
 	o.printf("%s of deploy %d %s: %s\n",
 		english.Count(p.Tasks, "task"), p.Deploy, english.Verb(p.Tasks, "wait"), p.Summary)
+	for _, h := range p.Holders {
+		o.printf("  %s holds %s on %s\n", cmp.Or(h.Job, "another job"), h.Holds, h.Host)
+	}
 	if len(p.Refused) == 0 {
 		return
 	}

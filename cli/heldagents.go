@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -20,11 +21,11 @@ func describeHold(o *output, g *api.Agent) string {
 	case h == nil:
 		return ""
 	case h.Waits:
-		parts = append(parts, "waits for its turn")
+		parts = append(parts, cmp.Or(h.Blocked, "waits for its turn"))
 	case h.DrainedAt != nil:
 		parts = append(parts, "empty for "+o.ago(*h.DrainedAt))
 	case h.State != api.AgentFrozen:
-		parts = append(parts, english.Count(len(h.Leaving), "task")+" left")
+		parts = append(parts, english.Count(len(h.Leaving), "task")+" left"+prefixed(", ", h.Blocked))
 		if h.Deadline != nil && h.Deadline.After(o.now()) {
 			parts = append(parts, "stopped in "+shortDuration(h.Deadline.Sub(o.now())))
 		}

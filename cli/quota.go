@@ -79,16 +79,16 @@ func printQuotas(o *output, quotas []api.Quota) {
 		o.println("There are no jobs yet.")
 		return
 	}
-	t := o.table("TEAM", "STAGES", "CPUS", "MEMORY", "DISK", "GPUS", "WEIGHT")
+	t := o.table("TEAM", "STAGES", "CPUS", "MEMORY", "DISK", "GPUS", "WEIGHT", "PORTS")
 	for _, q := range quotas {
-		t.add(quotaRow(q, "production", q.ProductionUsed, q.Production)...)
-		t.add(quotaRow(q, "others", q.OtherUsed, q.Other)...)
+		t.add(quotaRow(q, "production", q.ProductionUsed, q.ProductionPorts, q.Production)...)
+		t.add(quotaRow(q, "others", q.OtherUsed, q.OtherPorts, q.Other)...)
 	}
 	t.print()
 }
 
 // quotaRow returns a table row with the usage and limit of each resource, in or outside production.
-func quotaRow(q api.Quota, stages string, used api.Resources, limit *api.Allowance) []string {
+func quotaRow(q api.Quota, stages string, used api.Resources, ports int, limit *api.Allowance) []string {
 	if limit == nil {
 		limit = &api.Allowance{}
 	}
@@ -98,7 +98,8 @@ func quotaRow(q api.Quota, stages string, used api.Resources, limit *api.Allowan
 	}
 	return []string{q.Team, stages, formatUsage(formatNumber(used.CPUs), limit.CPUs, formatNumber),
 		formatUsage(formatSize(used.Memory), limit.Memory, formatSize),
-		formatUsage(formatSize(used.Disk), limit.Disk, formatSize), gpus, formatNumber(q.Weight)}
+		formatUsage(formatSize(used.Disk), limit.Disk, formatSize), gpus, formatNumber(q.Weight),
+		formatUsage(strconv.Itoa(ports), limit.Ports, strconv.Itoa)}
 }
 
 // formatUsage formats an amount with its limit, if there is one.
@@ -117,7 +118,7 @@ func quotaSetCommand(a *app) *cobra.Command {
 		Long: `Sets what the jobs of a team may use. Each flag replaces the limits
 of its stages, and leaves the others unchanged. Running tasks are not stopped, but deploys that would
 exceed the quota are rejected, and runs wait until the team uses less.`,
-		Example: "  perigee quota set web --production cpus=40,memory=200GiB --other cpus=10\n" +
+		Example: "  perigee quota set web --production cpus=40,memory=200GiB --other cpus=10,ports=20\n" +
 			"  perigee quota set web --other none\n  perigee quota set ci --weight 2",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			isSet := cmd.Flags().Changed

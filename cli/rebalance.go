@@ -44,6 +44,10 @@ but slowly. Without arguments, it covers all services that you may deploy.`,
 				return err
 			}
 			return a.show(found, func() {
+				if !found.Began {
+					a.println("No instance can move.")
+					return
+				}
 				a.println(
 					"The instances are moving, one of each service at a time. `perigee event list` shows the progress.")
 			})

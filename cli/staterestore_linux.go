@@ -139,6 +139,8 @@ func printOutlook(out io.Writer, p *restore.Plan, verbose bool) {
 	printOutlookTasks(out, o.Missing, "alive in the backup, but unknown to Mesos", verbose)
 	printOutlookTasks(out, o.Started, "would be started, once the killed tasks have ended", verbose)
 	printOutlookTasks(out, o.Stopped, "would be stopped", verbose)
+	fmt.Fprintln(out, "Persistent volumes are kept. A job that has got one since the backup would run without it, and "+
+		"need attention, until it is deployed again.")
 	for _, c := range o.Crons {
 		fmt.Fprintf(out, "cron %s: of the runs due since the backup, %s\n", c.Job, cronOutlook(c))
 	}

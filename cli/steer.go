@@ -208,6 +208,9 @@ func restartEffect(ctx context.Context, o *output, c *client.Client, w *api.Writ
 	case t.State == "pending":
 		return ": its task starts without further delay"
 	}
+	if j, err := c.Job(ctx, t.Job); err == nil && j.StopWait != "" {
+		return " as soon as it can: " + j.StopWait
+	}
 	return ": its task stops once the new one is ready, or first if there is no room for both"
 }
 

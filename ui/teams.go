@@ -26,15 +26,17 @@ type amount struct {
 // quotaUsage returns the usage of a quota, production first.
 func quotaUsage(q api.Quota) []teamUsage {
 	return []teamUsage{
-		{"production", amountsOf(q.ProductionUsed, q.Production)}, {"others", amountsOf(q.OtherUsed, q.Other)},
+		{"production", amountsOf(q.ProductionUsed, q.ProductionPorts, q.Production)},
+		{"others", amountsOf(q.OtherUsed, q.OtherPorts, q.Other)},
 	}
 }
 
-func amountsOf(used api.Resources, limits *api.Allowance) []amount {
+func amountsOf(used api.Resources, ports int, limits *api.Allowance) []amount {
 	l := cmp.Or(limits, &api.Allowance{})
 	return []amount{amountOf("CPUs", used.CPUs, l.CPUs, formatCPUs),
 		amountOf("Memory", used.Memory, l.Memory, formatBytes),
-		amountOf("Disk", used.Disk, l.Disk, formatBytes), amountOf("GPUs", used.GPUs, l.GPUs, strconv.Itoa)}
+		amountOf("Disk", used.Disk, l.Disk, formatBytes), amountOf("GPUs", used.GPUs, l.GPUs, strconv.Itoa),
+		amountOf("Ports", ports, l.Ports, strconv.Itoa)}
 }
 
 func amountOf[T int | float64 | api.Bytes](name string, used T, limit *T, text func(T) string) amount {

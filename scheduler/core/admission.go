@@ -206,16 +206,16 @@ func (a *admission) Budget(job string) *placement.Budget {
 	return a.budgets[BudgetKey{team, a.isProductionStage(stage)}]
 }
 
-func (a *admission) Reservations(b *placement.Budget) map[string]placement.Amounts {
-	reserved := map[string]placement.Amounts{}
+func (a *admission) Reservations(b *placement.Budget) map[string]placement.Charge {
+	reserved := map[string]placement.Charge{}
 	for key, j := range a.jobByKey {
-		if j.reserved != (placement.Amounts{}) && a.budgetOf(j) == b {
+		if j.reserved != (placement.Charge{}) && a.budgetOf(j) == b {
 			reserved[key] = j.reserved
 		}
 	}
 	for key, set := range a.storage.byJob {
 		if set.charged > 0 && a.Budget(key) == b {
-			reserved[key] = reserved[key].Plus(placement.Amounts{Disk: set.charged})
+			reserved[key] = reserved[key].Plus(placement.Charge{Amounts: placement.Amounts{Disk: set.charged}})
 		}
 	}
 	return reserved

@@ -51,11 +51,7 @@ func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 	runtime := placement.RuntimeOf(&full, cl.image)
 	cl.placing = placement.NewClass(u.Requirements, runtime, d.rec.Number, s.cfg.Overhead, j.siblings)
 	cl.placing.Launched, cl.placing.Budget = cl.launchedTasks, s.budgetOf(j)
-	cl.volumes = full.PersistentVolumes()
-	if cl.isStateful() {
-		cl.replaceAfter, cl.placing.IsMountTaken = -1, s.storage.isMountTaken
-		cl.placing.Launched = func(yield func(*record.Task, bool) bool) { s.storage.homes(j.rec.Key, yield) }
-	}
+	cl.setStorage(&s.storage)
 	cl.placing.Team, cl.placing.Production = j.team, s.isProduction(j)
 	cl.placing.Wanted = func() int { return int(j.rec.Instances) }
 	return cl

@@ -24,7 +24,7 @@ func (c *Core) Step(now int64, inputs []Input) Ready {
 	c.fireTimers()
 	c.master.continuePaced()
 	c.reconcileDirty()
-	c.volumes.useOffers()
+	c.volumes.releaseSurplus()
 	c.trace.cluster(Placing)
 	c.offers.place()
 	c.preemption.maybePreempt()
@@ -262,7 +262,7 @@ func (c *Core) reconcileDirty() {
 				c.runs.startWaiting(j)
 				c.runs.checkLate(j)
 			}
-			c.placer.ReservePorts(j.rec.Key, j.target().class.placing)
+			c.placer.ReservePorts(j.rec.Key, j.portClass())
 			c.jobs.removeIfDone(j)
 			c.quotas.updateReservation(j)
 		}

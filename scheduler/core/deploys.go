@@ -32,7 +32,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 		j = ds.jobByKey[op.Job.Key()]
 		cl := j.target().class
 		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing),
-			ds.breakageWarnings(j, cl.spec), movedVolumeWarnings(j.deploy(cl.deploy.rec.From), cl.deploy))
+			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy))
 	}
 	return result, nil
 }
@@ -312,7 +312,7 @@ func (ds *deploys) reverseRollout(j *job, r *rollout, op RollBack, actor string)
 		reason += ": " + op.Message
 	}
 	result := ds.bumpRevision(j)
-	result.Deploy, result.Warnings = r.deploy.rec.Number, movedVolumeWarnings(r.deploy, r.fallback())
+	result.Deploy, result.Warnings = r.deploy.rec.Number, ds.dataWarnings(r.deploy, r.fallback())
 	ds.rollouts.beginRollback(r, deployRolledBack, reason)
 	return result, nil
 }

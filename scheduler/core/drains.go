@@ -11,7 +11,7 @@ import (
 // A drain marks all service instances on its machine for replacement. Service reconciliation does the rest:
 // replacements start first, stop-first jobs wait until they can spare another instance, and every change of a job
 // triggers another check. Runs may finish, until the deadline. Instances of per-agent services do not move, and stop
-// last. Instances with persistent volumes cannot move, and run until the deadline.
+// last. Stateful instances cannot move either, and are evicted before them.
 
 // hostHold is the hold of one machine, which gets no new tasks.
 type hostHold struct {
@@ -54,7 +54,7 @@ func (h *holds) markDraining(m *hostHold, hosted []*task) {
 func (h *holds) cancelMoves(m *hostHold) {
 	for _, t := range m.remaining {
 		t.draining = false
-		if t.run != nil || !t.live() || !t.rec.Replace || !t.rec.Ready {
+		if t.run != nil || !t.live() || !t.rec.Replace || !t.rec.Ready || t.isPinned() {
 			continue
 		}
 		next := t.job.slot(t.rec.Instance).newest()
@@ -78,9 +78,11 @@ func (h *holds) drain(m *hostHold) {
 	}
 	m.remaining = slices.DeleteFunc(m.remaining, func(t *task) bool { return !t.live() })
 	h.addRestarted(m)
-	stage := h.stageOf(m)
+	late := rec.Deadline != 0 && rec.Deadline <= h.now
+	isEvicted := h.evictInstances(m, late)
+	stage := h.stageOf(m, isEvicted)
 	h.placer.SetDrainStage(rec.Host, stage)
-	if len(m.remaining) == 0 && !h.quarantined.hasTaskOn(rec.Host) {
+	if len(m.remaining) == 0 && stage == placement.Evacuated {
 		rec = h.edit(m)
 		rec.DrainedAt = h.now
 		h.emit(&record.Event{
@@ -88,7 +90,6 @@ func (h *holds) drain(m *hostHold) {
 		})
 		return
 	}
-	late := rec.Deadline != 0 && rec.Deadline <= h.now
 	defer h.trace.set(h.trace.current)
 	for _, t := range m.remaining {
 		h.trace.task(t, Reconciling)
@@ -110,11 +111,8 @@ func (h *holds) drain(m *hostHold) {
 	}
 }
 
-// addRestarted adds the tasks that per-agent services have launched on a machine since its drain began.
+// addRestarted adds the pinned tasks that have been launched on a machine since its drain began.
 func (h *holds) addRestarted(m *hostHold) {
-	if !h.hasPerAgent {
-		return
-	}
 	for _, hosted := range h.placer.TasksOn(m.rec.Host) {
 		if t := hosted.(*task); !t.draining {
 			t.draining, m.remaining = true, append(m.remaining, t)
@@ -124,8 +122,8 @@ func (h *holds) addRestarted(m *hostHold) {
 }
 
 // stageOf returns the stage of a drain in progress.
-func (h *holds) stageOf(m *hostHold) placement.DrainStage {
-	if slices.ContainsFunc(m.remaining, func(t *task) bool { return !t.job.isPerAgent() }) ||
+func (h *holds) stageOf(m *hostHold, isEvicted bool) placement.DrainStage {
+	if !isEvicted || slices.ContainsFunc(m.remaining, func(t *task) bool { return !t.job.isPerAgent() }) ||
 		h.quarantined.hasTaskOn(m.rec.Host) {
 		return placement.Draining
 	}
@@ -133,7 +131,7 @@ func (h *holds) stageOf(m *hostHold) placement.DrainStage {
 }
 
 // advanceBatches starts the next machines of batched holds. A machine counts toward its batch until it is active again
-// or, if it is being decommissioned, until it has no tasks.
+// and its evicted instances have recovered or, if it is being decommissioned, until it has no tasks.
 func (h *holds) advanceBatches() {
 	inProgress, waiting := map[string]uint32{}, []string(nil)
 	for _, host := range slices.Sorted(maps.Keys(h.byHost)) {
@@ -144,17 +142,34 @@ func (h *holds) advanceBatches() {
 			inProgress[rec.List]++
 		}
 	}
+	if len(waiting) == 0 {
+		return
+	}
 	var next []string
+	recovering, outages := h.recoveringJobs(), outages{}
 	for _, host := range waiting {
-		m := h.byHost[host]
-		if inProgress[m.rec.List] < m.rec.Batch {
-			inProgress[m.rec.List]++
-			h.edit(m).Waits = false
-			next = append(next, host)
+		m, awaits := h.byHost[host], ""
+		switch list := m.rec.List; {
+		case inProgress[list] >= m.rec.Batch:
+		case inProgress[list]+uint32(len(recovering[list])) >= m.rec.Batch:
+			awaits = recovering[list][0]
+		default:
+			if awaits = h.admitDrain(m, outages); awaits == "" {
+				inProgress[list]++
+				h.edit(m).Waits = false
+				next = append(next, host)
+			}
 		}
+		h.setAwaits(m, awaits)
 	}
 	if len(next) > 0 {
 		h.start(next)
 		h.armHoldTimer(h.now) // they may be empty already
+	}
+}
+
+func (h *holds) setAwaits(m *hostHold, job string) {
+	if m.rec.Awaits != job {
+		h.edit(m).Awaits = job
 	}
 }

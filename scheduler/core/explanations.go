@@ -13,8 +13,9 @@ const notExplained = "the reason is not known yet, since many jobs are pending"
 
 // explanation is the reason why the tasks of a class were pending after a step.
 type explanation struct {
-	reason api.PendingReason
-	step   uint64 // 0 if it took no scan of the agents, and so is not worth keeping
+	reason  api.PendingReason
+	holders []api.Holder
+	step    uint64 // 0 if it took no scan of the agents, and so is not worth keeping
 }
 
 // refreshExplanations explains the pending classes, the most outdated first, as far as scanBudget allows. It reports
@@ -51,7 +52,7 @@ func (c *Core) refreshExplanations() (partial bool) {
 		c.trace.job(j, Explaining)
 		e := explanation{reason: c.offers.explain(j.deploy(cl.Deploy).class, cl)}
 		if c.placer.Visits > visits {
-			e.step = c.step
+			e.step, e.holders = c.step, c.placer.Holders(cl)
 			limit -= visitsPerExplanation
 		}
 		all[cl] = e

@@ -333,6 +333,10 @@ func (gs *groups) redeployMember(g *deployGroup, rec *record.GroupMember, j *job
 		rec.Reason = "its rollback failed: " + err.Error()
 		return false
 	}
+	if warnings := gs.dataWarnings(j.target(), to); len(warnings) > 0 && !j.rec.Paused {
+		rec.Reason = "is left unchanged: after a rollback, " + warnings[0]
+		return false
+	}
 	gs.deploys.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK,
 		Notes{Author: g.rec.Author, Message: "deploy group " + g.rec.Id + " is rolled back"}, g.rec.Actor,
 		&record.Rollout{})

@@ -151,10 +151,13 @@ func (h *holds) apply(m *hostHold) {
 	}
 	h.placer.Hold(rec.Host, reason)
 	h.placer.SetLastResort(rec.Host, rec.Waits)
+	h.placer.SetRetired(rec.Host, rec.Decommission)
 	if !rec.Drain || rec.Waits {
 		h.placer.SetDrainStage(rec.Host, placement.NotDraining)
 	} else if rec.DrainedAt != 0 {
 		h.placer.SetDrainStage(rec.Host, placement.Evacuated)
+	} else if !h.placer.IsDraining(rec.Host) {
+		h.placer.SetDrainStage(rec.Host, placement.Draining)
 	}
 	for _, at := range []int64{h.expiryOf(rec), rec.Deadline} {
 		if at > h.now {
@@ -223,6 +226,7 @@ func (h *holds) end(m *hostHold, reason string) {
 	m.gone = true
 	h.placer.Hold(rec.Host, "")
 	h.placer.SetLastResort(rec.Host, false)
+	h.placer.SetRetired(rec.Host, false)
 	h.placer.SetDrainStage(rec.Host, placement.NotDraining)
 	h.emit(&record.Event{Type: "agent.activated", Agent: rec.Agent, Host: rec.Host, Message: reason})
 	h.cancelMoves(m)

@@ -192,12 +192,12 @@ func (j *job) runningDeploy(instance int) uint32 {
 	return t.rec.Deploy
 }
 
-// canSpareInstance reports whether one more instance of a service may stop serving. Every instance that does not
+// spareInstances returns how many more instances of a service may stop serving. Every instance that does not
 // serve counts against the limit, whatever the reason. They are counted once per reconciliation;
 // tasks.stop then updates the count.
-func (j *job) canSpareInstance() bool {
+func (j *job) spareInstances() int {
 	if j.spareKnown {
-		return j.spare > 0
+		return j.spare
 	}
 	n := int(j.rec.Instances)
 	j.spareKnown, j.spare = true, n-j.target().class.spec.Keeps(n)
@@ -207,7 +207,7 @@ func (j *job) canSpareInstance() bool {
 			j.spare--
 		}
 	}
-	return j.spare > 0
+	return j.spare
 }
 
 // isQuiescent reports whether each instance of a spread service has exactly one task, which
@@ -224,10 +224,18 @@ func (j *job) isQuiescent() bool {
 	return true
 }
 
-// isSpread reports whether a job is a service whose instances are moved to improve their spread.
+// isSpread reports whether a job is a service whose instances are moved, or reported, if they are badly placed.
 func (j *job) isSpread() bool {
 	cl := j.target().class
-	return cl.placing.IsRebalanced() && !cl.isStateful()
+	return cl.placing.IsRebalanced() || cl.isStateful() && j.kind() == api.KindService || j.rec.Misplaced != ""
+}
+
+// portClass returns the class whose fixed ports the job keeps, or nil.
+func (j *job) portClass() *placement.Class {
+	if cl := j.target().class.placing; cl.Production || !j.rec.Paused {
+		return cl
+	}
+	return nil
 }
 
 // taskToMove returns the task of the highest instance that should move, nil if none

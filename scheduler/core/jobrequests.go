@@ -96,6 +96,7 @@ func (op KillTask) apply(rq *requests) (Result, *Error) {
 			rq.services.cancelReplace(old)
 		}
 	}
+	rq.holds.evictKilled(t)
 	rq.tasks.forceKill(t)
 	rq.tasks.expediteKill(t)
 	rq.tasks.stop(t, reason)

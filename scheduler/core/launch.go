@@ -33,7 +33,7 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	}
 	key, execKey := o.keyForSecrets(t), ExecKey(o.cluster, rec.Id)
 	rec.ServesExec = execKey != ""
-	volumes := o.attachedVolumes(t)
+	volumes := o.attachVolumes(t)
 	def := o.definitions.encode(t, volumes, o.uploadConfig(t), key, execKey, o.cfg.CA)
 	if len(def) > largeDefinition {
 		o.large.add(rec.Id, len(def), o.now)

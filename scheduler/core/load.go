@@ -55,7 +55,6 @@ func (p *Preloader) Load(records iter.Seq2[string, Record], tracer Tracer) (*Cor
 	}
 	c.trace.cluster(Loading)
 	l.linkEstimates()
-	slices.SortFunc(c.storage.dirty, func(a, b *volumeSet) int { return cmp.Compare(a.key, b.key) })
 	c.webhooks.link()
 	l.linkReplies()
 	return c, nil
@@ -360,6 +359,7 @@ func (c *Core) resume() {
 	c.trace.cluster(Loading)
 	c.workflows.resume()
 	c.trace.cluster(Loading)
+	c.volumes.resume()
 	c.holds.resume()
 	for _, rec := range c.state.stops {
 		c.stops.armTimer(rec)
@@ -434,6 +434,7 @@ func newCore(cfg Config) *Core {
 		byHost: map[string]*hostHold{}, areas: map[string]*areaHold{}}
 	c.quotas = quotas{state: s, records: map[string]*record.Quota{}}
 	c.volumes = volumes{state: s, offers: &c.offers, tasks: &c.tasks, quotas: &c.quotas}
+	s.placer.Reserver, s.placer.Preempts = &c.volumes, cfg.PreemptAfter > 0
 	c.secrets = secrets{s}
 	c.identities = identities{state: s, grants: map[string]*record.JobGrants{}}
 	c.admission = admission{state: s, pools: &c.pools, rollouts: &c.rollouts}

@@ -27,9 +27,10 @@ type job struct {
 	stage   string
 	deploys []*deploy // retained deploys, by number
 	slots   []*slot   // of a service, by instance number
-	spare   int       // see canSpareInstance
+	spare   int       // see spareInstances
 	// spareKnown is true while spare is up to date.
 	spareKnown bool
+	stopWait   string        // see services.stopFirst
 	summaries  []slotSummary // by instance
 	spareSlots []slot        // allocated, but not yet in slots
 	rollout    *rollout      // of a service; see rollout
@@ -57,7 +58,7 @@ type job struct {
 	estimates estimates
 	siblings  *placement.Siblings
 	balance   balance
-	reserved  placement.Amounts // a service's reservation in its budget
+	reserved  placement.Charge // a service's reservation in its budget
 
 	throttling throttling
 }
@@ -85,7 +86,6 @@ type class struct {
 	binder       *binder      // see class.bind
 	graph        *flow.Graph  // of a workflow; see class.tasksGraph
 	volumes      []api.Volume // the persistent ones
-	searchAt     int64        // earliest time of the next search for a home, Unix ms
 	rollsSecrets bool         // new versions of its secrets are deployed
 }
 

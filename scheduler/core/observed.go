@@ -27,10 +27,11 @@ type Observed struct {
 	Overhead placement.Amounts
 	// Pending has the reasons why tasks are pending, by job.
 	Pending map[string][]api.PendingReason
+	// Holders has the jobs that keep these tasks out, by job and deploy. Not every reader may see them.
+	Holders map[DeployOf][]api.Holder
 	// Partial means that some of them are outdated or missing, and that the next Observe continues with these.
 	Partial bool
-	// Pinned has the reasons why single tasks of per-agent services and of jobs with volumes are pending, by task.
-	// It may lack some.
+	// Pinned has the reasons why single pinned tasks are pending, by task. It may lack some.
 	Pinned map[string]string
 	// Launchable has how many more runs may be launched, for each job with max_running and pending tasks.
 	Launchable map[string]int
@@ -52,6 +53,12 @@ type Observed struct {
 	FinishedTasks, FinishedRuns, Unrecorded int
 }
 
+// DeployOf identifies a deploy.
+type DeployOf struct {
+	Job    string
+	Number uint32
+}
+
 // Observe returns the current state of the cluster. Its cost grows with the number of agents, so call it from time to
 // time, not in every step.
 func (c *Core) Observe() *Observed {
@@ -63,7 +70,7 @@ func (c *Core) Observe() *Observed {
 		Pending: map[string][]api.PendingReason{}, PendingTasks: c.placer.Queued(), OffersHeld: c.placer.NumOffers(),
 		LoopsCut: c.loopsCut,
 		Features: c.features, FinishedTasks: len(c.retention.tasks.all), FinishedRuns: len(c.retention.runs.all),
-		Unrecorded: c.retention.unrecorded, Launchable: map[string]int{},
+		Unrecorded: c.retention.unrecorded, Launchable: map[string]int{}, Holders: map[DeployOf][]api.Holder{},
 	}
 	if c.mesos.subscribed && !c.inRestoreGrace() {
 		o.Pinned = c.placer.PinnedReasons()
@@ -94,7 +101,7 @@ func (c *Core) Observe() *Observed {
 			continue
 		}
 		reason := c.explanations[cl].reason
-		reason.Tasks = n
+		reason.Tasks, o.Holders[DeployOf{cl.Job, cl.Deploy}] = n, c.explanations[cl].holders
 		if i < 0 {
 			o.Pending[cl.Job] = append(reasons, reason)
 			continue
@@ -103,6 +110,5 @@ func (c *Core) Observe() *Observed {
 		reason.Tasks += reasons[i].Tasks
 		reasons[i] = reason
 	}
-	c.volumes.observe(o)
 	return o
 }

@@ -31,7 +31,7 @@ func (o *offers) isReviveDue() bool {
 // refuseSeconds is the filter duration for declined offers. REVIVE clears the filters.
 const refuseSeconds = 3600
 
-// enqueue adds a pending task to placement's queue once its backoff is over, or leaves it to its volumes.
+// enqueue adds a pending task to placement's queue once its backoff is over.
 func (o *offers) enqueue(t *task) {
 	if t.gone || t.Queued() || t.rec.State != taskPending || t.job.rec.Paused {
 		return
@@ -42,7 +42,6 @@ func (o *offers) enqueue(t *task) {
 	}
 	if t.class.isStateful() {
 		o.storage.touch(t.rec.Job)
-		return
 	}
 	o.placer.Enqueue(t)
 }
@@ -71,7 +70,7 @@ func (o *offers) place() {
 		o.placer.Skip()
 		return
 	}
-	var launches [][]Launch
+	launches := map[int][]Launch{}
 	o.expireExecutors()
 	o.launchPulls()
 	if !o.beginPass() {
@@ -81,20 +80,21 @@ func (o *offers) place() {
 		o.placer.Defer = o.shouldDefer
 	}
 	uses := o.placer.Pass(func(t placement.Task, at placement.Place) {
-		if at.Use == len(launches) {
-			launches = append(launches, nil)
-		}
 		launches[at.Use] = append(launches[at.Use], o.launch(t.(*task), at))
 	})
 	o.trace.cluster(Placing)
 	if at := o.placer.RetryAt(); at != 0 {
 		o.checkDue(at)
 	}
+	if at := o.placer.HoldCapacity(scanBudget); at != 0 {
+		o.checkDue(at)
+	}
 	if len(uses) > 0 {
 		o.idleSince = 0 // there was demand in this step
 	}
 	for i, use := range uses {
-		o.call(Accept{Agent: use.Agent, Offers: use.Offers, Launches: launches[i]})
+		o.call(Accept{Agent: use.Agent, Offers: use.Offers, Launches: launches[i],
+			Operations: o.storage.takeOperations(use.Agent)})
 	}
 	o.dismiss(o.placer.DismissForCapacity())
 }
@@ -134,6 +134,14 @@ func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason 
 		reason.Summary += "; " + o.describeShare(t) + ", so its new runs are rejected"
 	}
 	return reason
+}
+
+// explainTask returns the reason why one task is pending.
+func (o *offers) explainTask(t *task) string {
+	if o.placer.PinOf(t) != "" && o.mesos.subscribed && !o.inRestoreGrace() {
+		return o.placer.ExplainPinned(t)
+	}
+	return o.explain(t.class, t.Class()).Summary
 }
 
 // NotConnected is the pending reason while there is no subscription.

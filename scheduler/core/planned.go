@@ -84,11 +84,11 @@ func (h *holds) isDrainStuck(host string) bool {
 	if m == nil {
 		return false
 	}
+	if m.rec.Awaits != "" && m.rec.Deadline == 0 {
+		return true
+	}
 	for _, t := range m.remaining {
-		if t.live() && t.run == nil && t.class.isStateful() && m.rec.Deadline == 0 {
-			return true
-		}
-		if t.live() && t.run == nil && !t.job.isPerAgent() {
+		if t.live() && t.run == nil && !t.isPinned() {
 			if next := t.job.slot(t.rec.Instance).newest(); next != nil && next != t && !next.launched() &&
 				h.placer.FitsNowhere(next.Class(), h.now-next.rec.CreatedAt) {
 				return true

@@ -42,9 +42,9 @@ func (pr *preemption) maybePreempt() {
 			continue
 		}
 		retryAt = earliest(retryAt, pr.next)
-		if t.rec.Pin != "" {
+		if pr.placer.PinOf(t) != "" {
 			left -= pr.preemptForPinned(t, left)
-		} else if pr.placer.FitsNowhere(t.Class(), pr.now-since) {
+		} else if pr.placer.Wait(t) == "" && pr.placer.FitsNowhere(t.Class(), pr.now-since) {
 			for range pr.placer.Unclaimed(t.Class(), n) {
 				ended := pr.preemptFor(t, pr.placer.Preempt(t.Class(), t.rec.Priority, pr.mayPreempt))
 				if left -= ended; ended == 0 || left <= 0 || pr.placer.Visits >= limit {
@@ -108,7 +108,11 @@ func (pr *preemption) preemptFor(t *task, set *placement.Preemption) int {
 		}
 		pr.tasks.stop(v, "preempted by "+preemptor+", which has a higher priority and no room")
 	}
-	pr.placer.Claim(set.Agent, t.Class())
+	pr.placer.Claim(set)
+	pr.yieldOn(set.Host)
+	if len(names) == 0 {
+		return 1 // an idle reservation
+	}
 	pr.emitPreemption(t, "task.preempts", "on "+set.Host, names)
 	return len(set.Tasks)
 }
@@ -136,5 +140,5 @@ func (pr *preemption) mayPreempt(t placement.Task, others []placement.Task) bool
 		}
 	}
 	v.job.spareKnown = false
-	return v.job.canSpareInstance()
+	return v.job.spareInstances() > 0
 }

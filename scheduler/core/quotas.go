@@ -13,6 +13,9 @@ import (
 // featureQuotas means that a scheduler enforces the quotas of teams.
 const featureQuotas = "quotas"
 
+// featurePortQuotas means that it enforces their limits of ports.
+const featurePortQuotas = "port-quotas"
+
 // BudgetKey identifies a budget. Each team has one for production, and one for everything else.
 type BudgetKey struct {
 	Team       string
@@ -56,7 +59,7 @@ func (q *quotas) apply(team string, rec *record.Quota) {
 }
 
 // limitOf converts an allowance to amounts, with negative ones for unlimited resources.
-func limitOf(a *record.Allowance) placement.Amounts {
+func limitOf(a *record.Allowance) placement.Charge {
 	amount := func(v *int64) int64 {
 		if v == nil {
 			return -1
@@ -66,7 +69,8 @@ func limitOf(a *record.Allowance) placement.Amounts {
 	if a == nil {
 		return placement.Unlimited
 	}
-	return placement.Amounts{CPUs: amount(a.Cpus), Memory: amount(a.Memory), Disk: amount(a.Disk), GPUs: amount(a.Gpus)}
+	return placement.Charge{Ports: amount(a.Ports), Amounts: placement.Amounts{
+		CPUs: amount(a.Cpus), Memory: amount(a.Memory), Disk: amount(a.Disk), GPUs: amount(a.Gpus)}}
 }
 
 // reservedInstances returns the instances that a service has, or that it returns to after a temporary scale-down.
@@ -81,17 +85,15 @@ func (j *job) reservedInstances() int {
 }
 
 // updateReservation updates the amounts reserved for a service. A paused service keeps its reservation, so that it
-// can be resumed. It also schedules the reconciliation of the job's volumes.
+// can be resumed.
 func (q *quotas) updateReservation(j *job) {
-	var needs placement.Amounts
+	var needs placement.Charge
 	if !j.gone && j.kind() == api.KindService {
-		needs = placement.NeedsOf(j.target().class.spec).Times(int64(j.reservedInstances()))
+		needs = placement.ChargeOf(j.target().class.spec).Times(int64(j.reservedInstances()))
 	} else if !j.gone && j.target().class.isStateful() {
-		needs = placement.NeedsOf(j.target().class.spec)
+		needs = placement.ChargeOf(j.target().class.spec)
 	}
-	if q.storage.byJob[j.rec.Key] != nil || !j.gone && j.target().class.isStateful() {
-		q.chargeVolumes(q.storage.touch(j.rec.Key))
-	}
+	q.updateStorage(j)
 	if needs != j.reserved {
 		b := q.budgetOf(j)
 		b.Reserved = b.Reserved.Plus(needs).Minus(j.reserved)
@@ -99,23 +101,13 @@ func (q *quotas) updateReservation(j *job) {
 	}
 }
 
-// chargeVolumes updates the disk space reserved for the volumes that a job has, or is about to get.
-func (q *quotas) chargeVolumes(set *volumeSet) {
-	var specs []api.Volume
-	j := q.jobByKey[set.key]
-	if j != nil {
-		specs = j.target().class.volumes
-	}
-	team, stage, _ := api.JobKey(set.key).Split()
-	disk := set.diskWith(specs, j.statefulInstances())
-	q.budget(BudgetKey{team, q.isProductionStage(stage)}).Reserved.Disk += disk - set.charged
-	set.charged = disk
-}
-
 // set changes the quota of a team. Running tasks continue.
 func (q *quotas) set(op SetQuota, actor string) (Result, *Error) {
 	if !q.hasFeature(featureQuotas) {
 		return Result{}, conflict("not all schedulers support quotas yet: upgrade them first")
+	}
+	if max(limitOf(op.Production).Ports, limitOf(op.Other).Ports) >= 0 && !q.hasFeature(featurePortQuotas) {
+		return Result{}, conflict("not all schedulers can limit ports yet: upgrade them first")
 	}
 	rec := &record.Quota{
 		Team: op.Team, Production: op.Production, Other: op.Other, Weight: op.Weight, By: actor, At: q.now,

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
 // Placement keeps a spread service even while there is capacity in the right places. Scaling down still makes it
@@ -65,7 +64,7 @@ func (sv *services) rebalance(j *job) {
 		return // another timer replaced this one
 	}
 	e.due = 0
-	if j.gone || !sv.mesos.subscribed || !j.isSpread() || !j.isQuiescent() {
+	if j.gone || !sv.mesos.subscribed || sv.recordMisplaced(j) || !j.isSpread() || !j.isQuiescent() {
 		return // checked again when that changes
 	}
 	sv.charge(len(j.slots) + sv.placer.Size()/visitsPerUnit)
@@ -102,6 +101,21 @@ func (sv *services) rebalance(j *job) {
 	}
 }
 
+// recordMisplaced records the skew of a service whose instances cannot move, and reports whether the job is one.
+func (sv *services) recordMisplaced(j *job) bool {
+	reason := ""
+	if m := sv.misplaced(j); m != nil {
+		reason = m.Reason
+	}
+	if reason != j.rec.Misplaced && sv.mesos.listed {
+		sv.editJob(j).Misplaced = reason
+	}
+	if j.rec.Misplaced != "" {
+		sv.rebalanceAt(j, sv.now+rebalanceWaitMin)
+	}
+	return j.target().class.isStateful()
+}
+
 // rebalanceNow checks services immediately, and again as soon as a move is complete.
 func (sv *services) rebalanceNow(op Rebalance) (Result, *Error) {
 	result := Result{}
@@ -117,25 +131,29 @@ func (sv *services) rebalanceNow(op Rebalance) (Result, *Error) {
 		case !j.isSpread():
 			continue
 		}
-		u := sv.placer.Unevenness(j.target().class.placing)
-		if m := sv.nextMove(j, u); m != nil {
+		if m := sv.nextMove(j); m != nil {
 			result.Moves = append(result.Moves, *m)
 		}
 	}
-	if op.Plan || len(result.Moves) == 0 {
+	if op.Plan {
 		return result, nil
 	}
-	result.Changed = true
 	for _, m := range result.Moves {
-		j := sv.jobByKey[m.Job]
-		j.balance = balance{urgent: true}
-		sv.rebalanceAt(j, sv.now)
+		if j := sv.jobByKey[m.Job]; !j.target().class.isStateful() {
+			result.Changed, j.balance = true, balance{urgent: true}
+			sv.rebalanceAt(j, sv.now)
+		}
 	}
 	return result, nil
 }
 
 // nextMove describes the next move of a service, nil if it is even.
-func (sv *services) nextMove(j *job, u *placement.Unevenness) *api.Move {
+func (sv *services) nextMove(j *job) *api.Move {
+	cl := j.target().class
+	if cl.isStateful() {
+		return sv.misplaced(j)
+	}
+	u := sv.placer.Unevenness(cl.placing)
 	var t *task
 	for i := int(j.rec.Instances) - 1; i >= 0 && t == nil; i-- {
 		if n := j.slot(uint32(i)).newest(); n != nil && n.launched() && u.ShouldMove(n.rec) {

@@ -40,6 +40,7 @@ func (ro *rollouts) reconcileService(j *job) {
 	default:
 		ro.advance(r, wanted)
 	}
+	ro.services.recordStopWait(j)
 	ro.services.checkRecovered(j, wanted)
 }
 

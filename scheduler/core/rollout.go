@@ -33,8 +33,10 @@ type moveBudget struct {
 	unavailable int // instances that may still stop serving
 	// freeing means that an old task is about to stop because its replacement was launched. That frees resources, so no
 	// other task has to stop for capacity.
-	freeing    bool
-	volumeWait string // see Rollout.volume_wait
+	freeing bool
+	// repairs is how many broken instances of later steps keep a task from stopping, once isStuck.
+	repairs int
+	isStuck bool
 }
 
 func (r *rollout) isOutOfRetries(instance uint32) bool {

@@ -150,7 +150,7 @@ func (ro *rollouts) describeBlocked(j *job, instances []uint32) string {
 		case t.launched():
 			return t.rec.Host + " is unreachable"
 		default:
-			return ro.placer.ExplainPinned(t.Class(), s.agent)
+			return ro.placer.ExplainPinned(t)
 		}
 	}))
 }

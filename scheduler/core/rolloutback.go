@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
@@ -65,7 +66,7 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 	j, d := r.job, r.deploy
 	rec := ro.editRollout(r)
 	rec.Outcome, rec.Cause = outcome, cause
-	rec.Paused, rec.PauseReason, rec.VolumeWait = false, "", ""
+	rec.Paused, rec.PauseReason = false, ""
 	rec.StepAt, rec.ProgressAt, rec.MaxStable, rec.StableAt = ro.now, ro.now, 0, 0
 	ro.editJob(j).Deploy = rec.Back
 	j.rec.Stable = rec.Back
@@ -142,6 +143,7 @@ func (ro *rollouts) advanceRollback(r *rollout, n int) {
 		if len(behind) > 0 {
 			reason += ", except: " + ro.describeBlocked(r.job, behind)
 		}
+		reason = strings.Join(append([]string{reason}, ro.dataWarnings(r.deploy, prev)...), "; ")
 		ro.endDeploy(r.job, r.deploy, r.rec.Outcome, reason)
 		return
 	}
@@ -163,27 +165,14 @@ func (ro *rollouts) rollBackInstance(m *moveBudget, s *slot, instance uint32, in
 	case old != nil && (old.rec.Ready || !t.rec.Ready):
 		ro.tasks.stop(t, reason)
 	case old != nil: // t serves until the old spec is ready
-		if m.unavailable > 0 && !m.freeing && ro.services.needsCapacityOf(old, t) {
-			m.unavailable--
-			ro.tasks.stop(t, reason+", whose task has no room while this one runs")
-		}
+		ro.makeRoom(m, old, t, reason)
 	case !t.rec.Ready:
 		ro.tasks.stop(t, reason)
 		if len(s.live) == 0 {
 			ro.services.startInstance(prev, s, instance)
 		}
-	case !inBatch:
-	case m.policy.StopFirst, prev.isStateful() && t.class.isStateful():
-		if m.unavailable > 0 {
-			m.unavailable--
-			ro.tasks.stop(t, reason)
-		}
-	case len(s.live) == 1 && m.surge > 0:
-		m.surge--
-		ro.services.startInstance(prev, s, instance)
-		if m.unavailable > 0 {
-			ro.services.scheduleCapacityCheck(prev)
-		}
+	case inBatch:
+		ro.replaceServing(m, t, prev, reason)
 	}
 }
 
@@ -197,5 +186,5 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 		return
 	}
 	ro.endDeploy(r.job, r.deploy, deployFailed, fmt.Sprintf("%s; returning to deploy %d made no progress for %s: %s",
-		r.rec.Cause, r.rec.Back, r.policy.Deadline, r.job.describeMix(n)))
+		r.rec.Cause, r.rec.Back, r.policy.Deadline, strings.TrimSuffix(r.job.describeMix(n)+"; "+r.job.stopWait, "; ")))
 }

@@ -17,6 +17,9 @@ func (ro *rollouts) advance(r *rollout, n int) {
 	for i := range n {
 		instance := r.job.rec.InstanceAt(i)
 		summary := r.job.summaryOf(instance)
+		if i >= target && m.isStuck && m.repairs > 0 && summary.phase != slotSteady && ro.repair(m, instance) {
+			continue
+		}
 		stays := summary.phase == slotSteady || summary.phase == slotStarting && r.job.roster == nil
 		if stays && !r.isBlueGreen() && (summary.gen == m.gen || i >= target) {
 			if i < target && (summary.phase == slotSteady || r.isOutOfRetries(instance)) {
@@ -44,9 +47,6 @@ func (ro *rollouts) advance(r *rollout, n int) {
 			stable++
 		}
 	}
-	if r.rec.VolumeWait != m.volumeWait {
-		ro.editRollout(r).VolumeWait = m.volumeWait
-	}
 	if ro.enforceFailureLimits(r, n) {
 		return
 	}
@@ -58,8 +58,7 @@ func (ro *rollouts) advance(r *rollout, n int) {
 }
 
 // newMoveBudget computes the remaining surge and unavailability of a deploy step. Instances of later steps that do not
-// serve also count as unavailable. If that blocks the deploy for half its deadline, one instance moves anyway, because
-// the deploy may repair them. With persistent volumes it does not, since that could cost a database its quorum.
+// serve also count as unavailable, and are repaired first.
 func (ro *rollouts) newMoveBudget(r *rollout, n int, step steps.Step) *moveBudget {
 	target := step.Target()
 	size := target - step.Before()
@@ -93,14 +92,34 @@ func (ro *rollouts) newMoveBudget(r *rollout, n int, step steps.Step) *moveBudge
 			countUnavailable(i)
 		}
 	}
-	if down == 0 && m.unavailable <= 0 && allowed > 0 && !r.deploy.class.isStateful() {
-		if due := ro.awaitsProgressSince(r.job, r.rec.ProgressAt) + r.policy.Deadline.Millis()/2; due > ro.now {
-			ro.touchAt(r.job, due)
-		} else {
-			m.unavailable = 1
-		}
+	if down == 0 && allowed > 0 {
+		m.repairs = 1 - m.unavailable
 	}
 	return m
+}
+
+// brokenAfter is how long an instance may be pending or starting before a blocked deploy replaces it, as a fraction of
+// the deadline.
+const brokenAfter = 4
+
+// repair moves an instance of a later deploy step ahead of its turn if it is broken, and reports whether it did. One
+// that has just restarted gets time to recover.
+func (ro *rollouts) repair(m *moveBudget, instance uint32) bool {
+	s := m.job.slot(instance)
+	switch t := s.newest(); {
+	case s.serving() != nil, s.agent != "", t != nil && t.rec.State == taskUnreachable:
+		return false
+	case t == nil && s.last != nil && !s.last.stopping() && s.last != s.lastOn(m.gen):
+		return false
+	case t != nil && t.class.gen != m.gen && !t.isCrashLooping():
+		if due := t.rec.CreatedAt + m.policy.Deadline.Millis()/brokenAfter; due > ro.now {
+			ro.touchAt(m.job, due)
+			return false
+		}
+	}
+	m.repairs--
+	ro.moveInstance(m, s, instance)
+	return true
 }
 
 // keepOld keeps an instance of a later deploy step on its old spec.
@@ -154,10 +173,8 @@ func (ro *rollouts) moveInstance(m *moveBudget, s *slot, instance uint32) {
 		ro.replaceOld(m, s, instance, old)
 	case t.rec.Ready:
 		ro.services.stopReplaced(s)
-	case old != nil && m.unavailable > 0 && !m.freeing && ro.services.needsCapacityOf(t, old):
-		m.unavailable--
-		ro.tasks.stop(old, fmt.Sprintf("makes room for deploy %d, whose task has no room while this one runs",
-			m.deploy.rec.Number))
+	case old != nil:
+		ro.makeRoom(m, t, old, fmt.Sprintf("makes room for deploy %d", m.deploy.rec.Number))
 	}
 }
 
@@ -171,18 +188,43 @@ func (ro *rollouts) replaceOld(m *moveBudget, s *slot, instance uint32, old *tas
 		if len(s.live) == 0 {
 			ro.services.startInstance(m.deploy.class, s, instance)
 		}
-	case m.deploy.class.isStateful() && old.rec.Ready && !ro.mayStopStateful(m, instance):
-	case m.policy.StopFirst:
-		if m.unavailable > 0 || !old.rec.Ready {
-			m.unavailable--
-			ro.tasks.stop(old, reason)
-		}
+	case m.policy.StopFirst && !old.rec.Ready:
+		m.unavailable--
+		ro.tasks.stop(old, reason)
+	default:
+		ro.replaceServing(m, old, m.deploy.class, reason)
+	}
+}
+
+// replaceServing begins to replace the only task of an instance with one of a class, in a deploy or its rollback.
+func (ro *rollouts) replaceServing(m *moveBudget, old *task, next *class, reason string) {
+	switch s := m.job.slot(old.rec.Instance); {
+	case m.policy.StopFirst, next.isStateful():
+		ro.stopFirst(m, old, next, reason)
 	case len(s.live) == 1 && m.surge > 0: // never more than an old and a new one
 		m.surge--
-		ro.services.startInstance(m.deploy.class, s, instance)
-		if m.unavailable > 0 {
-			ro.services.scheduleCapacityCheck(m.deploy.class)
-		}
+		ro.services.startInstance(next, s, old.rec.Instance)
+		ro.services.scheduleCapacityCheck(next)
+	}
+}
+
+// makeRoom stops the old task of an instance if its pending replacement t cannot start beside it.
+func (ro *rollouts) makeRoom(m *moveBudget, t, old *task, reason string) {
+	switch {
+	case t.class.isStateful() && !old.rec.Ready:
+		ro.tasks.stop(old, reason)
+	case m.freeing, m.unavailable <= 0 && m.repairs <= 0, !ro.services.needsCapacityOf(t, old):
+	case t.class.isStateful():
+		ro.stopFirst(m, old, t.class, reason)
+	default:
+		ro.stopFirst(m, old, t.class, reason+", whose task has no room while this one runs")
+	}
+}
+
+func (ro *rollouts) stopFirst(m *moveBudget, old *task, next *class, reason string) {
+	m.isStuck = m.unavailable <= 0
+	if ro.services.stopFirst(old, next, m.unavailable, reason) {
+		m.unavailable, m.repairs = m.unavailable-1, 0
 	}
 }
 

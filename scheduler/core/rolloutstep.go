@@ -273,13 +273,9 @@ func (ro *rollouts) notReadyReason(r *rollout, n int) string {
 		inst := steps.Instance{
 			Number:     int(instance),
 			Others:     len(s.live) > 0,
-			VolumeWait: r.rec.VolumeWait,
-			Pending: func(rec *record.Task) string {
-				if t := ro.taskByID[rec.Id]; t.class.isStateful() && ro.volumeWait(t) != "" {
-					return ro.volumeWait(t)
-				}
-				return ro.offers.explain(r.deploy.class, r.deploy.class.placing).Summary
-			},
+			StopWait:   r.job.stopWait,
+			StopsFirst: r.policy.StopFirst,
+			Pending:    func(rec *record.Task) string { return ro.offers.explainTask(ro.taskByID[rec.Id]) },
 		}
 		if t := s.onGen(gen); t != nil {
 			inst.Task, inst.Balancer = t.rec, balancerOf(t) != nil && t.upstream != upstreamAdded

@@ -166,7 +166,7 @@ func (rs *rosters) instanceLimit(j *job) (limit int, name string) {
 	}
 	spec, b := j.target().class.spec, rs.budgetOf(j)
 	lower(cmp.Or(rs.cfg.MaxInstances, admit.DefaultMaxInstances), "the scheduler's limits.instances")
-	lower(b.Affords(b.Reserved.Minus(j.reserved), placement.NeedsOf(spec)), "the quota of "+b.Of)
+	lower(b.Affords(b.Reserved.Minus(j.reserved), placement.ChargeOf(spec)), "the quota of "+b.Of)
 	if spec.Balancer != nil {
 		lower(admit.MaxUpstreams, "the load balancer")
 	}
@@ -177,11 +177,15 @@ func (rs *rosters) instanceLimit(j *job) (limit int, name string) {
 func (j *job) enrol(joining []string, members []bool, bound map[string]int) []bool {
 	var newcomers []string
 	for _, agent := range joining {
-		if i, ok := bound[agent]; ok {
+		i, isBound := bound[agent]
+		if isBound && (i >= j.firstUnmoved() || len(j.slots[i].live) > 0) {
 			members[i] = true
-		} else {
-			newcomers = append(newcomers, agent)
+			continue
 		}
+		if isBound {
+			j.slots[i].agent = ""
+		}
+		newcomers = append(newcomers, agent)
 	}
 	next := min(j.firstUnmoved(), len(members))
 	for _, agent := range newcomers {

@@ -14,13 +14,16 @@ func (sv *services) maintainInstance(j *job, s *slot, instance uint32) {
 		sv.startInstance(j.target().class, s, instance)
 		return
 	}
+	if t := s.newest(); t != nil && t.class.isStateful() && !t.launched() && s.countActive() > 1 && s.replaced() == nil {
+		sv.tasks.stop(t, "its deploy has ended") // nothing would stop the old task for it
+	}
 	sv.replaceMarked(s, instance)
 	sv.stopReplaced(s)
 }
 
 // restartReason returns the reason why a task is replaced outside a deploy.
 func (sv *services) restartReason(t *task) string {
-	if t.draining {
+	if t.draining && !t.isPinned() {
 		return "its machine is " + sv.placer.HoldReason(t.rec.Host)
 	}
 	return "restarted"
@@ -36,35 +39,29 @@ func (sv *services) replaceMarked(s *slot, instance uint32) (stoppedServing bool
 	case !t.rec.Replace:
 		old := s.replaced()
 		switch {
-		case old == nil, !old.rec.Ready, !old.rec.Moves && !t.job.canSpareInstance(), !sv.needsCapacityOf(t, old):
+		case old == nil, !old.rec.Ready, !sv.needsCapacityOf(t, old):
 		case old.rec.Moves:
 			sv.cancelReplace(old)
 			sv.tasks.stop(t, "not moved: there is no room for it while the old task runs")
 		default:
-			sv.tasks.stop(old, sv.restartReason(old)+"; its new task has no room while this one runs")
-			return true
+			return sv.stopFirst(old, t.class, t.job.spareInstances(),
+				sv.restartReason(old)+"; its new task has no room while this one runs")
 		}
-	case s.agent != "": // only a deploy may run two on one agent
-		served := t.rec.Ready
+	case s.agent != "" && t.rec.Ready: // only a deploy may run two on one agent, and no other stands in for it
+		return sv.stopFirst(t, t.class, 1, "restarted")
+	case s.agent != "":
 		sv.tasks.stop(t, "restarted")
-		return served
 	case t.draining && t.rec.State == taskUnreachable && (t.class.spec.Update.StopFirst || t.class.replaceAfter < 0):
 		// It may still be running, and no other task may run beside it. It is given up when its job allows.
-	case t.class.spec.Update.StopFirst || !t.rec.Ready && !(t.draining && t.rec.State == taskUnreachable):
-		served := t.rec.Ready
-		switch {
-		case !t.draining && !t.class.isStateful():
-		case served && !t.job.canSpareInstance():
-			return false // checked again when another instance serves
-		case !t.class.isStateful() && !sv.placer.FitsElsewhere(t.Class(), t):
-			sv.touchAt(t.job, sv.now+capacityWait)
-			return false
-		}
+	case t.class.spec.Update.StopFirst && t.rec.Ready:
+		return sv.stopFirst(t, t.class, t.job.spareInstances(), sv.restartReason(t))
+	case !t.rec.Ready && (!t.draining || t.isPinned()):
 		sv.tasks.stop(t, sv.restartReason(t))
 		if len(s.live) == 0 {
 			sv.startInstance(t.class, s, instance)
 		}
-		return served
+	case !t.rec.Ready && t.rec.State != taskUnreachable: // it may yet serve here
+		sv.stopFirst(t, t.class, 1, sv.restartReason(t))
 	case len(s.live) == 1:
 		sv.startInstance(t.class, s, instance)
 		sv.scheduleCapacityCheck(t.class)

@@ -30,7 +30,7 @@ func (ro *rollouts) steer(j *job, op SteerDeploy, actor string) (Result, *Error)
 	}
 	result := Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: r.deploy.rec.Number}
 	if op.Action == SteerCancel {
-		result.Warnings = movedVolumeWarnings(r.deploy, r.fallback())
+		result.Warnings = ro.dataWarnings(r.deploy, r.fallback())
 	}
 	changed, err := ro.steerRollout(r, op, by)
 	result.Changed = changed

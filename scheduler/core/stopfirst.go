@@ -1,18 +1,102 @@
 package core
 
-// If the new task of an instance does not fit next to the old one, the old one stops first. Otherwise a service with an
-// instance on every host, and a limit of one per host, could never replace anything. api.Update.UnavailableOf limits
-// how many instances may be down for this.
+import (
+	"fmt"
+
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+)
+
+// A task stops before its replacement serves if its job says so, or if the new one does not fit next to it. Otherwise a
+// service with an instance on every host, and a limit of one per host, could never replace anything.
 
 // capacityWait is how long a new task waits for capacity next to the old one, in ms, because more offers may be on
 // their way.
 const capacityWait = 5_000
 
-// needsCapacityOf reports whether the pending task t cannot be placed while old runs, but could be without it.
+// stopFirst stops a task for one of the class next, unless placement.StopObstacle forbids that. spare is how many more
+// instances may be unavailable. It reports whether it did, and otherwise notes why not.
+func (sv *services) stopFirst(old *task, next *class, spare int, reason string) bool {
+	j, instance := old.job, old.rec.Instance
+	s := j.slot(instance)
+	stop := placement.Stop{Task: old.rec, Class: old.Class(), Spare: spare, Next: next.placing, Pin: s.agent,
+		Priority: sv.priority(j, int32(next.spec.Priority)), IsQueued: s.countActive() > 1}
+	if spare > 0 && !sv.hasScanBudget(j) {
+		return false
+	}
+	if spare > 0 && s.agent == "" && !stop.IsQueued {
+		stop.Ahead = j.displacedTasks()
+	}
+	if next.isStateful() {
+		stop.Demand = sv.placer.Reserver.Compare(next.placing, instance)
+		if !stop.Demand.IsMet && stop.Demand.Wait == "" && len(s.live) == 1 {
+			sv.startInstance(next, s, instance) // it reserves what it lacks, and then waits for old
+			sv.touchAt(j, sv.now)
+			return false
+		}
+	}
+	if !sv.mesos.subscribed || sv.inRestoreGrace() {
+		stop.Demand.Wait = sv.offers.explain(next, next.placing).Summary
+	}
+	obstacle := sv.placer.StopObstacle(stop)
+	if obstacle == "" {
+		sv.tasks.stop(old, reason)
+		return true
+	}
+	if j.stopWait == "" {
+		j.stopWait = validText(fmt.Sprintf("instance %d keeps its old task: %s", instance, obstacle))
+	}
+	if spare > 0 {
+		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when resources become free
+	}
+	return false
+}
+
+// hasScanBudget reports whether this step may check another stop, which can take a scan of all agents. If not, it
+// schedules the job again.
+func (sv *services) hasScanBudget(j *job) bool {
+	if sv.scanStep != sv.step {
+		sv.scanStep, sv.scanLimit = sv.step, sv.placer.Visits+scanBudget
+	}
+	sv.placer.Visits += len(j.slots) / slotsPerUnit
+	switch {
+	case sv.placer.Visits < sv.scanLimit:
+		return true
+	case j.stopWait == "": // otherwise it has had its turn
+		j.stopWait = j.rec.StopWait
+		sv.touchAt(j, sv.now+sharedPassInterval)
+	}
+	return false
+}
+
+// displacedTasks returns the tasks that are stopping, or have been stopped for one that is still pending.
+func (j *job) displacedTasks() (all []placement.Task) {
+	for i := range j.rec.Instances {
+		switch phase, s := j.summaryOf(i).phase, j.slot(i); {
+		case phase == slotStopping:
+			all = append(all, s.live[0])
+		case phase == slotStarting && s.live[0].Queued() && s.last != nil && s.last.stopping():
+			all = append(all, s.last)
+		}
+	}
+	return all
+}
+
+// recordStopWait records what stopFirst has noted since the last call.
+func (sv *services) recordStopWait(j *job) {
+	if j.rec.StopWait != j.stopWait {
+		sv.editJob(j).StopWait = j.stopWait
+	}
+	j.stopWait = ""
+}
+
+// needsCapacityOf reports whether the pending task t cannot be placed while old runs.
 func (sv *services) needsCapacityOf(t, old *task) bool {
 	if t.rec.State != taskPending || old.stopping() || old.rec.State == taskUnreachable || !sv.mesos.subscribed ||
 		sv.inRestoreGrace() {
 		return false
+	}
+	if t.class.isStateful() && sv.placer.Reserver.AgentOf(t) != "" {
+		return true
 	}
 	if last := t.job.slot(t.rec.Instance).lastOn(t.class.gen); t.rec.QuickFailures > 0 && last != nil &&
 		!last.rec.Infrastructure {
@@ -27,14 +111,15 @@ func (sv *services) needsCapacityOf(t, old *task) bool {
 		return false
 	}
 	sv.touchAt(t.job, sv.now+capacityWait) // nothing touches the job when resources become free
-	return (limited || sv.placer.FitsNowhere(t.Class(), sv.now-since)) && sv.placer.FitsWithout(t.Class(), old)
+	return limited || sv.placer.FitsNowhere(t.Class(), sv.now-since)
 }
 
 // pinnedNeedsCapacityOf is needsCapacityOf for a task that has only one agent to choose from.
 func (sv *services) pinnedNeedsCapacityOf(t, old *task) bool {
 	waited := sv.now - sv.awaitsCapacitySince(t, 0)
 	sv.touchAt(t.job, sv.now+capacityWait)
-	return (waited >= capacityWait || t.Class().NeedsPortOf(old)) && sv.placer.FitsOnlyWithout(t, old, waited)
+	return t.Queued() && t.rec.Pin == old.rec.Agent && (waited >= capacityWait || t.Class().NeedsPortOf(old)) &&
+		sv.placer.LacksRoom(t, waited)
 }
 
 // scheduleCapacityCheck schedules a call of needsCapacityOf for a task that was just created beside

@@ -58,6 +58,7 @@ func (c *storageCluster) describe(a *clusterAgent) placement.Agent {
 		s.Mounts = slices.DeleteFunc(s.Mounts, func(m placement.Mount) bool { return m.Root == r.Mount })
 	}
 	return placement.Agent{ID: a.name, Host: c.hosts[a], Active: true, Storage: s,
+		TotalPorts: []placement.PortRange{{First: 31000, Last: 31999}},
 		Total:      placement.Amounts{CPUs: a.cpus, Memory: 1e9, Disk: 100 * gibi},
 		Attributes: placement.Attributes{{Name: "rack", Value: a.rack}}}
 }
@@ -84,7 +85,8 @@ func (c *storageCluster) reoffer(a *clusterAgent) {
 	c.offers++
 	a.offer = fmt.Sprint("o", c.offers)
 	c.waiting = append(c.waiting, Offers{[]placement.Offer{
-		{ID: a.offer, Agent: d.ID, Host: d.Host, Attributes: d.Attributes, Free: free, Storage: d.Storage}}})
+		{ID: a.offer, Agent: d.ID, Host: d.Host, Attributes: d.Attributes, Free: free, Storage: d.Storage,
+			Ports: d.TotalPorts}}})
 }
 
 func (c *storageCluster) handle(call Call) {

@@ -182,6 +182,9 @@ type services struct {
 	*state
 	tasks  *tasks
 	offers *offers
+
+	scanStep  uint64 // the last one that checked a stop
+	scanLimit int    // of Placer.Visits for such checks in that step
 }
 
 // rollouts moves the instances of services to the spec of a deploy, checks their
@@ -221,7 +224,7 @@ type quotas struct {
 	records map[string]*record.Quota // by team
 }
 
-// volumes keeps the persistent volumes and reservations in Mesos in line with jobs, and launches tasks on them.
+// volumes keeps the persistent volumes and reservations in Mesos in line with jobs. It is placement's Reserver.
 type volumes struct {
 	*state
 	offers *offers
@@ -236,7 +239,6 @@ type volumes struct {
 	dueAt        int64        // when to serve them anyway, Unix ms
 	reviveAt     int64        // when to request offers for them again, Unix ms
 	room         int          // how many more actions this step may take
-	accepts      []*Accept    // of this step
 }
 
 // secrets keeps the versions of stored secrets, and knows which jobs use them.

@@ -39,3 +39,9 @@ func (t *task) agentToAvoid() string {
 	}
 	return ""
 }
+
+// isPinned reports whether the next task of its instance can run on no other agent.
+func (t *task) isPinned() bool { return t.job.isPerAgent() || t.class.isStateful() }
+
+// isCrashLooping reports whether several attempts before this one ended soon after their start.
+func (t *task) isCrashLooping() bool { return t.rec.QuickFailures > 1 }

@@ -80,9 +80,7 @@ func (m *master) handleUpdate(u *Update) {
 		m.offers.dismiss(m.placer.DismissOn(t.rec.Host))
 	}
 	m.recordUpdate(t, u)
-	if t.class.isStateful() {
-		m.recordVolumeUse(t, u)
-	}
+	m.recordVolumeUse(t, u)
 	m.observeStart(t, to, u.Reason)
 	switch {
 	case !changes && to == taskStarting:

@@ -29,11 +29,13 @@ type volume struct {
 	// make it.
 	reserved   placement.Reservation
 	isKnown    bool
-	sentAt     int64 // when operations were sent that no list of agents has confirmed, Unix ms
-	drops      int   // how many times in a row they had no effect
-	retryAt    int64 // Unix ms
-	shortSince int64 // since when its agent has offered too little for it, Unix ms
-	goal       volumeGoal
+	sentAt     int64                       // when operations were sent that no list of agents has confirmed, Unix ms
+	drops      int                         // how many times in a row they had no effect
+	retryAt    int64                       // Unix ms
+	shortSince int64                       // since when its agent has offered too little for it, Unix ms
+	goal       volumeGoal                  // the most that its reservation keeps
+	awaited    volumeGoal                  // what pending tasks need
+	resident   *placement.ReservedInstance // nil unless it stands for its instance in placement
 	delivery   delivery
 }
 
@@ -47,10 +49,12 @@ type delivery struct {
 
 // volumeGoal is what the specs of an instance need from one of its volumes.
 type volumeGoal struct {
-	forTask   placement.Amounts // only one volume of an instance has these
-	forLaunch placement.Amounts // the part of forTask that its next launch needs
-	room      int64             // the largest size in these specs; 0 if none has the volume
-	size      int64             // the size to grow to now. Growth is irreversible, so it waits for the instance's turn
+	forTask placement.Amounts // only one volume of an instance has these
+	room    int64             // the largest size in these specs; 0 if none has the volume
+}
+
+func (g volumeGoal) max(other volumeGoal) volumeGoal {
+	return volumeGoal{g.forTask.Max(other.forTask), max(g.room, other.room)}
 }
 
 // volumeSet holds the volumes of a job, which may no longer exist.
@@ -64,12 +68,11 @@ type volumeSet struct {
 	busy       bool                 // is in volumes.busy
 
 	// These are valid unless it is dirty.
-	pending   []*task   // the next task of each instance that has none launched
+	hasQueued bool      // some task waits for an offer
 	unsettled []*volume // those whose reservation has to change
 
-	homedAt  int64             // when an instance last got a home, Unix ms
-	homedIn  uint64            // the step in which it did
-	refusals map[uint32]string // by instance: why it did not get a volume that it lacks
+	runAgents []string // the agents that its runs were last pinned to, by deploy
+	retryAt   int64    // when placement next retries the tasks that fit nowhere, Unix ms
 }
 
 // storage holds all persistent volumes.
@@ -79,13 +82,16 @@ type storage struct {
 	dirty  []*volumeSet // to reconcile
 	mounts map[hostMount]int
 	demand bool // some volume or task waits for an offer
+
+	operations map[string][]VolumeOperation // for the next ACCEPT, by agent
 }
 
 // hostMount is a mount disk. It may hold data for as long as a record names it, even if Mesos offers it as free.
 type hostMount struct{ host, root string }
 
 func newStorage() storage {
-	return storage{byID: map[string]*volume{}, byJob: map[string]*volumeSet{}, mounts: map[hostMount]int{}}
+	return storage{byID: map[string]*volume{}, byJob: map[string]*volumeSet{}, mounts: map[hostMount]int{},
+		operations: map[string][]VolumeOperation{}}
 }
 
 func (st *storage) isMountTaken(host, root string) bool { return st.mounts[hostMount{host, root}] > 0 }
@@ -103,7 +109,7 @@ func (st *storage) countMount(rec *record.Volume, n int) {
 func (st *storage) touch(job string) *volumeSet {
 	set := st.byJob[job]
 	if set == nil {
-		set = &volumeSet{key: job, byInstance: map[uint32][]*volume{}, refusals: map[uint32]string{}}
+		set = &volumeSet{key: job, byInstance: map[uint32][]*volume{}}
 		st.byJob[job] = set
 	}
 	if !set.dirty {
@@ -141,7 +147,7 @@ func (v *volume) detach() {
 	}
 }
 
-// attached returns the volumes of an instance, which are all on one agent. set may be nil.
+// attached returns the volumes of an instance, oldest first. Those that it needs are on one agent. set may be nil.
 func (set *volumeSet) attached(instance uint32) []*volume {
 	if set == nil {
 		return nil
@@ -168,6 +174,22 @@ func (set *volumeSet) holder(cl *class, instance uint32) *volume {
 	}
 	return nil
 }
+
+// anchor returns the volume that pins an instance of a class to its agent, or nil. An orphan of another name does not.
+func (set *volumeSet) anchor(cl *class, instance uint32) *volume {
+	if v := set.holder(cl, instance); v != nil {
+		return v
+	}
+	for _, v := range set.attached(instance) {
+		if v.isNeeded() {
+			return v
+		}
+	}
+	return nil
+}
+
+// isNeeded reports whether the volume's instance uses it, or may during a deploy.
+func (v *volume) isNeeded() bool { return v.rec.IsAttached() && v.rec.Orphaned == "" }
 
 // diskWith returns the size of all volumes once n instances have those of a spec. set may be nil.
 func (set *volumeSet) diskWith(specs []api.Volume, n int) (sum int64) {
@@ -199,9 +221,30 @@ func (v *volume) spareFor(g volumeGoal) placement.Amounts {
 	return spare
 }
 
+// missingFor returns what the reservation lacks for a goal.
+func (v *volume) missingFor(g volumeGoal) placement.Amounts {
+	return v.spareFor(g).Above(v.reserved.Spare)
+}
+
+// surplus returns what the reservation should release.
+func (v *volume) surplus() placement.Amounts {
+	if v.rec.State == volumeLost {
+		return v.reserved.Spare
+	}
+	return v.reserved.Spare.Above(v.spareFor(v.goal))
+}
+
 // mayHaveData is false if it is certain that no task has had the volume. A restored record may predate its first task.
 func (s *state) mayHaveData(v *volume) bool {
 	return v.rec.Task != "" || v.rec.Adopted || IncarnationOf(v.rec.Id) != s.cluster.Incarnation
+}
+
+// setStorage sets the persistent volumes of a new class.
+func (cl *class) setStorage(st *storage) {
+	cl.volumes, cl.placing.IsMountTaken = cl.spec.PersistentVolumes(), st.isMountTaken
+	if cl.isStateful() {
+		cl.replaceAfter = -1
+	}
 }
 
 func (cl *class) isStateful() bool { return len(cl.volumes) > 0 }
@@ -219,20 +262,6 @@ func (j *job) statefulInstances() int {
 		return j.reservedInstances()
 	}
 	return 1
-}
-
-// homes yields a stand-in for a task on the agent of each instance that has volumes.
-func (st *storage) homes(job string, yield func(t *record.Task, stays bool) bool) {
-	set := st.byJob[job]
-	if set == nil {
-		return
-	}
-	for _, v := range set.all {
-		if v.rec.IsAttached() && set.attached(v.rec.Instance)[0] == v &&
-			!yield(&record.Task{Agent: v.rec.Agent, Host: v.rec.Host}, true) {
-			return
-		}
-	}
 }
 
 // editVolume returns the record for modification, and schedules the reconciliation of the job's volumes.
@@ -255,6 +284,8 @@ func (s *state) dropVolume(v *volume) {
 	v.detach()
 	v.gone, v.set.all = true, withoutVolume(v.set.all, v)
 	delete(s.storage.byID, v.rec.Id)
+	s.placer.ReplaceReservation(v.resident, nil)
+	v.resident = nil
 	s.storage.countMount(v.rec, -1)
 }
 

@@ -97,7 +97,7 @@ func (vs *volumes) compare(set *volumeSet) {
 			vs.adopt(vs.census.byID[id])
 		}
 	}
-	if j := vs.jobByKey[set.key]; j != nil && j.rollout != nil && j.rollout.rec.VolumeWait != "" {
+	if j := vs.jobByKey[set.key]; j != nil && j.rec.StopWait != "" {
 		vs.touch(j)
 	}
 }
@@ -122,6 +122,10 @@ func (vs *volumes) compareVolume(v *volume) {
 	vs.confirm(v, seen.Reservation)
 	if seen.Size > 0 {
 		vs.markPresent(v, seen.Size)
+		if v.rec.State == volumeReleasing {
+			vs.editVolume(v).State = volumeReady
+			vs.abandon(v, "it was created after the instance had stopped waiting for it")
+		}
 	} else {
 		vs.markAbsent(v, isReplaced && !isSeen)
 	}
@@ -186,24 +190,21 @@ func (vs *volumes) confirm(v *volume, actual placement.Reservation) {
 }
 
 // markPresent records that Mesos has a volume.
-func (vs *volumes) markPresent(v *volume, size int64) {
+func (s *state) markPresent(v *volume, size int64) {
 	was := v.rec.Size
 	if size != was {
-		vs.editVolume(v).Size = size
+		s.editVolume(v).Size = size
 	}
 	switch v.rec.State {
 	case volumeCreating:
-		vs.editVolume(v).State = volumeReady
-		vs.emitVolume(v, "volume.created", "has "+placement.BytesOf(size).String())
+		s.editVolume(v).State = volumeReady
+		s.emitVolume(v, "volume.created", "has "+placement.BytesOf(size).String())
 	case volumeLost:
-		vs.editVolume(v).State = volumeReady
-		vs.emitVolume(v, "volume.found", "is back on its agent")
-	case volumeReleasing: // it was created after all
-		vs.editVolume(v).State = volumeReady
-		vs.abandon(v, "it was created after the instance had stopped waiting for it")
+		s.editVolume(v).State = volumeReady
+		s.emitVolume(v, "volume.found", "is back on its agent")
 	case volumeReady:
 		if size > was {
-			vs.emitVolume(v, "volume.grown", "has "+placement.BytesOf(size).String())
+			s.emitVolume(v, "volume.grown", "has "+placement.BytesOf(size).String())
 		}
 	}
 }

@@ -29,17 +29,17 @@ const (
 )
 
 const (
-	// maxVolumeActions is how many launches and changes of volumes a step makes.
+	// maxVolumeActions is how many changes of reservations a step makes.
 	maxVolumeActions = 64
 	// volumeRetry is how often waiting volumes and their tasks are checked without new offers, in ms.
 	volumeRetry = 1_000
-	// homeTimeout is how long a new instance waits for room on the agent that it chose, before it chooses again, in ms.
-	homeTimeout = 30_000
+	// creationTimeout is how long a new instance waits for room on its agent, before it chooses again, in ms.
+	creationTimeout = 30_000
 )
 
-// useOffers sends the operations that volumes need, and launches their tasks. It goes ahead of the queue, since these
-// have only one agent to choose from.
-func (vs *volumes) useOffers() {
+// releaseSurplus returns the resources that reservations no longer need. That takes nothing from the queue.
+func (vs *volumes) releaseSurplus() {
+	vs.room = min(vs.mesos.windows.launches.room(), maxVolumeActions)
 	if len(vs.busy) == 0 || !vs.isDue && vs.now < vs.dueAt {
 		return
 	}
@@ -50,17 +50,16 @@ func (vs *volumes) useOffers() {
 	if vs.hasCensus() && !vs.inRestoreGrace() {
 		vs.serveBusy()
 	}
-	for _, accept := range vs.accepts {
-		accept.Offers = vs.placer.Take(accept.Agent, placement.Amounts{})
-		vs.call(*accept)
+	for _, agent := range sortedKeys(vs.storage.operations) {
+		vs.call(Accept{Agent: agent, Offers: vs.placer.Take(agent, placement.Amounts{}),
+			Operations: vs.storage.takeOperations(agent)})
 	}
-	vs.accepts = nil
 	if vs.storage.demand && vs.now >= vs.reviveAt { // their agents' offers may have been declined
 		vs.placer.WantsOffers, vs.reviveAt = true, vs.now+capacityWait
 	}
 }
 
-// armTimer schedules the next call of useOffers.
+// armTimer schedules the next call of releaseSurplus.
 func (vs *volumes) armTimer() {
 	switch {
 	case len(vs.busy) == 0 || !vs.mesos.subscribed:
@@ -73,12 +72,11 @@ func (vs *volumes) armTimer() {
 
 // serveBusy lets the busy sets take turns.
 func (vs *volumes) serveBusy() {
-	vs.room = min(vs.mesos.windows.launches.room(), maxVolumeActions)
 	limit := vs.placer.Visits + scanBudget
 	for range len(vs.busy) {
 		set := vs.busy[0]
 		vs.busy = vs.busy[1:]
-		if !set.dirty && len(set.pending)+len(set.unsettled) == 0 {
+		if !set.dirty && !set.isBusy() {
 			set.busy = false
 			continue
 		}
@@ -95,42 +93,39 @@ func (vs *volumes) serveBusy() {
 
 func (vs *volumes) serve(set *volumeSet) {
 	vs.trace.job(vs.jobByKey[set.key], Placing)
-	vs.placer.Visits += len(set.unsettled) + len(set.pending)
+	vs.placer.Visits += 1 + len(set.unsettled)
 	for _, v := range set.unsettled {
 		if vs.room > 0 && !v.isSettled() && v.retryAt <= vs.now {
 			vs.adjust(v)
 		}
 	}
-	for _, t := range set.pending {
-		if vs.room > 0 && t.rec.State == taskPending && (t.run == nil || !t.run.awaitsSweep()) {
-			vs.start(set, t)
+	if j := vs.jobByKey[set.key]; j != nil && set.hasQueued {
+		vs.storage.demand = true
+		if vs.now >= set.retryAt { // the choice of an agent depends on the time, and on agents without offers
+			set.retryAt = vs.now + volumeRetry
+			j.unblock()
 		}
 	}
 }
 
-// acceptOn returns the ACCEPT that this step sends for an agent.
-func (vs *volumes) acceptOn(agent string) *Accept {
-	i := slices.IndexFunc(vs.accepts, func(a *Accept) bool { return a.Agent == agent })
-	if i < 0 {
-		i, vs.accepts = len(vs.accepts), append(vs.accepts, &Accept{Agent: agent})
-	}
-	return vs.accepts[i]
+// takeOperations returns the operations for an agent's ACCEPT.
+func (st *storage) takeOperations(agent string) []VolumeOperation {
+	defer delete(st.operations, agent)
+	return st.operations[agent]
 }
 
-// adjust brings a volume's reservation as close to its goal as the offers of its agent allow.
+// adjust releases as much of a volume's surplus as its agent offers.
 func (vs *volumes) adjust(v *volume) {
 	offered, hasOffers := vs.placer.Offered(v.rec.Agent, v.rec.Id)
 	vs.storage.demand = true
 	switch {
 	case !hasOffers:
-	case offered.Size > v.reserved.Size, offered.Spare.Above(v.reserved.Spare) != placement.Amounts{}:
-		return // the list is outdated
+	case v.isOutdatedBy(offered):
+		return
 	case v.rec.IsLeaving():
 		vs.dismantle(v, offered)
-	case v.rec.State == volumeLost:
-		vs.send(v, Unreserve, offered.Spare, "")
 	default:
-		vs.provide(v, offered)
+		vs.send(v, Unreserve, v.surplus().Min(offered.Spare), "")
 	}
 	if v.sentAt == 0 {
 		vs.handleShortage(v)
@@ -140,38 +135,29 @@ func (vs *volumes) adjust(v *volume) {
 	vs.storage.touch(v.rec.Job)
 }
 
-// provide reserves what a volume lacks, and creates or grows it. Only otherwise does it return a surplus.
-func (vs *volumes) provide(v *volume, offered placement.Reservation) {
-	rec, spare := v.rec, v.spareFor(v.goal)
-	added, mount := vs.placer.TakeUnreserved(rec.Agent, vs.worthReserving(v)), ""
+// provide reserves what a volume lacks for a goal, which placement has granted, and creates or grows it. Growth is
+// irreversible, so it waits until the old task has ended.
+func (vs *volumes) provide(v *volume, g volumeGoal) {
+	rec, added, mount := v.rec, v.missingFor(g), ""
+	offered, _ := vs.placer.Offered(rec.Agent, rec.Id)
 	if rec.Mount != v.reserved.Mount && vs.placer.OffersMount(rec.Agent, rec.Mount) {
 		mount = rec.Mount
 	}
 	vs.send(v, Reserve, added, mount)
-	disk, growth := offered.Spare.Disk+added.Disk, v.goal.size-v.reserved.Size
-	isComplete := spare.Above(v.reserved.Spare) == placement.Amounts{}
+	disk, growth := offered.Spare.Disk+added.Disk, g.room-v.reserved.Size
 	switch isNew := v.reserved.Size == 0; {
-	case isNew && isComplete && rec.Mount != "" && (mount != "" || offered.Mount != ""):
+	case isNew && rec.Mount != "" && (mount != "" || offered.Mount != ""):
 		vs.send(v, Create, placement.Amounts{}, rec.Mount)
-	case isNew && isComplete && rec.Mount == "" && disk >= min(rec.Size, v.goal.room):
-		vs.send(v, Create, placement.Amounts{Disk: min(rec.Size, v.goal.room)}, "")
-	case v.sentAt != 0:
-	case offered.Size > 0 && rec.Mount == "" && growth > 0 && disk >= growth:
+	case isNew && rec.Mount == "" && disk >= min(rec.Size, g.room):
+		vs.send(v, Create, placement.Amounts{Disk: min(rec.Size, g.room)}, "")
+	case v.sentAt == 0 && vs.userOf(v) == nil && offered.Size > 0 && rec.Mount == "" && growth > 0 && disk >= growth:
 		vs.send(v, Grow, placement.Amounts{Disk: growth}, "")
-	default:
-		vs.send(v, Unreserve, v.reserved.Spare.Above(spare).Min(offered.Spare), "")
 	}
 }
 
-// worthReserving returns what a volume lacks for its goal, or if that can never fit, for its next launch. A part of
-// something that never fits would only keep other jobs out.
-func (vs *volumes) worthReserving(v *volume) placement.Amounts {
-	for _, goal := range []volumeGoal{v.goal, {forTask: v.goal.forLaunch, room: v.goal.size}} {
-		if missing := v.spareFor(goal).Above(v.reserved.Spare); vs.placer.CanEverReserve(v.rec.Agent, missing) {
-			return missing
-		}
-	}
-	return placement.Amounts{}
+// isOutdatedBy reports whether the offers have more of a reservation than the last list.
+func (v *volume) isOutdatedBy(offered placement.Reservation) bool {
+	return offered.Size > v.reserved.Size || offered.Spare.Above(v.reserved.Spare) != placement.Amounts{}
 }
 
 // dismantle returns all that is offered of a reservation.
@@ -194,8 +180,8 @@ func (vs *volumes) send(v *volume, kind VolumeOperationKind, amounts placement.A
 		return
 	}
 	rec, r := v.rec, &v.reserved
-	accept := vs.acceptOn(rec.Agent)
-	accept.Operations = append(accept.Operations, VolumeOperation{Kind: kind, Amounts: amounts, Mount: mount,
+	all := vs.storage.operations
+	all[rec.Agent] = append(all[rec.Agent], VolumeOperation{Kind: kind, Amounts: amounts, Mount: mount,
 		Label: placement.VolumeLabel{Cluster: vs.clusterLabel(), ID: rec.Id, Job: rec.Job, Name: rec.Name,
 			Instance: rec.Instance, CreatedAt: rec.CreatedAt}})
 	v.sentAt = vs.now
@@ -234,16 +220,18 @@ func (vs *volumes) handleShortage(v *volume) {
 		v.shortSince = vs.now
 	}
 	waited := vs.now - vs.sinceUnstalled(v.shortSince)
-	missing, siblings := v.spareFor(v.goal).Above(v.reserved.Spare), v.set.attached(v.rec.Instance)
+	missing, siblings := v.missingFor(v.awaited), v.set.attached(v.rec.Instance)
+	siblings = slices.DeleteFunc(slices.Clone(siblings), func(other *volume) bool { return !other.isNeeded() })
 	switch {
 	case waited < capacityWait, v.rec.State == volumeLost:
-	case v.rec.State == volumeCreating && waited >= homeTimeout && !slices.ContainsFunc(siblings, (*volume).mayExist):
+	case v.rec.State == volumeCreating && waited >= creationTimeout &&
+		!slices.ContainsFunc(siblings, (*volume).mayExist):
 		for _, sibling := range siblings {
 			vs.release(sibling)
 		}
-	case missing != placement.Amounts{}:
+	case missing != placement.Amounts{} && !vs.placer.HasRoom(v.rec.Agent, missing):
 		vs.setProblem(v, "needs "+missing.String()+" more on "+v.rec.Host+", which has no room")
-	case waited >= homeTimeout && (v.rec.IsLeaving() || v.rec.State == volumeCreating):
+	case waited >= creationTimeout && (v.rec.IsLeaving() || v.rec.State == volumeCreating):
 		vs.setProblem(v, "waits for Mesos to offer its disk on "+v.rec.Host)
 	}
 }

@@ -145,14 +145,16 @@ func (s *storage) removalWarnings(job string) []string {
 		"`perigee volume list " + job + "`"}
 }
 
-// movedVolumeWarnings names the volumes that leave their paths between two deploys, either of which may be nil.
-func movedVolumeWarnings(from, to *deploy) (warnings []string) {
-	if from == nil || to == nil {
+// dataWarnings names the existing volumes that leave their paths between two deploys, either of which may be nil.
+func (s *state) dataWarnings(from, to *deploy) (warnings []string) {
+	if from == nil || to == nil || s.storage.byJob[from.rec.Job] == nil {
 		return nil
 	}
 	for _, old := range from.class.volumes {
 		stays := func(v api.Volume) bool { return v.Name == old.Name && v.Path == old.Path }
-		if !slices.ContainsFunc(to.class.volumes, stays) {
+		exists := func(v *volume) bool { return v.rec.Name == old.Name && v.rec.IsAttached() }
+		if !slices.ContainsFunc(to.class.volumes, stays) &&
+			slices.ContainsFunc(s.storage.byJob[from.rec.Job].all, exists) {
 			warnings = append(warnings, "tasks will no longer find the data of volume "+old.Name+" at "+old.Path)
 		}
 	}

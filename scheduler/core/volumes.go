@@ -2,17 +2,15 @@ package core
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
-// This file derives the goals of volumes from their jobs. volumecensus.go finds out what Mesos has, and
-// volumeoperations.go closes the gap.
-
-// runWindow is how many pending runs of a job compete for its volumes by priority.
-const runWindow = 1000
+// This file derives the goals of volumes from their jobs. volumecensus.go finds out what Mesos has. Placement
+// reserves what is missing (volumelaunch.go), and volumeoperations.go releases the rest.
 
 // reconcileDirty reconciles the touched sets of volumes within the step's budget, and reports whether there were any.
 func (vs *volumes) reconcileDirty() (worked bool) {
@@ -30,7 +28,7 @@ func (vs *volumes) reconcileDirty() (worked bool) {
 }
 
 func (vs *volumes) reconcile(set *volumeSet) {
-	set.pending, set.unsettled = nil, nil
+	set.hasQueued, set.unsettled = false, nil
 	j := vs.jobByKey[set.key]
 	defer vs.quotas.chargeVolumes(set)
 	if vs.quarantined.jobs[set.key] != nil {
@@ -39,7 +37,7 @@ func (vs *volumes) reconcile(set *volumeSet) {
 	vs.trace.job(j, Reconciling)
 	vs.compare(set)
 	for _, v := range set.all {
-		v.goal = volumeGoal{}
+		v.goal, v.awaited = volumeGoal{}, volumeGoal{}
 		vs.endStrandedTask(v)
 	}
 	if j != nil {
@@ -49,21 +47,26 @@ func (vs *volumes) reconcile(set *volumeSet) {
 		vs.updateOrphaned(v, j)
 		if !v.isSettled() {
 			set.unsettled = append(set.unsettled, v)
-		} else {
-			v.shortSince = 0
-			if v.isKnown && v.sentAt == 0 {
-				vs.setProblem(v, "")
-			}
+			continue
 		}
+		v.shortSince = 0
+		if v.isKnown && v.sentAt == 0 {
+			vs.setProblem(v, "")
+		}
+	}
+	vs.updateResidents(set)
+	vs.updateEvictions(set, j)
+	if j != nil {
+		vs.repinTasks(set, j)
 	}
 	vs.charge(1 + len(set.all))
 	switch {
-	case len(set.pending)+len(set.unsettled) > 0:
+	case set.isBusy():
 		vs.isDue, vs.reviveAt = true, 0
 		if !set.busy {
 			set.busy, vs.busy = true, append(vs.busy, set)
 		}
-	case len(set.all) == 0 && (j == nil || !j.target().class.isStateful()):
+	case len(set.all) == 0 && (j == nil || !slices.ContainsFunc(j.deploys, (*deploy).isStateful)):
 		delete(vs.storage.byJob, set.key)
 	}
 }
@@ -80,75 +83,83 @@ func (vs *volumes) endStrandedTask(v *volume) {
 	}
 }
 
-// setGoals reserves enough for every spec that an instance runs, or may run next.
+func (set *volumeSet) isBusy() bool { return set.hasQueued || len(set.unsettled) > 0 }
+
+func (d *deploy) isStateful() bool { return d.class.isStateful() }
+
+// setGoals keeps enough for every spec that an instance runs, or may run next.
 func (vs *volumes) setGoals(set *volumeSet, j *job) {
-	target := j.target().class
-	for instance := range uint32(max(j.statefulInstances(), len(j.slots), 1)) {
-		tasks := vs.tasksOf(j, instance)
-		if int(instance) < j.statefulInstances() {
-			if home := set.attached(instance); len(home) > 0 && len(tasks) > 0 && j.rollout != nil {
-				vs.addMissing(set, target, instance, placeOf(home[0])) // before the old task stops
-			}
-			set.require(target, instance, len(tasks) == 0 && j.rollout == nil)
-			if r := j.rollout; r != nil && r.fallback() != nil {
-				set.require(r.fallback().class, instance, false)
-			}
+	for _, v := range set.all {
+		if !v.rec.IsAttached() {
+			continue
 		}
-		isFree := !slices.ContainsFunc(tasks, func(t *task) bool { return t.launched() && t.class.isStateful() })
-		for _, t := range tasks {
-			set.require(t.class, instance, !t.launched())
-			if isFree && t.class.isStateful() && t.rec.NotBefore <= vs.now && !j.rec.Paused {
-				set.pending, isFree = append(set.pending, t), false
+		for cl, use := range vs.classesOf(j, v) {
+			g := v.goalFor(cl)
+			if use == usePending {
+				v.awaited = v.awaited.max(g)
 			}
+			if use != useLaunched && (j.isIdle() || vs.placer.MustYield(cl.placing, v.rec.Agent)) {
+				g = volumeGoal{room: min(g.room, v.rec.Size)}
+			}
+			v.goal = v.goal.max(g)
 		}
 	}
-	vs.charge(len(j.slots) / slotsPerUnit)
 }
 
-// tasksOf returns the live tasks of an instance. For runs, these are the one that has the volumes, and the next one.
-func (vs *volumes) tasksOf(j *job, instance uint32) (tasks []*task) {
-	if j.kind() == api.KindService {
-		if int(instance) < len(j.slots) {
-			return j.slots[instance].live
-		}
-		return nil
-	}
-	for _, v := range vs.storage.byJob[j.rec.Key].all {
-		if t := vs.userOf(v); t != nil {
-			tasks = append(tasks, t)
-		}
-	}
-	var next *task
-	for r, n := j.runs.first, 0; r != nil && n < runWindow; r = r.next {
-		if t := r.task; t != nil && !t.launched() && t.class.isStateful() && t.rec.NotBefore <= vs.now {
-			if n++; next == nil || t.rec.Priority > next.rec.Priority {
-				next = t
-			}
-		}
-	}
-	if next != nil {
-		tasks = append(tasks, next)
-	}
-	return tasks
+// isIdle reports whether the reservations of a job keep only their disks. Those in production always keep everything.
+func (j *job) isIdle() bool {
+	return !j.target().class.placing.Production && (j.rec.Paused || j.live == 0 && j.kind() != api.KindService)
 }
 
-// require raises the goals of an instance's volumes to the needs of a class.
-func (set *volumeSet) require(cl *class, instance uint32, growNow bool) {
+// classUse is how an instance uses a class.
+type classUse uint8
+
+const (
+	useLaunched classUse = iota
+	usePending
+	useNext     // it is the job's current spec
+	useFallback // a rollback would restore it
+)
+
+// classesOf yields the classes that a volume's instance uses, in the order of classUse.
+func (vs *volumes) classesOf(j *job, v *volume) iter.Seq2[*class, classUse] {
+	return func(yield func(*class, classUse) bool) {
+		more, user, instance := true, vs.userOf(v), int(v.rec.Instance)
+		add := func(cl *class, use classUse) { more = more && (!cl.isStateful() || yield(cl, use)) }
+		if user != nil && user.job == j {
+			add(user.class, useLaunched)
+		}
+		if instance < len(j.slots) {
+			for _, t := range j.slots[instance].live {
+				if !t.launched() {
+					add(t.class, usePending)
+				}
+			}
+		}
+		if instance >= j.statefulInstances() {
+			return
+		}
+		for i := 0; j.kind() != api.KindService && i < len(j.deploys); i++ {
+			if cl := j.deploys[i].class; cl.tasks > cl.placing.Running() {
+				add(cl, usePending)
+			}
+		}
+		add(j.target().class, useNext)
+		if r := j.rollout; r != nil && r.fallback() != nil {
+			add(r.fallback().class, useFallback)
+		}
+	}
+}
+
+// goalFor returns what a class needs from the volume.
+func (v *volume) goalFor(cl *class) (g volumeGoal) {
 	for _, spec := range cl.volumes {
-		if v := set.named(instance, spec.Name); v != nil {
-			g := v.goalFor(cl, spec)
-			v.goal.forTask, v.goal.room = v.goal.forTask.Max(g.forTask), max(v.goal.room, g.room)
-			if growNow {
-				v.goal.size, v.goal.forLaunch = max(v.goal.size, g.room), v.goal.forLaunch.Max(g.forTask)
-			}
+		if spec.Name == v.rec.Name {
+			g.room = placement.SizeOf(spec)
 		}
 	}
-}
-
-func (v *volume) goalFor(cl *class, spec api.Volume) volumeGoal {
-	g := volumeGoal{room: placement.SizeOf(spec)}
 	if v.set.holder(cl, v.rec.Instance) == v {
-		g.forTask = cl.placing.Reserves()
+		g.forTask = cl.placing.TaskNeed()
 	}
 	return g
 }
@@ -157,9 +168,9 @@ func (v *volume) goalFor(cl *class, spec api.Volume) volumeGoal {
 func (vs *volumes) updateOrphaned(v *volume, j *job) {
 	reason := ""
 	switch {
-	case v.rec.IsLeaving(), v.goal.room > 0:
-	case v.rec.State == volumeCreating && v.isKnown && v.sentAt == 0:
+	case !v.mayExist() && v.awaited.room == 0:
 		vs.release(v)
+	case v.rec.IsLeaving(), v.goal.room > 0:
 	case v.rec.Abandoned:
 		return // it has its reason
 	case j == nil || j.rec.Removing:
@@ -193,10 +204,8 @@ func (v *volume) isSettled() bool {
 		return true
 	case v.rec.IsLeaving(), v.rec.State == volumeCreating:
 		return false
-	case v.rec.State == volumeLost:
-		return v.reserved.Spare == placement.Amounts{}
 	}
-	return v.reserved.Spare == v.spareFor(v.goal) && (v.rec.Mount != "" || v.goal.size <= v.reserved.Size)
+	return v.surplus().Plus(v.missingFor(v.awaited)) == placement.Amounts{}
 }
 
 func (vs *volumes) setProblem(v *volume, problem string) {
@@ -210,6 +219,9 @@ func (vs *volumes) setProblem(v *volume, problem string) {
 
 // recordVolumeUse records what an update of a task shows about its volumes.
 func (s *state) recordVolumeUse(t *task, u *Update) {
+	if !t.class.isStateful() {
+		return
+	}
 	ran := u.State == MesosRunning || u.State == MesosFinished || u.Report != nil && u.Report.Exited
 	// The master also reports tasks as running while their agent is disconnected, but not once they were unreachable.
 	isReachable := u.Source == SourceExecutor || u.State == MesosRunning && t.rec.State == taskUnreachable
@@ -228,5 +240,25 @@ func (s *state) recordVolumeUse(t *task, u *Update) {
 			rec := s.editVolume(v)
 			rec.Used, rec.Wiped = true, false
 		}
+	}
+}
+
+// chargeVolumes updates the disk space reserved for the volumes that a job has, or is about to get.
+func (q *quotas) chargeVolumes(set *volumeSet) {
+	var specs []api.Volume
+	j := q.jobByKey[set.key]
+	if j != nil {
+		specs = j.target().class.volumes
+	}
+	team, stage, _ := api.JobKey(set.key).Split()
+	disk := set.diskWith(specs, j.statefulInstances())
+	q.budget(BudgetKey{team, q.isProductionStage(stage)}).Reserved.Disk += disk - set.charged
+	set.charged = disk
+}
+
+// updateStorage charges the volumes of a job that has changed, and schedules their reconciliation.
+func (q *quotas) updateStorage(j *job) {
+	if q.storage.byJob[j.rec.Key] != nil || !j.gone && j.target().class.isStateful() {
+		q.chargeVolumes(q.storage.touch(j.rec.Key))
 	}
 }

@@ -87,7 +87,7 @@ func TestVolumes_ADeployWithoutRoomStopsNothing(t *testing.T) {
 	c.run(60)
 	d := c.records[record.DeployKey(database, 2)].(*record.Deploy)
 	require.Equal(t, deployRolledBack, d.State)
-	require.Contains(t, d.Reason, "instance 0 keeps its old task: its volume data needs 19 CPUs, 10GiB disk more on a")
+	require.Contains(t, d.Reason, "instance 0 keeps its old task: its volume data is on a0, which lacks 4.01 CPUs")
 	c.requireVolumes(firstInUse)
 	require.Equal(t, task, c.volumes()[0].Task)
 }
@@ -245,6 +245,8 @@ func TestVolumes_AbandoningKeepsTheSpread(t *testing.T) {
 	c.must(HoldAgents{Hosts: []string{"a2", "a3"}})
 	c.must(c.database(2, 1, dataVolume))
 	c.must(AbandonVolume{ID: c.volumes()[1].Id})
+	require.Contains(t, c.pendingReason(), "waits up to 30s for a3")
+	c.run(20)
 	require.Equal(t, "1/1", c.racks(database))
 }
 
@@ -281,7 +283,7 @@ func TestVolumes_RunsTakeTurns(t *testing.T) {
 	c.must(PutJob{Job: c.job([]byte(`{"job":"` + database + `","kind":"batch","resources":{"cpus":1,"memory":"1GiB"},
 		"volumes":[` + dataVolume + `]}`))})
 	c.must(StartRuns{Job: database, Runs: []NewRun{{}, {Priority: new(5)}, {Priority: new(2)}}})
-	require.Contains(t, c.pendingReason(), "its volume data is in use by task")
+	require.Contains(t, c.pendingReason(), "waits for another run to end")
 	require.Equal(t, 2, c.core.Observe().PendingTasks)
 	for _, priority := range []int32{5, 2, 0} {
 		c.requireVolumes(firstInUse)

@@ -45,7 +45,9 @@ func (s agentHandlers) getAgent(ctx context.Context, v *engine.View, in *agentIn
 	}
 	for i := range agents {
 		if a := &agents[i]; a.ID == in.Agent || a.Host == in.Agent {
-			return reply(agentFor(ctx, v, a, note)), nil
+			out := agentFor(ctx, v, a, note)
+			out.Reservations = reservationsOn(callerOf(ctx), v, out.ID)
+			return reply(out), nil
 		}
 	}
 	return nil, newProblem(http.StatusNotFound, "no agent is called %s, by id or host", in.Agent).withKind("not-found")

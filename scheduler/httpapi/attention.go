@@ -33,6 +33,7 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		}
 		all = append(all, deployProblems(v, f.latest, time.Now())...)
 		all = append(all, f.runProblems...)
+		all = append(all, reservationProblems(v, r)...)
 	}
 	for i := range all {
 		all[i].Job = r.Key

@@ -30,14 +30,14 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 		Job: r.Key, Revision: r.Revision, CreatedAt: millis(r.CreatedAt), UpdatedAt: millis(r.UpdatedAt),
 		Deploy: r.Deploy, State: facts.state, Paused: r.Paused, PauseReason: r.PauseReason, Tasks: tasks.Counts,
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.jobPendingReasons(ctx, v, r.Key),
-		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth,
+		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait,
 		ActiveRuns: facts.active, WaitingRuns: facts.waiting,
 		LastResult: lastResult(r), Attention: callerOf(ctx).redactAttention(s.attentionOf(v, r, facts)),
 	}
 	unconfirmed := v.Observed.Unconfirmed(func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
 	j.Tasks.Unconfirmed = len(unconfirmed)
 	if withSpec {
-		j.Unconfirmed = unconfirmed
+		j.Unconfirmed, j.Pending = unconfirmed, withHolders(callerOf(ctx), v, r.Key, j.Pending)
 	}
 	if p := s.specs.Get(current); p != nil {
 		j.Kind = p.Spec.Kind

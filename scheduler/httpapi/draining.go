@@ -41,7 +41,25 @@ func agentFor(ctx context.Context, v *engine.View, a *placement.Status, note str
 	if h := out.Hold; h != nil && h.State != api.AgentFrozen && !h.Waits && h.DrainedAt == nil {
 		h.Leaving = leavingTasks(v, a.ID, callerOf(ctx).sees)
 	}
+	if h := v.Hold(a.Host); h.GetAwaits() != "" {
+		out.Hold.Blocked = drainObstacle(callerOf(ctx), h)
+	}
 	return out
+}
+
+// drainObstacle describes the job that a drain waits for.
+func drainObstacle(c *caller, h *record.Hold) string {
+	job := record.HiddenJob
+	if c.sees(h.Awaits) {
+		job = h.Awaits
+	}
+	switch {
+	case h.Waits:
+		return "waits until the instances of " + job + " on other machines have recovered"
+	case h.Decommission:
+		return "has a volume of " + job
+	}
+	return "waits until " + job + " can spare its instances here"
 }
 
 // leavingTasks returns the live tasks on a draining agent, each with the reason why it is still there.
@@ -75,8 +93,12 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 		return "stops after the machine's other tasks, since its job is per-agent"
 	}
 	if volume := volumeUsedBy(v, t); volume != nil {
-		return fmt.Sprintf("cannot move, since its volume is here: `perigee kill %s` stops it until the machine is "+
-			"active again, and `perigee volume abandon %s` moves it without its data", t.Name(), volume.Id)
+		when := "stops after the machine's other tasks, once its job can spare it"
+		if v.Hold(t.Host).GetDecommission() {
+			when = "runs until the deadline"
+		}
+		return fmt.Sprintf("cannot move, since its volume is here, and %s: `perigee kill %s` stops it now, and "+
+			"`perigee volume abandon %s` moves it without its data", when, t.Name(), volume.Id)
 	}
 	var next *record.Task // its replacement
 	serving := 0

@@ -30,6 +30,7 @@ type jobFacts struct {
 	// requested is the sum of the resources requested by tasks on agents, without their executors; placed is the number
 	// of those tasks.
 	requested placement.Amounts
+	ports     int64
 	placed    int64
 
 	// unplaced is the task that has waited longest for the agent that it is pinned to, or nil.
@@ -63,6 +64,7 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 		}
 		if need := needs.get(t); t.Agent != "" && need != nil {
 			f.requested, f.placed = f.requested.Plus(*need), f.placed+1
+			f.ports += int64(len(t.Ports))
 		}
 	})
 	if p := s.specs.Get(v.Deploy(r.Key, r.Deploy)); p != nil {

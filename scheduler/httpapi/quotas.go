@@ -63,10 +63,10 @@ func (s quotaHandlers) quotasOf(v *engine.View, c *caller, include func(team str
 		}
 		return true
 	})
-	type use struct{ production, other placement.Amounts }
+	type use struct{ production, other placement.Charge }
 	uses := map[string]*use{}
 	counts := func(job string) bool { return include(api.JobKey(job).Team()) && c.sees(job) }
-	add := func(job string, amounts placement.Amounts) {
+	add := func(job string, amounts placement.Charge) {
 		team, stage, _ := api.JobKey(job).Split()
 		if uses[team] == nil {
 			uses[team] = new(use)
@@ -83,17 +83,18 @@ func (s quotaHandlers) quotasOf(v *engine.View, c *caller, include func(team str
 		}
 		switch p := s.specs.Get(v.Deploy(r.Key, r.Deploy)); {
 		case p != nil && p.Spec.Kind == api.KindService:
-			add(r.Key, placement.NeedsOf(&p.Spec).Times(int64(r.Instances)))
+			add(r.Key, placement.ChargeOf(&p.Spec).Times(int64(r.Instances)))
 		case p != nil && p.Spec.IsStateful():
-			add(r.Key, placement.NeedsOf(&p.Spec))
+			add(r.Key, placement.ChargeOf(&p.Spec))
 		default:
-			add(r.Key, s.factsOf(v, r).requested)
+			f := s.factsOf(v, r)
+			add(r.Key, placement.Charge{Amounts: f.requested, Ports: f.ports})
 		}
 		return true
 	})
 	v.Volumes("", func(r *record.Volume) bool {
 		if counts(r.Job) && !r.IsLeaving() {
-			add(r.Job, placement.Amounts{Disk: r.Size})
+			add(r.Job, placement.Charge{Amounts: placement.Amounts{Disk: r.Size}})
 		}
 		return true
 	})
@@ -101,7 +102,8 @@ func (s quotaHandlers) quotasOf(v *engine.View, c *caller, include func(team str
 		if all[team] == nil {
 			all[team] = &api.Quota{Team: team, Weight: 1}
 		}
-		all[team].ProductionUsed, all[team].OtherUsed = resources(u.production), resources(u.other)
+		all[team].ProductionUsed, all[team].OtherUsed = resources(u.production.Amounts), resources(u.other.Amounts)
+		all[team].ProductionPorts, all[team].OtherPorts = int(u.production.Ports), int(u.other.Ports)
 	}
 	return all
 }
@@ -165,6 +167,9 @@ func allowanceToRecord(location string, a *api.Allowance) (*record.Allowance, er
 	if a.GPUs != nil {
 		set("gpus", &out.Gpus, float64(*a.GPUs)*1000)
 	}
+	if a.Ports != nil {
+		set("ports", &out.Ports, float64(*a.Ports))
+	}
 	if len(problems) > 0 {
 		return nil, invalidInput(location+"."+problems[0], nil, "must be from 0 to 10^12; leave %s out for no limit",
 			strings.Join(problems, " and "))
@@ -193,6 +198,9 @@ func allowanceFromRecord(a *record.Allowance) *api.Allowance {
 	if a.Gpus != nil {
 		gpus := int(*a.Gpus / 1000)
 		out.GPUs = &gpus
+	}
+	if a.Ports != nil {
+		out.Ports = new(int(*a.Ports))
 	}
 	return out
 }

@@ -236,9 +236,11 @@ func (g *liveRollout) slotWaitReason(i int) string {
 		if u := g.v.Upstreams(g.rec.Job); u != nil && s.newest != nil {
 			instance.Balancer, instance.Rejection = !u.Has(s.newest.Id), u.Rejection()
 		}
+		instance.Old = s.old
 	} else {
-		instance.Old, instance.VolumeWait = s.newest, g.rec.VolumeWait
+		instance.Old = s.newest
 	}
+	instance.StopWait, instance.StopsFirst = g.job.StopWait, g.policy.StopFirst
 	if !g.isRollingBack() {
 		instance.Ended = s.ended
 	}

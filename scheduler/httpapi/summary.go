@@ -133,7 +133,7 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 			out.Teams, used = append(out.Teams, api.Team{Team: name}), placement.Amounts{}
 		}
 		f := s.factsOf(v, r)
-		used = used.Plus(f.requested).Plus(v.Observed.Overhead.Times(f.placed))
+		used = used.Plus(f.requested).Plus(v.Observed.Overhead.Times(f.placed)).Plus(idleReservations(v, r.Key))
 		if f.deploying != nil {
 			deploying = append(deploying, f.deploying)
 		}

@@ -114,9 +114,10 @@ type Hold struct {
 	Area         string `protobuf:"bytes,14,opt,name=area,proto3" json:"area,omitempty"`        // area whose hold it follows from, as attribute=value; "" for none
 	Planned      bool   `protobuf:"varint,15,opt,name=planned,proto3" json:"planned,omitempty"` // follows from maintenance planned in Mesos
 	// When the machine lost its agent, if the hold is to be deleted after that; 0 while it has one.
-	GoneAt        int64 `protobuf:"varint,16,opt,name=gone_at,proto3" json:"gone_at,omitempty"`
-	Patience      int64 `protobuf:"varint,17,opt,name=patience,proto3" json:"patience,omitempty"` // drain timeout: time from its turn to the deadline, in ms; 0 means no deadline
-	Lasts         int64 `protobuf:"varint,18,opt,name=lasts,proto3" json:"lasts,omitempty"`       // time from its turn to its end, in ms; 0 if until is set or it never ends
+	GoneAt        int64  `protobuf:"varint,16,opt,name=gone_at,proto3" json:"gone_at,omitempty"`
+	Patience      int64  `protobuf:"varint,17,opt,name=patience,proto3" json:"patience,omitempty"` // drain timeout: time from its turn to the deadline, in ms; 0 means no deadline
+	Lasts         int64  `protobuf:"varint,18,opt,name=lasts,proto3" json:"lasts,omitempty"`       // time from its turn to its end, in ms; 0 if until is set or it never ends
+	Awaits        string `protobuf:"bytes,19,opt,name=awaits,proto3" json:"awaits,omitempty"`      // a job whose instances that cannot move keep the drain from beginning or ending
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +278,13 @@ func (x *Hold) GetLasts() int64 {
 	return 0
 }
 
+func (x *Hold) GetAwaits() string {
+	if x != nil {
+		return x.Awaits
+	}
+	return ""
+}
+
 // AreaHold holds every machine in an area, including those that join later: key
 // "areahold/ATTRIBUTE=VALUE".
 type AreaHold struct {
@@ -350,7 +358,7 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\tjoined_at\x18\x03 \x01(\x03R\tjoined_at\x12\x1e\n" +
 	"\n" +
 	"start_turn\x18\x04 \x01(\x03R\n" +
-	"start_turn\"\xae\x03\n" +
+	"start_turn\"\xc6\x03\n" +
 	"\x04Hold\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x14\n" +
 	"\x05agent\x18\t \x01(\tR\x05agent\x12\x14\n" +
@@ -372,7 +380,8 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\aplanned\x18\x0f \x01(\bR\aplanned\x12\x18\n" +
 	"\agone_at\x18\x10 \x01(\x03R\agone_at\x12\x1a\n" +
 	"\bpatience\x18\x11 \x01(\x03R\bpatience\x12\x14\n" +
-	"\x05lasts\x18\x12 \x01(\x03R\x05lasts\"c\n" +
+	"\x05lasts\x18\x12 \x01(\x03R\x05lasts\x12\x16\n" +
+	"\x06awaits\x18\x13 \x01(\tR\x06awaits\"c\n" +
 	"\bAreaHold\x12\x12\n" +
 	"\x04area\x18\x01 \x01(\tR\x04area\x12+\n" +
 	"\x04hold\x18\x02 \x01(\v2\x17.perigee.record.v1.HoldR\x04hold\x12\x16\n" +

@@ -899,6 +899,8 @@ type Job struct {
 	// For a per-agent service: the gaps in the numbers of its instances, in order. They do not count in instances.
 	Vacant        []uint32 `protobuf:"varint,71,rep,packed,name=vacant,proto3" json:"vacant,omitempty"`
 	Uncovered     string   `protobuf:"bytes,72,opt,name=uncovered,proto3" json:"uncovered,omitempty"` // for a per-agent service: why some matching agents get no instance; "" if all do
+	StopWait      string   `protobuf:"bytes,73,opt,name=stop_wait,proto3" json:"stop_wait,omitempty"` // why an instance keeps a task that should be replaced; "" if none does
+	Misplaced     string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"` // why an instance that cannot move is not where its spec wants it; "" if all are
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1118,6 +1120,20 @@ func (x *Job) GetVacant() []uint32 {
 func (x *Job) GetUncovered() string {
 	if x != nil {
 		return x.Uncovered
+	}
+	return ""
+}
+
+func (x *Job) GetStopWait() string {
+	if x != nil {
+		return x.StopWait
+	}
+	return ""
+}
+
+func (x *Job) GetMisplaced() string {
+	if x != nil {
+		return x.Misplaced
 	}
 	return ""
 }
@@ -1584,7 +1600,7 @@ type Rollout struct {
 	AwaitsResume     bool                   `protobuf:"varint,33,opt,name=awaits_resume,proto3" json:"awaits_resume,omitempty"` // the job has been paused since the deploy began, and no instance has moved
 	// Instances of a per-agent service that the deploy no longer waits for, since their agents are full or unreachable.
 	Skipped       map[uint32]bool `protobuf:"bytes,34,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	VolumeWait    string          `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"` // why the next instance with persistent volumes keeps its old task; "" if none does
+	VolumeWait    string          `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"` // not read: see Job.stop_wait
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4153,7 +4169,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
-	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xab\a\n" +
+	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xe7\a\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -4186,7 +4202,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0epast_schedules\x18) \x03(\v2\x1f.perigee.record.v1.PastScheduleR\x0epast_schedules\x124\n" +
 	"\aresults\x18F \x01(\v2\x1a.perigee.record.v1.ResultsR\aresults\x12\x16\n" +
 	"\x06vacant\x18G \x03(\rR\x06vacant\x12\x1c\n" +
-	"\tuncovered\x18H \x01(\tR\tuncovered\"L\n" +
+	"\tuncovered\x18H \x01(\tR\tuncovered\x12\x1c\n" +
+	"\tstop_wait\x18I \x01(\tR\tstop_wait\x12\x1c\n" +
+	"\tmisplaced\x18J \x01(\tR\tmisplaced\"L\n" +
 	"\fPastSchedule\x12\x12\n" +
 	"\x04cron\x18\x01 \x01(\tR\x04cron\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x14\n" +

@@ -115,6 +115,7 @@ type Allowance struct {
 	Memory        *int64                 `protobuf:"varint,2,opt,name=memory,proto3,oneof" json:"memory,omitempty"` // in thousandths of a MiB
 	Disk          *int64                 `protobuf:"varint,3,opt,name=disk,proto3,oneof" json:"disk,omitempty"`     // in thousandths of a MiB
 	Gpus          *int64                 `protobuf:"varint,4,opt,name=gpus,proto3,oneof" json:"gpus,omitempty"`
+	Ports         *int64                 `protobuf:"varint,5,opt,name=ports,proto3,oneof" json:"ports,omitempty"` // whole ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -173,6 +174,13 @@ func (x *Allowance) GetDisk() int64 {
 func (x *Allowance) GetGpus() int64 {
 	if x != nil && x.Gpus != nil {
 		return *x.Gpus
+	}
+	return 0
+}
+
+func (x *Allowance) GetPorts() int64 {
+	if x != nil && x.Ports != nil {
+		return *x.Ports
 	}
 	return 0
 }
@@ -267,16 +275,18 @@ const file_scheduler_record_team_proto_rawDesc = "" +
 	"\x05other\x18\x03 \x01(\v2\x1c.perigee.record.v1.AllowanceR\x05other\x12\x16\n" +
 	"\x06weight\x18\x04 \x01(\rR\x06weight\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x0e\n" +
-	"\x02at\x18\x06 \x01(\x03R\x02at\"\x99\x01\n" +
+	"\x02at\x18\x06 \x01(\x03R\x02at\"\xbe\x01\n" +
 	"\tAllowance\x12\x17\n" +
 	"\x04cpus\x18\x01 \x01(\x03H\x00R\x04cpus\x88\x01\x01\x12\x1b\n" +
 	"\x06memory\x18\x02 \x01(\x03H\x01R\x06memory\x88\x01\x01\x12\x17\n" +
 	"\x04disk\x18\x03 \x01(\x03H\x02R\x04disk\x88\x01\x01\x12\x17\n" +
-	"\x04gpus\x18\x04 \x01(\x03H\x03R\x04gpus\x88\x01\x01B\a\n" +
+	"\x04gpus\x18\x04 \x01(\x03H\x03R\x04gpus\x88\x01\x01\x12\x19\n" +
+	"\x05ports\x18\x05 \x01(\x03H\x04R\x05ports\x88\x01\x01B\a\n" +
 	"\x05_cpusB\t\n" +
 	"\a_memoryB\a\n" +
 	"\x05_diskB\a\n" +
-	"\x05_gpus\"h\n" +
+	"\x05_gpusB\b\n" +
+	"\x06_ports\"h\n" +
 	"\x04Stop\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x0e\n" +

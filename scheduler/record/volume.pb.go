@@ -104,11 +104,16 @@ type Volume struct {
 	UnreachableAt int64                  `protobuf:"varint,17,opt,name=unreachable_at,proto3" json:"unreachable_at,omitempty"` // since when its agent is not connected to the master
 	Problem       string                 `protobuf:"bytes,18,opt,name=problem,proto3" json:"problem,omitempty"`                // why its reservation is not as it should be
 	// Reserved beside the volume itself, as Mesos last reported.
-	Cpus          int64 `protobuf:"varint,19,opt,name=cpus,proto3" json:"cpus,omitempty"`
-	Memory        int64 `protobuf:"varint,20,opt,name=memory,proto3" json:"memory,omitempty"`
-	Disk          int64 `protobuf:"varint,21,opt,name=disk,proto3" json:"disk,omitempty"`
-	Gpus          int64 `protobuf:"varint,22,opt,name=gpus,proto3" json:"gpus,omitempty"`
-	Adopted       bool  `protobuf:"varint,23,opt,name=adopted,proto3" json:"adopted,omitempty"` // found on its agent without a record, so it may have data
+	Cpus    int64 `protobuf:"varint,19,opt,name=cpus,proto3" json:"cpus,omitempty"`
+	Memory  int64 `protobuf:"varint,20,opt,name=memory,proto3" json:"memory,omitempty"`
+	Disk    int64 `protobuf:"varint,21,opt,name=disk,proto3" json:"disk,omitempty"`
+	Gpus    int64 `protobuf:"varint,22,opt,name=gpus,proto3" json:"gpus,omitempty"`
+	Adopted bool  `protobuf:"varint,23,opt,name=adopted,proto3" json:"adopted,omitempty"` // found on its agent without a record, so it may have data
+	// The oldest volume that an instance needs has these, for placement.
+	Ports         []uint32          `protobuf:"varint,24,rep,packed,name=ports,proto3" json:"ports,omitempty"`                                                                             // the fixed ones that the instance holds
+	Attributes    map[string]string `protobuf:"bytes,25,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its agent
+	Evicted       bool              `protobuf:"varint,26,opt,name=evicted,proto3" json:"evicted,omitempty"`                                                                                // a drain has stopped its instance, which has not served since
+	DrainList     string            `protobuf:"bytes,27,opt,name=drain_list,proto3" json:"drain_list,omitempty"`                                                                           // the Hold.list whose next machine waits until it does
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,11 +309,39 @@ func (x *Volume) GetAdopted() bool {
 	return false
 }
 
+func (x *Volume) GetPorts() []uint32 {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *Volume) GetAttributes() map[string]string {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
+func (x *Volume) GetEvicted() bool {
+	if x != nil {
+		return x.Evicted
+	}
+	return false
+}
+
+func (x *Volume) GetDrainList() string {
+	if x != nil {
+		return x.DrainList
+	}
+	return ""
+}
+
 var File_scheduler_record_volume_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xca\x04\n" +
+	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xa4\x06\n" +
 	"\x06Volume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x1a\n" +
@@ -335,7 +368,18 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\x06memory\x18\x14 \x01(\x03R\x06memory\x12\x12\n" +
 	"\x04disk\x18\x15 \x01(\x03R\x04disk\x12\x12\n" +
 	"\x04gpus\x18\x16 \x01(\x03R\x04gpus\x12\x18\n" +
-	"\aadopted\x18\x17 \x01(\bR\aadopted*\xac\x01\n" +
+	"\aadopted\x18\x17 \x01(\bR\aadopted\x12\x14\n" +
+	"\x05ports\x18\x18 \x03(\rR\x05ports\x12I\n" +
+	"\n" +
+	"attributes\x18\x19 \x03(\v2).perigee.record.v1.Volume.AttributesEntryR\n" +
+	"attributes\x12\x18\n" +
+	"\aevicted\x18\x1a \x01(\bR\aevicted\x12\x1e\n" +
+	"\n" +
+	"drain_list\x18\x1b \x01(\tR\n" +
+	"drain_list\x1a=\n" +
+	"\x0fAttributesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*\xac\x01\n" +
 	"\vVolumeState\x12\x1c\n" +
 	"\x18VOLUME_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15VOLUME_STATE_CREATING\x10\x01\x12\x16\n" +
@@ -357,18 +401,20 @@ func file_scheduler_record_volume_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_volume_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_scheduler_record_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_scheduler_record_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_scheduler_record_volume_proto_goTypes = []any{
 	(VolumeState)(0), // 0: perigee.record.v1.VolumeState
 	(*Volume)(nil),   // 1: perigee.record.v1.Volume
+	nil,              // 2: perigee.record.v1.Volume.AttributesEntry
 }
 var file_scheduler_record_volume_proto_depIdxs = []int32{
 	0, // 0: perigee.record.v1.Volume.state:type_name -> perigee.record.v1.VolumeState
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 1: perigee.record.v1.Volume.attributes:type_name -> perigee.record.v1.Volume.AttributesEntry
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_volume_proto_init() }
@@ -382,7 +428,7 @@ func file_scheduler_record_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_volume_proto_rawDesc), len(file_scheduler_record_volume_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   1,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -32,7 +32,7 @@ type Cluster interface {
 	// Budget returns the budget that a job counts against, whether the job exists or not. nil is unlimited.
 	Budget(job string) *placement.Budget
 	// Reservations returns each service's reservation in a budget.
-	Reservations(b *placement.Budget) map[string]placement.Amounts
+	Reservations(b *placement.Budget) map[string]placement.Charge
 	// Unplaced returns the number of service instances without an agent in the job's team, in or outside production
 	// like the job, and the limit on that number. It may return 0 if adding more is certain to stay far below the
 	// limit.
@@ -53,7 +53,7 @@ type JobState struct {
 	Spec         *api.Spec               // of its current deploy, with defaults
 	Signatures   []byte                  // of that deploy
 	Instances    int                     // that it has, or returns to after a temporary scale-down
-	Reserved     placement.Amounts       // against its team's quota
+	Reserved     placement.Charge        // against its team's quota
 	Workflow     string                  // that the job belongs to, or ""
 	Removing     bool
 	Paused       bool

@@ -20,13 +20,13 @@ func withinQuota(c *checker, u *Unit) *Rejection {
 	}
 	if u.Spec.Kind != api.KindService && !u.Spec.IsStateful() {
 		// A run would wait forever.
-		if reason := budget.Exceeds(placement.Amounts{}, placement.NeedsOf(u.Spec)); reason != "" {
+		if reason := budget.Exceeds(placement.Charge{}, placement.ChargeOf(u.Spec)); reason != "" {
 			return conflict("%s", reason)
 		}
 		return nil
 	}
 	growth := c.growthOf(u)
-	if growth == (placement.Amounts{}) {
+	if growth == (placement.Charge{}) {
 		return nil
 	}
 	for _, earlier := range c.Beside {
@@ -44,11 +44,11 @@ func withinQuota(c *checker, u *Unit) *Rejection {
 }
 
 // growthOf returns how much more of each resource a job will reserve.
-func (c *checker) growthOf(u *Unit) placement.Amounts {
+func (c *checker) growthOf(u *Unit) placement.Charge {
 	spec := u.Spec
 	state, _ := c.cluster.Job(spec.Job)
 	n := c.reservingInstances(u)
-	needs := placement.NeedsOf(spec).Times(int64(n))
+	needs := placement.ChargeOf(spec).Times(int64(n))
 	if spec.IsStateful() {
 		needs.Disk += c.cluster.VolumeGrowth(spec, n)
 	}

@@ -28,7 +28,7 @@ var rules = []rule{
 	{on: anySpec, problems: allowedUser},
 	{on: anySpec, problems: allowedVolumes},
 	{on: newSpec | Scale | Rollback, problems: allowedPersistence},
-	{on: newSpec | Rollback, problems: keepsData},
+	{on: anySpec, problems: keepsData},
 	{on: newSpec, problems: possibleVolumes},
 	{on: anySpec, problems: allowedPrivileges},
 	{on: anySpec, problems: runnableGuests},

@@ -157,14 +157,28 @@ func (p *Placer) populate(c *affinityIndex) {
 		if !c.matches(job) {
 			continue
 		}
-		for host, n := range s.by[hostAttribute] {
-			value, known := host, isHost(c.attribute)
-			if a := p.agentAt(host); !known && a != nil {
-				value, known = a.value(c.attribute)
-			}
+		for host, n := range s.hosts {
+			value, known := p.valueOnHost(host, c.attribute)
 			p.countOnHost(c, host, value, known, n)
 		}
 	}
+}
+
+// valueOnHost returns an attribute of a machine. Until Mesos reports its agent, its residents may have recorded it.
+func (p *Placer) valueOnHost(host, attribute string) (value string, known bool) {
+	a := p.agentAt(host)
+	switch reserved := p.reservations[host]; {
+	case isHost(attribute):
+		return host, true
+	case a != nil && a.attributes != nil:
+		return a.value(attribute)
+	case len(reserved) > 0:
+		return p.valueOf(reserved[0].At, attribute)
+	}
+	for i := 0; a != nil && i < len(a.residents) && !known; i++ {
+		value, known = a.residents[i].task.Record().PlacedOn[attribute]
+	}
+	return value, known
 }
 
 // pruneAffinities drops the unused indexes if there are many.
@@ -208,13 +222,14 @@ func (p *Placer) linkAffinities(s *Siblings) {
 	}
 }
 
-// countInAffinities adds n to the count of a launched task in each of its indexes.
-func (p *Placer) countInAffinities(t *record.Task, cl *Class, n int) {
+// countForRules adds n to the counts of a launched task or a reservation, for limits and affinity.
+func (p *Placer) countForRules(t *record.Task, cl *Class, n int) {
 	s := cl.siblings
-	s.live += n
-	if s.live == 0 {
+	s.count(t, n)
+	s.placed += n
+	if s.placed == 0 && p.siblingsByJob[s.job] == s {
 		delete(p.siblingsByJob, s.job)
-	} else if s.live == n {
+	} else if s.placed == n {
 		p.siblingsByJob[s.job] = s
 	}
 	if len(p.affinityList) == 0 && len(cl.apart) == 0 {

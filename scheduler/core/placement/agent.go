@@ -47,8 +47,8 @@ type agent struct {
 	attributes    Attributes
 	set           int    // number of its set of attributes, see Placer.sets
 	version       uint32 // identifies the agent with its host and set; 0 until it has them
-	visits        *int   // Placer.Visits
-	described     bool   // host, attributes and set have been set
+	placer        *Placer
+	described     bool // host, attributes and set have been set
 	total         Amounts
 	totalPorts    []PortRange
 	active        bool // as reported by the master; true while unknown
@@ -77,7 +77,7 @@ type agent struct {
 
 	lastFree   Amounts    // free when its offers were used or returned
 	residents  []resident // live and launched tasks
-	claim      *Class     // class that its free capacity is reserved for, nil if none
+	claim      *claim     // nil if there is none
 	tasks      int        // live and launched
 	used       Amounts
 	allocation allocation
@@ -109,8 +109,13 @@ func (a *agent) value(attribute string) (string, bool) {
 	return a.attributes.Attribute(attribute)
 }
 
-// unused returns the resources of an agent that Perigee's tasks and volumes do not use.
-func (a *agent) unused() Amounts { return a.total.Minus(a.used).Minus(a.storage.idle()) }
+// available returns the resources in an agent's offers, or else those that it should have free.
+func (a *agent) available() Amounts {
+	if len(a.offers) == 0 {
+		return a.unused()
+	}
+	return a.free
+}
 
 // Status is an agent as placement sees it.
 type Status struct {
@@ -133,7 +138,9 @@ type Status struct {
 	Claims        []Claim
 	MesosBarred   Barred // Barred, apart from a user's hold
 	Drain         DrainStage
-	Unregistered  bool // known only from its tasks
+	Unregistered  bool                // known only from its tasks
+	Retired       bool                // see Placer.SetRetired
+	Reservations  []*ReservedInstance // of its machine
 }
 
 // Claim means that the tasks of Job keep those of Others off all agents that have the same value of
@@ -177,7 +184,8 @@ func (p *Placer) Agents() []Status {
 			Holds: len(a.offers) > 0, Ports: a.nports, Tasks: a.tasks, Lingering: a.lingering,
 			Used: a.used.Plus(a.storage.idle()), Storage: a.storage.listed,
 			Active: a.active, Barred: a.barred, Held: a.held, Maintenance: a.maintenance, Images: a.images,
-			Claims: claims[a.host], MesosBarred: a.mesosBarred, Drain: p.drains[a.host], Unregistered: !a.registered})
+			Claims: claims[a.host], MesosBarred: a.mesosBarred, Drain: p.drains[a.host], Unregistered: !a.registered,
+			Retired: p.retired[a.host], Reservations: a.reservations()})
 	}
 	return all
 }
@@ -271,7 +279,7 @@ func (p *Placer) SetProgram(agent, path string) {
 func (p *Placer) agent(id, host, url string) *agent {
 	a := p.agents[id]
 	if a == nil {
-		a = &agent{id: id, active: true, offeredIndex: -1, visits: &p.Visits}
+		a = &agent{id: id, active: true, offeredIndex: -1, placer: p}
 		if p.savedStartTime != nil {
 			a.starts.set(p.savedStartTime(id))
 		} else {
@@ -324,7 +332,7 @@ func (p *Placer) setAttributes(a *agent, host string, attributes Attributes) {
 	if a.host != host || a.set != set || a.attributes == nil {
 		a.host, a.attributes, a.set, a.held, a.lastResort = host, attributes, set, p.held[host], p.lastResort[host]
 		p.groupings, p.hosts, p.sorted = nil, nil, nil
-		if a.tasks > 0 {
+		if a.tasks > 0 || attributes != nil && len(a.reservations()) > 0 {
 			p.reindexAgent(a)
 		}
 	}

@@ -16,16 +16,9 @@ func (a Amounts) Plus(b Amounts) Amounts {
 	return Amounts{CPUs: a.CPUs + b.CPUs, Memory: a.Memory + b.Memory, Disk: a.Disk + b.Disk, GPUs: a.GPUs + b.GPUs}
 }
 
-// String lists the amounts that are not zero: 4 CPUs, 2GiB memory.
-func (a Amounts) String() string {
-	var parts []string
-	for _, r := range resources {
-		if n := r.get(a); n != 0 {
-			parts = append(parts, r.text(n))
-		}
-	}
-	return strings.Join(parts, ", ")
-}
+func (a Amounts) String() string { return Charge{Amounts: a}.String() }
+
+func (a Amounts) each() [4]int64 { return [...]int64{a.CPUs, a.Memory, a.Disk, a.GPUs} }
 
 // Times returns the sum of n such amounts.
 func (a Amounts) Times(n int64) Amounts {

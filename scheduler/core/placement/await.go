@@ -23,6 +23,8 @@ type timings struct {
 	first     int64 // when the first run began, Unix ms
 	runTime   int64 // how long a run takes
 	since     int64 // when the last one ended, or the queue began, Unix ms
+	longest   int64 // of the recent runs, from launch to end
+	timeout   int64 // of the spec
 	singleUse bool  // executors end with their run, or that is not known yet
 }
 

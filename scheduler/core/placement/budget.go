@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
 // Budget limits the resources of a team's jobs, in production or elsewhere. The needs of services are reserved, whether
@@ -12,15 +14,45 @@ type Budget struct {
 	// Of names the owner: "team web in production".
 	Of string
 	// Limit has negative amounts for unlimited resources.
-	Limit    Amounts
-	Reserved Amounts // by services, and by persistent volumes and their jobs
-	Running  Amounts // by runs
+	Limit    Charge
+	Reserved Charge // by services and reservations
+	Running  Charge // by runs
 	// Weight of the team's tasks when several teams wait, in hundredths.
 	Weight int64
 }
 
+// Charge has the resources that count toward a Budget.
+type Charge struct {
+	Amounts
+	Ports int64
+}
+
+// ChargeOf returns the charge for one task of a spec with defaults.
+func ChargeOf(spec *api.Spec) Charge { return Charge{NeedsOf(spec), int64(len(spec.Ports))} }
+
+func (cl *Class) charge() Charge { return Charge{cl.requests, int64(cl.ports)} }
+
+// Plus, Minus, Times and Above are those of Amounts.
+func (c Charge) Plus(d Charge) Charge  { return Charge{c.Amounts.Plus(d.Amounts), c.Ports + d.Ports} }
+func (c Charge) Minus(d Charge) Charge { return c.Plus(d.Times(-1)) }
+func (c Charge) Times(n int64) Charge  { return Charge{c.Amounts.Times(n), c.Ports * n} }
+func (c Charge) Above(d Charge) Charge {
+	return Charge{c.Amounts.Above(d.Amounts), max(c.Ports-d.Ports, 0)}
+}
+
+// String lists the amounts that are not zero: 4 CPUs, 2GiB memory.
+func (c Charge) String() string {
+	var parts []string
+	for _, r := range resources {
+		if n := r.get(c); n != 0 {
+			parts = append(parts, r.text(n))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
 // Unlimited is the limit of a team without a quota.
-var Unlimited = Amounts{CPUs: -1, Memory: -1, Disk: -1, GPUs: -1}
+var Unlimited = Charge{Amounts{CPUs: -1, Memory: -1, Disk: -1, GPUs: -1}, -1}
 
 // NewBudget returns the budget of a team without a quota.
 func NewBudget(owner string) *Budget { return &Budget{Of: owner, Limit: Unlimited, Weight: 100} }
@@ -28,7 +60,7 @@ func NewBudget(owner string) *Budget { return &Budget{Of: owner, Limit: Unlimite
 // resource is one of the amounts, as users name it.
 type resource struct {
 	name   string
-	get    func(Amounts) int64
+	get    func(Charge) int64
 	format func(int64) string
 }
 
@@ -41,16 +73,17 @@ func (r *resource) text(n int64) string {
 	return text
 }
 
-// resources lists the resources in Amounts.
+// resources lists the resources in a Charge.
 var resources = []resource{
-	{"CPUs", func(a Amounts) int64 { return a.CPUs }, formatThousandths},
-	{"memory", func(a Amounts) int64 { return a.Memory }, formatMiB},
-	{"disk", func(a Amounts) int64 { return a.Disk }, formatMiB},
-	{"GPUs", func(a Amounts) int64 { return a.GPUs }, formatThousandths},
+	{"CPUs", func(a Charge) int64 { return a.CPUs }, formatThousandths},
+	{"memory", func(a Charge) int64 { return a.Memory }, formatMiB},
+	{"disk", func(a Charge) int64 { return a.Disk }, formatMiB},
+	{"GPUs", func(a Charge) int64 { return a.GPUs }, formatThousandths},
+	{"ports", func(a Charge) int64 { return a.Ports }, func(n int64) string { return fmt.Sprint(n) }},
 }
 
 // LimitText lists the limits of a budget, "" if there are none.
-func LimitText(limit Amounts) string {
+func LimitText(limit Charge) string {
 	var parts []string
 	for _, r := range resources {
 		if n := r.get(limit); n >= 0 {
@@ -61,7 +94,7 @@ func LimitText(limit Amounts) string {
 }
 
 // Exceeds returns which limits need would exceed on top of used, "" if none.
-func (b *Budget) Exceeds(used, need Amounts) string {
+func (b *Budget) Exceeds(used, need Charge) string {
 	var parts []string
 	for _, r := range resources {
 		if limit := r.get(b.Limit); limit >= 0 && r.get(need) > 0 && r.get(used)+r.get(need) > limit {
@@ -76,14 +109,14 @@ func (b *Budget) Exceeds(used, need Amounts) string {
 }
 
 // isPrepaid reports whether the tasks of a class count in Budget.Reserved.
-func (cl *Class) isPrepaid() bool { return cl.isService || cl.volumes != nil }
+func (cl *Class) isPrepaid() bool { return cl.isService || cl.isReserved() }
 
 // OverBudgetReason returns which limits keep the runs of a class waiting, "" if none does.
 func (cl *Class) OverBudgetReason() string {
 	if cl.Budget == nil || cl.isPrepaid() {
 		return ""
 	}
-	return cl.Budget.Exceeds(cl.Budget.Reserved.Plus(cl.Budget.Running), cl.requests)
+	return cl.Budget.Exceeds(cl.Budget.Reserved.Plus(cl.Budget.Running), cl.charge())
 }
 
 // overBudget reports whether the next run of a class has to wait until its team uses less.
@@ -93,7 +126,7 @@ func (cl *Class) overBudget() bool {
 		return false
 	}
 	for _, r := range resources {
-		if limit, need := r.get(b.Limit), r.get(cl.requests); limit >= 0 && need > 0 &&
+		if limit, need := r.get(b.Limit), r.get(cl.charge()); limit >= 0 && need > 0 &&
 			r.get(b.Reserved)+r.get(b.Running)+need > limit {
 			return true
 		}
@@ -104,7 +137,7 @@ func (cl *Class) overBudget() bool {
 // spend adds n launched runs of a class to its budget.
 func (cl *Class) spend(n int64) {
 	if cl.Budget != nil && !cl.isPrepaid() {
-		cl.Budget.Running = cl.Budget.Running.Plus(cl.requests.Times(n))
+		cl.Budget.Running = cl.Budget.Running.Plus(cl.charge().Times(n))
 	}
 }
 
@@ -117,7 +150,7 @@ func (l *lane) load() int64 {
 }
 
 // Affords returns how many times need fits into the limits on top of used; math.MaxInt without limits.
-func (b *Budget) Affords(used, need Amounts) int {
+func (b *Budget) Affords(used, need Charge) int {
 	n := math.MaxInt
 	for _, r := range resources {
 		if limit := r.get(b.Limit); limit >= 0 && r.get(need) > 0 {

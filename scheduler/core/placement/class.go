@@ -34,6 +34,8 @@ type Class struct {
 	requests     Amounts      // by the spec
 	need         Amounts      // including the executor's
 	volumes      *volumeNeeds // nil without persistent volumes
+	binding      *binding     // nil unless boundTo has made it
+	priority     int32        // of the task that is being placed or explained
 	ports        int
 	fixedPorts   []fixedPort
 	runtime      Runtime
@@ -89,7 +91,8 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		ports: len(spec.Ports), isService: spec.Kind == api.KindService, runtime: runtime,
 		spread: spec.SpreadOver(), fixedPorts: fixedPortsOf(spec), constraints: req.constraints,
 		prefers: req.prefers, shares: req.shares, isSlow: req.isSlow()}
-	cl.setVolumes(spec.PersistentVolumes())
+	cl.setVolumes(spec)
+	cl.timings.timeout = spec.Timeout.Millis()
 	// Port mappings belong to the container, so the next run could not have its own.
 	mapsPorts := runtime.Bridge && cl.ports > 0
 	cl.reuses = !cl.isService && spec.Isolation != api.IsolationFresh && !mapsPorts
@@ -101,7 +104,7 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 	}
 	slices.SortFunc(cl.limits, func(a, b limit) int { return cmp.Compare(a.attribute, b.attribute) })
 	for _, l := range cl.limits {
-		cl.countBy(l.attribute)
+		cl.trackAttribute(l.attribute)
 	}
 	for _, attribute := range slices.Concat(cl.spread, req.templateAttributes) {
 		cl.trackAttribute(attribute)
@@ -155,14 +158,6 @@ func (cl *Class) WithMemory(memory uint32) *Class {
 // Requests returns the resources that a task requests, without its executor's.
 func (cl *Class) Requests() Amounts { return cl.requests }
 
-// countBy makes the siblings count tasks by the values of an attribute.
-func (cl *Class) countBy(attribute string) {
-	if cl.siblings.by[attribute] == nil {
-		cl.siblings.by[attribute] = map[string]int{}
-	}
-	cl.trackAttribute(attribute)
-}
-
 // trackAttribute stores the value of an attribute with each placed task, see Place.On.
 func (cl *Class) trackAttribute(attribute string) {
 	if !isHost(attribute) && !slices.Contains(cl.attributes, attribute) {
@@ -197,14 +192,17 @@ func (cl *Class) Unblock() {
 // Siblings are the live, launched tasks of one job. Limits and spreading count them
 // together.
 type Siblings struct {
-	by     map[string]map[string]int // by attribute and value, for host and watched attributes
-	layout *layout                   // of a service, as of an earlier pass
+	hosts    map[string]int
+	by       map[Attribute]int // by the attributes that tasks have recorded
+	reserved []*ReservedInstance
+	layout   *layout // of a service, as of an earlier pass
 
 	maxRunning int // see Placer.SetMaxRunning
 	cappedAt   int64
 
 	job           string
-	live          int              // tasks
+	live          int              // launched tasks
+	placed        int              // reservations, and tasks without one
 	affinities    []*affinityIndex // indexes that count these tasks
 	repelledBy    []*affinityIndex // indexes of the tasks that repel them
 	affinityEpoch int              // Placer.affinityEpoch when these were found
@@ -213,23 +211,34 @@ type Siblings struct {
 
 // NewSiblings returns an empty set.
 func NewSiblings() *Siblings {
-	return &Siblings{by: map[string]map[string]int{hostAttribute: {}}}
+	return &Siblings{hosts: map[string]int{}, by: map[Attribute]int{}}
 }
 
 // Len returns the number of tasks.
 func (s *Siblings) Len() int { return s.live }
 
-// count adds n to the count of the places where a task runs.
+// count adds n to the count of the places where a task runs. A later deploy may limit any of them.
 func (s *Siblings) count(t *record.Task, n int) {
-	for attribute, counts := range s.by {
-		value, ok := t.Host, true
-		if attribute != hostAttribute {
-			value, ok = t.PlacedOn[attribute]
-		}
-		if ok {
-			if counts[value] += n; counts[value] == 0 {
-				delete(counts, value)
-			}
-		}
+	addCount(s.hosts, t.Host, n)
+	for name, value := range t.PlacedOn {
+		addCount(s.by, Attribute{name, value}, n)
 	}
 }
+
+// at returns the number of tasks with a value of an attribute.
+func (s *Siblings) at(attribute, value string) int {
+	if attribute == hostAttribute {
+		return s.hosts[value]
+	}
+	return s.by[Attribute{attribute, value}]
+}
+
+func addCount[K comparable](counts map[K]int, key K, n int) {
+	counts[key] += n
+	if n < 0 && counts[key] == 0 {
+		delete(counts, key)
+	}
+}
+
+// Running returns the number of launched tasks of the deploy.
+func (cl *Class) Running() int { return cl.running }

@@ -45,6 +45,15 @@ func (p *Placer) SetDrainStage(host string, stage DrainStage) {
 	}
 }
 
+// IsDraining reports whether a machine is being drained, or has been.
+func (p *Placer) IsDraining(host string) bool { return p.drains[host] != NotDraining }
+
+// IsEvacuated reports whether a machine takes no more pinned tasks.
+func (p *Placer) IsEvacuated(host string) bool { return p.drains[host] == Evacuated }
+
+// HasDrains reports whether any machine is being drained, or waits for that.
+func (p *Placer) HasDrains() bool { return len(p.drains)+len(p.lastResort) > 0 }
+
 // Eligibility returns the eligibility of an agent for a class.
 func (p *Placer) Eligibility(cl *Class, agent string) Eligibility {
 	if a := p.agents[agent]; a != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Explain returns the reason why the tasks of a class are pending: how many agents each filter rejects, counting only
@@ -20,13 +21,13 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 		reason.Summary = "Mesos offers no agents to this framework"
 		return reason
 	}
-	for _, l := range p.order {
-		if l.pinned && l.class == cl && l.n > 0 {
-			return p.explainPins(l)
-		}
-	}
-	if cl.volumes != nil {
-		defer p.countHomes(cl)()
+	switch l := p.laneOf(cl); {
+	case l == nil:
+	case l.pinned:
+		return p.explainPins(l)
+	case p.Wait(l.head()) != "":
+		reason.Summary = p.Wait(l.head())
+		return reason
 	}
 	p.prepareRules(cl)
 	var counts [numFilters]int
@@ -61,6 +62,9 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	if text := p.preferenceText(cl); text != "" {
 		reason.Summary += "; " + text
 	}
+	if i := slices.IndexFunc(p.claims, func(c *claim) bool { return c.class == cl && c.isActive() }); i >= 0 {
+		reason.Summary += "; " + p.claims[i].describe()
+	}
 	if q := p.exceededQuota(cl.need); q != nil && counts[fits] == 0 {
 		reason.Summary, reason.Refused = q.describe(cl.need), nil
 		return reason
@@ -70,6 +74,32 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 		reason.Nearest = fmt.Sprintf("%s: %s", nearest.host, cl.detail(f, nearest.freeFor(f)))
 	}
 	return reason
+}
+
+// laneOf returns a lane of a class, or nil. It prefers an unpinned one, since pinned tasks have reasons of their own.
+func (p *Placer) laneOf(cl *Class) (found *lane) {
+	for _, l := range p.order {
+		if l.class == cl && l.n > 0 && (found == nil || found.pinned && !l.pinned) {
+			found, cl.priority = l, l.priority
+		}
+	}
+	return found
+}
+
+// Wait returns why no capacity would help a task at present, or "".
+func (p *Placer) Wait(t Task) string {
+	if !t.Class().isReserved() {
+		return ""
+	}
+	return p.Reserver.DemandOf(t).Wait
+}
+
+// nameOf names a job in a reason, which all who see the job of the class may read. Holders has the hidden names.
+func (cl *Class) nameOf(job string) string {
+	if record.SameStage(job, cl.Job) {
+		return job
+	}
+	return "a job of another team or stage"
 }
 
 // firstByName returns the agent that sorts first. a may be nil.
@@ -82,9 +112,20 @@ func firstByName(a, b *agent) *agent {
 
 // example returns a suffix for a filter's detail that says why it rejects one agent, or "".
 func (cl *Class) example(f filter, a *agent) string {
+	if problem := cl.diagnose(f, a); problem != "" {
+		return fmt.Sprintf(", but %s %s", a.host, problem)
+	}
+	return ""
+}
+
+// diagnose returns why a filter rejects an agent, as a predicate; "" if its detail says it all.
+func (cl *Class) diagnose(f filter, a *agent) string {
+	if f == byClaim {
+		return fmt.Sprintf("holds %s for %s", a.claim.need, cl.nameOf(a.claim.class.Job))
+	}
 	for _, r := range cl.rules {
 		if r.filter == f && r.diagnose != nil {
-			return fmt.Sprintf(", but %s %s", a.host, r.diagnose(cl, a))
+			return r.diagnose(cl, a)
 		}
 	}
 	return ""
@@ -115,10 +156,7 @@ const hidden = 1
 
 // freeFor returns how much an agent has free of the resource that a filter checks.
 func (a *agent) freeFor(f filter) int64 {
-	free := a.free
-	if len(a.offers) == 0 {
-		free = a.unused()
-	}
+	free := a.available()
 	switch f {
 	case byCPUs:
 		return free.CPUs
@@ -178,7 +216,7 @@ func (cl *Class) detail(f filter, limit int64) string {
 	case byPorts:
 		return fmt.Sprintf("needs %d, the most free is %d", cl.ports, limit)
 	case byClaim:
-		return "free resources are reserved for a task of higher priority"
+		return "must not delay a task that is ahead of it"
 	case byStarts:
 		return fmt.Sprintf("%d executors are starting, and more would not register in time", limit)
 	case byStray:

@@ -3,6 +3,7 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -18,7 +19,7 @@ const (
 // queuedPins yields the queued tasks of a lane of pinned tasks, oldest first.
 func (l *lane) queuedPins(yield func(Task) bool) {
 	for _, t := range l.tasks {
-		if t.Placement().queued && !yield(t) {
+		if l.has(t) && !yield(t) {
 			return
 		}
 	}
@@ -32,9 +33,12 @@ func (p *Placer) explainPins(l *lane) api.PendingReason {
 			parts = append(parts, fmt.Sprintf("and %d more", l.n-maxNamedAgents))
 			break
 		}
-		parts = append(parts, p.ExplainPinned(l.class, t.Record().Pin))
+		parts = append(parts, p.ExplainPinned(t))
+		if !l.class.isService {
+			return api.PendingReason{Deploy: l.class.Deploy, Agents: 1, Summary: parts[0]}
+		}
 	}
-	return api.PendingReason{Deploy: l.class.Deploy, Agents: l.n, Summary: strings.Join(parts, "; ")}
+	return api.PendingReason{Deploy: l.class.Deploy, Agents: l.n, Summary: strings.Join(slices.Compact(parts), "; ")}
 }
 
 // PinnedReasons returns why pinned tasks are pending, by task. It has the oldest ones of each lane.
@@ -46,7 +50,7 @@ func (p *Placer) PinnedReasons() map[string]string {
 		}
 		limit := len(reasons) + maxExplainedPins
 		for t := range l.queuedPins {
-			if reasons[t.Record().Id] = p.ExplainPinned(l.class, t.Record().Pin); len(reasons) == limit {
+			if reasons[t.Record().Id] = p.ExplainPinned(t); len(reasons) == limit {
 				break
 			}
 		}
@@ -54,19 +58,37 @@ func (p *Placer) PinnedReasons() map[string]string {
 	return reasons
 }
 
-// ExplainPinned returns why a task of a class does not start on the agent that it is pinned to.
-func (p *Placer) ExplainPinned(cl *Class, agent string) string {
-	p.prepareRules(cl)
+// ExplainPinned returns why a queued task does not start on the agent that it is pinned to.
+func (p *Placer) ExplainPinned(t Task) string {
+	cl, a := p.pinnedClass(t)
+	reason := p.explainOn(cl, p.PinOf(t))
+	if a != nil && a.claim != nil && a.claim.class == cl.origin() {
+		reason += "; " + a.claim.describe()
+	}
+	return reason
+}
+
+func (p *Placer) explainOn(cl *Class, agent string) string {
 	a, host := p.agents[agent], cmp.Or(p.HostOf(agent), "agent "+agent)
-	f := p.rejectsPinned(cl, a)
-	switch q := p.exceededQuota(cl.need); {
+	switch f, q := p.rejectsPinned(cl, a), p.exceededQuota(cl.need); {
+	case f == byWait:
+		return cl.binding.Wait
 	case f == byActive:
 		return host + " is " + noContact
 	case q != nil:
 		return host + ": " + q.describe(cl.need)
 	case f == fits:
-		return host + ": " + WaitsForTurn
+		return cmp.Or(cl.siblings.CappedReason(), host+": "+WaitsForTurn)
+	default:
+		return cl.explainFilter(a, f)
+	}
+}
+
+// explainFilter returns why a filter rejects one agent.
+func (cl *Class) explainFilter(a *agent, f filter) string {
+	if cl.binding != nil {
+		return cl.explainBound(a, f)
 	}
 	detail := strings.Replace(cl.detail(f, a.freeFor(f)), "the most free is", "and the agent has", 1)
-	return fmt.Sprintf("%s on %s (%s%s)", filterNames[f], host, detail, cl.example(f, a))
+	return fmt.Sprintf("%s on %s (%s%s)", filterNames[f], a.host, detail, cl.example(f, a))
 }

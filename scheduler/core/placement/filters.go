@@ -28,6 +28,7 @@ const (
 	byNear
 	byApart
 	byVolume
+	byChoice
 	byClaim
 	byCPUs
 	byMemory
@@ -38,19 +39,25 @@ const (
 	byActive // only in explanations: an agent with an offer is active
 	byOffer  // only in explanations
 	byStray  // only for pinned tasks
+	byWait   // only for pinned tasks: see Demand.Wait
 	numFilters
 )
 
+// isCapacity reports whether a filter is about resources that ending tasks free.
+func (f filter) isCapacity() bool { return byCPUs <= f && f <= byFreeGPUs }
+
 var filterNames = [numFilters]string{
 	"", "held", "deactivated", "gpus", "maintenance", "region", "images", "constraint", "limit", "fixed-port", "share",
-	"near", "apart", "volume", "claim", "cpus", "memory", "disk", "free-gpus", "ports", "starts", "agent", "offer",
-	"stray",
+	"near", "apart", "volume", "spread", "claim", "cpus", "memory", "disk", "free-gpus", "ports", "starts", "agent",
+	"offer", "stray", "wait",
 }
 
 // rule is a filter that depends on the agent and on the tasks there, not on what the
 // agent currently offers.
 type rule struct {
 	filter filter
+	// countsTasks means that the rule is about where other tasks are.
+	countsTasks bool
 	// applies reports whether the class's spec uses the rule. If not, the rule is
 	// skipped.
 	applies func(*Class) bool
@@ -72,7 +79,7 @@ var rules = []rule{
 		applies:  func(cl *Class) bool { return len(cl.constraints.all) > 0 || len(cl.spread) > 0 },
 		rejects:  func(cl *Class, a *agent) bool { return !cl.meets(a) },
 		describe: (*Class).constraintTexts},
-	{filter: byLimit,
+	{filter: byLimit, countsTasks: true,
 		applies:  func(cl *Class) bool { return len(cl.limits) > 0 },
 		rejects:  (*Class).reachedLimit,
 		describe: (*Class).limitTexts},
@@ -81,23 +88,27 @@ var rules = []rule{
 		rejects:  (*Class).conflictsOnPort,
 		describe: (*Class).fixedPortText,
 		diagnose: (*Class).portProblem},
-	{filter: byShare,
+	{filter: byShare, countsTasks: true,
 		applies:  func(cl *Class) bool { return len(cl.shares.all) > 0 },
 		rejects:  (*Class).breaksShare,
 		describe: (*Class).shareTexts},
-	{filter: byNear,
+	{filter: byNear, countsTasks: true,
 		applies:  func(cl *Class) bool { return len(cl.near) > 0 },
 		rejects:  (*Class).violatesNear,
 		describe: (*Class).nearTexts},
-	{filter: byApart,
+	{filter: byApart, countsTasks: true,
 		applies:  func(cl *Class) bool { return len(cl.apart) > 0 },
 		rejects:  (*Class).violatesApart,
 		describe: (*Class).apartTexts},
 	{filter: byVolume,
-		applies:  func(cl *Class) bool { return cl.volumes != nil },
-		rejects:  func(cl *Class, a *agent) bool { return cl.homeProblem(a) != "" },
+		applies:  (*Class).isReserved,
+		rejects:  func(cl *Class, a *agent) bool { return cl.reservationProblem(a) != "" },
 		describe: func(*Class) string { return "needs a reservation for its volumes" },
-		diagnose: (*Class).homeProblem},
+		diagnose: (*Class).reservationProblem},
+	{filter: byChoice, countsTasks: true,
+		applies:  (*Class).isReserved,
+		rejects:  (*Class).awaitsBetter,
+		describe: (*Class).choiceText},
 }
 
 // rulesReject checks the filters that do not depend on offers.
@@ -113,11 +124,11 @@ func (cl *Class) rulesReject(a *agent) filter {
 			return r.filter
 		}
 	}
-	if a.claim != nil && cl.isClaimedByOther(a) {
-		return byClaim
-	}
 	if cl.repelled && cl.violatesApart(a) { // by jobs that are apart from this one
 		return byApart
+	}
+	if a.claim != nil && cl.isClaimedByOther(a) {
+		return byClaim
 	}
 	return fits
 }
@@ -182,7 +193,7 @@ func (cl *Class) constraintTexts() string {
 
 func (cl *Class) reachedLimit(a *agent) bool {
 	for _, l := range cl.limits {
-		if value, ok := a.value(l.attribute); !ok || cl.siblings.by[l.attribute][value] >= l.maxTasks {
+		if value, ok := a.value(l.attribute); !ok || cl.siblings.at(l.attribute, value) >= l.maxTasks {
 			return true
 		}
 	}
@@ -240,8 +251,9 @@ func (cl *Class) shortfall(free Amounts, ports int) (f filter, missing int64) {
 // wouldReject is like rejects, but also works for agents that currently offer nothing, by using the resources that
 // Perigee's own tasks leave free. short grows with the amount missing, to find the agent that fits best.
 func (cl *Class) wouldReject(a *agent) (f filter, short int64) {
-	if f := cl.rulesReject(a); f != fits {
-		return f, 0
+	ruled := cl.rulesReject(a)
+	if ruled != fits && ruled != byClaim {
+		return ruled, 0
 	}
 	offers := len(a.offers) > 0
 	free, ports := a.free, a.nports
@@ -259,6 +271,8 @@ func (cl *Class) wouldReject(a *agent) (f filter, short int64) {
 		return f, short
 	}
 	switch {
+	case ruled != fits: // a claim is the reason only if the task would fit otherwise
+		return ruled, 0
 	case a.starts.full():
 		return byStarts, 0
 	case !offers:
@@ -266,3 +280,6 @@ func (cl *Class) wouldReject(a *agent) (f filter, short int64) {
 	}
 	return fits, 0
 }
+
+// hasRoom reports whether a result of wouldReject leaves only a short wait.
+func (f filter) hasRoom() bool { return f == fits || f == byOffer || f == byStarts }

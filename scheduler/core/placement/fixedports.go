@@ -25,6 +25,10 @@ func fixedPortsOf(spec *api.Spec) (fixed []fixedPort) {
 	return fixed
 }
 
+func (cl *Class) hasFixedPort(port fixedPort) bool {
+	return slices.ContainsFunc(cl.fixedPorts, func(f fixedPort) bool { return f.number == port.number })
+}
+
 // portCounts has a count for each port number. It may be nil.
 type portCounts []int32
 
@@ -76,7 +80,7 @@ func (p *Placer) vacatePorts(a *agent, t *record.Task, cl *Class) {
 	a.releasePorts(t)
 	p.markFresh(a) // Mesos may have offered the ports before the update
 	for _, f := range cl.fixedPorts {
-		if cl.isService && a.keepers[f.number] == "" {
+		if cl.isService && !cl.isReserved() && a.keepers[f.number] == "" {
 			a.keepers[f.number] = cl.Job
 			p.portReservations.kept[cl.Job] = append(p.portReservations.kept[cl.Job], keptPort{a, f.number})
 		}
@@ -103,10 +107,22 @@ func (p *Placer) releaseKeptPorts(job string, cl *Class) {
 
 // ownerOf returns the job that keeps a class from using a port of an agent, or "".
 func (cl *Class) ownerOf(a *agent, port uint32) string {
-	if keeper := a.keepers[port]; keeper != "" && keeper != cl.Job {
+	if holder := a.portHolders()[port]; holder != "" && (holder != cl.Job || cl.binding == nil) {
+		return holder // otherwise its predecessor has it
+	}
+	for _, r := range a.reservations() {
+		switch {
+		case !slices.Contains(r.At.Ports, port):
+		case cl.binding != nil && r.isOf(cl.Job, cl.binding.Instance), r == a.placer.stopping:
+			return ""
+		default:
+			return r.At.Job
+		}
+	}
+	if keeper := a.keepers[port]; keeper != cl.Job {
 		return keeper
 	}
-	return a.portHolders()[port]
+	return ""
 }
 
 // portHolders returns the job that uses each port of an agent. Only clusters with fixed ports pay for this index.
@@ -165,7 +181,8 @@ func (cl *Class) NeedsPortOf(t Task) bool {
 
 // missesPortInOffers reports whether an agent's offers lack a fixed port of a class.
 func (cl *Class) missesPortInOffers(a *agent) bool {
-	return slices.ContainsFunc(cl.fixedPorts, func(f fixedPort) bool { return rangeOf(a.ports, f.number) < 0 })
+	return cl.ports > 0 &&
+		slices.ContainsFunc(cl.fixedPorts, func(f fixedPort) bool { return rangeOf(a.ports, f.number) < 0 })
 }
 
 func (cl *Class) fixedPortText() string {
@@ -185,10 +202,8 @@ func (cl *Class) portProblem(a *agent) string {
 		case holder == "":
 		case holder == cl.Job:
 			return fmt.Sprintf("has given %d to another task of this job", f.number)
-		case record.SameStage(holder, cl.Job):
-			return fmt.Sprintf("has given %d to %s", f.number, holder)
 		default:
-			return fmt.Sprintf("has given %d to a job of another team or stage", f.number)
+			return fmt.Sprintf("has given %d to %s", f.number, cl.nameOf(holder))
 		}
 	}
 	return "does not offer it: another framework has it, or a container that is stopping"

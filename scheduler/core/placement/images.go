@@ -124,8 +124,8 @@ func (p *Placer) LacksContainerizer(c api.Containerizer) bool {
 	})
 }
 
-// homeOf returns the agent that has a task's image, nil if the task does not fit there now.
-func (p *Placer) homeOf(cl *Class, id string) *agent {
+// agentWithImage returns the agent that has a task's image, nil if the task does not fit there now.
+func (p *Placer) agentWithImage(cl *Class, id string) *agent {
 	if a := p.agents[id]; a != nil && len(a.offers) > 0 && !a.lastResort && cl.rejects(a) == fits {
 		return a
 	}

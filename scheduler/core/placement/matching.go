@@ -39,7 +39,7 @@ func (c *conditions) matchHost(a *agent) uint32 {
 // match is metAt after a miss of a cache.
 func (c *conditions) match(a *agent) uint32 {
 	if c.cost > 0 {
-		*a.visits += c.cost
+		a.placer.Visits += c.cost
 	}
 	return c.metAt(withHost{a})
 }

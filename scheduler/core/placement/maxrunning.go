@@ -21,6 +21,9 @@ func (p *Placer) SetMaxRunning(s *Siblings, limit int) {
 
 func (s *Siblings) isCapped() bool { return s.maxRunning > 0 && s.live >= s.maxRunning }
 
+// mayLaunch reports whether max_running and the team's quota allow another task.
+func (cl *Class) mayLaunch() bool { return !cl.siblings.isCapped() && !cl.overBudget() }
+
 // Launchable returns how many more tasks max_running allows; math.MaxInt without a limit.
 func (s *Siblings) Launchable() int {
 	if s.maxRunning == 0 {
@@ -52,7 +55,7 @@ func (l *lane) hasDemand() bool { return l.n > 0 && !l.class.siblings.isCapped()
 func (p *Placer) Unclaimed(cl *Class, n int) int {
 	launchable := cl.siblings.Launchable()
 	for _, c := range p.claims {
-		if c.class.siblings == cl.siblings && c.agent.claim == c.class {
+		if c.class.siblings == cl.siblings && c.isActive() && !c.isHold() {
 			launchable--
 		}
 	}

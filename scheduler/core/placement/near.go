@@ -7,8 +7,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // A job may require its tasks to be near those of other jobs (affinity: on agents with the same value of an attribute),
@@ -76,7 +74,7 @@ func (p *Placer) resolveAffinity(cl *Class) {
 			r.index = p.affinityFor(r.key(cl.Job, false))
 		}
 		r.index.used = p.now
-		r.maySeed = r.index.empty() && cl.siblings.live == 0 || p.onlyOnHeldHosts(r.index)
+		r.maySeed = r.index.empty() && cl.siblings.placed == 0 || p.onlyOnHeldHosts(r.index)
 	}
 	if cl.maySeed() {
 		p.findMutual(cl)
@@ -149,10 +147,7 @@ func (cl *Class) apartTexts() string {
 	}
 	for _, c := range cl.siblings.repelledBy {
 		if !c.empty() {
-			repeller := c.repeller
-			if !record.SameStage(repeller, cl.Job) { // all who see this job read the reason
-				repeller = "a job of another team or stage"
-			}
+			repeller := cl.nameOf(c.repeller)
 			texts = append(texts, fmt.Sprintf("%s keeps this job off each %s that it runs on", repeller, c.attribute))
 		}
 	}

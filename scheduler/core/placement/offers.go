@@ -151,3 +151,14 @@ func (p *Placer) Take(agent string, need Amounts) []string {
 	p.WantsOffers = true // for the rest of them
 	return p.release(a)
 }
+
+// Recheck retries the queued tasks on an agent after a change that causes no offer.
+func (p *Placer) Recheck(agent string) {
+	switch a := p.agents[agent]; {
+	case a == nil, p.queued == 0:
+	case len(a.offers) == 0:
+		p.WantsOffers = true // they may have been declined
+	default:
+		p.markFresh(a)
+	}
+}

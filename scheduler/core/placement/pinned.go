@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// A task of a per-agent service is pinned to one agent. The pinned tasks of a class share a lane, which indexes them by
-// agent, so that a pass visits only those that are new or whose agents have fresh offers.
+// The tasks of per-agent services, and those with a reservation, are pinned to one agent. The pinned tasks of a class
+// share a lane, which indexes them by agent, so that a pass visits only those that are new or have fresh offers.
 
 const (
 	// pinRetryInterval is how often to retry pinned tasks whose obstacle may go away without a fresh offer, in ms.
@@ -19,52 +19,119 @@ const (
 
 // pins are the queued tasks of a lane of pinned tasks.
 type pins struct {
-	byAgent map[string]Task
+	byAgent map[string][]Task // oldest first
+	agentOf map[Task]string
 	untried []string        // agents to try in the next pass
 	retries map[string]bool // agents to try at retryAt
 	retryAt int64
 	cursor  int // see PreemptionWindow
 }
 
+// pinFor returns the only agent that a task may run on, or "".
+func (p *Placer) pinFor(t Task) string {
+	if t.Class().isReserved() {
+		return p.Reserver.AgentOf(t)
+	}
+	return t.Record().Pin
+}
+
+// PinOf returns the agent that a task is queued for, or "".
+func (p *Placer) PinOf(t Task) string {
+	if state := t.Placement(); !state.queued || !state.pinned {
+		return ""
+	}
+	return p.lanes[keyOf(t)].pins.agentOf[t]
+}
+
+// Repin moves a queued task to another lane if its reservation has come, gone or moved.
+func (p *Placer) Repin(t Task) {
+	if age := p.Age(t); age != 0 && p.PinOf(t) != p.pinFor(t) {
+		p.Dequeue(t)
+		p.Enqueue(t)
+		p.KeepAge(t, age)
+	}
+}
+
 // addPin indexes a task that is about to join a lane.
-func (p *Placer) addPin(l *lane, t Task) {
+func (p *Placer) addPin(l *lane, t Task, agent string) {
 	if l.pins == nil {
-		l.pins = &pins{byAgent: map[string]Task{}, retries: map[string]bool{}}
+		l.pins = &pins{byAgent: map[string][]Task{}, agentOf: map[Task]string{}, retries: map[string]bool{}}
 	}
 	if len(l.tasks) > 2*l.n { // they leave in any order, and the first may wait forever
-		l.tasks = slices.DeleteFunc(l.tasks, func(t Task) bool { return !t.Placement().queued })
+		l.tasks = slices.DeleteFunc(l.tasks, func(t Task) bool { return !l.has(t) })
 	}
-	agent := t.Record().Pin
-	l.pins.byAgent[agent], l.pins.untried = t, append(l.pins.untried, agent)
+	l.pins.byAgent[agent], l.pins.agentOf[t] = append(l.pins.byAgent[agent], t), agent
+	l.pins.untried = append(l.pins.untried, agent)
 	p.WantsOffers = true // the agent's offers may have been declined
 }
 
+func (pins *pins) remove(t Task) {
+	agent := pins.agentOf[t]
+	delete(pins.agentOf, t)
+	switch all := pins.byAgent[agent]; {
+	case len(all) == 1:
+		delete(pins.byAgent, agent)
+	case all[0] == t:
+		pins.byAgent[agent] = all[1:]
+	default:
+		i := slices.Index(all, t)
+		pins.byAgent[agent] = slices.Delete(all, i, i+1)
+	}
+}
+
+// pinnedClass returns the class of a queued, pinned task, ready for the filters, and its agent, which may be nil.
+func (p *Placer) pinnedClass(t Task) (*Class, *agent) {
+	cl, pin := t.Class(), p.PinOf(t)
+	cl.priority = t.Record().Priority
+	p.Visits++
+	if !cl.isReserved() {
+		p.prepareRules(cl)
+		return cl, p.agents[pin]
+	}
+	d := p.Reserver.DemandOf(t)
+	if d.Agent != pin {
+		d.Wait = WaitsForTurn // until Repin
+	}
+	return cl.boundTo(p.agents[pin], d), p.agents[pin]
+}
+
 // placePinned calls place for each task of a lane that fits on its agent.
-func (p *Placer) placePinned(l *lane, place func(Task, *agent, *Executor)) {
+func (p *Placer) placePinned(l *lane, place placeFunc) {
 	pins := l.pins
 	p.collectUntried(pins)
-	p.prepareRules(l.class)
-	for ; len(pins.untried) > 0; pins.untried = pins.untried[1:] {
-		t, a := pins.byAgent[pins.untried[0]], p.agents[pins.untried[0]]
-		if t == nil || a == nil || len(a.offers) == 0 {
-			continue
-		}
-		if p.Defer != nil && p.Defer(t) {
+	for tried := make(map[*agent]bool); len(pins.untried) > 0; pins.untried = pins.untried[1:] {
+		a := p.agents[pins.untried[0]]
+		if a != nil && len(a.offers) > 0 && !tried[a] && !p.placeOn(a, l, place) {
 			break
 		}
-		if p.OnSearch != nil {
-			p.OnSearch(t)
-		}
-		switch p.rejectsPinned(l.class, a) {
-		case fits:
-			place(t, a, nil)
-		case byStray, byLimit, byShare, byNear, byApart, byActive:
-			pins.retries[a.id] = true
-		}
+		tried[a] = true
 	}
 	if len(pins.retries) > 0 && (p.retryAt == 0 || pins.retryAt < p.retryAt) {
 		p.retryAt = pins.retryAt
 	}
+}
+
+// placeOn tries the tasks of a lane that are pinned to an agent. It returns false if the lane is deferred.
+func (p *Placer) placeOn(a *agent, l *lane, place placeFunc) bool {
+	tasks := l.pins.byAgent[a.id]
+	if !l.class.isService { // runs share one reservation
+		tasks = tasks[:min(len(tasks), 1)]
+	}
+	for _, t := range slices.Clone(tasks) {
+		if p.Defer != nil && p.Defer(t) {
+			return false
+		}
+		if p.OnSearch != nil {
+			p.OnSearch(t)
+		}
+		cl, _ := p.pinnedClass(t)
+		switch f := p.rejectsPinned(cl, a); {
+		case f == fits && cl.mayLaunch() && place(l, t, cl, a, nil):
+		case f == fits, f == byWait, f == byStray, f == byActive, byLimit <= f && f <= byApart && f != byFixedPort:
+			l.pins.retries[a.id] = true
+		}
+	}
+	return true
 }
 
 // collectUntried adds the agents with fresh offers, and the retries that are due.
@@ -83,6 +150,9 @@ func (p *Placer) collectUntried(pins *pins) {
 
 // rejectsPinned returns the first filter that keeps a pinned task off its agent, which may be nil or have no offers.
 func (p *Placer) rejectsPinned(cl *Class, a *agent) filter {
+	if cl.binding != nil && cl.binding.Wait != "" {
+		return byWait
+	}
 	if a == nil || !a.registered {
 		return byActive
 	}
@@ -139,26 +209,21 @@ func (p *Placer) expireStrays() {
 	}
 }
 
-// FitsOnlyWithout reports whether a pinned task that has been pending for waited ms lacks something that old has.
-func (p *Placer) FitsOnlyWithout(t, old Task, waited int64) bool {
-	cl, a := t.Class(), p.agents[t.Record().Pin]
-	if a == nil || a.id != old.Record().Agent {
-		return false
-	}
-	p.prepareRules(cl)
-	switch f := p.rejectsPinned(cl, a); {
-	case f == fits, f == byStarts, f == byStray, f == byActive, f == byOffer && waited < offerWait:
-		return false
-	}
-	return cl.fitsInPlaceOf(old, *p.forPinned(a))
+// LacksRoom reports whether a pinned task that has been pending for waited ms needs something that a task may have.
+func (p *Placer) LacksRoom(t Task, waited int64) bool {
+	f := p.rejectsPinned(p.pinnedClass(t))
+	return f != fits && f != byStarts && f != byStray && f != byActive && (f != byOffer || waited >= offerWait)
 }
 
 // PreemptionWindow returns some queued tasks of a pinned task's lane. Repeated calls return all of them in turn.
 func (p *Placer) PreemptionWindow(first Task) (tasks []Task) {
 	l := p.lanes[keyOf(first)]
+	if !l.class.isService {
+		return []Task{first}
+	}
 	for i := 0; i < len(l.tasks) && len(tasks) < preemptionWindow; i++ {
 		l.pins.cursor = (l.pins.cursor + 1) % len(l.tasks)
-		if t := l.tasks[l.pins.cursor]; t.Placement().queued {
+		if t := l.tasks[l.pins.cursor]; l.has(t) {
 			tasks = append(tasks, t)
 		}
 	}
@@ -167,24 +232,10 @@ func (p *Placer) PreemptionWindow(first Task) (tasks []Task) {
 
 // PreemptPinned is like Preempt, for the agent of a pinned task.
 func (p *Placer) PreemptPinned(t Task, mayEnd func(Task, []Task) bool) *Preemption {
-	cl, a := t.Class(), p.agents[t.Record().Pin]
-	p.prepareRules(cl)
-	if f := p.rejectsPinned(cl, a); f < byCPUs || f > byFreeGPUs || a.claim != nil {
+	cl, a := p.pinnedClass(t)
+	if !p.rejectsPinned(cl, a).isCapacity() || a.isPreempted() || a.claim != nil && cl.isClaimedByOther(a) ||
+		len(a.offers) > 0 && a.nports < cl.ports {
 		return nil
 	}
-	free := a.free
-	if len(a.offers) == 0 {
-		free = a.unused()
-	} else if a.nports < cl.ports {
-		return nil
-	}
-	victims := a.smallestSet(cl, t.Record().Priority, free, mayEnd)
-	if len(victims) == 0 {
-		return nil
-	}
-	set := &Preemption{Agent: a.id, Host: a.host}
-	for _, r := range victims {
-		set.Tasks = append(set.Tasks, r.task)
-	}
-	return set
+	return a.preemption(cl, a.available(), mayEnd)
 }

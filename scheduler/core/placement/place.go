@@ -24,6 +24,10 @@ type Placer struct {
 	Full bool
 	// ProductionFirst is for how many placements of the next pass production goes ahead of the queue's order.
 	ProductionFirst int
+	// Reserver is needed for tasks that run on reservations.
+	Reserver Reserver
+	// Preempts means that preemption is enabled.
+	Preempts bool
 	// OnSearch, if not nil, is called before Pass looks for an agent for a task.
 	OnSearch func(Task)
 	// Visits counts the agents and tasks that explanations and searches for victims have examined, and the
@@ -34,7 +38,12 @@ type Placer struct {
 	now              int64  // Unix ms
 	pass             uint64 // number of the current pass
 	preemptOffset    int    // how many candidates earlier preemption searches have tried without success
-	claims           []claim
+	claims           []*claim
+	holdsDue         int64                          // see HoldCapacity
+	holdCursor       int                            // where the next search for an agent to hold starts
+	reservations     map[string][]*ReservedInstance // by host name
+	stopping         *ReservedInstance              // StopObstacle assumes that it is released
+	retired          map[string]bool                // by host name
 	portReservations portReservations
 	// savedStartTime returns an agent's time per start as measured by an earlier leader; see startLimiter.
 	savedStartTime func(agent string) int64
@@ -84,6 +93,7 @@ func New(savedStartTime func(agent string) int64) *Placer {
 	return &Placer{savedStartTime: savedStartTime, held: map[string]string{}, lastResort: map[string]bool{},
 		agents: map[string]*agent{}, agentByOffer: map[string]*agent{}, sets: map[string]int{},
 		drains: map[string]DrainStage{}, strays: map[string]map[string]int64{},
+		reservations: map[string][]*ReservedInstance{}, retired: map[string]bool{},
 		siblingsByJob:    map[string]*Siblings{},
 		portReservations: portReservations{kept: map[string][]keptPort{}},
 		queue:            queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}}}
@@ -129,13 +139,25 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 	var lastLane *lane
 	firstCursor := p.cursor
 	visitsByTeam, lastTeam, counted := map[string]int{}, "", p.Visits
-	place := func(t Task, a *agent, executor *Executor) {
+	var served lane // the last one, as it was then
+	place := func(l *lane, t Task, cl *Class, a *agent, executor *Executor) bool {
+		reserves := cl.isReserved() && (cl.binding == nil || !cl.binding.IsMet)
+		if reserves && !p.reserve(t, cl, a) {
+			return false
+		}
 		if a.batch == 0 {
 			used = append(used, a)
 			a.batch = len(used)
 		}
-		p.assign(t, a, executor, launch)
+		if !reserves {
+			p.assign(t, cl, a, executor, launch)
+		}
+		if a.claim != nil && a.claim.class == l.class && cl.need != (Amounts{}) {
+			a.claim = nil
+		}
 		p.ProductionFirst--
+		l.overtakenAt, served = 0, *l
+		return true
 	}
 	h := p.candidates(len(p.fresh) > 0, p.ProductionFirst > 0)
 	for h.Len() > 0 && !p.Full {
@@ -148,6 +170,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			heap.Pop(h)
 			continue
 		}
+		l.class.priority = l.priority
 		if l.pinned {
 			heap.Pop(h)
 			p.placePinned(l, place)
@@ -183,13 +206,17 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			lastLane, p.cursor = l, firstCursor // services that sample the same agents share ACCEPTs
 		}
 		p.resolveAffinity(l.class)
+		if l.class.isReserved() && !p.beginChoice(t) {
+			heap.Pop(h)
+			continue
+		}
 		a, executor := p.reuse(l.class, t.Record().Avoid)
 		if a == nil && p.awaitExecutor(l.class) {
 			heap.Pop(h)
 			continue
 		}
 		if a == nil {
-			a = p.homeOf(l.class, t.Record().Home)
+			a = p.agentWithImage(l.class, t.Record().Home)
 		}
 		if a == nil {
 			a = p.findUnlessTooLarge(l.class, t.Record().Avoid, &tooLarge)
@@ -199,9 +226,14 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			heap.Pop(h)
 			continue
 		}
-		place(t, a, executor)
+		if !place(l, t, l.class, a, executor) {
+			heap.Pop(h)
+		}
 	}
 	p.deferLanes(*h, place)
+	if len(used) > 0 {
+		p.markOvertaken(&served)
+	}
 	uses := make([]Use, len(used))
 	for i, a := range used {
 		a.batch = 0
@@ -212,8 +244,11 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 	return uses
 }
 
+// placeFunc gives a task its turn on an agent, and reports whether that used the offers. The class may be bound.
+type placeFunc func(*lane, Task, *Class, *agent, *Executor) bool
+
 // deferLanes defers the lanes that a full pass has not reached, without the cost of sorting them.
-func (p *Placer) deferLanes(lanes []*lane, place func(Task, *agent, *Executor)) {
+func (p *Placer) deferLanes(lanes []*lane, place placeFunc) {
 	for _, l := range lanes {
 		switch t := l.head(); {
 		case t == nil:
@@ -226,15 +261,11 @@ func (p *Placer) deferLanes(lanes []*lane, place func(Task, *agent, *Executor)) 
 }
 
 // assign takes a task out of the queue, and launches it on an agent. executor is nil for a new one.
-func (p *Placer) assign(t Task, a *agent, executor *Executor, launch func(Task, Place)) {
-	cl := t.Class()
+func (p *Placer) assign(t Task, cl *Class, a *agent, executor *Executor, launch func(Task, Place)) {
 	p.Dequeue(t)
-	if a.claim == cl {
-		a.claim = nil
-	}
 	placed := p.allocate(a, cl)
 	placed.Executor = executor
-	if cl.isService && t.Record().Pin == "" && cl.volumes == nil {
+	if cl.isService && !t.Placement().pinned {
 		p.layoutOf(cl).add(p.agentLocation(a, cl), true, 1)
 	}
 	launch(t, placed)
@@ -292,11 +323,7 @@ func (a *agent) addValue(values map[string]string, attribute string) map[string]
 func (p *Placer) Occupy(t Task) {
 	rec, cl, state := t.Record(), t.Class(), t.Placement()
 	a := p.agent(rec.Agent, rec.Host, rec.AgentUrl)
-	a.tasks++
-	a.used = a.used.Plus(cl.need)
-	if cl.volumes != nil {
-		a.storage.used = a.storage.used.Plus(cl.need)
-	}
+	p.count(t, a, 1)
 	switch {
 	case !awaitsRegistration(rec): // another leader launched it
 		cl.timings.singleUse = true
@@ -305,13 +332,8 @@ func (p *Placer) Occupy(t Task) {
 		cl.starting++
 		state.starting = true
 	}
-	state.share.running++
-	cl.running++
-	cl.spend(1)
 	a.addResident(t)
 	a.holdPorts(rec)
-	cl.siblings.count(rec, 1)
-	p.countInAffinities(rec, cl, 1)
 }
 
 // Vacate stops counting a launched task that has ended.
@@ -321,6 +343,7 @@ func (p *Placer) Vacate(t Task) {
 		cl.siblings.cappedAt = p.now
 	}
 	a := p.uncount(t)
+	cl.timings.observeEnd(t.Record(), p.now)
 	a.allocation.released += cl.need.Memory
 	p.vacatePorts(a, t.Record(), cl)
 	cl.timings.singleUse = cl.timings.runTime == 0 // see AddLingering
@@ -337,19 +360,27 @@ func (p *Placer) Unload(t Task) {
 
 // uncount reverses the counts of Occupy, and returns the task's agent.
 func (p *Placer) uncount(t Task) *agent {
-	rec, cl := t.Record(), t.Class()
+	rec := t.Record()
 	a := p.agent(rec.Agent, rec.Host, rec.AgentUrl)
-	a.tasks--
-	a.used = a.used.Minus(cl.need)
-	if cl.volumes != nil {
-		a.storage.used = a.storage.used.Minus(cl.need)
-	}
+	p.count(t, a, -1)
 	p.releaseStart(t, a)
-	t.Placement().share.running--
-	cl.running--
-	cl.spend(-1)
 	a.removeResident(t)
-	cl.siblings.count(rec, -1)
-	p.countInAffinities(rec, cl, -1)
 	return a
+}
+
+// count adds n to the counts of a launched task.
+func (p *Placer) count(t Task, a *agent, n int) {
+	cl := t.Class()
+	need := cl.need.Times(int64(n))
+	a.tasks += n
+	a.used = a.used.Plus(need)
+	t.Placement().share.running += n
+	cl.running += n
+	cl.siblings.live += n
+	cl.spend(int64(n))
+	if cl.isReserved() {
+		a.storage.used = a.storage.used.Plus(need)
+	} else {
+		p.countForRules(t.Record(), cl, n)
+	}
 }

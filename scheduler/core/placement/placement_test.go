@@ -155,12 +155,9 @@ func (c *cluster) checkAffinities() {
 func (c *cluster) check() {
 	type counts struct{ live, running int }
 	shares, classes, agents, starting := map[*share]counts{}, map[*Class]int{}, map[string]int{}, map[string]int{}
-	siblings := map[*Siblings]map[string]map[string]int{}
+	siblings := map[*Siblings]*Siblings{}
 	for _, cl := range c.classes {
-		siblings[cl.siblings] = map[string]map[string]int{}
-		for attribute := range cl.siblings.by {
-			siblings[cl.siblings][attribute] = map[string]int{}
-		}
+		siblings[cl.siblings] = NewSiblings()
 	}
 	c.checkAffinities()
 	queued := 0
@@ -176,10 +173,10 @@ func (c *cluster) check() {
 			if t.Starting() {
 				starting[t.rec.Agent]++
 			}
-			for attribute, values := range siblings[t.cl.siblings] {
-				if value, ok := c.agents[t.rec.Agent].value(attribute); ok {
-					values[value]++
-				}
+			siblings[t.cl.siblings].hosts[t.rec.Host]++
+			for attribute := range t.rec.PlacedOn {
+				value, _ := c.agents[t.rec.Agent].value(attribute)
+				siblings[t.cl.siblings].by[Attribute{attribute, value}]++
 			}
 		}
 		shares[t.share] = s
@@ -192,10 +189,12 @@ func (c *cluster) check() {
 	for _, cl := range c.classes {
 		require.Equal(c, classes[cl], cl.queued, cl.Job)
 		require.False(c, cl.blocked && cl.queued == 0, "blocked, and nobody asks")
-		require.Equal(c, siblings[cl.siblings], cl.siblings.by, cl.Job)
+		require.Equal(c, siblings[cl.siblings].by, cl.siblings.by, cl.Job)
+		require.Equal(c, siblings[cl.siblings].hosts, cl.siblings.hosts, cl.Job)
 		for _, l := range cl.limits {
-			for value, n := range cl.siblings.by[l.attribute] {
-				require.LessOrEqual(c, n, l.maxTasks, "%s on %s", cl.Job, value)
+			for _, a := range c.agents {
+				value, _ := a.value(l.attribute)
+				require.LessOrEqual(c, cl.siblings.at(l.attribute, value), l.maxTasks, "%s on %s", cl.Job, value)
 			}
 		}
 	}

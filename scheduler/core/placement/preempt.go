@@ -9,9 +9,6 @@ import (
 // This is a strict order, so preemption has no cycles. The freed capacity is claimed for the class, so that no other
 // task takes it.
 
-// claimTTL is how long capacity is reserved for a class after a preemption, in ms.
-const claimTTL = 3 * 60_000
-
 // resident is a launched task on an agent. It has everything that a search needs, since reading the
 // records of all tasks from all over memory would take most of the time.
 type resident struct {
@@ -24,14 +21,10 @@ type resident struct {
 // Preemption is a set of victims whose end frees enough capacity for another task.
 type Preemption struct {
 	Agent, Host string
-	Tasks       []Task
-}
+	Tasks       []Task // empty if idle reservations yield enough
 
-// claim reserves capacity on an agent for a class.
-type claim struct {
-	agent *agent
-	class *Class
-	until int64 // Unix ms
+	class     *Class
+	costliest *resident
 }
 
 // addResident and removeResident maintain the list of an agent's tasks.
@@ -57,12 +50,12 @@ func (a *agent) removeResident(t Task) {
 // outranks reports whether a task of a class may preempt another one.
 func (cl *Class) outranks(priority int32, r *resident) bool {
 	switch {
-	case !cl.Production || r.class == cl, cl.volumes != nil || r.class.volumes != nil: // reservations do not move
+	case !cl.Production || r.class == cl:
 		return false
 	case !r.class.Production:
 		return true
 	}
-	return r.class.Team == cl.Team && r.priority < priority
+	return r.class.Team == cl.Team && r.priority < priority && !r.class.isReserved() // it could go nowhere else
 }
 
 // covers reports whether amounts are enough for a need.
@@ -103,29 +96,20 @@ const residentsPerVisit = 4
 // Preempt returns the smallest set of victims that frees capacity for a task of a class, nil if there is none or if the
 // task fits somewhere anyway. mayEnd can veto each victim; its second argument has the victims already chosen.
 func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bool) *Preemption {
+	cl.priority = priority
 	p.prepareRules(cl)
 	candidates, ok := p.preemptionCandidates(cl, priority, len(p.all))
 	if !ok {
 		return nil
 	}
 	var best *Preemption
-	var worst *resident // most important task of best
 	for i := range min(len(candidates), preemptTries) {
 		x := candidates[(i+p.preemptOffset)%len(candidates)]
 		if best != nil && x.minVictims > len(best.Tasks) {
 			break
 		}
-		set := x.agent.smallestSet(cl, priority, x.free, mayEnd)
-		if set == nil {
-			continue
-		}
-		costliest := slices.MaxFunc(set, func(a, b *resident) int { return a.compareCost(b) })
-		if best == nil || len(set) < len(best.Tasks) ||
-			len(set) == len(best.Tasks) && costliest.compareCost(worst) < 0 {
-			best, worst = &Preemption{Agent: x.agent.id, Host: x.agent.host}, costliest
-			for _, r := range set {
-				best.Tasks = append(best.Tasks, r.task)
-			}
+		if set := x.agent.preemption(cl, x.free, mayEnd); set != nil && (best == nil || set.isCheaper(best)) {
+			best = set
 		}
 	}
 	if best == nil {
@@ -134,6 +118,29 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 		p.preemptOffset = 0
 	}
 	return best
+}
+
+// preemption returns the cheapest way to make room for a class on an agent with some free amounts, or nil.
+func (a *agent) preemption(cl *Class, free Amounts, mayEnd func(Task, []Task) bool) *Preemption {
+	set, yielded := &Preemption{Agent: a.id, Host: a.host, class: cl}, a.yieldedTo(cl)
+	free = free.Plus(yielded)
+	if yielded != (Amounts{}) && free.covers(cl.need) {
+		return set
+	}
+	victims := a.smallestSet(cl, cl.priority, free, mayEnd)
+	if len(victims) == 0 {
+		return nil
+	}
+	set.costliest = slices.MaxFunc(victims, (*resident).compareCost)
+	for _, r := range victims {
+		set.Tasks = append(set.Tasks, r.task)
+	}
+	return set
+}
+
+func (s *Preemption) isCheaper(other *Preemption) bool {
+	n := len(s.Tasks)
+	return n < len(other.Tasks) || n == len(other.Tasks) && n > 0 && s.costliest.compareCost(other.costliest) < 0
 }
 
 // MayPreempt reports whether preemption could free enough capacity for a class on any agent.
@@ -147,7 +154,8 @@ func (p *Placer) MayPreempt(cl *Class, priority int32) bool {
 func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all []candidate, ok bool) {
 	p.Visits += len(p.all)
 	for _, a := range p.all {
-		if !a.active || a.total == (Amounts{}) || a.claim != nil || len(a.residents) == 0 ||
+		yielded := a.yieldedTo(cl)
+		if !a.active || a.total == (Amounts{}) || a.isPreempted() || len(a.residents) == 0 && yielded == (Amounts{}) ||
 			len(a.offers) > 0 && (a.nports < cl.ports || cl.missesPortInOffers(a)) {
 			continue
 		}
@@ -156,17 +164,17 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 			free = a.lastFree
 		}
 		victims := 0
-		if !free.covers(cl.need) {
+		if !free.Plus(yielded).covers(cl.need) {
 			if len(all) >= limit || a.nonProduction == 0 && a.minPriority >= priority {
 				continue
 			}
 			p.Visits += len(a.residents) / residentsPerVisit
-			victims = a.minVictims(cl, priority, free)
+			victims = a.minVictims(cl, priority, free.Plus(yielded))
 		}
 		if victims < 0 || cl.rulesReject(a) != fits {
 			continue
 		}
-		if victims == 0 && len(a.offers) > 0 {
+		if len(a.offers) > 0 && free.covers(cl.need) {
 			return nil, false
 		}
 		all = append(all, candidate{a, free, victims})
@@ -187,23 +195,17 @@ func (a *agent) minVictims(cl *Class, priority int32, free Amounts) int {
 			last, outranks = r.class, cl.outranks(priority, r)
 		}
 		if outranks {
-			n := &r.class.need
-			sum = sum.Plus(*n)
-			largest = Amounts{
-				CPUs:   max(largest.CPUs, n.CPUs),
-				Memory: max(largest.Memory, n.Memory),
-				Disk:   max(largest.Disk, n.Disk),
-				GPUs:   max(largest.GPUs, n.GPUs),
-			}
+			n := r.class.TaskNeed()
+			sum, largest = sum.Plus(n), largest.Max(n)
 		}
 	}
 	if !sum.covers(cl.need) {
 		return -1
 	}
 	victims := int64(0)
-	for _, r := range resources {
-		if missing := r.get(cl.need) - r.get(free); missing > 0 {
-			victims = max(victims, (missing+r.get(largest)-1)/r.get(largest))
+	for i, missing := range cl.need.Above(free).each() {
+		if n := largest.each()[i]; missing > 0 {
+			victims = max(victims, (missing+n-1)/n)
 		}
 	}
 	return int(victims)
@@ -220,9 +222,9 @@ func (a *agent) smallestSet(cl *Class, priority int32, free Amounts, mayEnd func
 		if !cl.outranks(priority, r) {
 			continue
 		}
-		sum = sum.Plus(r.class.need)
+		sum = sum.Plus(r.class.TaskNeed())
 		preemptible = append(preemptible, r)
-		if free.Plus(r.class.need).covers(cl.need) && (single == nil || r.compareCost(single) < 0) &&
+		if free.Plus(r.class.TaskNeed()).covers(cl.need) && (single == nil || r.compareCost(single) < 0) &&
 			mayEnd(r.task, nil) {
 			single = r
 		}
@@ -244,7 +246,7 @@ func (a *agent) smallestSet(cl *Class, priority int32, free Amounts, mayEnd func
 			break
 		}
 		if mayEnd(r.task, tasks) {
-			set, tasks, free = append(set, r), append(tasks, r.task), free.Plus(r.class.need)
+			set, tasks, free = append(set, r), append(tasks, r.task), free.Plus(r.class.TaskNeed())
 		}
 	}
 	if !free.covers(cl.need) {
@@ -252,7 +254,7 @@ func (a *agent) smallestSet(cl *Class, priority int32, free Amounts, mayEnd func
 	}
 	// A later task may have made an earlier one unnecessary.
 	return slices.DeleteFunc(set, func(r *resident) bool {
-		if less := free.Minus(r.class.need); less.covers(cl.need) {
+		if less := free.Minus(r.class.TaskNeed()); less.covers(cl.need) {
 			free = less
 			return true
 		}
@@ -262,44 +264,10 @@ func (a *agent) smallestSet(cl *Class, priority int32, free Amounts, mayEnd func
 
 // coverage returns how much of the missing amounts a covers, in thousandths, summed over all resources.
 func (a Amounts) coverage(missing Amounts) (sum int64) {
-	for _, r := range resources {
-		if m := r.get(missing); m > 0 {
-			sum += min(r.get(a), m) * 1000 / m
+	for i, m := range missing.each() {
+		if m > 0 {
+			sum += min(a.each()[i], m) * 1000 / m
 		}
 	}
 	return sum
-}
-
-// Claim reserves the capacity freed by a preemption for a class.
-func (p *Placer) Claim(agent string, cl *Class) {
-	a := p.agents[agent]
-	a.claim = cl
-	p.claims = append(p.claims, claim{a, cl, p.now + claimTTL})
-}
-
-// isClaimedByOther reports whether another class's claim leaves too little capacity for this one on an agent.
-func (cl *Class) isClaimedByOther(a *agent) bool {
-	return a.claim != nil && a.claim != cl && !a.free.Minus(cl.need).covers(a.claim.need)
-}
-
-// expireClaims drops claims that have expired, or whose class no longer waits.
-func (p *Placer) expireClaims() {
-	p.claims = slices.DeleteFunc(p.claims, func(c claim) bool {
-		expired := c.until <= p.now || c.class.queued == 0 || c.class.siblings.isCapped() || c.agent.claim != c.class
-		if expired && c.agent.claim == c.class {
-			c.agent.claim = nil
-			p.markFresh(c.agent)
-		}
-		return expired
-	})
-}
-
-// Claims returns how many agents reserve capacity for a class.
-func (p *Placer) Claims(cl *Class) (n int) {
-	for _, c := range p.claims {
-		if c.class == cl && c.agent.claim == cl {
-			n++
-		}
-	}
-	return n
 }

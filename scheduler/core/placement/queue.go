@@ -25,6 +25,7 @@ type TaskState struct {
 	position      int32
 	residentIndex int32 // index among the residents of its agent
 	queued        bool
+	pinned        bool // it was last queued for one agent
 	starting      bool // its executor is starting, and its agent counts it
 	reuses        bool // its executor has run another task before
 }
@@ -62,6 +63,9 @@ type lane struct {
 	running int    // sizeOf when the lane was last sorted
 	seq     uint64 // age of the lane, which is roughly that of its first task
 	ahead   bool   // see Placer.ProductionFirst
+	// overtakenAt is when a later lane first got a place while this one fit nowhere, Unix ms; 0 after a placement.
+	overtakenAt int64
+	searchAt    int64 // when to look for an agent to hold, Unix ms
 }
 
 // share is the unit of fair sharing: the tasks of one job for one build.
@@ -96,13 +100,15 @@ func (p *Placer) Untrack(t Task) {
 }
 
 func keyOf(t Task) laneKey {
-	rec := t.Record()
-	return laneKey{t.Class(), t.Placement().share, rec.Priority, rec.Pin != ""}
+	return laneKey{t.Class(), t.Placement().share, t.Record().Priority, t.Placement().pinned}
 }
 
 // Enqueue adds a task, to be placed as soon as it fits somewhere.
 func (p *Placer) Enqueue(t Task) {
+	pin := p.pinFor(t)
+	t.Placement().pinned = pin != ""
 	key := keyOf(t)
+	key.class.priority = key.priority
 	l := p.lanes[key]
 	if l == nil {
 		p.seq++
@@ -112,7 +118,7 @@ func (p *Placer) Enqueue(t Task) {
 		p.WantsOffers = true
 	}
 	if key.pinned {
-		p.addPin(l, t)
+		p.addPin(l, t, pin)
 	}
 	t.Placement().queued = true
 	p.unblockForShares(key.class)
@@ -137,7 +143,7 @@ func (p *Placer) Dequeue(t Task) {
 	key := keyOf(t)
 	l := p.lanes[key]
 	if key.pinned {
-		delete(l.pins.byAgent, t.Record().Pin)
+		l.pins.remove(t)
 	}
 	l.n--
 	p.queued--
@@ -204,11 +210,16 @@ func (p *Placer) Lanes(yield func(first Task, n int) bool) {
 	}
 }
 
+// has reports whether one of a lane's tasks is still queued, and has not moved to another lane.
+func (l *lane) has(t Task) bool {
+	state := t.Placement()
+	return state.queued && state.pinned == l.pinned && t.Class() == l.class
+}
+
 // head returns the first task of the lane that is still queued.
 func (l *lane) head() Task {
 	for len(l.tasks) > 0 {
-		// Otherwise it has moved to the lane of another class.
-		if t := l.tasks[0]; t.Placement().queued && t.Class() == l.class {
+		if t := l.tasks[0]; l.has(t) {
 			return t
 		}
 		l.tasks[0] = nil
@@ -222,9 +233,10 @@ func (l *lane) head() Task {
 // top.
 type laneHeap []*lane
 
-func (h laneHeap) Len() int { return len(h) }
-func (h laneHeap) Less(i, j int) bool {
-	a, b := h[i], h[j]
+func (h laneHeap) Len() int           { return len(h) }
+func (h laneHeap) Less(i, j int) bool { return precedes(h[i], h[j]) }
+
+func precedes(a, b *lane) bool {
 	switch {
 	case a.ahead != b.ahead:
 		return a.ahead

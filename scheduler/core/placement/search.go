@@ -240,9 +240,6 @@ func (s *search) searchLevel(domains []*domain, level int) {
 		if s.best != nil || s.starting { // better wait there than go elsewhere
 			return
 		}
-		if s.avoided != nil && s.class.volumes != nil { // nothing would ever repair its spread
-			return
-		}
 		tried = fewest
 	}
 }

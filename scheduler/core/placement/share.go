@@ -139,8 +139,8 @@ func (u *Unevenness) findUnderfilled() (short uint32) {
 	return short
 }
 
-func (u *Unevenness) shareReason() string {
+func (u *Unevenness) describeShare() string {
 	i, h := bits.TrailingZeros32(u.short), u.layout.shares
-	return fmt.Sprintf("moves for min_share: %d of %d instances run where %s, and at least %d should",
+	return fmt.Sprintf("%d of %d instances run where %s, and at least %d should",
 		h.meet[i], h.instances, u.class.shares.all[i], h.minimum[i])
 }

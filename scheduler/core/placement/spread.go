@@ -118,19 +118,32 @@ func (p *Placer) newLayout(cl *Class) *layout {
 		counts := make([]int32, 2*n)
 		l.staying, l.leaving = counts[:n], counts[n:]
 	}
-	if cl.Launched != nil {
-		for t, stays := range cl.Launched {
-			l.count(p.taskLocation(t, cl), stays, 1)
-		}
+	for t, stays := range cl.placed {
+		l.count(p.taskLocation(t, cl), stays, 1)
 	}
 	l.shares.evaluate(cl)
 	return l
 }
 
+// placed yields the reservations or launched tasks of a service, and whether each one will stay.
+func (cl *Class) placed(yield func(*record.Task, bool) bool) {
+	if !cl.isReserved() && cl.Launched != nil {
+		cl.Launched(yield)
+		return
+	}
+	for _, r := range cl.siblings.reserved {
+		if !yield(r.At, true) {
+			return
+		}
+	}
+}
+
 // prepareRules refreshes the state that a class's rules depend on, for use outside a pass.
 func (p *Placer) prepareRules(cl *Class) {
 	p.resolveAffinity(cl)
-	if len(cl.shares.all) > 0 {
+	if cl.isReserved() {
+		p.rankAgents(cl)
+	} else if len(cl.shares.all) > 0 {
 		p.renewLayout(cl)
 	}
 }

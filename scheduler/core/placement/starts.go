@@ -105,11 +105,5 @@ func (p *Placer) releaseStart(t Task, a *agent) {
 	n.starting = false
 	a.starts.inFlight--
 	t.Class().starting--
-	switch {
-	case p.queued == 0:
-	case len(a.offers) == 0:
-		p.WantsOffers = true // its offers may have been declined while it was full
-	default:
-		p.markFresh(a)
-	}
+	p.Recheck(a.id)
 }

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -23,6 +24,8 @@ type Trial struct {
 	overhead Amounts
 	launched map[*record.Task]bool // counted tasks, and whether they stay
 	mounts   map[[2]string]bool    // taken mount disks, by host and root
+
+	olderClasses map[uint32]*Class // by deploy
 }
 
 // trialPorts stands for the unknown ports of an agent without an offer.
@@ -84,9 +87,13 @@ func NewTrial(agents []Status, quotas []Quota, overhead Amounts, spec *api.Spec,
 			p.countOnHost(p.affinityFor(r.claimKey(c.Job)), a.Host, value, known, 1)
 		}
 	}
-	t := &Trial{placer: p, class: cl, overhead: overhead, launched: map[*record.Task]bool{}}
+	t := &Trial{placer: p, class: cl, overhead: overhead, launched: map[*record.Task]bool{},
+		olderClasses: map[uint32]*Class{}}
 	cl.Launched, t.mounts = maps.All(t.launched), map[[2]string]bool{}
 	cl.IsMountTaken = func(host, root string) bool { return t.mounts[[2]string{host, root}] }
+	for i := range agents {
+		t.countReservations(&agents[i])
+	}
 	return t, nil
 }
 
@@ -95,20 +102,38 @@ func NewTrial(agents []Status, quotas []Quota, overhead Amounts, spec *api.Spec,
 // changes in progress.
 func (t *Trial) Count(task *record.Task, stays bool) {
 	t.placer.layoutOf(t.class).add(t.placer.taskLocation(task, t.class), stays, 1)
-	t.class.siblings.count(task, 1)
-	t.placer.countInAffinities(task, t.class, 1)
+	t.placer.countForRules(task, t.class, 1)
 	t.launched[task] = stays
 }
 
 // CountOther counts a launched task of another job, for a spec that is near that job or apart from it.
-func (t *Trial) CountOther(task *record.Task) {
-	s := t.placer.siblingsByJob[task.Job]
+func (t *Trial) CountOther(task *record.Task) { t.placer.countForRules(task, t.classOf(task.Job), 1) }
+
+// classOf returns a class without rules for another job.
+func (t *Trial) classOf(job string) *Class {
+	s := t.placer.siblingsByJob[job]
 	if s == nil {
 		s = NewSiblings()
-		s.job = task.Job
+		s.job = job
 	}
-	s.count(task, 1)
-	t.placer.countInAffinities(task, &Class{Job: task.Job, siblings: s}, 1)
+	return &Class{Job: job, siblings: s}
+}
+
+// StopObstacle is Placer.StopObstacle for a counted task with a spec. pin is the agent of its replacement, or "".
+func (t *Trial) StopObstacle(old *record.Task, spec *api.Spec, pin string) string {
+	stop := t.stopOf(old, spec)
+	stop.Pin = pin
+	return t.placer.StopObstacle(stop)
+}
+
+// stopOf returns the stop of a task that its job can spare. spec may be nil.
+func (t *Trial) stopOf(old *record.Task, spec *api.Spec) Stop {
+	if t.olderClasses[old.Deploy] == nil && spec != nil {
+		if req, err := ParseRequirements(new(spec.WithDefaults())); err == nil {
+			t.olderClasses[old.Deploy] = NewClass(req, Runtime{}, old.Deploy, t.overhead, t.class.siblings)
+		}
+	}
+	return Stop{Task: old, Class: cmp.Or(t.olderClasses[old.Deploy], t.class), Next: t.class, Spare: 1}
 }
 
 // CountPorts marks the ports of all live tasks as taken. It reads the tasks only if the spec has fixed ports.
@@ -134,8 +159,7 @@ func (t *Trial) Vacate(task *record.Task, stays bool, spec *api.Spec) {
 	l := t.placer.layoutOf(t.class)
 	l.add(t.placer.taskLocation(task, t.class), stays, -1)
 	l.allowTier(0) // there is more capacity
-	t.class.siblings.count(task, -1)
-	t.placer.countInAffinities(task, t.class, -1)
+	t.placer.countForRules(task, t.class, -1)
 	delete(t.launched, task)
 	if a := t.placer.agents[task.Agent]; a != nil && spec != nil {
 		need := NeedsOf(spec).Plus(t.overhead)
@@ -178,9 +202,6 @@ func (t *Trial) occupy(a *agent) {
 	for _, f := range cl.fixedPorts {
 		a.holders[f.number] = cl.Job
 	}
-	if cl.volumes != nil {
-		t.takeMounts(a, cl.volumes.mounts)
-	}
 	t.chargeQuotas(cl.need, 1)
 }
 
@@ -189,9 +210,10 @@ func (p *Placer) copyEligibility(s *Status) {
 	a := p.agents[s.ID]
 	a.registered = !s.Unregistered
 	if s.Barred == BarredHeld {
-		a.mesosBarred = s.MesosBarred
+		a.mesosBarred, a.held = s.MesosBarred, s.Held
 	}
 	p.SetDrainStage(s.Host, s.Drain)
+	p.SetRetired(s.Host, s.Retired)
 }
 
 // Eligibility returns whether an agent would have an instance of a per-agent service.
@@ -202,7 +224,7 @@ func (t *Trial) PlaceOn(agent string) (problem string) {
 	p, a := t.placer, t.placer.agents[agent]
 	p.prepareRules(t.class)
 	if p.exceededQuota(t.class.need) != nil || p.rejectsPinned(t.class, a) != fits {
-		return p.ExplainPinned(t.class, agent)
+		return p.explainOn(t.class, agent)
 	}
 	t.occupy(a)
 	return ""

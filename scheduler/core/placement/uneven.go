@@ -48,14 +48,11 @@ func (p *Placer) Unevenness(cl *Class) *Unevenness {
 		return u
 	}
 	required := u.layout.shares.removeInstance(cl)
-	domains := []*domain{p.group(cl.levels).domain}
-	for level := 0; level < len(cl.spread) && u.agent == nil; level++ {
-		var children []*domain
-		for _, d := range domains {
-			u.compare(u.placesIn(d, level))
-			children = append(children, d.children...)
+	for places := range u.siblingPlaces {
+		if u.agent != nil && places[0].level > u.from.level {
+			break
 		}
-		domains = children
+		u.compare(places)
 	}
 	if u.from == nil {
 		u.short = short // there may be capacity later
@@ -64,14 +61,51 @@ func (p *Placer) Unevenness(cl *Class) *Unevenness {
 	if u.agent != nil {
 		u.unmet = required &^ cl.shares.metBy(u.agent)
 	}
-	if cl.Launched != nil {
-		for t, stays := range cl.Launched {
-			if n, in := u.inSource(t); stays && in && slices.Compare(n[:], u.inner[:]) > 0 {
-				u.inner = n
+	u.countInner()
+	return u
+}
+
+// skewOf is like Unevenness, but counts every agent that meets the constraints, even if it is full or held.
+func (p *Placer) skewOf(cl *Class) *Unevenness {
+	p.resolveAffinity(cl)
+	u := &Unevenness{placer: p, class: cl, layout: p.renewLayout(cl)}
+	if shares := u.layout.shares; shares.instances >= cl.wanted() {
+		u.short = shares.underfilled & -shares.underfilled // the first
+	}
+	for places := range u.siblingPlaces {
+		from := slices.MaxFunc(places, func(a, b place) int { return a.n - b.n })
+		for _, to := range places {
+			if from.n-to.n >= 2 && slices.ContainsFunc(to.agents, cl.meets) {
+				u.from, u.to = &from, &to
+				u.countInner()
+				return u
 			}
 		}
 	}
 	return u
+}
+
+// siblingPlaces yields the places of each domain that has any, the outermost first.
+func (u *Unevenness) siblingPlaces(yield func([]place) bool) {
+	domains := []*domain{u.placer.group(u.class.levels).domain}
+	for level := range u.class.spread {
+		var children []*domain
+		for _, d := range domains {
+			if places := u.placesIn(d, level); len(places) > 0 && !yield(places) {
+				return
+			}
+			children = append(children, d.children...)
+		}
+		domains = children
+	}
+}
+
+func (u *Unevenness) countInner() {
+	for t, stays := range u.class.placed {
+		if n, in := u.inSource(t); stays && in && slices.Compare(n[:], u.inner[:]) > 0 {
+			u.inner = n
+		}
+	}
 }
 
 // placesIn returns the places of a level in a domain.
@@ -90,9 +124,6 @@ func (u *Unevenness) placesIn(d *domain, level int) (all []place) {
 
 // compare looks for a place with at least two fewer instances than another one in the same domain.
 func (u *Unevenness) compare(places []place) {
-	if len(places) == 0 {
-		return
-	}
 	from := slices.MaxFunc(places, func(a, b place) int { return a.n - b.n })
 	for _, to := range places {
 		fewer := from.n - to.n
@@ -170,16 +201,10 @@ func (m Measure) Less(other Measure) bool { return slices.Compare(m[:], other[:]
 // Measure returns how many instances are short of shares, and how uneven the spread is.
 func (u *Unevenness) Measure() (m Measure) {
 	m[0] = u.layout.shares.missing()
-	domains := []*domain{u.placer.group(u.class.levels).domain}
-	for level := range u.class.spread {
-		var children []*domain
-		for _, d := range domains {
-			for _, in := range u.placesIn(d, level) {
-				m[1+level] += in.n * in.n
-			}
-			children = append(children, d.children...)
+	for places := range u.siblingPlaces {
+		for _, in := range places {
+			m[1+in.level] += in.n * in.n
 		}
-		domains = children
 	}
 	return m
 }
@@ -187,13 +212,17 @@ func (u *Unevenness) Measure() (m Measure) {
 // Reason describes why a task moves.
 func (u *Unevenness) Reason(t *record.Task) string {
 	if u.short != 0 {
-		return u.shareReason()
+		return "moves for min_share: " + u.describeShare()
 	}
+	return "moves to even out the spread: " + u.describeSpread(t)
+}
+
+func (u *Unevenness) describeSpread(t *record.Task) string {
 	attribute, around := u.class.spread[u.from.level], ""
 	if u.from.level > 0 {
 		around = fmt.Sprintf(" of %s %s", u.class.spread[u.from.level-1], u.from.parent.value)
 	}
 	from, _ := u.placer.valueOf(t, attribute)
-	return fmt.Sprintf("moves to even out the spread: %s %s%s has %d instances, and %s at least two fewer",
+	return fmt.Sprintf("%s %s%s has %d instances, and %s at least two fewer",
 		attribute, from, around, u.from.n, u.to.value)
 }

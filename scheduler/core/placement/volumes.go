@@ -6,23 +6,52 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// Tasks with persistent volumes never enter the queue. Core asks once for an instance's home, the agent of its volumes,
-// and launches all of its tasks there, on reserved resources. Class.Launched yields the homes in place of tasks.
+// A task with persistent volumes is queued like any other. But while its instance's reservation lacks something, its
+// turn reserves that, and it stays in the queue. From its first reservation on, it is pinned.
+
+// Reserver keeps the volumes and their reservations.
+type Reserver interface {
+	// AgentOf returns the agent of a task's volumes, or "" if it has yet to be chosen.
+	AgentOf(Task) string
+	// Compare returns the demand of an instance for a class, whatever is offered or running.
+	Compare(cl *Class, instance uint32) Demand
+	// DemandOf returns the demand of a queued task now. If it is met, the offers have the reservation.
+	DemandOf(Task) Demand
+	// Reserve uses the offers of an agent for a task's demand, and reports whether it did.
+	Reserve(Task, Place) bool
+}
+
+// Demand is the state of an instance's reservation, compared with the needs of its next task.
+type Demand struct {
+	Instance      uint32
+	Agent, Volume string  // "" if the agent has yet to be chosen
+	Missing       Amounts // to reserve on that agent
+	// IsMet means that the task needs no operation on the reservation.
+	IsMet bool
+	// Wait is why no offer would help at present, or "".
+	Wait string
+
+	// Avoid is the agent of an abandoned volume.
+	Avoid string
+	// Since is when the wait for an agent began, Unix ms.
+	Since int64
+}
 
 // volumeNeeds are the persistent volumes of a class.
 type volumeNeeds struct {
 	root   int64   // total size of those on the root disk, which Class.need includes
 	mounts []int64 // sizes of those on mount disks
+	choice choice
 }
 
-func (cl *Class) setVolumes(all []api.Volume) {
+func (cl *Class) setVolumes(spec *api.Spec) {
+	all := spec.PersistentVolumes()
 	if len(all) == 0 {
 		return
 	}
-	cl.volumes = new(volumeNeeds)
+	cl.volumes, cl.isSlow = &volumeNeeds{choice: choice{timeout: ChoiceTimeout(spec)}}, true
 	for _, v := range all {
 		if v.Disk == api.DiskMount {
 			cl.volumes.mounts = append(cl.volumes.mounts, SizeOf(v))
@@ -33,8 +62,16 @@ func (cl *Class) setVolumes(all []api.Volume) {
 	cl.need.Disk += cl.volumes.root
 }
 
-// Reserves returns the resources to reserve beside the volumes: those of a task and its executor.
-func (cl *Class) Reserves() Amounts { return cl.need.Minus(Amounts{Disk: cl.volumes.root}) }
+// isReserved reports whether the tasks of a class run on reservations, which count for the rules in their place.
+func (cl *Class) isReserved() bool { return cl.volumes != nil }
+
+// TaskNeed returns the resources of a task and its executor, without its volumes.
+func (cl *Class) TaskNeed() Amounts {
+	if !cl.isReserved() {
+		return cl.need
+	}
+	return cl.need.Minus(Amounts{Disk: cl.volumes.root})
+}
 
 // smallestMount returns the smallest free mount disk with at least a size, or the zero Mount.
 func (cl *Class) smallestMount(a *agent, size int64, except []Mount) (best Mount) {
@@ -66,62 +103,6 @@ func (p *Placer) ChooseMounts(cl *Class, agent string, sizes []int64) ([]Mount, 
 	return cl.mountsOn(p.agents[agent], sizes)
 }
 
-// homeProblem returns why an agent cannot become the home of an instance, as a predicate, or "".
-func (cl *Class) homeProblem(a *agent) string {
-	if _, ok := cl.mountsOn(a, cl.volumes.mounts); !ok {
-		return "has too few free mount disks that are large enough"
-	}
-	if len(cl.fixedPorts) > 0 && cl.siblings.by[hostAttribute][a.host] > 0 {
-		return "has another instance with the same fixed port"
-	}
-	if a.free.covers(cl.need) && !a.reservable().covers(cl.need) {
-		return "has too few resources without a static reservation"
-	}
-	return ""
-}
-
-// countHomes makes limits count the homes of a job in place of its tasks, until undo.
-func (p *Placer) countHomes(cl *Class) (undo func()) {
-	s, tasks := cl.siblings, cl.siblings.by
-	s.by = make(map[string]map[string]int, len(tasks))
-	for attribute := range tasks {
-		s.by[attribute] = map[string]int{}
-	}
-	for home := range cl.Launched {
-		if a := p.agents[home.Agent]; a != nil {
-			home = &record.Task{Host: a.host, PlacedOn: a.valuesFor(cl)}
-		}
-		s.count(home, 1)
-	}
-	return func() { s.by = tasks }
-}
-
-// ChooseHome returns the best agent for the first volumes of an instance, and false if none of the offers fits. It
-// returns the agent to avoid only if no other one fits, or keeps the spread as even.
-func (p *Placer) ChooseHome(cl *Class, avoid string) (Place, bool) {
-	defer p.countHomes(cl)()
-	defer p.dropLayouts()
-	p.resolveAffinity(cl)
-	p.setLayout(cl)
-	a := p.find(cl, avoid)
-	if a != nil && avoid != "" && cl.spreadsHosts && cl.siblings.by[hostAttribute][a.host] > 0 {
-		a = p.find(cl, "")
-	}
-	if a == nil {
-		return Place{}, false
-	}
-	return Place{Agent: a.id, Host: a.host, URL: a.url}, true
-}
-
-// ExpectsOffers reports whether an agent without an offer seems to have room for a class.
-func (p *Placer) ExpectsOffers(cl *Class) bool {
-	p.prepareRules(cl)
-	return slices.ContainsFunc(p.all, func(a *agent) bool {
-		f, _ := cl.wouldReject(a)
-		return f == byOffer
-	})
-}
-
 // Offered returns the part of a volume's reservation that is in an agent's offers, and whether there are any offers.
 func (p *Placer) Offered(agent, id string) (sum Reservation, hasOffers bool) {
 	a := p.agents[agent]
@@ -148,48 +129,88 @@ func (p *Placer) OffersMount(agent, root string) bool {
 	return false
 }
 
-// TakeUnreserved takes as much as possible of some amounts from an agent's offers, and returns that.
-func (p *Placer) TakeUnreserved(agent string, wanted Amounts) Amounts {
+// HasRoom reports whether an agent seems to have some amounts free.
+func (p *Placer) HasRoom(agent string, need Amounts) bool {
 	a := p.agents[agent]
-	taken := wanted.Min(a.reservable())
-	a.free = a.free.Minus(taken)
-	return taken
+	return a != nil && a.available().covers(need)
 }
 
-// HomeObstacle returns why the tasks of a class cannot run on their home, whatever it offers, or "". Holds and
-// maintenance count only once the machine is drained, since the task has nowhere else to go.
-func (p *Placer) HomeObstacle(cl *Class, agent string) string {
-	switch a := p.agents[agent]; {
-	case !p.IsConnected(agent):
-		return "is " + noContact
-	case a.mesosBarred == BarredDeactivated:
-		return "is " + BarredDeactivated.String()
-	case p.drains[a.host] != NotDraining:
-		return "is " + cmp.Or(a.held, "drained")
-	case !cl.meets(a):
-		return "does not qualify: it " + cl.constraintTexts()
-	case len(cl.runtime.Containerizers) > 0 && a.images.Choose(cl.runtime) == "":
-		return a.images.WhyNot(cl.runtime)
+// reservationProblem returns why the volumes of a class cannot be reserved on an agent, as a predicate, or "".
+func (cl *Class) reservationProblem(a *agent) string {
+	mounts, ok := cl.mountsOn(a, cl.volumes.mounts)
+	var excess Charge // the rest was charged at admission
+	for i, m := range mounts {
+		excess.Disk += m.Size - cl.volumes.mounts[i]
+	}
+	switch {
+	case !ok:
+		return "has too few free mount disks that are large enough"
+	case cl.Budget != nil && cl.Budget.Affords(cl.Budget.Reserved, excess) == 0:
+		return "has only mount disks that exceed the quota of " + cl.Budget.Of
+	case a.free.covers(cl.need) && !a.reservable().covers(cl.need):
+		return "has too few resources without a static reservation"
 	}
 	return ""
 }
 
-// LaunchObstacle returns why an agent's offers do not suffice for a task beside its reservation, or "".
-func (p *Placer) LaunchObstacle(cl *Class, agent string) string {
-	switch a := p.agents[agent]; {
-	case len(cl.fixedPorts) > 0 && (cl.conflictsOnPort(a) || cl.missesPortInOffers(a)):
-		return cl.portProblem(a)
-	case a.nports < cl.ports:
-		return fmt.Sprintf("offers %d ports, and the task needs %d", a.nports, cl.ports)
-	case a.starts.full():
-		return "is busy starting other executors"
-	}
-	return ""
+// binding is the reservation that a copy of a class stands on.
+type binding struct {
+	Demand
+	origin *Class
 }
 
-// PlaceAtHome launches a task on its reservation. launch must save the place in the task's record.
-func (p *Placer) PlaceAtHome(t Task, agent string, launch func(Task, Place)) {
-	a := p.agents[agent]
-	a.free = a.free.Plus(t.Class().need)
-	p.assign(t, a, nil, launch)
+// boundTo returns a copy of a class that needs only what a reservation on an agent, which may be nil, lacks. The rules
+// about other tasks were checked when the reservation was placed, and have counted it ever since.
+func (cl *Class) boundTo(a *agent, d Demand) *Class {
+	if a != nil {
+		cl.meets(a) // caches the result in the original
+	}
+	bound := *cl
+	bound.binding, bound.need, bound.volumes, bound.repelled = &binding{d, cl}, d.Missing, new(volumeNeeds), false
+	bound.rules = slices.DeleteFunc(slices.Clone(cl.rules), func(r *rule) bool { return r.countsTasks })
+	if !d.IsMet {
+		bound.ports = 0 // its predecessor may still have them
+	}
+	return &bound
+}
+
+// origin returns the class itself, or the one that boundTo has copied.
+func (cl *Class) origin() *Class {
+	if cl.binding != nil {
+		return cl.binding.origin
+	}
+	return cl
+}
+
+// reserve takes the need of a class, which may be bound, from an agent's offers for a task's reservation.
+func (p *Placer) reserve(t Task, cl *Class, a *agent) bool {
+	if !p.Reserver.Reserve(t, Place{Agent: a.id, Host: a.host, URL: a.url}) {
+		return false
+	}
+	a.free, a.storage.setAside = a.free.Minus(cl.need), a.storage.setAside.Plus(cl.need)
+	cl.volumes.choice.madeAt, p.WantsOffers = p.now, true
+	return true
+}
+
+// explainBound returns why a filter keeps a bound class off the agent of its volumes.
+func (cl *Class) explainBound(a *agent, f filter) string {
+	problem := cl.diagnose(f, a)
+	switch {
+	case problem != "":
+	case f == byHeld && a.held != "":
+		problem = "is " + a.held
+	case f == byHeld, f == byDeactivated, f == byRegion, f == byActive:
+		problem = "is " + cl.detail(f, 0)
+	case f.isCapacity():
+		problem = "lacks " + cl.need.Above(a.available()).String()
+	case f == byPorts:
+		problem = fmt.Sprintf("offers %d ports, and the task needs %d", a.nports, cl.ports)
+	case f == byOffer:
+		problem = "Mesos has not offered yet"
+	case f == byConstraint:
+		problem = "does not qualify: it " + cl.constraintTexts()
+	default:
+		problem = "does not take it: " + cl.detail(f, a.freeFor(f))
+	}
+	return fmt.Sprintf("its volume %s is on %s, which %s", cl.binding.Volume, a.host, problem)
 }

@@ -79,8 +79,10 @@ type Instance struct {
 	// request.
 	Balancer  bool
 	Rejection string
-	// VolumeWait is that of the rollout.
-	VolumeWait string
+	// StopWait is that of the job.
+	StopWait string
+	// StopsFirst means that Task does not start before Old has ended.
+	StopsFirst bool
 	// Pending returns why a task is pending.
 	Pending func(*record.Task) string
 }
@@ -88,8 +90,8 @@ type Instance struct {
 // WaitReason describes what an instance that does not serve yet is waiting for.
 func (i Instance) WaitReason() string {
 	t := i.Task
-	if t == nil && i.Old.GetReady() && i.VolumeWait != "" {
-		return i.VolumeWait
+	if i.Old.GetReady() && i.StopWait != "" && (t == nil || i.StopsFirst) {
+		return i.StopWait
 	}
 	if old := i.Old; t == nil && old.GetStopAt() != 0 &&
 		(old.Pin != "" || old.State == record.TaskState_TASK_STATE_UNREACHABLE) {

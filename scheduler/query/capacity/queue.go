@@ -91,7 +91,8 @@ func unplaceableReason(s *State, empty []placement.Status, w *lane) string {
 	team, stage, _ := api.JobKey(w.job).Split()
 	if b, limited := s.Observed.Budgets[core.BudgetKey{Team: team,
 		Production: slices.Contains(s.Observed.Production, stage)}]; limited && w.spec.Kind != api.KindService {
-		if reason := b.Exceeds(b.Reserved.Plus(b.Running), w.needs.Minus(s.Observed.Overhead)); reason != "" {
+		need := placement.Charge{Amounts: w.needs.Minus(s.Observed.Overhead), Ports: int64(len(w.spec.Ports))}
+		if reason := b.Exceeds(b.Reserved.Plus(b.Running), need); reason != "" {
 			return reason
 		}
 	}

@@ -79,7 +79,7 @@ func (p *planner) simulatePlacement() {
 		return
 	}
 	if p.spec.IsStateful() && len(waves) > 0 {
-		p.simulateHomes(f)
+		p.simulateReservations(f)
 		return
 	}
 	t := &trial{Trial: f, planner: p}
@@ -167,6 +167,7 @@ func (p *planner) describeStopFirst() string {
 type trial struct {
 	*placement.Trial
 	*planner
+	isBlocked bool // some task could not stop
 }
 
 // place places a wave, and returns how many of its tasks found a place.
@@ -174,7 +175,7 @@ func (t *trial) place(w wave) (placed int) {
 	yielded := 0
 	for i := w.first; i <= w.last; i++ {
 		if w.stopFirst {
-			t.vacate(i)
+			t.stopFirst(i, "")
 		}
 	}
 	var overlapping []int // old tasks that run until their new ones serve
@@ -204,6 +205,18 @@ func (t *trial) place(w wave) (placed int) {
 	}
 	stopReplaced()
 	return placed
+}
+
+// stopFirst ends the tasks of an instance, and warns about the first one that the scheduler would not stop.
+func (t *trial) stopFirst(instance int, pin string) {
+	if !t.isBlocked && instance >= 0 && instance < len(t.slots) && len(t.slots[instance].tasks) > 0 {
+		old := t.slots[instance].tasks[0]
+		if obstacle := t.StopObstacle(old, t.specOf(old), pin); obstacle != "" && old.Ready {
+			t.isBlocked = true
+			t.warnf("instance %d would keep its old task: %s", instance, obstacle)
+		}
+	}
+	t.vacate(instance)
 }
 
 // vacate ends the tasks of an instance, and reports whether there were any.

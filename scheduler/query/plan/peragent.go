@@ -82,7 +82,7 @@ func (t *trial) placeAssignments(all []assignment) {
 	update := t.spec.Update
 	for _, a := range all {
 		if update.StopFirst {
-			t.vacate(a.instance)
+			t.stopFirst(a.instance, a.agent)
 		}
 		problem := t.PlaceOn(a.agent)
 		if t.vacate(a.instance) && problem != "" && update.UnavailableOf(len(all), 1) > 0 {

@@ -66,39 +66,55 @@ func (p *planner) describeVolumes() {
 	add("orphans", len(unneeded), "; the data is kept until `perigee volume remove`")
 }
 
-// simulateHomes checks each instance on the agent of its volumes, and places those that have none.
-func (p *planner) simulateHomes(f *placement.Trial) {
-	homes := map[int][]*record.Volume{}
+// simulateReservations checks each instance on the agent of its volumes, and places those that have none.
+func (p *planner) simulateReservations(f *placement.Trial) {
+	kept := make([][]*record.Volume, p.statefulInstances())
 	for _, v := range p.attachedVolumes() {
-		if homes[int(v.Instance)] == nil {
-			f.CountHome(v)
+		isUsed := slices.ContainsFunc(p.spec.Volumes, func(spec api.Volume) bool { return spec.Name == v.Name })
+		if int(v.Instance) >= len(kept) || !isUsed && v.Orphaned != "" {
+			continue
 		}
-		homes[int(v.Instance)] = append(homes[int(v.Instance)], v)
+		if kept[v.Instance] == nil {
+			f.CountReservation(v)
+		}
+		kept[v.Instance] = append(kept[v.Instance], v)
 	}
-	first := 0
+	first, firstWait := 0, ""
 	if p.keepsTasks() {
 		first = p.currentInstances()
 	}
-	for i := first; i < p.statefulInstances(); i++ {
-		if len(homes[i]) > 0 {
-			if problem := f.PlaceAtHome(&p.spec, homes[i]); problem != "" {
+	for i := first; i < len(kept); i++ {
+		var old *record.Task
+		var oldSpec *api.Spec
+		if i < len(p.slots) && len(p.slots[i].tasks) > 0 {
+			old = p.slots[i].tasks[0]
+			oldSpec = p.specOf(old)
+		}
+		if len(kept[i]) > 0 {
+			if obstacle := f.GrowReservation(&p.spec, kept[i], old, oldSpec); obstacle != "" {
 				p.Fit.Fits, p.Fit.Needs = false, 1
-				p.Fit.Summary = fmt.Sprintf("instance %d has its volume on %s, which %s", i, homes[i][0].Host, problem)
+				p.Fit.Summary = fmt.Sprintf("instance %d has no place: %s", i, obstacle)
 				return
 			}
 			continue
 		}
-		if i < len(p.slots) {
-			for _, task := range p.slots[i].tasks {
-				f.Count(task, false)
-				f.Vacate(task, false, p.specOf(task))
-			}
+		if old != nil {
+			f.Count(old, false)
+			f.Vacate(old, false, oldSpec)
 		}
-		if !f.Place() {
+		wait, ok := f.PlaceReservation(uint32(i))
+		if !ok {
 			p.reportNoFit(f, wave{first: i, last: i}, 0)
 			return
 		}
+		if wait != "" && firstWait == "" {
+			firstWait = wait
+			p.warnf("instance %d does not start at once: %s", i, wait)
+		}
 	}
-	p.Fit.Needs, p.Fit.Room = p.statefulInstances()-first, p.statefulInstances()-first
+	if reason := f.Misplaced(); reason != "" {
+		p.warnf("with the agents as they are now, %s", reason)
+	}
+	p.Fit.Needs, p.Fit.Room = len(kept)-first, len(kept)-first
 	p.Fit.Summary = "fits: each instance has room with its volumes"
 }

@@ -2,9 +2,11 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 func (p *planner) warnf(format string, args ...any) {
@@ -32,6 +34,7 @@ func (p *planner) addWarnings() {
 		p.warnf("the health check is removed: %s", p.readinessWithoutHealth())
 	}
 	p.checkDeadline()
+	p.checkUnavailable()
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
 	p.checkCluster()
 	if p.mixed {
@@ -73,6 +76,23 @@ func (p *planner) checkDeadline() {
 		p.warnf("update.deadline is %s, shorter than health.startup, %s: an instance that takes as long to start as "+
 			"it may fails the deploy",
 			u.Deadline, p.spec.Health.Startup)
+	}
+}
+
+// checkUnavailable warns if a deploy that stops first cannot spare a serving instance.
+func (p *planner) checkUnavailable() {
+	if p.Action != api.PlanDeploy || p.spec.Kind != api.KindService || !p.spec.Update.StopFirst || p.spec.PerAgent {
+		return
+	}
+	n, ready := min(p.currentInstances(), p.desiredInstances()), 0
+	for _, s := range p.slots[:min(n, len(p.slots))] {
+		if slices.ContainsFunc(s.tasks, (*record.Task).GetReady) {
+			ready++
+		}
+	}
+	if 0 < ready && ready < n && ready <= p.spec.Keeps(n) {
+		p.warnf("only %d of %d instances are ready: the others are replaced first, and the deploy fails unless that "+
+			"repairs them", ready, n)
 	}
 }
 

@@ -96,6 +96,11 @@ func (p *Placer) IsConnected(agent string) bool {
 	return a != nil && a.registered && (a.active || a.listedBarred == BarredDeactivated)
 }
 
+// IsDeactivated reports whether an operator has deactivated a connected agent in Mesos.
+func (p *Placer) IsDeactivated(agent string) bool {
+	return p.agents[agent].mesosBarred == BarredDeactivated
+}
+
 // LargestVolume returns the size of the largest volume that an idle agent could hold. known is false if the master has
 // listed no resources.
 func (p *Placer) LargestVolume(disk api.DiskType) (size int64, known bool) {
@@ -137,12 +142,5 @@ func (p *Placer) GrowthLimit(agent, id string) (size int64, canGrow, known bool)
 	return 0, false, false
 }
 
-// CanEverReserve reports whether an agent without tasks would have room for some amounts beside its reservations. It is
-// true while that is unknown.
-func (p *Placer) CanEverReserve(agent string, wanted Amounts) bool {
-	a := p.agents[agent]
-	if a == nil || a.storage.listed == nil {
-		return true
-	}
-	return a.total.Above(a.storage.setAside.Plus(a.storage.listed.Unreservable)).covers(wanted)
-}
+// unused returns the resources of an agent that Perigee's tasks and volumes do not use.
+func (a *agent) unused() Amounts { return a.total.Above(a.used.Plus(a.storage.idle())) }

@@ -1,0 +1,85 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+)
+
+// claimTTL is how long capacity is claimed after a preemption, in ms.
+const claimTTL = 3 * 60_000
+
+// claim keeps capacity on an agent for a class: after a preemption, or as a hold for a task that is being overtaken
+// (backfill.go). An agent has at most one.
+type claim struct {
+	agent    *agent
+	class    *Class
+	need     Amounts
+	priority int32
+	until    int64 // Unix ms
+
+	// Only holds have these.
+	task          Task
+	lane          *lane
+	since         int64 // Unix ms
+	backfillUntil int64 // runs that are expected to end by then may start, Unix ms
+}
+
+func (c *claim) isActive() bool { return c.agent.claim == c }
+func (c *claim) isHold() bool   { return c.task != nil }
+
+func (a *agent) isPreempted() bool { return a.claim != nil && !a.claim.isHold() }
+
+// describe tells the claimant about its claim.
+func (c *claim) describe() string {
+	if c.isHold() {
+		return fmt.Sprintf("%s holds %s for it as the runs there end", c.agent.host, c.need)
+	}
+	return "tasks of lower priority are stopping for it on " + c.agent.host
+}
+
+// Claim keeps the capacity that a preemption frees for the class that it is for.
+func (p *Placer) Claim(set *Preemption) { p.addClaim(p.agents[set.Agent], set.class, claimTTL) }
+
+func (p *Placer) addClaim(a *agent, cl *Class, ttl int64) *claim {
+	a.claim = &claim{agent: a, class: cl.origin(), need: cl.need, priority: cl.priority, until: p.now + ttl}
+	p.claims = append(p.claims, a.claim)
+	return a.claim
+}
+
+func (p *Placer) dropClaim(c *claim) {
+	c.agent.claim = nil
+	p.Recheck(c.agent.id)
+}
+
+// isClaimedByOther reports whether the claim on an agent, which must have one, keeps a class off it.
+func (cl *Class) isClaimedByOther(a *agent) bool {
+	switch c := a.claim; {
+	case cl.mustYield(a):
+		return true
+	case c.class == cl.origin(), cl.need == Amounts{}, c.isHold() && (cl.overrides(c) || cl.mayBackfill(c)):
+		return false
+	default:
+		return !a.free.Minus(cl.need).covers(c.need) || slices.ContainsFunc(cl.fixedPorts, c.class.hasFixedPort)
+	}
+}
+
+// expireClaims drops claims that have expired, or whose class no longer waits.
+func (p *Placer) expireClaims() {
+	p.claims = slices.DeleteFunc(p.claims, func(c *claim) bool {
+		isUnwanted := c.class.queued == 0 || c.class.siblings.isCapped() || c.isHold() && !c.lane.has(c.task)
+		if c.isActive() && (isUnwanted || c.until <= p.now) {
+			p.dropClaim(c)
+		}
+		return !c.isActive()
+	})
+}
+
+// Claims returns on how many agents tasks were preempted for a class.
+func (p *Placer) Claims(cl *Class) (n int) {
+	for _, c := range p.claims {
+		if c.class == cl && c.isActive() && !c.isHold() {
+			n++
+		}
+	}
+	return n
+}

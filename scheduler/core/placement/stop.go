@@ -1,0 +1,176 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Stop is the voluntary stop of a task before its replacement serves.
+type Stop struct {
+	Task  *record.Task
+	Class *Class
+	// Spare is how many more instances of its job may be unavailable.
+	Spare int
+
+	// Next is the class of the replacement. It is nil if the instance stays down until its machine is back.
+	Next     *Class
+	Priority int32
+	Pin      string // the agent of a per-agent instance
+	Demand   Demand // of an instance with a reservation
+	// IsQueued means that the replacement is pending, and has found no room beside the task.
+	IsQueued bool
+	// Ahead has the job's other stopped tasks whose replacements have yet to be placed.
+	Ahead []Task
+}
+
+// StopObstacle returns why a task must keep running, or "" if its job can spare it and its replacement could start.
+// It decides for deploys, rollbacks, restarts, rebalancing, drains and plans.
+func (p *Placer) StopObstacle(s Stop) string {
+	switch {
+	case s.Spare <= 0:
+		return "its job cannot spare it until more instances are ready, by update.max_unavailable and availability"
+	case s.Next == nil:
+		return ""
+	case s.Demand.Wait != "":
+		return s.Demand.Wait
+	}
+	s.Next.priority = s.Priority
+	if s.Demand.Agent != "" {
+		return p.reservationObstacle(s)
+	}
+	if q := p.exceededQuota(s.Next.need.Above(s.Class.TaskNeed())); q != nil {
+		return q.describe(s.Next.need.Above(s.Class.TaskNeed()))
+	}
+	defer p.assumeStopped(s)()
+	own := p.agents[cmp.Or(s.Pin, s.Task.Agent)]
+	if own == nil {
+		own = &agent{host: s.Task.Host, placer: p}
+	}
+	own = p.afterStop(s, own)
+	f, _ := s.Next.wouldReject(own)
+	switch {
+	case f.hasRoom(), s.Pin == "" && p.fitsElsewhere(s):
+		return ""
+	case s.Pin != "":
+		return "its new task could not start: " + s.Next.explainFilter(own, f)
+	}
+	return fmt.Sprintf("its new task could not start: %s, and no other agent takes it", s.Next.explainFilter(own, f))
+}
+
+// assumeStopped prepares the rules of the replacement as if the task had ended, until undo.
+func (p *Placer) assumeStopped(s Stop) (undo func()) {
+	counted := s.Task
+	if r := p.reservationOf(s.Task); r != nil && s.Class.isReserved() {
+		p.stopping, counted = r, r.At
+	}
+	s.Next.siblings.count(counted, -1)
+	p.prepareRules(s.Next)
+	if len(s.Next.shares.all) > 0 {
+		for t, stays := range s.Next.placed {
+			if t == s.Task && stays {
+				s.Next.siblings.layout.add(p.taskLocation(t, s.Next), true, -1)
+			}
+		}
+	}
+	return func() {
+		p.stopping = nil
+		s.Next.siblings.count(counted, 1)
+	}
+}
+
+// afterStop returns a copy of an agent as the replacement would find it.
+func (p *Placer) afterStop(s Stop, original *agent) *agent {
+	a, freed := *original, Amounts{}
+	if s.Pin != "" || s.Demand.Agent != "" {
+		a = *p.forPinned(original)
+	}
+	if a.id == s.Task.Agent {
+		a.assumePortsFree(s.Task)
+	}
+	if s.Demand.Agent != "" {
+		return &a
+	}
+	if !s.IsQueued { // otherwise it preempts or holds capacity by itself
+		freed = p.reclaimable(s.Next, original)
+	}
+	if a.id == s.Task.Agent {
+		a.free, a.used = a.available().Plus(freed).Above(s.neededAhead()), Amounts{}
+		freed, a.total, a.storage.setAside = s.Class.TaskNeed(), a.free, Amounts{}
+	}
+	if a.total != (Amounts{}) || a.id == s.Task.Agent { // otherwise it is unknown
+		a.total = a.total.Plus(freed)
+	}
+	a.free = a.free.Plus(freed)
+	return &a
+}
+
+// neededAhead returns how much of the free resources on the task's agent the replacements ahead of it need.
+func (s Stop) neededAhead() (sum Amounts) {
+	for _, t := range s.Ahead {
+		switch rec := t.Record(); {
+		case rec.Agent != s.Task.Agent:
+		case rec.State.Terminal():
+			sum = sum.Plus(s.Next.need)
+		default:
+			sum = sum.Plus(s.Next.need.Above(t.Class().need))
+		}
+	}
+	return sum
+}
+
+// fitsElsewhere reports whether other agents have room for the replacement, and for those ahead of it.
+func (p *Placer) fitsElsewhere(s Stop) bool {
+	cl, places := s.Next, 0
+	if s.IsQueued && !cl.HasLimits() {
+		return false // the stop would change nothing there
+	}
+	for _, a := range p.all {
+		p.Visits++
+		if a.id == s.Task.Agent || len(a.offers) == 0 && (s.IsQueued || !a.registered) {
+			continue
+		}
+		f, _ := cl.wouldReject(a)
+		if f.isCapacity() {
+			a = p.afterStop(s, a)
+			f, _ = cl.wouldReject(a)
+		}
+		for n := int64(1); f.hasRoom() && (n == 1 || a.available().covers(cl.need.Times(n))); n++ {
+			if places++; places > len(s.Ahead) {
+				return true
+			}
+			taken := &record.Task{Host: a.host, PlacedOn: a.valuesFor(cl)}
+			cl.siblings.count(taken, 1)
+			defer cl.siblings.count(taken, -1)
+			if len(cl.fixedPorts) > 0 || cl.reachedLimit(a) {
+				break
+			}
+		}
+	}
+	return false
+}
+
+// reservationObstacle returns why the replacement could not start on its reservation, or "". A rule that the old task
+// breaks too is no obstacle, or the job could never be deployed again.
+func (p *Placer) reservationObstacle(s Stop) string {
+	d, a := s.Demand, p.agents[s.Demand.Agent]
+	d.IsMet = true // so that the ports count
+	cl, open := s.Next.boundTo(a, d), p.afterStop(s, a)
+	if f, _ := cl.wouldReject(open); !f.hasRoom() {
+		return cl.explainBound(open, f)
+	}
+	if r := p.reservationOf(s.Task); r != nil && s.Class.isReserved() {
+		tolerated := p.brokenRules(s.Class, r)
+		for _, rule := range p.brokenRules(s.Next, r) {
+			if !slices.Contains(tolerated, rule) {
+				return s.Next.boundTo(a, d).explainBound(a, rule.filter)
+			}
+		}
+	}
+	if !s.Demand.IsMet {
+		return "Mesos has yet to confirm its reservation on " + a.host
+	}
+	return ""
+}

@@ -1,0 +1,159 @@
+package core
+
+import (
+	"cmp"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+)
+
+// AgentOf implements placement.Reserver.
+func (vs *volumes) AgentOf(queued placement.Task) string {
+	t := queued.(*task)
+	if v := vs.storage.byJob[t.rec.Job].anchor(t.class, t.rec.Instance); v != nil {
+		return v.rec.Agent
+	}
+	return ""
+}
+
+// DemandOf implements placement.Reserver. An offer suffices for a launch, while operations need a current list.
+func (vs *volumes) DemandOf(queued placement.Task) placement.Demand {
+	t := queued.(*task)
+	cl, instance, set := t.class, t.rec.Instance, vs.storage.byJob[t.rec.Job]
+	d := vs.Compare(cl.placing, instance)
+	switch {
+	case d.Wait != "":
+		return d
+	case d.Agent == "":
+		return vs.withChoice(d, t)
+	case t.run != nil && vs.placer.IsDraining(vs.placer.HostOf(d.Agent)):
+		d.Wait = vs.describeDrained(set.anchor(cl, instance))
+		return d
+	}
+	busy, unconfirmed, isOffered, canGrow := t.predecessorWait(), "", true, false
+	for _, spec := range cl.volumes {
+		v := set.named(instance, spec.Name)
+		if v == nil {
+			isOffered = false
+			continue
+		}
+		offered, _ := vs.placer.Offered(v.rec.Agent, v.rec.Id)
+		g := v.goalFor(cl)
+		isOffered = isOffered && v.sentAt != vs.now && offered.Size >= g.room &&
+			g.forTask.Above(offered.Spare) == placement.Amounts{}
+		canGrow = canGrow || offered.Size > 0 && offered.Size < g.room
+		if vs.userOf(v) != nil {
+			busy = v.describe("is in use by task " + v.rec.Task)
+		}
+		if !v.isKnown || v.sentAt != 0 || v.retryAt > vs.now || v.isOutdatedBy(offered) {
+			unconfirmed = v.describeChange()
+		}
+	}
+	switch anchor := set.anchor(cl, instance); {
+	case isOffered:
+		d.IsMet, d.Missing, d.Wait = true, placement.Amounts{}, busy
+	case d.IsMet && (busy != "" || !canGrow):
+		d.Wait = cmp.Or(busy, anchor.describe("is on "+anchor.rec.Host+", and Mesos has not offered it yet"))
+	default:
+		d.IsMet, d.Wait = false, unconfirmed
+	}
+	return d
+}
+
+// Compare implements placement.Reserver.
+func (vs *volumes) Compare(placing *placement.Class, instance uint32) placement.Demand {
+	cl, set := vs.jobByKey[placing.Job].deploy(placing.Deploy).class, vs.storage.byJob[placing.Job]
+	d, anchor, missing := placement.Demand{Instance: instance}, set.anchor(cl, instance), set.missing(cl, instance)
+	if anchor != nil {
+		d.Agent, d.Volume, d.IsMet = anchor.rec.Agent, anchor.rec.Name, len(missing) == 0
+	}
+	switch {
+	case set == nil || set.compared == 0 || !vs.hasCensus():
+		d.Wait = "waits for the Mesos master to list its agents with their volumes"
+	case anchor != nil && vs.agentObstacle(anchor) != "":
+		d.Wait = vs.agentObstacle(anchor)
+	default:
+		d.Wait = vs.creationObstacle(set, cl, missing, anchor)
+	}
+	if set.holder(cl, instance) == nil {
+		d.Missing = placing.TaskNeed()
+	}
+	for _, spec := range cl.volumes {
+		switch v := set.named(instance, spec.Name); {
+		case v != nil:
+			d.Wait, d.Missing = cmp.Or(d.Wait, v.obstacle(spec, anchor)), d.Missing.Plus(v.missingFor(v.goalFor(cl)))
+			d.IsMet = d.IsMet && v.isKnown && v.sentAt == 0 && v.rec.State == volumeReady
+		case spec.Disk != api.DiskMount:
+			d.Missing.Disk += placement.SizeOf(spec)
+		}
+	}
+	d.IsMet = d.IsMet && d.Missing == placement.Amounts{}
+	return d
+}
+
+// withChoice adds what the choice of an agent depends on.
+func (vs *volumes) withChoice(d placement.Demand, t *task) placement.Demand {
+	d.Since = vs.since(t.rec.CreatedAt, t.rec.NotBefore)
+	for _, v := range vs.storage.byJob[t.rec.Job].all {
+		if v.rec.Instance == t.rec.Instance && !v.rec.IsAttached() {
+			d.Avoid = v.rec.Agent
+		}
+	}
+	if len(vs.mesos.recovered) > 0 && t.job.statefulInstances() > 1 &&
+		vs.now < d.Since+placement.ChoiceTimeout(t.class.spec) {
+		d.Wait = "a volume never moves, so it waits for the agents that have yet to return to the new Mesos master"
+	}
+	return d
+}
+
+// agentObstacle returns why the agent of a volume runs no task for it, whatever it offers, or "".
+func (vs *volumes) agentObstacle(v *volume) string {
+	switch isConnected := vs.placer.IsConnected(v.rec.Agent); {
+	case v.rec.State == volumeLost, !isConnected && v.rec.UnreachableAt != 0:
+		return v.describe(v.rec.Trouble())
+	case !isConnected:
+		return v.describe("is on " + v.rec.Host + ", which is disconnected from the Mesos master")
+	case vs.placer.IsDeactivated(v.rec.Agent):
+		return v.describe("is on " + v.rec.Host + ", which is " + placement.BarredDeactivated.String())
+	case v.rec.Evicted && vs.placer.IsDraining(v.rec.Host), vs.placer.IsEvacuated(v.rec.Host):
+		return vs.describeDrained(v)
+	}
+	return ""
+}
+
+func (vs *volumes) describeDrained(v *volume) string {
+	return v.describe("is on " + v.rec.Host + ", which is " + vs.placer.HoldReason(v.rec.Host))
+}
+
+// obstacle returns why no operation can make a volume match its spec, or "".
+func (v *volume) obstacle(spec api.Volume, anchor *volume) string {
+	switch {
+	case v.rec.State == volumeLost:
+		return v.describe(v.rec.Trouble())
+	case v.rec.Agent != anchor.rec.Agent:
+		return v.describe("is on " + v.rec.Host + ", but " + anchor.describe("is on "+anchor.rec.Host) +
+			": remove one of them from the job")
+	case v.rec.Mount != "" && v.rec.Size < placement.SizeOf(spec):
+		return v.describe("is a mount disk of " + placement.BytesOf(v.rec.Size).String() + ", and cannot grow")
+	}
+	return ""
+}
+
+// predecessorWait keeps a task that has only been created to reserve resources from starting beside the old one.
+func (t *task) predecessorWait() string {
+	if t.run == nil && t.job.slot(t.rec.Instance).launchedOn() != "" {
+		return "waits for the end of its old task"
+	}
+	return ""
+}
+
+func (v *volume) describeChange() string {
+	if v.rec.State == volumeCreating {
+		return v.describe(cmp.Or(v.rec.Problem, "is being created on "+v.rec.Host))
+	}
+	return v.describe(cmp.Or(v.rec.Problem, "waits for Mesos to confirm its reservation on "+v.rec.Host))
+}
+
+func (v *volume) describe(predicate string) string {
+	return "its volume " + v.rec.Name + " " + predicate
+}

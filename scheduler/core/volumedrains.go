@@ -1,0 +1,189 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+)
+
+// An instance with volumes cannot move, so a drain evicts it: it stays down until the machine is active again. Until
+// then it restarts as usual. All instances of a machine are evicted together, after the tasks that can move. That keeps
+// the outage short, and two machines never wait for each other.
+
+// stuckAfter is how long an instance may be pending before a drain counts it as broken, in ms.
+const stuckAfter = 60_000
+
+// localInstance is an instance of a service with volumes on a machine.
+type localInstance struct {
+	job    *job
+	volume *volume
+}
+
+func (i localInstance) slot() *slot { return i.job.slot(i.volume.rec.Instance) }
+
+// shouldServe reports whether a job, which may be nil, wants a volume's instance to serve.
+func (j *job) shouldServe(v *volume) bool {
+	return j != nil && j.kind() == api.KindService && !j.rec.Paused && !j.rec.Removing && v.isNeeded() &&
+		v.rec.Instance < j.rec.Instances
+}
+
+// instancesOn returns the instances on a machine that should serve and are not evicted, by job and number.
+func (h *holds) instancesOn(host string) (all []localInstance) {
+	for _, r := range h.placer.ReservationsOn(host) {
+		j := h.jobByKey[r.At.Job]
+		for _, v := range h.storage.byJob[r.At.Job].attached(r.At.Instance) {
+			if v.resident == r && j.shouldServe(v) && (!v.rec.Evicted || h.isRunningOn(v)) {
+				all = append(all, localInstance{j, v})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b localInstance) int {
+		return cmp.Or(cmp.Compare(a.job.rec.Key, b.job.rec.Key),
+			cmp.Compare(a.volume.rec.Instance, b.volume.rec.Instance))
+	})
+	return all
+}
+
+func (s *state) isRunningOn(v *volume) bool { return s.userOf(v) != nil && !s.userOf(v).stopping() }
+
+// isBroken reports whether an instance does not serve on its machine, and is unlikely to by itself.
+func (h *holds) isBroken(i localInstance) bool {
+	t := i.slot().serving()
+	if t != nil {
+		return !t.class.isStateful()
+	}
+	t = i.slot().newest()
+	return t != nil && (t.isCrashLooping() || !t.launched() &&
+		(i.volume.rec.UnreachableAt != 0 || h.now >= h.since(t.rec.CreatedAt, t.rec.NotBefore)+stuckAfter))
+}
+
+// spareForDrains returns how many instances of a service may be down while machines are. Unlike a restart, that may take
+// hours, so the last instance stays unless the spec says otherwise.
+func (j *job) spareForDrains() int {
+	n, spec := int(j.rec.Instances), j.target().class.spec
+	if spec.Availability == nil {
+		return n - max(spec.Keeps(n), 1)
+	}
+	return n - spec.Keeps(n)
+}
+
+// outages caches the instances of jobs that are down, or about to be.
+type outages map[*job]map[uint32]bool
+
+// of returns those of a job. isLeaving reports whether the instances on a machine count although they serve.
+func (o outages) of(j *job, isLeaving func(host string) bool) map[uint32]bool {
+	if o[j] == nil {
+		o[j] = map[uint32]bool{}
+		for instance := range j.rec.Instances {
+			if t := j.slot(instance).serving(); t == nil || isLeaving(t.rec.Host) {
+				o[j][instance] = true
+			}
+		}
+	}
+	return o[j]
+}
+
+// maySpare reports whether a job can do without an instance, beside some that are down and the others on its machine.
+// downElsewhere counts those that are down on other machines.
+func (h *holds) maySpare(i localInstance, local []localInstance, down map[uint32]bool) (ok bool, downElsewhere int) {
+	downElsewhere, others := len(down), -1
+	for _, other := range local {
+		if other.job != i.job {
+			continue
+		}
+		if others++; down[other.volume.rec.Instance] {
+			downElsewhere--
+		}
+	}
+	stop := placement.Stop{Spare: i.job.spareForDrains() - downElsewhere - others}
+	return h.isBroken(i) || h.placer.StopObstacle(stop) == "", downElsewhere
+}
+
+// evictInstances evicts the instances on a draining machine if their jobs can spare them, or if it is late. It reports
+// whether none is left. Those on a decommissioned machine would never return, so they wait for the deadline.
+func (h *holds) evictInstances(m *hostHold, late bool) bool {
+	local, awaits, down := h.instancesOn(m.rec.Host), "", outages{}
+	for _, i := range local {
+		ok, _ := h.maySpare(i, local, down.of(i.job, func(string) bool { return false }))
+		if !late && (!ok || m.rec.Decommission && !h.isBroken(i)) {
+			awaits = cmp.Or(awaits, i.job.rec.Key)
+		}
+	}
+	h.setAwaits(m, awaits)
+	isEarly := m.rec.Planned && h.now < m.rec.Deadline-minDrainTime
+	isMoving := slices.ContainsFunc(m.remaining, func(t *task) bool { return t.run != nil || !t.isPinned() })
+	if !late && (awaits != "" || isEarly || isMoving) {
+		return len(local) == 0
+	}
+	for _, i := range local {
+		h.evict(m, i)
+		if t := h.userOf(i.volume); !late && h.isRunningOn(i.volume) && t.job == i.job {
+			h.editTask(t).Infrastructure = true // not its own fault
+			h.tasks.stop(t, "its machine is "+HoldReason(m.rec))
+		}
+	}
+	return true
+}
+
+func (h *holds) evict(m *hostHold, i localInstance) {
+	list := m.rec.List
+	if m.rec.Decommission || h.isBroken(i) {
+		list = "" // it will not recover
+	}
+	for _, v := range i.volume.set.attached(i.volume.rec.Instance) {
+		rec := h.editVolume(v)
+		rec.Evicted, rec.DrainList = true, list
+	}
+}
+
+// evictKilled evicts an instance that a user kills while its machine is draining.
+func (h *holds) evictKilled(t *task) {
+	v := h.storage.byJob[t.rec.Job].holder(t.class, t.rec.Instance)
+	if v != nil && t.run == nil && h.placer.IsDraining(v.rec.Host) && (t.launched() || !h.isRunningOn(v)) {
+		h.evict(h.byHost[v.rec.Host], localInstance{t.job, v})
+	}
+}
+
+// admitDrain returns the job that a machine of a batch has to wait for before its drain, and so its deadline, begins.
+// If there is none, it adds the machine's instances to down.
+func (h *holds) admitDrain(m *hostHold, down outages) (awaits string) {
+	local := h.instancesOn(m.rec.Host)
+	for _, i := range local {
+		if ok, elsewhere := h.maySpare(i, local, down.of(i.job, h.placer.IsDraining)); !ok && elsewhere > 0 {
+			return i.job.rec.Key
+		}
+	}
+	for _, i := range local {
+		down[i.job][i.volume.rec.Instance] = true
+	}
+	return ""
+}
+
+// recoveringJobs returns, by Hold.list, one job for each machine that is back while an evicted instance is not.
+func (h *holds) recoveringJobs() map[string][]string {
+	byList, seen := map[string][]string{}, map[string]bool{}
+	for _, job := range sortedKeys(h.storage.byJob) {
+		for _, v := range h.storage.byJob[job].all {
+			if rec := v.rec; rec.DrainList != "" && !seen[rec.Host] && !h.placer.IsDraining(rec.Host) {
+				seen[rec.Host], byList[rec.DrainList] = true, append(byList[rec.DrainList], job)
+			}
+		}
+	}
+	return byList
+}
+
+// updateEvictions ends the evictions of instances that serve again, or no longer should. j may be nil.
+func (vs *volumes) updateEvictions(set *volumeSet, j *job) {
+	for _, v := range set.all {
+		if v.rec.Evicted &&
+			(!j.shouldServe(v) || j.slot(v.rec.Instance).serving() != nil && !vs.placer.IsDraining(v.rec.Host)) {
+			rec := vs.editVolume(v)
+			rec.Evicted, rec.DrainList = false, ""
+		}
+	}
+	if vs.placer.HasDrains() {
+		vs.armHoldTimer(vs.now + volumeRetry)
+	}
+}
