@@ -124,7 +124,7 @@ func TestVolumes_FullMountDisk(t *testing.T) {
 		require.NotZero(t, w.cli("run", job, "--wait").code)
 		require.Contains(t, w.lastTask(job).Message, "the disk of volume data is full")
 		require.FileExists(t, filepath.Join(disk, "data/row"))
-		w.awaitReserved(1, 8*api.MiB, 0.06)
+		w.awaitReserved(1, 8*api.MiB, 0)
 
 		w.must("deploy", w.file("db", adapt(volume+"setup: [rm data/junk]\ncommand: cat data/row")))
 		require.Equal(t, "kept\n", w.must("run", job, "--logs"))

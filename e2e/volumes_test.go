@@ -80,7 +80,8 @@ volumes: [{name: data, path: data, size: 8MiB}]
 resources: {cpus: 0.1, memory: 32MiB}
 `))
 	require.Equal(t, w.awaitFailure(job).ID, w.tasks(job)[2].ID)
-	w.awaitReserved(1, 8*api.MiB, 0.11)
+	w.must("pause", job)
+	w.awaitReserved(1, 8*api.MiB, 0)
 	w.removeWithVolumes(job)
 }
 

@@ -34,6 +34,7 @@ func TestLastRelease(t *testing.T) {
 	a, b, c := w.schedulers[0], w.schedulers[1], w.schedulers[2]
 
 	w.makeLeader(a)
+	w.useVolume(1)
 	finishRun := w.holdRun("upgrade")
 	w.rollTo(built.perigee, b, c)
 	w.edit("the release leads upgraded standbys")
@@ -45,6 +46,7 @@ func TestLastRelease(t *testing.T) {
 	finishRun()
 	w.awaitSucceeded("upgrade")
 	w.replaceExecutor(released, built.perigee)
+	w.useVolume(2)
 	w.useNewFeatures()
 	w.audit()
 
@@ -60,6 +62,7 @@ func TestLastRelease(t *testing.T) {
 	finishRun()
 	w.awaitSucceeded("downgrade")
 	w.replaceExecutor(built.perigee, released)
+	w.useVolume(3)
 	w.audit()
 
 	after, _ := w.liveTasks(lone)
@@ -82,6 +85,18 @@ func buildLastRelease(t *testing.T) string {
 	require.NoError(t, program.Command(source, nil, "tar", "xf", "source.tar"))
 	require.NoError(t, program.Command(source, nil, "make", "build", "VERSION="+commit, "BIN="+bin))
 	return filepath.Join(bin, "perigee")
+}
+
+// useVolume deploys a service for the nth time, with a larger volume and more CPUs. It runs only on the earlier data.
+func (w *world) useVolume(n int) {
+	w.Helper()
+	const job = "shop/prod/db"
+	spec, err := api.ParseSpec(fmt.Appendf(nil, `{"job":%q,"kind":"service","ready":{"after":"1s"},
+		"command":"touch data/%d && test $(ls data/ | wc -l) = %[2]d && exec sleep 1000",
+		"resources":{"cpus":0.0%[2]d,"memory":"32MiB"},
+		"volumes":[{"name":"data","path":"data","size":"%[2]dMiB"}]}`, job, n))
+	require.NoError(w, err)
+	w.awaitDeployed(job, w.put(spec).Deploy)
 }
 
 // newFeatures returns jobs that the last release does not support.
