@@ -33,7 +33,23 @@ func (m *master) handleAgentList(list Agents) {
 			m.markAgentReachable(a.ID)
 		}
 	}
+	m.endTasksOfReplaced()
 	m.maybeQueryStrays()
+}
+
+// endTasksOfReplaced gives up the tasks that would wait forever for an agent that has returned with a new ID. The
+// master may have forgotten the old one, and then nobody can mark it as gone.
+func (m *master) endTasksOfReplaced() {
+	for _, id := range sortedKeys(m.mesos.unreachable) {
+		if !m.placer.IsReplaced(id) || m.overBudget() { // the next list continues
+			continue
+		}
+		for _, hosted := range m.placer.TasksOn(m.placer.HostOf(id)) {
+			if t := hosted.(*task); t.rec.Agent == id && t.rec.State == taskUnreachable && t.class.replaceAfter < 0 {
+				m.tasks.end(t, taskLost, "its agent has returned with a new ID"+t.markUnreported(), "")
+			}
+		}
+	}
 }
 
 // handleOffers notices unreachable agents that have sent an offer, and so have returned.

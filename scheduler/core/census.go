@@ -3,6 +3,8 @@ package core
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -28,7 +30,7 @@ func (c *census) compare(list Agents) {
 	gone := c.gone
 	c.reset()
 	for _, a := range list.Agents {
-		if a.ID != "" && c.known[a.ID] == nil && !gone[a.ID] {
+		if a.ID != "" && !c.isRecorded(a) && !gone[a.ID] {
 			c.joining = append(c.joining, a)
 		}
 	}
@@ -69,14 +71,25 @@ func (c *census) reportNextBatch() {
 	}
 }
 
+// isRecorded reports whether an agent's record is up to date. Under one ID, Mesos only lets it gain attributes.
+func (c *census) isRecorded(a placement.Agent) bool {
+	rec := c.known[a.ID]
+	return rec != nil && len(rec.Attributes) == 2*len(a.Attributes)
+}
+
+// recordJoined records a new agent, or the new attributes of a known one.
 func (c *census) recordJoined(a placement.Agent) {
-	if c.known[a.ID] != nil {
-		return
+	rec := proto.CloneOf(c.known[a.ID])
+	if rec == nil {
+		rec = &record.Agent{Id: a.ID, Host: validText(a.Host), JoinedAt: c.now}
+		c.emit(&record.Event{Type: "agent.joined", Agent: a.ID, Host: rec.Host})
 	}
-	rec := &record.Agent{Id: a.ID, Host: validText(a.Host), JoinedAt: c.now}
+	rec.Attributes = nil
+	for _, at := range a.Attributes {
+		rec.Attributes = append(rec.Attributes, validText(at.Name), validText(at.Value))
+	}
 	c.known[a.ID] = rec
 	c.put(record.AgentKey(a.ID), rec)
-	c.emit(&record.Event{Type: "agent.joined", Agent: a.ID, Host: rec.Host})
 }
 
 func (c *census) recordLost(id, reason string) {

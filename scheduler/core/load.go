@@ -36,7 +36,7 @@ func (p *Preloader) Load(records iter.Seq2[string, Record], tracer Tracer) (*Cor
 	for _, rest := range p.rest {
 		l.taskList = append(l.taskList, rest...)
 	}
-	c.placer.LoadStartTimes()
+	c.placer.LoadAgents()
 	l.isolateQuarantined()
 	for _, link := range []func() error{l.linkJobs, l.linkRuns, l.linkShared, l.linkTasks, l.linkAccepted} {
 		if err := link(); err != nil {
@@ -408,11 +408,12 @@ func newCore(cfg Config) *Core {
 	s.scratchTimeline = &record.Timeline{Moments: []*record.Moment{{}}}
 	c.retention = retention{state: s}
 	c.census = census{state: s, known: map[string]*record.Agent{}}
-	s.placer = placement.New(func(agent string) int64 { return c.census.known[agent].GetStartTurn() })
+	s.placer = placement.New(func(id string) *record.Agent { return c.census.known[id] })
 	s.placer.OnSearch = func(t placement.Task) { s.trace.task(t.(*task), Placing) }
 	c.offers = offers{state: s, suppressed: true}
 	c.tasks = tasks{state: s, offers: &c.offers, retention: &c.retention}
 	c.preemption = preemption{state: s, tasks: &c.tasks}
+	s.placer.MayEnd = c.preemption.mayPreempt
 	c.stops = stops{state: s, offers: &c.offers, tasks: &c.tasks}
 	c.runs = runs{state: s, tasks: &c.tasks, offers: &c.offers, retention: &c.retention,
 		staged: map[uint64]stagedInput{}}

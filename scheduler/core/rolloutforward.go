@@ -140,7 +140,7 @@ func (ro *rollouts) keepOld(r *rollout, s *slot, instance uint32) {
 	}
 	old = r.job.lastClass(s, r.deploy.class.gen, old)
 	if s.agent != "" && (ro.placer.Eligibility(old.placing, s.agent) < placement.Retained ||
-		s.last == nil && !old.spec.PerAgent) {
+		s.last == nil && !old.spec.PerAgent || old.isStateful()) {
 		return // only the new spec is for this agent, so it starts in its step
 	}
 	ro.services.startInstance(old, s, instance)

@@ -48,25 +48,34 @@ func (sv *services) replaceMarked(s *slot, instance uint32) (stoppedServing bool
 				sv.restartReason(old)+"; its new task has no room while this one runs")
 		}
 	case s.agent != "" && t.rec.Ready: // only a deploy may run two on one agent, and no other stands in for it
-		return sv.stopFirst(t, t.class, 1, "restarted")
+		return sv.stopFirst(t, t.successorClass(), 1, "restarted")
 	case s.agent != "":
 		sv.tasks.stop(t, "restarted")
 	case t.draining && t.rec.State == taskUnreachable && (t.class.spec.Update.StopFirst || t.class.replaceAfter < 0):
 		// It may still be running, and no other task may run beside it. It is given up when its job allows.
 	case t.class.spec.Update.StopFirst && t.rec.Ready:
-		return sv.stopFirst(t, t.class, t.job.spareInstances(), sv.restartReason(t))
+		return sv.stopFirst(t, t.successorClass(), t.job.spareInstances(), sv.restartReason(t))
 	case !t.rec.Ready && (!t.draining || t.isPinned()):
 		sv.tasks.stop(t, sv.restartReason(t))
 		if len(s.live) == 0 {
 			sv.startInstance(t.class, s, instance)
 		}
 	case !t.rec.Ready && t.rec.State != taskUnreachable: // it may yet serve here
-		sv.stopFirst(t, t.class, 1, sv.restartReason(t))
+		sv.stopFirst(t, t.successorClass(), 1, sv.restartReason(t))
 	case len(s.live) == 1:
 		sv.startInstance(t.class, s, instance)
 		sv.scheduleCapacityCheck(t.class)
 	}
 	return false
+}
+
+// successorClass returns the class on which an instance restarts once a task has ended. After a failed deploy, that
+// is not the task's own.
+func (t *task) successorClass() *class {
+	if t.job.rollout == nil {
+		return t.job.target().class
+	}
+	return t.class
 }
 
 // cancelReplace removes a task's mark for replacement.

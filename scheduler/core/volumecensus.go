@@ -239,7 +239,9 @@ func (vs *volumes) adopt(seen sighting) {
 		State: volumeReleasing, Size: seen.Size, Mount: seen.Mount, Agent: seen.agent, Host: seen.host,
 		AgentUrl: seen.url, Adopted: true}
 	rivals := slices.DeleteFunc(slices.Clone(vs.storage.byJob[l.Job].attached(l.Instance)), func(v *volume) bool {
-		return v.rec.Name != l.Name && v.rec.Agent == seen.agent
+		j := vs.jobByKey[l.Job]
+		needsBoth := j != nil && j.target().class.hasVolume(l.Name) && j.target().class.hasVolume(v.rec.Name)
+		return v.rec.Name != l.Name && (v.rec.Agent == seen.agent || !needsBoth)
 	})
 	if seen.Size > 0 {
 		rec.State = volumeReady
@@ -256,7 +258,8 @@ func (vs *volumes) adopt(seen sighting) {
 	}
 	if i := slices.IndexFunc(rivals, func(other *volume) bool {
 		isNewer := cmp.Or(cmp.Compare(other.rec.CreatedAt, l.CreatedAt), cmp.Compare(other.rec.Id, l.ID)) > 0
-		return isNewer && vs.mayHaveData(other) || IncarnationOf(other.rec.Task) == vs.cluster.Incarnation
+		return isNewer && other.mayExist() && vs.mayHaveData(other) ||
+			IncarnationOf(other.rec.Task) == vs.cluster.Incarnation
 	}); i >= 0 {
 		vs.abandon(v, "its instance has volume "+rivals[i].rec.Id+" instead")
 		return

@@ -26,11 +26,13 @@ const (
 
 // Agent is an agent that has joined and has not been lost: key "agent/ID".
 type Agent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // assigned by Mesos
-	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
-	JoinedAt      int64                  `protobuf:"varint,3,opt,name=joined_at,proto3" json:"joined_at,omitempty"`   // when the leader first saw it
-	StartTurn     int64                  `protobuf:"varint,4,opt,name=start_turn,proto3" json:"start_turn,omitempty"` // how long each start of an executor occupies the agent, in µs; 0 if unknown
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // assigned by Mesos
+	Host      string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	JoinedAt  int64                  `protobuf:"varint,3,opt,name=joined_at,proto3" json:"joined_at,omitempty"`   // when the leader first saw it
+	StartTurn int64                  `protobuf:"varint,4,opt,name=start_turn,proto3" json:"start_turn,omitempty"` // how long each start of an executor occupies the agent, in µs; 0 if unknown
+	// Names and values in turn. A new leader needs them for the rules about tasks on agents that it has not heard from.
+	Attributes    []string `protobuf:"bytes,5,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -91,6 +93,13 @@ func (x *Agent) GetStartTurn() int64 {
 		return x.StartTurn
 	}
 	return 0
+}
+
+func (x *Agent) GetAttributes() []string {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
 }
 
 // Hold keeps new tasks off a machine, even if its agent gets a new ID: key "hold/HOST".
@@ -351,14 +360,17 @@ var File_scheduler_record_agent_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x1cscheduler/record/agent.proto\x12\x11perigee.record.v1\"i\n" +
+	"\x1cscheduler/record/agent.proto\x12\x11perigee.record.v1\"\x89\x01\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1c\n" +
 	"\tjoined_at\x18\x03 \x01(\x03R\tjoined_at\x12\x1e\n" +
 	"\n" +
 	"start_turn\x18\x04 \x01(\x03R\n" +
-	"start_turn\"\xc6\x03\n" +
+	"start_turn\x12\x1e\n" +
+	"\n" +
+	"attributes\x18\x05 \x03(\tR\n" +
+	"attributes\"\xc6\x03\n" +
 	"\x04Hold\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x14\n" +
 	"\x05agent\x18\t \x01(\tR\x05agent\x12\x14\n" +

@@ -2,8 +2,11 @@ package placement
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Agent is an agent as the master describes it.
@@ -39,6 +42,14 @@ func (a Attributes) Attribute(name string) (value string, ok bool) {
 		}
 	}
 	return "", false
+}
+
+// attributesOf returns the attributes in a record, which may be nil.
+func attributesOf(rec *record.Agent) (all Attributes) {
+	for pair := range slices.Chunk(rec.GetAttributes(), 2) {
+		all = append(all, Attribute{pair[0], pair[len(pair)-1]})
+	}
+	return all
 }
 
 // agent is an agent that the master listed, that made an offer, or that runs tasks.
@@ -80,6 +91,7 @@ type agent struct {
 	claim      *claim     // nil if there is none
 	tasks      int        // live and launched
 	used       Amounts
+	usedPorts  int
 	allocation allocation
 	starts     startLimiter
 	batch      int    // 1 + index among the agents used in this pass, 0 if unused
@@ -115,6 +127,20 @@ func (a *agent) available() Amounts {
 		return a.unused()
 	}
 	return a.free
+}
+
+// availablePorts is like available. Without offers, an agent whose ports are unknown has enough.
+func (a *agent) availablePorts() (n int) {
+	switch {
+	case len(a.offers) > 0:
+		return a.nports
+	case len(a.totalPorts) == 0:
+		return math.MaxUint16
+	}
+	for _, r := range a.totalPorts {
+		n += int(r.Last-r.First) + 1
+	}
+	return max(n-a.usedPorts, 0)
 }
 
 // Status is an agent as placement sees it.
@@ -238,6 +264,28 @@ func (p *Placer) IsListed(agent string) bool {
 	return a != nil && a.listed
 }
 
+// IsReplaced reports whether the master lists another agent at the address of one that it no longer has.
+func (p *Placer) IsReplaced(id string) bool {
+	old := p.agents[id]
+	if old == nil || old.registered {
+		return false
+	}
+	return slices.ContainsFunc(p.agentsOn(old.host), func(a *agent) bool {
+		return a.listed && a.active && a.url == old.url
+	})
+}
+
+// agentsOn returns the agents with a host name.
+func (p *Placer) agentsOn(host string) []*agent {
+	all := p.sortedAgents()
+	first, _ := slices.BinarySearchFunc(all, host, func(a *agent, host string) int { return cmp.Compare(a.host, host) })
+	end := first
+	for end < len(all) && all[end].host == host {
+		end++
+	}
+	return all[first:end]
+}
+
 // IsLeaving reports whether an operator is taking an agent out of service, in Mesos or in Perigee. wall is the wall
 // clock's time, Unix ms, which maintenance follows.
 func (p *Placer) IsLeaving(agent string, wall int64) bool {
@@ -280,16 +328,16 @@ func (p *Placer) agent(id, host, url string) *agent {
 	a := p.agents[id]
 	if a == nil {
 		a = &agent{id: id, active: true, offeredIndex: -1, placer: p}
-		if p.savedStartTime != nil {
-			a.starts.set(p.savedStartTime(id))
-		} else {
-			a.starts.set(0)
+		var saved *record.Agent
+		if p.savedAgent != nil {
+			saved = p.savedAgent(id)
 		}
+		a.starts.set(saved.GetStartTurn())
 		p.agents[id] = a
 		a.allIndex = len(p.all)
 		p.all = append(p.all, a)
 		p.groupings, p.hosts, p.sorted = nil, nil, nil
-		p.setAttributes(a, host, nil)
+		p.setAttributes(a, host, attributesOf(saved))
 	}
 	if url != "" && url != a.url { // otherwise keep the old string, which its tasks share
 		a.url = url
@@ -335,5 +383,14 @@ func (p *Placer) setAttributes(a *agent, host string, attributes Attributes) {
 		if a.tasks > 0 || attributes != nil && len(a.reservations()) > 0 {
 			p.reindexAgent(a)
 		}
+	}
+}
+
+// LoadAgents sets the saved start times and attributes of the agents that were added before these were known.
+func (p *Placer) LoadAgents() {
+	for _, a := range p.all {
+		saved := p.savedAgent(a.id)
+		a.starts.set(saved.GetStartTurn())
+		p.setAttributes(a, a.host, attributesOf(saved))
 	}
 }

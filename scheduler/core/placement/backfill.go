@@ -243,12 +243,15 @@ func (p *Placer) reclaimable(cl *Class, a *agent) (sum Amounts) {
 		sum = a.yieldedTo(cl)
 	}
 	p.Visits += len(a.residents) / residentsPerVisit
+	var victims []Task
 	for i := range a.residents {
-		r := &a.residents[i]
-		if p.Preempts && r.class.Job != cl.Job && cl.outranks(cl.priority, r) ||
-			r.isTransient() && r.priority <= cl.priority && r.class.timings.longest > 0 &&
-				r.expectedEnd(p.now) <= p.now+endsSoon {
+		switch r := &a.residents[i]; {
+		case r.isTransient() && r.priority <= cl.priority && r.class.timings.longest > 0 &&
+			r.expectedEnd(p.now) <= p.now+endsSoon:
 			sum = sum.Plus(r.class.TaskNeed())
+		case p.Preempts && r.class.Job != cl.Job && cl.outranks(cl.priority, r) && !sum.covers(cl.need) &&
+			(p.MayEnd == nil || r.task.Record().StopAt != 0 || p.MayEnd(r.task, victims)):
+			sum, victims = sum.Plus(r.class.TaskNeed()), append(victims, r.task)
 		}
 	}
 	return sum

@@ -193,7 +193,7 @@ func (cl *Class) Unblock() {
 // together.
 type Siblings struct {
 	hosts    map[string]int
-	by       map[Attribute]int // by the attributes that tasks have recorded
+	domains  domainCounts
 	reserved []*ReservedInstance
 	layout   *layout // of a service, as of an earlier pass
 
@@ -211,29 +211,53 @@ type Siblings struct {
 
 // NewSiblings returns an empty set.
 func NewSiblings() *Siblings {
-	return &Siblings{hosts: map[string]int{}, by: map[Attribute]int{}}
+	return &Siblings{hosts: map[string]int{}}
 }
 
 // Len returns the number of tasks.
 func (s *Siblings) Len() int { return s.live }
 
-// count adds n to the count of the places where a task runs. A later deploy may limit any of them.
+// domainCounts counts tasks by the attributes that limits have asked for. It is derived from the hosts, since tasks
+// that are older than a limit have not recorded its attribute.
+type domainCounts struct {
+	by      map[string]map[string]int // attribute and value
+	placer  *Placer
+	version uint32 // Placer.versions for which it is valid
+}
+
+// count adds n to the count of the places where a task runs.
 func (s *Siblings) count(t *record.Task, n int) {
 	addCount(s.hosts, t.Host, n)
-	for name, value := range t.PlacedOn {
-		addCount(s.by, Attribute{name, value}, n)
+	for attribute, counts := range s.domains.by {
+		if value, ok := s.domains.placer.valueOf(t, attribute); ok {
+			addCount(counts, value, n)
+		}
 	}
 }
 
-// at returns the number of tasks with a value of an attribute.
-func (s *Siblings) at(attribute, value string) int {
+// countsBy returns the number of tasks for each value of an attribute.
+func (s *Siblings) countsBy(p *Placer, attribute string) map[string]int {
 	if attribute == hostAttribute {
-		return s.hosts[value]
+		return s.hosts
 	}
-	return s.by[Attribute{attribute, value}]
+	if s.domains.placer == nil || s.domains.version != p.versions {
+		s.domains = domainCounts{map[string]map[string]int{}, p, p.versions}
+	}
+	counts := s.domains.by[attribute]
+	if counts == nil {
+		counts = map[string]int{}
+		for host, n := range s.hosts {
+			if value, ok := p.valueOnHost(host, attribute); ok {
+				counts[value] += n
+			}
+		}
+		s.domains.by[attribute] = counts
+		p.Visits += len(s.hosts)
+	}
+	return counts
 }
 
-func addCount[K comparable](counts map[K]int, key K, n int) {
+func addCount(counts map[string]int, key string, n int) {
 	counts[key] += n
 	if n < 0 && counts[key] == 0 {
 		delete(counts, key)

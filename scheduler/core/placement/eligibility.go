@@ -125,10 +125,8 @@ func (p *Placer) EligibleAgents(cl *Class, skip func(agent string) bool) []strin
 
 // TasksOn returns the live, launched tasks on a machine, in no particular order.
 func (p *Placer) TasksOn(host string) (tasks []Task) {
-	agents := p.sortedAgents()
-	i, _ := slices.BinarySearchFunc(agents, host, func(a *agent, host string) int { return cmp.Compare(a.host, host) })
-	for ; i < len(agents) && agents[i].host == host; i++ {
-		for _, r := range agents[i].residents {
+	for _, a := range p.agentsOn(host) {
+		for _, r := range a.residents {
 			tasks = append(tasks, r.task)
 		}
 	}

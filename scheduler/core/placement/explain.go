@@ -167,7 +167,7 @@ func (a *agent) freeFor(f filter) int64 {
 	case byFreeGPUs:
 		return free.GPUs
 	case byPorts:
-		return int64(a.nports)
+		return int64(a.availablePorts())
 	case byStarts:
 		return int64(a.starts.inFlight)
 	case byOffer:

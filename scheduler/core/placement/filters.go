@@ -193,7 +193,7 @@ func (cl *Class) constraintTexts() string {
 
 func (cl *Class) reachedLimit(a *agent) bool {
 	for _, l := range cl.limits {
-		if value, ok := a.value(l.attribute); !ok || cl.siblings.at(l.attribute, value) >= l.maxTasks {
+		if value, ok := a.value(l.attribute); !ok || cl.siblings.countsBy(a.placer, l.attribute)[value] >= l.maxTasks {
 			return true
 		}
 	}
@@ -263,7 +263,7 @@ func (cl *Class) wouldReject(a *agent) (f filter, short int64) {
 	case !offers && a.total == Amounts{}:
 		return byOffer, 0
 	case !offers:
-		free, ports = a.unused(), cl.ports
+		free, ports = a.unused(), a.availablePorts()
 	case cl.missesPortInOffers(a):
 		return byFixedPort, 0
 	}

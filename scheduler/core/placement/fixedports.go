@@ -107,8 +107,8 @@ func (p *Placer) releaseKeptPorts(job string, cl *Class) {
 
 // ownerOf returns the job that keeps a class from using a port of an agent, or "".
 func (cl *Class) ownerOf(a *agent, port uint32) string {
-	if holder := a.portHolders()[port]; holder != "" && (holder != cl.Job || cl.binding == nil) {
-		return holder // otherwise its predecessor has it
+	if holder := a.portHolders()[port]; holder != "" && (holder != cl.Job || !cl.inherits(a, port)) {
+		return holder
 	}
 	for _, r := range a.reservations() {
 		switch {
@@ -123,6 +123,14 @@ func (cl *Class) ownerOf(a *agent, port uint32) string {
 		return keeper
 	}
 	return ""
+}
+
+// inherits reports whether the task of its own job that has a port is the one that a bound class replaces.
+func (cl *Class) inherits(a *agent, port uint32) bool {
+	return cl.binding != nil && !slices.ContainsFunc(a.residents, func(r resident) bool {
+		t := r.task.Record()
+		return t.Instance != cl.binding.Instance && slices.Contains(t.Ports, port)
+	})
 }
 
 // portHolders returns the job that uses each port of an agent. Only clusters with fixed ports pay for this index.
@@ -153,7 +161,7 @@ func (a *agent) releasePorts(t *record.Task) {
 
 // assumePortsFree adds the ports of a task to the offers of a copy of its agent.
 func (a *agent) assumePortsFree(t *record.Task) {
-	a.nports += len(t.Ports)
+	a.nports, a.usedPorts = a.nports+len(t.Ports), a.usedPorts-len(t.Ports)
 	a.holders, a.ports = maps.Clone(a.portHolders()), slices.Clip(a.ports)
 	a.releasePorts(t)
 	for _, port := range t.Ports {

@@ -28,6 +28,8 @@ type Placer struct {
 	Reserver Reserver
 	// Preempts means that preemption is enabled.
 	Preempts bool
+	// MayEnd, if set, can veto a victim of preemption, given the other victims.
+	MayEnd func(Task, []Task) bool
 	// OnSearch, if not nil, is called before Pass looks for an agent for a task.
 	OnSearch func(Task)
 	// Visits counts the agents and tasks that explanations and searches for victims have examined, and the
@@ -45,8 +47,8 @@ type Placer struct {
 	stopping         *ReservedInstance              // StopObstacle assumes that it is released
 	retired          map[string]bool                // by host name
 	portReservations portReservations
-	// savedStartTime returns an agent's time per start as measured by an earlier leader; see startLimiter.
-	savedStartTime func(agent string) int64
+	// savedAgent returns what an earlier leader knew about an agent, or nil.
+	savedAgent func(id string) *record.Agent
 
 	agents       map[string]*agent
 	all          []*agent          // the same, in no particular order
@@ -88,9 +90,9 @@ type Placer struct {
 	tied [api.MaxSpread + 1][]*domain
 }
 
-// New returns a Placer without agents. savedStartTime returns the StartTurn that was saved for an agent; it may be nil.
-func New(savedStartTime func(agent string) int64) *Placer {
-	return &Placer{savedStartTime: savedStartTime, held: map[string]string{}, lastResort: map[string]bool{},
+// New returns a Placer without agents. savedAgent may be nil.
+func New(savedAgent func(id string) *record.Agent) *Placer {
+	return &Placer{savedAgent: savedAgent, held: map[string]string{}, lastResort: map[string]bool{},
 		agents: map[string]*agent{}, agentByOffer: map[string]*agent{}, sets: map[string]int{},
 		drains: map[string]DrainStage{}, strays: map[string]map[string]int64{},
 		reservations: map[string][]*ReservedInstance{}, retired: map[string]bool{},
@@ -373,6 +375,7 @@ func (p *Placer) count(t Task, a *agent, n int) {
 	cl := t.Class()
 	need := cl.need.Times(int64(n))
 	a.tasks += n
+	a.usedPorts += n * cl.ports
 	a.used = a.used.Plus(need)
 	t.Placement().share.running += n
 	cl.running += n

@@ -160,7 +160,7 @@ func (c *cluster) check() {
 		siblings[cl.siblings] = NewSiblings()
 	}
 	c.checkAffinities()
-	queued := 0
+	queued, inDomain := 0, map[string]int{}
 	for _, t := range c.tasks {
 		s := shares[t.share]
 		s.live++
@@ -174,9 +174,9 @@ func (c *cluster) check() {
 				starting[t.rec.Agent]++
 			}
 			siblings[t.cl.siblings].hosts[t.rec.Host]++
-			for attribute := range t.rec.PlacedOn {
-				value, _ := c.agents[t.rec.Agent].value(attribute)
-				siblings[t.cl.siblings].by[Attribute{attribute, value}]++
+			for _, l := range t.cl.limits {
+				value, _ := c.agents[t.rec.Agent].value(l.attribute)
+				inDomain[fmt.Sprint(t.cl.Job, l.attribute, value)]++
 			}
 		}
 		shares[t.share] = s
@@ -189,12 +189,13 @@ func (c *cluster) check() {
 	for _, cl := range c.classes {
 		require.Equal(c, classes[cl], cl.queued, cl.Job)
 		require.False(c, cl.blocked && cl.queued == 0, "blocked, and nobody asks")
-		require.Equal(c, siblings[cl.siblings].by, cl.siblings.by, cl.Job)
 		require.Equal(c, siblings[cl.siblings].hosts, cl.siblings.hosts, cl.Job)
 		for _, l := range cl.limits {
 			for _, a := range c.agents {
 				value, _ := a.value(l.attribute)
-				require.LessOrEqual(c, cl.siblings.at(l.attribute, value), l.maxTasks, "%s on %s", cl.Job, value)
+				n := cl.siblings.countsBy(c.Placer, l.attribute)[value]
+				require.Equal(c, inDomain[fmt.Sprint(cl.Job, l.attribute, value)], n, cl.Job)
+				require.LessOrEqual(c, n, l.maxTasks, "%s on %s", cl.Job, value)
 			}
 		}
 	}

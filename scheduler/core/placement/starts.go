@@ -60,13 +60,6 @@ func (s *startLimiter) set(perStart int64) {
 	s.limit = int(min(max(maxStartLatency*1000/perStart, minStartLimit), maxStartLimit))
 }
 
-// LoadStartTimes sets the saved start times of the agents that were added before these were known.
-func (p *Placer) LoadStartTimes() {
-	for _, a := range p.all {
-		a.starts.set(p.savedStartTime(a.id))
-	}
-}
-
 // awaitsRegistration reports whether a launched task waits for its executor to register.
 func awaitsRegistration(t *record.Task) bool {
 	switch t.State {

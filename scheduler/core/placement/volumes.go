@@ -204,7 +204,7 @@ func (cl *Class) explainBound(a *agent, f filter) string {
 	case f.isCapacity():
 		problem = "lacks " + cl.need.Above(a.available()).String()
 	case f == byPorts:
-		problem = fmt.Sprintf("offers %d ports, and the task needs %d", a.nports, cl.ports)
+		problem = fmt.Sprintf("offers %d ports, and the task needs %d", a.availablePorts(), cl.ports)
 	case f == byOffer:
 		problem = "Mesos has not offered yet"
 	case f == byConstraint:
