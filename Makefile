@@ -112,7 +112,7 @@ bench:
 
 ## sim: the simulation at length; ARGS go to its test
 sim:
-	CGO_ENABLED=0 $(GO) test -trimpath -timeout 40m -count 1 -v -run 'TestSeeds|TestWorkflows|TestSlowMaster|TestVolumes|TestLarge|TestMutants' ./scheduler/sim -sim.seeds 2000 -sim.large 20 -sim.mutants 300 $(ARGS)
+	CGO_ENABLED=0 $(GO) test -trimpath -timeout 60m -count 1 -v -run 'TestSeeds|TestLarge' ./scheduler/sim -sim.seeds 10000 -sim.large 20 $(ARGS)
 	@$(MAKE) --no-print-directory oracle hunt ARGS=
 
 ## oracle: workflows against a model of their rules, on 10,000 seeds; ARGS go to its test

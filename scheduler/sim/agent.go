@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -13,8 +14,13 @@ import (
 
 // agent is a simulated machine with an agent process and executors, which keep running while the agent is down.
 type agent struct {
-	w           *world
-	name, rack  string
+	w              *world
+	name, host, ip string
+	rack, zone     string
+	total          placement.Amounts
+	mounts         int
+	images         placement.Images
+
 	up          bool
 	unreachable bool              // the master has marked it unreachable
 	lastID      string            // its last id from the master, set when it goes down
@@ -27,70 +33,75 @@ type agent struct {
 // Properties of every agent.
 const (
 	agentResources = "cpus:4;mem:4096;disk:10000;ports:[31000-31019]"
+	firstPort      = 31000
 	agentPorts     = 20
 )
 
 var agentTotal = placement.Amounts{CPUs: 4000, Memory: 4096_000, Disk: 10000_000}
 
-// hasCapacity reports whether the agent can fit one more task of spec with the given memory in MiB.
-func (a *agent) hasCapacity(spec *api.Spec, memory int) bool {
-	free := agentTotal
-	for _, x := range a.executors {
-		if x.task == nil {
-			return false // not known yet
-		}
-		need := withOverhead(x.def.Spec, x.memory())
-		free.CPUs -= need.CPUs
-		free.Memory -= need.Memory
+var imageSupport = []placement.Support{{Run: true, Bridge: true}, {Run: true, Lacks: "needs CNI"}, {Lacks: "needs flags"}}
+
+func (a *agent) value(attribute string) string {
+	switch attribute {
+	case "rack":
+		return a.rack
+	case "zone":
+		return a.zone
 	}
-	if a.inventory != nil {
-		free = a.inventory.free
-	}
-	need := withOverhead(*spec, memory)
-	return free.CPUs >= need.CPUs && free.Memory >= need.Memory && a.freePorts() >= len(spec.Ports)
+	return a.host
 }
 
-func (a *agent) freePorts() int {
-	ports := agentPorts
-	for _, x := range a.executors {
-		ports -= len(x.def.Spec.Ports)
-	}
-	return ports
+// meets reports whether the agent meets all conditions of the form "attribute = value".
+func (a *agent) meets(conditions ...string) bool {
+	return !slices.ContainsFunc(conditions, func(condition string) bool {
+		attribute, value, _ := strings.Cut(condition, " = ")
+		return a.value(attribute) != value
+	})
+}
+
+// runs reports whether the agent has a containerizer for a spec.
+func (a *agent) runs(spec *parsedSpec) bool {
+	support := a.images.Of(spec.Containerizer)
+	return spec.Image == "" || support.Run && (support.Bridge || spec.Network != api.NetworkBridge)
 }
 
 // overhead is the resources that an executor needs in addition to its task's.
 var overhead = placement.Amounts{CPUs: 10, Memory: 32_000}
-
-func withOverhead(spec api.Spec, memory int) placement.Amounts {
-	return placement.Amounts{CPUs: int64(spec.Resources.CPUs*1000+0.5) + overhead.CPUs,
-		Memory: int64(memory)*1000 + overhead.Memory}
-}
 
 func (w *world) addAgent(i int) {
 	a := &agent{
 		w:          w,
 		name:       fmt.Sprintf("a%02d", i),
 		rack:       fmt.Sprint("r", i%4),
+		host:       fmt.Sprintf("host-a%02d", i),
+		ip:         fmt.Sprintf("10.0.%d.%d", 1+i/256, i%256),
+		zone:       fmt.Sprint("z", i%2),
+		total:      agentTotal,
+		images:     placement.Images{Mesos: imageSupport[i%3], Docker: imageSupport[i/2%3]},
 		records:    map[string][]byte{},
 		executors:  map[string]*executorProcess{},
 		exitStatus: map[string]int{},
 	}
-	resources, err := model.ParseResources(agentResources)
+	text := agentResources
+	if w.has(withGPUs) && i%3 == 1 {
+		text, a.total.GPUs = text+";gpus:2", 2000
+	}
+	resources, err := model.ParseResources(text)
 	if err != nil {
 		panic(err)
 	}
-	if w.opts.Volumes {
-		resources = append(resources, mountDisks(i)...)
+	if w.has(withVolumes) {
+		disks := mountDisks(i)
+		resources, a.mounts = append(resources, disks...), len(disks)
 	}
-	attributes, err := model.ParseAttributes(fmt.Sprintf("rack:%s;zone:z%d", a.rack, i%2))
+	attributes, err := model.ParseAttributes("rack:" + a.rack + ";zone:" + a.zone)
 	if err != nil {
 		panic(err)
 	}
-	w.model.AddAgent(model.AgentSpec{Name: a.name, Hostname: "host-" + a.name,
-		IP: fmt.Sprintf("10.0.1.%d", i), Port: 5051,
+	w.model.AddAgent(model.AgentSpec{Name: a.name, Hostname: a.host, IP: a.ip, Port: 5051,
 		Resources: resources, Attributes: attributes, Durable: true})
 	w.agents = append(w.agents, a)
-	w.byName[a.name] = a
+	w.byName[a.name], w.byHost[a.host] = a, a
 	a.start()
 }
 
@@ -160,7 +171,7 @@ func (a *agent) containerIDs() []string { return slices.Sorted(maps.Keys(a.execu
 
 func (a *agent) launch(e model.LaunchContainer) {
 	w := a.w
-	if w.chance(40) && !w.calm {
+	if w.chance(40) && !w.calm && w.uses(withFailingTasks) {
 		w.trace("container of %s cannot start", e.Executor.ExecutorID.Value)
 		w.cover("container cannot start")
 		w.timers.add(w.now.Add(time.Millisecond), func() {

@@ -26,7 +26,7 @@ type balancerOutcome struct{ finished, succeeded bool }
 const balancerTimeout = 30 * time.Second
 
 // addBalancer puts a service behind the load balancer.
-func addBalancer(spec *api.Spec) {
+func addBalancer(_ *world, spec *api.Spec) {
 	spec.Balancer = &api.Balancer{Groups: []string{"main"}, Path: "/", Timeout: api.Duration(balancerTimeout)}
 }
 
@@ -94,7 +94,7 @@ func (b *balancer) apply(w *world, c core.ChangeUpstreams, o *balancerOutcome) {
 
 // addressOf returns a task's load balancer service and address, or empty strings if it has no load balancer.
 func (c *checks) addressOf(t *record.Task) (service, address string) {
-	if !c.w.opts.Balanced || t.Run != "" || len(t.Ports) == 0 {
+	if !c.w.has(withBalancer) || t.Run != "" || len(t.Ports) == 0 {
 		return "", ""
 	}
 	return strings.ReplaceAll(t.Job, "/", "-"), fmt.Sprintf("%s:%d", t.Host, t.Ports[0])
@@ -140,7 +140,7 @@ func (c *checks) checkRemovedBeforeKill(id string) {
 // balancerMismatch describes a difference between the load balancer's upstreams and the serving instances, or returns
 // "".
 func (c *checks) balancerMismatch() string {
-	if !c.w.opts.Balanced {
+	if !c.w.has(withBalancer) {
 		return ""
 	}
 	wanted := map[string]map[string]bool{}
@@ -160,4 +160,25 @@ func (c *checks) balancerMismatch() string {
 		}
 	}
 	return ""
+}
+
+// announce tells a leader that the durable tasks that wait for their ServerSets are in them.
+func (s *schedulerProcess) announce() {
+	var in core.Announced
+	for _, t := range s.w.journal.live.byKey {
+		if t.Proven && !t.Ready && t.StopAt == 0 {
+			in.Tasks = append(in.Tasks, t.Id)
+		}
+	}
+	if len(in.Tasks) > 0 {
+		slices.Sort(in.Tasks)
+		s.inbox = append(s.inbox, in)
+	}
+}
+
+// removeUnknown removes the services for which a restored state has no upstreams, as an operator has to.
+func (b *balancer) removeUnknown(restored *state) {
+	maps.DeleteFunc(b.upstreams, func(service string, _ map[string]bool) bool {
+		return restored.decoded[record.UpstreamsKey(strings.Replace(service, "-", "/", 2))] == nil
+	})
 }

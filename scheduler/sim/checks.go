@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -15,10 +16,11 @@ import (
 // checks holds the state for checking the design's invariants.
 type checks struct {
 	w     *world
-	lines []string
+	lines []traceLine
 	steps int // number of calls of afterStep
 	specs map[string]*parsedSpec
 
+	atRest      *layout // of the durable records, during mismatch
 	crons       cronChecks
 	tasks       taskChecks
 	leaders     leaderChecks
@@ -42,14 +44,19 @@ func newChecks(w *world) *checks {
 
 const recentLines = 60
 
-func (c *checks) recordTrace(line string) {
+func (c *checks) recordTrace(line traceLine) {
 	c.lines = append(c.lines, line)
 	if len(c.lines) > 2*recentLines {
-		c.lines = slices.Clone(c.lines[recentLines:])
+		c.lines = slices.Delete(c.lines, 0, recentLines)
 	}
 }
 
-func (c *checks) recentTrace() []string { return c.lines[max(0, len(c.lines)-recentLines):] }
+func (c *checks) recentTrace() (lines []string) {
+	for _, l := range c.lines[max(0, len(c.lines)-recentLines):] {
+		lines = append(lines, l.String())
+	}
+	return lines
+}
 
 func (c *checks) fail(format string, args ...any) { panic(violation(fmt.Sprintf(format, args...))) }
 
@@ -68,6 +75,7 @@ func (c *checks) specOf(d *record.Deploy) *parsedSpec {
 	if err != nil {
 		c.fail("the spec of deploy %d of %s cannot be read: %v", d.Number, d.Job, err)
 	}
+	c.w.generated.addFields("", reflect.ValueOf(spec))
 	full := spec.WithDefaults()
 	s := &parsedSpec{Spec: &full}
 	if full.Kind == api.KindWorkflow {
@@ -180,9 +188,6 @@ func (c *checks) forgetJob(j *record.Job) {
 func (c *checks) entryWritten() {
 	c.checkInstantsRecorded()
 	c.checkDeploys()
-	for _, t := range c.tasks.launched {
-		c.checkHostLimit(t)
-	}
 	for _, t := range c.tasks.ready {
 		c.checkHealthyBeforeReady(t)
 		c.checkRouted(t)

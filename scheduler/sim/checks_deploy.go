@@ -59,8 +59,8 @@ type deployChecks struct {
 
 // downtime records when and why a deploy stopped a serving instance.
 type downtime struct {
-	at     int64 // by the clock of the leader that stopped it
-	reason string
+	at            int64 // by the clock of the leader that stopped it
+	agent, reason string
 }
 
 func newDeployChecks() deployChecks {
@@ -193,11 +193,11 @@ func (c *checks) checkUnavailable() {
 	stoppedAt := map[string]int64{}
 	for _, t := range c.tasks.replaced {
 		if wasServing(t) && c.stoppedForDeploy(t) && !c.isRecovered(slotOf(t)) {
-			dc.down[slotOf(t)] = downtime{t.StopAt, fmt.Sprintf("%s was stopped: %s", t.Id, t.StopReason)}
+			dc.down[slotOf(t)] = downtime{t.StopAt, t.Agent, fmt.Sprintf("%s was stopped: %s", t.Id, t.StopReason)}
 			stoppedAt[t.Job] = t.StopAt
 		}
 	}
-	maps.DeleteFunc(dc.down, func(s slot, _ downtime) bool { return c.isRecovered(s) })
+	maps.DeleteFunc(dc.down, func(s slot, d downtime) bool { return c.isRecovered(s) || c.hasLeft(s, d.agent) })
 	for _, key := range slices.Sorted(maps.Keys(stoppedAt)) {
 		p := c.boundsOf(c.w.journal.job(key))
 		if c.spec(c.w.journal.job(key)).IsStateful() {
@@ -275,7 +275,8 @@ func (c *checks) isSurging(list []*record.Task, target uint32) bool {
 		if c.tasks.replaceRequested[t.Id] {
 			return false
 		}
-		if t.StopAt == 0 {
+		// A pending task with volumes only grows the reservation, and is launched after the old one has ended.
+		if t.StopAt == 0 && (t.State != taskPending || !c.specOf(c.w.journal.deploy(t.Job, t.Deploy)).IsStateful()) {
 			wanted++
 			moved = moved || c.w.journal.generationOf(t.Job, t.Deploy) == target
 		}

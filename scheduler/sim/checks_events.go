@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 // eventChecks tracks the events, as consumers see them.
 type eventChecks struct {
+	shapes      map[eventShape]bool
 	tasks       map[string]*taskEvents
 	written     []*record.Task  // in this entry
 	removedJobs map[string]bool // jobs that were removed
@@ -32,19 +34,14 @@ type taskEvents struct {
 
 func newEventChecks() eventChecks {
 	return eventChecks{tasks: map[string]*taskEvents{}, removedJobs: map[string]bool{}, agents: map[string]bool{},
-		lost: map[string]int{}, removed: map[string]int{}, unavailable: map[string]bool{}}
+		lost: map[string]int{}, removed: map[string]int{}, unavailable: map[string]bool{},
+		shapes: map[eventShape]bool{}}
 }
 
 // checkEvent checks an event against the catalogue. Each agent alternates between joined and lost, and is lost no more
 // often than the master removed it. No event follows the end of a task or the removal of a job.
 func (c *checks) checkEvent(e *record.Event) {
-	b, err := json.Marshal(cloudevent.New("sim", "siml-1-0", e))
-	if err == nil {
-		err = eventtest.Check(b)
-	}
-	if err != nil {
-		c.fail("events are as the catalogue says: %v", err)
-	}
+	c.checkCatalogue(e)
 	c.checkJobEvent(e)
 	switch kind, verb, _ := strings.Cut(e.Type, "."); kind {
 	case "task":
@@ -64,9 +61,37 @@ func (c *checks) checkEvent(e *record.Event) {
 	}
 }
 
+// eventShape is what the catalogue constrains in an event.
+type eventShape struct {
+	typ, state string
+	fields     uint64 // a bit for each one that is set
+}
+
+// checkCatalogue checks the first event of each shape. Checking all would take a fifth of a simulation's time.
+func (c *checks) checkCatalogue(e *record.Event) {
+	shape, v := eventShape{typ: e.Type, state: e.State}, reflect.ValueOf(e).Elem()
+	for i := range v.NumField() {
+		if !v.Field(i).IsZero() {
+			shape.fields |= 1 << i
+		}
+	}
+	if c.events.shapes[shape] {
+		return
+	}
+	c.events.shapes[shape] = true
+	b, err := json.Marshal(cloudevent.New("sim", "siml-1-0", e))
+	if err == nil {
+		err = eventtest.Check(b)
+	}
+	if err != nil {
+		c.fail("events are as the catalogue says: %v", err)
+	}
+}
+
 func (c *checks) checkJobEvent(e *record.Event) {
 	switch {
 	case e.Job == "", strings.Contains(e.Type, "volume"): // volumes outlive their jobs
+	case e.Type == "job.quarantined", e.Type == "job.released": // a quarantine is of a name
 	case e.Type == "job.removed":
 		c.events.removedJobs[e.Job] = true
 	case e.Type == "job.created":

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -11,6 +10,9 @@ import (
 
 // isAtRest reports whether the system has converged and no work is left.
 func (c *checks) isAtRest() bool {
+	if j := c.w.journal; len(j.quarantined) > 0 || j.launchedRuns(smallRuns) > 0 && c.hasLiveRun(largeRuns) {
+		return false
+	}
 	for _, m := range c.w.journal.decoded {
 		switch m := m.(type) {
 		case *record.Task:
@@ -52,6 +54,7 @@ func (c *checks) checkConverged() {
 
 // mismatch describes a difference between the desired, the recorded and the actual state, "" if there is none.
 func (c *checks) mismatch() string {
+	c.atRest = c.layoutOf(c.w.journal.state)
 	running, diff := c.findOrphans()
 	if diff == "" {
 		diff = c.findGhosts(running)
@@ -59,7 +62,7 @@ func (c *checks) mismatch() string {
 	if diff == "" {
 		diff = c.agentMismatch()
 	}
-	if diff == "" && c.w.opts.Volumes {
+	if diff == "" && c.w.has(withVolumes) {
 		diff = c.volumeMismatch()
 	}
 	for _, j := range c.w.journal.jobs() {
@@ -145,7 +148,7 @@ func (c *checks) instanceMismatch(j *record.Job) string {
 		case len(list) != 1 && !(stuck && len(list) == 2): // the new one may wait forever
 			return fmt.Sprintf("%s wants %d instances, and instance %d has %d tasks", j.Key, wanted, i, len(list))
 		case list[0].State == taskPending && c.fits(list[0]):
-			return fmt.Sprintf("instance %d of %s is pending, and there is room", i, j.Key)
+			return fmt.Sprintf("instance %d of %s is pending, and there is room for %s", i, j.Key, list[0].Id)
 		case !stuck &&
 			(list[0].State != taskRunning || !list[0].Ready || !failed &&
 				c.w.journal.generationOf(j.Key, list[0].Deploy) != c.w.journal.generationOf(j.Key, j.Deploy)):
@@ -162,28 +165,22 @@ func (c *checks) instanceMismatch(j *record.Job) string {
 	return ""
 }
 
-// spreadMismatch describes two racks that differ by more than one instance of a rack-spread service, although the rack
-// with fewer has capacity. It returns "" if there are none.
+// spreadMismatch describes two domains that differ by more than one instance of a spread service, although the one
+// with fewer has room. It returns "" if there are none, or if the job has recorded that its volumes are misplaced.
 func (c *checks) spreadMismatch(j *record.Job) string {
 	spec := c.spec(j)
-	if spec.Spread != "rack" || spec.IsStateful() || j.Paused || j.Removing {
+	if spec.Spread == "" || spec.IsStateful() && j.Misplaced != "" || j.Paused || j.Removing {
 		return ""
 	}
-	counts := map[string]int{}
-	for _, i := range instancesOf(j) {
-		for _, t := range c.w.journal.live.slots[slot{j.Key, i}] {
-			counts[t.PlacedOn["rack"]]++
-		}
+	f := fit{layout: c.atRest, slot: slot{j.Key, j.Instances}, spec: spec, needs: needsOf(spec, nil), strict: true}
+	attribute, fullest := spec.SpreadOver()[0], 0
+	for _, at := range c.w.usableSites() {
+		fullest = max(fullest, f.siblingsIn(at, attribute))
 	}
-	for _, a := range c.w.agents {
-		if !a.up || c.w.inactive[a] || !a.hasCapacity(spec.Spec, int(spec.Resources.Memory.Mebi())) {
-			continue
-		}
-		for _, rack := range slices.Sorted(maps.Keys(counts)) {
-			if counts[rack] > counts[a.rack]+1 {
-				return fmt.Sprintf("%s has %d instances in rack %s and %d in %s, where %s has room",
-					j.Key, counts[rack], rack, counts[a.rack], a.rack, a.name)
-			}
+	for _, at := range c.w.usableSites() {
+		if n := f.siblingsIn(at, attribute); n+1 < fullest && f.obstacle(at) == "" && !f.avoids(at) {
+			return fmt.Sprintf("%s has %d instances in one %s, and %d in that of %s, which has room",
+				j.Key, fullest, attribute, n, at.name)
 		}
 	}
 	return ""
@@ -246,26 +243,33 @@ func (c *checks) hasLiveRun(job string) bool {
 	return false
 }
 
-// fits reports whether a pending task certainly fits on a usable agent. It returns false if the spec restricts the
-// agents, and during the backoff.
+// fits reports whether a pending task could certainly start on a usable agent, if need be by preempting one task.
 func (c *checks) fits(t *record.Task) bool {
-	d := c.w.journal.deploy(t.Job, t.Deploy)
-	if s := c.w.leader(); d == nil || s == nil || t.NotBefore > s.coreAt {
+	l := c.atRest
+	if s := c.w.leader(); s == nil || !l.isDue(t, s.coreAt) {
 		return false
 	}
-	spec := c.specOf(d)
-	if spec.IsStateful() {
-		return c.fitsWithVolumes(t, spec.Spec)
+	f, sites := l.fitOf(t, true), c.w.usableSites()
+	if slices.ContainsFunc(sites, func(at site) bool { return f.obstacle(at) == "" }) {
+		return true
 	}
-	if len(spec.Constraints)+len(spec.Limits)+len(spec.Near)+len(spec.Apart)+len(spec.MinShare) > 0 ||
-		spec.Spread != "" || spec.MaxRunning > 0 && c.launchedRuns(t.Job) >= spec.MaxRunning {
-		return false
-	}
-	for _, a := range c.w.agents {
-		if a.up && !c.w.inactive[a] && a.hasCapacity(spec.Spec, int(t.Memory)) &&
-			(t.Pin == "" || t.Pin == c.w.model.AgentID(a.name)) {
-			return true
+	return slices.ContainsFunc(l.residents, func(r *resident) bool {
+		at := site{r.agent, r.agentID}
+		if r.task == nil || !l.mayPreempt(t.Job, t.Priority, r.task) || !slices.Contains(sites, at) {
+			return false
+		}
+		// Preemption frees capacity, but does not make way for rules or ports.
+		return f.ruleObstacle(at) == "" && l.roomOn(at).ports >= len(f.spec.Ports) &&
+			l.without(func(o *record.Task) bool { return o == r.task }).fitOf(t, true).obstacle(at) == ""
+	})
+}
+
+// usableSites returns the agents that Mesos offers.
+func (w *world) usableSites() (all []site) {
+	for _, a := range w.agents {
+		if a.up && !w.inactive[a] {
+			all = append(all, site{a, w.model.AgentID(a.name)})
 		}
 	}
-	return false
+	return all
 }

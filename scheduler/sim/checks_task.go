@@ -35,6 +35,7 @@ type taskChecks struct {
 	killed           map[string]int             // KILLs by task
 	replaceRequested map[string]bool            // tasks that a user wants to replace
 
+	hasRunOn   map[jobHost]bool
 	lastUpdate map[string]string // by task: uuid of the last update from its executor or agent
 
 	// Executors in start order. Some of them may have exited.
@@ -42,7 +43,6 @@ type taskChecks struct {
 	bySlot    map[slot][]*executorProcess
 	byRun     map[runName][]*executorProcess
 
-	launched []*record.Task // tasks that this entry launches
 	changed  []*record.Task // tasks that this entry changes
 	replaced []*record.Task // serving tasks that this entry stops
 	ready    []*record.Task // tasks that become ready with this entry
@@ -54,12 +54,12 @@ func newTaskChecks() taskChecks {
 	return taskChecks{started: map[string]bool{}, replaceRequested: map[string]bool{}, accepted: map[string]bool{},
 		updates: map[string]core.MesosState{}, killed: map[string]int{}, lastUpdate: map[string]string{},
 		executors: map[string]*executorProcess{}, bySlot: map[slot][]*executorProcess{},
-		byRun: map[runName][]*executorProcess{}}
+		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{}}
 }
 
 // resetEntry resets the lists of the current entry.
 func (tc *taskChecks) resetEntry() {
-	for _, list := range []*[]*record.Task{&tc.launched, &tc.changed, &tc.replaced, &tc.ready, &tc.preempted} {
+	for _, list := range []*[]*record.Task{&tc.changed, &tc.replaced, &tc.ready, &tc.preempted} {
 		*list = (*list)[:0]
 	}
 }
@@ -81,9 +81,6 @@ func (c *checks) taskWritten(before, after *record.Task) {
 	if x := tc.executors[after.Id]; after.State == taskFailed && after.Reason == "EXECUTOR_TERMINATED" &&
 		x != nil && x.rebooted {
 		c.fail("the restart of a machine is no task's failure: %s is %s", after.Id, describe(after))
-	}
-	if before.LaunchedAt == 0 && after.LaunchedAt != 0 && !after.State.Terminal() {
-		tc.launched = append(tc.launched, after)
 	}
 	if after.Ready && !before.Ready {
 		tc.ready = append(tc.ready, after)
@@ -141,6 +138,9 @@ func (c *checks) checkDurableBeforeCall(s *schedulerProcess, call core.Call) {
 			}
 		}
 	case core.Acknowledge:
+		if c.w.journal.decoded[record.DeferredKey(call.Task)] != nil {
+			return // its job is quarantined, and the update is stored for later
+		}
 		// A live task must have the update. Any other task has ended, or is not ours.
 		t := c.w.journal.task(call.Task)
 		if t != nil && t.State == taskPending {
@@ -289,28 +289,5 @@ func (c *checks) checkLiveTasks() {
 		if list := live.slots[slotOf(t)]; len(list) > 1 {
 			c.checkReplacement(list)
 		}
-	}
-}
-
-// checkHostLimit checks that a launch exceeds no limit per host, counting the tasks of all deploys.
-func (c *checks) checkHostLimit(launched *record.Task) {
-	d := c.w.journal.deploy(launched.Job, launched.Deploy)
-	if d == nil {
-		c.fail("task %s is launched of deploy %d of %s, which is not kept", launched.Id, launched.Deploy, launched.Job)
-	}
-	limit, limited := c.specOf(d).Limits["host"]
-	if !limited || c.specOf(d).IsStateful() { // volumes do not move for a new limit
-		return
-	}
-	n := 0
-	for _, t := range c.w.journal.live.hosts[jobHost{launched.Job, launched.Host}] {
-		// Others of this step may have had no limit.
-		if t.Deploy == launched.Deploy || t.LaunchedAt < launched.LaunchedAt {
-			n++
-		}
-	}
-	if n > limit {
-		c.fail("at most so many tasks per host: %s is launched on %s, which has %d of %s with it, and %d are allowed",
-			launched.Id, launched.Host, n, launched.Job, limit)
 	}
 }

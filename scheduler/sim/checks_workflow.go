@@ -23,6 +23,8 @@ type workflowChecks struct {
 	done     map[string]string                    // by interval, task and item: the run in which it succeeded
 	// By job: the instants that had a run, and whether the last one has succeeded.
 	covered map[string]map[int64]bool
+	// derived is the progress that checkDerivedProgress has last compared.
+	derived map[string]string
 
 	// In this entry:
 	created, begun, ended, childrenCreated []*record.Run
@@ -39,6 +41,7 @@ func newWorkflowChecks() workflowChecks {
 
 func (wc *workflowChecks) forget(job string) {
 	delete(wc.covered, job)
+	maps.DeleteFunc(wc.children, func(r runName, _ map[string][]*record.Run) bool { return r.job == job })
 	maps.DeleteFunc(wc.done, func(desc string, _ string) bool { return strings.HasPrefix(desc, job+" ") })
 }
 
@@ -118,7 +121,7 @@ func (c *checks) childWritten(before, after *record.Run, ends bool) {
 // recordInstant records that a job had a run for an instant, and whether the run succeeded.
 func (c *checks) recordInstant(r *record.Run) {
 	j, at := c.w.journal.job(r.Job), max(r.Instant, r.CountsFor)
-	if j == nil || at == 0 || !c.w.opts.Workflows {
+	if j == nil || at == 0 || !c.w.has(withWorkflows) {
 		return
 	}
 	if c.workflows.covered[r.Job] == nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -136,17 +135,23 @@ func (c *checks) checkWorkflowEnded(w *record.Run) {
 // one has. It skips leaders that saw a clock jump, which restarts timeouts and which a successor cannot know about.
 func (c *checks) checkDerivedProgress() {
 	s := c.w.leader()
-	if !c.w.opts.Workflows || s == nil || s.leapt || len(s.decided) > 0 || s.append != nil ||
+	if !c.w.has(withWorkflows) || s == nil || s.leapt || s.reloads || len(s.decided) > 0 || s.append != nil ||
 		s.index != c.w.journal.index {
 		return
 	}
-	next, err := core.Load(core.Config{Overhead: overhead, Policy: admit.Policy{Balancer: true, DefaultUser: "nobody"}},
-		c.w.journal.all())
+	want := s.core.DescribeWorkflows()
+	if len(want) == 0 || maps.Equal(want, c.workflows.derived) {
+		return // loading a core is the slowest of all checks
+	}
+	c.workflows.derived = want
+	next, err := core.Load(c.w.config(), c.w.journal.all())
 	if err != nil {
 		c.fail("the state cannot be loaded: %v", err)
 	}
-	next.Step(s.coreAt, []core.Input{core.Elected{Scheduler: "next", Incarnation: "next"}})
-	want, got := s.core.DescribeWorkflows(), next.DescribeWorkflows()
+	next.Step(s.coreAt, []core.Input{
+		core.Elected{Scheduler: "next", Incarnation: "next"}, core.ClockBehind{By: s.behind},
+	})
+	got := next.DescribeWorkflows()
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		if want[key] != got[key] {
 			c.fail("the next leader continues where this one was: %s was\n%s\nand is\n%s", key, want[key], got[key])

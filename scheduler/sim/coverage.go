@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -59,20 +60,16 @@ var coveragePoints = []string{
 	"reconciliation finds a task gone", "executor dies", "container cannot start", "executor runs another task",
 	"agent held by a user",
 	"instance leaves a drained machine", "machine drained", "rack lost", "instance preempted", "run preempted",
-}
+	"claimed agent shared", "large task overtaken", "task stops before its replacement starts",
 
-// workflowCoveragePoints are the additional coverage points of simulations with workflows.
-var workflowCoveragePoints = []string{
 	"workflow run made", "workflow backfilled", "workflow repeated from a task",
 	"workflow run succeeded", "workflow run failed", "workflow run cancelled", "workflow run overdue",
-}
 
-// volumeCoveragePoints replace the others in simulations with persistent volumes.
-var volumeCoveragePoints = []string{
 	"volume created", "volume grown", "volume orphaned", "volume abandoned", "volume lost", "volume found",
 	"volume stuck", "volume removed", "volume destroyed", "volume forgotten", "volume created again",
 	"volume follows its agent to a new ID", "reservation adopted",
 	"instance finds its data", "instance finds its mount disk", "run finds its data",
+	"drain stops an instance with volumes",
 	"operation dropped", "operation never reaches its agent", "scheduler dies after an operation",
 }
 
@@ -82,42 +79,35 @@ type Coverage struct {
 	runs  int
 	seeds map[string]int // by point: number of seeds that hit it
 	hits  map[string]int // by point: total hits
+
+	generated generated
 }
 
-func (c *Coverage) add(hits map[string]int) {
+func (c *Coverage) add(w *world) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.seeds == nil {
-		c.seeds, c.hits = map[string]int{}, map[string]int{}
+		c.seeds, c.hits, c.generated = map[string]int{}, map[string]int{}, newGenerated()
 	}
 	c.runs++
-	for point, n := range hits {
+	c.generated.merge(w.generated)
+	c.generated.seedPairs.add(slices.Collect(maps.Keys(w.used)))
+	for point, n := range w.hits {
 		c.seeds[point]++
 		c.hits[point] += n
 	}
 }
 
-// points returns the coverage points that should be hit.
-func (c *Coverage) points() []string {
-	if c.seeds[volumeCoveragePoints[0]] > 0 {
-		return slices.Clone(volumeCoveragePoints)
-	}
-	if c.seeds[workflowCoveragePoints[0]] > 0 {
-		return slices.Concat(coveragePoints, workflowCoveragePoints)
-	}
-	return slices.Clone(coveragePoints)
-}
-
 // Missing returns the coverage points that no simulation hit.
 func (c *Coverage) Missing() []string {
-	return slices.DeleteFunc(c.points(), func(point string) bool { return c.seeds[point] > 0 })
+	return slices.DeleteFunc(slices.Clone(coveragePoints), func(point string) bool { return c.seeds[point] > 0 })
 }
 
 // String returns a table of the coverage points with their numbers of seeds and hits.
 func (c *Coverage) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-50s %8s %10s\n", "of "+fmt.Sprint(c.runs)+" seeds saw", "seeds", "times")
-	for _, point := range c.points() {
+	for _, point := range coveragePoints {
 		fmt.Fprintf(&b, "%-50s %8d %10d\n", point, c.seeds[point], c.hits[point])
 	}
 	return b.String()
@@ -126,7 +116,7 @@ func (c *Coverage) String() string {
 var isCoveragePoint = map[string]bool{}
 
 func init() {
-	for _, point := range slices.Concat(coveragePoints, workflowCoveragePoints, volumeCoveragePoints) {
+	for _, point := range coveragePoints {
 		isCoveragePoint[point] = true
 	}
 }

@@ -87,6 +87,8 @@ func (s *schedulerProcess) sendCall(c queuedCall) {
 	}
 }
 
+func (w *world) losesMessages() bool { return !w.calm && w.uses(withLostMessages) }
+
 // maybeDropCall silently drops some calls between the master and an agent, and reports whether it dropped this one.
 func (s *schedulerProcess) maybeDropCall(call core.Call) bool {
 	point, oneIn := "", 0
@@ -96,7 +98,7 @@ func (s *schedulerProcess) maybeDropCall(call core.Call) bool {
 	case core.Acknowledge:
 		point, oneIn = "acknowledgement lost", 30
 	}
-	if point == "" || s.w.calm || !s.w.chance(oneIn) {
+	if point == "" || !s.w.losesMessages() || !s.w.chance(oneIn) {
 		return false
 	}
 	s.w.cover(point)
@@ -179,6 +181,11 @@ func (s *schedulerProcess) handleEvent(e model.SchedulerEvent) {
 	if event == nil {
 		return
 	}
+	if in, ok := event.(core.Offers); ok {
+		for i, o := range in.Offers {
+			in.Offers[i].Barred = barredFor(o.Maintenance, o.Barred)
+		}
+	}
 	s.w.checks.observeEvent(s, event)
 	if s.translator.AgentsDue() {
 		s.listAgents()
@@ -186,7 +193,7 @@ func (s *schedulerProcess) handleEvent(e model.SchedulerEvent) {
 	if removed, ok := event.(core.AgentRemoved); ok {
 		s.w.observeAgentRemoved(removed.Agent)
 	}
-	if u, isUpdate := event.(core.Update); isUpdate && !s.w.calm {
+	if u, isUpdate := event.(core.Update); isUpdate && s.w.losesMessages() {
 		event = s.perturbUpdate(u)
 		if event == nil {
 			return
@@ -203,7 +210,7 @@ func (s *schedulerProcess) maybeDelayEvent(e model.SchedulerEvent) bool {
 	default:
 		return false
 	}
-	if s.late == e.Event || s.w.calm || !s.w.chance(3) {
+	if s.late == e.Event || !s.w.losesMessages() || !s.w.chance(3) {
 		return false
 	}
 	s.w.after(s.w.randDuration(3*time.Second), func() {

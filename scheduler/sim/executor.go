@@ -148,13 +148,12 @@ func (x *executorProcess) reuse() *executorProcess {
 
 // behaviour is the script of a simulated task, encoded as JSON in its command.
 type behaviour struct {
-	For            int  `json:"for,omitempty"`     // ms until it exits; 0 is never
-	Exit           int  `json:"exit,omitempty"`    // status
-	TurnsUnhealthy bool `json:"sick,omitempty"`    // becomes permanently unhealthy after a while
-	NeverHealthy   bool `json:"mute,omitempty"`    // is never healthy
-	Flaps          bool `json:"flaps,omitempty"`   // alternates between healthy and unhealthy
-	Unschedulable  bool `json:"nowhere,omitempty"` // fits on no agent
-	Uses           int  `json:"uses,omitempty"`    // MiB of memory; it is killed if it has less
+	For            int  `json:"for,omitempty"`   // ms until it exits; 0 is never
+	Exit           int  `json:"exit,omitempty"`  // status
+	TurnsUnhealthy bool `json:"sick,omitempty"`  // becomes permanently unhealthy after a while
+	NeverHealthy   bool `json:"mute,omitempty"`  // is never healthy
+	Flaps          bool `json:"flaps,omitempty"` // alternates between healthy and unhealthy
+	Uses           int  `json:"uses,omitempty"`  // MiB of memory; it is killed if it has less
 
 	Writes []string `json:"writes,omitempty"` // file names that it outputs to downstream workflow tasks
 	Skip   string   `json:"skip,omitempty"`   // task of its workflow that it decides to skip
@@ -314,7 +313,7 @@ func (x *executorProcess) update(state mesosapi.TaskState, message string, healt
 		report.Exited, report.ExitCode = true, x.status
 	}
 	if healthy != nil && *healthy {
-		report.Successes = 1
+		report.Successes = max(x.def.Spec.Ready.Successes, 1)
 	}
 	if state == mesosapi.TASK_KILLING {
 		report.Phase = api.PhaseStop

@@ -64,6 +64,7 @@ func (h *histories) advance() {
 			s.whenRunning(func() {
 				if s.core != nil {
 					s.inbox = append(s.inbox, h.positionsFor(s))
+					s.announce() // which follows the journal in the same way
 				}
 			})
 		}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,15 +19,18 @@ func (u *users) holdAgent() {
 		return
 	}
 	target := u.agentWithInstance()
-	hosts := []string{hostOf(target)}
+	hosts := []string{target.host}
 	if w.rng.IntN(2) == 0 {
+		if held := recordsOf[*record.Hold](w.journal.state); len(held) > 0 {
+			hosts[0] = cmp.Or(pick(w, held...).Host, target.host)
+		}
 		u.submit(core.ReleaseAgents{Hosts: hosts})
 		return
 	}
 	if w.rng.IntN(3) == 0 { // with the rest of its rack
 		for _, a := range w.agents {
 			if a != target && a.up && !a.unreachable && a.rack == target.rack {
-				hosts = append(hosts, hostOf(a))
+				hosts = append(hosts, a.host)
 			}
 		}
 	}
@@ -35,8 +39,13 @@ func (u *users) holdAgent() {
 		op.DrainTimeout = w.randDuration(10 * time.Minute).Milliseconds()
 	}
 	switch w.rng.IntN(8) {
-	case 0:
-		op.Batch = 1 + w.rng.IntN(2)
+	case 0, 3:
+		op.Batch, op.Drain = pick(w, 1, 1, 2), true
+		for _, a := range w.agents[:min(3, len(w.agents))] {
+			if !slices.Contains(op.Hosts, a.host) {
+				op.Hosts = append(op.Hosts, a.host)
+			}
+		}
 	case 1:
 		op.Decommission, op.Until = true, 0
 	case 2:
@@ -51,7 +60,7 @@ func (u *users) agentWithInstance() *agent {
 	var serving []*agent
 	for _, key := range slices.Sorted(maps.Keys(w.journal.live.byKey)) {
 		if t := w.journal.live.byKey[key]; t.Ready {
-			if i := slices.IndexFunc(w.agents, func(a *agent) bool { return hostOf(a) == t.Host }); i >= 0 {
+			if i := slices.IndexFunc(w.agents, func(a *agent) bool { return a.host == t.Host }); i >= 0 {
 				serving = append(serving, w.agents[i])
 			}
 		}
@@ -70,29 +79,8 @@ func (u *users) activateAll() {
 		}
 	}
 	for _, a := range u.w.agents {
-		if u.w.journal.decoded[record.HoldKey(hostOf(a))] != nil {
-			u.submit(core.ReleaseAgents{Hosts: []string{hostOf(a)}})
-		}
-	}
-}
-
-func hostOf(a *agent) string { return "host-" + a.name }
-
-// checkHolds checks that machines that a user froze or drains get no new tasks.
-func (c *checks) checkHolds(s *schedulerProcess, r core.Ready) {
-	if s != c.w.leader() {
-		return // a deposed leader's decisions never become durable
-	}
-	for _, call := range r.Calls {
-		accept, ok := call.(core.Accept)
-		hasChoice := func(l core.Launch) bool { return !isPinned(r, l.Task) && len(l.Volumes) == 0 }
-		if !ok || !slices.ContainsFunc(accept.Launches, hasChoice) {
-			continue
-		}
-		for _, a := range c.w.agents {
-			if c.w.model.AgentID(a.name) == accept.Agent && s.isHeld(hostOf(a), r) {
-				c.fail("a frozen machine gets no new task: %s is launched on %s", accept.Launches[0].Task, hostOf(a))
-			}
+		if u.w.journal.decoded[record.HoldKey(a.host)] != nil {
+			u.submit(core.ReleaseAgents{Hosts: []string{a.host}})
 		}
 	}
 }
@@ -139,28 +127,6 @@ func (c *checks) checkAvailability() {
 	}
 }
 
-// isHeld reports whether a machine is held, according to a scheduler's decisions so far.
-func (s *schedulerProcess) isHeld(host string, current core.Ready) bool {
-	isActive := func(r core.Record) bool { // a queued hold has no effect yet
-		h, _ := r.(*record.Hold)
-		return h != nil && !h.Waits
-	}
-	held := isActive(s.w.journal.decoded[record.HoldKey(host)])
-	var decided []core.Ready // some may not be durable yet
-	if s.append != nil {
-		decided = s.append.readys
-	}
-	for _, r := range slices.Concat(decided, s.decided, []core.Ready{current}) {
-		for _, wr := range r.Writes {
-			if wr.Key == record.HoldKey(host) {
-				held = isActive(wr.Record)
-				s.w.cover("agent held by a user")
-			}
-		}
-	}
-	return held
-}
-
 // checkPreemption checks that production tasks end only for those with a higher priority.
 func (c *checks) checkPreemption(t *record.Task) {
 	if t.Run != "" {
@@ -180,6 +146,7 @@ func (c *checks) checkPreemption(t *record.Task) {
 
 // holdWritten records a newly drained machine for checkDrained.
 func (c *checks) holdWritten(before, after *record.Hold) {
+	c.w.cover("agent held by a user")
 	if after.DrainedAt == 0 || before.GetDrainedAt() == after.DrainedAt {
 		return
 	}
@@ -191,7 +158,7 @@ func (c *checks) holdWritten(before, after *record.Hold) {
 func (c *checks) checkDrained() {
 	for _, h := range c.holds {
 		for _, key := range slices.Sorted(maps.Keys(c.w.journal.live.byKey)) {
-			if t := c.w.journal.live.byKey[key]; t.Host == h.Host && t.State != taskPending {
+			if t := c.w.journal.live.byKey[key]; t.Host == h.Host && !c.w.journal.hasEndedInQuarantine(t) {
 				c.fail("a drained machine has no tasks: %s may be switched off, and has %s", h.Host, describe(t))
 			}
 		}

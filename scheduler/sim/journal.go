@@ -6,7 +6,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -16,14 +15,12 @@ import (
 
 // journal is the durable state: the records, encoded as in the real journal, and the epoch that fences deposed leaders.
 type journal struct {
-	w           *world
-	epoch       uint64
-	index       uint64            // of the last entry
-	entries     map[uint64]*entry // only the latest ones
-	records     map[string][]byte
-	decoded     map[string]core.Record  // the same records, for checks
-	taskRecords map[string]*record.Task // the tasks in decoded
-	live        *liveTasks
+	w       *world
+	epoch   uint64
+	index   uint64            // of the last entry
+	entries map[uint64]*entry // only the latest ones
+	records map[string][]byte
+	*state  // the same records, for checks
 
 	subscriptions map[uint64]uint64 // by epoch: how often its leader recorded that it would subscribe
 }
@@ -45,8 +42,9 @@ const (
 )
 
 func newJournal(w *world) *journal {
-	return &journal{w: w, entries: map[uint64]*entry{}, records: map[string][]byte{}, decoded: map[string]core.Record{},
-		taskRecords: map[string]*record.Task{}, live: newLiveTasks(), subscriptions: map[uint64]uint64{}}
+	j := &journal{w: w, entries: map[uint64]*entry{}, records: map[string][]byte{}, subscriptions: map[uint64]uint64{}}
+	j.state = newState(j.all())
+	return j
 }
 
 // lead raises the epoch for a session, unless the session has ended.
@@ -95,7 +93,7 @@ func (j *journal) append(e *entry) verdict {
 	before := make([]core.Record, len(e.writes))
 	for i, wr := range e.writes {
 		before[i] = j.decoded[wr.Key]
-		j.put(wr, before[i])
+		j.put(wr)
 		if l, ok := wr.Record.(*record.Leader); ok {
 			j.subscriptions[e.epoch] = l.Subscriptions
 		}
@@ -110,14 +108,10 @@ func (j *journal) append(e *entry) verdict {
 	return committed
 }
 
-func (j *journal) put(wr core.Write, before core.Record) {
-	old, _ := before.(*record.Task)
-	task, _ := wr.Record.(*record.Task)
-	j.live.replace(wr.Key, old, task)
+func (j *journal) put(wr core.Write) {
+	j.apply(wr)
 	if wr.Record == nil {
 		delete(j.records, wr.Key)
-		delete(j.decoded, wr.Key)
-		delete(j.taskRecords, wr.Key)
 		return
 	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(wr.Record)
@@ -125,24 +119,6 @@ func (j *journal) put(wr core.Write, before core.Record) {
 		panic(violation(fmt.Sprintf("record %s cannot be encoded: %v", wr.Key, err)))
 	}
 	j.records[wr.Key] = b
-	j.decoded[wr.Key] = wr.Record
-	if task != nil {
-		j.taskRecords[wr.Key] = task
-	}
-}
-
-func (j *journal) rollout(job string) *record.Rollout {
-	r, _ := j.decoded[record.RolloutKey(job)].(*record.Rollout)
-	return r
-}
-
-// generationOf returns the generation of a deploy: deploys with the same one have interchangeable tasks. It
-// returns the number itself if the deploy is not kept.
-func (j *journal) generationOf(job string, number uint32) uint32 {
-	if d := j.deploy(job, number); d != nil {
-		return d.TaskGeneration()
-	}
-	return number
 }
 
 // traceState traces the durable state, to help with a failure.
@@ -156,13 +132,12 @@ func (j *journal) traceState() {
 			j.w.trace("%s: %d instances on deploy %d, stable %d, paused %v, removing %v, decided through %d",
 				key, m.Instances, m.Deploy, m.Stable, m.Paused, m.Removing, m.DecidedThrough)
 		case *record.Deploy:
-			j.w.trace("%s: %v %s, created %v, ended %v, %+v",
-				key, m.State, m.Reason, millis(m.CreatedAt), millis(m.EndedAt), j.w.checks.specOf(m).Update)
+			j.w.trace("%s: %v %s, %s", key, m.State, m.Reason, m.Spec)
 		case *record.Rollout:
 			j.w.trace("%s: of deploy %d, %v, step %d, back %d, progress %v, paused %v, keeps until %v",
 				key, m.Deploy, m.Phase, m.Step, m.Back,
 				millis(m.ProgressAt), m.Paused, millis(m.KeepUntil))
-		case *record.Volume:
+		case *record.Volume, *record.Hold, *record.Quarantine, *record.Stop:
 			j.w.trace("%s: %v", key, m)
 		case *record.Group:
 			j.w.trace("%s: %v %s, %v", key, m.State, m.Reason, m.Members)
@@ -184,63 +159,4 @@ func (j *journal) checkUnmodified() {
 			panic(violation(fmt.Sprintf("record %s was changed after it was written", key)))
 		}
 	}
-}
-
-func (j *journal) task(id string) *record.Task { return j.taskRecords[record.TaskKey(id)] }
-
-// tasks returns the durable tasks, sorted by id.
-func (j *journal) tasks() []*record.Task { return sortedTasks(j.taskRecords) }
-
-func (j *journal) liveTasks() []*record.Task { return sortedTasks(j.live.byKey) }
-
-// jobs returns all durable jobs, sorted by name.
-func (j *journal) jobs() []*record.Job {
-	var out []*record.Job
-	for _, m := range j.decoded {
-		if job, ok := m.(*record.Job); ok {
-			out = append(out, job)
-		}
-	}
-	slices.SortFunc(out, func(a, b *record.Job) int { return strings.Compare(a.Key, b.Key) })
-	return out
-}
-
-// groups returns all durable groups of deploys, unsorted.
-func (j *journal) groups() []*record.Group {
-	var out []*record.Group
-	for _, m := range j.decoded {
-		if g, ok := m.(*record.Group); ok {
-			out = append(out, g)
-		}
-	}
-	return out
-}
-
-// runs returns all durable runs, unsorted.
-func (j *journal) runs() []*record.Run {
-	var out []*record.Run
-	for _, m := range j.decoded {
-		if run, ok := m.(*record.Run); ok {
-			out = append(out, run)
-		}
-	}
-	return out
-}
-
-func (j *journal) job(key string) *record.Job {
-	job, _ := j.decoded[record.JobKey(key)].(*record.Job)
-	return job
-}
-
-func (j *journal) deploy(job string, number uint32) *record.Deploy {
-	d, _ := j.decoded[record.DeployKey(job, number)].(*record.Deploy)
-	return d
-}
-
-func sortedTasks(m map[string]*record.Task) []*record.Task {
-	out := make([]*record.Task, 0, len(m))
-	for _, key := range slices.Sorted(maps.Keys(m)) {
-		out = append(out, m[key])
-	}
-	return out
 }

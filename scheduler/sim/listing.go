@@ -38,6 +38,7 @@ func (s *schedulerProcess) listAgents() {
 			return
 		}
 		list := s.translator.Agents(resp.Master.GetAgents)
+		s.w.completeList(list)
 		if len(list.Recovered) > 0 {
 			s.w.cover("agents listed that are not back")
 		}

@@ -52,24 +52,15 @@ const (
 	MutantForgetAgents  Mutant = "agents are forgotten after a failover"
 	MutantEventOrder    Mutant = "events of a task out of order"
 
-	// MutantNoRestoreGrace is only for simulations that end with a restore.
 	MutantNoRestoreGrace Mutant = "launches beside strays after a restore"
 
 	MutantReadyEarly Mutant = "ready without a health check"
 	MutantStopEarly  Mutant = "a deploy stops what serves before its replacement does"
 	MutantNoRollback Mutant = "a deploy that is rolled back stays wanted"
-)
 
-// Mutants lists all mutants for simulations without a restore.
-var Mutants = []Mutant{MutantCallEarly, MutantAcknowledge, MutantAckUnwritten, MutantReplyEarly, MutantForgetReplies,
-	MutantForgetEntry,
-	MutantNoFence, MutantSubscribe, MutantDeadline, MutantStaleMemory, MutantReuseIDs, MutantNewFramework,
-	MutantBlindRetry, MutantReleaseUnknown,
-	MutantRelaunch, MutantForgetStrays, MutantNoKillRetry, MutantNoDrain, MutantNoReconcile,
-	MutantNeverAck, MutantHoard,
-	MutantCronLate, MutantCronBack, MutantCronEarly, MutantCronPassed, MutantForgetFailures,
-	MutantHistoryAhead, MutantStaleList, MutantOmitRecovered, MutantForgetAgents, MutantEventOrder, MutantReadyEarly,
-	MutantStopEarly, MutantNoRollback}
+	MutantForgetApart       Mutant = "apart is forgotten after a failover"
+	MutantForgetConstraints Mutant = "constraints are forgotten after a failover"
+)
 
 // mutantState is the additional state of a mutant.
 type mutantState struct {

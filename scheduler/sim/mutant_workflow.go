@@ -35,9 +35,7 @@ func (b *mutantState) mutateWorkflowRecord(s *schedulerProcess, m core.Record) c
 			return nil
 		}
 	case *record.Deploy:
-		if isWorkflow(m.Job) {
-			m.Spec = s.w.opts.Mutant.stripSpec(m.Spec)
-		}
+		m.Spec = s.w.opts.Mutant.stripSpec(m.Spec)
 	case *record.Run:
 		switch s.w.opts.Mutant {
 		case MutantForgetChildRuns:
@@ -64,9 +62,10 @@ func (b *mutantState) mutateWorkflowRecord(s *schedulerProcess, m core.Record) c
 	return m
 }
 
-// stripSpec removes the field that the mutant forgets from a workflow's spec.
+// stripSpec removes the field that the mutant forgets from a spec.
 func (m Mutant) stripSpec(spec []byte) []byte {
-	field := map[Mutant]string{MutantForgetNeeds: "needs", MutantForgetLimits: "limit", MutantForgetAfter: "after"}[m]
+	field := map[Mutant]string{MutantForgetNeeds: "needs", MutantForgetLimits: "limit", MutantForgetAfter: "after",
+		MutantForgetApart: "apart", MutantForgetConstraints: "constraints"}[m]
 	if field == "" {
 		return spec
 	}
@@ -74,9 +73,7 @@ func (m Mutant) stripSpec(spec []byte) []byte {
 	if err := json.Unmarshal(spec, &all); err != nil {
 		panic(err)
 	}
-	if field == "after" {
-		delete(all, field)
-	}
+	delete(all, field)
 	if tasks, ok := all["tasks"].(map[string]any); ok {
 		for _, t := range tasks {
 			delete(t.(map[string]any), field)

@@ -3,26 +3,9 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
-
-// maxRunning is the max_running of batch jobs with Options.PerAgent.
-const maxRunning = 2
-
-// makePerAgent turns the spec of a service into a valid per-agent one.
-func makePerAgent(spec *api.Spec) {
-	spec.PerAgent, spec.Instances, spec.Spread, spec.Limits, spec.Availability = true, nil, "", nil, nil
-	if spec.Unreachable != nil && spec.Unreachable.Never {
-		spec.Unreachable = nil
-	}
-	if u := spec.Update; u.Strategy == api.StrategyBlueGreen {
-		u.Strategy, u.Keep = api.StrategyRolling, nil
-	}
-}
 
 // instancesOf returns the numbers of a service's instances.
 func instancesOf(j *record.Job) (numbers []uint32) {
@@ -34,37 +17,11 @@ func instancesOf(j *record.Job) (numbers []uint32) {
 	return numbers
 }
 
-// isPinned reports whether a task that a step has written is pinned to an agent.
-func isPinned(r core.Ready, task string) bool {
-	for _, w := range r.Writes {
-		if t, ok := w.Record.(*record.Task); ok && t.Id == task {
-			return t.Pin != ""
-		}
-	}
-	return false
-}
-
-func (c *checks) launchedRuns(job string) (n int) {
-	for name, tasks := range c.w.journal.live.runs {
-		if name.job == job && tasks[0].State != taskPending {
-			n++
-		}
-	}
-	return n
-}
-
-// checkPerAgent checks the pinned tasks that an entry has changed, and max_running.
+// checkPerAgent checks the pinned tasks that an entry has changed.
 func (c *checks) checkPerAgent() {
-	if !c.w.opts.PerAgent {
-		return
-	}
 	for _, t := range c.tasks.changed {
-		switch {
-		case t.State.Terminal(), t.State == taskPending:
-		case t.Pin != "":
+		if t.Pin != "" && !t.State.Terminal() && t.State != taskPending {
 			c.checkPinned(t)
-		case c.spec(c.w.journal.job(t.Job)).MaxRunning > 0 && c.launchedRuns(t.Job) > maxRunning:
-			c.fail("max_running holds: %s has launched %d runs", t.Job, c.launchedRuns(t.Job))
 		}
 	}
 }
@@ -103,10 +60,9 @@ func (c *checks) coverageMismatch(j *record.Job) string {
 			counts[max(tasks[0].Agent, tasks[0].Pin)]++
 		}
 	}
-	for i, a := range c.w.agents {
+	for _, a := range c.w.agents {
 		wanted, n := 0, counts[c.w.model.AgentID(a.name)]
-		met := []string{"", "rack = " + a.rack, fmt.Sprint("zone = z", i%2)}
-		if slices.Contains(met, strings.Join(spec.Constraints, ",")) {
+		if a.meets(spec.Constraints...) && a.runs(spec) {
 			wanted = 1
 		}
 		if found += n; n > wanted || n < wanted && a.up && !c.w.inactive[a] {
@@ -124,4 +80,10 @@ func (c *checks) joinedSince(s slot, d *record.Deploy) bool {
 	return c.specOf(d).PerAgent && !slices.ContainsFunc(c.w.journal.live.slots[s], func(t *record.Task) bool {
 		return t.CreatedAt < d.EndedAt && t.StopAt == 0
 	})
+}
+
+// hasLeft reports whether the number of a per-agent instance no longer stands for an agent.
+func (c *checks) hasLeft(s slot, agent string) bool {
+	return c.spec(c.w.journal.job(s.job)).PerAgent &&
+		!slices.ContainsFunc(c.w.journal.live.slots[s], func(t *record.Task) bool { return max(t.Agent, t.Pin) == agent })
 }

@@ -45,10 +45,11 @@ func (u *users) handleReply(reply core.Reply) {
 		return
 	}
 	u.w.trace("%s: done", r.name)
+	u.w.generated.operations[reflect.TypeOf(r.Op).Name()] = true
 	if reply.Result.Repeated {
 		u.w.cover("retried request gets the stored response")
 	}
-	reply.Result.Repeated = false
+	reply.Result.Repeated, reply.Result.Planned = false, nil // which are not stored
 	switch {
 	case r.result == nil:
 		r.result = &reply.Result

@@ -8,16 +8,13 @@ import (
 	mesosapi "github.com/mesos/mesos-go/api/v1/lib"
 	operator "github.com/mesos/mesos-go/api/v1/lib/master"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// inventory is an agent's resources according to the master. The checks read it without the driver's code.
+// inventory is an agent's reservations according to the master. The checks read it without the driver's code.
 type inventory struct {
 	id       string
-	free     placement.Amounts // neither reserved nor used
-	mounts   []string          // unreserved
 	reserved map[string]placement.Reservation
 }
 
@@ -34,25 +31,24 @@ func labelOf(r *mesosapi.Resource, key string) string {
 
 func amountsOf(r *mesosapi.Resource) placement.Amounts {
 	n := int64(math.Round(r.Scalar.GetValue() * 1000))
-	return map[string]placement.Amounts{"cpus": {CPUs: n}, "mem": {Memory: n}, "disk": {Disk: n}}[r.Name]
+	return map[string]placement.Amounts{
+		"cpus": {CPUs: n}, "mem": {Memory: n}, "disk": {Disk: n}, "gpus": {GPUs: n},
+	}[r.Name]
 }
 
 func (inv *inventory) add(r *mesosapi.Resource) {
 	id, root := labelOf(r, "volume"), r.Disk.GetSource().GetMount().GetRoot()
-	switch sum := inv.reserved[id]; {
-	case id == "" && root == "":
-		inv.free = inv.free.Plus(amountsOf(r))
-	case id == "":
-		inv.mounts = append(inv.mounts, root)
-	default:
-		sum.Mount += root
-		if r.Disk.GetPersistence() != nil {
-			sum.Size += amountsOf(r).Disk
-		} else if root == "" {
-			sum.Spare = sum.Spare.Plus(amountsOf(r))
-		}
-		inv.reserved[id] = sum
+	if id == "" {
+		return
 	}
+	sum := inv.reserved[id]
+	sum.Mount += root
+	if r.Disk.GetPersistence() != nil {
+		sum.Size += amountsOf(r).Disk
+	} else if root == "" {
+		sum.Spare = sum.Spare.Plus(amountsOf(r))
+	}
+	inv.reserved[id] = sum
 }
 
 // takeInventory updates the inventories of all agents.
@@ -60,17 +56,11 @@ func (w *world) takeInventory() {
 	listed := w.model.Operate(w.now, &operator.Call{Type: operator.Call_GET_AGENTS}).Master.GetGetAgents().GetAgents()
 	for _, a := range w.agents {
 		a.inventory = &inventory{id: w.model.AgentID(a.name), reserved: map[string]placement.Reservation{}}
-		for _, l := range listed {
-			if l.AgentInfo.ID.Value != a.inventory.id {
-				continue
-			}
+	}
+	for _, l := range listed {
+		if inv := w.byHost[l.AgentInfo.Hostname].inventory; l.AgentInfo.ID.Value == inv.id {
 			for _, r := range l.TotalResources {
-				a.inventory.add(&r)
-			}
-			for _, r := range l.AllocatedResources {
-				if r.Reservations == nil {
-					a.inventory.free = a.inventory.free.Minus(amountsOf(&r))
-				}
+				inv.add(&r)
 			}
 		}
 	}
@@ -122,8 +112,6 @@ func volumesOf(s slot, all []*record.Volume) []*record.Volume {
 	})
 }
 
-func reservedNeeds(spec *api.Spec) placement.Amounts { return placement.NeedsOf(spec).Plus(overhead) }
-
 // reservationMismatch checks that an unused volume keeps only its disk, and that an instance that runs its job's spec
 // has exactly the reservation for that.
 func (c *checks) reservationMismatch(v *record.Volume, all []*record.Volume) string {
@@ -142,54 +130,8 @@ func (c *checks) reservationMismatch(v *record.Volume, all []*record.Volume) str
 	for _, each := range volumesOf(s, all) {
 		sum = sum.Plus(placement.ReservedWith(each))
 	}
-	if need := reservedNeeds(c.spec(j).Spec); sum != need {
+	if need := needsOf(c.spec(j), nil); sum != need {
 		return fmt.Sprintf("instance %d of %s has reserved %v, and needs %v", v.Instance, v.Job, sum, need)
 	}
 	return ""
-}
-
-// fitsWithVolumes reports whether a pending task certainly fits on the agent of its volumes, or on any agent if it has
-// none yet.
-func (c *checks) fitsWithVolumes(t *record.Task, spec *api.Spec) bool {
-	all := c.w.journal.volumes()
-	own := volumesOf(slotOf(t), all)
-	if !slices.ContainsFunc(own, func(v *record.Volume) bool { return v.State != volumeCreating }) {
-		own = nil
-	}
-	if len(spec.Constraints) > 0 || own == nil && len(spec.Limits)+len(spec.Spread) > 0 || c.waitsForOtherRun(t) {
-		return false
-	}
-	return slices.ContainsFunc(c.w.agents, func(a *agent) bool {
-		mounts := slices.DeleteFunc(slices.Clone(a.inventory.mounts), func(root string) bool {
-			return slices.ContainsFunc(all, func(v *record.Volume) bool {
-				return v.Host == "host-"+a.name && v.Mount == root
-			})
-		})
-		need, ok := reservedNeeds(spec), !c.w.inactive[a] && a.freePorts() >= len(spec.Ports)
-		for _, v := range own {
-			ok = ok && v.Agent == a.inventory.id && v.State != volumeLost
-		}
-		for _, wanted := range spec.PersistentVolumes() {
-			var r placement.Reservation
-			if i := slices.IndexFunc(own, func(v *record.Volume) bool { return v.Name == wanted.Name }); i >= 0 {
-				r = a.inventory.reserved[own[i].Id]
-			}
-			if need = need.Minus(r.Spare); wanted.Disk == api.DiskMount {
-				ok = ok && (r.Mount != "" || len(mounts) > 0)
-			} else {
-				need.Disk += max(placement.SizeOf(wanted)-r.Size, 0)
-			}
-		}
-		return ok && need.Above(a.inventory.free) == placement.Amounts{}
-	})
-}
-
-// waitsForOtherRun reports whether a task's job has a run that is launched, or ahead of it.
-func (c *checks) waitsForOtherRun(t *record.Task) bool {
-	for name, tasks := range c.w.journal.live.runs {
-		if name.job == t.Job && (name.run < t.Run || tasks[0].State != taskPending) {
-			return true
-		}
-	}
-	return false
 }

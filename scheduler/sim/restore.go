@@ -27,7 +27,8 @@ type backup struct {
 	at      time.Time
 	index   uint64
 	records map[string][]byte
-	pending int // number of pending tasks
+	pending int                       // number of pending tasks
+	covered map[string]map[int64]bool // see workflowChecks
 }
 
 // restoreIncarnation is the incarnation after a restore. It sorts after the first one.
@@ -40,12 +41,16 @@ func newRestores(w *world) *restores {
 // maybeBackUp occasionally takes a backup, once the framework is registered. An earlier backup has no framework ID, so
 // it could not find the tasks in Mesos.
 func (r *restores) maybeBackUp() {
-	if !r.w.opts.Restore || r.rng.IntN(20) != 0 {
+	if !r.w.has(withRestore) || r.rng.IntN(20) != 0 {
 		return
 	}
 	if c, ok := r.w.journal.decoded[record.KeyCluster].(*record.Cluster); ok && c.FrameworkId != "" {
+		covered := map[string]map[int64]bool{}
+		for job, instants := range r.w.checks.workflows.covered {
+			covered[job] = maps.Clone(instants)
+		}
 		r.backups = append(r.backups, backup{
-			r.w.now, r.w.journal.index, maps.Clone(r.w.journal.records), r.w.journal.pendingCount(),
+			r.w.now, r.w.journal.index, maps.Clone(r.w.journal.records), r.w.journal.pendingCount(), covered,
 		})
 	}
 }
@@ -78,7 +83,9 @@ func (r *restores) loseAndRestore() {
 	b := r.pickBackup()
 	w.trace("-- all is lost, and a backup of %s, entry %d, is restored", b.at.Format("15:04:05"), b.index)
 	w.journal.restore(b)
+	w.balancer.removeUnknown(w.journal.state)
 	w.checks.resetAfterRestore()
+	w.checks.workflows.covered = b.covered
 	w.histories = newHistories(w)
 	seq := w.users.seq
 	w.users = newUsers(w)
@@ -108,11 +115,7 @@ func (j *journal) pendingCount() (n int) {
 // restore replaces the durable state with a backup and starts a new incarnation.
 func (j *journal) restore(b backup) {
 	j.records = maps.Clone(b.records)
-	all := map[string]core.Record{}
-	for key, m := range j.all() {
-		all[key] = m
-	}
-	writes, _, err := core.BeginIncarnation(maps.All(all), core.Restoration{
+	writes, _, err := core.BeginIncarnation(j.all(), core.Restoration{
 		Incarnation: restoreIncarnation, At: j.w.now.UnixMilli(), Index: b.index, MadeAt: b.at.UnixMilli(),
 	})
 	if err != nil {
@@ -134,14 +137,7 @@ func (j *journal) restore(b backup) {
 	}
 	j.epoch++ // fences the appends that are still in flight
 	j.entries = map[uint64]*entry{}
-	j.decoded, j.taskRecords, j.live = map[string]core.Record{}, map[string]*record.Task{}, newLiveTasks()
-	for key, m := range j.all() {
-		j.decoded[key] = m
-		if t, ok := m.(*record.Task); ok {
-			j.taskRecords[key] = t
-			j.live.replace(key, nil, t)
-		}
-	}
+	j.state = newState(j.all())
 }
 
 // resetAfterRestore discards the checks' state about the lost incarnation. Used IDs stay used, and agents keep running

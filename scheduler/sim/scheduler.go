@@ -37,6 +37,8 @@ type schedulerProcess struct {
 // leadership is the state that a scheduler loses when it no longer leads.
 type leadership struct {
 	core         *core.Core // nil while it does not lead
+	knowledge    *knowledge
+	reloads      bool // its core must be replaced once its steps are durable
 	translator   *mesos.Translator
 	epoch, index uint64 // of the leadership, and of the last entry that it knows
 	elected      bool   // it knows that it was elected
@@ -153,27 +155,35 @@ func (s *schedulerProcess) campaign() bool {
 	c := s.mutant.staleCore
 	if c == nil {
 		var err error
-		c, err = core.Load(core.Config{Overhead: overhead, PreemptAfter: 60_000,
-			Policy:       admit.Policy{Balancer: true, DefaultUser: "nobody"},
-			ReplaceAfter: 2 * 60_000, FinishedKeep: maxFinished, History: true,
-			FinishedFor: finishedRetention.Milliseconds()}, s.mutant.records(s))
+		c, err = core.Load(s.w.config(), s.mutant.records(s))
 		if err != nil {
 			panic(violation(fmt.Sprintf("the state cannot be loaded: %v", err)))
 		}
 	}
 	s.leadership = leadership{core: c, epoch: epoch, index: index, written: []stepAt{{index, core.HistoryLoaded}},
-		reconnect: true, clock: newClock(s.wall(), s.mono()),
+		reconnect: true, clock: newClock(s.wall(), s.mono()), knowledge: newKnowledge(s.w.journal.state),
 		translator: mesos.NewTranslator(mesos.Options{
-			Executor: mesos.ExecutorOptions{URL: "http://scheduler/executor", SHA256: zeroDigest},
+			Framework: mesos.FrameworkOptions{GPUs: true},
+			Executor:  mesos.ExecutorOptions{URL: "http://scheduler/executor", SHA256: zeroDigest},
 		})}
 	s.coverTakeover()
 	s.w.trace("scheduler %d leads at journal index %d, epoch %d", s.number, index, epoch)
 	s.step(core.Elected{Scheduler: fmt.Sprint("s", s.number), Incarnation: "siml"})
 	s.step(core.Features{Names: core.KnownFeatures()})
-	if s.w.opts.Balanced {
+	if s.w.has(withBalancer) {
 		s.listUpstreams()
 	}
 	return true
+}
+
+func (w *world) config() core.Config {
+	cfg := core.Config{Overhead: overhead, ReplaceAfter: 2 * 60_000,
+		Policy:       admit.Policy{Balancer: true, Identity: true, DefaultUser: "nobody", CNINetwork: "bridge"},
+		FinishedKeep: maxFinished, History: true, FinishedFor: finishedRetention.Milliseconds()}
+	if w.uses(withPreemption) {
+		cfg.PreemptAfter = []int64{5_000, 5_000, 60_000}[w.opts.Seed%3]
+	}
+	return cfg
 }
 
 // coverTakeover records the state in which a leadership starts.
@@ -220,12 +230,12 @@ func (s *schedulerProcess) step(events ...core.Input) {
 	}
 	ready := s.core.Step(now, s.mutant.mutateInputs(s, events))
 	s.w.checks.checkInstantsDue(s, ready)
-	s.w.checks.checkHolds(s, ready)
+	s.w.checks.checkDecision(s, events, ready)
 	s.w.checks.checkWindows(s, events, ready)
 	if alone {
 		s.w.checks.checkRejected(ready)
 	}
-	s.wakeAt, s.instant = ready.Wake, ready.Instant
+	s.wakeAt, s.instant, s.reloads = ready.Wake, ready.Instant, ready.Reload
 	s.mutant.mutateOutput(s, events, &ready)
 	if !ready.Empty() {
 		s.decided = append(s.decided, ready)
@@ -244,7 +254,7 @@ func (s *schedulerProcess) isSingleRequest(events []core.Input) bool {
 // canStep reports whether the core may take another step. It may not while too many steps are not durable,
 // or the outcome of an append is unknown.
 func (s *schedulerProcess) canStep() bool {
-	return s.isRunning() && s.core != nil && len(s.decided) < 3 && (s.append == nil || !s.append.unknown)
+	return s.isRunning() && s.core != nil && !s.reloads && len(s.decided) < 3 && (s.append == nil || !s.append.unknown)
 }
 
 // receive runs the core on some of the inputs that have arrived, if there are any.
@@ -305,6 +315,10 @@ func (s *schedulerProcess) progress() bool {
 	}
 	if s.core == nil {
 		return s.campaign()
+	}
+	if s.reloads && s.append == nil && len(s.decided)+len(s.replies) == 0 {
+		s.dropLeadership() // its session stays, so it leads again
+		return true
 	}
 	if s.w.chance(4) && s.advanceAppend() {
 		return true

@@ -2,18 +2,18 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // Script reproduces a failure step by step, even after the weights of the random choices have changed.
 // Its text has one line per setting and step. A # starts a comment.
 type Script struct {
-	Seed   uint64
-	Agents int
-	Mutant Mutant
-	Steps  []Choice
-
-	Workflows bool
+	Seed     uint64
+	Agents   int
+	Mutant   Mutant
+	Steps    []Choice
+	Features []Feature
 }
 
 // Options returns the options that replay the script.
@@ -22,7 +22,7 @@ func (s Script) Options() Options {
 	if steps == nil {
 		steps = []Choice{}
 	}
-	return Options{Seed: s.Seed, Agents: s.Agents, Mutant: s.Mutant, Workflows: s.Workflows, Script: steps}
+	return Options{Seed: s.Seed, Agents: s.Agents, Mutant: s.Mutant, Features: s.Features, Script: steps}
 }
 
 // Text returns the script in the format of ParseScript. desc describes the failure, and remarks describe the steps.
@@ -36,8 +36,8 @@ func (s Script) Text(desc string, remarks map[int]string) string {
 	if s.Mutant != MutantNone {
 		fmt.Fprintf(&b, "mutant %s\n", s.Mutant)
 	}
-	if s.Workflows {
-		b.WriteString("workflows\n")
+	for line := range slices.Chunk(s.Features, 8) {
+		fmt.Fprintln(&b, "features", strings.Trim(fmt.Sprint(line), "[]"))
 	}
 	for _, c := range s.Steps {
 		line := fmt.Sprintf("%d %s", c.Step, c.Action)
@@ -65,13 +65,18 @@ func ParseScript(text string) (Script, error) {
 			_, err = fmt.Sscan(rest, &s.Seed)
 		case "agents":
 			_, err = fmt.Sscan(rest, &s.Agents)
-		case "workflows":
-			s.Workflows = true
+		case "features":
+			for _, name := range strings.Fields(rest) {
+				s.Features = append(s.Features, Feature(name))
+				if !slices.Contains(allFeatures(), Feature(name)) {
+					err = fmt.Errorf("there is no feature %q", name)
+				}
+			}
 		case "mutant":
 			s.Mutant = Mutant(rest)
 		default:
 			c := Choice{Action: rest}
-			if _, err = fmt.Sscan(first, &c.Step); err == nil && actionByName[rest] == nil {
+			if _, err = fmt.Sscan(first, &c.Step); err == nil && actionNamed(rest).do == nil {
 				err = fmt.Errorf("there is no action %q", rest)
 			}
 			s.Steps = append(s.Steps, c)

@@ -7,16 +7,16 @@ import (
 )
 
 // Shrink searches for the shortest script that violates the same invariant as f. It reduces the number of agents, and
-// omits steps: first all of one kind, then half of them, and finally one at a time. When the timeout expires, it
-// returns the best script so far.
+// omits steps: first all of one kind, then half of them, and one at a time. Last, it omits features. When the
+// timeout expires, it returns the best script so far.
 func Shrink(f *Failure, timeout time.Duration) (Script, *Failure) {
 	s := &shrinker{invariant: invariantOf(f.Message), best: f, deadline: time.Now().Add(timeout)}
 	s.script = Script{
-		Seed:      f.Options.Seed,
-		Agents:    f.Options.Agents,
-		Mutant:    f.Options.Mutant,
-		Workflows: f.Options.Workflows,
-		Steps:     f.Chosen,
+		Seed:     f.Options.Seed,
+		Agents:   f.Options.Agents,
+		Mutant:   f.Options.Mutant,
+		Features: f.Options.Features,
+		Steps:    f.Chosen,
 	}
 	if !s.try(s.script) {
 		return s.script, f // it does not fail as a script
@@ -40,6 +40,11 @@ func Shrink(f *Failure, timeout time.Duration) (Script, *Failure) {
 		for chunk := max(1, before/2); chunk > 0; chunk /= 2 {
 			s.drop(chunk)
 		}
+	}
+	for _, feature := range f.Options.Features {
+		reduced := s.script
+		reduced.Features = slices.DeleteFunc(slices.Clone(reduced.Features), func(o Feature) bool { return o == feature })
+		s.try(reduced)
 	}
 	return s.script, s.best
 }

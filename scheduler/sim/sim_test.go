@@ -1,12 +1,15 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,17 +20,15 @@ import (
 )
 
 var (
-	seed    = flag.Uint64("sim.seed", 0, "play this seed only")
-	seeds   = flag.Int("sim.seeds", 20, "play this many seeds; make sim plays 2,000")
-	first   = flag.Uint64("sim.first", 1, "the first of these seeds")
-	agents  = flag.Int("sim.agents", 20, "agents")
-	steps   = flag.Int("sim.steps", 2000, "steps of each seed")
-	large   = flag.Int("sim.large", 0, "play this many seeds with 5,000 agents; make sim plays 20")
-	mutants = flag.Int("sim.mutants", 0, "play up to this many seeds for each mutant; make sim plays 300")
-	keep    = flag.Bool("sim.keep", false, "write the shortest scripts found for the mutants into testdata/scripts")
-	script  = flag.String("sim.script", "", "play this script only, in place of seeds")
-	behind  = flag.Bool("sim.balanced", false, "put services behind a load balancer, when one seed is played")
-	shrink  = flag.Duration("sim.shrink", 20*time.Second, "how long to look for a shorter way to the first failure")
+	seed        = flag.Uint64("sim.seed", 0, "play this seed only")
+	seeds       = flag.Int("sim.seeds", defaultSeeds, "play this many seeds; make sim plays 10,000")
+	first       = flag.Uint64("sim.first", 1, "the first of these seeds")
+	agents      = flag.Int("sim.agents", 0, "agents, in place of the number that each seed draws")
+	steps       = flag.Int("sim.steps", 0, "steps of each seed, in place of the default")
+	large       = flag.Int("sim.large", 0, "play this many seeds with 5,000 agents; make sim plays 20")
+	script      = flag.String("sim.script", "", "play this script only, in place of seeds")
+	maxFailures = flag.Int("sim.failures", 5, "stop after this many failed seeds")
+	shrink      = flag.Duration("sim.shrink", 20*time.Second, "how long to look for a shorter way to the first failure")
 )
 
 // The large simulation has more steps, since a large cluster needs many of them.
@@ -36,10 +37,25 @@ const (
 	largeSteps  = 4000
 )
 
-// TestSeeds plays random seeds. `make sim` plays many more.
+// defaultSeeds is enough to generate every field, operation and pair of features.
+const defaultSeeds = 120
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // simulations allocate much, and keep little
+	m.Run()
+}
+
+// swarmWith is Swarm with other numbers of agents and steps, unless they are 0.
+func swarmWith(seed uint64, agents, steps int) Options {
+	opts := Swarm(seed)
+	opts.Agents, opts.Steps = cmp.Or(agents, opts.Agents), cmp.Or(steps, opts.Steps)
+	return opts
+}
+
+// TestSeeds plays seeds, each with its own features. `make sim` plays many more.
 func TestSeeds(t *testing.T) {
 	if *seed != 0 {
-		opts := Options{Seed: *seed, Agents: *agents, Steps: *steps, Balanced: *behind}
+		opts := swarmWith(*seed, *agents, *steps)
 		if testing.Verbose() {
 			opts.Trace = func(line string) { fmt.Println(line) }
 		}
@@ -50,7 +66,13 @@ func TestSeeds(t *testing.T) {
 		playScript(t, *script)
 		return
 	}
-	play(t, *seeds, Options{Agents: *agents, Steps: *steps})
+	coverage := play(t, *seeds, *agents, *steps)
+	if *seeds >= defaultSeeds {
+		requireAllGenerated(t, coverage.generated)
+	}
+	if *seeds >= fullCoverageSeeds {
+		require.Empty(t, coverage.Missing(), "no seed met these")
+	}
 }
 
 // playScript replays the script of a failure, and prints everything that happens.
@@ -70,71 +92,55 @@ func TestLarge(t *testing.T) {
 	if *large == 0 {
 		t.Skip("play it with -sim.large 20, or make sim")
 	}
-	play(t, *large, Options{Agents: largeAgents, Steps: largeSteps})
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	play(t, *large, largeAgents, largeSteps)
 }
 
-// play plays seeds on all processors, and prints the shortest script for the first failure.
-func play(t *testing.T, seeds int, opts Options) {
-	coverage := &Coverage{}
-	opts.Coverage = coverage
-	var next atomic.Uint64
-	next.Store(*first - 1)
-	var mu sync.Mutex
-	var failures []error
+// play plays seeds on all processors.
+func play(t *testing.T, seeds, agents, steps int) *Coverage {
+	coverage, failures := &Coverage{}, make([]*Failure, seeds)
+	var next, failed atomic.Int64
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
-			for {
-				n := next.Add(1)
-				if n >= *first+uint64(seeds) {
-					return
-				}
-				one := opts
-				one.Seed = n
-				if err := Run(one); err != nil {
-					mu.Lock()
-					failures = append(failures, err)
-					enough := len(failures) >= 5
-					mu.Unlock()
-					if enough {
-						next.Store(*first + uint64(seeds))
-					}
+			for i := next.Add(1) - 1; i < int64(seeds) && failed.Load() < int64(*maxFailures); i = next.Add(1) - 1 {
+				opts := swarmWith(*first+uint64(i), agents, steps)
+				opts.Coverage = coverage
+				if errors.As(Run(opts), &failures[i]) {
+					failed.Add(1)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	var first *Failure
-	if errors.As(errors.Join(failures...), &first) && *shrink > 0 {
-		script, f := Shrink(first, *shrink)
-		text := script.Text(f.Message, f.Remarks)
-		file := filepath.Join(os.TempDir(), fmt.Sprintf("sim-seed-%d.txt", first.Options.Seed))
-		require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
-		t.Logf("the shortest script found for seed %d is in %s; play it with\n"+
-			"  go test ./scheduler/sim -run TestSeeds -v -sim.script %s\nand keep it in testdata/scripts:\n%s",
-			first.Options.Seed, file, file, text)
+	if failed.Load() > 0 {
+		reportFailures(t, slices.DeleteFunc(failures, func(f *Failure) bool { return f == nil }), coverage.runs)
 	}
-	require.NoError(t, errors.Join(failures...))
-	t.Logf("%d seeds × %d agents × %d steps\n%s", seeds, opts.Agents, opts.Steps, coverage)
-	if seeds >= fullCoverageSeeds {
-		require.Empty(t, coverage.Missing(), "no seed met these")
-	}
+	t.Log(coverage)
+	return coverage
 }
 
-// TestScripts replays the shortened scripts of earlier failures, which must not fail again. It leaves the
-// scripts of mutants to the next test.
-func TestScripts(t *testing.T) {
-	files, err := filepath.Glob("testdata/scripts/*.txt")
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	for _, file := range files {
-		t.Run(filepath.Base(file), func(t *testing.T) {
-			t.Parallel()
-			script := readScript(t, file)
-			script.Mutant = MutantNone
-			require.NoError(t, Run(script.Options()))
-		})
+// reportFailures lists the failed seeds by invariant, and ends the test with the shortest script for the first one.
+func reportFailures(t *testing.T, failures []*Failure, seeds int) {
+	byInvariant := map[string][]string{}
+	for _, f := range failures {
+		line, _, _ := strings.Cut(f.Message, "\n")
+		name := invariantOf(line)
+		byInvariant[name] = append(byInvariant[name], fmt.Sprintf("seed %d: %s", f.Options.Seed, line))
 	}
+	for _, lines := range sortedValues(byInvariant) {
+		t.Logf("\n%d of %d seeds:\n%s", len(lines), seeds, strings.Join(lines, "\n"))
+	}
+	if *shrink > 0 {
+		script, f := Shrink(failures[0], *shrink)
+		text := script.Text(f.Message, f.Remarks)
+		file := filepath.Join(os.TempDir(), fmt.Sprintf("sim-seed-%d.txt", script.Seed))
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
+		t.Logf("the shortest script found for seed %d is in %s; play it with\n"+
+			"  go test ./scheduler/sim -run TestSeeds -v -sim.script %s\n%s",
+			script.Seed, file, file, text)
+	}
+	t.Fatal(failures[0])
 }
 
 func readScript(t *testing.T, file string) Script {
@@ -145,90 +151,10 @@ func readScript(t *testing.T, file string) Script {
 	return script
 }
 
-// TestMutantScripts detects every mutant with its script. If a change of core has made that fail, some
-// random seeds must detect it.
-func TestMutantScripts(t *testing.T) {
-	for _, m := range Mutants {
-		t.Run(string(m), func(t *testing.T) {
-			t.Parallel()
-			script := readScript(t, scriptOf(m))
-			require.Equal(t, m, script.Mutant)
-			if Run(script.Options()) != nil {
-				return
-			}
-			t.Logf("the script of %q finds nothing out any more; make another with -run TestMutants -sim.mutants "+
-				"300 -sim.keep", m)
-			require.NotNil(t, firstFailure(m, 1, 100), "nor do 100 seeds")
-		})
-	}
-}
-
-// TestMutants breaks the schedulers on purpose, and checks that a seed detects it. TestMutantScripts does
-// the same faster.
-func TestMutants(t *testing.T) {
-	if *mutants == 0 {
-		t.Skip("play it with -sim.mutants 300, or make sim")
-	}
-	var mu sync.Mutex
-	found := map[Mutant]string{}
-	t.Run("all", func(t *testing.T) {
-		for _, m := range Mutants {
-			t.Run(string(m), func(t *testing.T) {
-				t.Parallel()
-				f := firstFailure(m, 1, *mutants)
-				require.NotNil(t, f, "not found out in %d seeds", *mutants)
-				desc, _, _ := strings.Cut(f.Message, "\n")
-				mu.Lock()
-				found[m] = fmt.Sprintf("%4d  %s", f.Options.Seed, desc)
-				mu.Unlock()
-				if *keep {
-					require.NoError(t, os.WriteFile(scriptOf(m), []byte(shortest(f)), 0o644))
-				}
-			})
-		}
-	})
-	var table strings.Builder
-	for _, m := range Mutants {
-		fmt.Fprintf(&table, "%-56s %s\n", m, found[m])
-	}
-	t.Logf("%d mutants, the seed that finds each out, and how:\n%s", len(found), table.String())
-}
-
-// scriptOf returns the file with the script that detects a mutant.
-func scriptOf(m Mutant) string {
-	return "testdata/scripts/" + strings.NewReplacer(" ", "-", "'", "").Replace(string(m)) + ".txt"
-}
-
-// shortest shrinks a failure and the next two of its mutant, since it takes luck to get a short script.
-func shortest(f *Failure) string {
-	steps, text := -1, ""
-	for range 3 {
-		script, last := Shrink(f, *shrink)
-		if steps < 0 || len(script.Steps) < steps {
-			steps, text = len(script.Steps), script.Text(last.Message, last.Remarks)
-		}
-		if f = firstFailure(f.Options.Mutant, f.Options.Seed+1, 100); f == nil {
-			break
-		}
-	}
-	return text
-}
-
-// firstFailure returns the failure of the first seed that detects a mutant, nil if none of them does.
-func firstFailure(m Mutant, first uint64, seeds int) *Failure {
-	for n := first; n < first+uint64(seeds); n++ {
-		var f *Failure
-		if errors.As(Run(Options{Seed: n, Agents: 20, Steps: 2000, Mutant: m}), &f) {
-			return f
-		}
-	}
-	return nil
-}
-
 // TestShrink checks that a shrunk failure violates the same invariant, and is short.
 func TestShrink(t *testing.T) {
 	t.Parallel()
-	f := firstFailure(MutantNoFence, 1, 100)
+	f := mutantCase{MutantReuseIDs, 1, leaderFaults, ""}.firstFailure()
 	require.NotNil(t, f)
 	script, last := Shrink(f, time.Hour) // it ends by itself
 	require.Equal(t, invariantOf(f.Message), invariantOf(last.Message))
@@ -246,4 +172,15 @@ func TestParseScript_NamesTheLine(t *testing.T) {
 	require.EqualError(t, err, `line 2: there is no action "dance"`)
 	_, err = ParseScript("seed 1\n\ntwo user\n")
 	require.ErrorContains(t, err, "line 3: ")
+}
+
+// TestRun_IsDeterministic checks that a failing seed could be replayed.
+func TestRun_IsDeterministic(t *testing.T) {
+	t.Parallel()
+	trace := func() (lines []string) {
+		require.NoError(t, Run(Options{Seed: 1, Agents: 4, Steps: 1500, Features: allFeatures(),
+			Trace: func(line string) { lines = append(lines, line) }}))
+		return lines
+	}
+	require.Equal(t, trace(), trace())
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
 
-// slowWindow is the initial window with Options.SlowMaster. It is tiny, so that a few tasks fill it.
+// slowWindow is the initial window with a slow master. It is tiny, so that a few tasks fill it.
 const slowWindow = 2
 
 // slowMaster is a leader's connection to a master that takes time for each call.
@@ -17,7 +17,7 @@ type slowMaster struct {
 }
 
 func (w *world) initialWindow() int {
-	if w.opts.SlowMaster {
+	if w.uses(withSlowMaster) {
 		return slowWindow
 	}
 	return 0
@@ -25,7 +25,7 @@ func (w *world) initialWindow() int {
 
 // reportResponse reports a completed call as the driver does, and may occupy the master for a while.
 func (s *schedulerProcess) reportResponse(c queuedCall) {
-	if !s.w.opts.SlowMaster || s.stream == 0 {
+	if !s.w.has(withSlowMaster) || s.stream == 0 {
 		return
 	}
 	took := s.w.now.Sub(c.queuedAt).Milliseconds()
@@ -43,7 +43,7 @@ func (s *schedulerProcess) isMasterBusy() bool { return !s.w.calm && s.w.now.Bef
 
 // checkWindows checks a step against a separate count of the calls in flight.
 func (c *checks) checkWindows(s *schedulerProcess, inputs []core.Input, ready core.Ready) {
-	if !c.w.opts.SlowMaster {
+	if !c.w.has(withSlowMaster) {
 		return
 	}
 	m := &s.slow

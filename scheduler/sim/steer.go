@@ -22,12 +22,10 @@ func (u *users) steer(job string) {
 		})
 	case 1:
 		u.submit(core.Bounce{Job: job, Incremental: u.w.chance(2)})
-	case 2:
+	case 2, 4:
 		u.submit(core.RestartInstance{Job: job, Instance: uint32(rng.IntN(4)), Reason: "sim"})
 	case 3:
 		u.submit(core.SkipHealth{Job: job, Until: u.randomExpiry()})
-	case 4:
-		u.deployGroup()
 	case 5:
 		u.deployInPlace(job)
 	default:
@@ -88,8 +86,9 @@ func (u *users) unblockDeploys() {
 	}
 	u.nextUnblock = u.w.now.Add(unblockInterval)
 	u.activateAll()
-	if u.w.opts.Workflows && !u.cronsStopped { // so that everything ends
-		u.cronsStopped = true
+	u.liftRestrictions()
+	stop, _ := u.w.journal.decoded[record.StopKey(string(api.WorkCrons))].(*record.Stop)
+	if u.w.has(withWorkflows) && (stop == nil || stop.Until != 0) { // so that everything ends
 		u.submit(core.StopWork{Kinds: []api.Work{api.WorkCrons}, Reason: "all is calm"})
 	}
 	for _, j := range u.w.journal.jobs() {

@@ -13,15 +13,14 @@ import (
 
 // users send requests, and retry them with the same idempotency key until they get a reply.
 type users struct {
-	w            *world
-	seq          int
-	requests     map[uint64]*request // in flight, by id
-	waiting      []*request          // to be retried
-	byID         map[uint64]*request
-	byName       map[string]*request
-	nextUnblock  time.Time
-	cronsStopped bool
-	resumed      map[slot]bool // deploys, by number, that were resumed after all faults had ended
+	w           *world
+	seq         int
+	requests    map[uint64]*request // in flight, by id
+	waiting     []*request          // to be retried
+	byID        map[uint64]*request
+	byName      map[string]*request
+	nextUnblock time.Time
+	resumed     map[slot]bool // deploys, by number, that were resumed after all faults had ended
 }
 
 type request struct {
@@ -58,67 +57,14 @@ func (u *users) act() {
 		u.send(r)
 		return
 	}
-	if u.w.opts.Workflows && u.w.chance(2) {
-		u.actOnWorkflows()
-		return
-	}
-	if u.w.opts.Volumes && u.w.chance(10) {
-		u.actOnVolume()
-		return
-	}
-	switch u.w.rng.IntN(3) {
-	case 0:
-		u.steer(u.anyService())
-	default:
-		u.submit(u.randomOp(u.anyService()))
-	}
-}
-
-// randomOp returns a random operation on a service or on another job.
-func (u *users) randomOp(service string) core.Op {
-	rng := u.w.rng
-	switch rng.IntN(14) {
-	case 0, 1, 12, 13:
-		return u.put(u.service(service))
-	case 2:
-		return u.put(u.cron(fmt.Sprintf("team/prod/cron-%d", rng.IntN(crons))))
-	case 3:
-		return u.put(u.batch(fmt.Sprintf("team/devel/batch-%d", rng.IntN(batches))))
-	case 4, 5:
-		op := core.StartRuns{Job: fmt.Sprintf("team/devel/batch-%d", rng.IntN(batches))}
-		for range (1 + rng.IntN(5)) * u.w.scale {
-			op.Runs = append(op.Runs, core.NewRun{Group: fmt.Sprint("build-", rng.IntN(3))})
-		}
-		return op
-	case 6:
-		return core.ScaleJob{
-			Job: service, Instances: rng.IntN(8) * u.w.scale, IfMatch: u.revision(service), Until: u.randomExpiry(),
-		}
-	case 7:
-		return core.PauseJob{Job: u.anyJob(), Reason: "sim", Until: u.randomExpiry()}
-	case 8:
-		return core.ResumeJob{Job: u.anyJob()}
-	case 9:
-		if t := u.anyTask(); t != nil {
-			return core.KillTask{Task: t.Id}
-		}
-	case 10:
-		if t := u.anyTask(); t != nil && t.Run != "" {
-			return core.CancelRun{Job: t.Job, Run: t.Run}
-		}
-	case 11:
-		if u.w.chance(4) {
-			return core.RemoveJob{Job: u.anyJob()}
-		}
-	}
-	return u.runCron(fmt.Sprintf("team/prod/cron-%d", rng.IntN(crons)))
+	u.w.perform(u.w.choose(u.w.requestKinds))
 }
 
 func (u *users) anyService() string { return serviceName(u.w.rng.IntN(services)) }
 
 // serviceName returns the name of a service. Some services are not production, and may be preempted.
 func serviceName(i int) string {
-	return fmt.Sprintf("team/%s/service-%d", []string{"prod", "prod", "devel"}[i%3], i)
+	return fmt.Sprintf("team/%s/service-%d", []string{"prod", "devel"}[i/2], i)
 }
 
 // randomExpiry returns when a change should be reverted, mostly 0 for never.
@@ -141,11 +87,6 @@ func (u *users) anyJob() string {
 	return u.anyService()
 }
 
-// runCron starts runs of a cron manually.
-func (u *users) runCron(job string) core.Op {
-	return core.StartRuns{Job: job, Runs: make([]core.NewRun, 1+u.w.rng.IntN(3))}
-}
-
 // revision returns the revision that a user expects a job to have: mostly none, sometimes the right one,
 // and sometimes a wrong one.
 func (u *users) revision(job string) *uint64 {
@@ -158,7 +99,7 @@ func (u *users) revision(job string) *uint64 {
 }
 
 func (u *users) anyTask() *record.Task {
-	if tasks := u.w.journal.tasks(); len(tasks) > 0 {
+	if tasks := pick(u.w, u.w.journal.tasks, u.w.journal.liveTasks)(); len(tasks) > 0 {
 		return tasks[u.w.rng.IntN(len(tasks))]
 	}
 	return nil
@@ -182,7 +123,11 @@ func expand(spec *api.Spec) *admit.Job {
 	if problems := spec.Validate(); len(problems) > 0 {
 		panic(fmt.Sprint(problems))
 	}
-	job, err := admit.Expand(spec, nil)
+	lookups := admit.Lookups{}
+	if spec.Image != "" {
+		lookups[""] = admit.Lookup{Image: fmt.Appendf(nil, `{"containerizers":[%q]}`, spec.Containerizer)}
+	}
+	job, err := admit.Expand(spec, lookups)
 	if err != nil {
 		panic(err)
 	}

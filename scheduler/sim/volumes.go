@@ -3,7 +3,6 @@ package sim
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	mesosapi "github.com/mesos/mesos-go/api/v1/lib"
@@ -15,7 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// This file has the work and the faults of Options.Volumes.
+// This file has the work and the faults of persistent volumes.
 
 // mountDisks returns the mount disks of agent i. Each is large enough for any volume.
 func mountDisks(i int) (disks []mesosapi.Resource) {
@@ -31,26 +30,26 @@ func mountDisks(i int) (disks []mesosapi.Resource) {
 	return disks
 }
 
-// maybeAddVolumes gives most specs persistent volumes: usually those that the job has, and sometimes more or larger
-// ones.
-func (u *users) maybeAddVolumes(spec *api.Spec) *api.Spec {
-	w := u.w
-	if !w.opts.Volumes {
-		return spec
-	}
-	spec.Unreachable = nil // with never, a task would wait forever for an agent that has a new ID
-	if w.chance(5) {
-		return spec
-	}
-	if j := w.journal.job(spec.Job); j != nil && !w.chance(8) {
-		spec.Volumes = w.checks.spec(j).PersistentVolumes()
+// addVolumes usually keeps the volumes that a job has, and sometimes adds more or makes them larger.
+func addVolumes(w *world, spec *api.Spec) {
+	j := w.journal.job(spec.Job)
+	switch {
+	case j != nil && w.checks.spec(j).IsStateful() && !w.chance(6):
+		old := w.checks.spec(j)
+		spec.Volumes, spec.Image, spec.Containerizer = old.PersistentVolumes(), old.Image, old.Containerizer
+	case w.chance(2), j != nil && w.chance(2):
+		return
 	}
 	if name := []string{"data", "data", "index", "wal"}[w.rng.IntN(4)]; len(spec.Volumes) == 0 ||
-		w.chance(2) && !slices.ContainsFunc(spec.Volumes, func(v api.Volume) bool { return v.Name == name }) {
+		w.chance(3) && !slices.ContainsFunc(spec.Volumes, func(v api.Volume) bool { return v.Name == name }) {
 		spec.Volumes = append(spec.Volumes, api.Volume{Name: name, Path: name, Size: 500 * api.MiB})
 	}
 	for i := range spec.Volumes {
-		if v := &spec.Volumes[i]; v.Name == "wal" {
+		v := &spec.Volumes[i]
+		if spec.Image != "" {
+			v.Path = "/" + v.Name
+		}
+		if v.Name == "wal" {
 			v.Disk = api.DiskMount
 		} else if w.chance(3) {
 			v.Size += api.Bytes(w.rng.IntN(800)) * api.MiB
@@ -59,29 +58,6 @@ func (u *users) maybeAddVolumes(spec *api.Spec) *api.Spec {
 	spec.Resources.CPUs += float64(w.rng.IntN(3)) / 4
 	spec.Resources.Memory += api.Bytes(w.rng.IntN(3)) * 100 * api.MiB
 	spec.Resources.Disk = api.Bytes(w.rng.IntN(3)) * 50 * api.MiB
-	spec.AutoMemory = nil
-	if s := spec.Schedule; s != nil && s.Overlap == api.OverlapAllow {
-		s.Overlap = api.OverlapQueue
-	}
-	if up := spec.Update; up != nil {
-		up.Surge, up.MaxUnavailable = "", ""
-		if up.Strategy == api.StrategyBlueGreen {
-			up.Strategy, up.Keep = api.StrategyRolling, nil
-		}
-	}
-	return spec
-}
-
-// volumes returns all durable volumes, sorted by ID.
-func (j *journal) volumes() []*record.Volume {
-	var out []*record.Volume
-	for _, m := range j.decoded {
-		if v, ok := m.(*record.Volume); ok {
-			out = append(out, v)
-		}
-	}
-	slices.SortFunc(out, func(a, b *record.Volume) int { return strings.Compare(a.Id, b.Id) })
-	return out
 }
 
 // actOnVolume abandons or removes a volume, preferably one that is not ready.
@@ -102,11 +78,8 @@ func (u *users) actOnVolume() {
 	u.submit(core.RemoveVolume{ID: v.Id, Forget: v.UnreachableAt != 0 && u.w.chance(2)})
 }
 
-// maybeDisturbVolumes follows each step. These faults are no actions, whose weights would change all other simulations.
-func (w *world) maybeDisturbVolumes() {
-	if !w.opts.Volumes || !w.chance(300) {
-		return
-	}
+// resetAgent reboots a machine, whose agent returns with a new ID.
+func (w *world) resetAgent() {
 	a := w.pickBusyAgent()
 	if !a.up {
 		return
@@ -120,7 +93,7 @@ func (w *world) maybeDisturbVolumes() {
 // clearState makes a stopped agent start with a new ID. It keeps its volumes unless its disk is wiped.
 func (a *agent) clearState() {
 	w := a.w
-	if !w.opts.Volumes || w.chance(3) {
+	if !w.has(withVolumes) || w.chance(3) {
 		clear(a.records)
 		w.checks.observeWipe(a)
 		return
@@ -137,7 +110,7 @@ func (s *schedulerProcess) disturbOperations(accept core.Accept, call *scheduler
 	}
 	w.trace("scheduler %d: operations %v", s.number, accept.Operations)
 	switch {
-	case w.calm:
+	case !w.losesMessages():
 	case w.chance(8):
 		i := w.rng.IntN(len(accept.Operations))
 		w.trace("  the master drops operation %d", i)

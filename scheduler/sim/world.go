@@ -12,30 +12,16 @@ import (
 
 // Options are the options of one simulation.
 type Options struct {
-	Seed   uint64
-	Agents int
-	Steps  int
+	Seed     uint64
+	Agents   int
+	Steps    int
+	Features []Feature
 	// Script, if set, replaces the random choices.
 	Script []Choice
 	// Trace, if set, receives a line for every step.
 	Trace func(string)
 	// Coverage, if set, counts the coverage points that the simulation hits.
 	Coverage *Coverage
-	// Restore ends the simulation with the loss of the journal and all schedulers, and the restore of an
-	// earlier backup.
-	Restore bool
-	// Balanced puts all services behind a load balancer.
-	Balanced bool
-	// PerAgent makes most specs of services per-agent, and gives batch jobs a max_running.
-	PerAgent bool
-	// SlowMaster delays calls to the master, and turns on flow control.
-	SlowMaster bool
-	// Workflows adds workflows to the work.
-	Workflows bool
-	// Volumes gives most jobs persistent volumes, and adds faults of operations and disks.
-	Volumes bool
-	// Prompt lets schedulers catch up after most steps, so that more deploys complete between faults.
-	Prompt bool
 	// Mutant breaks the schedulers on purpose, to verify that the checks detect it.
 	Mutant Mutant
 }
@@ -48,9 +34,14 @@ type world struct {
 	now  time.Time
 	n    int // steps done
 
+	features, used map[Feature]bool
+	requestKinds   []action // of its features
+	generated      generated
+
 	model           *model.Model
+	planned         plannedMaintenance
 	agents          []*agent
-	byName          map[string]*agent
+	byName, byHost  map[string]*agent
 	registry        map[string][]byte
 	masterUp        bool
 	schedulers      []*schedulerProcess
@@ -108,13 +99,16 @@ func (f *Failure) Error() string {
 // violation is the value with which checks panic. Run recovers it.
 type violation string
 
-// Run simulates one seed. It returns a *Failure if an invariant was violated.
-func Run(opts Options) (failure error) {
+func newWorld(opts Options) *world {
 	w := &world{
 		opts:        opts,
 		pcg:         rand.NewPCG(opts.Seed, 0),
 		now:         dstChanges[opts.Seed%2].Add(-50 * time.Minute),
 		byName:      map[string]*agent{},
+		byHost:      map[string]*agent{},
+		features:    map[Feature]bool{},
+		used:        map[Feature]bool{},
+		generated:   newGenerated(),
 		registry:    map[string][]byte{},
 		inactive:    map[*agent]bool{},
 		remarks:     map[int]string{},
@@ -133,12 +127,23 @@ func Run(opts Options) (failure error) {
 	w.listRNG = rand.New(rand.NewPCG(opts.Seed, 1<<62))
 	w.election = &election{w: w}
 	w.users = newUsers(w)
+	for _, f := range opts.Features {
+		w.features[f] = true
+	}
+	w.requestKinds = w.enabled(requestKinds)
+	return w
+}
+
+// Run simulates one seed. It returns a *Failure if an invariant was violated.
+func Run(opts Options) (failure error) {
+	w := newWorld(opts)
 	defer func() {
 		if opts.Coverage != nil {
-			opts.Coverage.add(w.hits)
+			opts.Coverage.add(w)
 		}
 		if p := recover(); p != nil {
 			w.journal.traceState()
+			w.tracePending()
 			msg := fmt.Sprint(p)
 			if _, isViolation := p.(violation); !isViolation {
 				msg = fmt.Sprintf("panic: %v\n%s", p, stack())
@@ -155,7 +160,7 @@ func Run(opts Options) (failure error) {
 	}()
 	w.setUp()
 	w.play()
-	if opts.Restore {
+	if w.uses(withRestore) {
 		w.restores.loseAndRestore()
 	}
 	w.quiesce()
@@ -165,6 +170,7 @@ func Run(opts Options) (failure error) {
 // setUp starts the master, the agents and the schedulers.
 func (w *world) setUp() {
 	w.reseed(0)
+	w.trace("%d agents, features %v", w.opts.Agents, w.opts.Features)
 	w.model = model.New(model.Options{
 		UUID: func() (u [16]byte) {
 			binary.LittleEndian.PutUint64(u[:8], w.rng.Uint64())
@@ -185,7 +191,7 @@ func (w *world) setUp() {
 		w.schedulers = append(w.schedulers, s)
 		s.start()
 	}
-	if w.opts.Balanced {
+	if w.has(withBalancer) {
 		w.loseUpstreams()
 	}
 	w.performEffects()
@@ -199,47 +205,61 @@ func (w *world) reseed(step int) { w.pcg.Seed(w.opts.Seed, uint64(step)) }
 func (w *world) chance(n int) bool { return w.rng.IntN(n) == 0 }
 
 func (w *world) trace(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
+	line := traceLine{w.now, format, args}
 	if w.opts.Script != nil && w.remarks[w.n] == "" {
-		w.remarks[w.n] = text
+		w.remarks[w.n] = fmt.Sprintf(format, args...)
 	}
-	line := w.now.Format("15:04:05.000 ") + text
 	w.checks.recordTrace(line)
 	if w.opts.Trace != nil {
-		w.opts.Trace(line)
+		w.opts.Trace(line.String())
+	}
+}
+
+// traceLine is formatted only if somebody reads it.
+type traceLine struct {
+	at     time.Time
+	format string
+	args   []any
+}
+
+func (l traceLine) String() string {
+	return l.at.Format("15:04:05.000 ") + fmt.Sprintf(l.format, l.args...)
+}
+
+// tracePending traces why the leader's tasks are pending, to help with a failure.
+func (w *world) tracePending() {
+	if s := w.leader(); s != nil && w.opts.Trace != nil && w.calm {
+		for job, reasons := range s.core.Observe().Pending {
+			for _, r := range reasons {
+				w.trace("pending: %s deploy %d: %s", job, r.Deploy, r.Summary)
+			}
+		}
 	}
 }
 
 // play does the steps of the script, or random ones according to their weights.
 func (w *world) play() {
+	enabled := w.enabled(actions)
 	if w.opts.Script != nil {
 		for _, c := range w.opts.Script {
 			w.reseed(c.Step)
-			w.rng.IntN(totalWeight)
+			w.choose(enabled)
 			w.do(c)
 		}
 		return
 	}
 	for step := range w.opts.Steps {
 		w.reseed(step + 1)
-		n := w.rng.IntN(totalWeight)
-		for _, a := range actions {
-			if n -= a.weight; n < 0 {
-				w.do(Choice{step + 1, a.name})
-				break
-			}
-		}
+		w.do(Choice{step + 1, w.choose(enabled).name})
 	}
 }
 
 func (w *world) do(c Choice) {
 	w.n = c.Step
 	w.chosen = append(w.chosen, c)
-	actionByName[c.Action](w)
+	w.perform(actionNamed(c.Action))
 	w.performEffects()
-	w.maybeDisturbVolumes()
-	w.performEffects()
-	if w.opts.Prompt && !w.chance(3) {
+	if w.uses(withPromptLeader) && !w.chance(3) {
 		w.catchUp()
 		w.moveTo(w.nextDue(w.now.Add(time.Second)))
 	}
@@ -299,6 +319,14 @@ func (w *world) advance() {
 	w.moveTo(w.nextDue(w.now.Add(time.Duration(w.rng.IntN(20_000)) * time.Millisecond)))
 }
 
+// lull lets up to a minute pass without new faults or requests, so that deploys and preemptions complete.
+func (w *world) lull() {
+	for end := w.now.Add(w.randDuration(time.Minute)); w.now.Before(end); {
+		w.catchUp()
+		w.moveTo(maxTime(w.nextDue(end), w.now.Add(250*time.Millisecond)))
+	}
+}
+
 func (w *world) moveTo(next time.Time) {
 	if next.After(w.now) {
 		w.now = next
@@ -326,6 +354,9 @@ func (w *world) quiesce() {
 		w.users.retry()
 		w.users.unblockDeploys()
 		w.reactivateAll()
+		if w.planned.host != "" {
+			w.toggleMaintenance()
+		}
 		if w.now.After(silence) {
 			silence = end
 			w.failOverSilentMaster()

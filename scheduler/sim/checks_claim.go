@@ -1,0 +1,156 @@
+package sim
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// claim is the capacity that a task has preempted others for.
+type claim struct {
+	task  string
+	until int64
+}
+
+const (
+	claimTTL   = 3 * 60_000 // ms for which preempted capacity is kept
+	claimAfter = 10_000     // ms after which capacity is held for a task that fits nowhere
+	// maxTurnovers is how often all runs of an agent may be replaced by smaller ones while a task waits for it.
+	maxTurnovers = 3
+)
+
+// checkClaims checks that no other job takes the capacity that a pending task has preempted for.
+func (d *decision) checkClaims() {
+	if len(d.Writes)+len(d.Calls) == 0 {
+		return
+	}
+	maps.DeleteFunc(d.claims, func(agent string, c claim) bool {
+		t, l := d.task(c.task), d.layout()
+		return c.until <= d.now || !l.isDue(t, d.now) || d.hold(d.agents[agent].Host) != nil ||
+			slices.ContainsFunc(l.residents, func(r *resident) bool { return r.job == t.Job && d.isNew(r) })
+	})
+	for _, call := range d.Calls {
+		if accept, ok := call.(core.Accept); ok && d.claims[accept.Agent].task != "" {
+			d.checkClaimed(accept, d.task(d.claims[accept.Agent].task))
+		}
+	}
+	agent := ""
+	for _, e := range d.Events {
+		switch e.Type {
+		case "task.preempted":
+			agent = d.task(e.Task).GetAgent()
+		case "task.preempts":
+			d.claims[agent] = claim{e.Task, d.now + claimTTL}
+		}
+	}
+}
+
+func (d *decision) checkClaimed(accept core.Accept, claimant *record.Task) {
+	var launched, reserved placement.Amounts
+	taker, l := "", d.layout()
+	note := func(job string, priority int32) {
+		if job != claimant.Job && (!isProduction(job) || priority <= claimant.Priority) {
+			taker = job
+		}
+	}
+	for _, launch := range accept.Launches {
+		if t := d.task(launch.Task); len(launch.Volumes) == 0 {
+			launched = launched.Plus(launch.Needs)
+			note(t.Job, t.Priority)
+		}
+	}
+	for _, op := range accept.Operations {
+		if j := d.job(op.Label.Job); j != nil && op.Kind == core.Reserve && op.Amounts.CPUs > 0 {
+			reserved = reserved.Plus(op.Amounts)
+			note(j.Key, int32(l.targetOf(j).Priority))
+		}
+	}
+	at := site{d.c.w.byHost[d.offers[accept.Offers[0]].Host], accept.Agent}
+	if taker == "" {
+		return
+	}
+	d.c.w.cover("claimed agent shared")
+	f := l.without(func(t *record.Task) bool { return t.StopAt != 0 }).fitOf(claimant, false)
+	f.needs = f.needs.Plus(reserved) // which the records do not show yet
+	if f.roomObstacle(at, f.ownVolumes()) != "" && !covers(d.offered(at.id).Minus(launched), f.needs) {
+		d.c.fail("claimed capacity goes to its claimant: %s takes what %s of %s has preempted for on %s",
+			taker, claimant.Id, claimant.Job, at.host)
+	}
+}
+
+// waiter is a pending task that would fit on some agents once their runs have ended.
+type waiter struct {
+	since     int64
+	turnovers map[string]int      // by agent
+	runs      map[string][]string // by agent: the tasks that have to end for the next turnover
+}
+
+// checkOvertaking checks that smaller runs do not keep the oldest pending task of a job from all agents. It counts
+// turnovers, since time also passes during faults.
+func (d *decision) checkOvertaking() {
+	if len(d.launched) == 0 {
+		return
+	}
+	l, seen, waiters := d.layout(), map[string]bool{}, map[string]*waiter{}
+	for _, t := range d.launched {
+		seen[t.Job] = true
+	}
+	for _, t := range l.liveTasks() {
+		if seen[t.Job] || t.State != taskPending {
+			continue
+		}
+		seen[t.Job] = true
+		if sites := d.sitesAfterRuns(t); len(sites) > 0 {
+			waiters[t.Id] = cmp.Or(d.waiters[t.Id], &waiter{d.now, map[string]int{}, map[string][]string{}})
+			d.checkWaiter(t, waiters[t.Id], sites)
+		}
+	}
+	d.waiters = waiters
+}
+
+// sitesAfterRuns returns the agents where a task could certainly start once their runs have ended.
+func (d *decision) sitesAfterRuns(t *record.Task) []site {
+	if !d.layout().isDue(t, d.now) {
+		return nil
+	}
+	now := d.layout().fitOf(t, true)
+	later := now.without(func(o *record.Task) bool { return o.Run != "" && !now.specOf(o).IsStateful() }).fitOf(t, true)
+	return slices.DeleteFunc(d.sites(), func(at site) bool {
+		return !d.isUsable(at) || later.obstacle(at) != "" || now.ruleObstacle(at) != ""
+	})
+}
+
+func (d *decision) checkWaiter(t *record.Task, w *waiter, sites []site) {
+	l := d.layout()
+	isLive := func(id string) bool { return d.live.byKey[record.TaskKey(id)] != nil }
+	shareOf := func(t *record.Task) (launched int) { // fair sharing puts the smaller share first
+		for _, r := range l.residents {
+			if r.task != nil && r.job == t.Job && r.task.Group == t.Group {
+				launched++
+			}
+		}
+		return launched
+	}
+	for _, o := range d.launched {
+		isBehind := o.Priority < t.Priority || o.Priority == t.Priority && o.Id > t.Id && shareOf(o) > shareOf(t)
+		if o.Run == "" || o.Cpus >= t.Cpus || !isBehind || d.now < w.since+claimAfter ||
+			slices.ContainsFunc(w.runs[o.Agent], isLive) {
+			continue
+		}
+		d.c.w.cover("large task overtaken")
+		w.turnovers[o.Agent]++
+		for _, r := range l.residents {
+			if r.agentID == o.Agent && r.task.GetRun() != "" {
+				w.runs[o.Agent] = append(w.runs[o.Agent], r.task.Id)
+			}
+		}
+	}
+	if !slices.ContainsFunc(sites, func(at site) bool { return w.turnovers[at.id] <= maxTurnovers }) {
+		d.c.fail("a task that fits an empty agent is not overtaken forever: %s of %s waits, and smaller runs have "+
+			"filled %s and each other agent for it more than %d times", t.Id, t.Job, sites[0].host, maxTurnovers)
+	}
+}

@@ -1,0 +1,156 @@
+package sim
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// checkStops checks the serving tasks that a step stops before their replacements serve, and the drains that it starts.
+func (d *decision) checkStops() {
+	maps.DeleteFunc(d.drained, func(at slot, h *record.Hold) bool {
+		r := d.layout().reservationOf(at)
+		return !d.wants(at) || d.isServed(at) || r == nil || r.agent.host != h.Host || d.quarantined[at.job]
+	})
+	for _, wr := range d.Writes {
+		switch m := wr.Record.(type) {
+		case *record.Task:
+			if d.leavesGap(m) && !d.isForced(m) {
+				d.checkVoluntaryStop(m)
+			}
+		case *record.Hold:
+			if before, _ := d.previous[wr.Key].(*record.Hold); before.GetWaits() && !m.Waits {
+				d.checkNextMachine(m)
+			}
+		}
+	}
+}
+
+// leavesGap reports whether the step stops the only serving task of an instance that is still wanted.
+func (d *decision) leavesGap(t *record.Task) bool {
+	before := d.taskBefore(t)
+	if t.Run != "" || t.StopAt == 0 || before == nil || !isServing(before) || !wasServing(t) {
+		return false
+	}
+	j, _ := d.previous[record.JobKey(t.Job)].(*record.Job)
+	return d.wants(slotOf(t)) && !d.isServed(slotOf(t)) && inEndpoints(cmp.Or(j, d.job(t.Job)), t)
+}
+
+// isForced reports whether a user, a preemption or a drain's deadline demands a stop.
+func (d *decision) isForced(t *record.Task) bool {
+	if h := d.drainOf(t.Host); h.GetDeadline() != 0 && h.Deadline <= d.now {
+		return true
+	}
+	return slices.ContainsFunc(d.inputs, func(in core.Input) bool {
+		r, _ := in.(core.Request)
+		kill, _ := r.Op.(core.KillTask)
+		return kill.Task == t.Id
+	}) || slices.ContainsFunc(d.Events, func(e *record.Event) bool {
+		v := d.volumeRecords[record.VolumeKey(e.Job, e.Object)]
+		return e.Type == "task.preempted" && e.Task == t.Id || e.Type == "volume.abandoned" && v.GetTask() == t.Id
+	})
+}
+
+// drainOf returns the drain that a machine has had at some point of the step, or nil.
+func (d *decision) drainOf(host string) *record.Hold {
+	before, _ := d.previous[record.HoldKey(host)].(*record.Hold)
+	switch {
+	case d.hold(host).GetDrain():
+		return d.hold(host)
+	case before.GetDrain() && !before.Waits:
+		return before
+	case d.hasEvent("agent.draining", func(e *record.Event) bool { return e.Host == host }):
+		return &record.Hold{Host: host}
+	}
+	return nil
+}
+
+func (d *decision) hasEvent(typ string, matches func(*record.Event) bool) bool {
+	return slices.ContainsFunc(d.Events, func(e *record.Event) bool { return e.Type == typ && matches(e) })
+}
+
+func (d *decision) checkVoluntaryStop(t *record.Task) {
+	l, j, h := d.layout(), d.job(t.Job), d.drainOf(t.Host)
+	spec, target := l.specOf(t), l.targetOf(j)
+	isDeployed := d.rollout(t.Job) != nil || d.previous[record.RolloutKey(t.Job)] != nil // see checkUnavailable
+	if target.PerAgent && h != nil && !slices.ContainsFunc(l.residents, func(r *resident) bool {
+		return r.task.GetHost() == t.Host && !l.targetOf(l.job(r.job)).PerAgent
+	}) {
+		return // it goes with its machine, after all other tasks
+	}
+	// The instances of a per-agent service do not stand in for each other.
+	served, keeps := d.servedInstances(j), target.Keeps(int(j.Instances))
+	if served < keeps && !isDeployed && !target.PerAgent {
+		d.c.fail("no voluntary stop unless the job can spare the task: without %s, %d instances of %s serve, "+
+			"and %d should (%s)", t.Id, served, t.Job, keeps, t.StopReason)
+	}
+	if spec.IsStateful() && h != nil {
+		d.c.w.cover("drain stops an instance with volumes")
+		d.drained[slotOf(t)] = h
+		return
+	}
+	d.c.w.cover("task stops before its replacement starts")
+	obstacle := d.replacementObstacle(t, target)
+	isRestarted := d.taskBefore(t).Replace ||
+		d.hasEvent("task.restart_asked", func(e *record.Event) bool { return e.Task == t.Id })
+	if obstacle != "" && isRestarted && (isDeployed || len(d.live.slots[slotOf(t)]) > 1) {
+		obstacle = d.replacementObstacle(t, spec) // it may stay on its spec
+	}
+	if obstacle != "" {
+		d.c.fail("no voluntary stop without a possible replacement: %s of %s is stopped (%s), and the next task "+
+			"fits nowhere; on %s, %s", t.Id, t.Job, t.StopReason, t.Host, obstacle)
+	}
+}
+
+// replacementObstacle returns "" if the next task of an instance may fit somewhere once all stopping tasks have ended,
+// and otherwise why it does not fit on the agent of the stopped one.
+func (d *decision) replacementObstacle(stopped *record.Task, spec *parsedSpec) string {
+	l := d.layout()
+	for _, t := range d.live.slots[slotOf(stopped)] {
+		if t.StopAt == 0 && t.State != taskPending {
+			return ""
+		}
+	}
+	f := fit{slot: slotOf(stopped), spec: spec, needs: needsOf(spec, nil), layout: l.without(func(t *record.Task) bool {
+		return t.StopAt != 0 || t.Run != "" || slices.Contains(d.launched, t) ||
+			l.mayPreempt(stopped.Job, int32(spec.Priority), t)
+	})}
+	if isProduction(stopped.Job) && d.c.w.has(withPreemption) {
+		f.layout = f.afterYield()
+	}
+	f.residents = slices.DeleteFunc(f.residents, d.isNew) // placement follows the stop
+	if spec.PerAgent {
+		f.pin = stopped.Pin
+	}
+	reason := "the agent has left"
+	for _, at := range d.sites() {
+		obstacle := f.obstacle(at)
+		if d.hold(at.host) != nil && !spec.PerAgent && f.ownVolumes() == nil {
+			obstacle = "the machine is held"
+		}
+		if obstacle == "" {
+			return ""
+		}
+		if at.id == stopped.Agent {
+			reason = obstacle
+		}
+	}
+	return reason
+}
+
+// checkNextMachine checks that a batched drain counts a machine until its instances with volumes serve again.
+func (d *decision) checkNextMachine(next *record.Hold) {
+	recovering := map[string]bool{}
+	for _, h := range d.drained {
+		if h.List == next.List && next.List != "" && !h.Decommission && h.Host != next.Host {
+			recovering[h.Host] = true
+		}
+	}
+	if len(recovering) >= max(int(next.Batch), 1) {
+		d.c.fail("a batched drain waits for instances with volumes: it starts on %s, and those of %v do not serve",
+			next.Host, slices.Sorted(maps.Keys(recovering)))
+	}
+}

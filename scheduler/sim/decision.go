@@ -1,0 +1,142 @@
+package sim
+
+import (
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// knowledge is what a leader has been told and has decided, durable or not. Its decisions are judged by this, since it
+// learns of faults late.
+type knowledge struct {
+	*state
+	agents  map[string]placement.Agent // by ID, as last listed
+	offers  map[string]placement.Offer // by ID
+	claims  map[string]claim           // by agent
+	waiters map[string]*waiter         // by task
+	drained map[slot]*record.Hold      // instances with volumes that a drain has stopped, until they serve again
+}
+
+func newKnowledge(s *state) *knowledge {
+	return &knowledge{s.clone(), map[string]placement.Agent{}, map[string]placement.Offer{}, map[string]claim{},
+		map[string]*waiter{}, map[slot]*record.Hold{}}
+}
+
+func (k *knowledge) observeInput(in core.Input) {
+	switch in := in.(type) {
+	case core.Agents:
+		clear(k.agents)
+		for _, a := range in.Agents {
+			k.agents[a.ID] = a
+		}
+	case core.AgentRemoved:
+		delete(k.agents, in.Agent)
+	case core.Offers:
+		for _, o := range in.Offers {
+			k.offers[o.ID] = o
+		}
+	case core.Rescinded:
+		delete(k.offers, in.Offer)
+	case core.Disconnected, core.Subscribed:
+		clear(k.offers)
+		clear(k.waiters)
+	}
+}
+
+func (k *knowledge) observeCall(call core.Call) {
+	var used []string
+	switch call := call.(type) {
+	case core.Accept:
+		used = call.Offers
+	case core.Decline:
+		used = call.Offers
+	}
+	for _, id := range used {
+		delete(k.offers, id)
+	}
+}
+
+// offered returns the unreserved resources in an agent's offers.
+func (k *knowledge) offered(agent string) (sum placement.Amounts) {
+	for _, o := range k.offers {
+		if o.Agent == agent && o.Barred == placement.BarredNot {
+			sum = sum.Plus(o.Free)
+		}
+	}
+	return sum
+}
+
+// isUsable reports whether an agent certainly takes new tasks.
+func (k *knowledge) isUsable(at site) bool {
+	a := k.agents[at.id]
+	return a.Active && a.Barred == placement.BarredNot && k.decoded[record.HoldKey(at.host)] == nil
+}
+
+// decision is one step of core, with the leader's knowledge after it.
+type decision struct {
+	*knowledge
+	core.Ready
+	c        *checks
+	now      int64
+	inputs   []core.Input
+	previous map[string]core.Record // of the records that the step has written
+	launched []*record.Task
+	cached   *layout
+}
+
+// checkDecision checks a step's placements and stops. An entry may have several steps, which would hide their order.
+func (c *checks) checkDecision(s *schedulerProcess, inputs []core.Input, ready core.Ready) {
+	d := &decision{knowledge: s.knowledge, Ready: ready, c: c, now: s.coreAt, inputs: inputs,
+		previous: make(map[string]core.Record, len(ready.Writes))}
+	for _, in := range inputs {
+		d.observeInput(in)
+	}
+	for _, wr := range ready.Writes {
+		d.previous[wr.Key] = d.decoded[wr.Key]
+		d.apply(wr)
+		if t, ok := wr.Record.(*record.Task); ok && t.State == taskLaunching && d.taskBefore(t).GetLaunchedAt() == 0 {
+			d.launched = append(d.launched, t)
+			c.tasks.hasRunOn[jobHost{t.Job, t.Host}] = true
+		}
+	}
+	d.traceEvents()
+	d.checkPlacements()
+	d.checkClaims()
+	d.checkOvertaking()
+	d.checkStops()
+	for _, call := range ready.Calls {
+		d.observeCall(call)
+	}
+}
+
+func (d *decision) traceEvents() {
+	if w := d.c.w; w.opts.Trace != nil {
+		for _, e := range d.Events {
+			w.trace("  %s %s/%d deploy %d %s%s %s %s %s",
+				e.Type, e.Job, e.Instance, e.Deploy, e.Task, e.Object, e.Host, e.Reason, e.Message)
+		}
+	}
+}
+
+func (d *decision) layout() *layout {
+	if d.cached == nil {
+		d.cached = d.c.layoutOf(d.state)
+	}
+	return d.cached
+}
+
+// taskBefore returns a task as it was before the step, nil if the step has created it.
+func (d *decision) taskBefore(t *record.Task) *record.Task {
+	if m, written := d.previous[record.TaskKey(t.Id)]; written {
+		t, _ = m.(*record.Task)
+	}
+	return t
+}
+
+// sites returns the agents that have joined.
+func (d *decision) sites() (all []site) {
+	for _, a := range recordsOf[*record.Agent](d.state) {
+		all = append(all, site{d.c.w.byHost[a.Host], a.Id})
+	}
+	return all
+}

@@ -1,0 +1,239 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// site is a machine with one of the agent IDs that it has had.
+type site struct {
+	*agent
+	id string
+}
+
+// fit decides where a task can start. The records leave some cases open, such as which spec's rules a reservation has
+// during a deploy. A check that demands a start sets strict, and a check that forbids one does not.
+type fit struct {
+	*layout
+	slot   slot
+	spec   *parsedSpec
+	needs  placement.Amounts
+	pin    string
+	strict bool
+}
+
+func (l *layout) fitOf(t *record.Task, strict bool) fit {
+	return fit{l, slotOf(t), l.specOf(t), needsOf(l.specOf(t), t), t.Pin, strict}
+}
+
+// ownVolumes returns the existing volumes that the task would use.
+func (f fit) ownVolumes() (own []*record.Volume) {
+	for _, r := range f.residents {
+		for _, v := range r.volumes {
+			named := func(spec api.Volume) bool { return spec.Name == v.Name }
+			if r.slot == f.slot && v.IsAttached() && f.spec.IsStateful() &&
+				(r.isReservation() || slices.ContainsFunc(f.spec.Volumes, named)) {
+				own = append(own, v)
+			}
+		}
+	}
+	return own
+}
+
+// obstacle returns why the task cannot start on an agent, or "".
+func (f fit) obstacle(at site) string {
+	own := f.ownVolumes()
+	isElsewhere := func(v *record.Volume) bool { return v.Agent != at.id || v.State == volumeLost }
+	if f.pin != "" && f.pin != at.id || slices.ContainsFunc(own, isElsewhere) {
+		return "it belongs to another agent"
+	}
+	if reason := cmp.Or(f.agentObstacle(at), f.roomObstacle(at, own)); reason != "" {
+		return reason
+	}
+	if f.pin != "" && f.strict {
+		return f.ruleObstacle(at)
+	}
+	if own != nil || f.pin != "" {
+		return f.portObstacle(at, f.strict)
+	}
+	return cmp.Or(f.ruleObstacle(at), f.nearObstacle(at))
+}
+
+// agentObstacle checks the rules that depend only on the agent.
+func (f fit) agentObstacle(at site) string {
+	switch port := f.spec.fixedPort(); {
+	case !at.meets(f.spec.Constraints...):
+		return "it does not meet the constraints"
+	case !at.runs(f.spec):
+		return "it cannot run the image"
+	case port >= firstPort+agentPorts:
+		return "it does not have the fixed port"
+	}
+	return ""
+}
+
+func (f fit) roomObstacle(at site, own []*record.Volume) string {
+	free, needs, mounts := f.roomOn(at), f.needs, 0
+	if r := f.reservationOf(f.slot); r != nil && own != nil {
+		needs = needs.Minus(r.needs)
+	}
+	for _, spec := range f.spec.PersistentVolumes() {
+		size := int64(0)
+		if i := slices.IndexFunc(own, func(v *record.Volume) bool { return v.Name == spec.Name }); i >= 0 {
+			size = own[i].Size
+		}
+		if spec.Disk != api.DiskMount {
+			needs.Disk += max(placement.SizeOf(spec)-size, 0)
+		} else if size == 0 {
+			mounts++
+		}
+	}
+	if !covers(free.Amounts, needs) || max(free.ports, 0) < len(f.spec.Ports) || max(free.mounts, 0) < mounts {
+		return "it has no room"
+	}
+	return ""
+}
+
+// holdsFor reports whether a condition holds for a resident's spec. Core does not read that of a quarantined job.
+func (f fit) holdsFor(r *resident, condition func(*parsedSpec) bool) bool {
+	if f.strict {
+		return slices.ContainsFunc(r.specs, condition)
+	}
+	return r.specs != nil && !f.quarantined[r.job] &&
+		!slices.ContainsFunc(r.specs, func(s *parsedSpec) bool { return !condition(s) })
+}
+
+// counts reports whether a resident is in the same domain as an agent. One whose agent has left may not count.
+func (f fit) counts(r *resident, at site, attribute string) bool {
+	return r.specs != nil && r.agent.value(attribute) == at.value(attribute) &&
+		(f.strict || f.decoded[record.AgentKey(r.agentID)] != nil && !f.quarantined[r.job])
+}
+
+func (f fit) portObstacle(at site, countIdle bool) string {
+	port := f.spec.fixedPort()
+	for _, r := range f.residents {
+		if port == 0 || r.agentID != at.id || !f.counts(r, at, "host") {
+			continue
+		}
+		isReserved := countIdle && r.volumes != nil && r.slot != f.slot && (f.strict || !f.isIdle(r.job)) &&
+			f.holdsFor(r, func(s *parsedSpec) bool { return s.fixedPort() == port })
+		if isReserved || slices.Contains(r.task.GetPorts(), port) {
+			return fmt.Sprintf("%v has the fixed port", r)
+		}
+	}
+	if f.strict && port != 0 && f.mayBeKept(at, port) {
+		return "another service keeps the fixed port"
+	}
+	return ""
+}
+
+// mayBeKept reports whether another service has had a port of an agent, and still lacks instances.
+func (f fit) mayBeKept(at site, port uint32) bool {
+	return slices.ContainsFunc(f.jobs(), func(j *record.Job) bool {
+		return j.Key != f.slot.job && f.targetOf(j).fixedPort() == port && f.c.tasks.hasRunOn[jobHost{j.Key, at.host}] &&
+			!j.Paused && f.servedInstances(j) < int(j.Instances)
+	})
+}
+
+// ruleObstacle checks the rules that other residents can break.
+func (f fit) ruleObstacle(at site) string {
+	for attribute, limit := range f.spec.Limits {
+		if f.siblingsIn(at, attribute) >= limit {
+			return "the limit per " + attribute + " is reached"
+		}
+	}
+	for _, r := range f.residents {
+		repels := func(s *parsedSpec, job string) bool {
+			for pattern, attribute := range s.Apart {
+				if matches(pattern, job) && f.counts(r, at, attribute) {
+					return true
+				}
+			}
+			return false
+		}
+		if r.job != f.slot.job &&
+			(repels(f.spec, r.job) || f.holdsFor(r, func(s *parsedSpec) bool { return repels(s, f.slot.job) })) {
+			return fmt.Sprintf("it must be apart from %v", r)
+		}
+	}
+	for condition := range f.spec.MinShare {
+		if f.strict && !at.meets(condition) {
+			return "min_share may need it elsewhere"
+		}
+	}
+	return f.portObstacle(at, true)
+}
+
+// siblingsIn counts the job's residents in the domain of an agent.
+func (f fit) siblingsIn(at site, attribute string) (n int) {
+	for _, r := range f.residents {
+		if r.job == f.slot.job && f.counts(r, at, attribute) && (f.strict || r.volumes == nil || r.slot != f.slot) {
+			n++
+		}
+	}
+	return n
+}
+
+func (f fit) nearObstacle(at site) string {
+	for pattern, attribute := range f.spec.Near {
+		other := f
+		other.strict = !f.strict // here, a resident helps
+		isNear, mayBeFirst := false, !f.strict
+		for _, r := range f.residents {
+			if r.specs != nil && matches(pattern, r.job) {
+				isNear = isNear || other.counts(r, at, attribute)
+				mayBeFirst = mayBeFirst && (f.hold(r.agent.host) != nil || !f.counts(r, site{agent: r.agent}, "host"))
+			}
+		}
+		if !isNear && !mayBeFirst {
+			return "it must be near " + pattern
+		}
+	}
+	return ""
+}
+
+// avoids reports whether an agent is only a last resort, since it has GPUs and the task needs none.
+func (f fit) avoids(at site) bool { return at.total.GPUs > 0 && f.needs.GPUs == 0 }
+
+func matches(pattern, job string) bool {
+	ok, _ := path.Match(pattern, job) // the patterns are valid
+	return ok
+}
+
+// fixedPort returns 0 if the spec has none. No simulated spec has several.
+func (s *parsedSpec) fixedPort() uint32 { return uint32(s.PortMappings["http"].Host) }
+
+// isDue reports whether a task is pending, and certainly waits for nothing but an agent. now is core's time.
+func (l *layout) isDue(t *record.Task, now int64) bool {
+	if t == nil || t.State != taskPending || t.NotBefore > now || l.job(t.Job).Paused || l.quarantined[t.Job] {
+		return false
+	}
+	spec := l.specOf(t)
+	if l.allowanceOf(t.Job) != nil && (t.Run != "" || spec.IsStateful()) {
+		return false
+	}
+	if t.Run == "" {
+		return !spec.IsStateful() || len(l.live.slots[slotOf(t)]) == 1
+	}
+	limit := l.targetOf(l.job(t.Job)).MaxRunning
+	if spec.IsStateful() {
+		limit = 1
+	}
+	return limit == 0 || l.launchedRuns(t.Job) < limit
+}
+
+// allowanceOf returns the quota that applies to a job, or nil.
+func (s *state) allowanceOf(job string) *record.Allowance {
+	team, _, _ := api.JobKey(job).Split()
+	q, _ := s.decoded[record.QuotaKey(team)].(*record.Quota)
+	if isProduction(job) {
+		return q.GetProduction()
+	}
+	return q.GetOther()
+}

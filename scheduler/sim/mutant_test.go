@@ -1,0 +1,106 @@
+package sim
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// mutantCase is a mutant with the features that expose it, and a part of the failure's message, if that matters.
+type mutantCase struct {
+	mutant   Mutant
+	seed     uint64 // the first that detects it
+	features string
+	message  string
+}
+
+const (
+	leaderFaults  = "services batches scheduler-faults journal-faults master-faults"
+	clusterFaults = "services batches kills scheduler-faults master-faults agent-faults mesos-drains lost-messages"
+	runFaults     = "crons batches failing-tasks scheduler-faults clock-faults"
+	deploys       = "services steering health delays failing-tasks lulls"
+	workflows     = "workflows scheduler-faults lulls"
+)
+
+var mutantCases = []mutantCase{
+	{MutantCallEarly, 1, leaderFaults, ""},
+	{MutantAcknowledge, 1, leaderFaults, ""},
+	{MutantReplyEarly, 1, leaderFaults, ""},
+	{MutantForgetReplies, 1, leaderFaults, ""},
+	{MutantForgetEntry, 1, leaderFaults, ""},
+	{MutantNoFence, 1, leaderFaults, ""},
+	{MutantSubscribe, 1, leaderFaults, ""},
+	{MutantDeadline, 2, leaderFaults, ""},
+	{MutantStaleMemory, 1, leaderFaults, ""},
+	{MutantReuseIDs, 1, leaderFaults, ""},
+	{MutantNewFramework, 1, leaderFaults, ""},
+	{MutantBlindRetry, 1, leaderFaults, ""},
+	{MutantReleaseUnknown, 1, leaderFaults, ""},
+	{MutantAckUnwritten, 1, clusterFaults, ""},
+	{MutantRelaunch, 9, clusterFaults, ""},
+	{MutantForgetStrays, 5, clusterFaults, ""},
+	{MutantNoKillRetry, 2, clusterFaults, ""},
+	{MutantNoReconcile, 1, clusterFaults, ""},
+	{MutantNeverAck, 1, clusterFaults, ""},
+	{MutantHoard, 1, clusterFaults, ""},
+	{MutantStaleList, 47, clusterFaults, ""},
+	{MutantOmitRecovered, 1, clusterFaults, ""},
+	{MutantForgetAgents, 1, clusterFaults, ""},
+	{MutantCronLate, 1, runFaults, ""},
+	{MutantCronBack, 1, runFaults, ""},
+	{MutantCronEarly, 36, runFaults, ""},
+	{MutantCronPassed, 1, runFaults, ""},
+	{MutantForgetFailures, 6, runFaults, ""},
+	{MutantHistoryAhead, 1, runFaults, ""},
+	{MutantEventOrder, 1, runFaults, ""},
+	{MutantNoDrain, 1, deploys, ""},
+	{MutantReadyEarly, 1, deploys, ""},
+	{MutantStopEarly, 1, deploys, ""},
+	{MutantNoRollback, 1, deploys, ""},
+	{MutantNoRestoreGrace, 66, "services batches crons scaling executor-faults master-faults restore",
+		"which the restored backup does not know"},
+	{MutantForgetApart, 9, "services volumes apart scheduler-faults lulls", "placement rules hold for a volume"},
+	{MutantForgetConstraints, 35, "services constraints stop-first scheduler-faults lulls",
+		"without a possible replacement"},
+	{MutantForgetChildRuns, 1, workflows, "each task of an interval succeeds at most once"},
+	{MutantForgetNeeds, 1, workflows, "no task starts before what it needs"},
+	{MutantNoReason, 1, workflows, "every run ends with a reason"},
+	{MutantForgetAfter, 1, workflows, "a workflow waits for other jobs"},
+	{MutantForgetLimits, 1, workflows, "limits are respected"},
+	{MutantForgetPools, 1, workflows, "pools are respected"},
+	{MutantForgetMaxParallel, 1, workflows, "runs wait for their turn"},
+	{MutantForgetMarks, 1, workflows, "a settled task stays so"},
+	{MutantWrongOutcomes, 2, workflows, "the next leader continues where this one was"},
+	{MutantNewDefinition, 1, workflows, "a run keeps its definition"},
+}
+
+// firstFailure returns the failure of the first seed that detects the mutant, nil if none of 300 does.
+func (m mutantCase) firstFailure() *Failure {
+	opts := Options{Agents: 5, Steps: 1500, Mutant: m.mutant}
+	for _, name := range strings.Fields(m.features) {
+		opts.Features = append(opts.Features, Feature(name))
+	}
+	for n := range uint64(300) {
+		opts.Seed = m.seed + n
+		if f, ok := errors.AsType[*Failure](Run(opts)); ok && strings.Contains(f.Message, m.message) {
+			return f
+		}
+	}
+	return nil
+}
+
+// TestMutants breaks the schedulers on purpose, and checks that a seed detects it.
+func TestMutants(t *testing.T) {
+	for _, m := range mutantCases {
+		t.Run(string(m.mutant), func(t *testing.T) {
+			t.Parallel()
+			f := m.firstFailure()
+			require.NotNil(t, f, "no seed detects it")
+			if f.Options.Seed != m.seed {
+				t.Logf("to save time, set the seed of %q to %d", m.mutant, f.Options.Seed)
+			}
+		})
+	}
+}
