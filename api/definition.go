@@ -1,6 +1,9 @@
 package api
 
-import "strconv"
+import (
+	"strconv"
+	"time"
+)
 
 // Definition is the JSON that the scheduler passes to perigee-executor in a task's TaskInfo.data.
 type Definition struct {
@@ -53,8 +56,29 @@ type AttachedVolume struct {
 	// Mount is the root of its mount disk on the agent, "" on the root disk.
 	Mount string `json:"mount,omitempty"`
 	// Used means that a task has run on it. If it is empty nonetheless, its data is lost.
-	Used bool `json:"used,omitempty"`
+	Used bool  `json:"used,omitempty"`
+	Size Bytes `json:"size,omitempty"`
+	// OneOff, if set, is what the task does with this volume in place of running its command.
+	OneOff OneOff `json:"one_off,omitempty"`
 }
+
+// OneOff is the purpose of a task that the scheduler starts on a volume for a user's request.
+type OneOff string
+
+// The purposes of one-off tasks.
+const (
+	OneOffExec   OneOff = "exec"   // serve one command of `perigee volume exec`
+	OneOffVerify OneOff = "verify" // finish only if destroying the volume would erase no other data
+)
+
+// VolumeSpace is an executor's measurement of a persistent volume, in bytes.
+type VolumeSpace struct {
+	Used int64 `json:"used"`
+	Free int64 `json:"free"` // in its file system, which it may share
+}
+
+// VolumeReportInterval is how often an executor repeats a measurement that has hardly changed.
+const VolumeReportInterval = 10 * time.Minute
 
 // VolumeDir returns the directory in the sandbox at which Mesos provides the persistent volume with a name.
 func VolumeDir(name string) string { return ".perigee-volume-" + name }
@@ -137,6 +161,8 @@ type Report struct {
 	// LostVolume is set at the end of a task that did not start because a persistent volume's disk was wiped or
 	// replaced. It is the volume's ID.
 	LostVolume string `json:"lost_volume,omitempty"`
+	// Volumes has new measurements of persistent volumes, by ID. It is a pointer so that reports can be compared.
+	Volumes *map[string]VolumeSpace `json:"volumes,omitempty"`
 	// Lingers is set at the end of a run if the executor waits for another one.
 	Lingers bool `json:"lingers,omitempty"`
 	// KeepsLimit is set with Lingers if the executor cannot limit the memory of each task. The next task then has the

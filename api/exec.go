@@ -18,7 +18,7 @@ type Exec struct {
 type ExecPermit struct {
 	// Task that the command may run in.
 	Task string `json:"task"`
-	// Permit is the first message to send to GET /v1/tasks/{task}/exec.
+	// Permit is the first message to send to GET of the path that returned it.
 	Permit string `json:"permit"`
 	// Until is when the permit expires.
 	Until time.Time `json:"until"`

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -22,10 +23,44 @@ type PersistentVolume struct {
 	Reserved Resources `json:"reserved"`
 	Task     string    `json:"task,omitempty"`     // ID of the live task that uses it
 	Orphaned string    `json:"orphaned,omitempty"` // why no instance needs it
-	// Whether its instance has given it up for good.
+	// Whether its instance has given it up.
 	Abandoned bool      `json:"abandoned,omitempty"`
 	Problem   string    `json:"problem,omitempty"` // what is wrong with it, and what to do
 	CreatedAt time.Time `json:"created_at"`        // when the scheduler decided to create it
+	// Last measurement of its data; absent if there is none.
+	Usage *VolumeUsage `json:"usage,omitempty"`
+}
+
+// VolumeUsage is how full a persistent volume was when a task last measured it.
+type VolumeUsage struct {
+	UsedBytes int64 `json:"used_bytes"` // disk space of its files
+	// Rest of its size, or the free space of its disk if that is less.
+	AvailableBytes int64     `json:"available_bytes"`
+	MeasuredAt     time.Time `json:"measured_at"` // when the scheduler received the measurement
+	// Whether the measurement is more than 30 minutes old, or the volume is unreachable.
+	Stale bool `json:"stale,omitempty"`
+}
+
+// Percent returns how full the volume is, rounded up as by df(1).
+func (u VolumeUsage) Percent() int {
+	if u.AvailableBytes == 0 {
+		return 100
+	}
+	return int(math.Ceil(100 * float64(u.UsedBytes) / float64(u.UsedBytes+u.AvailableBytes)))
+}
+
+// VolumeExec is a command to run on a persistent volume, in a task of its own.
+type VolumeExec struct {
+	// Command with its arguments. It starts in the volume's directory.
+	Command []string `json:"command"`
+	// Terminal allocates a pseudo-terminal for the command, as an interactive shell needs.
+	Terminal bool `json:"terminal,omitempty"`
+	// Image to run it in, in place of the job's image, artifacts and user.
+	Image string `json:"image,omitempty"`
+	// User to run it as, in place of the job's.
+	User string `json:"user,omitempty"`
+	// Reason is recorded in the audit log. Production stages require it.
+	Reason string `json:"reason,omitempty"`
 }
 
 // VolumeState is the state of a persistent volume.
@@ -46,7 +81,7 @@ func (v PersistentVolume) Describe() string {
 	return fmt.Sprintf("volume %s of %s/%d (%s on %s)", v.Name, v.Job, v.Instance, v.Size, v.Host)
 }
 
-// EraseWarning says what to check before the volume is removed, or "" unless it is on a mount disk.
+// EraseWarning says what to check before the volume is removed by force, or "" unless it is on a mount disk.
 func (v PersistentVolume) EraseWarning() string {
 	if v.Mount == "" {
 		return ""

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -47,7 +48,10 @@ needs the role operator and a --reason.`,
 			if len(e.Command) == 0 {
 				e.Command = []string{"sh"}
 			}
-			return a.exec(cmd.Context(), c, task, e)
+			return a.exec(false, func(s client.ExecStreams) (int, error) {
+				e.Terminal = s.Sizes != nil
+				return c.Exec(cmd.Context(), task, e, s)
+			})
 		}),
 	}
 	c.Flags().StringVar(&reason, "reason", "", "reason, recorded in the audit log")
@@ -63,26 +67,45 @@ needs the role operator and a --reason.`,
 	return c
 }
 
-// exec runs a command, and returns its exit status as an error.
-func (a *app) exec(ctx context.Context, c *client.Client, task string, e api.Exec) error {
+// exec runs a command, and returns its exit status as an error. If it waits for a task, the terminal stays
+// as it is until then, so that Ctrl-C ends the wait.
+func (a *app) exec(waits bool, run func(client.ExecStreams) (status int, err error)) error {
 	streams := client.ExecStreams{In: a.In, Out: a.Out, Err: a.Err}
 	if a.terminal && isTerminal(a.In) {
-		e.Terminal = true
 		in := a.In.(*os.File)
-		oldState, err := term.MakeRaw(int(in.Fd()))
+		oldState, err := term.GetState(int(in.Fd()))
 		if err != nil {
 			return fmt.Errorf("prepare the terminal: %w", err)
 		}
 		defer term.Restore(int(in.Fd()), oldState)
+		raw := &rawTerminal{File: in}
+		defer raw.once.Do(func() {})
+		streams.In = raw
+		if !waits {
+			raw.begin()
+		}
 		sizes, stop := watchTerminalSize(in)
 		defer stop()
 		streams.Sizes = sizes
 	}
-	status, err := c.Exec(ctx, task, e, streams)
+	status, err := run(streams)
 	if err == nil && status != 0 {
 		return &exitError{code: status, err: errors.New("the command failed"), quiet: true}
 	}
 	return err
+}
+
+// rawTerminal is a terminal that is in raw mode from its first Read on.
+type rawTerminal struct {
+	*os.File
+	once sync.Once
+}
+
+func (t *rawTerminal) begin() { t.once.Do(func() { _, _ = term.MakeRaw(int(t.Fd())) }) }
+
+func (t *rawTerminal) Read(p []byte) (int, error) {
+	t.begin()
+	return t.File.Read(p)
 }
 
 // watchTerminalSize sends the size of a terminal, and its new size after each resize, until stop is called.

@@ -15,8 +15,9 @@ import (
 func volumeCommand(a *app) *cobra.Command {
 	c := listVolumesCommand(a)
 	c.Use, c.Aliases, c.Args = "volume", []string{"volumes"}, cobra.NoArgs
-	c.Short = "List, abandon and remove persistent volumes"
-	c.AddCommand(listVolumesCommand(a), showVolumeCommand(a), abandonVolumeCommand(a), removeVolumeCommand(a))
+	c.Short = "List, open, abandon and remove persistent volumes"
+	c.AddCommand(listVolumesCommand(a), showVolumeCommand(a), execVolumeCommand(a), abandonVolumeCommand(a),
+		reattachVolumeCommand(a), removeVolumeCommand(a))
 	return c
 }
 
@@ -36,10 +37,14 @@ func listVolumesCommand(a *app) *cobra.Command {
 				return err
 			}
 			return list(a.output, all, "No volumes were found.",
-				[]string{"VOLUME", "INSTANCE", "NAME", "STATE", "SIZE", "HOST", "NOTE"},
+				[]string{"VOLUME", "INSTANCE", "NAME", "STATE", "SIZE", "USED", "HOST", "NOTE"},
 				func(v api.PersistentVolume) []string {
+					used := ""
+					if v.Usage != nil && !v.Usage.Stale {
+						used = fmt.Sprintf("%d%%", v.Usage.Percent())
+					}
 					return []string{v.ID, fmt.Sprintf("%s/%d", v.Job, v.Instance), v.Name, a.state(string(v.State)),
-						v.Size.String(), v.Host, cmp.Or(v.Problem, v.Orphaned)}
+						v.Size.String(), used, v.Host, cmp.Or(v.Problem, v.Orphaned)}
 				})
 		}),
 	}
@@ -82,6 +87,7 @@ func printVolume(o *output, v *api.PersistentVolume) {
 	t.addField("State", o.state(string(v.State)))
 	t.addField("Orphaned", v.Orphaned)
 	t.addField("Size", fmt.Sprintf("%s, on the %s disk%s", v.Size, v.Disk, prefixed(" ", v.Mount)))
+	t.addField("Used", describeVolumeUsage(o, v.Usage))
 	t.addField("Agent", v.Host+" ("+v.Agent+")")
 	if r := v.Reserved; r != (api.Resources{}) {
 		text := fmt.Sprintf("%g CPUs, %s memory", r.CPUs, r.Memory)
@@ -101,17 +107,79 @@ func printVolume(o *output, v *api.PersistentVolume) {
 	}
 }
 
+func describeVolumeUsage(o *output, u *api.VolumeUsage) string {
+	if u == nil {
+		return "unknown"
+	}
+	text := fmt.Sprintf("%s (%d%%) with %s available, measured %s ago", formatSize(api.Bytes(u.UsedBytes)), u.Percent(),
+		formatSize(api.Bytes(u.AvailableBytes)), o.ago(u.MeasuredAt))
+	if u.Stale {
+		return "unknown; it was " + text
+	}
+	return text
+}
+
+func execVolumeCommand(a *app) *cobra.Command {
+	var e api.VolumeExec
+	c := &cobra.Command{
+		Use: "exec VOLUME [-- COMMAND]", Short: "Run a shell or another command on a volume that no task uses",
+		Long: `Starts a task on the volume, with the image, artifacts, user and environment of its job, and
+runs a command in the volume's directory. Without a command, it runs sh. The instance waits
+until the command has ended.
+
+Input, output, exit status, roles and the audit log are those of ` + "`perigee exec`.",
+		Example: "  perigee volume exec k3xq-000004 -- tar c . > data.tar\n" +
+			"  perigee volume exec k3xq-000009 --image busybox -- tar x < data.tar",
+		Args: cobra.MinimumNArgs(1),
+		RunE: a.withVolume(func(cmd *cobra.Command, c *client.Client, v *api.PersistentVolume) error {
+			e.Command = cmd.Flags().Args()[1:]
+			if len(e.Command) == 0 {
+				e.Command = []string{"sh"}
+			}
+			return a.exec(true, func(s client.ExecStreams) (int, error) {
+				e.Terminal = s.Sizes != nil
+				return c.ExecVolume(cmd.Context(), v.ID, e, s)
+			})
+		}),
+	}
+	c.Flags().StringVar(&e.Reason, "reason", "", "reason, recorded in the audit log")
+	c.Flags().StringVar(&e.Image, "image", "", "run in this image, if the job's lacks the program")
+	c.Flags().StringVar(&e.User, "user", "", "run as this user")
+	return c
+}
+
+func reattachVolumeCommand(a *app) *cobra.Command {
+	var yes bool
+	c := &cobra.Command{
+		Use: "reattach VOLUME", Short: "Give an abandoned volume back to its instance", Args: cobra.ExactArgs(1),
+		RunE: a.withVolume(func(cmd *cobra.Command, c *client.Client, v *api.PersistentVolume) error {
+			question := "Restart the instance on " + v.Describe() + ", and abandon the volumes that it has got since?"
+			if err := a.confirm(yes || !v.Abandoned, question); err != nil {
+				return err
+			}
+			changed, err := c.ReattachVolume(cmd.Context(), v.ID, v.Job, client.WriteOptions{})
+			if err != nil {
+				return err
+			}
+			return a.printResult(changed, changed.Changed, nil, "Volume "+v.ID+" belongs to its instance again.",
+				"Volume "+v.ID+" is not abandoned.")
+		}),
+	}
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	return c
+}
+
 func abandonVolumeCommand(a *app) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use: "abandon VOLUME", Short: "Give up the volumes of an instance, so that it starts with empty ones elsewhere",
 		Long: "Give up the volumes of an instance, so that it starts with empty ones, if possible on another agent. " +
-			"Its task is stopped. The old data is kept until you remove it, but the instance never uses it again.",
+			"Its task is stopped. The old data is kept until you remove it, and `perigee volume reattach` undoes this.",
 		Args: cobra.ExactArgs(1),
 		RunE: a.withVolume(func(cmd *cobra.Command, c *client.Client, v *api.PersistentVolume) error {
 			question := "Abandon " + v.Describe() + ", and start the instance with empty volumes?"
 			if v.Orphaned != "" {
-				question = "Abandon " + v.Describe() + ", so that the instance never gets it back?"
+				question = "Abandon " + v.Describe() + ", so that the instance does not get it back?"
 			}
 			if err := a.confirm(yes || v.Abandoned, question); err != nil {
 				return err
@@ -141,11 +209,11 @@ func removeVolumeCommand(a *app) *cobra.Command {
 				outcome = "will be destroyed when " + v.Host + " returns"
 			case v.State == api.VolumeLost:
 				outcome += ". Since it is lost, its data may remain on " + v.Host + ": erase that by hand"
+			case !force:
+				outcome += ", once a task has verified its disk. If it stays, `perigee volume list` says why"
 			}
-			if v.Mount != "" && !forget {
-				if question = v.EraseWarning() + " " + question; force {
-					remove = c.ForceRemoveVolume
-				}
+			if force && !forget {
+				question, remove = strings.TrimSpace(v.EraseWarning()+" "+question), c.ForceRemoveVolume
 			}
 			if err := a.confirm(yes, question); err != nil {
 				return err
@@ -160,7 +228,7 @@ func removeVolumeCommand(a *app) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&forget, "forget", false, "only drop it from the list, since its machine is gone for good")
-	c.Flags().BoolVar(&force, "force", false, "erase its mount disk although that may not have the volume's data")
+	c.Flags().BoolVar(&force, "force", false, "erase its disk without verifying that it has the volume's data")
 	return c
 }
 

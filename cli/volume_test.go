@@ -14,7 +14,7 @@ func TestVolumeRemove_SaysHowToCheckAMountDisk(t *testing.T) {
 		"GET /v1/volumes/v1":    api.PersistentVolume{ID: "v1", Job: "shop/prod/db", Host: "a1", Mount: "/mnt/a"},
 		"DELETE /v1/volumes/v1": api.Changed{Changed: true},
 	})
-	code, _, errs := r.run("volume", "remove", "v1")
+	code, _, errs := r.run("volume", "remove", "v1", "--force")
 	require.Equal(t, codeUsage, code)
 	require.Contains(t, errs, "at /mnt/a on a1: check that /mnt/a/perigee-volume has the ID v1.")
 	require.Empty(t, r.lastWrite())
@@ -22,4 +22,18 @@ func TestVolumeRemove_SaysHowToCheckAMountDisk(t *testing.T) {
 	code, _, errs = r.run("volume", "remove", "v1", "--yes", "--force")
 	require.Zero(t, code, errs)
 	require.Contains(t, r.lastWrite(), "force=true")
+}
+
+func TestVolume_ShowsNoStaleUsageAsCurrent(t *testing.T) {
+	t.Parallel()
+	v := api.PersistentVolume{ID: "v1",
+		Usage: &api.VolumeUsage{UsedBytes: 3 << 30, AvailableBytes: 1 << 30, Stale: true}}
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/volumes/v1": v, "GET /v1/volumes": api.Page[api.PersistentVolume]{Items: []api.PersistentVolume{v}},
+	})
+	_, out, _ := r.run("volume", "show", "v1")
+	require.Regexp(t, `unknown; it was 3.*GiB \(75%\)`, out)
+	_, out, _ = r.run("volume", "list")
+	require.Contains(t, out, "v1")
+	require.NotContains(t, out, "75%")
 }

@@ -38,6 +38,7 @@ volumes: [{name: data, path: data, size: 1GiB}]
 	b := browse(t, w.url)
 	b.open("/ui/volumes?job=" + job)
 	b.awaitText("data of instance 0")
+	b.awaitText("%)")
 	submit := func(action, confirmation, outcome string) {
 		b.open("/ui/volumes/do/" + action + "?volume=" + old.ID)
 		b.fill("job", confirmation)

@@ -30,8 +30,7 @@ func (c Config) pinProgram() error {
 }
 
 // serveExec lets `perigee exec` run commands alongside the main process until stop is called.
-func (t *task) serveExec() (stop func()) {
-	main := t.command("")
+func (t *task) serveExec(main process.Command) (stop func()) {
 	wrapper := process.Command{
 		Path: selfProgram, Args: []string{ProgramName, enter.Verb, t.id}, Dir: "/",
 		User:  process.User{Name: "the executor's user", UID: uint32(os.Getuid())},

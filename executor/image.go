@@ -230,7 +230,7 @@ func makeWorkDir(dir string, owner process.User) error {
 func (t *task) checkShell() error {
 	spec := &t.definition.Spec
 	switch {
-	case unix.Access("/bin/sh", unix.X_OK) == nil:
+	case unix.Access("/bin/sh", unix.X_OK) == nil, t.oneOffVolume(api.OneOffExec) != nil:
 		return nil
 	case spec.Command != "":
 		return errors.New("the image has no /bin/sh, which command needs: set args instead, which need no shell")

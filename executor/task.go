@@ -118,10 +118,11 @@ func (t *task) run() {
 	t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
 	o := t.runPhases(t.ctx)
 	clean := t.tearDown()
+	spaces := t.lastVolumeSpaces()
 	t.closeVolumes()
 	r := api.Report{
 		Phase: api.PhaseEnd, Lingers: clean && o.selfExited && t.mayLinger(), Used: t.usage(), Values: t.values,
-		LostVolume: t.lostVolume,
+		LostVolume: t.lostVolume, Volumes: spaces,
 	}
 	r.KeepsLimit = r.Lingers && (t.limit == nil || t.limit.IsReadOnly())
 	if o.exit != nil {
@@ -145,6 +146,9 @@ func (t *task) usage() *api.Consumption {
 
 // runPhases runs the phases of the task.
 func (t *task) runPhases(ctx context.Context) outcome {
+	if v := t.oneOffVolume(api.OneOffVerify); v != nil {
+		return t.verifyVolume(*v)
+	}
 	if err := t.checkSettings(); err != nil {
 		return t.errorOutcome(ctx, err)
 	}
@@ -273,6 +277,9 @@ func (t *task) runMain(ctx context.Context) outcome {
 	if ctx.Err() != nil {
 		return t.errorOutcome(ctx, context.Cause(ctx))
 	}
+	if t.oneOffVolume(api.OneOffExec) != nil {
+		return t.serveOneCommand(ctx)
+	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	checker, err := t.newChecker()
@@ -290,7 +297,7 @@ func (t *task) runMain(ctx context.Context) outcome {
 	}
 	t.startedAt = time.Now()
 	log.Printf("started process %d as %s", p.Pid, t.user.Name)
-	defer t.serveExec()()
+	defer t.serveExec(t.command(""))()
 	t.report(agent.Running, api.Report{Phase: api.PhaseRun}, "")
 	t.programCopy.Go(t.cacheProgram)
 	t.releaseIdleMemory()
@@ -304,6 +311,9 @@ func (t *task) runMain(ctx context.Context) outcome {
 	}
 	if t.container.address != "" {
 		checks.Go(func() { t.watchPorts(ctx) })
+	}
+	if len(t.volumes) > 0 {
+		checks.Go(func() { t.watchVolumes(ctx) })
 	}
 	o := t.watch(ctx, p, t.startedAt)
 	fail(nil)

@@ -138,3 +138,46 @@ func TestVolume_ExecutorWithoutRoot(t *testing.T) {
 	d := withVolume("touch db/a && stat -c %a db/..")
 	require.Equal(t, "700\n", startOn(t, dir, d, option{asNobody: true}).output())
 }
+
+func TestVolume_IsMeasured(t *testing.T) {
+	t.Parallel()
+	d := withVolume("cd db; mkdir d; head -c 1048576 /dev/urandom >d/a; ln d/a hard; ln -s /usr soft; " +
+		"truncate -s 1G sparse; mkfifo pipe; read _ <pipe; rm hard d/a")
+	dir := publicTempDir(t)
+	r := startOn(t, dir, d)
+	running := r.awaitMatch("a measurement", func(s status) bool {
+		_, err := os.Stat(filepath.Join(dir, "data/pipe"))
+		return err == nil && s.report.Volumes != nil && (*s.report.Volumes)["v-1"].Used >= 1<<20
+	})
+	require.InDelta(t, 1<<20, (*running.report.Volumes)["v-1"].Used, 64<<10)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "data/pipe"), []byte("\n"), 0))
+	last := (*r.await("FINISHED").report.Volumes)["v-1"]
+	require.InDelta(t, 0, last.Used, 64<<10)
+	require.Positive(t, last.Free)
+
+	d.Spec.Command = "mkdir -p db" + strings.Repeat("/d", 257)
+	require.Empty(t, *startOn(t, dir, d).await("FINISHED").report.Volumes, "a partial figure would be wrong")
+}
+
+func TestVolume_IsVerifiedWithoutChanges(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ mount, file, text, refusal string }{
+		{"/mnt/a", "perigee-volume", "v-1\n", ""},
+		{"/mnt/a", "perigee-volume", "v-0\n", `its disk has the data of volume "v-0"`},
+		{"/mnt/a", "lost+found", "", "its disk was wiped or replaced, or is not mounted"},
+		{"", "lost+found", "", ""},
+		{"", "photo", "", "its disk has files, but not its marker perigee-volume"},
+	} {
+		dir, d := publicTempDir(t), withVolume("touch db/../ran")
+		require.NoError(t, os.WriteFile(filepath.Join(dir, c.file), []byte(c.text), 0o644))
+		d.Volumes[0].Used, d.Volumes[0].Mount, d.Volumes[0].OneOff = true, c.mount, api.OneOffVerify
+		r := startOn(t, dir, d)
+		if c.refusal == "" {
+			r.await("FINISHED")
+		} else {
+			require.Equal(t, c.refusal, r.await("FAILED").Message)
+		}
+		entries, _ := os.ReadDir(dir)
+		require.Len(t, entries, 1)
+	}
+}

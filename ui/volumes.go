@@ -23,7 +23,9 @@ func (s *Server) addVolumePages() {
 	s.addActions("/ui/volumes",
 		volumeAction("abandon", "Abandon", "is abandoned", (*client.Client).AbandonVolume,
 			"Stops the instance, and starts it with empty volumes, if possible on another agent. "+
-				"The old data is kept, but the instance never uses it again."),
+				"The old data is kept, and you can reattach it."),
+		volumeAction("reattach", "Reattach", "belongs to its instance again", (*client.Client).ReattachVolume,
+			"Restarts the instance on this volume, and abandons the volumes that it has got since."),
 		volumeAction("remove", "Remove", "is being removed", (*client.Client).RemoveVolume,
 			"Destroys the volume with all its data. This cannot be undone."),
 		volumeAction("forget", "Forget", "is forgotten", (*client.Client).ForgetVolume,
@@ -41,9 +43,6 @@ func volumeAction(name, label, outcome string, change volumeChange, explain stri
 				return nil, err
 			}
 			help := "This is " + volume.Describe() + "."
-			if name == "remove" && volume.Mount != "" {
-				help += " " + volume.EraseWarning()
-			}
 			return []field{{Name: "job", Label: "Type " + volume.Job + " to confirm", Required: true, Help: help}}, nil
 		},
 		do: func(v *visit, form url.Values) (string, string, error) {

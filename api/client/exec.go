@@ -29,11 +29,19 @@ const maxExecMessage = 4 << 20
 // Exec runs a command inside of a running task, and returns its exit status, or 128+signal if a signal ended it. When
 // ctx ends or the connection is lost, the command is killed. Exec does not wait for a Read of In that is in progress.
 func (c *Client) Exec(ctx context.Context, task string, e api.Exec, s ExecStreams) (status int, err error) {
-	body, err := json.Marshal(e)
+	return c.exec(ctx, "/v1/tasks/"+url.PathEscape(task)+"/exec", e, s)
+}
+
+// ExecVolume is like Exec, but starts a task for the command, on a persistent volume that no task uses.
+func (c *Client) ExecVolume(ctx context.Context, id string, e api.VolumeExec, s ExecStreams) (status int, err error) {
+	return c.exec(ctx, volumePath(id)+"/exec", e, s)
+}
+
+func (c *Client) exec(ctx context.Context, path string, command any, s ExecStreams) (int, error) {
+	body, err := json.Marshal(command)
 	if err != nil {
 		return 0, fmt.Errorf("encode the command: %w", err)
 	}
-	path := "/v1/tasks/" + url.PathEscape(task) + "/exec"
 	permit, err := writeAs[api.ExecPermit](ctx, c, request{method: http.MethodPost, path: path, body: body},
 		WriteOptions{})
 	if err != nil {

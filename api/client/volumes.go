@@ -39,12 +39,18 @@ func (c *Client) AbandonVolume(ctx context.Context, id, job string, o WriteOptio
 	return c.changeVolume(ctx, http.MethodPost, volumePath(id)+"/abandon", job, o)
 }
 
-// RemoveVolume destroys a volume with its data. job must be the volume's, as a confirmation.
+// ReattachVolume undoes AbandonVolume. The volumes that the instance has got since are abandoned in turn.
+func (c *Client) ReattachVolume(ctx context.Context, id, job string, o WriteOptions) (*api.Changed, error) {
+	return c.changeVolume(ctx, http.MethodPost, volumePath(id)+"/reattach", job, o)
+}
+
+// RemoveVolume has a volume destroyed with its data, once a task has verified its disk. job must be the volume's, as a
+// confirmation.
 func (c *Client) RemoveVolume(ctx context.Context, id, job string, o WriteOptions) (*api.Changed, error) {
 	return c.changeVolume(ctx, http.MethodDelete, volumePath(id), job, o)
 }
 
-// ForceRemoveVolume is like RemoveVolume, but also erases a mount disk that may not have the volume's data.
+// ForceRemoveVolume is like RemoveVolume, but erases the disk without verifying it.
 func (c *Client) ForceRemoveVolume(ctx context.Context, id, job string, o WriteOptions) (*api.Changed, error) {
 	query := url.Values{"confirm": {job}, "force": {"true"}}
 	return writeAs[api.Changed](ctx, c, request{method: http.MethodDelete, path: volumePath(id), query: query}, o)

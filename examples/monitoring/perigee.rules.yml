@@ -195,6 +195,13 @@ groups:
         annotations:
           summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: an instance waits for its persistent volume"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#volumeunavailable
+      - alert: VolumeAlmostFull
+        expr: perigee_volume_used_bytes / (perigee_volume_used_bytes + perigee_volume_available_bytes) > 0.85
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.job }}: volume {{ $labels.volume }} is {{ $value | humanizePercentage }} full"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#volumealmostfull
       - alert: RunFailed
         expr: perigee_job_needs_attention{reason="run_failed"} > 0
         for: 5m

@@ -9,6 +9,7 @@ import (
 	"log"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/perigee-sched/perigee/executor/leader"
@@ -29,11 +30,15 @@ type Server struct {
 	mu      sync.Mutex
 	current *target         // nil before the first task
 	tickets map[string]bool // of the sessions, since schedulers repeat invitations
+
+	hadSession             atomic.Bool
+	firstBegan, firstEnded chan struct{}
 }
 
 // New returns a server. The caller must close it while children still runs.
 func New(children *process.Children) *Server {
 	s := &Server{children: children, tickets: map[string]bool{}}
+	s.firstBegan, s.firstEnded = make(chan struct{}), make(chan struct{})
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -84,8 +89,15 @@ func (s *Server) connect(t *target, i execstream.Invitation) error {
 	}
 	conn := execstream.NewConn(s.ctx, socket)
 	defer conn.Close()
+	if s.hadSession.CompareAndSwap(false, true) {
+		close(s.firstBegan)
+		defer close(s.firstEnded)
+	}
 	return serve(conn, t)
 }
+
+// FirstSession returns channels that are closed when the server's first session has begun, and when it has ended.
+func (s *Server) FirstSession() (began, ended <-chan struct{}) { return s.firstBegan, s.firstEnded }
 
 // Close ends all sessions. HandleMessage must not be called any more.
 func (s *Server) Close() {

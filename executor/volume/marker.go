@@ -33,6 +33,30 @@ func (v *Volume) verify() (isNew bool, err error) {
 	return false, v.findData()
 }
 
+// CheckErasable returns an error unless dir has the marker of a volume, or nothing to erase. It changes nothing.
+func CheckErasable(dir string, attached api.AttachedVolume) error {
+	root, err := openRoot(dir)
+	if errors.Is(err, ErrLost) && attached.Mount == "" {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("its disk %w", err)
+	}
+	defer root.Close()
+	v := &Volume{AttachedVolume: attached, root: root}
+	id, err := v.readLine(markerFile)
+	switch {
+	case err == nil && id != v.ID:
+		return fmt.Errorf("its disk has the data of volume %q", id)
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	case v.verifyEmpty() != nil:
+		return errors.New("its disk has files, but not its marker " + markerFile)
+	case v.Used && v.Mount != "": // the data would survive, and be offered to another job
+		return errors.New("its disk was wiped or replaced, or is not mounted")
+	}
+	return nil
+}
+
 func (v *Volume) findData() (err error) {
 	v.data, err = v.root.Lstat(api.VolumeData)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !v.data.IsDir() {

@@ -40,15 +40,8 @@ type Volume struct {
 
 // Open opens the volume at dir, which must be a mount or a link. It changes nothing if the volume is lost.
 func Open(dir string, attached api.AttachedVolume) (*Volume, error) {
-	if _, err := os.Readlink(dir); err != nil {
-		if mounted, err := rootfs.IsMountPoint(dir); !mounted {
-			return nil, errors.Join(ErrNotProvided, err)
-		}
-	}
-	root, err := os.OpenRoot(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: its directory is missing", ErrLost)
-	} else if err != nil {
+	root, err := openRoot(dir)
+	if err != nil {
 		return nil, err
 	}
 	v := &Volume{AttachedVolume: attached, root: root}
@@ -60,6 +53,19 @@ func Open(dir string, attached api.AttachedVolume) (*Volume, error) {
 		return nil, err
 	}
 	return v, nil
+}
+
+func openRoot(dir string) (*os.Root, error) {
+	if _, err := os.Readlink(dir); err != nil {
+		if mounted, err := rootfs.IsMountPoint(dir); !mounted {
+			return nil, errors.Join(ErrNotProvided, err)
+		}
+	}
+	root, err := os.OpenRoot(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: its directory is missing", ErrLost)
+	}
+	return root, err
 }
 
 // TryLock locks the volume, unless another task has. All processes that the executor starts inherit the lock, so it

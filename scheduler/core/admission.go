@@ -13,6 +13,8 @@ import (
 type PlanJobs struct {
 	Jobs  []*admit.Job
 	Group bool // plan a PutGroup; otherwise, Jobs has one job
+	// Action is for a single job; 0 means admit.Deploy.
+	Action admit.Action
 	// Beside lists the jobs that are about to be deployed, in order, including those of Jobs; nil if there are no
 	// others.
 	Beside []*admit.Unit
@@ -47,7 +49,7 @@ func (ds *deploys) plan(op PlanJobs) Result {
 	if op.Group {
 		members, planned.Rejection = admit.CheckGroup(ds.admission, op.Jobs, r)
 	} else {
-		r.Action, r.Job = admit.Deploy, op.Jobs[0]
+		r.Action, r.Job = cmp.Or(op.Action, admit.Deploy), op.Jobs[0]
 		planned.Rejection = admit.Check(ds.admission, r)
 		members = []*admit.Rejection{planned.Rejection}
 	}

@@ -163,6 +163,13 @@ func (a *auditor) checkVolumeOps() {
 	e, change := a.audited(AbandonVolume{ID: "v1"})
 	require.Equal(a.t, []string{database, "v1"}, []string{e.Job, e.Object})
 	require.Equal(a.t, volume+`ready"} `+volume+`abandoned"}`, change)
+	a.core.storage.add(&record.Volume{Id: "v2", Job: database, Name: "data", State: volumeReady, Abandoned: true,
+		Orphaned: "abandoned"})
+	a.audited(ReattachVolume{ID: "v2"})
+	a.step(Features{Names: KnownFeatures()})
+	_, change = a.audited(ExecVolume{ID: "v2", Command: []string{"rm", "a b"}, Reason: "repair",
+		Job: a.put(`{"job":"` + database + `","kind":"batch","user":"db","volumes":[` + dataVolume + `]}`).Job})
+	require.Equal(a.t, `{} {"command":"rm 'a b'","reason":"repair","user":"db"}`, change)
 	_, change = a.audited(RemoveVolume{ID: "v1"})
 	require.Equal(a.t, volume+`abandoned"} `+volume+`removing"}`, change)
 }

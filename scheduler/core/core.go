@@ -25,6 +25,7 @@ func (c *Core) Step(now int64, inputs []Input) Ready {
 	c.master.continuePaced()
 	c.reconcileDirty()
 	c.volumes.releaseSurplus()
+	c.oneOffs.startVerifications()
 	c.trace.cluster(Placing)
 	c.offers.place()
 	c.preemption.maybePreempt()
@@ -209,6 +210,7 @@ func (c *Core) fireTimers() {
 // finish prunes old records and completes the Ready.
 func (c *Core) finish() {
 	c.retention.prune()
+	c.oneOffs.muteEvents()
 	for _, e := range c.ready.Events {
 		boundEvent(e)
 	}
@@ -259,6 +261,7 @@ func (c *Core) reconcileDirty() {
 				c.runs.checkLate(j)
 			default:
 				c.placer.SetMaxRunning(j.siblings, j.target().class.spec.MaxRunning)
+				c.oneOffs.reconcile(j)
 				c.runs.startWaiting(j)
 				c.runs.checkLate(j)
 			}

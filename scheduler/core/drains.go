@@ -99,6 +99,7 @@ func (h *holds) drain(m *hostHold) {
 			if stage == placement.Evacuated {
 				h.tasks.stop(t, "its machine is "+HoldReason(rec))
 			}
+		case t.job.isOneOff() && t.rec.LaunchedAt >= rec.Deadline: // a user is saving data from the machine
 		case late:
 			h.editTask(t).Infrastructure = true // not its own fault
 			h.tasks.stop(t, "its machine is "+HoldReason(rec)+DeadlinePassed)

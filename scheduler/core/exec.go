@@ -30,7 +30,7 @@ func (op PermitExec) apply(rq *requests) (Result, *Error) {
 	case t.rec.State != taskRunning && t.rec.State != taskKilling:
 		return Result{}, conflict("task %s is not running yet: it is %s", op.Task, record.StateName(t.rec.State))
 	}
-	rq.note("command", truncateAudit(secret.MaskText(op.commandLine())))
+	rq.note("command", truncateAudit(secret.MaskText(commandLine(op.Command))))
 	if op.Process != "" {
 		rq.note("process", op.Process)
 	}
@@ -39,9 +39,9 @@ func (op PermitExec) apply(rq *requests) (Result, *Error) {
 }
 
 // commandLine returns the command with shell quoting.
-func (op PermitExec) commandLine() string {
-	words := make([]string, len(op.Command))
-	for i, word := range op.Command {
+func commandLine(command []string) string {
+	words := make([]string, len(command))
+	for i, word := range command {
 		if words[i] = word; word == "" || strings.ContainsAny(word, " \t\n'\"\\$&|;<>()*?[]#~`!{}") {
 			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 		}

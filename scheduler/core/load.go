@@ -452,6 +452,7 @@ func newCore(cfg Config) *Core {
 		state: s, admission: &c.admission, secrets: &c.secrets, jobs: &c.jobs, rollouts: &c.rollouts, runs: &c.runs,
 		tasks: &c.tasks, offers: &c.offers, retention: &c.retention, rosters: &c.rosters,
 	}
+	c.oneOffs = oneOffs{state: s, holds: &c.holds, volumes: &c.volumes, deploys: &c.deploys}
 	c.groups = groups{state: s, deploys: &c.deploys, jobs: &c.jobs, rollouts: &c.rollouts}
 	c.master = master{
 		state:  s,
@@ -471,6 +472,6 @@ func newCore(cfg Config) *Core {
 		runs: &c.runs, workflows: &c.workflows, pools: &c.pools, services: &c.services, rollouts: &c.rollouts,
 		holds: &c.holds, stops: &c.stops, quotas: &c.quotas, secrets: &c.secrets, jobs: &c.jobs, deploys: &c.deploys,
 		groups: &c.groups, webhooks: &c.webhooks, tokens: &c.tokens, volumes: &c.volumes, identities: &c.identities,
-		idempotency: idempotency{replies: map[string]*record.IdempotentReply{}}}
+		oneOffs: &c.oneOffs, idempotency: idempotency{replies: map[string]*record.IdempotentReply{}}}
 	return c
 }

@@ -90,7 +90,7 @@ func (q *quotas) updateReservation(j *job) {
 	var needs placement.Charge
 	if !j.gone && j.kind() == api.KindService {
 		needs = placement.ChargeOf(j.target().class.spec).Times(int64(j.reservedInstances()))
-	} else if !j.gone && j.target().class.isStateful() {
+	} else if !j.gone && j.target().class.isStateful() && !j.isOneOff() {
 		needs = placement.ChargeOf(j.target().class.spec)
 	}
 	q.updateStorage(j)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -23,6 +24,7 @@ type storageCluster struct {
 	inUse    map[string]Launch // by volume
 	drops    func(VolumeOperation) bool
 	sent     []VolumeOperationKind
+	verdict  MesosState // of verifications; MesosFinished by default
 }
 
 var mountDisks = []placement.Mount{{Root: "/mnt/large", Size: 400 * gibi}, {Root: "/mnt/small", Size: 200 * gibi}}
@@ -41,6 +43,13 @@ func newStorageCluster(t testing.TB, racks int) *storageCluster {
 // run lets seconds pass, with a list of agents in each.
 func (c *storageCluster) run(seconds int) {
 	for range seconds {
+		for _, v := range c.volumes() {
+			l := c.inUse[v.Id]
+			if t := c.core.taskByID[l.Task]; t != nil && t.live() && l.Volumes[0].OneOff == api.OneOffVerify &&
+				c.verdict != MesosRunning {
+				c.end(c.agent(v.Agent), l.Task, cmp.Or(c.verdict, MesosFinished))
+			}
+		}
 		var list Agents
 		for _, a := range c.agents {
 			if a.up {

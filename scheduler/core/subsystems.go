@@ -285,6 +285,14 @@ type deploys struct {
 	retention *retention
 }
 
+// oneOffs runs tasks on volumes outside of their jobs: for a user's command, and before a volume is destroyed.
+type oneOffs struct {
+	*state
+	holds   *holds
+	volumes *volumes
+	deploys *deploys
+}
+
 // groups deploys several jobs one after the other, and rolls all of them back if one
 // fails.
 type groups struct {
@@ -361,6 +369,7 @@ type requests struct {
 	identities  *identities
 	jobs        *jobs
 	deploys     *deploys
+	oneOffs     *oneOffs
 	groups      *groups
 	webhooks    *webhooks
 	tokens      *tokens
@@ -397,6 +406,7 @@ type Core struct {
 	admission   admission
 	jobs        jobs
 	deploys     deploys
+	oneOffs     oneOffs
 	groups      groups
 	master      master
 	webhooks    webhooks

@@ -37,6 +37,9 @@ type volume struct {
 	awaited    volumeGoal                  // what pending tasks need
 	resident   *placement.ReservedInstance // nil unless it stands for its instance in placement
 	delivery   delivery
+
+	borrower      *volumeSet // of the temporary job of a one-off task, or nil
+	verifiedUntil int64      // it may be destroyed until then, Unix ms
 }
 
 // delivery follows the operations of a volume to the master. They may wait long for the journal or a busy master.
@@ -61,7 +64,7 @@ func (g volumeGoal) max(other volumeGoal) volumeGoal {
 type volumeSet struct {
 	key        string
 	all        []*volume            // oldest first
-	byInstance map[uint32][]*volume // the attached ones, oldest first
+	byInstance map[uint32][]*volume // the attached or borrowed ones, oldest first
 	charged    int64                // disk space in the team's budget
 	compared   uint64               // number of the last list of agents that it was compared with
 	dirty      bool                 // is in storage.dirty
@@ -84,6 +87,8 @@ type storage struct {
 	demand bool // some volume or task waits for an offer
 
 	operations map[string][]VolumeOperation // for the next ACCEPT, by agent
+	unverified []*volume                    // to verify before they are destroyed
+	oneOffs    map[string]*job              // the temporary jobs
 }
 
 // hostMount is a mount disk. It may hold data for as long as a record names it, even if Mesos offers it as free.
@@ -91,7 +96,7 @@ type hostMount struct{ host, root string }
 
 func newStorage() storage {
 	return storage{byID: map[string]*volume{}, byJob: map[string]*volumeSet{}, mounts: map[hostMount]int{},
-		operations: map[string][]VolumeOperation{}}
+		operations: map[string][]VolumeOperation{}, oneOffs: map[string]*job{}}
 }
 
 func (st *storage) isMountTaken(host, root string) bool { return st.mounts[hostMount{host, root}] > 0 }
@@ -267,6 +272,11 @@ func (j *job) statefulInstances() int {
 // editVolume returns the record for modification, and schedules the reconciliation of the job's volumes.
 func (s *state) editVolume(v *volume) *record.Volume {
 	s.storage.touch(v.rec.Job)
+	return s.annotateVolume(v)
+}
+
+// annotateVolume is like editVolume, for fields that no decision depends on.
+func (s *state) annotateVolume(v *volume) *record.Volume {
 	return change(&s.ledger, &v.entry, proto.CloneOf, func(v *record.Volume) string {
 		return record.VolumeKey(v.Job, v.Id)
 	})
@@ -286,6 +296,7 @@ func (s *state) dropVolume(v *volume) {
 	delete(s.storage.byID, v.rec.Id)
 	s.placer.ReplaceReservation(v.resident, nil)
 	v.resident = nil
+	s.touchBorrower(v)
 	s.storage.countMount(v.rec, -1)
 }
 
@@ -306,3 +317,9 @@ func (s *state) userOf(v *volume) *task {
 // clusterLabel tells our reservations from those of another Perigee with the same role. Unlike the framework's ID and
 // the incarnation, it survives every restore.
 func (s *state) clusterLabel() string { return base36(uint64(s.cluster.CreatedAt)) }
+
+func (s *state) touchBorrower(v *volume) {
+	if v.borrower != nil {
+		s.touch(s.jobByKey[v.borrower.key])
+	}
+}

@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -26,7 +27,7 @@ func (vs *volumes) DemandOf(queued placement.Task) placement.Demand {
 		return d
 	case d.Agent == "":
 		return vs.withChoice(d, t)
-	case t.run != nil && vs.placer.IsDraining(vs.placer.HostOf(d.Agent)):
+	case t.run != nil && !d.IsOneOff && vs.placer.IsDraining(vs.placer.HostOf(d.Agent)):
 		d.Wait = vs.describeDrained(set.anchor(cl, instance))
 		return d
 	}
@@ -42,7 +43,9 @@ func (vs *volumes) DemandOf(queued placement.Task) placement.Demand {
 		isOffered = isOffered && v.sentAt != vs.now && offered.Size >= g.room &&
 			g.forTask.Above(offered.Spare) == placement.Amounts{}
 		canGrow = canGrow || offered.Size > 0 && offered.Size < g.room
-		if vs.userOf(v) != nil {
+		if v.borrower != nil && v.borrower != set {
+			busy = v.describe("is in use by `perigee volume exec`, as job " + v.borrower.key)
+		} else if vs.userOf(v) != nil {
 			busy = v.describe("is in use by task " + v.rec.Task)
 		}
 		if !v.isKnown || v.sentAt != 0 || v.retryAt > vs.now || v.isOutdatedBy(offered) {
@@ -64,6 +67,7 @@ func (vs *volumes) DemandOf(queued placement.Task) placement.Demand {
 func (vs *volumes) Compare(placing *placement.Class, instance uint32) placement.Demand {
 	cl, set := vs.jobByKey[placing.Job].deploy(placing.Deploy).class, vs.storage.byJob[placing.Job]
 	d, anchor, missing := placement.Demand{Instance: instance}, set.anchor(cl, instance), set.missing(cl, instance)
+	d.IsOneOff = cl.job.isOneOff()
 	if anchor != nil {
 		d.Agent, d.Volume, d.IsMet = anchor.rec.Agent, anchor.rec.Name, len(missing) == 0
 	}
@@ -72,6 +76,12 @@ func (vs *volumes) Compare(placing *placement.Class, instance uint32) placement.
 		d.Wait = "waits for the Mesos master to list its agents with their volumes"
 	case anchor != nil && vs.agentObstacle(anchor) != "":
 		d.Wait = vs.agentObstacle(anchor)
+	case d.IsOneOff:
+		if !d.IsMet || slices.ContainsFunc(set.attached(0), func(v *volume) bool { return !v.isLendable() }) {
+			d.Wait = "its volume is not available" // and must not be created anew
+		}
+	case anchor != nil && vs.isDrainedFor(anchor):
+		d.Wait = vs.describeDrained(anchor)
 	default:
 		d.Wait = vs.creationObstacle(set, cl, missing, anchor)
 	}
@@ -115,10 +125,12 @@ func (vs *volumes) agentObstacle(v *volume) string {
 		return v.describe("is on " + v.rec.Host + ", which is disconnected from the Mesos master")
 	case vs.placer.IsDeactivated(v.rec.Agent):
 		return v.describe("is on " + v.rec.Host + ", which is " + placement.BarredDeactivated.String())
-	case v.rec.Evicted && vs.placer.IsDraining(v.rec.Host), vs.placer.IsEvacuated(v.rec.Host):
-		return vs.describeDrained(v)
 	}
 	return ""
+}
+
+func (vs *volumes) isDrainedFor(v *volume) bool {
+	return v.rec.Evicted && vs.placer.IsDraining(v.rec.Host) || vs.placer.IsEvacuated(v.rec.Host)
 }
 
 func (vs *volumes) describeDrained(v *volume) string {

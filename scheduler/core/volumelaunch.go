@@ -118,7 +118,13 @@ func (s *state) attachVolumes(t *task) (all []api.AttachedVolume) {
 			offered, _ := s.placer.Offered(rec.Agent, rec.Id)
 			s.markPresent(v, offered.Size)
 			s.editVolume(v).Task = t.rec.Id
-			all = append(all, api.AttachedVolume{ID: rec.Id, Name: rec.Name, Mount: rec.Mount, Used: rec.Used})
+			a := api.AttachedVolume{
+				ID: rec.Id, Name: rec.Name, Mount: rec.Mount, Used: rec.Used, Size: placement.BytesOf(offered.Size),
+			}
+			if rec.Id == t.job.rec.Volume {
+				a.OneOff = t.job.oneOff()
+			}
+			all = append(all, a)
 		}
 	}
 	return all

@@ -122,6 +122,7 @@ func (vs *volumes) adjust(v *volume) {
 	case !hasOffers:
 	case v.isOutdatedBy(offered):
 		return
+	case v.rec.IsLeaving() && v.borrower != nil:
 	case v.rec.IsLeaving():
 		vs.dismantle(v, offered)
 	default:
@@ -166,12 +167,25 @@ func (vs *volumes) dismantle(v *volume, offered placement.Reservation) {
 		if v.rec.State != volumeRemoving {
 			return
 		}
+		if vs.needsVerification(v) {
+			if vs.hasFeature(featureOneOffs) {
+				vs.storage.unverified = append(vs.storage.unverified, v)
+				vs.room--
+			}
+			return
+		}
+		v.verifiedUntil = 0
 		vs.send(v, Destroy, placement.Amounts{Disk: offered.Size}, offered.Mount)
 		if offered.Mount == "" {
 			offered.Spare.Disk += offered.Size
 		}
 	}
 	vs.send(v, Unreserve, offered.Spare, offered.Mount)
+}
+
+// needsVerification reports whether a task has to check a volume's disk first, since Mesos erases whichever is there.
+func (vs *volumes) needsVerification(v *volume) bool {
+	return !v.rec.Forced && v.verifiedUntil < vs.now
 }
 
 // send adds an operation to the ACCEPT of a volume's agent, unless it is empty, and predicts its effect.

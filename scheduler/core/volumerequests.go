@@ -7,7 +7,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // AbandonVolume gives up a volume, with the others of its instance. Their data stays, and the instance starts with
@@ -21,17 +20,30 @@ func (op AbandonVolume) apply(rq *requests) (Result, *Error) {
 	return rq.volumes.abandonInstance(op, rq.actor)
 }
 
+// ReattachVolume undoes AbandonVolume. The volumes that the instance has got in their place are abandoned.
+type ReattachVolume struct{ ID string }
+
+func (ReattachVolume) cost() int                       { return 1 }
+func (op ReattachVolume) subject(rq *requests) subject { return rq.volumeSubject(op.ID) }
+
+func (op ReattachVolume) apply(rq *requests) (Result, *Error) { return rq.volumes.reattach(op.ID) }
+
 // RemoveVolume destroys a volume with its data. Forget only deletes the record of one whose agent is unreachable.
 type RemoveVolume struct {
 	ID     string
 	Forget bool
-	Force  bool // erase a mount disk although it may not have the volume's data
+	Force  bool // erase its disk without verifying that it has the volume's data
 }
 
 func (RemoveVolume) cost() int                       { return 1 }
 func (op RemoveVolume) subject(rq *requests) subject { return rq.volumeSubject(op.ID) }
 
-func (op RemoveVolume) apply(rq *requests) (Result, *Error) { return rq.volumes.remove(op) }
+func (op RemoveVolume) apply(rq *requests) (Result, *Error) {
+	if op.Force {
+		rq.note("force", true)
+	}
+	return rq.volumes.remove(op)
+}
 
 func noSuchVolume(id string) *Error {
 	return &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no volume %s", id)}
@@ -46,29 +58,65 @@ func (vs *volumes) abandonInstance(op AbandonVolume, actor string) (Result, *Err
 		return Result{Job: v.rec.Job}, nil
 	}
 	all := v.set.attached(v.rec.Instance)
-	if v.rec.Orphaned == unusedName(v) { // the instance runs without it
-		all = []*volume{v}
+	if !v.isNeeded() && int(v.rec.Instance) < vs.jobByKey[v.rec.Job].statefulInstances() {
+		all = []*volume{v} // the instance runs without it
 	}
 	for _, each := range all {
 		vs.abandon(each, "abandoned by "+truncateAudit(actor))
 	}
-	if j := vs.jobByKey[v.rec.Job]; j != nil && int(v.rec.Instance) < len(j.slots) {
-		if t := j.slots[v.rec.Instance].newest(); t != nil && t.rec.NotBefore > vs.now {
-			vs.tasks.stop(t, "its volume "+v.rec.Name+" was abandoned") // the next one has no backoff
-		}
-	}
+	vs.skipBackoff(v, v.describe("was abandoned"))
 	return Result{Job: v.rec.Job, Changed: true, Count: len(all)}, nil
 }
 
-func unusedName(v *volume) string { return "the job has no volume named " + v.rec.Name }
+// skipBackoff replaces the task of a volume's instance if it waits after failures on other volumes.
+func (vs *volumes) skipBackoff(v *volume, reason string) {
+	if j := vs.jobByKey[v.rec.Job]; j != nil && int(v.rec.Instance) < len(j.slots) {
+		if t := j.slots[v.rec.Instance].newest(); t != nil && t.rec.NotBefore > vs.now {
+			vs.tasks.stop(t, reason)
+		}
+	}
+}
 
-// abandon takes a volume from its instance for good, and stops its task.
+func (vs *volumes) reattach(id string) (Result, *Error) {
+	v := vs.storage.byID[id]
+	if v == nil {
+		return Result{}, noSuchVolume(id)
+	}
+	if v.rec.IsAttached() {
+		return Result{Job: v.rec.Job}, nil
+	}
+	j, instance := vs.jobByKey[v.rec.Job], v.rec.Instance
+	all := slices.DeleteFunc(slices.Clone(v.set.all), func(other *volume) bool {
+		return other != v && !v.rec.BelongsWith(other.rec)
+	})
+	for _, each := range all {
+		if each.rec.Status() != api.VolumeOrphaned {
+			return Result{}, conflict("volume %s cannot be reattached: it %s", each.rec.Id, each.condition())
+		}
+	}
+	for _, each := range all {
+		pins := j == nil || j.target().class.hasVolume(each.rec.Name)
+		for _, rival := range v.set.attached(instance) {
+			if rival.rec.Name == each.rec.Name || pins && rival.rec.Agent != each.rec.Agent {
+				vs.abandon(rival, "its instance has volume "+id+" again")
+			}
+		}
+		rec := vs.editVolume(each)
+		rec.Abandoned, rec.AbandonedAt, rec.Orphaned, rec.RemoveFailure = false, 0, "", ""
+		v.set.byInstance[instance] = insertByAge(v.set.attached(instance), each)
+		vs.emitVolume(each, "volume.reattached", "is used again")
+	}
+	vs.skipBackoff(v, v.describe("was reattached"))
+	return Result{Job: v.rec.Job, Changed: true, Count: len(all)}, nil
+}
+
+// abandon takes a volume from its instance, and stops its task.
 func (vs *volumes) abandon(v *volume, reason string) {
 	rec := vs.editVolume(v)
-	rec.Abandoned, rec.Orphaned = true, reason
+	rec.Abandoned, rec.AbandonedAt, rec.Orphaned = true, vs.now, reason
 	v.detach()
 	vs.emitVolume(v, "volume.abandoned", "is kept, but will not be used again: "+reason)
-	if t := vs.userOf(v); t != nil && !t.stopping() {
+	if t := vs.userOf(v); t != nil && !t.stopping() && !t.job.isOneOff() {
 		vs.editTask(t).Infrastructure = true // not its own fault
 		vs.tasks.stop(t, "its volume "+rec.Name+" was abandoned")
 	}
@@ -79,7 +127,7 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 	if v == nil {
 		return Result{}, noSuchVolume(op.ID)
 	}
-	rec, j := v.rec, vs.jobByKey[v.rec.Job]
+	rec, j, canVerify := v.rec, vs.jobByKey[v.rec.Job], vs.hasFeature(featureOneOffs)
 	switch t := vs.userOf(v); {
 	case vs.isNeeded(v, j):
 		return Result{}, conflict("%s needs volume %s: pause, scale down or remove the job first, or run "+
@@ -87,44 +135,31 @@ func (vs *volumes) remove(op RemoveVolume) (Result, *Error) {
 	case t != nil && t.rec.State == taskUnreachable:
 		return Result{}, conflict("task %s may still use volume %s, and is unreachable: run "+
 			"`perigee volume abandon %s` first", t.rec.Id, rec.Id, rec.Id)
-	case t != nil:
+	case v.borrower != nil && rec.State != volumeRemoving:
+		return Result{}, conflict("a command runs on volume %s: wait until it has ended", rec.Id)
+	case t != nil && (op.Forget || rec.State != volumeRemoving):
 		return Result{}, conflict("task %s still uses volume %s: wait until it has ended", t.rec.Id, rec.Id)
 	case op.Forget && rec.UnreachableAt == 0:
 		return Result{}, conflict("volume %s cannot be forgotten, since %s is reachable: remove it", rec.Id, rec.Host)
 	case op.Forget:
 		vs.dropVolume(v)
 		vs.emitVolume(v, "volume.removed", "is forgotten, and its data was not erased")
-	case rec.State == volumeRemoving:
+	case rec.State == volumeRemoving && (rec.Forced || !op.Force):
 		return Result{Job: rec.Job}, nil
-	case !op.Force && vs.mountDoubt(rec) != "":
-		return Result{}, conflict("%s, so removing volume %s may erase another job's data at %s: "+
-			"check the disk, and use --force", vs.mountDoubt(rec), rec.Id, rec.Mount)
+	case !op.Force && !canVerify && rec.Mount != "" && rec.State != volumeLost:
+		return Result{}, conflict("not all schedulers can verify a mount disk before it is erased: upgrade them first, "+
+			"or check the disk at %s and use --force", rec.Mount)
 	default:
-		vs.editVolume(v).State, v.drops, v.retryAt = volumeRemoving, 0, 0
+		rec = vs.editVolume(v)
+		// On a root disk, a volume's path has its ID, so no other can take its place during an upgrade.
+		rec.State, rec.Forced, rec.RemoveFailure = volumeRemoving, op.Force || !canVerify && rec.Mount == "", ""
+		v.drops, v.retryAt = 0, 0
 		v.detach()
 		if v.isKnown && v.sentAt == 0 && v.reserved.Size == 0 {
 			vs.markAbsent(v, false)
 		}
 	}
 	return Result{Job: rec.Job, Changed: true}, nil
-}
-
-// mountDoubt returns why another disk may be mounted in place of a volume's, or "". Mesos erases whichever is there.
-func (vs *volumes) mountDoubt(rec *record.Volume) string {
-	switch {
-	case rec.Mount == "", rec.State == volumeLost:
-		return ""
-	case rec.Wiped:
-		return "its disk on " + rec.Host + " did not have its data"
-	case rec.UnreachableAt != 0:
-		return rec.Host + " is unreachable, and may return with other disks"
-	}
-	for _, other := range vs.storage.byID {
-		if other.rec.Wiped && other.rec.Mount != "" && other.rec.Host == rec.Host {
-			return "another mount disk of " + rec.Host + " did not have its data, as if disks were swapped"
-		}
-	}
-	return ""
 }
 
 // isNeeded reports whether a job that is not paused would replace a volume with an empty one. It reads the specs, since

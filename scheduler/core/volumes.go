@@ -38,6 +38,14 @@ func (vs *volumes) reconcile(set *volumeSet) {
 	vs.compare(set)
 	for _, v := range set.all {
 		v.goal, v.awaited = volumeGoal{}, volumeGoal{}
+		if v.borrower != nil {
+			v.goal.forTask = v.goalFor(vs.jobByKey[v.borrower.key].target().class).forTask
+			v.awaited = v.goal
+			vs.touchBorrower(v)
+		}
+		if !v.isKnown { // its agent may return with other disks
+			v.verifiedUntil = 0
+		}
 		vs.endStrandedTask(v)
 	}
 	if j != nil {
@@ -72,13 +80,13 @@ func (vs *volumes) reconcile(set *volumeSet) {
 }
 
 // endStrandedTask gives up a task whose end Mesos may never report: its agent has another ID now, or it is unreachable
-// and a user has abandoned its volume.
+// and a user has given up its volume.
 func (vs *volumes) endStrandedTask(v *volume) {
 	switch t := vs.userOf(v); {
 	case t == nil:
 	case t.rec.Agent != v.rec.Agent, v.rec.State == volumeLost:
 		vs.tasks.end(t, taskLost, "its agent has returned with a new ID"+t.markUnreported(), "")
-	case v.rec.Abandoned && t.rec.State == taskUnreachable:
+	case !v.rec.IsAttached() && t.rec.State == taskUnreachable:
 		vs.tasks.end(t, taskLost, "its volume was abandoned; it will be killed if it returns"+t.markUnreported(), "")
 	}
 }
@@ -158,7 +166,11 @@ func (v *volume) goalFor(cl *class) (g volumeGoal) {
 			g.room = placement.SizeOf(spec)
 		}
 	}
-	if v.set.holder(cl, v.rec.Instance) == v {
+	set, instance := v.set, v.rec.Instance
+	if cl.job.isOneOff() {
+		set, instance = v.borrower, 0
+	}
+	if set.holder(cl, instance) == v {
 		g.forTask = cl.placing.TaskNeed()
 	}
 	return g
@@ -178,7 +190,7 @@ func (vs *volumes) updateOrphaned(v *volume, j *job) {
 	case int(v.rec.Instance) >= j.statefulInstances():
 		reason = fmt.Sprintf("the job has no instance %d", v.rec.Instance)
 	default:
-		reason = unusedName(v)
+		reason = "the job has no volume named " + v.rec.Name
 	}
 	if was := v.rec.Orphaned; was != reason {
 		vs.editVolume(v).Orphaned = reason
@@ -217,37 +229,11 @@ func (vs *volumes) setProblem(v *volume, problem string) {
 	}
 }
 
-// recordVolumeUse records what an update of a task shows about its volumes.
-func (s *state) recordVolumeUse(t *task, u *Update) {
-	if !t.class.isStateful() {
-		return
-	}
-	ran := u.State == MesosRunning || u.State == MesosFinished || u.Report != nil && u.Report.Exited
-	// The master also reports tasks as running while their agent is disconnected, but not once they were unreachable.
-	isReachable := u.Source == SourceExecutor || u.State == MesosRunning && t.rec.State == taskUnreachable
-	for _, v := range s.storage.byJob[t.rec.Job].attached(t.rec.Instance) {
-		if isReachable && v.rec.Agent == t.rec.Agent && v.rec.UnreachableAt != 0 {
-			s.editVolume(v).UnreachableAt = 0 // the next list of agents may take minutes
-		}
-		switch {
-		case v.rec.Task != t.rec.Id:
-		case v.isLostIn(u):
-			if !v.rec.Wiped {
-				s.editVolume(v).Wiped = true
-				s.emitVolume(v, "volume.lost", v.rec.Trouble())
-			}
-		case ran && (!v.rec.Used || v.rec.Wiped):
-			rec := s.editVolume(v)
-			rec.Used, rec.Wiped = true, false
-		}
-	}
-}
-
 // chargeVolumes updates the disk space reserved for the volumes that a job has, or is about to get.
 func (q *quotas) chargeVolumes(set *volumeSet) {
 	var specs []api.Volume
 	j := q.jobByKey[set.key]
-	if j != nil {
+	if j != nil && !j.isOneOff() {
 		specs = j.target().class.volumes
 	}
 	team, stage, _ := api.JobKey(set.key).Split()

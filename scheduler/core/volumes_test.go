@@ -201,26 +201,31 @@ func TestVolumes_AReplacedMountDiskIsErasedOnlyByForce(t *testing.T) {
 	c.play()
 	c.submit(AbandonVolume{ID: v.Id})
 	require.Zero(t, c.core.jobByKey[database].slots[0].newest().rec.NotBefore)
-	require.Contains(t, c.try(RemoveVolume{ID: v.Id}), "may erase another job's")
+	c.verdict = MesosFailed
+	c.must(RemoveVolume{ID: v.Id})
+	require.Contains(t, c.volumes()[0].Trouble(), "was not removed")
+	require.Zero(t, c.volumes()[0].Cpus)
 	require.NotContains(t, c.sent, Destroy)
 	c.must(RemoveVolume{ID: v.Id, Force: true})
 	c.requireVolumes("0 wal ready 200GiB/mnt/small 1.01 CPUs in use")
 }
 
-func TestVolumes_AMountDiskThatMayBeSwappedIsErasedOnlyByForce(t *testing.T) {
+func TestVolumes_AMountDiskIsVerifiedWhenItsAgentReturns(t *testing.T) {
 	t.Parallel()
 	c := newStorageCluster(t, 1)
-	c.must(c.database(1, 1, mountVolume, strings.ReplaceAll(mountVolume, "wal", "log")))
-	v, neighbor := c.volumes()[0], c.volumes()[1]
-	c.end(c.agent(v.Agent), v.Task, MesosFailed)
-	*c.waiting[0].(Update).Report = api.Report{Phase: api.PhaseEnd, LostVolume: neighbor.Id}
-	c.play()
+	c.must(c.database(1, 1, mountVolume))
 	c.must(RemoveJob{Job: database})
-	require.Contains(t, c.try(RemoveVolume{ID: v.Id}), "as if disks were swapped")
-	c.cutOff(c.agent(v.Agent).rack, true)
-	c.run(20)
-	require.Contains(t, c.try(RemoveVolume{ID: v.Id}), "may return with other disks")
-	require.NotContains(t, c.sent, Destroy)
+	a := c.agent(c.volumes()[0].Agent)
+	a.up = false
+	c.reoffer(a)
+	c.run(1)
+	c.must(RemoveVolume{ID: c.volumes()[0].Id})
+	a.up, c.verdict = true, MesosFailed
+	c.run(30)
+	c.requireVolumes("0 wal orphaned 200GiB/mnt/small")
+	c.verdict = MesosFinished
+	c.must(RemoveVolume{ID: c.volumes()[0].Id})
+	c.requireVolumes()
 }
 
 func TestVolumes_UndoingTheDeployThatAddedOneWarns(t *testing.T) {

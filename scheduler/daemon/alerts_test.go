@@ -102,6 +102,8 @@ var healthy = map[string]string{
 
 	`perigee_identity_needs_attention{instance="a"}`:                           "0x75",
 	`perigee_identity_requests_total{result="rejected"}`:                       "0x75",
+	`perigee_volume_used_bytes{job="a/prod/b",volume="v1"}`:                    "80x75",
+	`perigee_volume_available_bytes{job="a/prod/b",volume="v1"}`:               "20x75",
 	`perigee_repository_needs_attention{repository="ops"}`:                     "0x75",
 	`perigee_job_needs_attention{reason="volume_unavailable",job="a/prod/b"}`:  "",
 	`perigee_job_needs_attention{reason="run_failed",job="web/prod/etl"}`:      "",
@@ -153,6 +155,7 @@ func TestAlerts_Fire(t *testing.T) {
 		{changes{"perigee_job_last_success": "-90000x75"}, "CronDoesNotSucceed"},
 		{changes{`perigee_job_needs_attention{reason="run_failed"`: "1x75"}, "RunFailed"},
 		{changes{`perigee_job_needs_attention{reason="volume_unavailable"`: "1x75"}, "VolumeUnavailable"},
+		{changes{"perigee_volume_available_bytes": "10x75"}, "VolumeAlmostFull"},
 		{changes{`perigee_job_needs_attention{reason="group_failed"`: "1x75"}, "RunGroupFailed"},
 		{changes{`perigee_job_needs_attention{reason="run_missed"`: "1x75"}, "ScheduleBehind"},
 		{changes{`perigee_job_needs_attention{reason="run_late"`: "1x75"}, "ScheduleBehind"},

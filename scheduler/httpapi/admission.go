@@ -110,13 +110,10 @@ func (s *admission) checkPermission(p permission, c *caller, r *http.Request) *p
 		if err != nil || !c.sees(t.Job) {
 			return TaskPath{vars["task"]}.notFound()
 		}
-		if slices.Contains(s.Production, api.JobKey(t.Job).Stage()) {
-			return c.requireRole(cmp.Or(p.production, p.role), t.Job)
-		}
-		return c.requireRole(p.role, t.Job)
+		return c.requireRole(s.roleFor(p, t.Job), t.Job)
 	case ofVolume:
 		if volume := v.Volume(vars["volume"]); volume != nil && c.sees(volume.Job) {
-			return c.requireRole(p.role, volume.Job)
+			return c.requireRole(s.roleFor(p, volume.Job), volume.Job)
 		}
 		return VolumePath{vars["volume"]}.notFound()
 	case ofPastTask, ofPastEvent:
@@ -150,6 +147,13 @@ func (s *admission) checkPermission(p permission, c *caller, r *http.Request) *p
 		return c.forbidden("this requires the role of %s", p.role)
 	}
 	return nil
+}
+
+func (s *admission) roleFor(p permission, job string) access.Role {
+	if slices.Contains(s.Production, api.JobKey(job).Stage()) {
+		return cmp.Or(p.production, p.role)
+	}
+	return p.role
 }
 
 // checkGroupPermission requires the permission's role for every job of a deploy group.

@@ -40,40 +40,41 @@ func (s execHandlers) execTask(ctx context.Context, in *TaskPath, e *api.Exec) (
 	if e.Process == api.MainProcess {
 		e.Process = ""
 	}
-	if err := s.checkExec(t, e); err != nil {
+	r := s.checkCommand(t.Job, e.Command, e.Reason)
+	if message := s.checkSidecar(t, e.Process); message != "" {
+		r.addField("", api.ProblemField{Location: "process", Message: message})
+	}
+	if err := r.err(); err != nil {
 		return nil, err
 	}
 	op := core.PermitExec{Task: t.Id, Command: e.Command, Process: e.Process, Reason: e.Reason}
 	if _, _, err := s.execute(ctx, op); err != nil {
 		return nil, err
 	}
-	p, err := s.permits.issue(callerOf(ctx), t, e)
+	p, err := s.permits.issue(callerOf(ctx),
+		permit{Task: t.Id, Command: e.Command, Terminal: e.Terminal, Sidecar: e.Process})
 	if err != nil {
 		return nil, err
 	}
 	return reply(*p), nil
 }
 
-// checkExec validates a request to run a command.
-func (s execHandlers) checkExec(t *record.Task, e *api.Exec) error {
-	var r bodyValidator
+// checkCommand validates a request to run a command.
+func (s execHandlers) checkCommand(job string, command []string, reason string) (r bodyValidator) {
 	switch {
-	case len(e.Command) == 0 || e.Command[0] == "":
+	case len(command) == 0 || command[0] == "":
 		r.addField("", api.ProblemField{
 			Location: "command", Message: "is missing: it is the command with its arguments",
 		})
-	case slices.ContainsFunc(e.Command, func(arg string) bool { return strings.ContainsRune(arg, 0) }):
+	case slices.ContainsFunc(command, func(arg string) bool { return strings.ContainsRune(arg, 0) }):
 		r.addField("", api.ProblemField{Location: "command", Message: "contains a NUL character"})
 	}
-	if stage := api.JobKey(t.Job).Stage(); slices.Contains(s.Production, stage) && e.Reason == "" {
+	if stage := api.JobKey(job).Stage(); slices.Contains(s.Production, stage) && reason == "" {
 		r.addField("", api.ProblemField{
 			Location: "reason", Message: "is missing: " + stage + " is a production stage, so the audit log needs one",
 		})
 	}
-	if message := s.checkSidecar(t, e.Process); message != "" {
-		r.addField("", api.ProblemField{Location: "process", Message: message})
-	}
-	return r.err()
+	return r
 }
 
 // checkSidecar returns why no command can run beside a task's sidecar, or "".
@@ -103,6 +104,15 @@ func (s execHandlers) attachExec(ctx context.Context, in *TaskPath) (*huma.Strea
 	if err != nil {
 		return nil, err
 	}
+	spec := s.specs.Get(v.Deploy(t.Job, t.Deploy))
+	if spec == nil {
+		return nil, newProblem(http.StatusConflict,
+			"a newer version of Perigee has started task %s: upgrade this scheduler", t.Id).withKind("conflict")
+	}
+	return s.attach(ctx, &execution{task: t, spec: &spec.Spec, run: (*execution).runInTask})
+}
+
+func (s execHandlers) attach(ctx context.Context, x *execution) (*huma.StreamResponse, error) {
 	if err := s.checkEnabled(); err != nil {
 		return nil, err
 	}
@@ -110,20 +120,13 @@ func (s execHandlers) attachExec(ctx context.Context, in *TaskPath) (*huma.Strea
 	if p := checkUpgrade(w.request); p != nil {
 		return nil, p
 	}
-	spec := s.specs.Get(v.Deploy(t.Job, t.Deploy))
-	if spec == nil {
-		return nil, newProblem(http.StatusConflict,
-			"a newer version of Perigee has started task %s: upgrade this scheduler", t.Id).withKind("conflict")
-	}
 	return stream(func(ctx context.Context, w *responseWriter) {
 		defer s.metrics.trackStream(w, "exec")()
 		s.streams.work.Add(1) // the HTTP server does not wait for hijacked connections
 		defer s.streams.work.Done()
 		ctx, cancel := s.streamContext(ctx)
 		defer cancel()
-		x := &execution{
-			common: s.common, permits: s.permits, agents: s.agents, executors: s.executors, task: t, spec: &spec.Spec,
-		}
+		x.common, x.permits, x.agents, x.executors = s.common, s.permits, s.agents, s.executors
 		x.serve(ctx, w)
 	}), nil
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // permitTTL is how long a permit is valid, including an allowance for clock skew between schedulers.
@@ -22,7 +21,10 @@ const permitTTL = time.Minute
 // verifies it.
 type permit struct {
 	ID       string
-	Task     string
+	Task     string // or:
+	Volume   string
+	Job      string // of the volume's one-off task
+	Index    uint64 // of the journal, from which on that job exists
 	Caller   string // who may use it
 	Command  []string
 	Terminal bool
@@ -40,16 +42,8 @@ type permits struct {
 var encoding = base64.RawURLEncoding
 
 // issue returns a signed permit for a command that is already in the audit log.
-func (s *permits) issue(c *caller, t *record.Task, e *api.Exec) (*api.ExecPermit, error) {
-	p := permit{
-		ID:       rand.Text(),
-		Task:     t.Id,
-		Caller:   c.scope(),
-		Command:  e.Command,
-		Terminal: e.Terminal,
-		Sidecar:  e.Process,
-		Until:    time.Now().Add(permitTTL).UnixMilli(),
-	}
+func (s *permits) issue(c *caller, p permit) (*api.ExecPermit, error) {
+	p.ID, p.Caller, p.Until = rand.Text(), c.scope(), time.Now().Add(permitTTL).UnixMilli()
 	text, err := json.Marshal(p)
 	if err != nil {
 		return nil, err
@@ -59,7 +53,7 @@ func (s *permits) issue(c *caller, t *record.Task, e *api.Exec) (*api.ExecPermit
 		return nil, err
 	}
 	return &api.ExecPermit{
-		Task:   t.Id,
+		Task:   p.Task,
 		Permit: encoding.EncodeToString(text) + "." + encoding.EncodeToString(signature),
 		Until:  millis(p.Until),
 	}, nil
@@ -76,8 +70,8 @@ func (s *permits) sign(text []byte) ([]byte, error) {
 	return h.Sum(nil), nil
 }
 
-// redeem verifies that a permit is valid for the caller and the task, marks it as used, and returns it.
-func (s *permits) redeem(c *caller, t *record.Task, text string) (*permit, error) {
+// redeem verifies that a permit is valid for the caller and the task or volume, marks it as used, and returns it.
+func (s *permits) redeem(c *caller, task, volume, text string) (*permit, error) {
 	encodedContent, encodedSignature, _ := strings.Cut(text, ".")
 	content, _ := encoding.DecodeString(encodedContent) // a malformed permit fails the signature check
 	signature, _ := encoding.DecodeString(encodedSignature)
@@ -86,7 +80,8 @@ func (s *permits) redeem(c *caller, t *record.Task, text string) (*permit, error
 		return nil, err
 	}
 	var p permit
-	if !hmac.Equal(signature, want) || json.Unmarshal(content, &p) != nil || p.Task != t.Id || p.Caller != c.scope() {
+	if !hmac.Equal(signature, want) || json.Unmarshal(content, &p) != nil ||
+		p.Task != task || p.Volume != volume || p.Caller != c.scope() {
 		return nil, newProblem(http.StatusForbidden, "the permit is not valid here: request one with POST").
 			withKind("forbidden")
 	}

@@ -50,6 +50,8 @@ type execution struct {
 	permits   *permits
 	agents    *http.Client
 	executors *taskexec.Executors
+	run       func(*execution, context.Context, *permit) (status int, err error)
+	volume    string // ID, for a one-off task. Then task is nil until it runs
 	task      *record.Task
 	spec      *api.Spec // of the task
 
@@ -73,7 +75,11 @@ func (x *execution) serve(ctx context.Context, w *responseWriter) {
 	defer cancelConn()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(closeGracePeriod, cancelConn) })()
 	x.conn, x.connCtx = conn, connCtx
-	status, err := x.run(ctx)
+	status := 0
+	allowed, err := x.readPermit(callerOf(ctx))
+	if err == nil {
+		status, err = x.run(x, ctx, allowed)
+	}
 	last := api.ExecState{Status: &status}
 	if err != nil {
 		last = api.ExecState{Problem: &problemOf(err).truncated().Problem}
@@ -95,15 +101,11 @@ func (x *execution) readPermit(c *caller) (*permit, error) {
 	if err := json.Unmarshal(text, &in); err != nil {
 		return nil, newProblem(http.StatusBadRequest, "the first message is not JSON with a permit: %v", err)
 	}
-	return x.permits.redeem(c, x.task, in.Permit)
+	return x.permits.redeem(c, x.task.GetId(), x.volume, in.Permit)
 }
 
-// run runs the permitted command, relays its input and output, and returns its exit status.
-func (x *execution) run(ctx context.Context) (int, error) {
-	allowed, err := x.readPermit(callerOf(ctx))
-	if err != nil {
-		return 0, err
-	}
+// runInTask runs the permitted command, relays its input and output, and returns its exit status.
+func (x *execution) runInTask(ctx context.Context, allowed *permit) (int, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	p, err := x.start(ctx, stop, taskexec.Command{
@@ -119,7 +121,7 @@ func (x *execution) run(ctx context.Context) (int, error) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop(nil)
-	wg.Go(func() { stop(x.keepAlive(ctx)) })
+	wg.Go(func() { stop(x.keepAlive(ctx, x.Heartbeat)) })
 	x.reader.Go(func() { stop(x.forwardInput(p)) })
 	wg.Go(func() { stop(x.waitForTaskEnd(ctx)) })
 	if err := x.sendOutput(p); err != nil {
@@ -135,7 +137,7 @@ func (x *execution) start(ctx context.Context, stop func(error), c taskexec.Comm
 		return taskexec.StartThroughAgent(ctx, x.agents, x.task, x.spec, c)
 	}
 	p, err := x.startThroughExecutor(ctx, stop, c)
-	if !taskexec.IsUnanswered(err) || x.task.Docker || c.Sidecar != "" {
+	if !taskexec.IsUnanswered(err) || x.task.Docker || c.Sidecar != "" || x.volume != "" {
 		return p, err
 	}
 	x.Log.Warn("exec falls back to the task's agent", "error", err)
@@ -201,8 +203,8 @@ func (x *execution) sendState(state api.ExecState) error {
 
 // keepAlive sends empty messages until ctx ends, because reverse proxies close connections that are idle. It
 // returns an error if the client is gone, which forwardInput cannot notice while the command does not read its input.
-func (x *execution) keepAlive(ctx context.Context) error {
-	tick := time.NewTicker(x.Heartbeat)
+func (x *execution) keepAlive(ctx context.Context, interval time.Duration) error {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		select {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -73,7 +74,7 @@ func (s jobHandlers) listJobs(
 
 // matchesFilter reports whether a job has the requested workflow, kind, state, upstream job and labels.
 func (s jobHandlers) matchesFilter(v *engine.View, r *record.Job, in *listJobsInput) bool {
-	if in.Workflow != "" && in.Workflow != cmp.Or(r.Workflow, "none") {
+	if r.OneOff != "" || in.Workflow != "" && in.Workflow != cmp.Or(r.Workflow, "none") {
 		return false
 	}
 	if in.Kind != "" || in.State != "" || in.Failing {
@@ -133,7 +134,7 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 	if in.revision != nil && in.IfNoneMatch != "" {
 		return nil, invalidInput("header.If-None-Match", in.IfNoneMatch, "excludes If-Match: send only one of them")
 	}
-	job, warnings, err := s.resolveJob(ctx, spec)
+	job, warnings, err := s.resolveJob(ctx, spec, admit.Deploy)
 	if err != nil {
 		return nil, err
 	}

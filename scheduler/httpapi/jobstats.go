@@ -21,6 +21,9 @@ type JobStats struct {
 func (s *common) JobStats(yield func(JobStats) bool) {
 	v := s.Scheduler.View()
 	v.Jobs("", func(r *record.Job) bool {
+		if r.OneOff != "" {
+			return true
+		}
 		f := s.factsOf(v, r)
 		out := JobStats{Job: r.Key, Kind: f.kind, CreatedAt: r.CreatedAt, Tasks: f.tasks.Counts,
 			Scheduled: f.scheduled, SucceededAt: r.Results.GetSucceededAt()}

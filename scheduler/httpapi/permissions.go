@@ -11,7 +11,7 @@ type permission struct {
 	// read means that access.reads may allow the operation to more callers. It is unset for operations that reveal
 	// secrets or the actions of other callers.
 	read bool
-	// production, if set, replaces role for tasks in production stages.
+	// production, if set, replaces role for tasks and volumes in production stages.
 	production access.Role
 }
 
@@ -58,6 +58,9 @@ var (
 	anyone           = permission{scope: public}
 	anyAuthenticated = permission{scope: authenticated}
 	otherSchedulers  = permission{scope: ofScheduler}
-	// execPermission is stricter in production than a deploy, which others can review.
-	execPermission = permission{role: access.Deployer, scope: ofTask, production: access.Operator}
 )
+
+// execPermission is stricter in production than a deploy, which others can review.
+func execPermission(scope resource) permission {
+	return permission{role: access.Deployer, scope: scope, production: access.Operator}
+}

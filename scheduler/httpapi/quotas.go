@@ -78,7 +78,7 @@ func (s quotaHandlers) quotasOf(v *engine.View, c *caller, include func(team str
 		}
 	}
 	v.Jobs("", func(r *record.Job) bool {
-		if !counts(r.Key) {
+		if !counts(r.Key) || r.OneOff != "" {
 			return true
 		}
 		switch p := s.specs.Get(v.Deploy(r.Key, r.Deploy)); {

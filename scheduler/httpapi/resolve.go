@@ -25,7 +25,7 @@ func (s *common) newResolver() *resolve.Resolver {
 }
 
 // resolveJob returns the job that core gets for a spec, and the warnings of its lookups.
-func (s *common) resolveJob(ctx context.Context, spec *api.Spec) (*admit.Job, []string, error) {
+func (s *common) resolveJob(ctx context.Context, spec *api.Spec, action admit.Action) (*admit.Job, []string, error) {
 	v := s.Scheduler.View()
 	if isRetry(ctx, v) {
 		job, err := admit.Expand(spec, nil)
@@ -35,7 +35,7 @@ func (s *common) resolveJob(ctx context.Context, spec *api.Spec) (*admit.Job, []
 	if err != nil {
 		return nil, nil, err
 	}
-	jobs, err := s.copyImages(ctx, core.PlanJobs{Jobs: []*admit.Job{job}})
+	jobs, err := s.copyImages(ctx, core.PlanJobs{Jobs: []*admit.Job{job}, Action: action})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -269,8 +269,9 @@ func (r routes) workflows() {
 		summary: "Remove a pool that no workflow uses", perm: deployer(ofSecret)}, pools.removePool)
 }
 
+const volumePath = "/v1/volumes/{volume}"
+
 func (r routes) volumes() {
-	const volumePath = "/v1/volumes/{volume}"
 	s := volumeHandlers{r.common}
 	r.tag = "volumes"
 	read(r, operation{id: "list-volumes", route: "GET /v1/volumes",
@@ -280,6 +281,8 @@ func (r routes) volumes() {
 	handle(r, operation{id: "abandon-volume", route: "POST " + volumePath + "/abandon",
 		summary: "Give up the volumes of an instance, so that it starts with empty ones",
 		perm:    operator(ofVolume)}, s.abandonVolume)
+	handle(r, operation{id: "reattach-volume", route: "POST " + volumePath + "/reattach",
+		summary: "Give an abandoned volume back to its instance", perm: operator(ofVolume)}, s.reattachVolume)
 	handle(r, operation{id: "remove-volume", route: "DELETE " + volumePath,
 		summary: "Destroy a persistent volume with its data", perm: operator(ofVolume)}, s.removeVolume)
 	handle(r, operation{id: "forget-volume", route: "POST " + volumePath + "/forget",
@@ -306,17 +309,27 @@ func (r routes) exec() {
 		summary: "Request a permit to run a command inside a running task",
 		description: "Records the command in the audit log, and returns a permit for `GET " + path +
 			"`, which runs it. In production stages, this needs the role `operator` and a reason.",
-		perm: execPermission, maxBody: maxNotesBody}, exec.execTask)
+		perm: execPermission(ofTask), maxBody: maxNotesBody}, exec.execTask)
 	handle(r, operation{id: "attach-exec", route: "GET " + path,
 		summary:     "Run a command inside of a running task, over a WebSocket",
 		description: "The first message has the permit. See docs/reference/api.md for the others.",
-		perm:        execPermission, extraStatuses: []int{http.StatusUpgradeRequired}, content: webSocket},
+		perm:        execPermission(ofTask), extraStatuses: []int{http.StatusUpgradeRequired}, content: webSocket},
 		exec.attachExec)
 	// A header proves that the caller has the task's key.
 	r.handleRaw(operation{id: "accept-executor", route: "GET " + execstream.Path, perm: anyone, unlimited: true},
 		exec.acceptExecutor)
 	r.handleRaw(operation{id: "invite-executor", route: "POST " + invitationsPath, perm: otherSchedulers, local: true},
 		exec.receiveInvitation)
+	r.tag = "volumes"
+	write(r, operation{id: "exec-volume", route: "POST " + volumePath + "/exec",
+		summary:     "Start a task on a volume, and request a permit to run one command in it",
+		description: "Like `POST " + path + "`. The volume's instance waits until the command has ended.",
+		perm:        execPermission(ofVolume), maxBody: maxNotesBody}, exec.execVolume)
+	handle(r, operation{id: "attach-volume-exec", route: "GET " + volumePath + "/exec",
+		summary:     "Run a command on a volume, over a WebSocket",
+		description: "Like `GET " + path + "`, but it first waits for the task to start.",
+		perm:        execPermission(ofVolume), extraStatuses: []int{http.StatusUpgradeRequired}, content: webSocket},
+		exec.attachVolumeExec)
 }
 
 func (r routes) files() fileHandlers { return fileHandlers{r.common, tasklog.NewClient(r.Agents)} }

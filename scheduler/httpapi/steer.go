@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 )
 
 // writeDeploy executes a write of a deploy. A repeated request returns the same deploy in its current
@@ -39,7 +40,7 @@ func (in *startDeployInput) read(ctx context.Context, body []byte) (*api.DeployR
 func (s deployHandlers) startDeploy(
 	ctx context.Context, in *startDeployInput, body *api.DeployRequest,
 ) (*opResponse[api.WrittenDeploy], error) {
-	job, warnings, err := s.resolveJob(ctx, body.Spec)
+	job, warnings, err := s.resolveJob(ctx, body.Spec, admit.Deploy)
 	if err != nil {
 		return nil, inSpec(err)
 	}

@@ -125,7 +125,7 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 	var used placement.Amounts // by the current team
 	var deploying []*record.Deploy
 	v.Jobs("", func(r *record.Job) bool {
-		if !sees(r.Key) {
+		if !sees(r.Key) || r.OneOff != "" {
 			return true
 		}
 		name := api.JobKey(r.Key).Team()

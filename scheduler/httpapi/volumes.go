@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
@@ -75,13 +76,17 @@ func (s volumeHandlers) abandonVolume(ctx context.Context, in *VolumeChange) (*o
 	return s.executeConfirmed(ctx, in, core.AbandonVolume{ID: in.Volume})
 }
 
+func (s volumeHandlers) reattachVolume(ctx context.Context, in *VolumeChange) (*opResponse[api.Changed], error) {
+	return s.executeConfirmed(ctx, in, core.ReattachVolume{ID: in.Volume})
+}
+
 type removeVolumeInput struct {
 	VolumeChange
-	Force bool `query:"force" doc:"Erase a mount disk although it may not have the volume's data"`
+	Force bool `query:"force" doc:"Erase the disk without verifying that it has the volume's data"`
 }
 
 func (s volumeHandlers) removeVolume(ctx context.Context, in *removeVolumeInput) (*opResponse[api.Changed], error) {
-	if in.Force || s.Scheduler.View().Volume(in.Volume).GetMount() != "" {
+	if in.Force {
 		if p := callerOf(ctx).requireGrant(access.Grant{Role: access.Operator, Team: access.AllTeams}); p != nil {
 			p.Detail += "; Mesos erases a whole mount disk, whichever one is mounted at that path"
 			return nil, p
@@ -102,7 +107,7 @@ func (s volumeHandlers) executeConfirmed(
 		return nil, in.notFound()
 	case in.Confirm != r.Job:
 		return nil, invalidInput("query.confirm", in.Confirm,
-			"must be %s, the job of the volume, since this cannot be undone", r.Job)
+			"must be %s, the job of the volume, to confirm the request", r.Job)
 	}
 	return s.executeChange(ctx, op)
 }
@@ -112,7 +117,7 @@ func volumeOf(v *engine.View, r *record.Volume) api.PersistentVolume {
 		ID: r.Id, Job: r.Job, Instance: int(r.Instance), Name: r.Name, State: r.Status(),
 		Size: placement.BytesOf(r.Size), Disk: api.DiskRoot, Mount: r.Mount, Agent: r.Agent, Host: r.Host,
 		Reserved: resources(placement.ReservedWith(r)), Orphaned: r.Orphaned, Abandoned: r.Abandoned,
-		Problem: r.Trouble(), CreatedAt: millis(r.CreatedAt),
+		Problem: r.Trouble(), CreatedAt: millis(r.CreatedAt), Usage: r.Usage(time.Now()),
 	}
 	if r.Mount != "" {
 		out.Disk = api.DiskMount

@@ -63,16 +63,37 @@ func testVolumes_AreHiddenFromOtherTeams_AndRemovedOnlyWithConfirmation(t *testi
 	require.True(t, w.engine.View().Volume(ids[0]).IsLeaving())
 }
 
-func TestVolumes_MountDisksAreErasedOnlyByOperatorsOfAllTeams(t *testing.T) {
-	bubble.Run(t, testVolumes_MountDisksAreErasedOnlyByOperatorsOfAllTeams)
+func TestVolumes_MountDisksAreErasedByForceOnlyByOperatorsOfAllTeams(t *testing.T) {
+	bubble.Run(t, testVolumes_MountDisksAreErasedByForceOnlyByOperatorsOfAllTeams)
 }
-func testVolumes_MountDisksAreErasedOnlyByOperatorsOfAllTeams(t *testing.T) {
+func testVolumes_MountDisksAreErasedByForceOnlyByOperatorsOfAllTeams(t *testing.T) {
 	w := begin(t, withAccess(httpapi.ReadsTeam))
 	id := w.listVolumesAt("/mnt/a", "shop/prod/db")[0]
-	path := "/v1/volumes/" + id + "?confirm=shop/prod/db"
+	path := "/v1/volumes/" + id + "?confirm=shop/prod/db&force=true"
 	p := w.do("DELETE", path, "", w.token("admin", "shop")).problem(http.StatusForbidden)
 	require.Contains(t, p.Detail, "whichever one is mounted")
 	require.False(t, w.engine.View().Volume(id).IsLeaving())
 	w.must("DELETE", path, "", w.token("operator", "*"))
 	require.True(t, w.engine.View().Volume(id).IsLeaving())
+}
+
+func TestExecVolume_HasTheRulesOfExec_AndNoListedJob(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t, withAccess(httpapi.ReadsTeam))
+		w.features()
+		ids := w.listVolumes("shop/prod/db", "shop/test/db")
+		prod, test := "/v1/volumes/"+ids[0]+"/exec", "/v1/volumes/"+ids[1]+"/exec"
+		deployer, operator := w.token("deployer", "shop"), w.token("operator", "shop")
+		const command = `{"command":["ls"]}`
+		w.do("POST", prod, command, deployer).problem(http.StatusForbidden)
+		require.Contains(t, w.do("POST", prod, command, operator).body, "the audit log needs one")
+		w.do("POST", test, command, w.token("operator", "web")).problem(http.StatusNotFound)
+		w.must("POST", test, command, deployer)
+		require.NotContains(t, w.do("GET", "/v1/jobs", "", deployer).body, "volume--")
+
+		c := w.clientWith(operator)
+		_, err := c.ExecVolume(ctx, ids[0], api.VolumeExec{Command: []string{"ls"}, Reason: "look"},
+			client.ExecStreams{})
+		require.ErrorContains(t, err, "not launched within 2m")
+	})
 }

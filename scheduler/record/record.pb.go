@@ -897,10 +897,13 @@ type Job struct {
 	PastSchedules []*PastSchedule `protobuf:"bytes,41,rep,name=past_schedules,proto3" json:"past_schedules,omitempty"`  // oldest first
 	Results       *Results        `protobuf:"bytes,70,opt,name=results,proto3" json:"results,omitempty"`                // of its runs; unset until one has ended
 	// For a per-agent service: the gaps in the numbers of its instances, in order. They do not count in instances.
-	Vacant        []uint32 `protobuf:"varint,71,rep,packed,name=vacant,proto3" json:"vacant,omitempty"`
-	Uncovered     string   `protobuf:"bytes,72,opt,name=uncovered,proto3" json:"uncovered,omitempty"` // for a per-agent service: why some matching agents get no instance; "" if all do
-	StopWait      string   `protobuf:"bytes,73,opt,name=stop_wait,proto3" json:"stop_wait,omitempty"` // why an instance keeps a task that should be replaced; "" if none does
-	Misplaced     string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"` // why an instance that cannot move is not where its spec wants it; "" if all are
+	Vacant    []uint32 `protobuf:"varint,71,rep,packed,name=vacant,proto3" json:"vacant,omitempty"`
+	Uncovered string   `protobuf:"bytes,72,opt,name=uncovered,proto3" json:"uncovered,omitempty"` // for a per-agent service: why some matching agents get no instance; "" if all do
+	StopWait  string   `protobuf:"bytes,73,opt,name=stop_wait,proto3" json:"stop_wait,omitempty"` // why an instance keeps a task that should be replaced; "" if none does
+	Misplaced string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"` // why an instance that cannot move is not where its spec wants it; "" if all are
+	// Set for the temporary job of a one-off task.
+	Volume        string `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`   // ID
+	OneOff        string `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"` // api.OneOff
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1134,6 +1137,20 @@ func (x *Job) GetStopWait() string {
 func (x *Job) GetMisplaced() string {
 	if x != nil {
 		return x.Misplaced
+	}
+	return ""
+}
+
+func (x *Job) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *Job) GetOneOff() string {
+	if x != nil {
+		return x.OneOff
 	}
 	return ""
 }
@@ -4169,7 +4186,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
-	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xe7\a\n" +
+	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\x99\b\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -4204,7 +4221,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06vacant\x18G \x03(\rR\x06vacant\x12\x1c\n" +
 	"\tuncovered\x18H \x01(\tR\tuncovered\x12\x1c\n" +
 	"\tstop_wait\x18I \x01(\tR\tstop_wait\x12\x1c\n" +
-	"\tmisplaced\x18J \x01(\tR\tmisplaced\"L\n" +
+	"\tmisplaced\x18J \x01(\tR\tmisplaced\x12\x16\n" +
+	"\x06volume\x18Z \x01(\tR\x06volume\x12\x18\n" +
+	"\aone_off\x18[ \x01(\tR\aone_off\"L\n" +
 	"\fPastSchedule\x12\x12\n" +
 	"\x04cron\x18\x01 \x01(\tR\x04cron\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x14\n" +

@@ -1,6 +1,11 @@
 package record
 
-import "github.com/perigee-sched/perigee/api"
+import (
+	"cmp"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+)
 
 // PrefixVolume is the prefix of the keys of persistent volumes.
 const PrefixVolume = "volume/"
@@ -42,6 +47,8 @@ func (v *Volume) Trouble() string {
 		advice = "; if the machine is gone for good, run `perigee volume remove --forget " + v.Id + "`"
 	}
 	switch {
+	case v.RemoveFailure != "":
+		return "was not removed: " + v.RemoveFailure + "; repair that and remove it again, or use --force"
 	case v.State == VolumeState_VOLUME_STATE_LOST:
 		return "is lost: the agent on " + v.Host + " no longer has it" + advice
 	case v.UnreachableAt != 0 && v.IsAttached() && v.Orphaned == "":
@@ -52,4 +59,25 @@ func (v *Volume) Trouble() string {
 		return "is lost: its disk on " + v.Host + " was wiped or replaced, or is not mounted" + advice
 	}
 	return v.Problem
+}
+
+// BelongsWith reports whether one task uses both volumes of a job, or did until they were abandoned.
+func (v *Volume) BelongsWith(other *Volume) bool {
+	if v.Instance != other.Instance || v.Agent != other.Agent || v.Abandoned != other.Abandoned || other.IsLeaving() {
+		return false
+	}
+	// Earlier versions recorded no time.
+	return !v.Abandoned || cmp.Or(v.AbandonedAt, v.CreatedAt) == cmp.Or(other.AbandonedAt, other.CreatedAt)
+}
+
+// Usage returns the last measurement, or nil if there is none of the data that the volume has now.
+func (v *Volume) Usage(now time.Time) *api.VolumeUsage {
+	if v.MeasuredAt == 0 || v.Status() == api.VolumeLost {
+		return nil
+	}
+	at, size := time.UnixMilli(v.MeasuredAt).UTC(), v.Size/1000*int64(api.MiB)
+	return &api.VolumeUsage{
+		UsedBytes: v.UsedBytes, AvailableBytes: max(min(size-v.UsedBytes, v.FreeBytes), 0), MeasuredAt: at,
+		Stale: v.UnreachableAt != 0 || now.Sub(at) > 3*api.VolumeReportInterval,
+	}
 }

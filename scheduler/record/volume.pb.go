@@ -99,7 +99,7 @@ type Volume struct {
 	Task          string                 `protobuf:"bytes,12,opt,name=task,proto3" json:"task,omitempty"`                      // the last one that was launched with it
 	Used          bool                   `protobuf:"varint,13,opt,name=used,proto3" json:"used,omitempty"`                     // a task has run on it
 	Wiped         bool                   `protobuf:"varint,14,opt,name=wiped,proto3" json:"wiped,omitempty"`                   // the last executor did not find its data
-	Abandoned     bool                   `protobuf:"varint,15,opt,name=abandoned,proto3" json:"abandoned,omitempty"`           // its instance never uses it again
+	Abandoned     bool                   `protobuf:"varint,15,opt,name=abandoned,proto3" json:"abandoned,omitempty"`           // its instance does not use it, unless a user reattaches it
 	Orphaned      string                 `protobuf:"bytes,16,opt,name=orphaned,proto3" json:"orphaned,omitempty"`              // why no instance needs it; "" if one does
 	UnreachableAt int64                  `protobuf:"varint,17,opt,name=unreachable_at,proto3" json:"unreachable_at,omitempty"` // since when its agent is not connected to the master
 	Problem       string                 `protobuf:"bytes,18,opt,name=problem,proto3" json:"problem,omitempty"`                // why its reservation is not as it should be
@@ -114,6 +114,18 @@ type Volume struct {
 	Attributes    map[string]string `protobuf:"bytes,25,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its agent
 	Evicted       bool              `protobuf:"varint,26,opt,name=evicted,proto3" json:"evicted,omitempty"`                                                                                // a drain has stopped its instance, which has not served since
 	DrainList     string            `protobuf:"bytes,27,opt,name=drain_list,proto3" json:"drain_list,omitempty"`                                                                           // the Hold.list whose next machine waits until it does
+	AbandonedAt   int64             `protobuf:"varint,50,opt,name=abandoned_at,proto3" json:"abandoned_at,omitempty"`                                                                      // the same for volumes that were abandoned together
+	Forced        bool              `protobuf:"varint,51,opt,name=forced,proto3" json:"forced,omitempty"`                                                                                  // it is removed without verification
+	ExecFailure   string            `protobuf:"bytes,52,opt,name=exec_failure,proto3" json:"exec_failure,omitempty"`                                                                       // why its last task for `volume exec` ended early
+	RemoveFailure string            `protobuf:"bytes,53,opt,name=remove_failure,proto3" json:"remove_failure,omitempty"`                                                                   // why its last removal was called off
+	// Of the last task that ran on it, for one-off tasks after the job is gone.
+	Image       string `protobuf:"bytes,54,opt,name=image,proto3" json:"image,omitempty"`
+	ImageConfig []byte `protobuf:"bytes,55,opt,name=image_config,proto3" json:"image_config,omitempty"` // JSON of api.ImageConfig, with only what starts its container
+	User        string `protobuf:"bytes,56,opt,name=user,proto3" json:"user,omitempty"`
+	// The last measurement.
+	MeasuredAt    int64 `protobuf:"varint,57,opt,name=measured_at,proto3" json:"measured_at,omitempty"`
+	UsedBytes     int64 `protobuf:"varint,58,opt,name=used_bytes,proto3" json:"used_bytes,omitempty"`
+	FreeBytes     int64 `protobuf:"varint,59,opt,name=free_bytes,proto3" json:"free_bytes,omitempty"` // of its file system
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -337,11 +349,81 @@ func (x *Volume) GetDrainList() string {
 	return ""
 }
 
+func (x *Volume) GetAbandonedAt() int64 {
+	if x != nil {
+		return x.AbandonedAt
+	}
+	return 0
+}
+
+func (x *Volume) GetForced() bool {
+	if x != nil {
+		return x.Forced
+	}
+	return false
+}
+
+func (x *Volume) GetExecFailure() string {
+	if x != nil {
+		return x.ExecFailure
+	}
+	return ""
+}
+
+func (x *Volume) GetRemoveFailure() string {
+	if x != nil {
+		return x.RemoveFailure
+	}
+	return ""
+}
+
+func (x *Volume) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *Volume) GetImageConfig() []byte {
+	if x != nil {
+		return x.ImageConfig
+	}
+	return nil
+}
+
+func (x *Volume) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Volume) GetMeasuredAt() int64 {
+	if x != nil {
+		return x.MeasuredAt
+	}
+	return 0
+}
+
+func (x *Volume) GetUsedBytes() int64 {
+	if x != nil {
+		return x.UsedBytes
+	}
+	return 0
+}
+
+func (x *Volume) GetFreeBytes() int64 {
+	if x != nil {
+		return x.FreeBytes
+	}
+	return 0
+}
+
 var File_scheduler_record_volume_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xa4\x06\n" +
+	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xdc\b\n" +
 	"\x06Volume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x1a\n" +
@@ -376,7 +458,21 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\aevicted\x18\x1a \x01(\bR\aevicted\x12\x1e\n" +
 	"\n" +
 	"drain_list\x18\x1b \x01(\tR\n" +
-	"drain_list\x1a=\n" +
+	"drain_list\x12\"\n" +
+	"\fabandoned_at\x182 \x01(\x03R\fabandoned_at\x12\x16\n" +
+	"\x06forced\x183 \x01(\bR\x06forced\x12\"\n" +
+	"\fexec_failure\x184 \x01(\tR\fexec_failure\x12&\n" +
+	"\x0eremove_failure\x185 \x01(\tR\x0eremove_failure\x12\x14\n" +
+	"\x05image\x186 \x01(\tR\x05image\x12\"\n" +
+	"\fimage_config\x187 \x01(\fR\fimage_config\x12\x12\n" +
+	"\x04user\x188 \x01(\tR\x04user\x12 \n" +
+	"\vmeasured_at\x189 \x01(\x03R\vmeasured_at\x12\x1e\n" +
+	"\n" +
+	"used_bytes\x18: \x01(\x03R\n" +
+	"used_bytes\x12\x1e\n" +
+	"\n" +
+	"free_bytes\x18; \x01(\x03R\n" +
+	"free_bytes\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*\xac\x01\n" +

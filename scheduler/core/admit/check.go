@@ -18,6 +18,7 @@ const (
 	Rollback
 	Run // a run of an older deploy
 	Scale
+	OneOff // a task beside the job, with a part of its spec
 )
 
 // Request is a job to admit.

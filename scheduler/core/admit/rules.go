@@ -16,7 +16,7 @@ type rule struct {
 
 const (
 	newSpec = Deploy | StartGroup | BeginMember
-	anySpec = newSpec | Rollback | Run
+	anySpec = newSpec | Rollback | Run | OneOff
 )
 
 // rules lists all admission rules. Temporary conflicts come last, so that they hide no others.

@@ -137,6 +137,9 @@ func (p *Placer) SetLastResort(host string, lastResort bool) {
 
 // isBarredFrom reports whether an agent is barred for the tasks of a class.
 func (cl *Class) isBarredFrom(a *agent) bool {
+	if cl.binding != nil && cl.binding.IsOneOff {
+		return a.mesosBarred == BarredDeactivated
+	}
 	return a.barred != BarredNot && (a.barred != BarredRegion || !cl.leavesRegion)
 }
 

@@ -30,6 +30,8 @@ type Demand struct {
 	Missing       Amounts // to reserve on that agent
 	// IsMet means that the task needs no operation on the reservation.
 	IsMet bool
+	// IsOneOff means that the task only maintains the volumes, so neither a drain nor their region bars it.
+	IsOneOff bool
 	// Wait is why no offer would help at present, or "".
 	Wait string
 
@@ -127,6 +129,11 @@ func (p *Placer) OffersMount(agent, root string) bool {
 		}
 	}
 	return false
+}
+
+// IsDockerOnly reports whether an agent runs no task without an image.
+func (p *Placer) IsDockerOnly(agent string) bool {
+	return p.agents[agent] != nil && p.agents[agent].images.DockerOnly
 }
 
 // HasRoom reports whether an agent seems to have some amounts free.

@@ -1,0 +1,284 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// A one-off task is the only run of a temporary batch job, since the volume's own job may be gone. That job borrows the
+// volumes as its instance 0, so its task is queued, reserved for and launched like any other. The loan is not stored:
+// a new leader removes the job.
+
+// featureOneOffs means that a scheduler would not create new volumes for such a job.
+const featureOneOffs = "one-off-tasks"
+
+const (
+	// oneOffTimeout is how long the task for a command may be pending, in ms.
+	oneOffTimeout = 120_000
+	// verificationTTL is how long after the launch of its verification a volume may be destroyed, in ms.
+	verificationTTL = 120_000
+)
+
+// ExecVolume starts a one-off task that waits for a command. The result has the task and its temporary job.
+type ExecVolume struct {
+	ID string
+	// Job is a OneOffSpec with the volume, and any others of its instance.
+	Job     *admit.Job
+	Command []string
+	Reason  string
+}
+
+func (op ExecVolume) cost() int                    { return admissionCost(op.Job) }
+func (op ExecVolume) subject(rq *requests) subject { return rq.volumeSubject(op.ID) }
+
+func (op ExecVolume) apply(rq *requests) (Result, *Error) {
+	rq.note("command", truncateAudit(secret.MaskText(commandLine(op.Command))))
+	rq.note("user", rq.cfg.UserOf(op.Job.Spec(), ""))
+	if image := op.Job.Spec().Image; image != "" {
+		rq.note("image", truncateAudit(image))
+	}
+	rq.noteReason(op.Reason, 0)
+	return rq.oneOffs.exec(op)
+}
+
+// OneOffSpec returns the least spec of a one-off task on a volume of a job. Only an old executor runs its command.
+func OneOffSpec(job string) *api.Spec {
+	return &api.Spec{
+		Job: job, Kind: api.KindBatch, Resources: api.Resources{CPUs: 0.01, Memory: 32 * api.MiB},
+		Command: "echo 'perigee-executor is too old for this task: upgrade it' >&2; exit 1",
+	}
+}
+
+func (j *job) oneOff() api.OneOff { return api.OneOff(j.rec.OneOff) }
+func (j *job) isOneOff() bool     { return j.rec.OneOff != "" }
+
+func (o *oneOffs) exec(op ExecVolume) (Result, *Error) {
+	v, spec := o.storage.byID[op.ID], *op.Job.Spec()
+	switch {
+	case v == nil:
+		return Result{}, noSuchVolume(op.ID)
+	case !o.hasFeature(featureOneOffs):
+		return Result{}, conflict("not all schedulers support commands on volumes yet: upgrade them first")
+	}
+	var all []*volume
+	for _, wanted := range spec.Volumes {
+		each := v.siblingNamed(wanted.Name)
+		if each == nil {
+			return Result{}, conflict("the instance of volume %s has just lost %s: try again", op.ID, wanted.Name)
+		}
+		if err := o.checkAvailable(each); err != nil {
+			return Result{}, err
+		}
+		all = insertByAge(all, each)
+	}
+	if err := o.deploys.admission.check(admit.Request{Action: admit.OneOff, Job: op.Job}); err != nil {
+		return Result{}, err
+	}
+	spec.User, o.editVolume(v).ExecFailure = o.cfg.UserOf(&spec, ""), ""
+	t := o.start(api.OneOffExec, v, all, &admit.Unit{Spec: &spec, Lookup: op.Job.Root().Lookup})
+	return Result{Job: t.rec.Job, Task: t.rec.Id, Changed: true}, nil
+}
+
+// siblingNamed returns the volume itself or one that belongs with it, or nil.
+func (v *volume) siblingNamed(name string) *volume {
+	if v.rec.Name == name {
+		return v
+	}
+	for _, other := range v.set.all {
+		if other.rec.Name == name && v.rec.BelongsWith(other.rec) {
+			return other
+		}
+	}
+	return nil
+}
+
+// checkAvailable returns an error unless a volume is free for a command, or is likely to be soon.
+func (o *oneOffs) checkAvailable(v *volume) *Error {
+	rec, t := v.rec, o.userOf(v)
+	switch {
+	case rec.State != volumeReady, rec.UnreachableAt != 0:
+		return conflict("volume %s %s", rec.Id, v.condition())
+	case v.borrower != nil:
+		return conflict("another command runs on volume %s: wait for it, or end it with `perigee remove %s`",
+			rec.Id, v.borrower.key)
+	case t == nil, t.stopping(), t.rec.QuickFailures > 0 && o.now < t.rec.LaunchedAt+oneOffTimeout:
+		return nil
+	}
+	return conflict("task %s uses volume %s: run the command there with `perigee exec %[1]s`, or pause %[3]s first",
+		t.rec.Id, rec.Id, rec.Job)
+}
+
+// condition returns the state of a volume, as a predicate.
+func (v *volume) condition() string { return cmp.Or(v.rec.Trouble(), "is "+string(v.rec.Status())) }
+
+// startVerifications starts the tasks that dismantle has asked for.
+func (o *oneOffs) startVerifications() {
+	for _, v := range o.storage.unverified {
+		u, path := &admit.Unit{Spec: OneOffSpec(v.rec.Job)}, "volume"
+		if o.placer.IsDockerOnly(v.rec.Agent) {
+			if v.rec.Image == "" {
+				o.refuseRemoval(v, "its agent runs only Docker, and no image is known in which to verify its disk")
+				continue
+			}
+			u.Spec.Image, u.Image, path = v.rec.Image, v.rec.ImageConfig, "/volume"
+		}
+		u.Spec.Volumes = []api.Volume{{Name: v.rec.Name, Path: path}}
+		o.start(api.OneOffVerify, v, []*volume{v}, u)
+	}
+	o.storage.unverified = nil
+}
+
+// start lends some volumes, oldest first, to a new job with the spec and lookup of u, and returns its task.
+func (o *oneOffs) start(purpose api.OneOff, v *volume, all []*volume, u *admit.Unit) *task {
+	spec := u.Spec
+	for spec.Job == v.rec.Job || o.jobByKey[spec.Job] != nil || o.storage.byJob[spec.Job] != nil ||
+		o.quarantined.jobs[spec.Job] != nil {
+		spec.Job = api.JobKey(v.rec.Job).Scope() + "/volume--" + o.newID()
+	}
+	spec.Volumes = slices.Clone(spec.Volumes)
+	for i := range spec.Volumes {
+		spec.Volumes[i].Size = api.MiB // so that none grows
+	}
+	admitted, err := admit.Expand(spec, admit.Lookups{"": u.Lookup})
+	if err != nil {
+		panic(err) // the spec is our own, or has been expanded before
+	}
+	units, _ := o.deploys.prepare(admitted) // fails only for a schedule
+	j, set := units[0].job, o.storage.touch(spec.Job)
+	j.rec.OneOff, j.rec.Volume, set.byInstance[0] = string(purpose), v.rec.Id, all
+	for _, each := range all {
+		each.borrower = set
+	}
+	o.storage.touch(v.rec.Job)
+	o.storage.oneOffs[spec.Job] = j
+	actor := cmp.Or(o.actor, byPerigee)
+	o.deploys.putUnit(units[0], nil, PutJob{Notes: Notes{Message: string(purpose) + " volume " + v.rec.Id}}, actor)
+	parameters, _ := units[0].class.bind(&o.ledger, nil)
+	rec := &record.Run{Id: instantID(o.now/1000) + "-" + o.nextID(), RequestedBy: actor}
+	return o.deploys.runs.newRun(j, rec, parameters, runActive, "").task
+}
+
+// reconcile removes a temporary job once it has done its work or cannot, and then returns its volumes.
+func (o *oneOffs) reconcile(j *job) {
+	if !j.isOneOff() {
+		return
+	}
+	o.storage.oneOffs[j.rec.Key] = j
+	if !j.rec.Removing && o.conclude(j) {
+		_, _ = o.deploys.jobs.removeJob(j, byPerigee) // fails only for a workflow
+	}
+	if set := o.storage.touch(j.rec.Key); j.rec.Removing && j.live == 0 {
+		for _, v := range set.attached(0) {
+			v.borrower = nil
+			o.storage.touch(v.rec.Job)
+		}
+		clear(set.byInstance)
+	}
+	if r := j.runs.first; r != nil && r.task != nil && r.task.launched() {
+		o.holds.reopenDrain(r.task.rec.Host)
+	}
+}
+
+// conclude reports whether a temporary job is over, and records a failure with its volume.
+func (o *oneOffs) conclude(j *job) bool {
+	v, interruption, done := o.storage.byID[j.rec.Volume], o.interruption(j), j.finished.first
+	failure := ""
+	switch {
+	case v == nil:
+		return true
+	case interruption != "" && j.oneOff() == api.OneOffVerify: // dismantle asks for another one
+		return true
+	case interruption != "":
+		failure = interruption
+	case done == nil:
+		failure = o.startFailure(j.runs.first)
+	case done.rec.State != runSucceeded && v.verifiedUntil < o.now:
+		failure = cmp.Or(done.rec.Reason, "its task has failed")
+	}
+	if failure != "" && j.oneOff() == api.OneOffExec {
+		o.editVolume(v).ExecFailure = validText(failure)
+	} else if failure != "" {
+		o.refuseRemoval(v, validText(failure))
+	}
+	return failure != "" || done != nil
+}
+
+// interruption returns why a temporary job must not continue, or "".
+func (o *oneOffs) interruption(j *job) string {
+	all := o.storage.byJob[j.rec.Key].attached(0)
+	switch {
+	case len(all) == 0:
+		return "it was stopped, since the leader has changed"
+	case j.rec.Revision > 1:
+		return "it was stopped, since its job was changed"
+	}
+	for _, v := range all {
+		if !v.isLendable() {
+			return "volume " + v.rec.Id + " " + v.condition()
+		}
+	}
+	return ""
+}
+
+// isLendable reports whether a one-off task may still be launched on a volume.
+func (v *volume) isLendable() bool {
+	return !v.gone && !v.rec.Forced && v.rec.UnreachableAt == 0 && (!v.isKnown || v.reserved.Size > 0)
+}
+
+// startFailure returns why the pending task of a run is given up, or "". A verification waits for room without a limit.
+func (o *oneOffs) startFailure(r *run) string {
+	t, isExec, deadline := r.task, r.job.oneOff() == api.OneOffExec, r.rec.CreatedAt+oneOffTimeout
+	switch {
+	case t.launched():
+	case isExec && r.rec.StartedAt != 0:
+		return "it was stopped or lost"
+	case o.now < deadline:
+		o.touchAt(r.job, deadline)
+	case t.rec.QuickFailures > 0:
+		return "its task does not start (" + t.rec.Message + ")"
+	case isExec:
+		return "it was not launched within " + formatMillis(oneOffTimeout) + ": " + o.volumes.offers.explainTask(t)
+	}
+	return ""
+}
+
+// refuseRemoval keeps a volume that could not be verified. Its instance may have a new one by now.
+func (o *oneOffs) refuseRemoval(v *volume, reason string) {
+	rec := o.editVolume(v)
+	rec.State, rec.RemoveFailure, rec.Orphaned = volumeReady, reason, "it was to be removed"
+	if !rec.Abandoned {
+		rec.Abandoned, rec.AbandonedAt = true, o.now
+	}
+	o.emitVolume(v, "volume.stuck", rec.Trouble())
+}
+
+// muteEvents drops the events that would present temporary jobs as a user's. Those of their tasks stay.
+func (o *oneOffs) muteEvents() {
+	all := o.storage.oneOffs
+	if len(all) == 0 {
+		return
+	}
+	o.ready.Events = slices.DeleteFunc(o.ready.Events, func(e *record.Event) bool {
+		kind, _, _ := strings.Cut(e.Type, ".")
+		return all[e.Job] != nil && (kind == "job" || kind == "deploy" || kind == "run")
+	})
+	for key, j := range all {
+		if j.gone {
+			delete(all, key)
+		}
+	}
+}
+
+// reopenDrain makes a machine that was drained wait for a task again.
+func (h *holds) reopenDrain(host string) {
+	if m := h.byHost[host]; m != nil && m.rec.DrainedAt != 0 {
+		h.edit(m).DrainedAt = 0
+		h.armHoldTimer(h.now)
+	}
+}

@@ -1,0 +1,144 @@
+package core
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
+)
+
+// execOnFirst returns a request for a command on the oldest volume.
+func (c *storageCluster) execOnFirst(cpus float64) ExecVolume {
+	v, spec := c.volumes()[0], OneOffSpec(database)
+	spec.Resources.CPUs, spec.Volumes = cpus, []api.Volume{{Name: v.Name, Path: "data", Size: api.GiB}}
+	job, err := admit.Expand(spec, nil)
+	require.NoError(c.t, err)
+	return ExecVolume{ID: v.Id, Job: job, Command: []string{"fsck"}}
+}
+
+func (c *storageCluster) purposeOfFirst() api.OneOff {
+	return c.inUse[c.volumes()[0].Id].Volumes[0].OneOff
+}
+
+func (c *storageCluster) endOnFirst(state MesosState) {
+	v := c.volumes()[0]
+	c.end(c.agent(v.Agent), v.Task, state)
+	c.play()
+}
+
+func TestExecVolume_GoesAheadOfAnInstanceThatFails(t *testing.T) {
+	c := withDatabase(t, 1)
+	require.Contains(t, c.try(c.execOnFirst(1)), "or pause "+database)
+	c.endOnFirst(MesosFailed)
+	c.run(20)
+	c.must(c.execOnFirst(1))
+	require.Empty(t, c.purposeOfFirst(), "the instance may yet recover")
+	require.Contains(t, c.try(c.execOnFirst(1)), "another command")
+	c.endOnFirst(MesosFailed)
+	c.run(200)
+	require.Equal(t, api.OneOffExec, c.purposeOfFirst())
+	require.Contains(t, c.pendingReason(), "perigee volume exec")
+	c.requireVolumes(firstInUse)
+	require.EqualValues(t, 1000, c.core.admission.Budget(database).Reserved.CPUs)
+
+	c.endOnFirst(MesosFinished)
+	c.run(20)
+	require.Empty(t, c.purposeOfFirst())
+	require.Len(t, c.core.jobByKey, 1)
+	require.Len(t, c.core.storage.byJob, 1)
+}
+
+func TestExecVolume_ReservesOnlyWhileItRuns_AndEndsWithItsLeader(t *testing.T) {
+	c := withDatabase(t, 1)
+	c.must(RemoveJob{Job: database})
+	c.seen = func(r Ready) {
+		for _, e := range r.Events {
+			require.Regexp(t, `^task\.`, e.Type)
+		}
+	}
+	c.submit(c.execOnFirst(0.5))
+	c.run(20)
+	c.requireVolumes("0 data orphaned 10GiB 0.51 CPUs in use")
+	require.Contains(t, c.try(RemoveVolume{ID: c.volumes()[0].Id, Force: true}), "a command")
+	c.failOver()
+	c.run(20)
+	c.requireVolumes("0 data orphaned 10GiB")
+	require.Contains(t, c.volumes()[0].ExecFailure, "the leader has changed")
+	require.Empty(t, c.core.jobByKey)
+}
+
+func TestExecVolume_GivesUpWithoutRoom(t *testing.T) {
+	c := withDatabase(t, 1)
+	c.must(PauseJob{Job: database})
+	c.must(c.execOnFirst(500))
+	c.must(ResumeJob{Job: database})
+	c.requireVolumes("0 data ready 10GiB 1.01 CPUs")
+	c.run(100)
+	require.Regexp(t, "not launched within 2m: .*CPUs", c.volumes()[0].ExecFailure)
+	c.requireVolumes(firstInUse)
+}
+
+func TestExecVolume_OnADecommissionedMachine(t *testing.T) {
+	c := withDatabase(t, 1)
+	v := c.volumes()[0]
+	c.must(HoldAgents{Hosts: []string{v.Host}, Drain: true, Decommission: true, DrainTimeout: 1000})
+	c.must(AbandonVolume{ID: v.Id})
+	hold := c.core.holds.byHost[v.Host]
+	require.NotZero(t, hold.rec.DrainedAt)
+	c.must(c.execOnFirst(1))
+	c.requireVolumes("0 data orphaned 10GiB 1.01 CPUs in use", firstInUse)
+	require.Zero(t, hold.rec.DrainedAt)
+	c.endOnFirst(MesosFinished)
+	c.must(RemoveVolume{ID: v.Id})
+	c.requireVolumes(firstInUse)
+	require.NotZero(t, hold.rec.DrainedAt)
+}
+
+func TestRemoveVolume_NeedsARecentVerification(t *testing.T) {
+	c := withDatabase(t, 1)
+	c.must(RemoveJob{Job: database})
+	c.verdict = MesosRunning
+	c.must(RemoveVolume{ID: c.volumes()[0].Id})
+	c.failOver()
+	c.run(130)
+	c.endOnFirst(MesosFinished)
+	c.run(20)
+	require.NotContains(t, c.sent, Destroy)
+	c.endOnFirst(MesosFinished)
+	c.run(20)
+	c.requireVolumes()
+	require.Empty(t, c.core.jobByKey)
+}
+
+func TestOneOffs_WaitForAllSchedulers(t *testing.T) {
+	t.Parallel()
+	c := newStorageCluster(t, 1)
+	c.must(c.database(1, 1, dataVolume, mountVolume))
+	c.must(RemoveJob{Job: database})
+	c.play(Features{slices.DeleteFunc(KnownFeatures(), func(f string) bool { return f == featureOneOffs })})
+	require.Contains(t, c.try(c.execOnFirst(1)), "upgrade them")
+	require.Contains(t, c.try(RemoveVolume{ID: c.volumes()[1].Id}), "upgrade them")
+	c.must(RemoveVolume{ID: c.volumes()[0].Id})
+	c.requireVolumes("0 wal orphaned 200GiB/mnt/small")
+}
+
+func TestReattachVolume_SwapsAllVolumesOfTheInstance(t *testing.T) {
+	t.Parallel()
+	c := newStorageCluster(t, 2)
+	c.must(c.database(1, 1, dataVolume, mountVolume))
+	used := []string{firstInUse, "0 wal ready 200GiB/mnt/small in use"}
+	kept := []string{"0 data orphaned 10GiB", "0 wal orphaned 200GiB/mnt/small"}
+	c.must(AbandonVolume{ID: c.volumes()[0].Id})
+	c.failOver()
+	c.must(ReattachVolume{ID: c.volumes()[1].Id})
+	c.requireVolumes(slices.Concat(used, kept)...)
+	c.must(ReattachVolume{ID: c.volumes()[2].Id})
+	c.requireVolumes(slices.Concat(kept, used)...)
+
+	delete(c.reserved, c.agent(c.volumes()[0].Agent))
+	c.run(1)
+	require.Contains(t, c.try(ReattachVolume{ID: c.volumes()[0].Id}), "is lost")
+}
