@@ -99,6 +99,7 @@ func (l *deployLog) phaseLines(d *api.Deploy, before *api.Rollout) []progressLin
 		return []progressLine{
 			{text: "all instances serve" + v.timeLeft("; the old set is kept for ", cur.Until, " more")},
 		}
+	case api.PhaseReturning: // below
 	}
 	to := "the instances are stopped"
 	if cur.Back != 0 {

@@ -149,8 +149,9 @@ func deployKind(d *api.Deploy) string {
 		return fmt.Sprintf("rollback to %d", d.Of)
 	case api.DeployInPlace:
 		return "in place"
+	default:
+		return string(d.Kind)
 	}
-	return string(d.Kind)
 }
 
 // printDeploySummary prints the outcome of a deploy, or how long it has been in progress, in a line or two.

@@ -24,6 +24,7 @@ func exitCodeForDeploy(s api.DeployState) int {
 		return codeCancelled
 	case api.DeploySuperseded:
 		return codeSuperseded
+	case api.DeployFailed, api.DeployInProgress, api.DeployRollingBack:
 	}
 	return codeDeployFailed
 }

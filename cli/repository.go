@@ -126,8 +126,9 @@ func (o *output) syncState(s api.SyncState) string {
 		return o.paint(green, string(s))
 	case api.SyncFailed:
 		return o.paint(red, string(s))
+	default:
+		return o.paint(yellow, strings.ReplaceAll(string(s), "_", " "))
 	}
-	return o.paint(yellow, strings.ReplaceAll(string(s), "_", " "))
 }
 
 // shortCommit names a commit in a table.

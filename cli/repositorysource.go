@@ -35,6 +35,7 @@ func printJobSources(o *output, sources []api.Repository) {
 			o.printf("  %s\n  `perigee repository show %s` has the details.\n", o.paint(red, r.Trouble()), r.Name)
 		case api.RepositoryWaiting:
 			o.printf("  The newest commit is waiting: `perigee repository show %s` says why.\n", r.Name)
+		case api.RepositoryDegraded, api.RepositoryDeployed, api.RepositoryUnchecked:
 		}
 	}
 }

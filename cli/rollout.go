@@ -98,6 +98,7 @@ func kindSuffix(d *api.Deploy) string {
 		return " (a bounce)"
 	case api.DeployInPlace:
 		return " (in place)"
+	case api.DeployOfSpec:
 	}
 	return ""
 }
@@ -218,6 +219,7 @@ func (v *rolloutView) stepProgress() string {
 	case api.PhaseKeeping:
 		return fmt.Sprintf("%d of %d ", r.Target, d.Instances) + v.paint(green, "serve") +
 			v.timeLeft("; the old set is kept for ", r.Until, " more")
+	case api.PhaseMoving, api.PhaseReturning:
 	}
 	return "to " + strings.TrimSuffix(moved+v.counts(), ": ")
 }
@@ -269,6 +271,7 @@ func (v *rolloutView) waitReason() string {
 		}
 	case api.PhaseBaking, api.PhasePromotion, api.PhaseKeeping:
 		return ""
+	case api.PhaseGate:
 	}
 	if isHeld(r) {
 		return ""

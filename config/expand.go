@@ -94,6 +94,7 @@ func (b *builder) expand(n *strict.Node, p *fieldPath) *strict.Node {
 		if p == nil || !p.isArtifactField(p.name) || !isChecksumField(p.name) {
 			return b.expandString(n, p)
 		}
+	case strict.Bool, strict.Null, strict.Number:
 	}
 	return n
 }

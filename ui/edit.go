@@ -58,6 +58,7 @@ func (v *visit) specText() (string, error) {
 			Command   any `json:"command,omitempty"`
 			Resources any `json:"resources,omitempty"`
 		}{Spec: spec}
+	case api.KindBatch, api.KindCron:
 	}
 	text, err := json.Marshal(shown)
 	if err != nil {

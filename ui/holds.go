@@ -71,8 +71,9 @@ func holdVerb(state api.HoldState) string {
 		return "drained"
 	case api.AgentDecommissioned:
 		return "decommissioned"
+	default:
+		return string(state)
 	}
-	return string(state)
 }
 
 // holdRank is a sort key that puts machines with tasks first.

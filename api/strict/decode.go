@@ -222,6 +222,7 @@ func (d *decoder) decodeText(n *Node, u encoding.TextUnmarshaler, path string) {
 		return
 	case Bool, List, Map:
 		given = n.Describe() // rejected below, with the allowed values
+	case Number, String:
 	}
 	if err := u.UnmarshalText([]byte(given)); err != nil {
 		d.fail(n, path, "%v", err)

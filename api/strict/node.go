@@ -118,6 +118,7 @@ func (n *Node) Describe() string {
 		return "a list"
 	case Map:
 		return "a map"
+	case Null:
 	}
 	return "nothing"
 }

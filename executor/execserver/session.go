@@ -81,6 +81,7 @@ func (s *session) receive() {
 			if json.Unmarshal(payload, &size) == nil {
 				s.resize(size)
 			}
+		default: // from a newer scheduler
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,9 +16,21 @@ import (
 
 // TestHeaders checks that no header of an if or switch statement changes state, since readers skip to the condition.
 func TestHeaders(t *testing.T) {
-	t.Chdir(root)
-	fset := token.NewFileSet()
-	require.NoError(t, filepath.WalkDir(".", func(p string, d fs.DirEntry, err error) error {
+	t.Parallel()
+	fset, files := parseAll(t)
+	for _, f := range files {
+		for n := range ast.Preorder(f) {
+			if changesState(headerOf(n)) {
+				t.Errorf("%s: move this statement out of the header", fset.Position(n.Pos()))
+			}
+		}
+	}
+}
+
+// parseAll returns all Go files by their paths.
+func parseAll(t *testing.T) (*token.FileSet, map[string]*ast.File) {
+	fset, files := token.NewFileSet(), map[string]*ast.File{}
+	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(p string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -26,14 +39,10 @@ func TestHeaders(t *testing.T) {
 		case !strings.HasSuffix(p, ".go"):
 			return nil
 		}
-		f, err := parser.ParseFile(fset, p, nil, parser.SkipObjectResolution)
-		for n := range ast.Preorder(f) {
-			if changesState(headerOf(n)) {
-				t.Errorf("%s: move this statement out of the header", fset.Position(n.Pos()))
-			}
-		}
+		files[p], err = parser.ParseFile(fset, filepath.Join(root, p), nil, parser.SkipObjectResolution)
 		return err
 	}))
+	return fset, files
 }
 
 func headerOf(n ast.Node) ast.Stmt {

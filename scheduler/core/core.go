@@ -191,6 +191,7 @@ func (c *Core) fireTimers() {
 			c.stops.handleTimer()
 		case timerOffers:
 			c.offers.timer = 0 // Step calls adjustOffers in every step
+		case timerBacklog, timerLinger: // they only cause a step
 		}
 	}
 	for {

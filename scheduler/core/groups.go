@@ -139,6 +139,7 @@ func (gs *groups) advanceGroups() bool {
 			gs.advanceGroup(g)
 		case deployRollingBack:
 			gs.advanceRollback(g)
+		default: // it has ended
 		}
 	}
 	return len(dirty) > 0
@@ -186,8 +187,9 @@ func describeOutcome(state record.DeployState) string {
 		return "failed"
 	case deployRolledBack:
 		return "was rolled back"
+	default:
+		return "was " + record.StateName(state)
 	}
-	return "was " + record.StateName(state)
 }
 
 // memberState returns the state and reason of a member's deploy, which may no longer

@@ -68,6 +68,7 @@ func quarantineEvent(q *record.Quarantine, typ string) *record.Event {
 		return &record.Event{Type: typ, Job: q.Name}
 	case api.QuarantineGroup:
 		return &record.Event{Type: typ, Object: q.Name, About: q.About, State: record.StateName(deployInProgress)}
+	case api.QuarantineRepository:
 	}
 	return &record.Event{Type: typ, Object: q.Name, About: q.About}
 }

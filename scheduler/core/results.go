@@ -34,6 +34,7 @@ func (s *state) recordResult(r *run) {
 		s.recordCancellation(j, rec)
 	case runSucceeded:
 		s.recordSuccess(j, rec)
+	case runWaiting, runActive, runSkipped:
 	}
 }
 

@@ -295,6 +295,7 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 			rec.MaxParallel, rec.SkipUpstreamWait, rec.Resolved = n.MaxParallel, n.SkipUpstreamWait, n.Settled
 		case api.KindCron:
 			rec.CountsFor = cmp.Or(n.CountsFor, lastDue)
+		case api.KindBatch, api.KindService:
 		}
 		return j.withInterval(rec), bound[i]
 	}, &result)

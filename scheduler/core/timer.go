@@ -29,7 +29,8 @@ const (
 	timerGone                         // task: Mesos reported it as gone, and it should have stopped by now
 	timerPreempt                      // check whether production tasks fit nowhere
 	timerBacklog                      // continue work that did not fit into the budget of a step
-	timerKinds
+
+	timerKinds = iota
 )
 
 type timer struct {

@@ -74,6 +74,8 @@ func deployProblems(v *engine.View, d *record.Deploy, now time.Time) []api.Atten
 		if r := v.Rollout(d.Job); r != nil && steps.PausedByFailure(r) != "" {
 			outcome, reason = "is paused after a failure", steps.PausedByFailure(r)
 		}
+	case record.DeployState_DEPLOY_STATE_SUCCEEDED, record.DeployState_DEPLOY_STATE_ROLLING_BACK,
+		record.DeployState_DEPLOY_STATE_CANCELLED, record.DeployState_DEPLOY_STATE_SUPERSEDED:
 	}
 	if outcome == "" {
 		return nil

@@ -168,6 +168,7 @@ func processesOf(c *caller, r *record.Task) (all []api.Process) {
 			if r.State.Terminal() { // an executor that was lost or killed sent no last report
 				all[i].State = api.ProcessStopped
 			}
+		case api.ProcessWaiting, api.ProcessFinished, api.ProcessFailed, api.ProcessStopped:
 		}
 	}
 	return all

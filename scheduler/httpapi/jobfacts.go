@@ -98,6 +98,7 @@ func (f *jobFacts) countRuns(v *engine.View, job string) (blocked *record.Run) {
 			if r.Blocked {
 				blocked = r
 			}
+		default: // it has ended
 		}
 		return true
 	})

@@ -157,6 +157,7 @@ func lookupProblem(e *resolve.Error) *problem {
 		return newProblem(http.StatusConflict, "%s", e.Detail).withKind("mirror")
 	case resolve.SignaturesUnavailable:
 		return newProblem(http.StatusServiceUnavailable, "%s", e.Detail).withKind("signature").retryAfter(5)
+	case resolve.ArtifactGone: // below
 	}
 	p := newProblem(http.StatusConflict, "%s", e.Detail).withKind("artifact")
 	p.Errors = e.Fields

@@ -57,6 +57,7 @@ func (l *launcher) operation(op core.VolumeOperation, unreserved, own *resourceP
 		}
 		return mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE,
 			Create: &mesos.Offer_Operation_Create{Volumes: []mesos.Resource{volume}}}, err
+	case core.Grow, core.Destroy: // below
 	}
 	volume, err := own.takeVolume(op.Label.ID)
 	if err != nil {
@@ -76,8 +77,9 @@ func (l *launcher) operation(op core.VolumeOperation, unreserved, own *resourceP
 		own.add(&disk)
 		return mesos.Offer_Operation{Type: mesos.Offer_Operation_DESTROY,
 			Destroy: &mesos.Offer_Operation_Destroy{Volumes: []mesos.Resource{volume}}}, nil
+	default:
+		return mesos.Offer_Operation{}, errors.New("no such operation")
 	}
-	return mesos.Offer_Operation{}, errors.New("no such operation")
 }
 
 // volumePools has offered resources by the ID of the volume that they are reserved for, and unreserved ones under "".

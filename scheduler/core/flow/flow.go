@@ -37,6 +37,8 @@ func StateOf(s record.RunState) State {
 		return Cancelled
 	case record.RunState_RUN_STATE_SKIPPED:
 		return Skipped
+	case record.RunState_RUN_STATE_WAITING, record.RunState_RUN_STATE_ACTIVE:
+	case record.RunState_RUN_STATE_MISSED: // only scheduled runs are, never those of tasks
 	}
 	return Running
 }
@@ -114,8 +116,9 @@ func rootCause(n *Node, d Decision) string {
 		return d.Reason
 	case Cancelled:
 		return n.Name + " was cancelled"
+	default:
+		return n.Name + " failed"
 	}
-	return n.Name + " failed"
 }
 
 // Preview returns the tasks that would run and be skipped in a run that begins with the given resolved tasks, if every
@@ -138,6 +141,7 @@ func (g *Graph) Preview(resolved []*record.ResolvedTask) (run, skipped []*Node) 
 			states[i], run = Succeeded, append(run, n)
 		case Skipped:
 			skipped = append(skipped, n)
+		case Waiting, Succeeded, Failed, UpstreamFailed, Cancelled:
 		}
 	}
 	return run, skipped

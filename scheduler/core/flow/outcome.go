@@ -28,6 +28,7 @@ func Summarize(d *record.OutcomeDetail, runs []*record.Run) {
 				d.FailedItems = append(d.FailedItems,
 					&record.FailedItem{Number: r.Parent.Item, Name: r.Parent.ItemName, Run: r.Id})
 			}
+		case Waiting, Running, Skipped, UpstreamFailed, Cancelled:
 		}
 	}
 	d.Run, d.Reason = main.GetId(), cmp.Or(d.Reason, main.GetReason())

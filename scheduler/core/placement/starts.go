@@ -66,8 +66,9 @@ func awaitsRegistration(t *record.Task) bool {
 	case record.TaskState_TASK_STATE_PENDING, record.TaskState_TASK_STATE_LAUNCHING,
 		record.TaskState_TASK_STATE_STAGING:
 		return !t.Started
+	default:
+		return false
 	}
-	return false
 }
 
 // Starting reports whether the executor of a task may still be starting.

@@ -47,6 +47,7 @@ func (dp *dispatcher) startReads(s *subscription, now int64) {
 			dp.readAsync(s, dp.fetchMarked(s))
 		case readStream:
 			dp.readLog(s, now)
+		case readNone:
 		}
 	}
 }

@@ -44,6 +44,7 @@ func resultState(d *api.Deploy) string {
 		return "FAILED"
 	case api.DeployCancelled, api.DeploySuperseded:
 		return "CANCELED"
+	case api.DeployInProgress, api.DeployRollingBack:
 	}
 	return ""
 }
