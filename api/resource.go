@@ -179,6 +179,7 @@ type PendingReason struct {
 	Agents  int       `json:"agents"`            // how many agents were considered
 	Refused []Refusal `json:"refused,omitempty"` // why agents were ruled out
 	Nearest string    `json:"nearest,omitempty"` // agent that came closest to having enough capacity
+	Fits    bool      `json:"fits,omitempty"`    // whether an agent offers enough, so that they only wait for their turn
 	// Up to ten jobs that hold a port or idle resources that the tasks need; only in the response for one job.
 	Holders []Holder `json:"holders,omitempty"`
 }

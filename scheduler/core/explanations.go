@@ -14,6 +14,7 @@ const notExplained = "the reason is not known yet, since many jobs are pending"
 // explanation is the reason why the tasks of a class were pending after a step.
 type explanation struct {
 	reason  api.PendingReason
+	isKnown bool // otherwise reason is a stand-in
 	holders []api.Holder
 	step    uint64 // 0 if it took no scan of the agents, and so is not worth keeping
 }
@@ -34,7 +35,7 @@ func (c *Core) refreshExplanations() (partial bool) {
 		}
 		e := c.explanations[cl]
 		if e.step == 0 {
-			e.reason = api.PendingReason{Deploy: cl.Deploy, Summary: unknown}
+			e = explanation{reason: api.PendingReason{Deploy: cl.Deploy, Summary: unknown}}
 		}
 		if all[cl] = e; e.step != c.step {
 			outdated = append(outdated, turn{cl, e.step})
@@ -50,7 +51,7 @@ func (c *Core) refreshExplanations() (partial bool) {
 		}
 		j := c.jobByKey[cl.Job]
 		c.trace.job(j, Explaining)
-		e := explanation{reason: c.offers.explain(j.deploy(cl.Deploy).class, cl)}
+		e := explanation{reason: c.offers.explain(j.deploy(cl.Deploy).class, cl), isKnown: true}
 		if c.placer.Visits > visits {
 			e.step, e.holders = c.step, c.placer.Holders(cl)
 			limit -= visitsPerExplanation

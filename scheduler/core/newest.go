@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -64,8 +63,8 @@ func (rn *runs) useNewest(r *run) {
 	if !rec.OwnRetries && rec.Retries == uint32(old.Retries) {
 		rec.Retries = max(uint32(spec.Retries), rec.Failures) // keep the attempt that was already granted
 	}
-	if strings.HasPrefix(rec.Reason, stayReason) {
-		rec.Reason = ""
+	if rec.Stayed {
+		rec.Stayed, rec.Reason = false, ""
 	}
 	if r.task != nil {
 		rn.moveTask(r.task, to.class, rec.Priority)
@@ -79,18 +78,15 @@ func (rn *runs) useNewest(r *run) {
 		Task:  rec.Task, Attempt: rec.Attempts, Reason: fmt.Sprintf("from deploy %d, %s", from.rec.Number, when)})
 }
 
-// stayReason is the prefix of the reason why a run stays on an older deploy. Records contain it, so it
-// must not change.
-const stayReason = "stays on deploy "
-
 // keepDeploy reports, once, that a run cannot use the newest spec.
 func (rn *runs) keepDeploy(r *run, newest *deploy, problem api.ProblemField) {
-	reason := fmt.Sprintf(stayReason+"%d: its parameters do not fit deploy %d: %s %s",
+	reason := fmt.Sprintf("stays on deploy %d: its parameters do not fit deploy %d: %s %s",
 		r.rec.Deploy, newest.rec.Number, problem.Location, problem.Message)
 	if reason = clip(reason, maxRunReason); r.rec.Reason == reason {
 		return
 	}
-	rn.editRun(r).Reason = reason
+	rec := rn.editRun(r)
+	rec.Stayed, rec.Reason = true, reason
 	rn.emitRunEvent(r, "run.stayed")
 }
 

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -89,19 +88,21 @@ func (c *Core) Observe() *Observed {
 		o.LiveTasks += o.Agents[i].Tasks
 	}
 	o.Partial = c.refreshExplanations()
-	waits := cmp.Or(c.offers.launchWaitReason(), placement.WaitsForTurn)
+	fitsNowhere, isThrottled := map[DeployOf]bool{}, c.offers.launchWaitReason() != ""
 	for cl, n := range c.placer.Waiting() {
 		if j := c.jobByKey[cl.Job]; j.target().class.spec.MaxRunning > 0 {
 			o.Launchable[cl.Job] = j.siblings.Launchable()
 		}
 		reasons := o.Pending[cl.Job]
 		i := slices.IndexFunc(reasons, func(r api.PendingReason) bool { return r.Deploy == cl.Deploy })
-		if i >= 0 && reasons[i].Summary != waits && reasons[i].Summary != notExplained {
+		key, e := DeployOf{cl.Job, cl.Deploy}, c.explanations[cl]
+		if fitsNowhere[key] {
 			reasons[i].Tasks += n
 			continue
 		}
-		reason := c.explanations[cl].reason
-		reason.Tasks, o.Holders[DeployOf{cl.Job, cl.Deploy}] = n, c.explanations[cl].holders
+		reason := e.reason
+		fitsNowhere[key] = e.isKnown && !reason.Fits && !(isThrottled && placement.MayFit(reason))
+		reason.Tasks, o.Holders[key] = n, e.holders
 		if i < 0 {
 			o.Pending[cl.Job] = append(reasons, reason)
 			continue

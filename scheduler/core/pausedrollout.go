@@ -71,9 +71,10 @@ func (ro *rollouts) resumeRollout(j *job) {
 	}
 }
 
-func (ro *rollouts) pauseDeploy(r *rollout, reason string) {
+func (ro *rollouts) pauseDeploy(r *rollout, reason, failure string) {
 	rec := ro.editRollout(r)
 	rec.Paused, rec.PauseReason, rec.PausedAt = true, reason, ro.now
+	rec.PauseFailure, rec.FailedAt = failure, ro.now
 	ro.offers.countDeploying(r.job)
 	ro.emitDeploy(r.job, r.deploy, "deploy.paused", reason)
 	ro.touch(r.job)

@@ -24,7 +24,7 @@ func (ro *rollouts) failDeploy(r *rollout, cause string) {
 	case r.rec.Resumed:
 		ro.failAndPause(r, cause)
 	case r.policy.OnFailure == api.FailurePauses:
-		ro.pauseDeploy(r, steps.FailedPause+cause)
+		ro.pauseDeploy(r, "it failed: "+cause, cause)
 	case r.rollsBackOnFailure():
 		ro.beginRollback(r, deployRolledBack, cause)
 	case r.policy.OnFailure == api.FailureRollsBack && !r.rec.AllAtOnce && !r.rec.OneByOne:

@@ -48,7 +48,7 @@ func (ro *rollouts) steerRollout(r *rollout, op SteerDeploy, by string) (changed
 		if r.rec.Paused {
 			return false, nil
 		}
-		ro.pauseDeploy(r, by)
+		ro.pauseDeploy(r, by, "")
 	case SteerResume:
 		if !r.rec.Paused {
 			return false, nil

@@ -206,7 +206,7 @@ func (s *state) markPresent(v *volume, size int64) {
 		if size > was {
 			s.emitVolume(v, "volume.grown", "has "+placement.BytesOf(size).String())
 		}
-	case volumeRemoving:
+	case volumeRemoving, volumeReleasing:
 	}
 }
 

@@ -116,7 +116,7 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 		return fmt.Sprintf("stops once its job can spare it, and another agent has capacity: %d of %d instances serve",
 			serving, v.Job(t.Job).GetInstances())
 	case next.State == record.TaskState_TASK_STATE_PENDING:
-		if p := pendingOf(v, next); p != nil && p.Summary != placement.WaitsForTurn {
+		if p := pendingOf(v, next); p != nil && !p.Fits {
 			return "its replacement " + p.Summary
 		}
 		return "its replacement waits for an agent"

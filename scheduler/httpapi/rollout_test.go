@@ -48,7 +48,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		{"has not begun, its job is paused", moving, true, func(r *record.Rollout) { r.AwaitsResume = true },
 			report{held: api.HeldAtFirst, waits: "to be rolled out when the job is resumed"}},
 		{"failed, and is paused", moving, false, func(r *record.Rollout) {
-			r.Paused, r.PauseReason = true, "it failed: status 1"
+			r.Paused, r.PauseReason, r.PauseFailure = true, "it failed: status 1", "status 1"
 		},
 			report{held: api.HeldByPause, waits: "paused, since it failed: status 1"}},
 		{"moves, no pulse came", moving, false, func(r *record.Rollout) { r.PulseMissed = true },

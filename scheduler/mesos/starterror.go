@@ -36,7 +36,7 @@ const (
 // lacksStartError reports whether the reason for an update may be in the sandbox.
 func lacksStartError(u core.Update) bool {
 	return u.Source == core.SourceAgent && (u.Reason == executorTerminated ||
-		u.Reason == "EXECUTOR_REGISTRATION_TIMEOUT" || strings.HasSuffix(u.Message, dockerErrorHint))
+		u.Reason == "EXECUTOR_REGISTRATION_TIMEOUT" || strings.Contains(u.Message, dockerRunFailed))
 }
 
 // delayStartFailure queues an event for readStartErrors if it needs that, and reports whether it did.

@@ -259,6 +259,7 @@ func Decode(key string, value []byte) (proto.Message, error) {
 	if err := proto.Unmarshal(value, m); err != nil {
 		return nil, fmt.Errorf("decode record %q: %w", key, err)
 	}
+	upgrade(m)
 	return m, nil
 }
 

@@ -1601,6 +1601,8 @@ type Rollout struct {
 	PromotedFully    bool                   `protobuf:"varint,17,opt,name=promoted_fully,proto3" json:"promoted_fully,omitempty"`                      // all later steps may end without promotion, too
 	Paused           bool                   `protobuf:"varint,18,opt,name=paused,proto3" json:"paused,omitempty"`
 	PauseReason      string                 `protobuf:"bytes,19,opt,name=pause_reason,proto3" json:"pause_reason,omitempty"`
+	PauseFailure     string                 `protobuf:"bytes,90,opt,name=pause_failure,proto3" json:"pause_failure,omitempty"` // the failure that paused it, if failed_at equals paused_at
+	FailedAt         int64                  `protobuf:"varint,91,opt,name=failed_at,proto3" json:"failed_at,omitempty"`        // earlier versions keep both when they resume it
 	PausedAt         int64                  `protobuf:"varint,20,opt,name=paused_at,proto3" json:"paused_at,omitempty"`
 	PulseAt          int64                  `protobuf:"varint,21,opt,name=pulse_at,proto3" json:"pulse_at,omitempty"`
 	Failures         map[uint32]uint32      `protobuf:"bytes,22,rep,name=failures,proto3" json:"failures,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by instance
@@ -1783,6 +1785,20 @@ func (x *Rollout) GetPauseReason() string {
 		return x.PauseReason
 	}
 	return ""
+}
+
+func (x *Rollout) GetPauseFailure() string {
+	if x != nil {
+		return x.PauseFailure
+	}
+	return ""
+}
+
+func (x *Rollout) GetFailedAt() int64 {
+	if x != nil {
+		return x.FailedAt
+	}
+	return 0
 }
 
 func (x *Rollout) GetPausedAt() int64 {
@@ -2251,6 +2267,7 @@ type Run struct {
 	TimedOutAt       int64           `protobuf:"varint,53,opt,name=timed_out_at,proto3" json:"timed_out_at,omitempty"`
 	Blocked          bool            `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`       // while it waits: its dependency cannot be met without user action
 	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"` // for a manual run of a cron: the due time that it stands for (Unix seconds)
+	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`         // its reason says why it cannot move to the newest deploy
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2563,6 +2580,13 @@ func (x *Run) GetCountsFor() int64 {
 		return x.CountsFor
 	}
 	return 0
+}
+
+func (x *Run) GetStayed() bool {
+	if x != nil {
+		return x.Stayed
+	}
+	return false
 }
 
 // Progress holds the outcomes of the tasks of a workflow's run.
@@ -4278,8 +4302,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a>\n" +
 	"\x10TaskDeploysEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xcc\n" +
-	"\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x90\v\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -4302,7 +4325,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bpromoted\x18\x10 \x01(\bR\bpromoted\x12&\n" +
 	"\x0epromoted_fully\x18\x11 \x01(\bR\x0epromoted_fully\x12\x16\n" +
 	"\x06paused\x18\x12 \x01(\bR\x06paused\x12\"\n" +
-	"\fpause_reason\x18\x13 \x01(\tR\fpause_reason\x12\x1c\n" +
+	"\fpause_reason\x18\x13 \x01(\tR\fpause_reason\x12$\n" +
+	"\rpause_failure\x18Z \x01(\tR\rpause_failure\x12\x1c\n" +
+	"\tfailed_at\x18[ \x01(\x03R\tfailed_at\x12\x1c\n" +
 	"\tpaused_at\x18\x14 \x01(\x03R\tpaused_at\x12\x1a\n" +
 	"\bpulse_at\x18\x15 \x01(\x03R\bpulse_at\x12D\n" +
 	"\bfailures\x18\x16 \x03(\v2(.perigee.record.v1.Rollout.FailuresEntryR\bfailures\x12$\n" +
@@ -4373,7 +4398,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\xe1\n" +
+	"signatures\"\xf9\n" +
 	"\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
@@ -4425,7 +4450,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\ablocked\x187 \x01(\bR\ablocked\x12\x1e\n" +
 	"\n" +
 	"counts_for\x186 \x01(\x03R\n" +
-	"counts_for\x1a=\n" +
+	"counts_for\x12\x16\n" +
+	"\x06stayed\x18Z \x01(\bR\x06stayed\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +

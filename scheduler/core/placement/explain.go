@@ -58,7 +58,7 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 		}
 	}
 	slices.SortStableFunc(reason.Refused, func(a, b api.Refusal) int { return cmp.Compare(b.Agents, a.Agents) })
-	reason.Summary = summary(reason, counts[fits])
+	reason.Summary, reason.Fits = summary(reason, counts[fits]), counts[fits] > 0
 	if text := p.preferenceText(cl); text != "" {
 		reason.Summary += "; " + text
 	}
@@ -133,7 +133,7 @@ func (cl *Class) diagnose(f filter, a *agent) string {
 
 // MayFit reports whether a reason leaves an agent that has capacity, and at most lacks an offer.
 func MayFit(r api.PendingReason) bool {
-	return strings.HasPrefix(r.Summary, WaitsForTurn) ||
+	return r.Fits ||
 		slices.ContainsFunc(r.Refused, func(f api.Refusal) bool { return f.Filter == filterNames[byOffer] })
 }
 

@@ -8,15 +8,11 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// FailedPause is the prefix of a pause's reason if a failure caused the pause. Reasons given by users
-// start with "by". Records contain this prefix, so it must not change.
-const FailedPause = "it failed: "
-
 // PausedByFailure returns the failure that paused a deploy, "" if a user paused it or it
 // is not paused.
 func PausedByFailure(rec *record.Rollout) string {
-	if cause, failed := strings.CutPrefix(rec.PauseReason, FailedPause); rec.Paused && failed {
-		return cause
+	if rec.Paused && rec.FailedAt == rec.PausedAt {
+		return rec.PauseFailure
 	}
 	return ""
 }
