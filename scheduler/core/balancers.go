@@ -129,8 +129,12 @@ func (b *balancers) edit(j *job) *record.Upstreams {
 
 // load sets the load balancer state of the job's tasks from its record.
 func (b *balancers) load(j *job) {
+	known := upstreamAdded
+	if j.upstreams.rec.Replace { // they may have been removed since the restored backup
+		known = upstreamPending
+	}
 	for _, u := range j.upstreams.rec.All {
-		b.setState(u, upstreamAdded)
+		b.setState(u, known)
 	}
 	for _, u := range slices.Concat(j.upstreams.rec.Change.GetAdd(), j.upstreams.rec.Change.GetRemove()) {
 		b.setState(u, upstreamPending)

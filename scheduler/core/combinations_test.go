@@ -13,6 +13,7 @@ import (
 
 const (
 	frontend    = "shop/prod/frontend"
+	tenPorts    = `"ports":["a","b","c","d","e","f","g","h","i","j"]`
 	indexVolume = `{"name":"index","path":"index","size":"1GiB"}`
 )
 
@@ -80,12 +81,10 @@ func TestStopFirst_CountsOnlyVictimsThatTheirJobCanSpare(t *testing.T) {
 
 func TestStopFirst_CountsPortsWithoutAnOffer(t *testing.T) {
 	c := parallelCluster(t, 1)
-	const ten = `"ports":["a","b","c","d","e","f","g","h","i","j"]`
-	c.must(c.service(replica, 0.01, onFirst, ten, `"instances":100`))
+	c.must(c.service(replica, 0.01, onFirst, tenPorts, `"instances":100`))
 	c.must(c.service(frontend, 1, onFirst, stopsFirst))
-	c.intercept = func(Call) {} // so that no offer comes
-	c.play(Rescinded{c.agents[0].offer})
-	c.requireKept(frontend, c.service(frontend, 1, onFirst, stopsFirst, ten))
+	c.stopOffers()
+	c.requireKept(frontend, c.service(frontend, 1, onFirst, stopsFirst, tenPorts))
 }
 
 func TestStopFirst_ASiblingMayHaveTheFixedPort(t *testing.T) {
@@ -139,4 +138,62 @@ func TestVolumes_ARestorePrefersDataToAVolumeThatWasNeverCreated(t *testing.T) {
 	c.run(330)
 	c.requireVolumes(firstInUse)
 	require.Equal(t, used, c.volumes()[0].Id)
+}
+
+func TestDrain_ABatchWaitsForABrokenInstanceOnlyInProduction(t *testing.T) {
+	t.Parallel()
+	for job, waits := range map[string]bool{database: true, toy: false} {
+		c := newStorageCluster(t, 1)
+		c.must(c.service(job, 1, withData, `"instances":2,"limits":{"host":1}`))
+		c.must(HoldAgents{Hosts: []string{"a0", "a1"}, Drain: true, Batch: 1, DrainTimeout: minute})
+		c.run(90)
+		c.fails = func(uint32) bool { return true }
+		c.submit(ReleaseAgents{Hosts: []string{"a0"}})
+		require.True(t, c.core.holds.byHost["a1"].rec.Waits, "it gets time to recover")
+		c.run(90)
+		require.Equal(t, waits, c.core.holds.byHost["a1"].rec.Waits, job)
+	}
+}
+
+func TestPreempt_NotWherePortsAreMissing(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(replica, 0.01, onFirst, tenPorts, `"instances":100`))
+	c.must(c.service(toy, 13, onFirst, stopsFirst))
+	c.stopOffers()
+	c.must(c.service(frontend, 5, onFirst, tenPorts))
+	c.run(90)
+	require.Len(t, c.ready(toy), 1)
+}
+
+// stopOffers takes back all offers, and makes Mesos ignore further calls.
+func (c *storageCluster) stopOffers() {
+	c.intercept = func(Call) {}
+	for _, a := range c.agents {
+		c.play(Rescinded{a.offer})
+	}
+}
+
+func TestStopFirst_DoesNotCountOnAnAgentThatIsNotListed(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 1, onFirst, stopsFirst))
+	c.stopOffers()
+	c.agents[0].up = false
+	c.run(1)
+	c.requireKept(frontend, RestartInstance{Job: frontend})
+}
+
+func TestStopFirst_ATaskIsNotNearItself(t *testing.T) {
+	c, pair := parallelCluster(t, 1), stopsFirst+`,"instances":2,"limits":{"host":1}`
+	c.must(c.service(frontend, 1, pair))
+	c.requireKept(frontend, c.service(frontend, 1, pair, `"near":{"`+frontend+`":"host"}`))
+}
+
+func TestRollback_OfAnInstanceWithTasksOfTwoOtherDeploys(t *testing.T) {
+	c := parallelCluster(t, 1)
+	const pair = onFirst + `,"instances":2`
+	c.must(c.service(frontend, 1, pair))
+	c.must(c.service(frontend, 2, pair, canary))
+	c.must(c.service(frontend, 10, pair, `"update":{"strategy":"blue-green"}`))
+	c.must(SteerDeploy{Job: frontend, Action: SteerCancel})
+	require.EqualValues(t, 1, c.ready(frontend)[0].Deploy)
 }

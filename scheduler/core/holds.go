@@ -223,7 +223,7 @@ func (h *holds) end(m *hostHold, reason string) {
 	rec := m.rec
 	delete(h.byHost, rec.Host)
 	h.edit(m)
-	m.gone = true
+	m.gone, h.endedAt = true, h.now
 	h.placer.Hold(rec.Host, "")
 	h.placer.SetLastResort(rec.Host, false)
 	h.placer.SetRetired(rec.Host, false)

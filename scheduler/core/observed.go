@@ -43,7 +43,7 @@ type Observed struct {
 	// Features lists the features that all live schedulers support.
 	Features []string
 	// Gauges for metrics.
-	PendingTasks, LiveTasks, OffersHeld int
+	PendingTasks, LiveTasks, OffersHeld, CapacityHolds int
 	// LoopsCut counts how often a step stopped reconciling a job that kept changing. That is a
 	// bug in Perigee, which should be reported.
 	LoopsCut int
@@ -67,7 +67,7 @@ func (c *Core) Observe() *Observed {
 		Subscribed: c.mesos.subscribed, SubscribedAt: c.mesos.since, Master: c.mesos.master,
 		Agents: c.placer.Agents(), Quotas: c.placer.Quotas, Overhead: c.cfg.Overhead,
 		Pending: map[string][]api.PendingReason{}, PendingTasks: c.placer.Queued(), OffersHeld: c.placer.NumOffers(),
-		LoopsCut: c.loopsCut,
+		LoopsCut: c.loopsCut, CapacityHolds: c.placer.Holds(),
 		Features: c.features, FinishedTasks: len(c.retention.tasks.all), FinishedRuns: len(c.retention.runs.all),
 		Unrecorded: c.retention.unrecorded, Launchable: map[string]int{}, Holders: map[DeployOf][]api.Holder{},
 	}

@@ -171,6 +171,11 @@ func (ro *rollouts) rollBackInstance(m *moveBudget, s *slot, instance uint32, in
 		if len(s.live) == 0 {
 			ro.services.startInstance(prev, s, instance)
 		}
+	case s.countActive() > 1: // the failed deploy was replacing a task of yet another one
+		if older := s.live[0]; !older.rec.Ready {
+			t = older
+		}
+		ro.tasks.stop(t, reason)
 	case inBatch:
 		ro.replaceServing(m, t, prev, reason)
 	}

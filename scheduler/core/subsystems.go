@@ -216,6 +216,7 @@ type holds struct {
 	census   *census
 	byHost   map[string]*hostHold
 	areas    map[string]*areaHold
+	endedAt  int64 // when the last hold of a machine ended, Unix ms
 }
 
 // quotas enforces the quotas of teams.

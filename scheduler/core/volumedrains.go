@@ -151,7 +151,8 @@ func (h *holds) evictKilled(t *task) {
 func (h *holds) admitDrain(m *hostHold, down outages) (awaits string) {
 	local := h.instancesOn(m.rec.Host)
 	for _, i := range local {
-		if ok, elsewhere := h.maySpare(i, local, down.of(i.job, h.placer.IsDraining)); !ok && elsewhere > 0 {
+		if ok, elsewhere := h.maySpare(i, local, down.of(i.job, h.placer.IsDraining)); !ok && elsewhere > 0 &&
+			h.awaitsAny(i.job, down[i.job]) {
 			return i.job.rec.Key
 		}
 	}
@@ -161,12 +162,34 @@ func (h *holds) admitDrain(m *hostHold, down outages) (awaits string) {
 	return ""
 }
 
+// awaits reports whether a batch waits for an instance of a job, which may be nil, to serve again. Outside production
+// it does not wait for a broken one, or any team could stop the reboot of a fleet.
+func (h *holds) awaits(j *job, instance uint32) bool {
+	if j == nil || h.isProduction(j) {
+		return true
+	}
+	isDrained := func(v *volume) bool { return h.placer.IsDraining(v.rec.Host) }
+	t := j.slot(instance).newest()
+	return t == nil || slices.ContainsFunc(h.storage.byJob[j.rec.Key].attached(instance), isDrained) ||
+		!t.isCrashLooping() && (t.launched() || h.now < h.since(t.rec.CreatedAt, h.endedAt)+stuckAfter)
+}
+
+func (h *holds) awaitsAny(j *job, instances map[uint32]bool) bool {
+	for instance := range instances {
+		if h.awaits(j, instance) {
+			return true
+		}
+	}
+	return false
+}
+
 // recoveringJobs returns, by Hold.list, one job for each machine that is back while an evicted instance is not.
 func (h *holds) recoveringJobs() map[string][]string {
 	byList, seen := map[string][]string{}, map[string]bool{}
 	for _, job := range sortedKeys(h.storage.byJob) {
 		for _, v := range h.storage.byJob[job].all {
-			if rec := v.rec; rec.DrainList != "" && !seen[rec.Host] && !h.placer.IsDraining(rec.Host) {
+			if rec := v.rec; rec.DrainList != "" && !seen[rec.Host] && !h.placer.IsDraining(rec.Host) &&
+				h.awaits(h.jobByKey[job], rec.Instance) {
 				seen[rec.Host], byList[rec.DrainList] = true, append(byList[rec.DrainList], job)
 			}
 		}

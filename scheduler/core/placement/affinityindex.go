@@ -78,6 +78,10 @@ func (p *Placer) countOnHost(c *affinityIndex, host, value string, known bool, n
 		g = &hostCount{value: value, known: known}
 		c.hosts[host] = g
 	}
+	if known && !g.known { // the others are on an agent that the machine had earlier
+		g.value, g.known = value, true
+		p.countValue(c, value, g.n)
+	}
 	g.n += n
 	if g.n == 0 {
 		delete(c.hosts, host)
@@ -235,11 +239,7 @@ func (p *Placer) countForRules(t *record.Task, cl *Class, n int) {
 	if len(p.affinityList) == 0 && len(cl.apart) == 0 {
 		return
 	}
-	p.linkAffinities(s)
-	for _, c := range s.affinities {
-		value, known := p.valueOf(t, c.attribute)
-		p.countOnHost(c, t.Host, value, known, n)
-	}
+	p.countInAffinities(t, s, n)
 	for i := range cl.apart {
 		r := &cl.apart[i]
 		if r.claims == nil || r.claims.dropped {
@@ -247,5 +247,14 @@ func (p *Placer) countForRules(t *record.Task, cl *Class, n int) {
 		}
 		value, known := p.valueOf(t, r.attribute)
 		p.countOnHost(r.claims, t.Host, value, known, n)
+	}
+}
+
+// countInAffinities adds n to the indexes that count the tasks of a job.
+func (p *Placer) countInAffinities(t *record.Task, s *Siblings, n int) {
+	p.linkAffinities(s)
+	for _, c := range s.affinities {
+		value, known := p.valueOf(t, c.attribute)
+		p.countOnHost(c, t.Host, value, known, n)
 	}
 }

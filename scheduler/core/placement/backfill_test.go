@@ -114,11 +114,13 @@ func TestHold_BackfillsOnlyWithRunsThatEndInTime(t *testing.T) {
 	require.Zero(t, f.started[unknown])
 	require.Contains(t, f.Explain(large, "").Summary, "a0 holds 4 CPUs for it")
 	require.Equal(t, []api.Holder{{Job: large.Job, Host: "a0", Holds: "4 CPUs for a pending task"}}, f.Holders(unknown))
+	require.Equal(t, 1, f.Holds())
 	for long.running > 0 {
 		f.run(1)
 	}
 	f.run(5)
 	require.Equal(t, 1, f.started[large])
+	require.Zero(t, f.Holds())
 }
 
 func TestHold_NotWhereServicesLeaveTooLittle(t *testing.T) {

@@ -83,3 +83,13 @@ func (p *Placer) Claims(cl *Class) (n int) {
 	}
 	return n
 }
+
+// Holds returns on how many agents capacity is held for a task that is being overtaken.
+func (p *Placer) Holds() (n int) {
+	for _, c := range p.claims {
+		if c.isActive() && c.isHold() {
+			n++
+		}
+	}
+	return n
+}

@@ -229,7 +229,11 @@ type domainCounts struct {
 func (s *Siblings) count(t *record.Task, n int) {
 	addCount(s.hosts, t.Host, n)
 	for attribute, counts := range s.domains.by {
-		if value, ok := s.domains.placer.valueOf(t, attribute); ok {
+		value, ok := t.PlacedOn[attribute]
+		if !ok {
+			value, ok = s.domains.placer.valueOnHost(t.Host, attribute)
+		}
+		if ok {
 			addCount(counts, value, n)
 		}
 	}

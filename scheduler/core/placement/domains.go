@@ -121,10 +121,15 @@ func (p *Placer) agentAt(host string) *agent {
 	if p.hosts == nil {
 		p.hosts = make(map[string]*agent, len(p.all))
 		for _, a := range p.all {
-			if b := p.hosts[a.host]; b == nil || a.active && !b.active || a.active == b.active && a.id > b.id {
+			if b := p.hosts[a.host]; b == nil || a.supersedes(b) {
 				p.hosts[a.host] = a
 			}
 		}
 	}
 	return p.hosts[host]
+}
+
+// supersedes reports whether an agent is more likely than another one to be the current agent of their machine.
+func (a *agent) supersedes(b *agent) bool {
+	return cmp.Or(boolDelta(b.active, a.active), len(a.attributes)-len(b.attributes), cmp.Compare(a.id, b.id)) > 0
 }

@@ -156,7 +156,7 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 	for _, a := range p.all {
 		yielded := a.yieldedTo(cl)
 		if !a.active || a.total == (Amounts{}) || a.isPreempted() || len(a.residents) == 0 && yielded == (Amounts{}) ||
-			len(a.offers) > 0 && (a.nports < cl.ports || cl.missesPortInOffers(a)) {
+			cl.ports > 0 && a.availablePorts() < cl.ports || len(a.offers) > 0 && cl.missesPortInOffers(a) {
 			continue
 		}
 		free := a.free

@@ -66,7 +66,15 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 	if r := p.reservationOf(s.Task); r != nil && s.Class.isReserved() {
 		p.stopping, counted = r, r.At
 	}
-	s.Next.siblings.count(counted, -1)
+	count := func(n int) {
+		s.Next.siblings.count(counted, n)
+		if len(s.Next.near) > 0 { // it may be near its own job
+			s.Next.siblings.placed += n
+			p.countInAffinities(counted, s.Next.siblings, n)
+		}
+	}
+	p.resolveAffinity(s.Next) // creates its indexes
+	count(-1)
 	p.prepareRules(s.Next)
 	if len(s.Next.shares.all) > 0 {
 		for t, stays := range s.Next.placed {
@@ -77,7 +85,7 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 	}
 	return func() {
 		p.stopping = nil
-		s.Next.siblings.count(counted, 1)
+		count(1)
 	}
 }
 
@@ -87,6 +95,7 @@ func (p *Placer) afterStop(s Stop, original *agent) *agent {
 	if s.Pin != "" || s.Demand.Agent != "" {
 		a = *p.forPinned(original)
 	}
+	a.active = a.active && a.registered // the master may have lost it before it reports on the task
 	if a.id == s.Task.Agent {
 		a.assumePortsFree(s.Task)
 	}
