@@ -120,8 +120,18 @@ func (d *decision) sitesAfterRuns(t *record.Task) []site {
 	now := d.layout().fitOf(t, true)
 	later := now.without(func(o *record.Task) bool { return o.Run != "" && !now.specOf(o).IsStateful() }).fitOf(t, true)
 	return slices.DeleteFunc(d.sites(), func(at site) bool {
-		return !d.isUsable(at) || later.obstacle(at) != "" || now.ruleObstacle(at) != ""
+		return !d.isUsable(at) || later.obstacle(at) != "" || now.ruleObstacle(at) != "" || d.hasStray(at)
 	})
+}
+
+// hasStray reports whether an agent runs a task that the leader has given up.
+func (d *decision) hasStray(at site) bool {
+	for _, x := range at.executors {
+		if x.running && d.live.byKey[record.TaskKey(x.task.TaskID.Value)] == nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (d *decision) checkWaiter(t *record.Task, w *waiter, sites []site) {

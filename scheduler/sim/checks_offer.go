@@ -20,6 +20,7 @@ func (c *checks) observeEvent(s *schedulerProcess, e core.Input) {
 	case core.Offers:
 		for _, o := range e.Offers {
 			c.offers.held[o.ID] = c.w.now
+			c.w.trace("offer of %s: %v", o.Host, o.Free)
 		}
 	case core.Rescinded:
 		delete(c.offers.held, e.Offer)

@@ -48,10 +48,16 @@ func (d *decision) choiceObstacle(f fit, at site, isSelf func(*resident) bool) s
 	}
 	others := *f.layout
 	others.residents, f.layout = slices.DeleteFunc(slices.Clone(others.residents), isSelf), &others
+	f.isOffered = true
 	near := f.nearObstacle(at)
 	// The step may have placed these later, without the same rules.
 	others.residents = slices.DeleteFunc(others.residents, func(r *resident) bool {
-		return d.isNew(r) && r.job == f.slot.job && !slices.Contains(r.specs, f.spec)
+		tasks := d.live.slots[r.slot]
+		if r.task != nil {
+			tasks = []*record.Task{r.task}
+		}
+		return d.isNew(r) && r.job == f.slot.job &&
+			!slices.ContainsFunc(tasks, func(t *record.Task) bool { return f.specOf(t) == f.spec })
 	})
 	broken := cmp.Or(f.agentObstacle(at), f.ruleObstacle(at))
 	others.residents = slices.DeleteFunc(others.residents, d.isNew)

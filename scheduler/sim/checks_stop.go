@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -144,7 +145,13 @@ func (d *decision) replacementObstacle(stopped *record.Task, spec *parsedSpec) s
 // checkNextMachine checks that a batched drain counts a machine until its instances with volumes serve again.
 func (d *decision) checkNextMachine(next *record.Hold) {
 	recovering := map[string]bool{}
-	for _, h := range d.drained {
+	for at, h := range d.drained {
+		mayBeBroken := func(t *record.Task) bool {
+			return t.QuickFailures > 0 || t.State == taskPending && d.now >= t.CreatedAt+time.Minute.Milliseconds()
+		}
+		if !isProduction(at.job) && slices.ContainsFunc(d.live.slots[at], mayBeBroken) {
+			continue
+		}
 		if h.List == next.List && next.List != "" && !h.Decommission && h.Host != next.Host {
 			recovering[h.Host] = true
 		}

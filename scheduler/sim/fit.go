@@ -26,10 +26,12 @@ type fit struct {
 	needs  placement.Amounts
 	pin    string
 	strict bool
+	// isOffered means that Mesos has offered its ports. It does so before it reports the end of the task that had them.
+	isOffered bool
 }
 
 func (l *layout) fitOf(t *record.Task, strict bool) fit {
-	return fit{l, slotOf(t), l.specOf(t), needsOf(l.specOf(t), t), t.Pin, strict}
+	return fit{l, slotOf(t), l.specOf(t), needsOf(l.specOf(t), t), t.Pin, strict, false}
 }
 
 // ownVolumes returns the existing volumes that the task would use.
@@ -123,7 +125,7 @@ func (f fit) portObstacle(at site, countIdle bool) string {
 		}
 		isReserved := countIdle && r.volumes != nil && r.slot != f.slot && (f.strict || !f.isIdle(r.job)) &&
 			f.holdsFor(r, func(s *parsedSpec) bool { return s.fixedPort() == port })
-		if isReserved || slices.Contains(r.task.GetPorts(), port) {
+		if isReserved || !f.isOffered && slices.Contains(r.task.GetPorts(), port) {
 			return fmt.Sprintf("%v has the fixed port", r)
 		}
 	}
