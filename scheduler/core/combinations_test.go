@@ -1,12 +1,17 @@
 package core
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // These tests combine features that are each tested elsewhere.
@@ -72,11 +77,39 @@ func TestStopFirst_ARestartAfterAFailedDeployChecksThatSpec(t *testing.T) {
 	c.requireKept(frontend, RestartInstance{Job: frontend})
 }
 
-func TestStopFirst_CountsOnlyVictimsThatTheirJobCanSpare(t *testing.T) {
+func TestStopFirst_DoesNotCountOnVictimsInProduction(t *testing.T) {
 	c := parallelCluster(t, 1)
-	c.must(c.service(toy, 7, onFirst, `"instances":3,"availability":{"min":2}`))
+	c.must(c.service(replica, 7, onFirst, `"instances":3,"availability":{"min":2},"priority":-1`))
 	c.must(c.service(frontend, 1, onFirst, stopsFirst))
 	c.requireKept(frontend, c.service(frontend, 5, onFirst, stopsFirst))
+}
+
+func TestPreempt_AvailabilityOutsideProductionIsBestEffort(t *testing.T) {
+	const spared = "toy/devel/web"
+	c := parallelCluster(t, 1)
+	c.must(c.service(toy, 7, onFirst, `"availability":{"min":"100%"}`))
+	c.must(c.service(spared, 8, onFirst, stopsFirst))
+	for _, want := range [][]int{{1, 1, 0}, {2, 0, 0}} {
+		c.must(c.service(frontend, 7.5, onFirst, fmt.Sprint(`"instances":`, want[0])))
+		c.run(70)
+		require.Equal(t, want, []int{len(c.ready(frontend)), len(c.ready(toy)), len(c.ready(spared))})
+	}
+}
+
+func TestStopFirst_AnInstanceOnAnAbsentAgentIsUnavailable(t *testing.T) {
+	t.Parallel()
+	for i := range 3 {
+		c := newStorageCluster(t, 2)
+		c.must(c.service(database, 1, quorum))
+		first, absent := c.ready(database)[0], c.agent(c.ready(database)[2].Agent)
+		absent.up = false
+		c.run(1)
+		c.requireKept(database, []Op{c.service(database, 0.5, quorum), RestartInstance{Job: database},
+			HoldAgents{Hosts: []string{first.Host}, Drain: true}}[i])
+		absent.up = true
+		c.run(20)
+		require.NotEqual(t, first.Id, c.ready(database)[0].Id)
+	}
 }
 
 func TestStopFirst_CountsPortsWithoutAnOffer(t *testing.T) {
@@ -196,4 +229,63 @@ func TestRollback_OfAnInstanceWithTasksOfTwoOtherDeploys(t *testing.T) {
 	c.must(c.service(frontend, 10, pair, `"update":{"strategy":"blue-green"}`))
 	c.must(SteerDeploy{Job: frontend, Action: SteerCancel})
 	require.EqualValues(t, 1, c.ready(frontend)[0].Deploy)
+}
+
+func TestDrain_AMachineThatIsDrainedAnewStillCountsForItsBatch(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData, onFirst))
+	c.must(HoldAgents{Hosts: []string{"a0", "a1"}, Drain: true, Batch: 1, DrainTimeout: 1000})
+	c.must(HoldAgents{Hosts: []string{"a0"}, Drain: true})
+	require.True(t, c.core.holds.byHost["a1"].rec.Waits)
+}
+
+func TestVolumes_HoldANewFixedPortWhileTheirAgentIsAway(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData, onFirst))
+	c.must(PauseJob{Job: database})
+	c.agents[0].up = false
+	c.failOver()
+	c.must(c.service(database, 1, withData, fixedPort))
+	require.Equal(t, []uint32{31432}, c.volumes()[0].Ports)
+}
+
+func TestHold_ForPorts(t *testing.T) {
+	const small, large = "ci/devel/small", "lab/devel/large"
+	c := parallelCluster(t, 1)
+	c.must(c.put("batch", small, 0.1, onFirst, `"ports":["a","b","c","d","e"]`))
+	c.must(c.put("batch", large, 0.1, onFirst, tenPorts))
+	c.stopOffers()
+	offerFivePorts := func(first uint32) {
+		c.play(Offers{[]placement.Offer{{ID: fmt.Sprint("ports", first), Agent: "a0", Host: "a0",
+			Free: c.describe(c.agents[0]).Total, Ports: []placement.PortRange{{First: first, Last: first + 4}}}}})
+	}
+	c.submit(StartRuns{Job: large, Runs: make([]NewRun, 1)})
+	c.submit(StartRuns{Job: small, Runs: make([]NewRun, 1)})
+	offerFivePorts(31000)
+	offerFivePorts(31005)
+	c.run(12)
+	c.submit(StartRuns{Job: small, Runs: make([]NewRun, 1)})
+	require.Equal(t, 1, c.core.jobByKey[small].siblings.Len())
+}
+
+func TestRestore_ATaskIsReadyOnlyOnceItsBalancerHasItAgain(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.core.cfg.Balancer = true
+	c.must(c.service(frontend, 1, `"ports":["http"],"balancer":{"groups":["main"],"path":"/"}`,
+		`"announce":{"serverset":"zk://zk:2181/site","wait":true}`))
+	confirm := func() {
+		c.play(UpstreamsChanged{Job: frontend, Request: c.core.jobByKey[frontend].upstreams.rec.Change.Id, Done: true})
+	}
+	confirm()
+	c.backup = maps.Clone(c.records)
+	for key, m := range c.backup {
+		if d, ok := m.(*record.Deploy); ok { // so that only the load balancer keeps the task from being ready
+			d = proto.CloneOf(d)
+			d.Spec, c.backup[key] = bytes.Replace(d.Spec, []byte(`,"wait":true`), nil, 1), d
+		}
+	}
+	c.restore("rest")
+	require.Empty(t, c.ready(frontend))
+	confirm()
+	require.Len(t, c.ready(frontend), 1)
 }

@@ -30,7 +30,9 @@ type job struct {
 	spare   int       // see spareInstances
 	// spareKnown is true while spare is up to date.
 	spareKnown bool
-	stopWait   string        // see services.stopFirst
+	stopWait   string  // see services.stopFirst
+	displaced  []*task // stopped tasks whose places are kept; nil until loadKept
+	absent     absentCount
 	summaries  []slotSummary // by instance
 	spareSlots []slot        // allocated, but not yet in slots
 	rollout    *rollout      // of a service; see rollout

@@ -6,7 +6,7 @@ import (
 )
 
 // Placement selects the victims for a production task (placement/preempt.go). Core decides when to preempt, never takes
-// a service below its availability, and emits events for both sides.
+// a production service below its availability, and emits events for both sides.
 
 const (
 	preemptInterval = 1_000 // ms
@@ -46,7 +46,7 @@ func (pr *preemption) maybePreempt() {
 			left -= pr.preemptForPinned(t, left)
 		} else if pr.placer.Wait(t) == "" && pr.placer.FitsNowhere(t.Class(), pr.now-since) {
 			for range pr.placer.Unclaimed(t.Class(), n) {
-				ended := pr.preemptFor(t, pr.placer.Preempt(t.Class(), t.rec.Priority, pr.mayPreempt))
+				ended := pr.preemptFor(t, pr.chooseVictims(t))
 				if left -= ended; ended == 0 || left <= 0 || pr.placer.Visits >= limit {
 					break
 				}
@@ -85,7 +85,7 @@ func (pr *preemption) preemptForPinned(first *task, limit int) (ended int) {
 	for _, pending := range pr.placer.PreemptionWindow(first) {
 		t := pending.(*task)
 		if ended < limit && pr.awaitsCapacitySince(t, 0)+pr.cfg.PreemptAfter <= pr.now {
-			ended += pr.preemptFor(t, pr.placer.PreemptPinned(t, pr.mayPreempt))
+			ended += pr.preemptFor(t, pr.chooseVictims(t))
 		}
 	}
 	return ended
@@ -125,6 +125,31 @@ func (pr *preemption) emitPreemption(t *task, typ, where string, others []string
 	e.Message = record.PreemptionMessage(e, func(name string) bool { return record.SameStage(name, t.rec.Job) })
 }
 
+// chooseVictims prefers tasks that their jobs can spare. If these do not suffice, it disregards the availability of
+// jobs outside production, or they could keep production out.
+func (pr *preemption) chooseVictims(t *task) *placement.Preemption {
+	insists, wasVetoed := false, false
+	mayEnd := func(victim placement.Task, others []placement.Task) bool {
+		if pr.mayPreempt(victim, others) {
+			return true
+		}
+		isBestEffort := victim.Record().Ready && !victim.Class().Production
+		wasVetoed = wasVetoed || isBestEffort
+		return isBestEffort && insists
+	}
+	search := func() *placement.Preemption {
+		if pr.placer.PinOf(t) != "" {
+			return pr.placer.PreemptPinned(t, mayEnd)
+		}
+		return pr.placer.Preempt(t.Class(), t.rec.Priority, mayEnd)
+	}
+	if set := search(); set != nil || !wasVetoed {
+		return set
+	}
+	insists = true
+	return search()
+}
+
 // mayPreempt reports whether a task may be preempted together with others.
 func (pr *preemption) mayPreempt(t placement.Task, others []placement.Task) bool {
 	v := t.(*task)
@@ -140,5 +165,5 @@ func (pr *preemption) mayPreempt(t placement.Task, others []placement.Task) bool
 		}
 	}
 	v.job.spareKnown = false
-	return v.job.spareInstances() > 0
+	return v.job.spareInstances() > pr.absentInstances(v.job)
 }

@@ -9,6 +9,8 @@ import (
 // stateless: a deploy's progress is in its rollout.
 func (ro *rollouts) reconcileService(j *job) {
 	j.spareKnown = false
+	ro.services.updateKept(j)
+	defer ro.services.updateKept(j)
 	wanted := int(j.rec.Instances)
 	if j.rec.Paused || j.rec.Removing {
 		wanted = 0

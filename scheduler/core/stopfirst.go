@@ -13,7 +13,7 @@ import (
 // their way.
 const capacityWait = 5_000
 
-// stopFirst stops a task for one of the class next, unless placement.StopObstacle forbids that. spare is how many more
+// stopFirst stops a task for one of the class next, unless placement.CheckStop forbids that. spare is how many more
 // instances may be unavailable. It reports whether it did, and otherwise notes why not.
 func (sv *services) stopFirst(old *task, next *class, spare int, reason string) bool {
 	j, instance := old.job, old.rec.Instance
@@ -23,8 +23,8 @@ func (sv *services) stopFirst(old *task, next *class, spare int, reason string) 
 	if spare > 0 && !sv.hasScanBudget(j) {
 		return false
 	}
-	if spare > 0 && s.agent == "" && !stop.IsQueued {
-		stop.Ahead = j.displacedTasks()
+	if spare > 0 && s.agent == "" && old.rec.Ready && !sv.placer.IsAbsent(old.rec.Agent) {
+		stop.Spare -= sv.absentInstances(j)
 	}
 	if next.isStateful() {
 		stop.Demand = sv.placer.Reserver.Compare(next.placing, instance)
@@ -37,16 +37,19 @@ func (sv *services) stopFirst(old *task, next *class, spare int, reason string) 
 	if !sv.mesos.subscribed || sv.inRestoreGrace() {
 		stop.Demand.Wait = sv.offers.explain(next, next.placing).Summary
 	}
-	obstacle := sv.placer.StopObstacle(stop)
+	agent, obstacle := sv.placer.CheckStop(stop)
 	if obstacle == "" {
 		sv.tasks.stop(old, reason)
+		if agent != "" {
+			sv.keepPlace(old, agent)
+		}
 		return true
 	}
 	if j.stopWait == "" {
 		j.stopWait = validText(fmt.Sprintf("instance %d keeps its old task: %s", instance, obstacle))
 	}
 	if spare > 0 {
-		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when resources become free
+		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when resources become free, or an agent returns
 	}
 	return false
 }
@@ -57,7 +60,7 @@ func (sv *services) hasScanBudget(j *job) bool {
 	if sv.scanStep != sv.step {
 		sv.scanStep, sv.scanLimit = sv.step, sv.placer.Visits+scanBudget
 	}
-	sv.placer.Visits += len(j.slots) / slotsPerUnit
+	sv.placer.Visits++
 	switch {
 	case sv.placer.Visits < sv.scanLimit:
 		return true
@@ -68,17 +71,28 @@ func (sv *services) hasScanBudget(j *job) bool {
 	return false
 }
 
-// displacedTasks returns the tasks that are stopping, or have been stopped for one that is still pending.
-func (j *job) displacedTasks() (all []placement.Task) {
-	for i := range j.rec.Instances {
-		switch phase, s := j.summaryOf(i).phase, j.slot(i); {
-		case phase == slotStopping:
-			all = append(all, s.live[0])
-		case phase == slotStarting && s.live[0].Queued() && s.last != nil && s.last.stopping():
-			all = append(all, s.last)
+// absentCount caches absentInstances for a step.
+type absentCount struct {
+	step uint64
+	n    int
+}
+
+// absentInstances counts the instances that seem to serve, but whose agents the master has no contact with. Mesos takes
+// minutes to report their tasks as unreachable.
+func (s *state) absentInstances(j *job) int {
+	if !s.placer.HasAbsentAgents() {
+		return 0
+	}
+	if j.absent.step != s.step {
+		j.absent = absentCount{step: s.step}
+		s.placer.Visits += len(j.slots)
+		for _, slot := range j.slots {
+			if t := slot.serving(); t != nil && s.placer.IsAbsent(t.rec.Agent) {
+				j.absent.n++
+			}
 		}
 	}
-	return all
+	return j.absent.n
 }
 
 // recordStopWait records what stopFirst has noted since the last call.

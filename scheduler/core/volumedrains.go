@@ -72,12 +72,12 @@ func (j *job) spareForDrains() int {
 // outages caches the instances of jobs that are down, or about to be.
 type outages map[*job]map[uint32]bool
 
-// of returns those of a job. isLeaving reports whether the instances on a machine count although they serve.
-func (o outages) of(j *job, isLeaving func(host string) bool) map[uint32]bool {
+// outagesOf returns those of a job. isLeaving reports whether the instances on a machine count although they serve.
+func (h *holds) outagesOf(o outages, j *job, isLeaving func(host string) bool) map[uint32]bool {
 	if o[j] == nil {
 		o[j] = map[uint32]bool{}
 		for instance := range j.rec.Instances {
-			if t := j.slot(instance).serving(); t == nil || isLeaving(t.rec.Host) {
+			if t := j.slot(instance).serving(); t == nil || isLeaving(t.rec.Host) || h.placer.IsAbsent(t.rec.Agent) {
 				o[j][instance] = true
 			}
 		}
@@ -106,7 +106,7 @@ func (h *holds) maySpare(i localInstance, local []localInstance, down map[uint32
 func (h *holds) evictInstances(m *hostHold, late bool) bool {
 	local, awaits, down := h.instancesOn(m.rec.Host), "", outages{}
 	for _, i := range local {
-		ok, _ := h.maySpare(i, local, down.of(i.job, func(string) bool { return false }))
+		ok, _ := h.maySpare(i, local, h.outagesOf(down, i.job, func(string) bool { return false }))
 		if !late && (!ok || m.rec.Decommission && !h.isBroken(i)) {
 			awaits = cmp.Or(awaits, i.job.rec.Key)
 		}
@@ -151,8 +151,8 @@ func (h *holds) evictKilled(t *task) {
 func (h *holds) admitDrain(m *hostHold, down outages) (awaits string) {
 	local := h.instancesOn(m.rec.Host)
 	for _, i := range local {
-		if ok, elsewhere := h.maySpare(i, local, down.of(i.job, h.placer.IsDraining)); !ok && elsewhere > 0 &&
-			h.awaitsAny(i.job, down[i.job]) {
+		ok, elsewhere := h.maySpare(i, local, h.outagesOf(down, i.job, h.placer.IsDraining))
+		if !ok && elsewhere > 0 && h.awaitsAny(i.job, down[i.job]) {
 			return i.job.rec.Key
 		}
 	}
@@ -183,12 +183,13 @@ func (h *holds) awaitsAny(j *job, instances map[uint32]bool) bool {
 	return false
 }
 
-// recoveringJobs returns, by Hold.list, one job for each machine that is back while an evicted instance is not.
+// recoveringJobs returns, by Hold.list, one job for each machine that has left it with an instance still evicted.
 func (h *holds) recoveringJobs() map[string][]string {
 	byList, seen := map[string][]string{}, map[string]bool{}
 	for _, job := range sortedKeys(h.storage.byJob) {
 		for _, v := range h.storage.byJob[job].all {
-			if rec := v.rec; rec.DrainList != "" && !seen[rec.Host] && !h.placer.IsDraining(rec.Host) &&
+			rec, m := v.rec, h.byHost[v.rec.Host]
+			if rec.DrainList != "" && !seen[rec.Host] && (m == nil || m.rec.List != rec.DrainList) &&
 				h.awaits(h.jobByKey[job], rec.Instance) {
 				seen[rec.Host], byList[rec.DrainList] = true, append(byList[rec.DrainList], job)
 			}

@@ -19,7 +19,7 @@ func (t *Task) Copy() *Task {
 		Started: t.Started, Infrastructure: t.Infrastructure, ExitCode: t.ExitCode, UpdateUuid: t.UpdateUuid,
 		Sandbox: t.Sandbox, Timeline: slices.Clip(t.Timeline), Successes: t.Successes, Group: t.Group,
 		Priority: t.Priority, Avoid: t.Avoid, Home: t.Home, PlacedOn: t.PlacedOn,
-		Replace: t.Replace, Moves: t.Moves, Docker: t.Docker, ServesExec: t.ServesExec, Pin: t.Pin,
+		Replace: t.Replace, Moves: t.Moves, Docker: t.Docker, ServesExec: t.ServesExec, Pin: t.Pin, Keeps: t.Keeps,
 		Unchecked: t.Unchecked, SandboxRoot: t.SandboxRoot, Check: t.Check, Proven: t.Proven,
 		Outputs: t.Outputs, NoOutputs: t.NoOutputs, Processes: t.Processes,
 		Cpus: t.Cpus, Memory: t.Memory, UsedMemory: t.UsedMemory, UsedCpu: t.UsedCpu,

@@ -3260,16 +3260,19 @@ type Task struct {
 	Group          string                 `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`               // fair-sharing group within team and job
 	Avoid          string                 `protobuf:"bytes,40,opt,name=avoid,proto3" json:"avoid,omitempty"`               // agent on which the last attempt could not even start
 	// The agent's values for the attributes that the spec constrains or spreads over.
-	PlacedOn      map[string]string `protobuf:"bytes,41,rep,name=placed_on,proto3" json:"placed_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Cpus          uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; 0 in records of earlier versions
-	Memory        uint32            `protobuf:"varint,61,opt,name=memory,proto3" json:"memory,omitempty"`           // requested memory, in MiB; 0 in records of earlier versions
-	UsedMemory    uint32            `protobuf:"varint,62,opt,name=used_memory,proto3" json:"used_memory,omitempty"` // peak usage, in KiB; 0 until it has ended, or if its executor did not report it
-	UsedCpu       uint64            `protobuf:"varint,63,opt,name=used_cpu,proto3" json:"used_cpu,omitempty"`       // CPU time, ms
-	Home          string            `protobuf:"bytes,48,opt,name=home,proto3" json:"home,omitempty"`                // agent that has the task's container image, because an earlier attempt ran there
-	Pin           string            `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`                  // for an instance of a per-agent service: the only agent that it may run on
-	Outputs       uint32            `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`         // number of files that it uploaded; the store has their list
-	NoOutputs     uint32            `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`   // number of files that it could not upload
-	Processes     string            `protobuf:"bytes,51,opt,name=processes,proto3" json:"processes,omitempty"`      // JSON of the api.Process of each sidecar and hook, as last reported
+	PlacedOn   map[string]string `protobuf:"bytes,41,rep,name=placed_on,proto3" json:"placed_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Cpus       uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; 0 in records of earlier versions
+	Memory     uint32            `protobuf:"varint,61,opt,name=memory,proto3" json:"memory,omitempty"`           // requested memory, in MiB; 0 in records of earlier versions
+	UsedMemory uint32            `protobuf:"varint,62,opt,name=used_memory,proto3" json:"used_memory,omitempty"` // peak usage, in KiB; 0 until it has ended, or if its executor did not report it
+	UsedCpu    uint64            `protobuf:"varint,63,opt,name=used_cpu,proto3" json:"used_cpu,omitempty"`       // CPU time, ms
+	Home       string            `protobuf:"bytes,48,opt,name=home,proto3" json:"home,omitempty"`                // agent that has the task's container image, because an earlier attempt ran there
+	Pin        string            `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`                  // for an instance of a per-agent service: the only agent that it may run on
+	// The agent that holds capacity for it while it is pending, or that keeps a place for its replacement once it has
+	// been stopped first.
+	Keeps         string `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
+	Outputs       uint32 `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`       // number of files that it uploaded; the store has their list
+	NoOutputs     uint32 `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"` // number of files that it could not upload
+	Processes     string `protobuf:"bytes,51,opt,name=processes,proto3" json:"processes,omitempty"`    // JSON of the api.Process of each sidecar and hook, as last reported
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3671,6 +3674,13 @@ func (x *Task) GetHome() string {
 func (x *Task) GetPin() string {
 	if x != nil {
 		return x.Pin
+	}
+	return ""
+}
+
+func (x *Task) GetKeeps() string {
+	if x != nil {
+		return x.Keeps
 	}
 	return ""
 }
@@ -4509,7 +4519,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xfc\f\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\x92\r\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -4572,7 +4582,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vused_memory\x18> \x01(\rR\vused_memory\x12\x1a\n" +
 	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12\x12\n" +
 	"\x04home\x180 \x01(\tR\x04home\x12\x10\n" +
-	"\x03pin\x18A \x01(\tR\x03pin\x12\x18\n" +
+	"\x03pin\x18A \x01(\tR\x03pin\x12\x14\n" +
+	"\x05keeps\x18C \x01(\tR\x05keeps\x12\x18\n" +
 	"\aoutputs\x181 \x01(\rR\aoutputs\x12\x1e\n" +
 	"\n" +
 	"no_outputs\x182 \x01(\rR\n" +

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -164,6 +165,8 @@ type Status struct {
 	Claims        []Claim
 	MesosBarred   Barred // Barred, apart from a user's hold
 	Drain         DrainStage
+	HeldFor       []api.Holder        // its claim, and the places that it keeps
+	Preemptible   bool                // production could preempt tasks or idle reservations outside production there
 	Unregistered  bool                // known only from its tasks
 	Retired       bool                // see Placer.SetRetired
 	Reservations  []*ReservedInstance // of its machine
@@ -203,7 +206,7 @@ func (p *Placer) Agents() []Status {
 			}
 		}
 	}
-	all := slices.Grow([]Status(nil), len(p.all))
+	all, production := slices.Grow([]Status(nil), len(p.all)), &Class{Production: true}
 	for _, a := range p.sortedAgents() {
 		all = append(all, Status{ID: a.id, Host: a.host, URL: a.url, Attributes: a.attributes,
 			Total: a.total, TotalPorts: a.totalPorts, Offered: a.free,
@@ -211,7 +214,8 @@ func (p *Placer) Agents() []Status {
 			Used: a.used.Plus(a.storage.idle()), Storage: a.storage.listed,
 			Active: a.active, Barred: a.barred, Held: a.held, Maintenance: a.maintenance, Images: a.images,
 			Claims: claims[a.host], MesosBarred: a.mesosBarred, Drain: p.drains[a.host], Unregistered: !a.registered,
-			Retired: p.retired[a.host], Reservations: a.reservations()})
+			Retired: p.retired[a.host], Reservations: a.reservations(), HeldFor: a.heldFor(),
+			Preemptible: p.Preempts && (a.nonProduction > 0 || a.yieldedTo(production) != Amounts{})})
 	}
 	return all
 }
@@ -228,6 +232,7 @@ func (p *Placer) sortedAgents() []*agent {
 // SyncAgents updates all agents from the master's list. It reports whether an agent joined or became active.
 func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	p.EligibilityChanged = true
+	p.hasAbsent = false
 	p.expireStrays()
 	for _, a := range p.agents {
 		a.listed = false
@@ -248,12 +253,19 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	}
 	for _, a := range p.agents {
 		a.registered = a.listed || a.registered && len(a.offers) > 0 // the list may be older than the offer
+		p.hasAbsent = p.hasAbsent || a.tasks > 0 && !p.IsConnected(a.id)
 		if !a.listed {
 			p.forgetUnused(a)
 		}
 	}
 	return joined
 }
+
+// HasAbsentAgents reports whether, in the master's last list, some agent with tasks was disconnected or missing.
+func (p *Placer) HasAbsentAgents() bool { return p.hasAbsent }
+
+// IsAbsent reports whether that is still so for an agent with tasks.
+func (p *Placer) IsAbsent(agent string) bool { return p.hasAbsent && !p.IsConnected(agent) }
 
 // Size returns how many agents there are.
 func (p *Placer) Size() int { return len(p.agents) }

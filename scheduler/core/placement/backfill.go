@@ -121,7 +121,8 @@ func (p *Placer) renewHolds() (holds []*claim) {
 			p.prepareRules(cl)
 		}
 		hasPreempted := !c.lane.pinned && p.Claims(cl) > 0
-		if hasPreempted || !cl.mayLaunch() || !a.active || cl.rulesReject(a) != fits || !p.renewHold(c) {
+		f := cl.rulesReject(a)
+		if hasPreempted || !cl.mayLaunch() || !a.active || f != fits && f != byClaim || !p.renewHold(c) {
 			p.dropClaim(c)
 		} else if !c.lane.pinned {
 			holds = append(holds, c)
@@ -133,50 +134,51 @@ func (p *Placer) renewHolds() (holds []*claim) {
 // renewHold updates a hold, and reports whether the services on its agent still leave enough.
 func (p *Placer) renewHold(c *claim) bool {
 	a, before := c.agent, c.backfillUntil
-	at, ok := p.roomAt(a, c.need, a.available(), c.since)
+	at, ok := p.roomAt(a, c.footprint(), a.available(), c.since)
 	c.backfillUntil = at
-	if ok && !a.available().covers(c.need) {
+	if ok && (!a.available().covers(c.need) || a.availablePorts() < c.ports) {
 		c.until = p.now + offerWait
 	}
 	if at > max(before, p.now) && len(a.offers) > 0 {
 		p.markFresh(a)
 	}
 	if !ok && a.total != (Amounts{}) { // its offers may be on their way
-		_, ok = p.roomAt(a, c.need, a.unused(), c.since)
+		_, ok = p.roomAt(a, c.footprint(), a.unused(), c.since)
 	}
 	return ok
 }
 
 // roomAt returns when enough runs should have ended for a need, and false if that never suffices. Runs that were
 // launched after a time count as ended, so that backfilling cannot postpone a hold forever.
-func (p *Placer) roomAt(a *agent, need, free Amounts, after int64) (at int64, ok bool) {
+func (p *Placer) roomAt(a *agent, need Charge, available Amounts, after int64) (at int64, ok bool) {
+	free := Charge{Amounts: available, Ports: int64(a.availablePorts())}
 	var runs []*resident
 	p.Visits += len(a.residents)
 	for i := range a.residents {
 		switch r := &a.residents[i]; {
 		case !r.isTransient():
 		case r.since > after:
-			free = free.Plus(r.class.need)
+			free = free.Plus(r.class.footprint())
 		default:
 			runs = append(runs, r)
 		}
 	}
 	slices.SortFunc(runs, func(a, b *resident) int { return cmp.Compare(a.expectedEnd(p.now), b.expectedEnd(p.now)) })
-	for at = p.now; !free.covers(need); runs = runs[1:] {
+	for at = p.now; !free.covers(need.Amounts) || free.Ports < need.Ports; runs = runs[1:] {
 		if len(runs) == 0 {
 			return p.now, false
 		}
-		at, free = runs[0].expectedEnd(p.now), free.Plus(runs[0].class.need)
+		at, free = runs[0].expectedEnd(p.now), free.Plus(runs[0].class.footprint())
 	}
 	return at, true
 }
 
 // waitOn returns how long a class that an agent rejects with a filter would have to hold it; false if that is useless.
 func (p *Placer) waitOn(cl *Class, a *agent, f filter) (wait int64, ok bool) {
-	if !f.isCapacity() || a.claim != nil && (!a.claim.isHold() || !cl.displaces(a.claim)) {
+	if !f.isCapacity() && f != byPorts || a.claim != nil && (!a.claim.isHold() || !cl.displaces(a.claim)) {
 		return 0, false
 	}
-	at, ok := p.roomAt(a, cl.need, a.available(), p.now)
+	at, ok := p.roomAt(a, cl.footprint(), a.available(), p.now)
 	return at - p.now, ok
 }
 
@@ -234,24 +236,43 @@ func (p *Placer) holdForPinned(l *lane) {
 func (p *Placer) addHold(l *lane, t Task, cl *Class, a *agent, wait int64) *claim {
 	c := p.addClaim(a, cl, offerWait)
 	c.task, c.lane, c.since, c.backfillUntil = t, l, p.now, p.now+wait
+	if p.OnHold != nil && t.Record().Keeps != a.id {
+		p.OnHold(t, a.id)
+	}
 	return c
 }
 
-// reclaimable returns the resources on an agent that a class can get soon, by preemption or from short runs.
+// resumeHolds gives newly queued tasks the holds that they have recorded, as after a failover.
+func (p *Placer) resumeHolds() {
+	for _, t := range p.recordedHolds {
+		a, cl := p.agents[t.Record().Keeps], t.Class()
+		if !t.Placement().queued || a == nil || a.claim != nil {
+			continue
+		}
+		l := p.lanes[keyOf(t)]
+		cl.priority = l.priority
+		if l.pinned {
+			cl, _ = p.pinnedClass(t)
+		}
+		p.addHold(l, t, cl, a, 0)
+		l.overtakenAt, l.searchAt, p.holdsDue = p.now, p.now+holdAfter, p.now+holdAfter
+	}
+	p.recordedHolds = nil
+}
+
+// reclaimable returns the resources on an agent that a class can get soon, from short runs, or by preempting tasks
+// outside production. Others may be protected by their availability.
 func (p *Placer) reclaimable(cl *Class, a *agent) (sum Amounts) {
 	if p.Preempts {
 		sum = a.yieldedTo(cl)
 	}
 	p.Visits += len(a.residents) / residentsPerVisit
-	var victims []Task
 	for i := range a.residents {
-		switch r := &a.residents[i]; {
-		case r.isTransient() && r.priority <= cl.priority && r.class.timings.longest > 0 &&
-			r.expectedEnd(p.now) <= p.now+endsSoon:
+		r := &a.residents[i]
+		if p.Preempts && cl.Production && !r.class.Production ||
+			r.isTransient() && r.priority <= cl.priority && r.class.timings.longest > 0 &&
+				r.expectedEnd(p.now) <= p.now+endsSoon {
 			sum = sum.Plus(r.class.TaskNeed())
-		case p.Preempts && r.class.Job != cl.Job && cl.outranks(cl.priority, r) && !sum.covers(cl.need) &&
-			(p.MayEnd == nil || r.task.Record().StopAt != 0 || p.MayEnd(r.task, victims)):
-			sum, victims = sum.Plus(r.class.TaskNeed()), append(victims, r.task)
 		}
 	}
 	return sum

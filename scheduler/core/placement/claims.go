@@ -14,6 +14,7 @@ type claim struct {
 	agent    *agent
 	class    *Class
 	need     Amounts
+	ports    int
 	priority int32
 	until    int64 // Unix ms
 
@@ -26,6 +27,8 @@ type claim struct {
 
 func (c *claim) isActive() bool { return c.agent.claim == c }
 func (c *claim) isHold() bool   { return c.task != nil }
+
+func (c *claim) footprint() Charge { return Charge{Amounts: c.need, Ports: int64(c.ports)} }
 
 func (a *agent) isPreempted() bool { return a.claim != nil && !a.claim.isHold() }
 
@@ -41,7 +44,8 @@ func (c *claim) describe() string {
 func (p *Placer) Claim(set *Preemption) { p.addClaim(p.agents[set.Agent], set.class, claimTTL) }
 
 func (p *Placer) addClaim(a *agent, cl *Class, ttl int64) *claim {
-	a.claim = &claim{agent: a, class: cl.origin(), need: cl.need, priority: cl.priority, until: p.now + ttl}
+	a.claim = &claim{agent: a, class: cl.origin(), need: cl.need, ports: cl.ports, priority: cl.priority,
+		until: p.now + ttl}
 	p.claims = append(p.claims, a.claim)
 	return a.claim
 }
@@ -56,10 +60,12 @@ func (cl *Class) isClaimedByOther(a *agent) bool {
 	switch c := a.claim; {
 	case cl.mustYield(a):
 		return true
-	case c.class == cl.origin(), cl.need == Amounts{}, c.isHold() && (cl.overrides(c) || cl.mayBackfill(c)):
+	case c.class == cl.origin(), cl.need == Amounts{},
+		c.isHold() && (cl.overrides(c) || cl.mayBackfill(c) || cl.awaitedOn(a) != nil):
 		return false
 	default:
-		return !a.free.Minus(cl.need).covers(c.need) || slices.ContainsFunc(cl.fixedPorts, c.class.hasFixedPort)
+		return !a.free.Minus(cl.need).covers(c.need) || cl.ports > 0 && a.nports < cl.ports+c.ports ||
+			slices.ContainsFunc(cl.fixedPorts, c.class.hasFixedPort)
 	}
 }
 

@@ -194,6 +194,7 @@ func (cl *Class) Unblock() {
 type Siblings struct {
 	hosts    map[string]int
 	domains  domainCounts
+	kept     []*keptPlace
 	reserved []*ReservedInstance
 	layout   *layout // of a service, as of an earlier pass
 

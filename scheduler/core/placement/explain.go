@@ -121,6 +121,9 @@ func (cl *Class) example(f filter, a *agent) string {
 // diagnose returns why a filter rejects an agent, as a predicate; "" if its detail says it all.
 func (cl *Class) diagnose(f filter, a *agent) string {
 	if f == byClaim {
+		if k := cl.keeperOn(a); k != nil {
+			return "keeps a place for " + cl.nameOf(k.Class.Job)
+		}
 		return fmt.Sprintf("holds %s for %s", a.claim.need, cl.nameOf(a.claim.class.Job))
 	}
 	for _, r := range cl.rules {

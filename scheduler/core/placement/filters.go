@@ -127,7 +127,7 @@ func (cl *Class) rulesReject(a *agent) filter {
 	if cl.repelled && cl.violatesApart(a) { // by jobs that are apart from this one
 		return byApart
 	}
-	if a.claim != nil && cl.isClaimedByOther(a) {
+	if a.claim != nil && cl.isClaimedByOther(a) || len(a.placer.kept) > 0 && cl.keeperOn(a) != nil {
 		return byClaim
 	}
 	return fits

@@ -1,7 +1,9 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -10,11 +12,11 @@ import (
 // maxHolders limits the result of Holders.
 const maxHolders = 10
 
-// Holders returns the jobs whose fixed ports, claims or idle reservations keep the queued tasks of a class out. Not
-// everyone who sees the class may see them.
+// Holders returns the jobs whose fixed ports, claims, apart or idle reservations keep the queued tasks of a class out.
+// Not everyone who sees the class may see them.
 func (p *Placer) Holders(cl *Class) (all []api.Holder) {
 	switch l := p.laneOf(cl); {
-	case l == nil, len(p.claims)+len(p.reservations)+len(cl.fixedPorts) == 0:
+	case l == nil, len(p.claims)+len(p.kept)+len(p.reservations)+len(cl.fixedPorts) == 0 && !cl.hasAffinity():
 	case l.pinned:
 		for _, t := range l.tasks[:min(len(l.tasks), maxExplainedPins)] {
 			if !l.has(t) {
@@ -61,7 +63,13 @@ func (cl *Class) appendHolders(all []api.Holder, a *agent, f filter) []api.Holde
 			}
 		}
 	case f == byClaim:
-		add(a.claim.class.Job, a.claim.need.String()+" for a pending task")
+		for _, h := range a.heldFor() {
+			add(h.Job, h.Holds)
+		}
+	case f == byApart:
+		for job, attribute := range cl.repellersOf(a) {
+			add(job, "the "+attribute+" by an apart rule")
+		}
 	case f.isCapacity():
 		for _, r := range a.reservations() {
 			if f == byDisk {
@@ -72,4 +80,43 @@ func (cl *Class) appendHolders(all []api.Holder, a *agent, f filter) []api.Holde
 		}
 	}
 	return all
+}
+
+// heldFor describes the claim on an agent, and the places that it keeps.
+func (a *agent) heldFor() (all []api.Holder) {
+	if c := a.claim; c != nil {
+		all = append(all, api.Holder{Job: c.class.Job, Host: a.host, Holds: c.need.String() + " for a pending task"})
+	}
+	for _, place := range a.placer.kept[a.id] {
+		k := place.Kept
+		k.Occupant = nil
+		all = append(all, api.Holder{
+			Job: k.Class.Job, Host: a.host, Holds: k.need().Amounts.String() + " for an instance that is being replaced",
+		})
+	}
+	return all
+}
+
+// repellersOf yields the jobs that a class must be apart from in the domains of an agent, with the attribute.
+func (cl *Class) repellersOf(a *agent) iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		for _, c := range cl.siblings.repelledBy {
+			if c.has(a) && !yield(c.repeller, c.attribute) {
+				return
+			}
+		}
+		i := slices.IndexFunc(cl.apart, func(r relation) bool { return r.index.has(a) })
+		if i < 0 {
+			return
+		}
+		p, c, first := a.placer, cl.apart[i].index, ""
+		value, _ := a.value(c.attribute)
+		p.Visits += len(p.siblingsByJob) * max(c.matchCost(), 1)
+		for job, s := range p.siblingsByJob {
+			if c.matches(job) && s.countsBy(p, c.attribute)[value] > 0 {
+				first = min(cmp.Or(first, job), job)
+			}
+		}
+		yield(first, c.attribute)
+	}
 }

@@ -234,7 +234,7 @@ func (p *Placer) PreemptionWindow(first Task) (tasks []Task) {
 func (p *Placer) PreemptPinned(t Task, mayEnd func(Task, []Task) bool) *Preemption {
 	cl, a := p.pinnedClass(t)
 	if !p.rejectsPinned(cl, a).isCapacity() || a.isPreempted() || a.claim != nil && cl.isClaimedByOther(a) ||
-		a.availablePorts() < cl.ports {
+		a.availablePorts() < cl.ports || cl.keeperOn(a) != nil {
 		return nil
 	}
 	return a.preemption(cl, a.available(), mayEnd)

@@ -28,8 +28,8 @@ type Placer struct {
 	Reserver Reserver
 	// Preempts means that preemption is enabled.
 	Preempts bool
-	// MayEnd, if set, can veto a victim of preemption, given the other victims.
-	MayEnd func(Task, []Task) bool
+	// OnHold, if not nil, must record in a task that an agent holds capacity for it.
+	OnHold func(t Task, agent string)
 	// OnSearch, if not nil, is called before Pass looks for an agent for a task.
 	OnSearch func(Task)
 	// Visits counts the agents and tasks that explanations and searches for victims have examined, and the
@@ -45,6 +45,10 @@ type Placer struct {
 	holdCursor       int                            // where the next search for an agent to hold starts
 	reservations     map[string][]*ReservedInstance // by host name
 	stopping         *ReservedInstance              // StopObstacle assumes that it is released
+	kept             map[string][]*keptPlace        // by agent
+	checksStop       bool                           // during CheckStop
+	recordedHolds    []Task                         // see resumeHolds
+	hasAbsent        bool                           // see HasAbsentAgents
 	retired          map[string]bool                // by host name
 	portReservations portReservations
 	// savedAgent returns what an earlier leader knew about an agent, or nil.
@@ -96,6 +100,7 @@ func New(savedAgent func(id string) *record.Agent) *Placer {
 		agents: map[string]*agent{}, agentByOffer: map[string]*agent{}, sets: map[string]int{},
 		drains: map[string]DrainStage{}, strays: map[string]map[string]int64{},
 		reservations: map[string][]*ReservedInstance{}, retired: map[string]bool{},
+		kept:             map[string][]*keptPlace{},
 		siblingsByJob:    map[string]*Siblings{},
 		portReservations: portReservations{kept: map[string][]keptPort{}},
 		queue:            queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}}}
@@ -136,6 +141,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 	if p.queued == 0 || len(p.offered) == 0 {
 		return nil
 	}
+	p.resumeHolds()
 	var used []*agent
 	var tooLarge []Amounts
 	var lastLane *lane
@@ -156,6 +162,10 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		}
 		if a.claim != nil && a.claim.class == l.class && cl.need != (Amounts{}) {
 			a.claim = nil
+		}
+		if len(cl.siblings.kept) > 0 && cl.awaitedOn(a) != nil {
+			k := cl.awaitedOn(a)
+			k.Awaited, k.Occupant, k.Stopping = false, k.Class, false
 		}
 		p.ProductionFirst--
 		l.overtakenAt, served = 0, *l

@@ -121,6 +121,9 @@ func (p *Placer) Enqueue(t Task) {
 		p.addPin(l, t, pin)
 	}
 	t.Placement().queued = true
+	if t.Record().Keeps != "" {
+		p.recordedHolds = append(p.recordedHolds, t)
+	}
 	p.unblockForShares(key.class)
 	if key.class.waiting == 0 {
 		key.class.timings.since = p.now

@@ -2,7 +2,6 @@ package placement
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -22,27 +21,26 @@ type Stop struct {
 	Demand   Demand // of an instance with a reservation
 	// IsQueued means that the replacement is pending, and has found no room beside the task.
 	IsQueued bool
-	// Ahead has the job's other stopped tasks whose replacements have yet to be placed.
-	Ahead []Task
 }
 
-// StopObstacle returns why a task must keep running, or "" if its job can spare it and its replacement could start.
-// It decides for deploys, rollbacks, restarts, rebalancing, drains and plans.
-func (p *Placer) StopObstacle(s Stop) string {
+// CheckStop returns why a task must keep running, or "" if its job can spare it and its replacement could start.
+// It decides for deploys, rollbacks, restarts, rebalancing, drains and plans. The caller should Keep the place on the
+// returned agent, which is "" if the instance needs none.
+func (p *Placer) CheckStop(s Stop) (agentID, obstacle string) {
 	switch {
 	case s.Spare <= 0:
-		return "its job cannot spare it until more instances are ready, by update.max_unavailable and availability"
+		return "", "its job cannot spare it until more instances are ready, by update.max_unavailable and availability"
 	case s.Next == nil:
-		return ""
+		return "", ""
 	case s.Demand.Wait != "":
-		return s.Demand.Wait
+		return "", s.Demand.Wait
 	}
 	s.Next.priority = s.Priority
 	if s.Demand.Agent != "" {
-		return p.reservationObstacle(s)
+		return "", p.reservationObstacle(s)
 	}
 	if q := p.exceededQuota(s.Next.need.Above(s.Class.TaskNeed())); q != nil {
-		return q.describe(s.Next.need.Above(s.Class.TaskNeed()))
+		return "", q.describe(s.Next.need.Above(s.Class.TaskNeed()))
 	}
 	defer p.assumeStopped(s)()
 	own := p.agents[cmp.Or(s.Pin, s.Task.Agent)]
@@ -52,12 +50,21 @@ func (p *Placer) StopObstacle(s Stop) string {
 	own = p.afterStop(s, own)
 	f, _ := s.Next.wouldReject(own)
 	switch {
-	case f.hasRoom(), s.Pin == "" && p.fitsElsewhere(s):
-		return ""
+	case f.hasRoom():
+		return own.id, ""
 	case s.Pin != "":
-		return "its new task could not start: " + s.Next.explainFilter(own, f)
+		return "", "its new task could not start: " + s.Next.explainFilter(own, f)
 	}
-	return fmt.Sprintf("its new task could not start: %s, and no other agent takes it", s.Next.explainFilter(own, f))
+	if a := p.otherAgentFor(s); a != nil {
+		return a.id, ""
+	}
+	return "", "its new task could not start: " + s.Next.explainFilter(own, f) + ", and no other agent takes it"
+}
+
+// StopObstacle is CheckStop for a caller that keeps no place.
+func (p *Placer) StopObstacle(s Stop) string {
+	_, obstacle := p.CheckStop(s)
+	return obstacle
 }
 
 // assumeStopped prepares the rules of the replacement as if the task had ended, until undo.
@@ -67,7 +74,9 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 		p.stopping, counted = r, r.At
 	}
 	count := func(n int) {
+		p.checksStop = n < 0
 		s.Next.siblings.count(counted, n)
+		p.countAwaited(s.Next, -n)
 		if len(s.Next.near) > 0 { // it may be near its own job
 			s.Next.siblings.placed += n
 			p.countInAffinities(counted, s.Next.siblings, n)
@@ -106,7 +115,7 @@ func (p *Placer) afterStop(s Stop, original *agent) *agent {
 		freed = p.reclaimable(s.Next, original)
 	}
 	if a.id == s.Task.Agent {
-		a.free, a.used = a.available().Plus(freed).Above(s.neededAhead()), Amounts{}
+		a.free, a.used = a.available().Plus(freed), Amounts{}
 		freed, a.total, a.storage.setAside = s.Class.TaskNeed(), a.free, Amounts{}
 	}
 	if a.total != (Amounts{}) || a.id == s.Task.Agent { // otherwise it is unknown
@@ -116,49 +125,25 @@ func (p *Placer) afterStop(s Stop, original *agent) *agent {
 	return &a
 }
 
-// neededAhead returns how much of the free resources on the task's agent the replacements ahead of it need.
-func (s Stop) neededAhead() (sum Amounts) {
-	for _, t := range s.Ahead {
-		switch rec := t.Record(); {
-		case rec.Agent != s.Task.Agent:
-		case rec.State.Terminal():
-			sum = sum.Plus(s.Next.need)
-		default:
-			sum = sum.Plus(s.Next.need.Above(t.Class().need))
-		}
+// otherAgentFor returns another agent with room for the replacement, or nil.
+func (p *Placer) otherAgentFor(s Stop) *agent {
+	if s.IsQueued && !s.Next.HasLimits() {
+		return nil // the stop would change nothing there
 	}
-	return sum
-}
-
-// fitsElsewhere reports whether other agents have room for the replacement, and for those ahead of it.
-func (p *Placer) fitsElsewhere(s Stop) bool {
-	cl, places := s.Next, 0
-	if s.IsQueued && !cl.HasLimits() {
-		return false // the stop would change nothing there
-	}
-	for _, a := range p.all {
+	for _, a := range p.sortedAgents() {
 		p.Visits++
 		if a.id == s.Task.Agent || len(a.offers) == 0 && (s.IsQueued || !a.registered) {
 			continue
 		}
-		f, _ := cl.wouldReject(a)
-		if f.isCapacity() {
-			a = p.afterStop(s, a)
-			f, _ = cl.wouldReject(a)
+		f, _ := s.Next.wouldReject(a)
+		if f.isCapacity() || f == byClaim {
+			f, _ = s.Next.wouldReject(p.afterStop(s, a))
 		}
-		for n := int64(1); f.hasRoom() && (n == 1 || a.available().covers(cl.need.Times(n))); n++ {
-			if places++; places > len(s.Ahead) {
-				return true
-			}
-			taken := &record.Task{Host: a.host, PlacedOn: a.valuesFor(cl)}
-			cl.siblings.count(taken, 1)
-			defer cl.siblings.count(taken, -1)
-			if len(cl.fixedPorts) > 0 || cl.reachedLimit(a) {
-				break
-			}
+		if f.hasRoom() {
+			return a
 		}
 	}
-	return false
+	return nil
 }
 
 // reservationObstacle returns why the replacement could not start on its reservation, or "". A rule that the old task

@@ -87,8 +87,11 @@ func (p *Placer) AttributesOf(agent string, known map[string]string) map[string]
 // AppendReservablePorts appends the fixed ports of a class that a volume's instance holds already, or that are free.
 func (p *Placer) AppendReservablePorts(ports []uint32, cl *Class, v *record.Volume) []uint32 {
 	a := p.agents[v.Agent]
+	if a == nil { // so it has no tasks
+		a = &agent{host: v.Host, placer: p}
+	}
 	for _, f := range cl.fixedPorts {
-		if slices.Contains(v.Ports, f.number) || a != nil && !a.neverOffers(f.number) &&
+		if slices.Contains(v.Ports, f.number) || !a.neverOffers(f.number) &&
 			cl.boundTo(nil, Demand{Instance: v.Instance}).ownerOf(a, f.number) == "" {
 			ports = append(ports, f.number)
 		}

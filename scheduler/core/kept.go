@@ -1,0 +1,84 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+)
+
+// A task that stops before its replacement serves records the agent on which that has room. Placement keeps that place
+// until the replacement is launched. During a deploy it also keeps the task's own place for a rollback, until the
+// instance serves again.
+
+// keepPlace records the agent that the stop of a task has counted on.
+func (sv *services) keepPlace(old *task, agent string) {
+	sv.editTask(old).Keeps = agent
+	old.job.displaced = append(old.job.displaced, old)
+	sv.placer.Keep(old.job.siblings, sv.placesOf(old))
+}
+
+// loadKept finds the places that an earlier leader has kept for a service.
+func (sv *services) loadKept(j *job) {
+	j.displaced = []*task{}
+	for _, s := range j.slots {
+		if s.serving() != nil {
+			continue
+		}
+		for _, t := range slices.Concat(s.ended, s.live) {
+			if t.rec.Keeps != "" && t.rec.LaunchedAt != 0 {
+				j.displaced = append(j.displaced, t)
+			}
+		}
+	}
+}
+
+// updateKept tells placement which places a service still keeps.
+func (sv *services) updateKept(j *job) {
+	if j.displaced == nil {
+		sv.loadKept(j)
+	}
+	var all []placement.Kept
+	j.displaced = slices.DeleteFunc(j.displaced, func(old *task) bool {
+		places := sv.placesOf(old)
+		all = append(all, places...)
+		return places == nil
+	})
+	sv.placer.SetKept(j.siblings, all)
+}
+
+// placesOf returns the places that are kept since a task was stopped. They expire after one deadline for the deploy
+// and one for its rollback.
+func (sv *services) placesOf(old *task) (places []placement.Kept) {
+	j, s := old.job, old.job.slot(old.rec.Instance)
+	isRecovered := func(t *task) bool { return t != old && t.rec.ReadyAt > old.rec.StopAt }
+	if j.rec.Paused || j.rec.Removing || !j.rec.HasInstance(old.rec.Instance) || old.class == nil ||
+		s.serving() != nil || slices.ContainsFunc(s.ended, isRecovered) {
+		return nil
+	}
+	if !old.live() {
+		expiry := sv.countsFrom(old.rec.EndedAt) + 2*j.target().class.spec.Update.Deadline.Millis()
+		if expiry <= sv.now {
+			return nil
+		}
+		sv.touchAt(j, expiry)
+	}
+	next, isLaunched := j.target().class, false
+	if t := s.newest(); t != nil {
+		next, isLaunched = t.class, t.launched()
+	}
+	for _, agent := range slices.Compact([]string{old.rec.Keeps, old.rec.Agent}) {
+		k := placement.Kept{Agent: agent, Class: next.placing, Awaited: agent == old.rec.Keeps && !isLaunched}
+		if agent == old.rec.Agent && j.rollout != nil {
+			k.Rollback = old.class.placing
+		}
+		for _, t := range s.live {
+			if t.rec.Agent == agent {
+				k.Occupant, k.Stopping = t.class.placing, t.stopping()
+			}
+		}
+		if k.Awaited || k.Rollback != nil {
+			places = append(places, k)
+		}
+	}
+	return places
+}

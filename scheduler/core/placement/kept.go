@@ -1,0 +1,138 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Kept is the place on an agent that a stop has counted on. Other jobs' tasks and stops leave it to the instance,
+// unless they are production and it is not.
+type Kept struct {
+	Agent string
+	Class *Class // of the instance's next task
+	// Awaited means that this task has yet to be launched. Otherwise the place is only for a rollback.
+	Awaited bool
+	// Rollback is the class that a rollback would start there, or nil.
+	Rollback *Class
+	// Occupant is the class of the instance's live task on the agent, or nil.
+	Occupant *Class
+	// Stopping means that Mesos may offer the occupant's resources before it reports its end.
+	Stopping bool
+}
+
+// keptPlace is a Kept that is in effect.
+type keptPlace struct {
+	Kept
+	hasRefused bool // a task has to be retried once it changes
+}
+
+// footprint returns what a task of a class, which may be nil, takes from an agent.
+func (cl *Class) footprint() Charge {
+	if cl == nil {
+		return Charge{}
+	}
+	return Charge{Amounts: cl.need, Ports: int64(cl.ports)}
+}
+
+// need returns what the place takes beyond its occupant.
+func (k Kept) need() Charge {
+	n, has := k.Rollback.footprint(), k.Occupant.footprint()
+	if next := k.Class.footprint(); k.Awaited {
+		n = Charge{Amounts: n.Max(next.Amounts), Ports: max(n.Ports, next.Ports)}
+	}
+	return n.Above(has)
+}
+
+// Keep adds to the places of a job.
+func (p *Placer) Keep(s *Siblings, places []Kept) {
+	for _, k := range places {
+		place := &keptPlace{Kept: k}
+		s.kept, p.kept[k.Agent] = append(s.kept, place), append(p.kept[k.Agent], place)
+	}
+}
+
+// SetKept replaces all places of a job.
+func (p *Placer) SetKept(s *Siblings, places []Kept) {
+	if slices.EqualFunc(s.kept, places, func(old *keptPlace, k Kept) bool { return old.Kept == k }) {
+		return
+	}
+	for _, old := range s.kept {
+		p.kept[old.Agent] = slices.DeleteFunc(p.kept[old.Agent], func(k *keptPlace) bool { return k == old })
+		if len(p.kept[old.Agent]) == 0 {
+			delete(p.kept, old.Agent)
+		}
+		if old.hasRefused {
+			p.Recheck(old.Agent)
+		}
+	}
+	s.kept = nil
+	p.Keep(s, places)
+}
+
+// awaitedOn returns the place that an agent keeps for the next task of a class, or nil.
+func (cl *Class) awaitedOn(a *agent) *keptPlace {
+	for _, k := range a.placer.kept[a.id] {
+		if k.Awaited && k.Class == cl.origin() && !a.placer.checksStop {
+			return k
+		}
+	}
+	return nil
+}
+
+// keeperOn returns a place that keeps a class off an agent, or nil. Its own job's places count only for another stop.
+func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
+	p := a.placer
+	if len(p.kept[a.id]) == 0 || cl.awaitedOn(a) != nil {
+		return nil
+	}
+	var sum Charge
+	clashes := false
+	for _, place := range p.kept[a.id] {
+		k, isOwn := place.Kept, place.Class.siblings == cl.siblings
+		switch {
+		case isOwn && !(p.checksStop && k.Awaited), cl.Production && !k.Class.Production:
+			continue
+		case isOwn:
+			k.Rollback = nil
+		case k.Stopping && !p.checksStop:
+			k.Occupant = nil
+		}
+		keeper, sum = place, sum.Plus(k.need())
+		clashes = clashes || k.Awaited && cl.clashesWith(k.Class) || k.Rollback != nil && cl.clashesWith(k.Rollback)
+	}
+	free := a.available()
+	if a.total != (Amounts{}) && !p.checksStop {
+		free = free.Min(a.unused()) // an occupant may have failed
+	}
+	if keeper == nil ||
+		!clashes && free.Above(sum.Amounts).covers(cl.need) && max(a.availablePorts()-int(sum.Ports), 0) >= cl.ports {
+		return nil
+	}
+	for _, place := range p.kept[a.id] {
+		place.hasRefused = place.hasRefused || !p.checksStop
+	}
+	return keeper
+}
+
+// clashesWith reports whether a new task of a class would keep another class off its agent, whatever is free.
+func (cl *Class) clashesWith(other *Class) bool {
+	repels := func(a, b *Class) bool {
+		return slices.ContainsFunc(a.apart, func(r relation) bool { return new(r.key(a.Job, true)).matches(b.Job) })
+	}
+	return cl.binding == nil &&
+		(slices.ContainsFunc(cl.fixedPorts, other.hasFixedPort) || repels(cl, other) || repels(other, cl))
+}
+
+// countAwaited adds n to the limits' counts of the tasks that a job's places wait for.
+func (p *Placer) countAwaited(cl *Class, n int) {
+	if len(cl.limits) == 0 {
+		return
+	}
+	p.Visits += len(cl.siblings.kept) / residentsPerVisit
+	for _, k := range cl.siblings.kept {
+		if a := p.agents[k.Agent]; a != nil && k.Awaited && k.Occupant == nil {
+			cl.siblings.count(&record.Task{Host: a.host}, n)
+		}
+	}
+}
