@@ -78,8 +78,8 @@ func (c *checks) specOf(d *record.Deploy) *parsedSpec {
 	c.w.generated.addFields("", reflect.ValueOf(spec))
 	full := spec.WithDefaults()
 	s := &parsedSpec{Spec: &full}
-	if full.Kind == api.KindWorkflow {
-		// A workflow has no command; only its tasks do.
+	if full.Kind == api.KindWorkflow || isOneOff(d.Job) {
+		// These have no command of the simulation.
 	} else if err := json.Unmarshal([]byte(full.Command), &s.behaviour); err != nil {
 		c.fail("the command of deploy %d of %s cannot be read: %v", d.Number, d.Job, err)
 	}

@@ -147,6 +147,7 @@ func (d *decision) checkWaiter(t *record.Task, w *waiter, sites []site) {
 	}
 	for _, o := range d.launched {
 		isBehind := o.Priority < t.Priority || o.Priority == t.Priority && o.Id > t.Id && shareOf(o) > shareOf(t)
+		isBehind = isBehind && (isProduction(t.Job) || !isProduction(o.Job))
 		if o.Run == "" || o.Cpus >= t.Cpus || !isBehind || d.now < w.since+claimAfter ||
 			slices.ContainsFunc(w.runs[o.Agent], isLive) {
 			continue

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -154,6 +155,11 @@ func (c *checks) boundsOf(j *record.Job) deployBounds {
 		if d.Job == j.Key {
 			p = p.union(policyBounds(c.specOf(d).Update, n, nil))
 		}
+	}
+	if r := cmp.Or(c.w.journal.rollout(j.Key), c.deploys.rollouts[j.Key]); r != nil && c.spec(j).PerAgent {
+		// A deploy continues without the agents whose failure it tolerates.
+		tolerated := min(p.failing, len(r.Failures)+len(r.Skipped))
+		p.surge, p.unavailable = p.surge+tolerated, p.unavailable+tolerated
 	}
 	return p
 }

@@ -21,6 +21,10 @@ func (c *checks) isAtRest() bool {
 				m.StopAt != 0 && !m.State.Terminal() {
 				return false
 			}
+		case *record.Job:
+			if isOneOff(m.Key) {
+				return false
+			}
 		case *record.Deploy:
 			if !m.State.Terminal() && !c.w.journal.job(m.Job).GetPaused() {
 				return false

@@ -83,7 +83,7 @@ func (d *decision) checkVoluntaryStop(t *record.Task) {
 		return // it goes with its machine, after all other tasks
 	}
 	// The instances of a per-agent service do not stand in for each other.
-	served, keeps := d.servedInstances(j), target.Keeps(int(j.Instances))
+	served, keeps := d.servedInstances(j)-d.absentInstances(t), target.Keeps(int(j.Instances))
 	if served < keeps && !isDeployed && !target.PerAgent {
 		d.c.fail("no voluntary stop unless the job can spare the task: without %s, %d instances of %s serve, "+
 			"and %d should (%s)", t.Id, served, t.Job, keeps, t.StopReason)
@@ -93,6 +93,7 @@ func (d *decision) checkVoluntaryStop(t *record.Task) {
 		d.drained[slotOf(t)] = h
 		return
 	}
+	d.displaced[slotOf(t)] = t
 	d.c.w.cover("task stops before its replacement starts")
 	obstacle := d.replacementObstacle(t, target)
 	isRestarted := d.taskBefore(t).Replace ||
@@ -116,18 +117,25 @@ func (d *decision) replacementObstacle(stopped *record.Task, spec *parsedSpec) s
 		}
 	}
 	f := fit{slot: slotOf(stopped), spec: spec, needs: needsOf(spec, nil), layout: l.without(func(t *record.Task) bool {
-		return t.StopAt != 0 || t.Run != "" || slices.Contains(d.launched, t) ||
+		return t.StopAt != 0 || t.Run != "" || slices.Contains(d.launched, t) || d.quarantined[t.Job] ||
 			l.mayPreempt(stopped.Job, int32(spec.Priority), t)
 	})}
 	if isProduction(stopped.Job) && d.c.w.has(withPreemption) {
 		f.layout = f.afterYield()
 	}
-	f.residents = slices.DeleteFunc(f.residents, d.isNew) // placement follows the stop
+	// Placement follows the stop, and a spec without volumes gets what was reserved with them.
+	f.residents = slices.DeleteFunc(f.residents, func(r *resident) bool {
+		return d.isNew(r) || r.slot == f.slot && !spec.IsStateful()
+	})
 	if spec.PerAgent {
 		f.pin = stopped.Pin
 	}
 	reason := "the agent has left"
 	for _, at := range d.sites() {
+		f.offered = d.offered(at.id)
+		if at.id == stopped.Agent {
+			f.offered = f.offered.Plus(needsOf(l.specOf(stopped), stopped))
+		}
 		obstacle := f.obstacle(at)
 		if d.hold(at.host) != nil && !spec.PerAgent && f.ownVolumes() == nil {
 			obstacle = "the machine is held"
@@ -159,5 +167,44 @@ func (d *decision) checkNextMachine(next *record.Hold) {
 	if len(recovering) >= max(int(next.Batch), 1) {
 		d.c.fail("a batched drain waits for instances with volumes: it starts on %s, and those of %v do not serve",
 			next.Host, slices.Sorted(maps.Keys(recovering)))
+	}
+}
+
+// absentInstances counts the other instances of a task's job whose agents the leader knows to be disconnected.
+func (d *decision) absentInstances(t *record.Task) (n int) {
+	for _, i := range instancesOf(d.job(t.Job)) {
+		tasks := d.live.slots[slot{t.Job, i}]
+		if len(tasks) == 1 && isServing(tasks[0]) && d.absent[tasks[0].Agent] && !d.absent[t.Agent] {
+			n++
+		}
+	}
+	return n
+}
+
+// checkKeptPlaces checks that no task of another job takes the last room for an instance that was stopped first.
+func (d *decision) checkKeptPlaces() {
+	maps.DeleteFunc(d.displaced, func(at slot, old *record.Task) bool {
+		return !d.wants(at) || d.now > old.StopAt+2*time.Minute.Milliseconds() ||
+			slices.ContainsFunc(d.live.slots[at], func(t *record.Task) bool { return t.StopAt == 0 && t.LaunchedAt != 0 })
+	})
+	for _, taker := range d.launched {
+		for at, old := range d.displaced {
+			if taker.Agent != old.Keeps || taker.Job == at.job || isProduction(taker.Job) && !isProduction(at.job) {
+				continue
+			}
+			l, spec := d.layout(), d.layout().targetOf(d.job(at.job))
+			if tasks := d.live.slots[at]; len(tasks) > 0 && tasks[len(tasks)-1].StopAt == 0 {
+				spec = l.specOf(tasks[len(tasks)-1])
+			}
+			hasRoomWithout := func(other *record.Task) bool {
+				rest := l.without(func(t *record.Task) bool { return t.StopAt != 0 || t == other })
+				f := fit{layout: rest, slot: at, spec: spec, needs: needsOf(spec, nil)}
+				return f.roomObstacle(site{d.c.w.byHost[taker.Host], taker.Agent}, f.ownVolumes()) == ""
+			}
+			if !l.specOf(taker).IsStateful() && hasRoomWithout(taker) && !hasRoomWithout(nil) {
+				d.c.fail("a stop keeps the place that it has counted on: %s of %s takes that of instance %d of %s",
+					taker.Id, taker.Job, at.instance, at.job)
+			}
+		}
 	}
 }

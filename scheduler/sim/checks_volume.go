@@ -29,6 +29,10 @@ type volumeChecks struct {
 	givenUp          map[string]bool   // a user has abandoned or removed it
 	retired          map[string]bool   // the same, since the last restore
 	lastUsed         map[string]string // ID by purpose
+
+	mayErase          map[string]bool // a task has verified it, or a user has forced its removal
+	reattachRequested map[slot]bool
+	lastSpec          map[string]*parsedSpec // of its last task, unless it has been orphaned since
 }
 
 // diskVolume is a volume that exists on an agent.
@@ -43,12 +47,14 @@ func purposeOf(r *mesosapi.Resource) string {
 
 func newVolumeChecks() volumeChecks {
 	return volumeChecks{onDisk: map[string]*diskVolume{}, recorded: map[string]bool{}, givenUp: map[string]bool{},
-		removalRequested: map[string]bool{}, retired: map[string]bool{}, lastUsed: map[string]string{}}
+		removalRequested: map[string]bool{}, retired: map[string]bool{}, lastUsed: map[string]string{},
+		mayErase: map[string]bool{}, reattachRequested: map[slot]bool{}, lastSpec: map[string]*parsedSpec{}}
 }
 
 // resetAfterRestore forgets what neither the backup nor an agent knows.
 func (vc *volumeChecks) resetAfterRestore() {
 	clear(vc.retired)
+	clear(vc.lastSpec)
 	maps.DeleteFunc(vc.lastUsed, func(_, id string) bool { return vc.onDisk[id] == nil })
 }
 
@@ -68,6 +74,14 @@ func (c *checks) volumeWritten(before, after *record.Volume) {
 	vc, id := &c.volumes, max(before.GetId(), after.GetId())
 	c.w.trace("volume %s: %v", id, after)
 	vc.recorded[id] = true
+	if t := c.w.journal.task(after.GetTask()); t != nil && !t.State.Terminal() && after.Orphaned == "" {
+		vc.lastSpec[id] = c.specOf(c.w.journal.deploy(t.Job, t.Deploy))
+	} else if after.GetOrphaned() != "" {
+		delete(vc.lastSpec, id)
+	}
+	if vc.reattachRequested[slot{after.GetJob(), after.GetInstance()}] && after.Abandoned != before.GetAbandoned() {
+		vc.givenUp[id], vc.retired[id] = after.Abandoned, after.Abandoned // they change places
+	}
 	if vc.retired[id] && after != nil && after.IsAttached() {
 		c.fail("a volume that was given up is not used again: %v", after)
 	}
@@ -110,6 +124,9 @@ func (c *checks) checkVolumeDestroyed(e model.DestroyVolume) {
 	if !vc.removalRequested[id] || !vc.givenUp[id] {
 		c.fail("only a user destroys data: nobody has removed volume %s", id)
 	}
+	if !vc.mayErase[id] {
+		c.fail("a volume is verified before it is destroyed: %s was not", id)
+	}
 	delete(vc.onDisk, id)
 }
 
@@ -121,6 +138,17 @@ func (c *checks) observeWipe(a *agent) {
 // checkWriter checks that a task that starts has its instance's data, and is its only writer.
 func (c *checks) checkWriter(x *executorProcess) {
 	vc, task := &c.volumes, x.task.TaskID.Value
+	for _, o := range x.a.executors {
+		for _, v := range o.def.Volumes {
+			isSame := func(own api.AttachedVolume) bool { return own.ID == v.ID }
+			if o != x && !o.taskEnded && slices.ContainsFunc(x.def.Volumes, isSame) {
+				c.fail("never two writers: %s starts on volume %s beside %s", task, v.ID, o.task.TaskID.Value)
+			}
+		}
+	}
+	if isOneOff(x.def.Job) {
+		return
+	}
 	isWriter := func(x *executorProcess) bool {
 		return len(x.def.Volumes) > 0 && !x.taskEnded &&
 			!slices.ContainsFunc(x.def.Volumes, func(v api.AttachedVolume) bool { return vc.givenUp[v.ID] })

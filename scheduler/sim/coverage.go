@@ -69,6 +69,7 @@ var coveragePoints = []string{
 	"volume stuck", "volume removed", "volume destroyed", "volume forgotten", "volume created again",
 	"volume follows its agent to a new ID", "reservation adopted",
 	"instance finds its data", "instance finds its mount disk", "run finds its data",
+	"command runs on a volume", "volume fails its verification", "volume reattached",
 	"drain stops an instance with volumes",
 	"operation dropped", "operation never reaches its agent", "scheduler dies after an operation",
 }

@@ -1,6 +1,9 @@
 package sim
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -15,25 +18,40 @@ type knowledge struct {
 	claims  map[string]claim           // by agent
 	waiters map[string]*waiter         // by task
 	drained map[slot]*record.Hold      // instances with volumes that a drain has stopped, until they serve again
+
+	displaced map[slot]*record.Task // stopped first, until the replacement is launched
+	hosts     map[string]string     // by agent: those that are listed, or have made an offer
+	absent    map[string]bool       // agents that are disconnected, or have not returned to a new master
 }
 
 func newKnowledge(s *state) *knowledge {
 	return &knowledge{s.clone(), map[string]placement.Agent{}, map[string]placement.Offer{}, map[string]claim{},
-		map[string]*waiter{}, map[slot]*record.Hold{}}
+		map[string]*waiter{}, map[slot]*record.Hold{}, map[slot]*record.Task{},
+		map[string]string{}, map[string]bool{}}
 }
 
 func (k *knowledge) observeInput(in core.Input) {
 	switch in := in.(type) {
 	case core.Agents:
 		clear(k.agents)
+		clear(k.absent)
+		clear(k.hosts)
+		for _, o := range k.offers {
+			k.hosts[o.Agent] = o.Host
+		}
+		for _, id := range in.Recovered {
+			k.absent[id] = k.offered(id) == placement.Amounts{}
+		}
 		for _, a := range in.Agents {
-			k.agents[a.ID] = a
+			k.hosts[a.ID] = a.Host
+			k.agents[a.ID], k.absent[a.ID] = a, !a.Active && a.Barred != placement.BarredDeactivated
 		}
 	case core.AgentRemoved:
 		delete(k.agents, in.Agent)
+		delete(k.hosts, in.Agent)
 	case core.Offers:
 		for _, o := range in.Offers {
-			k.offers[o.ID] = o
+			k.offers[o.ID], k.absent[o.Agent], k.hosts[o.Agent] = o, false, o.Host
 		}
 	case core.Rescinded:
 		delete(k.offers, in.Offer)
@@ -104,6 +122,7 @@ func (c *checks) checkDecision(s *schedulerProcess, inputs []core.Input, ready c
 	d.checkClaims()
 	d.checkOvertaking()
 	d.checkStops()
+	d.checkKeptPlaces()
 	for _, call := range ready.Calls {
 		d.observeCall(call)
 	}
@@ -133,10 +152,10 @@ func (d *decision) taskBefore(t *record.Task) *record.Task {
 	return t
 }
 
-// sites returns the agents that have joined.
+// sites returns the agents that the leader takes for registered.
 func (d *decision) sites() (all []site) {
-	for _, a := range recordsOf[*record.Agent](d.state) {
-		all = append(all, site{d.c.w.byHost[a.Host], a.Id})
+	for _, id := range slices.Sorted(maps.Keys(d.hosts)) {
+		all = append(all, site{d.c.w.byHost[d.hosts[id]], id})
 	}
 	return all
 }

@@ -175,7 +175,9 @@ func (x *executorProcess) startTask(t mesosapi.TaskInfo) {
 			return
 		}
 		var b behaviour
-		if err := json.Unmarshal([]byte(x.def.Spec.Command), &b); err != nil {
+		if isOneOff(x.def.Job) {
+			b = x.oneOffBehaviour()
+		} else if err := json.Unmarshal([]byte(x.def.Spec.Command), &b); err != nil {
 			panic(err)
 		}
 		x.running = true

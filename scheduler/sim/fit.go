@@ -28,10 +28,12 @@ type fit struct {
 	strict bool
 	// isOffered means that Mesos has offered its ports. It does so before it reports the end of the task that had them.
 	isOffered bool
+	offered   placement.Amounts // free for the same reason, whatever the records say
 }
 
 func (l *layout) fitOf(t *record.Task, strict bool) fit {
-	return fit{l, slotOf(t), l.specOf(t), needsOf(l.specOf(t), t), t.Pin, strict, false}
+	spec := l.specOf(t)
+	return fit{layout: l, slot: slotOf(t), spec: spec, needs: needsOf(spec, t), pin: t.Pin, strict: strict}
 }
 
 // ownVolumes returns the existing volumes that the task would use.
@@ -96,7 +98,7 @@ func (f fit) roomObstacle(at site, own []*record.Volume) string {
 			mounts++
 		}
 	}
-	if !covers(free.Amounts, needs) || max(free.ports, 0) < len(f.spec.Ports) || max(free.mounts, 0) < mounts {
+	if !covers(free.Max(f.offered), needs) || max(free.ports, 0) < len(f.spec.Ports) || max(free.mounts, 0) < mounts {
 		return "it has no room"
 	}
 	return ""
@@ -111,10 +113,23 @@ func (f fit) holdsFor(r *resident, condition func(*parsedSpec) bool) bool {
 		!slices.ContainsFunc(r.specs, func(s *parsedSpec) bool { return !condition(s) })
 }
 
-// counts reports whether a resident is in the same domain as an agent. One whose agent has left may not count.
+// counts reports whether a resident is in the same domain as an agent. It may not count if its agent has left, or if
+// only a rollback would use its volumes.
 func (f fit) counts(r *resident, at site, attribute string) bool {
-	return r.specs != nil && r.agent.value(attribute) == at.value(attribute) &&
-		(f.strict || f.decoded[record.AgentKey(r.agentID)] != nil && !f.quarantined[r.job])
+	if r.specs == nil || r.agent.value(attribute) != at.value(attribute) {
+		return false
+	}
+	return f.strict || f.decoded[record.AgentKey(r.agentID)] != nil && !f.quarantined[r.job] &&
+		(r.task != nil || r.specs[0].IsStateful())
+}
+
+// holdsPort reports whether a reservation has a fixed port. One that has yet to use it may have found it taken.
+func (f fit) holdsPort(r *resident, port uint32) bool {
+	return slices.ContainsFunc(r.volumes, func(v *record.Volume) bool {
+		return slices.Contains(v.Ports, port) || f.holdsFor(r, func(s *parsedSpec) bool {
+			return s.fixedPort() == port && (f.strict || isProduction(r.job) && f.c.volumes.lastSpec[v.Id] == s)
+		})
+	})
 }
 
 func (f fit) portObstacle(at site, countIdle bool) string {
@@ -123,8 +138,7 @@ func (f fit) portObstacle(at site, countIdle bool) string {
 		if port == 0 || r.agentID != at.id || !f.counts(r, at, "host") {
 			continue
 		}
-		isReserved := countIdle && r.volumes != nil && r.slot != f.slot && (f.strict || !f.isIdle(r.job)) &&
-			f.holdsFor(r, func(s *parsedSpec) bool { return s.fixedPort() == port })
+		isReserved := countIdle && r.slot != f.slot && f.holdsPort(r, port)
 		if isReserved || !f.isOffered && slices.Contains(r.task.GetPorts(), port) {
 			return fmt.Sprintf("%v has the fixed port", r)
 		}
@@ -213,7 +227,8 @@ func (s *parsedSpec) fixedPort() uint32 { return uint32(s.PortMappings["http"].H
 
 // isDue reports whether a task is pending, and certainly waits for nothing but an agent. now is core's time.
 func (l *layout) isDue(t *record.Task, now int64) bool {
-	if t == nil || t.State != taskPending || t.NotBefore > now || l.job(t.Job).Paused || l.quarantined[t.Job] {
+	if t == nil || t.State != taskPending || t.NotBefore > now || l.job(t.Job).Paused || l.quarantined[t.Job] ||
+		isOneOff(t.Job) || l.lends(t.Job) {
 		return false
 	}
 	spec := l.specOf(t)

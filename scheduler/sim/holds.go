@@ -93,6 +93,9 @@ func (c *checks) checkAvailability() {
 		switch {
 		case strings.HasPrefix(t.StopReason, "preempted by "):
 			c.w.cover("instance preempted")
+			if !isProduction(t.Job) {
+				continue // its availability does not keep production out
+			}
 		case !strings.Contains(t.StopReason, "its machine is "), strings.HasSuffix(t.StopReason, core.DeadlinePassed):
 			continue
 		case c.w.journal.job(t.Job) != nil && c.spec(c.w.journal.job(t.Job)).PerAgent:

@@ -41,7 +41,7 @@ func (c *checks) layoutOf(s *state) *layout {
 			r.specs = append(r.specs, spec)
 		}
 		switch {
-		case t.State == taskPending, s.hasEndedInQuarantine(t):
+		case t.State == taskPending, s.hasEndedInQuarantine(t), isOneOff(t.Job): // which runs on a reservation
 		case isOwn && slices.ContainsFunc(r.volumes, func(v *record.Volume) bool { return v.Task == t.Id }):
 			r.task, r.needs = t, r.needs.Max(needsOf(spec, t))
 		default:
@@ -169,11 +169,5 @@ func (l *layout) mayPreempt(job string, priority int32, victim *record.Task) boo
 	outranks := !isProduction(j.Key) || victim.Priority < priority && !l.specOf(victim).IsStateful() &&
 		api.JobKey(job).Team() == api.JobKey(j.Key).Team()
 	return l.c.w.has(withPreemption) && isProduction(job) && job != j.Key && outranks &&
-		(victim.Run != "" || !victim.Ready || l.servedInstances(j) > l.targetOf(j).Keeps(int(j.Instances)))
-}
-
-// isIdle reports whether a job's reservations may have given up everything but their disk space.
-func (l *layout) isIdle(job string) bool {
-	j := l.job(job)
-	return !isProduction(job) && (j.Paused || l.targetOf(j).Kind != api.KindService)
+		(!isProduction(j.Key) || !victim.Ready || l.servedInstances(j) > l.targetOf(j).Keeps(int(j.Instances)))
 }

@@ -60,7 +60,7 @@ func addVolumes(w *world, spec *api.Spec) {
 	spec.Resources.Disk = api.Bytes(w.rng.IntN(3)) * 50 * api.MiB
 }
 
-// actOnVolume abandons or removes a volume, preferably one that is not ready.
+// actOnVolume abandons, reattaches, removes or runs a command on a volume, preferably one that is not ready.
 func (u *users) actOnVolume() {
 	all := u.w.journal.volumes()
 	if !u.w.chance(4) {
@@ -70,12 +70,19 @@ func (u *users) actOnVolume() {
 		return
 	}
 	v := all[u.w.rng.IntN(len(all))]
-	if v.Orphaned == "" && !u.w.chance(3) {
+	switch w, vc := u.w, &u.w.checks.volumes; {
+	case w.chance(4):
+		u.submit(execOn(v))
+	case v.Abandoned && w.chance(2):
+		vc.reattachRequested[slot{v.Job, v.Instance}] = true
+		u.submit(core.ReattachVolume{ID: v.Id})
+	case v.Orphaned == "" && !w.chance(3):
 		u.submit(core.AbandonVolume{ID: v.Id})
-		return
+	default:
+		op := core.RemoveVolume{ID: v.Id, Forget: v.UnreachableAt != 0 && w.chance(2), Force: w.chance(4)}
+		vc.removalRequested[v.Id], vc.mayErase[v.Id] = true, vc.mayErase[v.Id] || op.Force
+		u.submit(op)
 	}
-	u.w.checks.volumes.removalRequested[v.Id] = true
-	u.submit(core.RemoveVolume{ID: v.Id, Forget: v.UnreachableAt != 0 && u.w.chance(2)})
 }
 
 // resetAgent reboots a machine, whose agent returns with a new ID.
