@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
+	"github.com/perigee-sched/perigee/internal/testsupport/registrytest"
 )
 
 // shell runs a script that calls perigee.
@@ -65,7 +66,7 @@ func TestVolumeExec_RepairsAnInstanceThatCrashLoops(t *testing.T) {
 	job := w.job("db")
 	w.must("deploy", w.file("db", strings.Replace(counterService, "echo >>", "mkdir data/lock || exit; echo >>", 1)))
 	w.awaitOutput("start 1.", "logs", job+"/0")
-	w.must("task", "kill", w.tasks(job)[0].ID)
+	w.must("kill", w.tasks(job)[0].ID)
 	w.awaitFailure(job)
 
 	c := boundedCommand(w.world, built.perigee, "volume", "exec", w.onlyVolume().ID, "--",
@@ -96,6 +97,22 @@ func TestVolumeExec_AfterTheJobIsRemoved(t *testing.T) {
 		w.must("volume", "remove", "--yes", v.ID)
 		w.awaitReserved(0, 0, 0)
 	})
+}
+
+// Such an agent needs an image even to verify the disk.
+func TestVolumeExec_InAnotherImage_OnAnAgentWithOnlyDocker(t *testing.T) {
+	requireRealMesos(t)
+	t.Parallel()
+	agent, adapt := volumeProvider("Docker").setUp(t)
+	agent.Flags = []string{"--containerizers=docker"}
+	w := beginVolumes(t, clusterOf(t, agent))
+	job := w.job("db")
+	w.must("deploy", w.file("db", adapt(counterService)))
+	w.awaitOutput("start 1.", "logs", job+"/0")
+	w.must("pause", job)
+	withoutShell, _ := registrytest.Start(t).Push("ls:1", program.ImageWithCommands(t, "/bin/ls"))
+	require.Equal(t, "starts\n", w.must("volume", "exec", w.onlyVolume().ID, "--image", withoutShell, "--", "ls"))
+	w.removeWithVolumes(job)
 }
 
 func TestVolumes_ASwappedDiskIsNotErased(t *testing.T) {
