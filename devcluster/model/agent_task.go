@@ -208,6 +208,7 @@ func (a *agent) shutdownFramework(id string) {
 			a.shutdown(e)
 		case executorTerminated:
 			a.removeExecutor(e)
+		case executorTerminating:
 		}
 	}
 	a.removeIfIdle(f)

@@ -184,6 +184,7 @@ func (c *checks) checkAcknowledge(t *record.Task, call core.Acknowledge) {
 	case core.MesosStarting, core.MesosRunning:
 		missed = t.State == taskLaunching || t.State == taskStaging ||
 			reported == core.MesosRunning && t.State == taskStarting
+	case core.MesosStaging, core.MesosKilling, core.MesosUnreachable, core.MesosUnknown:
 	}
 	if missed {
 		c.fail("durable before visible: that %s is %v is acknowledged, and the journal has it as %v",

@@ -19,6 +19,7 @@ func (c *checks) coverJobCreated(j *record.Job) {
 		c.w.cover("cron made")
 	case api.KindBatch:
 		c.w.cover("batch job made")
+	case api.KindWorkflow:
 	}
 	if c.w.createdJobs[j.Key] {
 		c.w.cover("job made again")
@@ -87,6 +88,7 @@ func (c *checks) coverDeploy(before, after *record.Deploy) {
 		w.cover("deploy superseded")
 	case record.DeployState_DEPLOY_STATE_CANCELLED:
 		w.cover("deploy cancelled")
+	default: // it has not ended
 	}
 	if before != nil && before.State == deploySucceeded {
 		w.cover("blue-green deploy undone while its old set is kept")
@@ -118,6 +120,7 @@ func (c *checks) coverStrategy(d *record.Deploy, u *api.Update) {
 			w.cover("bounce")
 		}
 		return
+	case record.DeployKind_DEPLOY_KIND_SECRET:
 	}
 	switch {
 	case u.Strategy == api.StrategyCanary:
@@ -257,6 +260,7 @@ func (c *checks) coverRun(before, after *record.Run) {
 		if after.Retries > 0 {
 			w.cover("batch run failed after its retries")
 		}
+	default:
 	}
 }
 
