@@ -17,6 +17,7 @@ func (m *master) handleAgentList(list Agents) {
 		return
 	}
 	m.mesos.listed, m.listedAt = true, m.now
+	m.listing.finish(m.now)
 	if list.OfferTimeout != m.mesos.offerTimeout {
 		m.mesos.offerTimeout, m.offers.holdUntil = list.OfferTimeout, 0
 	}

@@ -289,3 +289,31 @@ func TestRestore_ATaskIsReadyOnlyOnceItsBalancerHasItAgain(t *testing.T) {
 	confirm()
 	require.Len(t, c.ready(frontend), 1)
 }
+
+func TestStopFirst_AsksForAFreshListBeforeItStopsAMember(t *testing.T) {
+	t.Parallel()
+	for _, drains := range []bool{false, true} {
+		c := newStorageCluster(t, 2)
+		c.must(c.service(database, 1, quorum))
+		var calls []Call
+		c.seen = func(r Ready) { calls = append(calls, r.Calls...) }
+		first := c.ready(database)[0]
+		c.pass(10_000)
+		c.submit(map[bool]Op{false: RestartInstance{Job: database},
+			true: HoldAgents{Hosts: []string{first.Host}, Drain: true}}[drains])
+		c.pass(5_000)
+		require.Contains(t, calls, ListAgents{})
+		require.Equal(t, first.Id, c.ready(database)[0].Id)
+		c.run(1)
+		require.NotEqual(t, first.Id, c.ready(database)[0].Id)
+	}
+}
+
+func TestStopFirst_CountsAVictimOnceWhenItIsAlreadyOnOffer(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(replica, 8, onFirst))
+	c.must(c.service(toy, 6, onFirst))
+	c.must(c.service(frontend, 1, onFirst, stopsFirst))
+	c.agents[0].used -= 6_000 // its last update is late
+	c.requireKept(frontend, c.service(frontend, 10, onFirst, stopsFirst))
+}

@@ -79,7 +79,7 @@ func (c *Core) apply(e Input) {
 		c.master.handleResponded(e)
 	case ListingAgents:
 		c.census.beginListing()
-		c.volumes.listingAt = c.now
+		c.listing.startedAt = c.now
 	case Agents:
 		if c.placer.SyncAgents(e.Agents) {
 			c.services.rebalanceAll()

@@ -19,9 +19,6 @@ type hostHold struct {
 	remaining []*task // tasks to drain, some of which may have ended
 }
 
-// DeadlinePassed is the reason suffix for tasks that a drain stops at its deadline.
-const DeadlinePassed = ", and the deadline has passed"
-
 // drainInterval is how often a drain renews lost marks, in ms. A user who kills a replacement, for example,
 // removes the mark.
 const drainInterval = 10_000
@@ -102,7 +99,7 @@ func (h *holds) drain(m *hostHold) {
 		case t.job.isOneOff() && t.rec.LaunchedAt >= rec.Deadline: // a user is saving data from the machine
 		case late:
 			h.editTask(t).Infrastructure = true // not its own fault
-			h.tasks.stop(t, "its machine is "+HoldReason(rec)+DeadlinePassed)
+			h.tasks.stop(t, "its machine is "+HoldReason(rec)+", and the deadline has passed")
 		case t.run != nil, t.rec.Replace, t.job.rec.Removing, t.class.isStateful():
 		default:
 			h.editTask(t).Replace = true

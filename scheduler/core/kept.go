@@ -67,7 +67,8 @@ func (sv *services) placesOf(old *task) (places []placement.Kept) {
 		next, isLaunched = t.class, t.launched()
 	}
 	for _, agent := range slices.Compact([]string{old.rec.Keeps, old.rec.Agent}) {
-		k := placement.Kept{Agent: agent, Class: next.placing, Awaited: agent == old.rec.Keeps && !isLaunched}
+		k := placement.Kept{Agent: agent, Instance: old.rec.Instance, Class: next.placing,
+			Awaited: agent == old.rec.Keeps && !isLaunched}
 		if agent == old.rec.Agent && j.rollout != nil {
 			k.Rollback = old.class.placing
 		}

@@ -88,3 +88,14 @@ func TestHolders_NameTheJobBehindApart(t *testing.T) {
 		require.Equal(t, frontend, c.core.Observe().Holders[DeployOf{job, 1}][0].Job)
 	}
 }
+
+func TestKept_StaysWhenASiblingStartsThere(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 5, stopsFirst, `"stop":{"drain":"10s"},"prefer":["host = a0"]`))
+	c.submit(HoldAgents{Hosts: []string{"a0"}, Drain: true})
+	c.pass(1000)
+	c.play(Request{ID: 90, Op: ScaleJob{Job: frontend, Instances: 2}},
+		Request{ID: 91, Op: c.service(rival, 8, `"priority":-1`)})
+	c.run(20)
+	require.Len(t, c.ready(frontend), 2)
+}

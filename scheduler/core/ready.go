@@ -152,6 +152,9 @@ type Suppress struct{}
 // Revive requests offers, including declined ones.
 type Revive struct{}
 
+// ListAgents requests ListingAgents and Agents soon.
+type ListAgents struct{}
+
 func (Subscribe) isCall()      {}
 func (Accept) isCall()         {}
 func (Decline) isCall()        {}
@@ -162,6 +165,7 @@ func (Dismiss) isCall()        {}
 func (Acknowledge) isCall()    {}
 func (Reconcile) isCall()      {}
 func (Suppress) isCall()       {}
+func (ListAgents) isCall()     {}
 func (Revive) isCall()         {}
 
 // Result is the response to a Request that succeeded. Fields that do not apply are empty.

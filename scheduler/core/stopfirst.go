@@ -38,6 +38,10 @@ func (sv *services) stopFirst(old *task, next *class, spare int, reason string) 
 		stop.Demand.Wait = sv.offers.explain(next, next.placing).Summary
 	}
 	agent, obstacle := sv.placer.CheckStop(stop)
+	if obstacle == "" && sv.awaitFreshList(old) {
+		sv.touchAt(j, sv.now+listPoll)
+		return false
+	}
 	if obstacle == "" {
 		sv.tasks.stop(old, reason)
 		if agent != "" {
@@ -69,30 +73,6 @@ func (sv *services) hasScanBudget(j *job) bool {
 		sv.touchAt(j, sv.now+sharedPassInterval)
 	}
 	return false
-}
-
-// absentCount caches absentInstances for a step.
-type absentCount struct {
-	step uint64
-	n    int
-}
-
-// absentInstances counts the instances that seem to serve, but whose agents the master has no contact with. Mesos takes
-// minutes to report their tasks as unreachable.
-func (s *state) absentInstances(j *job) int {
-	if !s.placer.HasAbsentAgents() {
-		return 0
-	}
-	if j.absent.step != s.step {
-		j.absent = absentCount{step: s.step}
-		s.placer.Visits += len(j.slots)
-		for _, slot := range j.slots {
-			if t := slot.serving(); t != nil && s.placer.IsAbsent(t.rec.Agent) {
-				j.absent.n++
-			}
-		}
-	}
-	return j.absent.n
 }
 
 // recordStopWait records what stopFirst has noted since the last call.

@@ -26,6 +26,7 @@ type state struct {
 	deployGroups  deployGroups
 	placer        *placement.Placer
 	mesos         subscription
+	listing       listing
 	graceEndedAt  int64 // when the restore grace period ended, if this leader saw it
 	clockJumpedAt int64 // when the clock last jumped forward, 0 if this leader saw no jump
 	noExpiryUntil int64 // nothing expires by age before this time
@@ -233,7 +234,6 @@ type volumes struct {
 	quotas *quotas
 
 	census       volumeCensus
-	listingAt    int64        // when the driver last requested a list of agents, Unix ms
 	reconciledIn uint64       // the last step that reconciled a set
 	busy         []*volumeSet // those with pending tasks or unsettled volumes, in the order of their turns
 	isDue        bool         // there are new offers or goals for them

@@ -37,7 +37,7 @@ type sighting struct {
 
 // handleAgentList indexes a list. Each set of volumes is compared with it in its turn.
 func (vs *volumes) handleAgentList(list Agents) {
-	c := volumeCensus{number: vs.census.number + 1, session: vs.mesos.number, requestedAt: vs.listingAt,
+	c := volumeCensus{number: vs.census.number + 1, session: vs.mesos.number, requestedAt: vs.listing.startedAt,
 		byID: map[string]sighting{}, byJob: map[string][]string{}, agents: map[string]bool{},
 		addresses: map[address]string{}}
 	for i := range list.Agents {

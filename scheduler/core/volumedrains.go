@@ -118,6 +118,12 @@ func (h *holds) evictInstances(m *hostHold, late bool) bool {
 		return len(local) == 0
 	}
 	for _, i := range local {
+		if t := i.slot().serving(); !late && t != nil && h.awaitFreshList(t) {
+			h.armHoldTimer(h.now + listPoll)
+			return false
+		}
+	}
+	for _, i := range local {
 		h.evict(m, i)
 		if t := h.userOf(i.volume); !late && h.isRunningOn(i.volume) && t.job == i.job {
 			h.editTask(t).Infrastructure = true // not its own fault

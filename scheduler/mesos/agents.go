@@ -34,7 +34,7 @@ func (s *session) pollAgents(ctx context.Context) error {
 	presence := agentPresence{}
 	for failures := 0; ; {
 		select {
-		case <-s.agentsDue:
+		case <-s.driver.agentsDue:
 		case <-timer.C:
 		case <-ctx.Done():
 			return ctx.Err()
@@ -75,7 +75,7 @@ const operationWatch = 8 * time.Second
 
 func (s *session) watchOperations() {
 	s.operatedAt.Store(new(time.Now()))
-	signal(s.agentsDue)
+	signal(s.driver.agentsDue)
 }
 
 func (s *session) awaitsOperations() bool {

@@ -159,3 +159,20 @@ func TestQuotas(t *testing.T) {
 		})
 	}
 }
+
+func TestAgents_AreListedOnRequest(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, m *fakeMaster, b *harness) {
+		lists := func() int {
+			time.Sleep(2 * time.Second)
+			synctest.Wait()
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			return len(only[core.Agents](b.events))
+		}
+		before := lists()
+		b.Perform([]core.Call{core.ListAgents{}, core.Revive{}})
+		require.Equal(t, before+1, lists())
+		require.Equal(t, []string{"REVIVE"}, summaries(m.received()))
+	})
+}

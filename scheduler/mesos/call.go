@@ -167,6 +167,11 @@ func isOfferControl(c core.Call) bool {
 	return false
 }
 
+func isListAgents(c core.Call) bool {
+	_, ok := c.(core.ListAgents)
+	return ok
+}
+
 func isRevive(c core.Call) bool {
 	_, ok := c.(core.Revive)
 	return ok

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,6 +36,7 @@ type Driver struct {
 	dockerPulls dockerPulls
 	outbox      *outbox
 	subscribes  chan core.Subscribe // capacity 1: at most one is expected
+	agentsDue   chan struct{}       // capacity 1
 	stats       stats
 }
 
@@ -46,6 +48,7 @@ func New(o Options) *Driver {
 		connect:    func(ctx context.Context, _, address string) (net.Conn, error) { return o.dial(ctx, address) },
 		outbox:     newOutbox(),
 		slow:       newSlowImages(),
+		agentsDue:  make(chan struct{}, 1),
 		subscribes: make(chan core.Subscribe, 1),
 	}
 	if o.TLS != nil {
@@ -79,6 +82,10 @@ func (n *hostnames) get(address string) string {
 // Perform sends calls to Mesos, in the order that the package comment describes. It never blocks. Without
 // a subscription, calls are dropped. For each Accept, an Accepted reports the outcome in any case.
 func (d *Driver) Perform(calls []core.Call) {
+	if slices.ContainsFunc(calls, isListAgents) { // of the operator API
+		signal(d.agentsDue)
+		calls = slices.DeleteFunc(slices.Clone(calls), isListAgents)
+	}
 	dropped, subscribe := d.queue.perform(calls)
 	for _, c := range dropped {
 		d.drop(c, "there is no subscription")

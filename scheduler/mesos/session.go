@@ -40,7 +40,6 @@ type session struct {
 	heartbeats    int
 	seenAgents    map[string]bool           // agents for which GET_AGENTS was requested
 	operatedAt    atomic.Pointer[time.Time] // see watchOperations
-	agentsDue     chan struct{}             // capacity 1
 	flagQueries   chan []flagsQuery         // capacity 1, for queryFlagsLoop
 	startFailures chan core.Update          // for readStartErrors
 	// planned is the maintenance schedule as last read.
@@ -61,7 +60,6 @@ func (d *Driver) serve(
 		driver: d, master: master,
 		seenAgents:    make(map[string]bool),
 		rejected:      make(map[optionalCall]bool),
-		agentsDue:     make(chan struct{}, 1),
 		flagQueries:   make(chan []flagsQuery, 1),
 		startFailures: make(chan core.Update, maxDelayedUpdates),
 	}
@@ -102,7 +100,7 @@ func (d *Driver) serve(
 	d.stats.subscribed.Store(true)
 	d.log.Info("subscribed to mesos", "master", master, "framework", framework, "heartbeat", heartbeat)
 	d.queue.open(lanes)
-	signal(s.agentsDue)
+	signal(s.driver.agentsDue)
 
 	g, inner := errgroup.WithContext(ctx)
 	defer context.AfterFunc(inner, func() { conn.Close() })()
@@ -233,7 +231,7 @@ func (s *session) handleResponse(c *call, status int, text string) error {
 			s.driver.outbox.put(accept.Response(""))
 		}
 		if len(accept.Operations) > 0 {
-			signal(s.agentsDue)
+			signal(s.driver.agentsDue)
 		}
 		return nil
 	}

@@ -80,7 +80,7 @@ func (s *session) translate(e *scheduler.Event) core.Input {
 	case e.Type == scheduler.Event_RESCIND_INVERSE_OFFER && e.RescindInverseOffer != nil:
 		id := e.RescindInverseOffer.InverseOfferID.Value
 		s.driver.maintenance.rescind(id)
-		signal(s.agentsDue) // the new list has the current schedule
+		signal(s.driver.agentsDue) // the new list has the current schedule
 		return core.InverseRescinded{Offer: id}
 	case e.Type == scheduler.Event_UPDATE && e.Update != nil:
 		u, err := coreUpdate(&e.Update.Status)
@@ -113,7 +113,7 @@ func (s *session) handleOffers(e *scheduler.Event_Offers) core.Offers {
 		agent := out.Offers[i].Agent
 		if changed := s.driver.maintenance.put(agent, out.Offers[i].Maintenance, ""); changed || !s.seenAgents[agent] {
 			s.seenAgents[agent] = true
-			signal(s.agentsDue)
+			signal(s.driver.agentsDue)
 		}
 	}
 	return out
@@ -127,7 +127,7 @@ func (s *session) handleInverseOffers(e *scheduler.Event_InverseOffers) core.Inv
 			ID: o.OfferID.Value, Agent: o.AgentID.GetValue(), Maintenance: windowOf(&o.Unavailability),
 		}
 		if s.driver.maintenance.put(out.Offers[i].Agent, out.Offers[i].Maintenance, out.Offers[i].ID) {
-			signal(s.agentsDue)
+			signal(s.driver.agentsDue)
 		}
 	}
 	return out
@@ -145,6 +145,6 @@ func (s *session) handleFailure(e *scheduler.Event_Failure) core.Input {
 	}
 	delete(s.seenAgents, e.AgentID.Value)
 	s.driver.maintenance.put(e.AgentID.Value, placement.Window{}, "")
-	signal(s.agentsDue)
+	signal(s.driver.agentsDue)
 	return core.AgentRemoved{Agent: e.AgentID.Value}
 }

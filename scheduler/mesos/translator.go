@@ -17,7 +17,7 @@ type Translator struct{ session *session }
 func NewTranslator(o Options) *Translator {
 	o.Logger = slog.New(slog.DiscardHandler)
 	d := New(o)
-	return &Translator{&session{driver: d, seenAgents: map[string]bool{}, agentsDue: make(chan struct{}, 1)}}
+	return &Translator{&session{driver: d, seenAgents: map[string]bool{}}}
 }
 
 // Subscribe returns the SUBSCRIBE message for a core.Subscribe.
@@ -44,7 +44,7 @@ func (t *Translator) Agents(list *master.Response_GetAgents) core.Agents {
 // AgentsDue reports whether the master's agents should be listed soon. It returns true once per trigger.
 func (t *Translator) AgentsDue() bool {
 	select {
-	case <-t.session.agentsDue:
+	case <-t.session.driver.agentsDue:
 		return true
 	default:
 		return false

@@ -9,8 +9,9 @@ import (
 // Kept is the place on an agent that a stop has counted on. Other jobs' tasks and stops leave it to the instance,
 // unless they are production and it is not.
 type Kept struct {
-	Agent string
-	Class *Class // of the instance's next task
+	Agent    string
+	Instance uint32
+	Class    *Class // of the instance's next task
 	// Awaited means that this task has yet to be launched. Otherwise the place is only for a rollback.
 	Awaited bool
 	// Rollback is the class that a rollback would start there, or nil.
@@ -24,6 +25,7 @@ type Kept struct {
 // keptPlace is a Kept that is in effect.
 type keptPlace struct {
 	Kept
+	isUsed     bool // a task of its class has been launched there
 	hasRefused bool // a task has to be retried once it changes
 }
 
@@ -73,11 +75,23 @@ func (p *Placer) SetKept(s *Siblings, places []Kept) {
 // awaitedOn returns the place that an agent keeps for the next task of a class, or nil.
 func (cl *Class) awaitedOn(a *agent) *keptPlace {
 	for _, k := range a.placer.kept[a.id] {
-		if k.Awaited && k.Class == cl.origin() && !a.placer.checksStop {
+		if k.Awaited && !k.isUsed && k.Class == cl.origin() && !a.placer.checksStop {
 			return k
 		}
 	}
 	return nil
+}
+
+// useKept records that a task has got a place on an agent. If it is of another instance, the kept one stays.
+func (cl *Class) useKept(a *agent, instance uint32) {
+	k := cl.awaitedOn(a)
+	if k == nil {
+		return
+	}
+	k.isUsed = true
+	if k.Instance == instance {
+		k.Awaited, k.Occupant, k.Stopping = false, k.Class, false
+	}
 }
 
 // keeperOn returns a place that keeps a class off an agent, or nil. Its own job's places count only for another stop.

@@ -163,9 +163,8 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		if a.claim != nil && a.claim.class == l.class && cl.need != (Amounts{}) {
 			a.claim = nil
 		}
-		if len(cl.siblings.kept) > 0 && cl.awaitedOn(a) != nil {
-			k := cl.awaitedOn(a)
-			k.Awaited, k.Occupant, k.Stopping = false, k.Class, false
+		if len(cl.siblings.kept) > 0 {
+			cl.useKept(a, t.Record().Instance)
 		}
 		p.ProductionFirst--
 		l.overtakenAt, served = 0, *l

@@ -114,6 +114,9 @@ func (p *Placer) afterStop(s Stop, original *agent) *agent {
 	if !s.IsQueued { // otherwise it preempts or holds capacity by itself
 		freed = p.reclaimable(s.Next, original)
 	}
+	if a.total != (Amounts{}) { // the offers may have the resources of tasks whose end has yet to be reported
+		a.free = a.free.Min(a.unused().Max(a.free.Minus(freed)))
+	}
 	if a.id == s.Task.Agent {
 		a.free, a.used = a.available().Plus(freed), Amounts{}
 		freed, a.total, a.storage.setAside = s.Class.TaskNeed(), a.free, Amounts{}
