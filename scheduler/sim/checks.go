@@ -192,9 +192,6 @@ func (c *checks) entryWritten() {
 		c.checkHealthyBeforeReady(t)
 		c.checkRouted(t)
 	}
-	for _, t := range c.tasks.preempted {
-		c.checkPreemption(t)
-	}
 	c.checkLiveTasks()
 	c.checkAvailability()
 	c.checkDrained()

@@ -38,13 +38,26 @@ func (d *decision) checkClaims() {
 			d.checkClaimed(accept, d.task(d.claims[accept.Agent].task))
 		}
 	}
-	agent := ""
+	var victims []*record.Task
 	for _, e := range d.Events {
 		switch e.Type {
 		case "task.preempted":
-			agent = d.task(e.Task).GetAgent()
+			victims = append(victims, d.task(e.Task))
 		case "task.preempts":
-			d.claims[agent] = claim{e.Task, d.now + claimTTL}
+			d.checkVictims(d.task(e.Task), victims)
+			d.claims[victims[0].Agent], victims = claim{e.Task, d.now + claimTTL}, nil
+		}
+	}
+}
+
+func (d *decision) checkVictims(preemptor *record.Task, victims []*record.Task) {
+	for _, t := range victims {
+		if t.Run != "" {
+			d.c.w.cover("run preempted")
+		}
+		if isProduction(t.Job) && t.Priority >= preemptor.Priority {
+			d.c.fail("a task of production ends only for one with a higher priority: %s of %s ends for %s of %s",
+				t.Id, t.Job, preemptor.Id, preemptor.Job)
 		}
 	}
 }
@@ -64,6 +77,10 @@ func (d *decision) checkClaimed(accept core.Accept, claimant *record.Task) {
 		}
 	}
 	for _, op := range accept.Operations {
+		if op.Kind == core.Reserve && op.Label.Job == claimant.Job {
+			delete(d.claims, accept.Agent)
+			return
+		}
 		if j := d.job(op.Label.Job); j != nil && op.Kind == core.Reserve && op.Amounts.CPUs > 0 {
 			reserved = reserved.Plus(op.Amounts)
 			note(j.Key, int32(l.targetOf(j).Priority))

@@ -198,7 +198,7 @@ func (c *checks) checkUnavailable() {
 	dc := &c.deploys
 	stoppedAt := map[string]int64{}
 	for _, t := range c.tasks.replaced {
-		if wasServing(t) && c.stoppedForDeploy(t) && !c.isRecovered(slotOf(t)) {
+		if wasServing(t) && c.wasStopped(t, stopForDeploy) && !c.isRecovered(slotOf(t)) {
 			dc.down[slotOf(t)] = downtime{t.StopAt, t.Agent, fmt.Sprintf("%s was stopped: %s", t.Id, t.StopReason)}
 			stoppedAt[t.Job] = t.StopAt
 		}
@@ -223,22 +223,6 @@ func wasServing(t *record.Task) bool { return t.State == taskRunning && (!t.HasH
 func (c *checks) isRecovered(s slot) bool {
 	j := c.w.journal.job(s.job)
 	return j == nil || j.Paused || j.Removing || !j.HasInstance(s.instance) || c.serves(s)
-}
-
-// stoppedForDeploy reports whether a serving task was stopped for a deploy. It was not if a user requested the stop, or
-// if another task had already taken over its endpoint.
-func (c *checks) stoppedForDeploy(t *record.Task) bool {
-	for _, reason := range []string{
-		"killed by ", "scaled down", "the job is ", "restarted", "superseded by ", "its machine is ", "preempted by ",
-		"its volume ",
-	} {
-		if strings.HasPrefix(t.StopReason, reason) {
-			return false
-		}
-	}
-	j := c.w.journal.job(t.Job)
-	return j != nil && (j.ServingOnly == 0 || j.ServingOnly == t.Deploy) && j.Withheld != t.Deploy &&
-		!strings.HasSuffix(t.StopReason, " has taken over")
 }
 
 // stoppedAfter returns the instances of a job that were stopped after a time.
@@ -319,7 +303,7 @@ func (c *checks) servesOn(s slot, d *record.Deploy) bool {
 	}
 	for _, t := range c.tasks.changed {
 		// It was ready within the entry: it became ready, or was ready until it ended.
-		kept := t.StopAt == 0 || strings.HasPrefix(t.StopReason, "killed by")
+		kept := t.StopAt == 0 || c.wasStopped(t, stopByUser)
 		if slotOf(t) == s && t.Run == "" && t.ReadyAt != 0 && kept && matches(t) {
 			return true
 		}

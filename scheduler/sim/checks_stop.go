@@ -1,12 +1,11 @@
 package sim
 
 import (
-	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -19,8 +18,13 @@ func (d *decision) checkStops() {
 	for _, wr := range d.Writes {
 		switch m := wr.Record.(type) {
 		case *record.Task:
-			if d.leavesGap(m) && !d.isForced(m) {
-				d.checkVoluntaryStop(m)
+			if m.StopAt == 0 || d.taskBefore(m).GetStopAt() != 0 {
+				continue
+			}
+			cause := d.causeOf(m)
+			d.c.tasks.stops[taskStop{m.Id, m.StopAt}] = cause
+			if cause.isVoluntary() {
+				d.checkVoluntaryStop(m, cause)
 			}
 		case *record.Hold:
 			if before, _ := d.previous[wr.Key].(*record.Hold); before.GetWaits() && !m.Waits {
@@ -30,85 +34,40 @@ func (d *decision) checkStops() {
 	}
 }
 
-// leavesGap reports whether the step stops the only serving task of an instance that is still wanted.
-func (d *decision) leavesGap(t *record.Task) bool {
-	before := d.taskBefore(t)
-	if t.Run != "" || t.StopAt == 0 || before == nil || !isServing(before) || !wasServing(t) {
-		return false
-	}
-	j, _ := d.previous[record.JobKey(t.Job)].(*record.Job)
-	return d.wants(slotOf(t)) && !d.isServed(slotOf(t)) && inEndpoints(cmp.Or(j, d.job(t.Job)), t)
-}
-
-// isForced reports whether a user, a preemption or a drain's deadline demands a stop.
-func (d *decision) isForced(t *record.Task) bool {
-	if h := d.drainOf(t.Host); h.GetDeadline() != 0 && h.Deadline <= d.now {
-		return true
-	}
-	return slices.ContainsFunc(d.inputs, func(in core.Input) bool {
-		r, _ := in.(core.Request)
-		kill, _ := r.Op.(core.KillTask)
-		return kill.Task == t.Id
-	}) || slices.ContainsFunc(d.Events, func(e *record.Event) bool {
-		v := d.volumeRecords[record.VolumeKey(e.Job, e.Object)]
-		return e.Type == "task.preempted" && e.Task == t.Id || e.Type == "volume.abandoned" && v.GetTask() == t.Id
-	})
-}
-
-// drainOf returns the drain that a machine has had at some point of the step, or nil.
-func (d *decision) drainOf(host string) *record.Hold {
-	before, _ := d.previous[record.HoldKey(host)].(*record.Hold)
-	switch {
-	case d.hold(host).GetDrain():
-		return d.hold(host)
-	case before.GetDrain() && !before.Waits:
-		return before
-	case d.hasEvent("agent.draining", func(e *record.Event) bool { return e.Host == host }):
-		return &record.Hold{Host: host}
-	}
-	return nil
-}
-
-func (d *decision) hasEvent(typ string, matches func(*record.Event) bool) bool {
-	return slices.ContainsFunc(d.Events, func(e *record.Event) bool { return e.Type == typ && matches(e) })
-}
-
-func (d *decision) checkVoluntaryStop(t *record.Task) {
-	l, j, h := d.layout(), d.job(t.Job), d.drainOf(t.Host)
+func (d *decision) checkVoluntaryStop(t *record.Task, cause stopCause) {
+	l, j := d.layout(), d.job(t.Job)
 	spec, target := l.specOf(t), l.targetOf(j)
-	isDeployed := d.rollout(t.Job) != nil || d.previous[record.RolloutKey(t.Job)] != nil // see checkUnavailable
-	if target.PerAgent && h != nil && !slices.ContainsFunc(l.residents, func(r *resident) bool {
-		return r.task.GetHost() == t.Host && !l.targetOf(l.job(r.job)).PerAgent
-	}) {
-		return // it goes with its machine, after all other tasks
+	isDeployed := d.rollout(t.Job) != nil || d.previous[record.RolloutKey(t.Job)] != nil
+	if d.drainOf(t.Host) != nil {
+		d.c.w.cover("instance leaves a drained machine")
 	}
-	// The instances of a per-agent service do not stand in for each other.
+	// A deploy has its own bound, see checkUnavailable. Per-agent instances do not stand in for each other.
 	served, keeps := d.servedInstances(j)-d.absentInstances(t), target.Keeps(int(j.Instances))
 	if served < keeps && !isDeployed && !target.PerAgent {
 		d.c.fail("no voluntary stop unless the job can spare the task: without %s, %d instances of %s serve, "+
 			"and %d should (%s)", t.Id, served, t.Job, keeps, t.StopReason)
 	}
-	if spec.IsStateful() && h != nil {
-		d.c.w.cover("drain stops an instance with volumes")
-		d.drained[slotOf(t)] = h
+	if cause == stopForEviction {
+		if !target.PerAgent {
+			d.c.w.cover("drain stops an instance with volumes")
+			d.drained[slotOf(t)] = d.drainOf(t.Host)
+		}
 		return
 	}
 	d.displaced[slotOf(t)] = t
 	d.c.w.cover("task stops before its replacement starts")
 	obstacle := d.replacementObstacle(t, target)
-	isRestarted := d.taskBefore(t).Replace ||
-		d.hasEvent("task.restart_asked", func(e *record.Event) bool { return e.Task == t.Id })
-	if obstacle != "" && isRestarted && (isDeployed || len(d.live.slots[slotOf(t)]) > 1) {
+	if obstacle != "" && cause == stopForRestart && (isDeployed || len(d.live.slots[slotOf(t)]) > 1) {
 		obstacle = d.replacementObstacle(t, spec) // it may stay on its spec
 	}
 	if obstacle != "" {
 		d.c.fail("no voluntary stop without a possible replacement: %s of %s is stopped (%s), and the next task "+
-			"fits nowhere; on %s, %s", t.Id, t.Job, t.StopReason, t.Host, obstacle)
+			"fits nowhere: %s", t.Id, t.Job, t.StopReason, obstacle)
 	}
 }
 
 // replacementObstacle returns "" if the next task of an instance may fit somewhere once all stopping tasks have ended,
-// and otherwise why it does not fit on the agent of the stopped one.
+// and otherwise why it fits on no agent.
 func (d *decision) replacementObstacle(stopped *record.Task, spec *parsedSpec) string {
 	l := d.layout()
 	for _, t := range d.live.slots[slotOf(stopped)] {
@@ -130,7 +89,7 @@ func (d *decision) replacementObstacle(stopped *record.Task, spec *parsedSpec) s
 	if spec.PerAgent {
 		f.pin = stopped.Pin
 	}
-	reason := "the agent has left"
+	var reasons []string
 	for _, at := range d.sites() {
 		f.offered = d.offered(at.id)
 		if at.id == stopped.Agent {
@@ -143,11 +102,9 @@ func (d *decision) replacementObstacle(stopped *record.Task, spec *parsedSpec) s
 		if obstacle == "" {
 			return ""
 		}
-		if at.id == stopped.Agent {
-			reason = obstacle
-		}
+		reasons = append(reasons, at.host+": "+obstacle)
 	}
-	return reason
+	return fmt.Sprintf("%q", reasons)
 }
 
 // checkNextMachine checks that a batched drain counts a machine until its instances with volumes serve again.
@@ -183,9 +140,10 @@ func (d *decision) absentInstances(t *record.Task) (n int) {
 
 // checkKeptPlaces checks that no task of another job takes the last room for an instance that was stopped first.
 func (d *decision) checkKeptPlaces() {
+	isReplacement := func(t *record.Task) bool { return t.StopAt == 0 && t.LaunchedAt != 0 }
 	maps.DeleteFunc(d.displaced, func(at slot, old *record.Task) bool {
 		return !d.wants(at) || d.now > old.StopAt+2*time.Minute.Milliseconds() ||
-			slices.ContainsFunc(d.live.slots[at], func(t *record.Task) bool { return t.StopAt == 0 && t.LaunchedAt != 0 })
+			slices.ContainsFunc(d.live.slots[at], isReplacement)
 	})
 	for _, taker := range d.launched {
 		for at, old := range d.displaced {

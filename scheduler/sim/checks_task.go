@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -35,6 +34,7 @@ type taskChecks struct {
 	killed           map[string]int             // KILLs by task
 	replaceRequested map[string]bool            // tasks that a user wants to replace
 
+	stops      map[taskStop]stopCause
 	hasRunOn   map[jobHost]bool
 	lastUpdate map[string]string // by task: uuid of the last update from its executor or agent
 
@@ -46,20 +46,19 @@ type taskChecks struct {
 	changed  []*record.Task // tasks that this entry changes
 	replaced []*record.Task // serving tasks that this entry stops
 	ready    []*record.Task // tasks that become ready with this entry
-
-	preempted []*record.Task // tasks that this entry preempts
 }
 
 func newTaskChecks() taskChecks {
 	return taskChecks{started: map[string]bool{}, replaceRequested: map[string]bool{}, accepted: map[string]bool{},
 		updates: map[string]core.MesosState{}, killed: map[string]int{}, lastUpdate: map[string]string{},
 		executors: map[string]*executorProcess{}, bySlot: map[slot][]*executorProcess{},
-		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{}}
+		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{},
+		stops: map[taskStop]stopCause{}}
 }
 
 // resetEntry resets the lists of the current entry.
 func (tc *taskChecks) resetEntry() {
-	for _, list := range []*[]*record.Task{&tc.changed, &tc.replaced, &tc.ready, &tc.preempted} {
+	for _, list := range []*[]*record.Task{&tc.changed, &tc.replaced, &tc.ready} {
 		*list = (*list)[:0]
 	}
 }
@@ -84,9 +83,6 @@ func (c *checks) taskWritten(before, after *record.Task) {
 	}
 	if after.Ready && !before.Ready {
 		tc.ready = append(tc.ready, after)
-	}
-	if before.StopAt == 0 && strings.HasPrefix(after.StopReason, "preempted by ") {
-		tc.preempted = append(tc.preempted, after)
 	}
 	if before.Run == "" && before.Ready && before.StopAt == 0 && after.StopAt != 0 {
 		tc.replaced = append(tc.replaced, after)
@@ -184,7 +180,7 @@ func (c *checks) checkAcknowledge(t *record.Task, call core.Acknowledge) {
 	case core.MesosStarting, core.MesosRunning:
 		missed = t.State == taskLaunching || t.State == taskStaging ||
 			reported == core.MesosRunning && t.State == taskStarting
-	case core.MesosStaging, core.MesosKilling, core.MesosUnreachable, core.MesosUnknown:
+	case core.MesosStaging, core.MesosKilling, core.MesosUnreachable, core.MesosUnknown: // a later state may follow
 	}
 	if missed {
 		c.fail("durable before visible: that %s is %v is acknowledged, and the journal has it as %v",

@@ -20,6 +20,7 @@ func (c *checks) coverJobCreated(j *record.Job) {
 	case api.KindBatch:
 		c.w.cover("batch job made")
 	case api.KindWorkflow:
+		c.w.cover("workflow made")
 	}
 	if c.w.createdJobs[j.Key] {
 		c.w.cover("job made again")
@@ -111,6 +112,8 @@ func (c *checks) coverStrategy(d *record.Deploy, u *api.Update) {
 	case record.DeployKind_DEPLOY_KIND_IN_PLACE:
 		w.cover("deploy in place")
 		return
+	case record.DeployKind_DEPLOY_KIND_SECRET:
+		w.cover("deploy of a new secret")
 	case record.DeployKind_DEPLOY_KIND_ROLLBACK:
 		w.cover("rollback to an earlier deploy")
 	case record.DeployKind_DEPLOY_KIND_BOUNCE:
@@ -120,7 +123,6 @@ func (c *checks) coverStrategy(d *record.Deploy, u *api.Update) {
 			w.cover("bounce")
 		}
 		return
-	case record.DeployKind_DEPLOY_KIND_SECRET:
 	}
 	switch {
 	case u.Strategy == api.StrategyCanary:
@@ -137,7 +139,7 @@ func (c *checks) coverStrategy(d *record.Deploy, u *api.Update) {
 func (c *checks) coverRollout(before, after *record.Rollout) {
 	w := c.w
 	if after.Paused && !before.GetPaused() {
-		if strings.HasPrefix(after.PauseReason, "by ") {
+		if after.FailedAt != after.PausedAt {
 			w.cover("deploy paused by hand")
 		} else {
 			w.cover("deploy paused for a failure")
@@ -184,7 +186,7 @@ func (c *checks) coverTask(before, after *record.Task) {
 		w.cover("instance restarted by hand")
 	}
 	if after.StopAt != 0 && before.StopAt == 0 {
-		if strings.HasPrefix(after.StopReason, "killed by") {
+		if c.wasStopped(after, stopByUser) {
 			w.cover("task killed by hand")
 		}
 		if after.KillAt > after.StopAt {
@@ -253,14 +255,11 @@ func (c *checks) coverRun(before, after *record.Run) {
 	if after.State == before.State || cron {
 		return
 	}
-	switch after.State {
-	case record.RunState_RUN_STATE_SUCCEEDED:
+	switch {
+	case after.State == runSucceeded:
 		w.cover("batch run succeeds")
-	case record.RunState_RUN_STATE_FAILED:
-		if after.Retries > 0 {
-			w.cover("batch run failed after its retries")
-		}
-	default:
+	case after.State == record.RunState_RUN_STATE_FAILED && after.Retries > 0:
+		w.cover("batch run failed after its retries")
 	}
 }
 

@@ -15,7 +15,7 @@ var coveragePoints = []string{
 	"deploy begins", "deploy succeeds", "deploy fails", "deploy superseded", "deploy cancelled",
 	"deploy rolled back", "deploy returns across a takeover",
 	"rolling deploy", "rolling deploy that stops first", "canary deploy", "blue-green deploy", "bounce",
-	"incremental bounce",
+	"incremental bounce", "deploy of a new secret",
 	"rollback to an earlier deploy", "deploy in place", "deploy ends a pause",
 	"deploy across a takeover", "deploy waits during a pause", "deploy paused by hand", "deploy paused for a failure",
 	"deploy waits for promotion", "deploy promoted", "deploy cancelled by hand",
@@ -62,7 +62,7 @@ var coveragePoints = []string{
 	"instance leaves a drained machine", "machine drained", "rack lost", "instance preempted", "run preempted",
 	"claimed agent shared", "large task overtaken", "task stops before its replacement starts",
 
-	"workflow run made", "workflow backfilled", "workflow repeated from a task",
+	"workflow made", "workflow run made", "workflow backfilled", "workflow repeated from a task",
 	"workflow run succeeded", "workflow run failed", "workflow run cancelled", "workflow run overdue",
 
 	"volume created", "volume grown", "volume orphaned", "volume abandoned", "volume lost", "volume found",

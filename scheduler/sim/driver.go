@@ -46,6 +46,10 @@ func (s *schedulerProcess) sendCall(c queuedCall) {
 		report("not subscribed")
 		return
 	}
+	if isCall[core.ListAgents](c.Call) {
+		s.listAgents()
+		return
+	}
 	s.w.checks.observeCall(c.Call)
 	message, err := s.translator.Call(c.Call)
 	if err != nil {

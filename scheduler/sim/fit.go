@@ -135,7 +135,7 @@ func (f fit) holdsPort(r *resident, port uint32) bool {
 func (f fit) portObstacle(at site, countIdle bool) string {
 	port := f.spec.fixedPort()
 	for _, r := range f.residents {
-		if port == 0 || r.agentID != at.id || !f.counts(r, at, "host") {
+		if port == 0 || r.agentID != at.id && (r.volumes == nil || !f.strict) || !f.counts(r, at, "host") {
 			continue
 		}
 		isReserved := countIdle && r.slot != f.slot && f.holdsPort(r, port)

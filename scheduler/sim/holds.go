@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -85,23 +84,19 @@ func (u *users) activateAll() {
 	}
 }
 
-// checkAvailability checks that drains and preemptions leave as many instances serving as the job wants, whatever
-// else is down. Instances that stopped serving by themselves in the same entry count as serving.
+// checkAvailability checks that drains, restarts and preemptions leave as many instances serving as the job wants,
+// whatever else is down. Instances that stopped serving by themselves in the same entry count as serving.
 func (c *checks) checkAvailability() {
 	moved := map[string]string{}
 	for _, t := range c.tasks.replaced {
-		switch {
-		case strings.HasPrefix(t.StopReason, "preempted by "):
+		switch j := c.w.journal.job(t.Job); {
+		case c.wasStopped(t, stopByPreemption):
 			c.w.cover("instance preempted")
 			if !isProduction(t.Job) {
 				continue // its availability does not keep production out
 			}
-		case !strings.Contains(t.StopReason, "its machine is "), strings.HasSuffix(t.StopReason, core.DeadlinePassed):
+		case j == nil, c.spec(j).PerAgent, !c.wasStopped(t, stopForEviction) && !c.wasStopped(t, stopForRestart):
 			continue
-		case c.w.journal.job(t.Job) != nil && c.spec(c.w.journal.job(t.Job)).PerAgent:
-			continue // the instance goes with its machine
-		default:
-			c.w.cover("instance leaves a drained machine")
 		}
 		if wasServing(t) && !c.isRecovered(slotOf(t)) {
 			moved[t.Job] = t.Id
@@ -128,23 +123,6 @@ func (c *checks) checkAvailability() {
 				"where at least %d should", moved[key], serving, n, key, minServing)
 		}
 	}
-}
-
-// checkPreemption checks that production tasks end only for those with a higher priority.
-func (c *checks) checkPreemption(t *record.Task) {
-	if t.Run != "" {
-		c.w.cover("run preempted")
-	}
-	preemptor, _, _ := strings.Cut(strings.TrimPrefix(t.StopReason, "preempted by "), ",")
-	if !strings.Contains(t.Job, "/prod/") {
-		return
-	}
-	outranks := func(o *record.Task) bool { return strings.HasPrefix(preemptor, o.Job+"/") && o.Priority > t.Priority }
-	waits := func(o *record.Task) bool { return o.State == taskPending && outranks(o) }
-	if slices.ContainsFunc(c.w.journal.tasks(), waits) || slices.ContainsFunc(c.tasks.changed, outranks) {
-		return // the preemptor is pending, or was until this entry
-	}
-	c.fail("a task of production ends only for one with a higher priority: %s of %s was %s", t.Id, t.Job, t.StopReason)
 }
 
 // holdWritten records a newly drained machine for checkDrained.

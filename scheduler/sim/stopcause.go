@@ -1,0 +1,102 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// stopCause is why a task was stopped, as derived from the inputs, events and records of that step.
+type stopCause int
+
+const (
+	// These leave an instance without a serving task, at a time that core chooses.
+	stopForDeploy   stopCause = iota
+	stopForRestart            // also to move it off a draining machine
+	stopForEviction           // it stays down until its drained machine is back
+
+	stopByUser
+	stopByPreemption
+	stopAtDeadline
+	stopWithoutGap // it does not serve, is not wanted, or has been replaced
+)
+
+func (c stopCause) isVoluntary() bool { return c <= stopForEviction }
+
+// taskStop identifies a decision to stop a task. A deposed leader may make another one.
+type taskStop struct {
+	task string
+	at   int64
+}
+
+// wasStopped reports whether a task was stopped for a cause.
+func (c *checks) wasStopped(t *record.Task, cause stopCause) bool {
+	return t.StopAt != 0 && c.tasks.stops[taskStop{t.Id, t.StopAt}] == cause
+}
+
+func (d *decision) causeOf(t *record.Task) stopCause {
+	isAbout := func(e *record.Event) bool {
+		return e.Task == t.Id || d.volumeRecords[record.VolumeKey(e.Job, e.Object)].GetTask() == t.Id
+	}
+	isKill := func(in core.Input) bool {
+		r, _ := in.(core.Request)
+		kill, _ := r.Op.(core.KillTask)
+		return kill.Task == t.Id
+	}
+	switch drain := d.drainOf(t.Host); {
+	case d.hasEvent("task.preempted", isAbout):
+		return stopByPreemption
+	case slices.ContainsFunc(d.inputs, isKill), d.hasEvent("volume.abandoned", isAbout):
+		return stopByUser
+	case drain.GetDeadline() != 0 && drain.Deadline <= d.now:
+		return stopAtDeadline
+	case !d.leavesGap(t):
+		return stopWithoutGap
+	case drain != nil && d.isEvicted(t):
+		return stopForEviction
+	case d.taskBefore(t).Replace, d.hasEvent("task.restart_asked", isAbout):
+		return stopForRestart
+	}
+	return stopForDeploy
+}
+
+// isEvicted reports whether an instance on a draining machine goes with it. A per-agent one does after all other tasks.
+func (d *decision) isEvicted(t *record.Task) bool {
+	l := d.layout()
+	if !l.targetOf(l.job(t.Job)).PerAgent {
+		return l.specOf(t).IsStateful() && t.Infrastructure
+	}
+	return !slices.ContainsFunc(l.residents, func(r *resident) bool {
+		return r.task.GetHost() == t.Host && !l.targetOf(l.job(r.job)).PerAgent && !d.isNew(r)
+	})
+}
+
+// leavesGap reports whether the step stops the only serving task of an instance that is still wanted.
+func (d *decision) leavesGap(t *record.Task) bool {
+	before := d.taskBefore(t)
+	if t.Run != "" || !before.GetReady() || !wasServing(t) {
+		return false
+	}
+	j, _ := d.previous[record.JobKey(t.Job)].(*record.Job)
+	return d.wants(slotOf(t)) && !d.isServed(slotOf(t)) && inEndpoints(cmp.Or(j, d.job(t.Job)), t)
+}
+
+// drainOf returns the drain that a machine has had at some point of the step, or nil.
+func (d *decision) drainOf(host string) *record.Hold {
+	before, _ := d.previous[record.HoldKey(host)].(*record.Hold)
+	switch {
+	case d.hold(host).GetDrain():
+		return d.hold(host)
+	case before.GetDrain() && !before.Waits:
+		return before
+	case d.hasEvent("agent.draining", func(e *record.Event) bool { return e.Host == host }):
+		return &record.Hold{Host: host}
+	}
+	return nil
+}
+
+func (d *decision) hasEvent(typ string, matches func(*record.Event) bool) bool {
+	return slices.ContainsFunc(d.Events, func(e *record.Event) bool { return e.Type == typ && matches(e) })
+}
