@@ -317,3 +317,50 @@ func TestStopFirst_CountsAVictimOnceWhenItIsAlreadyOnOffer(t *testing.T) {
 	c.agents[0].used -= 6_000 // its last update is late
 	c.requireKept(frontend, c.service(frontend, 10, onFirst, stopsFirst))
 }
+
+func TestRebalance_ResumesWhenAJobThatItIsApartFromLeaves(t *testing.T) {
+	c := parallelCluster(t, 2)
+	c.must(c.service(database, 1, onFirst))
+	c.must(c.service(frontend, 1, `"instances":2,"spread":"rack"`, `"apart":{"`+database+`":"rack"}`))
+	c.run(60)
+	require.Equal(t, "2/0", c.racks(frontend))
+
+	c.must(ScaleJob{Job: database})
+	c.run(200)
+	require.Equal(t, "1/1", c.racks(frontend))
+}
+
+func TestStopFirst_DoesNotCountOnAnAgentOfUnknownSize(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 1, onFirst, stopsFirst))
+	unlisted := &clusterAgent{name: "new", rack: "r1", cpus: 1000, tasks: map[string]int64{}}
+	c.agents = append(c.agents, unlisted)
+	c.offerAll(unlisted)
+	c.play()
+	c.pass(10_000)
+	c.requireKept(frontend, c.service(frontend, 20, stopsFirst))
+}
+
+func TestPreempt_SparesTheJobThatItMustBeNear(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(toy, 10))
+	before := c.ready(toy)
+	c.must(c.service(frontend, 10, `"near":{"`+toy+`":"host"}`))
+	c.run(70)
+	require.Equal(t, before, c.ready(toy))
+}
+
+func TestRebalance_ResumesAfterADisconnection(t *testing.T) {
+	c := parallelCluster(t, 2)
+	c.rack("r2", false)
+	c.must(c.service(frontend, 1, `"instances":2,"spread":"rack"`))
+	c.rack("r2", true)
+	c.step(Disconnected{Reason: "test"})
+	c.now += minute
+	c.step()
+	require.Equal(t, "2/0", c.racks(frontend))
+
+	c.play(Subscribed{FrameworkID: "f1", Master: "m1:5050"}, c.list())
+	c.run(60)
+	require.Equal(t, "1/1", c.racks(frontend))
+}

@@ -52,6 +52,7 @@ func (c *Core) apply(e Input) {
 		c.master.handleConnecting()
 	case Subscribed:
 		c.master.handleSubscribed(e)
+		c.services.rebalanceAll() // no service was checked without a subscription
 	case Disconnected:
 		c.master.handleDisconnected(e.Reason)
 	case Offers:

@@ -229,7 +229,8 @@ func (p *Placer) sortedAgents() []*agent {
 	return p.sorted
 }
 
-// SyncAgents updates all agents from the master's list. It reports whether an agent joined or became active.
+// SyncAgents updates all agents from the master's list. It reports whether an agent joined or became active,
+// also if its first offer came before the list.
 func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	p.EligibilityChanged = true
 	p.hasAbsent = false
@@ -239,7 +240,7 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	}
 	for _, known := range list {
 		old := p.agents[known.ID]
-		joined = joined || known.Active && (old == nil || !old.active)
+		joined = joined || known.Active && (old == nil || !old.active || old.total != known.Total)
 		a := p.agent(known.ID, known.Host, known.URL)
 		p.setAttributes(a, known.Host, known.Attributes)
 		a.total, a.active, a.listed, a.listedBarred = known.Total, known.Active, true, known.Barred

@@ -269,7 +269,7 @@ func (p *Placer) reclaimable(cl *Class, a *agent) (sum Amounts) {
 	p.Visits += len(a.residents) / residentsPerVisit
 	for i := range a.residents {
 		r := &a.residents[i]
-		if p.Preempts && cl.Production && !r.class.Production ||
+		if p.Preempts && !r.class.Production && cl.outranks(cl.priority, r) ||
 			r.isTransient() && r.priority <= cl.priority && r.class.timings.longest > 0 &&
 				r.expectedEnd(p.now) <= p.now+endsSoon {
 			sum = sum.Plus(r.class.TaskNeed())

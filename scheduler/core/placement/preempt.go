@@ -50,12 +50,17 @@ func (a *agent) removeResident(t Task) {
 // outranks reports whether a task of a class may preempt another one.
 func (cl *Class) outranks(priority int32, r *resident) bool {
 	switch {
-	case !cl.Production || r.class == cl:
+	case !cl.Production || r.class == cl || cl.isNear(r.class):
 		return false
 	case !r.class.Production:
 		return true
 	}
 	return r.class.Team == cl.Team && r.priority < priority && !r.class.isReserved() // it could go nowhere else
+}
+
+// isNear reports whether a class needs the tasks of another one nearby.
+func (cl *Class) isNear(other *Class) bool {
+	return slices.ContainsFunc(cl.near, func(r relation) bool { return new(r.key(cl.Job, false)).matches(other.Job) })
 }
 
 // covers reports whether amounts are enough for a need.

@@ -135,7 +135,7 @@ func (p *Placer) otherAgentFor(s Stop) *agent {
 	}
 	for _, a := range p.sortedAgents() {
 		p.Visits++
-		if a.id == s.Task.Agent || len(a.offers) == 0 && (s.IsQueued || !a.registered) {
+		if a.id == s.Task.Agent || len(a.offers) == 0 && (s.IsQueued || !a.registered || !a.listed) {
 			continue
 		}
 		f, _ := s.Next.wouldReject(a)

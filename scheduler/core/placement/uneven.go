@@ -131,14 +131,16 @@ func (u *Unevenness) compare(places []place) {
 			continue
 		}
 		a := u.placer.agentWithCapacity(u.class, to.agents)
-		if a != nil ||
-			u.from == nil &&
-				slices.ContainsFunc(to.agents, func(a *agent) bool {
-					return !u.placer.avoidsMoveTo(u.class, a) && u.class.rulesReject(a) == fits
-				}) {
+		if a != nil || u.from == nil && slices.ContainsFunc(to.agents, u.mayTakeLater) {
 			u.from, u.to, u.agent = &from, &to, a
 		}
 	}
+}
+
+// mayTakeLater reports whether only other jobs keep a task off an agent. Nothing tells the service when they leave.
+func (u *Unevenness) mayTakeLater(a *agent) bool {
+	later := []filter{fits, byFixedPort, byNear, byApart, byClaim}
+	return !u.placer.avoidsMoveTo(u.class, a) && slices.Contains(later, u.class.rulesReject(a))
 }
 
 // agentWithCapacity returns an agent that placement would use and that has capacity for a task. It prefers agents whose
