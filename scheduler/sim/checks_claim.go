@@ -12,8 +12,9 @@ import (
 
 // claim is the capacity that a task has preempted others for.
 type claim struct {
-	task  string
-	until int64
+	task   string
+	deploy uint32 // a pending run may move to another spec
+	until  int64
 }
 
 const (
@@ -31,6 +32,7 @@ func (d *decision) checkClaims() {
 	maps.DeleteFunc(d.claims, func(agent string, c claim) bool {
 		t, l := d.task(c.task), d.layout()
 		return c.until <= d.now || !l.isDue(t, d.now) || d.hold(d.agents[agent].Host) != nil ||
+			t.Deploy != c.deploy ||
 			slices.ContainsFunc(l.residents, func(r *resident) bool { return r.job == t.Job && d.isNew(r) })
 	})
 	for _, call := range d.Calls {
@@ -45,7 +47,7 @@ func (d *decision) checkClaims() {
 			victims = append(victims, d.task(e.Task))
 		case "task.preempts":
 			d.checkVictims(d.task(e.Task), victims)
-			d.claims[victims[0].Agent], victims = claim{e.Task, d.now + claimTTL}, nil
+			d.claims[victims[0].Agent], victims = claim{e.Task, e.Deploy, d.now + claimTTL}, nil
 		}
 	}
 }
@@ -137,8 +139,19 @@ func (d *decision) sitesAfterRuns(t *record.Task) []site {
 	now := d.layout().fitOf(t, true)
 	later := now.without(func(o *record.Task) bool { return o.Run != "" && !now.specOf(o).IsStateful() }).fitOf(t, true)
 	return slices.DeleteFunc(d.sites(), func(at site) bool {
-		return !d.isUsable(at) || later.obstacle(at) != "" || now.ruleObstacle(at) != "" || d.hasStray(at)
+		return !d.isUsable(at) || later.obstacle(at) != "" || now.ruleObstacle(at) != "" || d.hasStray(at) ||
+			d.mayKeepPlace(at)
 	})
+}
+
+// mayKeepPlace reports whether an instance that was stopped first has yet to serve again, and may need an agent.
+func (d *decision) mayKeepPlace(at site) bool {
+	for s, old := range d.c.tasks.stoppedFirst {
+		if (old.Keeps == at.id || old.Agent == at.id) && d.wants(s) && !d.isServed(s) {
+			return true
+		}
+	}
+	return false
 }
 
 // hasStray reports whether an agent runs a task that the leader has given up.

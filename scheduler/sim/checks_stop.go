@@ -60,6 +60,9 @@ func (d *decision) checkVoluntaryStop(t *record.Task, cause stopCause) {
 	if obstacle != "" && cause == stopForRestart && (isDeployed || len(d.live.slots[slotOf(t)]) > 1) {
 		obstacle = d.replacementObstacle(t, spec) // it may stay on its spec
 	}
+	if before, _ := d.previous[record.JobKey(t.Job)].(*record.Job); obstacle != "" && before != nil {
+		obstacle = d.replacementObstacle(t, l.targetOf(before)) // the step may have changed the target after the stop
+	}
 	if obstacle != "" {
 		d.c.fail("no voluntary stop without a possible replacement: %s of %s is stopped (%s), and the next task "+
 			"fits nowhere: %s", t.Id, t.Job, t.StopReason, obstacle)

@@ -34,9 +34,10 @@ type taskChecks struct {
 	killed           map[string]int             // KILLs by task
 	replaceRequested map[string]bool            // tasks that a user wants to replace
 
-	stops      map[taskStop]stopCause
-	hasRunOn   map[jobHost]bool
-	lastUpdate map[string]string // by task: uuid of the last update from its executor or agent
+	stops        map[taskStop]stopCause
+	stoppedFirst map[slot]*record.Task // until the instance is ready again
+	hasRunOn     map[jobHost]bool
+	lastUpdate   map[string]string // by task: uuid of the last update from its executor or agent
 
 	// Executors in start order. Some of them may have exited.
 	executors map[string]*executorProcess // by task
@@ -53,7 +54,7 @@ func newTaskChecks() taskChecks {
 		updates: map[string]core.MesosState{}, killed: map[string]int{}, lastUpdate: map[string]string{},
 		executors: map[string]*executorProcess{}, bySlot: map[slot][]*executorProcess{},
 		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{},
-		stops: map[taskStop]stopCause{}}
+		stops: map[taskStop]stopCause{}, stoppedFirst: map[slot]*record.Task{}}
 }
 
 // resetEntry resets the lists of the current entry.
@@ -83,6 +84,10 @@ func (c *checks) taskWritten(before, after *record.Task) {
 	}
 	if after.Ready && !before.Ready {
 		tc.ready = append(tc.ready, after)
+		delete(tc.stoppedFirst, slotOf(after))
+	}
+	if after.Keeps != before.Keeps {
+		tc.stoppedFirst[slotOf(after)] = after
 	}
 	if before.Run == "" && before.Ready && before.StopAt == 0 && after.StopAt != 0 {
 		tc.replaced = append(tc.replaced, after)

@@ -76,11 +76,29 @@ func (d *decision) isEvicted(t *record.Task) bool {
 // leavesGap reports whether the step stops the only serving task of an instance that is still wanted.
 func (d *decision) leavesGap(t *record.Task) bool {
 	before := d.taskBefore(t)
-	if t.Run != "" || !before.GetReady() || !wasServing(t) {
+	if t.Run != "" || !before.GetReady() || !wasServing(t) || d.wasUnwanted(t) {
 		return false
 	}
 	j, _ := d.previous[record.JobKey(t.Job)].(*record.Job)
 	return d.wants(slotOf(t)) && !d.isServed(slotOf(t)) && inEndpoints(cmp.Or(j, d.job(t.Job)), t)
+}
+
+// wasUnwanted reports whether a request of the step has given up a task's instance. A later one may want it again.
+func (d *decision) wasUnwanted(t *record.Task) bool {
+	return d.hasEvent("job.paused", func(e *record.Event) bool { return e.Job == t.Job }) ||
+		d.hasEvent("deploy.started", func(e *record.Event) bool {
+			started := d.deploy(e.Job, e.Deploy)
+			if e.Job != t.Job || started == nil {
+				return false
+			}
+			n := d.c.specOf(started).Instances
+			return n != nil && *n <= int(t.Instance)
+		}) ||
+		slices.ContainsFunc(d.inputs, func(in core.Input) bool {
+			r, _ := in.(core.Request)
+			scale, _ := r.Op.(core.ScaleJob)
+			return scale.Job == t.Job && scale.Instances <= int(t.Instance)
+		})
 }
 
 // drainOf returns the drain that a machine has had at some point of the step, or nil.
