@@ -180,7 +180,7 @@ func (p *problems) checkAvailability(s Spec) {
 		n = *s.Instances
 	}
 	if (s.IsStateful() || s.Update != nil && s.Update.StopFirst) && n > 0 && v.Of(n) >= n {
-		p.add("availability.min", string(v), "is %s, all of %d: with update.stop_first one instance at a time does "+
-			"not serve, so none could ever be replaced", v, n)
+		p.add("availability.min", string(v), "is %s, all of %d: with update.stop_first or volumes, one instance "+
+			"at a time does not serve, so none could ever be replaced", v, n)
 	}
 }

@@ -223,6 +223,8 @@ type Agent struct {
 	WaitingExecutors int `json:"waiting_executors,omitempty"`
 	// Reservations of persistent volumes; only in the response for one agent.
 	Reservations []Reservation `json:"reservations,omitempty"`
+	// Capacity that is kept for tasks that have yet to start; only in the response for one agent.
+	HeldFor []Holder `json:"held_for,omitempty"`
 	// Hold on the agent; absent unless the agent is frozen or drained.
 	Hold *AgentHold `json:"hold,omitempty"`
 	// Why no new tasks are placed on the agent; absent when they may be.

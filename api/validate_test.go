@@ -183,7 +183,7 @@ func TestBadInputErrorsNameProblemAndAllowedValues(t *testing.T) {
 		{service, `{"availability":{}}`, `availability.min: is missing: write it as 3 or 80%`},
 		{service, `{"availability":{"min":"120%"}}`, `availability.min: is 120%: a percentage must be from 0% to 100%`},
 		{service, `{"instances":4,"availability":{"min":"80%"},"update":{"stop_first":true}}`,
-			`availability.min: is 80%, all of 4: with update.stop_first one instance at a time does not serve, so none could ever be replaced`},
+			`availability.min: is 80%, all of 4: with update.stop_first or volumes, one instance at a time does not serve, so none could ever be replaced`},
 		{service, `{"metrics":{"port":"admin"}}`, `metrics.port: "admin" is not one of the ports: http`},
 		{service, `{"announce":{"serverset":"zk://z1:2181"}}`,
 			`announce.serverset: must have a path such as /services/prod/checkout`},

@@ -139,12 +139,10 @@ func showAgent(ctx context.Context, o *output, c *client.Client, g api.Agent) er
 	if err != nil {
 		return err
 	}
-	if !g.Gone {
-		full, err := c.Agent(ctx, g.ID)
-		if err != nil {
-			return err
-		}
+	if full, err := c.Agent(ctx, g.ID); err == nil {
 		g = *full
+	} else if !isNotFound(err) { // a held machine may have no agent
+		return err
 	}
 	return o.show(agentStatus{g, tasks}, func() { printAgent(o, &g, tasks) })
 }
@@ -165,6 +163,9 @@ func printAgent(o *output, g *api.Agent, tasks []api.Task) {
 		facts.addField("limited", "it "+lack)
 	}
 	facts.addField("state", describeHold(o, g))
+	for _, h := range g.HeldFor {
+		facts.addField("claimed", cmp.Or(h.Job, "another job")+" holds "+h.Holds)
+	}
 	facts.addField("waiting", describeIdleExecutors(g))
 	if g.JoinedAt != nil {
 		facts.addField("joined", o.ago(*g.JoinedAt)+" ago")

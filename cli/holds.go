@@ -227,7 +227,11 @@ func holdAgents(
 		defer a.warn(volumeWarnings(changed.Volumes)...)
 	}
 	return changed.Hosts, a.show(changed, func() {
-		state += untilSuffix(a.output, f.duration)
+		if f.batch > 0 && f.duration > 0 {
+			state += fmt.Sprintf(" for %s each", api.Duration(f.duration))
+		} else {
+			state += untilSuffix(a.output, f.duration)
+		}
 		n := len(changed.Hosts)
 		inBatches := f.batch > 0 && f.batch < n
 		if inBatches {

@@ -48,8 +48,8 @@ but slowly. Without arguments, it covers all services that you may deploy.`,
 					a.println("No instance can move.")
 					return
 				}
-				a.println(
-					"The instances are moving, one of each service at a time. `perigee event list` shows the progress.")
+				a.println("Instances move where there is capacity, one of each service at a time. " +
+					"`perigee event list` shows the progress.")
 			})
 		}),
 	}

@@ -209,7 +209,7 @@ func restartEffect(ctx context.Context, o *output, c *client.Client, w *api.Writ
 		return ": its task starts without further delay"
 	}
 	if j, err := c.Job(ctx, t.Job); err == nil && j.StopWait != "" {
-		return " as soon as it can: " + j.StopWait
+		return ": its task has to stop first, and waits for that. `perigee explain " + t.Job + "` says why"
 	}
 	return ": its task stops once the new one is ready, or first if there is no room for both"
 }

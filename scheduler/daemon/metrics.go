@@ -130,6 +130,9 @@ func engineMetrics(e *engine.Engine) []prometheus.Collector {
 		gauge("perigee_agents_with_offers", "Agents whose offers are held.", func() float64 {
 			return float64(e.View().Observed.OffersHeld)
 		}),
+		gauge("perigee_capacity_holds", "Agents that hold capacity for a task that was overtaken.", func() float64 {
+			return float64(e.View().Observed.CapacityHolds)
+		}),
 		counter("perigee_loop_inputs_total", "Events and requests taken in.", s.Inputs.Load),
 		counter("perigee_launches_total", "Tasks launched.", s.Launches.Load),
 		counter("perigee_kills_total", "KILL calls.", s.Kills.Load),

@@ -15,14 +15,19 @@ import (
 func withHolders(c *caller, v *engine.View, job string, reasons []api.PendingReason) []api.PendingReason {
 	reasons = slices.Clone(reasons)
 	for i := range reasons {
-		for _, h := range v.Observed.Holders[core.DeployOf{Job: job, Number: reasons[i].Deploy}] {
-			if !c.sees(h.Job) {
-				h.Job = ""
-			}
-			reasons[i].Holders = append(reasons[i].Holders, h)
-		}
+		reasons[i].Holders = c.redactHolders(v.Observed.Holders[core.DeployOf{Job: job, Number: reasons[i].Deploy}])
 	}
 	return reasons
+}
+
+func (c *caller) redactHolders(all []api.Holder) []api.Holder {
+	all = slices.Clone(all)
+	for i := range all {
+		if !c.sees(all[i].Job) {
+			all[i].Job = ""
+		}
+	}
+	return all
 }
 
 // reservationsOn returns the reservations on an agent. Those of jobs that the caller may not see show only resources.

@@ -213,7 +213,7 @@ func (t *trial) stopFirst(instance int, pin string) {
 		old := t.slots[instance].tasks[0]
 		if obstacle := t.StopObstacle(old, t.specOf(old), pin); obstacle != "" && old.Ready {
 			t.isBlocked = true
-			t.warnf("instance %d would keep its old task: %s", instance, obstacle)
+			t.warnf("with the resources that are free now, instance %d would keep its old task: %s", instance, obstacle)
 		}
 	}
 	t.vacate(instance)

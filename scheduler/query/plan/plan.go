@@ -57,6 +57,7 @@ func Of(
 	} else {
 		p.countScaling()
 		p.planRestarts()
+		p.checkUnavailable() // the trial empties the slots
 		p.simulatePlacement()
 	}
 	p.describeContainers()

@@ -202,6 +202,8 @@ func (w *world) agent(words []string) {
 			a.Ports = w.number(value)
 		case "barred":
 			a.Barred = placement.Barred(w.number(value))
+		case "preemptible":
+			a.Preemptible, w.observed.Production = true, []string{"prod"}
 		case "inactive":
 			a.Active = false
 		default:
@@ -251,7 +253,7 @@ func (w *world) start(words []string) {
 	if last == "" {
 		last = first
 	}
-	deploy, stopAt := w.job.Deploy, int64(0)
+	deploy, stopAt, ready := w.job.Deploy, int64(0), false
 	var ports []uint32
 	for _, word := range words[2:] {
 		switch name, value, _ := strings.Cut(word, "="); name {
@@ -259,6 +261,8 @@ func (w *world) start(words []string) {
 			deploy = uint32(w.number(value))
 		case "ports":
 			ports = make([]uint32, w.number(value))
+		case "ready":
+			ready = true
 		case "stopping":
 			stopAt = 1
 		default:
@@ -270,7 +274,7 @@ func (w *world) start(words []string) {
 	a := w.agentNamed(words[1])
 	for n := w.number(first); n <= w.number(last); n++ {
 		t := &record.Task{Id: fmt.Sprintf("t-%d", len(w.tasks)), Job: w.job.Key, Deploy: deploy, Instance: uint32(n),
-			StopAt: stopAt, Ports: ports,
+			StopAt: stopAt, Ports: ports, Ready: ready,
 			State: record.TaskState_TASK_STATE_RUNNING, Agent: a.ID, Host: a.Host, PlacedOn: map[string]string{}}
 		for _, at := range a.Attributes {
 			t.PlacedOn[at.Name] = at.Value

@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -34,7 +35,6 @@ func (p *planner) addWarnings() {
 		p.warnf("the health check is removed: %s", p.readinessWithoutHealth())
 	}
 	p.checkDeadline()
-	p.checkUnavailable()
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
 	p.checkCluster()
 	if p.mixed {
@@ -81,7 +81,7 @@ func (p *planner) checkDeadline() {
 
 // checkUnavailable warns if a deploy that stops first cannot spare a serving instance.
 func (p *planner) checkUnavailable() {
-	if p.Action != api.PlanDeploy || p.spec.Kind != api.KindService || !p.spec.Update.StopFirst || p.spec.PerAgent {
+	if p.Action != api.PlanDeploy || p.spec.Kind != api.KindService || !p.spec.Update.StopFirst {
 		return
 	}
 	n, ready := min(p.currentInstances(), p.desiredInstances()), 0
@@ -110,6 +110,11 @@ func (p *planner) checkCluster() {
 		p.Warnings = append(p.Warnings, f.Warnings()...)
 	}
 	p.checkCompetingTasks()
+	_, stage, _ := api.JobKey(p.Job).Split()
+	if !p.Fit.Fits && len(unmet)+len(f.Warnings()) == 0 && slices.Contains(p.observed.Production, stage) &&
+		slices.ContainsFunc(p.observed.Agents, func(a placement.Status) bool { return a.Preemptible }) {
+		p.warnf("this counts only free resources: the deploy preempts tasks outside production if that makes room")
+	}
 }
 
 // checkCompetingTasks warns about pending tasks of other jobs. Placement decides task by task which one comes
