@@ -8,34 +8,28 @@ cd "${PERIGEE:-/perigee}"
 
 apt-get install -y --no-install-recommends haproxy prometheus
 
-install examples/haproxy/load-map /usr/local/bin/load-map
-touch /etc/haproxy/hello.map
+install examples/haproxy/reload /etc/haproxy/reload
+touch /etc/haproxy/hello.cfg
+echo 'EXTRAOPTS="-S /run/haproxy-master.sock -f /etc/haproxy/hello.cfg"' >/etc/default/haproxy
 {
 	cat <<-'END'
 		global
 		    user haproxy
 		    group haproxy
-		    stats socket /run/haproxy/admin.sock mode 600 level admin
 		defaults
 		    mode http
 		    timeout connect 2s
 		    timeout client 60s
 		    timeout server 60s
 		    option redispatch
+		    option idle-close-on-response
 		frontend schedulers
 		    bind :80
 		    default_backend schedulers
 		frontend hello
 		    bind :8000
-		    default_backend hello
-		backend hello
-		    http-request set-var(txn.serving) str(web/devel/hello/http),map(/etc/haproxy/hello.map,0)
-		    http-request return status 503 if { var(txn.serving) -m int 0 }
-		    http-request set-var(txn.chosen) rand(1000000),mod(txn.serving)
-		    http-request set-var(txn.to) str(web/devel/hello/http/),concat(,txn.chosen),map(/etc/haproxy/hello.map)
-		    http-request set-dst var(txn.to),field(1,' ')
-		    http-request set-dst-port var(txn.to),field(2,' ')
-		    server chosen 0.0.0.0:0
+		    # An expression, because the backend does not exist before the first deploy.
+		    use_backend %[str(web_devel_hello_http)]
 		backend schedulers
 		    option httpchk GET /readyz
 	END
@@ -62,8 +56,8 @@ After=haproxy.service
 
 [Service]
 EnvironmentFile=/etc/perigee/router.env
-ExecStart=/usr/bin/perigee endpoint list web/devel/hello --watch --template haproxy-map --file /etc/haproxy/hello.map \
-    --exec 'load-map /run/haproxy/admin.sock /etc/haproxy/hello.map'
+ExecStart=/usr/bin/perigee endpoint list web/devel/hello --watch --template haproxy-servers \
+    --file /etc/haproxy/hello.cfg --exec '/etc/haproxy/reload /run/haproxy-master.sock'
 Restart=always
 RestartSec=5
 
