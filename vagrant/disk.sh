@@ -8,7 +8,8 @@ PATH=$PATH:/usr/sbin:/sbin
 
 # The provisioning scripts install these too. Here, they are downloaded once for all machines.
 preinstalled=zookeeper,docker.io,apparmor,libsasl2-modules,libunwind8,ca-certificates,curl,pex,haproxy,prometheus
-system=systemd-sysv,udev,dbus,ifupdown,isc-dhcp-client,iproute2,netbase,openssh-server,sudo,rsync,e2fsprogs,zstd
+system=systemd-sysv,systemd-timesyncd,udev,dbus,ifupdown,isc-dhcp-client,iproute2,netbase
+system+=,openssh-server,sudo,rsync,e2fsprogs,zstd
 arch=$(dpkg --print-architecture)
 
 tools=(mmdebstrap mtools fdisk e2fsprogs debian-archive-keyring)
