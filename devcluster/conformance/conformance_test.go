@@ -118,6 +118,9 @@ func runScenario(t *testing.T, lock sync.Locker, program, name string) (string, 
 		"-master", "http://" + c.master, "-master2", "http://" + c.standby, "-image-master", "http://" + c.master,
 		"-run", "^" + name + "$",
 	}
+	if mesostest.Enabled() {
+		args = append(args, "-allow-apache")
+	}
 	if *update {
 		args = append(args, "-update")
 	}

@@ -104,6 +104,7 @@ func main() {
 	run := flag.String("run", "", "run only scenarios whose name matches this regular expression")
 	update := flag.Bool("update", false, "write the transcripts as goldens instead of comparing")
 	golden := flag.String("golden", "golden", "directory of the golden transcripts")
+	allowApache := flag.Bool("allow-apache", false, "accept the known differences of Apache Mesos 1.11.0")
 	verbose := flag.Bool("v", false, "print transcripts as they grow")
 	executor := flag.String("executor", os.Getenv(executorModeEnv), "be the executor of a scenario, in this mode")
 	flag.Parse()
@@ -121,7 +122,7 @@ func main() {
 		AgentPause: *agentPause, AgentWipe: *agentWipe,
 		DockerRestart: *dockerRestart, DockerPause: *dockerPause, DockerResume: *dockerResume,
 		AgentReboot: *agentReboot, MasterRestart: *masterRestart, ImageMaster: *imageMaster, Verbose: *verbose}
-	failed, err := runScenarios(env, *run, *golden, *update)
+	failed, err := runScenarios(env, *run, *golden, *update, *allowApache)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "conformance:", err)
 		os.Exit(1)
@@ -132,7 +133,7 @@ func main() {
 }
 
 // runScenarios returns the number of failed scenarios, or an error if it cannot run them.
-func runScenarios(env *Env, pattern, golden string, update bool) (failed int, err error) {
+func runScenarios(env *Env, pattern, golden string, update, allowApache bool) (failed int, err error) {
 	re, err := regexp.Compile(pattern)
 	if err != nil {
 		return 0, err
@@ -168,7 +169,7 @@ func runScenarios(env *Env, pattern, golden string, update bool) (failed int, er
 		case update:
 			verdict, err = "recorded", updateGolden(golden, s.name, t.out.String())
 		default:
-			diff, err = compareGolden(golden, s.name, t.out.String())
+			diff, err = compareGolden(golden, s.name, t.out.String(), allowApache)
 		}
 		if err != nil {
 			return failed, err
