@@ -110,4 +110,9 @@ printf '[Unit]\nConditionVirtualization=!container\n' >docker.service.d/test.con
 		"do sleep 0.1; done")
 	first.Run(get + "http://192.168.56.11:8000")
 	first.Run(get + "http://192.168.56.11/ui")
+
+	// The instances of a lost machine stay in HAProxy's list until Mesos notices. Requests must go to the others.
+	first.Run("systemctl stop perigee-endpoints; perigee scale web/devel/hello 1")
+	first.Run("until perigee status | grep ' 1 task on agents'; do sleep 0.1; done")
+	first.Run("for request in $(seq 20); do curl -fsS http://192.168.56.11:8000; done")
 }
