@@ -74,7 +74,8 @@ func (d *Driver) Probe(ctx context.Context, v Probe) ([]ProbeResult, error) {
 	}
 	r := &prober{Probe: v, driver: d, master: address, agents: map[string]*ProbeResult{}, events: make(chan event)}
 	r.http = &http.Client{
-		Timeout: d.o.CallTimeout, Transport: d.o.Credentials.wrap(&http.Transport{DialContext: d.connect}),
+		Timeout:   max(d.o.CallTimeout, v.Timeout), // the commands may slow down the master's machine
+		Transport: d.o.Credentials.wrap(&http.Transport{DialContext: d.connect}),
 	}
 	defer r.http.CloseIdleConnections()
 	if v.Command != "" {
