@@ -83,6 +83,8 @@ func (a *app) exec(waits bool, run func(client.ExecStreams) (status int, err err
 		streams.In = raw
 		if !waits {
 			raw.begin()
+		} else {
+			fmt.Fprintln(a.Err, "Waiting up to 2 minutes for a task on the volume's agent.")
 		}
 		sizes, stop := watchTerminalSize(in)
 		defer stop()

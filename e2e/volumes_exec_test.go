@@ -40,6 +40,12 @@ func TestVolumeExec_BacksUpAndMoves(t *testing.T) {
 	onOld := "perigee volume exec " + old.ID
 	w.must("pause", job)
 	w.shell(onOld + " -- tar c . >db.tar; " + onOld + unpack + " <db.tar")
+	w.shell("! " + onOld + ` -- cat </ 2>errors && grep "read the command's input" errors`)
+	if os.Getuid() == 0 {
+		owners := w.must("volume", "exec", old.ID, "--", "stat", "-c", "%U %z", "rows")
+		w.cli("volume", "exec", "--user", "daemon", old.ID, "--", "true")
+		require.Equal(t, owners, w.must("volume", "exec", old.ID, "--", "stat", "-c", "%U %z", "rows"))
+	}
 	w.must("volume", "abandon", "--yes", old.ID)
 	w.must("resume", job)
 	w.await(job, "it has a new volume", func() bool {
@@ -49,7 +55,7 @@ func TestVolumeExec_BacksUpAndMoves(t *testing.T) {
 	moved := w.volumes()[1]
 	require.NotEqual(t, old.Host, moved.Host)
 	w.must("pause", job)
-	w.shell(onOld + " -- tar c . | perigee volume exec " + moved.ID + unpack)
+	w.shell(onOld + " -- tar c . >db.tar && perigee volume exec " + moved.ID + unpack + " <db.tar")
 	w.must("resume", job)
 	w.awaitOutput(sum, "exec", job+"/0", "--", "sh", "-c", "cd data; cksum rows")
 

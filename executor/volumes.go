@@ -62,6 +62,7 @@ func (t *task) openVolume(ctx context.Context, attached api.AttachedVolume, path
 	if err := t.lockVolume(ctx, v); err != nil {
 		return err
 	}
+	v.KeepsOwners = t.oneOffVolume(api.OneOffExec) != nil
 	return v.Prepare(ctx, t.user, inImage)
 }
 

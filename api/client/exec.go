@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"syscall"
 	"time"
 
 	"github.com/coder/websocket"
@@ -88,6 +89,8 @@ func sendExec(ctx context.Context, conn *websocket.Conn, in api.ExecInput) error
 
 // relayExec forwards input and output until the command has ended.
 func (c *Client) relayExec(ctx context.Context, conn *websocket.Conn, s ExecStreams) (int, error) {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
 	for {
 		kind, data, err := readExec(ctx, conn)
 		if err != nil {
@@ -111,7 +114,7 @@ func (c *Client) relayExec(ctx context.Context, conn *websocket.Conn, s ExecStre
 			return *state.Status, nil
 		case state.Started:
 			s.sendFirstSize(ctx, conn)
-			go s.sendInput(ctx, conn)
+			go s.sendInput(ctx, conn, abort)
 			go s.sendResizes(ctx, conn)
 		}
 	}
@@ -124,9 +127,14 @@ func readExec(ctx context.Context, conn *websocket.Conn) (websocket.MessageType,
 	return conn.Read(ctx)
 }
 
+var errInput = errors.New("read the command's input")
+
 // execLostError returns the error for a connection that ended before the command.
 func execLostError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
+		if cause := context.Cause(ctx); errors.Is(cause, errInput) {
+			return cause
+		}
 		return ctx.Err()
 	}
 	return fmt.Errorf("the connection to the scheduler was lost, and the command with it: %w", err)
@@ -144,16 +152,21 @@ func (s ExecStreams) writeOutput(data []byte) error {
 	return err
 }
 
-// sendInput forwards standard input until it ends or the connection is lost.
-func (s ExecStreams) sendInput(ctx context.Context, conn *websocket.Conn) {
+// sendInput forwards standard input until it ends or the connection is lost. After an error, it aborts the command,
+// which must not take a part of its input for all of it.
+func (s ExecStreams) sendInput(ctx context.Context, conn *websocket.Conn, abort func(error)) {
 	buffer := make([]byte, 32<<10)
 	for s.In != nil {
 		n, err := s.In.Read(buffer)
 		if n > 0 && conn.Write(ctx, websocket.MessageBinary, buffer[:n]) != nil {
 			return
 		}
-		if err != nil {
+		// nohup makes the input unreadable on purpose.
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, syscall.EBADF) {
 			break
+		} else if err != nil {
+			abort(fmt.Errorf("%w: %w", errInput, err))
+			return
 		}
 	}
 	_ = sendExec(ctx, conn, api.ExecInput{End: true}) // the reader reports a lost connection

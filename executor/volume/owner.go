@@ -64,6 +64,9 @@ func (v *Volume) setOwner(ctx context.Context, user process.User) error {
 	if err := errors.Join(v.root.RemoveAll(ownerFile), v.syncDir()); err != nil {
 		return err
 	}
+	if v.KeepsOwners && v.Used {
+		return nil // the job's next task gets the files that this one creates
+	}
 	if user.UID != 0 {
 		if err := (chowner{user, map[inode]uint64{}}).chown(ctx, v.root, api.VolumeData); err != nil {
 			return err

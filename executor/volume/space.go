@@ -21,7 +21,9 @@ func (v *Volume) Measure(ctx context.Context) (space api.VolumeSpace, err error)
 	if err := unix.Fstatfs(int(v.lock.Fd()), &s); err != nil {
 		return space, os.NewSyscallError("fstatfs", err)
 	}
-	space.Free = int64(s.Bavail) * s.Frsize
+	if s.Files == 0 || s.Ffree > 0 { // without inodes, it is full
+		space.Free = int64(s.Bavail) * s.Frsize
+	}
 	// Mesos accepts any directory as a mount disk, and operators declare a little less than a disk has.
 	if v.Mount != "" && s.Blocks > 0 && int64(s.Blocks)*s.Frsize <= int64(v.Size+v.Size/4) {
 		space.Used = int64(s.Blocks-s.Bfree) * s.Frsize

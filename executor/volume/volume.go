@@ -33,6 +33,9 @@ var (
 // Volume is an open persistent volume. Call TryLock until it succeeds, and then Prepare.
 type Volume struct {
 	api.AttachedVolume
+	// KeepsOwners means that Prepare leaves the files of earlier tasks to their owners.
+	KeepsOwners bool
+
 	root *os.Root
 	lock *os.File
 	data fs.FileInfo // set by Prepare

@@ -113,7 +113,7 @@ func (RemoveJob) cost() int { return 1 }
 
 func (op RemoveJob) subject(rq *requests) subject {
 	s := rq.jobSubject(op.Job)
-	s.quarantine = cmp.Or(s.quarantine, rq.quarantined.borrowed[op.Job])
+	s.removes, s.quarantine = true, cmp.Or(s.quarantine, rq.quarantined.borrowed[op.Job])
 	if rq.quarantined.removableJob(op.Job) != nil {
 		s.quarantine = nil
 	}

@@ -59,6 +59,7 @@ type subject struct {
 	owner      Owner              // is quarantined if the operation panics
 	quarantine *record.Quarantine // forbids the operation
 	preview    bool               // the operation only reports what it would do
+	removes    bool               // the operation removes the job
 }
 
 // execute executes a request, unless its subject is quarantined.
@@ -74,6 +75,8 @@ func (rq *requests) execute(r *Request, s subject) (Result, *Error) {
 	switch {
 	case s.quarantine != nil:
 		return Result{}, rq.errQuarantined(s.quarantine)
+	case s.task == "" && !s.removes && rq.jobByKey[s.job] != nil && rq.jobByKey[s.job].isOneOff():
+		return Result{}, conflict("%s only serves a one-off task, and can only be removed", s.job)
 	case r.By.Operation == "":
 		return r.Op.apply(rq)
 	}

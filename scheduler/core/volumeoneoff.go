@@ -115,7 +115,12 @@ func (o *oneOffs) checkAvailable(v *volume) *Error {
 }
 
 // condition returns the state of a volume, as a predicate.
-func (v *volume) condition() string { return cmp.Or(v.rec.Trouble(), "is "+string(v.rec.Status())) }
+func (v *volume) condition() string {
+	if v.rec.IsLeaving() && v.rec.UnreachableAt == 0 {
+		return "is being removed"
+	}
+	return cmp.Or(v.rec.Trouble(), "is "+string(v.rec.Status()))
+}
 
 // startVerifications starts the tasks that dismantle has asked for.
 func (o *oneOffs) startVerifications() {
@@ -219,7 +224,9 @@ func (o *oneOffs) interruption(j *job) string {
 		return "it was stopped, since its job was changed"
 	}
 	for _, v := range all {
-		if !v.isLendable() {
+		t := o.userOf(v) // a command outlasts a restart of its agent
+		isRunning := j.oneOff() == api.OneOffExec && t != nil && t.job == j && t.rec.State == taskRunning
+		if !isRunning && !v.isLendable() {
 			return "volume " + v.rec.Id + " " + v.condition()
 		}
 	}

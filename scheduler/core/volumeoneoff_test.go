@@ -133,6 +133,7 @@ func TestReattachVolume_SwapsAllVolumesOfTheInstance(t *testing.T) {
 	kept := []string{"0 data orphaned 10GiB", "0 wal orphaned 200GiB/mnt/small"}
 	c.must(AbandonVolume{ID: c.volumes()[0].Id})
 	c.failOver()
+	c.run(1)
 	c.must(ReattachVolume{ID: c.volumes()[1].Id})
 	c.requireVolumes(slices.Concat(used, kept)...)
 	c.must(ReattachVolume{ID: c.volumes()[2].Id})
@@ -141,4 +142,38 @@ func TestReattachVolume_SwapsAllVolumesOfTheInstance(t *testing.T) {
 	delete(c.reserved, c.agent(c.volumes()[0].Agent))
 	c.run(1)
 	require.Contains(t, c.try(ReattachVolume{ID: c.volumes()[0].Id}), "is lost")
+}
+
+func TestReattachVolume_KeepsAnInstanceThatCouldNotReturn(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.database(1, 2, dataVolume, mountVolume))
+	old := c.volumes()
+	c.must(AbandonVolume{ID: old[0].Id})
+	serving, reattach := c.ready(database), ReattachVolume{ID: old[0].Id}
+	c.must(c.service(replica, 15, `"constraints":["host = `+old[0].Host+`"]`))
+	require.Contains(t, c.try(reattach), "which lacks 1.02 CPUs")
+	c.must(RemoveJob{Job: replica})
+	c.must(RemoveVolume{ID: old[1].Id, Force: true})
+	require.Contains(t, c.try(reattach), "it has no volume wal of that time")
+	require.Equal(t, serving, c.ready(database))
+	c.must(PauseJob{Job: database})
+	c.must(reattach)
+}
+
+func TestExecVolume_OutlastsOtherRequestsAndARestartOfItsAgent(t *testing.T) {
+	c := withDatabase(t, 1)
+	c.must(PauseJob{Job: database})
+	c.must(c.execOnFirst(1))
+	task := c.core.taskByID[c.volumes()[0].Task]
+	require.Contains(t, c.try(PauseJob{Job: task.rec.Job}), "can only be removed")
+	a := c.agent(task.rec.Agent)
+	a.up = false
+	c.play(Rescinded{a.offer})
+	c.run(2)
+	require.NotZero(t, c.volumes()[0].UnreachableAt)
+	a.up = true
+	c.run(2)
+	require.False(t, task.stopping())
+	c.must(RemoveJob{Job: task.rec.Job})
+	require.False(t, task.live())
 }

@@ -94,6 +94,10 @@ func (vs *volumes) reattach(id string) (Result, *Error) {
 			return Result{}, conflict("volume %s cannot be reattached: it %s", each.rec.Id, each.condition())
 		}
 	}
+	if obstacle := vs.reattachObstacle(j, all); obstacle != "" {
+		return Result{}, conflict("instance %d cannot return to volume %s: %s. If you mean that, pause the job first",
+			instance, id, obstacle)
+	}
 	for _, each := range all {
 		pins := j == nil || j.target().class.hasVolume(each.rec.Name)
 		for _, rival := range v.set.attached(instance) {
@@ -108,6 +112,38 @@ func (vs *volumes) reattach(id string) (Result, *Error) {
 	}
 	vs.skipBackoff(v, v.describe("was reattached"))
 	return Result{Job: v.rec.Job, Changed: true, Count: len(all)}, nil
+}
+
+// reattachObstacle returns why the instance of a job, which may be nil, should not restart on some old volumes, or "".
+func (vs *volumes) reattachObstacle(j *job, all []*volume) string {
+	rec := all[0].rec
+	if int(rec.Instance) >= j.statefulInstances() || j.rec.Paused {
+		return ""
+	}
+	cl := j.target().class
+	missing := slices.DeleteFunc(slices.Clone(cl.volumes), func(spec api.Volume) bool {
+		return slices.ContainsFunc(all, func(v *volume) bool { return v.rec.Name == spec.Name })
+	})
+	switch {
+	case len(missing) == len(cl.volumes): // it uses none of them
+		return ""
+	case len(missing) > 0:
+		return "it has no volume " + missing[0].Name + " of that time, so its data would not match"
+	case j.kind() != api.KindService || j.slot(rec.Instance).serving() == nil:
+		return ""
+	}
+	t := j.slot(rec.Instance).serving()
+	d := placement.Demand{Instance: rec.Instance, Agent: rec.Agent, Volume: rec.Name, IsMet: true,
+		Missing: cl.placing.TaskNeed().Above(all[0].reserved.Spare), Wait: vs.agentObstacle(all[0])}
+	if t.rec.Agent == rec.Agent {
+		d.Missing = d.Missing.Above(t.Class().TaskNeed())
+	}
+	if vs.placer.IsDraining(rec.Host) {
+		d.Wait = vs.describeDrained(all[0])
+	}
+	j.spareKnown = false
+	return vs.placer.StopObstacle(placement.Stop{
+		Task: t.rec, Class: t.Class(), Spare: j.spareInstances(), Next: cl.placing, Priority: t.rec.Priority, Demand: d})
 }
 
 // abandon takes a volume from its instance, and stops its task.

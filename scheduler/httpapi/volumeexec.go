@@ -64,7 +64,10 @@ func (s execHandlers) oneOffSpec(v *engine.View, volume *record.Volume, e *api.V
 	spec := core.OneOffSpec(volume.Job)
 	spec.Env, spec.Resources = own.Env, api.Resources{CPUs: 0.1, Memory: 256 * api.MiB}
 	if volume.Status() != api.VolumeOrphaned && !volume.Abandoned && own.IsStateful() {
-		spec.Resources = own.Resources // they are reserved
+		spec.Resources = own.Resources
+		if volume.Cpus == 0 { // they are not reserved, and the command can do with less
+			spec.Resources.CPUs = min(own.Resources.CPUs, 0.1)
+		}
 	}
 	spec.Image, spec.User = e.Image, e.User
 	if e.Image == "" {
