@@ -337,7 +337,7 @@ func TestStopFirst_DoesNotCountOnAnAgentOfUnknownSize(t *testing.T) {
 	c.agents = append(c.agents, unlisted)
 	c.offerAll(unlisted)
 	c.play()
-	c.pass(10_000)
+	c.stopOffers()
 	c.requireKept(frontend, c.service(frontend, 20, stopsFirst))
 }
 
@@ -363,4 +363,24 @@ func TestRebalance_ResumesAfterADisconnection(t *testing.T) {
 	c.play(Subscribed{FrameworkID: "f1", Master: "m1:5050"}, c.list())
 	c.run(60)
 	require.Equal(t, "1/1", c.racks(frontend))
+}
+
+func TestPreempt_SoonAfterAStopThatCountedOnIt(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(toy, 10, onFirst))
+	c.must(c.service(frontend, 1, onFirst, stopsFirst))
+	c.must(c.service(frontend, 10, onFirst, stopsFirst))
+	c.run(15)
+	require.Len(t, c.ready(frontend), 1)
+	require.Empty(t, c.ready(toy))
+}
+
+func TestPreempt_NotForACommandOnAVolume(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, onFirst, withData))
+	c.must(c.service(toy, 10, onFirst))
+	c.must(PauseJob{Job: database})
+	c.must(c.execOnFirst(10))
+	c.run(90)
+	require.Len(t, c.ready(toy), 1)
 }

@@ -126,7 +126,7 @@ func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason 
 	full := func(r api.Refusal) bool {
 		return slices.Contains([]string{"cpus", "memory", "disk", "free-gpus"}, r.Filter)
 	}
-	if placing.Production && o.cfg.PreemptAfter > 0 && slices.ContainsFunc(reason.Refused, full) &&
+	if cl.preempts() && o.cfg.PreemptAfter > 0 && slices.ContainsFunc(reason.Refused, full) &&
 		o.placer.MayPreempt(placing, o.priority(cl.job, int32(cl.spec.Priority))) {
 		reason.Summary += "; tasks with a lower priority may be stopped for it after " +
 			formatMillis(o.cfg.PreemptAfter)

@@ -1,6 +1,9 @@
 package core
 
 import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -33,11 +36,11 @@ func (pr *preemption) maybePreempt() {
 		}
 		t := first.(*task)
 		pr.trace.task(t, Placing)
-		if cl := t.Class(); !cl.Production || cl.OverBudgetReason() != "" || t.job.siblings.Launchable() == 0 {
+		if cl := t.Class(); !t.class.preempts() || cl.OverBudgetReason() != "" || t.job.siblings.Launchable() == 0 {
 			continue
 		}
 		since := pr.awaitsCapacitySince(t, t.job.siblings.CappedAt())
-		if due := since + pr.cfg.PreemptAfter; due > pr.now {
+		if due := since + pr.patienceOf(t); due > pr.now {
 			retryAt = earliest(retryAt, due)
 			continue
 		}
@@ -73,6 +76,17 @@ func (pr *preemption) maybePreempt() {
 	}
 }
 
+// preempts reports whether the tasks of a class may preempt. A user's command on a volume may not: it is in no quota.
+func (cl *class) preempts() bool { return cl.placing.Production && cl.job.oneOff() != api.OneOffExec }
+
+// patienceOf returns how long a task waits before it preempts. If a stop has counted on that, it only awaits offers.
+func (pr *preemption) patienceOf(t *task) int64 {
+	if slices.ContainsFunc(t.job.displaced, func(old *task) bool { return old.rec.Instance == t.rec.Instance }) {
+		return min(pr.cfg.PreemptAfter, capacityWait)
+	}
+	return pr.cfg.PreemptAfter
+}
+
 func earliest(a, b int64) int64 {
 	if a == 0 {
 		return b
@@ -84,7 +98,7 @@ func earliest(a, b int64) int64 {
 func (pr *preemption) preemptForPinned(first *task, limit int) (ended int) {
 	for _, pending := range pr.placer.PreemptionWindow(first) {
 		t := pending.(*task)
-		if ended < limit && pr.awaitsCapacitySince(t, 0)+pr.cfg.PreemptAfter <= pr.now {
+		if ended < limit && pr.awaitsCapacitySince(t, 0)+pr.patienceOf(t) <= pr.now {
 			ended += pr.preemptFor(t, pr.chooseVictims(t))
 		}
 	}
