@@ -143,7 +143,11 @@ func (d *decision) betterDomain(f fit, own *resident) string {
 	others.residents = slices.DeleteFunc(slices.Clone(others.residents), func(r *resident) bool { return r == own })
 	f.layout, f.strict = &others, true
 	attribute, here := f.spec.SpreadOver()[0], 0
+	hasOtherRules := func(t *record.Task) bool { return t.Deploy != tasks[0].Deploy }
 	for _, r := range others.residents {
+		if d.isNew(r) && slices.ContainsFunc(d.live.slots[r.slot], hasOtherRules) {
+			continue // it may have come later
+		}
 		if r.job == own.job && r.isReservation() && r.agent.value(attribute) == own.agent.value(attribute) &&
 			d.agents[r.agentID].ID != "" {
 			here++

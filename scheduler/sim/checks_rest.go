@@ -262,6 +262,11 @@ func (c *checks) fits(t *record.Task) bool {
 		if r.task == nil || !l.mayPreempt(t.Job, t.Priority, r.task) || !slices.Contains(sites, at) {
 			return false
 		}
+		for pattern := range f.spec.Near {
+			if matches(pattern, r.job) {
+				return false
+			}
+		}
 		// Preemption frees capacity, but does not make way for rules or ports.
 		return f.ruleObstacle(at) == "" && l.roomOn(at).ports >= len(f.spec.Ports) &&
 			l.without(func(o *record.Task) bool { return o == r.task }).fitOf(t, true).obstacle(at) == ""

@@ -52,7 +52,10 @@ func newVolumeChecks() volumeChecks {
 }
 
 // resetAfterRestore forgets what neither the backup nor an agent knows.
-func (vc *volumeChecks) resetAfterRestore() {
+func (vc *volumeChecks) resetAfterRestore(restored map[string]*record.Volume) {
+	for _, v := range restored {
+		vc.givenUp[v.Id] = vc.givenUp[v.Id] || v.Abandoned // even if it was reattached after the backup
+	}
 	clear(vc.retired)
 	clear(vc.lastSpec)
 	maps.DeleteFunc(vc.lastUsed, func(_, id string) bool { return vc.onDisk[id] == nil })

@@ -165,7 +165,7 @@ func (c *checks) resetAfterRestore() {
 		}
 	}
 	c.tasks.resetEntry()
-	c.volumes.resetAfterRestore()
+	c.volumes.resetAfterRestore(c.w.journal.volumeRecords)
 }
 
 // checkNoStrayDuplicate checks that nothing is launched beside a running task that the backup does not know: that
