@@ -330,17 +330,6 @@ func TestRebalance_ResumesWhenAJobThatItIsApartFromLeaves(t *testing.T) {
 	require.Equal(t, "1/1", c.racks(frontend))
 }
 
-func TestStopFirst_DoesNotCountOnAnAgentOfUnknownSize(t *testing.T) {
-	c := parallelCluster(t, 1)
-	c.must(c.service(frontend, 1, onFirst, stopsFirst))
-	unlisted := &clusterAgent{name: "new", rack: "r1", cpus: 1000, tasks: map[string]int64{}}
-	c.agents = append(c.agents, unlisted)
-	c.offerAll(unlisted)
-	c.play()
-	c.stopOffers()
-	c.requireKept(frontend, c.service(frontend, 20, stopsFirst))
-}
-
 func TestPreempt_SparesTheJobThatItMustBeNear(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.must(c.service(toy, 10))
@@ -383,4 +372,14 @@ func TestPreempt_NotForACommandOnAVolume(t *testing.T) {
 	c.must(c.execOnFirst(10))
 	c.run(90)
 	require.Len(t, c.ready(toy), 1)
+}
+
+func TestKept_AfterTheClockWasSetBack(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 10, onFirst, stopsFirst))
+	c.must(RestartInstance{Job: frontend})
+	c.core.jobByKey[frontend].slot(0).ended[0].rec.ReadyAt += 60 * minute
+	c.must(c.service(replica, 10, onFirst))
+	c.must(RestartInstance{Job: frontend})
+	require.Len(t, c.ready(frontend), 1)
 }

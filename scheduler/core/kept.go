@@ -50,7 +50,8 @@ func (sv *services) updateKept(j *job) {
 // and one for its rollback.
 func (sv *services) placesOf(old *task) (places []placement.Kept) {
 	j, s := old.job, old.job.slot(old.rec.Instance)
-	isRecovered := func(t *task) bool { return t != old && t.rec.ReadyAt > old.rec.StopAt }
+	// An earlier task may have a later time, if a clock was set back.
+	isRecovered := func(t *task) bool { return t.rec.Id > old.rec.Id && t.rec.ReadyAt > old.rec.StopAt }
 	if j.rec.Paused || j.rec.Removing || !j.rec.HasInstance(old.rec.Instance) || old.class == nil ||
 		s.serving() != nil || slices.ContainsFunc(s.ended, isRecovered) {
 		return nil
