@@ -39,6 +39,7 @@ type volume struct {
 	delivery   delivery
 
 	borrower      *volumeSet // of the temporary job of a one-off task, or nil
+	verifyInImage bool       // see failVerification
 	verifiedUntil int64      // it may be destroyed until then, Unix ms
 }
 

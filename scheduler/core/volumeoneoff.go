@@ -126,7 +126,7 @@ func (v *volume) condition() string {
 func (o *oneOffs) startVerifications() {
 	for _, v := range o.storage.unverified {
 		u, path := &admit.Unit{Spec: OneOffSpec(v.rec.Job)}, "volume"
-		if o.placer.IsDockerOnly(v.rec.Agent) {
+		if o.placer.ImagesOf(v.rec.Agent).DockerOnly || v.verifyInImage {
 			if v.rec.Image == "" {
 				o.refuseRemoval(v, "its agent runs only Docker, and no image is known in which to verify its disk")
 				continue
@@ -209,7 +209,7 @@ func (o *oneOffs) conclude(j *job) bool {
 	if failure != "" && j.oneOff() == api.OneOffExec {
 		o.editVolume(v).ExecFailure = validText(failure)
 	} else if failure != "" {
-		o.refuseRemoval(v, validText(failure))
+		o.failVerification(v, j, validText(failure))
 	}
 	return failure != "" || done != nil
 }
@@ -253,6 +253,16 @@ func (o *oneOffs) startFailure(r *run) string {
 		return "it was not launched within " + formatMillis(oneOffTimeout) + ": " + o.volumes.offers.explainTask(t)
 	}
 	return ""
+}
+
+// failVerification tries again in Docker if it can, since only root can read what the tasks there have written. That is
+// not the first choice, because the image may be gone.
+func (o *oneOffs) failVerification(v *volume, j *job, reason string) {
+	v.verifyInImage = j.target().class.spec.Image == "" && v.rec.Image != "" &&
+		o.placer.ImagesOf(v.rec.Agent).Docker.Run
+	if !v.verifyInImage {
+		o.refuseRemoval(v, reason)
+	}
 }
 
 // refuseRemoval keeps a volume that could not be verified. Its instance may have a new one by now.

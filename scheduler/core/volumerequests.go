@@ -142,8 +142,9 @@ func (vs *volumes) reattachObstacle(j *job, all []*volume) string {
 		d.Wait = vs.describeDrained(all[0])
 	}
 	j.spareKnown = false
+	spare := j.spareInstances() - vs.absentInstances(j)
 	return vs.placer.StopObstacle(placement.Stop{
-		Task: t.rec, Class: t.Class(), Spare: j.spareInstances(), Next: cl.placing, Priority: t.rec.Priority, Demand: d})
+		Task: t.rec, Class: t.Class(), Spare: spare, Next: cl.placing, Priority: t.rec.Priority, Demand: d})
 }
 
 // abandon takes a volume from its instance, and stops its task.

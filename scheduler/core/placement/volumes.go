@@ -131,9 +131,12 @@ func (p *Placer) OffersMount(agent, root string) bool {
 	return false
 }
 
-// IsDockerOnly reports whether an agent runs no task without an image.
-func (p *Placer) IsDockerOnly(agent string) bool {
-	return p.agents[agent] != nil && p.agents[agent].images.DockerOnly
+// ImagesOf returns how an agent runs images, as far as that is known.
+func (p *Placer) ImagesOf(agent string) Images {
+	if a := p.agents[agent]; a != nil {
+		return a.images
+	}
+	return Images{}
 }
 
 // HasRoom reports whether an agent seems to have some amounts free.
