@@ -78,13 +78,11 @@ func (p *Placer) Hold(host, reason string) {
 	if reason == "" {
 		delete(p.held, host)
 	}
-	for _, a := range p.agents {
-		if a.host == host {
-			a.held = reason
-			a.updateBarred()
-			if reason == "" && len(a.offers) > 0 {
-				p.markFresh(a)
-			}
+	for _, a := range p.agentsOn(host) {
+		a.held = reason
+		a.updateBarred()
+		if reason == "" && len(a.offers) > 0 {
+			p.markFresh(a)
 		}
 	}
 }
@@ -103,8 +101,8 @@ func (p *Placer) Attribute(t *record.Task, name string) string {
 // the master lists only the new one.
 func (p *Placer) AgentOn(host string) (id string) {
 	listed := false
-	for _, a := range p.agents {
-		if a.host == host && (id == "" || a.listed && !listed || a.listed == listed && a.id > id) {
+	for _, a := range p.agentsOn(host) {
+		if a.listed || !listed {
 			id, listed = a.id, a.listed
 		}
 	}
@@ -128,10 +126,8 @@ func (p *Placer) SetLastResort(host string, lastResort bool) {
 	if !lastResort {
 		delete(p.lastResort, host)
 	}
-	for _, a := range p.agents {
-		if a.host == host {
-			a.lastResort = lastResort
-		}
+	for _, a := range p.agentsOn(host) {
+		a.lastResort = lastResort
 	}
 }
 
