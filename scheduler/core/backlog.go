@@ -136,7 +136,12 @@ func (fs *workflows) continueWorkflow(w *run) {
 	}
 	grants := f.grants
 	f.woken, f.grants = false, nil
-	if fs.mayAdvance(w) && !fs.advanceWorkflow(w) {
+	if !fs.mayAdvance(w) {
+		for _, r := range f.ended { // other workflows may need their pool slots
+			fs.countChildEnd(f, r)
+		}
+		f.ended = nil
+	} else if !fs.advanceWorkflow(w) {
 		f.grants = append(grants, f.grants...) // keep the pool grants that it had no chance to use
 		fs.wakeWorkflow(w)
 		return

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -382,4 +383,98 @@ func TestKept_AfterTheClockWasSetBack(t *testing.T) {
 	c.must(c.service(replica, 10, onFirst))
 	c.must(RestartInstance{Job: frontend})
 	require.Len(t, c.ready(frontend), 1)
+}
+
+func TestPreempt_TheClaimOutlastsARebootOfItsAgent(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(toy, 10, onFirst, `"stop":{"drain":"2m"},"priority":10`))
+	c.must(c.service(frontend, 10, onFirst))
+	c.run(50)
+	a := c.agents[0]
+	a.up = false
+	c.play(Rescinded{a.offer})
+	c.end(a, sortedKeys(a.tasks)[0], MesosKilled)
+	c.run(2)
+	a.up = true
+	c.reoffer(a)
+	c.run(2)
+	require.Len(t, c.ready(frontend), 1)
+}
+
+func TestPreempt_NotWhileTheOldTaskMakesRoom(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(toy, 7, onFirst))
+	c.must(c.service(frontend, 7, onFirst, `"stop":{"drain":"10s"}`))
+	c.requireKept(toy, c.service(frontend, 6, onFirst))
+	require.EqualValues(t, 2, c.ready(frontend)[0].Deploy)
+}
+
+func TestPerAgent_AStoppedInstanceIsUnavailableDespiteAFailedAttempt(t *testing.T) {
+	c, perAgent := parallelCluster(t, 1), `"per_agent":true,"stop":{"drain":"2s"},`+stopsFirst
+	c.must(c.service(frontend, 1, perAgent))
+	c.submit(RestartInstance{Job: frontend, Instance: 1})
+	c.submit(c.service(frontend, 2, perAgent))
+	c.fails = func(uint32) bool { return true }
+	c.pass(2_500)
+	require.Len(t, c.ready(frontend), 1)
+	c.fails = func(deploy uint32) bool { return deploy == 1 }
+	c.run(200)
+	require.Len(t, c.ready(frontend), 2, "a crash loop does not block the deploy")
+}
+
+func TestStopFirst_DoesNotCountOnBeingNearAStoppingTask(t *testing.T) {
+	t.Parallel()
+	for _, attribute := range []string{"host", "rack"} {
+		c := newStorageCluster(t, 1)
+		c.must(c.service(database, 1, `"stop":{"drain":"10s"}`))
+		c.must(c.service(frontend, 1, stopsFirst, fmt.Sprintf(`"near":{%q:%q}`, database, attribute)))
+		c.submit(ScaleJob{Job: database})
+		c.requireKept(frontend, RestartInstance{Job: frontend})
+	}
+}
+
+func TestRebalance_WithinAMinimumShare(t *testing.T) {
+	c := parallelCluster(t, 2)
+	c.must(HoldAgents{Hosts: []string{"a3"}})
+	c.must(c.service(frontend, 1, `"instances":3,"spread":"host","min_share":{"rack = r2":2}`))
+	require.Len(t, c.agents[1].tasks, 2)
+	c.must(ReleaseAgents{Hosts: []string{"a3"}})
+	c.run(60)
+	require.Len(t, c.agents[3].tasks, 1)
+}
+
+func TestVolumes_OneThatWasNeverCreatedFollowsTheData(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData, onFirst))
+	c.must(RemoveJob{Job: database})
+	c.drops = func(op VolumeOperation) bool { return op.Kind == Create }
+	c.must(c.service(database, 1, `"volumes":[`+indexVolume+`],"constraints":["host = a1"]`))
+	c.drops = nil
+	c.must(c.service(database, 1, `"volumes":[`+indexVolume+","+dataOf("10GiB")+"]"))
+	c.run(120)
+	require.Len(t, c.ready(database), 1)
+}
+
+func TestNear_AReservationCountsWhileItsAgentIsAway(t *testing.T) {
+	c := parallelCluster(t, 2)
+	c.must(c.service(database, 1, withData, `"prefer":["host = a0"],"near":{"`+database+`":"host"}`))
+	c.must(HoldAgents{Hosts: []string{"a1"}})
+	c.rack("r1", false)
+	c.must(ScaleJob{Job: database, Instances: 2})
+	c.run(310)
+	require.Len(t, c.volumes(), 1)
+}
+
+func TestPool_IsReleasedWhileAQuarantineHoldsTheWorkflow(t *testing.T) {
+	w := newBudgetWorld(t, 100)
+	w.must(SetPool{Name: "a/db", Slots: 1})
+	w.deploy("a/prod/report", "batch", object{})
+	w.do(`put {"job":"a/prod/flow","kind":"workflow","tasks":{"report":{"run":"a/prod/report","needs":["load"]},` +
+		`"load":{"pool":"db","command":"load","resources":{"cpus":1,"memory":"64MiB"}}}}`)
+	w.start("a/prod/flow", 1)
+	w.must(Quarantine{Owner: Owner{api.QuarantineJob, "a/prod/report"}, Reason: "a test"})
+	w.do("fail over")
+	require.Equal(t, 1, w.core.pools.get("a/db").used)
+	w.end("a/prod/flow--load", []string{"FINISHED"})
+	require.Zero(t, w.core.pools.get("a/db").used)
 }

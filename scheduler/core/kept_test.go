@@ -99,3 +99,15 @@ func TestKept_StaysWhenASiblingStartsThere(t *testing.T) {
 	c.run(20)
 	require.Len(t, c.ready(frontend), 2)
 }
+
+func TestKept_ProductionGetsAPlaceThatBothHaveCountedOn(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(toy, 1, onFirst, stopsFirst, `"stop":{"drain":"2s"}`))
+	c.must(c.service(frontend, 1, onFirst, stopsFirst, `"stop":{"drain":"10s"}`))
+	c.submit(c.service(toy, 10, onFirst, stopsFirst))
+	c.submit(c.service(frontend, 10, onFirst, stopsFirst))
+	c.run(8)
+	require.Zero(t, c.core.jobByKey[toy].siblings.Len())
+	c.run(10)
+	require.Len(t, c.ready(frontend), 1)
+}

@@ -77,7 +77,7 @@ func (o *offers) countLaunch(t *task) {
 	t.acceptingIn = o.mesos.number
 	if th := &t.job.throttling; th.waiting {
 		th.waiting = false
-		if t.rec.QuickFailures == 0 { // a crash loop must not postpone its deploy's deadline
+		if !t.isRelaunch() { // a loop of crashes or preemptions must not postpone its deploy's deadline
 			th.launchedAt = o.now
 		}
 	}

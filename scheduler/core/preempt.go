@@ -81,7 +81,9 @@ func (cl *class) preempts() bool { return cl.placing.Production && cl.job.oneOff
 
 // patienceOf returns how long a task waits before it preempts. If a stop has counted on that, it only awaits offers.
 func (pr *preemption) patienceOf(t *task) int64 {
-	if slices.ContainsFunc(t.job.displaced, func(old *task) bool { return old.rec.Instance == t.rec.Instance }) {
+	// A stop for a task that was already pending makes enough room by itself.
+	precedes := func(old *task) bool { return old.rec.Instance == t.rec.Instance && old.rec.StopAt <= t.rec.CreatedAt }
+	if slices.ContainsFunc(t.job.displaced, precedes) {
 		return min(pr.cfg.PreemptAfter, capacityWait)
 	}
 	return pr.cfg.PreemptAfter

@@ -106,6 +106,16 @@ func (s *slot) wasTakenDown(since int64) bool {
 	return stopped(s.last) || slices.ContainsFunc(s.live, stopped)
 }
 
+// awaitsReturn reports whether a per-agent instance was taken down, and should serve again despite any failed attempts.
+func (j *job) awaitsReturn(instance uint32) bool {
+	s := j.slot(instance)
+	t := cmp.Or(s.newest(), s.last)
+	return s.wasTakenDown(0) || t != nil && !t.isCrashLooping() &&
+		slices.ContainsFunc(s.ended, func(old *task) bool {
+			return old.rec.Keeps == s.agent && slices.Contains(j.displaced, old)
+		})
+}
+
 // blockedInstances returns the instances of a deploy step that wait for their agents.
 func (ro *rollouts) blockedInstances(r *rollout, step steps.Step) (blocked []uint32) {
 	for i := range step.Target() {

@@ -81,7 +81,7 @@ func (ro *rollouts) newMoveBudget(r *rollout, n int, step steps.Step) *moveBudge
 			continue
 		}
 		s := r.job.slot(instance)
-		if s.agent != "" && (i >= target && s.countActive() < 2 && !s.wasTakenDown(0) || r.isOutOfRetries(instance)) {
+		if s.agent != "" && (i >= target && s.countActive() < 2 && !r.job.awaitsReturn(instance) || r.isOutOfRetries(instance)) {
 			continue // per-agent instances do not stand in for each other
 		}
 		if s.countActive() > 1 {

@@ -59,6 +59,17 @@ type throttling struct {
 	launchedAt int64 // when a task was last launched after such a delay, Unix ms
 }
 
+// isRelaunch reports whether a task follows one that has failed, or has had its turn since its deploy's last progress.
+func (t *task) isRelaunch() bool {
+	if r := t.job.rollout; r != nil && t.run == nil {
+		last := t.job.slot(t.rec.Instance).lastOn(t.class.gen)
+		if last != nil && last.rec.RunningAt > r.rec.ProgressAt {
+			return true
+		}
+	}
+	return t.rec.QuickFailures > 0
+}
+
 // isStillThrottled reports whether tasks that found the launch window full at a time may still be waiting for it.
 // Passes notice that only while there are offers, so it stays true for as long as the next ones may take.
 func (s *state) isStillThrottled(at int64) bool {

@@ -25,3 +25,19 @@ func TestReusedExecutor_LostTaskThatMayHaveRunIsAnAttempt(t *testing.T) {
 		require.Equal(t, attempt == 2, w.core.taskByID["abcd-000004"] != nil, "%s: the lost task is kept", update)
 	}
 }
+
+func TestValues_AreAwaitedAgainWhenTheAgentReturns(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.deploy(`{"job":"a/prod/flow","kind":"workflow","tasks":{"load":{"command":"load",` +
+		`"resources":{"cpus":1,"memory":"64MiB"}}}}`)
+	c.must(StartRuns{Job: "a/prod/flow", Runs: make([]NewRun, 1)})
+	task := c.core.jobByKey["a/prod/flow--load"].runs.first.task
+	report := func(state MesosState) {
+		c.play(Update{Task: task.rec.Id, Agent: task.rec.Agent, State: state, Source: SourceMaster})
+	}
+	report(MesosFinished)
+	c.run(70)
+	report(MesosUnreachable)
+	report(MesosFinished)
+	require.True(t, task.live(), "only its agent's update has the values")
+}

@@ -76,6 +76,7 @@ func (m *master) handleUpdate(u *Update) {
 	switch {
 	case to == taskUnreachable:
 		m.markAgentUnreachable(t)
+		t.endReportedAt = 0 // its agent sends the details once it is back
 	case u.Reason == reasonDraining:
 		m.offers.dismiss(m.placer.DismissOn(t.rec.Host))
 	}

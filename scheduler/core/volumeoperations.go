@@ -235,7 +235,9 @@ func (vs *volumes) handleShortage(v *volume) {
 	}
 	waited := vs.now - vs.sinceUnstalled(v.shortSince)
 	missing, siblings := v.missingFor(v.awaited), v.set.attached(v.rec.Instance)
-	siblings = slices.DeleteFunc(slices.Clone(siblings), func(other *volume) bool { return !other.isNeeded() })
+	siblings = slices.DeleteFunc(slices.Clone(siblings), func(other *volume) bool {
+		return !other.isNeeded() || other.rec.Agent != v.rec.Agent
+	})
 	switch {
 	case waited < capacityWait, v.rec.State == volumeLost:
 	case v.rec.State == volumeCreating && waited >= creationTimeout &&

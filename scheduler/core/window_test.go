@@ -230,3 +230,19 @@ func TestStall_WaitsForTheUpdateOfAReturnedTask(t *testing.T) {
 	c.respond(minute)
 	require.Greater(t, len(c.core.taskByID), 8, "but not forever")
 }
+
+func TestWindow_RelaunchesDoNotPostponeADeadline(t *testing.T) {
+	t.Parallel()
+	const site = "web/prod/site"
+	c := newSlowCluster(t, 1)
+	c.service(site, 9, `,"limits":{"host":1},"update":{"deadline":"1m"}`) // one more than agents
+	for range 10 {
+		c.respondTimes(50, 400)
+		for _, a := range c.agents {
+			for _, task := range sortedKeys(a.tasks) {
+				c.submit(KillTask{Task: task})
+			}
+		}
+	}
+	require.Equal(t, deployFailed, c.deployState(site))
+}

@@ -71,7 +71,9 @@ func (fs *workflows) advanceTasks(w *run) (done, allEnded bool) {
 	for len(f.ended) > 0 {
 		r := f.ended[0]
 		f.ended[0], f.ended = nil, f.ended[1:]
-		fs.handleChildEnd(f, r)
+		s := fs.countChildEnd(f, r)
+		fs.checkOutput(w, s)
+		f.endIfDone(s)
 		if fs.turnOver() && len(f.ended) > 0 {
 			return false, false
 		}
@@ -169,14 +171,13 @@ func (fs *workflows) mayStart(w *run, s *workflowTask) bool {
 	return false
 }
 
-// handleChildEnd counts an ended child run toward its workflow task, and releases its pool slot.
-func (fs *workflows) handleChildEnd(f *workflowRun, r *run) {
+// countChildEnd counts an ended child run toward its workflow task, and releases its pool slot.
+func (fs *workflows) countChildEnd(f *workflowRun, r *run) *workflowTask {
 	s := f.taskOf(r)
 	s.active--
 	s.recordChild(&fs.ledger, r)
 	fs.pools.release(r.parent, s)
-	fs.checkOutput(r.parent, s)
-	f.endIfDone(s)
+	return s
 }
 
 // checkOutput fails a running task whose output values are invalid, and cancels its other items.

@@ -351,6 +351,7 @@ func (p *Placer) agent(id, host, url string) *agent {
 		p.all = append(p.all, a)
 		p.groupings, p.hosts, p.sorted = nil, nil, nil
 		p.setAttributes(a, host, attributesOf(saved))
+		p.restoreClaim(a)
 	}
 	if url != "" && url != a.url { // otherwise keep the old string, which its tasks share
 		a.url = url

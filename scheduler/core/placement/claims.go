@@ -50,6 +50,15 @@ func (p *Placer) addClaim(a *agent, cl *Class, ttl int64) *claim {
 	return a.claim
 }
 
+// restoreClaim gives an agent that returns the claim that it had when it was forgotten.
+func (p *Placer) restoreClaim(a *agent) {
+	for _, c := range p.claims {
+		if c.agent.id == a.id && c.isActive() && !c.isHold() {
+			c.agent, a.claim = a, c
+		}
+	}
+}
+
 func (p *Placer) dropClaim(c *claim) {
 	c.agent.claim = nil
 	p.Recheck(c.agent.id)

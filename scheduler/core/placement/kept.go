@@ -97,7 +97,8 @@ func (cl *Class) useKept(a *agent, instance uint32) {
 // keeperOn returns a place that keeps a class off an agent, or nil. Its own job's places count only for another stop.
 func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 	p := a.placer
-	if len(p.kept[a.id]) == 0 || cl.awaitedOn(a) != nil {
+	hasPlace := cl.awaitedOn(a) != nil // but production may have counted on it too
+	if len(p.kept[a.id]) == 0 || hasPlace && cl.Production {
 		return nil
 	}
 	var sum Charge
@@ -105,7 +106,7 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 	for _, place := range p.kept[a.id] {
 		k, isOwn := place.Kept, place.Class.siblings == cl.siblings
 		switch {
-		case isOwn && !(p.checksStop && k.Awaited), cl.Production && !k.Class.Production:
+		case isOwn && !(p.checksStop && k.Awaited), (cl.Production || hasPlace) && !k.Class.Production:
 			continue
 		case isOwn:
 			k.Rollback = nil

@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // A job may require its tasks to be near those of other jobs (affinity: on agents with the same value of an attribute),
@@ -95,6 +97,11 @@ func (p *Placer) onlyOnHeldHosts(c *affinityIndex) bool {
 			return false
 		}
 	}
+	for host := range c.hosts {
+		if p.agentAt(host) == nil && p.held[host] == "" { // a reservation whose agent is away
+			return false
+		}
+	}
 	return true
 }
 
@@ -110,6 +117,39 @@ func (cl *Class) violatesNear(a *agent) bool {
 		}
 	}
 	return false
+}
+
+// losesNear reports whether an agent meets an entry of near only through tasks that are stopping, including old.
+func (cl *Class) losesNear(a *agent, old *record.Task) bool {
+	return slices.ContainsFunc(cl.near, func(r relation) bool { return !r.maySeed && r.index.isLeaving(a, old) })
+}
+
+// isLeaving reports whether the indexed tasks in an agent's domain are all stopping.
+func (c *affinityIndex) isLeaving(a *agent, old *record.Task) (found bool) {
+	p := a.placer
+	value, _ := a.value(c.attribute)
+	hosts := slices.Values([]string{a.host})
+	if !isHost(c.attribute) {
+		hosts = maps.Keys(c.hosts)
+		p.Visits += len(c.hosts) / residentsPerVisit
+	}
+	for host := range hosts {
+		for _, other := range p.agentsOn(host) {
+			if v, _ := other.value(c.attribute); v != value {
+				continue
+			}
+			for _, r := range other.residents {
+				switch {
+				case !c.matches(r.class.Job):
+				case r.class.isReserved() || r.task.Record().StopAt == 0 && r.task.Record() != old:
+					return false
+				default:
+					found = true
+				}
+			}
+		}
+	}
+	return found
 }
 
 func (cl *Class) nearTexts() string {

@@ -49,6 +49,9 @@ func (p *Placer) CheckStop(s Stop) (agentID, obstacle string) {
 	}
 	own = p.afterStop(s, own)
 	f, _ := s.Next.wouldReject(own)
+	if f.hasRoom() && s.Next.losesNear(own, s.Task) {
+		f = byNear
+	}
 	switch {
 	case f.hasRoom():
 		return own.id, ""
@@ -142,7 +145,7 @@ func (p *Placer) otherAgentFor(s Stop) *agent {
 		if f.isCapacity() || f == byClaim {
 			f, _ = s.Next.wouldReject(p.afterStop(s, a))
 		}
-		if f.hasRoom() {
+		if f.hasRoom() && !s.Next.losesNear(a, s.Task) {
 			return a
 		}
 	}

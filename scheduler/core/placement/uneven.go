@@ -48,21 +48,28 @@ func (p *Placer) Unevenness(cl *Class) *Unevenness {
 		return u
 	}
 	required := u.layout.shares.removeInstance(cl)
+	if !u.findMove(required) && u.unmet != 0 { // all instances there are needed for a share
+		u.from, u.to, u.agent, u.unmet, u.layout.shares.required = nil, nil, nil, 0, required
+		u.findMove(required)
+	}
+	if u.from == nil {
+		u.short = short // there may be capacity later
+	}
+	return u
+}
+
+// findMove finds the most uneven places, and reports whether an instance can move without leaving a required condition.
+func (u *Unevenness) findMove(required uint32) bool {
 	for places := range u.siblingPlaces {
 		if u.agent != nil && places[0].level > u.from.level {
 			break
 		}
 		u.compare(places)
 	}
-	if u.from == nil {
-		u.short = short // there may be capacity later
-		return u
-	}
 	if u.agent != nil {
-		u.unmet = required &^ cl.shares.metBy(u.agent)
+		u.unmet = required &^ u.class.shares.metBy(u.agent)
 	}
-	u.countInner()
-	return u
+	return u.from != nil && u.countInner()
 }
 
 // skewOf is like Unevenness, but counts every agent that meets the constraints, even if it is full or held.
@@ -100,12 +107,14 @@ func (u *Unevenness) siblingPlaces(yield func([]place) bool) {
 	}
 }
 
-func (u *Unevenness) countInner() {
+// countInner sets inner, and reports whether any task may move.
+func (u *Unevenness) countInner() (found bool) {
 	for t, stays := range u.class.placed {
-		if n, in := u.inSource(t); stays && in && slices.Compare(n[:], u.inner[:]) > 0 {
-			u.inner = n
+		if n, in := u.inSource(t); stays && in && slices.Compare(n[:], u.inner[:]) >= 0 {
+			u.inner, found = n, true
 		}
 	}
+	return found
 }
 
 // placesIn returns the places of a level in a domain.
