@@ -160,7 +160,7 @@ func (c *checks) recordWritten(key string, before, after core.Record) {
 }
 
 func (c *checks) jobWritten(before, after *record.Job) {
-	c.deploys.jobs[after.Key] = true
+	c.deploys.jobs[after.Key], c.deploys.before[after.Key] = true, before
 	if before == nil {
 		c.userChanged[after.Key] = true
 		c.coverJobCreated(after)

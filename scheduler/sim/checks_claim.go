@@ -175,10 +175,14 @@ func (d *decision) checkWaiter(t *record.Task, w *waiter, sites []site) {
 		}
 		return launched
 	}
+	heldFrom := w.since + claimAfter
+	if f := l.fitOf(t, true); f.spec.IsStateful() && f.ownVolumes() == nil {
+		heldFrom += placement.ChoiceTimeout(f.spec.Spec) // until then it may wait for a better agent that is away
+	}
 	for _, o := range d.launched {
 		isBehind := o.Priority < t.Priority || o.Priority == t.Priority && o.Id > t.Id && shareOf(o) > shareOf(t)
 		isBehind = isBehind && (isProduction(t.Job) || !isProduction(o.Job))
-		if o.Run == "" || o.Cpus >= t.Cpus || !isBehind || d.now < w.since+claimAfter ||
+		if o.Run == "" || o.Cpus >= t.Cpus || !isBehind || d.now < heldFrom ||
 			slices.ContainsFunc(w.runs[o.Agent], isLive) {
 			continue
 		}

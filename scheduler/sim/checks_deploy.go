@@ -55,7 +55,8 @@ type deployChecks struct {
 	ended    []*record.Deploy
 	rollouts map[string]*record.Rollout // by job: the rollout before or during this entry
 	down     map[slot]downtime
-	surge    map[string]int // by job: extra tasks of a deploy after the previous entry
+	surge    map[string]int         // by job: extra tasks of a deploy after the previous entry
+	before   map[string]*record.Job // the jobs that this entry has written, as they were
 }
 
 // downtime records when and why a deploy stopped a serving instance.
@@ -70,6 +71,7 @@ func newDeployChecks() deployChecks {
 		rollouts: map[string]*record.Rollout{},
 		down:     map[slot]downtime{},
 		surge:    map[string]int{},
+		before:   map[string]*record.Job{},
 	}
 }
 
@@ -138,13 +140,15 @@ func (c *checks) checkDeploys() {
 	}
 	dc.ended = dc.ended[:0]
 	clear(dc.jobs)
+	clear(dc.before)
 	clear(dc.rollouts)
 }
 
 // boundsOf returns the bounds that currently apply to a job: those of the deploy in progress, even during its rollback,
 // or of the last deploy.
-func (c *checks) boundsOf(j *record.Job) deployBounds {
-	n := int(j.Instances)
+func (c *checks) boundsOf(j *record.Job) deployBounds { return c.boundsFor(j, int(j.Instances)) }
+
+func (c *checks) boundsFor(j *record.Job, n int) deployBounds {
 	p := policyBounds(c.spec(j).Update, n, nil)
 	for _, r := range []*record.Rollout{c.w.journal.rollout(j.Key), c.deploys.rollouts[j.Key]} {
 		if d := c.w.journal.deploy(j.Key, r.GetDeploy()); d != nil {
@@ -206,6 +210,9 @@ func (c *checks) checkUnavailable() {
 	maps.DeleteFunc(dc.down, func(s slot, d downtime) bool { return c.isRecovered(s) || c.hasLeft(s, d.agent) })
 	for _, key := range slices.Sorted(maps.Keys(stoppedAt)) {
 		p := c.boundsOf(c.w.journal.job(key))
+		if old := dc.before[key]; old != nil { // it may have lost instances after the stops
+			p = p.union(c.boundsFor(c.w.journal.job(key), int(old.Instances)))
+		}
 		if c.spec(c.w.journal.job(key)).IsStateful() {
 			p.maxDowntime = stoppedAt[key] // forever
 		}
@@ -242,14 +249,15 @@ func (dc *deployChecks) stoppedAfter(job string, after int64) []string {
 func (c *checks) checkSurge(j *record.Job) {
 	p := c.boundsOf(j)
 	target := c.w.journal.generationOf(j.Key, j.Deploy)
-	surge := 0
+	surge, isNew := 0, false // a rollback can make an old extra task one of its target
 	for _, i := range instancesOf(j) {
-		if c.isSurging(c.w.journal.live.slots[slot{j.Key, i}], target) {
+		if s := (slot{j.Key, i}); c.isSurging(c.w.journal.live.slots[s], target) {
 			surge++
+			isNew = isNew || slices.ContainsFunc(c.tasks.changed, func(t *record.Task) bool { return slotOf(t) == s })
 		}
 	}
 	before := c.deploys.surge[j.Key]
-	if surge > p.surge && surge > before {
+	if surge > p.surge && surge > before && isNew {
 		c.fail("a deploy keeps to its surge: %s has %d instances and up to %d tasks more while deploy %d moves "+
 			"them, and has %d",
 			j.Key, j.Instances, p.surge, j.Deploy, surge)

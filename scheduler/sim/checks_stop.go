@@ -43,6 +43,11 @@ func (d *decision) checkVoluntaryStop(t *record.Task, cause stopCause) {
 	}
 	// A deploy has its own bound, see checkUnavailable. Per-agent instances do not stand in for each other.
 	served, keeps := d.servedInstances(j)-d.absentInstances(t), target.Keeps(int(j.Instances))
+	for _, e := range d.Events { // preemption comes later in a step, and may disregard availability
+		if e.Type == "task.preempted" && e.Job == t.Job && !isProduction(t.Job) && wasServing(d.task(e.Task)) {
+			served++
+		}
+	}
 	if served < keeps && !isDeployed && !target.PerAgent {
 		d.c.fail("no voluntary stop unless the job can spare the task: without %s, %d instances of %s serve, "+
 			"and %d should (%s)", t.Id, served, t.Job, keeps, t.StopReason)
@@ -99,7 +104,9 @@ func (d *decision) replacementObstacle(stopped *record.Task, spec *parsedSpec) s
 			f.offered = f.offered.Plus(needsOf(l.specOf(stopped), stopped))
 		}
 		obstacle := f.obstacle(at)
-		if d.hold(at.host) != nil && !spec.PerAgent && f.ownVolumes() == nil {
+		// A per-agent job also pins the tasks of its earlier specs.
+		isPinned := spec.PerAgent || at.id == stopped.Agent && l.targetOf(l.job(stopped.Job)).PerAgent
+		if d.hold(at.host) != nil && !isPinned && f.ownVolumes() == nil {
 			obstacle = "the machine is held"
 		}
 		if obstacle == "" {
@@ -158,7 +165,9 @@ func (d *decision) checkKeptPlaces() {
 				spec = l.specOf(tasks[len(tasks)-1])
 			}
 			hasRoomWithout := func(other *record.Task) bool {
-				rest := l.without(func(t *record.Task) bool { return t.StopAt != 0 || t == other })
+				rest := l.without(func(t *record.Task) bool {
+					return t.StopAt != 0 || t == other || d.launchOrder(t) > d.launchOrder(taker)
+				})
 				f := fit{layout: rest, slot: at, spec: spec, needs: needsOf(spec, nil)}
 				return f.roomObstacle(site{d.c.w.byHost[taker.Host], taker.Agent}, f.ownVolumes()) == ""
 			}
@@ -168,4 +177,9 @@ func (d *decision) checkKeptPlaces() {
 			}
 		}
 	}
+}
+
+// launchOrder orders the launches of the step, since a task is not to blame for later ones. It is -1 for other tasks.
+func (d *decision) launchOrder(t *record.Task) int {
+	return slices.IndexFunc(d.Events, func(e *record.Event) bool { return e.Task == t.Id && e.Type == "task.launching" })
 }

@@ -88,7 +88,9 @@ func (c *checks) volumeWritten(before, after *record.Volume) {
 	if vc.retired[id] && after != nil && after.IsAttached() {
 		c.fail("a volume that was given up is not used again: %v", after)
 	}
-	if vc.removalRequested[id] && (after == nil || after.State == volumeRemoving) ||
+	// One entry may forget a volume, and find it again.
+	hasReappeared := before.GetUnreachableAt() != 0 && after.GetAdopted() && after.Abandoned
+	if vc.removalRequested[id] && (after == nil || after.State == volumeRemoving || hasReappeared) ||
 		strings.HasPrefix(after.GetOrphaned(), "abandoned by request-") {
 		vc.givenUp[id], vc.retired[id] = true, true
 	}

@@ -61,7 +61,7 @@ func (f fit) obstacle(at site) string {
 		return reason
 	}
 	if f.pin != "" && f.strict {
-		return f.ruleObstacle(at)
+		return cmp.Or(f.ruleObstacle(at), f.nearObstacle(at)) // it may be of a spec from before per_agent
 	}
 	if own != nil || f.pin != "" {
 		return f.portObstacle(at, f.strict)
@@ -149,11 +149,12 @@ func (f fit) portObstacle(at site, countIdle bool) string {
 	return ""
 }
 
-// mayBeKept reports whether another service has had a port of an agent, and still lacks instances.
+// mayBeKept reports whether another service has had a port of an agent, and still lacks instances. Production
+// keeps its ports during a pause.
 func (f fit) mayBeKept(at site, port uint32) bool {
 	return slices.ContainsFunc(f.jobs(), func(j *record.Job) bool {
 		return j.Key != f.slot.job && f.targetOf(j).fixedPort() == port && f.c.tasks.hasRunOn[jobHost{j.Key, at.host}] &&
-			!j.Paused && f.servedInstances(j) < int(j.Instances)
+			(!j.Paused || isProduction(j.Key)) && f.servedInstances(j) < int(j.Instances)
 	})
 }
 

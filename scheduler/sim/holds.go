@@ -118,11 +118,30 @@ func (c *checks) checkAvailability() {
 				serving++
 			}
 		}
-		if minServing := c.spec(j).Keeps(n); serving < minServing {
+		for _, t := range c.tasks.replaced { // a preemption that disregards availability may have come later
+			if t.Job == key && !isProduction(key) && wasServing(t) && c.wasStopped(t, stopByPreemption) {
+				serving++
+			}
+		}
+		if minServing := c.minServing(j); serving < minServing {
 			c.fail("a service stays available: %s was stopped, and %d of %d instances of %s serve, "+
 				"where at least %d should", moved[key], serving, n, key, minServing)
 		}
 	}
+}
+
+// minServing returns how many instances must serve after an entry. Unless the job sets its availability, a deploy may
+// stop a whole batch, also after another stop, and also tasks that are marked for a restart.
+func (c *checks) minServing(j *record.Job) int {
+	n, spec, journal := int(j.Instances), c.spec(j), c.w.journal
+	isDeployed := func(t *record.Task) bool {
+		return t.Job == j.Key && (c.wasStopped(t, stopForDeploy) || c.wasStopped(t, stopForRestart)) &&
+			journal.generationOf(j.Key, t.Deploy) != journal.generationOf(j.Key, j.Deploy)
+	}
+	if spec.Availability == nil && journal.rollout(j.Key) != nil && slices.ContainsFunc(c.tasks.replaced, isDeployed) {
+		return min(spec.Keeps(n), n-c.boundsOf(j).unavailable)
+	}
+	return spec.Keeps(n)
 }
 
 // holdWritten records a newly drained machine for checkDrained.

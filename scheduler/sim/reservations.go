@@ -116,7 +116,7 @@ func volumesOf(s slot, all []*record.Volume) []*record.Volume {
 // has exactly the reservation for that.
 func (c *checks) reservationMismatch(v *record.Volume, all []*record.Volume) string {
 	j, s := c.w.journal.job(v.Job), slot{v.Job, v.Instance}
-	if j == nil || v.Abandoned || v.Orphaned != "" || v.Instance >= max(j.Instances, 1) && len(j.Timed) == 0 {
+	if j == nil || v.Abandoned || v.Orphaned != "" || v.Instance > 0 && !j.HasInstance(v.Instance) && len(j.Timed) == 0 {
 		if v.Orphaned == "" || v.State == volumeCreating || placement.ReservedWith(v) != (placement.Amounts{}) {
 			return fmt.Sprintf("no instance needs volume %v", v)
 		}

@@ -39,6 +39,9 @@ func (c *checks) workflowRun(job, id string) *workflowRun {
 		return nil
 	}
 	d := c.w.journal.deploy(job, w.Deploy)
+	if d == nil && w.State.Terminal() {
+		return nil // a job keeps old deploys only for unfinished runs
+	}
 	if d == nil {
 		c.fail("a run keeps its definition: run %s of %s has that of deploy %d, which is gone", id, job, w.Deploy)
 	}

@@ -349,6 +349,7 @@ func (w *world) quiesce() {
 	w.trace("-- calm: no more faults, no more work")
 	w.heal()
 	end, silence := w.now.Add(convergenceTimeout), w.now.Add(silenceTimeout)
+	healed := w.now.Add(historyInterval) // by then the leader has seen its corrected clock, and all histories
 	for rounds := 0; w.now.Before(end) && rounds < 200_000; rounds++ {
 		w.catchUp()
 		w.users.retry()
@@ -361,7 +362,7 @@ func (w *world) quiesce() {
 			silence = end
 			w.failOverSilentMaster()
 		}
-		if rounds%16 == 0 && w.checks.isAtRest() {
+		if rounds%16 == 0 && w.now.After(healed) && w.checks.isAtRest() {
 			break
 		}
 		next := w.nextDue(end)
