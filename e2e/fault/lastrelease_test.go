@@ -91,11 +91,10 @@ func buildLastRelease(t *testing.T) string {
 func (w *world) useVolume(n int) {
 	w.Helper()
 	const job = "shop/prod/db"
-	spec, err := api.ParseSpec(fmt.Appendf(nil, `{"job":%q,"kind":"service","ready":{"after":"1s"},
-		"command":"touch data/%d && test $(ls data/ | wc -l) = %[2]d && exec sleep 1000",
-		"resources":{"cpus":0.0%[2]d,"memory":"32MiB"},
-		"volumes":[{"name":"data","path":"data","size":"%[2]dMiB"}]}`, job, n))
-	require.NoError(w, err)
+	spec := w.service(job, 1, "")
+	spec.Command = fmt.Sprintf("touch data/%d; test $(ls data/ | wc -l) = %[1]d || exit; %s", n, spec.Command)
+	spec.Resources.CPUs = float64(n) / 100
+	spec.Volumes = []api.Volume{{Name: "data", Path: "data", Size: api.Bytes(n) * api.MiB}}
 	w.awaitDeployed(job, w.put(spec).Deploy)
 }
 
