@@ -71,3 +71,17 @@ func TestImages_RestartWhereTheyAre(t *testing.T) {
 		require.Equal(t, ran, c.countByAgent(job))
 	}
 }
+
+func TestImages_AMoveThatStopsFirstLeavesTheirAgent(t *testing.T) {
+	t.Parallel()
+	c, runs := newCluster(t, 1), placement.Images{Mesos: placement.Support{Run: true}}
+	c.play(ImageSupport{"a0": runs, "a1": runs})
+	c.submit(HoldAgents{Hosts: []string{"a1"}})
+	c.deploy(`{"job":"` + frontend + `","kind":"service","instances":2,"image":"registry.example.com/site:1",` +
+		`"spread":"host",` + stopsFirst + `}`)
+	c.pass(minute)
+	require.Equal(t, map[string]int{"a0": 2}, c.countByAgent(frontend))
+	c.submit(ReleaseAgents{Hosts: []string{"a1"}})
+	c.pass(minute)
+	require.Equal(t, map[string]int{"a0": 1, "a1": 1}, c.countByAgent(frontend))
+}

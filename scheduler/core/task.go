@@ -22,7 +22,7 @@ func (t *task) Class() *placement.Class {
 // the attempt could not start while the registry is down.
 func (t *task) homeAgent() string {
 	switch {
-	case !t.class.spec.NeedsImages():
+	case !t.class.spec.NeedsImages(), t.rec.Moves && t.stopping(): // a move must not end where it began
 		return ""
 	case (t.rec.Started || t.rec.RunningAt != 0) && t.agentToAvoid() == "":
 		return t.rec.Agent

@@ -63,7 +63,7 @@ func (ts *tasks) stop(t *task, reason string) {
 		return
 	}
 	rec := ts.editTask(t)
-	rec.StopAt, rec.StopReason, rec.Replace, rec.Moves = ts.now, reason, false, false
+	rec.StopAt, rec.StopReason, rec.Replace = ts.now, reason, false
 	if !t.launched() {
 		ts.end(t, taskKilled, reason, "")
 		return
