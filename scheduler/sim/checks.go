@@ -77,6 +77,10 @@ func (c *checks) specOf(d *record.Deploy) *parsedSpec {
 	}
 	c.w.generated.addFields("", reflect.ValueOf(spec))
 	full := spec.WithDefaults()
+	var image api.ImageConfig // a verification has its containerizer only there
+	if isOneOff(d.Job) && json.Unmarshal(d.Image, &image) == nil {
+		full.Containerizer = image.Containerizers[0]
+	}
 	s := &parsedSpec{Spec: &full}
 	if full.Kind == api.KindWorkflow || isOneOff(d.Job) {
 		// These have no command of the simulation.

@@ -139,7 +139,7 @@ func (c *checks) coverStrategy(d *record.Deploy, u *api.Update) {
 func (c *checks) coverRollout(before, after *record.Rollout) {
 	w := c.w
 	if after.Paused && !before.GetPaused() {
-		if after.FailedAt != after.PausedAt {
+		if after.PauseFailure == "" {
 			w.cover("deploy paused by hand")
 		} else {
 			w.cover("deploy paused for a failure")
