@@ -55,6 +55,9 @@ func OneOffSpec(job string) *api.Spec {
 	}
 }
 
+// OneOffPrefix returns how the names of the temporary jobs for the volumes of a job begin.
+func OneOffPrefix(job string) string { return api.JobKey(job).Scope() + "/volume--" }
+
 func (j *job) oneOff() api.OneOff { return api.OneOff(j.rec.OneOff) }
 func (j *job) isOneOff() bool     { return j.rec.OneOff != "" }
 
@@ -144,7 +147,7 @@ func (o *oneOffs) start(purpose api.OneOff, v *volume, all []*volume, u *admit.U
 	spec := u.Spec
 	for spec.Job == v.rec.Job || o.jobByKey[spec.Job] != nil || o.storage.byJob[spec.Job] != nil ||
 		o.quarantined.jobs[spec.Job] != nil {
-		spec.Job = api.JobKey(v.rec.Job).Scope() + "/volume--" + o.newID()
+		spec.Job = OneOffPrefix(v.rec.Job) + o.newID()
 	}
 	spec.Volumes = slices.Clone(spec.Volumes)
 	for i := range spec.Volumes {

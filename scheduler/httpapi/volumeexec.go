@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// releaseTimeout is how long the exit status of a command on a volume waits for the end of its task.
+// releaseTimeout is how long to wait for the end of a one-off task whose command is over.
 const releaseTimeout = 10 * time.Second
 
 // execVolume starts a one-off task on a volume, and returns a permit to run a command in it.
@@ -41,6 +42,7 @@ func (s execHandlers) execVolume(
 	if err != nil {
 		return nil, err
 	}
+	s.awaitRelease(ctx, volume)
 	result, v, err := s.execute(ctx, core.ExecVolume{ID: volume.Id, Job: job, Command: e.Command, Reason: e.Reason})
 	if err != nil {
 		return nil, err
@@ -52,6 +54,26 @@ func (s execHandlers) execVolume(
 	}
 	p.Task = result.Task
 	return reply(*p), nil
+}
+
+// awaitRelease gives an earlier command on a volume time to end. An interrupted client does not wait for that.
+func (s execHandlers) awaitRelease(ctx context.Context, volume *record.Volume) {
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	for v := s.Scheduler.View(); isLent(v, volume) && ctx.Err() == nil; {
+		_ = nextView(ctx, s.Scheduler, &v, minPollInterval)
+	}
+}
+
+// isLent reports whether a one-off task has a volume, or waits for it.
+func isLent(v *engine.View, volume *record.Volume) (lent bool) {
+	prefix := core.OneOffPrefix(volume.Job)
+	v.Jobs(prefix, func(j *record.Job) bool {
+		other := v.Volume(j.Volume)
+		lent = other != nil && other.Job == volume.Job && (other.Id == volume.Id || volume.BelongsWith(other))
+		return !lent && strings.HasPrefix(j.Key, prefix)
+	})
+	return lent
 }
 
 // oneOffSpec returns the spec for a command on a volume. It has the programs and settings of the volume's job, but none
@@ -104,7 +126,7 @@ func (x *execution) runOnVolume(ctx context.Context, allowed *permit) (status in
 	if err == nil {
 		status, err = x.runInTask(ctx, allowed)
 	}
-	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout) // the client may be gone
 	defer cancel()
 	if err != nil {
 		// This fails on a standby. Then the task ends by itself, for lack of a command.
