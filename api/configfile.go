@@ -22,6 +22,8 @@ type ConfigFile struct {
 	// Local file with the content, relative to the job file. It is read with the job file, so the API does not accept it.
 	From string `json:"from,omitempty" otherwise:"source,src" mask:"none"`
 	Mode string `json:"mode,omitempty" mask:"none"` // permissions in octal; 644 by default
+	// Owner of the file in an image: a user or ID, perhaps with :group. By default it is the task's user.
+	Owner string `json:"owner,omitempty" mask:"none"`
 	// Replace $(NAME) with the value of a variable that Perigee sets, such as $(PORT_HTTP) or $(PERIGEE_INSTANCE).
 	// All other text is left as it is.
 	Template bool `json:"template,omitempty"`

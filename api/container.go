@@ -20,6 +20,13 @@ const (
 	ContainerizerDocker Containerizer = "docker" // the agent's Docker engine
 )
 
+// DNS has settings for /etc/resolv.conf. Each list that is set replaces that of the agent.
+type DNS struct {
+	Servers []string `json:"servers,omitempty" otherwise:"nameservers" mask:"none"` // IP addresses of name servers
+	Search  []string `json:"search,omitempty" otherwise:"searches" mask:"none"`     // search domains
+	Options []string `json:"options,omitempty" mask:"none"`                         // resolver options, such as ndots:2
+}
+
 // Ulimit is a resource limit of a task's processes, in the unit of setrlimit(2). -1 means unlimited.
 type Ulimit struct {
 	Soft *int `json:"soft" alone:"true"` // the limit that applies

@@ -24,6 +24,8 @@ type Secret struct {
 	File bool `json:"file,omitempty"`
 	// Permissions of the file; "0400" by default.
 	Mode string `json:"mode,omitempty" mask:"none"`
+	// Owner of the file in an image: a user or ID, perhaps with :group. By default it is the task's user.
+	Owner string `json:"owner,omitempty" mask:"none"`
 	// What happens when a stored secret gets a new version; start by default.
 	OnChange SecretChange `json:"on_change,omitempty"`
 }

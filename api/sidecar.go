@@ -16,6 +16,8 @@ type Sidecar struct {
 	// A line for /bin/sh. If it is missing, the default command of the sidecar's image runs.
 	Command string   `json:"command" mask:"text"`
 	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args, for the sidecar's image
+	// Like the job's entrypoint: a program and its first arguments, in place of `command`.
+	Entrypoint []string `json:"entrypoint,omitempty" mask:"text"`
 	// Resources in addition to those of the main process; by default it shares those.
 	Resources *Resources `json:"resources,omitempty"`
 	// How its health is checked. Later processes start only after the first success.
@@ -49,6 +51,8 @@ type Hook struct {
 	// A line for /bin/sh. If it is missing, the default command of the hook's image runs.
 	Command string   `json:"command" mask:"text"`
 	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args, for the hook's image
+	// Like the job's entrypoint: a program and its first arguments, in place of `command`.
+	Entrypoint []string `json:"entrypoint,omitempty" mask:"text"`
 	// Resources that it needs; by default it uses those of the task.
 	Resources *Resources `json:"resources,omitempty"`
 	// how long it may take, with its retries, before it is killed; 1m by default
@@ -100,23 +104,26 @@ func (s *Spec) ProcessNames() (names []string) {
 
 // Guest is a process with an image of its own.
 type Guest struct {
-	Name    string
-	Path    string  // location of its image in the spec: sidecars[0].image
-	Image   *string // points into the spec
-	Command string
-	Args    []string
+	Name       string
+	Path       string  // location of its image in the spec: sidecars[0].image
+	Image      *string // points into the spec
+	Command    string
+	Args       []string
+	Entrypoint []string
 }
 
 // Guests returns the sidecars and hooks that have an image of their own.
 func (s *Spec) Guests() (all []Guest) {
 	for i := range s.Sidecars {
 		if c := &s.Sidecars[i]; c.Image != "" {
-			all = append(all, Guest{c.Name, strict.Index("sidecars", i) + ".image", &c.Image, c.Command, c.Args})
+			at := strict.Index("sidecars", i) + ".image"
+			all = append(all, Guest{c.Name, at, &c.Image, c.Command, c.Args, c.Entrypoint})
 		}
 	}
 	for i := range s.After {
 		if h := &s.After[i]; h.Image != "" {
-			all = append(all, Guest{h.Name, strict.Index("after", i) + ".image", &h.Image, h.Command, h.Args})
+			at := strict.Index("after", i) + ".image"
+			all = append(all, Guest{h.Name, at, &h.Image, h.Command, h.Args, h.Entrypoint})
 		}
 	}
 	return all

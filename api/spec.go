@@ -30,10 +30,17 @@ type Spec struct {
 	// Commands that run in order before `command`; if one fails, the task fails.
 	Setup []string `json:"setup,omitempty" mask:"text" restart:"yes"`
 	// The main process: a line for /bin/sh, run with exec. If it is empty or missing, an image's own command runs.
-	Command string `json:"command" otherwise:"cmd,cmdline,run,entrypoint" mask:"text" restart:"yes"`
+	Command string `json:"command" otherwise:"cmd,cmdline,run" mask:"text" restart:"yes"`
+	// The main process without a shell: a program and its first arguments, expanded like `args`. It replaces the
+	// image's ENTRYPOINT and CMD.
+	Entrypoint []string `json:"entrypoint,omitempty" mask:"text" restart:"yes"`
 	// Arguments for the image's entrypoint, in place of its own. $(NAME) stands for the value of an
 	// environment variable, and $$ for $.
 	Args []string `json:"args,omitempty" mask:"text" restart:"yes"`
+	// Working directory: absolute, or relative to the sandbox. By default it is the image's, or the sandbox.
+	Workdir string `json:"workdir,omitempty" otherwise:"working_dir,cwd" mask:"none" restart:"yes"`
+	// Whether PID 1 in the image is an init that forwards signals and reaps zombies, as with `docker run --init`.
+	Init bool `json:"init,omitempty" restart:"yes"`
 	// User that the task runs as; by default the one that the scheduler is configured with, or that of the
 	// image. In an image it is one of the image's users, or an ID, perhaps with a group: app:app.
 	User string `json:"user,omitempty" mask:"none" restart:"yes"`
@@ -60,6 +67,9 @@ type Spec struct {
 	PortMappings map[string]PortMapping `json:"port_mappings,omitempty" restart:"yes"`
 	// Network of the task's processes; by default bridge if there is a container port, and else host.
 	Network Network `json:"network,omitempty" otherwise:"network_mode,net" restart:"yes"`
+	// Host name in the image; by default the container's in a bridge network, and else the agent's.
+	Hostname string `json:"hostname,omitempty" mask:"none" restart:"yes"`
+	DNS      *DNS   `json:"dns,omitempty" restart:"yes"` // name resolution in the image
 	// IP addresses that are added to the image's /etc/hosts, by host name.
 	ExtraHosts map[string]string `json:"extra_hosts,omitempty" otherwise:"add_host" mask:"none" restart:"yes"`
 	// Whether the image's files are read-only. The sandbox, /tmp and volumes stay writable.
@@ -70,6 +80,8 @@ type Spec struct {
 	Ulimits map[string]Ulimit `json:"ulimits,omitempty" otherwise:"rlimits" restart:"yes"`
 	// Additional Linux capabilities of root in an image, such as NET_RAW. An operator must allow them.
 	Capabilities []string `json:"capabilities,omitempty" otherwise:"cap_add" mask:"none" restart:"yes"`
+	// Default capabilities that a task in an image does not get, or ALL. Those in `capabilities` are kept.
+	DropCapabilities []string `json:"drop_capabilities,omitempty" otherwise:"cap_drop" mask:"none" restart:"yes"`
 	// Devices of the agent for a task in an image, such as /dev/fuse. An operator must allow them.
 	Devices []string `json:"devices,omitempty" mask:"none" restart:"yes"`
 	// Whether the container has all capabilities and devices. An operator must allow it.
@@ -216,6 +228,8 @@ type TCPCheck struct {
 // the task's user.
 type CommandCheck struct {
 	Command string `json:"command" mask:"text"` // a line for /bin/sh
+	// In place of `command`, a program and its arguments, expanded like the job's `args`. They need no shell.
+	Args []string `json:"args,omitempty" mask:"text"`
 }
 
 // Ready is when an instance counts as ready: once both conditions are met.
@@ -281,8 +295,9 @@ type Isolation string
 
 // The isolation modes of runs.
 const (
-	IsolationReuse Isolation = "reuse" // the container of an earlier run is reused, which starts sooner (the default)
-	IsolationFresh Isolation = "fresh" // each run has a new container
+	IsolationReuse  Isolation = "reuse"  // a warm container is reused, with a clean copy of the image (the default)
+	IsolationFresh  Isolation = "fresh"  // each run has a new container
+	IsolationShared Isolation = "shared" // like reuse, but a run may see the changes of earlier ones to the image
 )
 
 // Overlap is what a cron does when a run is due while another is in progress.

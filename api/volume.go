@@ -24,6 +24,8 @@ type Volume struct {
 	// directory that is removed with the task.
 	Host     string `json:"host,omitempty" otherwise:"source,host_path" mask:"none"`
 	ReadOnly bool   `json:"read_only,omitempty"` // whether the task may only read it
+	// The `path` of a scratch or persistent volume that also appears at this path.
+	SameAs string `json:"same_as,omitempty" mask:"none"`
 }
 
 // DiskType is a type of disk resource in Mesos.
