@@ -51,7 +51,8 @@ func TestDecodeSpecIsStrict(t *testing.T) {
 		{strings.Replace(service, `"kind"`, `"update":{"stop_first":"yes"},"kind"`, 1),
 			`update.stop_first: wants true or false, not the string "yes"`},
 		{strings.Replace(service, `"kind"`, `"health":[],"kind"`, 1), "health: wants a map with http, tcp, command, " +
-			"interval, timeout, startup and failures, not a list\nhealth: is given twice: it is on line 1 already"},
+			"image, interval, timeout, startup and failures, not a list\n" +
+			"health: is given twice: it is on line 1 already"},
 	} {
 		_, err := api.DecodeSpec([]byte(c.body))
 		require.EqualError(t, err, c.want, c.body)

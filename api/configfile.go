@@ -24,7 +24,7 @@ type ConfigFile struct {
 	Mode string `json:"mode,omitempty" mask:"none"` // permissions in octal; 644 by default
 	// Owner of the file in an image: a user or ID, perhaps with :group. By default it is the task's user.
 	Owner string `json:"owner,omitempty" mask:"none"`
-	// Replace $(NAME) with the value of a variable that Perigee sets, such as $(PORT_HTTP) or $(PERIGEE_INSTANCE).
+	// Replace $(NAME) with the value of a variable in `env`, or of one that Perigee sets, such as $(PORT_HTTP).
 	// All other text is left as it is.
 	Template bool `json:"template,omitempty"`
 }
@@ -75,6 +75,7 @@ func (p *problems) checkFiles(s Spec) {
 			p.add(at+".mode", f.Mode, "%q is not a mode: write three octal digits, such as 644 or 755",
 				strict.Shorten(f.Mode))
 		}
+		p.checkOwner(at+".owner", f.Owner, s.Image)
 		p.checkFileContent(at, f)
 	}
 }
@@ -98,6 +99,8 @@ func (p *problems) checkFilePath(at, name string, s *Spec) {
 	case slices.ContainsFunc(s.Volumes, func(v Volume) bool { return v.IsPersistent() && isWithin(name, v.Path) }):
 		p.add(at, name, "is in a persistent volume, whose data it would overwrite: choose another path, "+
 			"and copy the file in setup")
+	case slices.ContainsFunc(s.Volumes, func(v Volume) bool { return v.SameAs != "" && isWithin(name, v.Path) }):
+		p.add(at, name, "is in a volume with same_as: use the path of the original volume")
 	}
 	for dir := path.Dir(name); dir != "." && dir != "/"; dir = path.Dir(dir) {
 		if _, isFile := s.Files[dir]; isFile {

@@ -53,7 +53,23 @@ func ParseCapability(text string) (name string, number int) {
 	return name, number
 }
 
+var defaultCapabilities = strings.Fields(`AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL NET_BIND_SERVICE SETFCAP
+	SETGID SETPCAP SETUID SYS_CHROOT`)
+
+// IsDefaultCapability reports whether root has a capability in every image, unless the job drops it.
+func IsDefaultCapability(text string) bool {
+	name, _ := ParseCapability(text)
+	return slices.Contains(defaultCapabilities, name)
+}
+
+const (
+	maxHostName   = 64 // Linux's HOST_NAME_MAX
+	maxDomainName = 253
+	maxDNSEntries = 32
+)
+
 var (
+	dnsOption  = lazyregexp.New(`^[a-z][a-z0-9_-]{0,63}(:[0-9]{1,9})?$`)
 	hostName   = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 	devicePath = lazyregexp.New(`^/dev/[A-Za-z0-9_./-]+$`)
 )
@@ -70,6 +86,11 @@ func (p *problems) checkContainer(s Spec) {
 		p.forbid(len(s.Capabilities) > 0, "capabilities", reason)
 		p.forbid(len(s.Devices) > 0, "devices", reason)
 		p.forbid(s.Privileged, "privileged", reason)
+		p.forbid(s.Init, "init", reason)
+		p.forbid(s.Hostname != "", "hostname", reason)
+		p.forbid(s.DNS != nil, "dns", reason)
+		p.forbid(len(s.DropCapabilities) > 0, "drop_capabilities", reason)
+		p.forbid(s.Isolation == IsolationShared, "isolation", reason+" to share")
 		return
 	}
 	p.checkEnum("containerizer", string(s.Containerizer), string(ContainerizerMesos), string(ContainerizerDocker))
@@ -77,7 +98,52 @@ func (p *problems) checkContainer(s Spec) {
 		p.checkBytes("shm_size", s.ShmSize, MiB, 64*TiB)
 	}
 	p.checkExtraHosts(s.ExtraHosts)
+	if s.Hostname != "" {
+		p.checkHostName("hostname", s.Hostname, maxHostName)
+	}
+	if s.DNS != nil {
+		p.checkDNS(s.DNS)
+	}
 	p.checkPrivileges(s)
+	p.checkDroppedCapabilities(s)
+}
+
+func (p *problems) checkHostName(at, name string, limit int) {
+	if len(name) > limit || !hostName().MatchString(name) {
+		p.add(at, name, "%q is not a host name: it must be up to %d letters, digits, _, . and -",
+			strict.Shorten(name), limit)
+	}
+}
+
+func (p *problems) checkDNS(d *DNS) {
+	for i, server := range d.Servers[:p.checkCount("dns.servers", len(d.Servers), maxDNSEntries)] {
+		if address, err := netip.ParseAddr(server); err != nil || address.Zone() != "" {
+			p.add(strict.Index("dns.servers", i), server, "%q is not an IP address, such as 10.0.0.2",
+				strict.Shorten(server))
+		}
+	}
+	for i, domain := range d.Search[:p.checkCount("dns.search", len(d.Search), maxDNSEntries)] {
+		if domain != "." { // no search domains
+			p.checkHostName(strict.Index("dns.search", i), domain, maxDomainName)
+		}
+	}
+	for i, option := range d.Options[:p.checkCount("dns.options", len(d.Options), maxDNSEntries)] {
+		if !dnsOption().MatchString(option) {
+			p.add(strict.Index("dns.options", i), option, "%q is not a resolver option, such as ndots:2 or rotate",
+				strict.Shorten(option))
+		}
+	}
+}
+
+func (p *problems) checkDroppedCapabilities(s Spec) {
+	const at = "drop_capabilities"
+	p.forbid(s.Privileged && len(s.DropCapabilities) > 0, at, "a privileged container has all capabilities")
+	for i, text := range s.DropCapabilities[:p.checkCount(at, len(s.DropCapabilities), len(capabilityNames))] {
+		if name, _ := ParseCapability(text); name == "" && !strings.EqualFold(text, "ALL") {
+			p.add(strict.Index(at, i), text, "%q is not ALL or a Linux capability, such as CHOWN%s",
+				strict.Shorten(text), didYouMean(strings.ToUpper(text), capabilityNames))
+		}
+	}
 }
 
 func (p *problems) checkUlimits(limits map[string]Ulimit) {
@@ -101,9 +167,7 @@ func (p *problems) checkUlimits(limits map[string]Ulimit) {
 func (p *problems) checkExtraHosts(hosts map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(hosts))[:p.checkCount("extra_hosts", len(hosts), 100)] {
 		at := strict.Join("extra_hosts", name)
-		if len(name) > 253 || !hostName().MatchString(name) {
-			p.add(at, name, "%q is not a host name", strict.Shorten(name))
-		}
+		p.checkHostName(at, name, maxDomainName)
 		if address, err := netip.ParseAddr(hosts[name]); err != nil || address.Zone() != "" {
 			p.add(at, hosts[name], "%q is not an IP address: write it as {db.internal: 10.0.0.5}",
 				strict.Shorten(hosts[name]))

@@ -111,8 +111,8 @@ func (r *Restart) withDefaults() *Restart {
 }
 
 func (h *Health) withDefaults() *Health {
-	if h == nil {
-		return nil
+	if h == nil || h.Image { // see WithImageHealth
+		return h
 	}
 	h = cloneOrNew(h)
 	if h.HTTP != nil {

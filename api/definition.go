@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 )
@@ -45,6 +46,9 @@ type Definition struct {
 	// NeedsVolumes makes an executor without persistent volumes reject the definition, rather than run the task on
 	// scratch space: it takes this key for "task", whose type differs.
 	NeedsVolumes bool `json:"TASK,omitempty"`
+	// NeedsProcessSettings does the same, through "job", for an executor that would ignore entrypoint, workdir,
+	// drop_capabilities and the like.
+	NeedsProcessSettings bool `json:"JOB,omitempty"`
 	// Spec of the deploy, with defaults filled in.
 	Spec Spec `json:"spec"`
 }
@@ -113,8 +117,10 @@ func (d *Definition) Variables(sandbox string) map[string]string {
 			env["PERIGEE_HOST_PORT_"+toEnvName(name)] = number(port)
 		}
 	}
-	if len(d.Spec.Ports) > 0 {
-		env["PORT"] = env["PORT_"+toEnvName(d.Spec.Ports[0])]
+	if port, ok := d.Spec.Env["PORT"]; ok {
+		env["PORT"] = port
+	} else if len(d.Spec.Ports) > 0 {
+		env["PORT"] = env["PORT_"+toEnvName(cmp.Or(d.Spec.ImagePort(d.Image), d.Spec.Ports[0]))]
 	}
 	for _, v := range d.Spec.PersistentVolumes() {
 		if d.Spec.Image == "" { // its path is a link, which many programs do not follow

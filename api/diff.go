@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Diff returns the fields in which two specs differ, after filling in defaults in both. Fields are in the order of
@@ -137,6 +138,8 @@ func (d *diff) addExplicit(path string, a, b reflect.Value) {
 		SpecChange{Field: path, Old: jsonValue(a), New: jsonValue(b), Restart: d.needsRestart(path)}.withoutSecrets())
 }
 
+var dottedVariable = lazyregexp.New(`\benv(?:_templates)?\["(.*)"\]$`)
+
 // withoutSecrets masks secrets in the values, and sets Hidden if there were any.
 func (c SpecChange) withoutSecrets() SpecChange {
 	name := c.Field
@@ -144,6 +147,9 @@ func (c SpecChange) withoutSecrets() SpecChange {
 		if name = part; secret.IsSensitive(part) {
 			break // parameters.password.default
 		}
+	}
+	if m := dottedVariable().FindStringSubmatch(c.Field); m != nil && secret.IsSensitive(m[1]) {
+		name = m[1]
 	}
 	before, after := secret.MaskJSON(name, maskFiles(c.Field, c.Old)), secret.MaskJSON(name, maskFiles(c.Field, c.New))
 	c.Hidden = !reflect.DeepEqual(before, c.Old) || !reflect.DeepEqual(after, c.New)

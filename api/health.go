@@ -46,7 +46,7 @@ func (p *problems) checkHealth(at string, h *Health, ports []string) {
 	p.checkOptionalRange(at+".failures", h.Failures, 1, 1000)
 }
 
-// checkProbe requires exactly one valid probe: HTTP, TCP or command.
+// checkProbe requires exactly one valid probe.
 func (p *problems) checkProbe(at string, h *Health, ports []string) {
 	probes := 0
 	if c := h.HTTP; c != nil {
@@ -67,14 +67,26 @@ func (p *problems) checkProbe(at string, h *Health, ports []string) {
 	}
 	if h.Command != nil {
 		probes++
-		p.checkRequired(at+".command.command", h.Command.Command, maxCommand)
+		p.checkCommandProbe(at+".command", h.Command)
+	}
+	if h.Image {
+		probes++
 	}
 	switch {
 	case probes == 0:
-		p.add(at, nil, "has no check: give one of http, tcp and command")
+		p.add(at, nil, "has no check: give one of http, tcp, command and image")
 	case probes > 1:
-		p.add(at, nil, "has %d checks: give exactly one of http, tcp and command", probes)
+		p.add(at, nil, "has %d checks: give exactly one of http, tcp, command and image", probes)
 	}
+}
+
+func (p *problems) checkCommandProbe(at string, c *CommandCheck) {
+	if c.Args == nil {
+		p.checkRequired(at+".command", c.Command, maxCommand)
+		return
+	}
+	p.forbid(c.Command != "", at+".command", "args has both the program and its arguments: leave out one of them")
+	p.checkArgv(at+".args", *c.Args)
 }
 
 var headerName = lazyregexp.New(`^[A-Za-z0-9_.-]+$`)

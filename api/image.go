@@ -20,6 +20,8 @@ type ImageConfig struct {
 	Env        map[string]string `json:"env,omitempty"`         // environment variables of the image
 	StopSignal string            `json:"stop_signal,omitempty"` // the image's STOPSIGNAL, as a name or a number
 	Volumes    []string          `json:"volumes,omitempty"`     // the image's VOLUME paths: absolute, clean and sorted
+	// Health is the image's HEALTHCHECK as a command check, with Docker's defaults; nil if it has none.
+	Health *Health `json:"health,omitempty"`
 	// Index is the digest of the multi-platform index from which the image was selected, if any.
 	Index string `json:"index,omitempty"`
 	// Mirror is the verified copy that agents pull in place of the image, as name@digest; "" without one.
@@ -61,6 +63,29 @@ func (c *ImageConfig) Argv(args []string) []string {
 	return slices.Clone(args)
 }
 
+// WithImageHealth returns a copy of s in which the checks from its images replace `health.image`.
+func (s Spec) WithImageHealth(c *ImageConfig) Spec {
+	s.Health, s.Sidecars = s.Health.withImage(c), slices.Clone(s.Sidecars)
+	for i, sidecar := range s.Sidecars {
+		s.Sidecars[i].Health = sidecar.Health.withImage(c.Processes[sidecar.Name])
+	}
+	return s
+}
+
+func (h *Health) withImage(c *ImageConfig) *Health {
+	if h == nil || !h.Image || c == nil || c.Health == nil {
+		return h
+	}
+	h = cloneOrNew(h)
+	h.Image, h.Command = false, c.Health.Command
+	setDefault(&h.Interval, c.Health.Interval)
+	setDefault(&h.Timeout, c.Health.Timeout)
+	setDefault(&h.Failures, c.Health.Failures)
+	// Docker begins to count failures after the start period, whereas a task fails at the end of its startup.
+	setDefault(&h.Startup, min(c.Health.Startup+Duration(h.Failures)*(h.Interval+h.Timeout), day))
+	return h
+}
+
 const (
 	maxImage = 512
 	// sandboxMount is where Mesos puts the sandbox in a container with an image.
@@ -88,14 +113,10 @@ func ImageRegistry(image string) string {
 	return host
 }
 
-// checkImage checks the image-related fields of a job.
-func (p *problems) checkImage(s Spec) {
+func (p *problems) checkImageArtifacts(s Spec) {
 	if s.Image == "" {
-		p.forbid(len(s.Args) > 0, "args",
-			"they are for the image's own command, and there is no image: write them in command")
 		return
 	}
-	p.checkImageCommand("", s.Image, s.Command, s.Args)
 	for i, a := range s.Artifacts[:min(len(s.Artifacts), 100)] {
 		if strings.HasPrefix(strings.ToLower(a.URI), "file:") {
 			p.add(strict.Index("artifacts", i)+".uri", a.URI, "is a file of the agent, which a task in an image does "+
@@ -104,18 +125,23 @@ func (p *problems) checkImage(s Spec) {
 	}
 }
 
-// checkImageCommand checks an image name, and the command and arguments to run in it. at is empty, or ends in a dot.
-func (p *problems) checkImageCommand(at, image, command string, args []string) {
-	if p.checkRequired(at+"image", image, maxImage) && !imageName().MatchString(image) {
-		p.add(at+"image", image, "%q is not the name of an image: write it as registry.example.com/team/name:tag, "+
+func (p *problems) checkImageName(at, image string) {
+	if p.checkRequired(at, image, maxImage) && !imageName().MatchString(image) {
+		p.add(at, image, "%q is not the name of an image: write it as registry.example.com/team/name:tag, "+
 			"with the name in lower case", strict.Shorten(image))
 	}
-	p.forbid(command != "" && len(args) > 0, at+"args",
-		"command replaces the image's own command: write the arguments there")
-	for i, a := range args[:p.checkCount(at+"args", len(args), 1000)] {
-		p.checkText(strict.Index(at+"args", i), a, maxCommand)
-		p.checkUnmasked(strict.Index(at+"args", i), "", a)
+}
+
+func (p *problems) checkImageUser(at, user string) {
+	if user != "" && !imageUser().MatchString(user) {
+		p.add(at, user, "%q is not a user of an image: it must be a name or an ID, perhaps with a group, as in app:app",
+			strict.Shorten(user))
 	}
+}
+
+func (p *problems) checkOwner(at, owner, image string) {
+	p.forbid(owner != "" && image == "", at, "without an image, all files belong to the task's user")
+	p.checkImageUser(at, owner)
 }
 
 // checkDirectory checks an absolute path.

@@ -33,7 +33,7 @@ func TestImage_InvalidFields(t *testing.T) {
 		`{"image":"https://registry.example.com/a"}`:             `is not the name of an image`,
 		`{"image":"a:b c"}`:                                      `is not the name of an image`,
 		`{"command":"x","args":["a"]}`:                           `args: does not apply: command replaces the image's own command`,
-		`{"image":null,"command":"x","args":["a"]}`:              `args: does not apply: they are for the image's own command`,
+		`{"image":null,"command":"x","args":["a"]}`:              `args: does not apply: they are for an image or an entrypoint`,
 		`{"image":null,"command":"x","volumes":[{"path":"/a"}]}`: `volumes: does not apply: without an image`,
 		`{"image":null}`:                                         `command: is missing or blank`,
 		`{"user":"a b"}`:                                         `user: "a b" is not a user of an image`,

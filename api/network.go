@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
@@ -60,6 +61,17 @@ func (s *Spec) NetworkMode() Network {
 // ListenPort returns the port that the program listens on, given the agent's port with the same name.
 func (s *Spec) ListenPort(name string, host uint32) uint32 {
 	return cmp.Or(uint32(s.PortMappings[name].Container), host)
+}
+
+// ImagePort returns the name of the port whose fixed number is the image's own ENV PORT, or "". image may be nil.
+func (s *Spec) ImagePort(image *ImageConfig) string {
+	for _, name := range s.Ports {
+		number := cmp.Or(s.PortMappings[name].Container, s.PortMappings[name].Host)
+		if number != 0 && image != nil && image.Env["PORT"] == strconv.Itoa(number) {
+			return name
+		}
+	}
+	return ""
 }
 
 // expandPorts expands the shorthand `ports: {http: 80, dns: 53/udp}` to a list of names and port_mappings. So ports is

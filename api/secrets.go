@@ -156,6 +156,8 @@ func (p *problems) checkSecrets(s Spec) {
 		}
 		p.checkEnum(at+".on_change", string(ref.OnChange), string(SecretAtStart), string(SecretByDeploy))
 		p.forbid(ref.Mode != "" && !ref.File, at+".mode", "only a file has permissions: add file: true")
+		p.forbid(ref.Owner != "" && !ref.File, at+".owner", "only a file has an owner: add file: true")
+		p.checkOwner(at+".owner", ref.Owner, s.Image)
 		if ref.Mode != "" && !secretMode().MatchString(ref.Mode) {
 			p.add(at+".mode", ref.Mode, "%q is not a mode: write it as \"0400\"", strict.Shorten(ref.Mode))
 		}
@@ -186,21 +188,39 @@ func (s *Spec) VaultPaths() (paths []string) {
 }
 
 // argVariable matches a variable reference in args, or an escaped $.
-var argVariable = lazyregexp.New(`\$\$|\$\(([A-Za-z0-9_]+)\)`)
+var argVariable = lazyregexp.New(`\$\$|\$\(([\w.-]+)\)`)
 
 // checkSecretArgs rejects secrets in args: everyone on the agent can list the arguments of processes.
 func (p *problems) checkSecretArgs(s Spec) {
-	for _, process := range s.InImages() {
-		for i, text := range process.Args {
-			for _, found := range argVariable().FindAllStringSubmatch(text, -1) {
-				if ref, ok := s.Secrets[found[1]]; ok && !ref.File {
-					at := strict.Index(strings.TrimSuffix(process.Path, "image")+"args", i)
-					p.add(at, text, "has the secret %s, which everyone on the agent could read in the list of "+
-						"processes: let the program read the variable", found[1])
-				}
+	secretIn := map[string]string{} // by variable
+	for name, ref := range s.Secrets {
+		if !ref.File {
+			secretIn[name] = name
+		}
+	}
+	if len(secretIn) == 0 {
+		return
+	}
+	for variable, text := range s.EnvTemplates {
+		for name := range references(text) {
+			if s.isSecretVariable(name) {
+				secretIn[variable] = name
 			}
 		}
 	}
+	s.visitArguments(func(at, word string) {
+		for _, found := range argVariable().FindAllStringSubmatch(word, -1) {
+			if name, ok := secretIn[found[1]]; ok {
+				p.add(at, word, "has the secret %s, which everyone on the agent could read in the list of "+
+					"processes: let the program read the variable", name)
+			}
+		}
+	})
+}
+
+func (s *Spec) isSecretVariable(name string) bool {
+	ref, ok := s.Secrets[name]
+	return ok && !ref.File
 }
 
 // Permissions returns the permissions of the secret's file.

@@ -50,7 +50,7 @@ func TestSecrets_InASpec(t *testing.T) {
 	require.Equal(t, uint32(0o400), s.Secrets["DB_PASSWORD"].Permissions())
 	require.Equal(t, uint32(0o440), s.Secrets["tls.key"].Permissions())
 	for text, want := range map[string]string{
-		`{"tls.key":"a#b"}`:                             `"tls.key" is not a variable name`,
+		`{"tls key":"a#b"}`:                             `"tls key" is not a variable name`,
 		`{"PORT":"a#b"}`:                                "PORT is reserved",
 		`{"A":"a#b"}`:                                   "A is in env, too",
 		`{"../x":{"from":"a#b","file":true}}`:           `"../x" is not the name of a file`,

@@ -15,7 +15,7 @@ type Sidecar struct {
 	Image string `json:"image,omitempty" mask:"none"`
 	// A line for /bin/sh. If it is missing, the default command of the sidecar's image runs.
 	Command string   `json:"command" mask:"text"`
-	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args, for the sidecar's image
+	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args
 	// Like the job's entrypoint: a program and its first arguments, in place of `command`.
 	Entrypoint []string `json:"entrypoint,omitempty" mask:"text"`
 	// Resources in addition to those of the main process; by default it shares those.
@@ -50,7 +50,7 @@ type Hook struct {
 	Image string `json:"image,omitempty" mask:"none"`
 	// A line for /bin/sh. If it is missing, the default command of the hook's image runs.
 	Command string   `json:"command" mask:"text"`
-	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args, for the hook's image
+	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args
 	// Like the job's entrypoint: a program and its first arguments, in place of `command`.
 	Entrypoint []string `json:"entrypoint,omitempty" mask:"text"`
 	// Resources that it needs; by default it uses those of the task.
@@ -110,6 +110,7 @@ type Guest struct {
 	Command    string
 	Args       []string
 	Entrypoint []string
+	Health     *Health
 }
 
 // Guests returns the sidecars and hooks that have an image of their own.
@@ -117,13 +118,13 @@ func (s *Spec) Guests() (all []Guest) {
 	for i := range s.Sidecars {
 		if c := &s.Sidecars[i]; c.Image != "" {
 			at := strict.Index("sidecars", i) + ".image"
-			all = append(all, Guest{c.Name, at, &c.Image, c.Command, c.Args, c.Entrypoint})
+			all = append(all, Guest{c.Name, at, &c.Image, c.Command, c.Args, c.Entrypoint, c.Health})
 		}
 	}
 	for i := range s.After {
 		if h := &s.After[i]; h.Image != "" {
 			at := strict.Index("after", i) + ".image"
-			all = append(all, Guest{h.Name, at, &h.Image, h.Command, h.Args, h.Entrypoint})
+			all = append(all, Guest{h.Name, at, &h.Image, h.Command, h.Args, h.Entrypoint, nil})
 		}
 	}
 	return all
@@ -134,7 +135,7 @@ func (s *Spec) InImages() []Guest {
 	if s.Image == "" {
 		return s.Guests()
 	}
-	return append([]Guest{{MainProcess, "image", &s.Image, s.Command, s.Args}}, s.Guests()...)
+	return append([]Guest{{MainProcess, "image", &s.Image, s.Command, s.Args, s.Entrypoint, s.Health}}, s.Guests()...)
 }
 
 // NeedsImages reports whether any process of a task runs in a container image.
@@ -170,7 +171,7 @@ func (p *problems) checkProcesses(s Spec) {
 	first := map[string]string{
 		MainProcess: "the main process", LogStdout: "a log of the main process", LogStderr: "a log of the main process",
 	}
-	checkProcess := func(at, name, image, command string, args []string, r *Resources) {
+	checkProcess := func(at, name string, process processSpec, r *Resources) {
 		switch {
 		case !p.checkRequired(at+".name", name, 1024):
 		case !processName().MatchString(name):
@@ -181,22 +182,14 @@ func (p *problems) checkProcesses(s Spec) {
 		default:
 			first[name] = at
 		}
-		if command != "" || image == "" {
-			p.checkRequired(at+".command", command, maxCommand)
-		}
-		if image != "" {
-			p.checkImageCommand(at+".", image, command, args)
-		} else {
-			p.forbid(len(args) > 0, at+".args",
-				"they are for the own command of its image, and it has no image: write them in command")
-		}
+		p.checkCommand(process)
 		if r != nil {
 			p.checkResources(at+".resources", *r)
 		}
 	}
 	for i, c := range s.Sidecars[:p.checkCount("sidecars", len(s.Sidecars), maxProcesses)] {
 		at := strict.Index("sidecars", i)
-		checkProcess(at, c.Name, c.Image, c.Command, c.Args, c.Resources)
+		checkProcess(at, c.Name, c.process(i), c.Resources)
 		p.checkEnum(at+".on_exit", string(c.OnExit), string(ExitRestarts), string(ExitEnds), string(ExitLeaves),
 			string(ExitNext), string(ExitJoins))
 		p.forbid(c.Health != nil && c.OnExit == ExitNext, at+".health",
@@ -209,7 +202,7 @@ func (p *problems) checkProcesses(s Spec) {
 	}
 	for i, h := range s.After[:p.checkCount("after", len(s.After), maxProcesses)] {
 		at := strict.Index("after", i)
-		checkProcess(at, h.Name, h.Image, h.Command, h.Args, h.Resources)
+		checkProcess(at, h.Name, h.process(i), h.Resources)
 		p.checkDuration(at+".timeout", h.Timeout, minDuration, day)
 		p.checkRange(at+".retries", h.Retries, 0, 1000)
 	}

@@ -29,15 +29,17 @@ type Spec struct {
 	Files map[string]ConfigFile `json:"files,omitempty" otherwise:"configs" restart:"yes"`
 	// Commands that run in order before `command`; if one fails, the task fails.
 	Setup []string `json:"setup,omitempty" mask:"text" restart:"yes"`
-	// The main process: a line for /bin/sh, run with exec. If it is empty or missing, an image's own command runs.
+	// The main process: a line for /bin/sh, run with exec. If it is empty or missing, an image's own command runs. In
+	// requests and job files, a list stands for `entrypoint`.
 	Command string `json:"command" otherwise:"cmd,cmdline,run" mask:"text" restart:"yes"`
 	// The main process without a shell: a program and its first arguments, expanded like `args`. It replaces the
 	// image's ENTRYPOINT and CMD.
 	Entrypoint []string `json:"entrypoint,omitempty" mask:"text" restart:"yes"`
-	// Arguments for the image's entrypoint, in place of its own. $(NAME) stands for the value of an
+	// Arguments for the entrypoint, in place of the image's CMD. $(NAME) stands for the value of an
 	// environment variable, and $$ for $.
 	Args []string `json:"args,omitempty" mask:"text" restart:"yes"`
-	// Working directory: absolute, or relative to the sandbox. By default it is the image's, or the sandbox.
+	// Working directory: absolute, or relative to the sandbox. By default it is the image's, or the sandbox. The word
+	// image stands for the image's WORKDIR, or / if it has none.
 	Workdir string `json:"workdir,omitempty" otherwise:"working_dir,cwd" mask:"none" restart:"yes"`
 	// Whether PID 1 in the image is an init that forwards signals and reaps zombies, as with `docker run --init`.
 	Init bool `json:"init,omitempty" restart:"yes"`
@@ -78,7 +80,8 @@ type Spec struct {
 	ShmSize Bytes `json:"shm_size,omitempty" restart:"yes"`
 	// Resource limits of the task's processes, by name: {nofile: 65536}.
 	Ulimits map[string]Ulimit `json:"ulimits,omitempty" otherwise:"rlimits" restart:"yes"`
-	// Additional Linux capabilities of root in an image, such as NET_RAW. An operator must allow them.
+	// Additional Linux capabilities of root in an image, such as NET_RAW. An operator must allow those that are not
+	// among the defaults.
 	Capabilities []string `json:"capabilities,omitempty" otherwise:"cap_add" mask:"none" restart:"yes"`
 	// Default capabilities that a task in an image does not get, or ALL. Those in `capabilities` are kept.
 	DropCapabilities []string `json:"drop_capabilities,omitempty" otherwise:"cap_drop" mask:"none" restart:"yes"`
@@ -189,12 +192,14 @@ type Resources struct {
 	GPUs   int     `json:"gpus,omitempty"`         // whole GPUs
 }
 
-// Health is how a task is checked, for as long as it runs. Exactly one of `http`, `tcp`
-// and `command` is given.
+// Health is how a task is checked, for as long as it runs. Exactly one of `http`, `tcp`,
+// `command` and `image` is given.
 type Health struct {
 	HTTP    *HTTPCheck    `json:"http,omitempty"`    // check with an HTTP request
 	TCP     *TCPCheck     `json:"tcp,omitempty"`     // check by opening a TCP connection
 	Command *CommandCheck `json:"command,omitempty"` // check by running a command
+	// Use the image's HEALTHCHECK, which also provides the defaults of the other fields.
+	Image bool `json:"image,omitempty"`
 
 	// Pause between the end of one check and the start of the next; 5s by default.
 	Interval Duration `json:"interval,omitempty"`
@@ -229,7 +234,7 @@ type TCPCheck struct {
 type CommandCheck struct {
 	Command string `json:"command" mask:"text"` // a line for /bin/sh
 	// In place of `command`, a program and its arguments, expanded like the job's `args`. They need no shell.
-	Args []string `json:"args,omitempty" mask:"text"`
+	Args *[]string `json:"args,omitempty" mask:"text"` // a pointer, so that checks can be compared
 }
 
 // Ready is when an instance counts as ready: once both conditions are met.

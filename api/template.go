@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -15,6 +16,24 @@ import (
 var placeholder = lazyregexp.New(
 	`\$\((PORT|MESOS_SANDBOX|(?:PORT|PARAM|PERIGEE)_\w+(?:\+\d+)?|agent\.[\w.-]+)\)`)
 
+// reference matches $(NAME) for any name.
+var reference = lazyregexp.New(`\$\([\w.+-]+\)`)
+
+func referencedName(match string) string { return match[len("$(") : len(match)-len(")")] }
+
+// references yields the name in each $(NAME) of a text.
+func references(text string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for rest := text; ; {
+			at := reference().FindStringIndex(rest)
+			if at == nil || !yield(referencedName(rest[at[0]:at[1]])) {
+				return
+			}
+			rest = rest[at[1]:]
+		}
+	}
+}
+
 const (
 	agentPrefix = "agent."
 	// maxTemplateAttributes limits the attributes in a job's templates. Each task's record has their values.
@@ -26,16 +45,24 @@ const (
 )
 
 // FillTemplate replaces the placeholders in a file or an entry of env_templates. values is the result of
-// Definition.TemplateValues.
+// Definition.TemplateValues, and the variables that only the executor knows. Any other $(NAME) stays as it is.
 func FillTemplate(text string, values map[string]string) string {
-	return placeholder().ReplaceAllStringFunc(text, func(match string) string {
-		return values[match[len("$("):len(match)-len(")")]]
+	return reference().ReplaceAllStringFunc(text, func(match string) string {
+		if value, ok := values[referencedName(match)]; ok || placeholder().MatchString(match) {
+			return value
+		}
+		return match
 	})
 }
 
 // TemplateValues returns the values of placeholders.
 func (d *Definition) TemplateValues(sandbox string) map[string]string {
 	values := d.Variables(sandbox)
+	for name, value := range d.Spec.Env {
+		if !strings.HasPrefix(name, agentPrefix) {
+			values[name] = value
+		}
+	}
 	if d.Spec.Kind == KindService {
 		values["PERIGEE_INSTANCE+1"] = strconv.Itoa(int(d.Instance) + 1)
 	}
@@ -49,8 +76,15 @@ func (d *Definition) TemplateValues(sandbox string) map[string]string {
 // placeholders yields the path of each template with each name in it.
 func (s *Spec) placeholders(yield func(path, name string) bool) {
 	scan := func(field, key, text string) bool {
-		return !slices.ContainsFunc(placeholder().FindAllStringSubmatch(text, maxPlaceholders+1),
-			func(match []string) bool { return !yield(strict.Join(field, key), match[1]) })
+		for name := range references(text) {
+			_, inEnv := s.Env[name]
+			isFilled := inEnv || field != "files" && s.isSecretVariable(name) ||
+				placeholder().MatchString("$("+name+")")
+			if isFilled && !yield(strict.Join(field, key), name) {
+				return false
+			}
+		}
+		return true
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Files)) {
 		if f := s.Files[name]; f.Template && !scan("files", name, f.Content) {
@@ -80,11 +114,10 @@ func (p *problems) checkEnvTemplates(s Spec) {
 	for _, name := range names[:p.checkCount("env_templates", len(names), 1000)] {
 		at, text := strict.Join("env_templates", name), s.EnvTemplates[name]
 		_, inEnv := s.Env[name]
-		ref, inSecrets := s.Secrets[name]
 		isPort := envName().MatchString(name) && strings.HasPrefix(name+"_", "PORT_")
 		if err := CheckVariable(name); err != nil && !isPort {
 			p.add(at, name, "%v", err)
-		} else if inEnv || inSecrets && !ref.File {
+		} else if inEnv || s.isSecretVariable(name) {
 			p.add(at, name, "is set by env or secrets too: leave out one of them")
 		}
 		p.checkText(at, text, 32<<10)
@@ -96,7 +129,7 @@ func (p *problems) checkPlaceholders(s Spec) {
 	if len(s.Files)+len(s.EnvTemplates) == 0 || len(s.Parameters) > maxParameters {
 		return
 	}
-	known, attributes, count := exampleDefinition(s).TemplateValues(""), map[string]bool{}, 0
+	known, attributes, count := exampleValues(s), map[string]bool{}, 0
 	for at, name := range s.placeholders {
 		if strings.HasPrefix(name, agentPrefix) {
 			attributes[name] = true
@@ -118,8 +151,10 @@ func (p *problems) checkPlaceholders(s Spec) {
 func (p *problems) checkFilledSizes(templates, values map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(templates)) {
 		size := len(name) + len("=") + len(templates[name])
-		for _, match := range placeholder().FindAllStringSubmatch(templates[name], -1) {
-			size += len(values[match[1]]) - len(match[0])
+		for variable := range references(templates[name]) {
+			if value, ok := values[variable]; ok || strings.HasPrefix(variable, agentPrefix) {
+				size += len(value) - len("$()") - len(variable)
+			}
 		}
 		if size > maxVariable {
 			p.add(strict.Join("env_templates", name), nil, "has %d bytes with its name, once the defaults are "+
@@ -128,9 +163,9 @@ func (p *problems) checkFilledSizes(templates, values map[string]string) {
 	}
 }
 
-// exampleDefinition returns a definition with the same variables as the job's tasks.
-func exampleDefinition(s Spec) *Definition {
-	d := &Definition{Spec: s, Ports: map[string]uint32{}, Parameters: map[string]string{}}
+// exampleValues returns a value for each placeholder that the job's tasks can fill in.
+func exampleValues(s Spec) map[string]string {
+	d := &Definition{Spec: s, CA: "example", Ports: map[string]uint32{}, Parameters: map[string]string{}}
 	if s.Kind != KindService {
 		d.Run = "example"
 	}
@@ -140,5 +175,19 @@ func exampleDefinition(s Spec) *Definition {
 	for name, parameter := range s.Parameters {
 		d.Parameters[name] = *cmp.Or(parameter.Default, new(""))
 	}
-	return d
+	values := d.TemplateValues("")
+	maps.Copy(values, d.IdentityVariables("", ""))
+	if d.Run != "" {
+		values["PERIGEE_VALUES"] = ""
+	}
+	if s.Identity != nil {
+		values["PERIGEE_SECRETS"] = ""
+	}
+	for name, ref := range s.Secrets {
+		if ref.File {
+			name = "PERIGEE_SECRETS"
+		}
+		values[name] = ""
+	}
+	return values
 }

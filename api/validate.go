@@ -33,7 +33,7 @@ const (
 var (
 	portName      = lazyregexp.New(`^[a-z][a-z0-9_-]{0,31}$`)
 	userName      = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
-	envName       = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]{0,254}$`)
+	envName       = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]{0,254}$`)
 	attributeName = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$`)
 )
 
@@ -56,22 +56,17 @@ func (s Spec) validate(parser *constraint.Parser) []ProblemField {
 	for i, c := range s.Setup[:p.checkCount("setup", len(s.Setup), 100)] {
 		p.checkRequired(strict.Index("setup", i), c, maxCommand)
 	}
-	if s.Command != "" || s.Image == "" {
-		p.checkRequired("command", s.Command, maxCommand)
-	}
-	p.checkImage(s)
+	p.checkCommand(s.mainProcess())
+	p.checkWorkdir(s)
+	p.checkImageArtifacts(s)
 	p.checkVolumes(s)
 	if s.Image != "" {
-		if s.User != "" && !imageUser().MatchString(s.User) {
-			p.add("user", s.User,
-				"%q is not a user of an image: it must be a name or an ID, perhaps with a group, as in app:app",
-				strict.Shorten(s.User))
-		}
+		p.checkImageUser("user", s.User)
 	} else if s.User != "" && !userName().MatchString(s.User) {
 		p.add("user", s.User, "%q is not a user name: it must be up to 32 letters, digits, _, . and -, "+
 			"and not begin with a digit, . or -", strict.Shorten(s.User))
 	}
-	p.checkEnv(s.Env, 1000, 32<<10)
+	p.checkEnv(s.Env, checkJobVariable, 1000, 32<<10)
 	p.checkSecrets(s)
 	p.checkIdentity(s)
 	p.checkResources("resources", s.Resources)
@@ -101,7 +96,7 @@ func (s Spec) validate(parser *constraint.Parser) []ProblemField {
 	p.checkDependents(s)
 	p.checkRange("retries", s.Retries, 0, 1000)
 	p.checkDuration("timeout", s.Timeout, minDuration, 365*day)
-	p.checkEnum("isolation", string(s.Isolation), "reuse", "fresh")
+	p.checkEnum("isolation", string(s.Isolation), "reuse", "fresh", "shared")
 	p.checkMetadata(s)
 	p.checkMasks(s)
 	p.checkSize(s)
@@ -169,14 +164,15 @@ func (p *problems) forbid(given bool, path, reason string) {
 // CheckRunEnv returns the problems of a run's environment variables. Their locations have the form "env.NAME".
 func CheckRunEnv(env map[string]string) []ProblemField {
 	var p problems
-	p.checkEnv(env, maxParameters, maxParameterBytes) // low limits, since each of thousands of runs may have its own
+	// The limits are low, since each of thousands of runs may have its own.
+	p.checkEnv(env, CheckVariable, maxParameters, maxParameterBytes)
 	return p
 }
 
-func (p *problems) checkEnv(env map[string]string, limit, maxLen int) {
+func (p *problems) checkEnv(env map[string]string, checkName func(string) error, limit, maxLen int) {
 	for _, name := range slices.Sorted(maps.Keys(env))[:p.checkCount("env", len(env), limit)] {
 		at := strict.Join("env", name)
-		if err := CheckVariable(name); err != nil {
+		if err := checkName(name); err != nil {
 			p.add(at, name, "%v", err)
 		}
 		p.checkText(at, env[name], maxLen)
@@ -184,11 +180,38 @@ func (p *problems) checkEnv(env map[string]string, limit, maxLen int) {
 	}
 }
 
+// checkJobVariable is CheckVariable for a job's env, which may replace PORT.
+func checkJobVariable(name string) error {
+	switch {
+	case name == "PORT":
+		return nil
+	case strings.HasPrefix(name, "PORT_") && envName().MatchString(name):
+		return fmt.Errorf("%s is reserved for a port: to set it anyway, move it to env_templates", strict.Shorten(name))
+	}
+	return CheckVariable(name)
+}
+
+// VariableNames returns the variables that env, env_templates and secrets set, sorted.
+func (s *Spec) VariableNames() []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(s.Env)), maps.Keys(s.EnvTemplates))
+	for name, ref := range s.Secrets {
+		if !ref.File {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// IsShellVariable reports whether every shell can read a valid variable, and passes it on.
+func IsShellVariable(name string) bool { return !strings.ContainsAny(name, ".-") }
+
 // CheckVariable returns an error if a name is not allowed for a variable in the environment of tasks.
 func CheckVariable(name string) error {
 	switch {
 	case !envName().MatchString(name):
-		return fmt.Errorf("%q is not a variable name: it must be letters, digits and _, and not begin with a digit",
+		return fmt.Errorf("%q is not a variable name: it must be letters, digits, _, . and -, and begin with a "+
+			"letter or _",
 			strict.Shorten(name))
 	case name == "PORT", name == "MESOS_SANDBOX", strings.HasPrefix(name, "PORT_"), strings.HasPrefix(name, "PARAM_"),
 		strings.HasPrefix(name, "PERIGEE_"):

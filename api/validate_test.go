@@ -148,9 +148,9 @@ func TestBadInputErrorsNameProblemAndAllowedValues(t *testing.T) {
 		{service, `{"ports":["http","8080"]}`,
 			`ports[1]: "8080" is not a port name: it must be a lower-case letter, then up to 31 lower-case letters, digits, - and _; for a number, write ports: {http: 80}`},
 		// Health.
-		{service, `{"health":{"http":null}}`, `health: has no check: give one of http, tcp and command`},
+		{service, `{"health":{"http":null}}`, `health: has no check: give one of http, tcp, command and image`},
 		{service, `{"health":{"tcp":{"port":"http"}}}`,
-			`health: has 2 checks: give exactly one of http, tcp and command`},
+			`health: has 2 checks: give exactly one of http, tcp, command and image`},
 		{service, `{"health":{"http":{"port":"htp"}}}`,
 			`health.http.port: "htp" is not declared: the ports are http; did you mean "http"?`},
 		{service, `{"ports":null}`,
@@ -247,10 +247,9 @@ func TestBadInputErrorsNameProblemAndAllowedValues(t *testing.T) {
 			"!=, =~, !~, in (…), not in (…), <, <=, > or >=, found the end\nprefer[2]: \"has  ssd\" is given twice"},
 		// Environment and command.
 		{service, `{"env":{"PORT":"1","PERIGEE_JOB":"x"}}`, "env.PERIGEE_JOB: PERIGEE_JOB is reserved, as are PORT, " +
-			"PORT_*, PARAM_* and PERIGEE_*: choose another name\nenv.PORT: PORT is reserved, as are PORT, PORT_*, " +
-			"PARAM_* and PERIGEE_*: choose another name"},
+			"PORT_*, PARAM_* and PERIGEE_*: choose another name"},
 		{service, `{"env":{"A=B":"1"}}`,
-			`env["A=B"]: "A=B" is not a variable name: it must be letters, digits and _, and not begin with a digit`},
+			`env["A=B"]: "A=B" is not a variable name: it must be letters, digits, _, . and -, and begin with a letter or _`},
 		{service, `{"env":{"A":"x\u0000y"}}`, `env.A: has a NUL character`},
 		{service, `{"command":" "}`, `command: is missing or blank`},
 		{service, `{"command":"a\u0000"}`, `command: has a NUL character`},
@@ -277,7 +276,7 @@ func TestBadInputErrorsNameProblemAndAllowedValues(t *testing.T) {
 			"sidecars[1].args: does not apply: command replaces the image's own command: write the arguments there\n" +
 				"sidecars[1].image: \"Proxy\" is not the name of an image: " +
 				"write it as registry.example.com/team/name:tag, with the name in lower case\n" +
-				"sidecars[2].args: does not apply: they are for the own command of its image, and it has no image: " +
+				"sidecars[2].args: does not apply: they are for an image or an entrypoint, and there is neither: " +
 				"write them in command"},
 		{service, `{"sidecars":[{"name":"a","command":"x","health":{"tcp":{"port":"htp"},"interval":0}}]}`,
 			"sidecars[0].health.interval: must be more than 0; leave it out for the default (5s)\n" +

@@ -99,6 +99,8 @@ func (p *problems) checkVolumes(s Spec) {
 		at := strict.Index("volumes", i)
 		p.checkVolumePath(at+".path", v, all[:i], s.Image != "")
 		switch {
+		case v.SameAs != "":
+			p.checkSameAs(at+".same_as", v, all)
 		case meantToPersist(v):
 			p.checkPersistentVolume(at, v, all[:i])
 			p.checkPathIsFree(at+".path", v.Path, s.Artifacts)
@@ -111,6 +113,17 @@ func (p *problems) checkVolumes(s Spec) {
 	}
 	if s.IsStateful() {
 		p.checkStateful(s)
+	}
+}
+
+func (p *problems) checkSameAs(at string, v Volume, all []Volume) {
+	switch i := slices.IndexFunc(all, func(o Volume) bool { return o.Path == v.SameAs && o.SameAs == "" }); {
+	case v != Volume{Path: v.Path, SameAs: v.SameAs, ReadOnly: v.ReadOnly}:
+		p.add(at, v.SameAs, "cannot be combined with name, size, disk or host: the original volume has those")
+	case i < 0:
+		p.add(at, v.SameAs, "%q is not the path of a scratch or persistent volume of the job", strict.Shorten(v.SameAs))
+	case all[i].Host != "":
+		p.add(at, v.SameAs, "names a directory of the agent: write its host here too")
 	}
 }
 
@@ -173,7 +186,8 @@ func (p *problems) checkStateful(s Spec) {
 		"persistent volumes belong to numbered instances; use a directory of the agent instead")
 	p.forbid(s.AutoMemory != nil, "auto_memory", "a fixed amount of memory is reserved with a persistent volume")
 	p.forbid(s.MaxRunning > 1, "max_running", oneWriter)
-	p.forbid(s.Isolation == IsolationReuse, "isolation", "each run with a persistent volume has its own container")
+	p.forbid(s.Isolation == IsolationReuse || s.Isolation == IsolationShared, "isolation",
+		"each run with a persistent volume has its own container")
 	p.forbid(s.Schedule != nil && s.Schedule.Overlap == OverlapAllow, "schedule.overlap", oneWriter)
 	p.forbid(s.Unreachable != nil && s.Unreachable.ReplaceAfter != 0, "unreachable.replace_after",
 		"a task waits for the agent that has its persistent volume, until `perigee volume abandon`")

@@ -54,10 +54,11 @@ func (s Spec) Warnings() (all []string) {
 		warnAt := func(format string, args ...any) { warn("%s%s", at, fmt.Sprintf(format, args...)) }
 		program.warnExposedSecrets(warnAt)
 		program.warnUnfilledVariables(warnAt)
+		program.warnShellMistakes(warnAt)
 	}
 	s.warnUnusedParameters(warn)
 	slices.Sort(all)
-	return all
+	return slices.Compact(all)
 }
 
 // warnUnusedParameters warns of workflow parameters that no task uses. Unlike in a batch job, each task has to
@@ -88,17 +89,44 @@ var shellVariable = lazyregexp.New(`^[^\s$]*\$\{?(PORT|MESOS_SANDBOX|(?:PORT|PAR
 
 // warnUnfilledVariables warns of variables in places where they stay literal text.
 func (s *Spec) warnUnfilledVariables(warn func(format string, args ...any)) {
-	for _, process := range s.InImages() {
-		for i, arg := range process.Args {
-			if m := shellVariable().FindStringSubmatch(arg); m != nil {
-				warn("%sargs[%d] has $%s, but no shell expands args: write $(%[3]s)",
-					strings.TrimSuffix(process.Path, "image"), i, m[1])
+	s.visitArguments(func(at, word string) {
+		if m := shellVariable().FindStringSubmatch(word); m != nil {
+			warn("%s has $%s, but no shell expands args: write $(%[2]s)", at, m[1])
+		}
+	})
+	for file, f := range s.Files {
+		for name := range references(f.Content) {
+			if _, computed := s.EnvTemplates[name]; f.Template && !strings.HasPrefix(name+"_", "PORT_") &&
+				(computed || s.isSecretVariable(name)) {
+				warn("%s has $(%s), which stays as it is: files reach the agent's disk, so they get neither secrets "+
+					"nor env_templates", strict.Join("files", file), name)
+			}
+		}
+	}
+	for variable, text := range s.EnvTemplates {
+		for name := range references(text) {
+			if _, computed := s.EnvTemplates[name]; computed && !strings.HasPrefix(name+"_", "PORT_") {
+				warn("%s has $(%s), which stays as it is: env_templates cannot refer to each other",
+					strict.Join("env_templates", variable), name)
 			}
 		}
 	}
 	for name, value := range s.Env {
 		if found := placeholder().FindString(value); found != "" {
 			warn("env.%s has %s, which stays as it is: move it to env_templates", name, strict.Shorten(found))
+		}
+	}
+}
+
+// warnShellMistakes warns of a shell that is in the way, or that is expected and missing.
+func (s *Spec) warnShellMistakes(warn func(format string, args ...any)) {
+	if names := slices.DeleteFunc(s.VariableNames(), IsShellVariable); len(names) > 0 && s.Command != "" {
+		warn("command runs in /bin/sh, which may drop variables with . or - in their names, such as %s: "+
+			"write it as a list", names[0])
+	}
+	for _, c := range s.processes() {
+		if len(c.entrypoint) == 1 && strings.Contains(c.entrypoint[0], " ") {
+			warn("%sentrypoint is one word with spaces, which no shell splits: write it as [program, argument]", c.at)
 		}
 	}
 }
@@ -120,22 +148,19 @@ func (s *Spec) warnExposedSecrets(warn func(format string, args ...any)) {
 				strict.Join("files", name))
 		}
 	}
-	commands := map[string]string{"command": s.Command}
+	commands := map[string]string{}
 	for i, c := range s.Setup {
 		commands[strict.Index("setup", i)] = c
 	}
-	for i, c := range s.Sidecars {
-		commands[strict.Index("sidecars", i)+".command"] = c.Command
-	}
-	for i, h := range s.After {
-		commands[strict.Index("after", i)+".command"] = h.Command
+	for _, c := range s.processes() {
+		commands[c.at+"command"] = c.command
 	}
 	for at, command := range commands {
 		if isMaskedText(command) {
 			warn("%s has *** where a secret belongs: if it is from a masked spec, write the original", at)
 		}
 		for _, m := range flagWithVariable().FindAllStringSubmatch(command, -1) {
-			if ref, ok := s.Secrets[m[1]]; ok && !ref.File {
+			if s.isSecretVariable(m[1]) {
 				warn("%s passes the secret %s as an argument, which everyone on the agent can read: "+
 					"have the program take it from its environment, or from a file", at, m[1])
 			}

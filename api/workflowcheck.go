@@ -141,7 +141,7 @@ func (p *problems) checkTask(parser *constraint.Parser, s *Spec, name string) {
 	case t.Run != "":
 		p.checkRunTask(s, at, t)
 		return
-	case t.Command == "" && t.Image == "":
+	case t.Command == "" && t.Entrypoint == nil && t.Image == "":
 		p.add(at, nil, "does nothing: it needs a command, an image, or with run a batch job")
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
+	"os"
 	"path/filepath"
 	"unicode/utf8"
 
@@ -34,10 +35,17 @@ func (b *builder) inlineFile(entry *strict.Node, p *fieldPath) *strict.Node {
 		b.fail(from.At, at, "contradicts the content that the file has already: leave out one of them")
 		return entry
 	}
-	data, err := b.readConfigFile(from)
+	path := filepath.FromSlash(from.Text)
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(filepath.Dir(from.At.File), path)
+	}
+	data, err := b.readConfigFile(path, from.At.File)
 	if err != nil {
 		b.fail(from.At, at, "%v", err)
 		return entry
+	}
+	if info, err := os.Stat(path); err == nil && info.Mode()&0o100 != 0 && field(entry, "mode") == nil {
+		entry = entry.With("mode", &strict.Node{Kind: strict.String, Text: "755", At: from.At})
 	}
 	name, text := "content", string(data)
 	if !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0 {
@@ -47,19 +55,15 @@ func (b *builder) inlineFile(entry *strict.Node, p *fieldPath) *strict.Node {
 	return entry.With(name, &strict.Node{Kind: strict.String, Text: text, At: from.At})
 }
 
-// readConfigFile reads the file that from names, relative to the job file or template that from is in.
-func (b *builder) readConfigFile(from *strict.Node) ([]byte, error) {
+// readConfigFile reads a file that a job file or template names.
+func (b *builder) readConfigFile(path, jobFile string) ([]byte, error) {
 	b.visited += fileCost
-	path := filepath.FromSlash(from.Text)
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(filepath.Dir(from.At.File), path)
-	}
 	abs, allowed := b.resolve(path)
 	if !allowed {
 		return nil, fmt.Errorf("%s %s", path, msgOutsideRoot)
 	}
 	if err := checkRegular(path); err != nil {
-		hint := b.suggestPath(path, from.At.File)
+		hint := b.suggestPath(path, jobFile)
 		if b.opts.root != "" {
 			hint += ", and must be below the repository's `directory`"
 		}

@@ -149,7 +149,7 @@ func TestBadJobFiles(t *testing.T) {
     ^`},
 		{"field of the job in a sidecar", "ports: [http]",
 			"ports: [http]\nsidecars: [{name: a, command: x, user: www}]",
-			`hello.yaml:11:34: sidecars[0].user: unknown field "user", which belongs at the top level; known here: name, image, command, args, resources, health, on_exit, retries and restart
+			`hello.yaml:11:34: sidecars[0].user: unknown field "user", which belongs at the top level; known here: name, image, command, args, entrypoint, resources, health, on_exit, retries and restart
     sidecars: [{name: a, command: x, user: www}]
                                      ^`},
 		{"field of elsewhere in a sidecar", "ports: [http]",
@@ -175,9 +175,9 @@ func TestBadJobFiles(t *testing.T) {
 		{"missing value", "cpus: 0.1, ", "", `hello.yaml:9:1: resources.cpus: is missing: it must be from 0.01 to 1024
     resources: {memory: 64MiB, disk: 64MiB}
     ^`},
-		{"name not allowed", "kind: service", "kind: service\nenv: {PORT: 1}",
-			`hello.yaml:4:7: env.PORT: PORT is reserved, as are PORT, PORT_*, PARAM_* and PERIGEE_*: choose another name
-    env: {PORT: 1}
+		{"name not allowed", "kind: service", "kind: service\nenv: {PORT_A: 1}",
+			`hello.yaml:4:7: env.PORT_A: PORT_A is reserved for a port: to set it anyway, move it to env_templates
+    env: {PORT_A: 1}
           ^`},
 		{"repeated field", "kind: service", "kind: service\njob: a/b/c",
 			`hello.yaml:4:1: job: is given twice: it is on line 2 already

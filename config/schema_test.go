@@ -50,7 +50,7 @@ var maxEntries = map[string]int{
 
 // keyPatterns has patterns for the keys of maps.
 var keyPatterns = map[string]string{
-	"env":        `^[A-Za-z_][A-Za-z0-9_]{0,254}$`,
+	"env":        `^[A-Za-z_][A-Za-z0-9_.-]{0,254}$`,
 	"parameters": `^[a-z][a-z0-9_-]{0,62}$`,
 	"stages":     stageName.String(),
 	"variables":  variableName.String(),

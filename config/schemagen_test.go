@@ -81,7 +81,7 @@ func jobFileSchema() ([]byte, error) {
 			"required": []string{"kind"},
 			"anyOf": []object{
 				{"required": []string{"command", "resources"}}, {"required": []string{"image", "resources"}},
-				{"required": []string{"tasks"}},
+				{"required": []string{"tasks"}}, {"required": []string{"entrypoint", "resources"}},
 			},
 		},
 	}
@@ -140,7 +140,10 @@ func (w *schemaWriter) properties(t reflect.Type, key, path string) object {
 		s := w.value(f.Type, key, at)
 		// Null removes an inherited value.
 		alternatives := append(alternatives(s), object{"type": "null"})
-		if f.Tag.Get("joined") != "" {
+		if name == "entrypoint" || at == "health.command" {
+			alternatives = append(alternatives, ref("text"))
+		}
+		if f.Tag.Get("joined") != "" || name == "command" {
 			alternatives = append(alternatives, object{"type": "array", "items": ref("text")})
 		}
 		s = object{"anyOf": alternatives}
