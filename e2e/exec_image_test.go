@@ -56,9 +56,10 @@ func TestExec_AsRootInAnImage(t *testing.T) {
 		require.Contains(w, got, "0\nCap")
 		own := w.must("exec", task, "--", "sh", "-c", "read pid <pid; "+capabilities+" </proc/$pid/status")
 		require.Equal(w, own, strings.TrimPrefix(got, "0\n"), "those of the task's own process")
-		r := w.cli("exec", task, "--", "sh", "-c", "mv /bin/sh /dev/perigee-executor || mv /dev/perigee-executor "+
-			"/dev/other || mv /dev /other || : >/dev/perigee-executor")
+		require.Equal(w, "/dev/perigee*\n", w.must("exec", task, "--", "sh", "-c", "echo /dev/perigee*"))
+		r := w.cli("exec", task, "--", "sh", "-c", ": >/dev/perigee-executor; mv /dev /other")
 		require.NotZero(w, r.code, r.out)
+		require.Equal(w, "0\n", w.must("exec", task, "--", "id", "-u"))
 	})
 }
 

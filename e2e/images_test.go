@@ -208,7 +208,7 @@ func runsInOneContainer(w *world) {
 	name, _ := registrytest.Start(w).Push("tests:1", image)
 	w.must("deploy",
 		w.file("tests", "job: JOB\nkind: batch\nresources: {cpus: 0.05, memory: 32MiB}\nimage: "+name+
-			"\nvolumes: [{path: /scratch}]\n"+
+			"\nisolation: shared\nvolumes: [{path: /scratch}]\n"+
 			"command: test -e /id || echo $PERIGEE_TASK >/id; read id </id; "+
 			"echo $id $(echo * /tmp/* /scratch/*); for d in . /tmp /scratch; do echo >$d/mine; done\n"))
 	executors := map[string]int{}

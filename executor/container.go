@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/executor/enter"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/rootfs"
 )
@@ -60,23 +59,15 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition) (e
 	if err := s.protect(c, sandbox, &d.Spec); err != nil {
 		return err
 	}
-	if d.Spec.ShmSize != 0 {
-		if err := rootfs.MountSharedMemory(uint64(d.Spec.ShmSize)); err != nil {
-			return fmt.Errorf("shm_size: %w", err)
-		}
-	}
 	return s.addCertificates()
 }
 
-// protect puts the cgroups, the sockets for `perigee exec` and the agent's cache out of the reach of tasks.
+// protect puts the cgroups and the agent's cache out of the reach of tasks.
 func (s *containerSetup) protect(c Config, sandbox string, spec *api.Spec) error {
 	if !spec.Privileged { // such a task may run containers itself
 		if err := rootfs.ProtectCgroups(process.TaskCgroup); err != nil {
 			return err
 		}
-	}
-	if err := enter.SealImageSocketDir(); err != nil {
-		return err
 	}
 	if c.ContainerCacheDir == "" {
 		return nil

@@ -21,12 +21,17 @@ const (
 // executor: as root in an image.
 func (c Config) needsPin() bool { return c.Agent.Directory != c.Agent.Sandbox && os.Getuid() == 0 }
 
-// pinProgram mounts this program at pinnedProgram, if the wrapper of `perigee exec` must start from there.
-func (c Config) pinProgram() error {
+// pinProgram mounts this program at pinnedProgram, if inits and the wrapper of `perigee exec` must start from there. It
+// returns the result of process.OpenProgram.
+func (c Config) pinProgram() (string, error) {
 	if !c.needsPin() {
-		return nil
+		return "", nil
 	}
-	return rootfs.Pin(selfProgram, pinnedProgram)
+	_ = os.Chmod(selfProgram, 0o755) // an init runs as the task's user; its start reports a failure
+	if err := rootfs.Pin(selfProgram, pinnedProgram); err != nil {
+		return "", err
+	}
+	return process.OpenProgram(pinnedProgram)
 }
 
 // serveExec lets `perigee exec` run commands alongside the main process until stop is called.

@@ -62,19 +62,16 @@ func (t *task) environment(common map[string]string, secretsDir string) []string
 	env := maps.Clone(common)
 	maps.Copy(env, t.definition.Spec.Env)
 	maps.Copy(env, t.secrets.Variables())
-	maps.Copy(env, t.variables())
-	if templates := t.definition.Spec.EnvTemplates; len(templates) > 0 {
-		values := t.definition.TemplateValues(t.config.Agent.Sandbox)
-		for name, text := range templates {
-			env[name] = api.FillTemplate(text, values)
-		}
-	}
 	for _, name := range t.definition.Spec.Identity.ConflictingVariables() {
 		delete(env, name) // from executor.environment or the image
 	}
-	if secretsDir != "" {
-		env[secretsVariable] = secretsDir
-		maps.Copy(env, t.definition.IdentityVariables(secretsDir, t.secrets.APIURL()))
+	maps.Copy(env, t.variables(secretsDir))
+	if templates := t.definition.Spec.EnvTemplates; len(templates) > 0 {
+		values := t.templateValues(secretsDir)
+		maps.Copy(values, t.secrets.Variables())
+		for name, text := range templates {
+			env[name] = api.FillTemplate(text, values)
+		}
 	}
 	list := make([]string, 0, len(env))
 	for _, name := range slices.Sorted(maps.Keys(env)) {
@@ -84,11 +81,22 @@ func (t *task) environment(common map[string]string, secretsDir string) []string
 }
 
 // variables returns the variables that Perigee sets and documents.
-func (t *task) variables() map[string]string {
-	sandbox := t.config.Agent.Sandbox
+func (t *task) variables(secretsDir string) map[string]string {
+	sandbox := t.sandbox()
 	env := t.definition.Variables(sandbox)
 	if t.definition.Run != "" {
 		env["PERIGEE_VALUES"] = filepath.Join(sandbox, valuesFile)
 	}
+	if secretsDir != "" {
+		env[secretsVariable] = secretsDir
+		maps.Copy(env, t.definition.IdentityVariables(secretsDir, t.secrets.APIURL()))
+	}
 	return env
+}
+
+// templateValues returns the values of placeholders, without secrets.
+func (t *task) templateValues(secretsDir string) map[string]string {
+	values := t.definition.TemplateValues(t.sandbox())
+	maps.Copy(values, t.variables(secretsDir))
+	return values
 }

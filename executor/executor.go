@@ -51,7 +51,7 @@ func Run(ctx context.Context, c Config) error {
 	if err != nil {
 		log.Printf("tasks have no memory limit: %v", err)
 	}
-	x.pinErr = c.pinProgram()
+	x.initProgram, x.pinErr = c.pinProgram()
 	if x.pinErr != nil {
 		log.Printf("`perigee exec` cannot run commands here: %v", x.pinErr)
 	}
@@ -205,7 +205,7 @@ func (x *Executor) launch(l agent.Launch) {
 		t.definition, t.budget = &d, newStopBudget(d.Spec.Stop.Grace.Std())
 		t.processes = newProcessTable(&d.Spec, t.reportProcesses)
 	}
-	if prev != nil || d.Linger > 0 {
+	if prev != nil || d.Linger > 0 || t.isConfined() {
 		t.useFolder()
 	}
 	go func() {

@@ -63,13 +63,13 @@ type fakeContainer struct {
 
 // makeContainer sets up the same mounts as Mesos, and becomes the container's first process.
 const makeContainer = `set -e
-cd "$1"; sandbox="$2"; volume=".$3"; shift 3
+mount --bind "$1" "$1"; cd "$1"; sandbox="$2"; volume=".$3"; shift 3
 for dir in bin lib lib64; do
 	if [ -L /$dir ]; then cp -P /$dir $dir; elif [ -d /$dir ]; then mkdir $dir; mount --rbind /$dir $dir; fi
 done
 mkdir -p usr proc dev tmp "$volume"
 mount --rbind /usr usr; mount --rbind /dev dev; mount -t proc proc proc; mount --bind "$sandbox" "$volume"
-exec chroot . "$@"`
+mkdir old; pivot_root . old; umount -l /old; exec "$@"`
 
 func (a *fakeAgent) serveContainer(w http.ResponseWriter, req *http.Request, name string, call *containerCall) {
 	if call.ID.Parent.Value != "container-1" {

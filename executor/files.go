@@ -10,12 +10,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/rootfs"
 )
 
 // Files are written while no process of the job runs in the container, so links cannot change meanwhile.
 
-// writeFiles writes the job's files and extra hosts.
+// writeFiles writes the job's files, and those for name resolution.
 func (t *task) writeFiles() error {
 	spec := &t.definition.Spec
 	for _, name := range slices.Sorted(maps.Keys(spec.Files)) {
@@ -27,22 +28,36 @@ func (t *task) writeFiles() error {
 			return fmt.Errorf("file %s: %w", name, err)
 		}
 	}
-	if _, written := spec.Files[rootfs.HostsFile]; written || len(spec.ExtraHosts) == 0 {
-		return nil
-	}
-	if err := t.undoAtEnd(rootfs.AddHosts(spec.ExtraHosts)); err != nil {
-		return fmt.Errorf("extra_hosts: %w", err)
+	return t.coverNameFiles(spec.Files)
+}
+
+// coverNameFiles gives the calling thread's image its own files for name resolution, except for those among written.
+func (t *task) coverNameFiles(written map[string]api.ConfigFile) error {
+	for name, text := range t.nameFiles {
+		text = rootfs.ApplyNames(name, text, &t.definition.Spec, t.container.address)
+		if _, ok := written[name]; ok || len(text) == 0 {
+			continue
+		}
+		path, err := rootfs.Resolve(name)
+		if err == nil {
+			err = rootfs.File{Content: text, Mode: 0o644}.Cover(path)
+		}
+		if err != nil {
+			return fmt.Errorf("write %s: %w", name, err)
+		}
 	}
 	return nil
 }
 
 func (t *task) writeFile(name string) error {
 	spec := &t.definition.Spec
-	values := t.definition.TemplateValues(t.config.Agent.Sandbox)
-	f := rootfs.File{Content: spec.Files[name].Render(values), Mode: spec.Files[name].Perm(), Owner: t.user}
-	if name == rootfs.HostsFile && len(spec.ExtraHosts) > 0 {
-		f.Content = rootfs.WithHosts(f.Content, spec.ExtraHosts)
+	file := spec.Files[name]
+	owner, err := lookupOwner(file.Owner, t.user)
+	if err != nil {
+		return err
 	}
+	content := rootfs.ApplyNames(name, file.Render(t.templateValues(t.secretsDir)), spec, t.container.address)
+	f := rootfs.File{Content: content, Mode: file.Perm(), Owner: owner}
 	switch {
 	case t.secretsDir != "" && strings.HasPrefix(name+"/", secretsLink+"/"):
 		return errors.New(secretsLink + " has the task's secret files: choose another path")
@@ -66,7 +81,7 @@ func (t *task) writeImageFile(name string, f rootfs.File) error {
 	if mounted, err := rootfs.IsMountPoint(path); err != nil {
 		return err
 	} else if mounted {
-		return t.undoAtEnd(f.Cover(path))
+		return f.Cover(path)
 	}
 	root, err := os.OpenRoot("/")
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -38,27 +37,42 @@ const (
 // the job's requirements.
 type guestError struct{ error }
 
-// auxCommand returns the command of a sidecar or hook. For a guest, it creates a container, which cleanup removes.
+// auxCommand returns the command of a sidecar or hook, with additional variables. For a guest, it creates a container,
+// which cleanup removes.
 func (t *task) auxCommand(
-	ctx context.Context, g api.Guest, logs *process.Logs,
+	ctx context.Context, name, image string, program invocation, logs *process.Logs, env ...string,
 ) (c process.Command, cleanup func(), err error) {
-	if *g.Image == "" {
-		return t.commandWithLogs(g.Command, logs), func() {}, nil
+	c = t.command(logs)
+	// Hooks run after the shared PID namespace has ended. A guest's own program is PID 1, as in Docker.
+	c.PID1 = t.isConfined() && c.Beside == nil || image != "" && program.line == ""
+	if image == "" {
+		c.Env = append(c.Env, env...)
+		err = program.apply(&c, nil)
+		if err == nil && c.PID1 && program.killsItself() {
+			err = t.useInit(&c)
+		}
+		return c, func() {}, err
 	}
-	ns, leave, err := t.launchGuest(ctx, *g.Image)
+	ns, leave, err := t.launchGuest(ctx, image)
 	if err != nil {
 		return c, nil, &guestError{fmt.Errorf("no container with its image: %w", err)}
 	}
+	c.Container, c.InImage = ns.Thread, true
 	var removeSecrets func()
-	if nsErr := ns.Do(func() { c, removeSecrets, err = t.setUpGuest(g) }); nsErr != nil {
-		err = nsErr
+	err = ns.Do(func() (err error) {
+		removeSecrets, err = t.setUpGuest(&c, t.guests[name])
+		return err
+	})
+	if err == nil {
+		c.Env = append(c.Env, env...)
+		t.chooseDir(&c, t.guests[name], program)
+		err = program.apply(&c, t.guests[name])
 	}
 	if err != nil {
 		leave()
 		return c, nil, &guestError{err}
 	}
 	t.adjustLimit()
-	c.Container, c.Stdout, c.Stderr = ns, logs.Stdout(), logs.Stderr()
 	return c, func() { removeSecrets(); leave() }, nil
 }
 
@@ -127,11 +141,7 @@ func (t *task) launchContainer(ctx context.Context, image string) (*nested.Names
 
 // launchError returns the error that Mesos's launch helper has written for a nested container, if there is one.
 func (t *task) launchError(id string) error {
-	dir := t.config.Agent.Sandbox
-	if t.hasFolder {
-		dir = filepath.Dir(dir)
-	}
-	sandbox, err := os.OpenRoot(dir) // the job's user may have put a link or a pipe there
+	sandbox, err := os.OpenRoot(t.containerSandbox()) // the job's user may have put a link or a pipe there
 	if err != nil {
 		return nil
 	}
@@ -151,96 +161,57 @@ func (t *task) launchError(id string) error {
 	return nil
 }
 
-// setUpGuest prepares a guest's container and returns its command, with Stdout and Stderr unset. It must run in the
-// container's mount namespace. removeSecrets deletes the secret files in the container.
-func (t *task) setUpGuest(g api.Guest) (c process.Command, removeSecrets func(), err error) {
-	image, sandbox := t.guests[g.Name], t.config.Agent.Sandbox
+// setUpGuest prepares the calling thread's container for a guest, and adapts c to its image. removeSecrets deletes the
+// secret files there.
+func (t *task) setUpGuest(c *process.Command, image *api.ImageConfig) (removeSecrets func(), err error) {
 	if image == nil {
-		return c, nil, errors.New("the scheduler sent no configuration for its image")
+		return nil, errors.New("the scheduler sent no configuration for its image")
 	}
-	// if the image has none, Mesos creates one for root only.
 	if entries, err := os.ReadDir("/tmp"); err == nil && len(entries) == 0 {
-		if err := os.Chmod("/tmp", os.ModeSticky|0o777); err != nil {
-			return c, nil, err
+		if err := os.Chmod("/tmp", tmpDir.Mode); err != nil {
+			return nil, err
 		}
 	}
 	rootfs.ShowMemoryLimit(t.memory)
-	if err := errors.Join(rootfs.ProtectCgroups(process.TaskCgroup), t.mountShared(sandbox)); err != nil {
-		return c, nil, err
+	if err := errors.Join(rootfs.ProtectCgroups(process.TaskCgroup), t.mountShared()); err != nil {
+		return nil, err
 	}
 	user, err := t.guestUser(image)
 	if err != nil {
-		return c, nil, err
-	}
-	if user.UID != t.user.UID { // its group may read the sandbox, see guestUser
-		if err := t.root.Chmod(".", 0o750); err != nil {
-			return c, nil, fmt.Errorf("open the sandbox to user %s: %w", user.Name, err)
-		}
+		return nil, err
 	}
 	certificates, err := rootfs.EnsureCABundle()
 	if err != nil {
 		log.Print(err)
 	}
-	secretsDir, removeSecrets, err := t.secrets.WriteFiles(user.User)
-	if err != nil {
-		return c, nil, err
+	access, _ := t.secretsAccess(user.User, true) // owners are users of the job's image, which this one may lack
+	if user.UID != 0 {
+		access.Owners = nil
 	}
-	c = process.Command{Dir: cmp.Or(image.Directory, sandbox), User: user.User, Confined: true, Limit: t.limit,
-		Env: t.environment(t.imageEnvironment(image, user.Home, certificates), secretsDir), Isolation: t.isolation}
+	secretsDir, removeSecrets, err := t.secrets.WriteFiles(access)
+	if err != nil {
+		return nil, err
+	}
+	c.Dir, c.User = cmp.Or(image.Directory, t.sandbox()), user.User
+	c.Env = t.environment(t.imageEnvironment(image, user.Home, certificates), secretsDir)
 	c.StopSignal, err = stopSignal("", image)
-	if err != nil {
-		return c, nil, err
-	}
-	if err := makeWorkDir(c.Dir, c.User); err != nil {
-		return c, nil, err
-	}
-	return c, removeSecrets, setProgram(&c, image, g.Command, g.Args)
+	return removeSecrets, errors.Join(err, t.makeWorkDir(c.Dir, c.User, true))
 }
 
-// mountShared mounts the task's sandbox, volumes and extra hosts for a guest, as for the main process.
-func (t *task) mountShared(sandbox string) error {
-	source := sandboxVolume
-	if t.hasFolder {
-		source = filepath.Join(source, t.id)
-	}
-	if _, err := rootfs.BindOver(sandbox, source); err != nil {
+// mountShared gives a guest the task's sandbox, volumes, host name and name resolution.
+func (t *task) mountShared() error {
+	if err := t.mountVolumes(sandboxVolume); err != nil {
 		return err
-	}
-	for _, v := range t.volumes { // mounts below the sandbox, which BindOver has left out
-		dir := api.VolumeDir(v.Name)
-		if _, err := rootfs.BindOver(filepath.Join(sandbox, dir), filepath.Join(source, dir)); err != nil {
-			return err
-		}
 	}
 	if err := unix.Unmount(sandboxVolume, unix.MNT_DETACH); err != nil {
 		return fmt.Errorf("hide the executor's sandbox: %w", err)
 	}
-	if t.hasFolder { // the parent may be the container's own sandbox, which other users cannot traverse
-		if err := os.Chmod(filepath.Dir(sandbox), 0o711); err != nil {
+	if t.isConfined() {
+		if err := errors.Join(process.JoinNamespaces(t.thread.ID, "ipc", "uts"), t.coverNameFiles(nil)); err != nil {
 			return err
 		}
 	}
-	if err := t.mountGuestVolumes(sandbox); err != nil {
-		return err
-	}
-	if hosts := t.definition.Spec.ExtraHosts; len(hosts) > 0 {
-		if _, err := rootfs.AddHosts(hosts); err != nil {
-			return fmt.Errorf("extra_hosts: %w", err)
-		}
-	}
-	return nil
-}
-
-func (t *task) mountGuestVolumes(sandbox string) error {
-	if t.definition.Image == nil {
-		return t.checkVolumePaths() // the links in the sandbox work here, too
-	}
-	for _, s := range t.sandboxMounts() {
-		if _, err := rootfs.BindOver(s.path, filepath.Join(sandbox, s.dir), s.submounts...); err != nil {
-			return err
-		}
-	}
-	return t.exposeVolumes()
+	return t.checkVolumePaths()
 }
 
 // guestUser returns the user of a guest. If the job sets a user, all images use that UID. The same applies if the main

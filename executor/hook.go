@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -64,13 +63,12 @@ func (t *task) runHook(h api.Hook, env []string) (problem string) {
 		t.processes.set(h.Name, func(m *processEntry) { m.setExit(api.ProcessFailed, nil, err.Error()) })
 		return err.Error()
 	}
-	c, cleanup, err := t.hookCommand(h, logs)
+	c, cleanup, err := t.hookCommand(h, logs, env)
 	if err != nil {
 		t.processes.set(h.Name, func(m *processEntry) { m.setExit(api.ProcessFailed, nil, err.Error()) })
 		return err.Error()
 	}
 	defer cleanup()
-	c.Env = slices.Concat(c.Env, env)
 	start = time.Now()
 	for failures := 0; ; failures++ {
 		p, err := t.children.Start(c)
@@ -111,7 +109,9 @@ func (t *task) runHook(h api.Hook, env []string) (problem string) {
 const hookPullTimeout = 10 * time.Minute
 
 // hookCommand calls auxCommand for a hook, and cancels the image pull if it exceeds the task's stop budget.
-func (t *task) hookCommand(h api.Hook, logs *process.Logs) (c process.Command, cleanup func(), err error) {
+func (t *task) hookCommand(
+	h api.Hook, logs *process.Logs, env []string,
+) (c process.Command, cleanup func(), err error) {
 	if h.Image != "" {
 		t.budget.startStage(hookPullTimeout, time.Now())
 		defer func() { t.budget.startStage(h.Timeout.Std(), time.Now()) }()
@@ -121,8 +121,7 @@ func (t *task) hookCommand(h api.Hook, logs *process.Logs) (c process.Command, c
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		c, cleanup, err = t.auxCommand(ctx, api.Guest{Name: h.Name, Image: &h.Image, Command: h.Command, Args: h.Args},
-			logs)
+		c, cleanup, err = t.auxCommand(ctx, h.Name, h.Image, invocation{h.Command, h.Entrypoint, h.Args}, logs, env...)
 	}()
 	if !t.budget.wait(done, time.Now(), hookPullTimeout) {
 		cancel(errors.New("timed out pulling its image"))

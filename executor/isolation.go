@@ -35,6 +35,12 @@ func (t *task) checkSettings() error {
 		setting = "extra_hosts"
 	case len(spec.Capabilities) > 0:
 		setting = "capabilities"
+	case len(spec.DropCapabilities) > 0:
+		setting = "drop_capabilities"
+	case spec.Hostname != "":
+		setting = "hostname"
+	case spec.DNS != nil:
+		setting = "dns"
 	default:
 		return nil
 	}
@@ -44,7 +50,7 @@ func (t *task) checkSettings() error {
 // isolate prepares the capabilities, resource limits and network of the task's processes.
 func (t *task) isolate() (err error) {
 	spec := &t.definition.Spec
-	t.isolation.Capabilities, err = extraCapabilities(spec)
+	t.isolation.Capabilities, err = capabilities(spec)
 	if err != nil {
 		return err
 	}
@@ -62,13 +68,20 @@ func (t *task) isolate() (err error) {
 		return fmt.Errorf("network: none is not possible on this agent: %w; "+
 			"its executors need CAP_SYS_ADMIN and CAP_NET_ADMIN", err)
 	}
-	t.undos = append(t.undos, t.isolation.Network.Close)
 	return nil
 }
 
-func extraCapabilities(spec *api.Spec) (set process.Capabilities, err error) {
+func capabilities(spec *api.Spec) (set process.Capabilities, err error) {
 	if spec.Privileged {
 		return process.AllCapabilities, nil
+	}
+	set = process.DefaultCapabilities
+	for _, text := range spec.DropCapabilities {
+		if _, number := api.ParseCapability(text); number >= 0 {
+			set &^= 1 << number
+		} else { // ALL
+			set = 0
+		}
 	}
 	for _, text := range spec.Capabilities {
 		_, number := api.ParseCapability(text)
@@ -81,17 +94,17 @@ func extraCapabilities(spec *api.Spec) (set process.Capabilities, err error) {
 	return set, nil
 }
 
-// protectRoot makes the image read-only for as long as the task runs, if the job asks for it.
+// protectRoot makes the image read-only, if the job asks for it.
 func (t *task) protectRoot() error {
 	if !t.definition.Spec.ReadOnlyRoot || t.definition.Image == nil {
 		return nil
 	}
 	for _, dir := range append([]string{"/tmp"}, t.definition.Image.Volumes...) {
-		if err := t.undoAtEnd(rootfs.KeepWritable(dir)); err != nil {
+		if err := rootfs.KeepWritable(dir); err != nil {
 			return fmt.Errorf("read_only_root: keep %s writable: %w", dir, err)
 		}
 	}
-	if err := t.undoAtEnd(rootfs.MakeReadOnly()); err != nil {
+	if err := rootfs.MakeReadOnly(); err != nil {
 		return fmt.Errorf("read_only_root: %w", err)
 	}
 	return nil

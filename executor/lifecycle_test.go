@@ -133,7 +133,7 @@ func TestTask_Environment(t *testing.T) {
 		"PERIGEE_JOB": "web/devel/hello", "PERIGEE_INSTANCE": "2", "PERIGEE_TASK": "task-1", "PERIGEE_DEPLOY": "7",
 		"PERIGEE_HOST": "agent-1.example", "PERIGEE_ATTEMPT": "3", "PERIGEE_RUN": "run-9",
 		"PERIGEE_VALUES": r.sandbox + "/perigee-values",
-		"PORT":           "31005", "PORT_HTTP": "31005", "PORT_ADMIN_PORT": "31006", "PARAM_INPUT_FILE": "a b",
+		"PORT":           "1", "PORT_HTTP": "31005", "PORT_ADMIN_PORT": "31006", "PARAM_INPUT_FILE": "a b",
 		"HOME": r.sandbox, "TMPDIR": r.sandbox + "/tmp", "MESOS_SANDBOX": r.sandbox, "SHELL": "/bin/sh",
 		"COLOR": "blue", "LANG": "C.UTF-8", "LC_ALL": "C", "TZ": "Asia/Tokyo", "NO_PROXY": "a, b",
 	}, env)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/artifact"
 	"github.com/perigee-sched/perigee/executor/execserver"
 	"github.com/perigee-sched/perigee/executor/process"
@@ -15,13 +16,14 @@ import (
 
 // shared is the state that all tasks of an executor share.
 type shared struct {
-	retireAt  time.Time            // when the executor stops accepting tasks
-	idleTimer *time.Timer          // releases memory after idleReleaseDelay
-	verified  artifact.Verified    // artifacts that need not be verified again
-	execs     *execserver.Server   // runs the commands of `perigee exec`
-	pinErr    error                // why this program is not at pinnedProgram
-	container *containerSetup      // for tasks in a container image
-	limit     *process.MemoryLimit // nil if the container has no memory cgroup
+	retireAt    time.Time            // when the executor stops accepting tasks
+	idleTimer   *time.Timer          // releases memory after idleReleaseDelay
+	verified    artifact.Verified    // artifacts that need not be verified again
+	execs       *execserver.Server   // runs the commands of `perigee exec`
+	pinErr      error                // why this program is not at pinnedProgram
+	initProgram string               // pinnedProgram for children in any namespace
+	container   *containerSetup      // for tasks in a container image
+	limit       *process.MemoryLimit // nil if the container has no memory cgroup
 }
 
 func newShared(lifetime time.Duration) *shared {
@@ -33,12 +35,16 @@ func newShared(lifetime time.Duration) *shared {
 	}
 }
 
-// mayLinger reports whether another task may follow this one. Tasks with a disk limit need their own
-// executor, because agents measure the sandbox as a whole. Lingering also ends after some time, because
-// agents do not remove files of a running executor.
+// wantsToLinger reports whether the executor should wait for another task. Agents measure a sandbox as a whole for a
+// disk limit, and remove no files of a running executor.
+func (t *task) wantsToLinger() bool {
+	return t.definition.Linger > 0 && t.definition.Spec.Needs().Disk == 0 && time.Now().Before(t.retireAt)
+}
+
+// mayLinger reports whether the ended task has left the container fit for another.
 func (t *task) mayLinger() bool {
-	return t.definition.Linger > 0 && t.definition.Spec.Needs().Disk == 0 &&
-		time.Now().Before(t.retireAt) && !t.leavesMemory() && !t.hasDisplacedFiles()
+	shares := t.definition.Image == nil || t.definition.Spec.Isolation == api.IsolationShared
+	return t.wantsToLinger() && (t.hasOverlay || shares && !t.hasDisplacedFiles()) && !t.leavesMemory()
 }
 
 // isLingering reports whether the last update announced that the executor waits for another task.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/executor/enter"
 	"github.com/perigee-sched/perigee/executor/nested"
+	"github.com/perigee-sched/perigee/executor/pid1"
 	"github.com/perigee-sched/perigee/executor/process"
 )
 
@@ -27,6 +28,9 @@ func Main() int {
 	}
 	if nested.IsInvocation(os.Args[1:]) {
 		return nested.Main(os.Args[1:])
+	}
+	if len(os.Args) > 1 && os.Args[1] == pid1.Verb {
+		return pid1.Main(os.Args[2:])
 	}
 	if len(os.Args) > 1 {
 		fmt.Fprintln(os.Stderr, "perigee-executor takes no arguments: a Mesos agent starts it, "+

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,15 +63,20 @@ func (t *task) listenPorts() map[string]uint32 {
 	return ports
 }
 
-// dial connects to a TCP port of the task on loopback. In a bridge network, it also tries the container's address.
+// dial connects to a TCP port of the task on loopback. If that is refused, it tries the address that gets traffic:
+// the container's in a bridge network, and else the agent's.
 func (t *task) dial(ctx context.Context, address string) (net.Conn, error) {
 	if network := t.isolation.Network; network != nil {
 		return network.Dial(ctx, address)
 	}
 	conn, err := health.Dial(ctx, address)
-	if t.container.address != "" && errors.Is(err, syscall.ECONNREFUSED) {
-		_, port, _ := net.SplitHostPort(address)
-		return health.Dial(ctx, net.JoinHostPort(t.container.address, port))
+	if !errors.Is(err, syscall.ECONNREFUSED) {
+		return conn, err
+	}
+	host, port, _ := net.SplitHostPort(address)
+	agent, _, _ := net.SplitHostPort(t.config.Agent.Endpoint)
+	if other := cmp.Or(t.container.address, agent); other != host {
+		return health.Dial(ctx, net.JoinHostPort(other, port))
 	}
 	return conn, err
 }

@@ -25,7 +25,7 @@ func (t *task) oneOffVolume(purpose api.OneOff) *api.AttachedVolume {
 
 // verifyVolume is all that a task does before a volume is destroyed. It starts no process.
 func (t *task) verifyVolume(v api.AttachedVolume) outcome {
-	if err := volume.CheckErasable(filepath.Join(t.config.Agent.Sandbox, api.VolumeDir(v.Name)), v); err != nil {
+	if err := volume.CheckErasable(filepath.Join(t.containerSandbox(), api.VolumeDir(v.Name)), v); err != nil {
 		return outcome{state: agent.Failed, message: err.Error()}
 	}
 	return outcome{state: agent.Finished, message: "the disk has no other data than volume " + v.ID}
@@ -34,7 +34,7 @@ func (t *task) verifyVolume(v api.AttachedVolume) outcome {
 // serveOneCommand takes the place of the main process for `perigee volume exec`. It ends with the session, so the
 // volume is released even if the client or its scheduler disappears.
 func (t *task) serveOneCommand(ctx context.Context) outcome {
-	sibling := t.command("")
+	sibling := t.command(t.logs)
 	for _, v := range t.volumes {
 		if v.OneOff == api.OneOffExec {
 			sibling.Dir = v.path

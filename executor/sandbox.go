@@ -49,8 +49,11 @@ func (t *task) openSandbox(ctx context.Context) error {
 			}
 		}
 	}
-	if t.definition.Image != nil {
-		return errors.Join(t.mountPrivateDirs(), makeWorkDir(t.workDir(), t.user), t.checkShell())
+	switch {
+	case t.isConfined():
+		return errors.Join(t.shareFolder(), t.openNamespaces())
+	case t.definition.Image != nil:
+		return t.checkScratchVolumes()
 	}
 	return nil
 }
@@ -129,27 +132,4 @@ func (t *task) makeUserDir(dir string) error {
 		return fmt.Errorf("make %s in the sandbox: %w", dir, err)
 	}
 	return nil
-}
-
-// command returns a shell command for line that writes to the logs of the main process.
-func (t *task) command(line string) process.Command { return t.commandWithLogs(line, t.logs) }
-
-// commandWithLogs returns a shell command for line that writes to logs.
-func (t *task) commandWithLogs(line string, logs *process.Logs) process.Command {
-	sandbox := t.config.Agent.Sandbox
-	common := commonEnvironment(sandbox, t.user, t.config.Environment)
-	if t.definition.Image != nil {
-		common = t.imageEnvironment(t.definition.Image, t.home, t.container.certificates)
-	}
-	return process.Command{
-		Args:      process.Shell(line),
-		Dir:       t.workDir(),
-		Env:       t.environment(common, t.secretsDir),
-		User:      t.user,
-		Stdout:    logs.Stdout(),
-		Stderr:    logs.Stderr(),
-		Isolation: t.isolation,
-		Limit:     t.limit,
-		Confined:  t.definition.Image != nil && os.Getuid() == 0,
-	}
 }

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log"
 	"os"
@@ -49,11 +50,31 @@ func (t *task) fetchSecrets(ctx context.Context) (err error) {
 		t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
 	}
 	log.SetOutput(maskingWriter{t.secrets, os.Stderr})
-	t.secretsDir, _, err = t.secrets.WriteFiles(t.user)
+	err = t.thread.Do(func() error {
+		access, err := t.secretsAccess(t.user, t.isConfined())
+		if err == nil {
+			t.secretsDir, _, err = t.secrets.WriteFiles(access)
+		}
+		return err
+	})
 	if err != nil || t.secretsDir == "" {
 		return err
 	}
 	return t.root.Symlink(t.secretsDir, secretsLink)
+}
+
+// secretsAccess returns who may read the secret files in the calling thread's image. With an error, it still has the
+// owners that the image knows.
+func (t *task) secretsAccess(user process.User, confined bool) (a secrets.Access, err error) {
+	a = secrets.Access{Owner: user, Owners: map[string]process.User{}, Private: confined && !t.hasAgentsSharedMemory()}
+	for name, secret := range t.definition.Spec.Secrets {
+		if owner, lookupErr := lookupOwner(secret.Owner, user); lookupErr != nil {
+			err = fmt.Errorf("secret %s: %w", name, lookupErr)
+		} else {
+			a.Owners[name] = owner
+		}
+	}
+	return a, err
 }
 
 // removeSecrets deletes the task's secret files and revokes its leases.

@@ -180,8 +180,7 @@ func (m *processEntry) setExit(state api.ProcessState, exit *process.Exit, messa
 // runOnce runs the process until it exits, becomes unhealthy or is stopped. It returns the exit status and a
 // description. The status is nil if the process did not start or was unhealthy.
 func (s *sidecar) runOnce() (*process.Exit, string) {
-	c, cleanup, err := s.t.auxCommand(s.ctx, api.Guest{Name: s.Name, Image: &s.Image, Command: s.Command, Args: s.Args},
-		s.logs)
+	c, cleanup, err := s.t.auxCommand(s.ctx, s.Name, s.Image, invocation{s.Command, s.Entrypoint, s.Args}, s.logs)
 	if err != nil {
 		if guestErr := new(guestError); !s.started && s.ctx.Err() == nil && errors.As(err, &guestErr) {
 			s.fatal = true
@@ -201,6 +200,7 @@ func (s *sidecar) runOnce() (*process.Exit, string) {
 		return nil, err.Error()
 	}
 	log.Printf("started sidecar %s as process %d", s.Name, p.Pid)
+	c = beside(c, p)
 	s.t.siblings.Store(s.Name, execserver.Sibling{Command: c, Done: p.Done()})
 	defer s.t.siblings.Delete(s.Name)
 	ctx, unhealthy := context.WithCancelCause(s.ctx)
@@ -239,15 +239,11 @@ func (s *sidecar) runOnce() (*process.Exit, string) {
 
 // watchHealth runs health checks until ctx is done. It returns the reason to stop the process, or "".
 func (s *sidecar) watchHealth(ctx context.Context, template process.Command) string {
-	template.Name, template.Path, template.Stdout, template.Stderr = "", "", nil, nil
-	o := health.Options{
-		Health: *s.Health, Ports: s.t.listenPorts(), Dial: s.t.dial, Children: s.t.children, Command: template,
-		AfterCheck: releaseGarbage,
-	}
+	o := health.Options{Health: *s.Health, Dial: s.t.dial, Command: template}
 	if !s.isReady() {
 		o.Health.Startup = max(s.Health.Startup-api.Duration(time.Since(s.startedAt)), 1)
 	}
-	checker, err := health.NewChecker(o)
+	checker, err := s.t.newChecker(o)
 	if err != nil {
 		return err.Error()
 	}

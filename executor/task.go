@@ -14,9 +14,9 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
 	"github.com/perigee-sched/perigee/executor/artifact"
-	"github.com/perigee-sched/perigee/executor/health"
 	"github.com/perigee-sched/perigee/executor/pexroot"
 	"github.com/perigee-sched/perigee/executor/process"
+	"github.com/perigee-sched/perigee/executor/rootfs"
 	"github.com/perigee-sched/perigee/executor/secrets"
 )
 
@@ -65,7 +65,10 @@ type task struct {
 	siblings sync.Map // execserver.Sibling by the name of a running sidecar, or "" for the main process
 
 	isolation    process.Isolation
-	undos        []func() error    // see restoreContainer
+	thread       *process.Thread   // in the task's namespaces; nil unless it is confined
+	hasOverlay   bool              // its changes to the image go to layerDir
+	sharedInit   *process.Process  // see startSharedInit
+	nameFiles    map[string][]byte // see rootfs.ReadNameFiles
 	scratchPaths []string          // where directories of the sandbox are mounted in the image
 	imageFiles   map[string]string // resolved paths of the job's files in the image, by name
 
@@ -176,9 +179,9 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	_ = t.killRemaining() // tearDown retries
 	t.collectValues(&o)
 	if o.state == agent.Failed {
-		o.message = withLastLine(o.message, cmp.Or(o.logs, t.logs))
+		o.message = withLastLine(o.message, cmp.Or(o.logs, t.logs)) + t.imageAdvice(t.logs.LastStderrLine())
 	}
-	t.diagnoseVolumes(&o)
+	_ = t.thread.Do(func() error { t.diagnoseVolumes(&o); return nil })
 	o.message = t.secrets.Mask(o.message + o.downSidecars)
 	t.runHooks(&o)
 	t.reportLateValues(&o)
@@ -212,10 +215,19 @@ func (t *task) provision(ctx context.Context) error {
 	if err := t.fetch(ctx); err != nil {
 		return err
 	}
+	return errors.Join(t.thread.Do(t.finishFiles), t.isolate())
+}
+
+// finishFiles completes the files that the task sees, after its artifacts.
+func (t *task) finishFiles() error {
 	if err := t.writeFiles(); err != nil {
 		return err
 	}
-	return errors.Join(t.protectRoot(), t.exposeVolumes(), t.isolate())
+	err := errors.Join(t.exposeVolumes(), t.makeWorkDir(t.workDir(), t.user, t.definition.Image != nil), t.checkShell())
+	if err != nil || !t.isConfined() {
+		return err
+	}
+	return errors.Join(t.protectRoot(), rootfs.ShareMounts())
 }
 
 // fetch opens the cache and PEX_ROOT, and fetches the task's artifacts into the sandbox.
@@ -258,7 +270,9 @@ func (t *task) runSetup(ctx context.Context) *outcome {
 	t.report(agent.Starting, api.Report{Phase: api.PhasePrepare}, "")
 	for i, line := range setup {
 		label := fmt.Sprintf("setup step %d of %d (%s)", i+1, len(setup), shorten(line))
-		p, err := t.children.Start(t.command(line))
+		c := t.command(t.logs)
+		c.Args, c.IsShellLine = process.Shell(line), true
+		p, err := t.children.Start(c)
 		if err != nil {
 			return &outcome{state: agent.Failed, message: fmt.Sprintf("%s: %v", label, err)}
 		}
@@ -282,27 +296,27 @@ func (t *task) runMain(ctx context.Context) outcome {
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	checker, err := t.newChecker()
-	if err != nil {
-		return t.errorOutcome(ctx, err)
-	}
 	main, err := t.mainCommand()
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
-	main.Name = api.MainProcess
+	checker, err := t.mainChecker(beside(main, nil))
+	if err != nil {
+		return t.errorOutcome(ctx, err)
+	}
 	p, err := t.children.Start(main)
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
 	t.startedAt = time.Now()
 	log.Printf("started process %d as %s", p.Pid, t.user.Name)
-	defer t.serveExec(t.command(""))()
+	defer t.serveExec(beside(main, p))()
 	t.report(agent.Running, api.Report{Phase: api.PhaseRun}, "")
 	t.programCopy.Go(t.cacheProgram)
 	t.releaseIdleMemory()
 	var checks sync.WaitGroup
 	if checker != nil {
+		checker.RunBeside(p)
 		checks.Go(func() {
 			if reason := checker.Run(ctx, t.reportHealth); reason != "" {
 				fail(&abortError{message: reason})
@@ -319,38 +333,6 @@ func (t *task) runMain(ctx context.Context) outcome {
 	fail(nil)
 	checks.Wait()
 	return o
-}
-
-func (t *task) newChecker() (*health.Checker, error) {
-	spec := &t.definition.Spec
-	if spec.Health == nil {
-		return nil, nil
-	}
-	o := health.Options{
-		Health: *spec.Health, Ports: t.listenPorts(), Children: t.children, Command: t.command(""),
-		AfterCheck: releaseGarbage,
-	}
-	o.Host = t.container.address
-	if o.Host == "" { // in a bridge network, only the address that gets traffic counts
-		o.Dial = t.dial
-	}
-	o.Command.Stdout, o.Command.Stderr = nil, nil
-	if spec.Ready != nil {
-		o.Successes = spec.Ready.Successes
-	}
-	return health.NewChecker(o)
-}
-
-func (t *task) reportHealth(v health.Verdict) {
-	r := api.Report{Phase: api.PhaseRun, Successes: v.Successes, Failures: v.Failures, Check: v.CheckError}
-	if !v.ReportHealth {
-		log.Printf("not healthy yet: %s", v.CheckError)
-		t.report(agent.Running, r, "")
-		return
-	}
-	log.Printf("healthy: %v %s", v.Healthy, v.FailReason)
-	t.reportStatus(agent.Status{State: agent.Running, Message: v.FailReason, Healthy: &v.Healthy}, r)
-	t.releaseIdleMemory()
 }
 
 // watch waits until a process exits, or stops it when ctx is done.

@@ -50,7 +50,7 @@ func (t *task) openVolumes(ctx context.Context) error {
 }
 
 func (t *task) openVolume(ctx context.Context, attached api.AttachedVolume, path string) error {
-	sandbox, inImage := t.config.Agent.Sandbox, t.definition.Image != nil
+	sandbox, inImage := t.containerSandbox(), t.definition.Image != nil
 	v, err := volume.Open(filepath.Join(sandbox, api.VolumeDir(attached.Name)), attached)
 	if err != nil {
 		return err
@@ -63,6 +63,9 @@ func (t *task) openVolume(ctx context.Context, attached api.AttachedVolume, path
 		return err
 	}
 	v.KeepsOwners = t.oneOffVolume(api.OneOffExec) != nil
+	if t.isConfined() {
+		v.Initial = new(rootfs.VolumeDir(path, t.user))
+	}
 	return v.Prepare(ctx, t.user, inImage)
 }
 
@@ -86,15 +89,12 @@ func (t *task) lockVolume(ctx context.Context, v *volume.Volume) error {
 	return err
 }
 
-// exposeVolumes leaves each volume's data at its path, and nothing else of the volume in the task's reach. It runs after
-// everything that could take the path.
+// exposeVolumes leaves each volume's data at its path. It runs after everything that could take the path.
 func (t *task) exposeVolumes() (err error) {
 	sandbox := t.config.Agent.Sandbox
 	for _, v := range t.volumes {
 		if t.definition.Image == nil {
 			err = os.Symlink(filepath.Join(sandbox, api.VolumeDataDir(v.Name)), v.path)
-		} else if os.Getuid() == 0 {
-			err = rootfs.Mask(filepath.Join(sandbox, api.VolumeDir(v.Name)))
 		}
 		if errors.Is(err, fs.ErrExist) {
 			return fmt.Errorf("volume %s: an artifact has created %s in the sandbox: choose another path, "+

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/perigee-sched/perigee/executor/nested"
 	"github.com/perigee-sched/perigee/executor/process"
 )
 
@@ -25,16 +24,14 @@ type procAttrs struct {
 	Capabilities process.Capabilities
 	Rlimits      []process.Rlimit
 	Confined     bool
-	Guest        int      // init process of a sidecar's own container; 0 for the executor's container
+	Beside       int      // the process whose namespaces the wrapper must join, or 0
 	network      *os.File // the task's network namespace; nil if it is the executor's
 }
 
 func attrsOf(c process.Command) procAttrs {
-	a := procAttrs{
-		Dir: c.Dir, Env: c.Env, User: c.User, Capabilities: c.Capabilities, Rlimits: c.Rlimits, Confined: c.Confined,
-	}
-	if guest, ok := c.Container.(*nested.Namespace); ok {
-		a.Guest = guest.Init
+	a := procAttrs{Dir: c.Dir, Env: c.Env, User: c.User, Capabilities: c.Capabilities, Rlimits: c.Rlimits}
+	if c.Container != nil {
+		a.Confined, a.Beside = true, c.Beside.Pid
 	}
 	return a
 }
@@ -51,9 +48,7 @@ func readAttrs(verb, task string) (attrs procAttrs, err error) {
 	case agentVerb:
 		return queryAttrs(SocketDir(os.Getenv("PERIGEE_CACHE")), task)
 	case agentVerbInImage:
-		attrs, err = queryAttrs(ImageSocketDir, task)
-		attrs.Confined = os.Getuid() == 0
-		return attrs, err
+		return queryAttrs(ImageSocketDir, task)
 	}
 	pipe := os.NewFile(3, "pipe")
 	defer pipe.Close()

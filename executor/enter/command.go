@@ -1,6 +1,7 @@
 package enter
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -14,7 +15,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/executor/nested"
 	"github.com/perigee-sched/perigee/executor/process"
 )
 
@@ -40,41 +40,80 @@ func Main(args []string) int {
 		fmt.Fprintf(os.Stderr, "perigee-executor %s needs a task and a command\n", args[0])
 		return statusRejected
 	}
-	runtime.LockOSThread() // capabilities belong to a thread, and the command inherits those of this one
-	s, err := newSession(args[0], args[1])
+	runtime.LockOSThread() // namespaces belong to a thread, and the command inherits those of this one
+	status, err := run(args[0], args[1], args[2:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return statusRejected
 	}
-	done := make(chan struct{})
-	defer close(done)
-	go truncateCopies(s.copies, done)
+	return status
+}
+
+func run(verb, task string, command []string) (status int, err error) {
+	attrs, err := readAttrs(verb, task)
+	if err == nil && attrs.network != nil {
+		err = process.JoinNetwork(attrs.network)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if id := os.Getenv(api.SessionVariable); id != "" && attrs.Sandbox != "" {
+		copies, err := unlinkCopies(attrs.Sandbox, id)
+		if err != nil {
+			return 0, err
+		}
+		done := make(chan struct{})
+		defer close(done)
+		go truncateCopies(copies, done)
+	}
+	if attrs.Beside != 0 {
+		return runInContainer(attrs, task, command)
+	}
+	s, err := newSession(attrs)
+	if err != nil {
+		return 0, err
+	}
 	fmt.Fprint(os.Stderr, api.EnteredTask)
-	return s.run(args[2:])
+	return s.run(command), nil
+}
+
+// runInContainer starts a second wrapper in the task's namespaces. A process cannot move to another PID namespace, and
+// inherits orphans only in its own.
+func runInContainer(attrs procAttrs, task string, command []string) (status int, err error) {
+	program, programErr := process.OpenProgram("/proc/self/exe")
+	r, w, pipeErr := os.Pipe()
+	err = errors.Join(programErr, pipeErr, process.JoinNamespaces(attrs.Beside, "mnt", "pid", "ipc", "uts"))
+	if err != nil {
+		return 0, fmt.Errorf("enter the container of task %s: %w", task, err)
+	}
+	attr := process.ChildAttr{JoinsPID: true}
+	attr.Files, attr.Sys = []uintptr{0, 1, 2, r.Fd()}, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	pid, err := process.ForkExec(program, append([]string{os.Args[0], Verb, task}, command...), &attr)
+	if err != nil {
+		return 0, fmt.Errorf("start a process in task %s: %w", task, err)
+	}
+	r.Close()
+	attrs.Beside = 0
+	_ = json.NewEncoder(w).Encode(attrs) // fails only if the wrapper has ended
+	w.Close()
+	exit, err := process.WaitFor(pid)
+	return exit.Code(), err
 }
 
 // session is one command inside of a task.
 type session struct {
 	procAttrs
-	copies   []*os.File // the agent's copies of the output
-	terminal *terminal  // nil without one
+	terminal *terminal // nil without one
 }
 
 // newSession gives this process the limits of a task, and prepares to start a command there.
-func newSession(verb, task string) (*session, error) {
-	attrs, err := readAttrs(verb, task)
-	if err != nil {
-		return nil, err
-	}
-	s := &session{procAttrs: attrs}
-	if err := s.isolateThread(); err != nil {
-		return nil, err
-	}
-	if id := os.Getenv(api.SessionVariable); id != "" && attrs.Sandbox != "" {
-		s.copies, err = unlinkCopies(attrs.Sandbox, id)
-		if err != nil {
+func newSession(attrs procAttrs) (s *session, err error) {
+	s = &session{procAttrs: attrs}
+	if s.Confined {
+		if err := process.EnterDir(s.Dir); err != nil {
 			return nil, err
 		}
+		s.Dir = ""
 	}
 	if term.IsTerminal(0) {
 		s.terminal, err = openTerminal(attrs.User)
@@ -96,26 +135,6 @@ func newSession(verb, task string) (*session, error) {
 		return nil, err
 	}
 	return s, process.SetNonDumpable() // the environment can have the executor's token
-}
-
-// isolateThread gives the processes that this thread starts the task's network, files and capabilities.
-func (s *session) isolateThread() error {
-	if s.network != nil {
-		if err := process.JoinNetwork(s.network); err != nil {
-			return err
-		}
-	}
-	if s.Guest != 0 {
-		if err := nested.JoinMountNamespace(s.Guest); err != nil {
-			return fmt.Errorf("enter the sidecar's container: %w", err)
-		}
-	}
-	if !s.Confined {
-		return nil
-	}
-	dir := s.Dir
-	s.Dir = "."
-	return errors.Join(process.Confine(s.Capabilities), process.EnterDir(dir))
 }
 
 // chownPipes gives user the wrapper's pipes, so that the command can open them by name, such as /dev/stderr.
@@ -161,16 +180,16 @@ func (s *session) start(command []string) (pid int, err error) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return 0, fmt.Errorf("become a subreaper: %w", err)
 	}
-	attr := &syscall.ProcAttr{
-		Dir: s.Dir, Env: s.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Credential: s.User.Credential()},
-	}
+	attr := &process.ChildAttr{Rlimits: s.Rlimits, Confined: s.Confined, Capabilities: s.Capabilities}
+	attr.Dir, attr.Env, attr.Files = s.Dir, s.Env, []uintptr{0, 1, 2}
+	attr.Sys = &syscall.SysProcAttr{Credential: s.User.Credential(s.Confined)}
 	if s.terminal != nil {
 		fd := s.terminal.command.Fd()
 		attr.Files, attr.Sys.Setsid, attr.Sys.Setctty = []uintptr{fd, fd, fd}, true, true
 	}
 	name := command[0]
 	if strings.Contains(name, "/") {
-		return process.ForkExec(name, command, attr, s.Rlimits)
+		return process.ForkExec(name, command, attr)
 	}
 	err = unix.ENOENT
 	for _, v := range s.Env {
@@ -186,7 +205,7 @@ func (s *session) start(command []string) (pid int, err error) {
 			if _, statErr := os.Stat(program); statErr != nil {
 				continue
 			}
-			if pid, err = process.ForkExec(program, command, attr, s.Rlimits); err == nil {
+			if pid, err = process.ForkExec(program, command, attr); err == nil {
 				return pid, nil
 			}
 		}

@@ -14,12 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/executor/process"
-	"github.com/perigee-sched/perigee/executor/rootfs"
 )
 
 // A wrapper that an agent has started queries the executor over a Unix socket named after the task, in a directory that
-// only the executor's user can access. In an image, a task may run as that user, with fewer capabilities, and would
-// gain more by replacing the socket. So the directory is a read-only mount there.
+// only the executor's user can access.
 
 // The first argument of such a wrapper, without and with an image. The others are as for Verb.
 const (
@@ -30,24 +28,11 @@ const (
 // SocketDir returns the socket directory of the executors that use the given cache directory.
 func SocketDir(cache string) string { return filepath.Join(cache, "enter") }
 
-// ImageSocketDir is the socket directory in a container with an image. /dev is not part of the image.
+// ImageSocketDir is the socket directory in a container with an image. Tasks have another /dev.
 const ImageSocketDir = "/dev/perigee"
-
-// sealedImageDir is this process's writable view of ImageSocketDir, nil unless that is sealed.
-var sealedImageDir *os.File
-
-// SealImageSocketDir makes ImageSocketDir read-only for tasks. An executor that runs as root must call it before any
-// job code runs.
-func SealImageSocketDir() (err error) {
-	sealedImageDir, err = rootfs.Seal(ImageSocketDir)
-	return err
-}
 
 // openSocketDir opens a socket directory for the executor, and creates it if necessary.
 func openSocketDir(dir string) (*os.File, error) {
-	if dir == ImageSocketDir && sealedImageDir != nil {
-		return os.Open(address(sealedImageDir, "."))
-	}
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ type Task struct {
 // Sibling is the process beside which a command runs, with the same user, environment and container.
 type Sibling struct {
 	Command process.Command
-	Done    <-chan struct{} // kills the command when it is closed; may be nil
+	Done    <-chan struct{} // kills the command when it is closed; nil for the main process
 }
 
 // target is a task with its commands.
@@ -75,23 +75,17 @@ func (t *target) start(request execstream.Command, hangup <-chan struct{}) (*com
 		return nil, err
 	}
 	defer files.child.close()
-	parent := make(thread)
-	t.supervisors.Go(parent.run)
 	w := t.Wrapper
-	w.Args, w.Terminal, w.Container = slices.Concat(w.Args, request.Args), request.Terminal, parent
+	w.Args, w.Terminal = slices.Concat(w.Args, request.Args), request.Terminal
 	w.Stdin, w.Stdout, w.Stderr = files.child.in, files.child.out, files.child.err
 	p, err := t.startWrapper(w, sibling)
 	if err != nil {
-		close(parent)
 		files.own.close()
 		return nil, err
 	}
 	c := &command{Process: p, stdio: files, done: make(chan struct{})}
 	t.running++
-	t.supervisors.Go(func() {
-		defer close(parent)
-		t.supervise(c, hangup, sibling.Done)
-	})
+	t.supervisors.Go(func() { t.supervise(c, hangup, sibling) })
 	return c, nil
 }
 
@@ -112,18 +106,21 @@ func (t *target) startWrapper(wrapper process.Command, sibling Sibling) (*proces
 }
 
 // supervise waits until a command has exited or must be killed.
-func (t *target) supervise(c *command, hangup, siblingDone <-chan struct{}) {
+func (t *target) supervise(c *command, hangup <-chan struct{}, sibling Sibling) {
 	defer close(c.done)
 	select {
 	case <-c.Done():
 	case <-hangup:
-	case <-siblingDone:
+	case <-sibling.Done:
 	case <-t.ended:
 	}
+	const killed = 128 + int(syscall.SIGKILL)
 	if isClosed(c.Done()) {
 		c.status = c.Exit().Code()
+		main := sibling.Command.Beside // the kernel kills the command when PID 1 exits
+		c.taskEnded = c.status == killed && sibling.Done == nil && main != nil && main.IsExiting()
 	} else {
-		c.status, c.taskEnded = 128+int(syscall.SIGKILL), isClosed(t.ended)
+		c.status, c.taskEnded = killed, isClosed(t.ended)
 	}
 	c.KillTree() // also after an exit: a wrapper that somebody else has killed leaves its process group behind
 	t.mu.Lock()
@@ -145,26 +142,4 @@ func isClosed(c <-chan struct{}) bool {
 	default:
 		return false
 	}
-}
-
-// thread forks a wrapper, which needs the executor's capabilities to enter the task. The thread that forks the task's
-// own processes has dropped them from its bounding set. A thread must outlive its child, which would die with it.
-type thread chan func()
-
-// run serves Do until the channel is closed.
-func (t thread) run() {
-	_ = process.OnOwnThread(func() error {
-		for f := range t {
-			f()
-		}
-		return nil
-	})
-}
-
-// Do implements process.Container.
-func (t thread) Do(f func()) error {
-	done := make(chan struct{})
-	t <- func() { f(); close(done) }
-	<-done
-	return nil
 }

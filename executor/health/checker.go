@@ -47,7 +47,7 @@ type Options struct {
 	// Dial connects to the task; by default it is this package's Dial.
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 	Children *process.Children
-	// Command is the template for a command check. Args are filled in.
+	// Command is the process of a command check.
 	Command process.Command
 	// AfterCheck, if not nil, is called between checks.
 	AfterCheck func()
@@ -75,12 +75,14 @@ func NewChecker(o Options) (*Checker, error) {
 	case h.TCP != nil:
 		return c, c.useTCP(*h.TCP)
 	case h.Command != nil:
-		c.command.Args = process.Shell(h.Command.Command)
 		c.check = c.runCommand
 		return c, nil
 	}
 	return nil, errors.New("health: needs http, tcp or command")
 }
+
+// RunBeside puts command checks into the PID namespace of p.
+func (c *Checker) RunBeside(p *process.Process) { c.command.Beside = p }
 
 // Run runs checks until ctx is done or the task has failed. It returns the reason for the failure, or "". It passes
 // reportable verdicts to report, including the final one.
@@ -268,7 +270,8 @@ func (c *Checker) runCommand(ctx context.Context) Result {
 		err = errors.New(exit.String())
 	}
 	err = fmt.Errorf("%w%s", err, formatBody(bytes.NewReader(out)))
-	return Result{Err: fmt.Errorf("command %q: %w", c.health.Command.Command, err)}
+	line := cmp.Or(c.health.Command.Command, strings.Join(c.health.Command.Argv(), " "))
+	return Result{Err: fmt.Errorf("command %q: %w", line, err)}
 }
 
 // rootCause returns the cause of ctx if it is done, and otherwise unwraps a network error.

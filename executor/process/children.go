@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,20 +17,14 @@ import (
 // Children starts processes and reaps all children of the executor, including orphans that it inherits
 // as their subreaper. Nothing else in the program may wait for a child or use os/exec.
 type Children struct {
-	watcher       atomic.Pointer[func([]Sample)]
-	starts        chan startRequest
-	usageRequests chan chan Usage
-	done          chan struct{} // closed when Run returns
-}
+	watcher atomic.Pointer[func([]Sample)]
+	work    chan func()
+	done    chan struct{} // closed when Run returns
 
-type startRequest struct {
-	command Command
-	reply   chan startResult
-}
-
-type startResult struct {
-	process *Process
-	err     error
+	// Only for the thread of Run.
+	null    *os.File
+	running map[int]*Process
+	meter   *meter
 }
 
 // Process is a started child.
@@ -39,7 +34,9 @@ type Process struct {
 	done chan struct{}
 	exit Exit
 
-	stopSignal syscall.Signal
+	stopSignal           syscall.Signal
+	inImage, isShellLine bool
+	tracer               *tracer // nil unless it is PID 1
 }
 
 // Done returns a channel that is closed when the process has exited and was reaped.
@@ -58,7 +55,7 @@ func (p *Process) Signal(s syscall.Signal) error {
 
 // NewChildren returns a Children, which can start processes only while Run is running.
 func NewChildren() *Children {
-	return &Children{starts: make(chan startRequest), usageRequests: make(chan chan Usage), done: make(chan struct{})}
+	return &Children{work: make(chan func()), done: make(chan struct{}), running: map[int]*Process{}}
 }
 
 // Run starts and reaps processes until ctx is done. It does so on a thread of its own. Linux sends a
@@ -81,28 +78,19 @@ func (c *Children) run(ctx context.Context) error {
 	sigchld := make(chan os.Signal, 1)
 	signal.Notify(sigchld, syscall.SIGCHLD)
 	defer signal.Stop(sigchld)
-	running := map[int]*Process{}
-	meter := newMeter()
-	defer meter.next.Stop()
+	c.null, c.meter = null, newMeter()
+	defer c.meter.next.Stop()
 	for {
 		select {
-		case s := <-c.starts:
-			p, err := s.command.fork(null)
-			if err == nil {
-				running[p.Pid] = p
-				meter.start()
-			}
-			s.reply <- startResult{p, err}
+		case f := <-c.work:
+			f()
 		case <-sigchld:
-			reap(running, meter)
-		case <-meter.next.C:
-			procs := meter.sample()
+			c.reap()
+		case <-c.meter.next.C:
+			procs := c.meter.sample()
 			if report := c.watcher.Load(); report != nil {
-				(*report)(sampleNamed(procs, running))
+				(*report)(sampleNamed(procs, c.running))
 			}
-		case reply := <-c.usageRequests:
-			reap(running, meter) // SIGCHLD may still be pending
-			reply <- meter.take()
 		case <-ctx.Done():
 			return nil
 		}
@@ -119,30 +107,49 @@ func (c *Children) Start(command Command) (*Process, error) {
 				name, len(variable), maxVariable)
 		}
 	}
-	s := startRequest{command, make(chan startResult, 1)}
+	p := &Process{
+		name: command.Name, done: make(chan struct{}),
+		stopSignal: command.StopSignal, inImage: command.InImage, isShellLine: command.IsShellLine,
+	}
+	if command.PID1 && command.Container != nil {
+		p.tracer = &tracer{p: p, children: c, held: make(chan struct{})}
+	}
+	err := errors.New("the executor is ending")
+	c.do(func() {
+		p.Pid, err = command.fork(c.null)
+		if err == nil {
+			c.running[p.Pid] = p
+			c.meter.start()
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// do runs f on the thread of Run, unless that has returned.
+func (c *Children) do(f func()) {
+	done := make(chan struct{})
 	select {
-	case c.starts <- s:
-		r := <-s.reply
-		return r.process, r.err
+	case c.work <- func() { f(); close(done) }:
+		<-done
 	case <-c.done:
-		return nil, errors.New("the executor is ending")
 	}
 }
 
 // TakeUsage returns the resource usage since the last call, except that of running processes.
-func (c *Children) TakeUsage() Usage {
-	reply := make(chan Usage, 1)
-	select {
-	case c.usageRequests <- reply:
-		return <-reply
-	case <-c.done:
-		return Usage{}
-	}
+func (c *Children) TakeUsage() (u Usage) {
+	c.do(func() {
+		c.reap() // SIGCHLD may still be pending
+		u = c.meter.take()
+	})
+	return u
 }
 
 // reap reaps all dead children, because one signal may stand for several. Unknown children are inherited
 // orphans.
-func reap(running map[int]*Process, meter *meter) {
+func (c *Children) reap() {
 	for {
 		var status syscall.WaitStatus
 		var rusage syscall.Rusage
@@ -153,10 +160,17 @@ func reap(running map[int]*Process, meter *meter) {
 		if err != nil || pid <= 0 {
 			return
 		}
-		meter.recordExit(&rusage)
-		if p := running[pid]; p != nil {
-			delete(running, pid)
-			p.exit = Exit{status}
+		p := c.running[pid]
+		if status&0xff == 0x7f { // only a traced process reports that it has stopped
+			if p != nil && p.tracer != nil {
+				p.tracer.handleStop(status)
+			}
+			continue
+		}
+		c.meter.recordExit(&rusage)
+		if p != nil {
+			delete(c.running, pid)
+			p.exit.status = cmp.Or(p.exit.status, status) // see tracer.handleStop
 			close(p.done)
 		}
 	}

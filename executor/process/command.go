@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -25,13 +26,16 @@ type Command struct {
 	Extra  *os.File // descriptor 3; nil for none
 	// Terminal gives the process a session of its own, with Stdin as its controlling terminal.
 	Terminal bool
-	// Confined drops the capabilities that root must not have in a container with an image. This also applies to all
-	// later processes.
-	Confined bool
 	// Limit is the memory limit that it shares with the task's other processes, nil for none.
 	Limit *MemoryLimit
-	// Container is the container to start it in, or nil for the executor's own.
-	Container Container
+	// Container is a thread in an image, or nil. A process there is confined to Capabilities, and has a /proc of its own.
+	Container *Thread
+	// Beside is the process whose PID namespace it joins in a Container, nil for the executor's. With PID1, it gets a
+	// new namespace inside that one.
+	Beside *Process
+	PID1   bool
+	// InImage and IsShellLine decide which processes get the stop signal.
+	InImage, IsShellLine bool
 	// StopSignal asks the program to exit, 0 for the default; see Process.Stop.
 	StopSignal syscall.Signal
 	Isolation
@@ -39,65 +43,62 @@ type Command struct {
 
 // Isolation has the settings that all processes of a task share, in whichever container they run.
 type Isolation struct {
-	Capabilities Capabilities // those that a confined process keeps in addition to the default ones
+	Capabilities Capabilities // of root in a Container
 	Rlimits      []Rlimit
 	Network      *Network // nil for the executor's
 }
 
-// Container is a container other than the executor's.
-type Container interface {
-	// Do runs f on a thread that is in the container. It fails if the container has ended.
-	Do(f func()) error
-}
-
 // fork starts the command in its container. Run blocks meanwhile, so the process cannot be reaped before Run has
 // registered it.
-func (command Command) fork(null *os.File) (p *Process, err error) {
+func (command Command) fork(null *os.File) (pid int, err error) {
 	if command.Container == nil {
 		return forkExec(command, null)
 	}
-	if containerErr := command.Container.Do(func() { p, err = forkExec(command, null) }); containerErr != nil {
-		return nil, containerErr
+	namespace, err := openPIDNamespace(command.Beside)
+	if err != nil {
+		return 0, err
 	}
-	return p, err
+	defer namespace.Close()
+	err = command.Container.Do(func() error {
+		err := os.NewSyscallError("setns", unix.Setns(int(namespace.Fd()), unix.CLONE_NEWPID))
+		if err = errors.Join(err, EnterDir(command.Dir)); err == nil {
+			pid, err = forkExec(command, null)
+		}
+		return err
+	})
+	return pid, err
 }
 
-func forkExec(command Command, null *os.File) (*Process, error) {
+func forkExec(command Command, null *os.File) (int, error) {
 	attr, err := command.attributes(null)
 	if err != nil {
-		return nil, err
-	}
-	if command.Confined {
-		if err := errors.Join(Confine(command.Capabilities), EnterDir(command.Dir)); err != nil {
-			return nil, err
-		}
-		attr.Dir = "."
+		return 0, err
 	}
 	if command.Network != nil {
 		leave, err := command.Network.enter()
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		defer leave()
 	}
 	if command.Limit != nil {
 		leave, err := command.Limit.enter()
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		defer leave()
 	}
 	path := cmp.Or(command.Path, command.Args[0])
-	pid, err := ForkExec(path, command.Args, attr, command.Rlimits)
+	pid, err := ForkExec(path, command.Args, attr)
 	if err != nil {
-		return nil, fmt.Errorf("start %s as %s in %s: %w",
-			path, command.User.Name, command.Dir, explainExecError(path, err))
+		return 0, fmt.Errorf("start %s as %s in %s: %w",
+			path, command.User.Name, command.Dir, ExplainExecError(path, err))
 	}
-	return &Process{Pid: pid, name: command.Name, stopSignal: command.StopSignal, done: make(chan struct{})}, nil
+	return pid, nil
 }
 
 // attributes returns the attributes of the process, and lets it open its standard streams by name.
-func (command Command) attributes(null *os.File) (*syscall.ProcAttr, error) {
+func (command Command) attributes(null *os.File) (*ChildAttr, error) {
 	files := []uintptr{null.Fd(), null.Fd(), null.Fd()}
 	for i, f := range []*os.File{command.Stdin, command.Stdout, command.Stderr} {
 		if f == nil {
@@ -111,19 +112,29 @@ func (command Command) attributes(null *os.File) (*syscall.ProcAttr, error) {
 	if command.Extra != nil {
 		files = append(files, command.Extra.Fd())
 	}
-	return &syscall.ProcAttr{Dir: command.Dir, Env: command.Env, Files: files, Sys: &syscall.SysProcAttr{
-		Setpgid:    !command.Terminal, // a session's leader also leads a process group
-		Setsid:     command.Terminal,
+	confined := command.Container != nil
+	attr := &ChildAttr{Rlimits: command.Rlimits, Confined: confined, Capabilities: command.Capabilities}
+	if confined {
+		attr.JoinsPID, attr.newPID = command.Beside != nil, command.PID1
+		attr.ownProc = attr.JoinsPID || attr.newPID
+	} else {
+		attr.Dir = command.Dir
+	}
+	leadsSession := command.Terminal || attr.newPID
+	attr.Env, attr.Files, attr.Sys = command.Env, files, &syscall.SysProcAttr{
+		Setpgid:    !leadsSession, // a session's leader also leads a process group
+		Setsid:     leadsSession,
 		Setctty:    command.Terminal,
 		Pdeathsig:  syscall.SIGKILL,
-		Credential: command.User.Credential(),
-	}}, nil
+		Credential: command.User.Credential(confined),
+	}
+	return attr, nil
 }
 
 // share gives a stream to the command's user. Root in an image often switches to another user, so its pipes are open
 // to all. They have no name outside the /proc directories of their processes, which others cannot enter.
 func (command Command) share(stream *os.File) error {
-	if command.Confined && command.User.UID == 0 {
+	if command.Container != nil && command.User.UID == 0 {
 		if info, err := stream.Stat(); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
 			return stream.Chmod(0o666)
 		}
@@ -141,7 +152,7 @@ func EnterDir(dir string) error {
 	if err != nil {
 		return fmt.Errorf("enter the working directory %s: %w", dir, err)
 	}
-	if _, err := unix.Getwd(); err != nil {
+	if resolved, err := unix.Getwd(); err != nil || strings.HasPrefix(resolved+"/", "/proc/") {
 		return fmt.Errorf("the working directory %s leads out of the container", dir)
 	}
 	return nil

@@ -12,11 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// explainExecError replaces a misleading execve error with its real cause. For example, Linux also returns "no such
+// ExplainExecError replaces a misleading execve error with its real cause. For example, Linux also returns "no such
 // file or directory" for a script whose interpreter is missing.
-func explainExecError(path string, err error) error {
+func ExplainExecError(path string, err error) error {
 	if errors.Is(err, unix.E2BIG) {
 		return fmt.Errorf("%w: the variables and arguments are too large together; put some in files", err)
+	}
+	if size, _ := unix.Getxattr(path, "security.capability", nil); size > 0 && errors.Is(err, unix.EPERM) {
+		return errors.New("its file has a capability that the task lacks, such as NET_RAW: add that to capabilities")
 	}
 	f, readErr := os.Open(path)
 	if readErr != nil {

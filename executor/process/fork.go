@@ -1,9 +1,11 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"sync"
 	"syscall"
@@ -12,31 +14,57 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ForkExec is syscall.ForkExec with resource limits, which Go cannot set between fork and exec. Of attr.Sys, it
-// supports Setsid, Setpgid, Setctty (for stdin), Credential and Pdeathsig. A descriptor below 3 in attr.Files must be
-// at its own index. The goroutine must be locked to its thread.
-func ForkExec(path string, args []string, attr *syscall.ProcAttr, limits []Rlimit) (pid int, err error) {
-	if len(limits) == 0 {
-		return syscall.ForkExec(path, args, attr)
+// ChildAttr extends the attributes of a new process by those that Go cannot set between fork and exec. Of Sys, it
+// supports Setsid, Setpgid, Setctty (for stdin), Credential and Pdeathsig. A descriptor below 3 in Files must be at its
+// own index.
+type ChildAttr struct {
+	syscall.ProcAttr
+	Rlimits []Rlimit
+	// Confined limits the process to Capabilities, and filters its system calls.
+	Confined     bool
+	Capabilities Capabilities
+	// JoinsPID means that the calling thread has joined another PID namespace for its children.
+	JoinsPID bool
+	newPID   bool // the process is PID 1 of a new namespace
+	ownProc  bool // it mounts a /proc for its PID namespace
+}
+
+// ForkExec is like syscall.ForkExec. The goroutine must be locked to its thread.
+func ForkExec(path string, args []string, attr *ChildAttr) (pid int, err error) {
+	if len(attr.Rlimits) == 0 && !attr.Confined && !attr.JoinsPID {
+		return syscall.ForkExec(path, args, &attr.ProcAttr)
 	}
 	restoreFileLimit()
-	var s childScript
+	r, w, err := pipe()
+	if err != nil {
+		return 0, err
+	}
+	defer r.Close()
+	defer w.Close()
+	s := childScript{result: r, failures: w}
 	defer s.pinner.Unpin()
-	s.addSession(attr)
+	s.addNamespaces(attr)
+	s.addSession(&attr.ProcAttr)
 	firstLimit := len(s.calls)
-	for _, l := range limits { // before the user changes, since only root may raise a hard limit
+	for _, l := range attr.Rlimits { // before the user changes, since only root may raise a hard limit
 		s.add(unix.SYS_PRLIMIT64, 0, uintptr(l.Resource), pin(&s, &unix.Rlimit{Cur: l.Cur, Max: l.Max}))
 	}
+	if attr.Confined {
+		err = s.addConfinement(attr.Capabilities)
+	}
 	s.addUser(attr.Sys)
-	if err := s.addExec(path, args, attr); err != nil {
+	if err = errors.Join(err, s.addExec(path, args, &attr.ProcAttr)); err != nil {
 		return 0, err
 	}
 	pid, failed, err := s.run()
 	switch i := failed - firstLimit; {
-	case i >= 0 && i < len(limits):
-		return 0, limits[i].explain(err)
-	case errors.Is(err, unix.EAGAIN) && failed >= 0:
-		return 0, errors.New("its user has more processes and threads on this agent than ulimits.nproc allows")
+	case failed < 0:
+	case i >= 0 && i < len(attr.Rlimits):
+		err = attr.Rlimits[i].explain(err)
+	case s.calls[failed].step != "":
+		err = fmt.Errorf("%s: %v", s.calls[failed].step, err) // not wrapped: it says nothing about the program
+	case errors.Is(err, unix.EAGAIN):
+		err = errors.New("its user has more processes and threads on this agent than ulimits.nproc allows")
 	}
 	return pid, err
 }
@@ -48,17 +76,23 @@ var restoreFileLimit = sync.OnceFunc(func() { _ = syscall.Exec("", nil, nil) })
 // childScript lists the system calls of a child between fork and exec. The parent prepares them, because the child has
 // no working Go runtime.
 type childScript struct {
-	calls  []childCall
-	pinner runtime.Pinner // of everything that the calls point to
-	mask   *unix.Sigset_t // the signal mask to restore
+	calls      []childCall
+	pinner     runtime.Pinner // of everything that the calls point to
+	mask       *unix.Sigset_t // the signal mask to restore
+	step       string         // the purpose of the calls that are added next
+	cloneFlags uintptr
+	// The ends of a pipe, on which the child reports a failed call.
+	result, failures *os.File
 }
 
-// childCall is the number of a system call, followed by its arguments.
-type childCall [5]uintptr
+type childCall struct {
+	args [6]uintptr // the number of a system call, followed by its arguments
+	step string
+}
 
 func (s *childScript) add(numberAndArgs ...uintptr) {
-	var call childCall
-	copy(call[:], numberAndArgs)
+	call := childCall{step: s.step}
+	copy(call.args[:], numberAndArgs)
 	s.calls = append(s.calls, call)
 }
 
@@ -69,8 +103,11 @@ func pin[T any](s *childScript, p *T) uintptr {
 }
 
 func (s *childScript) addSession(attr *syscall.ProcAttr) {
+	s.step = "set up the session"
 	for i, fd := range attr.Files {
-		if fd != uintptr(i) {
+		if fd == uintptr(i) {
+			s.add(unix.SYS_FCNTL, fd, unix.F_SETFD)
+		} else {
 			s.add(unix.SYS_DUP3, fd, uintptr(i))
 		}
 	}
@@ -86,6 +123,7 @@ func (s *childScript) addSession(attr *syscall.ProcAttr) {
 }
 
 func (s *childScript) addUser(sys *syscall.SysProcAttr) {
+	s.step = "switch the user"
 	if c := sys.Credential; c != nil {
 		s.add(unix.SYS_SETGROUPS, uintptr(len(c.Groups)), pin(s, unsafe.SliceData(c.Groups)))
 		s.add(unix.SYS_SETGID, uintptr(c.Gid))
@@ -103,8 +141,10 @@ func (s *childScript) addExec(path string, args []string, attr *syscall.ProcAttr
 		return err
 	}
 	const maskBytes = 8
-	s.mask = new(unix.Sigset_t)
-	s.add(unix.SYS_CHDIR, pin(s, dir))
+	s.step, s.mask = "", new(unix.Sigset_t)
+	if attr.Dir != "" {
+		s.add(unix.SYS_CHDIR, pin(s, dir))
+	}
 	s.add(unix.SYS_RT_SIGPROCMASK, unix.SIG_SETMASK, pin(s, s.mask), 0, maskBytes)
 	s.add(unix.SYS_EXECVE, pin(s, program), pin(s, &argv[0]), pin(s, &env[0]))
 	return nil
@@ -112,19 +152,14 @@ func (s *childScript) addExec(path string, args []string, attr *syscall.ProcAttr
 
 // run forks, and waits until the child has made all calls. failed is the index of the call that failed, or -1.
 func (s *childScript) run() (pid, failed int, err error) {
-	r, w, err := pipe()
-	if err != nil {
-		return 0, -1, err
-	}
-	defer r.Close()
-	pid, err = s.fork(w.Fd())
-	w.Close()
+	pid, err = s.fork(s.failures.Fd())
+	s.failures.Close()
 	if err != nil {
 		return 0, -1, fmt.Errorf("fork: %w", err)
 	}
 	var failure [2]byte
-	if _, err := io.ReadFull(r, failure[:]); err != nil { // exec has closed the pipe
-		return pid, -1, nil
+	if _, err := io.ReadFull(s.result, failure[:]); err != nil { // exec has closed the pipe
+		return cmp.Or(s.nestedPID(), pid), -1, nil
 	}
 	_, _ = syscall.Wait4(pid, nil, 0, nil)
 	return 0, int(failure[0]), syscall.Errno(failure[1])
@@ -141,7 +176,7 @@ func (s *childScript) fork(failures uintptr) (int, error) {
 	if err := unix.PthreadSigmask(unix.SIG_SETMASK, &all, s.mask); err != nil {
 		return 0, err
 	}
-	pid, errno := forkAndCall(s.calls, failures)
+	pid, errno := forkAndCall(s.cloneFlags, s.calls, failures)
 	_ = unix.PthreadSigmask(unix.SIG_SETMASK, s.mask, nil) // fails only for invalid arguments
 	if errno != 0 {
 		return 0, errno
@@ -155,15 +190,19 @@ func (s *childScript) fork(failures uintptr) (int, error) {
 //go:nosplit
 //go:norace
 //go:noinline
-func forkAndCall(calls []childCall, failures uintptr) (uintptr, syscall.Errno) {
-	if pid, _, errno := syscall.RawSyscall(unix.SYS_CLONE, uintptr(unix.SIGCHLD), 0, 0); pid != 0 {
+func forkAndCall(flags uintptr, calls []childCall, failures uintptr) (uintptr, syscall.Errno) {
+	if pid, _, errno := syscall.RawSyscall(unix.SYS_CLONE, flags|uintptr(unix.SIGCHLD), 0, 0); pid != 0 {
 		return pid, errno
 	}
 	for i := range calls {
-		c := &calls[i]
-		if _, _, errno := syscall.RawSyscall6(c[0], c[1], c[2], c[3], c[4], 0, 0); errno != 0 {
+		c := &calls[i].args
+		result, _, errno := syscall.RawSyscall6(c[0], c[1], c[2], c[3], c[4], c[5], 0)
+		if errno != 0 {
 			failure := [2]byte{byte(i), byte(errno)}
 			_, _, _ = syscall.RawSyscall(unix.SYS_WRITE, failures, uintptr(unsafe.Pointer(&failure)), 2)
+			break
+		}
+		if c[0] == unix.SYS_CLONE && result != 0 { // the new process makes the remaining calls
 			break
 		}
 	}

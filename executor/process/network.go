@@ -58,29 +58,34 @@ func enableLoopback() error {
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, request)
 }
 
-// AllowLowPorts lets all users listen on ports below 1024 in the executor's network namespace, as Docker does. That
-// namespace must not be the agent's.
+// AllowLowPorts lets all users listen on ports below 1024 and send pings in the executor's network namespace, as Docker
+// does. That namespace must not be the agent's.
 func AllowLowPorts() error { return OnOwnThread(allowLowPorts) }
 
-// allowLowPorts may move the calling thread to another mount namespace.
 func allowLowPorts() error {
-	const setting, all = "/proc/sys/net/ipv4/ip_unprivileged_port_start", "0\n"
-	if value, err := os.ReadFile(setting); string(value) == all || errors.Is(err, fs.ErrNotExist) { // before Linux 4.11
+	_ = setSysctl("ping_group_range", "0\t2147483647\n") // otherwise, ping needs NET_RAW
+	if err := setSysctl("ip_unprivileged_port_start", "0\n"); err != nil {
+		return fmt.Errorf("allow ports below 1024: %w", err)
+	}
+	return nil
+}
+
+// setSysctl changes a setting of IPv4, if the kernel has it. It may move the calling thread to another mount namespace.
+func setSysctl(name, value string) error {
+	path := "/proc/sys/net/ipv4/" + name
+	if old, err := os.ReadFile(path); string(old) == value || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	err := os.WriteFile(setting, []byte(all), 0)
+	err := os.WriteFile(path, []byte(value), 0)
 	if errors.Is(err, unix.EROFS) { // and it must stay so for the rest of the container
 		if err = unix.Unshare(unix.CLONE_NEWNS); err == nil {
 			err = unix.Mount("", "/proc/sys", "", unix.MS_REMOUNT|unix.MS_BIND, "")
 		}
 		if err == nil {
-			err = os.WriteFile(setting, []byte(all), 0)
+			err = os.WriteFile(path, []byte(value), 0)
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("allow ports below 1024: %w", err)
-	}
-	return nil
+	return err
 }
 
 // File returns the namespace, for JoinNetwork in another process.

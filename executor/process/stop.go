@@ -24,10 +24,20 @@ func (p *Process) StopSignal() syscall.Signal { return cmp.Or(p.stopSignal, sysc
 
 // Stop asks p to exit, and waits until its process group is empty or ctx is done.
 //
-// By default, the whole group gets SIGTERM. A Command.StopSignal is meant for the program alone, as in Docker: to its
-// workers it may mean something else, or be fatal. They get SIGTERM if they outlive it.
+// In an image or with a Command.StopSignal, the signal is for the program alone, as in Docker: to its workers it may
+// mean something else, or be fatal. They get SIGTERM if they outlive it. Otherwise, the whole group gets SIGTERM.
 func (p *Process) Stop(ctx context.Context) error {
-	if p.stopSignal != 0 {
+	if p.tracer != nil {
+		p.tracer.attach()
+		defer func() {
+			p.tracer.release()
+			select {
+			case <-p.done:
+			case <-ctx.Done():
+			}
+		}()
+	}
+	if p.stopSignal != 0 || p.inImage {
 		procs, _ := descendants() // without /proc, only p gets the signal
 		recipients := p.signalProgram(p.Pid, procs)
 		if !p.awaitExit(ctx, func() bool { return slices.ContainsFunc(recipients, p.isMember) }) {
@@ -42,7 +52,12 @@ func (p *Process) Stop(ctx context.Context) error {
 
 // awaitExit waits until p has exited and othersRun returns false. It returns false if ctx is done first.
 func (p *Process) awaitExit(ctx context.Context, othersRun func() bool) bool {
+	var held <-chan struct{}
+	if p.tracer != nil {
+		held = p.tracer.held
+	}
 	select {
+	case <-held:
 	case <-p.done:
 	case <-ctx.Done():
 		return false
@@ -55,24 +70,26 @@ func (p *Process) awaitExit(ctx context.Context, othersRun func() bool) bool {
 	return true
 }
 
-// isMember reports whether a process is running in p's group.
+// isMember reports whether another process is running in p's group.
 func (p *Process) isMember(pid int) bool {
 	m, ok := readProcStat(pid)
-	return ok && m.group == p.Pid && !m.zombie
+	return ok && pid != p.Pid && m.group == p.Pid && !m.zombie
 }
 
 // signalProgram sends the stop signal to a process and, since shells pass no signals on, to the commands of a shell.
 // Shells and their commands get SIGTERM instead if they do not handle it, or they would ignore it or dump core.
 func (p *Process) signalProgram(pid int, procs []procStat) (recipients []int) {
-	h := readSignalHandling(pid, p.stopSignal)
+	h := readSignalHandling(pid, p.StopSignal())
 	signal := syscall.SIGTERM
 	if h.catches || p.stopSignal == syscall.SIGKILL || !h.isShell && (h.mayAwait || pid == p.Pid) {
-		signal = p.stopSignal
+		signal = p.StopSignal()
 	}
 	_ = syscall.Kill(pid, signal) // it may have exited; otherwise SIGKILL follows, and reports errors
 	recipients = []int{pid}
-	// A script with a trap stops its commands in its own way. Shells catch SIGINT even without a trap.
-	if !h.isShell || h.isScript && h.catches && signal != syscall.SIGINT {
+	// A shell with a trap stops its commands in its own way, except in a job's command line, whose commands expect the
+	// signal. Shells catch SIGINT even without a trap.
+	traps := h.catches && signal != syscall.SIGINT
+	if !h.isShell || traps && (!p.isShellLine || h.isScript && p.stopSignal != 0) {
 		return recipients
 	}
 	for _, m := range procs {
@@ -88,6 +105,7 @@ type signalHandling struct {
 	isShell  bool
 	isScript bool // it is a shell that runs a file, not a command line
 	catches  bool // it has a handler
+	ignores  bool
 	mayAwait bool // it seems to use signalfd(2) or sigwait(3), as init programs such as tini do
 }
 
@@ -108,6 +126,7 @@ func readSignalHandling(pid int, s syscall.Signal) signalHandling {
 		isShell:  isShell,
 		isScript: isShell && len(args) > 1 && args[1] != "-c",
 		catches:  inMask("SigCgt"),
+		ignores:  inMask("SigIgn"),
 		// The kernel unblocks signals for as long as a thread waits for them.
 		mayAwait: inMask("SigBlk") || bytes.Contains(read("wchan"), []byte("sigtimedwait")),
 	}

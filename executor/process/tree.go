@@ -85,14 +85,14 @@ func readStart(path string, buf []byte) []byte {
 	}
 }
 
-// isGroupAlive reports whether any process in p's group is running, including p.
+// isGroupAlive reports whether another process in p's group is running.
 func (p *Process) isGroupAlive() bool {
 	procs, err := descendants()
 	if err != nil {
 		return false // without /proc, there is no way to wait for the group
 	}
 	for _, m := range procs {
-		if m.group == p.Pid && !m.zombie {
+		if m.group == p.Pid && m.pid != p.Pid && !m.zombie {
 			return true
 		}
 	}

@@ -33,9 +33,10 @@ func CurrentUser() User {
 // IsCurrent reports whether u is the executor's own user.
 func (u User) IsCurrent() bool { return int(u.UID) == os.Getuid() }
 
-// Credential returns nil for the executor's own user, because only root may change credentials.
-func (u User) Credential() *syscall.Credential {
-	if u.IsCurrent() {
+// Credential returns nil for the executor's own user, because only root may change credentials. In a container, root
+// gets the image's groups.
+func (u User) Credential(confined bool) *syscall.Credential {
+	if u.IsCurrent() && !confined {
 		return nil
 	}
 	return &syscall.Credential{Uid: u.UID, Gid: u.GID, Groups: u.Groups}

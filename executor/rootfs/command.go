@@ -11,7 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
-var reference = lazyregexp.New(`\$\$|\$\([A-Za-z_][A-Za-z0-9_]*\)`)
+var reference = lazyregexp.New(`\$\$|\$\([A-Za-z_][A-Za-z0-9_.-]*\)`)
 
 // Expand replaces $(NAME) in arguments by the value of a variable, and $$ by $, as Kubernetes does. A reference to
 // an unknown variable stays as it is.
@@ -38,14 +38,14 @@ func Expand(args, env []string) []string {
 }
 
 // LookPath returns the path of a program. Like a shell, it searches PATH, or resolves a name with a slash relative to
-// dir.
+// dir. The error continues a sentence that begins with the image or the agent.
 func LookPath(name, dir string, env []string) (string, error) {
 	if strings.Contains(name, "/") {
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(dir, name)
 		}
 		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("the image has no %s", name)
+			return "", fmt.Errorf("has no %s", name)
 		}
 		return name, nil
 	}
@@ -64,5 +64,5 @@ func LookPath(name, dir string, env []string) (string, error) {
 			return full, nil
 		}
 	}
-	return "", fmt.Errorf("the image has no program %s in its PATH (%s)", name, paths)
+	return "", fmt.Errorf("has no program %s in its PATH (%s)", name, paths)
 }

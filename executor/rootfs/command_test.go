@@ -44,7 +44,7 @@ func TestLookPath(t *testing.T) {
 		require.Equal(t, dir+want, found)
 	}
 	_, err := rootfs.LookPath("notes", dir, env)
-	require.ErrorContains(t, err, "the image has no program notes in its PATH")
+	require.ErrorContains(t, err, "has no program notes in its PATH")
 	_, err = rootfs.LookPath("./none", dir, env)
-	require.ErrorContains(t, err, "the image has no "+dir+"/none")
+	require.ErrorContains(t, err, "has no "+dir+"/none")
 }

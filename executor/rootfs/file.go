@@ -21,7 +21,7 @@ type File struct {
 
 // Write creates the file below root. It replaces a file or link with that name instead of writing through it.
 func (f File) Write(root *os.Root, name string) error {
-	if err := f.makeDir(root, filepath.Dir(name)); err != nil {
+	if err := MakeDir(root, filepath.Dir(name), f.Owner); err != nil {
 		return err
 	}
 	if info, err := root.Lstat(name); err == nil && info.IsDir() {
@@ -37,43 +37,48 @@ func (f File) Write(root *os.Root, name string) error {
 	return f.fill(out)
 }
 
-func (f File) makeDir(root *os.Root, dir string) error {
+// MakeDir creates a directory below root with its parents, and gives the new ones to owner.
+func MakeDir(root *os.Root, dir string, owner process.User) error {
 	if _, err := root.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == "." {
 		return err
 	}
-	if err := f.makeDir(root, filepath.Dir(dir)); err != nil {
+	if err := MakeDir(root, filepath.Dir(dir), owner); err != nil {
 		return err
 	}
-	if err := root.Mkdir(dir, 0o755); err != nil || f.Owner.IsCurrent() {
+	if err := root.Mkdir(dir, 0o755); err != nil || owner.IsCurrent() {
 		return err
 	}
-	return root.Lchown(dir, int(f.Owner.UID), int(f.Owner.GID))
+	return root.Lchown(dir, int(owner.UID), int(owner.GID))
 }
 
 // fill writes and closes a new file.
 func (f File) fill(out *os.File) error {
 	_, err := out.Write(f.Content)
-	if err == nil && !f.Owner.IsCurrent() {
+	if err == nil && os.Getuid() == 0 {
 		err = out.Chown(int(f.Owner.UID), int(f.Owner.GID))
 	}
 	return errors.Join(err, out.Chmod(f.Mode), out.Close())
 }
 
 // Cover mounts the file over the one at a resolved path, which stays unchanged: it may be the agent's own.
-func (f File) Cover(path string) (undo func() error, err error) {
+func (f File) Cover(path string) error {
 	if err := makeMountPoint(path, false); err != nil {
-		return nil, err
+		return err
 	}
 	out, err := os.CreateTemp(stagingDir, "perigee-file-")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer os.Remove(out.Name()) // the mount keeps it
 	if err := errors.Join(f.fill(out), stopPropagation(path)); err != nil {
-		return nil, err
+		return err
 	}
-	if err := unix.Mount(out.Name(), path, "", unix.MS_BIND, ""); err != nil {
-		return nil, fmt.Errorf("mount %s: %w", path, err)
+	err = unix.Mount(out.Name(), path, "", unix.MS_BIND, "")
+	if errors.Is(err, unix.ENOENT) && unix.Unmount(path, unix.MNT_DETACH) == nil { // the mounted file was deleted
+		return f.Cover(path)
 	}
-	return func() error { return unmount(path) }, nil
+	if err != nil {
+		return fmt.Errorf("mount %s: %w", path, err)
+	}
+	return nil
 }

@@ -1,32 +1,78 @@
 package rootfs
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"io/fs"
+	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/executor/process"
 )
 
-// HostsFile maps host names to addresses; see hosts(5).
-const HostsFile = "/etc/hosts"
+// The files with a container's name, and for name resolution.
+const (
+	hostsFile    = "/etc/hosts"
+	hostnameFile = "/etc/hostname"
+	resolverFile = "/etc/resolv.conf"
+)
 
-// AddHosts covers the container's HostsFile with a copy that has these addresses, by name.
-func AddHosts(hosts map[string]string) (undo func() error, err error) {
-	path, err := Resolve(HostsFile)
-	if err != nil {
-		return nil, err
+var nameFiles = []string{hostsFile, hostnameFile, resolverFile}
+
+// ReadNameFiles returns the files for name resolution that the containerizer has provided, by path. A missing one is
+// empty.
+func ReadNameFiles() map[string][]byte {
+	files := map[string][]byte{}
+	for _, name := range nameFiles {
+		files[name] = nil
+		if path, err := Resolve(name); err == nil {
+			if f, err := process.CurrentUser().Open(path); err == nil {
+				files[name], _ = io.ReadAll(f)
+				f.Close()
+			}
+		}
 	}
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	return File{Content: WithHosts(text, hosts), Mode: 0o644}.Cover(path)
+	return files
 }
 
-// WithHosts returns the text of a HostsFile with these addresses, by name. It removes other addresses of the names,
+// ApplyNames returns the text of a file with a job's hostname, dns and extra_hosts, if they belong there. address is the
+// container's, or "" in the agent's network.
+func ApplyNames(path string, text []byte, spec *api.Spec, address string) []byte {
+	switch {
+	case path == hostnameFile && spec.Hostname != "":
+		return []byte(spec.Hostname + "\n")
+	case path == resolverFile && spec.DNS != nil:
+		text = withDirective(text, "nameserver", "\nnameserver ", spec.DNS.Servers)
+		text = withDirective(text, "search", " ", spec.DNS.Search)
+		return withDirective(text, "options", " ", spec.DNS.Options)
+	case path != hostsFile:
+		return text
+	}
+	if spec.Hostname != "" {
+		text = WithHosts(text, map[string]string{spec.Hostname: cmp.Or(address, "127.0.0.1")})
+	}
+	if len(spec.ExtraHosts) > 0 {
+		text = WithHosts(text, spec.ExtraHosts)
+	}
+	return text
+}
+
+// withDirective replaces the lines of a resolv.conf that begin with a keyword, if there are values for it.
+func withDirective(text []byte, keyword, separator string, values []string) (result []byte) {
+	if len(values) == 0 {
+		return text
+	}
+	for line := range strings.Lines(string(text)) {
+		if !strings.HasPrefix(line, keyword) {
+			result = fmt.Appendln(result, strings.TrimSuffix(line, "\n"))
+		}
+	}
+	return fmt.Appendln(result, keyword, strings.Join(values, separator))
+}
+
+// WithHosts returns the text of a hosts file with these addresses, by name. It removes other addresses of the names,
 // which would come first.
 func WithHosts(text []byte, hosts map[string]string) (result []byte) {
 	names := slices.Sorted(maps.Keys(hosts))

@@ -30,38 +30,26 @@ func Hide(mount string) (string, *os.File, error) {
 	return fmt.Sprintf("/proc/self/fd/%d", dir.Fd()), dir, nil
 }
 
-// Mask covers a mount with an empty, read-only directory. Unlike Hide, it suits a mount that the agent has, too:
-// removing the mount point would unmount it there.
-func Mask(mount string) error {
-	if err := stopPropagation(mount); err != nil {
-		return err
-	}
-	if err := unix.Mount("tmpfs", mount, "tmpfs", unix.MS_RDONLY, "mode=555"); err != nil {
-		return fmt.Errorf("hide %s from tasks: %w", mount, err)
-	}
-	return nil
-}
-
-// BindOver bind-mounts source over target, a directory of the image, and returns a function that unmounts it. It
-// creates target if necessary. The mounts at submounts, which are below target, remain visible.
-func BindOver(target, source string, submounts ...string) (func() error, error) {
+// BindOver bind-mounts source over target, a directory of the image. It creates target if necessary.
+// The mounts at submounts, which are below target, remain visible.
+func BindOver(target, source string, submounts ...string) error {
 	target, err := resolveMountPoint(target)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := os.MkdirAll(target, 0o755); err != nil {
-		return nil, fmt.Errorf("make %s in the image: %w", target, err)
+		return fmt.Errorf("make %s in the image: %w", target, err)
 	}
 	var remounts []func() error
 	for _, path := range submounts {
 		f, err := stageMount(path, path)
 		if err != nil {
-			return nil, fmt.Errorf("preserve the volume %s: %w", path, err)
+			return fmt.Errorf("preserve the volume %s: %w", path, err)
 		}
 		remounts = append(remounts, f)
 	}
 	if err := unix.Mount(source, target, "", unix.MS_BIND, ""); err != nil {
-		return nil, fmt.Errorf("mount %s: %w", target, err)
+		return fmt.Errorf("mount %s: %w", target, err)
 	}
 	for i, f := range remounts {
 		_, err := Resolve(submounts[i]) // a persistent volume may have links
@@ -69,11 +57,14 @@ func BindOver(target, source string, submounts ...string) (func() error, error) 
 			err = f()
 		}
 		if err != nil {
-			return nil, fmt.Errorf("preserve the volume %s: %w", submounts[i], err)
+			return fmt.Errorf("preserve the volume %s: %w", submounts[i], err)
 		}
 	}
-	return func() error { return unmount(target) }, nil
+	return nil
 }
+
+// Protect makes the mount at a path read-only.
+func Protect(path string) error { return remount(path, unix.MS_RDONLY) }
 
 // stageMount bind-mounts path at a temporary location, and returns a function that moves it to target. A mount that is
 // reachable only through a file descriptor would not work: /proc may belong to another PID namespace.
@@ -105,20 +96,6 @@ func resolveMountPoint(path string) (string, error) {
 	return Resolve(path)
 }
 
-// MountSharedMemory gives the container a /dev/shm of its own, with a size in bytes. Resizing the present one would not
-// do, since it may be the agent's.
-func MountSharedMemory(size uint64) error {
-	const dir = SharedMemoryDir
-	if err := errors.Join(makeMountPoint(dir, true), stopPropagation(dir)); err != nil {
-		return err
-	}
-	err := unix.Mount("shm", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, fmt.Sprintf("mode=1777,size=%d", size))
-	if err != nil {
-		return fmt.Errorf("mount %s: %w", dir, err)
-	}
-	return nil
-}
-
 // stopPropagation ensures that a mount over the one at path does not appear on the agent.
 func stopPropagation(path string) error {
 	err := unix.Mount("", path, "", unix.MS_PRIVATE, "")
@@ -140,20 +117,4 @@ func makeMountPoint(path string, isDir bool) error {
 		return err
 	}
 	return os.WriteFile(path, nil, 0o644)
-}
-
-// unmount removes the mount at a resolved path. It fails if a task has put a link into the path meanwhile, which could
-// lead to another mount.
-func unmount(point string) error {
-	resolved, err := resolveMountPoint(point)
-	if err == nil && resolved != point {
-		err = errors.New("it now leads to " + resolved)
-	}
-	if err == nil {
-		err = unix.Unmount(point, unix.MNT_DETACH)
-	}
-	if err != nil {
-		return fmt.Errorf("unmount %s: %w", point, err)
-	}
-	return nil
 }

@@ -40,7 +40,7 @@ func removePlaceholder(volume string, hostVolumes []string) error {
 	if err != nil {
 		return err
 	}
-	if err := unmount(point); err != nil {
+	if err := unix.Unmount(point, unix.MNT_DETACH); err != nil {
 		return err
 	}
 	for _, restore := range slices.Backward(restores) {

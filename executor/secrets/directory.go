@@ -33,13 +33,22 @@ type directory struct {
 	parent *os.Root // tmpfs
 	dir    *os.Root
 	lock   *os.File // shows Sweep that this process is alive
-	owner  process.User
+	Access
+}
+
+// Access is who may read secret files.
+type Access struct {
+	Owner  process.User
+	Owners map[string]process.User // of single files, in place of Owner
+	// Private means that only the task sees the tmpfs. Then all users may enter the directory and read the task's
+	// identity, since an entrypoint may switch to another.
+	Private bool
 }
 
 // WriteFiles creates a directory with the task's files for a user, and returns its path, or "" if there are no files.
 // It must be called on a thread in the mount namespace of the user's processes. The path is the same in all containers,
 // so that one link in the sandbox works in each. Both Close and remove delete the directory.
-func (s *Secrets) WriteFiles(owner process.User) (path string, remove func(), err error) {
+func (s *Secrets) WriteFiles(access Access) (path string, remove func(), err error) {
 	if s == nil {
 		return "", func() {}, nil
 	}
@@ -53,7 +62,7 @@ func (s *Secrets) WriteFiles(owner process.User) (path string, remove func(), er
 	if len(s.dirs) > 0 {
 		name = s.dirs[0].name
 	}
-	d, err := newDirectory(owner, name)
+	d, err := newDirectory(access, name)
 	if err != nil {
 		return "", nil, fmt.Errorf("make a directory for secrets: %w", err)
 	}
@@ -76,12 +85,12 @@ func (s *Secrets) WriteFiles(owner process.User) (path string, remove func(), er
 }
 
 // newDirectory makes a directory. Without a name, it chooses a random one.
-func newDirectory(owner process.User, name string) (_ *directory, err error) {
+func newDirectory(access Access, name string) (_ *directory, err error) {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(tmpfs, &stat); err != nil || stat.Type != unix.TMPFS_MAGIC {
 		return nil, fmt.Errorf("%s has to be a tmpfs, so that secrets do not reach a disk", tmpfs)
 	}
-	d := &directory{owner: owner}
+	d := &directory{Access: access}
 	defer func() {
 		if err != nil {
 			_ = d.remove()
@@ -106,14 +115,17 @@ func newDirectory(owner process.User, name string) (_ *directory, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return d, d.chown(".")
+	if d.Private {
+		err = d.dir.Chmod(".", 0o755)
+	}
+	return d, errors.Join(err, d.chown(".", d.Owner))
 }
 
-func (d *directory) chown(name string) error {
-	if d.owner.IsCurrent() {
+func (d *directory) chown(name string, owner process.User) error {
+	if os.Getuid() != 0 {
 		return nil
 	}
-	return d.dir.Lchown(name, int(d.owner.UID), int(d.owner.GID))
+	return d.dir.Lchown(name, int(owner.UID), int(owner.GID))
 }
 
 // write creates or replaces the files among values. It stages all before it renames any, so that a full tmpfs cannot
@@ -123,7 +135,15 @@ func (d *directory) write(specs map[string]api.Secret, values map[string][]byte)
 		func(name string) bool { return isVariable(specs, name) })
 	staged := func(i int) string { return fmt.Sprint(".next", i) } // no secret begins with a dot
 	for i, name := range names {
-		if err := d.stage(staged(i), specs[name], values[name]); err != nil {
+		spec, isSecret := specs[name]
+		if !isSecret && d.Private {
+			spec.Mode = "0444"
+		}
+		owner, ok := d.Owners[name]
+		if !ok {
+			owner = d.Owner
+		}
+		if err := d.stage(staged(i), spec, owner, values[name]); err != nil {
 			return fmt.Errorf("secret %s: %w", name, err)
 		}
 	}
@@ -135,7 +155,7 @@ func (d *directory) write(specs map[string]api.Secret, values map[string][]byte)
 	return nil
 }
 
-func (d *directory) stage(next string, spec api.Secret, value []byte) error {
+func (d *directory) stage(next string, spec api.Secret, owner process.User, value []byte) error {
 	if err := d.dir.RemoveAll(next); err != nil {
 		return err
 	}
@@ -147,7 +167,7 @@ func (d *directory) stage(next string, spec api.Secret, value []byte) error {
 	if err = errors.Join(err, f.Chmod(fs.FileMode(spec.Permissions())), f.Close()); err != nil {
 		return err
 	}
-	return d.chown(next)
+	return d.chown(next, owner)
 }
 
 func (d *directory) remove() (err error) {

@@ -12,6 +12,6 @@ import (
 
 // A name that is too long fails at the same step as a read-only tmpfs, even for root.
 func TestNewDirectory_CannotWrite(t *testing.T) {
-	_, err := newDirectory(process.CurrentUser(), strings.Repeat("x", 300))
+	_, err := newDirectory(Access{Owner: process.CurrentUser()}, strings.Repeat("x", 300))
 	require.ErrorIs(t, err, syscall.ENAMETOOLONG)
 }

@@ -58,7 +58,7 @@ func TestIdentity_Renewal(t *testing.T) {
 		require.NoError(t, s.open(ctx))
 		defer s.Close()
 		stop() // a task that is stopping still needs tokens
-		dir, _, err := s.WriteFiles(process.User{UID: uint32(os.Getuid()), GID: uint32(os.Getgid())})
+		dir, _, err := s.WriteFiles(Access{Owner: process.CurrentUser()})
 		require.NoError(t, err)
 		require.Empty(t, s.Variables())
 		remainingAfter := func(d time.Duration) time.Duration {

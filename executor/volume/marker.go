@@ -96,6 +96,11 @@ func (v *Volume) initialize() error {
 	if err := v.root.Mkdir(api.VolumeData, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
+	if v.Initial != nil {
+		if err := v.Initial.Apply(v.root, api.VolumeData); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(v.findData(), v.syncDir()); err != nil {
 		return err
 	}

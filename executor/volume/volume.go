@@ -35,6 +35,8 @@ type Volume struct {
 	api.AttachedVolume
 	// KeepsOwners means that Prepare leaves the files of earlier tasks to their owners.
 	KeepsOwners bool
+	// Initial has the owner and mode of a new volume, nil for the default.
+	Initial *rootfs.Dir
 
 	root *os.Root
 	lock *os.File

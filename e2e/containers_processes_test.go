@@ -1,0 +1,84 @@
+package e2e
+
+import (
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// These tests cover what `docker run` has no counterpart for, or does differently.
+
+func pid1AndItsSidecars(w *containerWorld) {
+	image := w.tools()
+	image.Files["/serve"] = "trap 'echo reloaded as $$; exit' HUP; echo $$ >/a/pid; sleep 1000 & wait"
+	job := w.deployApp(w.push(api.KindBatch, image, nil) + `
+command: [sh, /serve]
+user: app
+volumes: [{path: /a}, {path: /b, same_as: /a, read_only: true}]
+setup: ["sleep 1000 & echo $! >daemon"]
+sidecars:
+  - name: reloader
+    command: |
+      trap 'kill -0 $(cat daemon) && test ! -w /b && echo outlived; exit' TERM
+      until test -s /b/pid; do sleep 0.02; done
+      kill -HUP $(cat /b/pid); sleep 1000 & wait
+after: [{name: last, command: [sh, -c, "echo $(PERIGEE_OUTCOME) /proc/[0-9]*"]}]
+`)
+	for _, task := range runsOfOneContainer(w.world, job) {
+		require.Equal(w, "reloaded as 1\n", w.must("logs", task.ID))
+		require.Equal(w, "outlived\n", w.must("logs", task.ID, "--process", "reloader"))
+		require.Equal(w, "finished /proc/1\n", w.must("logs", task.ID, "--process", "last"))
+	}
+}
+
+func stopsOfPID1(w *containerWorld) {
+	image := w.tools()
+	const idle = "; sleep 1000 & : >/up; wait"
+	image.Files["/worker"] = "trap 'trap \"\" TERM; sleep 0.1; echo finished; exit' TERM" + idle
+	image.Files["/raise"] = "trap 'trap - TERM; kill $$' TERM" + idle + "; echo survived" // like Node.js
+	head := w.push(api.KindService, image, nil) + "health: {command: [cat, /up]}\nstop: {grace: 10m}\n"
+	for _, c := range []struct{ name, settings, end, output string }{
+		{"unhandled", "command: [sleep, '1000']\nfiles: {/up: x}", "killed by SIGTERM", ""},
+		{"raised", "command: [sh, /raise]", "killed by SIGTERM", ""},
+		{"compound", "command: sh /worker; echo next", "killed by SIGTERM", "finished\n"},
+		{"wrapper", "command: trap 'exit 3' TERM; sh /worker & wait", "exited with status 3", "finished\n"},
+		{"init", "command: [sh, /worker]\ninit: true", "exited with status", "finished\n"},
+	} {
+		job := w.job(c.name)
+		w.must("deploy", w.file(c.name, head+c.settings))
+		w.must("scale", job, "0")
+		w.await(job, "its task has ended", func() bool { return w.tasks(job)[0].EndedAt != nil })
+		require.Contains(w, w.tasks(job)[0].Message, "stopped: "+c.end, c.name)
+		require.Equal(w, c.output, w.must("logs", w.tasks(job)[0].ID), c.name)
+	}
+}
+
+func filesOfEarlierRuns(w *containerWorld) {
+	file := w.push(api.KindBatch, w.tools(), nil) + "command: echo run >>/seen; cat /seen\n"
+	for _, task := range runsOfOneContainer(w.world, w.deployApp(file)) {
+		require.Equal(w, "run\n", w.must("logs", task.ID))
+	}
+	w.must("deploy", w.file("shared", file+"isolation: shared"))
+	for i, task := range runsOfOneContainer(w.world, w.job("shared")) {
+		require.Contains(w, w.must("logs", task.ID), strings.Repeat("run\n", i+1))
+	}
+}
+
+func workingDirectories(w *containerWorld) {
+	image := w.tools()
+	image.Files["/show"], image.Directory = "pwd", ""
+	head := w.push(api.KindBatch, image, nil)
+	const sandbox = "/mnt/mesos/sandbox"
+	for settings, want := range map[string]string{
+		"command: [sh, /show]":                   "/",
+		"command: [sh, show]\nfiles: {other: x}": "/",
+		"command: [sh, own]\nfiles: {own: pwd}":  sandbox,
+		"command: pwd":                           sandbox,
+		"command: pwd\nworkdir: image":           "/",
+		"command: pwd\nworkdir: a/b":             sandbox + "/a/b",
+	} {
+		require.Equal(w, want+"\n", w.must("run", w.deployApp(head+settings), "--logs"), settings)
+	}
+}

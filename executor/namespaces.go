@@ -1,0 +1,143 @@
+package executor
+
+import (
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/executor/pid1"
+	"github.com/perigee-sched/perigee/executor/process"
+	"github.com/perigee-sched/perigee/executor/rootfs"
+)
+
+// A task in an image has its own namespaces inside the executor's container. One thread holds them, so they end with
+// the task, and nothing has to be undone.
+
+// isConfined reports whether the task gets namespaces, which only root can create.
+func (t *task) isConfined() bool {
+	return t.definition != nil && t.definition.Image != nil && os.Getuid() == 0
+}
+
+// sandbox returns the path of the task's sandbox for its processes.
+func (t *task) sandbox() string {
+	if t.isConfined() {
+		return t.containerSandbox()
+	}
+	return t.config.Agent.Sandbox
+}
+
+// openNamespaces starts the task's thread, and mounts its file systems. If another run may follow, an overlay keeps the
+// image clean.
+func (t *task) openNamespaces() (err error) {
+	spec := &t.definition.Spec
+	t.nameFiles = rootfs.ReadNameFiles()
+	if t.wantsToLinger() && spec.Isolation != api.IsolationShared {
+		t.thread, err = process.NewThread(func() error {
+			if err := rootfs.Unshare(); err != nil {
+				return err
+			}
+			return rootfs.MountOverlay(t.layerDir())
+		})
+		t.hasOverlay = err == nil
+		if err != nil {
+			log.Printf("the next run will need a new container: %v", err)
+		}
+	}
+	if !t.hasOverlay {
+		t.thread, err = process.NewThread(rootfs.Unshare)
+		if err != nil {
+			return err
+		}
+	}
+	return t.thread.Do(func() error {
+		if spec.Hostname != "" {
+			if err := unix.Sethostname([]byte(spec.Hostname)); err != nil {
+				return fmt.Errorf("set the hostname: %w", err)
+			}
+		}
+		if err := errors.Join(rootfs.MountDevices(), t.makeScratchVolumes()); err != nil {
+			return err
+		}
+		return t.mountVolumes(t.containerSandbox())
+	})
+}
+
+// layerDir has the task's changes to the image.
+func (t *task) layerDir() string { return filepath.Join(t.containerSandbox(), ".perigee-layer-"+t.id) }
+
+// closeNamespaces frees the namespaces of a task whose processes have exited.
+func (t *task) closeNamespaces() error {
+	if t.thread != nil {
+		t.thread.Close()
+	}
+	if t.isolation.Network != nil {
+		return t.isolation.Network.Close()
+	}
+	return nil
+}
+
+// startSharedInit creates the PID namespace of setup commands and sidecars, if the task needs one. That of the main
+// process is nested in it, so they see that process but outlive it. Its pid file says 1, so signals to this init are
+// passed on.
+func (t *task) startSharedInit() (stop func(), err error) {
+	spec := &t.definition.Spec
+	if !t.isConfined() || len(spec.Setup)+len(spec.Sidecars) == 0 && t.oneOffVolume(api.OneOffExec) == nil {
+		return func() {}, nil
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer w.Close()
+	c := t.command(t.logs)
+	c.Env, c.Rlimits, c.Extra, c.PID1 = nil, nil, w, true
+	if err = t.useInit(&c); err == nil {
+		t.sharedInit, err = t.children.Start(c)
+	}
+	if err != nil {
+		r.Close()
+		return nil, err
+	}
+	go t.forwardSignals(r)
+	return func() {
+		_ = t.sharedInit.Signal(syscall.SIGKILL)
+		select {
+		case <-t.sharedInit.Done():
+		case <-time.After(killTimeout): // killRemaining reports it
+		}
+		r.Close()
+		t.sharedInit = nil
+	}, nil
+}
+
+// forwardSignals sends the main process the signals whose numbers arrive in a pipe, until that is closed.
+func (t *task) forwardSignals(numbers *os.File) {
+	for number := make([]byte, 1); ; {
+		if _, err := numbers.Read(number); err != nil {
+			return
+		}
+		if main, err := t.findSibling(""); err == nil && t.oneOffVolume(api.OneOffExec) == nil {
+			_ = syscall.Kill(main.Command.Beside.Pid, syscall.Signal(number[0])) // it may have exited
+		}
+	}
+}
+
+// useInit makes c start this program as an init, which then starts the program of c, if it has one.
+func (t *task) useInit(c *process.Command) error {
+	if t.pinErr != nil {
+		return fmt.Errorf("start an init: %w", t.pinErr)
+	}
+	args := []string{ProgramName, pid1.Verb}
+	if c.Path != "" {
+		args = append(args, c.Path)
+	}
+	c.Path, c.Args = t.initProgram, append(args, c.Args...)
+	return nil
+}

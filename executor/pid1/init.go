@@ -1,0 +1,47 @@
+// Package pid1 is the init process of a task in an image: it reaps orphans, and forwards signals.
+package pid1
+
+import (
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/perigee-sched/perigee/executor/process"
+)
+
+// Verb is the first argument of perigee-executor as an init. The others are the path and the arguments of the program
+// to start. Without any, it runs until it is killed, and writes the number of each signal to descriptor 3.
+const Verb = "init"
+
+// Main returns the exit status of the program, or 128+signal.
+func Main(args []string) int {
+	_ = os.WriteFile("/proc/self/comm", []byte("perigee-init"), 0) // for ps
+	signals, exits := make(chan os.Signal, 64), make(chan os.Signal, 1)
+	signal.Notify(signals)
+	signal.Notify(exits, syscall.SIGCHLD)
+	if len(args) == 0 {
+		go forward(signals, func(s syscall.Signal) { _, _ = syscall.Write(3, []byte{byte(s)}) })
+		for {
+			_, _ = process.WaitFor(0) // returns when there are no children
+			<-exits
+		}
+	}
+	pid, err := syscall.ForkExec(args[0], args[1:], &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}})
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "start %s: %v\n", args[0], process.ExplainExecError(args[0], err))
+		return 126
+	}
+	go forward(signals, func(s syscall.Signal) { _ = syscall.Kill(pid, s) })
+	exit, _ := process.WaitFor(pid) // cannot fail for a child
+	return exit.Code()
+}
+
+func forward(signals <-chan os.Signal, send func(syscall.Signal)) {
+	for s := range signals {
+		// Go's runtime sends itself SIGURG.
+		if number, ok := s.(syscall.Signal); ok && s != syscall.SIGCHLD && s != syscall.SIGURG {
+			send(number)
+		}
+	}
+}

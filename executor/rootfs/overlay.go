@@ -1,0 +1,80 @@
+package rootfs
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Unshare gives the calling thread, which must be locked, mount, IPC and UTS namespaces of its own.
+func Unshare() error {
+	err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS)
+	if err == nil {
+		err = unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, "")
+	}
+	if err != nil {
+		return fmt.Errorf("create namespaces, which needs CAP_SYS_ADMIN: %w", err)
+	}
+	return nil
+}
+
+// ShareMounts lets the processes that the thread starts see each other's later mounts, such as those of FUSE. Each has
+// its own mount namespace, for its /proc.
+func ShareMounts() error { return unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, "") }
+
+// MountOverlay covers the root of a thread that has called Unshare, so that all changes go to the new directory layer.
+// Other mounts stay at their paths.
+//
+// Docker's seccomp filter denies pivot_root. A mount on top of the namespace's root is as tight: no path leads below it.
+func MountOverlay(layer string) error {
+	points, err := outermostMounts()
+	if err = errors.Join(err, enterNewLayer(layer)); err != nil {
+		return err
+	}
+	const options = "lowerdir=/,upperdir=upper,workdir=work"
+	err = unix.Mount("overlay", "/", "overlay", 0, options+",index=off,volatile") // unmounting need not sync the disk
+	if errors.Is(err, unix.EINVAL) {                                              // before Linux 5.10
+		err = unix.Mount("overlay", "/", "overlay", 0, options)
+	}
+	if err != nil {
+		return fmt.Errorf("mount an overlay: %w", err)
+	}
+	const overlay = "/.." // the thread's root is still the covered one, but this step follows the mount
+	for _, point := range points {
+		if err := unix.Mount(point, overlay+point, "", unix.MS_MOVE, ""); err != nil {
+			return fmt.Errorf("move %s to the overlay: %w", point, err)
+		}
+	}
+	return errors.Join(unix.Chroot(overlay), unix.Chdir("/"))
+}
+
+// enterNewLayer creates the directories for an overlay, and changes to their parent.
+func enterNewLayer(layer string) error {
+	var root unix.Stat_t
+	if err := errors.Join(unix.Stat("/", &root), os.Mkdir(layer, 0o700), unix.Chdir(layer)); err != nil {
+		return err
+	}
+	return errors.Join(os.Mkdir("work", 0o700), os.Mkdir("upper", 0o700),
+		os.Chown("upper", int(root.Uid), int(root.Gid)), unix.Chmod("upper", root.Mode&0o7777))
+}
+
+// outermostMounts returns the mount points in the image itself, except for nameFiles, which each task replaces.
+func outermostMounts() ([]string, error) {
+	mounts, err := readMounts()
+	var all, outermost []string
+	for _, m := range mounts {
+		all = append(all, m.point)
+	}
+	slices.Sort(all)
+	for _, point := range all {
+		isInner := slices.ContainsFunc(outermost, func(p string) bool { return strings.HasPrefix(point+"/", p+"/") })
+		if point != "/" && !isInner && !slices.Contains(nameFiles, point) {
+			outermost = append(outermost, point)
+		}
+	}
+	return outermost, err
+}
