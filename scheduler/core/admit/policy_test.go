@@ -19,7 +19,7 @@ func messages(rule func(*checker, *Unit) []api.ProblemField, p Policy, spec api.
 func TestUsers(t *testing.T) {
 	t.Parallel()
 	p := Policy{DefaultUser: "nobody", Users: []UserRule{
-		{Jobs: "shop/prod/*", Users: []string{"shop", "2001", "backup"}},
+		{Jobs: "shop/prod/*", Users: []string{"shop", "2001", "backup", "2001:100", "2002:100"}},
 		{Jobs: "shop/*/*", Users: []string{"{team}-{stage}"}},
 	}}
 	for _, test := range []struct {
@@ -36,6 +36,10 @@ func TestUsers(t *testing.T) {
 		{"crm/prod/a", "2001", "", ""},
 		{"shop/prod/a", "", "app:1", "2001"},
 		{"shop/prod/a", "2001:100", "app:1", "2001:100"},
+		{"shop/prod/a", "2001:2001", "app:1", "2001:2001"},
+		{"shop/prod/a", "2001:0", "app:1", ""},
+		{"shop/prod/a", "2001:shop", "app:1", ""},
+		{"shop/prod/a", "2002", "app:1", ""},
 		{"shop/prod/a", "shop", "app:1", ""},
 		{"shop/devel/a", "", "app:1", ""},
 		{"crm/prod/a", "", "app:1", ""},

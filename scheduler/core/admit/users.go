@@ -11,7 +11,7 @@ import (
 // UserRule ties Unix users to the jobs that match a pattern.
 type UserRule struct {
 	Jobs  string   // pattern of team/stage/name
-	Users []string // names or IDs, in which {team} and {stage} stand for those of the job
+	Users []string // names, IDs or UID:GID, in which {team} and {stage} stand for those of the job
 }
 
 // usersOf returns the users that a unit may run as, the default first. The first rule that matches decides.
@@ -30,7 +30,7 @@ func (p *Policy) usersOf(u *Unit) []string {
 	fill := strings.NewReplacer("{team}", team, "{stage}", stage)
 	var users []string
 	for _, user := range p.Users[i].Users {
-		if !inImage || isID(user) {
+		if id, _, hasGroup := strings.Cut(user, ":"); inImage && isID(id) || !inImage && !hasGroup {
 			users = append(users, fill.Replace(user))
 		}
 	}
@@ -62,13 +62,14 @@ func allowedUser(c *checker, u *Unit) []api.ProblemField {
 		return nil
 	}
 	users := c.policy.usersOf(u)
-	user, _, _ := strings.Cut(u.Spec.User, ":") // in an image, it may have a group
+	user := u.Spec.User
+	uid, gid, _ := strings.Cut(user, ":") // a group, too, gives access to the agent's files
 	switch {
 	case u.Spec.Image != "" && len(users) == 0:
 		return problem("image", u.Spec.Image,
 			"needs a numeric user ID for this job, since an image can map a name to any ID: "+
 				"an operator adds one to jobs.users")
-	case user == "" || slices.Contains(users, user):
+	case user == "", slices.Contains(users, user), slices.Contains(users, uid) && slices.Contains(users, gid):
 		return nil
 	case len(users) == 0:
 		return problem("user", u.Spec.User,
