@@ -145,3 +145,13 @@ func TestVariablesThatStayText_GetWarnings(t *testing.T) {
 	require.Equal(t, []string{"args[0] has $PORT_HTTP, but no shell expands args: write $(PORT_HTTP)",
 		"env.A has $(PORT), which stays as it is: move it to env_templates"}, spec.Warnings())
 }
+
+func TestFiles_KeepTheExecutableBit(t *testing.T) {
+	t.Parallel()
+	script := filepath.Join(t.TempDir(), "init.sh")
+	require.NoError(t, os.WriteFile(script, []byte("true"), 0o700))
+	spec, err := loadWith(t, imageJob+fmt.Sprintf("files: {a: {from: %q}, b: {from: %[1]q, mode: 600}}", script), nil)
+	require.NoError(t, err)
+	require.EqualValues(t, 0o755, spec.Files["a"].Perm())
+	require.EqualValues(t, 0o600, spec.Files["b"].Perm())
+}

@@ -96,6 +96,9 @@ func (s execHandlers) oneOffSpec(v *engine.View, volume *record.Volume, e *api.V
 		spec.Image, spec.User, spec.Containerizer = own.Image, cmp.Or(e.User, own.User), own.Containerizer
 		spec.Artifacts, spec.Ulimits, spec.ShmSize = slices.Clone(own.Artifacts), own.Ulimits, own.ShmSize
 	}
+	if spec.Image != "" {
+		spec.Hostname, spec.DNS, spec.ExtraHosts = own.Hostname, own.DNS, own.ExtraHosts
+	}
 	v.JobVolumes(volume.Job, func(r *record.Volume) bool {
 		i := slices.IndexFunc(own.Volumes, func(v api.Volume) bool { return v.Name == r.Name })
 		if r.Id != volume.Id && (!volume.BelongsWith(r) || r.Status() != volume.Status()) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 )
 
 const (
@@ -98,10 +99,12 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 		return launch.Definition
 	}
 	extra := struct {
-		Key          string              `json:"key,omitempty"`
-		Pulls        map[string]api.Pull `json:"pulls,omitempty"`
-		NeedsVolumes bool                `json:"TASK,omitempty"`
-	}{Key: launch.Key, Pulls: map[string]api.Pull{}, NeedsVolumes: len(launch.Volumes) > 0}
+		Key                  string              `json:"key,omitempty"`
+		Pulls                map[string]api.Pull `json:"pulls,omitempty"`
+		NeedsVolumes         bool                `json:"TASK,omitempty"`
+		NeedsProcessSettings bool                `json:"JOB,omitempty"`
+	}{Key: launch.Key, Pulls: map[string]api.Pull{}, NeedsVolumes: len(launch.Volumes) > 0,
+		NeedsProcessSettings: admit.NeedsProcessSettings(launch.Spec)}
 	if l.proof != nil && launch.Key != "" {
 		extra.Key = l.proof(launch.Key)
 	}
@@ -117,7 +120,7 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 		}
 		extra.Pulls[*g.Image] = p
 	}
-	if extra.Key == "" && len(extra.Pulls) == 0 && !extra.NeedsVolumes {
+	if extra.Key == "" && len(extra.Pulls) == 0 && !extra.NeedsVolumes && !extra.NeedsProcessSettings {
 		return launch.Definition
 	}
 	text, err := json.Marshal(extra)

@@ -85,13 +85,15 @@ func (p *Policy) mesosObstacle(spec *api.Spec, image *api.ImageConfig) string {
 			"listen on an assigned port)"
 	case !p.hasRootExecutors() && needsRootExecutor(spec):
 		return fmt.Sprintf("runs executors as %s (mesos.user), but only root can apply network: none, "+
-			"read_only_root, shm_size, extra_hosts, capabilities, and files with absolute paths", p.ExecutorUser)
+			"read_only_root, shm_size, extra_hosts, hostname, dns, capabilities, owner, same_as, "+
+			"and files with absolute paths", p.ExecutorUser)
 	}
 	return ""
 }
 
 func needsRootExecutor(s *api.Spec) bool {
 	return s.Network == api.NetworkNone || s.ReadOnlyRoot || s.ShmSize != 0 ||
+		s.Hostname != "" || s.DNS != nil || hasOwners(s) || hasVolumeAliases(s) ||
 		len(s.ExtraHosts)+len(s.Capabilities) > 0 || slices.ContainsFunc(slices.Collect(maps.Keys(s.Files)), path.IsAbs)
 }
 

@@ -27,6 +27,8 @@ const (
 	FeatureMaxRunning    = "max-running"   // limits on the concurrent runs of batch jobs
 	FeaturePerAgent      = "per-agent"     // services with one instance on each agent
 	FeatureLongRepeats   = "long-repeats"  // see constraint.Constraint.HasLongRepeats
+
+	FeatureProcessSettings = "process-settings" // see NeedsProcessSettings
 )
 
 // newFields lists the fields of a spec that schedulers without a feature would ignore.
@@ -75,6 +77,7 @@ var newFields = []struct {
 		return hasHeaders(s.Health) ||
 			slices.ContainsFunc(s.Sidecars, func(c api.Sidecar) bool { return hasHeaders(c.Health) })
 	}},
+	{FeatureProcessSettings, "entrypoint, workdir and the other new process settings", NeedsProcessSettings},
 }
 
 // newConditions lists the conditions on agents that schedulers without a feature cannot parse.

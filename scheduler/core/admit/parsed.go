@@ -11,7 +11,7 @@ import (
 // Parsed has everything that core derives from the text of a unit. Parsing delays every team if it happens in a step,
 // so it is done before a request reaches core, or while the state is loaded.
 type Parsed struct {
-	Full         *api.Spec // with defaults
+	Full         *api.Spec // with defaults, and with the health checks from its images
 	Requirements *placement.Requirements
 	ImageConfig  *api.ImageConfig   // without Env, which may be large: executors get it from the record
 	Timeline     *interval.Timeline // of the unit's schedule alone; nil without one
@@ -25,13 +25,13 @@ func (u *Unit) Parse() error { return u.parseAfter(nil) }
 
 // parseAfter reuses the image settings of another unit, which may be nil. The tasks of a workflow often have the same.
 func (u *Unit) parseAfter(other *Unit) (err error) {
-	u.Full = new(u.Spec.WithDefaults())
 	if other != nil && bytes.Equal(other.Image, u.Image) {
 		u.ImageConfig = other.ImageConfig
 	} else {
 		u.ImageConfig = api.ParseImageConfig(u.Image)
 		u.ImageConfig.Env = nil
 	}
+	u.Full = new(u.Spec.WithImageHealth(u.ImageConfig).WithDefaults())
 	if u.Full.Schedule != nil {
 		u.Timeline, u.ScheduleErr = interval.NewTimeline(nil, u.Full.Schedule)
 	}

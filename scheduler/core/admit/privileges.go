@@ -24,8 +24,9 @@ func allowedPrivileges(c *checker, u *Unit) (fields []api.ProblemField) {
 		require("privileged", privileged)
 	}
 	for i, text := range u.Spec.Capabilities {
-		name, _ := api.ParseCapability(text)
-		require(strict.Index("capabilities", i), name)
+		if name, _ := api.ParseCapability(text); !api.IsDefaultCapability(name) {
+			require(strict.Index("capabilities", i), name)
+		}
 	}
 	for i, device := range u.Spec.Devices {
 		require(strict.Index("devices", i), device)

@@ -2,8 +2,10 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -43,6 +45,24 @@ func (p *planner) describeContainers() {
 	}
 	if counts[api.ContainerizerDocker] > 0 && p.spec.Needs().Disk > 0 {
 		p.warnf("resources.disk is reserved, but the docker containerizer does not enforce it")
+	}
+}
+
+// checkImageSettings warns of settings of the image that have no effect.
+func (p *planner) checkImageSettings() {
+	s, image := &p.spec, p.images[p.Job]
+	if image == nil {
+		return
+	}
+	if image.Health != nil && s.Health == nil && s.Kind == api.KindService {
+		p.warnf("the image's HEALTHCHECK is not used: add health: {image: true}")
+	}
+	// A job with a single assigned port relies on the replacement.
+	mayBeWrongPort := len(s.Ports) > 1 || len(s.Ports) == 1 && s.PortMappings[s.Ports[0]].Container != 0
+	if port := image.Env["PORT"]; port != "" && mayBeWrongPort && s.ImagePort(image) == "" &&
+		!slices.Contains(s.VariableNames(), "PORT") {
+		p.warnf("the port %s replaces the image's PORT=%s: to choose another, set PORT in env or env_templates",
+			s.Ports[0], strict.Shorten(port))
 	}
 }
 

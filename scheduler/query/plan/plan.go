@@ -9,6 +9,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -42,7 +43,7 @@ func Of(
 		images:    images,
 		job:       s.Job(spec.Job),
 		submitted: spec,
-		spec:      spec.WithDefaults(),
+		spec:      spec.WithImageHealth(cmp.Or(images[spec.Job], &api.ImageConfig{})).WithDefaults(),
 	}
 	p.compare(spec, more)
 	if p.changesKind() {
@@ -96,7 +97,7 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 	target := p.state.Deploy(p.Job, p.job.Deploy)
 	if target != nil {
 		if old, err := api.ParseSpec(target.Spec); err == nil {
-			full := old.WithDefaults()
+			full := old.WithImageHealth(api.ParseImageConfig(target.Image)).WithDefaults()
 			p.old = &full
 		}
 	}

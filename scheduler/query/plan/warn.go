@@ -35,6 +35,7 @@ func (p *planner) addWarnings() {
 		p.warnf("the health check is removed: %s", p.readinessWithoutHealth())
 	}
 	p.checkDeadline()
+	p.checkImageSettings()
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
 	p.checkCluster()
 	if p.mixed {

@@ -55,23 +55,31 @@ func (c *Client) fetchImage(
 	return found, nil
 }
 
-// selectPlatform returns the digest of the image in an index that agents can run.
+// selectPlatform returns the digest of the image in an index that agents can run. Of several CPU variants, it
+// selects the lowest, since agents may lack newer instructions.
 func (c *Client) selectPlatform(r *reference, manifest []byte) (digest string, err error) {
 	index, err := v1.ParseIndexManifest(bytes.NewReader(manifest))
 	if err != nil {
 		return "", err
 	}
 	var platforms []string
+	var usable []v1.Descriptor
 	for _, m := range index.Manifests {
 		if m.Platform == nil || m.Platform.OS == "unknown" { // a signature or the like
 			continue
 		}
 		if m.Platform.OS == "linux" && m.Platform.Architecture == c.Architecture {
-			return m.Digest.String(), nil
+			usable = append(usable, m)
 		}
 		platforms = append(platforms, m.Platform.OS+"/"+m.Platform.Architecture)
 	}
-	return "", c.architectureError(r, platforms)
+	if len(usable) == 0 {
+		return "", c.architectureError(r, platforms)
+	}
+	baseline := map[string]string{"amd64": "v1", "arm64": "v8"}[c.Architecture]
+	return slices.MinFunc(usable, func(a, b v1.Descriptor) int {
+		return cmp.Compare(cmp.Or(a.Platform.Variant, baseline), cmp.Or(b.Platform.Variant, baseline))
+	}).Digest.String(), nil
 }
 
 func (c *Client) architectureError(r *reference, platforms []string) error {

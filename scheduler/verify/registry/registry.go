@@ -89,7 +89,7 @@ func (c *Client) Resolve(
 	if err != nil {
 		return "", nil, err
 	}
-	found, ok := r.findIn(deployed)
+	found, ok := r.findIn(deployed, spec)
 	if !ok {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
@@ -104,15 +104,18 @@ func (c *Client) Resolve(
 	return r.pinned(found.digest), found.config, nil
 }
 
-// findIn returns the image in deployed that has the reference's digest, or was selected from the index that has it.
-func (r *reference) findIn(deployed iter.Seq2[string, *api.ImageConfig]) (found resolvedImage, ok bool) {
+// findIn returns the image in deployed that has the reference's digest, or was selected from the index that has it. It
+// skips settings without a HEALTHCHECK that the spec needs, since older versions did not store it.
+func (r *reference) findIn(
+	deployed iter.Seq2[string, *api.ImageConfig], spec *api.Spec,
+) (found resolvedImage, ok bool) {
 	if r.digest == "" || deployed == nil {
 		return found, false
 	}
 	for name, config := range deployed {
 		other, err := parseReference(name)
 		if err == nil && config != nil && other.untagged() == r.untagged() &&
-			(r.digest == other.digest || r.digest == config.Index) {
+			(r.digest == other.digest || r.digest == config.Index) && !lacksHealthcheck(spec, config) {
 			return resolvedImage{other.digest, config}, true
 		}
 	}

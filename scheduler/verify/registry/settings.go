@@ -26,9 +26,11 @@ var linuxSignal = regexp.MustCompile(`^(?i:[1-9]|[1-5][0-9]|6[0-4]|(SIG)?(` +
 	`ABRT|ALRM|BUS|CHLD|CLD|CONT|FPE|HUP|ILL|INT|IO|IOT|KILL|PIPE|POLL|PROF|PWR|QUIT|SEGV|STKFLT|STOP|SYS|TERM|TRAP|` +
 	`TSTP|TTIN|TTOU|URG|USR1|USR2|VTALRM|WINCH|XCPU|XFSZ|RTMIN(\+([1-9]|1[0-5]))?|RTMAX(-([1-9]|1[0-4]))?))$`)
 
-// reservedEnvPrefixes are the prefixes of the variables that configure the executor. An image must not set them,
-// because its variables override the ones that Mesos sets.
-var reservedEnvPrefixes = []string{"MESOS_", "LIBPROCESS_", "PERIGEE_"}
+// executorVariables configure the executor, as do those that begin with PERIGEE_. An image must not set them, because
+// its variables override the ones that Mesos sets.
+var executorVariables = strings.Fields(`MESOS_AGENT_ENDPOINT MESOS_CHECKPOINT MESOS_DIRECTORY
+	MESOS_EXECUTOR_AUTHENTICATION_TOKEN MESOS_EXECUTOR_ID MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD MESOS_FRAMEWORK_ID
+	MESOS_RECOVERY_TIMEOUT MESOS_SANDBOX MESOS_SUBSCRIPTION_BACKOFF_MAX LIBPROCESS_SSL_CA_FILE LIBPROCESS_SSL_ENABLED`)
 
 // imageSettings returns the settings with which the executor starts tasks.
 func imageSettings(r *reference, cfg v1.Config) (*api.ImageConfig, error) {
@@ -37,14 +39,13 @@ func imageSettings(r *reference, cfg v1.Config) (*api.ImageConfig, error) {
 			r, strict.Shorten(cfg.StopSignal))
 	}
 	out := &api.ImageConfig{Entrypoint: cfg.Entrypoint, Command: cfg.Cmd, User: cfg.User, Directory: cfg.WorkingDir,
-		StopSignal: cfg.StopSignal, Volumes: volumePaths(cfg)}
+		StopSignal: cfg.StopSignal, Volumes: volumePaths(cfg), Health: healthcheck(cfg)}
 	for _, variable := range cfg.Env {
 		name, value, ok := strings.Cut(variable, "=")
 		if !ok || name == "" {
 			continue
 		}
-		if slices.ContainsFunc(reservedEnvPrefixes,
-			func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+		if slices.Contains(executorVariables, name) || strings.HasPrefix(name, "PERIGEE_") {
 			return nil, errorf("%s sets the environment variable %s, which would override the executor's "+
 				"configuration from Mesos and Perigee: remove its ENV from the Dockerfile", r, name)
 		}
@@ -60,12 +61,19 @@ func imageSettings(r *reference, cfg v1.Config) (*api.ImageConfig, error) {
 	return out, nil
 }
 
-// checkStartable returns an error if neither the spec nor the image specifies a command.
+// checkStartable returns an error if the image lacks a command or a health check that the spec relies on.
 func (r *reference) checkStartable(spec *api.Spec, config *api.ImageConfig) error {
-	if spec.Command == "" && len(config.Argv(spec.Args)) == 0 {
+	if spec.Command == "" && len(spec.Entrypoint) == 0 && len(config.Argv(spec.Args)) == 0 {
 		return errorf("%s has neither an ENTRYPOINT nor a CMD: write the job's command", r)
 	}
+	if lacksHealthcheck(spec, config) {
+		return errorf("%s has no HEALTHCHECK: replace health.image with http, tcp or command", r)
+	}
 	return nil
+}
+
+func lacksHealthcheck(spec *api.Spec, config *api.ImageConfig) bool {
+	return spec.Health != nil && spec.Health.Image && config.Health == nil
 }
 
 // volumePaths returns an image's VOLUME paths. Relative ones start at the root, as in Docker.

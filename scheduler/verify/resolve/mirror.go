@@ -25,7 +25,8 @@ import (
 func (r *Resolver) resolveImage(
 	ctx context.Context, v *engine.View, spec *api.Spec, p api.Guest,
 ) (string, *api.ImageConfig, error) {
-	process := &api.Spec{Job: spec.Job, Image: *p.Image, Command: p.Command, Args: p.Args}
+	process := &api.Spec{Job: spec.Job, Image: *p.Image, Command: p.Command, Args: p.Args,
+		Entrypoint: p.Entrypoint, Health: p.Health}
 	if r.Mirror != nil && r.Mirror.Contains(process.Image) {
 		return "", nil, &registry.Error{
 			Message: process.Image + " is in the mirror, which jobs may not name: write the original image"}
