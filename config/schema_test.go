@@ -50,7 +50,7 @@ var maxEntries = map[string]int{
 
 // keyPatterns has patterns for the keys of maps.
 var keyPatterns = map[string]string{
-	"env":        `^[A-Za-z_][A-Za-z0-9_.-]{0,254}$`,
+	"env":        `^[A-Za-z_][A-Za-z0-9_]{0,254}$`,
 	"parameters": `^[a-z][a-z0-9_-]{0,62}$`,
 	"stages":     stageName.String(),
 	"variables":  variableName.String(),
@@ -67,8 +67,10 @@ var patterns = map[string]string{
 	"secrets.*.mode":     `^0?[0-7]{3}$`,
 }
 
-// morePatterns has further patterns for strings, which came later than patterns.
+// morePatterns has further patterns for strings and keys. They are alternatives, because package compat cannot tell
+// that a changed pattern accepts more.
 var morePatterns = map[string]string{
+	"env": `^[A-Za-z_][A-Za-z0-9_.-]{0,254}$`,
 	// In an image, an ID or with a group.
 	"user": `^[A-Za-z0-9_][A-Za-z0-9_.-]{0,31}(:[A-Za-z0-9_][A-Za-z0-9_.-]{0,31})?$`,
 }
@@ -188,6 +190,7 @@ func TestSchemaReportsMistakes(t *testing.T) {
 		"job: a/${stage}/${name}\njobs: [{name: x, variables: {a: 1}}]\n",
 		good + "artifacts: [{uri: http://a/b, sha256_from: http://a/c}]\n",
 		"job: a/c\nstages: {prod: {}}\n", good + "confirm: true\n",
+		strings.Replace(good, "command: x", "command: [x]", 1) + "env: {a.b: 1}\nhealth: {command: [x]}\n",
 	} {
 		for _, doc := range decodeLikeEditor(t, text) {
 			require.NoError(t, schema.Validate(doc), text)

@@ -300,6 +300,9 @@ func (w *schemaWriter) mapping(t reflect.Type, key, path string) object {
 	}
 	if p := keyPatterns[path]; p != "" {
 		s["propertyNames"] = object{"pattern": p}
+		if more := morePatterns[path]; more != "" {
+			s["propertyNames"] = object{"anyOf": []object{{"pattern": p}, {"pattern": more}}}
+		}
 	}
 	if limit, ok := maxEntries[path]; ok {
 		s["maxProperties"] = limit
