@@ -12,7 +12,7 @@ import (
 
 func pid1AndItsSidecars(w *containerWorld) {
 	image := w.tools()
-	image.Files["/serve"] = "trap 'echo reloaded as $$; exit' HUP; echo $$ >/a/pid; sleep 1000 & wait"
+	image.Files["/serve"] = "trap 'echo reloaded as $$; exit 0' HUP; echo $$ >/a/pid; sleep 1000 & wait"
 	job := w.deployApp(w.push(api.KindBatch, image, nil) + `
 command: [sh, /serve]
 user: app

@@ -95,17 +95,20 @@ func (t *task) startSharedInit() (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer w.Close()
 	c := t.command(t.logs)
 	c.Env, c.Rlimits, c.Extra, c.PID1 = nil, nil, w, true
 	if err = t.useInit(&c); err == nil {
 		t.sharedInit, err = t.children.Start(c)
 	}
+	w.Close()
 	if err != nil {
 		r.Close()
 		return nil, err
 	}
-	go t.forwardSignals(r)
+	t.initSignals = r
+	if len(spec.Sidecars) > 0 {
+		_, _ = r.Read(make([]byte, 1)) // until it handles signals, or has exited
+	}
 	return func() {
 		_ = t.sharedInit.Signal(syscall.SIGKILL)
 		select {
@@ -117,14 +120,16 @@ func (t *task) startSharedInit() (stop func(), err error) {
 	}, nil
 }
 
-// forwardSignals sends the main process the signals whose numbers arrive in a pipe, until that is closed.
-func (t *task) forwardSignals(numbers *os.File) {
+// forwardSignals sends main the signals that the shared init gets, until that has ended.
+func (t *task) forwardSignals(main *process.Process) {
 	for number := make([]byte, 1); ; {
-		if _, err := numbers.Read(number); err != nil {
+		if _, err := t.initSignals.Read(number); err != nil {
 			return
 		}
-		if main, err := t.findSibling(""); err == nil && t.oneOffVolume(api.OneOffExec) == nil {
-			_ = syscall.Kill(main.Command.Beside.Pid, syscall.Signal(number[0])) // it may have exited
+		select {
+		case <-main.Done():
+		default:
+			_ = syscall.Kill(main.Pid, syscall.Signal(number[0]))
 		}
 	}
 }

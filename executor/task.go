@@ -68,6 +68,7 @@ type task struct {
 	thread       *process.Thread   // in the task's namespaces; nil unless it is confined
 	hasOverlay   bool              // its changes to the image go to layerDir
 	sharedInit   *process.Process  // see startSharedInit
+	initSignals  *os.File          // numbers of the signals that sharedInit gets
 	nameFiles    map[string][]byte // see rootfs.ReadNameFiles
 	scratchPaths []string          // where directories of the sandbox are mounted in the image
 	imageFiles   map[string]string // resolved paths of the job's files in the image, by name
@@ -309,6 +310,9 @@ func (t *task) runMain(ctx context.Context) outcome {
 		return t.errorOutcome(ctx, err)
 	}
 	t.startedAt = time.Now()
+	if t.sharedInit != nil {
+		go t.forwardSignals(p)
+	}
 	log.Printf("started process %d as %s", p.Pid, t.user.Name)
 	defer t.serveExec(beside(main, p))()
 	t.report(agent.Running, api.Report{Phase: api.PhaseRun}, "")

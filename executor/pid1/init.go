@@ -11,7 +11,8 @@ import (
 )
 
 // Verb is the first argument of perigee-executor as an init. The others are the path and the arguments of the program
-// to start. Without any, it runs until it is killed, and writes the number of each signal to descriptor 3.
+// to start. Without any, it runs until it is killed, and writes to descriptor 3: 0 once it is ready, and then the
+// number of each signal.
 const Verb = "init"
 
 // Main returns the exit status of the program, or 128+signal.
@@ -21,7 +22,9 @@ func Main(args []string) int {
 	signal.Notify(signals)
 	signal.Notify(exits, syscall.SIGCHLD)
 	if len(args) == 0 {
-		go forward(signals, func(s syscall.Signal) { _, _ = syscall.Write(3, []byte{byte(s)}) })
+		report := func(s syscall.Signal) { _, _ = syscall.Write(3, []byte{byte(s)}) }
+		report(0)
+		go forward(signals, report)
 		for {
 			_, _ = process.WaitFor(0) // returns when there are no children
 			<-exits
