@@ -89,6 +89,20 @@ func TestStopFirst_ABrokenInstanceIsReplacedFirst(t *testing.T) {
 	require.Equal(t, 2, *fewest)
 }
 
+func TestStopFirst_ACancelledCanaryReturnsInSteps(t *testing.T) {
+	const fields = `"instances":4,"update":{"stop_first":true,"strategy":"canary",` +
+		`"steps":[{"instances":1},{"instances":3},{"instances":4,"bake":"1h"}]}`
+	c := parallelCluster(t, 2)
+	c.must(c.service(database, 1, fields))
+	c.must(c.service(database, 2, fields))
+	require.EqualValues(t, 2, c.ready(database)[3].Deploy)
+	fewest := c.watchAvailability()
+	c.submit(SteerDeploy{Job: database, Action: SteerCancel})
+	c.run(30)
+	require.Equal(t, deployCancelled, c.core.jobByKey[database].latest().rec.State)
+	require.Equal(t, 2, *fewest)
+}
+
 func TestDrain_KeepsAQuorum(t *testing.T) {
 	t.Parallel()
 	for _, op := range []HoldAgents{{Batch: 1, DrainTimeout: 2000}, {Batch: 3, DrainTimeout: 2000}, {Batch: 1}, {}} {

@@ -36,10 +36,11 @@ func policyBounds(u *api.Update, instances int, r *record.Rollout) deployBounds 
 	for _, target := range policy.Targets(instances) {
 		size, moved = max(size, target-moved), target
 	}
-	for _, b := range policy.Batch { // a rollback uses these batch sizes
+	unavailable := policy.UnavailableOf(instances, size)
+	for _, b := range policy.Batch { // a rollback may surge by these batch sizes
 		size = max(size, b.Of(instances))
 	}
-	return deployBounds{surge: policy.SurgeOf(instances, size), unavailable: policy.UnavailableOf(instances, size),
+	return deployBounds{surge: policy.SurgeOf(instances, size), unavailable: unavailable,
 		failing: policy.Failures.AtMost(instances), maxDowntime: policy.Deadline.Millis() / 2}
 }
 

@@ -117,7 +117,8 @@ func (p *Policy) IsBlueGreen(rec *record.Rollout) bool {
 	return p.Strategy == api.StrategyBlueGreen && rec.Back != 0
 }
 
-// RollbackBatch returns how many of n instances roll back at a time: the size of the largest batch.
+// RollbackBatch returns how many of n instances roll back at a time: the size of the largest batch. If they stop
+// first, it is at most the largest step, because a batch of 100% after a canary stands only for the rest.
 func (p *Policy) RollbackBatch(rec *record.Rollout, n int) int {
 	if p.IsBlueGreen(rec) {
 		return n
@@ -126,7 +127,14 @@ func (p *Policy) RollbackBatch(rec *record.Rollout, n int) int {
 	for _, b := range p.Batch {
 		size = max(size, b.Of(n))
 	}
-	return size
+	if !p.StopFirst {
+		return size
+	}
+	largest, moved := 1, 0
+	for _, target := range p.Step(0, n).Targets {
+		largest, moved = max(largest, target-moved), target
+	}
+	return min(size, largest)
 }
 
 // IsOutOfRetries reports whether an instance failed so often that the deploy no longer waits for
