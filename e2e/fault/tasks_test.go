@@ -131,7 +131,7 @@ func killedBetweenRuns(w *world) {
 		}
 	}
 	require.NoError(w, syscall.Kill(repeat().executor, syscall.SIGKILL))
-	// Until Mesos reports the executor's exit, a task can be sent to it and lost. holdRun checks for a single start.
+	// Until Mesos sees the executor's exit, a task sent to it uses a retry. holdRun checks for a single start.
 	w.holdRun("after-kill")()
 	w.awaitSucceededWithin("after-kill", 2)
 	repeat()

@@ -115,7 +115,7 @@ func (w *world) deployAll() {
 		w.inImage(&api.Spec{Job: sums, Kind: api.KindBatch, Command: w.effects.appendCommand(),
 			Resources: small(), Retries: 5,
 			Parameters: map[string]api.Parameter{"key": {}}}),
-		{Job: gated, Kind: api.KindBatch,
+		{Job: gated, Kind: api.KindBatch, Retries: 1,
 			Command:   w.effects.appendCommand() + `; until test -e "$PARAM_GATE"; do sleep 0.05; done`,
 			Resources: small(), Parameters: map[string]api.Parameter{"gate": {}}},
 		{Job: idle, Kind: api.KindBatch, Command: "true", Resources: small()},

@@ -111,12 +111,12 @@ func executorExited(u *Update) bool {
 }
 
 // causeOf returns who ended a task. If the reason is missing, or new in a later version
-// of Mesos, the job is to blame once the executor has reported anything, and the cluster
+// of Mesos, the job is to blame once the executor may have started the task, and the cluster
 // before that.
-func causeOf(u *Update, rec *record.Task) Cause {
+func causeOf(u *Update, rec *record.Task, started bool) Cause {
 	cause, known := Causes[u.Reason]
 	switch {
-	case u.Source == SourceAgent && u.Reason == "EXECUTOR_TERMINATED" && rec.Started:
+	case u.Source == SourceAgent && u.Reason == "EXECUTOR_TERMINATED" && started:
 		switch {
 		case strings.Contains(u.Message, unknownContainer):
 			return Cause{
@@ -135,7 +135,7 @@ func causeOf(u *Update, rec *record.Task) Cause {
 	case !known:
 		cause = Cause{By: ByJob, IsFailure: true, UnlessStarted: true}
 	}
-	if cause.UnlessStarted && !rec.Started && u.Source == SourceAgent {
+	if cause.UnlessStarted && !started && u.Source == SourceAgent {
 		return Cause{By: ByCluster, AvoidAgent: true, Description: cause.Description}
 	}
 	return cause

@@ -26,7 +26,38 @@ func (t *task) coalescing() (window api.Duration, running bool) {
 // states. A new leader does not know which tasks reuse an executor.
 func (t *task) mayHaveCoalesced() bool { return !t.rec.Started && t.class.placing.ReusesExecutors() }
 
-// markUnreported handles a task that is lost together with its executor. If that may have held updates, the command may
+// recordExit remembers an executor that has exited with status 0, as at the end of its linger time. It does so only
+// after reporting every task that it has started.
+func (m *master) recordExit(e ExecutorExited) {
+	if !e.Clean {
+		delete(m.cleanExits, e.Executor)
+		return
+	}
+	if len(m.cleanExits) >= 10_000 {
+		clear(m.cleanExits) // to limit the size; a forgotten exit counts as a crash
+	}
+	m.cleanExits[e.Executor] = m.now
+}
+
+// cleanExitWindow is how soon after an executor's exit the update of a task that came too late for it follows, in ms.
+const cleanExitWindow = 2000
+
+// hasExitedCleanly trusts only a recent exit. A delayed launch starts another executor with the same ID, whose exit
+// Mesos may never report.
+func (m *master) hasExitedCleanly(executor string) bool {
+	at, ok := m.cleanExits[executor]
+	return ok && at >= max(m.mesos.since, m.now-cleanExitWindow)
+}
+
+// mayHaveHeld reports whether an update ends a task whose executor may have started it, and held its first updates. The
+// task then counts as started, so that holding updates never gives a run a free retry. It decides by the update, since
+// a new leader does not know the task's executor.
+func (m *master) mayHaveHeld(t *task, u *Update) bool {
+	return t.mayHaveCoalesced() && u.State == MesosFailed && u.ReusedExecutor != "" &&
+		!m.hasExitedCleanly(u.ReusedExecutor)
+}
+
+// markUnreported handles a task that has ended together with its executor. If that may have held updates, the command may
 // have run, so the task must stay visible as an attempt of its own. It returns a suffix for the task's message.
 func (t *task) markUnreported() string {
 	t.mayHaveRun = t.mayHaveCoalesced() && (t.executor == nil || t.executor.ID != t.rec.Id)

@@ -23,6 +23,8 @@ type deferredUpdate struct {
 	Source  UpdateSource `json:"source"`
 	Healthy *bool        `json:"healthy,omitempty"`
 	Report  *api.Report  `json:"report,omitempty"`
+
+	ReusedExecutor string `json:"reused_executor,omitempty"`
 }
 
 // maxDeferred limits a stored update, in bytes. A larger one loses its report, which no executor of ours sends.
@@ -30,7 +32,7 @@ const maxDeferred = 240 << 10
 
 func encodeUpdate(u *Update) []byte {
 	d := deferredUpdate{u.Agent, u.State, validText(u.Reason), redactedText(u.Message), u.UUID, u.Source,
-		u.Healthy, u.Report}
+		u.Healthy, u.Report, u.ReusedExecutor}
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
@@ -87,7 +89,8 @@ func (qs *quarantines) applyDeferred() {
 				continue
 			}
 			qs.master.handleUpdate(&Update{Task: rec.Task, Agent: d.Agent, State: d.State, Reason: d.Reason,
-				Message: d.Message, UUID: d.UUID, Source: d.Source, Healthy: d.Healthy, Report: d.Report})
+				Message: d.Message, UUID: d.UUID, Source: d.Source, Healthy: d.Healthy, Report: d.Report,
+				ReusedExecutor: d.ReusedExecutor})
 		}
 	}
 	qs.quarantined.released = nil

@@ -62,6 +62,7 @@ func (m *master) finishGone(t *task) {
 // handleExecutorExit handles the end of an executor's process. The task's own update has more detail, so this ends only
 // tasks that deferGone has postponed. An executor has the ID of the first task that it ran.
 func (m *master) handleExecutorExit(e ExecutorExited) {
+	m.recordExit(e)
 	t := m.taskByID[e.Executor]
 	if t == nil || t.rec.Agent != e.Agent {
 		return

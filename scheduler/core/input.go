@@ -55,6 +55,8 @@ type Update struct {
 	Healthy   *bool
 	Report    *api.Report // from our executor, nil if there is none
 	Timestamp int64       // Unix ms, by the sender's clock; 0 if absent
+	// ReusedExecutor is the executor that the update names, if that was started for an earlier task.
+	ReusedExecutor string
 }
 
 // UpdateSource is the component that created an update.
@@ -96,7 +98,10 @@ type AgentRemoved struct{ Agent string }
 
 // ExecutorExited reports that the process of an executor has ended. It may precede the last update of its task. It is
 // never sent for an executor that ended while its agent was unavailable.
-type ExecutorExited struct{ Agent, Executor string }
+type ExecutorExited struct {
+	Agent, Executor string
+	Clean           bool // it exited with status 0; the Docker containerizer reports no status
+}
 
 // InverseOffers are requests by Mesos to vacate agents before their maintenance. Core responds to each with a
 // RespondInverse.

@@ -461,7 +461,7 @@ func newCore(cfg Config) *Core {
 		tasks:  &c.tasks,
 		offers: &c.offers,
 		census: &c.census,
-		strays: map[string]int64{},
+		strays: map[string]int64{}, cleanExits: map[string]int64{},
 	}
 	c.quarantines = quarantines{state: s, master: &c.master, retention: &c.retention}
 	c.webhooks = webhooks{

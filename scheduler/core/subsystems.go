@@ -322,6 +322,7 @@ type master struct {
 	returned   taskScan         // of agents that have returned, to query their tasks
 	toConfirm  []*task          // launched tasks without an update, to query
 	strays     map[string]int64 // tasks that should not be running: when to send the next KILL
+	cleanExits map[string]int64 // when executors exited with status 0
 }
 
 // quarantines begins and ends quarantines, and handles the requests and status updates for quarantined objects.

@@ -249,7 +249,7 @@ func (w *world) do(command string) {
 	case "listing":
 		w.step(ListingAgents{})
 	case "exited":
-		w.step(ExecutorExited{Agent: args[0], Executor: args[1]})
+		w.step(ExecutorExited{Agent: args[0], Executor: args[1], Clean: args[len(args)-1] == "cleanly"})
 	case "gave-up":
 		w.step(AgentRemoved{args[0]})
 	case "features":

@@ -27,6 +27,9 @@ func (w *world) update(args []string) {
 	u.UUID = []byte(fmt.Sprintf("u%d", w.uuids))
 	if t := w.core.taskByID[u.Task]; t != nil {
 		u.Agent = t.rec.Agent
+		if t.Placement().ReusesExecutor() && t.executor != nil {
+			u.ReusedExecutor = t.executor.ID
+		}
 	}
 	var message []string
 	var used *api.Consumption
@@ -46,6 +49,8 @@ func (w *world) update(args []string) {
 			u.Report = &api.Report{Phase: api.PhaseRun, Check: strings.ReplaceAll(value, "_", " ")}
 		case "expires":
 			u.Report = &api.Report{Phase: api.PhaseRun, Expires: strings.ReplaceAll(value, "_", " ")}
+		case "reused":
+			u.ReusedExecutor = value
 		case "program":
 			u.Report = &api.Report{Phase: api.PhaseRun, Program: value}
 		case "ago":

@@ -280,9 +280,11 @@ func (m *master) handleStray(u *Update) {
 // endByUpdate ends a task in a state that determines whether it counts as a failure: FAILED does, LOST does not, and
 // KILLED does only if a user requested the kill from Perigee.
 func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
-	rec, cause := t.rec, causeOf(u, t.rec)
+	rec, held := t.rec, m.mayHaveHeld(t, u)
+	cause := causeOf(u, rec, rec.Started || held)
 	unstarted := !rec.Started && !t.stopping()
-	exited, reused := unstarted && executorExited(u), unstarted && t.Placement().ReusesExecutor()
+	exited := unstarted && !held && executorExited(u)
+	reused := unstarted && (t.Placement().ReusesExecutor() || u.ReusedExecutor != "")
 	// A container can run out of memory between two runs, because some versions of Mesos shrink it then.
 	destroyed := reused && u.Reason == reasonMemory && u.Source == SourceAgent
 	firstLine, _, _ := strings.Cut(u.Message, "\n") // statistics follow
@@ -339,7 +341,7 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	if to == taskLost && rec.State != taskUnreachable && rec.RunningAt > 0 && !t.stopping() && cause.By != ByOperator {
 		m.stops.recordLoss(t)
 	}
-	if to == taskLost && (exited || destroyed || u.State == MesosGone || u.State == MesosGoneByOperator) {
+	if held || to == taskLost && (u.State == MesosGone || u.State == MesosGoneByOperator) {
 		message += t.markUnreported()
 	}
 	m.tasks.end(t, to, message, u.Reason)

@@ -45,6 +45,9 @@ func coreUpdate(s *mesos.TaskStatus) (core.Update, error) {
 		// A state of a newer Mesos counts as unknown: any state may follow.
 		State: core.MesosUnknown,
 	}
+	if id := s.ExecutorID; id != nil && id.Value != u.Task {
+		u.ReusedExecutor = id.Value
+	}
 	if s.State != nil {
 		if state, ok := states[*s.State]; ok {
 			u.State = state

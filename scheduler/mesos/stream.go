@@ -141,7 +141,8 @@ func (s *session) handleFailure(e *scheduler.Event_Failure) core.Input {
 	if e.ExecutorID != nil {
 		s.driver.log.Info("executor ended", "executor", e.ExecutorID.Value, "agent", e.AgentID.Value,
 			"wait_status", e.GetStatus())
-		return core.ExecutorExited{Agent: e.AgentID.Value, Executor: e.ExecutorID.Value}
+		return core.ExecutorExited{Agent: e.AgentID.Value, Executor: e.ExecutorID.Value,
+			Clean: e.Status != nil && *e.Status == 0}
 	}
 	delete(s.seenAgents, e.AgentID.Value)
 	s.driver.maintenance.put(e.AgentID.Value, placement.Window{}, "")

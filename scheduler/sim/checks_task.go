@@ -94,6 +94,27 @@ func (c *checks) taskWritten(before, after *record.Task) {
 	}
 }
 
+// checkUnreportedCrashes checks that the crash of an executor that held its updates uses a retry, like any other. It
+// reads events, because the record of a task that is launched again is deleted.
+func (d *decision) checkUnreportedCrashes() {
+	for _, e := range d.Events {
+		x := d.c.tasks.executors[e.Task]
+		if x == nil || !x.crashed {
+			continue
+		}
+		before, _ := d.previous[record.TaskKey(e.Task)].(*record.Task)
+		switch {
+		case e.Type == "task.unreachable", before.GetState() == taskUnreachable:
+			x.crashed = false // the cluster is to blame
+		case e.Type == "task.failed":
+			d.c.w.cover("executor dies before it reports")
+		case e.Type == "task.lost" && e.Reason == "EXECUTOR_TERMINATED":
+			d.c.fail("held updates give no free retry: the executor of %s crashed, and it is lost: %s",
+				e.Task, e.Message)
+		}
+	}
+}
+
 // checkAttemptOrder checks that the attempts at an instance are numbered in order.
 func (c *checks) checkAttemptOrder(t *record.Task) {
 	if t.Run != "" || c.w.scale > 1 {

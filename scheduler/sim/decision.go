@@ -123,6 +123,7 @@ func (c *checks) checkDecision(s *schedulerProcess, inputs []core.Input, ready c
 	d.checkOvertaking()
 	d.checkStops()
 	d.checkKeptPlaces()
+	d.checkUnreportedCrashes()
 	for _, call := range ready.Calls {
 		d.observeCall(call)
 	}

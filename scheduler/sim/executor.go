@@ -38,6 +38,7 @@ type executorProcess struct {
 
 	held []time.Time // when the task was starting, and then running, while those updates are held
 
+	crashed  bool   // it was killed while it held the updates of a task, and its agent saw that
 	rebooted bool   // its machine restarted while the task ran
 	used     int    // MiB that the task used until it ended, 0 if that is not simulated
 	status   int    // exit status
@@ -74,6 +75,14 @@ func (x *executorProcess) die(status int) {
 	} else {
 		x.a.exitStatus[x.container] = status
 	}
+}
+
+func (x *executorProcess) crash() {
+	w := x.a.w
+	w.trace("executor %s on %s is killed", x.id.Value, x.a.name)
+	w.cover("executor dies")
+	x.crashed = x.held != nil && x.a.up
+	x.die(9)
 }
 
 func (x *executorProcess) subscribe() {
@@ -181,6 +190,11 @@ func (x *executorProcess) startTask(t mesosapi.TaskInfo) {
 			panic(err)
 		}
 		x.running = true
+		if x.held != nil && w.killsHolder && !w.calm {
+			w.killsHolder = false
+			x.crash()
+			return
+		}
 		if x.held != nil && x.def.CoalesceRunning {
 			x.held = append(x.held, w.now)
 		} else {

@@ -259,12 +259,11 @@ func (w *world) stopFor(a *agent, downFor time.Duration) {
 }
 
 func (w *world) killExecutor() {
+	w.killsHolder = true
 	a := w.pickBusyAgent()
 	if ids := a.containerIDs(); len(ids) > 0 {
 		x := a.executors[ids[w.rng.IntN(len(ids))]]
-		w.trace("executor %s on %s is killed", x.id.Value, a.name)
-		w.cover("executor dies")
-		x.die(9)
+		x.crash()
 	}
 }
 

@@ -63,6 +63,9 @@ type world struct {
 	hits            map[string]int
 	createdJobs     map[string]bool // jobs that were created
 	lastLedAt       int64           // core's time in the last step of any scheduler
+
+	// killsHolder kills the next executor that starts a command while it holds updates, which chance would rarely hit.
+	killsHolder bool
 }
 
 const schedulerCount = 3
