@@ -2,84 +2,83 @@ package migrate
 
 import (
 	"cmp"
-	"errors"
-	"math"
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 )
 
-// SetDockerOption translates an option of `docker run` that means the same in every old scheduler. Its error says what
-// to do instead, and does not quote the value.
-func SetDockerOption(s *api.Spec, name, value string) (err error) {
-	switch name {
-	case "user", "u":
-		s.User = value
-	case "add-host":
-		host, address, _ := strings.Cut(strings.Replace(value, "=", ":", 1), ":")
-		Put(&s.ExtraHosts, host, address)
-	case "cap-add":
-		s.Capabilities = append(s.Capabilities, value)
-	case "device":
-		device, rest, _ := strings.Cut(value, ":")
-		if !slices.Contains([]string{"", "rwm", device, device + ":rwm"}, rest) {
-			return errors.New("a device keeps its path, and is writable: add it to devices if that will do")
-		}
-		s.Devices = append(s.Devices, device)
-	case "privileged":
-		s.Privileged, err = parseDockerFlag(value)
-	case "read-only":
-		s.ReadOnlyRoot, err = parseDockerFlag(value)
-	case "shm-size":
-		s.ShmSize, err = parseDockerSize(value)
-	case "ulimit":
-		return addUlimit(s, value)
-	default:
-		return errors.New("there is no equivalent: check whether the job needs it")
-	}
-	return err
+// DockerRun translates the options of `docker run` for a job. Importers handle only env, label, volume, network and
+// publish themselves, which they merge with the old scheduler's own fields.
+type DockerRun struct {
+	Job *Job
+	// Entrypoint is the value of --entrypoint; nil without that option.
+	Entrypoint *string
+
+	entrypointAt string
+	health       dockerHealth
 }
 
-func addUlimit(s *api.Spec, text string) error {
-	name, limits, _ := strings.Cut(text, "=")
-	softText, hardText, _ := strings.Cut(limits, ":")
-	soft, softErr := strconv.Atoi(softText)
-	hard, hardErr := strconv.Atoi(cmp.Or(hardText, softText))
-	if softErr != nil || hardErr != nil {
-		return errors.New("it is not NAME=SOFT[:HARD]: set ulimits")
-	}
-	Put(&s.Ulimits, name, api.Ulimit{Soft: &soft, Hard: &hard})
-	return nil
+// dockerHealth has the --health-* options.
+type dockerHealth struct {
+	command                        string
+	interval, timeout, startPeriod time.Duration
+	retries                        int
 }
 
-func parseDockerFlag(text string) (bool, error) {
-	flag, err := strconv.ParseBool(cmp.Or(text, "true"))
+// Set translates an option, and returns false if it is unsupported. Notes have the subject at, and do not quote the
+// value, which may be a secret.
+func (d *DockerRun) Set(at, name, value string) bool {
+	err := d.apply(at, DockerOptionName(name), value)
 	if err != nil {
-		return false, errors.New("it is neither true nor false")
+		d.Job.AddNote(Missing, at, "--%s is left out: %v", name, err)
 	}
-	return flag, nil
+	return err == nil
 }
 
-var dockerSize = regexp.MustCompile(`^(\d{1,12}(?:\.\d+)?) ?([kmg]?)i?b?$`)
-
-// parseDockerSize parses a size such as 2g, and rounds it up to MiB.
-func parseDockerSize(text string) (api.Bytes, error) {
-	match := dockerSize.FindStringSubmatch(strings.ToLower(text))
-	if match == nil {
-		return 0, errors.New("it is not a size such as 64m")
+// Finish applies the options that depend on the job's kind, command and health check.
+func (d *DockerRun) Finish() {
+	if d.Entrypoint != nil {
+		d.setEntrypoint(*d.Entrypoint)
 	}
-	n, err := strconv.ParseFloat(match[1], 64)
-	unit := map[string]api.Bytes{"": 1, "k": api.KiB, "m": api.MiB, "g": api.GiB}[match[2]]
-	return api.Bytes(min(math.Ceil(n*unit.Mebi()), 1<<40)) * api.MiB, err // validation rejects so large a size
+	if d.health != (dockerHealth{}) {
+		d.setHealth()
+	}
 }
 
-// Put sets an entry of a map that may be nil. Specs have no empty maps.
-func Put[V any](m *map[string]V, key string, value V) {
-	if *m == nil {
-		*m = map[string]V{}
+func (d *DockerRun) setEntrypoint(program string) {
+	switch s := d.Job.Spec; {
+	case s.Command != "":
+		if program != "" && program != "/bin/sh" {
+			d.Job.AddNote(Decide, d.entrypointAt, "--entrypoint is left out, because /bin/sh runs `command`: "+
+				"for another program, write `entrypoint` and `args` instead")
+		}
+	case program != "":
+		s.Entrypoint = LiteralArgs(program)
+	case len(s.Args) > 0: // an empty one clears the image's
+		s.Entrypoint, s.Args = s.Args, nil
+	default:
+		d.Job.AddNote(Missing, d.entrypointAt, "--entrypoint is empty, and there is no command: set `entrypoint`")
 	}
-	(*m)[key] = value
+}
+
+// setHealth uses Docker's defaults. Docker begins to count failures after the start period, whereas Perigee ends the
+// task after startup, so that includes the failures.
+func (d *DockerRun) setHealth() {
+	const subject, defaultTime, defaultRetries = "Docker's health check", 30 * time.Second, 3
+	s, h := d.Job.Spec, d.health
+	if s.Kind != api.KindService || s.Health != nil {
+		d.Job.AddNote(Ignored, subject, "Mesos did not act on it, and only a service without another check can use it")
+		return
+	}
+	interval, retries := cmp.Or(h.interval, defaultTime), cmp.Or(h.retries, defaultRetries)
+	s.Health = &api.Health{
+		Interval: api.Duration(interval), Timeout: api.Duration(cmp.Or(h.timeout, defaultTime)), Failures: retries,
+		Startup: api.Duration(h.startPeriod + time.Duration(retries)*interval), Image: h.command == "",
+	}
+	if s.Health.Image {
+		d.Job.AddNote(Decide, subject, "has no command: remove `health` if the image has no HEALTHCHECK")
+	} else {
+		s.Health.Command = &api.CommandCheck{Command: h.command}
+	}
+	d.Job.AddNote(Changed, subject, "becomes `health`, so a task that fails it is restarted")
 }

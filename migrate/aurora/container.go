@@ -11,7 +11,7 @@ import (
 func (t *translator) setContainer() {
 	s, c := t.Spec, t.task.Container
 	if d := c.Docker; d != nil {
-		s.Image = d.Image
+		s.Image, s.Workdir = d.Image, api.WorkdirImage
 		t.addDockerParameters(d.Parameters)
 	}
 	if m := c.Mesos; m != nil {
@@ -25,8 +25,7 @@ func (t *translator) setContainer() {
 		}
 	}
 	if s.Image != "" && s.Command != "" {
-		t.AddNote(migrate.Changed, "working directory", "was the sandbox. Now it is the image's WORKDIR, if it has "+
-			"one: begin commands with `cd $MESOS_SANDBOX` if they need the sandbox")
+		s.Workdir = "." // Thermos runs processes in the sandbox
 	}
 	if s.Image != "" && s.User == t.Key.Role {
 		t.AddNote(migrate.Decide, "user",

@@ -15,38 +15,40 @@ import (
 
 // addDockerParameters translates options of `docker run`.
 func (t *translator) addDockerParameters(parameters []pair) {
+	run := &migrate.DockerRun{Job: t.Job}
 	for _, isPublish := range []bool{false, true} { // ports depend on the network
 		for _, p := range parameters {
-			if isPublish != (p.Name == "publish" || p.Name == "p") {
+			if isPublish != (migrate.DockerOptionName(p.Name) == "publish") {
 				continue
 			}
-			if err := t.addDockerParameter(p.Name, p.Value); err != nil {
+			if err := t.addDockerParameter(run, p.Name, p.Value); err != nil {
 				t.AddNote(migrate.Missing, "docker parameter "+p.Name, "%q is left out: %v", p.Value, err)
 			}
 		}
 	}
+	run.Finish()
 	if s := t.Spec; s.Privileged || len(s.Capabilities)+len(s.Devices) > 0 {
 		t.AddNote(migrate.Decide, "privileges", "an operator must allow them for the team, in images.privileges")
 	}
 }
 
-func (t *translator) addDockerParameter(name, value string) error {
+func (t *translator) addDockerParameter(run *migrate.DockerRun, name, value string) error {
 	s := t.Spec
-	switch name {
-	case "volume", "v":
+	switch migrate.DockerOptionName(name) {
+	case "volume":
 		return t.addDockerVolume(value)
-	case "env", "e":
+	case "env":
 		t.addDockerEnv(value)
-	case "label", "l":
+	case "label":
 		key, text, _ := strings.Cut(value, "=")
 		migrate.Put(&s.Labels, key, text)
 		t.AddNote(migrate.Changed, "docker parameter "+name, "is a label of the job, not of the container")
-	case "net", "network":
+	case "network":
 		return t.setDockerNetwork(value)
-	case "publish", "p":
+	case "publish":
 		return t.publishPort(value)
 	default:
-		return migrate.SetDockerOption(s, name, value)
+		run.Set("docker parameter "+name, name, value)
 	}
 	return nil
 }

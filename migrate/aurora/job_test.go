@@ -93,7 +93,9 @@ func TestDockerParameters(t *testing.T) {
 	want.Ulimits = map[string]api.Ulimit{"nofile": {Soft: new(1024), Hard: new(2048)}}
 	require.Equal(t, want, s)
 
-	s, _ = importDocker(t, "net=none")
+	s, _ = importDocker(t, "net=none h=db")
+	require.Equal(t, "db", s.Hostname)
+	require.Equal(t, ".", s.Workdir)
 	require.Equal(t, api.NetworkNone, s.Network)
 }
 

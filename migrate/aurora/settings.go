@@ -60,7 +60,7 @@ var settings = []setting{
 		"Perigee runs no AppC images: build a Docker or OCI image, and set `image`", ""},
 	{"container.parameters[].{name,value} container.docker.parameters[].{name,value}",
 		"taskConfig.container.docker.parameters[].{name,value}", migrate.Carried,
-		"see [Docker parameters](#docker-parameters)", ""},
+		"see [Docker parameters](migrate.md#docker-parameters)", ""},
 	{"container.volumes[].{container_path,host_path,mode}",
 		"taskConfig.container.mesos.volumes[].{containerPath,hostPath,mode}", migrate.Carried,
 		"`volumes`, at absolute paths in an image", ""},

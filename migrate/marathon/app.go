@@ -29,11 +29,11 @@ func (b *builder) translateApp(app value) {
 	b.setResourceVariables("MARATHON_APP_RESOURCE_", app)
 	b.setPortVariables()
 	b.addEnv(app.get("env"))
-	b.setGrace(app.get("taskKillGracePeriodSeconds"))
-	b.addDockerOptions(container.get("docker"))
 
 	b.addHealthChecks(app.get("healthChecks"))
 	b.addReadinessChecks(app.get("readinessChecks"))
+	b.addDockerOptions(container.get("docker"))
+	b.setGrace(app.get("taskKillGracePeriodSeconds"))
 	for _, c := range app.get("constraints").items() {
 		if r, ok := ruleOf(c); ok {
 			b.addConstraint(r)

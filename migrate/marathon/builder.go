@@ -25,8 +25,6 @@ type builder struct {
 	portNames nameSet
 	// secrets is the definition's map of secrets, to which variables and volumes refer.
 	secrets value
-	// translatedVolumes has the persistent volumes, by their paths in the definition.
-	translatedVolumes map[string]bool
 }
 
 func (im *importer) newBuilder(scheduler, id string) *builder {
@@ -97,7 +95,7 @@ func mebibytes(n float64) api.Bytes { return api.Bytes(math.Ceil(n)) * api.MiB }
 
 func (b *builder) addLabels(prefix string, labels value) {
 	for name, label := range labels.fields {
-		b.addLabel(prefix+name, label)
+		b.addLabel(prefix+name, label.text(), label)
 		switch {
 		case strings.HasPrefix(name, "HAPROXY_"), strings.HasPrefix(name, "traefik."):
 			b.note(migrate.Decide, labels, "the load balancer must find the tasks in Perigee, and an operator must "+
@@ -111,12 +109,12 @@ func (b *builder) addLabels(prefix string, labels value) {
 	}
 }
 
-func (b *builder) addLabel(name string, label value) {
+func (b *builder) addLabel(name, text string, from value) {
 	const maxName, maxValue = 128, 1024
-	if name == "" || len(name) > maxName || len(label.text()) > maxValue {
-		b.note(migrate.Missing, label, "is left out: a label's name has 1 to %d bytes, and its value up to %d",
+	if name == "" || len(name) > maxName || len(text) > maxValue {
+		b.note(migrate.Missing, from, "is left out: a label's name has 1 to %d bytes, and its value up to %d",
 			maxName, maxValue)
 		return
 	}
-	migrate.Put(&b.Spec.Labels, name, label.text())
+	migrate.Put(&b.Spec.Labels, name, text)
 }

@@ -67,14 +67,18 @@ func (s *step) setChronosCommand(job value) {
 		program := api.Artifact{URI: command}
 		s.addArtifact(program, job.get("command"))
 		s.Spec.Command = shellLine(append([]string{"./" + program.FileName()}, words...)...)
+		if s.Spec.Image != "" {
+			s.Spec.Workdir = "."
+		}
 	case job.get("shell").flag(true):
 		s.Spec.Command = strings.Join(append([]string{command}, words...), " ")
 	case command == "":
 		s.Spec.Command, s.Spec.Args = s.commandOf(arguments, s.Spec.Image != "")
 	case s.isDocker():
-		s.Spec.Args = literalArgs(append([]string{command}, words...))
+		s.Spec.Args = migrate.LiteralArgs(append([]string{command}, words...)...)
 	default: // for Mesos, the first argument is the program's name
-		s.Spec.Command = shellLine(append([]string{command}, words[min(1, len(words)):]...)...)
+		argv := append([]string{command}, words[min(1, len(words)):]...)
+		s.Spec.Command, s.Spec.Entrypoint = programOf(argv, s.Spec.Image)
 	}
 	if len(words) > 0 {
 		s.note(migrate.Decide, arguments, "check `command` or `args`: Chronos's code and its manual disagree on how "+

@@ -11,9 +11,7 @@ import (
 func (b *builder) setImage(image value, inDocker bool) {
 	b.Spec.Image = b.imageName(image)
 	if inDocker {
-		b.Spec.Containerizer = api.ContainerizerDocker
-		b.AddNote(migrate.Changed, "Docker", "without WORKDIR, the program may start in the sandbox; it is not "+
-			"PID 1, and has no swap: see docs/users/images.md")
+		b.Spec.Containerizer, b.Spec.Workdir = api.ContainerizerDocker, api.WorkdirImage
 	}
 }
 
@@ -50,15 +48,15 @@ func (b *builder) commandOf(argv value, forEntrypoint bool) (line string, args [
 	if !b.isDocker() {
 		b.note(migrate.Changed, argv, "if the image has no ENTRYPOINT, the first argument is the program, as in Docker")
 	}
-	return "", literalArgs(argv.texts())
+	return "", migrate.LiteralArgs(argv.texts()...)
 }
 
-// literalArgs escapes arguments, in which Mesos expands nothing.
-func literalArgs(words []string) (args []string) {
-	for _, word := range words {
-		args = append(args, strings.ReplaceAll(word, "$", "$$"))
+// programOf returns a program and its arguments as a list for an image, which may have no shell, or else as a line.
+func programOf(words []string, image string) (line string, list []string) {
+	if image == "" {
+		return shellLine(words...), nil
 	}
-	return args
+	return "", migrate.LiteralArgs(words...)
 }
 
 var plainWord = regexp.MustCompile(`^[\w./:,@%+-]+$`)

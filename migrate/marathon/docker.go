@@ -1,7 +1,6 @@
 package marathon
 
 import (
-	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -10,7 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/migrate"
 )
 
-// addDockerOptions reads privileged and parameters.
+// addDockerOptions reads privileged and parameters. The job must have its command and health check.
 func (b *builder) addDockerOptions(docker value) {
 	privileged, parameters := docker.get("privileged"), docker.get("parameters")
 	if !b.isDocker() {
@@ -23,22 +22,11 @@ func (b *builder) addDockerOptions(docker value) {
 	if b.Spec.Privileged {
 		b.requirePrivilege(privileged, "privileged")
 	}
+	run := &migrate.DockerRun{Job: b.Job}
 	for _, p := range parameters.items() {
-		switch key := p.get("key").text(); key {
-		case "log-driver", "log-opt":
-			b.note(migrate.Missing, p, "--%s is left out: output goes to files in the sandbox; see `logs`", key)
-		case "memory", "memory-swap", "memory-swappiness", "cpu-shares", "cpus":
-			b.note(migrate.Decide, p, "--%s is left out: check `resources`; tasks have no swap", key)
-		case "init", "rm":
-			b.note(migrate.Ignored, p, "--%s: the executor reaps processes, and Mesos removes containers", key)
-		case "volume-driver", "volumes-from", "mount":
-			b.note(migrate.Missing, p, "--%s is left out, so **its data is lost with each task**: see `volumes`", key)
-		default:
-			if !b.addDockerOption(key, p.get("value").text(), p) {
-				b.note(migrate.Missing, p, "--%s is left out: Perigee has no equivalent of it, or of its value", key)
-			}
-		}
+		b.addDockerOption(run, p)
 	}
+	run.Finish()
 }
 
 func (b *builder) requirePrivilege(from value, privilege string) {
@@ -46,27 +34,26 @@ func (b *builder) requirePrivilege(from value, privilege string) {
 		api.JobKey(b.Spec.Job).Team(), privilege)
 }
 
-// addDockerOption translates an option of `docker run`, and reports whether it could.
-func (b *builder) addDockerOption(key, text string, from value) bool {
-	s := b.Spec
+func (b *builder) addDockerOption(run *migrate.DockerRun, from value) {
+	s, key, text := b.Spec, migrate.DockerOptionName(from.get("key").text()), from.get("value").text()
 	name, rest, isPair := strings.Cut(text, "=")
 	switch {
 	case key == "env" && isPair:
 		b.addText(name, rest, from)
-	case key == "stop-signal":
-		s.Stop = cmp.Or(s.Stop, &api.Stop{})
-		s.Stop.Signal = "SIG" + strings.TrimPrefix(strings.ToUpper(text), "SIG")
+	case key == "label" && s.Labels[name] != "":
+		b.note(migrate.Changed, from, "--label is left out: the job has a label with this name already")
+	case key == "label":
+		b.addLabel(name, rest, from)
+		b.note(migrate.Changed, from, "becomes a label of the job: programs that ask Docker do not see it")
 	case key == "volume":
 		b.addDockerVolume(text, from)
-	case migrate.SetDockerOption(s, key, text) != nil:
-		return false
+	case !run.Set(from.path, key, text):
 	case key == "cap-add", key == "device":
 		privilege, _, _ := strings.Cut(text, ":")
 		b.requirePrivilege(from, privilege)
 	case key == "privileged" && s.Privileged:
 		b.requirePrivilege(from, key)
 	}
-	return true
 }
 
 func (b *builder) addDockerVolume(text string, from value) {

@@ -156,7 +156,11 @@ func (b *builder) setPortVariables() {
 		if p.oldName != "" {
 			name := "PORT_" + variableName(p.oldName)
 			b.setTemplate(name, number)
-			if old := "PORT_" + strings.ToUpper(p.oldName); old != name {
+			switch old := "PORT_" + strings.ToUpper(p.oldName); {
+			case old == name:
+			case b.Spec.Command == "" && api.CheckVariable("_"+old) == nil: // a shell may drop one such as PORT_A-B
+				b.setTemplate(old, number)
+			default:
 				b.note(migrate.Changed, p.from.get("name"), "the variable %s becomes %s", old, name)
 			}
 		}

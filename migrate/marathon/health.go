@@ -38,10 +38,6 @@ func (b *builder) appHealth(check value) *api.Health {
 	default:
 		h.HTTP = httpCheck(name, check.get("path"), protocol)
 	}
-	if !byMesos {
-		b.note(migrate.Changed, check, "the executor checks from inside the task, so the program must listen on "+
-			"127.0.0.1 too")
-	}
 	return h
 }
 
@@ -135,15 +131,20 @@ func (b *builder) addReadinessChecks(checks value) {
 	}
 }
 
-func (b *builder) podHealth(check value) *api.Health {
+func (b *builder) podHealth(check value, image string) *api.Health {
 	if !check.isSet() {
 		return nil
 	}
 	h, probe := b.healthTiming(check, true), check.get("http").or(check.get("tcp"))
 	switch name, command := b.namedPort(probe.get("endpoint").text()), check.get("exec.command"); {
+	case command.get("shell").text() != "":
+		h.Command = &api.CommandCheck{Command: command.get("shell").text()}
 	case command.isSet():
-		line := cmp.Or(command.get("shell").text(), shellLine(command.get("argv").texts()...))
+		line, args := programOf(command.get("argv").texts(), image)
 		h.Command = &api.CommandCheck{Command: line}
+		if args != nil {
+			h.Command.Args = &args
+		}
 	case name == "":
 		b.note(migrate.Missing, check, "is left out: the pod has no such endpoint; add `health`")
 		return nil

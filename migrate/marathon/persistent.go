@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/migrate"
@@ -30,10 +29,6 @@ func (b *builder) persistentMounts(volumes []value) map[int]int {
 
 // addPersistentVolume translates the persistent volume that v defines.
 func (b *builder) addPersistentVolume(v value, at string) {
-	if b.translatedVolumes[v.path] { // for another container of the pod
-		return
-	}
-	migrate.Put(&b.translatedVolumes, v.path, true)
 	taken := nameSet{}
 	for _, other := range b.Spec.Volumes {
 		taken[other.Name] = true
@@ -48,7 +43,7 @@ func (b *builder) addPersistentVolume(v value, at string) {
 	case "path":
 		b.note(migrate.Missing, disk, "Perigee uses no path disks: the volume is on the root disk, or set `disk: mount`")
 	}
-	if !isVolumePath(b.Spec.Image, volume) {
+	if !migrate.Accepts(api.Spec{Image: b.Spec.Image, Volumes: []api.Volume{volume}}, "volumes[0].path") {
 		volume.Path = "volume-" + volume.Name
 		if b.Spec.Image != "" {
 			volume.Path = "/" + volume.Path
@@ -59,12 +54,4 @@ func (b *builder) addPersistentVolume(v value, at string) {
 	b.Spec.Volumes = append(b.Spec.Volumes, volume)
 	b.note(migrate.Decide, v, "**the data is not moved**: each instance starts with an empty volume %s; restore or "+
 		"replicate the data before you delete the app, which destroys Marathon's volumes", volume.Name)
-}
-
-// isVolumePath reports whether a job with this image, if any, may have the volume at its path.
-func isVolumePath(image string, volume api.Volume) bool {
-	problems := api.Spec{Kind: api.KindService, Image: image, Volumes: []api.Volume{volume}}.Validate()
-	return !slices.ContainsFunc(problems, func(p api.ProblemField) bool {
-		return strings.HasSuffix(p.Location, "volumes[0].path")
-	})
 }

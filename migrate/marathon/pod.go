@@ -18,6 +18,7 @@ func (b *builder) translatePod(pod value) {
 	s.Kind, s.Instances, b.secrets = api.KindService, new(pod.get("scaling.instances").integer(1)), pod.get("secrets")
 	process := b.processOf(main)
 	s.Image, s.Command, s.Args, s.Resources = process.Image, process.Command, process.Args, *process.Resources
+	s.Entrypoint = process.Entrypoint
 	b.setUser(main.get("user").or(pod.get("user")))
 	b.setShmSize(pod.get("linuxInfo.ipcInfo.shmSize"))
 	b.setNetwork(networksMode(pod.get("networks")), pod.get("networks"))
@@ -35,7 +36,7 @@ func (b *builder) translatePod(pod value) {
 		b.addArtifacts(c.get("artifacts"))
 		b.setGrace(c.get("lifecycle.killGracePeriodSeconds"))
 	}
-	s.Health = b.podHealth(main.get("healthCheck"))
+	s.Health = b.podHealth(main.get("healthCheck"), s.Image)
 	b.addSidecars(pod, main)
 	b.addPodVolumes(pod.get("volumes"), containers)
 	b.setScheduling(pod.get("scheduling"))
@@ -57,11 +58,12 @@ func (b *builder) processOf(c value) api.Sidecar {
 	if c.has("image") {
 		p.Image = b.imageName(c.get("image.id"))
 	}
-	if argv, override := c.get("exec.command.argv"), c.get("exec.overrideEntrypoint"); len(argv.items()) > 0 {
-		p.Command, p.Args = b.commandOf(argv, p.Image != "" && !override.flag(false))
-		if p.Image != "" && override.flag(false) {
-			b.note(migrate.Changed, override, "argv becomes `command`, which needs /bin/sh in the image")
-		}
+	switch argv := c.get("exec.command.argv"); {
+	case len(argv.items()) == 0:
+	case c.get("exec.overrideEntrypoint").flag(false):
+		p.Command, p.Entrypoint = programOf(argv.texts(), p.Image)
+	default:
+		p.Command, p.Args = b.commandOf(argv, p.Image != "")
 	}
 	return p
 }
@@ -91,8 +93,8 @@ func (b *builder) addSidecars(pod, main value) {
 		p := b.processOf(c)
 		// As in a pod, a failure ends all processes, and a success does not.
 		p.Name, p.OnExit = names.claim("container", c.get("name").text()), api.ExitJoins
-		p.Health = b.podHealth(c.get("healthCheck"))
-		b.addSidecarEnv(&p, pod.get("environment"), c.get("environment"))
+		p.Health = b.podHealth(c.get("healthCheck"), p.Image)
+		b.addSidecarEnv(&p, pod.get("environment"), c)
 		b.Spec.Sidecars = append(b.Spec.Sidecars, p)
 		b.note(migrate.Decide, c, "becomes a sidecar: it starts and must be healthy before %s starts, and shares its "+
 			"sandbox, volumes and variables; check that this order works", main.get("name").text())
@@ -106,8 +108,8 @@ func (b *builder) addSidecars(pod, main value) {
 }
 
 // addSidecarEnv gives a sidecar its variables: in its command if it has one, or else as those of the whole task.
-func (b *builder) addSidecarEnv(p *api.Sidecar, shared, own value) {
-	exports := ""
+func (b *builder) addSidecarEnv(p *api.Sidecar, shared, container value) {
+	own, exports := container.get("environment"), ""
 	for _, env := range []value{shared, own} {
 		for name, v := range env.fields {
 			current, isLiteral := b.Spec.Env[name]
@@ -117,7 +119,7 @@ func (b *builder) addSidecarEnv(p *api.Sidecar, shared, own value) {
 			case env.path == shared.path && own.node.Field(name) != nil:
 			case v.isObject() && b.Spec.Secrets[name].From == b.secretSource(v.get("secret")):
 			case !v.isObject() && isTaken && current == v.text():
-			case !v.isObject() && p.Command != "" && (api.CheckVariable(name) == nil || portVariable.MatchString(name)):
+			case !v.isObject() && isExportable(name) && (p.Command != "" || isTaken && p.Entrypoint != nil):
 				exports += "export " + name + "=" + shellLine(v.text()) + "; "
 			case isTaken:
 				b.note(migrate.Missing, v, "%s gets another container's value: set it in its `command`", p.Name)
@@ -126,30 +128,16 @@ func (b *builder) addSidecarEnv(p *api.Sidecar, shared, own value) {
 			}
 		}
 	}
+	if argv := container.get("exec.command.argv"); exports != "" && p.Entrypoint != nil {
+		p.Command, p.Entrypoint = "exec "+shellLine(argv.texts()...), nil
+		b.note(migrate.Changed, argv, "becomes a `command` that sets its variables, and needs /bin/sh in the image")
+	}
 	p.Command = exports + p.Command
 }
 
-func (b *builder) addPodVolumes(volumes value, containers []value) {
-	byName, paths := map[string]value{}, map[string]string{}
-	for _, v := range volumes.items() {
-		byName[v.get("name").text()] = v
-	}
-	for _, c := range containers {
-		for _, mount := range c.get("volumeMounts").items() {
-			name, at := mount.get("name").text(), mount.get("mountPath").text()
-			v, ok := byName[name]
-			if !ok {
-				b.note(migrate.Missing, mount, "is left out: the pod has no volume %s", name)
-				continue
-			}
-			if paths[name] = cmp.Or(paths[name], at); paths[name] != at && !v.has("host", "secret") {
-				b.note(migrate.Missing, mount, "%s and %s no longer have the same files: use one path", paths[name], at)
-			}
-			b.addVolume(v, api.Volume{
-				Path: at, Host: v.get("host").text(), ReadOnly: mount.get("readOnly").flag(false),
-			})
-		}
-	}
+// isExportable reports whether a command may set a variable. A shell cannot set one such as discovery.type.
+func isExportable(name string) bool {
+	return api.IsShellVariable(name) && (api.CheckVariable(name) == nil || portVariable.MatchString(name))
 }
 
 func (b *builder) setScheduling(v value) {

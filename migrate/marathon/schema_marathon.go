@@ -41,7 +41,7 @@ var appSchema = slices.Concat(
 		unsupported("networkName groups labels", overlayDetail, `"mesos-bridge"`)),
 	under("healthChecks[]", timingRows,
 		carried("protocol path port portIndex command.value", "`health`"),
-		unsupported("ipProtocol", "checks connect to 127.0.0.1", `"IPv4"`),
+		unsupported("ipProtocol", "checks use IPv4", `"IPv4"`),
 		adapted("ignoreHttp1xx", "a check needs a final status from 200 to 399", "false")),
 	under("readinessChecks[]",
 		carried("protocol path portName intervalSeconds timeoutSeconds", "`health`, if there is no health check"),

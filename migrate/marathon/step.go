@@ -37,7 +37,7 @@ func (s *step) describe(description value) {
 		s.note(migrate.Ignored, description, "a label has this name already")
 		return
 	}
-	s.addLabel("description", description)
+	s.addLabel("description", description.text(), description)
 }
 
 // sortSteps links steps to their parents, and returns them in dependency order.

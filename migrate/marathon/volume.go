@@ -47,11 +47,15 @@ func (b *builder) addVolume(v value, mount api.Volume) {
 			b.Spec.Setup = append(b.Spec.Setup, line)
 		}
 	case b.Spec.Image == "" || !path.IsAbs(mount.Path):
-		b.note(migrate.Missing, v, "nothing is mounted at %s, so **data there does not reach the volume**: "+
-			"`volumes` need an image and an absolute path; without an image, use the agent's path", mount.Path)
+		b.reportUnmounted(v, mount.Path)
 	default:
 		b.mount(v, mount)
 	}
+}
+
+func (b *builder) reportUnmounted(v value, at string) {
+	b.note(migrate.Missing, v, "nothing is mounted at %s, so **data there does not reach the volume**: "+
+		"`volumes` need an image and an absolute path; without an image, use the agent's path", at)
 }
 
 func (b *builder) mount(v value, mount api.Volume) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -28,23 +29,22 @@ func (t *translation) setCommand() {
 		t.ignore(t.Job, "arguments shell", "executorData has the command")
 		t.setExecutorCommand()
 	case t.Command == "":
-		t.setArgs(t.Arguments)
+		s.Args = migrate.LiteralArgs(t.Arguments...)
 	case isTrue(t.Shell):
 		t.ignore(t.Job, "arguments", "Mesos passes none to a shell")
 		s.Command = t.Command
 	case !t.Container.isDocker():
 		s.Command = t.Command + quoteAll(t.withoutProgramName())
-	case t.Shell == nil && t.entrypoint == "" && strings.ContainsAny(t.Command, " \n"):
+	case t.Shell == nil && t.docker.Entrypoint == nil && strings.ContainsAny(t.Command, " \n"):
 		s.Command = t.Command + quoteAll(t.Arguments)
 		t.AddNote(migrate.Decide, "command", "has several words, so it runs in the image's shell. "+
 			"Singularity passes it to the entrypoint as one argument: for that, set shell to false, or use `args`")
 	default:
-		t.setArgs(slices.Concat([]string{t.Command}, t.Arguments))
+		s.Args = migrate.LiteralArgs(slices.Concat([]string{t.Command}, t.Arguments)...)
 	}
 	if t.Command != "" && t.Executor.Command != "" {
 		t.AddNote(migrate.Decide, "executorData.cmd", "is left out, because the deploy has a command too")
 	}
-	t.enterWorkdir()
 }
 
 // withoutProgramName returns the arguments without argv[0], which is the first one in Mesos.
@@ -59,28 +59,14 @@ func (t *translation) withoutProgramName() []string {
 	return t.Arguments
 }
 
-func (t *translation) setArgs(args []string) {
-	if t.entrypoint != "" {
-		t.Spec.Command = "exec " + ShellQuote(t.entrypoint) + quoteAll(args)
-		t.AddNote(migrate.Changed, "entrypoint", "is started by the image's /bin/sh")
-		return
-	}
-	for _, arg := range args {
-		if strings.Contains(arg, "$(") || strings.Contains(arg, "$$") {
-			arg = strings.ReplaceAll(arg, "$", "$$")
-		}
-		t.Spec.Args = append(t.Spec.Args, arg)
-	}
-}
-
 // setExecutorCommand follows Singularity's executor, which writes the words into a script without quoting them. With
 // Docker, they follow the name of the image.
 func (t *translation) setExecutorCommand() {
 	s, e := t.Spec, &t.Executor
 	line := strings.TrimSpace(e.Command + " " + strings.Join(e.Arguments, " "))
-	switch {
-	case t.entrypoint != "":
-		s.Command = "exec " + ShellQuote(t.entrypoint) + " " + line
+	switch entrypoint := t.docker.Entrypoint; {
+	case entrypoint != nil && *entrypoint != "" && (strings.Contains(line, "$") || !plainWords.MatchString(line)):
+		s.Command, t.docker.Entrypoint = "exec "+ShellQuote(*entrypoint)+" "+line, nil
 	case t.Container.isDocker() && plainWords.MatchString(line):
 		s.Args = strings.Fields(shellVariable.ReplaceAllString(line, "$$($1$2)"))
 		if strings.Contains(line, "$") {
@@ -96,13 +82,13 @@ func (t *translation) setExecutorCommand() {
 	}
 }
 
-func (t *translation) enterWorkdir() {
-	switch {
-	case t.workdir == "":
-	case t.Spec.Command == "":
-		t.AddNote(migrate.Missing, "workdir", "this Docker parameter needs a shell command: set WORKDIR in the image")
-	default:
-		t.Spec.Command = "cd " + ShellQuote(t.workdir) + " || exit; " + withExec(t.Spec.Command)
+// setWorkdir starts a Docker task where Docker does, unless Singularity's executor ran it. Clients of the API may rely
+// on the sandbox if they send artifacts, or if their job already runs with Perigee's default.
+func (t *translation) setWorkdir(hadDefault bool) {
+	s := t.Spec
+	mayNeedSandbox := !t.JobFile && (hadDefault || len(s.Artifacts)+len(s.Files) > 0)
+	if s.Workdir == "" && t.Container.isDocker() && t.CustomExecutor == "" && !mayNeedSandbox {
+		s.Workdir = api.WorkdirImage
 	}
 }
 

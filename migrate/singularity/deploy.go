@@ -110,14 +110,16 @@ type translation struct {
 	Target
 
 	// From Docker parameters.
-	dockerEnv           map[string]string
-	entrypoint, workdir string
+	dockerEnv map[string]string
+	docker    migrate.DockerRun
 }
 
 // Apply sets the spec fields that come from a deploy, and adds notes about values that it changes or cannot translate.
 // The job must have the fields of its request. Artifacts get no checksums.
 func (d *Deploy) Apply(j *migrate.Job, target Target) {
-	t := &translation{Deploy: d, Job: j, Target: target}
+	t := &translation{Deploy: d, Job: j, Target: target, docker: migrate.DockerRun{Job: j}}
+	defer t.docker.Finish()
+	hadDefaultWorkdir := j.Spec.Image != "" && j.Spec.Workdir == ""
 	clearDeploy(j.Spec)
 	j.Spec.User = cmp.Or(d.Executor.User, d.User)
 	t.setLabels()
@@ -127,6 +129,7 @@ func (d *Deploy) Apply(j *migrate.Job, target Target) {
 	t.setPorts()
 	t.setArtifacts()
 	t.setCommand()
+	t.setWorkdir(hadDefaultWorkdir)
 	t.setEnvironment()
 	if j.Spec.Kind != api.KindService {
 		t.ignore(j, balancerFields+" "+oldHealthFields+" "+stepFields+" healthcheck maxTaskRetries "+
@@ -141,6 +144,7 @@ func (d *Deploy) Apply(j *migrate.Job, target Target) {
 // clearDeploy removes what an earlier deploy may have set. Fields that only job files have are kept.
 func clearDeploy(s *api.Spec) {
 	s.Command, s.Args, s.Env, s.EnvTemplates, s.Stop = "", nil, nil, nil, nil
+	s.Entrypoint, s.Workdir, s.Init, s.Hostname, s.DNS, s.DropCapabilities = nil, "", false, "", nil, nil
 	s.Artifacts, s.Files, s.Volumes = nil, nil, nil
 	s.Ports, s.PortMappings, s.Network, s.ExtraHosts = nil, nil, "", nil
 	s.Ulimits, s.Capabilities, s.Devices, s.ShmSize, s.ReadOnlyRoot = nil, nil, nil, 0, false

@@ -116,6 +116,10 @@ func TestDeploy_Values(t *testing.T) {
 		{bridge, `"PORT0":"$(PERIGEE_HOST_PORT_PORT0)"`},
 		{bridge, `"args":["run"]`},
 		{bridge + `, "shell": true`, `"command":"run"`},
+		{bridge, `"workdir":"image"`},
+		{inDocker(`"parameters": {"entrypoint": "/e", "workdir": "/w", "hostname": "${TASK_HOST}"}`),
+			`"entrypoint":["/e"],"args":["run"],"workdir":"/w"`},
+		{`"env": {"a.b": "c"}`, `"env":{"a.b":"c"}`},
 		{parameters, `"env":{"A":"b=c"}`},
 		{parameters, `"shm_size":"1GiB","ulimits":{"nofile":{"soft":5,"hard":6}}`},
 		{parameters, `[{"path":"/b","host":"/a"}]`},
@@ -133,7 +137,7 @@ func TestDeploy_Values(t *testing.T) {
 func TestDeploy_ReportsUnsupportedValues(t *testing.T) {
 	t.Parallel()
 	for _, fields := range []string{
-		`"customExecutorCmd": "/bin/other"`, `"env": {"A": "${TASK_STARTED_AT}"}`, `"env": {"a.b": "c"}`,
+		`"customExecutorCmd": "/bin/other"`, `"env": {"A": "${TASK_STARTED_AT}"}`, `"env": {"a=b": "c"}`,
 		`"uris": ["https://example.com/a.tar.xz"]`, `"canaryDeploySettings": {"acceptanceMode": "CHECKS"}`,
 		`"resources": {"numPorts": 101}`, `"healthcheckUri": "/"`, inDocker(`"parameters": {"pid": "host"}`),
 		inDocker(`"network": "USER"`), inDocker(`"portMappings": [{"hostPortType": "FROM_OFFER"}]`),
@@ -142,4 +146,21 @@ func TestDeploy_ReportsUnsupportedValues(t *testing.T) {
 			return n.Urgency == migrate.Missing
 		}), fields)
 	}
+}
+
+func TestDeploy_Redeployed(t *testing.T) {
+	t.Parallel()
+	plain := `{"command": "./run", ` + inDocker(`"network": "HOST"`) + `}`
+	r, err := ParseRequest([]byte(worker))
+	require.NoError(t, err)
+	d, err := ParseDeploy([]byte(plain))
+	require.NoError(t, err)
+	j := translate(t, worker, "{"+inDocker(`"parameters": {"entrypoint": "/e", "workdir": "/w", "init": "true",
+		"hostname": "h", "dns": "10.0.0.2", "cap-drop": "ALL", "health-cmd": "up"}`)+"}")
+	d.Apply(j, Target{Request: r})
+	require.Equal(t, specOf(t, worker, plain), j.Spec, "no parameter of the earlier deploy remains")
+
+	j.Spec.Workdir = ""
+	d.Apply(j, Target{Request: r})
+	require.Empty(t, j.Spec.Workdir, "a job that runs in its sandbox stays there")
 }

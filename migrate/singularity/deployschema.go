@@ -38,7 +38,7 @@ var containerRows = below("containerInfo",
 	below("docker.portMappings[]",
 		carried("containerPort containerPortType hostPort hostPortType protocol", "`ports`")),
 	carried("docker.parameters.* docker.dockerParameters[].key docker.dockerParameters[].value",
-		"see [Docker parameters](#docker-parameters)"),
+		"see [Docker parameters](migrate.md#docker-parameters)"),
 	adapted("docker.forcePullImage", "the tag is looked up at each deploy, not for each task", "false"),
 	noEffect("mesos.image.cached", "each deploy is pinned to the image's digest", "true"),
 	below("volumes[]",
@@ -86,7 +86,7 @@ var executorRows = slices.Concat(
 
 var healthRows = slices.Concat(
 	adapted("healthcheck.uri healthcheckUri",
-		"`health.http`. Checks go to 127.0.0.1, and continue after the first success: a task that fails them restarts"),
+		"`health.http`. Checks continue after the first success: a task that fails them restarts"),
 	carried("healthcheck.portIndex healthcheckPortIndex", "`health.http.port`"),
 	carried("healthcheck.portNumber", "the mapped port with that number, or else a command that calls it"),
 	carried("healthcheck.protocol healthcheckProtocol healthCheckProtocol", "`health.http.scheme`"),

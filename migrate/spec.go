@@ -1,0 +1,35 @@
+package migrate
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// Put sets an entry of a map that may be nil. Specs have no empty maps.
+func Put[V any](m *map[string]V, key string, value V) {
+	if *m == nil {
+		*m = map[string]V{}
+	}
+	(*m)[key] = value
+}
+
+// Accepts reports whether one field of an incomplete spec, such as volumes[0].path, is valid for a service.
+func Accepts(s api.Spec, field string) bool {
+	s.Kind = api.KindService
+	return !slices.ContainsFunc(s.Validate(), func(p api.ProblemField) bool {
+		return strings.HasSuffix(p.Location, field)
+	})
+}
+
+// LiteralArgs escapes words for args or entrypoint, since Mesos and Docker expand nothing in them.
+func LiteralArgs(words ...string) (args []string) {
+	for _, word := range words {
+		if strings.Contains(word, "$(") || strings.Contains(word, "$$") {
+			word = strings.ReplaceAll(word, "$", "$$")
+		}
+		args = append(args, word)
+	}
+	return args
+}
