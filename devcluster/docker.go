@@ -141,12 +141,24 @@ func (x *dockerContainer) prepare() error {
 	} else if err != nil {
 		return err
 	}
+	if x.agent.options.PinnedImages {
+		x.useLocalName()
+	}
 	info := x.launch.Executor.Container.Docker
 	err = x.client.Pull(x.wanted, info.Image, x.sandbox, info.GetForcePullImage())
 	if x.wanted.Err() != nil {
 		return errors.New("discarded" + destroyed)
 	}
 	return err
+}
+
+// useLocalName renames the image in a copy of the ExecutorInfo, which the model shares.
+func (x *dockerContainer) useLocalName() {
+	info := *x.launch.Executor.Container
+	info.Docker = new(*info.Docker)
+	info.Docker.Image = x.client.LocalName(x.wanted, info.Docker.Image)
+	x.launch.Executor = new(*x.launch.Executor)
+	x.launch.Executor.Container = &info
 }
 
 // start starts `docker run`, which copies the container's output to the sandbox's logs.

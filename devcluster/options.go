@@ -106,6 +106,8 @@ type AgentOptions struct {
 	// cannot reach. It serves only its executor API on the bridge, reports that address as its flag ip, and publishes
 	// mapped ports only on its own address.
 	Bridge docker.Bridge
+	// PinnedImages lets the agent run the images that docker.Client.Pin has pinned, which Mesos would try to pull.
+	PinnedImages bool
 
 	// Simulated agents run no processes and only simulate tasks. See Simulation.
 	Simulated *Simulation

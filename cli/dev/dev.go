@@ -132,6 +132,7 @@ func (o *Options) components(cluster *devcluster.Cluster, log *slog.Logger) ([]d
 		if err != nil {
 			return nil, errors.Join(err, files.listener.Close(), files.dir.Close())
 		}
+		s.LocalImage = o.engine.Pin
 		s.Listening = func(string) { url <- g.api.String() }
 		servers = append(servers, daemon.Component{Name: "gateway", Run: func(ctx context.Context) error {
 			return serve(ctx, g.listener, o.bridge.Restrict(g))
@@ -170,12 +171,13 @@ func (o *Options) clusterOptions(log *slog.Logger) devcluster.Options {
 	for n := range o.Agents {
 		begin := o.FirstPort + n*portsPerAgent
 		c.Agents = append(c.Agents, devcluster.AgentOptions{
-			Resources:  fmt.Sprintf("cpus:4;mem:8192;disk:204800;ports:[%d-%d]", begin, begin+portsPerAgent-1),
-			Attributes: fmt.Sprintf("rack:r%d", n+1),
-			MountDisks: []int{102400},
-			Images:     o.imagesErr == nil,
-			Docker:     o.engine,
-			Bridge:     o.bridge,
+			Resources:    fmt.Sprintf("cpus:4;mem:8192;disk:204800;ports:[%d-%d]", begin, begin+portsPerAgent-1),
+			Attributes:   fmt.Sprintf("rack:r%d", n+1),
+			MountDisks:   []int{102400},
+			Images:       o.imagesErr == nil,
+			Docker:       o.engine,
+			Bridge:       o.bridge,
+			PinnedImages: true,
 		})
 	}
 	return c

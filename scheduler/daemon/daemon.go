@@ -65,6 +65,8 @@ type Options struct {
 	OwnIssuer bool
 	// ArtifactDirs are for agents on the developer's own machine: see artifact.Fetcher.Dirs.
 	ArtifactDirs []string
+	// LocalImage is for such agents too: see registry.Options.Local.
+	LocalImage func(ctx context.Context, image string) ([]byte, error)
 	// Now returns the wall clock's time; nil means time.Now.
 	Now func() time.Time
 	// Features overrides the features that this scheduler supports; nil means the core's.

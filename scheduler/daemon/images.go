@@ -22,6 +22,7 @@ func (p *process) openImages() (*registry.Client, error) {
 		return nil, err
 	}
 	images := registry.New(registry.Options{Architecture: architectures[p.machine], Transport: p.egressTransport(),
+		Local: p.LocalImage,
 		Login: func(job, host string) registry.Login {
 			return cmp.Or(registry.ParseLogin(p.teamLogin(job, host)), clusterLogins()[host])
 		}})

@@ -40,6 +40,9 @@ type Options struct {
 	Transport http.RoundTripper
 	// Login returns the login of a registry for a job; nil means that there are none.
 	Login func(job, registry string) Login
+	// Local looks up an image in a Docker engine that all agents share, and lets them run it as NAME@ID. It returns the
+	// output of `docker image inspect`, or nil for an unknown image. Only `perigee dev` sets it.
+	Local func(ctx context.Context, image string) ([]byte, error)
 }
 
 // Client queries registries. Its methods are safe for concurrent use.
@@ -176,6 +179,9 @@ func (c *Client) digestOf(ctx context.Context, r *reference, login Login) (diges
 // CheckExists returns nil if the registry still has an image with a digest. The error continues a sentence that begins
 // with the image.
 func (c *Client) CheckExists(ctx context.Context, job, image string) error {
+	if local, _ := c.findLocal(ctx, image); local != nil { // otherwise the registry decides
+		return nil
+	}
 	return c.CheckExistsAs(ctx, c.Login(job, api.ImageRegistry(image)), image)
 }
 

@@ -31,6 +31,12 @@ func (r *Resolver) resolveImage(
 		return "", nil, &registry.Error{
 			Message: process.Image + " is in the mirror, which jobs may not name: write the original image"}
 	}
+	if r.prefersLocal(v, spec, p) {
+		name, config, err := r.Images.ResolveLocal(ctx, process)
+		if name != "" || err != nil {
+			return name, config, err
+		}
+	}
 	name, original, err := r.Images.Resolve(ctx, process, r.reusableImages(v, spec))
 	if err != nil || r.Mirror == nil {
 		return name, original, err
