@@ -8,8 +8,10 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/process"
@@ -42,6 +44,7 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition) (e
 	if err := verifyProgram(c.ProgramDigest); err != nil {
 		return err
 	}
+	hideInheritedFiles()
 	if c.InDocker {
 		if err := c.prepareDocker(sandbox, d); err != nil {
 			return err
@@ -59,7 +62,20 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition) (e
 	if err := s.protect(c, sandbox, &d.Spec); err != nil {
 		return err
 	}
+	if !c.InDocker {
+		rootfs.AddDockerDefaults(d.Image.Volumes)
+	}
 	return s.addCertificates()
+}
+
+// hideInheritedFiles keeps tasks from getting the descriptors that the agent has left open.
+func hideInheritedFiles() {
+	entries, _ := os.ReadDir("/proc/self/fd") // without /proc, no task starts
+	for _, e := range entries {
+		if fd, _ := strconv.Atoi(e.Name()); fd > syscall.Stderr {
+			syscall.CloseOnExec(fd)
+		}
+	}
 }
 
 // protect puts the cgroups and the agent's cache out of the reach of tasks.

@@ -143,6 +143,6 @@ func (t *task) useInit(c *process.Command) error {
 	if c.Path != "" {
 		args = append(args, c.Path)
 	}
-	c.Path, c.Args = t.initProgram, append(args, c.Args...)
+	c.Path, c.Args, c.HasInit = t.initProgram, append(args, c.Args...), true
 	return nil
 }

@@ -34,9 +34,9 @@ type Process struct {
 	done chan struct{}
 	exit Exit
 
-	stopSignal           syscall.Signal
-	inImage, isShellLine bool
-	tracer               *tracer // nil unless it is PID 1
+	stopSignal                    syscall.Signal
+	inImage, isShellLine, hasInit bool
+	tracer                        *tracer // nil unless it is PID 1
 }
 
 // Done returns a channel that is closed when the process has exited and was reaped.
@@ -110,6 +110,7 @@ func (c *Children) Start(command Command) (*Process, error) {
 	p := &Process{
 		name: command.Name, done: make(chan struct{}),
 		stopSignal: command.StopSignal, inImage: command.InImage, isShellLine: command.IsShellLine,
+		hasInit: command.HasInit,
 	}
 	if command.PID1 && command.Container != nil {
 		p.tracer = &tracer{p: p, children: c, held: make(chan struct{})}

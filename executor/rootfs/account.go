@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"os/user"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -47,6 +48,9 @@ func LookupAccount(name string) (Account, error) {
 			return a, err
 		}
 		a.Groups = nil // as in Docker, an explicit group replaces the supplementary ones
+	}
+	if !slices.Contains(a.Groups, a.GID) { // or a setgid program could shed a group that is denied access
+		a.Groups = append(a.Groups, a.GID)
 	}
 	return a, nil
 }

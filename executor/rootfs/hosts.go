@@ -51,7 +51,11 @@ func ApplyNames(path string, text []byte, spec *api.Spec, address string) []byte
 		return text
 	}
 	if spec.Hostname != "" {
-		text = WithHosts(text, map[string]string{spec.Hostname: cmp.Or(address, "127.0.0.1")})
+		names := spec.Hostname
+		if short, _, ok := strings.Cut(names, "."); ok {
+			names += " " + short
+		}
+		text = WithHosts(text, map[string]string{names: cmp.Or(address, "127.0.0.1")})
 	}
 	if len(spec.ExtraHosts) > 0 {
 		text = WithHosts(text, spec.ExtraHosts)
@@ -76,8 +80,9 @@ func withDirective(text []byte, keyword, separator string, values []string) (res
 // which would come first.
 func WithHosts(text []byte, hosts map[string]string) (result []byte) {
 	names := slices.Sorted(maps.Keys(hosts))
+	replaced := strings.Fields(strings.Join(names, " ")) // aliases may follow a name
 	isReplaced := func(word string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, word) })
+		return slices.ContainsFunc(replaced, func(name string) bool { return strings.EqualFold(name, word) })
 	}
 	for line := range strings.Lines(string(text)) {
 		entry, _, _ := strings.Cut(line, "#")

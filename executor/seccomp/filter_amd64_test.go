@@ -44,7 +44,9 @@ func writeI386(t *testing.T, number uint32) string {
 			Ident: [16]byte{0x7f, 'E', 'L', 'F', 1, 1, 1}, Type: uint16(elf.ET_EXEC), Machine: uint16(elf.EM_386),
 			Entry: base + headerSize + segmentSize, Phoff: headerSize, Phentsize: segmentSize, Phnum: 1,
 		},
-		elf.Prog32{Type: uint32(elf.PT_LOAD), Vaddr: base, Filesz: 4096, Memsz: 4096, Flags: uint32(elf.PF_R | elf.PF_X)},
+		elf.Prog32{
+			Type: uint32(elf.PT_LOAD), Vaddr: base, Filesz: 4096, Memsz: 4096, Flags: uint32(elf.PF_R | elf.PF_X),
+		},
 		byte(0xb8), number, // mov eax
 		byte(0xb9), uint32(dryRun), // mov ecx
 		[]byte{0xcd, 0x80, 0xf7, 0xd8, 0x89, 0xc3},       // int 0x80; neg eax; mov ebx, eax

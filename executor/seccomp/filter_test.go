@@ -29,7 +29,8 @@ func filtered(t testing.TB, filter []unix.SockFilter, f func()) {
 		err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
 		for _, p := range []program{dry, filter} { // the error number of the later filter wins
 			prog := unix.SockFprog{Len: uint16(len(p)), Filter: &p[0]}
-			_, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0, uintptr(unsafe.Pointer(&prog)))
+			_, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0,
+				uintptr(unsafe.Pointer(&prog)))
 			if errno != 0 {
 				err = errno
 			}
