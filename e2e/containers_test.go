@@ -50,6 +50,8 @@ var containerTests = []containerTest{
 	{"SecretFiles", testtier.All, secretFilesInSharedMemory},
 	{"NumericUserOnPort80", testtier.All, numericUserOnPort80},
 	{"ListensOnLoopback", testtier.All, listensOnLoopback},
+	{"Celery", testtier.All, celeryFinishesItsJob},
+	{"Cron", testtier.All, cronLogsThroughPID1},
 }
 
 // containerWorld is a world with one agent, so that a run gets the container that waits for it.

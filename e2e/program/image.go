@@ -30,8 +30,8 @@ func PythonImage(t testing.TB, dir string) registrytest.Image {
 	standard := strings.TrimSpace(string(output))
 	image := ImageWithCommands(t, "/bin/sh", "/bin/sleep", "/usr/bin/head", "/usr/bin/tr", "/bin/dd", python)
 	copyTree(t, image.Programs, standard, standard)
-	copyTree(t, image.Programs, dir, "/srv")
 	addLibraries(t, image.Programs)
+	copyTree(t, image.Programs, dir, "/srv")
 	image.Env = []string{"PYTHONPATH=/srv"}
 	return image
 }

@@ -62,3 +62,29 @@ func PostgresImage(t testing.TB) registrytest.Image {
 	image.User, image.StopSignal, image.Volumes, image.OCI = "", "SIGINT", []string{data}, true
 	return image
 }
+
+// CeleryImage returns an image with the Celery of Debian's package. It imports modules from /srv.
+func CeleryImage(t testing.TB) registrytest.Image {
+	t.Helper()
+	image := PythonImage(t, testenv.ImageFile(t, "/usr/lib/python3/dist-packages"))
+	for _, name := range []string{"UTC", "tzdata.zi", "zone1970.tab"} {
+		image.Programs["/usr/share/zoneinfo/"+name] = testenv.ImageFile(t, "/usr/share/zoneinfo/"+name)
+	}
+	return image
+}
+
+// CronImage returns an image that runs the cron of Debian's package in the foreground.
+func CronImage(t testing.TB) registrytest.Image {
+	t.Helper()
+	image := ImageWithCommands(t, "/bin/sh")
+	image.Programs["/usr/sbin/cron"] = testenv.ImageFile(t, "/usr/sbin/cron")
+	image.Programs["/lib/pam_permit.so"] = testenv.ImageFile(t, "/lib/*/security/pam_permit.so")
+	addLibraries(t, image.Programs)
+	for _, group := range []string{"auth", "account", "session"} {
+		image.Files["/etc/pam.d/cron"] += group + " required /lib/pam_permit.so\n"
+	}
+	maps.Copy(image.Files, map[string]string{"/etc/cron.d/": "", "/run/": "", "/var/run/": ""})
+	image.Files["/var/spool/cron/crontabs/"] = ""
+	image.User, image.Command = "", []string{"cron", "-f"}
+	return image
+}

@@ -17,8 +17,10 @@ func Unpacked(path string) string { return filepath.Join(debianRoot, path) }
 func InstalledPath(path string) string { return strings.TrimPrefix(path, debianRoot) }
 
 // FindFile returns the last file of a Debian package that matches a pattern. The error wraps ErrMissing.
-func FindFile(pattern string) (string, error) {
-	for _, root := range []string{debianRoot, debianRoot + "/usr", "/"} { // Debian 13 has moved /bin below /usr
+func FindFile(pattern string) (string, error) { return findFile(pattern, debianRoot, "/") }
+
+func findFile(pattern, unpacked string, more ...string) (string, error) {
+	for _, root := range append([]string{unpacked, unpacked + "/usr"}, more...) { // Debian 13 has moved /bin below /usr
 		if found, _ := fs.Glob(os.DirFS(root), strings.TrimPrefix(pattern, "/")); len(found) > 0 {
 			return filepath.Join(root, found[len(found)-1]), nil
 		}
@@ -30,6 +32,14 @@ func FindFile(pattern string) (string, error) {
 func File(t testing.TB, pattern string) string {
 	t.Helper()
 	path, err := FindFile(pattern)
+	Require(t, err)
+	return path
+}
+
+// ImageFile is like File, for the packages that scripts/deps unpacks only for the container images of tier All.
+func ImageFile(t testing.TB, pattern string) string {
+	t.Helper()
+	path, err := findFile(pattern, debianRoot+"-images")
 	Require(t, err)
 	return path
 }
