@@ -24,6 +24,15 @@ var (
 	command = flag.String("command", "true", "command line of short runs")
 )
 
+// otherBuilds returns the paths of perigee in the directories of -others, by the names of these.
+func otherBuilds() map[string]string {
+	builds := map[string]string{}
+	for dir := range strings.FieldsFuncSeq(*others, func(r rune) bool { return r == ',' }) {
+		builds[filepath.Base(dir)] = filepath.Join(dir, "perigee")
+	}
+	return builds
+}
+
 // The resources of each task.
 const taskCPUs, taskMiB = 0.1, 32
 
@@ -66,8 +75,8 @@ func startContestants(b *testing.B, perigee string, bare func(*mesos.TaskInfo)) 
 		stops = append(stops, s.stop, stopMesos)
 	}
 	add("perigee", perigee)
-	for dir := range strings.FieldsFuncSeq(*others, func(r rune) bool { return r == ',' }) {
-		add(filepath.Base(dir), filepath.Join(dir, "perigee"))
+	for name, program := range otherBuilds() {
+		add(name, program)
 	}
 	return all, func() {
 		for _, stop := range stops {
