@@ -63,7 +63,7 @@ test-cgroups-v2: build
 	@scripts/deps test
 	PERIGEE_TEST_PROGRAMS='$(abspath $(BIN))' CGO_ENABLED=0 $(GO) test -trimpath -vet=off -count 1 -timeout 60m -p 1 -parallel 2 \
 		-exec "'$(CURDIR)/scripts/cgroups-v2' '$(CURDIR)/scripts/netns'" ./executor ./e2e \
-		-run 'TestOOM|Cgroups|TestUsage|TestDocker_Choice|TestContainers/Memory' $(ARGS)
+		-run 'TestOOM|Cgroups|TestUsage|TestDocker_Choice|TestDockerRun|TestContainers/Memory' $(ARGS)
 
 ## test-vm: the package and the scripts of vagrant/ in a virtual machine, with the Mesos in the directory MESOS
 test-vm:
