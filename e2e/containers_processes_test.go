@@ -24,13 +24,22 @@ sidecars:
       trap 'kill -0 $(cat daemon) && test ! -w /b && echo outlived; exit' TERM
       until test -s /b/pid; do sleep 0.02; done
       kill -HUP $(cat /b/pid); sleep 1000 & wait
-after: [{name: last, command: [sh, -c, "echo $(PERIGEE_OUTCOME) /proc/[0-9]*"]}]
+after: [{name: last, command: [sh, -c, "set /proc/[0-9]*; echo $(PERIGEE_OUTCOME) $#"]}]
 `)
 	for _, task := range runsOfOneContainer(w.world, job) {
 		require.Equal(w, "reloaded as 1\n", w.must("logs", task.ID))
 		require.Equal(w, "outlived\n", w.must("logs", task.ID, "--process", "reloader"))
-		require.Equal(w, "finished /proc/1\n", w.must("logs", task.ID, "--process", "last"))
+		require.Equal(w, "finished 2\n", w.must("logs", task.ID, "--process", "last"))
 	}
+}
+
+func shellCommandSharesPIDs(w *containerWorld) {
+	job := w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
+setup: ["sleep 1000 & echo $! >daemon"]
+command: kill $(cat daemon) && echo found >/proc/1/fd/1; kill $$; echo survived
+`)
+	require.Equal(w, "found\n", w.cli("run", job, "--logs").out)
+	require.Contains(w, w.lastTask(job).Message, "killed by SIGTERM")
 }
 
 func stopsOfPID1(w *containerWorld) {

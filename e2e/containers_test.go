@@ -41,6 +41,7 @@ var containerTests = []containerTest{
 	{"PersistentVolumes", testtier.Test, persistentVolumes},
 	{"IsolationOfAllProcesses", testtier.Test, isolationOfAllProcesses},
 	{"PID1AndItsSidecars", testtier.Test, pid1AndItsSidecars},
+	{"ShellCommandSharesPIDs", testtier.All, shellCommandSharesPIDs},
 	{"StopsOfPID1", testtier.All, stopsOfPID1},
 	{"FilesOfEarlierRuns", testtier.All, filesOfEarlierRuns},
 	{"WorkingDirectories", testtier.All, workingDirectories},

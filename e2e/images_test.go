@@ -113,7 +113,7 @@ func tagThatMoves(w *world) {
 
 	deployed := w.cli("deploy", file)
 	require.Zero(w, deployed.code, deployed.errors)
-	require.Contains(w, deployed.out+deployed.errors, "somebody has pushed the tag again")
+	require.Contains(w, deployed.out+deployed.errors, "the tag now has another digest")
 	runs("0", "2")
 	w.must("rollback", job, "--to", "1", "--yes")
 	runs("0", "1")

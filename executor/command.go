@@ -4,14 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/rootfs"
-	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // invocation is how a job names a program: as a shell line, as an entrypoint, or by leaving it to the image.
@@ -45,7 +43,7 @@ func (t *task) mainCommand() (c process.Command, err error) {
 	spec, image := &t.definition.Spec, t.definition.Image
 	program := invocation{spec.Command, spec.Entrypoint, spec.Args}
 	c = t.command(t.logs)
-	c.Name, c.PID1 = api.MainProcess, true
+	c.Name, c.PID1 = api.MainProcess, t.sharedInit == nil || !spec.Init && spec.Command == ""
 	c.StopSignal, err = stopSignal(spec.Stop.Signal, image)
 	if err != nil {
 		return c, err
@@ -54,7 +52,7 @@ func (t *task) mainCommand() (c process.Command, err error) {
 		t.chooseDir(&c, image, program)
 	}
 	err = program.apply(&c, image)
-	if err == nil && (spec.Init || program.killsItself()) && t.isConfined() { // otherwise, the executor is its init
+	if err == nil && spec.Init && c.PID1 && t.isConfined() { // otherwise, the executor is its init
 		err = t.useInit(&c)
 	}
 	return c, err
@@ -64,13 +62,6 @@ func (t *task) mainCommand() (c process.Command, err error) {
 func beside(c process.Command, p *process.Process) process.Command {
 	c.Name, c.Stdout, c.Stderr, c.Beside, c.PID1 = "", nil, nil, p, false
 	return c
-}
-
-var selfKill = lazyregexp.New(`\bkill( +-\S+| +[A-Z]\w+)* +"?(-?\$\$|0\b)`)
-
-// killsItself reports whether a shell line signals its own shell. That needs an init: PID 1 would just continue.
-func (i invocation) killsItself() bool {
-	return strings.Contains(i.line, "kill") && selfKill().MatchString(i.line)
 }
 
 // argv returns the program and its arguments. image may be nil.

@@ -43,14 +43,10 @@ func (t *task) auxCommand(
 	ctx context.Context, name, image string, program invocation, logs *process.Logs, env ...string,
 ) (c process.Command, cleanup func(), err error) {
 	c = t.command(logs)
-	// Hooks run after the shared PID namespace has ended. A guest's own program is PID 1, as in Docker.
-	c.PID1 = t.isConfined() && c.Beside == nil || image != "" && program.line == ""
+	c.PID1 = image != "" && program.line == "" // as in Docker
 	if image == "" {
 		c.Env = append(c.Env, env...)
 		err = program.apply(&c, nil)
-		if err == nil && c.PID1 && program.killsItself() {
-			err = t.useInit(&c)
-		}
 		return c, func() {}, err
 	}
 	ns, leave, err := t.launchGuest(ctx, image)

@@ -58,23 +58,29 @@ func (t *task) runHook(h api.Hook, env []string) (problem string) {
 		})
 		return "did not run, because the task had to end"
 	}
-	logs, err := t.openLogs(h.Name)
-	if err != nil {
+	cannotStart := func(err error) string {
 		t.processes.set(h.Name, func(m *processEntry) { m.setExit(api.ProcessFailed, nil, err.Error()) })
 		return err.Error()
 	}
+	logs, err := t.openLogs(h.Name)
+	if err != nil {
+		return cannotStart(err)
+	}
+	stopInit, err := t.startSharedInit(logs)
+	if err != nil {
+		return cannotStart(err)
+	}
+	defer stopInit()
 	c, cleanup, err := t.hookCommand(h, logs, env)
 	if err != nil {
-		t.processes.set(h.Name, func(m *processEntry) { m.setExit(api.ProcessFailed, nil, err.Error()) })
-		return err.Error()
+		return cannotStart(err)
 	}
 	defer cleanup()
 	start = time.Now()
 	for failures := 0; ; failures++ {
 		p, err := t.children.Start(c)
 		if err != nil {
-			t.processes.set(h.Name, func(m *processEntry) { m.setExit(api.ProcessFailed, nil, err.Error()) })
-			return err.Error()
+			return cannotStart(err)
 		}
 		t.processes.set(h.Name, func(m *processEntry) {
 			m.State, m.logs, m.Restarts = api.ProcessRunning, logs, failures

@@ -102,6 +102,8 @@ func (t *task) imageAdvice(lastLine string) string {
 	case !t.isConfined():
 	case has("permission denied") && t.secretsDir != "" && has(secretsLink):
 		return "; if the program switches to another user, make that the secret's owner"
+	case has("pid 1") && t.definition.Spec.Command != "":
+		return "; write command as a list to make the program PID 1"
 	case has("ping") && (has("not permitted") || has("are you root")):
 		return "; this ping needs NET_RAW in capabilities"
 	}

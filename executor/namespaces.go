@@ -6,6 +6,8 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -83,20 +85,32 @@ func (t *task) closeNamespaces() error {
 	return nil
 }
 
-// startSharedInit creates the PID namespace of setup commands and sidecars, if the task needs one. That of the main
-// process is nested in it, so they see that process but outlive it. Its pid file says 1, so signals to this init are
-// passed on.
-func (t *task) startSharedInit() (stop func(), err error) {
+// needsSharedInit reports whether any of the task's processes, other than a hook, runs beside an init. A shell command
+// always does: as PID 1 it would ignore the signals of `kill $$` and BusyBox's timeout. Otherwise, the init of a job
+// is its program's parent, unless it would not survive the program's ulimits.
+func (t *task) needsSharedInit() bool {
 	spec := &t.definition.Spec
-	if !t.isConfined() || len(spec.Setup)+len(spec.Sidecars) == 0 && t.oneOffVolume(api.OneOffExec) == nil {
+	isTight := spec.Ulimits["as"].Soft != nil || spec.Ulimits["data"].Soft != nil || spec.Ulimits["nproc"].Soft != nil
+	return spec.Command != "" || len(spec.Setup)+len(spec.Sidecars) > 0 || spec.Init && isTight
+}
+
+// startSharedInit creates the PID namespace that the task's processes share. A main process that must be PID 1 gets
+// another one inside it, so that sidecars see that process but outlive it.
+func (t *task) startSharedInit(logs *process.Logs) (stop func(), err error) {
+	if !t.isConfined() {
 		return func() {}, nil
 	}
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	c := t.command(t.logs)
-	c.Env, c.Rlimits, c.Extra, c.PID1 = nil, nil, w, true
+	c := t.command(logs)
+	c.Rlimits, c.Extra, c.PID1 = nil, w, true
+	// Scripts read /proc/1/environ, but settings for Go are not meant for the init.
+	c.Env = slices.DeleteFunc(c.Env, func(v string) bool {
+		name, _, _ := strings.Cut(v, "=")
+		return name == "GODEBUG" || name == "GOMEMLIMIT"
+	})
 	if err = t.useInit(&c); err == nil {
 		t.sharedInit, err = t.children.Start(c)
 	}
@@ -106,11 +120,9 @@ func (t *task) startSharedInit() (stop func(), err error) {
 		return nil, err
 	}
 	t.initSignals = r
-	if len(spec.Sidecars) > 0 {
-		_, _ = r.Read(make([]byte, 1)) // until it handles signals, or has exited
-	}
+	_, _ = r.Read(make([]byte, 1)) // until it handles signals, or has exited
 	return func() {
-		_ = t.sharedInit.Signal(syscall.SIGKILL)
+		t.sharedInit.SignalAlone(syscall.SIGKILL)
 		select {
 		case <-t.sharedInit.Done():
 		case <-time.After(killTimeout): // killRemaining reports it
@@ -120,17 +132,13 @@ func (t *task) startSharedInit() (stop func(), err error) {
 	}, nil
 }
 
-// forwardSignals sends main the signals that the shared init gets, until that has ended.
-func (t *task) forwardSignals(main *process.Process) {
+// forwardSignals sends main the signals that the shared init reports, until that has ended.
+func forwardSignals(numbers *os.File, main *process.Process) {
 	for number := make([]byte, 1); ; {
-		if _, err := t.initSignals.Read(number); err != nil {
+		if _, err := numbers.Read(number); err != nil {
 			return
 		}
-		select {
-		case <-main.Done():
-		default:
-			_ = syscall.Kill(main.Pid, syscall.Signal(number[0]))
-		}
+		main.SignalAlone(syscall.Signal(number[0]))
 	}
 }
 
@@ -143,6 +151,6 @@ func (t *task) useInit(c *process.Command) error {
 	if c.Path != "" {
 		args = append(args, c.Path)
 	}
-	c.Path, c.Args, c.HasInit = t.initProgram, append(args, c.Args...), true
+	c.Path, c.Args = t.initProgram, append(args, c.Args...)
 	return nil
 }

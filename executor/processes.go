@@ -9,11 +9,13 @@ import (
 
 // runProcesses runs the setup commands, then the main process and its sidecars, until all have ended.
 func (t *task) runProcesses(ctx context.Context) (o outcome) {
-	stopInit, err := t.startSharedInit()
-	if err != nil {
-		return t.errorOutcome(ctx, err)
+	if t.needsSharedInit() {
+		stopInit, err := t.startSharedInit(t.logs)
+		if err != nil {
+			return t.errorOutcome(ctx, err)
+		}
+		defer stopInit()
 	}
-	defer stopInit()
 	if o := t.runSetup(ctx); o != nil {
 		return *o
 	}

@@ -311,7 +311,7 @@ func (t *task) runMain(ctx context.Context) outcome {
 	}
 	t.startedAt = time.Now()
 	if t.sharedInit != nil {
-		go t.forwardSignals(p)
+		go forwardSignals(t.initSignals, p)
 	}
 	log.Printf("started process %d as %s", p.Pid, t.user.Name)
 	defer t.serveExec(beside(main, p))()

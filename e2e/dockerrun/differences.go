@@ -39,11 +39,11 @@ var differences = []difference{
 		imitateCapabilities, allowsNewerFilter,
 	},
 	{
-		"stopping",
-		"A PID 1 without a handler for the stop signal ends at once, and a shell's commands get the signal. An " +
-			"`init` shares the program's process group",
+		"signals",
+		"A PID 1 without a handler for the stop signal ends at once, and a shell's commands get the signal. A " +
+			"shell `command` always runs beside an init. An `init` shares the program's process group",
 		"Docker would wait, and then kill them",
-		nil, allowsPromptStop,
+		imitateInit, allowsPromptStop,
 	},
 	{
 		"files",
@@ -115,12 +115,18 @@ func allowsNewerFilter(m mismatch) bool {
 	return m.adds(denied...) || m.lacks(allowed...)
 }
 
+func imitateInit(s *Scenario, f *flags) { f.add("init", fmt.Sprint(s.hasInit())) }
+
+func (s *Scenario) hasInit() bool { return s.Spec.Init || s.Spec.Command != "" }
+
 func allowsPromptStop(m mismatch) bool {
 	signal := unix.SIGTERM // of scenarios that get here
 	if name := cmp.Or(m.Spec.Stop.Signal, m.Config.StopSignal); name == "10" || strings.HasSuffix(name, "USR1") {
 		signal = unix.SIGUSR1
 	}
 	switch {
+	case m.is("parent", "session"): // outside of the namespace
+		return m.Spec.Command != "" && m.docker == "1" && m.here == "0"
 	case m.is("process group"):
 		return m.Spec.Init && m.here == "1"
 	case !m.hasWaitingShell():

@@ -34,7 +34,6 @@ func (s *Scenario) DockerArgs(t testing.TB, container string) []string {
 	}
 	f.add("name", container)
 	f.add("user", spec.User)
-	f.add("init", fmt.Sprint(spec.Init))
 	f.add("read-only", fmt.Sprint(spec.ReadOnlyRoot))
 	f.add("memory", fmt.Sprint(int64(spec.Resources.Memory)))
 	f.add("shm-size", fmt.Sprint(int64(spec.ShmSize)))

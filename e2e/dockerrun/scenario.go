@@ -171,7 +171,7 @@ func (s *Scenario) hasHandler() bool { return s.Spec.Env["HANDLER"] == "true" }
 
 // IgnoresStop reports whether PID 1 has no handler for the stop signal, so that `docker stop` has to kill it.
 func (s *Scenario) IgnoresStop() bool {
-	return !s.Spec.Init && (s.hasWaitingShell() || !s.hasHandler())
+	return !s.hasInit() && (s.hasWaitingShell() || !s.hasHandler())
 }
 
 func (s *Scenario) hasWaitingShell() bool {

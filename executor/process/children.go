@@ -34,9 +34,9 @@ type Process struct {
 	done chan struct{}
 	exit Exit
 
-	stopSignal                    syscall.Signal
-	inImage, isShellLine, hasInit bool
-	tracer                        *tracer // nil unless it is PID 1
+	stopSignal           syscall.Signal
+	inImage, isShellLine bool
+	tracer               *tracer // nil unless it is PID 1
 }
 
 // Done returns a channel that is closed when the process has exited and was reaped.
@@ -51,6 +51,15 @@ func (p *Process) Signal(s syscall.Signal) error {
 		return fmt.Errorf("send %s to process group %d: %w", SignalName(s), p.Pid, err)
 	}
 	return nil
+}
+
+// SignalAlone signals the process without its group, unless it has exited.
+func (p *Process) SignalAlone(s syscall.Signal) {
+	select {
+	case <-p.done:
+	default:
+		_ = syscall.Kill(p.Pid, s)
+	}
 }
 
 // NewChildren returns a Children, which can start processes only while Run is running.
@@ -110,7 +119,6 @@ func (c *Children) Start(command Command) (*Process, error) {
 	p := &Process{
 		name: command.Name, done: make(chan struct{}),
 		stopSignal: command.StopSignal, inImage: command.InImage, isShellLine: command.IsShellLine,
-		hasInit: command.HasInit,
 	}
 	if command.PID1 && command.Container != nil {
 		p.tracer = &tracer{p: p, children: c, held: make(chan struct{})}

@@ -34,8 +34,8 @@ type Command struct {
 	// new namespace inside that one.
 	Beside *Process
 	PID1   bool
-	// InImage, IsShellLine and HasInit decide which processes get the stop signal.
-	InImage, IsShellLine, HasInit bool
+	// InImage and IsShellLine decide which processes get the stop signal.
+	InImage, IsShellLine bool
 	// StopSignal asks the program to exit, 0 for the default; see Process.Stop.
 	StopSignal syscall.Signal
 	Isolation

@@ -39,7 +39,7 @@ func (p *Process) Stop(ctx context.Context) error {
 	}
 	if p.stopSignal != 0 || p.inImage {
 		procs, _ := descendants() // without /proc, only p gets the signal
-		recipients := p.signalProgram(p.programPID(procs), procs)
+		recipients := p.signalProgram(p.Pid, procs)
 		if !p.awaitExit(ctx, func() bool { return slices.ContainsFunc(recipients, p.isMember) }) {
 			return nil
 		}
@@ -74,24 +74,6 @@ func (p *Process) awaitExit(ctx context.Context, othersRun func() bool) bool {
 func (p *Process) isMember(pid int) bool {
 	m, ok := readProcStat(pid)
 	return ok && pid != p.Pid && m.group == p.Pid && !m.zombie
-}
-
-// programPID returns the process that gets the stop signal. The shell of a command line is signaled past its init,
-// which would leave out the shell's commands.
-func (p *Process) programPID(procs []procStat) int {
-	if !p.hasInit || !p.isShellLine {
-		return p.Pid
-	}
-	oldest := 0 // the init's other children are orphans
-	for _, m := range procs {
-		if m.parent == p.Pid && (oldest == 0 || m.pid < oldest) {
-			oldest = m.pid
-		}
-	}
-	if readSignalHandling(oldest, p.StopSignal()).isShell {
-		return oldest
-	}
-	return p.Pid
 }
 
 // signalProgram sends the stop signal to a process and, since shells pass no signals on, to the commands of a shell.

@@ -15,37 +15,27 @@ type tracer struct {
 	p        *Process
 	children *Children
 	held     chan struct{} // closed when the process runs no more code, and only keeps its namespace alive
-
-	// Only for the thread of Children.Run, which alone may make ptrace requests.
-	isHeld, isReleased bool
 }
 
 // attach starts tracing. Without permission for that, the process stops as it would in Docker.
 func (t *tracer) attach() {
 	t.whileRunning(func() {
-		options := 0
-		if t.p.isShellLine {
-			options = unix.PTRACE_O_TRACEEXIT
-		}
-		if errno := t.request(unix.PTRACE_SEIZE, options); errno != 0 {
+		if errno := t.request(unix.PTRACE_SEIZE, 0); errno != 0 {
 			log.Printf("cannot trace process %d, so it ignores signals that it does not handle: %v", t.p.Pid, errno)
 		}
 	})
 }
 
-// release lets a held process end.
+// release kills a held process.
 func (t *tracer) release() {
 	t.whileRunning(func() {
-		t.isReleased = true
 		if t.p.exit.status != 0 {
 			_ = syscall.Kill(t.p.Pid, syscall.SIGKILL)
-		}
-		if t.isHeld {
-			_ = t.request(unix.PTRACE_CONT, 0)
 		}
 	})
 }
 
+// whileRunning runs f on the thread that may make ptrace requests, unless the process has exited.
 func (t *tracer) whileRunning(f func()) {
 	t.children.do(func() {
 		if t.children.running[t.p.Pid] == t.p {
@@ -57,16 +47,14 @@ func (t *tracer) whileRunning(f func()) {
 // handleStop handles a ptrace-stop. Its requests fail only if the process was killed meanwhile.
 func (t *tracer) handleStop(status syscall.WaitStatus) {
 	switch event, signal := status>>16, syscall.Signal(status>>8&0xff); {
-	case event == unix.PTRACE_EVENT_EXIT && !t.isReleased:
-		t.hold()
 	case event == unix.PTRACE_EVENT_STOP && signal != syscall.SIGTRAP: // it stays stopped until SIGCONT
 		_ = t.request(unix.PTRACE_LISTEN, 0)
 	case event != 0:
 		_ = t.request(unix.PTRACE_CONT, 0)
-	case !t.isReleased && t.isFatal(signal):
+	case t.p.exit.status == 0 && t.isFatal(signal):
 		t.p.exit.status = syscall.WaitStatus(signal)
 		_ = t.request(unix.PTRACE_CONT, int(syscall.SIGSTOP)) // for its other threads
-		t.hold()
+		close(t.held)
 	default:
 		_ = t.request(unix.PTRACE_CONT, int(signal))
 	}
@@ -81,13 +69,6 @@ func (t *tracer) isFatal(s syscall.Signal) bool {
 	}
 	h := readSignalHandling(t.p.Pid, s)
 	return !h.catches && !h.ignores
-}
-
-func (t *tracer) hold() {
-	if !t.isHeld {
-		t.isHeld = true
-		close(t.held)
-	}
 }
 
 func (t *tracer) request(request, data int) syscall.Errno {

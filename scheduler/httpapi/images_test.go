@@ -46,7 +46,7 @@ func TestImage_IsPinnedByADeploy(t *testing.T) {
 
 	img.User = "root"
 	_, moved := r.Push("site:1", img)
-	wantText := image + " is another image than in deploy 1: somebody has pushed the tag again"
+	wantText := image + " is another image than in deploy 1: the tag now has another digest"
 	p := w.plan(shop, inImage(image, ""))
 	require.Equal(t,
 		[]api.SpecChange{{Field: "image", Old: image + "@" + digest, New: image + "@" + moved, Restart: true}},

@@ -119,7 +119,7 @@ func movedTagWarnings(v *engine.View, job, old, name string) (warnings []string)
 		return nil
 	}
 	return []string{
-		fmt.Sprintf("%s is another image than in deploy %d: somebody has pushed the tag again",
+		fmt.Sprintf("%s is another image than in deploy %d: the tag now has another digest",
 			tagged, v.Job(job).Deploy),
 	}
 }
