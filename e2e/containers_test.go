@@ -279,4 +279,6 @@ func variablesOfTheImageAreForTheTask(w *containerWorld) {
 	job := w.deployApp(w.push(api.KindBatch, image, nil) + "command: echo $http_proxy $SSL_ENABLED $GODEBUG\n" +
 		fmt.Sprintf("artifacts: [{uri: %s/name, sha256: %x}]", artifacts.URL, sha256.Sum256([]byte(w.Name()))))
 	require.Equal(w, proxy.URL+" true fips140=only\n", w.must("run", job, "--logs"))
+	artifacts.Close()
+	w.must("run", job, "--wait") // from the agent's cache
 }

@@ -24,7 +24,7 @@ func (t *task) openCache() *artifact.Cache {
 	if t.container.cacheDir == "" {
 		return nil
 	}
-	cache, err := artifact.OpenCache(t.container.cacheDir, t.config.CacheSize)
+	cache, err := artifact.OpenCache(t.container.cacheDir+"/.", t.config.CacheSize) // the path is a link
 	if err != nil {
 		log.Printf("no artifact cache: %v", err)
 		return nil
