@@ -36,7 +36,7 @@ after: [{name: last, command: [sh, -c, "set /proc/[0-9]*; echo $(PERIGEE_OUTCOME
 func shellCommandSharesPIDs(w *containerWorld) {
 	job := w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
 setup: ["sleep 1000 & echo $! >daemon"]
-command: kill $(cat daemon) && echo found >/proc/1/fd/1; kill $$; echo survived
+command: kill $(cat daemon) && echo found >/proc/1/fd/1; kill 1; sleep 1000
 `)
 	require.Equal(w, "found\n", w.cli("run", job, "--logs").out)
 	require.Contains(w, w.lastTask(job).Message, "killed by SIGTERM")

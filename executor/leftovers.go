@@ -91,11 +91,6 @@ func (t *task) pexKey() string {
 // exited.
 func (t *task) releaseFiles() {
 	t.removeArtifacts()
-	if t.hasOverlay {
-		if err := os.RemoveAll(t.layerDir()); err != nil {
-			log.Printf("remove the changes to the image: %v", err)
-		}
-	}
 	if t.pexRoot != nil {
 		if err := t.pexRoot.Close(); err != nil {
 			log.Printf("PEX_ROOT: %v", err)

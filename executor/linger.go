@@ -21,6 +21,7 @@ type shared struct {
 	verified    artifact.Verified    // artifacts that need not be verified again
 	execs       *execserver.Server   // runs the commands of `perigee exec`
 	pinErr      error                // why this program is not at pinnedProgram
+	spare       *process.Thread      // has an unused overlay for the next run; may be nil
 	initProgram string               // pinnedProgram for children in any namespace
 	container   *containerSetup      // for tasks in a container image
 	limit       *process.MemoryLimit // nil if the container has no memory cgroup

@@ -1,13 +1,11 @@
 package executor
 
 import (
-	"errors"
+	"context"
 	"fmt"
 	"log"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -40,20 +38,12 @@ func (t *task) sandbox() string {
 func (t *task) openNamespaces() (err error) {
 	spec := &t.definition.Spec
 	t.nameFiles = rootfs.ReadNameFiles()
-	if t.wantsToLinger() && spec.Isolation != api.IsolationShared {
-		t.thread, err = process.NewThread(func() error {
-			if err := rootfs.Unshare(); err != nil {
-				return err
-			}
-			return rootfs.MountOverlay(t.layerDir())
-		})
-		t.hasOverlay = err == nil
-		if err != nil {
-			log.Printf("the next run will need a new container: %v", err)
-		}
+	if t.spare == nil && t.wantsToLinger() && spec.Isolation != api.IsolationShared {
+		t.prepareOverlay()
 	}
+	t.thread, t.hasOverlay, t.spare = t.spare, t.spare != nil, nil
 	if !t.hasOverlay {
-		t.thread, err = process.NewThread(rootfs.Unshare)
+		t.thread, err = newNamespaces("")
 		if err != nil {
 			return err
 		}
@@ -64,7 +54,7 @@ func (t *task) openNamespaces() (err error) {
 				return fmt.Errorf("set the hostname: %w", err)
 			}
 		}
-		if err := errors.Join(rootfs.MountDevices(), t.makeScratchVolumes()); err != nil {
+		if err := t.makeScratchVolumes(); err != nil {
 			return err
 		}
 		return t.mountVolumes(t.containerSandbox())
@@ -72,17 +62,51 @@ func (t *task) openNamespaces() (err error) {
 }
 
 // layerDir has the task's changes to the image.
-func (t *task) layerDir() string { return filepath.Join(t.containerSandbox(), ".perigee-layer-"+t.id) }
+func (t *task) layerDir() string { return filepath.Join(t.containerSandbox(), ".perigee-layer") }
 
-// closeNamespaces frees the namespaces of a task whose processes have exited.
-func (t *task) closeNamespaces() error {
+// newNamespaces returns a thread in new namespaces, with an overlay unless layer is "".
+func newNamespaces(layer string) (*process.Thread, error) {
+	return process.NewThread(func() error {
+		err := rootfs.Unshare()
+		if err == nil && layer != "" {
+			err = rootfs.MountOverlay(layer)
+		}
+		if err != nil {
+			return err
+		}
+		return rootfs.MountDevices()
+	})
+}
+
+func (t *task) prepareOverlay() {
+	var err error
+	t.spare, err = newNamespaces(t.layerDir())
+	if err != nil {
+		log.Printf("this container cannot keep the image clean for further runs: %v", err)
+	}
+}
+
+// closeNamespaces frees the namespaces of a task that has ended, and prepares those of the next run.
+func (t *task) closeNamespaces() {
+	if t.hasOverlay { // the last update goes first, since the executor has one processor
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
+		defer cancel()
+		_ = t.session.WaitAcked(ctx)
+	}
+	if t.isolation.Network != nil {
+		_ = t.isolation.Network.Close()
+	}
 	if t.thread != nil {
 		t.thread.Close()
 	}
-	if t.isolation.Network != nil {
-		return t.isolation.Network.Close()
+	if !t.hasOverlay {
+		return
 	}
-	return nil
+	if err := os.RemoveAll(t.layerDir()); err != nil { // the next run then goes without an overlay, and is the last
+		log.Printf("remove the changes to the image: %v", err)
+	} else if t.isLingering() {
+		t.prepareOverlay()
+	}
 }
 
 // needsSharedInit reports whether any of the task's processes, other than a hook, runs beside an init. A shell command
@@ -106,14 +130,7 @@ func (t *task) startSharedInit(logs *process.Logs) (stop func(), err error) {
 	}
 	c := t.command(logs)
 	c.Rlimits, c.Extra, c.PID1 = nil, w, true
-	// Scripts read /proc/1/environ, but settings for Go are not meant for the init.
-	c.Env = slices.DeleteFunc(c.Env, func(v string) bool {
-		name, _, _ := strings.Cut(v, "=")
-		return name == "GODEBUG" || name == "GOMEMLIMIT"
-	})
-	if err = t.useInit(&c); err == nil {
-		t.sharedInit, err = t.children.Start(c)
-	}
+	t.sharedInit, err = t.startInit(c)
 	w.Close()
 	if err != nil {
 		r.Close()
@@ -130,6 +147,22 @@ func (t *task) startSharedInit(logs *process.Logs) (stop func(), err error) {
 		r.Close()
 		t.sharedInit = nil
 	}, nil
+}
+
+// startInit starts an init without a program: the small one, if the agent can run that.
+func (t *task) startInit(c process.Command) (*process.Process, error) {
+	if program, err := pid1.Small(); err == nil {
+		defer program.Close()
+		small := c
+		small.Path, small.Args = program.Name(), []string{"perigee-init"}
+		if p, err := t.children.Start(small); err == nil {
+			return p, nil
+		}
+	}
+	if err := t.useInit(&c); err != nil {
+		return nil, err
+	}
+	return t.children.Start(c)
 }
 
 // forwardSignals sends main the signals that the shared init reports, until that has ended.

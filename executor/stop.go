@@ -154,7 +154,7 @@ func (t *task) killRemaining() error {
 // tearDown isolates the next task from this one. It kills all processes, removes the secrets, uploads the outputs, and
 // revokes access to the files. It reports whether the cleanup succeeded.
 func (t *task) tearDown() (ok bool) {
-	err := errors.Join(t.killRemaining(), t.removeSecrets(), t.closeNamespaces())
+	err := errors.Join(t.killRemaining(), t.removeSecrets())
 	t.uploadOutputs()
 	t.removals.Wait()
 	if t.removalFailed.Load() {

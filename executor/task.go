@@ -137,6 +137,7 @@ func (t *task) run() {
 	t.reportStatus(agent.Status{State: o.state, Message: o.message, Reason: o.reason}, r)
 	t.discardSecrets()
 	t.releaseFiles()
+	t.closeNamespaces()
 }
 
 // usage returns the resource usage of the task's processes, or nil if none ran.

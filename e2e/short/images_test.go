@@ -15,6 +15,8 @@ import (
 // each in a new container, and in one that an earlier run has left.
 func BenchmarkImages(b *testing.B) {
 	perigee := buildPrograms(b)
+	programs := program.Busybox(b)
+	programs["/bin/sh"] = programs["/bin/busybox"]
 	image, _ := registrytest.Start(b).Push("bench:1", registrytest.Image{
 		Programs: program.Busybox(b), Entrypoint: []string{"/bin/busybox", "true"},
 	})
@@ -46,8 +48,10 @@ func BenchmarkImages(b *testing.B) {
 func BenchmarkWarmImage(b *testing.B) {
 	builds := otherBuilds()
 	builds["perigee"] = buildPrograms(b)
+	programs := program.Busybox(b)
+	programs["/bin/sh"] = programs["/bin/busybox"]
 	image, _ := registrytest.Start(b).Push("bench:1", registrytest.Image{
-		Programs: program.Busybox(b), Entrypoint: []string{"/bin/busybox", "true"},
+		Programs: programs, Entrypoint: []string{"/bin/busybox", "true"},
 	})
 	jobs, took := map[string]batchJob{}, map[string][]time.Duration{}
 	for build, perigee := range builds {
@@ -55,6 +59,8 @@ func BenchmarkWarmImage(b *testing.B) {
 		s := startScheduler(b, perigee, cluster.Master())
 		for _, c := range []api.Containerizer{api.ContainerizerMesos, api.ContainerizerDocker} {
 			jobs[string(c)+"-"+build] = s.deployBatch(string(c), api.Spec{Image: image, Containerizer: c})
+			jobs[string(c)+"-shell-"+build] = s.deployBatch(string(c)+"-shell",
+				api.Spec{Image: image, Containerizer: c, Command: "/bin/busybox true"})
 		}
 	}
 	for _, job := range jobs {
@@ -63,7 +69,7 @@ func BenchmarkWarmImage(b *testing.B) {
 	for b.Loop() {
 		for range 21 {
 			for name, job := range jobs {
-				time.Sleep(100 * time.Millisecond) // or the cleanup of one build's run would slow the next build's
+				time.Sleep(50 * time.Millisecond) // or the cleanup of one build's run would slow the next build's
 				took[name] = append(took[name], job.run(1, 0).took)
 			}
 		}

@@ -1,15 +1,14 @@
 package nested
 
 import (
-	"bytes"
-	"debug/elf"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/executor/process"
 )
 
 // Verb is the first argument of perigee-executor as a container's init process. The second is the path of a Listener's
@@ -54,47 +53,13 @@ func execPause(pipe *os.File) error {
 	if code == nil {
 		return errors.New("there is no smaller program for " + runtime.GOARCH)
 	}
-	program, err := buildELF(code)
+	program, err := process.BuildELF(code)
 	if err != nil {
 		return err
 	}
 	if _, err := unix.FcntlInt(pipe.Fd(), unix.F_SETFD, 0); err != nil { // stays open
 		return err
 	}
-	return unix.Exec(program, []string{"perigee-executor", Verb}, nil)
-}
-
-// buildELF wraps code in an in-memory ELF executable and returns its path.
-func buildELF(code []byte) (string, error) {
-	const baseAddr = 0x400000
-	header, segment := elf.Header64{}, elf.Prog64{}
-	start := uint64(binary.Size(header) + binary.Size(segment))
-	header = elf.Header64{
-		Ident: [elf.EI_NIDENT]byte{
-			0x7f, 'E', 'L', 'F', byte(elf.ELFCLASS64), byte(elf.ELFDATA2LSB), byte(elf.EV_CURRENT),
-		},
-		Type: uint16(elf.ET_EXEC), Machine: uint16(elf.EM_X86_64), Version: uint32(elf.EV_CURRENT),
-		Entry: baseAddr + start,
-		Phoff: uint64(binary.Size(header)), Ehsize: uint16(binary.Size(header)),
-		Phentsize: uint16(binary.Size(segment)), Phnum: 1,
-	}
-	segment = elf.Prog64{Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_R | elf.PF_X),
-		Vaddr: baseAddr, Paddr: baseAddr,
-		Filesz: start + uint64(len(code)), Memsz: start + uint64(len(code)), Align: 0x1000}
-	var text bytes.Buffer
-	for _, chunk := range []any{header, segment, code} {
-		if err := binary.Write(&text, binary.LittleEndian, chunk); err != nil {
-			return "", err
-		}
-	}
-	fd, err := unix.MemfdCreate(Verb, unix.MFD_CLOEXEC)
-	if err != nil {
-		return "", err
-	}
-	defer unix.Close(fd) // a file that is open for writing cannot be executed
-	if _, err := unix.Write(fd, text.Bytes()); err != nil {
-		return "", err
-	}
-	readOnly, err := unix.Open(fmt.Sprintf("/proc/self/fd/%d", fd), unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	return fmt.Sprintf("/proc/self/fd/%d", readOnly), err
+	defer program.Close()
+	return unix.Exec(program.Name(), []string{"perigee-executor", Verb}, nil)
 }

@@ -15,17 +15,11 @@ import (
 // number of each signal.
 const Verb = "init"
 
-// forwarded are the signals that people send. Handling each costs time at the start.
-var forwarded = []os.Signal{
-	syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGABRT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM,
-	syscall.SIGTERM, syscall.SIGWINCH, syscall.SIGPWR, syscall.SIGTTIN, syscall.SIGTTOU,
-}
-
 // Main returns the exit status of the program, or 128+signal.
 func Main(args []string) int {
 	_ = os.WriteFile("/proc/self/comm", []byte("perigee-init"), 0) // for ps
 	signals, exits := make(chan os.Signal, 64), make(chan os.Signal, 1)
-	signal.Notify(signals, forwarded...)
+	signal.Notify(signals)
 	signal.Notify(exits, syscall.SIGCHLD)
 	if len(args) == 0 {
 		report := func(s syscall.Signal) { _, _ = syscall.Write(3, []byte{byte(s)}) }
@@ -36,7 +30,6 @@ func Main(args []string) int {
 			<-exits
 		}
 	}
-	signal.Notify(signals) // any can be the stop signal
 	pid, err := syscall.ForkExec(args[0], args[1:], &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}})
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "start %s: %v\n", args[0], process.ExplainExecError(args[0], err))
