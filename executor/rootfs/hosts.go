@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -33,6 +34,9 @@ func ReadNameFiles() map[string][]byte {
 				f.Close()
 			}
 		}
+	}
+	if name, err := os.Hostname(); err == nil { // Mesos provides the agent's file, which may have another
+		files[hostnameFile] = []byte(name + "\n")
 	}
 	return files
 }
