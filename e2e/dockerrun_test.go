@@ -22,6 +22,7 @@ import (
 	"github.com/perigee-sched/perigee/e2e/dockerrun"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/testsupport/dockertest"
+	"github.com/perigee-sched/perigee/internal/testsupport/isolation"
 	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
 	"github.com/perigee-sched/perigee/internal/testsupport/registrytest"
 	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
@@ -34,7 +35,7 @@ func TestDockerRun(t *testing.T) {
 	t.Parallel()
 	const team = "oracle"
 	agent := mesostest.AgentOptions{Images: true, Docker: dockertest.New(t), Resources: "cpus:64;mem:65536;disk:20480"}
-	if mesostest.Enabled() {
+	if hasCNI() {
 		agent.CNI = agent.Docker.Network
 	}
 	key, hostDir := filepath.Join(t.TempDir(), "key"), t.TempDir()
@@ -194,3 +195,6 @@ func (w oracleWorld) readLog(task, stream string) string {
 	}
 	return text.String()
 }
+
+// hasCNI reports whether Mesos's own containerizer gets a bridge. The kernel of scripts/cgroups-v2 has no NAT.
+func hasCNI() bool { return mesostest.Enabled() && !isolation.IsV2() }

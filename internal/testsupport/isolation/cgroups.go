@@ -36,11 +36,23 @@ func NewCgroups() Cgroups {
 // Root is the parent of the containers' cgroups.
 func (c Cgroups) Root() string { return string(c) + "-containers" }
 
+// IsV2 reports whether this machine has only cgroups v2.
+func IsV2() bool {
+	_, err := os.Stat(cgroupsMount + "/cgroup.controllers")
+	return err == nil
+}
+
+// EnableControllers creates Root with cgroups v2, and lets its children have limits.
+func (c Cgroups) EnableControllers() error {
+	dir := filepath.Join(cgroupsMount, c.Root())
+	return errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/cgroup.subtree_control", []byte("+cpu +memory"), 0))
+}
+
 // Add moves the daemon's process into its cgroup.
 func (c Cgroups) Add(pid int) error {
 	hierarchy := cgroupsMount + "/pids"
-	if _, err := os.Stat(cgroupsMount + "/cgroup.controllers"); err == nil {
-		hierarchy = cgroupsMount // v2
+	if IsV2() {
+		hierarchy = cgroupsMount
 	}
 	dir := filepath.Join(hierarchy, string(c)+"-daemon")
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {

@@ -101,6 +101,10 @@ func (c *Cluster) newAgent(n int, opts AgentOptions) (*Agent, error) {
 	if opts.Docker != nil {
 		err = a.useDocker(opts.Docker)
 	}
+	if isolation.IsV2() {
+		a.setFlags("--agent_subsystems=cpu,memory") // or it aborts at its first container
+		err = errors.Join(err, a.cgroups.EnableControllers())
+	}
 	if opts.CNI != nil {
 		err = errors.Join(err, c.useCNI(a, opts.CNI))
 	}
