@@ -69,14 +69,6 @@ type RunResult struct {
 	EndedAt time.Time `json:"ended_at"`        // when the run ended, or the run that decided the group's result
 }
 
-// Status returns the job's state for a list. For an idle job, that is its last result.
-func (j Job) Status() string {
-	if j.State == "idle" && j.LastResult != nil {
-		return j.LastResult.State
-	}
-	return j.State
-}
-
 // SidecarFailure describes the first sidecar of a live task that is crash-looping or has failed permanently. It returns
 // "" if there is none.
 func (t Task) SidecarFailure() string {

@@ -95,6 +95,8 @@ type Rollout struct {
 	// How many instances have moved when the current step is complete.
 	Target int    `json:"target"`
 	Waits  string `json:"waits,omitempty"` // what the deploy waits for, in one line
+	// True when `waits` names no obstacle, only the state of an instance.
+	Routine bool `json:"routine,omitempty"`
 	// Why the deploy does not continue; absent while it does. Its `deadline` is suspended
 	// meanwhile.
 	Held   Hold   `json:"held,omitempty"`
@@ -137,6 +139,8 @@ type DeployRequest struct {
 	Replace bool `json:"replace,omitempty"` // supersede a deploy in progress instead of being rejected
 	// Resume a paused job with this deploy; if the deploy fails, the job is paused again.
 	Resume bool `json:"resume,omitempty"`
+	// Pools to set first, by team/name; at most 100. If the request is rejected, none is set.
+	Pools map[string]PoolRequest `json:"pools,omitempty"`
 }
 
 // DeployNotes are human-readable annotations stored with a deploy.
@@ -181,6 +185,8 @@ type DeployGroup struct {
 	Links     map[string]string  `json:"links,omitempty"`    // links by name, such as commit, build and diff
 	CreatedAt time.Time          `json:"created_at"`         // when the group was requested
 	EndedAt   *time.Time         `json:"ended_at,omitempty"` // when the group ended; absent while it is in progress
+	// Why a build must fail even if the group succeeds: jobs had their spec from a failed deploy, and are not ready.
+	Failures []string `json:"failures,omitzero"`
 }
 
 // DeployGroupEntry is one job of a group.
@@ -198,6 +204,8 @@ type DeployGroupRequest struct {
 	Specs []Spec `json:"specs"` // specs to deploy, in order
 	DeployNotes
 	Replace bool `json:"replace,omitempty"` // supersede deploys in progress instead of being rejected
+	// Pools to set first, by team/name; at most 100. If the request is rejected, none is set.
+	Pools map[string]PoolRequest `json:"pools,omitempty"`
 }
 
 // MaxGroup is the maximum number of jobs in a deploy group.
@@ -264,6 +272,8 @@ type Plan struct {
 	Temporary bool `json:"temporary,omitempty"`
 	// The error that the deploy would get, with all problems; only with blocked.
 	Problem *Problem `json:"problem,omitempty"`
+	// True when the job's stage is in the setting `stages.production`.
+	Production bool `json:"production,omitempty"`
 }
 
 // GroupPlan is the effect that deploying several jobs together would have.

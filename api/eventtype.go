@@ -32,7 +32,7 @@ func EventKinds() []EventKind {
 	var kinds []EventKind
 	for _, table := range []kindTable{
 		taskEvents, runEvents, deployEvents, groupEvents, jobEvents, agentEvents, clusterEvents, schedulerEvents,
-		webhookEvents, secretEvents, volumeEvents, repositoryEvents, auditEvents,
+		webhookEvents, secretEvents, volumeEvents, repositoryEvents, attentionEvents, auditEvents,
 	} {
 		kinds = append(kinds, table.build())
 	}

@@ -40,6 +40,8 @@ type JobLogLine struct {
 	// object has no line.
 	Note  string `json:"note,omitempty"`
 	Ended bool   `json:"ended,omitempty"` // true in the note after the last line of a task that has ended
+	// True in a note that only reports the start or the end of the task.
+	Lifecycle bool `json:"lifecycle,omitempty"`
 	LogLine
 }
 

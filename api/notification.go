@@ -44,6 +44,10 @@ func Topics() []Topic {
 				"repository.quarantined", "repository.released"}},
 		{Name: "volumes", Means: "A persistent volume is lost, stuck, abandoned or removed, or was found again.",
 			Types: []string{"volume.lost", "volume.stuck", "volume.abandoned", "volume.removed", "volume.found"}},
+		{Name: "attention", Means: "Anything needs attention, or no longer does.",
+			Types: []string{"attention.raised", "attention.resolved", "repository.failed", "repository.recovered",
+				"job.quarantined", "job.released", "deploy_group.quarantined", "deploy_group.released",
+				"repository.quarantined", "repository.released"}},
 		{Name: "runs", Means: "A run ended, with any result.",
 			Types: []string{"run.succeeded", "run.failed", "run.cancelled", "run.skipped", "run.missed"}},
 	}

@@ -117,7 +117,7 @@ func (a *Allowance) String() string {
 	return strings.Join(parts, ",")
 }
 
-// QuotaRequest sets the quota of a team, replacing the previous one.
+// QuotaRequest is the quota of a team, or the parts of it to change.
 type QuotaRequest struct {
 	Production *Allowance `json:"production,omitempty"` // limits of jobs in production stages
 	Other      *Allowance `json:"other,omitempty"`      // limits of all other jobs

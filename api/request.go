@@ -58,6 +58,8 @@ type Written struct {
 	Runs     []string `json:"runs,omitempty"`
 	Task     string   `json:"task,omitempty"`     // ID of the task that was changed
 	Warnings []string `json:"warnings,omitempty"` // settings that were accepted but may be mistakes
+	// Why a build must fail although no deploy began: the job has this spec from a failed deploy, and is not ready.
+	Failures []string `json:"failures,omitzero"`
 }
 
 // WrittenDeploy is the response to a write that begins, controls or ends a deploy: the deploy afterwards, without its
@@ -73,6 +75,8 @@ type WrittenDeploy struct {
 	Began    bool     `json:"-"`
 	Revision uint64   `json:"revision,omitempty"` // revision of the job after the write, for If-Match
 	Warnings []string `json:"warnings,omitempty"` // settings that were accepted but may be mistakes
+	// Why a build must fail although no deploy began: the job has this spec from a failed deploy, and is not ready.
+	Failures []string `json:"failures,omitzero"`
 }
 
 // WrittenGroup is the response to a write of a deploy group: the group afterwards.

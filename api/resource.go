@@ -9,7 +9,11 @@ import (
 type Job struct {
 	Job   string `json:"job"`   // name of the job, as team/stage/name
 	Kind  Kind   `json:"kind"`  // when the job's tasks run
-	State string `json:"state"` // state of the job in one word
+	State string `json:"state"` // coarse form of `status`, which ignores failures and results
+	// State of the job in one word, as the command line and the web interface show it.
+	DetailedState string `json:"status,omitempty"`
+	// True when the job's stage is in the setting `stages.production`.
+	Production bool `json:"production,omitempty"`
 	// Revision for If-Match; it grows with every change that a user makes.
 	Revision  uint64    `json:"revision"`
 	CreatedAt time.Time `json:"created_at"` // when the job was first deployed

@@ -14,6 +14,8 @@ type Summary struct {
 	Jobs      map[string]int `json:"jobs"`
 	Tasks     Counts         `json:"tasks"`     // how many live tasks there are, by state
 	Deploying int            `json:"deploying"` // how many deploys are in progress
+	// How many jobs there are, by `status`.
+	Statuses map[string]int `json:"statuses,omitempty"`
 	// Deploys in progress without their specs, newest first; at most 50.
 	Deploys []Deploy `json:"deploys"`
 	// Why tasks are pending, most tasks first; at most 10 reasons.

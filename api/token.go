@@ -67,6 +67,8 @@ type Caller struct {
 	From       string        `json:"from"`                 // address that the request came from
 	// Claims that the roles are derived from; only with OpenID Connect.
 	Claims []CallerClaim `json:"claims,omitempty"`
+	// Stages of the cluster whose jobs are production.
+	ProductionStages []string `json:"production_stages,omitzero"`
 }
 
 // CallerClaim is a claim of the caller's OpenID Connect token, such as the groups.

@@ -15,7 +15,20 @@ import (
 
 // Warnings describes settings that are valid but probably mistakes: values that service discovery cannot pass on,
 // exposed secrets, and unused workflow parameters.
-func (s Spec) Warnings() (all []string) {
+func (s Spec) Warnings() []string {
+	all := s.JobWarnings()
+	for at, program := range s.Programs() {
+		warn := func(format string, args ...any) { all = append(all, at+fmt.Sprintf(format, args...)) }
+		program.warnExposedSecrets(warn)
+		program.warnUnfilledVariables(warn)
+		program.warnShellMistakes(warn)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// JobWarnings returns the Warnings about the job as a whole, without those about its programs.
+func (s Spec) JobWarnings() (all []string) {
 	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	if s.Metrics != nil {
 		if _, _, omitted := s.Metrics.Target(); len(omitted) > 0 {
@@ -49,12 +62,6 @@ func (s Spec) Warnings() (all []string) {
 					"which ends a value in the configuration of load balancers", at)
 			}
 		}
-	}
-	for at, program := range s.Programs() {
-		warnAt := func(format string, args ...any) { warn("%s%s", at, fmt.Sprintf(format, args...)) }
-		program.warnExposedSecrets(warnAt)
-		program.warnUnfilledVariables(warnAt)
-		program.warnShellMistakes(warnAt)
 	}
 	s.warnUnusedParameters(warn)
 	slices.Sort(all)

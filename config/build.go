@@ -98,9 +98,9 @@ func (b *builder) build(tree *strict.Node) *Job {
 	}
 	_, stage, _, _ := api.ParseJobKey(spec.Job)
 	job := &Job{Spec: *spec, File: b.src.name, Line: b.at.Line, Stage: stage, Checksums: b.sums, at: b.at}
-	job.Confirm = stage == "prod" || stage == "production"
+	job.Confirm = slices.Contains(api.DefaultProductionStages(), stage)
 	if confirm != nil {
-		job.Confirm = *confirm
+		job.Confirm, job.ConfirmSet = *confirm, true
 	}
 	return job
 }

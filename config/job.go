@@ -20,8 +20,10 @@ type Job struct {
 	Line int
 	// Stage is the second segment of the job's name.
 	Stage string
-	// Confirm requires confirmation before a deploy.
+	// Confirm requires confirmation before a deploy. Unless the file sets it, it assumes the default production stages.
 	Confirm bool
+	// ConfirmSet means that the file sets Confirm.
+	ConfirmSet bool
 	// Checksums lists the checksums that Resolve must read. Until then their artifacts have none, and a scheduler
 	// rejects the spec.
 	Checksums []Checksum

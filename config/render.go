@@ -35,7 +35,7 @@ func Render(j Job) (string, error) {
 			Name: checksumField, Value: &strict.Node{Kind: strict.String, Text: c.URL},
 		})
 	}
-	if isProduction := j.Stage == "prod" || j.Stage == "production"; isProduction != j.Confirm {
+	if j.ConfirmSet {
 		tree.Fields = append(tree.Fields, strict.Field{
 			Name: "confirm", Value: &strict.Node{Kind: strict.Bool, Text: strconv.FormatBool(j.Confirm)},
 		})

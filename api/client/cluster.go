@@ -51,6 +51,13 @@ func (c *Client) SetQuota(ctx context.Context, team string, r api.QuotaRequest, 
 	return c.changeCluster(ctx, http.MethodPut, quotasPath+"/"+url.PathEscape(team), r, o)
 }
 
+// UpdateQuota changes the parts of a team's quota that r has. An empty Allowance lifts its limits.
+func (c *Client) UpdateQuota(
+	ctx context.Context, team string, r api.QuotaRequest, o WriteOptions,
+) (*api.Changed, error) {
+	return c.changeCluster(ctx, http.MethodPatch, quotasPath+"/"+url.PathEscape(team), r, o)
+}
+
 // RemoveQuota removes the quota of a team.
 func (c *Client) RemoveQuota(ctx context.Context, team string, o WriteOptions) (*api.Changed, error) {
 	return c.changeCluster(ctx, http.MethodDelete, quotasPath+"/"+url.PathEscape(team), nil, o)

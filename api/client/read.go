@@ -20,6 +20,7 @@ type JobFilter struct {
 	Workflow    string // its task jobs; "none" for jobs that belong to no workflow
 	After       string // only workflows that wait for this job
 	State       string
+	Status      string   // one of api.JobStatuses
 	Labels      []string // "name" or "name=value"; all must match
 	Failing     bool     // only jobs with tasks that keep failing or are unreachable
 	Attention   bool     // only jobs that need attention, for any reason
@@ -56,6 +57,7 @@ func (c *Client) Jobs(ctx context.Context, f JobFilter) (*api.Page[api.Job], err
 	setParam(q, "workflow", f.Workflow)
 	setParam(q, "after", f.After)
 	setParam(q, "state", f.State)
+	setParam(q, "status", f.Status)
 	for _, l := range f.Labels {
 		q.Add("label", l)
 	}

@@ -699,6 +699,7 @@ type Cluster struct {
 	Unsettled       bool                   `protobuf:"varint,6,opt,name=unsettled,proto3" json:"unsettled,omitempty"`         // restored, and the tasks in Mesos are not fully known yet: nothing is launched
 	Secret          []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                // random; schedulers authenticate each other with it and derive keys from it
 	AwaitsAgents    bool                   `protobuf:"varint,8,opt,name=awaits_agents,proto3" json:"awaits_agents,omitempty"` // some agents have not reregistered since the master failed over; the leader knows which
+	Attention       []string               `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`        // each api.AttentionReason that an event has raised, and none has resolved
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -787,6 +788,13 @@ func (x *Cluster) GetAwaitsAgents() bool {
 		return x.AwaitsAgents
 	}
 	return false
+}
+
+func (x *Cluster) GetAttention() []string {
+	if x != nil {
+		return x.Attention
+	}
+	return nil
 }
 
 // Leader is written by a scheduler before each SUBSCRIBE: key "leader". A successful append proves that
@@ -902,8 +910,9 @@ type Job struct {
 	StopWait  string   `protobuf:"bytes,73,opt,name=stop_wait,proto3" json:"stop_wait,omitempty"` // why an instance keeps a task that should be replaced; "" if none does
 	Misplaced string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"` // why an instance that cannot move is not where its spec wants it; "" if all are
 	// Set for the temporary job of a one-off task.
-	Volume        string `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`   // ID
-	OneOff        string `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"` // api.OneOff
+	Volume        string   `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`        // ID
+	OneOff        string   `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"`      // api.OneOff
+	Attention     []string `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"` // each api.AttentionReason that an event has raised, and none has resolved
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1153,6 +1162,13 @@ func (x *Job) GetOneOff() string {
 		return x.OneOff
 	}
 	return ""
+}
+
+func (x *Job) GetAttention() []string {
+	if x != nil {
+		return x.Attention
+	}
+	return nil
 }
 
 // PastSchedule is a schedule that a deploy has replaced. It still defines the intervals of its time.
@@ -4201,7 +4217,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xb0\x02\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xce\x02\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\"\n" +
 	"\fframework_id\x18\x02 \x01(\tR\fframework_id\x12*\n" +
@@ -4212,7 +4228,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\brestores\x18\x05 \x03(\v2\x1b.perigee.record.v1.RestoredR\brestores\x12\x1c\n" +
 	"\tunsettled\x18\x06 \x01(\bR\tunsettled\x12\x16\n" +
 	"\x06secret\x18\a \x01(\fR\x06secret\x12$\n" +
-	"\rawaits_agents\x18\b \x01(\bR\rawaits_agents\"\xa0\x01\n" +
+	"\rawaits_agents\x18\b \x01(\bR\rawaits_agents\x12\x1c\n" +
+	"\tattention\x18n \x03(\tR\tattention\"\xa0\x01\n" +
 	"\x06Leader\x12\x1c\n" +
 	"\tscheduler\x18\x01 \x01(\tR\tscheduler\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -4220,7 +4237,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
-	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\x99\b\n" +
+	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xb7\b\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -4257,7 +4274,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\tstop_wait\x18I \x01(\tR\tstop_wait\x12\x1c\n" +
 	"\tmisplaced\x18J \x01(\tR\tmisplaced\x12\x16\n" +
 	"\x06volume\x18Z \x01(\tR\x06volume\x12\x18\n" +
-	"\aone_off\x18[ \x01(\tR\aone_off\"L\n" +
+	"\aone_off\x18[ \x01(\tR\aone_off\x12\x1c\n" +
+	"\tattention\x18n \x03(\tR\tattention\"L\n" +
 	"\fPastSchedule\x12\x12\n" +
 	"\x04cron\x18\x01 \x01(\tR\x04cron\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x14\n" +
