@@ -41,13 +41,14 @@ const (
 	AttentionQuarantined      AttentionReason = "quarantined"       // the scheduler has quarantined it
 	AttentionTasksFailing     AttentionReason = "tasks_failing"     // tasks keep failing soon after their start
 	AttentionTasksUnreachable AttentionReason = "tasks_unreachable" // tasks are on unreachable agents
+	AttentionCheckFailing     AttentionReason = "check_failing"     // a health or readiness check fails
 	// a per-agent service lacks its instance on some matching agents
 	AttentionAgentsUncovered AttentionReason = "agents_uncovered"
 	// a persistent volume is unreachable or lost, its reservation is stuck, or a restored job runs without it
 	AttentionVolumeUnavailable AttentionReason = "volume_unavailable"
 	// an instance with persistent volumes breaks a placement rule, or makes the spread uneven
 	AttentionMisplaced AttentionReason = "misplaced"
-	// a sidecar is crash-looping, or has failed permanently
+	// a sidecar is crash-looping, fails its health check, or has failed permanently
 	AttentionSidecarFailing AttentionReason = "sidecar_failing"
 	AttentionDeployFailed   AttentionReason = "deploy_failed" // the newest deploy failed
 	AttentionRunFailed      AttentionReason = "run_failed"    // a run failed, and no later one has succeeded
@@ -69,8 +70,8 @@ type RunResult struct {
 	EndedAt time.Time `json:"ended_at"`        // when the run ended, or the run that decided the group's result
 }
 
-// SidecarFailure describes the first sidecar of a live task that is crash-looping or has failed permanently. It returns
-// "" if there is none.
+// SidecarFailure describes the first sidecar of a live task that is crash-looping, unhealthy or has failed
+// permanently. It returns "" if there is none.
 func (t Task) SidecarFailure() string {
 	if t.State != "running" && t.State != "starting" {
 		return ""
@@ -82,6 +83,8 @@ func (t Task) SidecarFailure() string {
 			return fmt.Sprintf("sidecar %s has failed: %s", p.Name, p.Message)
 		case p.State == ProcessRestarting && crashed && p.Restarts >= crashLoopRestarts:
 			return fmt.Sprintf("sidecar %s is crash-looping (%d restarts): %s", p.Name, p.Restarts, p.Message)
+		case p.State == ProcessRunning && p.Check != "":
+			return fmt.Sprintf("sidecar %s runs, but %s", p.Name, p.CheckFailure())
 		}
 	}
 	return ""

@@ -28,7 +28,7 @@ func TestDecodeSpecIsStrict(t *testing.T) {
 			`comand: unknown field "comand": did you mean "command"?`},
 		{strings.Replace(service, `"kind"`, `"replicas":3,"readinessProbe":{},"kind"`, 1), "replicas: unknown field " +
 			"\"replicas\": did you mean \"instances\"?\nreadinessProbe: unknown field \"readinessProbe\": " +
-			"did you mean \"health\"?"},
+			"did you mean \"ready\"?"},
 		{strings.Replace(service, `"kind"`, `"Kind"`, 1), `Kind: unknown field "Kind": did you mean "kind"?`},
 		{strings.Replace(service, `"memory"`, `"mem"`, 1),
 			`resources.mem: unknown field "mem": did you mean "memory"?`},
@@ -50,7 +50,7 @@ func TestDecodeSpecIsStrict(t *testing.T) {
 			`instances: wants a whole number, not 99999999999999999999`},
 		{strings.Replace(service, `"kind"`, `"update":{"stop_first":"yes"},"kind"`, 1),
 			`update.stop_first: wants true or false, not the string "yes"`},
-		{strings.Replace(service, `"kind"`, `"health":[],"kind"`, 1), "health: wants a map with http, tcp, command, " +
+		{strings.Replace(service, `"kind"`, `"health":[],"kind"`, 1), "health: wants a map with http, tcp, grpc, command, " +
 			"image, interval, timeout, startup and failures, not a list\n" +
 			"health: is given twice: it is on line 1 already"},
 	} {

@@ -54,17 +54,20 @@ func (s *Spec) processes() []processSpec {
 
 // visitArguments calls visit for each word that a program gets without a shell.
 func (s *Spec) visitArguments(visit func(at, word string)) {
+	visitList := func(at string, words []string) {
+		for i, word := range words[:min(len(words), maxArgs)] {
+			visit(strict.Index(at, i), word)
+		}
+	}
 	for _, c := range s.processes() {
-		visitList := func(field string, words []string) {
-			for i, word := range words[:min(len(words), maxArgs)] {
-				visit(strict.Index(c.at+field, i), word)
-			}
-		}
-		visitList("entrypoint", c.entrypoint)
-		visitList("args", c.args)
+		visitList(c.at+"entrypoint", c.entrypoint)
+		visitList(c.at+"args", c.args)
 		if c.health != nil && c.health.Command != nil {
-			visitList("health.command.args", c.health.Command.Argv())
+			visitList(c.at+"health.command.args", c.health.Command.Argv())
 		}
+	}
+	if s.Ready != nil && s.Ready.Command != nil {
+		visitList("ready.command.args", s.Ready.Command.Argv())
 	}
 }
 
@@ -139,14 +142,34 @@ func expandCommand(process *strict.Node) *strict.Node {
 	if word := process.Field("entrypoint"); isSet(word) && word.Scalar() {
 		process = process.With("entrypoint", &strict.Node{Kind: strict.List, At: word.At, Items: []*strict.Node{word}})
 	}
-	if health := process.Field("health"); health != nil && isSet(health.Field("command")) {
-		check := health.Field("command")
-		if check.Kind != strict.Map {
-			check = (&strict.Node{Kind: strict.Map, At: check.At}).With("command", check)
+	for _, name := range []string{"health", "ready"} {
+		if check := process.Field(name); isSet(check) {
+			process = process.With(name, expandCheck(check))
 		}
-		process = process.With("health", health.With("command", moveCommandList(check, "args")))
 	}
 	return moveCommandList(process, "entrypoint")
+}
+
+// expandCheck expands the command of a check, and turns a port number into a string.
+func expandCheck(check *strict.Node) *strict.Node {
+	for _, name := range []string{"http", "tcp", "grpc"} {
+		probe := check.Field(name)
+		if probe == nil {
+			continue
+		}
+		if port := probe.Field("port"); port != nil && port.Kind == strict.Number {
+			text := &strict.Node{Kind: strict.String, Text: port.Text, At: port.At}
+			check = check.With(name, probe.With("port", text))
+		}
+	}
+	command := check.Field("command")
+	if !isSet(command) {
+		return check
+	}
+	if command.Kind != strict.Map {
+		command = (&strict.Node{Kind: strict.Map, At: command.At}).With("command", command)
+	}
+	return check.With("command", moveCommandList(command, "args"))
 }
 
 // moveCommandList moves a list from command to another field. If that is set too, validation reports the conflict.

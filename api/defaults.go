@@ -17,7 +17,7 @@ const (
 	DefaultHealthTimeout   = Duration(5 * time.Second)
 	DefaultHealthStartup   = Duration(60 * time.Second)
 	DefaultHealthFailures  = 3
-	DefaultReadyAfter      = Duration(5 * time.Second) // without a health check
+	DefaultReadyAfter      = Duration(5 * time.Second) // without a check
 	DefaultRestartMin      = Duration(time.Second)
 	DefaultRestartMax      = Duration(5 * time.Minute)
 	DefaultRestartReset    = Duration(5 * time.Minute)
@@ -81,8 +81,8 @@ func (s Spec) WithDefaults() Spec {
 }
 
 func (s *Spec) setServiceDefaults() {
-	s.Ready = cloneOrNew(s.Ready)
-	if s.Health != nil {
+	s.Ready = s.Ready.WithCheck(s.Ready.Check().withDefaults())
+	if s.HasChecks() {
 		setDefault(&s.Ready.Successes, 1)
 		s.Ready.After = orDefault(s.Ready.After, 0)
 	} else {
@@ -156,6 +156,9 @@ var nonZeroDefaults = map[string]any{
 	"health.startup":            DefaultHealthStartup,
 	"health.failures":           DefaultHealthFailures,
 	"ready.successes":           1,
+	"ready.interval":            DefaultHealthInterval,
+	"ready.timeout":             DefaultHealthTimeout,
+	"ready.failures":            DefaultHealthFailures,
 	"restart.min":               DefaultRestartMin,
 	"restart.max":               DefaultRestartMax,
 	"restart.reset":             DefaultRestartReset,

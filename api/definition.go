@@ -49,6 +49,8 @@ type Definition struct {
 	// NeedsProcessSettings does the same, through "job", for an executor that would ignore entrypoint, workdir,
 	// drop_capabilities and the like.
 	NeedsProcessSettings bool `json:"JOB,omitempty"`
+	// NeedsChecks does the same, through "host", for an executor without readiness checks, gRPC and port numbers.
+	NeedsChecks bool `json:"HOST,omitempty"`
 	// Spec of the deploy, with defaults filled in.
 	Spec Spec `json:"spec"`
 }
@@ -141,17 +143,19 @@ type Pull struct {
 }
 
 // Report is the JSON that perigee-executor sends about its task, in the data of Mesos status updates.
-// Mesos's own healthy field has the health.
+// Mesos's own healthy field says whether the task's checks allow it to serve.
 type Report struct {
 	// Phase the task is in.
 	Phase Phase `json:"phase"`
-	// Successes is the number of consecutive successful health checks, counted up to what ready requires.
+	// Successes is the number of consecutive successful health checks with which the task became healthy.
 	Successes int `json:"successes,omitempty"`
 	// Failures is the number of consecutive failed health checks.
 	Failures int `json:"failures,omitempty"`
-	// Check describes the failure of the last health check, until the task has been healthy. It is reported only
-	// occasionally, not for each check.
+	// Check describes the failure of the last health check. Not every failure is reported.
 	Check string `json:"check,omitempty"`
+	// ReadyFailures and ReadyCheck are the same for the readiness check.
+	ReadyFailures int    `json:"ready_failures,omitempty"`
+	ReadyCheck    string `json:"ready_check,omitempty"`
 	// ExitCode of the main process, or 128+signal if a signal ended it. Only valid with Exited.
 	ExitCode int  `json:"exit_code,omitempty"`
 	Exited   bool `json:"exited,omitempty"`

@@ -45,7 +45,7 @@ var taskEvents = kindTable{
 			always: "agent host",
 		},
 		{name: "unhealthy",
-			doc:    "A health check fails for the first time, or again after successes. `message` has the result.",
+			doc:    "A health check fails after a success, or until the end of `health.startup`. `message` has the result.",
 			always: "agent host", example: func(d *EventData) {
 				d.Message = "GET http://127.0.0.1:31000/health: 503 Service Unavailable"
 			}},
@@ -60,7 +60,8 @@ var taskEvents = kindTable{
 				d.Message = "on agent17.example.com: ci/devel/build/20261121T031136Z-000003"
 			}},
 		{name: "ready", doc: "The task serves: it enters the job's endpoints.", always: "agent host"},
-		{name: "unready", doc: "The task leaves the endpoints, and keeps running.", always: "agent host"},
+		{name: "unready", doc: "The task leaves the endpoints, and keeps running. " +
+			"`message` has the result of a failed readiness check.", always: "agent host"},
 		{name: "restart_asked", doc: "A user restarts the instance, it moves, or its credentials expire soon. " +
 			"A replacement starts first; a task in its backoff starts immediately.", example: func(d *EventData) {
 			d.Message, d.Actor = "requested by ann: leaks memory", "ann"

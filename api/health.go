@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -46,12 +47,14 @@ func (p *problems) checkHealth(at string, h *Health, ports []string) {
 	p.checkOptionalRange(at+".failures", h.Failures, 1, 1000)
 }
 
+const probeNames = "http, tcp, grpc, command and image"
+
 // checkProbe requires exactly one valid probe.
 func (p *problems) checkProbe(at string, h *Health, ports []string) {
 	probes := 0
 	if c := h.HTTP; c != nil {
 		probes++
-		p.checkPortRef(at+".http.port", c.Port, ports)
+		p.checkProbePort(at+".http.port", c.Port, ports)
 		if c.Path != "" {
 			p.checkURLPath(at+".http.path", c.Path)
 		}
@@ -63,7 +66,12 @@ func (p *problems) checkProbe(at string, h *Health, ports []string) {
 	}
 	if h.TCP != nil {
 		probes++
-		p.checkPortRef(at+".tcp.port", h.TCP.Port, ports)
+		p.checkProbePort(at+".tcp.port", h.TCP.Port, ports)
+	}
+	if h.GRPC != nil {
+		probes++
+		p.checkProbePort(at+".grpc.port", h.GRPC.Port, ports)
+		p.checkText(at+".grpc.service", h.GRPC.Service, 1024)
 	}
 	if h.Command != nil {
 		probes++
@@ -74,9 +82,9 @@ func (p *problems) checkProbe(at string, h *Health, ports []string) {
 	}
 	switch {
 	case probes == 0:
-		p.add(at, nil, "has no check: give one of http, tcp, command and image")
+		p.add(at, nil, "has no check: give one of "+probeNames)
 	case probes > 1:
-		p.add(at, nil, "has %d checks: give exactly one of http, tcp, command and image", probes)
+		p.add(at, nil, "has %d checks: give exactly one of "+probeNames, probes)
 	}
 }
 
@@ -121,6 +129,16 @@ func (p *problems) checkFailureStatus(at string, status int) {
 	}
 }
 
+// checkProbePort requires a declared port or a port number.
+func (p *problems) checkProbePort(at, port string, ports []string) {
+	number, err := strconv.Atoi(port)
+	if err != nil {
+		p.checkPortRef(at, port, ports)
+		return
+	}
+	p.checkRange(at, number, 1, maxPort)
+}
+
 // checkPortRef requires name to be one of the declared ports.
 func (p *problems) checkPortRef(at, name string, ports []string) {
 	switch {
@@ -150,15 +168,7 @@ func (p *problems) checkURLPath(at, path string) {
 
 // checkService checks how instances are restarted and updated.
 func (p *problems) checkService(s Spec) {
-	if r := s.Ready; r != nil {
-		if r.Successes != 0 && s.Health == nil {
-			p.add("ready.successes", r.Successes, "needs a health check: add health")
-		}
-		p.checkOptionalRange("ready.successes", r.Successes, 1, 1000)
-		if r.After != nil {
-			p.checkDuration("ready.after", *r.After, Duration(time.Millisecond), day)
-		}
-	}
+	p.checkReady(s)
 	p.checkRestart("restart", s.Restart)
 	p.checkUpdate(s.Update)
 	p.checkAvailability(s)

@@ -63,9 +63,12 @@ func (c *ImageConfig) Argv(args []string) []string {
 	return slices.Clone(args)
 }
 
-// WithImageHealth returns a copy of s in which the checks from its images replace `health.image`.
+// WithImageHealth returns a copy of s in which the checks from its images replace `health.image` and `ready.image`.
 func (s Spec) WithImageHealth(c *ImageConfig) Spec {
 	s.Health, s.Sidecars = s.Health.withImage(c), slices.Clone(s.Sidecars)
+	if s.Ready.HasCheck() {
+		s.Ready = s.Ready.WithCheck(s.Ready.Check().withImage(c))
+	}
 	for i, sidecar := range s.Sidecars {
 		s.Sidecars[i].Health = sidecar.Health.withImage(c.Processes[sidecar.Name])
 	}

@@ -173,8 +173,12 @@ func (p *problems) checkTCPUsers(s Spec) {
 		if h != nil && h.TCP != nil {
 			check(at+".tcp.port", h.TCP.Port)
 		}
+		if h != nil && h.GRPC != nil {
+			check(at+".grpc.port", h.GRPC.Port)
+		}
 	}
 	checkHealth("health", s.Health)
+	checkHealth("ready", s.Ready.Check())
 	for i, c := range s.Sidecars[:min(len(s.Sidecars), maxProcesses)] {
 		checkHealth(strict.Index("sidecars", i)+".health", c.Health)
 	}

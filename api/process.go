@@ -10,6 +10,10 @@ type Process struct {
 	ExitCode *int `json:"exit_code,omitempty"`
 	// How it last ended, with its last line on stderr, for people.
 	Message string `json:"message,omitempty"`
+	// Failure of its last health check; absent after a success.
+	Check string `json:"check,omitempty"`
+	// How many health checks in a row had failed at the last report.
+	CheckFailures int `json:"check_failures,omitempty"`
 }
 
 // ProcessState is the state of a sidecar or hook.

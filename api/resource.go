@@ -53,18 +53,18 @@ type Job struct {
 	Unannounced string `json:"unannounced,omitempty"`
 	// Why an instance keeps a task that a deploy, restart or drain has to stop first; absent if none does.
 	StopWait string `json:"stop_wait,omitempty"`
-	// Tasks whose agents have not reregistered since the Mesos master failed over; only in responses about a single
-	// job.
+	// Tasks whose agents are not connected to the Mesos master; only in responses about a single job.
 	Unconfirmed []UnconfirmedTask `json:"unconfirmed,omitempty"`
 }
 
-// UnconfirmedTask is a task whose agent has not reregistered since the Mesos master failed over. It keeps its last
-// known state until the agent returns or becomes unreachable.
+// UnconfirmedTask is a task whose agent is not connected to the Mesos master. It keeps its last known state
+// until the agent returns or becomes unreachable.
 type UnconfirmedTask struct {
 	ID       string `json:"id"`                 // ID of the task
 	Instance *int   `json:"instance,omitempty"` // number of the instance; absent for the task of a run
 	Run      string `json:"run,omitempty"`      // ID of the run; absent for an instance of a service
 	Host     string `json:"host"`               // host name of the agent
+	Ready    bool   `json:"ready,omitempty"`    // true if it was ready when the agent was last connected
 }
 
 // Counts are the numbers of a job's live tasks.
@@ -78,9 +78,13 @@ type Counts struct {
 	// Tasks of the above that keep failing: they are not ready, and at least two attempts
 	// before them ended soon after their start.
 	Failing int `json:"failing,omitempty"`
-	// Tasks of the above that are counted by their last known state, because their agents have not
-	// reregistered since the Mesos master failed over.
+	// Tasks of the above that are counted by their last known state, because their agents are not connected to the
+	// Mesos master.
 	Unconfirmed int `json:"unconfirmed,omitempty"`
+	// Running tasks that have been healthy, and whose last health check failed.
+	Unhealthy int `json:"unhealthy,omitempty"`
+	// Running tasks that have been ready, and that their readiness check keeps out of the endpoints.
+	Unready int `json:"unready,omitempty"`
 }
 
 // Run is one execution of a cron or batch job.
@@ -128,9 +132,15 @@ type Task struct {
 	State    string `json:"state"`              // state of the task
 	Ready    bool   `json:"ready"`              // true when the task serves: it is in the endpoints
 	Healthy  *bool  `json:"healthy,omitempty"`  // result of the last health check; absent before the first
-	// Failure of the last health check, while the task has not been healthy: the response's status and the beginning of
-	// its body, or the error.
-	Check     string            `json:"check,omitempty"`
+	// Failure of the last health check: the response's status and the beginning of its body, or the error.
+	Check string `json:"check,omitempty"`
+	// How many health checks in a row had failed at the last report.
+	CheckFailures int `json:"check_failures,omitempty"`
+	// Failure of the last readiness check; absent after a success.
+	ReadyCheck string `json:"ready_check,omitempty"`
+	// How many readiness checks in a row had failed at the last report.
+	ReadyFailures int `json:"ready_failures,omitempty"`
+
 	Stopping  string            `json:"stopping,omitempty"`  // why the task is being stopped
 	Message   string            `json:"message,omitempty"`   // details of the state, for people
 	Reason    string            `json:"reason,omitempty"`    // Mesos's reason for the state

@@ -102,9 +102,9 @@ type Spec struct {
 	// Priority from -1000 to 1000; higher is placed first; 0 by default.
 	Priority int `json:"priority,omitempty" restart:"yes"`
 	// how the task's health is checked, for as long as it runs
-	Health *Health `json:"health,omitempty" otherwise:"check,checks,livenessprobe,readinessprobe" restart:"yes"`
-	// when an instance counts as ready
-	Ready *Ready `json:"ready,omitempty" restart:"yes"`
+	Health *Health `json:"health,omitempty" otherwise:"check,checks,livenessprobe" restart:"yes"`
+	// when an instance gets traffic
+	Ready *Ready `json:"ready,omitempty" otherwise:"readiness,readinessprobe" restart:"yes"`
 	// Delay before a failed instance restarts.
 	Restart  *Restart  `json:"restart,omitempty" restart:"yes"`
 	Stop     *Stop     `json:"stop,omitempty" restart:"yes"`    // how a task is stopped
@@ -192,11 +192,12 @@ type Resources struct {
 	GPUs   int     `json:"gpus,omitempty"`         // whole GPUs
 }
 
-// Health is how a task is checked, for as long as it runs. Exactly one of `http`, `tcp`,
+// Health is how a task is checked, for as long as it runs. Exactly one of `http`, `tcp`, `grpc`,
 // `command` and `image` is given.
 type Health struct {
 	HTTP    *HTTPCheck    `json:"http,omitempty"`    // check with an HTTP request
 	TCP     *TCPCheck     `json:"tcp,omitempty"`     // check by opening a TCP connection
+	GRPC    *GRPCCheck    `json:"grpc,omitempty"`    // check with gRPC's health protocol
 	Command *CommandCheck `json:"command,omitempty"` // check by running a command
 	// Use the image's HEALTHCHECK, which also provides the defaults of the other fields.
 	Image bool `json:"image,omitempty"`
@@ -213,7 +214,7 @@ type Health struct {
 
 // HTTPCheck is a GET request, which succeeds with a status of 200 to 399.
 type HTTPCheck struct {
-	Port string `json:"port" mask:"none"`           // name of one of the spec's ports
+	Port string `json:"port" mask:"none"`           // name of one of the spec's ports, or a port number
 	Path string `json:"path,omitempty" mask:"text"` // path of the request; /healthz by default
 	// Scheme of the request; http by default. With https certificates are not verified,
 	// since the request goes to the task's own host.
@@ -226,7 +227,14 @@ type HTTPCheck struct {
 
 // TCPCheck is a TCP connection, which succeeds if the task accepts it.
 type TCPCheck struct {
-	Port string `json:"port" mask:"none"` // name of one of the spec's ports
+	Port string `json:"port" mask:"none"` // name of one of the spec's ports, or a port number
+}
+
+// GRPCCheck is a call of grpc.health.v1.Health/Check, which succeeds with the status SERVING.
+type GRPCCheck struct {
+	Port    string `json:"port" mask:"none"`              // name of one of the spec's ports, or a port number
+	Service string `json:"service,omitempty" mask:"none"` // service to ask about; by default the whole server
+	TLS     bool   `json:"tls,omitempty"`                 // connect with TLS, without verifying the certificate
 }
 
 // CommandCheck is a command, which succeeds if it exits with 0. It runs in the sandbox, as
@@ -235,13 +243,6 @@ type CommandCheck struct {
 	Command string `json:"command" mask:"text"` // a line for /bin/sh
 	// In place of `command`, a program and its arguments, expanded like the job's `args`. They need no shell.
 	Args *[]string `json:"args,omitempty" mask:"text"` // a pointer, so that checks can be compared
-}
-
-// Ready is when an instance counts as ready: once both conditions are met.
-type Ready struct {
-	Successes int `json:"successes,omitempty"` // how many health checks in a row must succeed; 1 by default
-	// Minimum time that the instance must run; 0 with a health check, 5s without.
-	After *Duration `json:"after,omitempty"`
 }
 
 // Restart is the delay before a failed instance restarts, or a failed run is retried.

@@ -148,9 +148,9 @@ func TestBadInputErrorsNameProblemAndAllowedValues(t *testing.T) {
 		{service, `{"ports":["http","8080"]}`,
 			`ports[1]: "8080" is not a port name: it must be a lower-case letter, then up to 31 lower-case letters, digits, - and _; for a number, write ports: {http: 80}`},
 		// Health.
-		{service, `{"health":{"http":null}}`, `health: has no check: give one of http, tcp, command and image`},
+		{service, `{"health":{"http":null}}`, `health: has no check: give one of http, tcp, grpc, command and image`},
 		{service, `{"health":{"tcp":{"port":"http"}}}`,
-			`health: has 2 checks: give exactly one of http, tcp, command and image`},
+			`health: has 2 checks: give exactly one of http, tcp, grpc, command and image`},
 		{service, `{"health":{"http":{"port":"htp"}}}`,
 			`health.http.port: "htp" is not declared: the ports are http; did you mean "http"?`},
 		{service, `{"ports":null}`,

@@ -140,7 +140,7 @@ func TestDocumentedFieldsAreThoseOfSpec(t *testing.T) {
 	// The smallest spec in which every default shows.
 	filled := func(kind string) map[string]any {
 		s, err := api.DecodeSpec([]byte(`{"job":"a/b/c","kind":"service","command":"x","ports":["p"],
-			"resources":{"cpus":1,"memory":"1GiB"},"health":{"http":{"port":"p"}},
+			"resources":{"cpus":1,"memory":"1GiB"},"health":{"http":{"port":"p"}},"ready":{"tcp":{"port":"p"}},
 			"sidecars":[{"name":"a","command":"x"}],"after":[{"name":"b","command":"x"}],
 			"metrics":{"port":"p"},"balancer":{"groups":["g"],"path":"/"}}`))
 		require.NoError(t, err)
@@ -227,7 +227,8 @@ func specPaths(t reflect.Type, path string) []string {
 			all = append(append(all, p), specPaths(ft.Elem().Elem(), p+".*")...)
 		case ft.Kind() == reflect.Map && ft.Elem().Kind() == reflect.Struct:
 			all = append(append(all, p), specPaths(ft.Elem(), p+".*")...)
-		case ft.Kind() == reflect.Struct && path != "" && sameInSpec(name, f.Type):
+		case ft.Kind() == reflect.Struct && path != "" && sameInSpec(name, f.Type),
+			path == "ready": // its checks are those of health
 			all = append(all, p)
 		case ft.Kind() == reflect.Struct:
 			all = append(all, specPaths(ft, p)...)

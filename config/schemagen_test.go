@@ -140,7 +140,7 @@ func (w *schemaWriter) properties(t reflect.Type, key, path string) object {
 		s := w.value(f.Type, key, at)
 		// Null removes an inherited value.
 		alternatives := append(alternatives(s), object{"type": "null"})
-		if name == "entrypoint" || at == "health.command" {
+		if name == "entrypoint" || at == "health.command" || at == "ready.command" {
 			alternatives = append(alternatives, ref("text"))
 		}
 		if f.Tag.Get("joined") != "" || name == "command" {

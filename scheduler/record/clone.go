@@ -22,6 +22,8 @@ func (t *Task) Copy() *Task {
 		Replace: t.Replace, Moves: t.Moves, Docker: t.Docker, ServesExec: t.ServesExec, Pin: t.Pin, Keeps: t.Keeps,
 		Unchecked: t.Unchecked, SandboxRoot: t.SandboxRoot, Check: t.Check, Proven: t.Proven,
 		Outputs: t.Outputs, NoOutputs: t.NoOutputs, Processes: t.Processes,
+		ChecksReadiness: t.ChecksReadiness, ReadyCheck: t.ReadyCheck,
+		CheckFailures: t.CheckFailures, ReadyFailures: t.ReadyFailures,
 		Cpus: t.Cpus, Memory: t.Memory, UsedMemory: t.UsedMemory, UsedCpu: t.UsedCpu,
 	}
 	c.unknownFields = t.unknownFields

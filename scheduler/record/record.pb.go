@@ -3228,53 +3228,57 @@ func (x *Estimate) GetAt() int64 {
 // task, and its ID is never reused. Up to 100,000 tasks are in memory, so small fields are grouped: Go
 // lays the struct out in this order.
 type Task struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // incarnation-sequence
-	Job            string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
-	Deploy         uint32                 `protobuf:"varint,3,opt,name=deploy,proto3" json:"deploy,omitempty"`
-	Instance       uint32                 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"` // for a service
-	Run            string                 `protobuf:"bytes,5,opt,name=run,proto3" json:"run,omitempty"`            // for a cron or batch job
-	Attempt        uint32                 `protobuf:"varint,6,opt,name=attempt,proto3" json:"attempt,omitempty"`   // 1, 2, 3 … for this instance or run
-	State          TaskState              `protobuf:"varint,7,opt,name=state,proto3,enum=perigee.record.v1.TaskState" json:"state,omitempty"`
-	StateAt        int64                  `protobuf:"varint,8,opt,name=state_at,proto3" json:"state_at,omitempty"`
-	CreatedAt      int64                  `protobuf:"varint,9,opt,name=created_at,proto3" json:"created_at,omitempty"`
-	NotBefore      int64                  `protobuf:"varint,10,opt,name=not_before,proto3" json:"not_before,omitempty"` // for a pending task: the end of its backoff
-	Agent          string                 `protobuf:"bytes,12,opt,name=agent,proto3" json:"agent,omitempty"`
-	Host           string                 `protobuf:"bytes,13,opt,name=host,proto3" json:"host,omitempty"`
-	AgentUrl       string                 `protobuf:"bytes,14,opt,name=agent_url,proto3" json:"agent_url,omitempty"` // http://host:port of the agent's API
-	Ports          []uint32               `protobuf:"varint,15,rep,packed,name=ports,proto3" json:"ports,omitempty"` // in the order of the spec's ports
-	LaunchedAt     int64                  `protobuf:"varint,16,opt,name=launched_at,proto3" json:"launched_at,omitempty"`
-	RunningAt      int64                  `protobuf:"varint,17,opt,name=running_at,proto3" json:"running_at,omitempty"`
-	ReadyAt        int64                  `protobuf:"varint,18,opt,name=ready_at,proto3" json:"ready_at,omitempty"`
-	EndedAt        int64                  `protobuf:"varint,19,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
-	QuickFailures  uint32                 `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
-	ExitCode       int32                  `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
-	Successes      uint32                 `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
-	Priority       int32                  `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
-	Healthy        bool                   `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`               // according to the last health report
-	HasHealth      bool                   `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`         // a health report was received
-	Ready          bool                   `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                   // serves: has passed its readiness criteria since it started
-	Withdrawn      bool                   `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`           // removed from the job's endpoints before a KILL
-	Started        bool                   `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`               // our executor has reported something
-	Infrastructure bool                   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"` // ended by the cluster, so the failure does not count
-	Replace        bool                   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`               // to be replaced by a similar task that starts before this one stops
-	Unchecked      bool                   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`           // started while the job ignored health checks, so it has none
-	Moves          bool                   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                   // replace is for rebalancing its service, and requires capacity for both tasks
-	Proven         bool                   `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                 // can serve, but is ready only after being announced or confirmed by the load balancer
-	Docker         bool                   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                 // launched with the Docker containerizer
-	ServesExec     bool                   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`       // its executor runs the commands of `perigee exec`; without this, only one in Docker does
-	Check          string                 `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                    // error of the last health check, until enough checks succeed
-	StopAt         int64                  `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`               // when the decision to stop it was made; 0 while it should run
-	StopReason     string                 `protobuf:"bytes,24,opt,name=stop_reason,proto3" json:"stop_reason,omitempty"`
-	KillAt         int64                  `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`          // when the first KILL is due, after the drain delay
-	Message        string                 `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`           // of the last state change, or of the last check while unhealthy
-	Reason         string                 `protobuf:"bytes,29,opt,name=reason,proto3" json:"reason,omitempty"`             // of the last update: Mesos's REASON_… without the prefix
-	UpdateUuid     []byte                 `protobuf:"bytes,33,opt,name=update_uuid,proto3" json:"update_uuid,omitempty"`   // of the last update that was recorded
-	Sandbox        string                 `protobuf:"bytes,34,opt,name=sandbox,proto3" json:"sandbox,omitempty"`           // directory on the agent; only its last part if sandbox_root is set
-	SandboxRoot    string                 `protobuf:"bytes,43,opt,name=sandbox_root,proto3" json:"sandbox_root,omitempty"` // common prefix of many tasks' sandboxes; see SandboxDir
-	Timeline       []byte                 `protobuf:"bytes,35,opt,name=timeline,proto3" json:"timeline,omitempty"`         // encoded Timeline; Moments are appended without decoding it
-	Group          string                 `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`               // fair-sharing group within team and job
-	Avoid          string                 `protobuf:"bytes,40,opt,name=avoid,proto3" json:"avoid,omitempty"`               // agent on which the last attempt could not even start
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // incarnation-sequence
+	Job             string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	Deploy          uint32                 `protobuf:"varint,3,opt,name=deploy,proto3" json:"deploy,omitempty"`
+	Instance        uint32                 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"` // for a service
+	Run             string                 `protobuf:"bytes,5,opt,name=run,proto3" json:"run,omitempty"`            // for a cron or batch job
+	Attempt         uint32                 `protobuf:"varint,6,opt,name=attempt,proto3" json:"attempt,omitempty"`   // 1, 2, 3 … for this instance or run
+	State           TaskState              `protobuf:"varint,7,opt,name=state,proto3,enum=perigee.record.v1.TaskState" json:"state,omitempty"`
+	StateAt         int64                  `protobuf:"varint,8,opt,name=state_at,proto3" json:"state_at,omitempty"`
+	CreatedAt       int64                  `protobuf:"varint,9,opt,name=created_at,proto3" json:"created_at,omitempty"`
+	NotBefore       int64                  `protobuf:"varint,10,opt,name=not_before,proto3" json:"not_before,omitempty"` // for a pending task: the end of its backoff
+	Agent           string                 `protobuf:"bytes,12,opt,name=agent,proto3" json:"agent,omitempty"`
+	Host            string                 `protobuf:"bytes,13,opt,name=host,proto3" json:"host,omitempty"`
+	AgentUrl        string                 `protobuf:"bytes,14,opt,name=agent_url,proto3" json:"agent_url,omitempty"` // http://host:port of the agent's API
+	Ports           []uint32               `protobuf:"varint,15,rep,packed,name=ports,proto3" json:"ports,omitempty"` // in the order of the spec's ports
+	LaunchedAt      int64                  `protobuf:"varint,16,opt,name=launched_at,proto3" json:"launched_at,omitempty"`
+	RunningAt       int64                  `protobuf:"varint,17,opt,name=running_at,proto3" json:"running_at,omitempty"`
+	ReadyAt         int64                  `protobuf:"varint,18,opt,name=ready_at,proto3" json:"ready_at,omitempty"`
+	EndedAt         int64                  `protobuf:"varint,19,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
+	QuickFailures   uint32                 `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
+	ExitCode        int32                  `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
+	Successes       uint32                 `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
+	Priority        int32                  `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
+	Healthy         bool                   `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                   // its checks allow it to serve: Mesos's healthy field, as last reported
+	HasHealth       bool                   `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`             // a health report was received
+	Ready           bool                   `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                       // serves: has passed its readiness criteria since it started
+	Withdrawn       bool                   `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`               // removed from the job's endpoints before a KILL
+	Started         bool                   `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`                   // our executor has reported something
+	Infrastructure  bool                   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`     // ended by the cluster, so the failure does not count
+	Replace         bool                   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                   // to be replaced by a similar task that starts before this one stops
+	Unchecked       bool                   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`               // started while the job ignored health checks, so it has none
+	Moves           bool                   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                       // replace is for rebalancing its service, and requires capacity for both tasks
+	Proven          bool                   `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                     // can serve, but is ready only after being announced or confirmed by the load balancer
+	Docker          bool                   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                     // launched with the Docker containerizer
+	ServesExec      bool                   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`           // its executor runs the commands of `perigee exec`; without this, only one in Docker does
+	ChecksReadiness bool                   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"` // launched with a readiness check
+	Check           string                 `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                        // error of the last health check
+	ReadyCheck      string                 `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`            // error of the last readiness check
+	CheckFailures   uint32                 `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"`     // consecutive failed health checks, as last reported; only valid with check
+	ReadyFailures   uint32                 `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"`     // the same for ready_check
+	StopAt          int64                  `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`                   // when the decision to stop it was made; 0 while it should run
+	StopReason      string                 `protobuf:"bytes,24,opt,name=stop_reason,proto3" json:"stop_reason,omitempty"`
+	KillAt          int64                  `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`          // when the first KILL is due, after the drain delay
+	Message         string                 `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`           // of the last state change, or of the last check while unhealthy
+	Reason          string                 `protobuf:"bytes,29,opt,name=reason,proto3" json:"reason,omitempty"`             // of the last update: Mesos's REASON_… without the prefix
+	UpdateUuid      []byte                 `protobuf:"bytes,33,opt,name=update_uuid,proto3" json:"update_uuid,omitempty"`   // of the last update that was recorded
+	Sandbox         string                 `protobuf:"bytes,34,opt,name=sandbox,proto3" json:"sandbox,omitempty"`           // directory on the agent; only its last part if sandbox_root is set
+	SandboxRoot     string                 `protobuf:"bytes,43,opt,name=sandbox_root,proto3" json:"sandbox_root,omitempty"` // common prefix of many tasks' sandboxes; see SandboxDir
+	Timeline        []byte                 `protobuf:"bytes,35,opt,name=timeline,proto3" json:"timeline,omitempty"`         // encoded Timeline; Moments are appended without decoding it
+	Group           string                 `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`               // fair-sharing group within team and job
+	Avoid           string                 `protobuf:"bytes,40,opt,name=avoid,proto3" json:"avoid,omitempty"`               // agent on which the last attempt could not even start
 	// The agent's values for the attributes that the spec constrains or spreads over.
 	PlacedOn   map[string]string `protobuf:"bytes,41,rep,name=placed_on,proto3" json:"placed_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Cpus       uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; 0 in records of earlier versions
@@ -3561,11 +3565,39 @@ func (x *Task) GetServesExec() bool {
 	return false
 }
 
+func (x *Task) GetChecksReadiness() bool {
+	if x != nil {
+		return x.ChecksReadiness
+	}
+	return false
+}
+
 func (x *Task) GetCheck() string {
 	if x != nil {
 		return x.Check
 	}
 	return ""
+}
+
+func (x *Task) GetReadyCheck() string {
+	if x != nil {
+		return x.ReadyCheck
+	}
+	return ""
+}
+
+func (x *Task) GetCheckFailures() uint32 {
+	if x != nil {
+		return x.CheckFailures
+	}
+	return 0
+}
+
+func (x *Task) GetReadyFailures() uint32 {
+	if x != nil {
+		return x.ReadyFailures
+	}
+	return 0
 }
 
 func (x *Task) GetStopAt() int64 {
@@ -4537,7 +4569,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\x92\r\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xb0\x0e\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -4581,8 +4613,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05moves\x18. \x01(\bR\x05moves\x12\x16\n" +
 	"\x06proven\x18/ \x01(\bR\x06proven\x12\x16\n" +
 	"\x06docker\x18@ \x01(\bR\x06docker\x12 \n" +
-	"\vserves_exec\x18B \x01(\bR\vserves_exec\x12\x14\n" +
-	"\x05check\x18- \x01(\tR\x05check\x12\x18\n" +
+	"\vserves_exec\x18B \x01(\bR\vserves_exec\x12*\n" +
+	"\x10checks_readiness\x18I \x01(\bR\x10checks_readiness\x12\x14\n" +
+	"\x05check\x18- \x01(\tR\x05check\x12 \n" +
+	"\vready_check\x18F \x01(\tR\vready_check\x12&\n" +
+	"\x0echeck_failures\x18G \x01(\rR\x0echeck_failures\x12&\n" +
+	"\x0eready_failures\x18H \x01(\rR\x0eready_failures\x12\x18\n" +
 	"\astop_at\x18\x17 \x01(\x03R\astop_at\x12 \n" +
 	"\vstop_reason\x18\x18 \x01(\tR\vstop_reason\x12\x18\n" +
 	"\akill_at\x18\x1a \x01(\x03R\akill_at\x12\x18\n" +
