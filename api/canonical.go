@@ -127,7 +127,7 @@ func expandShorthands(tree *strict.Node) *strict.Node {
 		}
 		tree = tree.With("tasks", &expanded)
 	}
-	return expandCommands(expandPorts(expandAutoMemory(tree)))
+	return expandCommands(expandPorts(expandAutoMemory(expandBefore(tree))))
 }
 
 // isFollowOn reports whether a problem at path is only a consequence of one in decodeErrs, because the value at path

@@ -163,6 +163,7 @@ var nonZeroDefaults = map[string]any{
 	"restart.max":               DefaultRestartMax,
 	"restart.reset":             DefaultRestartReset,
 	"update.deadline":           DefaultUpdateDeadline,
+	"update.before.timeout":     "update.deadline",
 	"max_running":               "unlimited",
 	"logs.size":                 DefaultLogSize,
 	"logs.keep":                 DefaultLogKeep,

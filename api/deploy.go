@@ -57,6 +57,8 @@ type Deploy struct {
 	// The spec that is deployed; only in responses about a single deploy.
 	Spec    *Spec    `json:"spec,omitempty"`
 	Rollout *Rollout `json:"rollout,omitempty"` // progress in detail; absent when the deploy has ended
+	// The run of `update.before`; absent if the deploy has none.
+	Before *BeforeRun `json:"before,omitempty"`
 	// True when the deploy comes from history and has left the live state.
 	Archived bool `json:"archived,omitempty"`
 }
@@ -66,6 +68,7 @@ type RolloutPhase string
 
 // The phases of a deploy step.
 const (
+	PhaseBefore    RolloutPhase = "before"    // waits for `update.before`; no instance has been touched
 	PhaseMoving    RolloutPhase = "moving"    // waits until the step's instances are ready
 	PhaseBaking    RolloutPhase = "baking"    // instances have to keep serving for a while
 	PhaseGate      RolloutPhase = "gate"      // polls an external service
@@ -253,6 +256,8 @@ type Plan struct {
 	From    uint32       `json:"from,omitempty"`    // number of the deploy that the spec is compared with
 	Changes []SpecChange `json:"changes,omitempty"` // fields of the spec that would change
 	Digest  string       `json:"digest,omitempty"`  // SHA-256 of the canonical spec, with its images pinned
+	// How `update.before` would run, for people; absent if it would not.
+	Before string `json:"before,omitempty"`
 	// Instances whose tasks would be replaced, batch by batch, in order.
 	Restarts []PlanBatch `json:"restarts,omitempty"`
 	Starts   int         `json:"starts"`             // how many instances would be added

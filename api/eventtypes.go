@@ -208,7 +208,7 @@ var deployEvents = kindTable{
 		},
 		{
 			name:    "progressed",
-			doc:     "More instances run the new spec and serve, or are back on the earlier spec.",
+			doc:     "More instances serve on the new or the earlier spec, or `update.before` began or succeeded.",
 			always:  "reason",
 			example: exampleReason("1 of 2 instances moved"),
 		},

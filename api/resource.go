@@ -19,7 +19,9 @@ type Job struct {
 	CreatedAt time.Time `json:"created_at"` // when the job was first deployed
 	UpdatedAt time.Time `json:"updated_at"` // when a user last changed the job
 	Deploy    uint32    `json:"deploy"`     // number of the current deploy
-	// Workflow that the job belongs to: it runs one of its tasks, and is deployed and removed with it.
+	// Number of the deploy that a rollback would return to; only in responses about a single job that has one.
+	RollbackTo uint32 `json:"rollback_to,omitempty"`
+	// Workflow whose task the job runs, or service whose `update.before` it runs. It is deployed and removed with it.
 	Workflow string `json:"workflow,omitempty"`
 	// Spec of the current deploy, with defaults filled in; only in responses about a single job.
 	Spec *Spec `json:"spec,omitempty"`

@@ -60,6 +60,8 @@ type Update struct {
 	OnFailure OnFailure `json:"on_failure,omitempty"` // what happens to a deploy that fails; rollback by default
 	// How often a user or program must confirm that the deploy may continue.
 	Pulse Duration `json:"pulse,omitempty"`
+	// A command that runs once before any instance is touched. If it fails, the deploy fails.
+	Before *Before `json:"before,omitempty" otherwise:"pre_deploy,release_command,migrate"`
 }
 
 // Step is a step of a canary deploy: some instances run the new spec for a while before

@@ -98,6 +98,7 @@ func (s Spec) validate(parser *constraint.Parser) []ProblemField {
 	p.checkDuration("timeout", s.Timeout, minDuration, 365*day)
 	p.checkEnum("isolation", string(s.Isolation), "reuse", "fresh", "shared")
 	p.checkMetadata(s)
+	p.checkBefore(s)
 	p.checkMasks(s)
 	p.checkSize(s)
 	return *p

@@ -64,6 +64,7 @@ func (s Spec) JobWarnings() (all []string) {
 		}
 	}
 	s.warnUnusedParameters(warn)
+	s.warnBefore(warn)
 	slices.Sort(all)
 	return slices.Compact(all)
 }

@@ -184,6 +184,16 @@ type Pool struct {
 	At    *time.Time `json:"at,omitempty"` // when it was set
 	// Stages whose workflows may use the pool; absent if it belongs to all stages.
 	Stages *[]string `json:"stages,omitempty"`
+	// The 100 oldest runs that hold a slot, of the jobs that the caller may see; absent if there are none.
+	Holders *[]PoolHolder `json:"holders,omitempty"`
+}
+
+// PoolHolder is a run that holds a slot of a pool.
+type PoolHolder struct {
+	Job       string    `json:"job"`        // job that the run belongs to, as team/stage/name
+	Run       string    `json:"run"`        // ID of the run
+	Part      RunPart   `json:"part"`       // workflow task that the run belongs to
+	CreatedAt time.Time `json:"created_at"` // when the run got its first slot
 }
 
 // PoolRequest is the size of a pool, and its stages.

@@ -225,7 +225,7 @@ func specPaths(t reflect.Type, path string) []string {
 			all = append(append(all, p), specPaths(ft.Elem(), p+"[]")...)
 		case ft == reflect.TypeFor[map[string]*api.WorkflowTask]():
 			all = append(append(all, p), specPaths(ft.Elem().Elem(), p+".*")...)
-		case ft.Kind() == reflect.Map && ft.Elem().Kind() == reflect.Struct:
+		case ft.Kind() == reflect.Map && ft.Elem().Kind() == reflect.Struct && (path == "" || !sameInSpec(name, ft)):
 			all = append(append(all, p), specPaths(ft.Elem(), p+".*")...)
 		case ft.Kind() == reflect.Struct && path != "" && sameInSpec(name, f.Type),
 			path == "ready": // its checks are those of health

@@ -143,7 +143,7 @@ func (w *schemaWriter) properties(t reflect.Type, key, path string) object {
 		if name == "entrypoint" || at == "health.command" || at == "ready.command" {
 			alternatives = append(alternatives, ref("text"))
 		}
-		if f.Tag.Get("joined") != "" || name == "command" {
+		if f.Tag.Get("joined") != "" || name == "command" || at == "update.before" {
 			alternatives = append(alternatives, object{"type": "array", "items": ref("text")})
 		}
 		s = object{"anyOf": alternatives}

@@ -447,7 +447,7 @@ func fieldsOf(t reflect.Type, key string) map[string]structField {
 	return all
 }
 
-// findNestedField returns the path of the only field called name in t or the structs inside it, or "" if there
+// findNestedField returns the path of the least nested field called name in t or the structs inside it, or "" if there
 // is none or more than one.
 func findNestedField(t reflect.Type, key, name string) string {
 	var found []string
@@ -471,7 +471,9 @@ func findNestedField(t reflect.Type, key, name string) string {
 		}
 	}
 	search(t, "")
-	if len(found) != 1 {
+	byDepth := func(a, b string) int { return strings.Count(a, ".") - strings.Count(b, ".") }
+	slices.SortFunc(found, byDepth)
+	if len(found) == 0 || len(found) > 1 && byDepth(found[0], found[1]) == 0 {
 		return ""
 	}
 	return found[0]

@@ -260,6 +260,7 @@ const (
 	RolloutPhase_ROLLOUT_PHASE_PROMOTION   RolloutPhase = 4
 	RolloutPhase_ROLLOUT_PHASE_KEEPING     RolloutPhase = 5 // blue-green, after it succeeded
 	RolloutPhase_ROLLOUT_PHASE_RETURNING   RolloutPhase = 6
+	RolloutPhase_ROLLOUT_PHASE_BEFORE      RolloutPhase = 7 // runs update.before; the job keeps its current deploy meanwhile
 )
 
 // Enum value maps for RolloutPhase.
@@ -272,6 +273,7 @@ var (
 		4: "ROLLOUT_PHASE_PROMOTION",
 		5: "ROLLOUT_PHASE_KEEPING",
 		6: "ROLLOUT_PHASE_RETURNING",
+		7: "ROLLOUT_PHASE_BEFORE",
 	}
 	RolloutPhase_value = map[string]int32{
 		"ROLLOUT_PHASE_UNSPECIFIED": 0,
@@ -281,6 +283,7 @@ var (
 		"ROLLOUT_PHASE_PROMOTION":   4,
 		"ROLLOUT_PHASE_KEEPING":     5,
 		"ROLLOUT_PHASE_RETURNING":   6,
+		"ROLLOUT_PHASE_BEFORE":      7,
 	}
 )
 
@@ -900,7 +903,7 @@ type Job struct {
 	Failing       bool            `protobuf:"varint,19,opt,name=failing,proto3" json:"failing,omitempty"`               // instances of the service keep failing, and an event has reported it
 	AwaitsSuccess int64           `protobuf:"varint,20,opt,name=awaits_success,proto3" json:"awaits_success,omitempty"` // for a cron with a deadline: the first instant since the last success (Unix seconds); 0: none
 	Late          bool            `protobuf:"varint,21,opt,name=late,proto3" json:"late,omitempty"`                     // the deadline of that instant has passed, and an event has reported it
-	Workflow      string          `protobuf:"bytes,25,opt,name=workflow,proto3" json:"workflow,omitempty"`              // the job belongs to a task of this workflow, and is deployed with it
+	Workflow      string          `protobuf:"bytes,25,opt,name=workflow,proto3" json:"workflow,omitempty"`              // the job belongs to a task of this workflow, or to update.before of this service, and is deployed with it
 	Cancellations []*Cancellation `protobuf:"bytes,40,rep,name=cancellations,proto3" json:"cancellations,omitempty"`    // in progress, oldest first
 	PastSchedules []*PastSchedule `protobuf:"bytes,41,rep,name=past_schedules,proto3" json:"past_schedules,omitempty"`  // oldest first
 	Results       *Results        `protobuf:"bytes,70,opt,name=results,proto3" json:"results,omitempty"`                // of its runs; unset until one has ended
@@ -1412,6 +1415,7 @@ type Deploy struct {
 	Secrets       map[string]uint32 `protobuf:"bytes,19,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	Signatures    []byte            `protobuf:"bytes,20,opt,name=signatures,proto3" json:"signatures,omitempty"`                                                                                           // JSON of a list of api.Signature: who has signed what the spec runs
 	TaskDeploys   map[string]uint32 `protobuf:"bytes,25,rep,name=task_deploys,json=parts,proto3" json:"task_deploys,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // of a workflow: deploys of the jobs of its tasks, by task
+	Before        *BeforeRun        `protobuf:"bytes,26,opt,name=before,proto3" json:"before,omitempty"`                                                                                                   // unset if the deploy runs no update.before
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1593,6 +1597,82 @@ func (x *Deploy) GetTaskDeploys() map[string]uint32 {
 	return nil
 }
 
+func (x *Deploy) GetBefore() *BeforeRun {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+// BeforeRun is a deploy's run of update.before. It outlasts the record of the run.
+type BeforeRun struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         RunState               `protobuf:"varint,1,opt,name=state,proto3,enum=perigee.record.v1.RunState" json:"state,omitempty"` // waiting until the run is created
+	Run           string                 `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`
+	Task          string                 `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`     // the last one, once the run or the deploy has ended
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // why the run ended
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeforeRun) Reset() {
+	*x = BeforeRun{}
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeforeRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeforeRun) ProtoMessage() {}
+
+func (x *BeforeRun) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
+func (*BeforeRun) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BeforeRun) GetState() RunState {
+	if x != nil {
+		return x.State
+	}
+	return RunState_RUN_STATE_UNSPECIFIED
+}
+
+func (x *BeforeRun) GetRun() string {
+	if x != nil {
+		return x.Run
+	}
+	return ""
+}
+
+func (x *BeforeRun) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *BeforeRun) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Rollout is the progress of a job's deploy: key "rollout/TEAM/STAGE/NAME". It exists while the deploy is
 // in progress, and while a blue-green deploy keeps its old set of tasks. It is separate from Deploy
 // because it changes often and a spec may be large.
@@ -1634,15 +1714,16 @@ type Rollout struct {
 	FromPause        bool                   `protobuf:"varint,32,opt,name=from_pause,proto3" json:"from_pause,omitempty"`       // the job was paused when the deploy began: nothing ran, so all instances start at once
 	AwaitsResume     bool                   `protobuf:"varint,33,opt,name=awaits_resume,proto3" json:"awaits_resume,omitempty"` // the job has been paused since the deploy began, and no instance has moved
 	// Instances of a per-agent service that the deploy no longer waits for, since their agents are full or unreachable.
-	Skipped       map[uint32]bool `protobuf:"bytes,34,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	VolumeWait    string          `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"` // not read: see Job.stop_wait
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Skipped        map[uint32]bool `protobuf:"bytes,34,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	VolumeWait     string          `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"`                // not read: see Job.stop_wait
+	InstancesAfter *uint32         `protobuf:"varint,36,opt,name=instances_after,proto3,oneof" json:"instances_after,omitempty"` // to scale to once update.before has succeeded
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1654,7 +1735,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1667,7 +1748,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Rollout) GetJob() string {
@@ -1929,6 +2010,13 @@ func (x *Rollout) GetVolumeWait() string {
 	return ""
 }
 
+func (x *Rollout) GetInstancesAfter() uint32 {
+	if x != nil && x.InstancesAfter != nil {
+		return *x.InstancesAfter
+	}
+	return 0
+}
+
 // Group is a sequence of deploys of several jobs: key "group/ID".
 type Group struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1949,7 +2037,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2049,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2062,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Group) GetId() string {
@@ -2074,7 +2162,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2174,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2187,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -2197,7 +2285,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2209,7 +2297,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2222,7 +2310,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -2281,16 +2369,17 @@ type Run struct {
 	Zone             string          `protobuf:"bytes,51,opt,name=zone,proto3" json:"zone,omitempty"`                                             // IANA time zone of the interval
 	Progress         *Progress       `protobuf:"bytes,52,opt,name=progress,proto3" json:"progress,omitempty"`                                     // unset until it begins, and if an earlier version ran it
 	TimedOutAt       int64           `protobuf:"varint,53,opt,name=timed_out_at,proto3" json:"timed_out_at,omitempty"`
-	Blocked          bool            `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`       // while it waits: its dependency cannot be met without user action
-	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"` // for a manual run of a cron: the due time that it stands for (Unix seconds)
-	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`         // its reason says why it cannot move to the newest deploy
+	Blocked          bool            `protobuf:"varint,55,opt,name=blocked,proto3" json:"blocked,omitempty"`         // while it waits: its dependency cannot be met without user action
+	CountsFor        int64           `protobuf:"varint,54,opt,name=counts_for,proto3" json:"counts_for,omitempty"`   // for a manual run of a cron: the due time that it stands for (Unix seconds)
+	Stayed           bool            `protobuf:"varint,90,opt,name=stayed,proto3" json:"stayed,omitempty"`           // its reason says why it cannot move to the newest deploy
+	AwaitsSlot       bool            `protobuf:"varint,91,opt,name=awaits_slot,proto3" json:"awaits_slot,omitempty"` // a child run gave up its pool slot for a backoff, and has yet to get one again
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2391,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2404,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Run) GetJob() string {
@@ -2605,6 +2694,13 @@ func (x *Run) GetStayed() bool {
 	return false
 }
 
+func (x *Run) GetAwaitsSlot() bool {
+	if x != nil {
+		return x.AwaitsSlot
+	}
+	return false
+}
+
 // Progress holds the outcomes of the tasks of a workflow's run.
 type Progress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2617,7 +2713,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2725,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2738,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -2672,7 +2768,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2780,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2793,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -2749,7 +2845,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2761,7 +2857,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2774,7 +2870,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -2865,7 +2961,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2877,7 +2973,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2890,7 +2986,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -2928,7 +3024,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2940,7 +3036,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2953,7 +3049,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Parent) GetJob() string {
@@ -3009,7 +3105,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3021,7 +3117,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3034,7 +3130,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -3105,7 +3201,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3213,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3226,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -3168,7 +3264,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3180,7 +3276,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3193,7 +3289,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Estimate) GetJob() string {
@@ -3299,7 +3395,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3311,7 +3407,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3324,7 +3420,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Task) GetId() string {
@@ -3764,7 +3860,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3776,7 +3872,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3789,7 +3885,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -3811,7 +3907,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3823,7 +3919,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3836,7 +3932,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -3880,7 +3976,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3892,7 +3988,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3905,7 +4001,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -3962,7 +4058,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3974,7 +4070,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3987,7 +4083,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Event) GetType() string {
@@ -4153,7 +4249,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4165,7 +4261,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4178,7 +4274,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Audit) GetOperation() string {
@@ -4323,7 +4419,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.TimedActionR\x06action\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1c\n" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x0e\n" +
-	"\x02by\x18\x04 \x01(\tR\x02by\"\xfc\x06\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\"\xb2\a\n" +
 	"\x06Deploy\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x12\n" +
@@ -4352,7 +4448,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"signatures\x18\x14 \x01(\fR\n" +
 	"signatures\x12G\n" +
-	"\ftask_deploys\x18\x19 \x03(\v2*.perigee.record.v1.Deploy.TaskDeploysEntryR\x05parts\x1a8\n" +
+	"\ftask_deploys\x18\x19 \x03(\v2*.perigee.record.v1.Deploy.TaskDeploysEntryR\x05parts\x124\n" +
+	"\x06before\x18\x1a \x01(\v2\x1c.perigee.record.v1.BeforeRunR\x06before\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -4362,7 +4459,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a>\n" +
 	"\x10TaskDeploysEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x90\v\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"|\n" +
+	"\tBeforeRun\x121\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
+	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xd3\v\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -4409,13 +4511,15 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"from_pause\x12$\n" +
 	"\rawaits_resume\x18! \x01(\bR\rawaits_resume\x12A\n" +
 	"\askipped\x18\" \x03(\v2'.perigee.record.v1.Rollout.SkippedEntryR\askipped\x12 \n" +
-	"\vvolume_wait\x18# \x01(\tR\vvolume_wait\x1a;\n" +
+	"\vvolume_wait\x18# \x01(\tR\vvolume_wait\x12-\n" +
+	"\x0finstances_after\x18$ \x01(\rH\x00R\x0finstances_after\x88\x01\x01\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a:\n" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xb2\x03\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01B\x12\n" +
+	"\x10_instances_after\"\xb2\x03\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
@@ -4458,8 +4562,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\xf9\n" +
-	"\n" +
+	"signatures\"\x9b\v\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -4511,7 +4614,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"counts_for\x186 \x01(\x03R\n" +
 	"counts_for\x12\x16\n" +
-	"\x06stayed\x18Z \x01(\bR\x06stayed\x1a=\n" +
+	"\x06stayed\x18Z \x01(\bR\x06stayed\x12 \n" +
+	"\vawaits_slot\x18[ \x01(\bR\vawaits_slot\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
@@ -4713,7 +4817,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x14DEPLOY_KIND_IN_PLACE\x10\x01\x12\x18\n" +
 	"\x14DEPLOY_KIND_ROLLBACK\x10\x02\x12\x16\n" +
 	"\x12DEPLOY_KIND_BOUNCE\x10\x03\x12\x16\n" +
-	"\x12DEPLOY_KIND_SECRET\x10\x04*\xce\x01\n" +
+	"\x12DEPLOY_KIND_SECRET\x10\x04*\xe8\x01\n" +
 	"\fRolloutPhase\x12\x1d\n" +
 	"\x19ROLLOUT_PHASE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14ROLLOUT_PHASE_MOVING\x10\x01\x12\x18\n" +
@@ -4721,7 +4825,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x12ROLLOUT_PHASE_GATE\x10\x03\x12\x1b\n" +
 	"\x17ROLLOUT_PHASE_PROMOTION\x10\x04\x12\x19\n" +
 	"\x15ROLLOUT_PHASE_KEEPING\x10\x05\x12\x1b\n" +
-	"\x17ROLLOUT_PHASE_RETURNING\x10\x06*\xc7\x01\n" +
+	"\x17ROLLOUT_PHASE_RETURNING\x10\x06\x12\x18\n" +
+	"\x14ROLLOUT_PHASE_BEFORE\x10\a*\xc7\x01\n" +
 	"\bRunState\x12\x19\n" +
 	"\x15RUN_STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11RUN_STATE_WAITING\x10\x01\x12\x14\n" +
@@ -4767,7 +4872,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -4786,84 +4891,87 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Cancellation)(nil),    // 14: perigee.record.v1.Cancellation
 	(*Timed)(nil),           // 15: perigee.record.v1.Timed
 	(*Deploy)(nil),          // 16: perigee.record.v1.Deploy
-	(*Rollout)(nil),         // 17: perigee.record.v1.Rollout
-	(*Group)(nil),           // 18: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 19: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 20: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 21: perigee.record.v1.Run
-	(*Progress)(nil),        // 22: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 23: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 24: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 25: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 26: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 27: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 28: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 29: perigee.record.v1.Estimate
-	(*Task)(nil),            // 30: perigee.record.v1.Task
-	(*Timeline)(nil),        // 31: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 32: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 33: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 34: perigee.record.v1.Event
-	(*Audit)(nil),           // 35: perigee.record.v1.Audit
-	nil,                     // 36: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 37: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 38: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 39: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 40: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 41: perigee.record.v1.Group.LinksEntry
-	nil,                     // 42: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 43: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 44: perigee.record.v1.Run.EnvEntry
-	nil,                     // 45: perigee.record.v1.Task.PlacedOnEntry
-	(*Restored)(nil),        // 46: perigee.record.v1.Restored
-	(*Results)(nil),         // 47: perigee.record.v1.Results
+	(*BeforeRun)(nil),       // 17: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 18: perigee.record.v1.Rollout
+	(*Group)(nil),           // 19: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 20: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 21: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 22: perigee.record.v1.Run
+	(*Progress)(nil),        // 23: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 24: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 25: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 26: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 27: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 28: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 29: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 30: perigee.record.v1.Estimate
+	(*Task)(nil),            // 31: perigee.record.v1.Task
+	(*Timeline)(nil),        // 32: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 33: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 34: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 35: perigee.record.v1.Event
+	(*Audit)(nil),           // 36: perigee.record.v1.Audit
+	nil,                     // 37: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 38: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 39: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 40: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 41: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 42: perigee.record.v1.Group.LinksEntry
+	nil,                     // 43: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 44: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 45: perigee.record.v1.Run.EnvEntry
+	nil,                     // 46: perigee.record.v1.Task.PlacedOnEntry
+	(*Restored)(nil),        // 47: perigee.record.v1.Restored
+	(*Results)(nil),         // 48: perigee.record.v1.Results
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	9,  // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	9,  // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	46, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	47, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
 	15, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
 	14, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
 	13, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	47, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	48, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
 	0,  // 7: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
 	1,  // 8: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
 	2,  // 9: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
 	3,  // 10: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	36, // 11: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	37, // 12: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	38, // 13: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	4,  // 14: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	39, // 15: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	2,  // 16: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	40, // 17: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	2,  // 18: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	19, // 19: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	41, // 20: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	42, // 21: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	5,  // 22: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	43, // 23: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	44, // 24: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	26, // 25: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	27, // 26: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	22, // 27: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	23, // 28: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 29: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	24, // 30: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	25, // 31: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 32: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	28, // 33: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 34: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	45, // 35: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	32, // 36: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 37: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	35, // 38: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	20, // 39: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	37, // 11: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	38, // 12: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	39, // 13: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	17, // 14: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	5,  // 15: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 16: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	40, // 17: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	2,  // 18: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	41, // 19: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	2,  // 20: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	20, // 21: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	42, // 22: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	43, // 23: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	5,  // 24: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	44, // 25: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	45, // 26: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	27, // 27: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	28, // 28: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	23, // 29: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	24, // 30: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 31: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	25, // 32: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	26, // 33: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 34: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	29, // 35: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 36: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	46, // 37: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	33, // 38: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 39: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	36, // 40: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	21, // 41: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -4873,13 +4981,14 @@ func file_scheduler_record_record_proto_init() {
 	}
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
+	file_scheduler_record_record_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
