@@ -116,6 +116,10 @@ func (c *call) listDeployHistory() (any, error) {
 	out := []*deployRecord{}
 	err = c.forEachDeploy(j, func(d *api.Deploy) bool {
 		if hasClientID(d) && d.Kind == api.DeployOfSpec && !isRequestChange(d) {
+			// Earlier versions did not mark changed requests, which repeat the ID of the deploy before them.
+			if n := len(out); n > 0 && out[n-1].Marker.Deploy == deployID(d) {
+				out = out[:n-1]
+			}
 			out = append(out, toDeployRecord(c.pathVar("request"), d))
 		}
 		return true

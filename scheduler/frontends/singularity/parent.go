@@ -42,7 +42,7 @@ func (c *call) loadParent(id string) (*parent, error) {
 	out.Tasks = map[string][]any{
 		"healthy": {}, "notYetHealthy": {}, "pending": {}, "cleaning": {}, "loadBalanced": {}, "killed": {},
 	}
-	tasks, err := c.Tasks(c.Context(), client.TaskFilter{Job: j.Job, Limit: 1000})
+	tasks, err := c.allTasks(client.TaskFilter{Job: j.Job})
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +50,8 @@ func (c *call) loadParent(id string) (*parent, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i := range tasks.Items {
-		t := &tasks.Items[i]
+	for i := range tasks {
+		t := &tasks[i]
 		state := "notYetHealthy"
 		switch {
 		case t.LaunchedAt == nil:

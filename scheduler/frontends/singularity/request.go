@@ -1,7 +1,9 @@
 package singularity
 
 import (
+	"maps"
 	"net/http"
+	"net/url"
 	"reflect"
 	"strings"
 
@@ -30,20 +32,24 @@ func (c *call) saveRequest() (any, error) {
 	return c.loadParent(r.ID)
 }
 
-const requestChanged = "changed by a client of Singularity"
+// requestLink names the link to the request, which only the deploy of a changed request has.
+const requestLink = "singularity-request"
 
 // isRequestChange reports whether a deploy only applies a changed request. Singularity needs no deploy for that, so
 // clients do not wait for it.
 func isRequestChange(d *api.Deploy) bool {
-	return d != nil && strings.HasPrefix(d.Message, requestChanged)
+	return d != nil && d.Links[requestLink] != ""
 }
 
 func (c *call) changeRequest(r *migrate.Request) error {
 	_, err := c.modify(r.ID, func(j *api.Job) (*api.DeployRequest, error) {
 		spec, err := c.mergeRequest(j, r)
-		notes := api.DeployNotes{Message: c.withDifferences(requestChanged)}
-		if j.LatestDeploy != nil {
-			notes.Links = j.LatestDeploy.Links // it is still the client's deploy
+		notes := api.DeployNotes{Message: c.withDifferences("changed by a client of Singularity"),
+			Links: map[string]string{
+				requestLink: strings.TrimRight(c.PublicURL, "/") + Root + "/requests/request/" + url.PathEscape(r.ID),
+			}}
+		if d := j.LatestDeploy; d != nil && len(d.Links) < api.MaxLinks {
+			maps.Copy(notes.Links, d.Links) // it is still the client's deploy
 		}
 		return &api.DeployRequest{Spec: spec, DeployNotes: notes, Replace: isRequestChange(j.LatestDeploy)}, err
 	})

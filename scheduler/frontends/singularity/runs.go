@@ -91,11 +91,15 @@ func (c *call) runIDs(j *api.Job) (map[string]string, error) {
 	if j.Kind == api.KindService {
 		return chosen, nil
 	}
-	live, err := c.Runs(c.Context(), j.Job, client.RunFilter{Limit: 1000})
-	if err != nil {
-		return nil, err
+	var all []api.Run
+	for r, err := range client.All(func(cursor string) (*api.Page[api.Run], error) {
+		return c.Runs(c.Context(), j.Job, client.RunFilter{Limit: 1000, Cursor: cursor})
+	}) {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, r)
 	}
-	all := live.Items
 	// There may be no history.
 	if past, err := c.PastRuns(c.Context(), api.HistoryFilter{Job: j.Job, Limit: 1000}); err == nil {
 		all = append(all, past.Items...)

@@ -122,18 +122,18 @@ func (c *call) listAllTasks() (any, error) {
 	out := []*taskDetail{}
 	err := c.forEachRequest(func(j *api.Job) error {
 		r := toRequest(j)
-		page, err := c.Tasks(c.Context(), client.TaskFilter{
-			Job: j.Job, Agent: c.pathVar("agent"), Ended: r.Type == migrate.TypeRunOnce, Limit: 1000,
+		tasks, err := c.allTasks(client.TaskFilter{
+			Job: j.Job, Agent: c.pathVar("agent"), Ended: r.Type == migrate.TypeRunOnce,
 		})
-		if err != nil || len(page.Items) == 0 {
+		if err != nil || len(tasks) == 0 {
 			return err
 		}
 		resolver, err := c.newIDResolver(j.Job)
 		if err != nil {
 			return err
 		}
-		for i := range page.Items {
-			if t := &page.Items[i]; isListed(t, time.Now()) {
+		for i := range tasks {
+			if t := &tasks[i]; isListed(t, time.Now()) {
 				out = append(out, c.toTaskDetail(resolver, r, t))
 			}
 		}

@@ -35,26 +35,40 @@ func (resolver idResolver) toTaskEntry(request string, t *api.Task, runs map[str
 	return &taskEntry{resolver.toTaskID(request, t), at, taskStates[t.State], cmp.Or(runs[t.Run], t.Run)}
 }
 
+// allTasks reads all pages of a list of tasks.
+func (c *call) allTasks(f client.TaskFilter) (all []api.Task, _ error) {
+	for t, err := range client.All(func(cursor string) (*api.Page[api.Task], error) {
+		f.Limit, f.Cursor = 1000, cursor
+		return c.Tasks(c.Context(), f)
+	}) {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, t)
+	}
+	return all, nil
+}
+
 func (c *call) activeTasks(j *api.Job) ([]api.Task, error) {
-	page, err := c.Tasks(c.Context(), client.TaskFilter{Job: j.Job, Limit: 1000})
+	tasks, err := c.allTasks(client.TaskFilter{Job: j.Job})
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(page.Items, func(t api.Task) bool { return t.LaunchedAt == nil || t.EndedAt != nil }), nil
+	return slices.DeleteFunc(tasks, func(t api.Task) bool { return t.LaunchedAt == nil || t.EndedAt != nil }), nil
 }
 
 func (c *call) endedTasks(j *api.Job) ([]api.Task, error) {
-	page, err := c.Tasks(c.Context(), client.TaskFilter{Job: j.Job, Ended: true, Limit: 1000})
+	tasks, err := c.allTasks(client.TaskFilter{Job: j.Job, Ended: true})
 	if err != nil {
 		return nil, err
 	}
 	// There may be no history.
 	filter := api.HistoryFilter{Job: j.Job, From: j.CreatedAt, Limit: 1000}
 	if past, err := c.PastTasks(c.Context(), filter); err == nil {
-		page.Items = append(page.Items, past.Items...)
+		tasks = append(tasks, past.Items...)
 	}
 	ended := map[string]api.Task{}
-	for _, t := range page.Items {
+	for _, t := range tasks {
 		if t.EndedAt != nil {
 			ended[t.ID] = t
 		}
