@@ -114,7 +114,7 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 	e, change = a.audited(SetQuota{Team: "web", Other: &record.Allowance{Cpus: &cpus}})
 	require.Equal(t, "web", e.Object)
 	require.Equal(t, "web", e.Audit.Team)
-	require.Equal(t, ` {"other":"4 CPUs"}`, change)
+	require.Equal(t, ` {"other":"4 CPUs","weight":1}`, change)
 	_, change = a.audited(RemoveQuota{Team: "web"})
 	require.Equal(t, `{"other":"4 CPUs"} `, change)
 	e, _ = a.audited(ResumeWork{Kinds: []api.Work{api.WorkDeploys}})
@@ -129,7 +129,7 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 		switch op {
 		case "PlanJobs": // changes nothing
 		case "SaveDeliveries", "SaveRepository", "Quarantine", "UseTokens", "ReadSecrets", "StageInputs",
-			"NoteSigningKey":
+			"NoteSigningKey", "ReportAttention":
 			// The scheduler's own.
 			require.False(t, a.seen[op], op)
 		case "Rebalance": // see TestRebalance_ByHand

@@ -17,7 +17,7 @@ import (
 // KiB, only by its deploy and digest.
 const maxAuditText = 1024
 
-// auditField is a named value that a user can change: a string, a bool or an int64.
+// auditField is a named value that a user can change: a string, a bool or a number.
 type auditField struct {
 	name  string
 	value any

@@ -78,6 +78,8 @@ type SetQuota struct {
 	Team              string
 	Production, Other *record.Allowance
 	Weight            uint32 // in hundredths; 0: 100
+	// These keep a part of the current quota.
+	KeepProduction, KeepOther, KeepWeight bool
 }
 
 func (SetQuota) cost() int                       { return 1 }

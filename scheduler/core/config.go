@@ -7,7 +7,7 @@ import (
 )
 
 // DefaultProduction lists the stages that are production unless the configuration says otherwise.
-var DefaultProduction = []string{"prod", "production"}
+var DefaultProduction = api.DefaultProductionStages()
 
 // Config has the settings of core.
 type Config struct {

@@ -18,9 +18,10 @@ type PutJob struct {
 	Supersede bool
 	// Resume resumes a paused job. It is paused again if the deploy fails.
 	Resume bool
+	DeployPools
 }
 
-func (op PutJob) cost() int { return admissionCost(op.Job) }
+func (op PutJob) cost() int { return admissionCost(op.Job) + len(op.DeployPools) }
 
 func (op PutJob) subject(rq *requests) subject {
 	s := rq.jobSubject(op.Job.Key())
@@ -148,9 +149,10 @@ type PutGroup struct {
 	Jobs []*admit.Job
 	Notes
 	Supersede bool
+	DeployPools
 }
 
-func (op PutGroup) cost() int { return admissionCost(op.Jobs...) }
+func (op PutGroup) cost() int { return admissionCost(op.Jobs...) + len(op.DeployPools) }
 
 func (op PutGroup) subject(rq *requests) subject {
 	return subject{fields: rq.groupFields, team: rq.groupTeam, quarantine: rq.quarantined.blocking(op.Jobs...)}

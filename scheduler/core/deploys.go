@@ -20,7 +20,8 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	if err := checkPreconditions(j, op); err != nil {
 		return Result{}, err
 	}
-	if err := ds.admission.check(admit.Request{Action: action, Job: op.Job, Supersede: op.Supersede}); err != nil {
+	if err := ds.admission.check(admit.Request{Action: action, Job: op.Job, Supersede: op.Supersede,
+		Pools: op.DeployPools.Records(ds.admission.Pool)}); err != nil {
 		return Result{}, err
 	}
 	units, err := ds.prepare(op.Job)

@@ -39,10 +39,12 @@ func (g *deployGroups) load(rec *record.Group) {
 
 // putGroup starts a group, unless one of its specs cannot be deployed.
 func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
-	if _, rejection := admit.CheckGroup(gs.deploys.admission, op.Jobs,
-		admit.Request{Caller: gs.caller, Supersede: op.Supersede}); rejection != nil {
+	if _, rejection := admit.CheckGroup(gs.deploys.admission, op.Jobs, admit.Request{
+		Caller: gs.caller, Supersede: op.Supersede, Pools: op.DeployPools.Records(gs.deploys.admission.Pool),
+	}); rejection != nil {
 		return Result{}, ErrorOf(rejection)
 	}
+	op.Jobs, _ = admit.DeployOrder(gs.deploys.admission, op.Jobs)
 	author := cmp.Or(op.Author, actor)
 	rec := &record.Group{Id: gs.newID(), State: deployInProgress, Author: author, Message: op.Message,
 		Links: op.Links, CreatedAt: gs.now, Replace: op.Supersede, Actor: actor}
@@ -51,7 +53,7 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 		units += 1 + len(job.Tasks())
 		rec.Members = append(rec.Members, memberOf(job))
 	}
-	g := &deployGroup{entry: entryOf(rec), jobs: slices.Clone(op.Jobs)}
+	g := &deployGroup{entry: entryOf(rec), jobs: op.Jobs}
 	if gs.deployGroups.byID == nil {
 		gs.deployGroups.byID = map[string]*deployGroup{}
 	}

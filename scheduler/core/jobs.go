@@ -26,6 +26,7 @@ func (js *jobs) removeJob(j *job, actor string) (Result, *Error) {
 		}
 	}
 	js.offers.countDeploying(j)
+	js.resolveAttention(j)
 	js.emit(&record.Event{Type: "job.removing", Job: j.rec.Key, Actor: actor})
 	return result, nil
 }

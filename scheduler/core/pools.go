@@ -23,6 +23,8 @@ type SetPool struct {
 	Slots uint32
 	// Stages lists the stages that may use the pool, sorted. nil keeps the current ones, and an empty list allows all.
 	Stages []string
+
+	isChecked bool // by checkStages
 }
 
 func (SetPool) cost() int                       { return 1 }
@@ -113,14 +115,9 @@ func (ps *pools) set(op SetPool, actor string) (Result, *Error) {
 	if p.rec != nil && p.rec.Slots == op.Slots && sameStages {
 		return Result{}, nil
 	}
-	if !sameStages && len(op.Stages) > 0 {
-		if !ps.hasFeature(featurePoolStages) {
-			return Result{}, conflict("not all schedulers support the stages of a pool yet: upgrade them first")
-		}
-		if j, task := ps.userOf(op.Name, op.Stages); j != nil {
-			return Result{},
-				conflict("%s uses the pool %s: add the stage %s, or deploy it without the pool in its task %s",
-					j.rec.Key, op.Name, j.stage, task)
+	if !op.isChecked {
+		if err := ps.checkStages(op); err != nil {
+			return Result{}, err
 		}
 	}
 	created := p.rec == nil
@@ -135,7 +132,7 @@ func (ps *pools) remove(op RemovePool) (Result, *Error) {
 	if p == nil || p.rec == nil {
 		return Result{}, &Error{Kind: NotFound, Detail: fmt.Sprintf("there is no pool %s", op.Name)}
 	}
-	if j, task := ps.userOf(op.Name, nil); j != nil {
+	if j, task, _ := ps.userOf(map[string][]string{op.Name: nil}); j != nil {
 		return Result{}, conflict("pool %s is in use: deploy %s without it in its task %s", op.Name, j.rec.Key, task)
 	}
 	p.rec = nil
@@ -144,18 +141,44 @@ func (ps *pools) remove(op RemovePool) (Result, *Error) {
 	return Result{Changed: true}, nil
 }
 
-// userOf returns the first workflow outside the given stages that uses a pool, and its first such task.
-func (ps *pools) userOf(pool string, except []string) (first *job, task string) {
-	team, name, _ := strings.Cut(pool, "/")
+// checkStages rejects stages that would exclude a workflow from a pool that it uses.
+func (ps *pools) checkStages(ops ...SetPool) *Error {
+	changed := map[string][]string{}
+	for _, op := range ops {
+		if p := ps.byName[op.Name]; len(op.Stages) > 0 && (p == nil || !slices.Equal(op.Stages, p.rec.GetStages())) {
+			changed[op.Name] = op.Stages
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	if !ps.hasFeature(featurePoolStages) {
+		return conflict("not all schedulers support the stages of a pool yet: upgrade them first")
+	}
+	if j, task, pool := ps.userOf(changed); j != nil {
+		return conflict("%s uses the pool %s: add the stage %s, or deploy it without the pool in its task %s",
+			j.rec.Key, pool, j.stage, task)
+	}
+	return nil
+}
+
+// userOf returns the first workflow that uses one of these pools outside the given stages, and its first such task.
+func (ps *pools) userOf(stagesByPool map[string][]string) (first *job, task, pool string) {
+	teams := map[string]bool{}
+	for name := range stagesByPool {
+		team, _, _ := strings.Cut(name, "/")
+		teams[team] = true
+	}
 	for _, j := range ps.jobByKey {
-		if j.team != team || slices.Contains(except, j.stage) || first != nil && first.rec.Key < j.rec.Key {
+		if !teams[j.team] || first != nil && first.rec.Key < j.rec.Key {
 			continue
 		}
-		for taskName, t := range j.target().class.spec.Tasks {
-			if t.Pool == name && (first != j || taskName < task) {
-				first, task = j, taskName
+		for name, t := range j.target().class.spec.Tasks {
+			stages, ok := stagesByPool[j.team+"/"+t.Pool]
+			if ok && !slices.Contains(stages, j.stage) && (first != j || name < task) {
+				first, task, pool = j, name, j.team+"/"+t.Pool
 			}
 		}
 	}
-	return first, task
+	return first, task, pool
 }

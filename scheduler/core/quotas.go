@@ -112,6 +112,16 @@ func (q *quotas) set(op SetQuota, actor string) (Result, *Error) {
 	rec := &record.Quota{
 		Team: op.Team, Production: op.Production, Other: op.Other, Weight: op.Weight, By: actor, At: q.now,
 	}
+	old := q.records[op.Team]
+	if op.KeepProduction {
+		rec.Production = old.GetProduction()
+	}
+	if op.KeepOther {
+		rec.Other = old.GetOther()
+	}
+	if op.KeepWeight {
+		rec.Weight = old.GetWeight()
+	}
 	q.records[op.Team] = rec
 	q.put(record.QuotaKey(op.Team), rec)
 	q.apply(op.Team, rec)
@@ -130,7 +140,7 @@ func (q *quotas) fields(team string) (all []auditField) {
 	}{{"production", rec.Production}, {"other", rec.Other}} {
 		all = append(all, auditField{a.name, placement.LimitText(limitOf(a.allowed))})
 	}
-	return append(all, auditField{"weight", int64(rec.Weight)})
+	return append(all, auditField{"weight", float64(cmp.Or(rec.Weight, 100)) / 100})
 }
 
 // remove lifts the quota of a team.

@@ -72,11 +72,14 @@ func (rq *requests) execute(r *Request, s subject) (Result, *Error) {
 		rq.tenants.recordRequest(api.JobKey(s.job).Team(), rq.now)
 	}
 	rq.notes = rq.notes[:0]
+	deploy, isDeploy := r.Op.(interface{ poolsToSet() DeployPools })
 	switch {
 	case s.quarantine != nil:
 		return Result{}, rq.errQuarantined(s.quarantine)
 	case s.task == "" && !s.removes && rq.jobByKey[s.job] != nil && rq.jobByKey[s.job].isOneOff():
 		return Result{}, conflict("%s only serves a one-off task, and can only be removed", s.job)
+	case isDeploy && len(deploy.poolsToSet()) > 0:
+		return rq.applyWithPools(r, s, deploy.poolsToSet())
 	case r.By.Operation == "":
 		return r.Op.apply(rq)
 	}

@@ -220,8 +220,8 @@ func (rn *runs) bindRuns(j *job, op StartRuns) (bound []binding, bulk int, err *
 			break
 		}
 		if err := d.class.checkInput(b.size(), n.Env, n.Settled); err != nil {
-			detail := fmt.Sprintf("run %d of %d for %s: %v", i+1, len(op.Runs), op.Job, err)
-			return nil, 0, &Error{Kind: Invalid, Detail: detail}
+			return nil, 0, &Error{Kind: Invalid, Detail: "a run of " + op.Job + " is not valid",
+				Fields: []api.ProblemField{{Location: fmt.Sprintf("runs[%d]", i), Message: err.Error()}}}
 		}
 		size := rn.storedSize(b) + sizeOf(n.Env) + resolvedSize(n.Settled)
 		if total += size; total > MaxRequestInput {

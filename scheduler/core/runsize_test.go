@@ -130,8 +130,9 @@ func TestRun_FitsIntoTheJournal(t *testing.T) {
 		}
 	}
 	w.request(StartRuns{Job: "a/prod/x", Runs: []NewRun{{Parameters: given}, {Parameters: given, Env: env}}})
-	require.ErrorContains(t, rejected,
-		"run 2 of 2 for a/prod/x: its parameters and variables have 812 KiB together, and at most 410 KiB are allowed")
+	require.Equal(t, "runs[1]", rejected.Fields[0].Location)
+	require.Contains(t, rejected.Fields[0].Message,
+		"its parameters and variables have 812 KiB together, and at most 410 KiB are allowed")
 	require.Nil(t, w.core.jobByKey["a/prod/x"].runs.first)
 
 	w.request(StartRuns{Job: "a/prod/x", Runs: []NewRun{{Parameters: given}}})

@@ -105,7 +105,8 @@ func (sc *secrets) set(op SetSecret, actor string) (Result, *Error) {
 	next.Versions = append(slices.Clone(old.GetVersions()),
 		&record.SecretVersion{Number: next.Last, At: sc.now, By: actor, Fields: fields})
 	if reason := sc.brokenUse(next); reason != "" && !op.Force {
-		return Result{}, conflict("%s, which this version of %s would not have: set it, too, or repeat this with force",
+		return Result{}, conflict(
+			"%s, which this version of %s would not have: set it, too, or repeat this with force (--force)",
 			reason, op.Name)
 	}
 	for field, sealed := range op.Set {
@@ -254,7 +255,8 @@ func (sc *secrets) remove(op RemoveSecret) (Result, *Error) {
 	next := &record.Secret{Name: op.Name, Last: old.Last}
 	reason := sc.brokenUse(next)
 	if reason != "" && !op.Force {
-		return Result{}, conflict("%s of the secret %s: deploy it without, or repeat this with force", reason, op.Name)
+		return Result{}, conflict("%s of the secret %s: deploy it without, or repeat this with force (--force)",
+			reason, op.Name)
 	}
 	sc.store(old, next)
 	if _, removed := sc.countForTeam(op.Name); reason == "" && removed > MaxSecrets {

@@ -352,7 +352,7 @@ func (p *process) run(ctx context.Context) error {
 	components := []Component{
 		{"gates", p.gates.Run}, {"balancers", p.balancers.Run}, {"engine", p.engine.Run}, {"readiness", p.notifyReady},
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
-		{"gc", tuneGC},
+		{"attention", p.api.RunAttentionEvents}, {"gc", tuneGC},
 	}
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})

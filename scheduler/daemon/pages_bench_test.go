@@ -217,7 +217,7 @@ func uiPages() map[string]string {
 	return map[string]string{
 		"start":          "/ui",
 		"jobs":           "/ui/jobs",
-		"jobs-failing":   "/ui/jobs?state=failing",
+		"jobs-failing":   "/ui/jobs?state=attention",
 		"jobs-deploying": "/ui/jobs?state=deploying",
 		"jobs-by-name":   "/ui/jobs?name=42",
 		"jobs-by-kind":   "/ui/jobs?kind=batch",
@@ -323,7 +323,7 @@ func (s *uiCluster) openTabs(ctx context.Context, tabs *sync.WaitGroup) {
 	}
 	open(60, func(int) string { return "/ui" })
 	open(40, func(int) string { return "/ui/jobs" })
-	open(20, func(int) string { return "/ui/jobs?state=failing" })
+	open(20, func(int) string { return "/ui/jobs?state=attention" })
 	open(10, func(i int) string { return fmt.Sprintf("/ui/jobs?team=team%02d", i) })
 	open(40, func(i int) string { return "/ui/jobs/" + uiJob(i) })
 	open(10, func(int) string { return "/ui/agents" })

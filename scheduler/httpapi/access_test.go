@@ -276,6 +276,8 @@ func testAccess_ActorComesFromToken(t *testing.T) {
 		ID:     id,
 		From:   "127.0.0.1",
 		Grants: []api.CallerGrant{{Role: "deployer", Team: "web"}},
+
+		ProductionStages: []string{"prod", "production"},
 	}, who)
 }
 

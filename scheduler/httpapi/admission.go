@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
 
 	"github.com/gorilla/mux"
 
@@ -150,7 +149,7 @@ func (s *admission) checkPermission(p permission, c *caller, r *http.Request) *p
 }
 
 func (s *admission) roleFor(p permission, job string) access.Role {
-	if slices.Contains(s.Production, api.JobKey(job).Stage()) {
+	if s.isProduction(job) {
 		return cmp.Or(p.production, p.role)
 	}
 	return p.role

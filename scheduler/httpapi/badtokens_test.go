@@ -252,6 +252,6 @@ func FuzzAuthorization(f *testing.F) {
 			}
 		}
 		require.JSONEq(t,
-			`{"type":"urn:perigee:unauthorized","title":"Unauthorized","status":401,"detail":"the token is not valid: send one as Authorization: Bearer TOKEN"}`, resp.Body.String())
+			`{"type":"urn:perigee:unauthorized","title":"Unauthorized","status":401,"detail":"the token is not valid"}`, resp.Body.String())
 	})
 }

@@ -114,7 +114,7 @@ func (c *caller) seesSchedulers() bool { return !c.anonymous || c.reads == Reads
 
 // errInvalidToken is the error for every invalid token, whether it is malformed, unknown or forged.
 func errInvalidToken() *problem {
-	return unauthorized("unauthorized", "the token is not valid: send one as Authorization: Bearer TOKEN")
+	return unauthorized("unauthorized", "the token is not valid")
 }
 
 func errTokenRevoked(t *record.Token) *problem {

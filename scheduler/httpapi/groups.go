@@ -33,7 +33,7 @@ func (s groupHandlers) listGroups(
 		}
 	}, func(g *record.Group) (out api.DeployGroup, visible bool) {
 		if c.seesGroup(g) {
-			return groupOf(v, g), true
+			return s.groupOf(v, g), true
 		}
 		return out, false
 	})
@@ -66,18 +66,22 @@ func (s groupHandlers) getGroup(ctx context.Context, in *getGroupInput) (*opResp
 	if err != nil {
 		return nil, err
 	}
-	return reply(groupOf(v, g)), nil
+	return reply(s.groupOf(v, g)), nil
 }
 
 // groupOf returns the API's form of a deploy group.
-func groupOf(v *engine.View, g *record.Group) api.DeployGroup {
+func (s *common) groupOf(v *engine.View, g *record.Group) api.DeployGroup {
 	out := api.DeployGroup{
 		ID: g.Id, State: api.DeployState(enumName(deployStates, int32(g.State))), Reason: g.Reason,
 		Author: g.Author, Message: g.Message, Links: g.Links, CreatedAt: millis(g.CreatedAt),
 		EndedAt: record.OptionalTime(g.EndedAt),
 		Members: make([]api.DeployGroupEntry, len(g.Members)),
 	}
+	var unchanged []string
 	for i, m := range g.Members {
+		if j := v.Job(m.Job); m.Began && m.Deploy == 0 && v.Deploy(m.Job, j.GetDeploy()).GetCreatedAt() <= g.CreatedAt {
+			unchanged = append(unchanged, m.Job)
+		}
 		e := api.DeployGroupEntry{Job: m.Job, Deploy: m.Deploy, Rollback: m.Rollback, Reason: m.Reason}
 		if d := v.Deploy(m.Job, m.Deploy); d != nil {
 			e.State = api.DeployState(enumName(deployStates, int32(d.State)))
@@ -86,6 +90,9 @@ func groupOf(v *engine.View, g *record.Group) api.DeployGroup {
 			}
 		}
 		out.Members[i] = e
+	}
+	if len(unchanged) > 0 {
+		out.Failures = s.deployFailures(v, unchanged...)
 	}
 	return out
 }
@@ -100,7 +107,7 @@ func (s groupHandlers) writeGroup(ctx context.Context, op core.Op) (*opResponse[
 		Changed:     result.Changed, Warnings: result.Warnings,
 	})
 	if g := v.Group(result.Group); g != nil {
-		out.Body.DeployGroup = groupOf(v, g)
+		out.Body.DeployGroup = s.groupOf(v, g)
 	}
 	return out, nil
 }
@@ -121,11 +128,17 @@ func (s groupHandlers) startGroup(
 			return nil, p
 		}
 	}
-	jobs, warnings, err := s.resolveGroup(ctx, body.Specs)
+	pools, err := s.permittedPools(ctx, body.Pools)
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.writeGroup(ctx, core.PutGroup{Jobs: jobs, Notes: notesOf(body.DeployNotes), Supersede: body.Replace})
+	jobs, warnings, err := s.resolveGroup(ctx, body.Specs, pools)
+	if err != nil {
+		return nil, err
+	}
+	out, err := s.writeGroup(ctx, core.PutGroup{
+		Jobs: jobs, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, DeployPools: pools,
+	})
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, slices.Concat(warnings...))
 	}

@@ -63,7 +63,7 @@ func (s identityHandlers) grantJob(
 		return nil, errNoIssuer()
 	case !deployers.Covers(g) && !req.Force:
 		return nil, newProblem(http.StatusConflict, "every %s controls what %s runs, and could then act as %s: "+
-			"narrow the grant, or repeat this with force", deployers, in.key(), g).withKind("conflict")
+			"narrow the grant, or repeat this with force (--force)", deployers, in.key(), g).withKind("conflict")
 	}
 	return s.executeChange(ctx,
 		core.GrantJob{Job: in.key(), Team: g.Team, Role: req.Role, Stages: slices.Sorted(slices.Values(g.Stages))})

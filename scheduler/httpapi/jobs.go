@@ -24,11 +24,12 @@ type jobInput struct {
 type listJobsInput struct {
 	ReadParams
 	Paging
-	Team  string `query:"team" doc:"Team that owns the jobs"`
-	Stage string `query:"stage" doc:"Stage of the jobs"`
-	Name  string `query:"name" doc:"Pattern of names: check*"`
-	Kind  string `query:"kind" enum:"service,cron,batch,workflow" doc:"Kind of the jobs"`
-	State string `query:"state" enum:"running,deploying,waiting,paused,removing,idle" doc:"State of the jobs"`
+	Team   string `query:"team" doc:"Team that owns the jobs"`
+	Stage  string `query:"stage" doc:"Stage of the jobs"`
+	Name   string `query:"name" doc:"Pattern of names: check*"`
+	Kind   string `query:"kind" enum:"service,cron,batch,workflow" doc:"Kind of the jobs"`
+	State  string `query:"state" enum:"running,deploying,waiting,paused,removing,idle" doc:"Coarse state of the jobs"`
+	Status string `query:"status" enum:"running,deploying,waiting,failing,paused,removing,idle,succeeded,failed,cancelled,missed" doc:"Status of the jobs; idle includes succeeded and cancelled"`
 	// Workflow filters by the workflow that a job belongs to.
 	Workflow  string   `query:"workflow" doc:"Only jobs for the tasks of this workflow, as team/stage/name; with none, only jobs that belong to no workflow"`
 	Label     []string `query:"label,explode" doc:"Label as name or name=value; may be repeated, and all must match"`
@@ -84,6 +85,9 @@ func (s jobHandlers) matchesFilter(v *engine.View, r *record.Job, in *listJobsIn
 			return false
 		}
 	}
+	if in.Status != "" && !matchesStatus(in.Status, jobStatus(r, s.factsOf(v, r))) {
+		return false
+	}
 	if in.Attention && len(s.attentionOf(v, r, s.factsOf(v, r))) == 0 {
 		return false
 	}
@@ -134,7 +138,7 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 	if in.revision != nil && in.IfNoneMatch != "" {
 		return nil, invalidInput("header.If-None-Match", in.IfNoneMatch, "excludes If-Match: send only one of them")
 	}
-	job, warnings, err := s.resolveJob(ctx, spec, admit.Deploy)
+	job, warnings, err := s.resolveJob(ctx, spec, admit.Deploy, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -143,10 +147,14 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 		Notes:     core.Notes{Author: writeRequestOf(ctx).actor, Message: in.Message},
 		Supersede: in.Replace || in.Supersede,
 	})
-	if err == nil && out.Body.Changed {
+	if err != nil {
+		return nil, err
+	}
+	if out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)
 	}
-	return out, err
+	out.Body.Failures = append(out.Body.Failures, s.deployFailures(s.Scheduler.View(), job.Key())...)
+	return out, nil
 }
 
 func (s jobHandlers) removeJob(ctx context.Context, in *JobChange) (*opResponse[api.Written], error) {

@@ -84,7 +84,7 @@ func notFound(w http.ResponseWriter, r *http.Request) {
 func methodNotAllowed(router *mux.Router) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var allowed []string
-		for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete} {
+		for _, method := range []string{"GET", "PUT", "PATCH", "POST", "DELETE"} {
 			probe, match := *r, mux.RouteMatch{}
 			probe.Method = method
 			if router.Match(&probe, &match) && match.MatchErr == nil && match.Route != nil {

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -52,7 +53,7 @@ func (s *common) planOf(
 	ctx context.Context, v *engine.View, job *admit.Job, planned core.PlannedJob, warnings []string,
 ) api.Plan {
 	out := plan.Of(ctx.Err, v, v.Observed, job.Spec(), job.Images(), s.resolver.MirrorChanges(v, job)...)
-	out.Copies = plannedCopies(job)
+	out.Copies, out.Production = plannedCopies(job), s.isProduction(job.Key())
 	if r := planned.Rejection; r == nil || r.Temporary { // otherwise, no deploy will have this digest
 		out.Digest = api.Digest(job.Root().Canonical)
 	}
@@ -110,6 +111,11 @@ func (s groupHandlers) planGroup(
 	if err != nil {
 		return nil, err
 	}
+	declared, err := parseDeployPools(body.Pools)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(pools, declared.Records(v.Pool))
 	jobs, warnings, err := s.resolver.Group(ctx, v, body.Specs)
 	if err != nil {
 		return nil, err

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -84,32 +83,15 @@ func (s poolHandlers) usedSlots(v *engine.View) map[string]int {
 	return used
 }
 
-const maxPoolStages = 50
-
 func (s poolHandlers) setPool(ctx context.Context, in *PoolPath, b *api.PoolRequest) (*opResponse[api.Changed], error) {
-	if !slices.ContainsFunc([]string{in.Team, in.Pool},
-		func(segment string) bool { return !nameSegment.MatchString(segment) }) {
-		if b.Slots < 1 || b.Slots > api.MaxItems {
-			return nil, invalidInput("body.slots", b.Slots, "is %d: it must be from 1 to %d", b.Slots, api.MaxItems)
-		}
-		op := core.SetPool{Name: in.name(), Slots: uint32(b.Slots)}
-		if b.Stages != nil {
-			if n := len(*b.Stages); n > maxPoolStages {
-				return nil, invalidInput("body.stages", n, "has %d stages: at most %d are allowed", n, maxPoolStages)
-			}
-			if i := slices.IndexFunc(*b.Stages,
-				func(stage string) bool { return !nameSegment.MatchString(stage) }); i >= 0 {
-				return nil, invalidInput(strict.Index("body.stages", i), (*b.Stages)[i],
-					"is not a stage: it must be 1 to 63 lower-case letters, digits and inner hyphens")
-			}
-			op.Stages = append([]string{}, slices.Compact(slices.Sorted(slices.Values(*b.Stages)))...)
-		}
-		return s.executeChange(ctx, op)
+	if !isPoolName(in.name()) {
+		return nil, newProblem(http.StatusNotFound, "%q "+notAPool, in.name()).withKind("not-found")
 	}
-	return nil,
-		newProblem(http.StatusNotFound,
-			"%q is not a pool: write it as team/name, each 1 to 63 lower-case letters, digits and inner hyphens",
-			in.name()).withKind("not-found")
+	op, err := parsePool("body", in.name(), *b)
+	if err != nil {
+		return nil, err
+	}
+	return s.executeChange(ctx, op)
 }
 
 func (s poolHandlers) removePool(ctx context.Context, in *PoolPath) (*opResponse[api.Changed], error) {

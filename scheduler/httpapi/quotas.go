@@ -111,6 +111,19 @@ func (s quotaHandlers) quotasOf(v *engine.View, c *caller, include func(team str
 func (s quotaHandlers) setQuota(
 	ctx context.Context, in *TeamPath, q *api.QuotaRequest,
 ) (*opResponse[api.Changed], error) {
+	return s.writeQuota(ctx, in, q, false)
+}
+
+func (s quotaHandlers) updateQuota(
+	ctx context.Context, in *TeamPath, q *api.QuotaRequest,
+) (*opResponse[api.Changed], error) {
+	return s.writeQuota(ctx, in, q, true)
+}
+
+// writeQuota sets a quota. With merge, it keeps the parts that q lacks.
+func (s quotaHandlers) writeQuota(
+	ctx context.Context, in *TeamPath, q *api.QuotaRequest, merge bool,
+) (*opResponse[api.Changed], error) {
 	if _, _, _, err := api.ParseJobKey(in.Team + "/prod/job"); err != nil {
 		return nil,
 			newProblem(http.StatusNotFound,
@@ -130,6 +143,8 @@ func (s quotaHandlers) setQuota(
 	}
 	return s.executeChange(ctx, core.SetQuota{
 		Team: in.Team, Production: production, Other: other, Weight: uint32(math.Round(q.Weight * 100)),
+		KeepProduction: merge && q.Production == nil, KeepOther: merge && q.Other == nil,
+		KeepWeight: merge && q.Weight == 0,
 	})
 }
 

@@ -25,7 +25,9 @@ func (s *common) newResolver() *resolve.Resolver {
 }
 
 // resolveJob returns the job that core gets for a spec, and the warnings of its lookups.
-func (s *common) resolveJob(ctx context.Context, spec *api.Spec, action admit.Action) (*admit.Job, []string, error) {
+func (s *common) resolveJob(
+	ctx context.Context, spec *api.Spec, action admit.Action, pools core.DeployPools,
+) (*admit.Job, []string, error) {
 	v := s.Scheduler.View()
 	if isRetry(ctx, v) {
 		job, err := admit.Expand(spec, nil)
@@ -35,7 +37,7 @@ func (s *common) resolveJob(ctx context.Context, spec *api.Spec, action admit.Ac
 	if err != nil {
 		return nil, nil, err
 	}
-	jobs, err := s.copyImages(ctx, core.PlanJobs{Jobs: []*admit.Job{job}, Action: action})
+	jobs, err := s.copyImages(ctx, core.PlanJobs{Jobs: []*admit.Job{job}, Action: action, Pools: pools.Records(v.Pool)})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -44,12 +46,12 @@ func (s *common) resolveJob(ctx context.Context, spec *api.Spec, action admit.Ac
 
 // resolveGroup is resolveJob for the specs of a deploy group.
 func (s *common) resolveGroup(
-	ctx context.Context, specs []api.Spec,
+	ctx context.Context, specs []api.Spec, pools core.DeployPools,
 ) (jobs []*admit.Job, warnings [][]string, err error) {
 	v := s.Scheduler.View()
 	if !isRetry(ctx, v) {
 		if jobs, warnings, err = s.resolver.Group(ctx, v, specs); err == nil {
-			jobs, err = s.copyImages(ctx, core.PlanJobs{Jobs: jobs, Group: true})
+			jobs, err = s.copyImages(ctx, core.PlanJobs{Jobs: jobs, Group: true, Pools: pools.Records(v.Pool)})
 		}
 		return jobs, warnings, err
 	}

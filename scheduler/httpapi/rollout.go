@@ -150,7 +150,7 @@ func (g *liveRollout) toAPI() *api.Rollout {
 	if held != "" {
 		out.Waits = g.policy.HeldText(rec, held)
 	} else {
-		out.Waits = g.waitReason()
+		out.Waits, out.Routine = g.waitReason(), g.isRoutine()
 		out.Until, out.PulseUntil = record.OptionalTime(g.policy.Until(rec, step)),
 			record.OptionalTime(g.policy.PulseUntil(rec, g.timeoutStart()))
 		// Else no progress is visible.
@@ -198,6 +198,20 @@ func (g *liveRollout) waitReason() string {
 		return fmt.Sprintf("keeps the instances of deploy %d for a way back", g.rec.Back)
 	}
 	return ""
+}
+
+// isRoutine reports whether the first instance that the deploy waits for is starting without a known obstacle.
+func (g *liveRollout) isRoutine() bool {
+	if g.rec.Phase != record.RolloutPhase_ROLLOUT_PHASE_MOVING && !g.isRollingBack() || g.job.StopWait != "" {
+		return false
+	}
+	for i, s := range g.slots {
+		if t := s.newest; !g.isStable(i) {
+			return t != nil && t.Agent != "" && t.State != record.TaskState_TASK_STATE_UNREACHABLE &&
+				notReadyReason(t) == "" && g.v.Upstreams(g.rec.Job).Rejection() == ""
+		}
+	}
+	return false
 }
 
 // describeUnstable reports how many of the first limit instances are not stable, and why the first of them is waiting.

@@ -184,6 +184,9 @@ func (r routes) cluster() {
 		description: "Stops nothing that runs. A deploy that would exceed the quota is rejected, " +
 			"and runs wait until their team uses less.",
 		perm: operator(ofCluster)}, quotas.setQuota)
+	write(r, operation{id: "update-quota", route: "PATCH " + quotaPath, summary: "Change parts of a team's quota",
+		description: "Keeps `production`, `other` and `weight` if they are absent. An empty object lifts the limits.",
+		perm:        operator(ofCluster)}, quotas.updateQuota)
 	handle(r, operation{id: "remove-quota", route: "DELETE " + quotaPath, summary: "Remove the quota of a team",
 		perm: operator(ofCluster)}, quotas.removeQuota)
 

@@ -142,7 +142,9 @@ func (s runHandlers) getRun(ctx context.Context, v *engine.View, in *runInput) (
 		return nil, newProblem(http.StatusNotFound, "%s has no run %s, or it is no longer kept",
 			in.key(), in.Run).withKind("not-found")
 	}
-	return reply(runOf(r)), nil
+	out := runOf(r)
+	out.State, out.Reason = s.runState(v, r)
+	return reply(out), nil
 }
 
 type cancelRunInput struct {
@@ -172,12 +174,15 @@ func (s runHandlers) listRuns(
 	out, err := pageUntil(in.Paging, func(from string, yield func(string, *record.Run) bool) {
 		v.RunsDescending(in.key(), from, func(r *record.Run) bool { return yield(r.Id, r) })
 	}, func(r *record.Run) (api.Run, bool) {
-		if in.State != "" && in.State != enumName(runStates, int32(r.State)) || in.Group != "" && in.Group != r.Group {
+		state, reason := s.runState(v, r)
+		if in.State != "" && in.State != state || in.Group != "" && in.Group != r.Group {
 			return api.Run{}, false
 		}
 		r = v.Resolve(r)
 		bytes += proto.Size(r)
-		return runOf(r), true
+		run := runOf(r)
+		run.State, run.Reason = state, reason
+		return run, true
 	}, func() bool { return bytes >= maxPageBytes })
 	if err == nil {
 		linkHistory(s.common, out, "runs", in.key())

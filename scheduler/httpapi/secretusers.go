@@ -51,7 +51,7 @@ func (s *common) checkRepositoryUse(c *caller, v *engine.View, secret string, is
 					user = "the repository " + name
 				}
 				return newProblem(http.StatusConflict, "%s uses the field %s of the secret %s: "+
-					"an operator changes that in repositories.file, or repeat this with force",
+					"an operator changes that in repositories.file, or repeat this with force (--force)",
 					user, field, secret).withKind("conflict")
 			}
 		}

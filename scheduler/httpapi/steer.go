@@ -23,6 +23,9 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	if r, d := v.Job(result.Job), v.Deploy(result.Job, result.Deploy); r != nil && d != nil {
 		out.Body.Deploy = s.apiDeploy(v, d, r, s.factsOf(v, r).tasks)
 	}
+	if !result.Began && out.Body.State == api.DeployFailed {
+		out.Body.Failures = s.deployFailures(v, result.Job)
+	}
 	return out, nil
 }
 
@@ -40,12 +43,17 @@ func (in *startDeployInput) read(ctx context.Context, body []byte) (*api.DeployR
 func (s deployHandlers) startDeploy(
 	ctx context.Context, in *startDeployInput, body *api.DeployRequest,
 ) (*opResponse[api.WrittenDeploy], error) {
-	job, warnings, err := s.resolveJob(ctx, body.Spec, admit.Deploy)
+	pools, err := s.permittedPools(ctx, body.Pools)
+	if err != nil {
+		return nil, err
+	}
+	job, warnings, err := s.resolveJob(ctx, body.Spec, admit.Deploy, pools)
 	if err != nil {
 		return nil, inSpec(err)
 	}
 	out, err := s.writeDeploy(ctx, core.PutJob{
 		Job: job, IfMatch: in.revision, Notes: notesOf(body.DeployNotes), Supersede: body.Replace, Resume: body.Resume,
+		DeployPools: pools,
 	})
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, warnings)

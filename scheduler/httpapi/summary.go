@@ -122,6 +122,7 @@ func sumAgents(out *api.Summary, agents []placement.Status, attribute string) {
 // sumJobs adds up the jobs that the caller may see. They are in order of team.
 func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job string) bool) {
 	out.Jobs, out.Teams, out.Deploys = map[string]int{}, []api.Team{}, []api.Deploy{}
+	out.Statuses = map[string]int{}
 	var used placement.Amounts // by the current team
 	var deploying []*record.Deploy
 	v.Jobs("", func(r *record.Job) bool {
@@ -141,6 +142,7 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 			out.Attention = append(out.Attention, s.attentionOf(v, r, f)...)
 		}
 		out.Jobs[f.state]++
+		out.Statuses[jobStatus(r, f)]++
 		team := &out.Teams[len(out.Teams)-1]
 		team.Jobs++
 		team.Used = resources(used)

@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"slices"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/godoc"
 )
@@ -8,6 +10,7 @@ import (
 // fieldValues lists the possible values of fields whose types do not define them.
 var fieldValues = map[string][]godoc.Value{
 	"Job.State":               jobStateValues,
+	"Job.DetailedState":       jobStatusValues,
 	"Task.State":              taskStateValues,
 	"Moment.State":            taskStateValues,
 	"InstanceProgress.State":  taskStateValues,
@@ -36,6 +39,14 @@ var jobStateValues = []godoc.Value{
 	{Text: "removing", Meaning: "its tasks are being stopped, and then it is gone"},
 	{Text: "idle", Meaning: "nothing has to run now"},
 }
+
+var jobStatusValues = slices.Concat(jobStateValues, []godoc.Value{
+	{Text: "failing", Meaning: "instances of a service are crash-looping, or fail their checks"},
+	{Text: "succeeded", Meaning: "idle, and its last run succeeded"},
+	{Text: "failed", Meaning: "nothing runs, and the failure of a run or deploy is unresolved"},
+	{Text: "cancelled", Meaning: "idle, and its last run was cancelled"},
+	{Text: "missed", Meaning: "idle, and a scheduled run was not started"},
+})
 
 var taskStateValues = []godoc.Value{
 	{Text: "pending", Meaning: "waits for placement, or before another attempt"},

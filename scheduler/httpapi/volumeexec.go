@@ -38,7 +38,7 @@ func (s execHandlers) execVolume(
 	if err := cmp.Or(s.checkEnabled(), r.err()); err != nil {
 		return nil, err
 	}
-	job, _, err := s.resolveJob(ctx, spec, admit.OneOff)
+	job, _, err := s.resolveJob(ctx, spec, admit.OneOff, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -170,6 +170,8 @@ func (u *users) adminOp() core.Op {
 	return pick[core.Op](u.w,
 		core.InitToken{Token: t}, core.CreateToken{Token: t}, core.RevokeToken{ID: t.Id},
 		core.UseTokens{Uses: []core.TokenUse{{ID: t.Id, At: u.w.now.UnixMilli()}}},
+		core.ReportAttention{Changes: []core.AttentionChange{{
+			Attention: api.Attention{Job: u.anyTask().GetJob(), Reason: api.AttentionTasksFailing, Message: "sim"}}}},
 		core.PermitExec{Task: u.anyTask().GetId(), Command: []string{"ls"}},
 		core.SaveRepository{Repository: &record.Repository{Name: "jobs"}}, core.StepDown{})
 }

@@ -28,7 +28,7 @@ type Request struct {
 	Caller *Caller
 	// Beside lists the jobs that are deployed together, in order, including this one. They count as deployed.
 	Beside []*Unit
-	// Pools has the pools that will be set first, by name. Only a preview has any.
+	// Pools has the pools that will be set first, by name.
 	Pools map[string]*record.Pool
 	// Supersede allows replacing a deploy in progress.
 	Supersede bool

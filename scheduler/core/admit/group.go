@@ -1,6 +1,8 @@
 package admit
 
 import (
+	"cmp"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
 )
@@ -20,9 +22,11 @@ func CheckGroup(c Cluster, jobs []*Job, template Request) (members []*Rejection,
 	fields := groupProblems(jobs)
 	fatal := len(fields) > 0
 	members = make([]*Rejection, len(jobs))
+	_, cycles := DeployOrder(c, jobs)
 	for i, j := range jobs {
 		template.Job = j
-		switch members[i] = Check(c, template); {
+		members[i] = cmp.Or(Check(c, template), Invalid(j.Key(), cycles[j]))
+		switch {
 		case members[i] == nil:
 		case len(members[i].Fields) > 0:
 			fields = append(fields, Prefixed(strict.Index("specs", i)+".", members[i].Fields)...)

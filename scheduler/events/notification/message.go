@@ -135,6 +135,9 @@ func reason(e *record.Event) string {
 	if strings.HasPrefix(e.Type, "deploy.") {
 		return e.Reason
 	}
+	if strings.HasPrefix(e.Type, "attention.") {
+		return cmp.Or(e.Message, strings.ReplaceAll(e.Reason, "_", " "))
+	}
 	return cmp.Or(e.Reason, e.Message)
 }
 

@@ -30,6 +30,8 @@ var phrases = map[string]phrase{
 	"repository.recovered": {"is deployed again", "repository is deployed again", "repositories are deployed again"},
 	"job.quarantined":      {"is quarantined", "job is quarantined", "jobs are quarantined"},
 	"job.released":         {"is released from quarantine", "job is released", "jobs are released"},
+	"attention.raised":     {"needs attention", "problem needs attention", "problems need attention"},
+	"attention.resolved":   {"resolved", "problem is resolved", "problems are resolved"},
 	"run.missed":           {"run was missed", "run was missed", "runs were missed"},
 }
 

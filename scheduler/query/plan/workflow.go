@@ -3,7 +3,6 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -49,10 +48,8 @@ func (p *planner) planWorkflow(cancelled func() error) {
 			"the schedule changes: the next interval starts where the last one ended, so it may be longer or shorter " +
 				"than later ones, and share its date with another")
 	}
-	for _, warning := range p.submitted.Warnings() {
-		if !strings.HasPrefix(warning, "tasks") { // the tasks' warnings were added above
-			p.warnf("%s", warning)
-		}
+	for _, warning := range p.submitted.JobWarnings() {
+		p.warnf("%s", warning)
 	}
 	if p.isPaused() {
 		p.warnf("the job is paused: nothing starts until it is resumed")

@@ -127,7 +127,9 @@ func (m *merge) joinNewTasks() {
 	for _, t := range tasks {
 		if !m.known[t.Id] && t.AgentUrl != "" {
 			if streams := m.add(t); len(streams) > 0 {
-				m.writeNote(t, t.LaunchedAt, "task %s started on %s", t.Id, t.Host)
+				line := newNote(t, t.LaunchedAt, "task %s started on %s", t.Id, t.Host)
+				line.Lifecycle = true
+				m.encode(&line)
 			}
 		}
 	}
@@ -213,7 +215,7 @@ func (m *merge) removeFinished() {
 		if s.task.openCount == 0 && m.Follow {
 			t := m.Tasks.State(s.task.record)
 			line := newNote(t, t.EndedAt, "task %s ended: %s", t.Id, formatOutcome(t))
-			line.Ended = true
+			line.Ended, line.Lifecycle = true, true
 			m.encode(&line)
 		}
 		return true

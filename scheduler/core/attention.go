@@ -1,0 +1,59 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// ReportAttention emits events for problems that have appeared or ended. It comes from the scheduler itself, which
+// finds them in the view. The open ones are recorded, so that no leader repeats an event.
+type ReportAttention struct{ Changes []AttentionChange }
+
+// AttentionChange is a problem of a job, or of the cluster if it names no job.
+type AttentionChange struct {
+	api.Attention
+	Resolved bool
+}
+
+func (op ReportAttention) cost() int              { return max(len(op.Changes), 1) }
+func (ReportAttention) subject(*requests) subject { return subject{} }
+
+func (op ReportAttention) apply(rq *requests) (Result, *Error) {
+	for _, c := range op.Changes {
+		switch j := rq.jobByKey[c.Job]; {
+		case c.Job == "" && c.isNew(rq.cluster.Attention):
+			rq.recordAttention(&rq.editCluster().Attention, c)
+		case j != nil && !j.rec.Removing && c.isNew(j.rec.Attention):
+			rq.recordAttention(&rq.editJob(j).Attention, c)
+		}
+	}
+	return Result{}, nil
+}
+
+func (c AttentionChange) isNew(open []string) bool {
+	return slices.Contains(open, string(c.Reason)) == c.Resolved
+}
+
+func (s *state) recordAttention(open *[]string, c AttentionChange) {
+	e := &record.Event{Job: c.Job, Reason: string(c.Reason), Message: validText(c.Message),
+		Task: c.Task, Run: c.Run, Deploy: c.Deploy}
+	if c.Job == "" {
+		e.Object = c.Subject()
+	}
+	if c.Resolved {
+		e.Type, *open = "attention.resolved", slices.DeleteFunc(*open, func(r string) bool { return r == e.Reason })
+	} else {
+		e.Type, *open = "attention.raised", append(*open, e.Reason)
+	}
+	s.emit(e)
+}
+
+// resolveAttention resolves all problems of a job.
+func (s *state) resolveAttention(j *job) {
+	for len(j.rec.Attention) > 0 {
+		a := api.Attention{Job: j.rec.Key, Reason: api.AttentionReason(j.rec.Attention[0])}
+		s.recordAttention(&s.editJob(j).Attention, AttentionChange{Attention: a, Resolved: true})
+	}
+}

@@ -1,0 +1,100 @@
+package httpapi
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+const (
+	// attentionInterval is the time between two scans. Some problems begin or end with time alone, without an event.
+	attentionInterval = 15 * time.Second
+	// A change is reported once this many scans in a row have found it, so that a flapping problem is raised once.
+	scansToRaise, scansToResolve = 2, 5
+	// maxAttentionChanges bounds the work of one step of the engine.
+	maxAttentionChanges = 100
+)
+
+// RunAttentionEvents turns changes of "needs attention" into events while this scheduler leads, until ctx ends. It
+// returns nil.
+func (s *Server) RunAttentionEvents(ctx context.Context) error {
+	var streaks attentionStreaks
+	for {
+		select {
+		case <-time.After(attentionInterval):
+		case <-ctx.Done():
+			return nil
+		}
+		due := streaks.advance(s.attentionChanges(s.Scheduler.View()))
+		for batch := range slices.Chunk(due, maxAttentionChanges) {
+			if _, _, err := s.Scheduler.Do(ctx, core.Request{Op: core.ReportAttention{Changes: batch}}); err != nil {
+				s.Log.Debug("cannot report problems that need attention; retrying later", "error", err)
+				break
+			}
+		}
+	}
+}
+
+// attentionChanges compares the problems in a leader's view with those that events have reported.
+func (s *common) attentionChanges(v *engine.View) []core.AttentionChange {
+	if !v.Leads {
+		return nil
+	}
+	all := diffAttention("", v.Cluster().GetAttention(), s.issuerProblems(v))
+	v.Jobs("", func(r *record.Job) bool {
+		if r.Workflow != "" || r.OneOff != "" || r.Removing {
+			return true
+		}
+		if f := s.factsOf(v, r); f.quarantine == nil { // core changes no quarantined job
+			all = append(all, diffAttention(r.Key, r.Attention, s.attentionOf(v, r, f))...)
+		}
+		return true
+	})
+	if !v.Observed.Subscribed { // some problems are not visible without Mesos
+		all = slices.DeleteFunc(all, func(c core.AttentionChange) bool { return c.Resolved })
+	}
+	return all
+}
+
+func diffAttention(job string, reported []string, current []api.Attention) (all []core.AttentionChange) {
+	for _, a := range current {
+		if !slices.Contains(reported, string(a.Reason)) {
+			all = append(all, core.AttentionChange{Attention: a})
+		}
+	}
+	for _, reason := range reported {
+		old := api.Attention{Job: job, Reason: api.AttentionReason(reason)}
+		if !slices.ContainsFunc(current, func(a api.Attention) bool { return a.Reason == old.Reason }) {
+			all = append(all, core.AttentionChange{Attention: old, Resolved: true})
+		}
+	}
+	return all
+}
+
+// attentionStreaks counts the consecutive scans that have found each change.
+type attentionStreaks map[attentionKey]int
+
+type attentionKey struct {
+	job      string
+	reason   api.AttentionReason
+	resolved bool
+}
+
+// advance counts a scan, and returns the changes that have lasted long enough.
+func (s *attentionStreaks) advance(changes []core.AttentionChange) (due []core.AttentionChange) {
+	next := attentionStreaks{}
+	for _, c := range changes {
+		key := attentionKey{c.Job, c.Reason, c.Resolved}
+		next[key] = (*s)[key] + 1
+		if next[key] >= scansToResolve || !c.Resolved && next[key] >= scansToRaise {
+			due = append(due, c)
+		}
+	}
+	*s = next
+	return due
+}

@@ -1,0 +1,70 @@
+package httpapi
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// jobStatus refines a job's state with its failures and results.
+func jobStatus(r *record.Job, f *jobFacts) string {
+	switch f.state {
+	case "running", "waiting":
+		if f.kind == api.KindService && (r.Failing || f.tasks.Failing+f.tasks.Unhealthy+f.tasks.Unready > 0) {
+			return "failing"
+		}
+		if f.kind == api.KindService && f.tasks.live == 0 &&
+			f.latest.GetState() == record.DeployState_DEPLOY_STATE_FAILED {
+			return "failed"
+		}
+	case "idle":
+		if last := lastResult(r); last != nil {
+			return last.State
+		}
+	}
+	return f.state
+}
+
+func matchesStatus(filter, status string) bool {
+	return filter == status || filter == "idle" && (status == "succeeded" || status == "cancelled")
+}
+
+func (s *common) isProduction(job string) bool {
+	return slices.Contains(s.Production, api.JobKey(job).Stage())
+}
+
+// deployFailures returns api.Job.DeployFailure for the jobs that have one. The list is never nil, so that clients can
+// tell it from the response of an older scheduler.
+func (s *common) deployFailures(v *engine.View, jobs ...string) []string {
+	all := []string{}
+	for _, key := range jobs {
+		r := v.Job(key)
+		if v.Deploy(key, r.GetLastDeploy()).GetState() != record.DeployState_DEPLOY_STATE_FAILED {
+			continue
+		}
+		f := s.factsOf(v, r)
+		d := s.apiDeploy(v, f.latest, r, f.tasks)
+		j := api.Job{Job: key, Deploy: r.Deploy, LatestDeploy: &d, Paused: r.Paused, Instances: d.Instances,
+			Tasks: f.tasks.Counts}
+		if failure := j.DeployFailure(); failure != "" {
+			all = append(all, failure)
+		}
+	}
+	return all
+}
+
+// runState returns the state of a live run, and its reason. Core keeps the runs beyond max_running active, so that they
+// keep their place in the queue.
+func (s *common) runState(v *engine.View, r *record.Run) (state, reason string) {
+	if r.State == record.RunState_RUN_STATE_ACTIVE && v.Task(r.Task).GetState() == record.TaskState_TASK_STATE_PENDING {
+		j := v.Job(r.Job)
+		p := s.specs.Get(v.Deploy(r.Job, j.GetDeploy()))
+		if p != nil && p.Spec.MaxRunning > 0 && s.factsOf(v, j).placed >= int64(p.Spec.MaxRunning) {
+			return "waiting", fmt.Sprintf("waits for another run to end: max_running is %d", p.Spec.MaxRunning)
+		}
+	}
+	return enumName(runStates, int32(r.State)), r.Reason
+}
