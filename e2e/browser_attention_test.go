@@ -29,7 +29,7 @@ sidecars: [{name: shipper, command: exit 1}]
 		require.Contains(t, w.must(args...), failure, args)
 	}
 	b := browse(t, w.url)
-	for _, path := range []string{"/ui", "/ui/jobs?state=failing", "/ui/jobs/" + tests} {
+	for _, path := range []string{"/ui", "/ui/jobs?state=attention", "/ui/jobs/" + tests} {
 		b.open(path)
 		b.awaitText(failure)
 	}

@@ -188,11 +188,14 @@ func (v *visit) readForm(operation string) error {
 // confirmationText returns the text that must be typed to confirm an operation on production jobs: the job's
 // name, or the number of selected jobs. For other jobs it returns "".
 func (v *visit) confirmationText() string {
-	if strings.HasPrefix(v.arg("stage"), "prod") {
+	isProduction := func(job string) bool {
+		return v.Who != nil && slices.Contains(v.Who.ProductionStages, api.JobKey(job).Stage())
+	}
+	if isProduction(v.job()) {
 		return v.job()
 	}
 	jobs := v.r.URL.Query()["job"]
-	if slices.ContainsFunc(jobs, func(job string) bool { return strings.Contains(job, "/prod") }) {
+	if slices.ContainsFunc(jobs, isProduction) {
 		return english.Plural(len(jobs), "job", "jobs")
 	}
 	return ""

@@ -24,6 +24,9 @@ type jobList struct {
 	Team, Stage, Name, Kind, State string
 }
 
+// States returns the states that the list can be filtered by.
+func (*jobList) States() []string { return api.JobStatuses() }
+
 // jobPage shows one job and what it runs.
 type jobPage struct {
 	*api.Job
@@ -72,9 +75,9 @@ func (s *Server) addJobPages() {
 		f := client.JobFilter{
 			Team: l.Team, Stage: l.Stage, Kind: api.Kind(l.Kind), Limit: 100, Cursor: v.query("cursor"),
 		}
-		f.State = l.State
-		if l.State == "failing" {
-			f.State, f.Attention = "", true
+		f.Status = l.State
+		if l.State == "attention" {
+			f.Status, f.Attention = "", true
 		}
 		f.Name = l.Name
 		if l.Name != "" && !strings.ContainsAny(l.Name, "*?[") {

@@ -106,10 +106,10 @@ func (p *workflowRunPage) Waited() string {
 	return ""
 }
 
-// Why returns the reason for the run's state, or "" if the listed failures already explain it.
+// Why returns the reason for the run's state, or "" if it repeats that of a listed failure.
 func (p *workflowRunPage) Why() string {
 	if slices.ContainsFunc(p.Failures, func(f failure) bool {
-		return strings.HasPrefix(p.Reason, f.Name+" failed") || strings.HasPrefix(p.Reason, f.Name+"[")
+		return f.Reason != "" && strings.Contains(p.Reason, f.Reason)
 	}) {
 		return ""
 	}
@@ -146,9 +146,11 @@ func (v *visit) loadFailures(tasks []api.TaskProgress) (all []failure, total int
 	var wg sync.WaitGroup
 	for i := range all {
 		// The executor appends the last line of stderr, but some tasks write only to stdout.
-		if !strings.Contains(all[i].Reason, "last line") {
-			wg.Go(func() { all[i].Line = v.lastLineOf(all[i].Job, all[i].Run) })
-		}
+		wg.Go(func() {
+			if line := v.lastLineOf(all[i].Job, all[i].Run); !strings.Contains(all[i].Reason, strings.TrimSpace(line)) {
+				all[i].Line = line
+			}
+		})
 	}
 	wg.Wait()
 	return all, total
