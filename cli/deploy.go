@@ -66,10 +66,10 @@ func (f *waitFlags) detached() bool { return f.detach || !f.wait }
 func deployCommand(a *app) *cobra.Command {
 	var f deployFlags
 	c := &cobra.Command{
-		Use: "deploy FILE", Aliases: []string{"apply"}, Short: "Deploy the jobs of a file", Args: f.file.requireOne,
-		Long: `Deploys the job of a file and shows the progress until the deploy ends. Several jobs in
-a file are deployed one after the other, in order. If one fails, those before it are
-rolled back. Pools that the file declares are set first. A directory stands for all job
+		Use: "deploy FILE...", Aliases: []string{"apply"}, Short: "Deploy the jobs of files", Args: f.file.requireAny,
+		Long: `Deploys the job of a file and shows the progress until the deploy ends. Several jobs or
+files are deployed one after the other, in order. If one fails, those before it are
+rolled back. Pools that the file declares are set with it. A directory stands for all job
 files in it and below.
 
 A deploy of a paused job starts when you resume the job; this command does not wait for it.
@@ -81,7 +81,7 @@ Ctrl-C stops watching, not the deploy.`,
   perigee deploy checkout.yaml --stage prod --set githash=9f86d08 --yes --timeout 30m --idempotency-key build-811`,
 		ValidArgsFunction: completeFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return deployFile(cmd.Context(), a, f.file.paths(args)[0], f)
+			return deployFiles(cmd.Context(), a, f.file.paths(args), f)
 		},
 	}
 	f.file.add(c)
@@ -99,18 +99,19 @@ Ctrl-C stops watching, not the deploy.`,
 	return c
 }
 
-func deployFile(ctx context.Context, a *app, path string, f deployFlags) error {
+func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) error {
 	notes, err := f.notes.notes()
 	if err != nil {
 		return err
 	}
-	m, err := f.file.readSelection(a, path, f.only)
+	m, err := f.file.readSelection(a, paths, f.only)
 	if err != nil {
 		return err
 	}
 	jobs := m.Jobs
 	if len(jobs) > 1 && f.resume {
-		return usageErrorf("--resume is for one job, and %s has %d: choose one with --only", path, len(jobs))
+		return usageErrorf("--resume is for one job, and %s has %d: choose one with --only",
+			strings.Join(paths, ", "), len(jobs))
 	}
 	c, err := a.client()
 	if err != nil {
@@ -126,36 +127,68 @@ func deployFile(ctx context.Context, a *app, path string, f deployFlags) error {
 	if err := confirmDeploy(ctx, a, c, m, pools, f.yes); err != nil {
 		return err
 	}
-	changesPools := slices.ContainsFunc(pools, poolChange.differs)
-	if changesPools {
-		if err := checkDeployable(ctx, c, m, f.supersede); err != nil {
-			return explainDeployConflict(a.output, err, "--replace")
-		}
-	}
-	if err := setPools(ctx, a.output, c, pools); err != nil {
-		return err
-	}
 	if len(jobs) == 0 {
-		return a.show(api.Changed{Changed: changesPools}, nil)
+		if err := setPools(ctx, c, pools); err != nil {
+			return err
+		}
+		printPoolSettings(a.output, pools)
+		return a.show(api.Changed{Changed: slices.ContainsFunc(pools, poolChange.differs)}, nil)
 	}
 	ctx, cancel := withOptionalTimeout(ctx, f.wait.timeout)
 	defer cancel()
+	d := &submission{output: a.output, client: c, manifest: m, pools: pools, notes: notes, flags: f}
 	if len(jobs) > 1 {
-		return deployGroup(ctx, a.output, c, jobs, notes, f)
+		return d.deployGroup(ctx)
 	}
-	w, err := c.StartDeploy(ctx, &api.DeployRequest{
-		Spec: &jobs[0].Spec, DeployNotes: notes, Replace: f.supersede, Resume: f.resume,
-	},
-		client.WriteOptions{IdempotencyKey: f.key})
+	return d.deployJob(ctx)
+}
+
+// submission is a confirmed deploy of job files.
+type submission struct {
+	output   *output
+	client   *client.Client
+	manifest *config.Manifest
+	pools    []poolChange
+	notes    api.DeployNotes
+	flags    deployFlags
+}
+
+// send calls start with the pools that the request has to carry.
+func (d *submission) send(ctx context.Context, start func(map[string]api.PoolRequest) error) error {
+	err := start(config.PoolRequests(d.manifest.Pools))
+	if rejectsField(err, "body.pools") {
+		if err = d.setPoolsFirst(ctx); err == nil {
+			err = start(nil)
+		}
+	}
 	if err != nil {
-		return explainDeployConflict(a.output, err, "--replace")
+		return explainDeployConflict(d.output, err, "--replace")
+	}
+	printPoolSettings(d.output, d.pools)
+	return nil
+}
+
+func (d *submission) deployJob(ctx context.Context) error {
+	o, c, f := d.output, d.client, d.flags
+	var w *api.WrittenDeploy
+	err := d.send(ctx, func(pools map[string]api.PoolRequest) (err error) {
+		w, err = c.StartDeploy(ctx, &api.DeployRequest{
+			Spec: &d.manifest.Jobs[0].Spec, DeployNotes: d.notes, Replace: f.supersede, Resume: f.resume, Pools: pools,
+		}, client.WriteOptions{IdempotencyKey: f.key})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if len(w.Failures) > 0 {
+		return reportUnchanged(ctx, o, c, w)
 	}
 	if w.Changed && !w.Began && w.State.Over() {
-		return printDeployResult(a.output, w,
+		return printDeployResult(o, w,
 			"Only the number of instances differs: JOB is scaled to "+english.Count(w.Instances, "instance")+
 				", without a deploy. `perigee status JOB` shows the progress.", "")
 	}
-	return followStarted(ctx, a.output, c, w, f.wait)
+	return followStarted(ctx, o, c, w, f.wait)
 }
 
 // selectJobs selects jobs by name, or all if there are no names.
@@ -193,18 +226,25 @@ func readChecksums(ctx context.Context, jobs []config.Job) error {
 func confirmDeploy(
 	ctx context.Context, a *app, c *client.Client, m *config.Manifest, pools []poolChange, yes bool,
 ) error {
+	if yes {
+		return nil
+	}
+	production, err := productionStages(ctx, c)
+	if err != nil {
+		return err
+	}
 	var toConfirm []string
 	for _, p := range pools {
-		if p.affectsProduction() {
+		if p.affects(production) {
 			toConfirm = append(toConfirm, "pool "+p.Name)
 		}
 	}
 	for _, j := range m.Jobs {
-		if j.Confirm {
+		if j.ConfirmSet && j.Confirm || !j.ConfirmSet && slices.Contains(production, j.Stage) {
 			toConfirm = append(toConfirm, j.Spec.Job)
 		}
 	}
-	if len(toConfirm) == 0 || yes {
+	if len(toConfirm) == 0 {
 		return nil
 	}
 	if isTerminal(a.In) && isTerminal(a.Err) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
@@ -118,10 +117,10 @@ func awaitGroup(ctx context.Context, o *output, c *client.Client, g *api.DeployG
 	}
 	end := w.group
 	if end.State == api.DeploySucceeded {
-		return o.show(end, func() {
+		return errors.Join(o.show(end, func() {
 			o.printf("Group %s %s: %s, in %s.\n", end.ID, o.state(outcomePhrase(string(end.State))),
 				english.Count(len(end.Members), "job"), o.elapsed(&end.CreatedAt, end.EndedAt))
-		})
+		}), checkUnchangedMembers(ctx, o, c, end))
 	}
 	if err := o.show(end, nil); err != nil {
 		return err
@@ -238,17 +237,21 @@ func (w *groupWatch) printLine(text string) {
 	}
 }
 
-func deployGroup(
-	ctx context.Context, o *output, c *client.Client, jobs []config.Job, notes api.DeployNotes, f deployFlags,
-) error {
-	r := api.DeployGroupRequest{DeployNotes: notes, Replace: f.supersede}
+func (d *submission) deployGroup(ctx context.Context) error {
+	o, c, f, jobs := d.output, d.client, d.flags, d.manifest.Jobs
+	r := api.DeployGroupRequest{DeployNotes: d.notes, Replace: f.supersede}
 	for _, j := range jobs {
 		r.Specs = append(r.Specs, j.Spec)
 	}
-	w, err := c.StartGroup(ctx, &r, client.WriteOptions{IdempotencyKey: f.key})
+	var w *api.WrittenGroup
+	err := d.send(ctx, func(pools map[string]api.PoolRequest) (err error) {
+		r.Pools = pools
+		w, err = c.StartGroup(ctx, &r, client.WriteOptions{IdempotencyKey: f.key})
+		return err
+	})
 	switch {
 	case err != nil:
-		return explainDeployConflict(o, err, "--replace")
+		return err
 	case w.State.Over() && (!w.Changed || f.wait.detached()):
 		same := fmt.Sprintf("Nothing to change: the %d jobs already have these specs.", len(jobs))
 		return errors.Join(o.printResult(w, w.Changed, w.Warnings, same, same),
@@ -259,8 +262,5 @@ func deployGroup(
 		return o.printResult(w, w.Changed, w.Warnings, message, message)
 	}
 	o.warn(w.Warnings...)
-	if err := awaitGroup(ctx, o, c, &w.DeployGroup, f.wait.timeout); err != nil {
-		return err
-	}
-	return checkUnchangedMembers(ctx, o, c, &w.DeployGroup)
+	return awaitGroup(ctx, o, c, &w.DeployGroup, f.wait.timeout)
 }

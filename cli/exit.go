@@ -192,7 +192,6 @@ func explainError(err error) string {
 		// Users who wrote a file or flags do not know the paths in a request.
 		text = strings.ReplaceAll(text, "\n  body.", "\n  ")
 		text = strings.ReplaceAll(text, "\n  query.", "\n  ")
-		text = strings.ReplaceAll(text, "repeat this with force", "repeat this with --force")
 	}
 	return text
 }

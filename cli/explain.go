@@ -170,7 +170,7 @@ func printExplanation(o *output, e *explanation) {
 	if j.Kind == api.KindService {
 		summary = ", " + summarizeTasks(*j)
 	}
-	printLine("%s is %s%s.", o.paint(bold, j.Job), o.state(j.State), summary)
+	printLine("%s %s%s.", o.paint(bold, j.Job), jobStatusPhrase(o, j.Status()), summary)
 	printJobSources(o, e.Sources)
 	for _, c := range slices.Sorted(maps.Keys(e.Containerizers)) {
 		printLine("%s the %s containerizer.", english.Plural(e.Containerizers[c], "task uses", "tasks use"), c)

@@ -3,6 +3,7 @@ package cli
 import (
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -38,14 +39,6 @@ func (f *fileFlags) add(c *cobra.Command) {
 // paths returns the job files on a command line.
 func (f *fileFlags) paths(args []string) []string { return append(slices.Clone(args), f.flagPaths...) }
 
-// requireOne is a cobra argument validator that requires exactly one job file.
-func (f *fileFlags) requireOne(_ *cobra.Command, args []string) error {
-	if n := len(f.paths(args)); n != 1 {
-		return usageErrorf("takes one job file, not %d", n)
-	}
-	return nil
-}
-
 // requireAny is a cobra argument validator that requires at least one job file.
 func (f *fileFlags) requireAny(_ *cobra.Command, args []string) error {
 	if len(f.paths(args)) == 0 {
@@ -70,14 +63,14 @@ func readManifest(o *output, paths []string, options config.Options) (*config.Ma
 	return m, nil
 }
 
-// readSelection reads a file or directory. With names, it keeps only those jobs and the pools that they use.
-func (f *fileFlags) readSelection(a *app, path string, names []string) (*config.Manifest, error) {
-	m, err := readManifest(a.output, []string{path}, f.options(a.In))
+// readSelection reads files and directories. With names, it keeps only those jobs and the pools that they use.
+func (f *fileFlags) readSelection(a *app, paths, names []string) (*config.Manifest, error) {
+	m, err := readManifest(a.output, paths, f.options(a.In))
 	switch {
 	case err != nil:
 		return nil, err
 	case len(m.Jobs)+len(m.Pools) == 0:
-		return nil, usageErrorf("%s has no job or pool in stage %q", path, f.stage)
+		return nil, usageErrorf("%s has no job or pool in stage %q", strings.Join(paths, ", "), f.stage)
 	case len(names) == 0:
 		return m, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -34,7 +35,7 @@ func jobsCommand(a *app) *cobra.Command {
 			f.Kind = api.Kind(kind)
 			var jobs []api.Job
 			if len(args) > 0 {
-				jobs, err = namedJobs(cmd.Context(), c, args)
+				jobs, err = namedJobs(cmd.Context(), c, args, f)
 			} else {
 				jobs, err = listJobs(cmd.Context(), c, f)
 			}
@@ -55,8 +56,7 @@ func jobsCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&kind, "kind", "", "only service, cron or batch jobs, or workflows: workflow")
 	c.Flags().StringVar(&f.Workflow, "workflow", "",
 		"the jobs for the tasks of this workflow, which are not listed otherwise")
-	c.Flags().StringVar(&f.State, "state", "",
-		"only jobs that are running, deploying, waiting, paused, removing or idle")
+	c.Flags().StringVar(&f.Status, "state", "", "only jobs in this state: "+strings.Join(api.JobStatuses(), ", "))
 	c.Flags().BoolVar(&f.Attention, "attention", false,
 		"only jobs that need attention, such as after a failed run or deploy")
 	c.Flags().StringArrayVarP(&f.Labels, "label", "l", nil,
@@ -70,8 +70,8 @@ func withoutTaskJobs(jobs []api.Job) []api.Job {
 	return slices.DeleteFunc(slices.Clone(jobs), func(j api.Job) bool { return j.Workflow != "" })
 }
 
-// namedJobs returns the given jobs.
-func namedJobs(ctx context.Context, c *client.Client, names []string) ([]api.Job, error) {
+// namedJobs returns the given jobs that match a filter.
+func namedJobs(ctx context.Context, c *client.Client, names []string, f client.JobFilter) ([]api.Job, error) {
 	jobs := make([]api.Job, 0, len(names))
 	for _, name := range names {
 		if err := checkJob(name); err != nil {
@@ -83,7 +83,13 @@ func namedJobs(ctx context.Context, c *client.Client, names []string) ([]api.Job
 		}
 		jobs = append(jobs, *j)
 	}
-	return jobs, nil
+	if reflect.ValueOf(f).IsZero() {
+		return jobs, nil
+	}
+	matching, err := listJobs(ctx, c, f)
+	return slices.DeleteFunc(jobs, func(j api.Job) bool {
+		return !slices.ContainsFunc(matching, func(m api.Job) bool { return m.Job == j.Job })
+	}), err
 }
 
 // listJobs returns all jobs that match. Any scheduler can serve the list, but only the leader knows why tasks are
@@ -93,6 +99,10 @@ func listJobs(ctx context.Context, c *client.Client, f client.JobFilter) ([]api.
 		f.Cursor = cursor
 		return c.Jobs(ctx, f)
 	})
+	if slices.Contains(api.JobStatuses(), f.Status) && rejectsField(err, "query.status") {
+		f.State, f.Status = f.Status, ""
+		return listJobs(ctx, c, f)
+	}
 	if err != nil || !slices.ContainsFunc(jobs, func(j api.Job) bool { return len(j.Pending) > 0 }) {
 		return jobs, err
 	}
@@ -158,6 +168,19 @@ func printJobs(o *output, jobs []api.Job) {
 		})
 }
 
+// jobStatusPhrase returns a verb phrase for the status of a job, such as "is running".
+func jobStatusPhrase(o *output, status string) string {
+	switch status {
+	case "succeeded", "failed":
+		return "has " + o.state(status)
+	case "missed":
+		return "has " + o.state(status) + " a run"
+	case "cancelled":
+		return "was " + o.state(status)
+	}
+	return "is " + o.state(status)
+}
+
 // summarizeTasks summarizes a job's tasks.
 func summarizeTasks(j api.Job) string {
 	if j.Kind == api.KindService {
@@ -219,7 +242,7 @@ func jobNote(o *output, j api.Job) string {
 	case len(j.Pending) > 0:
 		return j.Pending[0].Summary
 	case j.Tasks.Failing > 0:
-		return fmt.Sprintf("%d keeps failing: `perigee explain %s`", j.Tasks.Failing, j.Job)
+		return english.Plural(j.Tasks.Failing, "task keeps", "tasks keep") + " failing: `perigee explain " + j.Job + "`"
 	case j.Tasks.Unconfirmed > 0:
 		return fmt.Sprintf("an agent has not returned to the new Mesos master: `perigee explain %s`", j.Job)
 	case len(j.Attention) > 0:

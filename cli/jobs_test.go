@@ -23,5 +23,5 @@ func TestJobs_ReportCrashLoop(t *testing.T) {
 	}
 	code, out, errs := newFakeAPI(t, map[string]any{"GET /v1/jobs": api.Page[api.Job]{Items: jobs}}).run("jobs")
 	require.Zero(t, code, errs)
-	require.Contains(t, out, "1 keeps failing: `perigee explain web/prod/shop`\n")
+	require.Contains(t, out, "1 task keeps failing: `perigee explain web/prod/shop`\n")
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -219,9 +218,8 @@ func (a *app) authenticate(ctx context.Context, c *contexts.Context, oidc *api.L
 	}
 	caller, err := signedIn.Caller(ctx)
 	if isUnauthorized(err) {
-		reason, _, _ := strings.Cut(err.Error(), ": send one as") // advice for HTTP clients
 		return &exitError{code: codeRejected, err: fmt.Errorf("%s rejected the sign-in: %s\n"+
-			"Check that the credentials are for this cluster, or ask an admin for a token", c, reason)}
+			"Check that the credentials are for this cluster, or ask an admin for a token", c, err)}
 	}
 	if err != nil {
 		return err

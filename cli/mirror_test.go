@@ -18,7 +18,11 @@ import (
 
 func TestMirror_TimeoutEndsTheWaitForACopy(t *testing.T) {
 	t.Parallel()
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/whoami" {
+			_ = json.NewEncoder(w).Encode(api.Caller{})
+			return
+		}
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_ = json.NewEncoder(w).Encode(api.Problem{Detail: "still copying", Copying: []api.CopyProgress{

@@ -26,7 +26,7 @@ func hidden(commands ...*cobra.Command) []*cobra.Command {
 }
 
 // preferJobFile keeps `perigee deploy list` deploying a file or directory named list, and likewise for show. The verbs
-// need a job after them, so no valid command line has both meanings.
+// need a job after them, so this applies only to a single file.
 func preferJobFile(root *cobra.Command, args []string) {
 	found, _, err := root.Find(args)
 	if err != nil || !found.HasParent() || found.Parent().CommandPath() != "perigee deploy" {
@@ -37,7 +37,10 @@ func preferJobFile(root *cobra.Command, args []string) {
 	deploy, _, _ := scratch.Find([]string{"deploy"})
 	deploy.RemoveCommand(deploy.Commands()...)
 	_, rest, _ := scratch.Find(args)
-	if deploy.ParseFlags(rest) != nil || deploy.ValidateArgs(deploy.Flags().Args()) != nil {
+	if deploy.ParseFlags(rest) != nil {
+		return
+	}
+	if files, _ := deploy.Flags().GetStringArray("file"); len(files)+deploy.Flags().NArg() != 1 {
 		return
 	}
 	_, err = os.Lstat(found.Name())

@@ -23,7 +23,7 @@ func planCommand(a *app) *cobra.Command {
 	var f fileFlags
 	var names []string
 	c := &cobra.Command{
-		Use: "plan FILE", Short: "Show what a deploy would change", Args: f.requireOne,
+		Use: "plan FILE...", Short: "Show what a deploy would change", Args: f.requireAny,
 		Long: `Compares the jobs of a file with what is deployed: which fields differ, which instances
 would restart and in which order, and whether the cluster has capacity for them now. It
 changes nothing.
@@ -32,7 +32,7 @@ Exit status: 0 if there is nothing to change, 7 if there is, 3 if the file is no
 		Example:           "  perigee plan checkout.yaml --stage prod --set githash=9f86d08",
 		ValidArgsFunction: completeFiles,
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			m, err := f.readSelection(a, f.paths(args)[0], names)
+			m, err := f.readSelection(a, f.paths(args), names)
 			if err != nil {
 				return err
 			}

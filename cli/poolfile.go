@@ -21,8 +21,8 @@ func (p poolChange) differs() bool {
 	return p.old == nil || p.old.Slots != p.Slots || !slices.Equal(p.old.Stages, p.Stages)
 }
 
-func (p poolChange) affectsProduction() bool {
-	return p.old != nil && p.differs() && (p.old.Allows("prod") || p.old.Allows("production"))
+func (p poolChange) affects(stages []string) bool {
+	return p.old != nil && p.differs() && slices.ContainsFunc(stages, p.old.Allows)
 }
 
 // planPools compares declared pools with those of the cluster.
@@ -68,27 +68,21 @@ func printPoolPlans(w io.Writer, changes []poolChange) {
 	}
 }
 
-// checkDeployable returns the error that a deploy of the jobs would get once the pools are set.
-func checkDeployable(ctx context.Context, c *client.Client, m *config.Manifest, replace bool) error {
-	plans, err := fetchPlans(ctx, c, m)
-	for _, p := range plans {
-		if p.Problem != nil && (!replace || p.Problem.Deploy == nil) {
-			return p.Problem
-		}
-	}
-	return err
-}
-
 // setPools sets the pools that differ. It skips unchanged pools, so that deploying the file needs no permission to set
 // them.
-func setPools(ctx context.Context, o *output, c *client.Client, changes []poolChange) error {
+func setPools(ctx context.Context, c *client.Client, changes []poolChange) error {
 	for _, p := range changes {
 		if p.differs() {
 			if _, err := c.SetPool(ctx, p.Name, p.Request(), client.WriteOptions{}); err != nil {
 				return err
 			}
 		}
-		fmt.Fprintf(poolOutput(o), "Pool %s has %s.\n", p.Name, p.Describe())
 	}
 	return nil
+}
+
+func printPoolSettings(o *output, changes []poolChange) {
+	for _, p := range changes {
+		fmt.Fprintf(poolOutput(o), "Pool %s has %s.\n", p.Name, p.Describe())
+	}
 }

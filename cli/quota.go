@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -126,13 +127,19 @@ exceed the quota are rejected, and runs wait until the team uses less.`,
 				return usageErrorf(
 					"name a limit, such as --production cpus=40, or a --weight; `perigee quota remove` lifts the quota")
 			}
-			productionLimits, err := parseAllowance("--production", production)
+			var r api.QuotaRequest
+			var err error
+			if isSet("production") {
+				r.Production, err = parseAllowance("--production", production)
+			}
+			if isSet("other") && err == nil {
+				r.Other, err = parseAllowance("--other", other)
+			}
 			if err != nil {
 				return err
 			}
-			otherLimits, err := parseAllowance("--other", other)
-			if err != nil {
-				return err
+			if isSet("weight") {
+				r.Weight = cmp.Or(weight, 1)
 			}
 			current, err := c.Quota(cmd.Context(), args[0])
 			unknown := isNotFound(err)
@@ -141,17 +148,10 @@ exceed the quota are rejected, and runs wait until the team uses less.`,
 			} else if err != nil {
 				return err
 			}
-			r := api.QuotaRequest{Production: current.Production, Other: current.Other, Weight: current.Weight}
-			if isSet("production") {
-				r.Production = productionLimits
+			changed, err := c.UpdateQuota(cmd.Context(), args[0], r, client.WriteOptions{})
+			if lacksRoute(err) {
+				changed, err = c.SetQuota(cmd.Context(), args[0], mergeQuota(current, r), client.WriteOptions{})
 			}
-			if isSet("other") {
-				r.Other = otherLimits
-			}
-			if isSet("weight") {
-				r.Weight = weight
-			}
-			changed, err := c.SetQuota(cmd.Context(), args[0], r, client.WriteOptions{})
 			if err != nil {
 				return err
 			}
@@ -170,16 +170,16 @@ exceed the quota are rejected, and runs wait until the team uses less.`,
 	return c
 }
 
-// parseAllowance parses the limits in a flag. It returns nil if there are none.
+// parseAllowance parses the limits in a flag.
 func parseAllowance(flag, text string) (*api.Allowance, error) {
 	if text == "none" {
-		return nil, nil
+		text = ""
 	}
 	limits, err := api.ParseAllowance(text)
 	if err != nil {
 		return nil, usageErrorf("%s: %v", flag, err)
 	}
-	return limits, nil
+	return cmp.Or(limits, &api.Allowance{}), nil
 }
 
 func quotaRemoveCommand(a *app) *cobra.Command {

@@ -266,7 +266,7 @@ func (v *rolloutView) waitReason() string {
 	r := v.deploy.Rollout
 	switch r.Phase {
 	case api.PhaseMoving, api.PhaseReturning:
-		if !strings.Contains(r.Waits, ": ") {
+		if r.Routine {
 			return ""
 		}
 	case api.PhaseBaking, api.PhasePromotion, api.PhaseKeeping:

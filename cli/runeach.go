@@ -131,11 +131,8 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 		run.Group, f.timeout)
 }
 
-// How the API refers to a run of a request: by index in a location, and by number in a detail.
-var (
-	runLocation = regexp.MustCompile(`^(?:body\.)?runs\[(\d+)\]\.?`)
-	runDetail   = regexp.MustCompile(`^run (\d+) of \d+ for \S+: `)
-)
+// runLocation matches the location of a run in a request.
+var runLocation = regexp.MustCompile(`^(?:body\.)?runs\[(\d+)\]\.?`)
 
 // locateRows rewrites an API error to name lines of the file. started is the number of rows that earlier requests had
 // submitted successfully.
@@ -145,17 +142,17 @@ func locateRows(err error, rows []eachRow, started int) error {
 		return err
 	}
 	pending := rows[min(started, len(rows)-1):]
-	locate := func(text string, reference *regexp.Regexp, base int) string {
-		if match := reference.FindStringSubmatch(text); match != nil {
-			if n, err := strconv.Atoi(match[1]); err == nil && n >= base && n-base < len(pending) {
-				return joinNonEmpty(": ", pending[n-base].source, text[len(match[0]):])
+	locate := func(text string) string {
+		if match := runLocation.FindStringSubmatch(text); match != nil {
+			if n, err := strconv.Atoi(match[1]); err == nil && n < len(pending) {
+				return joinNonEmpty(": ", pending[n].source, text[len(match[0]):])
 			}
 		}
 		return text
 	}
-	problem.Detail = locate(locate(problem.Detail, runLocation, 0), runDetail, 1)
+	problem.Detail = locate(problem.Detail)
 	for i, field := range problem.Errors {
-		problem.Errors[i].Location = locate(field.Location, runLocation, 0)
+		problem.Errors[i].Location = locate(field.Location)
 	}
 	if started > 0 {
 		problem.Detail = fmt.Sprintf("%d of %d runs were started, but none from %s on: %s",

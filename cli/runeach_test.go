@@ -26,7 +26,7 @@ func TestEach_ErrorsNameTheLine(t *testing.T) {
 			"invalid\n  stdin:5: parameters.n: no number"},
 		{"n=-", "1\n2\n3\nx\n", 2, fmt.Errorf("second request: %w", invalid("runs[1]")),
 			"2 of 4 runs were started, but none from stdin:3 on: invalid\n  stdin:4: no number"},
-		{"-", "n\n1\n2\n", 0, &api.Problem{Detail: "run 2 of 2 for a/b/c: too large"}, "stdin:3: too large"},
+		{"-", "n\n1\n2\n", 0, invalid("body.runs[1]"), "invalid\n  stdin:3: no number"},
 		{"n=-", "1\n", 0, invalid("runs[7]"), "invalid\n  runs[7]: no number"},
 	} {
 		rows, err := readEach(test.from, strings.NewReader(test.input))

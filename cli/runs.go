@@ -121,8 +121,11 @@ func printRuns(o *output, runs []api.Run, emptyMsg string) {
 		if r.Part != nil && r.Part.Item > 0 {
 			note = joinNonEmpty(": ", r.Part.Label(), note)
 		}
-		row := []string{r.ID, o.state(r.State), fmt.Sprint(r.Deploy), fmt.Sprint(r.Attempts),
-			o.ago(r.CreatedAt) + " ago",
+		began := ""
+		if r.StartedAt != nil {
+			began = o.ago(*r.StartedAt) + " ago"
+		}
+		row := []string{r.ID, o.state(r.State), fmt.Sprint(r.Deploy), fmt.Sprint(r.Attempts), began,
 			o.elapsed(r.StartedAt, r.EndedAt), r.RequestedBy, note}
 		if intervals {
 			row[3] = intervalLabel(r.Interval)

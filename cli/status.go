@@ -203,8 +203,10 @@ func taskSortKey(t *api.Task) string {
 
 func printStatus(o *output, s *jobStatus) {
 	j := s.Job
-	summary := []string{string(j.Kind), o.state(j.State)}
-	if r := j.LastResult; r != nil {
+	summary := []string{string(j.Kind), o.state(j.Status())}
+	if r := j.LastResult; r != nil && r.State == j.Status() {
+		summary[1] += " " + o.ago(r.EndedAt) + " ago"
+	} else if r != nil {
 		summary = append(summary, fmt.Sprintf("last result: %s %s ago", o.state(r.State), o.ago(r.EndedAt)))
 	}
 	if j.Kind == api.KindService {

@@ -208,7 +208,11 @@ func restartEffect(ctx context.Context, o *output, c *client.Client, w *api.Writ
 	case t.State == "pending":
 		return ": its task starts without further delay"
 	}
-	if j, err := c.Job(ctx, t.Job); err == nil && j.StopWait != "" {
+	j, err := c.Job(ctx, t.Job)
+	if err != nil {
+		return ""
+	}
+	if j.StopWait != "" || j.Spec != nil && j.Spec.Update != nil && j.Spec.Update.StopFirst {
 		return ": its task has to stop first, and waits for that. `perigee explain " + t.Job + "` says why"
 	}
 	return ": its task stops once the new one is ready, or first if there is no room for both"

@@ -33,7 +33,11 @@ func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
 	} else {
 		o.printf("%s: %s\n", formatAgentCounts(s.Agents), formatCapacity(s.Resources))
 	}
-	o.println(jobsByState(s.Jobs))
+	states := s.Statuses
+	if states == nil { // an older scheduler
+		states = s.Jobs
+	}
+	o.println(jobsByState(states))
 	if tasks := formatCounts(s.Tasks, false); tasks != "" {
 		o.println("tasks: " + tasks)
 	}
