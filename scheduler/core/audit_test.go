@@ -116,7 +116,7 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 	require.Equal(t, "web", e.Audit.Team)
 	require.Equal(t, ` {"other":"4 CPUs","weight":1}`, change)
 	_, change = a.audited(RemoveQuota{Team: "web"})
-	require.Equal(t, `{"other":"4 CPUs"} `, change)
+	require.Equal(t, `{"other":"4 CPUs","weight":1} `, change)
 	e, _ = a.audited(ResumeWork{Kinds: []api.Work{api.WorkDeploys}})
 	require.Equal(t, "deploys", e.Object)
 
