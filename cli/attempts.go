@@ -209,7 +209,7 @@ func (r *logReader) hasLog(ctx context.Context, t *api.Task) (bool, error) {
 	if t.Host == "" || t.RunningAt != nil {
 		return t.Host != "", nil
 	}
-	log, err := r.client.ReadLog(ctx, t.ID, client.LogOptions{Stream: r.stream})
+	log, err := r.client.ReadLog(ctx, t.ID, client.LogOptions{Stream: r.streams[0]})
 	var p *api.Problem
 	if errors.As(err, &p) && (p.Status == http.StatusNotFound || p.Status == http.StatusConflict) {
 		return false, nil

@@ -31,20 +31,20 @@ func TestLogs_ShowNewestAttemptWithOutput(t *testing.T) {
 		"GET /v1/tasks/t-0/log":       `{"place":"5","line":"zero"}` + "\n",
 		"GET /v1/tasks/t-1/log":       `{"place":"4","line":"one"}` + "\n",
 	})
-	code, out, errs := r.run("logs", "web/devel/hello")
+	code, out, errs := r.run("logs", "--stdout", "web/devel/hello")
 	require.Zero(t, code, errs)
 	require.Equal(t, "0 │ zero\n1 │ one\n", out)
 	require.Regexp(t, `^web/devel/hello/1: this is the output of task t-1, which failed .* ago: exited with status 3
 the next attempt, task t-2, has written nothing yet: it starts in .*
 web/devel/hello/2 has written nothing yet: it is pending; .perigee explain web/devel/hello. shows why\n$`, errs)
 
-	code, out, errs = r.run("logs", "web/devel/hello/1", "--previous")
+	code, out, errs = r.run("logs", "--stdout", "web/devel/hello/1", "--previous")
 	require.Zero(t, code, errs)
 	require.Equal(t, "one\n", out)
-	code, _, errs = r.run("logs", "web/devel/hello/2")
+	code, _, errs = r.run("logs", "--stdout", "web/devel/hello/2")
 	require.Equal(t, codeNotFound, code)
 	require.Contains(t, errs, "perigee explain")
-	code, _, errs = r.run("logs", "web/devel/hello/0", "--previous")
+	code, _, errs = r.run("logs", "--stdout", "web/devel/hello/0", "--previous")
 	require.Equal(t, codeNotFound, code)
 	require.Contains(t, errs, "no finished attempt")
 
@@ -53,7 +53,7 @@ web/devel/hello/2 has written nothing yet: it is pending; .perigee explain web/d
 	old.EndedAt = &now
 	r.responses["GET /v1/history/tasks"] = api.HistoryPage[api.Task]{Items: []api.Task{failed, old}}
 	r.responses["GET /v1/tasks/t-9/log"] = `{"place":"5","line":"nine"}` + "\n"
-	code, out, errs = r.run("logs", "web/devel/hello/0", "--previous")
+	code, out, errs = r.run("logs", "--stdout", "web/devel/hello/0", "--previous")
 	require.Zero(t, code, errs)
 	require.Equal(t, "nine\n", out)
 }

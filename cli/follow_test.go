@@ -65,7 +65,7 @@ func TestLogs_FollowOutlivesSchedulers(t *testing.T) {
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)
 	var out, errs bytes.Buffer
-	code := Run(t.Context(), []string{"logs", "-f", "x-1"},
+	code := Run(t.Context(), []string{"logs", "--stdout", "-f", "x-1"},
 		Streams{In: strings.NewReader(""), Out: &out, Err: &errs, Environ: []string{"PERIGEE_API=" + s.URL}})
 	require.Zero(t, code, errs.String())
 	require.Equal(t, "one\ntwo\n", out.String())
@@ -96,7 +96,7 @@ func TestLogs_AreAStream(t *testing.T) {
 	var errs bytes.Buffer
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	code := Run(ctx, []string{"logs", "-n", "-1", "x-1"},
+	code := Run(ctx, []string{"logs", "--stdout", "-n", "-1", "x-1"},
 		Streams{In: strings.NewReader(""), Out: out, Err: &errs, Environ: []string{"PERIGEE_API=" + s.URL}})
 	require.NoError(t, out.Close())
 	require.Zero(t, code, errs.String())

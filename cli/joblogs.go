@@ -1,12 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -22,7 +21,7 @@ type jobLogReader struct {
 	quiet      bool // whether to omit the notes that a task has started or ended
 	options    client.JobLogOptions
 	positions  map[string]string     // where to continue the logs of tasks, by TASK:STREAM
-	writers    map[string]*logWriter // by task
+	writers    map[string]*logWriter // by TASK:STREAM
 }
 
 // jobReader returns a reader for the selected lines, in the order in which they were written.
@@ -32,7 +31,10 @@ func (r *logReader) jobReader(t target, o client.JobLogOptions) *jobLogReader {
 	} else if t.isRun() {
 		o.Runs = []string{t.rest}
 	}
-	o.Stream, o.Process = r.stream, r.process
+	o.Process = r.process
+	if len(r.streams) == 1 {
+		o.Stream = r.streams[0]
+	}
 	return &jobLogReader{
 		logReader:  r,
 		job:        t.job,
@@ -58,21 +60,22 @@ func (r *logReader) followJob(ctx context.Context, t target) error {
 			return err
 		}
 		for k := range a {
-			j.positions[a[k].ID+":"+r.stream] = "0"
-			if a[k].EndedAt != nil {
-				delete(j.positions, a[k].ID+":"+r.stream)
+			if a[k].EndedAt == nil {
+				j.startAt(a[k].ID, "0")
 			}
 			if next := a[k].CreatedAt.Add(time.Millisecond); i+k == 0 || next.After(j.options.From) {
 				j.options.From = next
 			}
 		}
-		if pos := "-" + strconv.Itoa(r.lines); r.lines >= 0 {
-			j.positions[shown.ID+":"+r.stream] = pos
-		} else {
-			j.positions[shown.ID+":"+r.stream] = "0"
-		}
+		j.startAt(shown.ID, r.firstPosition())
 	}
 	return j.read(ctx)
+}
+
+func (j *jobLogReader) startAt(task, position string) {
+	for _, stream := range j.streams {
+		j.positions[task+":"+stream] = position
+	}
 }
 
 // read prints the log until it ends.
@@ -94,8 +97,8 @@ func (j *jobLogReader) print(ctx context.Context) error {
 		return err
 	}
 	return copyLines(j.Out, log, j.add, func(out []byte) []byte {
-		for _, task := range slices.Sorted(maps.Keys(j.writers)) {
-			out = j.writers[task].flush(out)
+		for _, key := range slices.Sorted(maps.Keys(j.writers)) {
+			out = j.route(out, j.writers[key], nil)
 		}
 		return out
 	})
@@ -108,29 +111,32 @@ func (j *jobLogReader) add(out []byte, l *api.JobLogLine) []byte {
 		name = fmt.Sprintf("%s/%d", j.job, *l.Instance)
 	}
 	if l.Note != "" {
-		aboutTask := strings.HasPrefix(l.Note, "task "+l.Task+" ") // and not about logs that cannot be read
-		if !j.isJSON() && (!j.quiet || !aboutTask) {
+		if !j.isJSON() && (!j.quiet || !l.Lifecycle) {
 			fmt.Fprintln(j.Err, j.paint(dim, plain.Line(name+": "+l.Note)))
 		}
 		if l.Ended { // after a reconnect, do not read this log again
-			if w := j.writers[l.Task]; w != nil {
-				out = w.flush(out)
+			for _, stream := range j.streams {
+				key := l.Task + ":" + stream
+				if w := j.writers[key]; w != nil {
+					out = j.route(out, w, nil)
+				}
+				delete(j.writers, key)
+				delete(j.positions, key)
 			}
-			delete(j.writers, l.Task)
-			delete(j.positions, l.Task+":"+j.stream)
 			if next := l.Time.Add(time.Millisecond); next.After(j.options.From) {
 				j.options.From = next
 			}
-		} else if l.Task != "" && j.positions[l.Task+":"+j.stream] == "" {
-			j.positions[l.Task+":"+j.stream] = "0"
+		} else if l.Task != "" {
+			for _, stream := range j.streams {
+				j.positions[l.Task+":"+stream] = cmp.Or(j.positions[l.Task+":"+stream], "0")
+			}
 		}
 		return out
 	}
-	w := j.writers[l.Task]
-	if w == nil {
-		w = j.writer(l.Task, name, j.withPrefix)
-		j.writers[l.Task] = w
+	key := l.Task + ":" + l.Stream
+	if j.writers[key] == nil {
+		j.writers[key] = j.streamWriter(j.writer(l.Task, name, j.withPrefix), l.Stream)
 	}
-	j.positions[l.Task+":"+l.Stream] = l.Place
-	return w.add(out, &l.LogLine)
+	j.positions[key] = l.Place
+	return j.route(out, j.writers[key], &l.LogLine)
 }

@@ -68,7 +68,8 @@ func TestLogs_FollowAJobOutlivesSchedulers(t *testing.T) {
 		after = append(after, q.Get("after")+" "+q.Get("from"))
 	}
 	require.Equal(t, []string{
-		"t-0:stdout:-7,t-1:stdout:-7 2026-11-21T11:00:00.001Z", "t-1:stdout:4,t-2:stdout:0 2026-11-21T12:00:01.001Z",
+		"t-0:stderr:-7,t-0:stdout:-7,t-1:stderr:-7,t-1:stdout:-7 2026-11-21T11:00:00.001Z",
+		"t-1:stderr:-7,t-1:stdout:4,t-2:stderr:0,t-2:stdout:0 2026-11-21T12:00:01.001Z",
 	}, after)
 }
 
@@ -92,8 +93,8 @@ func TestLogs_FollowAnInstance(t *testing.T) {
 			},
 		},
 		"GET " + helloPath + "/log": `{"task":"t-0","instance":0,"stream":"stdout","place":"4","line":"one"}
-{"time":"2026-11-21T12:00:01Z","task":"t-0","instance":0,"note":"task t-0 ended: killed","ended":true}
-{"time":"2026-11-21T12:00:02Z","task":"t-1","instance":0,"note":"task t-1 started on a1"}
+{"time":"2026-11-21T12:00:01Z","task":"t-0","instance":0,"lifecycle":true,"note":"task t-0 ended: killed","ended":true}
+{"time":"2026-11-21T12:00:02Z","task":"t-1","instance":0,"lifecycle":true,"note":"task t-1 started on a1"}
 {"time":"2026-11-21T12:00:02Z","task":"t-1","instance":0,"note":"a1 does not answer: what its tasks wrote is missing here"}
 {"task":"t-1","instance":0,"stream":"stdout","place":"4","line":"two"}
 `})

@@ -15,16 +15,16 @@ import (
 )
 
 func logsCommand(a *app) *cobra.Command {
-	var stderr, follow, previous bool
+	var stdout, stderr, follow, previous bool
 	var lines int
 	var grep, since, process string
 	c := &cobra.Command{
 		Use: "logs JOB[/INSTANCE|/RUN]|TASK", Short: "Show the output of tasks", Args: cobra.ExactArgs(1),
-		Long: `Shows the last lines that tasks wrote to stdout. For a service, these are the tasks of all
-instances, with the instance in front of each line; for a cron or batch job, the latest
-run. If the newest attempt has written nothing yet, because it waits to start or is
-fetching its artifacts, you see the attempt before it, and a note on stderr. --previous
-shows the last finished attempt, even if a new one is running.
+		Long: `Shows the last lines that tasks wrote, on the stream that they wrote them to. For a service,
+these are the tasks of all instances, with the instance in front of each line; for a cron or
+batch job, the latest run. If the newest attempt has written nothing yet, because it waits to
+start or is fetching its artifacts, you see the attempt before it, and a note on stderr.
+--previous shows the last finished attempt, even if a new one is running.
 
 For a workflow, JOB/RUN/TASK shows a task, and 'JOB/RUN/TASK[ITEM]' an item of a mapped
 task, by default the first that failed. JOB/RUN shows what has failed, or else every task.
@@ -69,15 +69,12 @@ or run, the task and the line.`,
 			r := &logReader{
 				output:   a.output,
 				client:   c,
-				stream:   api.LogStdout,
 				process:  process,
 				lines:    max(lines, -1),
 				follow:   follow,
 				previous: previous,
 			}
-			if stderr {
-				r.stream = api.LogStderr
-			}
+			r.selectStreams(stdout, stderr, grep != "")
 			if t.job != "" && isWorkflow(cmd.Context(), c, t.job) {
 				if merged || previous {
 					return usageErrorf(
@@ -95,7 +92,8 @@ or run, the task and the line.`,
 			return r.run(cmd.Context(), t)
 		}),
 	}
-	c.Flags().BoolVar(&stderr, "stderr", false, "stderr instead of stdout")
+	c.Flags().BoolVar(&stdout, "stdout", false, "only stdout; with --stderr, both on stdout")
+	c.Flags().BoolVar(&stderr, "stderr", false, "only stderr, on stdout")
 	c.Flags().StringVar(&process, "process", "",
 		"output of the sidecar or hook with this name, not of the main process")
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "follow the output")
@@ -113,7 +111,8 @@ or run, the task and the line.`,
 type logReader struct {
 	*output
 	client   *client.Client
-	stream   string
+	streams  []string
+	splits   bool   // whether a task's stderr goes to our stderr
 	process  string // "" is the main one
 	lines    int    // number of existing lines to show; -1 for all
 	follow   bool
@@ -159,16 +158,11 @@ func (r *logReader) show(ctx context.Context, t target, a attempts, withPrefix b
 		}
 	}
 	w := r.writer(shown.ID, targetName(shown), withPrefix)
-	if r.follow {
-		return withReconnect(ctx, func() error { return r.print(ctx, w) })
-	}
-	if err := r.print(ctx, w); err != nil || w.pos != "" || r.lines == 0 || r.isJSON() {
+	found, err := r.printTask(ctx, w)
+	if err != nil || found || r.follow || r.lines == 0 || r.isJSON() {
 		return err
 	}
-	hint := fmt.Sprintf("%s: task %s has written nothing to %s", targetName(shown), shown.ID, r.stream)
-	if r.stream == api.LogStdout {
-		hint += "; --stderr shows what it wrote there"
-	}
+	hint := fmt.Sprintf("%s: task %s has written nothing to %s", targetName(shown), shown.ID, r.streamNames())
 	if len(a) > 1 && !r.previous {
 		hint += "; --previous shows the attempt before"
 	}
@@ -176,15 +170,15 @@ func (r *logReader) show(ctx context.Context, t target, a attempts, withPrefix b
 	return nil
 }
 
-// print prints the log of a task, or continues after the last line that was printed.
-func (r *logReader) print(ctx context.Context, w *logWriter) error {
+// print prints one stream of a task, or continues after the last line that was printed.
+func (r *logReader) print(ctx context.Context, w *logWriter, dst io.Writer) error {
 	log, err := r.client.ReadLog(ctx, w.task, client.LogOptions{
-		Stream: r.stream, Process: r.process, Lines: r.lines, After: w.pos, Follow: r.follow,
+		Stream: w.stream, Process: r.process, Lines: r.lines, After: w.pos, Follow: r.follow,
 	})
 	if err != nil {
 		return err
 	}
-	return copyLines(r.Out, log, func(out []byte, l *api.LogLine) []byte {
+	return copyLines(dst, log, func(out []byte, l *api.LogLine) []byte {
 		w.pos = l.Place
 		return w.add(out, l)
 	}, w.flush)

@@ -14,6 +14,7 @@ var prefixStyles = []textStyle{"36", "35", "33", "32", "34"}
 // logWriter formats the log lines of one task for output.
 type logWriter struct {
 	task   string
+	stream string
 	job    string
 	source string // instance or run
 	prefix string // prefix of each line
@@ -55,6 +56,7 @@ type logLine struct {
 	Instance *int   `json:"instance,omitempty"`
 	Run      string `json:"run,omitempty"`
 	Task     string `json:"task"`
+	Stream   string `json:"stream"`
 	Line     string `json:"line"`
 	Bytes    []byte `json:"bytes,omitempty"`
 	Partial  bool   `json:"partial,omitempty"`
@@ -111,7 +113,7 @@ func (w *logWriter) appendLine(out []byte, partial bool) []byte {
 }
 
 func (w *logWriter) appendObject(out []byte, l *logLine) []byte {
-	l.Job, l.Task = w.job, w.task
+	l.Job, l.Task, l.Stream = w.job, w.task, w.stream
 	if n, instance := (target{job: w.job, rest: w.source}).instance(); instance {
 		l.Instance = &n
 	} else {

@@ -210,10 +210,11 @@ func (r *runWatch) handleEvent(e *api.Event) {
 	}
 }
 
-// printLog follows the stdout of a run until it ends.
+// printLog follows the output of a run until it ends.
 func (r *runWatch) printLog(ctx context.Context, id string) {
 	run, err := r.client.Run(ctx, r.job, id)
-	logs := &logReader{output: r.output, client: r.client, stream: api.LogStdout, lines: -1, follow: true}
+	logs := &logReader{output: r.output, client: r.client, lines: -1, follow: true}
+	logs.selectStreams(false, false, false)
 	if err == nil && run.Task == "" && isWorkflow(ctx, r.client, r.job) {
 		err = logs.printWorkflow(ctx, &api.WorkflowRun{Run: *run})
 	} else if err == nil {

@@ -181,11 +181,11 @@ func (l *workflowLog) printRun(ctx context.Context, job, id string) error {
 	}
 	w := l.writer(run.Task, job+"/"+id, false)
 	w.prefix = l.linePrefix(plain.Line(run.Part.Label()))
-	switch err := l.print(ctx, w); {
+	switch found, err := l.printTask(ctx, w); {
 	case err != nil && ctx.Err() == nil:
 		l.warn(fmt.Sprintf("the log of %s cannot be read: %v", run.Part.Label(), err))
-	case w.pos == "" && run.State == "failed":
-		l.notice("%s has written nothing to %s: %s", run.Part.Label(), l.stream, run.Reason)
+	case !found && run.State == "failed":
+		l.notice("%s has written nothing to %s: %s", run.Part.Label(), l.streamNames(), run.Reason)
 	}
 	return ctx.Err()
 }
