@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"bufio"
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,8 +22,8 @@ func initCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "init [SOURCE]", Short: "Write a first job file", Args: cobra.MaximumNArgs(1),
 		Long: `Writes a commented job file, NAME.yaml, into the working directory. SOURCE is a directory (by
-default this one), a PEX file, or an image with its tag. A large directory is packed into
-NAME.tar.gz. Existing files are never overwritten.`,
+default this one), a PEX file, a Dockerfile, or an image with its tag. A large directory is packed
+into NAME.tar.gz. Existing files are never overwritten.`,
 		Example: "  perigee init\n" +
 			"  perigee init nginx:1.27 --job shop/devel/front\n" +
 			"  perigee init dist/api.pex --command './api.pex --port $PORT_HTTP'",
@@ -36,6 +39,13 @@ NAME.tar.gz. Existing files are never overwritten.`,
 			}
 			docker := cmp.Or(getenv(a.Environ, "DOCKER_CONFIG"), filepath.Join(getenv(a.Environ, "HOME"), ".docker"))
 			o.DockerConfig = filepath.Join(docker, "config.json")
+			if isTerminal(a.In) && isTerminal(a.Err) {
+				o.AskCommand = func() string {
+					fmt.Fprint(a.Err, "Which command starts the program? A server gets its port as $PORT.\n> ")
+					line, _ := bufio.NewReader(a.In).ReadString('\n') // without an answer, nothing is written
+					return strings.TrimSpace(line)
+				}
+			}
 			r, err := scaffold.Write(cmd.Context(), o)
 			if errors.Is(err, fs.ErrExist) {
 				return &exitError{code: codeConflict, err: err}
@@ -48,7 +58,7 @@ NAME.tar.gz. Existing files are never overwritten.`,
 	}
 	c.Flags().StringVar(&o.Job, "job", "", "name of the `JOB` (default demo/devel/ and the source's name)")
 	c.Flags().StringVar(&o.Kind, "kind", "", "service, batch or cron (default service if it uses a port, else batch)")
-	c.Flags().StringVar(&o.Command, "command", "", "shell command that starts the program (default a guess)")
+	c.Flags().StringVar(&o.Command, "command", "", "shell command that starts the program (default from its files)")
 	must(c.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(kinds, cobra.ShellCompDirectiveNoFileComp)))
 	return c
 }

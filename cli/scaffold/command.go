@@ -1,9 +1,9 @@
 package scaffold
 
 import (
+	"bytes"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,46 +15,42 @@ var (
 	entryPoints = []string{
 		"run.sh", "start.sh", "main.py", "app.py", "server.py", "__main__.py", "server.js", "index.html", "index.js",
 	}
-	interpreters    = map[string]string{".sh": "sh", ".py": "python3 -u", ".js": "node", ".rb": "ruby"}
-	procfileWeb     = lazyregexp.New(`(?m)^web:[ \t]*(\S.*)$`)
-	procfileProcess = lazyregexp.New(`(?m)^[\w-]+:`)
-	shebang         = lazyregexp.New(`^#![ \t]*(?:\S*/env[ \t]+(?:-S[ \t]*)?|\S*/)(\S+)(.*)`)
+	documents    = []string{"*.md", "*.txt", "*.csv", "LICENSE", "README"}
+	interpreters = map[string]string{".sh": "sh", ".py": "python3 -u", ".js": "node", ".rb": "ruby"}
+	shebang      = lazyregexp.New(`^#![ \t]*(?:\S*/env[ \t]+(?:-S[ \t]*)?|\S*/)(\S+)(.*)`)
 )
 
-// guessCommand sets the command that starts the program in a directory.
-func (d *draft) guessCommand(dir string) {
-	if d.indexOf("Dockerfile") >= 0 {
-		d.warnf("the Dockerfile is not used: to run its image, push that, and pass it to `perigee init`")
-	} else if d.indexOf("requirements.txt") >= 0 {
-		d.warnf("requirements.txt is not installed: to ship dependencies, build a PEX file or an image")
-	}
-	procfile, _ := os.ReadFile(filepath.Join(dir, "Procfile")) // most directories have none
-	if web := procfileWeb().FindSubmatch(procfile); web != nil {
-		d.Command = strings.TrimSpace(string(web[1]))
-		d.listen()
-		if len(procfileProcess().FindAll(procfile, 2)) > 1 {
-			d.warnf("only the Procfile's web process runs: give each other one its own job, with --job and --command")
-		}
+// findCommand sets the command that starts the program in a directory, if its files say which that is.
+func (d *draft) findCommand() {
+	if d.useProcfile() || d.usePackageJSON() || d.useDjango() || d.useGoModule() {
 		return
 	}
 	main, ok := d.findEntryPoint()
-	interpreter := interpreters[path.Ext(main.Name)]
+	interpreter, source := interpreters[path.Ext(main.Name)], d.read(main.Name)
 	switch {
 	case !ok:
-		d.Command = "ls -R"
-		d.warnf("found no main program, so the job only lists its files: set its command in %s", d.File)
 	case main.Name == "index.html":
 		// Serving the sandbox itself would publish the task's logs.
 		d.Prefix, d.Command = "www/", "python3 -u -m http.server --directory www $PORT_HTTP"
 	case interpreter == "":
 		d.Command = quoteShell("./" + main.Name)
+	case flaskApp().Match(source) && !portVariable().Match(source):
+		d.Command = "python3 -u -m flask --app " + quoteShell(main.Name) + " run --host 0.0.0.0 --port $PORT"
+		d.listenInDevelopment("Flask")
 	default:
-		source, _ := os.ReadFile(main.From) // validating or packing reports an unreadable file
 		d.Command = withShebang(interpreter, source) + " " + quoteShell(main.Name)
-		if portVariable().Match(source) {
-			d.listen()
-		}
+		d.findPort(source)
 	}
+}
+
+// read returns the text of one of the files, or nil. Validating or packing reports an unreadable one.
+func (d *draft) read(name string) []byte {
+	i := d.indexOf(name)
+	if i < 0 {
+		return nil
+	}
+	text, _ := os.ReadFile(d.Files[i].From)
+	return bytes.TrimPrefix(text, []byte("\uFEFF"))
 }
 
 // withShebang returns the interpreter and options of a script's #! line, or fallback without one. It drops the
@@ -74,7 +70,7 @@ func withShebang(fallback string, source []byte) string {
 	return strings.TrimSpace(program + string(m[2]))
 }
 
-// findEntryPoint returns the file with a usual name, or else the only program at the top of the directory.
+// findEntryPoint returns the file with a usual name, or else a program that only has documents beside it.
 func (d *draft) findEntryPoint() (file, bool) {
 	for _, name := range entryPoints {
 		if i := d.indexOf(name); i >= 0 {
@@ -82,9 +78,9 @@ func (d *draft) findEntryPoint() (file, bool) {
 		}
 	}
 	programs := slices.DeleteFunc(slices.Clone(d.Files), func(f file) bool {
-		return strings.Contains(f.Name, "/") || !f.IsExecutable && interpreters[path.Ext(f.Name)] == ""
+		return strings.Contains(f.Name, "/") || matchesAny(documents, f.Name)
 	})
-	if len(programs) != 1 {
+	if len(programs) != 1 || !programs[0].IsExecutable && interpreters[path.Ext(programs[0].Name)] == "" {
 		return file{}, false
 	}
 	return programs[0], true

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"cmp"
 	"compress/gzip"
+	"context"
 	"fmt"
 	"io"
 	"io/fs"
@@ -40,19 +41,35 @@ type file struct {
 	IsExecutable bool
 }
 
-func (d *draft) describeDirectory(dir string) error {
+func (d *draft) describeDirectory(ctx context.Context, dir string, ask func() string) error {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
 		return err
 	}
 	d.nameAfter(filepath.Base(abs))
-	size, err := d.listFiles(dir)
+	size, err := d.listFiles(ctx, dir)
 	if err != nil {
 		return err
 	}
 	if d.Command == "" {
-		d.guessCommand(dir)
+		kind := d.Kind
+		d.findCommand()
+		if d.indexOf("Dockerfile") >= 0 && d.Ports == nil && d.Prefix == "" {
+			*d = draft{Result: Result{Job: d.Job, Kind: kind}}
+			return d.describeDockerfile(filepath.Join(dir, "Dockerfile"))
+		}
 	}
+	if d.Command == "" && ask != nil {
+		d.Command = ask()
+	}
+	if d.Command == "" {
+		return fmt.Errorf("which command starts the program in %s? Pass it with --command, "+
+			"such as --command './serve --port $PORT'", dir)
+	}
+	if d.indexOf("Dockerfile") >= 0 {
+		d.warnf("the Dockerfile is not used: to run its image, pass it to `perigee init`")
+	}
+	d.installDependencies()
 	looksLikeVariable := func(f file) bool { return strings.Contains(f.Name, "${") } // not valid in a job file's keys
 	if len(d.Files) > maxInlineFiles || size > maxInlineBytes || slices.ContainsFunc(d.Files, looksLikeVariable) {
 		d.Archive = path.Base(d.Job) + ".tar.gz"
@@ -62,12 +79,16 @@ func (d *draft) describeDirectory(dir string) error {
 }
 
 // listFiles fills in d.Files, and returns their total size.
-func (d *draft) listFiles(dir string) (size int64, err error) {
+func (d *draft) listFiles(ctx context.Context, dir string) (size int64, err error) {
+	ignored, err := ignoredFiles(ctx, dir)
+	if err != nil {
+		return 0, err
+	}
 	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || name == "." {
 			return err
 		}
-		if matchesAny(excluded, strings.ToLower(entry.Name())) || matchesAny(reserved, name) ||
+		if ignored[name] || matchesAny(excluded, strings.ToLower(entry.Name())) || matchesAny(reserved, name) ||
 			entry.Type()&^fs.ModeDir != 0 || !entry.IsDir() && hasPrivateKey(filepath.Join(dir, name)) {
 			d.Skipped = append(d.Skipped, name)
 			if entry.IsDir() {
@@ -87,7 +108,7 @@ func (d *draft) listFiles(dir string) (size int64, err error) {
 		return nil
 	})
 	if len(d.Skipped) > 0 {
-		d.warnf("left out hidden files, keys, caches, links and reserved names: %s", summarize(d.Skipped))
+		d.warnf("left out ignored and hidden files, keys, caches, links and reserved names: %s", summarize(d.Skipped))
 	}
 	return size, err
 }

@@ -29,6 +29,8 @@ type Options struct {
 	Source             string
 	Job, Kind, Command string
 	DockerConfig       string // path of the config.json with the user's registry logins
+	// AskCommand is called if the source does not say which command starts it. It may be nil.
+	AskCommand func() string
 }
 
 // Result describes a job file.
@@ -47,12 +49,14 @@ type Result struct {
 // draft is the input of the template.
 type draft struct {
 	Result
-	Files      []file
-	Prefix     string // of the files' names in the sandbox
-	Repack     string // shell command that updates Archive
-	Ports      []port
-	HealthPort string
-	Volumes    []volume
+	Files          []file
+	Prefix         string // of the files' names in the sandbox
+	Repack         string // shell command that updates Archive
+	Ports          []port
+	HealthPort     string // a name in Ports, or the number of a port that the program always uses
+	Setup          []string
+	HasPipPrograms bool
+	Volumes        []volume
 }
 
 // Write writes NAME.yaml into the working directory. It overwrites nothing, and leaves nothing behind if it fails.
@@ -97,11 +101,15 @@ func (d *draft) describe(ctx context.Context, o Options) error {
 	case err != nil:
 		return err
 	case info.IsDir():
-		err = d.describeDirectory(o.Source)
+		err = d.describeDirectory(ctx, o.Source, o.AskCommand)
+	case matchesAny([]string{"Dockerfile*", "*.Dockerfile", "Containerfile"}, info.Name()):
+		err = d.describeDockerfile(o.Source)
+	case matchesAny([]string{"*compose*.y*ml"}, info.Name()):
+		return fmt.Errorf("%s is a Compose file: pass the image or Dockerfile of each service instead", o.Source)
 	default:
 		err = d.describePEX(o.Source)
 	}
-	if portVariable().MatchString(d.Command) {
+	if d.Image == "" && portVariable().MatchString(d.Command) {
 		d.listen()
 	}
 	d.Kind = cmp.Or(d.Kind, "batch") // a program that exits would fail a service's deploy

@@ -46,9 +46,8 @@ func TestWrite_GuessesCommandAndKind(t *testing.T) {
 		{"main.py", "#!/opt/venv/bin/python -O\n", "python3 -u -O main.py", "batch"},
 		{"main.py", "#!/usr/bin/env python2\n", "python2 -u main.py", "batch"},
 		{"server.js", "process.env.PORT", "node server.js", "service"},
-		{"${y}", "", "ls -R", "batch"},
-		{"404", "", "ls -R", "batch"},
-		{".hidden", "", "ls -R", "batch"},
+		{"package.json", "\uFEFF" + `{"scripts": {"start": "next start"}}`, "npm start", "service"},
+		{"index.js", "server.listen(3000)", "node index.js", "service"},
 	} {
 		enter(t, map[string]string{c.name: c.text})
 		spec, _, _ := write(t, Options{Source: "."})
@@ -97,7 +96,7 @@ func TestWrite_WarnsOfOtherProcesses(t *testing.T) {
 
 func TestWrite_FailsWithoutChanges(t *testing.T) {
 	enter(t, map[string]string{"a.tar.gz": "mine", "big": strings.Repeat("x", maxInlineBytes)})
-	_, err := Write(t.Context(), Options{Source: ".", Job: "web/devel/a"})
+	_, err := Write(t.Context(), Options{Source: ".", Job: "web/devel/a", Command: "true"})
 	require.ErrorIs(t, err, fs.ErrExist)
 	require.NoError(t, os.Truncate("big", maxBytes))
 	for source, want := range map[string]string{".": "or 1 GiB", "a.tar.gz": "not a PEX file", "typo": "add its tag"} {
@@ -127,4 +126,40 @@ func TestWrite_Image(t *testing.T) {
 	spec, _, warnings = write(t, Options{Source: image, Job: "web/devel/anonymous"})
 	require.Equal(t, image, spec.Image)
 	require.Contains(t, warnings, "add the image's ports and volumes yourself")
+}
+
+func TestWrite_AsksForAnUnknownCommand(t *testing.T) {
+	for _, other := range []string{"${y}", "404", "package.json", "Cargo.toml"} {
+		enter(t, map[string]string{other: "{}", "release.sh": ""})
+		_, err := Write(t.Context(), Options{Source: "."})
+		require.ErrorContains(t, err, "--command")
+		spec, _, _ := write(t, Options{Source: ".", AskCommand: func() string { return "./serve $PORT" }})
+		require.Equal(t, "./serve $PORT", spec.Command)
+		require.Equal(t, api.KindService, spec.Kind)
+	}
+}
+
+func TestWrite_HonorsGitignore(t *testing.T) {
+	for _, prepare := range []string{
+		"mv .gitignore app", "git init -q", "git init -q; mv .gitignore app; echo app >.gitignore",
+	} {
+		enter(t, map[string]string{".gitignore": "local_*\r\n!local_kept\r\nvenv/\r\n"})
+		const files = "mkdir -p app/venv; (cd app; touch app.py local_settings.py local_kept venv/lib); "
+		require.NoError(t, exec.Command("sh", "-ec", files+prepare).Run())
+		spec, _, warnings := write(t, Options{Source: "app"})
+		require.Len(t, spec.Files, 2, prepare)
+		require.Contains(t, warnings, "local_settings.py, venv")
+	}
+}
+
+func TestWrite_Dockerfile(t *testing.T) {
+	enter(t, map[string]string{
+		"Dockerfile": "FROM a AS build\r\nEXPOSE 1\r\nFROM b\r\nENV PORT 8000\r\nexpose ${PORT} \\\r\n 53/udp\r\n",
+	})
+	for source, job := range map[string]string{".": "a", "Dockerfile": "b"} {
+		spec, _, warnings := write(t, Options{Source: source, Job: "web/devel/" + job})
+		require.Equal(t, []string{"port53", "http"}, spec.Ports)
+		require.EqualValues(t, 8000, spec.PortMappings["http"].Container)
+		require.Contains(t, warnings, "docker build -t "+spec.Image)
+	}
 }
