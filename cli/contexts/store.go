@@ -137,6 +137,17 @@ func (s Store) Update(ctx context.Context, change func(*File) error) error {
 	if err != nil {
 		return err
 	}
+	path := s.Path
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	// Before the change, which may spend a refresh token that works only once.
+	out, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)),
+		renameio.WithPermissions(0o600), renameio.WithExistingPermissions())
+	if err != nil {
+		return fmt.Errorf("save the contexts: %w", err)
+	}
+	defer out.Cleanup()
 	if err := change(f); err != nil {
 		return err
 	}
@@ -144,11 +155,10 @@ func (s Store) Update(ctx context.Context, change func(*File) error) error {
 	if err != nil {
 		return err
 	}
-	path := s.Path
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
+	if _, err := out.Write(append(text, '\n')); err != nil {
+		return err
 	}
-	return renameio.WriteFile(path, append(text, '\n'), 0o600, renameio.WithTempDir(filepath.Dir(path)))
+	return out.CloseAtomicallyReplace()
 }
 
 // lockTimeout exceeds the longest refresh of a session, during which the lock is held.
