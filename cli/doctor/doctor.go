@@ -90,6 +90,7 @@ var checks = []struct {
 	{"users", (*doctor).checkUsers},
 	{"mail", (*doctor).checkMail},
 	{"firehose", (*doctor).checkFirehose},
+	{"announce", (*doctor).checkServerSets},
 	{"marathon", (*doctor).checkMarathon},
 	{"mesos", (*doctor).checkMasters},
 	{"clock", (*doctor).checkClock},

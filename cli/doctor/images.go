@@ -31,10 +31,31 @@ func (d *doctor) checkImages(ctx context.Context) []Finding {
 	for _, c := range placement.AllContainerizers {
 		findings = append(findings, d.checkContainerizer(c, agents)...)
 	}
+	if slices.ContainsFunc(agents, func(a mesos.ImageSupport) bool { return a.Docker.Run }) {
+		findings = append(findings, d.checkDockerEngines(ctx)...)
+	}
 	hasBoth := func(a mesos.ImageSupport) bool { return a.Mesos.Bridge && a.Docker.Run }
 	if network := d.Config.Images.CNINetwork; network != "" && slices.ContainsFunc(agents, hasBoth) {
 		findings = append(findings, warning("make sure that those agents have the iptables rules of docs/users/networks.md",
 			"some agents run Docker, whose firewall rules cut off the CNI network %s by default", network))
+	}
+	return findings
+}
+
+func (d *doctor) checkDockerEngines(ctx context.Context) (findings []Finding) {
+	const probe = "`perigee doctor --probe` tries to start containers"
+	outages, err := d.driver.DockerOutages(ctx, d.leader)
+	if err != nil {
+		return []Finding{passed("Docker engines were not checked (%v): %s", err, probe)}
+	}
+	for _, host := range slices.Sorted(maps.Keys(outages)) {
+		if age := time.Since(outages[host]); age < time.Hour {
+			findings = append(findings, warning("check `docker info` there; "+probe,
+				"%s could not reach its Docker engine %s ago", host, api.Duration(max(age, 0).Round(time.Second))))
+		}
+	}
+	if findings == nil {
+		return []Finding{passed("no launch in the last hour has found a Docker engine down: %s", probe)}
 	}
 	return findings
 }
@@ -62,7 +83,7 @@ func (d *doctor) checkContainerizer(c api.Containerizer, agents []mesos.ImageSup
 	ranks := map[int]string{-1: "not in images.containerizers", 0: "first choice", 1: "second choice"}
 	rank := ranks[slices.Index(policy.EnabledContainerizers(), c)]
 	reasons, _ := groupHosts(agents, func(a *mesos.ImageSupport) string { return a.Of(c).Lacks })
-	findings := []Finding{passed("the %s containerizer (%s) runs images on %s%s",
+	findings := []Finding{passed("the %s containerizer (%s) is set up for images on %s%s",
 		c, rank, english.Count(len(timeouts), "agent"), reasons)}
 	if len(timeouts) > 0 && slices.Min(timeouts) > 0 {
 		findings = append(findings, passed(slowPullAdvice[c], api.Duration(slices.Min(timeouts))))

@@ -126,3 +126,16 @@ func checkEnsemble(servers []string, setting string, tls zookeeper.TLS) []Findin
 	}
 	return findings
 }
+
+// checkServerSets checks the ensemble in which instances are announced.
+func (d *doctor) checkServerSets(context.Context) []Finding {
+	c := d.Config.Announce
+	if c.ZooKeeper == "" {
+		return nil
+	}
+	servers, _, _ := strings.Cut(strings.TrimPrefix(c.ZooKeeper, "zk://"), "/")
+	if found := checkEnsemble(strings.Split(servers, ","), "announce.zookeeper", zookeeper.TLS(c.TLS)); found != nil {
+		return found
+	}
+	return []Finding{passed("ZooKeeper %s serves", servers)}
+}
