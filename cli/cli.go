@@ -132,6 +132,7 @@ scheduler of --api, PERIGEE_API or your context, or else to ` + DefaultAPI + `.`
 	root.SetVersionTemplate("perigee {{.Version}}\n")
 	root.SetFlagErrorFunc(explainFlagError)
 	explainMisuse(root)
+	addFlagSynonyms(root)
 	a.trackStart(root)
 	must(root.MarkPersistentFlagFilename("ca", "pem", "crt"))
 	must(root.RegisterFlagCompletionFunc("output",

@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -31,6 +32,7 @@ func eventsCommand(a *app) *cobra.Command {
 	var f client.EventFilter
 	var follow bool
 	var last int
+	var since string
 	c := &cobra.Command{
 		Use: "events", Short: "Show past events, or follow new ones", Args: cobra.NoArgs,
 		Example: "  perigee event list -f --job 'web/devel/*'\n  perigee event list --type 'task.*' -n 20",
@@ -39,25 +41,46 @@ func eventsCommand(a *app) *cobra.Command {
 			if follow && !cmd.Flags().Changed("last") {
 				last = 0
 			}
-			return showEvents(cmd.Context(), a.output, c, f, last, follow)
+			past := backlog{last: last}
+			if since != "" {
+				ago, err := parseAgo(since)
+				if err != nil {
+					return err
+				}
+				past.from = a.now().Add(-ago)
+				if !cmd.Flags().Changed("last") {
+					past.last = math.MaxInt
+				}
+				a.notice("schedulers keep only recent events: `perigee history event list --since %s` has all", since)
+			}
+			return showEvents(cmd.Context(), a.output, c, f, past, follow)
 		}),
 	}
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "follow new events")
+	c.Flags().BoolVarP(&follow, "watch", "w", false, "the same as --follow")
+	c.Flags().StringVar(&since, "since", "", "only events within this `duration`: 30m, 3h")
 	c.Flags().IntVarP(&last, "last", "n", 50, "start with this many past events (0 with -f)")
 	c.Flags().StringVar(&f.Team, "team", "", "only this team")
 	c.Flags().StringVar(&f.Job, "job", "", "only jobs that match a pattern, such as web/devel/*")
 	c.Flags().StringVar(&f.Type, "type", "", "only event types that match patterns, such as task.*,deploy.failed")
 	c.Flags().StringVar(&f.After, "after", "", "only events after the one with this ID, which -o json shows")
+	c.MarkFlagsMutuallyExclusive("since", "after")
 	return c
 }
 
-func showEvents(ctx context.Context, o *output, c *client.Client, f client.EventFilter, last int, follow bool) error {
+// backlog selects past events.
+type backlog struct {
+	last int
+	from time.Time
+}
+
+func showEvents(ctx context.Context, o *output, c *client.Client, f client.EventFilter, b backlog, follow bool) error {
 	switch {
 	case f.After != "" && follow:
-		last = 0 // following includes the backlog
+		b.last = 0 // following includes the backlog
 	case f.After != "":
-		last = math.MaxInt
-	case last > 0:
+		b.last = math.MaxInt
+	case b.last > 0:
 		var err error
 		f.After, err = oldestEventID(ctx, c)
 		if err != nil {
@@ -69,8 +92,8 @@ func showEvents(ctx context.Context, o *output, c *client.Client, f client.Event
 		return err
 	}
 	defer func() { stream.Close() }()
-	if last > 0 {
-		if err := printBacklog(ctx, o, stream, last); err != nil {
+	if b.last > 0 {
+		if err := printBacklog(ctx, o, stream, b); err != nil {
 			return err
 		}
 	}
@@ -150,13 +173,16 @@ func resumeIDFromError(err error) string {
 }
 
 // printBacklog prints the last past events of a stream.
-func printBacklog(ctx context.Context, o *output, stream *client.Events, last int) error {
+func printBacklog(ctx context.Context, o *output, stream *client.Events, b backlog) error {
 	var past []api.Event
 	for e, err := range stream.Backlog(ctx) {
 		if err != nil {
 			return err
 		}
-		if past = append(past, e); len(past) > last {
+		if !e.Time.Before(b.from) {
+			past = append(past, e)
+		}
+		if len(past) > b.last {
 			past = past[1:]
 		}
 	}

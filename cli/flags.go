@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
@@ -60,4 +61,21 @@ func (f *repeatFlags) add(c *cobra.Command) {
 		"wait until the runs end; the exit status is 0 if all have succeeded")
 	durationVar(c, &f.timeout, "timeout", 0, "stop waiting after this time; the runs continue")
 	c.MarkFlagsMutuallyExclusive("plan", "wait")
+}
+
+// addFlagSynonyms lets a command and its subcommands take --host for --agent, and the reverse.
+func addFlagSynonyms(c *cobra.Command) {
+	for name, synonym := range map[string]string{"host": "agent", "agent": "host"} {
+		if flags := c.Flags(); flags.Lookup(name) != nil && flags.Lookup(synonym) == nil {
+			flags.SetNormalizeFunc(func(_ *pflag.FlagSet, typed string) pflag.NormalizedName {
+				if typed == synonym {
+					typed = name
+				}
+				return pflag.NormalizedName(typed)
+			})
+		}
+	}
+	for _, sub := range c.Commands() {
+		addFlagSynonyms(sub)
+	}
 }

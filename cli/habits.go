@@ -18,6 +18,7 @@ var foreignCommands = map[string]string{
 		"`perigee deploy FILE` a new one",
 	"create": "`perigee deploy FILE` creates jobs, `perigee webhook create` webhooks, " +
 		"`perigee token create` tokens",
+	"whoami": "`perigee token whoami` shows who you are",
 	"update": "`perigee deploy FILE` updates a job",
 	"edit":   "change the job's file, then `perigee deploy FILE`",
 	"rollout": "`perigee deploy show JOB --watch` follows a rollout, `perigee rollback JOB` undoes it, " +

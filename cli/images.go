@@ -52,6 +52,11 @@ With --job, it uses that job's containerizer, and the registry login that its te
 			if err != nil {
 				return err
 			}
+			if job != "" {
+				if _, err := c.Job(cmd.Context(), job); exitCode(err) == codeNotFound {
+					a.warn("there is no job " + job + ", so the image is pulled for the default containerizer")
+				}
+			}
 			agents, err := c.Agents(cmd.Context())
 			if err != nil {
 				return err

@@ -106,6 +106,9 @@ func unknownCommand(c *cobra.Command, typed string) error {
 	if len(suggestions) > 0 {
 		message += "?"
 	}
+	if top, _, err := c.Root().Find([]string{typed}); err == nil && top.HasParent() && !top.Hidden && c.Name() == "job" {
+		message += fmt.Sprintf("; write `%s`, without job", top.CommandPath())
+	}
 	if _, _, _, err := api.ParseJobKey(typed); err == nil && c.Name() == "history" {
 		message += fmt.Sprintf("; `perigee history task list --job %s` lists its finished tasks", typed)
 	}

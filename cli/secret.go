@@ -119,10 +119,14 @@ func (a *app) writeSecret(cmd *cobra.Command, c *client.Client, name string, r a
 }
 
 func secretListCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var team string
+	c := &cobra.Command{
 		Use: "list [TEAM]", Short: "List secrets, without their values", Args: cobra.MaximumNArgs(1),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			all, err := c.Secrets(cmd.Context(), strings.Join(args, ""))
+			if team != "" && len(args) > 0 {
+				return usageErrorf("TEAM and --team exclude each other: leave one out")
+			}
+			all, err := c.Secrets(cmd.Context(), team+strings.Join(args, ""))
 			if err != nil {
 				return err
 			}
@@ -148,6 +152,8 @@ func secretListCommand(a *app) *cobra.Command {
 			})
 		}),
 	}
+	c.Flags().StringVar(&team, "team", "", "only this team")
+	return c
 }
 
 // warnUnreadableSecrets warns of secrets that the scheduler cannot read.

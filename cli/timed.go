@@ -2,15 +2,12 @@ package cli
 
 import (
 	"fmt"
-	"regexp"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
-	"github.com/perigee-sched/perigee/internal/english"
 )
 
 // addForFlag adds --for, the duration after which a change is reverted.
@@ -33,47 +30,6 @@ func checkFor(cmd *cobra.Command, d time.Duration) error {
 			api.MaxTimed/(24*time.Hour))
 	}
 	return nil
-}
-
-func scaleCommand(a *app) *cobra.Command {
-	var duration time.Duration
-	c := &cobra.Command{
-		Use: "scale JOB INSTANCES", Short: "Set how many instances of a service run", Args: cobra.ExactArgs(2),
-		Example:           "  perigee scale web/prod/checkout 40\n  perigee scale web/prod/checkout 60 --for 2h",
-		ValidArgsFunction: completeJobs(a, api.KindService),
-		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			n, err := strconv.Atoi(args[1])
-			if err != nil || n < 0 {
-				return usageErrorf("%q is not a number of instances", args[1])
-			}
-			if err := checkFor(cmd, duration); err != nil {
-				return err
-			}
-			var w *api.Written
-			if duration != 0 {
-				w, err = c.ScaleJobFor(cmd.Context(), args[0], n, duration, client.WriteOptions{})
-			} else {
-				w, err = c.ScaleJob(cmd.Context(), args[0], n, client.WriteOptions{})
-			}
-			if err != nil {
-				return err
-			}
-			return printWritten(a.output, w,
-				fmt.Sprintf("%s is scaled to %s%s. `perigee status %s` shows the progress.",
-					args[0], english.Count(n, "instance"), untilSuffix(a.output, duration), args[0]),
-				fmt.Sprintf("%s already has %s.", args[0], english.Count(n, "instance")))
-		}),
-	}
-	addForFlag(c, &duration, "undo it after this time")
-	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		// A negative number looks like a flag.
-		if digit := regexp.MustCompile(`^unknown shorthand flag: '\d' in (-\d+)$`).
-			FindStringSubmatch(err.Error()); digit != nil {
-			return usageErrorf("%q is not a number of instances: it must be 0 or more", digit[1])
-		}
-		return explainFlagError(c, err)
-	})
-	return c
 }
 
 func skipHealthCommand(a *app) *cobra.Command {

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,7 @@ func volumeCommand(a *app) *cobra.Command {
 
 func listVolumesCommand(a *app) *cobra.Command {
 	var f client.VolumeFilter
+	var team string
 	c := &cobra.Command{
 		Use: "list [JOB]", Short: "List persistent volumes, including those of removed jobs",
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeJobs(a),
@@ -36,6 +38,9 @@ func listVolumesCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			all = slices.DeleteFunc(all, func(v api.PersistentVolume) bool {
+				return team != "" && api.JobKey(v.Job).Team() != team
+			})
 			return list(a.output, all, "No volumes were found.",
 				[]string{"VOLUME", "INSTANCE", "NAME", "STATE", "SIZE", "USED", "HOST", "NOTE"},
 				func(v api.PersistentVolume) []string {
@@ -48,6 +53,7 @@ func listVolumesCommand(a *app) *cobra.Command {
 				})
 		}),
 	}
+	c.Flags().StringVar(&team, "team", "", "only this team")
 	c.Flags().StringVar(&f.Host, "host", "", "only those on this machine")
 	c.Flags().StringVar((*string)(&f.State), "state", "",
 		"only those in this state: creating, ready, orphaned, unreachable, lost or removing")

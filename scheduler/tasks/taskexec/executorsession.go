@@ -44,7 +44,7 @@ func (s *executorSession) read() (Output, error) {
 			return Output{}, newError(NotStarted, "task %s cannot start the command: %s", s.task.Id, payload)
 		case execstream.TaskEnded:
 			return Output{}, newError(NotRunning, "task %[1]s has ended, and the command with it; "+
-				"if the command has used up the task's memory, `perigee task show %[1]s` says so", s.task.Id)
+				"`perigee task show %[1]s` says why", s.task.Id)
 		default: // from a newer executor
 		}
 	}

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/english"
+)
+
+func scaleCommand(a *app) *cobra.Command {
+	var duration, timeout time.Duration
+	var wait, yes bool
+	c := &cobra.Command{
+		Use: "scale JOB INSTANCES", Short: "Set how many instances of a service run", Args: cobra.ExactArgs(2),
+		Example:           "  perigee scale web/prod/checkout 40\n  perigee scale web/prod/checkout 60 --for 2h",
+		ValidArgsFunction: completeJobs(a, api.KindService),
+		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			n, err := strconv.Atoi(args[1])
+			if err != nil || n < 0 {
+				return usageErrorf("%q is not a number of instances", args[1])
+			}
+			if err := checkFor(cmd, duration); err != nil {
+				return err
+			}
+			if n == 0 && !yes {
+				if err := a.confirmScaleToZero(cmd.Context(), c, args[0]); err != nil {
+					return err
+				}
+			}
+			var w *api.Written
+			if duration != 0 {
+				w, err = c.ScaleJobFor(cmd.Context(), args[0], n, duration, client.WriteOptions{})
+			} else {
+				w, err = c.ScaleJob(cmd.Context(), args[0], n, client.WriteOptions{})
+			}
+			progress := fmt.Sprintf(" `perigee status %s` shows the progress.", args[0])
+			if err == nil && wait {
+				progress, err = "", awaitInstances(cmd.Context(), c, args[0], n, timeout)
+			}
+			if err != nil {
+				return err
+			}
+			return printWritten(a.output, w,
+				fmt.Sprintf("%s is scaled to %s%s.%s",
+					args[0], english.Count(n, "instance"), untilSuffix(a.output, duration), progress),
+				fmt.Sprintf("%s already has %s.", args[0], english.Count(n, "instance")))
+		}),
+	}
+	addForFlag(c, &duration, "undo it after this time")
+	c.Flags().BoolVarP(&wait, "wait", "w", false, "wait until that many instances are ready, and the others have stopped")
+	durationVar(c, &timeout, "timeout", 0, "stop waiting after this time")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before scaling a production job to 0")
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		// A negative number looks like a flag.
+		if digit := regexp.MustCompile(`^unknown shorthand flag: '\d' in (-\d+)$`).
+			FindStringSubmatch(err.Error()); digit != nil {
+			return usageErrorf("%q is not a number of instances: it must be 0 or more", digit[1])
+		}
+		return explainFlagError(c, err)
+	})
+	return c
+}
+
+// confirmScaleToZero asks before all instances of a production job stop. Released scripts pass no --yes, so it asks
+// only on a terminal.
+func (a *app) confirmScaleToZero(ctx context.Context, c *client.Client, name string) error {
+	if !isTerminal(a.In) || !isTerminal(a.Err) {
+		return nil
+	}
+	job, err := c.Job(ctx, name)
+	if err != nil || !job.IsProduction() {
+		return err
+	}
+	return a.confirm(false, "Stop all instances of "+name+"?")
+}
+
+// awaitInstances waits until a service has n ready tasks, and no others.
+func awaitInstances(ctx context.Context, c *client.Client, name string, n int, timeout time.Duration) (err error) {
+	ctx, cancel := withOptionalTimeout(ctx, timeout)
+	defer cancel()
+	events, err := openWatch(ctx, c, client.EventFilter{Job: name})
+	defer events.close()
+	for err == nil {
+		var job *api.Job
+		job, err = c.Job(ctx, name)
+		switch {
+		case err != nil:
+		case job.Instances != n:
+			return failuref("%s was scaled to %d meanwhile", name, job.Instances)
+		case job.Tasks.Ready == n && placedTasks(job.Tasks) == n:
+			return nil
+		case job.Paused && job.Tasks.Ready < n, job.Tasks.Failing > 0:
+			return failuref("%s is scaled, but paused or failing: `perigee explain %[1]s` says why", name)
+		default:
+			_, _, err = events.next(ctx, pollInterval)
+		}
+	}
+	return explainTimeout(err, ctx, "%s is scaled, but not ready yet: `perigee explain %[1]s` says why", name)
+}
