@@ -186,7 +186,7 @@ func (a *admission) Progress(job string) string {
 
 func (a *admission) Differs(u *admit.Unit) bool {
 	j := a.jobByKey[u.Spec.Job]
-	return j == nil || !equalExceptInstances(j.target().class.unit, u) || a.changesMirror(u)
+	return j == nil || !equalExceptInstances(j.requested().class.unit, u) || a.changesMirror(u)
 }
 
 func (a *admission) IsMixed(job string) bool { return a.jobByKey[job].isMixed() }

@@ -134,20 +134,16 @@ func (fs *workflows) continueWorkflow(w *run) {
 	if f == nil {
 		return
 	}
-	grants := f.grants
-	f.woken, f.grants = false, nil
+	f.woken = false
+	f.advances++
 	if !fs.mayAdvance(w) {
 		for _, r := range f.ended { // other workflows may need their pool slots
 			fs.countChildEnd(f, r)
 		}
 		f.ended = nil
 	} else if !fs.advanceWorkflow(w) {
-		f.grants = append(grants, f.grants...) // keep the pool grants that it had no chance to use
 		fs.wakeWorkflow(w)
 		return
 	}
-	if w.workflow == nil { // the run has ended, so release the pool slots that it was granted meanwhile
-		grants = append(grants, f.grants...)
-	}
-	fs.pools.passUnused(w, grants)
+	fs.pools.dropUnwanted(w, f)
 }

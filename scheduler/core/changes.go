@@ -43,11 +43,11 @@ func (s *state) bumpRevision(j *job) Result {
 	rec.Revision++
 	rec.UpdatedAt = s.now
 	s.touch(j)
-	return Result{Job: rec.Key, Revision: rec.Revision, Deploy: rec.Deploy, Changed: true}
+	return Result{Job: rec.Key, Revision: rec.Revision, Deploy: j.requested().rec.Number, Changed: true}
 }
 
 func unchanged(j *job) Result {
-	return Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.rec.Deploy}
+	return Result{Job: j.rec.Key, Revision: j.rec.Revision, Deploy: j.requested().rec.Number}
 }
 
 func (s *state) setInstances(j *job, instances uint32, actor string) {

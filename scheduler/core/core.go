@@ -253,6 +253,7 @@ func (c *Core) reconcileDirty() {
 			c.trace.job(j, Reconciling)
 			switch j.kind() {
 			case api.KindService:
+				c.deploys.advanceBefore(j)
 				if c.rosters.prepare(j) {
 					c.rollouts.reconcileService(j)
 				}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -31,7 +32,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	result := ds.putUnit(units[0], units[1:], op, actor)
 	if result.Began {
 		j = ds.jobByKey[op.Job.Key()]
-		cl := j.target().class
+		cl := j.requested().class
 		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing),
 			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy))
 	}
@@ -68,7 +69,7 @@ func (ds *deploys) prepare(admitted *admit.Job) ([]preparedUnit, *Error) {
 		p := preparedUnit{Unit: u, job: ds.jobByKey[u.Spec.Job]}
 		if p.job == nil {
 			p.job = newJob(&record.Job{Key: u.Spec.Job, CreatedAt: ds.now, Instances: 1, Workflow: u.Workflow})
-		} else if equalExceptInstances(p.job.target().class.unit, u) && !p.job.isMixed() &&
+		} else if equalExceptInstances(p.job.requested().class.unit, u) && !p.job.isMixed() &&
 			!ds.needsMirrorDeploy(admitted, u) {
 			if all = append(all, p); u == admitted.Root() {
 				break
@@ -97,11 +98,15 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 	if created {
 		create(&ds.ledger, &j.entry, record.JobKey(j.rec.Key))
 	} else {
+		if r := j.inProgress(); r != nil && !r.rec.IsBefore() && p.Spec.Before() != nil {
+			ds.rollouts.stopUnproven(r, "was superseded") // they would take over during update.before
+		}
 		ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
 		ds.runs.decideCron(j) // by the old schedule
 	}
 	d := ds.addDeploy(p.class, op.Notes, actor)
 	ds.deployTaskJobs(j, d, tasks, op, actor)
+	var old *api.Spec
 	if created {
 		if instances != nil {
 			ds.editJob(j).Instances = uint32(*instances)
@@ -112,22 +117,34 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 		ds.emit(&record.Event{Type: "job.created", Job: j.rec.Key, Actor: actor})
 	} else {
 		if isInPlaceChange(j.target(), p.Unit) && maps.Equal(d.rec.Secrets, j.target().rec.Secrets) &&
-			!ds.changesMirror(p.Unit) {
+			!ds.changesMirror(p.Unit) && !j.isMixed() {
 			d.rec.Kind, d.rec.Generation = record.DeployKind_DEPLOY_KIND_IN_PLACE, j.target().rec.TaskGeneration()
 			d.class.gen = d.rec.Generation
 		}
-		rollout.InstancesBefore = j.rec.Instances
+		old, rollout.Resumed = j.target().class.spec, op.Resume && j.rec.Paused
 		if instances != nil {
-			ds.setInstances(j, uint32(*instances), actor)
-			ds.dropTimed(j, timedScale)
+			rollout.InstancesAfter = new(uint32(*instances))
 		}
-		rollout.InstancesChanged, rollout.Resumed = rollout.InstancesBefore != j.rec.Instances,
-			op.Resume && j.rec.Paused
 	}
-	ds.startDeploy(j, d, rollout)
+	if steps.RunsBefore(old, p.Spec, d.rec.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE) {
+		ds.awaitBefore(j, d, rollout)
+	} else {
+		ds.applyInstances(j, rollout, actor)
+		ds.startDeploy(j, d, rollout)
+	}
 	result := ds.bumpRevision(j)
 	result.Created, result.Began = created, true
 	return result
+}
+
+// applyInstances scales a job to the number of instances in its new spec, if that has one.
+func (ds *deploys) applyInstances(j *job, rec *record.Rollout, actor string) {
+	rec.InstancesBefore = j.rec.Instances
+	if rec.InstancesAfter != nil {
+		ds.setInstances(j, *rec.InstancesAfter, actor)
+		ds.dropTimed(j, timedScale)
+	}
+	rec.InstancesChanged, rec.InstancesAfter = rec.InstancesBefore != j.rec.Instances, nil
 }
 
 // busyError returns the error for a second deploy while one is in progress.
@@ -139,7 +156,11 @@ func (ds *deploys) busyError(j *job) *Error {
 // putUnchanged handles a spec that needs no deploy. It may still scale or resume the job.
 func (ds *deploys) putUnchanged(j *job, instances *int, resume bool, actor string) Result {
 	result := unchanged(j)
-	if instances != nil && uint32(*instances) != j.rec.Instances {
+	switch r := j.beforeRollout(); {
+	case instances == nil:
+	case r != nil && *instances != r.instancesAfter():
+		ds.editRollout(r).InstancesAfter, result = new(uint32(*instances)), ds.bumpRevision(j)
+	case r == nil && uint32(*instances) != j.rec.Instances:
 		result = ds.jobs.setScale(j, ScaleJob{Instances: *instances}, actor)
 	}
 	if resume && j.rec.Paused {
@@ -209,14 +230,23 @@ func (ds *deploys) addDeploy(cl *class, notes Notes, actor string) *deploy {
 	d.rec.Author, d.rec.Message, d.rec.Links = cmp.Or(notes.Author, actor), notes.Message, notes.Links
 	d.rec.From, d.rec.CreatedAt, d.rec.State, d.rec.Secrets = j.rec.Deploy, ds.now, deployInProgress,
 		ds.secrets.pin(cl.spec)
+	if from := j.target(); from != nil && from.rec.AwaitsBefore() {
+		d.rec.From = 0 // no instance has ever run
+	}
 	ds.editJob(j).LastDeploy = d.rec.Number
 	j.deploys = append(j.deploys, d)
 	create(&ds.ledger, &d.entry, record.KeyOf(d.rec))
 	return d
 }
 
-// startDeploy makes a deploy the job's current one, and starts its rollout with rec.
+// startDeploy starts a deploy that runs no update.before.
 func (ds *deploys) startDeploy(j *job, d *deploy, rec *record.Rollout) {
+	ds.emitDeploy(j, d, "deploy.started", "")
+	ds.makeTarget(j, d, rec)
+}
+
+// makeTarget makes a deploy the job's current one, and starts its rollout with rec.
+func (ds *deploys) makeTarget(j *job, d *deploy, rec *record.Rollout) {
 	rec.Back = j.stableBefore(d)
 	var schedule *api.Schedule
 	if j.cron != nil {
@@ -224,9 +254,8 @@ func (ds *deploys) startDeploy(j *job, d *deploy, rec *record.Rollout) {
 	}
 	ds.editJob(j).Deploy = d.rec.Number
 	ds.runs.changeSchedule(j, schedule)
-	ds.emitDeploy(j, d, "deploy.started", d.rec.Reason)
 	ds.prepareInstances(j, d, rec)
-	if rec.Resumed {
+	if rec.Resumed && j.rec.Paused {
 		ds.jobs.setResumed(j, d.rec.Author)
 	}
 	spec := d.class.spec
@@ -265,6 +294,9 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 	}
 	if j.activeRollout() != nil && !op.Supersede {
 		return Result{}, ds.busyError(j)
+	}
+	if err := rejectUnprepared(to); err != nil {
+		return Result{}, err
 	}
 	if to.rec.Digest == j.target().rec.Digest && j.rollout == nil {
 		return unchanged(j), nil
@@ -352,6 +384,8 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
 	case j.inProgress() != nil:
 		return Result{}, ds.busyError(j)
+	case j.target().rec.AwaitsBefore():
+		return Result{}, rejectUnprepared(j.target())
 	}
 	if op.Message == "" {
 		op.Message = "bounce"

@@ -8,8 +8,9 @@ var deployTransitions = map[record.DeployState]map[record.DeployState]string{
 	deployInProgress: {
 		deploySucceeded:   "all instances serve on its spec, and every step's conditions were met",
 		deployRollingBack: "it failed, or a user cancelled it or rolled it back, and there is a deploy to return to",
-		deployFailed:      "it failed, and there is no deploy to return to, or its policy is to stop",
-		deployCancelled:   "a user cancelled it, and there is no deploy to return to, or removed its job",
+		deployFailed:      "it failed, and no instance can or has to return, or its policy is to stop",
+		deployCancelled:   "a user cancelled it, and no instance can or has to return, or removed its job",
+		deployRolledBack:  "a user rolled it back during update.before",
 		deploySuperseded:  "a user started another deploy",
 	},
 	deployRollingBack: {

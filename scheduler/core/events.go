@@ -47,12 +47,16 @@ func (s *state) emitRunEvent(r *run, typ string) {
 	if r.job.kind() == api.KindWorkflow && (rec.StartedAt != 0 || rec.State == runFailed) && typ != "run.active" {
 		id, attempt = rec.Id, 1
 	}
+	owner := rec.Parent.GetJob()
+	if r.awaitingRollout() != nil {
+		owner = r.job.rec.Workflow
+	}
 	date := ""
 	if rec.State.Terminal() {
 		date = r.date()
 	}
 	s.emit(&record.Event{Type: typ, Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy,
-		Workflow: rec.Parent.GetJob(), Date: date,
+		Workflow: owner, Date: date,
 		State: record.StateName(rec.State), Reason: rec.Reason, Task: id, Attempt: attempt,
 		Actor: cmp.Or(s.actor, rec.RequestedBy)})
 }

@@ -73,7 +73,7 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 func memberOf(job *admit.Job) *record.GroupMember {
 	root := job.Root()
 	m := &record.GroupMember{Job: job.Key(), Spec: root.Canonical, Image: root.Image, Signatures: root.Signatures}
-	for _, u := range job.Tasks() {
+	for _, u := range job.Units()[1:] {
 		if u.Size() == 0 {
 			continue
 		}
@@ -224,7 +224,7 @@ func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 	before := gs.jobByKey[m.Job]
 	stable, instances, running := uint32(0), uint32(0), uint32(0)
 	if before != nil {
-		stable, instances, running = before.rec.Stable, before.rec.Instances, before.rec.Deploy
+		stable, instances, running = before.rec.Stable, before.rec.Instances, before.requested().rec.Number
 	}
 	result, putErr := gs.deploys.putJob(PutJob{Job: job, Supersede: g.rec.Replace,
 		Notes: Notes{Author: g.rec.Author, Message: g.rec.Message, Links: g.rec.Links}}, admit.BeginMember, g.rec.Actor)
@@ -234,10 +234,10 @@ func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 	m = gs.editGroup(g).Members[i]
 	m.Began, m.Changed, m.Spec, m.Image, m.Signatures, m.CheckedTasks, m.Back, m.InstancesBefore = true, result.Changed,
 		nil, nil, nil, nil, stable, instances
-	if j := gs.jobByKey[m.Job]; result.Changed && (before == nil || j.rec.Deploy != running) {
-		m.Deploy = j.rec.Deploy
-		gs.editDeploy(j.target()).Group = g.rec.Id
-		gs.touchGroup(j.target()) // it may have ended already
+	if j := gs.jobByKey[m.Job]; result.Changed && (before == nil || result.Deploy != running) {
+		m.Deploy = result.Deploy
+		gs.editDeploy(j.requested()).Group = g.rec.Id
+		gs.touchGroup(j.requested()) // it may have ended already
 	}
 	return nil
 }
@@ -302,8 +302,8 @@ func (gs *groups) rollBackMember(g *deployGroup, i int) (wait bool) {
 		if m.Back == 0 && m.Deploy == 1 {
 			gs.removeMember(j)
 		}
-	case m.Deploy != 0 && j.rec.Deploy != m.Deploy:
-		rec.Reason = fmt.Sprintf("is left unchanged: deploy %d came later", j.rec.Deploy)
+	case m.Deploy != 0 && j.requested().rec.Number != m.Deploy:
+		rec.Reason = fmt.Sprintf("is left unchanged: deploy %d came later", j.requested().rec.Number)
 	case m.Deploy == 0:
 		gs.restoreInstances(j, m.InstancesBefore, g.rec.Actor)
 	case m.Back == 0:

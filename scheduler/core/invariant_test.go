@@ -143,7 +143,8 @@ func (w *world) checkAccounts(pending map[string]int, parts map[*job]int) {
 			if r.workflow != nil {
 				active[j.team] += len(r.workflow.tasks)
 			}
-			if (r.heap != nil) != (r.rec.State == runWaiting || r.workflow != nil) {
+			needsSlot := r.rec.AwaitsSlot && r.task.rec.NotBefore <= w.now
+			if (r.heap != nil) != (r.rec.State == runWaiting || r.workflow != nil || needsSlot) {
 				w.t.Fatalf("run %s of %s is %s, and in the heap %v", r.rec.Id, j.rec.Key, r.rec.State, r.heap)
 			}
 		}

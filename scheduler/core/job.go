@@ -123,12 +123,14 @@ func (j *job) deployFor(n NewRun, i int) (*deploy, *Error) {
 		}}
 }
 
-// isMixed reports whether some instances run a spec other than the job's current one although no deploy is in progress,
-// because one failed and could not be rolled back.
+// isMixed reports whether it takes another deploy to get all instances onto the job's current spec: one has failed and
+// could not be rolled back, or the first has not passed its update.before.
 func (j *job) isMixed() bool {
-	if j.rollout != nil {
-		return false
-	}
+	return j.rollout == nil && (j.target().rec.AwaitsBefore() || j.runsOtherGens())
+}
+
+// runsOtherGens reports whether some instances run a spec other than the job's current one.
+func (j *job) runsOtherGens() bool {
 	for _, s := range j.slots {
 		if s.onOtherGen(j.target().class.gen) != nil {
 			return true

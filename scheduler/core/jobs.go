@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
@@ -16,12 +17,10 @@ func (js *jobs) removeJob(j *job, actor string) (Result, *Error) {
 		js.rollouts.endDeploy(j, r.deploy, deployCancelled, "the job is removed")
 	}
 	js.runs.cancelAll(j, &record.Cancellation{Scope: cancelEvery, Reason: "the job is removed"})
-	if j.kind() == api.KindWorkflow {
-		for _, taskJob := range js.taskJobsOf(j) {
-			if !taskJob.rec.Removing {
-				if _, err := js.removeJob(taskJob, actor); err != nil {
-					return Result{}, err
-				}
+	for _, taskJob := range js.taskJobsOf(j) {
+		if !taskJob.rec.Removing {
+			if _, err := js.removeJob(taskJob, actor); err != nil {
+				return Result{}, err
 			}
 		}
 	}
@@ -125,9 +124,14 @@ func (js *jobs) scaleJob(j *job, op ScaleJob, actor string) (Result, *Error) {
 		return Result{}, conflict("%s has one instance on each matching agent, and cannot be scaled: "+
 			"change its constraints, pause it, or deploy it with instances in place of per_agent", j.rec.Key)
 	}
-	if err := js.admission.checkStored(admit.Request{Action: admit.Scale, Instances: &op.Instances}, j, j.target(),
-		nil); err != nil {
-		return Result{}, err
+	for _, d := range slices.Compact([]*deploy{j.target(), j.requested()}) {
+		request := admit.Request{Action: admit.Scale, Instances: &op.Instances}
+		if err := js.admission.checkStored(request, j, d, nil); err != nil {
+			return Result{}, err
+		}
+	}
+	if r := j.beforeRollout(); r != nil {
+		js.editRollout(r).InstancesAfter = nil // the later request wins
 	}
 	return js.setScale(j, op, actor), nil
 }

@@ -421,10 +421,12 @@ func newCore(cfg Config) *Core {
 	c.workflows = workflows{state: s, runs: &c.runs, pools: &c.pools, retention: &c.retention}
 	c.rosters = rosters{state: s, tasks: &c.tasks}
 	c.services = services{state: s, tasks: &c.tasks, offers: &c.offers}
-	c.rollouts = rollouts{state: s, services: &c.services, tasks: &c.tasks, offers: &c.offers, retention: &c.retention}
+	c.rollouts = rollouts{state: s, services: &c.services, runs: &c.runs, tasks: &c.tasks, offers: &c.offers,
+		retention: &c.retention}
 	c.tasks.onEnd = func(t *task) {
 		if t.run != nil {
 			c.runs.handleTaskEnd(t)
+			c.pools.releaseForBackoff(t.run)
 		} else {
 			c.rollouts.countFailure(t)
 			c.rosters.handleTaskEnd(t)

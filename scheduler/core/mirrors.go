@@ -15,11 +15,11 @@ func (s *state) changesMirror(u *admit.Unit) bool {
 	if j == nil {
 		return false
 	}
-	current := j.target().rec.Image
+	current := j.requested().rec.Image
 	return !bytes.Equal(current, u.Image) && !maps.Equal(admit.Mirrors(current), admit.Mirrors(u.Image))
 }
 
 // needsMirrorDeploy is like changesMirror, but a workflow also needs a deploy if one of its tasks does.
 func (s *state) needsMirrorDeploy(job *admit.Job, u *admit.Unit) bool {
-	return s.changesMirror(u) || u == job.Root() && slices.ContainsFunc(job.Tasks(), s.changesMirror)
+	return s.changesMirror(u) || u == job.Root() && slices.ContainsFunc(job.Units(), s.changesMirror)
 }

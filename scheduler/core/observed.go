@@ -111,5 +111,6 @@ func (c *Core) Observe() *Observed {
 		reason.Tasks += reasons[i].Tasks
 		reasons[i] = reason
 	}
+	c.pools.explainRetries(o.Pending)
 	return o
 }

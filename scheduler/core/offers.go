@@ -40,6 +40,11 @@ func (o *offers) enqueue(t *task) {
 		o.timers.add(timer{at: t.rec.NotBefore, kind: timerBackoff, task: t})
 		return
 	}
+	if s := t.run.pooledTask(); s != nil && t.run.rec.AwaitsSlot {
+		t.job.runs.enqueue(t.run, &s.retries)
+		o.wakeWorkflow(t.run.parent)
+		return
+	}
 	if t.class.isStateful() {
 		o.storage.touch(t.rec.Job)
 	}

@@ -34,6 +34,8 @@ func (ro *rollouts) suspend(j *job, reason string, until int64) {
 func (ro *rollouts) pauseRollout(j *job) {
 	switch r := j.rollout; {
 	case r == nil:
+	case r.rec.IsBefore():
+		ro.editRollout(r).Resumed = false
 	case r.rec.Phase == phaseRollingBack:
 		ro.endPausedRollback(r)
 	case r.rec.Phase == phaseKeeping:
@@ -60,7 +62,7 @@ func (ro *rollouts) resumeRollout(j *job) {
 	ro.resetDeadlines(r)
 	rec := ro.editRollout(r)
 	rec.MaxStable, rec.StableAt, rec.FirstStableAt = 0, 0, 0
-	if rec.Phase != phaseRollingBack {
+	if rec.Phase != phaseRollingBack && !rec.IsBefore() {
 		rec.MaxStable = uint32(r.step(int(j.rec.Instances)).Before())
 		ro.setPhase(r, phaseMoving)
 	}

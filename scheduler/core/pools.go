@@ -8,13 +8,12 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// pool is a fair semaphore that limits how many child runs use a shared resource concurrently.
+// pool is a semaphore that limits how many child runs use a shared resource concurrently.
 type pool struct {
 	rec     *record.Pool // nil if there is no such pool, which then limits nothing
 	used    int
-	waiting []*run        // workflow runs waiting for a slot, in FIFO order
-	queued  map[*run]bool // the members of waiting
-	grantee *run          // may take the next slot; nil if nobody waited
+	queue   poolQueue
+	tickets int64 // issued so far
 }
 
 // SetPool creates a pool, or changes its size.
@@ -45,66 +44,13 @@ func poolOf(w *run, s *workflowTask) string { return w.job.team + "/" + s.spec.P
 func (ps *pools) get(name string) *pool {
 	p := ps.byName[name]
 	if p == nil {
-		p = &pool{queued: map[*run]bool{}}
+		p = &pool{}
 		ps.byName[name] = p
 	}
 	return p
 }
 
 func (p *pool) hasFreeSlot() bool { return p.rec == nil || p.used < int(p.rec.Slots) }
-
-// acquire takes a slot for a child run. If none is free, or others have waited longer, it queues the workflow run and
-// returns false.
-func (ps *pools) acquire(w *run, s *workflowTask) bool {
-	if s.spec.Pool == "" {
-		return true
-	}
-	p := ps.get(poolOf(w, s))
-	if !p.hasFreeSlot() || p.grantee != w && (p.grantee != nil || len(p.waiting) > 0) {
-		if !p.queued[w] {
-			p.waiting, p.queued[w] = append(p.waiting, w), true
-		}
-		return false
-	}
-	p.used++
-	if p.grantee == w {
-		p.grantee = nil
-		ps.grantNext(p)
-	}
-	return true
-}
-
-// release frees the slot of a child run that has ended, or could not start.
-func (ps *pools) release(w *run, s *workflowTask) {
-	if s.spec.Pool == "" {
-		return
-	}
-	p := ps.get(poolOf(w, s))
-	p.used--
-	ps.grantNext(p)
-}
-
-// grantNext wakes the run that has waited longest, if there is a slot for it.
-func (ps *pools) grantNext(p *pool) {
-	for p.grantee == nil && p.hasFreeSlot() && len(p.waiting) > 0 {
-		if w := p.waiting[0]; w.workflow != nil {
-			p.grantee, w.workflow.grants = w, append(w.workflow.grants, p)
-			ps.wakeWorkflow(w)
-		}
-		delete(p.queued, p.waiting[0])
-		p.waiting[0], p.waiting = nil, p.waiting[1:]
-	}
-}
-
-// passUnused passes a run's unused grants on to the next waiters. The run may be paused, or no longer need them.
-func (ps *pools) passUnused(w *run, grants []*pool) {
-	for _, p := range grants {
-		if p.grantee == w {
-			p.grantee = nil
-			ps.grantNext(p)
-		}
-	}
-}
 
 func (ps *pools) set(op SetPool, actor string) (Result, *Error) {
 	p := ps.get(op.Name)
@@ -123,7 +69,7 @@ func (ps *pools) set(op SetPool, actor string) (Result, *Error) {
 	created := p.rec == nil
 	p.rec = &record.Pool{Name: op.Name, Slots: op.Slots, Stages: op.Stages, By: actor, At: ps.now}
 	ps.put(record.PoolKey(op.Name), p.rec)
-	ps.grantNext(p)
+	ps.wakeNext(p)
 	return Result{Changed: true, Created: created}, nil
 }
 
@@ -137,7 +83,7 @@ func (ps *pools) remove(op RemovePool) (Result, *Error) {
 	}
 	p.rec = nil
 	ps.delete(record.PoolKey(op.Name))
-	ps.grantNext(p)
+	ps.wakeNext(p)
 	return Result{Changed: true}, nil
 }
 

@@ -90,6 +90,9 @@ func (q *quotas) updateReservation(j *job) {
 	var needs placement.Charge
 	if !j.gone && j.kind() == api.KindService {
 		needs = placement.ChargeOf(j.target().class.spec).Times(int64(j.reservedInstances()))
+		if r := j.beforeRollout(); r != nil {
+			needs = needs.Plus(placement.ChargeOf(r.deploy.class.spec).Times(int64(r.instancesAfter())).Above(needs))
+		}
 	} else if !j.gone && j.target().class.isStateful() && !j.isOneOff() {
 		needs = placement.ChargeOf(j.target().class.spec)
 	}

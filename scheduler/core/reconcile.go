@@ -24,7 +24,7 @@ func (ro *rollouts) reconcileService(j *job) {
 		ro.stopUnwanted(j, j.slot(instance))
 	}
 	switch r := j.rollout; {
-	case j.rec.Paused || j.rec.Removing:
+	case j.rec.Paused || j.rec.Removing, j.target().rec.AwaitsBefore():
 	case r == nil:
 		ro.services.rebalanceSoon(j)
 		for i := range wanted {
@@ -33,6 +33,8 @@ func (ro *rollouts) reconcileService(j *job) {
 				ro.services.maintainInstance(j, j.slot(instance), instance)
 			}
 		}
+	case r.rec.IsBefore():
+		ro.keepInstances(r, wanted)
 	case ro.lacksAgents(j) != "":
 		ro.awaitAgents(r)
 	case r.rec.Phase == phaseRollingBack:

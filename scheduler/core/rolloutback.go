@@ -28,10 +28,10 @@ func (ro *rollouts) failDeploy(r *rollout, cause string) {
 	case r.rollsBackOnFailure():
 		ro.beginRollback(r, deployRolledBack, cause)
 	case r.policy.OnFailure == api.FailureRollsBack && !r.rec.AllAtOnce && !r.rec.OneByOne:
-		ro.stopUnproven(r)
+		ro.stopUnproven(r, "failed")
 		ro.endDeploy(j, d, deployFailed, cause+"; "+noRollbackReason(d))
 	default:
-		ro.stopUnproven(r)
+		ro.stopUnproven(r, "failed")
 		ro.endDeploy(j, d, deployFailed, cause+"; "+j.describeMix(int(j.rec.Instances)))
 	}
 }
@@ -48,14 +48,14 @@ func (ro *rollouts) failAndPause(r *rollout, cause string) {
 	ro.emit(&record.Event{Type: "job.paused", Job: j.rec.Key, Reason: j.rec.PauseReason, Actor: "perigee"})
 }
 
-// stopUnproven stops a failed deploy's tasks that run next to a ready old task, if they are not ready or the deploy is
+// stopUnproven stops a deploy's tasks that run next to a ready old task, if they are not ready or the deploy is
 // blue-green.
-func (ro *rollouts) stopUnproven(r *rollout) {
+func (ro *rollouts) stopUnproven(r *rollout, outcome string) {
 	gen := r.deploy.class.gen
 	for _, s := range r.job.slots {
 		t, old := s.onGen(gen), s.onOtherGen(gen)
 		if t != nil && old != nil && old.rec.Ready && (!t.rec.Ready || r.isBlueGreen()) {
-			ro.tasks.stop(t, fmt.Sprintf("deploy %d failed", r.deploy.rec.Number))
+			ro.tasks.stop(t, fmt.Sprintf("deploy %d %s", r.deploy.rec.Number, outcome))
 		}
 	}
 }
@@ -64,6 +64,11 @@ func (ro *rollouts) stopUnproven(r *rollout) {
 // with outcome.
 func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause string) {
 	j, d := r.job, r.deploy
+	if r.rec.IsBefore() && j.target() == r.fallback() && !j.runsOtherGens() {
+		ro.endDeploy(j, d, outcome, cause+"; no instance was touched")
+		return
+	}
+	ro.cancelBefore(r, cause)
 	rec := ro.editRollout(r)
 	rec.Outcome, rec.Cause = outcome, cause
 	rec.Paused, rec.PauseReason = false, ""

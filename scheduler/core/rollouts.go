@@ -11,13 +11,16 @@ import (
 // beginRollout starts to move a job's instances to a deploy.
 func (ro *rollouts) beginRollout(j *job, d *deploy, rec *record.Rollout) {
 	rec.Job, rec.Deploy, rec.Phase = j.rec.Key, d.rec.Number, phaseMoving
+	if d.rec.AwaitsBefore() {
+		rec.Phase = phaseBefore
+	}
 	rec.StepAt, rec.ProgressAt, rec.PulseAt = ro.now, ro.now, ro.now
 	r := newRollout(j, d, rec)
 	j.rollout = r
 	ro.editRollout(r)
 	ro.editJob(j).Withheld = 0
 	j.rec.ServingOnly = 0
-	if r.isBlueGreen() {
+	if r.isBlueGreen() && !rec.IsBefore() {
 		j.rec.Withheld = d.rec.Number
 	}
 	ro.offers.countDeploying(j)
@@ -85,6 +88,7 @@ func (ro *rollouts) setDeployState(j *job, d *deploy, state record.DeployState, 
 // endDeploy ends a deploy and its rollout.
 func (ro *rollouts) endDeploy(j *job, d *deploy, state record.DeployState, reason string) {
 	if r := j.rollout; r != nil && r.deploy == d {
+		ro.cancelBefore(r, reason)
 		ro.endRollout(r)
 	}
 	ro.setDeployState(j, d, state, reason)
@@ -96,6 +100,9 @@ func (ro *rollouts) endDeploy(j *job, d *deploy, state record.DeployState, reaso
 func (ro *rollouts) describeProgress(r *rollout) string {
 	if r.rec.AwaitsResume {
 		return steps.AwaitsResume
+	}
+	if r.rec.IsBefore() {
+		return "it waits for update.before"
 	}
 	if r.rec.Phase == phaseRollingBack {
 		return fmt.Sprintf("its instances are returning to deploy %d", r.rec.Back)

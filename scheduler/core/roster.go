@@ -205,7 +205,7 @@ func (j *job) enrol(joining []string, members []bool, bound map[string]int) []bo
 func (j *job) firstUnmoved() int {
 	const maxGaps = 1000 // a deploy may be paused forever
 	r, n := j.inProgress(), int(j.rec.Instances)
-	if r == nil || r.step(n).Last() || len(j.rec.Vacant) > maxGaps {
+	if r == nil || r.rec.IsBefore() || r.step(n).Last() || len(j.rec.Vacant) > maxGaps {
 		return 0
 	}
 	return int(j.rec.InstanceAt(r.step(n).Target()))

@@ -113,6 +113,7 @@ func (rn *runs) endRun(r *run, state record.RunState, reason string) {
 	rn.retention.retainRun(r)
 	rn.emitRunState(r)
 	rn.updateCoverage(r)
+	rn.recordBefore(r)
 	if w := r.parent; w != nil && w.workflow != nil {
 		w.workflow.ended = append(w.workflow.ended, r)
 		rn.wakeWorkflow(w)

@@ -13,7 +13,7 @@ import (
 // rolls back to the previous versions.
 func (ds *deploys) rollSecrets(j *job) {
 	if j.gone || j.rec.Removing || j.kind() != api.KindService || !j.target().class.rollsSecrets || ds.mayRollBack(j) ||
-		ds.activeStop(api.WorkDeploys) != nil {
+		ds.activeStop(api.WorkDeploys) != nil || j.beforeRollout() != nil || j.target().rec.AwaitsBefore() {
 		return
 	}
 	spec := j.target().class.spec
@@ -25,7 +25,8 @@ func (ds *deploys) rollSecrets(j *job) {
 		setAt := versionOf(ds.secrets.find(use.Name), use.setIn).GetAt()
 		tried := func(d *deploy) bool {
 			pinned := d.rec.Secrets[use.Name]
-			return pinned >= use.setIn && (d.rec.CreatedAt >= setAt || d == j.latest() && pinned == use.Version)
+			return !d.rec.AwaitsBefore() && pinned >= use.setIn &&
+				(d.rec.CreatedAt >= setAt || d == j.latest() && pinned == use.Version)
 		}
 		if !RollsOut(spec, spec.Secrets[name]) || slices.ContainsFunc(j.deploys, tried) {
 			continue

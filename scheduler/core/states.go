@@ -66,6 +66,7 @@ const (
 	phaseBaking      = record.RolloutPhase_ROLLOUT_PHASE_BAKING
 	phaseGate        = record.RolloutPhase_ROLLOUT_PHASE_GATE
 	phasePromotion   = record.RolloutPhase_ROLLOUT_PHASE_PROMOTION
+	phaseBefore      = record.RolloutPhase_ROLLOUT_PHASE_BEFORE
 	phaseKeeping     = record.RolloutPhase_ROLLOUT_PHASE_KEEPING
 	phaseRollingBack = record.RolloutPhase_ROLLOUT_PHASE_RETURNING
 )

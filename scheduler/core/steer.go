@@ -93,6 +93,9 @@ func (ro *rollouts) promote(r *rollout, full bool, by string) (changed bool, err
 		return false, conflict("deploy %d of %s is %s", r.deploy.rec.Number, r.job.rec.Key, steps.AwaitsResume)
 	case full:
 		ro.editRollout(r).PromotedFully = true
+	case r.rec.IsBefore():
+		return false, conflict("deploy %d of %s waits for update.before, which cannot be skipped",
+			r.deploy.rec.Number, r.job.rec.Key)
 	case r.rec.StableAt == 0:
 		return false,
 			conflict("deploy %d of %s is still moving instances: promote it when %s is complete, or promote it fully",
@@ -111,6 +114,8 @@ func (ro *rollouts) cancelDeploy(r *rollout, reason string) {
 	switch from := j.deploy(d.rec.From); {
 	case r.fallback() != nil:
 		ro.beginRollback(r, deployCancelled, reason)
+	case r.rec.IsBefore():
+		ro.endDeploy(j, d, deployCancelled, reason+"; no instance was touched")
 	case r.rec.AwaitsResume && from != nil: // from may not have succeeded either, but it was the job's target
 		ro.editJob(j).Deploy = from.rec.Number
 		ro.restoreInstanceCount(r)

@@ -192,6 +192,7 @@ type services struct {
 // progress, and rolls them back.
 type rollouts struct {
 	*state
+	runs      *runs
 	services  *services
 	tasks     *tasks
 	offers    *offers

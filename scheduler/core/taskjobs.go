@@ -12,7 +12,7 @@ import (
 )
 
 // A workflow task with its own command has an internal batch job, its task job. This file deploys task jobs together
-// with their workflow.
+// with their workflow. A service has one for its update.before.
 
 // rejectTaskJob returns an error if j is a task job, which changes only with its workflow.
 func rejectTaskJob(j *job) *Error {
@@ -77,9 +77,6 @@ func (ds *deploys) linkTaskJob(j *job, d *deploy, task string, taskJob *job) {
 
 // pruneTaskJobs removes the task jobs that no deploy of their workflow uses any more.
 func (ds *deploys) pruneTaskJobs(j *job) {
-	if j.kind() != api.KindWorkflow {
-		return
-	}
 	for _, taskJob := range ds.taskJobsOf(j) {
 		task := taskJob.taskName()
 		if !slices.ContainsFunc(j.deploys, func(d *deploy) bool { return d.rec.TaskDeploys[task] != 0 }) &&
@@ -91,8 +88,14 @@ func (ds *deploys) pruneTaskJobs(j *job) {
 	}
 }
 
-// taskJobsOf returns a workflow's task jobs, sorted by key.
+// taskJobsOf returns a job's task jobs, sorted by key.
 func (s *state) taskJobsOf(j *job) (all []*job) {
+	if j.kind() != api.KindWorkflow {
+		if taskJob := s.beforeJobOf(j); taskJob != nil {
+			all = append(all, taskJob)
+		}
+		return all
+	}
 	for _, taskJob := range s.jobByKey {
 		if taskJob.rec.Workflow == j.rec.Key {
 			all = append(all, taskJob)

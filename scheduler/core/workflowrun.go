@@ -16,12 +16,12 @@ type workflowRun struct {
 	ended   []*run // child runs that have ended since it last advanced
 	held    []*run // child runs that retention drops once it has ended
 
-	grants        []*pool // pools in which it may take the next slot
-	woken         bool    // it is in state.wokenRuns, or in the backlog
-	starved       bool    // it is in childLoad.starved
-	starvedReason string  // why its last advance could not start a task; see workflows.starvedReason
-	resized       bool    // Run.settled has changed, and with it the space for details
-	cancelled     bool    // the tasks that it has not reached are cancelled
+	advances      int    // how often it has been advanced
+	woken         bool   // it is in state.wokenRuns, or in the backlog
+	starved       bool   // it is in childLoad.starved
+	starvedReason string // why its last advance could not start a task; see workflows.starvedReason
+	resized       bool   // Run.settled has changed, and with it the space for details
+	cancelled     bool   // the tasks that it has not reached are cancelled
 }
 
 // workflowTask is the state of one task in a workflow run.
@@ -34,6 +34,8 @@ type workflowTask struct {
 	readyAt int64           // when it was decided to run
 	stopped bool            // by the run's timeout
 	outcome *record.Outcome // as last recorded; nil while it waits
+	waiter  *poolWaiter     // nil until it asks for a pool slot
+	retries runHeap         // child runs that need a pool slot again, after a backoff
 
 	items     flow.Items     // a single empty one for a task without each
 	input     *taskInput     // while items are left to start

@@ -107,7 +107,7 @@ func (fs *workflows) advanceTasks(w *run) (done, allEnded bool) {
 
 // advanceTask begins a workflow task if its dependencies allow, and starts its items until the turn is over.
 func (fs *workflows) advanceTask(w *run, s *workflowTask) {
-	if s.state == flow.Waiting && !fs.beginTask(w, s) {
+	if s.state == flow.Waiting && !fs.beginTask(w, s) || !fs.startRetries(w, s) {
 		return
 	}
 	for !w.job.rec.Paused && s.started < s.items.Len() && (s.spec.Limit == 0 || s.active < s.spec.Limit) {
@@ -176,7 +176,9 @@ func (fs *workflows) countChildEnd(f *workflowRun, r *run) *workflowTask {
 	s := f.taskOf(r)
 	s.active--
 	s.recordChild(&fs.ledger, r)
-	fs.pools.release(r.parent, s)
+	if !r.rec.AwaitsSlot {
+		fs.pools.release(r.parent, s)
+	}
 	return s
 }
 

@@ -111,7 +111,7 @@ func (fs *workflows) resume() {
 			}
 			for s := range w.workflow.reached {
 				if s.spec.Pool != "" {
-					fs.pools.get(poolOf(w, s)).used += s.active
+					fs.pools.countSlots(w, s)
 				}
 			}
 			fs.wakeWorkflow(w)

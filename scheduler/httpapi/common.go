@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -20,6 +21,9 @@ type common struct {
 	ctx      context.Context // ends when the server stops, and all streams with it
 	pulls    *pulls
 	resolver *resolve.Resolver
+
+	// beforeLogs caches a func() string by task, since live pages read the same failed deploys many times.
+	beforeLogs sync.Map
 }
 
 // hasObservations reports whether the view has the observations of the cluster, or no other scheduler could have

@@ -136,7 +136,11 @@ func (s deployHandlers) getDeploy(
 	_, d, err := in.lookup(v)
 	if err != nil {
 		if n, err := in.number(); n > 0 && err == nil && s.History != nil {
-			return s.pastDeploy(ctx, in.JobPath, n, in.Original)
+			out, err := s.pastDeploy(ctx, in.JobPath, n, in.Original)
+			if err == nil {
+				s.addBeforeLog(ctx, &out.Body)
+			}
+			return out, err
 		}
 		return nil, err
 	}
@@ -158,6 +162,9 @@ func (s deployHandlers) getDeploy(
 	}
 	if wait == 0 {
 		out, err = s.deployResponse(ctx, v, in.DeployPath)
+	}
+	if err == nil {
+		s.addBeforeLog(ctx, &out.Body)
 	}
 	if err == nil && in.Original {
 		out.Body.Spec = originalSpec(callerOf(ctx), d)
@@ -225,6 +232,7 @@ func (s deployHandlers) followDeploy(
 		}
 		last = text
 		if d.State.Terminal() {
+			s.addBeforeLog(ctx, &state)
 			return watchEvent{event: "end", state: state, last: true}
 		}
 		return watchEvent{event: "progress", state: state}

@@ -100,6 +100,9 @@ func (s *common) identityWarnings(v *engine.View, spec *api.Spec) (warnings []st
 			}
 		}
 	}
+	if job := spec.BeforeJob(); hasIdentity && job != nil && v.Job(job.Job) == nil {
+		warnings = append(warnings, "update.before has the identity "+job.Job+": grant it the roles that it needs")
+	}
 	if hasIdentity && s.Issuer != nil {
 		if err := s.Issuer.CheckActive(v); err != nil {
 			warnings = append(warnings, "new tasks will wait for their identity: "+err.Error())

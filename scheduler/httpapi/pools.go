@@ -49,38 +49,23 @@ type poolHandlers struct{ *common }
 func (s poolHandlers) listPools(
 	ctx context.Context, v *engine.View, _ *ReadParams,
 ) (*opResponse[api.Page[api.Pool]], error) {
-	c, all, used := callerOf(ctx), []api.Pool{}, s.usedSlots(v)
+	c, all, holders := callerOf(ctx), []api.Pool{}, s.poolHolders(v)
 	v.Pools(func(r *record.Pool) bool {
 		if c.seesPool(r) {
 			pool := api.Pool{
-				Name: r.Name, Slots: int(r.Slots), Used: used[r.Name], By: r.By, At: record.OptionalTime(r.At),
+				Name: r.Name, Slots: int(r.Slots), Used: len(holders[r.Name]), By: r.By, At: record.OptionalTime(r.At),
 			}
 			if len(r.Stages) > 0 {
 				pool.Stages = &r.Stages
+			}
+			if visible := c.visibleHolders(holders[r.Name], maxPoolHolders); visible != nil {
+				pool.Holders = &visible
 			}
 			all = append(all, pool)
 		}
 		return true
 	})
 	return singlePage(all), nil
-}
-
-// usedSlots counts the unfinished child runs in each pool.
-func (s poolHandlers) usedSlots(v *engine.View) map[string]int {
-	used := map[string]int{}
-	v.AllRuns(func(r *record.Run) bool {
-		if p := r.Parent; p != nil && !r.State.Terminal() {
-			if w := v.Run(p.Job, p.Run); w != nil {
-				if spec := s.specs.Get(v.Deploy(w.Job, w.Deploy)); spec != nil && spec.Spec.Tasks[p.Task] != nil &&
-					spec.Spec.Tasks[p.Task].Pool != "" {
-					team := api.JobKey(p.Job).Team()
-					used[team+"/"+spec.Spec.Tasks[p.Task].Pool]++
-				}
-			}
-		}
-		return true
-	})
-	return used
 }
 
 func (s poolHandlers) setPool(ctx context.Context, in *PoolPath, b *api.PoolRequest) (*opResponse[api.Changed], error) {

@@ -21,6 +21,9 @@ func (s *common) apiDeploy(v *engine.View, d *record.Deploy, r *record.Job, task
 		return out
 	}
 	out.Updated, out.Instances = tasks.ready[d.TaskGeneration()], int(r.Instances)
+	if t := beforeTask(v, d); t != nil {
+		out.Before.Task = t.Id
+	}
 	if rec := v.Rollout(r.Key); rec != nil && rec.Deploy == d.Number && p.Spec.Update != nil {
 		out.Rollout = newLiveRollout(v, d, r, rec, &p.Spec).toAPI()
 		out.Rollout.Progress = nil
@@ -35,7 +38,7 @@ func deployOf(d *record.Deploy) api.Deploy {
 		State: api.DeployState(enumName(deployStates, int32(d.State))), Reason: d.Reason, From: d.From, Of: d.Of,
 		Digest: d.Digest, Author: d.Author, Message: d.Message, Links: d.Links, Group: d.Group,
 		CreatedAt: millis(d.CreatedAt), EndedAt: record.OptionalTime(d.EndedAt), Signatures: resolve.Signatures(d),
-		Mirrors: admit.Mirrors(d.Image),
+		Mirrors: admit.Mirrors(d.Image), Before: beforeOf(d),
 	}
 }
 
@@ -159,6 +162,9 @@ func (g *liveRollout) toAPI() *api.Rollout {
 			out.Deadline = record.OptionalTime(g.policy.FailsAt(rec, step, start))
 		}
 	}
+	if rec.IsBefore() {
+		return out
+	}
 	out.Progress = make([]api.InstanceProgress, len(g.slots))
 	for i := range g.slots {
 		out.Progress[i] = g.progress(i)
@@ -178,6 +184,8 @@ func (g *liveRollout) timeoutStart() int64 {
 // waitReason describes in one line why the deploy is waiting.
 func (g *liveRollout) waitReason() string {
 	switch g.rec.Phase {
+	case record.RolloutPhase_ROLLOUT_PHASE_BEFORE:
+		return describeBefore(g.v, g.v.Deploy(g.rec.Job, g.rec.Deploy))
 	case record.RolloutPhase_ROLLOUT_PHASE_MOVING:
 		if len(g.slots) == 0 { // only the deploy of a per-agent service waits without instances
 			return cmp.Or(g.job.Uncovered, steps.NoAgents)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -63,8 +64,14 @@ func (s workflowHandlers) getWorkflowRun(
 		return reply(reader.apiRun(ctx, w, reader.outcomes(ctx, w))), nil
 	}
 	out := reader.apiRun(ctx, w, tasks)
+	holders := sync.OnceValue(func() map[string][]*record.Run { return s.poolHolders(v) })
 	for i, t := range tasks {
 		out.Tasks[i].Values = t.Values()
+		pool := v.Pool(api.JobKey(w.Job).Team() + "/" + t.Task.Pool)
+		if pool != nil && awaitsPool(v, w, t, time.Now().UnixMilli()) && len(holders()[pool.Name]) >= int(pool.Slots) {
+			out.Tasks[i].Reason = fmt.Sprintf("waits for the pool %s, held by %s",
+				t.Task.Pool, callerOf(ctx).describeHolders(holders()[pool.Name]))
+		}
 		if t.State == flow.Running && out.Tasks[i].Reason == "" {
 			out.Tasks[i].Reason = s.childPendingReason(ctx, v, t)
 		}

@@ -191,6 +191,7 @@ func (c *checks) forgetJob(j *record.Job) {
 // entryWritten checks a durable entry as a whole, once all of its records are applied.
 func (c *checks) entryWritten() {
 	c.checkInstantsRecorded()
+	c.checkBefore()
 	c.checkDeploys()
 	for _, t := range c.tasks.ready {
 		c.checkHealthyBeforeReady(t)

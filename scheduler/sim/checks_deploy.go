@@ -88,6 +88,7 @@ func (c *checks) deployWritten(before, after *record.Deploy) {
 		before = nil // of a job that was removed and created again within one entry
 	}
 	c.coverDeploy(before, after)
+	c.checkBeforeWritten(before, after)
 	c.deploys.jobs[after.Job] = true
 	name := fmt.Sprintf("deploy %d of %s", after.Number, after.Job)
 	if before != nil {

@@ -135,6 +135,9 @@ func (c *checks) findGhosts(running map[string]bool) string {
 // instanceMismatch returns "" if a service has exactly one task per instance, and otherwise describes the difference.
 // Each task must serve on the current deploy, unless it fails by itself or lacks capacity.
 func (c *checks) instanceMismatch(j *record.Job) string {
+	if c.w.journal.deploy(j.Key, j.Deploy).AwaitsBefore() {
+		return "" // checkBefore allows it no tasks
+	}
 	wanted := j.Instances
 	if j.Paused || j.Removing {
 		wanted = 0
@@ -230,6 +233,8 @@ func (c *checks) runMismatch() string {
 			return fmt.Sprintf("run %s of %s is active and has %d tasks", m.Id, m.Job, len(list))
 		case m.State == runActive && list[0].State == taskPending && !j.Paused && c.fits(list[0]):
 			return fmt.Sprintf("task %s of run %s of %s is pending, and there is room", list[0].Id, m.Id, m.Job)
+		case m.State == runActive && m.AwaitsSlot && !j.Paused && c.isSlotDue(m, list[0]):
+			return fmt.Sprintf("run %s of %s waits for a slot, and its pool has one", m.Id, m.Job)
 		case m.State == runWaiting && !j.Paused && !c.hasLiveRun(m.Job):
 			return fmt.Sprintf("run %s of %s waits for nothing", m.Id, m.Job)
 		}

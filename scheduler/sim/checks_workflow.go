@@ -248,10 +248,18 @@ func (c *checks) checkPool(workflow, pool string) {
 	}
 }
 
+// isSlotDue reports whether a retry's backoff has ended, and its pool has a free slot.
+func (c *checks) isSlotDue(r *record.Run, t *record.Task) bool {
+	name := api.JobKey(r.Job).Team() + "/" + c.workflowRun(r.Parent.Job, r.Parent.Run).spec.Tasks[r.Parent.Task].Pool
+	p, _ := c.w.journal.decoded[record.PoolKey(name)].(*record.Pool)
+	leader := c.w.leader()
+	return leader != nil && t.NotBefore <= leader.coreAt && (p == nil || c.poolUsage(name) < int(p.Slots))
+}
+
 // poolUsage returns how many tasks use a pool.
 func (c *checks) poolUsage(name string) (used int) {
 	for _, r := range c.w.journal.runs() {
-		if r.Parent == nil || r.State.Terminal() {
+		if r.Parent == nil || r.State.Terminal() || r.AwaitsSlot && c.w.journal.task(r.Task).GetState() == taskPending {
 			continue
 		}
 		team := api.JobKey(r.Parent.Job).Team()

@@ -239,6 +239,9 @@ func (l *layout) isDue(t *record.Task, now int64) bool {
 	if t.Run == "" {
 		return !spec.IsStateful() || len(l.live.slots[slotOf(t)]) == 1
 	}
+	if r, _ := l.decoded[record.RunKey(t.Job, t.Run)].(*record.Run); r.GetAwaitsSlot() {
+		return false
+	}
 	limit := l.targetOf(l.job(t.Job)).MaxRunning
 	if spec.IsStateful() {
 		limit = 1

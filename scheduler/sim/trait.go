@@ -82,6 +82,7 @@ var traits = []trait{
 		s.Update.Strategy, s.Update.Keep = api.StrategyBlueGreen, new(seconds(w, 5, 900))
 	}},
 	{"canary", 2, api.KindService, addCanary},
+	{"before", 2, api.KindService, addBefore},
 	{"stop-first", 2, api.KindService, func(_ *world, s *api.Spec) { s.Update.StopFirst = true }},
 	{"update-limits", 2, api.KindService, func(w *world, s *api.Spec) {
 		s.Update.Batch = pick(w, []api.Portions{{"1"}, {"50%"}, {"100%"}, {"1", "2"}}...)

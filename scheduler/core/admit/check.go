@@ -18,7 +18,8 @@ const (
 	Rollback
 	Run // a run of an older deploy
 	Scale
-	OneOff // a task beside the job, with a part of its spec
+	OneOff       // a task beside the job, with a part of its spec
+	BeginRollout // update.before has succeeded, and other jobs may have changed meanwhile
 )
 
 // Request is a job to admit.
@@ -42,7 +43,11 @@ type Request struct {
 // the limit of package strict. Of the conflicts, it returns the first in table order.
 func Check(c Cluster, r Request) *Rejection {
 	ch := &checker{Request: r, cluster: c, policy: c.Policy()}
-	if rejection := ch.problems(r.Job.Key(), r.Job.units,
+	units := r.Job.units
+	if r.Action&newSpec == 0 {
+		units = r.Job.Units() // only a new spec runs update.before
+	}
+	if rejection := ch.problems(r.Job.Key(), units,
 		func(rule *rule) bool { return rule.on&r.Action != 0 }); rejection != nil {
 		return rejection
 	}
@@ -50,7 +55,7 @@ func Check(c Cluster, r Request) *Rejection {
 		if rule.conflict == nil || rule.on&r.Action == 0 {
 			continue
 		}
-		for _, u := range r.Job.units {
+		for _, u := range units {
 			if rejection := rule.conflict(ch, u); rejection != nil {
 				return rejection
 			}
@@ -79,6 +84,9 @@ func (c *checker) problems(job string, units []*Unit, applies func(*rule) bool) 
 	var fields []api.ProblemField
 	fatal := false
 	for _, u := range units {
+		if u.isBefore && len(fields) > 0 {
+			break // it would repeat the problems that it inherits
+		}
 		for i := range rules {
 			if rule := &rules[i]; rule.problems != nil && applies(rule) {
 				if found := rule.problems(c, u); len(found) > 0 {
@@ -155,7 +163,7 @@ func (c *checker) mayChange(job string) bool {
 // mayName reports whether a message may name a job. The message about a group's member is stored for all who see the
 // group, so it names only jobs that they see too.
 func (c *checker) mayName(job string) bool {
-	if c.Action == BeginMember {
+	if c.Action&(BeginMember|BeginRollout) != 0 {
 		return record.SameStage(job, c.Job.Key())
 	}
 	return c.Caller.Sees(job)

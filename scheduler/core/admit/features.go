@@ -25,6 +25,7 @@ const (
 	FeatureMemory        = "memory"        // memory limits estimated from earlier runs
 	FeatureContainers    = "containers"    // Docker, the mirror, networks, files and the settings of containers
 	FeatureMaxRunning    = "max-running"   // limits on the concurrent runs of batch jobs
+	FeatureBefore        = "before"        // update.before
 	FeaturePerAgent      = "per-agent"     // services with one instance on each agent
 	FeatureLongRepeats   = "long-repeats"  // see constraint.Constraint.HasLongRepeats
 
@@ -61,6 +62,7 @@ var newFields = []struct {
 		return s.Kind != api.KindService && s.Restart != nil
 	}},
 	{FeatureMaxRunning, "max_running", func(s *api.Spec) bool { return s.MaxRunning != 0 }},
+	{FeatureBefore, "update.before", func(s *api.Spec) bool { return s.Before() != nil }},
 	{FeaturePerAgent, "per_agent", func(s *api.Spec) bool { return s.PerAgent }},
 	{FeatureMemory, "auto_memory", func(s *api.Spec) bool { return s.AutoMemory != nil }},
 	{FeatureContainers, "the network and the numbers of ports", func(s *api.Spec) bool {

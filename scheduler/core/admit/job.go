@@ -28,6 +28,8 @@ type Unit struct {
 	Matched map[string]bool
 	// Workflow is set for a task job, and Task if the unit was expanded from that workflow.
 	Workflow, Task string
+	// isBefore marks the task job of a service. It shares the service's lookups, and so runs the same digests.
+	isBefore bool
 }
 
 // Job is a valid spec, expanded into everything that will run.
@@ -39,6 +41,9 @@ type Job struct {
 // Expand expands a valid spec whose images are pinned. The spec must not be modified afterward.
 func Expand(spec *api.Spec, lookups Lookups) (*Job, error) {
 	units := Units(spec)
+	if before := spec.BeforeJob(); before != nil {
+		units = append(units, &Unit{Spec: before, Workflow: spec.Job, Task: api.BeforeTask, isBefore: true})
+	}
 	var previous *Unit
 	for _, u := range units {
 		var err error
@@ -47,6 +52,9 @@ func Expand(spec *api.Spec, lookups Lookups) (*Job, error) {
 			return nil, fmt.Errorf("%s: %w", u.Spec.Job, err)
 		}
 		u.Lookup = lookups[u.Task]
+		if u.isBefore {
+			u.Lookup = units[0].Lookup
+		}
 		if err := u.parseAfter(previous); err != nil {
 			return nil, err
 		}
@@ -73,8 +81,8 @@ func Restore(canonical []byte, workflow string, lookups Lookups) (*Job, error) {
 // Assemble returns the job that consists of parsed units: its own, then those of its tasks in dependency order.
 func Assemble(units []*Unit) *Job { return &Job{units: units} }
 
-// Units lists the units of a spec, without canonical forms, lookups and Parsed. The sidecars and hooks of a task's
-// unit share their memory with the spec.
+// Units lists the units of a spec that need lookups, without canonical forms and Parsed. The sidecars and hooks of a
+// task's unit share their memory with the spec.
 func Units(spec *api.Spec) []*Unit {
 	units := []*Unit{{Spec: spec}}
 	for _, task := range spec.TaskNames() {
@@ -97,7 +105,7 @@ func (j *Job) Warnings() []string { return j.warnings }
 // Root returns the unit of the job itself.
 func (j *Job) Root() *Unit { return j.units[0] }
 
-// Tasks returns the units of a workflow's tasks, in dependency order.
+// Tasks returns the units of a workflow's tasks, in dependency order, or that of a service's update.before.
 func (j *Job) Tasks() []*Unit { return j.units[1:] }
 
 // Images returns the image settings of the job and its task jobs, by name.
@@ -111,6 +119,9 @@ func (j *Job) Images() map[string]*api.ImageConfig {
 
 // Path returns the prefix of the unit's fields in the spec, such as "tasks.load.".
 func (u *Unit) Path() string {
+	if u.isBefore {
+		return "update.before."
+	}
 	if u.Task == "" {
 		return ""
 	}

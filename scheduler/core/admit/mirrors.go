@@ -31,5 +31,10 @@ func Mirrors(image []byte) map[string]string {
 	return copies
 }
 
-// Units returns the unit of the job itself, followed by those of its tasks.
-func (j *Job) Units() []*Unit { return j.units }
+// Units returns the unit of the job itself, followed by those of a workflow's tasks. Each has its own lookups.
+func (j *Job) Units() []*Unit {
+	if j.Spec().Kind == api.KindService {
+		return j.units[:1]
+	}
+	return j.units
+}

@@ -13,7 +13,7 @@ import (
 // permittedRelations checks the jobs in near and apart. Where a task runs reveals where they do, and apart also keeps
 // them off its agents. An entry that the job has already needs no permission, so that its own team can deploy it.
 func permittedRelations(c *checker, u *Unit) (fields []api.ProblemField) {
-	if c.Caller == nil || len(u.Spec.Near)+len(u.Spec.Apart) == 0 {
+	if c.Caller == nil || u.isBefore || len(u.Spec.Near)+len(u.Spec.Apart) == 0 {
 		return nil
 	}
 	var deployed api.Spec

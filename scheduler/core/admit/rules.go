@@ -38,7 +38,7 @@ var rules = []rule{
 	{on: anySpec, problems: availableSecrets, fatal: true},
 	{on: anySpec, problems: issuableIdentity},
 	{on: anySpec, problems: requiredSignatures, fatal: true},
-	{on: anySpec | Scale, problems: usableBalancer},
+	{on: anySpec | Scale | BeginRollout, problems: usableBalancer},
 	{on: newSpec, problems: allowedLabels},
 	{on: anySpec, problems: permittedRelations, fatal: true},
 	{on: anySpec, problems: awaitableJobs},
@@ -49,7 +49,7 @@ var rules = []rule{
 	{on: newSpec, conflict: sameKind},
 	{on: anySpec, conflict: supportedFeatures},
 	// A rollback ends an incident, so a quota does not stop it.
-	{on: newSpec | Run | Scale, conflict: withinQuota},
+	{on: newSpec | Run | Scale | BeginRollout, conflict: withinQuota},
 	{on: newSpec | Scale, conflict: withinPending},
 	{on: newSpec, conflict: notRemoving},
 	{on: Deploy | StartGroup, conflict: notHeld},

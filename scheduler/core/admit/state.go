@@ -1,6 +1,10 @@
 package admit
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+)
 
 // This file has the rules about the job that a unit replaces.
 
@@ -11,12 +15,17 @@ func sameOwner(c *checker, u *Unit) *Rejection {
 		return nil
 	case u.Workflow == "":
 		return OwnedBy(u.Spec.Job, state.Workflow)
+	case u.isBefore:
+		return conflict("%s, which update.before needs, is the name of another job: remove that first", u.Spec.Job)
 	}
 	return conflict("%s, which a task of %s needs, is the name of another job: rename the task", u.Spec.Job, u.Workflow)
 }
 
 // OwnedBy rejects a change to a task job.
 func OwnedBy(job, workflow string) *Rejection {
+	if job == api.PartKey(workflow, api.BeforeTask) {
+		return conflict("%s is deployed and removed with %s: change that instead", job, workflow)
+	}
 	return conflict("%s belongs to a task of the workflow %s: change that instead", job, workflow)
 }
 
@@ -41,7 +50,7 @@ func notHeld(c *checker, u *Unit) *Rejection {
 	if hold == "" || u.Workflow != "" {
 		return nil
 	}
-	if c.Action == Deploy && c.current(u) != nil && !slices.ContainsFunc(c.Job.units, c.cluster.Differs) &&
+	if c.Action == Deploy && c.current(u) != nil && !slices.ContainsFunc(c.Job.Units(), c.cluster.Differs) &&
 		!c.cluster.IsMixed(u.Spec.Job) {
 		return nil
 	}

@@ -160,7 +160,7 @@ func (p *Policy) FailsAt(rec *record.Rollout, step Step, since int64) int64 {
 		}
 		return max(since, rec.ProgressAt, rec.StepAt) + timeout
 	case record.RolloutPhase_ROLLOUT_PHASE_BAKING, record.RolloutPhase_ROLLOUT_PHASE_PROMOTION,
-		record.RolloutPhase_ROLLOUT_PHASE_KEEPING:
+		record.RolloutPhase_ROLLOUT_PHASE_KEEPING, record.RolloutPhase_ROLLOUT_PHASE_BEFORE:
 	}
 	return 0
 }
@@ -183,7 +183,8 @@ func (p *Policy) PulseUntil(rec *record.Rollout, since int64) int64 {
 	case record.RolloutPhase_ROLLOUT_PHASE_RETURNING, record.RolloutPhase_ROLLOUT_PHASE_KEEPING:
 		return 0
 	case record.RolloutPhase_ROLLOUT_PHASE_MOVING, record.RolloutPhase_ROLLOUT_PHASE_BAKING,
-		record.RolloutPhase_ROLLOUT_PHASE_GATE, record.RolloutPhase_ROLLOUT_PHASE_PROMOTION:
+		record.RolloutPhase_ROLLOUT_PHASE_GATE, record.RolloutPhase_ROLLOUT_PHASE_PROMOTION,
+		record.RolloutPhase_ROLLOUT_PHASE_BEFORE:
 	}
 	if p.Pulse == 0 || rec.PulseMissed {
 		return 0

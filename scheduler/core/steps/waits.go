@@ -37,7 +37,7 @@ func (p *Policy) Held(rec *record.Rollout, paused bool) api.Hold {
 	switch {
 	case rec.AwaitsResume:
 		return api.HeldAtFirst
-	case paused:
+	case paused && !(rec.IsBefore() && rec.Resumed):
 		return api.HeldByJob
 	case rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_RETURNING,
 		rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING:

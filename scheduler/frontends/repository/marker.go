@@ -112,7 +112,7 @@ func (f *follower) invalidateUnrecorded(repo *record.Repository) {
 	for _, j := range repo.Jobs {
 		job := v.Job(j.Job)
 		if job != nil && j.Commit != repo.Checking &&
-			strings.HasSuffix(v.Deploy(j.Job, job.Deploy).GetMessage(), suffix) {
+			strings.HasSuffix(v.Deploy(j.Job, job.RequestedDeploy(v.Rollout(j.Job))).GetMessage(), suffix) {
 			j.Digest, repo.Settings = nil, ""
 		}
 	}

@@ -61,6 +61,7 @@ func Of(
 		p.checkUnavailable() // the trial empties the slots
 		p.simulatePlacement()
 	}
+	p.planBefore(cancelled)
 	p.describeContainers()
 	p.describeVolumes()
 	p.estimateMemory()
@@ -93,8 +94,10 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 		return
 	}
 	p.readTasks()
-	p.From = p.job.Deploy
-	target := p.state.Deploy(p.Job, p.job.Deploy)
+	rollout := p.state.Rollout(p.Job)
+	p.From = p.job.RequestedDeploy(rollout)
+	target := p.state.Deploy(p.Job, p.From)
+	p.mixed = rollout == nil && (p.mixed || target.AwaitsBefore())
 	if target != nil {
 		if old, err := api.ParseSpec(target.Spec); err == nil {
 			full := old.WithImageHealth(api.ParseImageConfig(target.Image)).WithDefaults()
@@ -103,6 +106,9 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 	}
 	if p.spec.Kind == api.KindService {
 		wanted := int(p.job.Instances)
+		if rollout.IsBefore() && rollout.InstancesAfter != nil {
+			wanted = int(*rollout.InstancesAfter)
+		}
 		if submitted.Instances == nil && !submitted.PerAgent {
 			p.spec.Instances = &wanted
 		}
@@ -159,7 +165,6 @@ func (p *planner) readTasks() {
 		p.mixed = p.mixed || t.StopAt == 0 && p.generation(t.Deploy) != target
 		return true
 	})
-	p.mixed = p.mixed && p.state.Rollout(p.Job) == nil
 }
 
 // generation returns the generation of a deploy. Deploys with the same one have interchangeable tasks.
@@ -179,7 +184,7 @@ func (p *planner) desiredInstances() int {
 }
 
 func (p *planner) currentInstances() int {
-	if p.job == nil || p.spec.Kind != api.KindService {
+	if p.job == nil || p.spec.Kind != api.KindService || p.state.Deploy(p.Job, p.job.Deploy).AwaitsBefore() {
 		return 0
 	}
 	return int(p.job.Instances)

@@ -1,0 +1,234 @@
+package core
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// update.before is a run of a service's task job. The deploy becomes the job's target only once that run has
+// succeeded, so rosters, volumes, ports and load balancers see nothing of it until then. A job that has nothing else
+// to run targets it at once, and starts no instance.
+
+// beforeRollout returns the rollout that waits for update.before, or nil. j may be nil.
+func (j *job) beforeRollout() *rollout {
+	if j != nil && j.rollout != nil && j.rollout.rec.IsBefore() {
+		return j.rollout
+	}
+	return nil
+}
+
+// requested returns the deploy that a new spec is compared with.
+func (j *job) requested() *deploy {
+	if r := j.beforeRollout(); r != nil {
+		return r.deploy
+	}
+	return j.target()
+}
+
+// awaitingRollout returns the rollout whose update.before r is, or nil.
+func (r *run) awaitingRollout() *rollout {
+	if ro := r.job.workflow.beforeRollout(); ro != nil && ro.deploy.rec.Before.GetRun() == r.rec.Id {
+		return ro
+	}
+	return nil
+}
+
+// instancesAfter returns how many instances the service will have after update.before.
+func (r *rollout) instancesAfter() int {
+	if n := r.rec.InstancesAfter; n != nil {
+		return int(*n)
+	}
+	return r.job.reservedInstances()
+}
+
+// beforeJobOf returns the task job of a service, or nil.
+func (s *state) beforeJobOf(j *job) *job {
+	taskJob := s.jobByKey[api.PartKey(j.rec.Key, api.BeforeTask)]
+	if taskJob != nil && taskJob.rec.Workflow == j.rec.Key {
+		return taskJob
+	}
+	return nil
+}
+
+// beforeRunOf returns the unfinished run that a rollout waits for, or nil.
+func (s *state) beforeRunOf(r *rollout) *run {
+	if taskJob := s.beforeJobOf(r.job); taskJob != nil {
+		s.charge(taskJob.runs.n / visitsPerUnit)
+		for run := taskJob.runs.first; run != nil; run = run.next {
+			if run.awaitingRollout() == r {
+				return run
+			}
+		}
+	}
+	return nil
+}
+
+// recordBefore copies the state of a run into the deploy that waits for it, if there is one.
+func (s *state) recordBefore(run *run) {
+	if r := run.awaitingRollout(); r != nil {
+		before := s.editDeploy(r.deploy).Before
+		before.State, before.Task, before.Reason = run.rec.State, run.rec.Task, run.rec.Reason
+		s.touch(r.job)
+	}
+}
+
+// rejectUnprepared returns an error if no instance may run a deploy's spec.
+func rejectUnprepared(d *deploy) *Error {
+	if !d.rec.AwaitsBefore() {
+		return nil
+	}
+	return conflict("update.before of deploy %d of %s has not succeeded: deploy its spec again",
+		d.rec.Number, d.rec.Job)
+}
+
+// awaitBefore starts a deploy with its update.before. rec is kept for the rollout that follows.
+func (ds *deploys) awaitBefore(j *job, d *deploy, rec *record.Rollout) {
+	d.rec.Before = &record.BeforeRun{State: runWaiting}
+	if d.rec.From == 0 {
+		ds.editJob(j).Deploy = d.rec.Number
+		ds.rosters.update(j)
+	}
+	rec.Back = j.stableBefore(d)
+	ds.emitDeploy(j, d, "deploy.started", "")
+	if j.rec.Paused && !rec.Resumed {
+		ds.rollouts.awaitResume(j, d, rec)
+	} else {
+		ds.rollouts.beginRollout(j, d, rec)
+	}
+}
+
+// advanceBefore starts the run of update.before, and acts on its outcome.
+func (ds *deploys) advanceBefore(j *job) {
+	r := j.beforeRollout()
+	if r == nil {
+		return
+	}
+	switch before := r.deploy.rec.Before; {
+	case before.State == runFailed:
+		ds.rollouts.failBefore(r, "update.before failed: "+before.Reason)
+	case before.State == runCancelled:
+		ds.rollouts.failBefore(r, "update.before did not finish: "+before.Reason)
+	case j.rec.Paused && !r.rec.Resumed, ds.rollouts.checkHeld(r) != "":
+	case before.State == runWaiting:
+		ds.startBefore(r)
+	case before.State == runSucceeded:
+		ds.finishBefore(r)
+	default:
+		ds.rollouts.checkBeforeDeadline(r)
+	}
+}
+
+// startBefore creates the run. The task job's max_running keeps it from overlapping with an earlier one.
+func (ds *deploys) startBefore(r *rollout) {
+	j, d := r.job, r.deploy
+	own := ds.taskJobDeploy(j, api.BeforeTask, d.rec.TaskDeploys[api.BeforeTask])
+	if err := ds.runs.checkShare(own.class.job, 1, 0); err != nil {
+		ds.rollouts.failBefore(r, "update.before could not start: "+err.Detail)
+		return
+	}
+	rec := &record.Run{Id: instantID(ds.now/1000) + "-" + ds.nextID(), Deploy: own.rec.Number, Pinned: true,
+		Priority: int32(own.class.spec.Priority), Retries: uint32(own.class.spec.Retries), RequestedBy: d.rec.Author}
+	ds.editDeploy(d).Before = &record.BeforeRun{State: runActive, Run: rec.Id}
+	ds.emitDeploy(j, d, "deploy.progressed", fmt.Sprintf("update.before began as %s/%s", own.rec.Job, rec.Id))
+	ds.runs.newRun(own.class.job, rec, binding{}, runActive, "")
+	ds.touch(j)
+}
+
+// finishBefore makes the deploy the job's target, and begins to move instances.
+func (ds *deploys) finishBefore(r *rollout) {
+	j, d := r.job, r.deploy
+	request := admit.Request{Action: admit.BeginRollout}
+	if !d.class.spec.PerAgent {
+		request.Instances = new(r.instancesAfter())
+	}
+	if err := ds.admission.checkStored(request, j, d, nil); err != nil && d != j.target() {
+		ds.rollouts.failBefore(r, "update.before succeeded, but the spec is no longer admitted: "+err.Detail)
+		return
+	}
+	ds.emitDeploy(j, d, "deploy.progressed", "update.before succeeded")
+	ds.rollouts.endRollout(r)
+	rec := proto.CloneOf(r.rec)
+	ds.applyInstances(j, rec, d.rec.Author)
+	ds.makeTarget(j, d, rec)
+}
+
+// checkBeforeDeadline fails a deploy whose run gets no agent. The executor enforces the run's own timeout.
+func (ro *rollouts) checkBeforeDeadline(r *rollout) {
+	run := ro.beforeRunOf(r)
+	if run == nil || !ro.mesos.subscribed {
+		return // checked again on subscription
+	}
+	limit, verb := r.policy.Deadline.Millis(), "start"
+	if run.rec.StartedAt != 0 {
+		cl, retries := run.class(), int64(run.rec.Retries)
+		attempt := limit + cl.spec.Timeout.Millis() + shutdownGrace(cl.spec)
+		limit, verb = attempt+retries*(cl.restart.Max.Millis()+attempt), "end"
+	}
+	if due := ro.awaitsProgressSince(run.job, r.rec.ProgressAt) + limit; due > ro.now {
+		ro.touchAt(r.job, due)
+		return
+	}
+	t := run.task
+	detail := t.rec.Message
+	if t.Queued() {
+		detail = ro.offers.explainTask(t)
+	}
+	ro.failBefore(r, fmt.Sprintf("update.before did not %s within %s: its task is %s",
+		verb, formatMillis(limit), steps.DescribeTask(t.rec, detail)))
+}
+
+// failBefore ends a deploy that has touched no instance, so there is nothing for update.on_failure to decide.
+func (ro *rollouts) failBefore(r *rollout, cause string) {
+	j, back := r.job, r.fallback()
+	if r.rec.Resumed && !j.rec.Paused {
+		ro.failAndPause(r, cause)
+		return
+	}
+	// Instances must not restart on a canary that was superseded, and never promoted.
+	if from := j.target(); from.rec.State == deploySuperseded && r.rollsBackOnFailure() &&
+		!j.isPerAgent() && !back.class.spec.PerAgent && !from.class.isStateful() {
+		ro.editJob(j).Deploy = back.rec.Number
+	}
+	cause += "; no instance was touched"
+	if j.runsOtherGens() {
+		cause += ": " + j.describeMix(int(j.rec.Instances))
+	}
+	ro.endDeploy(j, r.deploy, deployFailed, cause)
+}
+
+// cancelBefore stops the run that a rollout waits for, if there is one.
+func (ro *rollouts) cancelBefore(r *rollout, reason string) {
+	if !r.rec.IsBefore() || r.deploy.rec.Before.State.Terminal() {
+		return
+	}
+	before := ro.editDeploy(r.deploy).Before
+	before.State = runCancelled
+	if run := ro.beforeRunOf(r); run != nil && !run.rec.Cancel {
+		before.Task = run.rec.Task
+		ro.runs.cancelRun(run, reason)
+	}
+}
+
+// keepInstances keeps n instances on what they run during update.before. Those that a pause has stopped wait for the
+// new spec.
+func (ro *rollouts) keepInstances(r *rollout, n int) {
+	if r.rec.FromPause {
+		return
+	}
+	j := r.job
+	for i := range n {
+		instance := j.rec.InstanceAt(i)
+		switch phase := j.summaryOf(instance).phase; {
+		case phase == slotEmpty && j.target().rec.State == deploySuperseded:
+			ro.keepOld(r, j.slot(instance), instance)
+		case phase == slotEmpty, phase == slotChanging:
+			ro.services.maintainInstance(j, j.slot(instance), instance)
+		}
+	}
+}

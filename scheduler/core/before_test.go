@@ -1,0 +1,168 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+const migrating, migration = "web/prod/site", "web/prod/site--before"
+
+// beforeWorld has a service with update.before.
+type beforeWorld struct{ *world }
+
+func specWithBefore(version, instances int, update string) string {
+	return fmt.Sprintf(`{"job":%q,"kind":"service","instances":%d,"env":{"V":"%d"},`+
+		`"update":{"before":{"command":"migrate"}%s}}`, migrating, instances, version, update)
+}
+
+// play executes commands of transcripts, and returns their output.
+func (w *world) play(commands ...string) string {
+	w.out.Reset()
+	for _, c := range commands {
+		w.do(c)
+	}
+	return w.out.String()
+}
+
+func newBeforeWorld(t *testing.T) beforeWorld {
+	w := beforeWorld{newWorld(t)}
+	w.play("lead", "put "+specWithBefore(1, 2, ""))
+	w.succeed(1)
+	return w
+}
+
+func (w beforeWorld) deploy(n uint32) *record.Deploy {
+	return w.records[record.DeployKey(migrating, n)].(*record.Deploy)
+}
+
+func (w beforeWorld) succeed(n uint32) {
+	w.t.Helper()
+	w.play("end "+migration+" FINISHED", "settle "+migrating)
+	require.Equal(w.t, deploySucceeded, w.deploy(n).State)
+}
+
+// live returns the live tasks of a job, oldest first.
+func (w *world) live(job string) (tasks []*record.Task) {
+	for _, key := range sortedKeys(w.records) {
+		if t, ok := w.records[key].(*record.Task); ok && t.Job == job && !t.State.Terminal() {
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks
+}
+
+func TestBefore_TouchesNoInstanceUnlessItSucceeds(t *testing.T) {
+	for command, want := range map[string]record.DeployState{
+		"end " + migration + " FAILED":    deployFailed,
+		"wait 11m":                        deployFailed,
+		"deploy " + migrating + " cancel": deployCancelled,
+		"rollback " + migrating:           deployRolledBack,
+	} {
+		for _, update := range []string{`,"on_failure":"pause"`, `,"strategy":"blue-green"`, `,"stop_first":true`} {
+			w := newBeforeWorld(t)
+			instances := w.live(migrating)
+			w.play("fail over", "put "+specWithBefore(2, 1, update), "fail over", command)
+			require.Equal(t, want, w.deploy(2).State, command)
+			require.Contains(t, w.deploy(2).Reason, "no instance was touched")
+			require.Equal(t, instances, w.live(migrating))
+			require.Empty(t, w.live(migration))
+			require.Contains(t, w.play("rollback "+migrating+" to=2"), "has not succeeded")
+
+			w.do("put " + specWithBefore(2, 1, ""))
+			w.succeed(3)
+			require.Len(t, w.live(migrating), 1)
+		}
+	}
+}
+
+func TestBefore_OfAFirstDeploy(t *testing.T) {
+	w, put := beforeWorld{newWorld(t)}, "put "+specWithBefore(1, 2, "")
+	require.Contains(t, w.play("lead", "features max-running", put), "not all schedulers support update.before")
+	w.play("fail over", put, "end "+migration+" FAILED", "scale "+migrating+" 3", "fail over")
+	require.Equal(t, deployFailed, w.deploy(1).State)
+	require.Contains(t, w.play("bounce "+migrating), "deploy its spec again")
+	w.do(put)
+	require.Empty(t, w.live(migrating))
+	w.succeed(2)
+	require.Len(t, w.live(migrating), 2)
+}
+
+func TestBefore_IsNotRepeated(t *testing.T) {
+	w, put := newBeforeWorld(t), "put "+specWithBefore(2, 2, "")
+	w.do(put)
+	require.NotContains(t, w.play(put, "fail over"), "run.active")
+	w.succeed(2)
+	for _, command := range []string{
+		"put " + specWithBefore(2, 2, `,"retries":5`), "scale " + migrating + " 3", "bounce " + migrating,
+		"restart " + migrating + "/0", "rollback " + migrating + " to=1",
+	} {
+		out := w.play(command, "settle "+migrating)
+		require.Contains(t, out, `"changed":true`)
+		require.NotContains(t, out, "run.active", command)
+	}
+}
+
+func TestBefore_WaitsForThatOfASupersededDeploy(t *testing.T) {
+	w := newBeforeWorld(t)
+	w.play("put "+specWithBefore(2, 2, ""), "offer a2 cpus=8 mem=8192")
+	first := w.live(migration)[0].Id
+	require.Contains(t, w.play("update "+first+" RUNNING", "put "+specWithBefore(3, 2, "")), "waits for update.before")
+	out := w.play("put "+specWithBefore(3, 2, "")+" supersede", "fail over", "offer a3 cpus=8 mem=8192")
+	require.Contains(t, out, "KILL Task:"+first)
+	require.NotContains(t, out, "LAUNCH")
+	require.Contains(t, w.play("update "+first+" FINISHED"), "LAUNCH")
+	require.True(t, w.deploy(3).AwaitsBefore())
+	w.succeed(3)
+}
+
+func TestBefore_FailureAfterASupersededCanary(t *testing.T) {
+	w := newBeforeWorld(t)
+	w.play("put " + specWithBefore(2, 2, `,"strategy":"canary","steps":[{"instances":1,"manual":true}]`))
+	require.Contains(t, w.play("deploy "+migrating+" promote"), "cannot be skipped")
+	w.play("end "+migration+" FINISHED", "settle "+migrating,
+		"put "+specWithBefore(3, 2, "")+" supersede", "end "+migration+" FAILED")
+	require.Contains(t, w.deploy(3).Reason, "instance 0 runs deploy 2, instance 1 runs deploy 1")
+	w.do("put " + specWithBefore(1, 2, ""))
+	w.succeed(4)
+	for _, task := range w.live(migrating) {
+		require.EqualValues(t, 4, task.Deploy)
+	}
+}
+
+func TestBefore_KeepsTheServiceRunningAndItsQuota(t *testing.T) {
+	w := newBeforeWorld(t)
+	w.play("quota web production=6", "put "+specWithBefore(2, 5, ""), "update "+w.live(migrating)[0].Id+" FAILED")
+	require.EqualValues(t, 1, w.live(migrating)[1].Deploy, "a crashed instance restarts on its old spec")
+	require.Contains(t, w.play(`put {"job":"web/prod/other","kind":"service","instances":2}`), "quota")
+	w.do("scale " + migrating + " 3")
+	w.succeed(2)
+	require.Len(t, w.live(migrating), 3)
+}
+
+func TestBefore_OfAPausedJob(t *testing.T) {
+	w := newBeforeWorld(t)
+	w.play("pause "+migrating, "settle "+migrating, "put "+specWithBefore(2, 2, "")+" resume",
+		"end "+migration+" FAILED", "put "+specWithBefore(3, 2, ""), "wait 1h")
+	require.Equal(t, deployFailed, w.deploy(2).State)
+	require.Empty(t, w.live(migration))
+	w.do("resume " + migrating)
+	require.Empty(t, w.live(migrating))
+	w.succeed(3)
+}
+
+func TestBefore_InAGroup_AndRemoval(t *testing.T) {
+	w := newBeforeWorld(t)
+	group := "group " + specWithBefore(2, 2, "") + ` {"job":"web/prod/next","kind":"batch"}`
+	out := w.play(group, "end "+migration+" FAILED")
+	require.Contains(t, out, "deploy_group.rolled_back")
+	require.NotContains(t, out, "job.created")
+	require.Contains(t, w.play(group, "end "+migration+" FINISHED", "settle "+migrating), "deploy_group.succeeded")
+
+	require.Contains(t, w.play("remove "+migration), "is deployed and removed with")
+	w.play("fail over", "put "+specWithBefore(3, 2, ""), "remove "+migrating)
+	require.NotContains(t, w.records, record.JobKey(migration))
+}
