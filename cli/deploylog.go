@@ -87,6 +87,8 @@ func (l *deployLog) phaseLines(d *api.Deploy, before *api.Rollout) []progressLin
 	}
 	v := &rolloutView{output: l.output, deploy: d}
 	switch cur.Phase {
+	case api.PhaseBefore:
+		return []progressLine{{text: "update.before: " + v.stepProgress()}}
 	case api.PhaseMoving:
 		return []progressLine{{text: fmt.Sprintf("%s: to %d of %d", name, cur.Target, d.Instances)}}
 	case api.PhaseBaking:

@@ -203,7 +203,11 @@ func printDeploy(o *output, d *api.Deploy) {
 	for _, name := range slices.Sorted(maps.Keys(d.Links)) {
 		facts.addField("  "+name, d.Links[name])
 	}
+	if b := d.Before; b != nil {
+		facts.addField("  before", b.Job+prefixed("/", b.Run)+" "+o.state(b.State))
+	}
 	facts.print()
+	printBeforeLog(o, d)
 	if d.Rollout == nil {
 		return
 	}
@@ -247,7 +251,7 @@ func printLatestDeploy(o *output, j *api.Job, current *api.Deploy) {
 		}
 	}
 	if j.Deploy != d.Number && d.State != api.DeployRollingBack && d.State != api.DeployRolledBack &&
-		d.State != api.DeployCancelled {
+		d.State != api.DeployCancelled && (d.Before == nil || d.Before.State == "succeeded") {
 		o.printf("  the instances return to deploy %d\n", j.Deploy)
 	}
 }

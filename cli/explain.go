@@ -117,6 +117,11 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 	if err != nil {
 		return nil, err
 	}
+	if d := e.Job.LatestDeploy; failedInBefore(d) {
+		if withLog, err := c.Deploy(ctx, name, d.Number); err == nil { // otherwise, the hint to its log remains
+			d.Before = withLog.Before
+		}
+	}
 	e.Pending = append(e.Pending, e.Job.Pending...)
 	tasks, err := tasksOfJob(ctx, c, name, true)
 	if err != nil {
@@ -187,6 +192,7 @@ func printExplanation(o *output, e *explanation) {
 	} else if d != nil && d.State != "succeeded" {
 		printLine("Deploy %d %s%s.", d.Number, strings.ReplaceAll(string(d.State), "_", " "),
 			prefixed(": ", strings.TrimSuffix(d.Reason, ".")))
+		printBeforeLog(o, d)
 	}
 	if d := j.LatestDeploy; d != nil && d.Rollout != nil {
 		deploy, rollout := *d, *d.Rollout

@@ -100,6 +100,9 @@ const (
 // failedTaskLog returns a line about the last failed task of a deploy and the last lines of its output, or
 // nil if no task failed.
 func failedTaskLog(ctx context.Context, c *client.Client, d *api.Deploy) []string {
+	if failedInBefore(d) {
+		return beforeLog(d)
+	}
 	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
 	defer cancel()
 	tasks, err := tasksOfJob(ctx, c, d.Job, true)

@@ -110,6 +110,9 @@ func planText(o *output, p *api.Plan) string {
 	for _, image := range p.Copies {
 		fmt.Fprintf(&b, "  copies %s to the mirror\n", image)
 	}
+	if p.Before != "" {
+		fmt.Fprintf(&b, "  %s\n", p.Before)
+	}
 	writeBatches(o, &b, p)
 	if p.Fit.Summary != "" && p.Action != api.PlanNone {
 		color := green

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,6 +18,7 @@ import (
 const allStages = "*"
 
 func poolCommand(a *app) *cobra.Command {
+	var team string
 	c := &cobra.Command{
 		Use: "pool", Short: "Limit how many workflow tasks use a shared resource",
 		Args:    cobra.NoArgs,
@@ -26,13 +28,17 @@ func poolCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			pools = slices.DeleteFunc(pools, func(p api.Pool) bool {
+				return team != "" && !strings.HasPrefix(p.Name, team+"/")
+			})
 			return list(a.output, pools, "There are no pools. `perigee pool set TEAM/NAME SLOTS` creates one.",
 				poolHeader, poolRow)
 		}),
 	}
-	c.AddCommand(verb{use: "list", short: "List pools", args: cobra.NoArgs}.of(c),
+	c.Flags().StringVar(&team, "team", "", "only this team")
+	c.AddCommand(verb{use: "list", short: "List pools", args: cobra.NoArgs, flags: []string{"team"}}.of(c),
 		showOneCommand(a, "pool", "TEAM/NAME", fetchPools, func(p api.Pool) string { return p.Name },
-			poolHeader, poolRow))
+			poolHeader, poolRow, printPoolHolders))
 	var stages []string
 	set := &cobra.Command{
 		Use: "set TEAM/NAME SLOTS", Short: "Create a pool, or change its size", Args: cobra.ExactArgs(2),
@@ -85,4 +91,14 @@ func poolRow(p api.Pool) []string {
 		stages = strings.Join(*p.Stages, ",")
 	}
 	return []string{p.Name, fmt.Sprintf("%d of %d", p.Used, p.Slots), p.By, stages}
+}
+
+func printPoolHolders(o *output, p api.Pool) {
+	holders := *cmp.Or(p.Holders, new([]api.PoolHolder))
+	printSection(o, holders, []string{"HELD BY", "TASK", "AGE"}, func(h api.PoolHolder) []string {
+		return []string{h.Part.Workflow + "/" + h.Part.Run, h.Part.Label(), o.ago(h.CreatedAt)}
+	})
+	if n := p.Used - len(holders); n > 0 {
+		o.printf("%s not shown.\n", english.Plural(n, "holder is", "holders are"))
+	}
 }

@@ -142,6 +142,8 @@ func (v *rolloutView) deploySteps() []deployStep {
 // stepName returns the name of the current step.
 func stepName(r *api.Rollout) string {
 	switch {
+	case r.Phase == api.PhaseBefore:
+		return "update.before"
 	case r.StepName != "":
 		return r.StepName
 	case r.Steps < 2:
@@ -158,6 +160,9 @@ func (v *rolloutView) stepLines() []string {
 	r := v.deploy.Rollout
 	if r.Phase == api.PhaseReturning {
 		return []string{v.paint(yellow, "↩ ") + v.rollbackProgress()}
+	}
+	if r.Phase == api.PhaseBefore {
+		return []string{v.paint(bold, "▸ ") + stepName(r) + "  " + v.stepProgress()}
 	}
 	steps := v.deploySteps()
 	if steps == nil {
@@ -204,6 +209,8 @@ func (v *rolloutView) stepProgress() string {
 	d, r := v.deploy, v.deploy.Rollout
 	moved := fmt.Sprintf("%d of %d: ", r.Target, d.Instances)
 	switch {
+	case r.Phase == api.PhaseBefore:
+		return "no instance is touched until it has succeeded"
 	case isHeldByJob(r):
 		return "to " + moved + v.paint(yellow, "when the job is resumed")
 	case isHeld(r) && r.Phase != api.PhaseMoving:
@@ -219,7 +226,7 @@ func (v *rolloutView) stepProgress() string {
 	case api.PhaseKeeping:
 		return fmt.Sprintf("%d of %d ", r.Target, d.Instances) + v.paint(green, "serve") +
 			v.timeLeft("; the old set is kept for ", r.Until, " more")
-	case api.PhaseMoving, api.PhaseReturning:
+	case api.PhaseBefore, api.PhaseMoving, api.PhaseReturning:
 	}
 	return "to " + strings.TrimSuffix(moved+v.counts(), ": ")
 }
@@ -271,7 +278,7 @@ func (v *rolloutView) waitReason() string {
 		}
 	case api.PhaseBaking, api.PhasePromotion, api.PhaseKeeping:
 		return ""
-	case api.PhaseGate:
+	case api.PhaseBefore, api.PhaseGate:
 	}
 	if isHeld(r) {
 		return ""

@@ -11,10 +11,10 @@ import (
 )
 
 // showOneCommand returns the verb show for a noun whose objects the API only lists. It prints the object's row of
-// that list, one field on each line.
+// that list, one field on each line, and then any details.
 func showOneCommand[T any](
 	a *app, noun, arg string, fetch func(*client.Client, context.Context) ([]T, error), name func(T) string,
-	header []string, row func(T) []string,
+	header []string, row func(T) []string, details ...func(*output, T),
 ) *cobra.Command {
 	return &cobra.Command{
 		Use: "show " + arg, Short: "Show a " + noun, Args: cobra.ExactArgs(1),
@@ -40,6 +40,9 @@ func showOneCommand[T any](
 					facts.addField(strings.ToLower(header[column]), value)
 				}
 				facts.print()
+				for _, printDetail := range details {
+					printDetail(a.output, all[i])
+				}
 			})
 		}),
 	}

@@ -2,6 +2,7 @@ package plain
 
 import (
 	"reflect"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -31,7 +32,10 @@ func rewriteValue(v reflect.Value, rewrite func(string) string) {
 			return
 		}
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); f.IsExported() && (v.Type() != outputType || f.Name != "Path") {
+			switch f := v.Type().Field(i); {
+			case v.Type() == reflect.TypeFor[api.BeforeRun]() && f.Name == "Log":
+				v.Field(i).SetString(rewriteLines(v.Field(i).String(), rewrite))
+			case f.IsExported() && (v.Type() != outputType || f.Name != "Path"):
 				rewriteValue(v.Field(i), rewrite)
 			}
 		}
@@ -49,6 +53,14 @@ func rewriteValue(v reflect.Value, rewrite func(string) string) {
 			v.SetMapIndex(k, value)
 		}
 	}
+}
+
+func rewriteLines(text string, rewrite func(string) string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		lines[i] = rewrite(line)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // rewriteCopy returns a rewritten copy of a value that cannot be set in place.
