@@ -1,6 +1,7 @@
 package main
 
 import (
+	"embed"
 	"os"
 	"path/filepath"
 
@@ -8,7 +9,17 @@ import (
 
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/executor"
+	"github.com/perigee-sched/perigee/ui/manual"
 )
+
+// linkedFiles has the files outside docs/ that the manual links to.
+//
+//go:embed CHANGELOG.md CONTRIBUTING.md SECURITY.md examples examples/hello/hello/*.py vagrant/README.md vagrant/*.sh
+//go:embed */DESIGN.md scheduler/*/DESIGN.md scheduler/*/*/DESIGN.md scheduler/*/*/*/DESIGN.md
+//go:embed e2e/README.md devcluster/conformance/README.md
+var linkedFiles embed.FS
+
+func init() { manual.Repository = linkedFiles }
 
 func extraCommands() []*cobra.Command { return []*cobra.Command{devcluster.Command()} }
 

@@ -18,7 +18,7 @@ import (
 const Path = "/docs"
 
 // embedded builds the site on first use, which keeps it out of a scheduler's startup time.
-var embedded = sync.OnceValues(func() (Site, error) { return Build(docs.Files) })
+var embedded = sync.OnceValues(func() (Site, error) { return Build(docs.Files, Repository) })
 
 // Owns reports whether a path belongs to the manual.
 func Owns(path string) bool { return path == Path || strings.HasPrefix(path, Path+"/") }

@@ -11,12 +11,10 @@ import (
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
+	tableast "github.com/yuin/goldmark/extension/ast"
 	"github.com/yuin/goldmark/renderer/html"
 	"github.com/yuin/goldmark/text"
 )
-
-// repositoryURL is where links to files outside docs/ lead.
-const repositoryURL = "https://github.com/perigee-sched/perigee/blob/main/"
 
 // page is a rendered page.
 type page struct {
@@ -38,7 +36,7 @@ type section struct {
 type link struct{ Text, URL string }
 
 // render converts a page, which must begin with its title.
-func render(name string, source []byte) (*page, error) {
+func render(name string, source []byte, links *linker) (*page, error) {
 	// The only HTML in the pages is anchors and comments.
 	markdown := goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithRendererOptions(html.WithUnsafe()))
 	document := markdown.Parser().Parse(text.NewReader(source))
@@ -48,7 +46,9 @@ func render(name string, source []byte) (*page, error) {
 			p.beginSection(h, strings.TrimSpace(plainText(h, source)), anchors)
 		} else if n := len(p.Sections); n > 0 {
 			s := &p.Sections[n-1]
-			s.Text, s.Links = s.Text+plainText(block, source), append(s.Links, convertLinks(name, block, source)...)
+			s.Text += plainText(block, source)
+			s.Links = append(s.Links, convertLinks(name, block, source, links)...)
+			labelCells(block, source)
 		}
 	}
 	if len(p.Sections) == 0 {
@@ -79,8 +79,8 @@ func (p *page) beginSection(h *ast.Heading, heading string, anchors map[string]i
 	p.Sections[len(p.Sections)-1].Page = p.Sections[0].Heading
 }
 
-// convertLinks points the links in a block of a page at the site or the repository, and returns those to the site.
-func convertLinks(name string, block ast.Node, source []byte) (internal []link) {
+// convertLinks points the links in a block of a page at the site or the repository, and returns those to docs/.
+func convertLinks(name string, block ast.Node, source []byte, links *linker) (internal []link) {
 	visit(block, func(n ast.Node) {
 		l, ok := n.(*ast.Link)
 		if !ok || bytes.Contains(l.Destination, []byte("://")) {
@@ -88,14 +88,26 @@ func convertLinks(name string, block ast.Node, source []byte) (internal []link) 
 		}
 		file, _, _ := strings.Cut(string(l.Destination), "#")
 		fragment := string(l.Destination[len(file):])
-		if outside, ok := strings.CutPrefix(path.Join(path.Dir(name), file), "../"); ok {
-			l.Destination = []byte(repositoryURL + outside + fragment)
+		l.Destination = []byte(links.resolve(name, file) + fragment)
+		if strings.HasPrefix(path.Join(path.Dir(name), file), "../") {
 			return
 		}
-		l.Destination = []byte(htmlPath(file) + fragment)
 		internal = append(internal, link{plainText(l, source), string(l.Destination)})
 	})
 	return internal
+}
+
+// labelCells gives the cells of a table the headings of their columns, for screens on which they are stacked.
+func labelCells(table ast.Node, source []byte) {
+	if table.Kind() != tableast.KindTable {
+		return
+	}
+	for row := table.FirstChild().NextSibling(); row != nil; row = row.NextSibling() {
+		heading := table.FirstChild().FirstChild()
+		for cell := row.FirstChild(); cell != nil; cell, heading = cell.NextSibling(), heading.NextSibling() {
+			cell.SetAttributeString("data-name", []byte(strings.TrimSpace(plainText(heading, source))))
+		}
+	}
 }
 
 // plainText returns the text of a node without its markup.

@@ -26,9 +26,10 @@ const contentsPage = "README.md"
 // Site has the contents of files by their paths.
 type Site map[string][]byte
 
-// Build renders the pages in sources, and copies its other files.
-func Build(sources fs.FS) (Site, error) {
-	site, pages := Site{}, map[string]*page{}
+// Build renders the pages in sources, and copies its other files. It adds the documents and examples in repository
+// that they link to.
+func Build(sources, repository fs.FS) (Site, error) {
+	site, pages, links := Site{}, map[string]*page{}, &linker{repository: repository}
 	var index []section
 	for _, files := range []fs.FS{sources, assets} {
 		if err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
@@ -40,7 +41,7 @@ func Build(sources fs.FS) (Site, error) {
 				site[name] = content
 				return err
 			}
-			if pages[name], err = render(name, content); err == nil && name != contentsPage {
+			if pages[name], err = render(name, content, links); err == nil && name != contentsPage {
 				index = append(index, pages[name].Sections...)
 			}
 			return err
@@ -48,7 +49,10 @@ func Build(sources fs.FS) (Site, error) {
 			return nil, fmt.Errorf("build the manual: %w", err)
 		}
 	}
-	var err error
+	err := links.addLinked(pages)
+	if err != nil {
+		return nil, err
+	}
 	if site["assets/search.json"], err = json.Marshal(index); err != nil {
 		return nil, err
 	}

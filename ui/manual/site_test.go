@@ -26,7 +26,7 @@ var (
 
 func TestSite_HasNoBrokenLinks_AndLoadsNothingFromOutside(t *testing.T) {
 	t.Parallel()
-	site, err := embedded()
+	site, err := Build(docs.Files, os.DirFS("../.."))
 	require.NoError(t, err)
 	for _, source := range docs.Pages() {
 		name := htmlPath(source)
@@ -42,6 +42,7 @@ func TestSite_HasNoBrokenLinks_AndLoadsNothingFromOutside(t *testing.T) {
 			assert.True(t, exists && (u.Fragment == "" || strings.Contains(string(target), ` id="`+u.Fragment+`"`)),
 				"%s links to %s", name, m[2])
 		}
+		assert.False(t, strings.Contains(text, repositoryURL), "%s links to a file that the site lacks", source)
 		for _, m := range tag.FindAllStringSubmatch(text, -1) {
 			assert.Contains(t, knownTags, m[1], "%s has text that browsers would hide as a tag", source)
 		}

@@ -5,6 +5,25 @@
 const maxResults = 30;
 const stopWords = new Set("a an and are can do does for how i in is it my of on the to what why with".split(" "));
 
+/**
+ * The manual's terms for those of other schedulers.
+ * @type {[RegExp, string][]}
+ */
+const synonyms = [
+  [/\b(daemon ?set|system job)s?\b/g, "per_agent"],
+  [/\b(liveness( ?probe)?|startup ?probe|health-?check)s?\b/g, "health check"],
+  [/\breadiness ?probes?\b/g, "ready check"],
+  [/\bingress(es)?\b/g, "route load balancer"],
+  [/\bconfig ?maps?\b/g, "configuration files"],
+  [/\b(stateful ?set|pvc)s?\b/g, "persistent volume"],
+  [/\bcronjobs?\b/g, "cron"],
+  [/\binit ?containers?\b/g, "setup"],
+  [/\breplicas?\b/g, "instances"],
+  [/\bnode ?selectors?\b/g, "constraints"],
+  [/\bcordon\b/g, "freeze"],
+  [/\b(pre-?deploy|release phase)\b/g, "update.before"],
+];
+
 const root = new URL("..", import.meta.url);
 const input = /** @type {HTMLInputElement} */ (document.querySelector("header input"));
 const results = /** @type {HTMLElement} */ (document.getElementById("search-results"));
@@ -26,7 +45,8 @@ function patternsOf(query) {
 }
 
 /**
- * Returns a section's relevance, or 0 unless it has all terms. Headings count most, and long sections less.
+ * Returns a section's relevance, or 0 unless it has all terms. Headings count most, and long sections less. So do
+ * the guides to migrating, whose tables mention every topic.
  * @param {Section} section
  * @param {RegExp[]} patterns
  */
@@ -35,7 +55,7 @@ function scoreOf(section, patterns) {
     const [heading, page, text] = [section.heading, section.page, section.text].map((s) => s.match(pattern)?.length ?? 0);
     return 2 * Math.sign(heading) + Math.sign(page) + (3 * text) / (text + 1 + section.text.length / 1500);
   });
-  return scores.includes(0) ? 0 : scores.reduce((a, b) => a + b, 0);
+  return scores.includes(0) ? 0 : scores.reduce((a, b) => a + b, 0) * (section.url.startsWith("migrating/") ? 0.7 : 1);
 }
 
 /**
@@ -67,14 +87,15 @@ async function search() {
   index ??= fetch(new URL("assets/search.json", root)).then((response) => response.json());
   const sections = await index.catch(() => (index = undefined));
   const patterns = patternsOf(input.value);
+  const translated = patternsOf(synonyms.reduce((q, [term, ours]) => q.replace(term, ours), input.value.toLowerCase()));
   const found = (sections ?? [])
-    .map((section) => ({ section, score: scoreOf(section, patterns) }))
+    .map((section) => ({ section, score: Math.max(scoreOf(section, patterns), scoreOf(section, translated)) }))
     .filter(({ score }) => score > 0)
     .sort((a, b) => b.score - a.score);
   const count = `${found.length || "No"} ${found.length === 1 ? "result" : "results"}`;
   results.replaceChildren(
     element("h1", sections ? count : "The search index could not be loaded"),
-    ...found.slice(0, maxResults).flatMap(({ section }) => describe(section, patterns)),
+    ...found.slice(0, maxResults).flatMap(({ section }) => describe(section, [...patterns, ...translated])),
   );
   results.hidden = patterns.length === 0;
   scrollTo(0, 0);

@@ -1,4 +1,4 @@
-// Command export writes the manual to a directory, for any web server.
+// Command export writes the manual to a directory, for any web server. It runs in the repository's root.
 package main
 
 import (
@@ -21,7 +21,7 @@ func main() {
 }
 
 func export(dir string) error {
-	site, err := manual.Build(docs.Files)
+	site, err := manual.Build(docs.Files, os.DirFS("."))
 	if err != nil {
 		return err
 	}
