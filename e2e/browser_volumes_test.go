@@ -39,6 +39,7 @@ volumes: [{name: data, path: data, size: 1GiB}]
 	b.open("/ui/volumes?job=" + job)
 	b.awaitText("data of instance 0")
 	b.awaitText("%)")
+	require.NotContains(t, b.text(), "Remove", "the volume is in use")
 	submit := func(action, confirmation, outcome string) {
 		b.open("/ui/volumes/do/" + action + "?volume=" + old.ID)
 		b.fill("job", confirmation)

@@ -15,7 +15,7 @@ type deployPage struct {
 	*api.Deploy
 	Path, JobPath string
 	Changes       []api.SpecChange
-	Before        bool // whether there is an earlier spec to compare with
+	Compared      bool // whether there is an earlier spec to compare with
 }
 
 // Active reports whether the deploy is in progress or can still be undone.
@@ -35,7 +35,7 @@ func (s *Server) addDeployPages() {
 		if d.From != 0 && d.Spec != nil {
 			before, err := v.Deploy(v.ctx(), v.job(), d.From)
 			if err == nil && before.Spec != nil { // otherwise, the spec is no longer kept
-				p.Before, p.Changes = true, api.Diff(*before.Spec, *d.Spec)
+				p.Compared, p.Changes = true, api.Diff(*before.Spec, *d.Spec)
 			}
 		}
 		return fmt.Sprintf("Deploy %d of %s", n, v.job()), p, nil

@@ -52,6 +52,7 @@ func (s *Server) templateFuncs() template.FuncMap {
 		"value":    deref,
 		"change":   formatAuditChange,
 
+		"unlisted":  unlistedHolders,
 		"holdState": holdState,
 		"held":      holdVerb,
 		"step":      workflowStateElement,

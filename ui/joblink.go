@@ -27,7 +27,8 @@ func ownerOf(v *visit, job string) (owner, task string) {
 		if !ok {
 			continue
 		}
-		if spec := cachedSpec(v, job[:i]); spec != nil && spec.Part(task) != nil {
+		if spec := cachedSpec(v, job[:i]); spec != nil &&
+			(spec.Part(task) != nil || task == api.BeforeTask && spec.Before() != nil) {
 			return job[:i], task
 		}
 	}

@@ -323,26 +323,7 @@ func jobActions() []*action {
 					DeployNotes: api.DeployNotes{Message: form.Get("message")}}, writeOptions())
 				return deployResult(d, err, "All instances are being replaced.")
 			}},
-		{name: "rollback", operation: "roll-back", label: "Roll back", danger: true,
-			explain: "Deploys the spec of an earlier deploy again. While a deploy is in progress, it undoes that one.",
-			fields: func(v *visit) ([]field, error) {
-				return []field{
-					{Name: "to", Label: "To deploy", Type: "number", Value: v.query("to"),
-						Help: "Leave it empty for the last one that succeeded."}, {Name: "message", Label: "Reason"},
-				}, nil
-			},
-			do: func(v *visit, form url.Values) (string, string, error) {
-				r := api.RollbackRequest{DeployNotes: api.DeployNotes{Message: form.Get("message")}}
-				if form.Get("to") != "" {
-					n, err := formInt(form, "to", "the deploy")
-					if err != nil {
-						return "", "", err
-					}
-					r.To = uint32(n)
-				}
-				d, err := v.Rollback(v.ctx(), v.job(), r, writeOptions())
-				return deployResult(d, err, "The rollback has begun.")
-			}},
+		rollbackAction(),
 		{name: "skip-health", operation: "skip-health", label: "Ignore health checks", danger: true,
 			explain: "Instances count as ready as soon as they run, for a while. Use it when the checks are wrong, " +
 				"not the service.",

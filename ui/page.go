@@ -39,13 +39,14 @@ func newTemplates(s *Server) templates {
 
 // frame is the data passed to templates.
 type frame struct {
-	Title string
-	V     *visit // the visitor
-	Data  any    // the result of the page's load function
-	Note  string // result of the preceding action
-	Theme string
-	Help  string // path of its page in the manual
-	Live  bool   // whether the page has live fragments
+	Title   string
+	Cluster string
+	V       *visit // the visitor
+	Data    any    // the result of the page's load function
+	Note    string // result of the preceding action
+	Theme   string
+	Help    string // path of its page in the manual
+	Live    bool   // whether the page has live fragments
 
 	set       *template.Template
 	fragments map[string]string
@@ -145,7 +146,7 @@ func (s *Server) newFrame(v *visit, name, title string, data any) *frame {
 	}
 	return &frame{
 		Title: title, V: v, Data: data, Theme: theme, set: s.templates[name](), fragments: map[string]string{},
-		Help: helpPath(name),
+		Help: helpPath(name), Cluster: s.Cluster,
 	}
 }
 

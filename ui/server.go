@@ -21,6 +21,8 @@ import (
 type Options struct {
 	// API serves the HTTP API of this scheduler.
 	API http.Handler
+	// Cluster is the name of the cluster, which every page and confirmation shows.
+	Cluster string
 	// Secret returns the key that seals sessions, which all schedulers of the cluster share. It returns
 	// nil until the key is known.
 	Secret func() []byte

@@ -32,7 +32,7 @@ func (p *process) withUI(api http.Handler) (http.Handler, error) {
 			_, err := p.engine.Await(ctx, func(v *engine.View) bool { return v.Loaded })
 			return err
 		},
-		Changes: p.watchChanges, Issuer: issuer,
+		Changes: p.watchChanges, Issuer: issuer, Cluster: p.Config.Cluster,
 		JSON: func(text string) (json.RawMessage, error) { return config.JSON("the spec", text) },
 	})
 	if err != nil {

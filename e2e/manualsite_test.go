@@ -1,0 +1,48 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/docs"
+)
+
+func TestManual_IsServedWithTheFilesThatItLinksTo(t *testing.T) {
+	w := begin(t)
+	get := func(page string) string {
+		resp, err := http.Get(w.url + "/docs/" + page)
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		require.Equal(t, http.StatusOK, resp.StatusCode, page)
+		return string(text)
+	}
+	for _, page := range docs.Pages() {
+		require.NotContains(t, get(page), "/perigee/blob/main/", "add the file to linkedFiles")
+	}
+	require.Contains(t, get("repository/CHANGELOG.html"), "Changelog</h1>")
+	require.Contains(t, get("repository/examples/hello.yaml.html"), "kind: service")
+}
+
+func TestUI_OnAPhone(t *testing.T) {
+	b := browse(t, begin(t).url)
+	b.do("resize", chromedp.EmulateViewport(390, 800))
+	b.open("/ui/jobs")
+	b.awaitTrue("document.querySelector('.search input').offsetWidth > 180")
+	b.open("/docs/reference/job-files.html")
+	b.awaitTrue("[...document.querySelectorAll('td')].every((td) => td.getBoundingClientRect().right <= 390)")
+	for query, want := range map[string]string{
+		"daemonset": "agent", "liveness": "health", "healthcheck": "health", "readiness probe": "health|read",
+		"ingress": "rout|balancer", "configmap": "#.*files",
+	} {
+		b.open("/docs/?q=" + url.QueryEscape(query))
+		b.awaitTrue(fmt.Sprintf("/^(?!.*migrating).*(%s)/.test(document.querySelector('#search-results a')?.href)", want))
+	}
+}

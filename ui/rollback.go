@@ -1,0 +1,108 @@
+package ui
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+func rollbackAction() *action {
+	return &action{name: "rollback", operation: "roll-back", label: "Roll back", danger: true,
+		explain: "Deploys the spec of an earlier deploy again. While a deploy is in progress, it undoes that one.",
+		fields: func(v *visit) ([]field, error) {
+			j, err := v.Job(v.ctx(), v.job())
+			if err != nil {
+				return nil, err
+			}
+			to := field{Name: "to", Label: "To deploy", Type: "number", Value: v.query("to")}
+			if to.Value == "" && j.RollbackTo != 0 {
+				to.Value = fmt.Sprint(j.RollbackTo)
+			}
+			return []field{to, {Name: "message", Label: "Reason"}}, nil
+		},
+		preview: previewRollback,
+		do: func(v *visit, form url.Values) (string, string, error) {
+			to, err := rollbackTarget(form)
+			if err != nil {
+				return "", "", err
+			}
+			r := api.RollbackRequest{To: to, DeployNotes: api.DeployNotes{Message: form.Get("message")}}
+			d, err := v.Rollback(v.ctx(), v.job(), r, writeOptions())
+			return deployResult(d, err, "The rollback has begun.")
+		}}
+}
+
+// PreviewLabel returns the text of the button that refreshes the preview.
+func (f form) PreviewLabel() string {
+	if f.name == "rollback" {
+		return "Show what would change"
+	}
+	return "Show what would run"
+}
+
+// rollbackTarget returns the deploy in a form, or 0 for the default.
+func rollbackTarget(form url.Values) (uint32, error) {
+	text := strings.TrimSpace(form.Get("to"))
+	n, err := strconv.ParseUint(text, 10, 32)
+	if err != nil && text != "" {
+		return 0, fmt.Errorf("%q is not the number of a deploy", text)
+	}
+	return uint32(n), nil
+}
+
+// previewRollback names the target of a rollback, and the fields that it changes.
+func previewRollback(v *visit, form url.Values) ([]string, error) {
+	number, err := rollbackTarget(form)
+	if err != nil {
+		return nil, err
+	}
+	j, err := v.Job(v.ctx(), v.job())
+	if err != nil {
+		return nil, err
+	}
+	if number = cmp.Or(number, j.RollbackTo); number == 0 {
+		return nil, fmt.Errorf("%s has no earlier successful deploy with another spec", j.Job)
+	}
+	to, err := v.Deploy(v.ctx(), j.Job, number)
+	if err != nil {
+		return nil, err
+	}
+	lines := []string{strings.TrimSuffix(
+		fmt.Sprintf("Returns to deploy %d by %s: %s", number, to.Author, firstLine(to.Message)), ": ")}
+	if to.Spec == nil || j.Spec == nil {
+		return append(lines, "Its spec is no longer kept."), nil
+	}
+	// Only undoing a rollout restores the number of instances.
+	if d := j.LatestDeploy; d == nil || d.Rollout == nil || d.Rollout.Back != number {
+		to.Spec.Instances = j.Spec.Instances
+	}
+	for _, c := range api.Diff(*j.Spec, *to.Spec) {
+		lines = append(lines, describeChange(c))
+	}
+	if len(lines) == 1 {
+		lines = append(lines, "The spec stays the same.")
+	}
+	if j.Spec.Before() != nil || to.Spec.Before() != nil {
+		lines = append(lines, "update.before does not run, and its changes are not undone.")
+	}
+	return lines, nil
+}
+
+func describeChange(c api.SpecChange) string {
+	if c.IsFile() || c.Hidden {
+		return c.Field + " changes"
+	}
+	text := func(value any) string {
+		if s, ok := value.(string); ok || value == nil {
+			return cmp.Or(s, "none")
+		}
+		encoded, _ := json.Marshal(value) // it was decoded from JSON
+		return string(encoded)
+	}
+	return fmt.Sprintf("%s: %s → %s", c.Field, text(c.Old), text(c.New))
+}
