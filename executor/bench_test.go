@@ -23,14 +23,26 @@ import (
 // BenchmarkExecutor_MemoryWhileCheckingHealth reports the resident memory of an executor that has
 // fetched an artifact and makes HTTP health checks: the median and the maximum over the last quarter of the checks.
 func BenchmarkExecutor_MemoryWhileCheckingHealth(b *testing.B) {
-	b.Run("200 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 200, 10*time.Millisecond) })
-	b.Run("3000 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 3000, 10*time.Millisecond) })
-	b.Run("a minute", func(b *testing.B) { reportMemoryAfterChecks(b, 60, time.Second) })
+	b.Run("200 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 200, 10*time.Millisecond, false) })
+	b.Run("3000 checks", func(b *testing.B) { reportMemoryAfterChecks(b, 3000, 10*time.Millisecond, false) })
+	b.Run("a minute", func(b *testing.B) { reportMemoryAfterChecks(b, 60, time.Second, false) })
+	b.Run("gRPC readiness too", func(b *testing.B) { reportMemoryAfterChecks(b, 1000, 10*time.Millisecond, true) })
 }
 
-func reportMemoryAfterChecks(b *testing.B, n int64, interval time.Duration) {
+func reportMemoryAfterChecks(b *testing.B, n int64, interval time.Duration, withGRPC bool) {
 	var checks atomic.Int64
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { checks.Add(1) }))
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 1 {
+			checks.Add(1)
+			return
+		}
+		w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
+		_, _ = w.Write([]byte{0, 0, 0, 0, 2, 8, 1}) // SERVING
+	}))
+	server.Config.Protocols = new(http.Protocols)
+	server.Config.Protocols.SetHTTP1(true)
+	server.Config.Protocols.SetUnencryptedHTTP2(true)
+	server.Start()
 	defer server.Close()
 	for b.Loop() {
 		checks.Store(0)
@@ -39,7 +51,11 @@ func reportMemoryAfterChecks(b *testing.B, n int64, interval time.Duration) {
 		d.Spec.Ports = []string{"http"}
 		d.Ports["http"] = portOf(b, server.Listener.Addr().String())
 		d.Spec.Health = &api.Health{HTTP: &api.HTTPCheck{Port: "http"}, Interval: api.Duration(interval)}
+		if withGRPC {
+			d.Spec.Ready = &api.Ready{GRPC: &api.GRPCCheck{Port: "http"}, Interval: api.Duration(interval)}
+		}
 		r := start(b, d, option{plain: true})
+		r.awaitHealth(true)
 		var resident []float64
 		for done := range n {
 			r.eventually("another check", func() bool { return checks.Load() > done })

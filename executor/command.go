@@ -108,6 +108,8 @@ func (t *task) checkShell() error {
 		return errors.New("the image has no /bin/sh, which setup needs: use a sidecar with on_exit: next")
 	case spec.Health != nil && spec.Health.Command != nil && spec.Health.Command.Command != "":
 		return errNoShell("health.command")
+	case spec.Ready != nil && spec.Ready.Command != nil && spec.Ready.Command.Command != "":
+		return errNoShell("ready.command")
 	case slices.ContainsFunc(spec.Sidecars, func(s api.Sidecar) bool { return s.Image == "" && s.Command != "" }):
 		return errNoShell("a sidecar's command")
 	case slices.ContainsFunc(spec.After, func(h api.Hook) bool { return h.Image == "" && h.Command != "" }):

@@ -1,8 +1,11 @@
 package executor
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"log"
+	"sync"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
@@ -10,41 +13,97 @@ import (
 	"github.com/perigee-sched/perigee/executor/process"
 )
 
-// mainChecker returns the health check of the main process, nil without one.
-func (t *task) mainChecker(template process.Command) (*health.Checker, error) {
-	spec := &t.definition.Spec
-	if spec.Health == nil {
-		return nil, nil
-	}
-	o := health.Options{Health: *spec.Health, Host: t.container.address, Command: template}
+// mainChecks are the health check and the readiness check of the main process. Every update has the state of both.
+type mainChecks struct {
+	t             *task
+	health, ready mainCheck
+
+	mu        sync.Mutex // keeps updates in the order of the verdicts
+	isDecided bool       // some check has passed, or has failed the task
+}
+
+type mainCheck struct {
+	checker   *health.Checker // nil if the job has no such check
+	last      health.Verdict  // as reported
+	successes int             // with which it has passed; 0 until then
+}
+
+func (c *mainCheck) allowsServing() bool { return c.checker == nil || c.last.Healthy }
+
+func (t *task) newMainChecks(template process.Command) (c *mainChecks, err error) {
+	c, spec := &mainChecks{t: t}, &t.definition.Spec
+	o := health.Options{Host: t.container.address, Command: template}
 	if o.Host == "" { // in a bridge network, only the address that gets traffic counts
 		o.Dial = t.dial
 	}
 	if spec.Ready != nil {
 		o.Successes = spec.Ready.Successes
 	}
-	return t.newChecker(o)
+	if spec.Health != nil {
+		o.Health = *spec.Health
+		c.health.checker, err = t.newChecker(o)
+	}
+	if err == nil && spec.Ready.HasCheck() {
+		o.Health, o.IsReadiness = *spec.Ready.Check(), true
+		c.ready.checker, err = t.newChecker(o)
+	}
+	return c, err
+}
+
+// run checks p until ctx is done, and calls fail if the task must end.
+func (c *mainChecks) run(ctx context.Context, p *process.Process, fail context.CancelCauseFunc) {
+	var running sync.WaitGroup
+	for _, check := range []*mainCheck{&c.health, &c.ready} {
+		if check.checker == nil {
+			continue
+		}
+		check.checker.RunBeside(p)
+		running.Go(func() {
+			reason := check.checker.Run(ctx, func(v health.Verdict) { c.report(check, v) })
+			if reason != "" {
+				fail(&abortError{message: reason})
+			}
+		})
+	}
+	running.Wait()
+}
+
+// report puts the decision into Mesos's healthy field, which the master remembers and all schedulers act on, and the
+// details into the report.
+func (c *mainChecks) report(check *mainCheck, v health.Verdict) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	check.last, c.isDecided = v, c.isDecided || v.ReportHealth
+	if v.ReportHealth && v.Healthy {
+		check.successes = v.Successes
+	}
+	log.Printf("check: %s", cmp.Or(v.CheckError, "passed"))
+	s := agent.Status{State: agent.Running, Message: c.health.last.FailReason}
+	if c.isDecided {
+		s.Healthy = new(c.health.allowsServing() && c.ready.allowsServing())
+	}
+	c.t.reportStatus(s, api.Report{
+		Phase: api.PhaseRun, Successes: c.health.successes,
+		Failures: c.health.last.Failures, Check: c.health.last.CheckError,
+		ReadyFailures: c.ready.last.Failures, ReadyCheck: c.ready.last.CheckError,
+	})
+	c.t.releaseIdleMemory()
 }
 
 // newChecker adds the options that all of the task's checks share.
 func (t *task) newChecker(o health.Options) (*health.Checker, error) {
 	o.Ports, o.Children, o.AfterCheck = t.listenPorts(), t.children, releaseGarbage
+	if o.Health.PortNumber() != 0 { // it gets no traffic, so it may be bound to loopback in any network
+		o.Host, o.Dial = "", t.dial
+	}
+	field := "health"
+	if o.IsReadiness {
+		field = "ready"
+	}
 	if c := o.Health.Command; c != nil {
 		if err := (invocation{line: c.Command, entrypoint: c.Argv()}).apply(&o.Command, nil); err != nil {
-			return nil, fmt.Errorf("health.command: %w", err)
+			return nil, fmt.Errorf("%s.command: %w", field, err)
 		}
 	}
 	return health.NewChecker(o)
-}
-
-func (t *task) reportHealth(v health.Verdict) {
-	r := api.Report{Phase: api.PhaseRun, Successes: v.Successes, Failures: v.Failures, Check: v.CheckError}
-	if !v.ReportHealth {
-		log.Printf("not healthy yet: %s", v.CheckError)
-		t.report(agent.Running, r, "")
-		return
-	}
-	log.Printf("healthy: %v %s", v.Healthy, v.FailReason)
-	t.reportStatus(agent.Status{State: agent.Running, Message: v.FailReason, Healthy: &v.Healthy}, r)
-	t.releaseIdleMemory()
 }

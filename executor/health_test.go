@@ -87,6 +87,8 @@ func TestHealth_UnhealthyLaterEndsTheTask(t *testing.T) {
 	reason := fmt.Sprintf("unhealthy: 3 checks in a row failed, last: GET http://127.0.0.1:%d/healthz: "+
 		"503 Service Unavailable (the database is away)", a.port)
 	require.Equal(t, reason, r.await("FAILED").Message)
+	first := r.awaitMatch("the first failure", func(s status) bool { return s.report.Failures == 1 })
+	require.True(t, *first.Healthy, "it is tolerated")
 	require.Equal(t, 3, r.awaitHealth(false).report.Failures)
 	require.Equal(t, fmt.Sprintf("GET http://127.0.0.1:%d/healthz: 503 Service Unavailable (the database is away)",
 		a.port), r.awaitHealth(false).report.Check)

@@ -25,7 +25,8 @@ func (t *task) reportStatus(s agent.Status, r api.Report) {
 	r.Lingers = r.Lingers && !t.stopping
 	t.lingers = r.Lingers
 	r.Sandbox, r.Program = t.config.Agent.Directory, t.program
-	s.Task, s.Message, r.Check = t.id, t.secrets.Mask(s.Message), t.secrets.Mask(r.Check)
+	s.Task, s.Message = t.id, t.secrets.Mask(s.Message)
+	r.Check, r.ReadyCheck = t.secrets.Mask(r.Check), t.secrets.Mask(r.ReadyCheck)
 	log.Printf("%s %s", s.State, s.Message)
 	if !t.holdLocked(s, r) {
 		t.sendLocked(s, r)
@@ -37,7 +38,6 @@ func (t *task) reportProcesses() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.terminal {
-		t.lastStatus.Healthy = nil // health has not changed
 		t.sendLocked(t.lastStatus, t.lastReport)
 	}
 }
@@ -49,7 +49,7 @@ func (t *task) reportPortProblem(problem string) {
 	defer t.mu.Unlock()
 	if t.lastReport.Phase == api.PhaseRun {
 		log.Print(cmp.Or(problem, "no port is bound only to loopback any more"))
-		t.portProblem, t.lastStatus.Healthy = problem, nil // health has not changed
+		t.portProblem = problem
 		t.sendLocked(t.lastStatus, t.lastReport)
 	}
 }
@@ -61,6 +61,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 		if changed := t.processes.takeIfChanged(); changed != nil {
 			for i := range changed {
 				changed[i].Message = t.secrets.Mask(changed[i].Message)
+				changed[i].Check = t.secrets.Mask(changed[i].Check)
 			}
 			r.Processes = &changed
 		}

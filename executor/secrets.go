@@ -100,9 +100,8 @@ func (t *task) reportExpiry(reason string) {
 	defer t.mu.Unlock()
 	if !t.terminal && !t.stopping {
 		log.Printf("another task should replace this one: %s", reason)
-		r, s := t.lastReport, t.lastStatus
-		r.Expires, s.Healthy = reason, nil // its health has not changed
-		t.sendLocked(s, r)
+		t.lastReport.Expires = reason
+		t.sendLocked(t.lastStatus, t.lastReport)
 	}
 }
 

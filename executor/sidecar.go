@@ -171,6 +171,7 @@ func (s *sidecar) recordExit(state api.ProcessState, exit *process.Exit, message
 
 func (m *processEntry) setExit(state api.ProcessState, exit *process.Exit, message string) {
 	m.State, m.ExitCode, m.Message = state, nil, message
+	m.Check, m.CheckFailures = "", 0
 	if exit != nil {
 		code := exit.Code()
 		m.ExitCode = &code
@@ -252,6 +253,7 @@ func (s *sidecar) watchHealth(ctx context.Context, template process.Command) str
 		if v.FailReason != "" && !s.isReady() { // it may have been started several times
 			startupFailure = fmt.Sprintf("not healthy within %s of its start, last: %s", s.Health.Startup, v.CheckError)
 		}
+		s.t.processes.set(s.Name, func(m *processEntry) { m.Check, m.CheckFailures = v.CheckError, v.Failures })
 		if !v.ReportHealth || !v.Healthy {
 			return
 		}

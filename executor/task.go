@@ -302,7 +302,7 @@ func (t *task) runMain(ctx context.Context) outcome {
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
-	checker, err := t.mainChecker(beside(main, nil))
+	mainChecks, err := t.newMainChecks(beside(main, nil))
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
@@ -320,14 +320,7 @@ func (t *task) runMain(ctx context.Context) outcome {
 	t.programCopy.Go(t.cacheProgram)
 	t.releaseIdleMemory()
 	var checks sync.WaitGroup
-	if checker != nil {
-		checker.RunBeside(p)
-		checks.Go(func() {
-			if reason := checker.Run(ctx, t.reportHealth); reason != "" {
-				fail(&abortError{message: reason})
-			}
-		})
-	}
+	checks.Go(func() { mainChecks.run(ctx, p, fail) })
 	if t.container.address != "" {
 		checks.Go(func() { t.watchPorts(ctx) })
 	}

@@ -40,10 +40,11 @@ type Checker struct {
 
 // Options configure a Checker.
 type Options struct {
-	Health    api.Health
-	Successes int               // consecutive successes that make the task healthy
-	Ports     map[string]uint32 // by name
-	Host      string            // IP address of HTTP and TCP checks; 127.0.0.1 by default
+	Health      api.Health
+	IsReadiness bool              // see NewReadinessEvaluator
+	Successes   int               // consecutive successes that make the task healthy
+	Ports       map[string]uint32 // by name
+	Host        string            // IP address to connect to; 127.0.0.1 by default
 	// Dial connects to the task; by default it is this package's Dial.
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 	Children *process.Children
@@ -69,16 +70,21 @@ func NewChecker(o Options) (*Checker, error) {
 	if c.dial == nil {
 		c.dial = Dial
 	}
+	if o.IsReadiness {
+		c.evaluator = NewReadinessEvaluator(o.Health, o.Successes)
+	}
 	switch h := o.Health; {
 	case h.HTTP != nil:
 		return c, c.useHTTP(*h.HTTP)
 	case h.TCP != nil:
 		return c, c.useTCP(*h.TCP)
+	case h.GRPC != nil:
+		return c, c.useGRPC(*h.GRPC)
 	case h.Command != nil:
 		c.check = c.runCommand
 		return c, nil
 	}
-	return nil, errors.New("health: needs http, tcp or command")
+	return nil, errors.New("health: needs http, tcp, grpc or command")
 }
 
 // RunBeside puts command checks into the PID namespace of p.
@@ -144,8 +150,8 @@ func excerpt(text string, limit int) string {
 }
 
 func (c *Checker) address(port string) (string, error) {
-	n, ok := c.ports[port]
-	if !ok {
+	n := cmp.Or(c.ports[port], uint32(c.health.PortNumber()))
+	if n == 0 {
 		return "", fmt.Errorf("health: port %q is not among the job's ports", port)
 	}
 	return net.JoinHostPort(c.host, strconv.FormatUint(uint64(n), 10)), nil
@@ -224,10 +230,13 @@ func (c *Checker) connect(ctx context.Context, req *http.Request) (net.Conn, err
 	if err != nil || req.URL.Scheme != "https" {
 		return conn, err
 	}
-	// The check connects to its own host, so nobody can intercept it, and certificates do not include
-	// 127.0.0.1.
-	name := cmp.Or((&url.URL{Host: req.Host}).Hostname(), "localhost")
-	secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true, ServerName: name})
+	return startTLS(ctx, conn, cmp.Or((&url.URL{Host: req.Host}).Hostname(), "localhost"))
+}
+
+// startTLS closes conn if the handshake fails. It verifies no certificate: a check connects to its own host, so nobody
+// can intercept it, and certificates do not include 127.0.0.1.
+func startTLS(ctx context.Context, conn net.Conn, name string, protocols ...string) (net.Conn, error) {
+	secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true, ServerName: name, NextProtos: protocols})
 	if err := secure.HandshakeContext(ctx); err != nil {
 		conn.Close()
 		return nil, err

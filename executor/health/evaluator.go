@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -11,7 +12,8 @@ import (
 type Verdict struct {
 	// ReportHealth is true if Healthy should be reported.
 	ReportHealth bool
-	Healthy      bool
+	// Healthy is true from the required successes until too many failures.
+	Healthy bool
 	// FailReason is why the task must be stopped, or "".
 	FailReason string
 	// ReportCheck is true if CheckError should be reported although it has no consequence yet. CheckError is the error
@@ -31,17 +33,21 @@ type Result struct {
 
 // Evaluator evaluates the check results of a task.
 type Evaluator struct {
+	isReadiness      bool // failures never end the task
 	startup          time.Duration
-	failureThreshold int // consecutive failures that end the task
+	failureThreshold int // consecutive failures that make the task unhealthy
 	successThreshold int // consecutive successes that make the task healthy
 
 	started       bool // startup is over: a check has succeeded
 	healthy       bool // reported as healthy
-	successStreak int  // consecutive successes
-	failureStreak int  // consecutive failures
+	wasHealthy    bool
+	successStreak int // consecutive successes
+	failureStreak int // consecutive failures
 	interval      time.Duration
 	startupDelay  time.Duration // next delay during startup
-	limiter       reportLimiter
+	limiter       reportLimiter // until wasHealthy
+	changes       changeLimiter // afterwards
+	recoveries    tokenBucket   // a task that flaps stays unready for longer
 }
 
 // initialDelay is the delay after the first check. During startup, the delay doubles up to the interval. So a task that
@@ -61,6 +67,13 @@ func NewEvaluator(h api.Health, successes int) *Evaluator {
 	}
 }
 
+// NewReadinessEvaluator returns an Evaluator for which failures make a task unhealthy only until it succeeds again.
+func NewReadinessEvaluator(h api.Health, successes int) *Evaluator {
+	e := NewEvaluator(h, successes)
+	e.isReadiness, e.startup = true, math.MaxInt64
+	return e
+}
+
 func orDefault[T int | time.Duration](v, fallback T) T {
 	if v <= 0 {
 		return fallback
@@ -70,41 +83,50 @@ func orDefault[T int | time.Duration](v, fallback T) T {
 
 // Observe evaluates a check that ended at the given time after the task's start.
 func (e *Evaluator) Observe(elapsed time.Duration, r Result) Verdict {
-	v := Verdict{}
+	v, before := Verdict{}, e.healthy
 	if r.Err == nil {
-		v = e.observeSuccess()
+		e.observeSuccess(elapsed)
 	} else {
-		v = e.observeFailure(elapsed, r)
-		v.CheckError = r.Err.Error()
+		v.CheckError, v.FailReason = r.Err.Error(), e.observeFailure(elapsed, r)
 	}
-	v.ReportCheck = !e.healthy && !v.ReportHealth && e.limiter.shouldReport(elapsed, v.CheckError)
+	v.Healthy, v.Successes, v.Failures = e.healthy, e.successStreak, e.failureStreak
+	switch {
+	case e.healthy != before || v.FailReason != "":
+		v.ReportHealth = true
+		e.changes.markReported(elapsed, r.Err != nil)
+	case e.wasHealthy:
+		v.ReportCheck = e.changes.shouldReport(elapsed, r.Err != nil)
+	case e.isReadiness && r.Err != nil: // its startup has no end, so the count is news too
+		v.ReportCheck = e.limiter.shouldReport(elapsed, fmt.Sprint(v.Failures, v.CheckError))
+	default:
+		v.ReportCheck = e.limiter.shouldReport(elapsed, v.CheckError)
+	}
 	return v
 }
 
-func (e *Evaluator) observeSuccess() Verdict {
+func (e *Evaluator) observeSuccess(elapsed time.Duration) {
 	e.started, e.failureStreak = true, 0
 	e.successStreak = min(e.successStreak+1, e.successThreshold)
-	v := Verdict{
-		Successes: e.successStreak, Healthy: true, ReportHealth: e.successStreak == e.successThreshold && !e.healthy,
+	if !e.healthy && e.successStreak == e.successThreshold {
+		e.healthy, e.wasHealthy = e.recoveries.take(elapsed), true
 	}
-	e.healthy = e.healthy || v.ReportHealth
-	return v
 }
 
-func (e *Evaluator) observeFailure(elapsed time.Duration, r Result) Verdict {
+// observeFailure returns why the task must be stopped, or "".
+func (e *Evaluator) observeFailure(elapsed time.Duration, r Result) (reason string) {
 	e.successStreak = 0
 	e.failureStreak++
-	v := Verdict{Failures: e.failureStreak}
 	switch {
+	case e.isReadiness:
 	case r.Fatal:
-		v.FailReason = fmt.Sprintf("unhealthy, with a status that fails the task immediately: %v", r.Err)
+		reason = fmt.Sprintf("unhealthy, with a status that fails the task immediately: %v", r.Err)
 	case !e.started && elapsed >= e.startup:
-		v.FailReason = fmt.Sprintf("not healthy within %s of its start, last: %v", api.Duration(e.startup), r.Err)
+		reason = fmt.Sprintf("not healthy within %s of its start, last: %v", api.Duration(e.startup), r.Err)
 	case e.started && e.failureStreak >= e.failureThreshold:
-		v.FailReason = fmt.Sprintf("unhealthy: %d checks in a row failed, last: %v", e.failureStreak, r.Err)
+		reason = fmt.Sprintf("unhealthy: %d checks in a row failed, last: %v", e.failureStreak, r.Err)
 	}
-	v.ReportHealth = v.FailReason != ""
-	return v
+	e.healthy = e.healthy && reason == "" && e.failureStreak < e.failureThreshold
+	return reason
 }
 
 // NextDelay returns the delay after a check that ended at the given time after the task's start. The delay

@@ -29,3 +29,48 @@ func (l *reportLimiter) shouldReport(elapsed time.Duration, checkErr string) boo
 	l.delay = min(2*l.delay, maxReportDelay)
 	return true
 }
+
+// changeLimiter decides which checks are reported after startup: the first failure and the first success at once, and
+// further failures with backoff. It compares each result with the last report, so a suppressed change is only delayed.
+type changeLimiter struct {
+	changes     tokenBucket
+	isFailing   bool          // as last reported
+	next, delay time.Duration // as in reportLimiter
+}
+
+func (l *changeLimiter) shouldReport(elapsed time.Duration, isFailing bool) bool {
+	if isFailing != l.isFailing {
+		ok := l.changes.take(elapsed)
+		if ok {
+			l.markReported(elapsed, isFailing)
+		}
+		return ok
+	}
+	if !isFailing || elapsed < l.next {
+		return false
+	}
+	l.delay = min(2*l.delay, maxReportDelay)
+	l.next = elapsed + l.delay
+	return true
+}
+
+func (l *changeLimiter) markReported(elapsed time.Duration, isFailing bool) {
+	l.isFailing, l.next, l.delay = isFailing, elapsed+minReportDelay, minReportDelay
+}
+
+// tokenBucket allows flapBurst events at once, and then one per flapInterval. The zero value is full.
+type tokenBucket struct{ fullAt time.Duration }
+
+const (
+	flapBurst    = 6
+	flapInterval = 30 * time.Second
+)
+
+func (b *tokenBucket) take(now time.Duration) bool {
+	fullAt := max(b.fullAt, now) + flapInterval
+	if fullAt > now+flapBurst*flapInterval {
+		return false
+	}
+	b.fullAt = fullAt
+	return true
+}
