@@ -44,7 +44,7 @@ type explanation struct {
 	// Waiting tasks are delayed after a failure. NotReady tasks are on an agent.
 	Waiting  []api.Task `json:"waiting"`
 	NotReady []api.Task `json:"not_ready"`
-	// Troubled tasks are running, but one of their sidecars has a problem.
+	// Troubled tasks are running, but a check, a sidecar or a port has a problem.
 	Troubled []api.Task `json:"troubled,omitempty"`
 	// LastFailure has the last failure of each instance or run shown, by its name.
 	LastFailure map[string]api.Task `json:"last_failure,omitempty"`
@@ -248,7 +248,7 @@ func printExplanation(o *output, e *explanation) {
 	explainTasks(o, e, e.NotReady, "are not ready", func(t *api.Task) string {
 		return "is not ready: " + notReadyReason(o, j, t)
 	})
-	explainTasks(o, e, e.Troubled, "are running with a failing sidecar or port", func(t *api.Task) string {
+	explainTasks(o, e, e.Troubled, "are running with a failing check, sidecar or port", func(t *api.Task) string {
 		return "runs, but " + processProblem(t)
 	})
 	if r := e.LastRun; r != nil {
@@ -355,6 +355,8 @@ func notReadyReason(o *output, j *api.Job, t *api.Task) string {
 		return fmt.Sprintf("it is %s on %s: %s", t.State, t.Host, processProblem(t))
 	case t.State != "running":
 		return fmt.Sprintf("it is %s on %s%s", t.State, t.Host, prefixed(": ", t.Message))
+	case t.CheckFailure() != "":
+		return t.CheckFailure()
 	case t.Healthy != nil && !*t.Healthy:
 		return "its health check fails: " + endReason(t)
 	case j.Spec != nil && j.Spec.Health != nil && t.Healthy == nil:
@@ -368,6 +370,9 @@ func notReadyReason(o *output, j *api.Job, t *api.Task) string {
 		return fmt.Sprintf(
 			"its load balancer has not confirmed it yet; `perigee event list --job %s` shows its response",
 			j.Job)
+	}
+	if j.Spec != nil && j.Spec.Ready.HasCheck() {
+		return "its readiness check has not been passing for long enough yet"
 	}
 	return fmt.Sprintf("it has been running for %s, which is not long enough yet", o.since(t.RunningAt))
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -27,13 +28,13 @@ func printProcesses(o *output, t *api.Task, used []api.ProcessUsage) {
 		if p.Restarts > 0 {
 			restarts = fmt.Sprint(p.Restarts)
 		}
-		add(p.Name, string(p.State), restarts, p.Message)
+		add(p.Name, string(p.State), restarts, cmp.Or(p.CheckFailure(), p.Message))
 	}
 	table.print()
 }
 
 // processProblem describes an unhealthy sidecar or hook of a live task, or one that is still running after the main
-// process has ended, or an unreachable port. It returns "" if there is none.
+// process has ended, or a failing check or unreachable port. It returns "" if there is none.
 func processProblem(t *api.Task) string {
 	if t.EndedAt != nil {
 		return ""
@@ -45,14 +46,14 @@ func processProblem(t *api.Task) string {
 		case p.State == api.ProcessRestarting:
 			return "sidecar " + p.Name + " is crash-looping" + prefixed(": ", p.Message)
 		case p.State == api.ProcessStarting:
-			return "sidecar " + p.Name + " has not been healthy yet" + prefixed(": ", p.Message)
+			return "sidecar " + p.Name + " has not been healthy yet" + prefixed(": ", cmp.Or(p.Message, p.Check))
 		case p.State == api.ProcessFailed:
 			return p.Name + " has failed" + prefixed(": ", p.Message)
 		case p.State == api.ProcessRunning && t.State == "killing":
 			return p.Name + " is still running"
 		}
 	}
-	return portProblem(t)
+	return cmp.Or(t.CheckFailure(), t.SidecarFailure(), portProblem(t))
 }
 
 // portProblem returns why a port of a running task is unreachable, or "". Executors report that as a failed check.

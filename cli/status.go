@@ -234,6 +234,9 @@ func printStatus(o *output, s *jobStatus) {
 			if t.Instance != nil {
 				ready = o.state(yesOrNo(t.Ready))
 			}
+			if t.Ready && unconfirmed[t.ID] != "" {
+				ready = "unknown"
+			}
 			return []string{
 				targetName(&t), t.ID, o.state(t.State), ready, t.Host, formatPairs(t.Ports), o.ago(stateSince(&t)),
 				joinNonEmpty("; ", unconfirmed[t.ID], liveTaskNote(o, &t)),
@@ -286,6 +289,8 @@ func liveTaskNote(o *output, t *api.Task) string {
 		return "stopping: " + t.Stopping + prefixed("; ", processProblem(t))
 	case t.NotBefore != nil && t.NotBefore.After(o.now()):
 		return "failed; restarts in " + shortDuration(t.NotBefore.Sub(o.now())+time.Second)
+	case t.CheckFailure() != "":
+		return t.CheckFailure()
 	case t.Healthy != nil && !*t.Healthy:
 		return "unhealthy: " + t.Message
 	case t.Check != "" && t.EndedAt == nil && portProblem(t) == "":

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -75,7 +76,7 @@ func printTask(o *output, t *api.Task, used []api.ProcessUsage) {
 	if t.Healthy != nil {
 		facts.addField("healthy", yesOrNo(*t.Healthy)+", by the last check")
 	}
-	facts.addField("last check", t.Check)
+	facts.addField("last check", cmp.Or(t.CheckFailure(), t.Check, t.ReadyCheck))
 	if t.ExitCode != nil {
 		facts.addField("exit code", fmt.Sprint(*t.ExitCode))
 	}

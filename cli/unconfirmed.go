@@ -23,14 +23,14 @@ func unconfirmedNotes(j *api.Job) map[string]string {
 	return notes
 }
 
-// printUnconfirmed explains the tasks whose agents have not reregistered with a new master.
+// printUnconfirmed explains the tasks whose agents are not connected to the master.
 func printUnconfirmed(o *output, j *api.Job) {
 	if len(j.Unconfirmed) == 0 {
 		return
 	}
 	shown := min(len(j.Unconfirmed), maxTasksExplained)
 	for _, t := range j.Unconfirmed[:shown] {
-		o.printf("%s is unconfirmed: its agent %s has not returned since the Mesos master failed over.\n",
+		o.printf("%s is unconfirmed: its agent %s has not returned since it lost the Mesos master.\n",
 			targetName(&api.Task{Job: j.Job, Instance: t.Instance, Run: t.Run}), t.Host)
 	}
 	if more := len(j.Unconfirmed) - shown; more > 0 {
@@ -38,8 +38,8 @@ func printUnconfirmed(o *output, j *api.Job) {
 	}
 	o.println("  An unconfirmed task may be running or dead. It keeps its last known state, " +
 		"and stays in routing if it was ready.")
-	o.println("  Agents usually return within seconds. Otherwise the task becomes unreachable after the master's")
-	o.println("  --agent_reregister_timeout (10 minutes by default), and the job's `unreachable` setting decides " +
+	o.println("  Agents usually return within seconds. Otherwise the task becomes unreachable after about 90 seconds, or")
+	o.println("  10 minutes if the master has failed over. The job's `unreachable` setting decides " +
 		"when it is replaced.")
 	o.println("  Check the machine, and start its Mesos agent. If it is dead, `perigee agent drain HOST` moves " +
 		"instances sooner.")

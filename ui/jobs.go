@@ -209,7 +209,7 @@ func (v *visit) runParameters(tasks []api.Task) map[string]map[string]string {
 }
 
 // notServingReason returns why a task is not serving, if that is known.
-func notServingReason(t api.Task) string { return cmp.Or(t.Check, t.Message) }
+func notServingReason(t api.Task) string { return cmp.Or(t.Check, t.ReadyCheck, t.Message) }
 
 // problemGroup is a set of tasks that are not serving for the same reason.
 type problemGroup struct {

@@ -93,13 +93,19 @@ func (w *world) useVolume(n int) {
 	const job = "shop/prod/db"
 	spec := w.service(job, 1, "")
 	spec.Command = fmt.Sprintf("touch data/%d; test $(ls data/ | wc -l) = %[1]d || exit; %s", n, spec.Command)
+	spec.Health = &api.Health{Command: &api.CommandCheck{Command: "true"}, Timeout: api.Duration(timeout)}
 	spec.Resources.CPUs = float64(n) / 100
 	spec.Volumes = []api.Volume{{Name: "data", Path: "data", Size: api.Bytes(n) * api.MiB}}
 	w.awaitDeployed(job, w.put(spec).Deploy)
 }
 
 // newFeatures returns jobs that the last release does not support.
-func newFeatures() []*api.Spec { return nil }
+func newFeatures() []*api.Spec {
+	return []*api.Spec{
+		{Job: "shop/prod/ready", Kind: api.KindService, Instances: new(0), Command: "exec sleep 1000000",
+			Resources: small(), Ready: &api.Ready{Command: &api.CommandCheck{Command: "true"}}},
+	}
+}
 
 // requireRejected checks that no scheduler accepts a job with a new feature.
 func (w *world) requireRejected(status int, detail string) {
@@ -119,7 +125,8 @@ func (w *world) useNewFeatures() {
 	w.Helper()
 	for _, spec := range newFeatures() {
 		eventually(w.T, spec.Job+" is accepted", func() error { return w.leader().tryPut(spec) })
-		w.put(&api.Spec{Job: spec.Job, Kind: spec.Kind, Command: spec.Command, Resources: spec.Resources})
+		w.put(&api.Spec{Job: spec.Job, Kind: spec.Kind, Instances: spec.Instances, Command: spec.Command,
+			Resources: spec.Resources})
 	}
 }
 

@@ -21,7 +21,7 @@ func (m *master) handleAgentList(list Agents) {
 	if list.OfferTimeout != m.mesos.offerTimeout {
 		m.mesos.offerTimeout, m.offers.holdUntil = list.OfferTimeout, 0
 	}
-	m.awaitAgents(list.Recovered)
+	m.awaitAgents(list)
 	m.mesos.overdue = make(map[string]bool, len(list.Overdue))
 	for _, id := range list.Overdue {
 		m.mesos.overdue[id] = true

@@ -73,16 +73,16 @@ func (cl *class) tasksGraph() *flow.Graph {
 	return cl.graph
 }
 
-// specOf returns the spec that a task starts with, as JSON. It has no health check while
+// specOf returns the spec that a task starts with, as JSON. It has no checks while
 // the job skips them, and the variables that a run was started with.
 func (cl *class) specOf(t *task) json.RawMessage {
-	skips, env := t.job.rec.SkipHealth && cl.spec.Health != nil, t.env()
+	skips, env := t.job.rec.SkipHealth && cl.spec.HasChecks(), t.env()
 	if !skips && len(env) == 0 {
 		return cl.encodedSpec()
 	}
 	spec := *cl.spec
 	if skips {
-		spec.Health = nil
+		spec.Health, spec.Ready = nil, spec.Ready.WithCheck(nil)
 	}
 	if len(env) > 0 {
 		spec = withEnv(spec, env)

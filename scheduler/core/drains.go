@@ -51,7 +51,7 @@ func (h *holds) markDraining(m *hostHold, hosted []*task) {
 func (h *holds) cancelMoves(m *hostHold) {
 	for _, t := range m.remaining {
 		t.draining = false
-		if t.run != nil || !t.live() || !t.rec.Replace || !t.rec.Ready || t.isPinned() {
+		if t.run != nil || !t.live() || !t.rec.Replace || !t.isEstablished() || t.isPinned() {
 			continue
 		}
 		next := t.job.slot(t.rec.Instance).newest()

@@ -17,7 +17,7 @@ func (Features) isInput() {}
 // records, and use it only where hasFeature allows. Remove both once no version without it can be
 // upgraded from.
 var knownFeatures = []string{featureHolds, featureStops, featureQuotas, admit.FeatureBalancers, admit.FeaturePlacing,
-	admit.FeatureTemplates, admit.FeatureVolumes, admit.FeatureBefore, featurePoolBackoff,
+	admit.FeatureTemplates, admit.FeatureVolumes, admit.FeatureBefore, featurePoolBackoff, admit.FeatureChecks,
 	admit.FeatureImages, admit.FeatureSidecars, admit.FeatureOutputs, admit.FeatureMemory, admit.FeatureGuests,
 	admit.FeatureSecrets, admit.FeatureIdentity,
 	admit.FeatureNotifications, featureRunEnv, admit.FeatureWorkflows, featurePoolStages, featureCancellations,

@@ -17,7 +17,8 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	rec.Agent, rec.Host, rec.AgentUrl = place.Agent, place.Host, place.URL
 	rec.LaunchedAt, rec.NotBefore = o.now, 0
 	rec.Ports, rec.PlacedOn, rec.Docker = place.Ports, place.Attributes, place.Docker
-	rec.Unchecked = t.job.rec.SkipHealth && cl.spec.Health != nil // see specOf
+	rec.Unchecked = t.job.rec.SkipHealth && cl.spec.HasChecks() // see specOf
+	rec.ChecksReadiness = cl.spec.Ready.HasCheck() && !rec.Unchecked
 	// handleAccepted sets a timer to query it, so this round need not.
 	t.updateRound = o.mesos.round
 	o.running++

@@ -36,7 +36,9 @@ type Observed struct {
 	Launchable map[string]int
 	// Recovered has the agents that have not reregistered with a new master.
 	Recovered map[string]bool
-	Flow      FlowStatus
+	// Disconnected has the IDs of the tasks whose agents have lost their connection to the master, by job.
+	Disconnected map[string]map[string]bool
+	Flow         FlowStatus
 	// DeadlineStarts has, by job, when its deploy's deadline starts, Unix ms. It is nil unless the master has caused
 	// delays.
 	DeadlineStarts map[string]int64
@@ -74,7 +76,7 @@ func (c *Core) Observe() *Observed {
 	if c.mesos.subscribed && !c.inRestoreGrace() {
 		o.Pinned = c.placer.PinnedReasons()
 	}
-	o.Recovered, o.Flow = c.mesos.recovered, c.flowStatus()
+	o.Recovered, o.Disconnected, o.Flow = c.mesos.recovered, c.mesos.disconnected, c.flowStatus()
 	if c.offers.deploying > 0 && (c.offers.throttledAt != 0 || len(c.mesos.stalls) > 0) {
 		o.DeadlineStarts = c.deadlineStarts()
 	}

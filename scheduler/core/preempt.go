@@ -149,7 +149,7 @@ func (pr *preemption) chooseVictims(t *task) *placement.Preemption {
 		if pr.mayPreempt(victim, others) {
 			return true
 		}
-		isBestEffort := victim.Record().Ready && !victim.Class().Production
+		isBestEffort := victim.(*task).isEstablished() && !victim.Class().Production
 		wasVetoed = wasVetoed || isBestEffort
 		return isBestEffort && insists
 	}
@@ -172,7 +172,7 @@ func (pr *preemption) mayPreempt(t placement.Task, others []placement.Task) bool
 	switch {
 	case v.stopping(), v.rec.State == taskUnreachable:
 		return false
-	case v.run != nil, !v.rec.Ready:
+	case v.run != nil, !v.isEstablished():
 		return true
 	}
 	for _, o := range others {
@@ -181,5 +181,5 @@ func (pr *preemption) mayPreempt(t placement.Task, others []placement.Task) bool
 		}
 	}
 	v.job.spareKnown = false
-	return v.job.spareInstances() > pr.absentInstances(v.job)
+	return v.spareForStop() > pr.absentInstances(v.job)
 }

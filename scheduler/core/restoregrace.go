@@ -102,7 +102,8 @@ func (m *master) endGrace(message string) {
 }
 
 // trustsMasterHealth reports whether to prefer the health that the master remembers over the record's: executors do not
-// repeat reports that they sent after the backup was made.
+// repeat reports that they sent after the backup was made. They do repeat a failing readiness check, which corrects a
+// stale success. Otherwise the master may be out of date.
 func (m *master) trustsMasterHealth(t *task) bool {
-	return m.predatesRestore(t) && (m.inRestoreGrace() || !t.rec.HasHealth)
+	return m.predatesRestore(t) && (m.inRestoreGrace() || !t.rec.HasHealth || t.rec.ChecksReadiness && !t.rec.Healthy)
 }

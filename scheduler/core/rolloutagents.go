@@ -41,7 +41,7 @@ func (ds *deploys) prepareInstances(j *job, d *deploy, rec *record.Rollout) {
 // when a change of constraints or of per_agent has proven itself; a rollback takes the task back.
 func (j *job) outlastsInstance(t *task) bool {
 	target := j.target().class
-	if j.inProgress() == nil || j.rec.Paused || !t.rec.Ready || t.rec.Replace || t.class.gen == target.gen {
+	if j.inProgress() == nil || j.rec.Paused || !t.isEstablished() || t.rec.Replace || t.class.gen == target.gen {
 		return false
 	}
 	// With limits or a fixed port, the task would be in the way of ordinary instances.

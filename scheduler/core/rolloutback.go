@@ -48,13 +48,13 @@ func (ro *rollouts) failAndPause(r *rollout, cause string) {
 	ro.emit(&record.Event{Type: "job.paused", Job: j.rec.Key, Reason: j.rec.PauseReason, Actor: "perigee"})
 }
 
-// stopUnproven stops a deploy's tasks that run next to a ready old task, if they are not ready or the deploy is
+// stopUnproven stops a deploy's tasks that run next to an established old task, if they are not ready or the deploy is
 // blue-green.
 func (ro *rollouts) stopUnproven(r *rollout, outcome string) {
 	gen := r.deploy.class.gen
 	for _, s := range r.job.slots {
 		t, old := s.onGen(gen), s.onOtherGen(gen)
-		if t != nil && old != nil && old.rec.Ready && (!t.rec.Ready || r.isBlueGreen()) {
+		if t != nil && old != nil && old.isEstablished() && (!t.rec.Ready || r.isBlueGreen()) {
 			ro.tasks.stop(t, fmt.Sprintf("deploy %d %s", r.deploy.rec.Number, outcome))
 		}
 	}

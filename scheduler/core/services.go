@@ -39,13 +39,12 @@ func (sv *services) replaceMarked(s *slot, instance uint32) (stoppedServing bool
 	case !t.rec.Replace:
 		old := s.replaced()
 		switch {
-		case old == nil, !old.rec.Ready, !sv.needsCapacityOf(t, old):
+		case old == nil, !old.isEstablished(), !sv.needsCapacityOf(t, old):
 		case old.rec.Moves:
 			sv.cancelReplace(old)
 			sv.tasks.stop(t, "not moved: there is no room for it while the old task runs")
 		default:
-			return sv.stopFirst(old, t.class, t.job.spareInstances(),
-				sv.restartReason(old)+"; its new task has no room while this one runs")
+			return sv.stopMarked(old, t.class, sv.restartReason(old)+"; its new task has no room while this one runs")
 		}
 	case s.agent != "" && t.rec.Ready: // only a deploy may run two on one agent, and no other stands in for it
 		return sv.stopFirst(t, t.successorClass(), 1, "restarted")
@@ -53,20 +52,31 @@ func (sv *services) replaceMarked(s *slot, instance uint32) (stoppedServing bool
 		sv.tasks.stop(t, "restarted")
 	case t.draining && t.rec.State == taskUnreachable && (t.class.spec.Update.StopFirst || t.class.replaceAfter < 0):
 		// It may still be running, and no other task may run beside it. It is given up when its job allows.
-	case t.class.spec.Update.StopFirst && t.rec.Ready:
-		return sv.stopFirst(t, t.successorClass(), t.job.spareInstances(), sv.restartReason(t))
-	case !t.rec.Ready && (!t.draining || t.isPinned()):
+	case t.class.spec.Update.StopFirst && t.awaitsReplacement():
+		return sv.stopMarked(t, t.successorClass(), sv.restartReason(t))
+	case !t.awaitsReplacement() && (!t.draining || t.isPinned()):
 		sv.tasks.stop(t, sv.restartReason(t))
 		if len(s.live) == 0 {
 			sv.startInstance(t.class, s, instance)
 		}
-	case !t.rec.Ready && t.rec.State != taskUnreachable: // it may yet serve here
+	case !t.awaitsReplacement() && t.rec.State != taskUnreachable: // it may yet serve here
 		sv.stopFirst(t, t.successorClass(), 1, sv.restartReason(t))
 	case len(s.live) == 1:
 		sv.startInstance(t.class, s, instance)
 		sv.scheduleCapacityCheck(t.class)
 	}
 	return false
+}
+
+// awaitsReplacement reports whether a marked task is worth keeping for now. An unready one is if it only has to move.
+func (t *task) awaitsReplacement() bool {
+	return t.rec.Ready || t.rec.IsUnready() && (t.rec.Moves || t.draining && !t.isPinned())
+}
+
+// stopMarked stops an established task first if its job can spare it, and reports whether it stopped a serving one.
+func (sv *services) stopMarked(t *task, next *class, reason string) bool {
+	wasServing := t.rec.Ready
+	return sv.stopFirst(t, next, t.spareForStop(), reason) && wasServing
 }
 
 // successorClass returns the class on which an instance restarts once a task has ended. After a failed deploy, that

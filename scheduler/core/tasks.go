@@ -155,14 +155,13 @@ func (ts *tasks) backoff(t *task) (notBefore int64, quick uint32) {
 // took.
 func (t *task) delaysRetries() bool { return t.run != nil && t.class.spec.Restart != nil }
 
-// maybeMarkReady marks a task as ready once it has run for long enough and is healthy.
+// maybeMarkReady marks a task as ready once it has run for long enough and passes its checks.
 func (ts *tasks) maybeMarkReady(t *task) {
 	rec, spec := t.rec, t.class.spec
 	if rec.State != taskRunning || rec.Ready || t.stopping() || t.run != nil {
 		return
 	}
-	if spec.Health != nil && !t.job.rec.SkipHealth && !rec.Unchecked &&
-		!(rec.HasHealth && rec.Healthy && int(rec.Successes) >= spec.Ready.Successes) {
+	if !t.passesChecks() {
 		return
 	}
 	if due := ts.countsFrom(rec.RunningAt) + spec.Ready.After.Millis(); due > ts.now {
@@ -194,7 +193,7 @@ func (ts *tasks) markUnready(t *task) {
 	t.announced = false
 	if t.rec.Ready {
 		ts.editTask(t).Ready = false
-		ts.emitTask(t, "task.unready", "", "")
+		ts.emitTask(t, "task.unready", t.rec.ReadyCheck, "")
 		ts.touch(t.job)
 	}
 }

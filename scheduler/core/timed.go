@@ -88,7 +88,7 @@ func (js *jobs) endSkipHealth(j *job) {
 	js.editJob(j).SkipHealth = false
 	for _, s := range j.slots {
 		for _, t := range s.live {
-			if t.class.spec.Health != nil && t.rec.HasHealth && !t.rec.Healthy {
+			if (t.rec.HasHealth || t.rec.ChecksReadiness) && !t.passesChecks() {
 				js.tasks.markUnready(t)
 			}
 		}

@@ -160,7 +160,7 @@ func (w *world) printUnconfirmed() {
 	var lines []string
 	for _, each := range w.core.taskByID {
 		job := each.rec.Job
-		for _, t := range w.core.Observe().Unconfirmed(slices.Values([]*record.Task{each.rec})) {
+		for _, t := range w.core.Observe().Unconfirmed(each.rec.Job, slices.Values([]*record.Task{each.rec})) {
 			name := t.Run
 			if t.Instance != nil {
 				name = fmt.Sprint(*t.Instance)

@@ -47,6 +47,10 @@ func (w *world) update(args []string) {
 			u.Report = &api.Report{Phase: api.PhaseRun, Successes: w.int(value)}
 		case "check":
 			u.Report = &api.Report{Phase: api.PhaseRun, Check: strings.ReplaceAll(value, "_", " ")}
+		case "unready":
+			u.Healthy, u.Report = new(false), &api.Report{Phase: api.PhaseRun, ReadyCheck: value, ReadyFailures: 3}
+		case "ready":
+			u.Healthy, u.Report = new(true), &api.Report{Phase: api.PhaseRun}
 		case "expires":
 			u.Report = &api.Report{Phase: api.PhaseRun, Expires: strings.ReplaceAll(value, "_", " ")}
 		case "reused":

@@ -107,12 +107,6 @@ func (m *master) recordUpdate(t *task, u *Update) {
 	}
 	if r := u.Report; r != nil {
 		rec := m.editTask(t)
-		if u.Healthy != nil { // other updates, and repeated ones, carry no health
-			rec.Successes = uint32(max(r.Successes, 0))
-		}
-		if u.Source == SourceExecutor && r.Phase == api.PhaseRun {
-			m.recordCheck(t, redactedText(r.Check))
-		}
 		if r.Processes != nil {
 			m.recordProcesses(t, *r.Processes)
 		}
@@ -139,16 +133,7 @@ func (m *master) recordUpdate(t *task, u *Update) {
 			m.replaceExpiring(t, redactedText(r.Expires))
 		}
 	}
-	// The health that a master remembers may be out of date.
-	if u.Healthy == nil || t.rec.HasHealth && t.rec.Healthy == *u.Healthy {
-		return
-	}
-	if u.Source == SourceExecutor || m.trustsMasterHealth(t) {
-		if u.Source != SourceExecutor && *u.Healthy && t.run == nil { // the executor reported it only after that many
-			m.editTask(t).Successes = uint32(t.class.spec.Ready.Successes)
-		}
-		m.setHealth(t, *u.Healthy, u.Message)
-	}
+	m.recordChecks(t, u)
 }
 
 // recordStartDelay records why a task has not started yet, such as an unavailable secret store.
@@ -180,19 +165,12 @@ func (m *master) replaceExpiring(t *task, reason string) {
 	m.touch(t.job)
 }
 
-// recordCheck records the failure message of the last health check, "" if it passed.
-func (m *master) recordCheck(t *task, failure string) {
-	if t.rec.Check != failure {
-		m.editTask(t).Check = failure
-	}
-}
-
 // recordProcesses records the states of a task's sidecars and hooks.
 func (m *master) recordProcesses(t *task, reported []api.Process) {
 	names, all := t.class.spec.ProcessNames(), make([]api.Process, 0, len(reported))
 	for _, p := range reported {
 		if slices.Contains(names, p.Name) {
-			p.Message = redactedText(p.Message)
+			p.Message, p.Check = redactedText(p.Message), redactedText(p.Check)
 			all = append(all, p)
 		}
 	}
@@ -201,20 +179,6 @@ func (m *master) recordProcesses(t *task, reported []api.Process) {
 		panic(err) // strings and numbers
 	}
 	m.editTask(t).Processes = string(text)
-}
-
-func (m *master) setHealth(t *task, healthy bool, message string) {
-	rec := m.editTask(t)
-	rec.HasHealth, rec.Healthy = true, healthy
-	if healthy {
-		m.emitTask(t, "task.healthy", message, "")
-		return
-	}
-	rec.Message = message
-	m.emitTask(t, "task.unhealthy", message, "")
-	if !t.job.rec.SkipHealth {
-		m.tasks.markUnready(t)
-	}
 }
 
 // transitionByUpdate moves a task to a non-terminal state that Mesos reported.

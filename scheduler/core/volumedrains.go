@@ -177,7 +177,13 @@ func (h *holds) awaits(j *job, instance uint32) bool {
 	isDrained := func(v *volume) bool { return h.placer.IsDraining(v.rec.Host) }
 	t := j.slot(instance).newest()
 	return t == nil || slices.ContainsFunc(h.storage.byJob[j.rec.Key].attached(instance), isDrained) ||
-		!t.isCrashLooping() && (t.launched() || h.now < h.since(t.rec.CreatedAt, h.endedAt)+stuckAfter)
+		!t.isCrashLooping() && !h.staysUnready(t) &&
+			(t.launched() || h.now < h.since(t.rec.CreatedAt, h.endedAt)+stuckAfter)
+}
+
+// staysUnready reports whether a task's readiness check fails long after its start. Nothing ends such a task.
+func (h *holds) staysUnready(t *task) bool {
+	return t.rec.ReadyCheck != "" && !t.rec.Ready && h.now >= t.rec.RunningAt+api.DefaultUpdateDeadline.Millis()
 }
 
 func (h *holds) awaitsAny(j *job, instances map[uint32]bool) bool {

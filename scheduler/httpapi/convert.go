@@ -28,14 +28,15 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 	current, latest := v.Deploy(r.Key, r.Deploy), v.Deploy(r.Key, r.LastDeploy)
 	j := api.Job{
 		Job: r.Key, Revision: r.Revision, CreatedAt: millis(r.CreatedAt), UpdatedAt: millis(r.UpdatedAt),
-		Deploy: r.Deploy, State: facts.state, Paused: r.Paused, PauseReason: r.PauseReason, Tasks: tasks.Counts,
+		Deploy: r.Deploy, State: facts.state, Paused: r.Paused, PauseReason: r.PauseReason,
+		Tasks:   facts.currentCounts(v, r),
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.jobPendingReasons(ctx, v, r.Key),
 		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait,
 		DetailedState: jobStatus(r, facts), Production: s.isProduction(r.Key),
 		ActiveRuns: facts.active, WaitingRuns: facts.waiting,
 		LastResult: lastResult(r), Attention: callerOf(ctx).redactAttention(s.attentionOf(v, r, facts)),
 	}
-	unconfirmed := v.Observed.Unconfirmed(func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
+	unconfirmed := v.Observed.Unconfirmed(r.Key, func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
 	j.Tasks.Unconfirmed = len(unconfirmed)
 	if withSpec {
 		j.RollbackTo, _ = r.RollbackTarget(0, v.Rollout(r.Key), func(yield func(*record.Deploy) bool) {
@@ -116,6 +117,7 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 		ID: r.Id, Job: r.Job, Deploy: r.Deploy, Run: r.Run, Attempt: int(r.Attempt),
 		State: enumName(taskStates, int32(r.State)), Ready: isServing(v.Job(r.Job), r),
 		Message: callerOf(ctx).withoutPreemptor(r.Message), Reason: r.Reason, Check: r.Check,
+		CheckFailures: int(r.CheckFailures), ReadyCheck: r.ReadyCheck, ReadyFailures: int(r.ReadyFailures),
 		Agent: r.Agent, Host: r.Host, CreatedAt: millis(r.CreatedAt),
 		LaunchedAt: record.OptionalTime(r.LaunchedAt), RunningAt: record.OptionalTime(r.RunningAt),
 		ReadyAt: record.OptionalTime(r.ReadyAt), EndedAt: record.OptionalTime(r.EndedAt), Sandbox: r.SandboxDir(),
@@ -131,8 +133,7 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 	if r.UsedMemory != 0 {
 		t.Used = &api.Consumption{CPUSeconds: float64(r.UsedCpu) / 1000, Memory: api.Bytes(r.UsedMemory) * api.KiB}
 	}
-	if r.HasHealth {
-		healthy := r.Healthy
+	if healthy, isKnown := r.Health(); isKnown {
 		t.Healthy = &healthy
 	}
 	if r.StopAt > 0 {

@@ -120,6 +120,8 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 			return "its replacement " + p.Summary
 		}
 		return "its replacement waits for an agent"
+	case !next.Ready && next.CheckFailure() != "":
+		return "its replacement runs on " + next.Host + ", but " + next.CheckFailure()
 	case !next.Ready:
 		return "its replacement starts on " + next.Host
 	}

@@ -54,10 +54,12 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 	}
 	f, needs := new(jobFacts), s.newResourceLookup(v, r.Key)
 	var failingSidecar *record.Task
+	var checks failingChecks
 	f.tasks = countTasks(v, r, func(t *record.Task) {
 		if failingSidecar == nil && sidecarFailure(t) != "" {
 			failingSidecar = t
 		}
+		checks.add(t)
 		f.pinned = f.pinned || t.Pin != ""
 		if t.Pin != "" && t.Agent == "" && (f.unplaced == nil || queuedAt(t) < queuedAt(f.unplaced)) {
 			f.unplaced = t
@@ -81,10 +83,23 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 	f.state = jobState(r, latest, f)
 	f.latest, f.quarantine = latest, v.Quarantine(api.QuarantineJob, r.Key)
 	f.taskProblems, f.runProblems = taskProblems(v, r, f.tasks.Counts, failingSidecar), runProblems(r, blocked)
+	f.taskProblems = append(f.taskProblems, checks.problems()...)
 	if memo != nil {
 		memo.Store(f)
 	}
 	return f
+}
+
+// currentCounts returns the counts of a job's tasks, of which those on disconnected agents are not ready. No record
+// says which those are, so this is not cached.
+func (f *jobFacts) currentCounts(v *engine.View, r *record.Job) api.Counts {
+	c := f.tasks.Counts
+	for id := range v.Observed.Disconnected[r.Key] {
+		if t := v.Task(id); t != nil && isServing(r, t) {
+			c.Ready--
+		}
+	}
+	return c
 }
 
 // countRuns counts the unfinished runs of a workflow, and returns the oldest blocked one, or nil.
@@ -156,7 +171,13 @@ func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) taskCou
 		if isServing(r, t) {
 			c.Ready++
 		}
-		if t.QuickFailures >= crashLoopThreshold && !t.Ready {
+		if t.IsUnhealthy() {
+			c.Unhealthy++
+		}
+		if t.IsUnready() && !t.Healthy {
+			c.Unready++
+		}
+		if t.QuickFailures >= crashLoopThreshold && !t.Ready && !t.IsUnready() {
 			c.Failing++
 		}
 		if isProven(t) {

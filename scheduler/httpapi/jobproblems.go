@@ -32,7 +32,7 @@ func quarantineProblem(reason string, since time.Time) api.Attention {
 // sidecarFailure is api.Task.SidecarFailure for a record. It decodes nothing for healthy tasks.
 func sidecarFailure(r *record.Task) string {
 	if !strings.Contains(r.Processes, string(api.ProcessRestarting)) &&
-		!strings.Contains(r.Processes, string(api.ProcessFailed)) {
+		!strings.Contains(r.Processes, string(api.ProcessFailed)) && !strings.Contains(r.Processes, `"check":`) {
 		return ""
 	}
 	t := api.Task{State: record.StateName(r.State)}

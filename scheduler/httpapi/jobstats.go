@@ -25,7 +25,7 @@ func (s *common) JobStats(yield func(JobStats) bool) {
 			return true
 		}
 		f := s.factsOf(v, r)
-		out := JobStats{Job: r.Key, Kind: f.kind, CreatedAt: r.CreatedAt, Tasks: f.tasks.Counts,
+		out := JobStats{Job: r.Key, Kind: f.kind, CreatedAt: r.CreatedAt, Tasks: f.currentCounts(v, r),
 			Scheduled: f.scheduled, SucceededAt: r.Results.GetSucceededAt()}
 		if r.Workflow == "" {
 			out.Attention = s.attentionOf(v, r, f)

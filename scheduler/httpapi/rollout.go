@@ -271,6 +271,9 @@ func (g *liveRollout) slotWaitReason(i int) string {
 
 // notReadyReason returns why a running task is not ready, if known.
 func notReadyReason(t *record.Task) string {
+	if failure := t.CheckFailure(); failure != "" {
+		return failure
+	}
 	if t.Check != "" && t.Message == "" {
 		return "its health check fails: " + t.Check
 	}

@@ -146,8 +146,9 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 		team := &out.Teams[len(out.Teams)-1]
 		team.Jobs++
 		team.Used = resources(used)
-		addCounts(&team.Tasks, f.tasks.Counts)
-		addCounts(&out.Tasks, f.tasks.Counts)
+		counts := f.currentCounts(v, r)
+		addCounts(&team.Tasks, counts)
+		addCounts(&out.Tasks, counts)
 		return true
 	})
 	out.Deploying = len(deploying)
@@ -166,6 +167,8 @@ func addCounts(dst *api.Counts, c api.Counts) {
 	dst.Stopping += c.Stopping
 	dst.Unreachable += c.Unreachable
 	dst.Failing += c.Failing
+	dst.Unhealthy += c.Unhealthy
+	dst.Unready += c.Unready
 }
 
 // sumWaiting groups waiting tasks by reason.

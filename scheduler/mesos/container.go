@@ -103,8 +103,9 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 		Pulls                map[string]api.Pull `json:"pulls,omitempty"`
 		NeedsVolumes         bool                `json:"TASK,omitempty"`
 		NeedsProcessSettings bool                `json:"JOB,omitempty"`
+		NeedsChecks          bool                `json:"HOST,omitempty"`
 	}{Key: launch.Key, Pulls: map[string]api.Pull{}, NeedsVolumes: len(launch.Volumes) > 0,
-		NeedsProcessSettings: admit.NeedsProcessSettings(launch.Spec)}
+		NeedsProcessSettings: admit.NeedsProcessSettings(launch.Spec), NeedsChecks: admit.NeedsChecks(launch.Spec)}
 	if l.proof != nil && launch.Key != "" {
 		extra.Key = l.proof(launch.Key)
 	}
@@ -120,7 +121,8 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 		}
 		extra.Pulls[*g.Image] = p
 	}
-	if extra.Key == "" && len(extra.Pulls) == 0 && !extra.NeedsVolumes && !extra.NeedsProcessSettings {
+	if extra.Key == "" && len(extra.Pulls) == 0 && !extra.NeedsVolumes && !extra.NeedsProcessSettings &&
+		!extra.NeedsChecks {
 		return launch.Definition
 	}
 	text, err := json.Marshal(extra)

@@ -18,6 +18,7 @@ func (d *decision) checkStops() {
 	for _, wr := range d.Writes {
 		switch m := wr.Record.(type) {
 		case *record.Task:
+			d.checkReadiness(m)
 			if m.StopAt == 0 || d.taskBefore(m).GetStopAt() != 0 {
 				continue
 			}
@@ -122,7 +123,8 @@ func (d *decision) checkNextMachine(next *record.Hold) {
 	recovering := map[string]bool{}
 	for at, h := range d.drained {
 		mayBeBroken := func(t *record.Task) bool {
-			return t.QuickFailures > 0 || t.State == taskPending && d.now >= t.CreatedAt+time.Minute.Milliseconds()
+			return t.QuickFailures > 0 || t.ReadyCheck != "" && d.now >= t.RunningAt+10*time.Minute.Milliseconds() ||
+				t.State == taskPending && d.now >= t.CreatedAt+time.Minute.Milliseconds()
 		}
 		if !isProduction(at.job) && slices.ContainsFunc(d.live.slots[at], mayBeBroken) {
 			continue

@@ -25,7 +25,7 @@ var coveragePoints = []string{
 	"group of deploys succeeds", "group of deploys rolled back",
 	"instance restarted by hand", "health skipped", "health counts again", "timed change taken back",
 	"instance never ready", "instance flaps", "instance fails immediately", "instance turns unhealthy",
-	"instance fits nowhere",
+	"instance fits nowhere", "unready instance serves again",
 	"instance waits after quick failures", "drain before a KILL",
 	"scaled up", "scaled down", "paused", "resumed", "task killed by hand", "run cancelled",
 	"batch run succeeds", "batch run retried", "batch run failed after its retries",

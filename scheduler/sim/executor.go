@@ -36,6 +36,8 @@ type executorProcess struct {
 	taskEnded  bool
 	lingers    bool // its task has ended, and another one may follow
 
+	isHealthy, isReady bool // the results of its checks
+
 	held []time.Time // when the task was starting, and then running, while those updates are held
 
 	crashed  bool   // it was killed while it held the updates of a task, and its agent saw that
@@ -203,6 +205,9 @@ func (x *executorProcess) startTask(t mesosapi.TaskInfo) {
 		if x.def.Spec.Health != nil {
 			x.runHealthChecks(b)
 		}
+		if x.def.Spec.Ready.HasCheck() {
+			x.after(w.rng.IntN(2000), x.checkReadiness)
+		}
 		if b.For > 0 {
 			x.after(b.For, func() {
 				x.used = min(b.Uses, x.memory())
@@ -276,7 +281,7 @@ func (x *executorProcess) flap(healthy bool) {
 
 func (x *executorProcess) reportHealth(healthy bool) {
 	if x.running && !x.ending {
-		x.wasHealthy = x.wasHealthy || healthy
+		x.wasHealthy, x.isHealthy = x.wasHealthy || healthy, healthy
 		x.update(mesosapi.TASK_RUNNING, "checked", &healthy)
 	}
 }
@@ -330,6 +335,9 @@ func (x *executorProcess) update(state mesosapi.TaskState, message string, healt
 	}
 	if healthy != nil && *healthy {
 		report.Successes = max(x.def.Spec.Ready.Successes, 1)
+	}
+	if healthy != nil && x.def.Spec.Ready.HasCheck() {
+		healthy = new(x.addReadiness(&report))
 	}
 	if state == mesosapi.TASK_KILLING {
 		report.Phase = api.PhaseStop

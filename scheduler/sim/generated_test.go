@@ -24,10 +24,11 @@ var notScheduling = map[string]string{
 		ReadOnlyRoot ShmSize Ulimits Logs Outputs Stop.HTTP Stop.Signal Volumes.Host Volumes.ReadOnly Secrets.File
 		Secrets.Mode Identity.Audience Identity.Audiences Identity.AWSRole PortMappings.Container PortMappings.Protocol
 		Health.HTTP Health.Command Health.Interval Health.Timeout Health.Failures Sidecars.Args Sidecars.Health
+		Health.GRPC Ready.HTTP Ready.GRPC Ready.Command Ready.Interval Ready.Timeout Ready.Failures
 		Sidecars.OnExit Sidecars.Retries Sidecars.Restart After.Args After.Timeout After.Retries
 		Entrypoint Workdir Init Hostname DNS DropCapabilities Volumes.SameAs Secrets.Owner Sidecars.Entrypoint
 		After.Entrypoint`,
-	"admission turns it into Health.Command":                             `Health.Image`,
+	"admission turns it into a command":                                  `Health.Image Ready.Image`,
 	"admission allows or rejects it, and then only the container has it": `Capabilities Devices Privileged`,
 	"core only stores it, or passes it on": `Labels Metrics Announce.Port Balancer.Service Balancer.Port Balancer.Domains
 		Balancer.Paths Balancer.Template Balancer.UpstreamGroup Balancer.Options Update.Steps.Name

@@ -60,6 +60,9 @@ var traits = []trait{
 	{"delays", 4, "", func(w *world, s *api.Spec) {
 		s.Ready = &api.Ready{After: new(seconds(w, 0, 20)), Successes: pick(w, 0, 0, 2)}
 	}},
+	{"health", 2, api.KindService, func(_ *world, s *api.Spec) {
+		s.Ready = s.Ready.WithCheck(&api.Health{TCP: &api.TCPCheck{Port: "8081"}})
+	}},
 	{"delays", 4, "", func(w *world, s *api.Spec) {
 		s.Stop = &api.Stop{Drain: seconds(w, 1, 8), Grace: new(seconds(w, 5, 20))}
 	}},

@@ -61,6 +61,7 @@ var newFields = []struct {
 	{FeatureWorkflows, "restart of runs", func(s *api.Spec) bool {
 		return s.Kind != api.KindService && s.Restart != nil
 	}},
+	{FeatureChecks, "the readiness checks, gRPC checks and checks of port numbers", NeedsChecks},
 	{FeatureMaxRunning, "max_running", func(s *api.Spec) bool { return s.MaxRunning != 0 }},
 	{FeatureBefore, "update.before", func(s *api.Spec) bool { return s.Before() != nil }},
 	{FeaturePerAgent, "per_agent", func(s *api.Spec) bool { return s.PerAgent }},

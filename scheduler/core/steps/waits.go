@@ -109,7 +109,9 @@ func (i Instance) WaitReason() string {
 			i.Number, i.Rejection), ": ")
 	case t.Proven:
 		return fmt.Sprintf("instance %d runs, and waits to be announced in ZooKeeper", i.Number)
-	case t.State == record.TaskState_TASK_STATE_RUNNING && t.HasHealth && !t.Healthy:
+	case t.CheckFailure() != "":
+		return fmt.Sprintf("instance %d is running, but %s", i.Number, t.CheckFailure())
+	case t.IsUnhealthy():
 		return strings.TrimSuffix(fmt.Sprintf("instance %d is unhealthy: %s", i.Number, t.Message), ": ")
 	case t.State == record.TaskState_TASK_STATE_RUNNING && t.Check != "":
 		return fmt.Sprintf("instance %d is running, but its health check fails: %s", i.Number, t.Check)

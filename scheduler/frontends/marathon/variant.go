@@ -103,7 +103,7 @@ func labelsBelow(labels map[string]string, prefix string) map[string]string {
 }
 
 func healthChecksOf(spec *api.Spec) []healthCheck {
-	h := spec.Health
+	h := cmp.Or(spec.Health, spec.Ready.Check())
 	if h == nil {
 		return []healthCheck{}
 	}
@@ -112,8 +112,9 @@ func healthChecksOf(spec *api.Spec) []healthCheck {
 	c := healthCheck{Protocol: "COMMAND", GracePeriodSeconds: seconds(h.Startup), IntervalSeconds: seconds(h.Interval),
 		TimeoutSeconds: seconds(h.Timeout), MaxConsecutiveFailures: h.Failures}
 	switch {
-	case h.TCP != nil:
-		c.Protocol, c.PortIndex = "MESOS_TCP", index(h.TCP.Port)
+	case h.PortNumber() != 0: // it is not published, so HAProxy cannot repeat the check
+	case h.TCP != nil, h.GRPC != nil:
+		c.Protocol, c.PortIndex = "MESOS_TCP", index(h.Port())
 	case h.HTTP == nil:
 	case len(h.HTTP.Headers) > 0 || secret.MaskText(h.HTTP.Path) != h.HTTP.Path:
 		// HAProxy repeats the check, and would fail it without the headers or the secret.

@@ -54,7 +54,7 @@ func (p *planner) checkImageSettings() {
 	if image == nil {
 		return
 	}
-	if image.Health != nil && s.Health == nil && s.Kind == api.KindService {
+	if image.Health != nil && !s.HasChecks() && s.Kind == api.KindService {
 		p.warnf("the image's HEALTHCHECK is not used: add health: {image: true}")
 	}
 	// A job with a single assigned port relies on the replacement.

@@ -34,6 +34,9 @@ func (p *planner) addWarnings() {
 	if p.old != nil && p.old.Health != nil && p.spec.Health == nil {
 		p.warnf("the health check is removed: %s", p.readinessWithoutHealth())
 	}
+	if p.old != nil && p.old.Ready.HasCheck() && !p.spec.Ready.HasCheck() {
+		p.warnf("the readiness check is removed: instances that would fail it get traffic")
+	}
 	p.checkDeadline()
 	p.checkImageSettings()
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
@@ -59,6 +62,9 @@ func describeStops(first, last int) string {
 
 // readinessWithoutHealth describes what readiness means without a health check.
 func (p *planner) readinessWithoutHealth() string {
+	if p.spec.Ready.HasCheck() {
+		return "nothing restarts an instance that hangs"
+	}
 	if p.spec.Ready == nil {
 		return "nothing notices a task that hangs"
 	}

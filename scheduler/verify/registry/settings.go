@@ -67,13 +67,24 @@ func (r *reference) checkStartable(spec *api.Spec, config *api.ImageConfig) erro
 		return errorf("%s has neither an ENTRYPOINT nor a CMD: write the job's command", r)
 	}
 	if lacksHealthcheck(spec, config) {
-		return errorf("%s has no HEALTHCHECK: replace health.image with http, tcp or command", r)
+		return errorf("%s has no HEALTHCHECK: replace %s with http, tcp or command", r, imageCheckField(spec))
 	}
 	return nil
 }
 
 func lacksHealthcheck(spec *api.Spec, config *api.ImageConfig) bool {
-	return spec.Health != nil && spec.Health.Image && config.Health == nil
+	return imageCheckField(spec) != "" && config.Health == nil
+}
+
+// imageCheckField returns a field that asks for the image's HEALTHCHECK, or "".
+func imageCheckField(spec *api.Spec) string {
+	switch {
+	case spec.Health != nil && spec.Health.Image:
+		return "health.image"
+	case spec.Ready != nil && spec.Ready.Image:
+		return "ready.image"
+	}
+	return ""
 }
 
 // volumePaths returns an image's VOLUME paths. Relative ones start at the root, as in Docker.

@@ -27,6 +27,9 @@ func (r *Resolver) resolveImage(
 ) (string, *api.ImageConfig, error) {
 	process := &api.Spec{Job: spec.Job, Image: *p.Image, Command: p.Command, Args: p.Args,
 		Entrypoint: p.Entrypoint, Health: p.Health}
+	if p.Name == api.MainProcess {
+		process.Ready = spec.Ready
+	}
 	if r.Mirror != nil && r.Mirror.Contains(process.Image) {
 		return "", nil, &registry.Error{
 			Message: process.Image + " is in the mirror, which jobs may not name: write the original image"}

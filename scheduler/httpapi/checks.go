@@ -1,0 +1,40 @@
+package httpapi
+
+import (
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// startupFailures is how often the readiness check of a new task may fail before that needs attention: about a minute
+// at the default interval.
+const startupFailures = 15
+
+// failingChecks collects the live tasks of a job whose health or readiness checks fail.
+type failingChecks struct {
+	first *record.Task
+	count int
+}
+
+func (f *failingChecks) add(t *record.Task) {
+	hasStarted := t.ReadyAt != 0 || t.ReadyFailures >= startupFailures || t.IsUnhealthy()
+	if !hasStarted || t.CheckFailures+t.ReadyFailures == 0 || t.StopAt != 0 || t.CheckFailure() == "" {
+		return
+	}
+	f.count++
+	if f.first == nil {
+		f.first = t
+	}
+}
+
+func (f *failingChecks) problems() []api.Attention {
+	if f.first == nil {
+		return nil
+	}
+	subject := "task " + f.first.Id
+	if f.count > 1 {
+		subject = english.Count(f.count, "task") + " fail checks, such as " + f.first.Id
+	}
+	return []api.Attention{{Reason: api.AttentionCheckFailing, Task: f.first.Id,
+		Message: problemMessage(subject, f.first.CheckFailure())}}
+}
