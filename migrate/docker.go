@@ -66,7 +66,7 @@ func (d *DockerRun) setEntrypoint(program string) {
 func (d *DockerRun) setHealth() {
 	const subject, defaultTime, defaultRetries = "Docker's health check", 30 * time.Second, 3
 	s, h := d.Job.Spec, d.health
-	if s.Kind != api.KindService || s.Health != nil {
+	if s.Kind != api.KindService || s.HasChecks() {
 		d.Job.AddNote(Ignored, subject, "Mesos did not act on it, and only a service without another check can use it")
 		return
 	}

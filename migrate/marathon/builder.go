@@ -25,6 +25,8 @@ type builder struct {
 	portNames nameSet
 	// secrets is the definition's map of secrets, to which variables and volumes refer.
 	secrets value
+
+	readyWithin api.Duration // how long the readiness check may take to pass
 }
 
 func (im *importer) newBuilder(scheduler, id string) *builder {

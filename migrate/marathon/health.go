@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,11 +14,26 @@ import (
 
 func (b *builder) addHealthChecks(checks value) {
 	for _, check := range checks.items() {
-		if b.Spec.Health != nil {
-			b.note(migrate.Missing, check, "is left out: a job has one health check; `health.command` can combine them")
-			continue
+		// Mesos kills at the first failure instead.
+		neverKills := check.get("maxConsecutiveFailures").integer(3) == 0 &&
+			slices.Contains([]string{"", "HTTP", "HTTPS", "TCP"}, check.get("protocol").text())
+		switch {
+		case neverKills && !b.Spec.Ready.HasCheck():
+			b.setReadiness(check, b.appHealth(check), "becomes `ready`, since Marathon never killed an unhealthy task")
+		case !neverKills && b.Spec.Health == nil:
+			b.Spec.Health = b.appHealth(check)
+		default:
+			b.note(migrate.Missing, check, "is left out: a job has one health check and one readiness check; "+
+				"a `command` can combine several")
 		}
-		b.Spec.Health = b.appHealth(check)
+	}
+}
+
+// setReadiness sets the readiness check, unless h is nil.
+func (b *builder) setReadiness(check value, h *api.Health, note string) {
+	if h != nil {
+		b.Spec.Ready, b.readyWithin = b.Spec.Ready.WithCheck(h), h.Startup
+		b.note(migrate.Changed, check, "%s", note)
 	}
 }
 
@@ -58,11 +74,6 @@ func (b *builder) healthTiming(check value, byMesos bool) *api.Health {
 		Timeout:  b.seconds(check.get("timeoutSeconds"), 20, time.Hour),
 		Failures: max(1, int(b.clamp(failures, 3, 0, maxFailures))),
 	}
-	if failures.integer(3) == 0 && !byMesos {
-		h.Failures = maxFailures
-		b.note(migrate.Changed, failures, "Marathon never killed an unhealthy task; Perigee does after %d failures",
-			maxFailures)
-	}
 	grace := b.clamp(check.get("gracePeriodSeconds"), 300, 0, day.Seconds())
 	if byMesos {
 		grace = max(grace, check.get("delaySeconds").number(15))
@@ -71,8 +82,8 @@ func (b *builder) healthTiming(check value, byMesos bool) *api.Health {
 	return h
 }
 
-// checkedPort returns the name of a check's port, or "". Mesos connected to a port number inside the container, and
-// Marathon on the agent.
+// checkedPort returns the name or number of a check's port, or "". Mesos connected to a port number inside the
+// container, and Marathon on the agent.
 func (b *builder) checkedPort(check value, byMesos bool) string {
 	number := portNumber(check.get("port"))
 	if number == 0 {
@@ -85,15 +96,7 @@ func (b *builder) checkedPort(check value, byMesos bool) string {
 		return name
 	}
 	name := b.findPort(func(p port) bool { return cmp.Or(p.Container, p.Host) == number })
-	if name != "" || b.Spec.Network == api.NetworkNone {
-		return name
-	}
-	p := port{from: check.get("port"), PortMapping: api.PortMapping{Container: number}}
-	if b.Spec.Network != api.NetworkBridge {
-		p.Host = number
-	}
-	b.note(migrate.Decide, p.from, "a check needs one of `ports`, so %d is added, and published on the agent", number)
-	return b.addPort(p).name
+	return cmp.Or(name, strconv.Itoa(number))
 }
 
 func (b *builder) findPort(matches func(port) bool) string {
@@ -114,19 +117,18 @@ func (b *builder) addReadinessChecks(checks value) {
 		switch {
 		case name == "":
 			b.note(migrate.Missing, check, "is left out: the app has no port with its portName")
-		case b.Spec.Health == nil:
-			b.Spec.Health = &api.Health{
-				HTTP: probe, Startup: api.Duration(time.Hour), Failures: maxFailures,
+		case !b.Spec.Ready.HasCheck():
+			b.setReadiness(check, &api.Health{
+				HTTP: probe, Startup: api.Duration(time.Hour),
 				Interval: b.seconds(check.get("intervalSeconds"), 30, time.Hour),
 				Timeout:  b.seconds(check.get("timeoutSeconds"), 10, time.Hour),
-			}
-			b.note(migrate.Changed, check, "becomes `health`: it passes with 200 to 399, must pass within an hour, "+
-				"and continues after the deploy; %d failures in a row end the task", maxFailures)
-		case reflect.DeepEqual(b.Spec.Health.HTTP, probe):
-			b.note(migrate.Ignored, check, "the health check sends the same request")
+			}, "becomes `ready`: it passes with 200 to 399, and continues after the deploy; "+
+				"an instance gets no traffic while it fails")
+		case reflect.DeepEqual(b.Spec.Ready.HTTP, probe):
+			b.note(migrate.Ignored, check, "another check sends the same request")
 		default:
-			b.note(migrate.Missing, check, "is left out: an instance is ready once its health check passes; "+
-				"check this path there, or set `ready.after`")
+			b.note(migrate.Missing, check, "is left out: a job has one readiness check; "+
+				"`ready.command` can combine them")
 		}
 	}
 }

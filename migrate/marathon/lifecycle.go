@@ -51,8 +51,12 @@ func (b *builder) setUpgrade(strategy value) {
 	default:
 		u.Surge = percent(over)
 	}
-	if h := b.Spec.Health; h != nil && h.Startup >= api.DefaultUpdateDeadline {
-		u.Deadline = min(h.Startup+api.DefaultUpdateDeadline, api.Duration(day))
+	startup := b.readyWithin
+	if h := b.Spec.Health; h != nil {
+		startup = max(startup, h.Startup)
+	}
+	if startup >= api.DefaultUpdateDeadline {
+		u.Deadline = min(startup+api.DefaultUpdateDeadline, api.Duration(day))
 	}
 	b.Spec.Update = u
 	b.AddNote(migrate.Changed, "deploys", "Marathon kept trying; Perigee rolls back a deploy that fails or makes no "+

@@ -44,7 +44,7 @@ var appSchema = slices.Concat(
 		unsupported("ipProtocol", "checks use IPv4", `"IPv4"`),
 		adapted("ignoreHttp1xx", "a check needs a final status from 200 to 399", "false")),
 	under("readinessChecks[]",
-		carried("protocol path portName intervalSeconds timeoutSeconds", "`health`, if there is no health check"),
+		carried("protocol path portName intervalSeconds timeoutSeconds", "`ready`"),
 		unsupported("httpStatusCodesForReady", "a check passes with 200 to 399", "[200]"),
 		noEffect("name preserveLastResponse", "`perigee explain` shows why a check fails", "false")),
 	processRows,

@@ -119,3 +119,14 @@ func requireFaithfulFiles(t *testing.T, jobs []*migrate.Job) {
 		require.NotContains(t, fmt.Sprint(j.Notes), "please report this", "%s", spec)
 	}
 }
+
+func TestChecks(t *testing.T) {
+	t.Parallel()
+	const app = `{"id": "a", "cmd": "x", "portDefinitions": [{"port": 10001, "name": "web"}], `
+	requireImport(t, app+`"healthChecks": [{"protocol": "MESOS_HTTP", "port": 8081}]}`,
+		"ports:[web]", "health:{http:{port:8081,")
+	requireImport(t, app+`"healthChecks": [{"maxConsecutiveFailures": 0}, {"protocol": "TCP"}]}`,
+		"ready:{http:{port:web,path:/},interval:1m,timeout:20s,failures:1}", "health:{tcp:")
+	requireImport(t, app+`"healthChecks": [{}], "readinessChecks": [{"portName": "web", "path": "/ready"}]}`,
+		"health:{http:{port:web,path:/}", "ready:{http:{port:web,path:/ready},interval:30s")
+}

@@ -127,7 +127,7 @@ func TestDeploy_Values(t *testing.T) {
 			`"host":"/a","read_only":true`},
 		{`"env": {"N": "${TASK_HOST}-${TASK_INSTANCE_NO}"}`, `"N":"$(PERIGEE_HOST)-$(PERIGEE_INSTANCE+1)"`},
 		{`"arguments": ["run", "a b"]`, `"command":"run 'a b'"`},
-		{`"healthcheck": {"uri": "up", "portNumber": 8081}`, `http://127.0.0.1:8081/up`},
+		{`"healthcheck": {"uri": "up", "portNumber": 8081}`, `"http":{"port":"8081","path":"/up"}`},
 		{`"deployInstanceCountPerStep": 2, "autoAdvanceDeploySteps": false`, `"manual":true}]`},
 	} {
 		require.Contains(t, string(encode(specOf(t, worker, `{"command": "run", `+tt[0]+`}`))), tt[1])

@@ -88,7 +88,7 @@ var healthRows = slices.Concat(
 	adapted("healthcheck.uri healthcheckUri",
 		"`health.http`. Checks continue after the first success: a task that fails them restarts"),
 	carried("healthcheck.portIndex healthcheckPortIndex", "`health.http.port`"),
-	carried("healthcheck.portNumber", "the mapped port with that number, or else a command that calls it"),
+	carried("healthcheck.portNumber", "`health.http.port`"),
 	carried("healthcheck.protocol healthcheckProtocol healthCheckProtocol", "`health.http.scheme`"),
 	carried("healthcheck.startupTimeoutSeconds healthcheck.startupDelaySeconds healthcheckMaxTotalTimeoutSeconds",
 		"`health.startup`"),

@@ -2,7 +2,7 @@ package singularity
 
 import (
 	"cmp"
-	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -75,21 +75,12 @@ func (t *translation) httpCheck(h *health) *api.Health {
 		FailAtOnce: h.FailureStatuses, Scheme: t.scheme(strings.ToUpper(h.Protocol))}
 	if n := h.PortNumber; n != 0 {
 		check.Port = cmp.Or(t.findPort(func(m api.PortMapping) bool { return m.Host == n }),
-			t.findPort(func(m api.PortMapping) bool { return m.Container == n }))
+			t.findPort(func(m api.PortMapping) bool { return m.Container == n }), strconv.Itoa(n))
 	} else if h.Port < 0 || h.Port >= len(t.Spec.Ports) {
 		t.AddNote(migrate.Missing, "healthcheck", "the task has no port with index %d: raise numPorts", h.Port)
 		return nil
 	}
-	if check.Port != "" {
-		return &api.Health{HTTP: check}
-	}
-	// Declaring the port would keep the task from all agents that do not offer it, which Singularity does not require.
-	t.AddNote(migrate.Decide, "healthcheck.portNumber", "%d is not a port of the job, so a command checks it, which "+
-		"needs curl or wget and ignores failureStatusCodes. If agents offer the port, make it a fixed one",
-		h.PortNumber)
-	url := ShellQuote(fmt.Sprintf("%s://127.0.0.1:%d%s", cmp.Or(check.Scheme, "http"), h.PortNumber, check.Path))
-	return commandCheck("export no_proxy=127.0.0.1; curl -fsSk -o /dev/null " + url +
-		" || wget -q --no-check-certificate -O /dev/null " + url)
+	return &api.Health{HTTP: check}
 }
 
 func (t *translation) scheme(protocol string) string {
