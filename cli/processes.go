@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -56,9 +55,10 @@ func processProblem(t *api.Task) string {
 	return cmp.Or(t.CheckFailure(), t.SidecarFailure(), portProblem(t))
 }
 
-// portProblem returns why a port of a running task is unreachable, or "". Executors report that as a failed check.
+// portProblem returns why a port of a running task is unreachable, or "". Executors report that as a failed check
+// without a count.
 func portProblem(t *api.Task) string {
-	if t.State != "running" || !strings.HasPrefix(t.Check, "port ") {
+	if t.State != "running" || t.CheckFailures > 0 {
 		return ""
 	}
 	return t.Check
