@@ -347,5 +347,5 @@ func (m *master) awaitsReason(t *task, to record.TaskState, u *Update) bool {
 	if t.endReportedAt == 0 {
 		t.endReportedAt = m.now
 	}
-	return m.now < m.afterStall(t.endReportedAt+reasonWait)
+	return m.now < m.afterStall(m.countsFrom(t.endReportedAt)+reasonWait)
 }
