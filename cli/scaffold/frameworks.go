@@ -13,8 +13,9 @@ import (
 
 var (
 	procfileWeb     = lazyregexp.New(`(?m)^web:[ \t]*(\S.*)$`)
+	procfileRelease = lazyregexp.New(`(?m)^release:[ \t]*(\S.*)$`)
 	procfileProcess = lazyregexp.New(`(?m)^[\w-]+:`)
-	flaskApp        = lazyregexp.New(`= *(flask\.)?Flask\(`)
+	flaskApp        = lazyregexp.New(`(=|return) *(flask\.)?Flask\(`)
 	goMain          = lazyregexp.New(`(?m)^func main\(\)`)
 	fixedPort       = lazyregexp.New(`(?:\.listen\(|ListenAndServe\("[\w.]*:|Addr: +"[\d.]*:|const port = )(\d{2,5})\b`)
 )
@@ -27,16 +28,20 @@ func (d *draft) useProcfile() bool {
 	}
 	d.Command = strings.TrimSpace(string(web[1]))
 	d.listen()
-	if len(procfileProcess().FindAll(procfile, 2)) > 1 {
+	used := 1
+	if release := procfileRelease().FindSubmatch(procfile); release != nil && d.Kind == "service" {
+		d.Before, used = strings.TrimSpace(string(release[1])), 2
+	}
+	if len(procfileProcess().FindAll(procfile, -1)) > used {
 		d.warnf("only the Procfile's web process runs: give each other one its own job, with --job and --command")
 	}
 	return true
 }
 
 type packageJSON struct {
-	Main         string
-	Scripts      struct{ Start, Build string }
-	Dependencies map[string]any
+	Main                          string
+	Scripts                       struct{ Start, Build string }
+	Dependencies, DevDependencies map[string]any
 }
 
 func (d *draft) packageJSON() (p packageJSON) {
@@ -129,7 +134,7 @@ func (d *draft) installDependencies() {
 		d.Setup = append(d.Setup, "PIP_BREAK_SYSTEM_PACKAGES=1 python3 -m pip install --user -r requirements.txt")
 	}
 	p := d.packageJSON()
-	if len(p.Dependencies) > 0 {
+	if len(p.Dependencies) > 0 || len(p.DevDependencies) > 0 && (p.Scripts.Build != "" || d.Command == "npm start") {
 		d.Setup = append(d.Setup, "npm install")
 	}
 	if p.Scripts.Build != "" && p.Scripts.Start != "" {

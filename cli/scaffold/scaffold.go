@@ -54,6 +54,7 @@ type draft struct {
 	Repack         string // shell command that updates Archive
 	Ports          []port
 	HealthPort     string // a name in Ports, or the number of a port that the program always uses
+	Before         string // the command of update.before
 	Setup          []string
 	HasPipPrograms bool
 	Volumes        []volume

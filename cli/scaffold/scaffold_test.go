@@ -47,6 +47,7 @@ func TestWrite_GuessesCommandAndKind(t *testing.T) {
 		{"main.py", "#!/usr/bin/env python2\n", "python2 -u main.py", "batch"},
 		{"server.js", "process.env.PORT", "node server.js", "service"},
 		{"package.json", "\uFEFF" + `{"scripts": {"start": "next start"}}`, "npm start", "service"},
+		{"app.py", "return Flask(a)", "python3 -u -m flask --app app.py run --host 0.0.0.0 --port $PORT", "service"},
 		{"index.js", "server.listen(3000)", "node index.js", "service"},
 	} {
 		enter(t, map[string]string{c.name: c.text})
@@ -89,8 +90,9 @@ func TestWrite_FindsKeysByContent(t *testing.T) {
 }
 
 func TestWrite_WarnsOfOtherProcesses(t *testing.T) {
-	enter(t, map[string]string{"Procfile": "release: migrate\nweb: serve\n"})
-	_, _, warnings := write(t, Options{Source: "."})
+	enter(t, map[string]string{"Procfile": "release: migrate\nweb: serve\nworker: work\n"})
+	spec, _, warnings := write(t, Options{Source: "."})
+	require.Equal(t, "migrate", spec.Update.Before.Command)
 	require.Contains(t, warnings, "only the Procfile's web process runs")
 }
 
@@ -162,4 +164,12 @@ func TestWrite_Dockerfile(t *testing.T) {
 		require.EqualValues(t, 8000, spec.PortMappings["http"].Container)
 		require.Contains(t, warnings, "docker build -t "+spec.Image)
 	}
+}
+
+func TestWrite_InstallsBuildTools(t *testing.T) {
+	enter(t, map[string]string{
+		"package.json": `{"scripts": {"start": "node dist/a.js", "build": "tsc"}, "devDependencies": {"typescript": "5"}}`,
+	})
+	spec, _, _ := write(t, Options{Source: "."})
+	require.Equal(t, []string{"npm install", "npm run build"}, spec.Setup)
 }
