@@ -125,7 +125,7 @@ func (o *Options) components(cluster *devcluster.Cluster, log *slog.Logger) ([]d
 	}
 	url := make(chan string, 1)
 	s := daemon.Options{Config: settings, Log: log, OwnIssuer: true, ArtifactDirs: o.projectDirs(),
-		Listening: func(u string) { url <- u }}
+		AgentDir: o.Dir, Listening: func(u string) { url <- u }}
 	servers := []daemon.Component{{Name: "outputs", Run: files.run}}
 	if o.Docker {
 		g, err := o.openGateway(settings, log)

@@ -67,6 +67,8 @@ type Options struct {
 	ArtifactDirs []string
 	// LocalImage is for such agents too: see registry.Options.Local.
 	LocalImage func(ctx context.Context, image string) ([]byte, error)
+	// AgentDir is for such agents too: see mesos.ExecutorOptions.
+	AgentDir string
 	// Now returns the wall clock's time; nil means time.Now.
 	Now func() time.Time
 	// Features overrides the features that this scheduler supports; nil means the core's.
@@ -336,6 +338,7 @@ func (p *process) executorOptions(sum string) mesos.ExecutorOptions {
 		CPUs:        e.CPUs,
 		Memory:      e.Memory.Mebi(),
 		Environment: environment,
+		AgentDir:    p.AgentDir,
 	}
 }
 

@@ -143,7 +143,7 @@ func (l *launcher) cacheFor(program string) (mountDir, cache string) {
 	if cache, _, ok := strings.Cut(program, "/program/"); ok {
 		return cache, cache
 	}
-	if dir := path.Dir(l.cache); slices.Contains(standardDirs, dir) {
+	if dir := path.Dir(l.cache); dir == l.agentDir || slices.Contains(standardDirs, dir) {
 		return dir, l.cache
 	}
 	return "", ""

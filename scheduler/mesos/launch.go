@@ -31,6 +31,7 @@ type launcher struct {
 	secure     bool               // agents speak TLS
 	user       string             // of executors
 	cache      string             // directory of the cache on agents
+	agentDir   string             // see ExecutorOptions
 	logins     func(job, image string) []byte
 	proof      func(key string) string
 	flags      *flagCache
@@ -50,6 +51,7 @@ func (d *Driver) newLauncher(framework string) *launcher {
 		secure:     o.TLS != nil,
 		user:       o.Framework.User,
 		cache:      o.Executor.Environment[cacheVariable],
+		agentDir:   o.Executor.AgentDir,
 		logins:     o.Logins,
 		proof:      o.Proof,
 		flags:      &d.agentFlags,

@@ -108,6 +108,8 @@ type ExecutorOptions struct {
 	CPUs, Memory float64
 	// Environment has variables for the executor.
 	Environment map[string]string
+	// AgentDir, if not "", is a directory that exists on all agents. Executors in images can use a cache in it.
+	AgentDir string
 }
 
 // Mesos's MIN_CPUS and MIN_MEM (src/master/constants.hpp): below them it warns
