@@ -23,6 +23,8 @@ func TestMail(t *testing.T) {
 		"good": {func(*config.SMTP) {}, doctor.OK, "accepts mail from here", ""},
 		"unreachable": {func(c *config.SMTP) { c.URL = "smtp://" + testport.Closed(t) }, doctor.Warning,
 			"connection refused", "correct notify.smtp.url"},
+		"no STARTTLS": {func(c *config.SMTP) { c.User, c.Password = smtptest.User, smtptest.Password }, doctor.Warning,
+			"does not support STARTTLS", "a login requires TLS"},
 		"no file": {func(c *config.SMTP) { c.CA = "/nowhere.pem" }, doctor.Failed, "no such file",
 			"correct notify.smtp.ca"},
 	} {

@@ -54,13 +54,17 @@ func (d *doctor) checkProbes(ctx context.Context) []Finding {
 }
 
 func (p *prober) probeCluster(ctx context.Context) []Finding {
+	if len(p.support) == 0 {
+		return []Finding{failed("check mesos.master, and the findings about masters and agents above",
+			"no agent can be probed: the leading master did not respond, or lists no active agent")}
+	}
 	listing, cancel := context.WithTimeout(ctx, p.Probe.Timeout)
 	defer cancel()
 	var samples []sample
 	err := poll(listing, func() (bool, error) { // a new leader knows no agents yet
 		agents, err := p.client.Agents(listing)
 		samples = sampleAgents(agents, p.support)
-		return len(agents) > 0 || len(p.support) == 0, err
+		return len(agents) > 0, err
 	})
 	if err != nil {
 		return []Finding{failed(p.adviceFor(err, "see the scheduler's log"), "list the agents: %v", err)}

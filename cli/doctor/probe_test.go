@@ -38,3 +38,10 @@ func TestRoundSize(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "16GiB 900MiB", fmt.Sprint(roundSize(16788484*api.KiB), roundSize(900*api.MiB+4096)))
 }
+
+func TestProbes_NeedTheMastersListOfAgents(t *testing.T) {
+	t.Parallel()
+	found := (&prober{doctor: &doctor{}}).probeCluster(t.Context())
+	require.Equal(t, Failed, worstStatus(found))
+	require.Contains(t, found[0].Advice, "mesos.master")
+}

@@ -56,7 +56,8 @@ func probeRepository(ctx context.Context, options repository.Options, r config.R
 	}
 	commit, err := repository.Probe(ctx, options, &r)
 	if err != nil {
-		return warning("correct its url, ref, credentials or known_hosts in repositories.file", "%s: %v", r.Name, err)
+		return warning("correct its url, ref, directory, credentials or known_hosts in repositories.file",
+			"%s: %v", r.Name, err)
 	}
 	return passed("%s is readable, at commit %.8s", r.Name, commit)
 }

@@ -15,7 +15,7 @@ import (
 func TestRepositories(t *testing.T) {
 	t.Parallel()
 	r := gittest.New(t)
-	commit := r.Commit("one", map[string]string{"a.yaml": "a"})
+	commit := r.Commit("one", map[string]string{"jobs/a.yaml": "a"})
 	file := func(text string) string {
 		path := filepath.Join(t.TempDir(), "file.yaml")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
@@ -30,6 +30,8 @@ func TestRepositories(t *testing.T) {
 		{"credentials: " + file("right"), OK, "at commit " + commit[:8]},
 		{"credentials: " + file("revoked"), Warning, "rejects the credentials"},
 		{"ref: gone, credentials: " + file("right"), Warning, "no branch or tag gone"},
+		{"directory: jobs, credentials: " + file("right"), OK, "at commit " + commit[:8]},
+		{"directory: job, credentials: " + file("right"), Warning, "has no directory job"},
 		{"push_secret: /nowhere", Warning, "no such file"},
 		{"credentials: 'shop/git#token'", OK, "was not contacted"},
 	} {

@@ -265,6 +265,8 @@ func rejectionOf(at stage, err error) Rejection {
 			Code: response.Code, Response: plain.OneLine(response.Msg, maxResponse),
 			Final: r.class == retry.Final, Advice: r.advice, response: r,
 		}
+	case strings.Contains(err.Error(), "does not support STARTTLS"): // go-mail has no sentinel for this
+		return Rejection{Response: "the server does not support STARTTLS", Advice: adviceTLS}
 	}
 	return Rejection{Response: plain.OneLine(err.Error(), maxResponse)}
 }

@@ -22,6 +22,8 @@ const (
 const (
 	adviceOAuth     = "the server accepts no passwords: configure notify.smtp.oauth (see docs/users/notifications.md)"
 	adviceMechanism = "set notify.smtp.mechanism to a mechanism that the server accepts"
+	adviceTLS       = "a login requires TLS: enable STARTTLS at the mail server, use smtps:// in notify.smtp.url, " +
+		"or unset notify.smtp.user if the server needs no login"
 )
 
 // response is a kind of SMTP error reply.

@@ -54,7 +54,7 @@ func (o *Options) newGit(r *config.Repository, dir string) (*git, error) {
 	return g, nil
 }
 
-// Probe resolves a repository's ref with its credentials, as each check does first, and returns the commit ID.
+// Probe resolves a repository's ref with its credentials, checks that its directory exists, and returns the commit ID.
 // Of the options, it needs only Secret, Size and Timeout.
 func Probe(ctx context.Context, o Options, r *config.Repository) (string, error) {
 	dir, err := os.MkdirTemp("", "perigee-repository-")
@@ -66,7 +66,23 @@ func Probe(ctx context.Context, o Options, r *config.Repository) (string, error)
 	if err != nil {
 		return "", err
 	}
-	return g.resolveTip(ctx)
+	id, err := g.resolveTip(ctx)
+	if err != nil || r.Directory == "" {
+		return id, err
+	}
+	if _, err := g.fetch(ctx); err != nil {
+		return "", err
+	}
+	entries, err := g.listEntries(ctx, r.Directory)
+	if err != nil {
+		return "", err
+	}
+	for _, e := range entries {
+		if strings.HasPrefix(e.path, r.Directory+"/") || e.link && strings.HasPrefix(r.Directory+"/", e.path+"/") {
+			return id, nil
+		}
+	}
+	return "", fmt.Errorf("commit %.8s has no directory %s", id, r.Directory)
 }
 
 // fetchedRef is the local ref of the downloaded commit.
