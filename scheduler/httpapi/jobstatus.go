@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -66,5 +67,9 @@ func (s *common) runState(v *engine.View, r *record.Run) (state, reason string) 
 			return "waiting", fmt.Sprintf("waits for another run to end: max_running is %d", p.Spec.MaxRunning)
 		}
 	}
-	return enumName(runStates, int32(r.State)), r.Reason
+	reason = r.Reason
+	if n := v.Task(r.Task).GetNoOutputs(); n > 0 && reason == "" {
+		reason = english.Count(int(n), "output") + " could not be uploaded"
+	}
+	return enumName(runStates, int32(r.State)), reason
 }
