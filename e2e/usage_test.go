@@ -37,5 +37,5 @@ resources: {cpus: 0.1, memory: 32MiB}
 	defer page.Body.Close()
 	text, err := io.ReadAll(page.Body)
 	require.NoError(t, err)
-	require.Regexp(t, `Usage</h2>[^§]*<td>Memory</td>[^§]*class="hour"`, string(text))
+	require.Regexp(t, `Usage <small>measured <time[^§]*<td>Memory</td>[^§]*class="hour"`, string(text))
 }

@@ -32,6 +32,7 @@ type taskPage struct {
 	// Environment has the variables in the spec, without secrets.
 	Environment []variable
 	Usage       []resourceHour
+	MeasuredAt  *time.Time         // of Usage
 	Shares      []api.ProcessUsage // of Usage, by process
 }
 
@@ -133,7 +134,7 @@ func (s *Server) addTaskPages() {
 			u := v.loadUsage(client.UsageFilter{Task: t.ID, Points: true}).Use(t.ID)
 			p.Usage = hourlyUsage(u)
 			if u != nil {
-				p.Shares = u.Processes
+				p.MeasuredAt, p.Shares = u.At, u.Processes
 			}
 		}
 		if d, err := v.Deploy(v.ctx(), t.Job, t.Deploy); err == nil && d.Spec != nil { // else it is no longer kept

@@ -39,8 +39,8 @@ func cpusUsed(u *api.Usage) template.HTML {
 		return ""
 	}
 	return usageBar(fmt.Sprintf("%.2f", u.Now.CPUs), u.Now.CPUs, u.Asked.CPUs,
-		fmt.Sprintf("%.2f of %s CPUs now, at most %.2f in the last hour",
-			u.Now.CPUs, formatCPUs(u.Asked.CPUs), u.Peak.CPUs))
+		fmt.Sprintf("%.2f of %s CPUs %s, at most %.2f in the last hour",
+			u.Now.CPUs, formatCPUs(u.Asked.CPUs), measuredAt(u), u.Peak.CPUs))
 }
 
 func memoryUsed(u *api.Usage) template.HTML {
@@ -48,8 +48,15 @@ func memoryUsed(u *api.Usage) template.HTML {
 		return ""
 	}
 	return usageBar(formatBytes(u.Now.Memory), float64(u.Now.Memory), float64(u.Asked.Memory),
-		fmt.Sprintf("%s of %s now, at most %s in the last hour", formatBytes(u.Now.Memory), formatBytes(u.Asked.Memory),
-			formatBytes(u.Peak.Memory)))
+		fmt.Sprintf("%s of %s %s, at most %s in the last hour", formatBytes(u.Now.Memory), formatBytes(u.Asked.Memory),
+			measuredAt(u), formatBytes(u.Peak.Memory)))
+}
+
+func measuredAt(u *api.Usage) string {
+	if u.At == nil {
+		return "now"
+	}
+	return u.At.UTC().Format("at 15:04 UTC")
 }
 
 func usageBar(text string, used, requested float64, title string) template.HTML {
