@@ -149,3 +149,12 @@ func TestEvents_ListsWholeBacklogOrFails(t *testing.T) {
 		require.Equal(t, c.code == 0, strings.Contains(out.String(), `"i1-2-0"`), c.name)
 	}
 }
+
+func TestEventShow_PrintsErrorsAsText(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{"GET /v1/history/events/e": &api.Problem{Status: 404, Detail: "gone\x1b[2J"}})
+	_, out, errs := r.run("event", "show", "e")
+	require.Contains(t, errs, "gone")
+	require.NotContains(t, errs, "\x1b")
+	require.NotContains(t, out+errs, "{")
+}

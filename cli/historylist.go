@@ -2,12 +2,14 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/api/plain"
 )
 
 const noHistoryFormat = "No matching %s in history."
@@ -188,13 +190,19 @@ func printPastDeploy(o *output, d *api.Deploy) {
 func pastEventCommand(a *app) *cobra.Command {
 	return &cobra.Command{Use: "event ID", Short: "Show an event as JSON", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a.format = "json" // the only supported format
-			return a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			format := a.format
+			a.format = "json" // the only supported format; the client then sanitizes neither the event nor errors
+			err := a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 				e, err := c.PastEvent(cmd.Context(), args[0])
 				if err != nil {
 					return err
 				}
 				return a.printJSON(e)
 			})(cmd, args)
+			a.format = format
+			if err == nil || a.isJSON() {
+				return err
+			}
+			return &exitError{code: exitCode(err), err: errors.New(plain.Line(explainError(err)))}
 		}}
 }
