@@ -35,6 +35,10 @@ Autoscalers poll --need every 30 seconds: it prints only the number of machines.
 			}
 			if need && !a.isJSON() {
 				a.println(fmt.Sprint(q.Need))
+				if q.Tasks > 0 && q.Helped == 0 {
+					a.warn(fmt.Sprintf("%s, but more machines with %s would not help: `perigee queue` says why",
+						english.Plural(q.Tasks, "task is waiting", "tasks are waiting"), cpusAndMemory(q.Machine)))
+				}
 				return nil
 			}
 			return a.show(q, func() { printQueue(a.output, q) })

@@ -19,3 +19,13 @@ func TestCapacityAdvice(t *testing.T) {
 	q.Need = 2
 	require.Equal(t, "2 more machines with 4.00 cpus, 8GiB would start them within 10m.", capacityAdvice(q))
 }
+
+func TestQueueNeed_WarnsIfNoMachineHelps(t *testing.T) {
+	t.Parallel()
+	for helped, warning := range []string{"2 tasks are waiting, but .* would not help", "^$"} {
+		r := newFakeAPI(t, map[string]any{"GET /v1/queue": api.Queue{Tasks: 2, Helped: helped}})
+		_, out, errs := r.run("queue", "--need")
+		require.Equal(t, "0\n", out)
+		require.Regexp(t, warning, errs)
+	}
+}
