@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -19,6 +20,7 @@ import (
 
 func execCommand(a *app) *cobra.Command {
 	var reason, process string
+	var tty bool
 	c := &cobra.Command{
 		Use: "exec JOB[/INSTANCE|/RUN]|TASK [-- COMMAND]", Aliases: []string{"ssh"},
 		Short: "Run a shell or another command inside of a task",
@@ -44,27 +46,43 @@ needs the role operator and a --reason.`,
 			if err != nil {
 				return err
 			}
-			e := api.Exec{Command: args[1:], Process: process, Reason: reason}
-			if len(e.Command) == 0 {
-				e.Command = []string{"sh"}
+			command, err := commandOrShell(args[1:])
+			if err != nil {
+				return err
 			}
 			return a.exec(false, func(s client.ExecStreams) (int, error) {
-				e.Terminal = s.Sizes != nil
+				e := api.Exec{Command: command, Process: process, Reason: reason, Terminal: s.Sizes != nil}
+				if tty && !e.Terminal {
+					a.warn("-t has no effect: stdin or stdout is not a terminal")
+				}
 				return c.Exec(cmd.Context(), task, e, s)
 			})
 		}),
 	}
 	c.Flags().StringVar(&reason, "reason", "", "reason, recorded in the audit log")
 	c.Flags().StringVar(&process, "process", "", "run beside the sidecar with this name, in its image")
-	// Accept and ignore -i and -t: other tools need them for behavior that is the default here.
+	// Accept -i and -t: other tools need them for behavior that is the default here.
 	c.Flags().BoolP("interactive", "i", false, "")
-	c.Flags().BoolP("tty", "t", false, "")
+	c.Flags().BoolVarP(&tty, "tty", "t", false, "")
 	must(errors.Join(c.Flags().MarkHidden("interactive"), c.Flags().MarkHidden("tty")))
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usageErrorf("%w; flags of the command that you want to run come after --: `perigee exec JOB/0 -- ls -l`",
 			explainFlagError(c, err))
 	})
 	return c
+}
+
+// commandOrShell returns args, or sh if there are none. It rejects invalid UTF-8, which JSON would silently replace.
+func commandOrShell(args []string) ([]string, error) {
+	if len(args) == 0 {
+		return []string{"sh"}, nil
+	}
+	for _, arg := range args {
+		if !utf8.ValidString(arg) {
+			return nil, usageErrorf("the argument %q is not valid UTF-8: pass it on stdin, as with `xargs -0`", arg)
+		}
+	}
+	return args, nil
 }
 
 // exec runs a command, and returns its exit status as an error. If it waits for a task, the terminal stays
@@ -83,8 +101,6 @@ func (a *app) exec(waits bool, run func(client.ExecStreams) (status int, err err
 		streams.In = raw
 		if !waits {
 			raw.begin()
-		} else {
-			fmt.Fprintln(a.Err, "Waiting up to 2 minutes for a task on the volume's agent.")
 		}
 		sizes, stop := watchTerminalSize(in)
 		defer stop()

@@ -138,12 +138,15 @@ Input, output, exit status, roles and the audit log are those of ` + "`perigee e
 			"  perigee volume exec k3xq-000009 --image busybox -- tar x < data.tar",
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.withVolume(func(cmd *cobra.Command, c *client.Client, v *api.PersistentVolume) error {
-			e.Command = cmd.Flags().Args()[1:]
-			if len(e.Command) == 0 {
-				e.Command = []string{"sh"}
+			command, err := commandOrShell(cmd.Flags().Args()[1:])
+			if err != nil {
+				return err
+			}
+			if isTerminal(a.Err) { // scripts get only the command's stderr
+				fmt.Fprintln(a.Err, "Waiting up to 2 minutes for a task on the volume's agent.")
 			}
 			return a.exec(true, func(s client.ExecStreams) (int, error) {
-				e.Terminal = s.Sizes != nil
+				e.Command, e.Terminal = command, s.Sizes != nil
 				return c.ExecVolume(cmd.Context(), v.ID, e, s)
 			})
 		}),
@@ -186,6 +189,9 @@ func abandonVolumeCommand(a *app) *cobra.Command {
 			question := "Abandon " + v.Describe() + ", and start the instance with empty volumes?"
 			if v.Orphaned != "" {
 				question = "Abandon " + v.Describe() + ", so that the instance does not get it back?"
+			}
+			if v.Task != "" && !v.Abandoned {
+				a.warn("this stops task " + v.Task + " at once, regardless of the job's availability")
 			}
 			if err := a.confirm(yes || v.Abandoned, question); err != nil {
 				return err

@@ -37,3 +37,15 @@ func TestVolume_ShowsNoStaleUsageAsCurrent(t *testing.T) {
 	require.Contains(t, out, "v1")
 	require.NotContains(t, out, "75%")
 }
+
+func TestVolumeAbandon_WarnsOfAvailabilityBeforeItAsks(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/volumes/v1": api.PersistentVolume{ID: "v1", Task: "t-1"},
+		"GET /v1/volumes/v2": api.PersistentVolume{ID: "v2"},
+	})
+	_, _, errs := r.run("volume", "abandon", "v1")
+	require.Regexp(t, `(?s)stops task t-1 .* availability.*Pass --yes`, errs)
+	_, _, errs = r.run("volume", "abandon", "v2")
+	require.NotContains(t, errs, "warning")
+}

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+func TestExec_RejectsInvalidUTF8(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{"GET /v1/volumes/v1": api.PersistentVolume{ID: "v1"}})
+	for _, command := range [][]string{{"exec", "t-1"}, {"volume", "exec", "v1"}} {
+		code, _, errs := r.run(append(command, "--", "rm", "caf\xe9")...)
+		require.Equal(t, codeUsage, code)
+		require.Contains(t, errs, `"caf\xe9" is not valid UTF-8`)
+	}
+	require.Empty(t, r.lastWrite())
+}
+
+func TestExec_WarnsOfTTYWithoutATerminal(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, nil)
+	_, _, errs := r.run("exec", "-it", "t-1")
+	require.Contains(t, errs, "-t has no effect")
+	_, _, errs = r.run("exec", "-i", "t-1")
+	require.NotContains(t, errs, "warning")
+}
+
+func TestVolumeExec_SaysThatItWaitsInAPipeline(t *testing.T) {
+	t.Parallel()
+	r, p := newFakeAPI(t, map[string]any{"GET /v1/volumes/v1": api.PersistentVolume{ID: "v1"}}), openPTY(t)
+	Run(t.Context(), []string{"volume", "exec", "v1", "--api", r.url},
+		Streams{In: strings.NewReader(""), Out: io.Discard, Err: p.slave})
+	p.await("Waiting up to 2 minutes")
+}
