@@ -160,6 +160,10 @@ func (f fit) mayBeKept(at site, port uint32) bool {
 
 // ruleObstacle checks the rules that other residents can break.
 func (f fit) ruleObstacle(at site) string {
+	if f.spec.Ready.Check().PortNumber() != 0 && f.spec.NetworkMode() == api.NetworkHost && !f.spec.PerAgent &&
+		f.siblingsIn(at, "host") > 0 {
+		return "another task would answer its check"
+	}
 	for attribute, limit := range f.spec.Limits {
 		if f.siblingsIn(at, attribute) >= limit {
 			return "the limit per " + attribute + " is reached"

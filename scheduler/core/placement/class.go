@@ -80,6 +80,7 @@ type family struct {
 type limit struct {
 	attribute string
 	maxTasks  int
+	port      int // the checked port that implies the limit, or 0
 }
 
 // NewClass returns the class of a deploy. Each of its tasks needs
@@ -100,7 +101,11 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		if isHost(attribute) {
 			attribute = hostAttribute
 		}
-		cl.limits = append(cl.limits, limit{attribute, maximum})
+		cl.limits = append(cl.limits, limit{attribute: attribute, maxTasks: maximum})
+	}
+	if port := checkedHostPort(spec); port != 0 && !spec.PerAgent {
+		cl.limits = slices.DeleteFunc(cl.limits, func(l limit) bool { return l.attribute == hostAttribute })
+		cl.limits = append(cl.limits, limit{attribute: hostAttribute, maxTasks: 1, port: port})
 	}
 	slices.SortFunc(cl.limits, func(a, b limit) int { return cmp.Compare(a.attribute, b.attribute) })
 	for _, l := range cl.limits {
@@ -132,6 +137,19 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		}
 	}
 	return cl
+}
+
+// checkedHostPort returns a port of the host that a spec checks by number, or 0. Two such tasks on a host would answer
+// each other's checks.
+func checkedHostPort(spec *api.Spec) int {
+	if spec.NetworkMode() != api.NetworkHost {
+		return 0
+	}
+	port := cmp.Or(spec.Health.PortNumber(), spec.Ready.Check().PortNumber())
+	for _, c := range spec.Sidecars {
+		port = cmp.Or(port, c.Health.PortNumber())
+	}
+	return port
 }
 
 // WithMemory returns the variant of the class whose tasks get memory MiB instead of the spec's amount.

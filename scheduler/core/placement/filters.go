@@ -204,6 +204,9 @@ func (cl *Class) limitTexts() string {
 	texts := make([]string, len(cl.limits))
 	for i, l := range cl.limits {
 		texts[i] = fmt.Sprintf("at most %d per %s", l.maxTasks, l.attribute)
+		if l.port != 0 {
+			texts[i] += fmt.Sprintf(", since a check uses the host's port %d", l.port)
+		}
 	}
 	return strings.Join(texts, ", ")
 }
