@@ -210,8 +210,12 @@ func (ro *rollouts) cancelBefore(r *rollout, reason string) {
 	before := ro.editDeploy(r.deploy).Before
 	before.State = runCancelled
 	if run := ro.beforeRunOf(r); run != nil && !run.rec.Cancel {
-		before.Task = run.rec.Task
+		task := run.rec.Task
+		if run.rec.StartedAt == 0 && run.task != nil && !run.task.launched() {
+			task = "" // there is no log to point to
+		}
 		ro.runs.cancelRun(run, reason)
+		ro.editDeploy(r.deploy).Before.Task = task
 	}
 }
 

@@ -334,7 +334,9 @@ func (ds *deploys) redeploy(
 // reverseRollout rolls back a deploy that is in progress or still keeps its old set.
 func (ds *deploys) reverseRollout(j *job, r *rollout, op RollBack, actor string) (Result, *Error) {
 	if r.rec.Phase == phaseRollingBack {
-		return unchanged(j), nil
+		result := unchanged(j)
+		result.Deploy = r.deploy.rec.Number
+		return result, nil
 	}
 	if r.fallback() == nil {
 		return Result{}, conflict("deploy %d of %s has no earlier successful deploy to return to: "+

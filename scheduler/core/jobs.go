@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -147,13 +148,15 @@ func (js *jobs) setScale(j *job, op ScaleJob, actor string) Result {
 	} else {
 		js.dropTimed(j, timedScale)
 	}
+	warnings := steps.ScaleWarnings(min(int(before), len(j.slots)), op.Instances,
+		func(i int) bool { return j.slots[i].serving() != nil })
 	js.setInstances(j, uint32(op.Instances), actor)
 	if uint32(op.Instances) == before {
 		js.emit(&record.Event{
 			Type: "job.scaled", Job: j.rec.Key, Actor: actor, Message: fmt.Sprintf("stays at %d instances", before),
 		})
 	}
-	result.Warnings = js.placer.Warnings(j.target().class.placing)
+	result.Warnings = append(warnings, js.placer.Warnings(j.target().class.placing)...)
 	return result
 }
 

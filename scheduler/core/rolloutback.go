@@ -129,7 +129,7 @@ func (ro *rollouts) advanceRollback(r *rollout, n int) {
 		}
 		s := r.job.slot(instance)
 		ro.rollBackInstance(m, s, instance, n-1-i-stable < size)
-		if s.ready(m.gen) != nil {
+		if s.ready(m.gen) != nil || r.isUntouchedAndUnready(s) {
 			stable++
 		} else if ro.isLeftBehind(r, s) {
 			stable, behind = stable+1, append(behind, instance)
@@ -153,6 +153,14 @@ func (ro *rollouts) advanceRollback(r *rollout, n int) {
 		return
 	}
 	ro.checkRollbackDeadline(r, n)
+}
+
+// isUntouchedAndUnready reports whether an instance has only its task from before the deploy, whose readiness check
+// fails. A rollback cannot repair that, so it does not wait for it.
+func (r *rollout) isUntouchedAndUnready(s *slot) bool {
+	t := s.onGen(r.fallback().class.gen)
+	return t != nil && s.countActive() == 1 && t.rec.CreatedAt <= r.deploy.rec.CreatedAt &&
+		(t.rec.IsUnready() || t.rec.ReadyCheck != "")
 }
 
 // rollBackInstance rolls back one instance. If inBatch is true, the instance may leave the new spec now, even if it is

@@ -7,6 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -26,6 +27,7 @@ func (p *planner) addWarnings() {
 	default:
 		p.warnf("instances goes from %d to %d: %s immediately",
 			p.currentInstances(), p.desiredInstances(), describeStops(p.desiredInstances(), p.currentInstances()-1))
+		p.checkScaleDown()
 	}
 	if p.Action == api.PlanScale {
 		p.checkCluster()
@@ -51,6 +53,18 @@ func (p *planner) addWarnings() {
 	default:
 		p.warnf("the job is paused: nothing starts until it is resumed")
 	}
+}
+
+func (p *planner) checkScaleDown() {
+	ready := map[int]bool{}
+	p.state.JobTasks(p.Job, "", func(t *record.Task) bool { // the trial has emptied the slots
+		if t.Ready && t.StopAt == 0 && !t.State.Terminal() {
+			ready[int(t.Instance)] = true
+		}
+		return true
+	})
+	isReady := func(i int) bool { return ready[i] }
+	p.Warnings = append(p.Warnings, steps.ScaleWarnings(p.currentInstances(), p.desiredInstances(), isReady)...)
 }
 
 func describeStops(first, last int) string {
