@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -33,5 +34,45 @@ func TestBefore_ShowsItsLogOnlyToViewers(t *testing.T) {
 		require.Equal(t, strings.Repeat("early\n", 29)+strings.Repeat("x", 2048)+"\n", d.Before.Log)
 		require.Empty(t, read[api.Deploy](w, job+"/deploys/1", other).Before.Log)
 		require.Contains(t, w.must("POST", job+"/plan", spec, own).body, "first runs update.before")
+	})
+}
+
+func TestBefore_BeyondTheQuota(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const job = "/v1/jobs/web/prod/site"
+		const spec = `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"},
+			"update":{"before":"./migrate","deadline":"10s"}}`
+		w := begin(t)
+		w.features()
+		planWith := func(cpus string) string {
+			w.do("PUT", "/v1/quotas/web", `{"production":{"cpus":`+cpus+`}}`)
+			bubble.Advance(2 * time.Second)
+			return w.do("POST", job+"/plan", spec).body
+		}
+		require.NotContains(t, planWith("0.2"), "cannot start")
+		p := planWith("0.1")
+		require.Contains(t, p, "update.before cannot start: the quota of team web")
+		require.NotContains(t, p, `"fits":true`)
+
+		w.do("PUT", job, spec)
+		bubble.Advance(time.Minute)
+		require.Empty(t, w.awaitDeployEnd("web/prod/site", 1, api.DeployFailed).Before.Task, "it has no log")
+	})
+}
+
+func TestBefore_RollbackAfterItsFailureWarns(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const job, spec = "web/prod/site", `{"kind":"service","ready":{"after":0},` + work
+		w := begin(t)
+		w.features()
+		for i, version := range []string{"1", "2"} {
+			w.put(job, spec+`,"env":{"V":"`+version+`"}}`)
+			w.awaitDeployEnd(job, uint32(i+1), api.DeploySucceeded)
+		}
+		w.put(job, spec+`,"update":{"before":"./migrate"}}`)
+		w.end(w.awaitRunning(job+"--before", 1)[0].ID, 1)
+		w.awaitDeployEnd(job, 3, api.DeployFailed)
+		require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{}`).body,
+			"deploy 3 was not in effect, so this leaves deploy 2")
 	})
 }

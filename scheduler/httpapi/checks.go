@@ -3,12 +3,22 @@ package httpapi
 import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // startupFailures is how often the readiness check of a new task may fail before that needs attention: about a minute
 // at the default interval.
 const startupFailures = 15
+
+// failsToBecomeReady reports whether a task's readiness check has never passed, although its time to start is over.
+func failsToBecomeReady(v *engine.View, t *record.Task) bool {
+	if t.ReadyCheck == "" || t.ReadyAt != 0 || t.StopAt != 0 || t.State != record.TaskState_TASK_STATE_RUNNING {
+		return false
+	}
+	return t.ReadyFailures >= startupFailures ||
+		v.Deploy(t.Job, t.Deploy).GetState() == record.DeployState_DEPLOY_STATE_FAILED
+}
 
 // failingChecks collects the live tasks of a job whose health or readiness checks fail.
 type failingChecks struct {

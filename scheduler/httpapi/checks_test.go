@@ -49,3 +49,26 @@ func testJob_DisconnectedAgent(t *testing.T) {
 		require.Equal(t, want, read[api.Job](w, "/v1/jobs/"+job).Tasks)
 	}
 }
+
+func TestJob_NeverReady(t *testing.T) { bubble.Run(t, testJob_NeverReady) }
+func testJob_NeverReady(t *testing.T) {
+	const job = "web/prod/shop"
+	const spec = `{"kind":"service","ready":{"command":"true"},"update":{"deadline":"10s"},` + work
+	w := begin(t)
+	w.features()
+	w.put(job, spec+`,"instances":2}`)
+	for _, task := range w.awaitRunning(job, 2) {
+		report := &api.Report{Phase: api.PhaseRun}
+		if *task.Instance == 0 {
+			report.ReadyFailures, report.ReadyCheck = 3, "refused"
+		}
+		update := w.mesos.update(task.ID, core.MesosRunning, report)
+		update.UUID, update.Healthy = fmt.Append(update.UUID, "checked"), new(report.ReadyCheck == "")
+		w.deliver(update)
+	}
+	bubble.Advance(time.Minute)
+	w.awaitDeployEnd(job, 1, api.DeployFailed)
+	require.Equal(t, "failing", read[api.Job](w, "/v1/jobs/"+job).DetailedState)
+	require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/plan", spec+`,"instances":1}`).body,
+		"scaling down leaves 0 of 1 instances ready")
+}

@@ -23,6 +23,8 @@ type jobFacts struct {
 	tasks taskCounts
 	kind  api.Kind
 	state string
+	// neverReady means that some task fails to become ready.
+	neverReady bool
 	// active and waiting count the unfinished runs of a workflow.
 	active, waiting int
 	// deploying is the deploy in progress, or nil.
@@ -60,6 +62,7 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 			failingSidecar = t
 		}
 		checks.add(t)
+		f.neverReady = f.neverReady || failsToBecomeReady(v, t)
 		f.pinned = f.pinned || t.Pin != ""
 		if t.Pin != "" && t.Agent == "" && (f.unplaced == nil || queuedAt(t) < queuedAt(f.unplaced)) {
 			f.unplaced = t

@@ -14,7 +14,8 @@ import (
 func jobStatus(r *record.Job, f *jobFacts) string {
 	switch f.state {
 	case "running", "waiting":
-		if f.kind == api.KindService && (r.Failing || f.tasks.Failing+f.tasks.Unhealthy+f.tasks.Unready > 0) {
+		if f.kind == api.KindService &&
+			(r.Failing || f.neverReady || f.tasks.Failing+f.tasks.Unhealthy+f.tasks.Unready > 0) {
 			return "failing"
 		}
 		if f.kind == api.KindService && f.tasks.live == 0 &&

@@ -2,11 +2,13 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
 // writeDeploy executes a write of a deploy. A repeated request returns the same deploy in its current
@@ -72,12 +74,25 @@ func (s deployHandlers) rollBack(
 		if warnings, err = s.resolver.Rollback(ctx, v, &op, body.Unchecked); err != nil {
 			return nil, err
 		}
+		if body.To == 0 {
+			warnings = append(warnings, s.alreadyBackWarnings(v, op.Job)...)
+		}
 	}
 	out, err := s.writeDeploy(ctx, op)
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(warnings, out.Body.Warnings)
 	}
 	return out, err
+}
+
+// alreadyBackWarnings warns if a rollback leaves a healthy deploy, because the newest one is not in effect.
+func (s deployHandlers) alreadyBackWarnings(v *engine.View, job string) []string {
+	r := v.Job(job)
+	if r == nil || r.Deploy == r.LastDeploy || v.Rollout(job) != nil || s.factsOf(v, r).tasks.Ready < int(r.Instances) {
+		return nil
+	}
+	return []string{fmt.Sprintf("deploy %d was not in effect, so this leaves deploy %d, whose instances are ready: "+
+		"`perigee rollback %s --to %[2]d` returns to it", r.LastDeploy, r.Deploy, job)}
 }
 
 func (s deployHandlers) bounce(

@@ -2,12 +2,15 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
-// planBefore describes the run of update.before, and warns if it has no room beside the current instances.
+// planBefore describes the run of update.before, and checks that it has room beside the current instances.
 func (p *planner) planBefore(cancelled func() error) {
 	if p.Action == api.PlanNone || p.Action == api.PlanScale ||
 		!steps.RunsBefore(p.old, &p.spec, p.Action == api.PlanInPlace) {
@@ -19,4 +22,27 @@ func (p *planner) planBefore(cancelled func() error) {
 	if fit := Of(cancelled, p.state, p.observed, job, p.images, api.SpecChange{}).Fit; !fit.Fits && fit.Summary != "" {
 		p.warnf("update.before: %s", fit.Summary)
 	}
+	switch reason := p.exceededQuota(job); {
+	case reason == "":
+	case p.Fit.Fits:
+		p.Fit = api.PlanFit{Agents: p.Fit.Agents, Needs: 1, Summary: "update.before cannot start: " + reason}
+	default:
+		p.warnf("update.before cannot start: %s", reason)
+	}
+}
+
+// exceededQuota returns which limits of the team would keep update.before waiting, or "". While it runs, the service
+// reserves the larger of its old and new needs.
+func (p *planner) exceededQuota(before *api.Spec) string {
+	team, stage, _ := api.JobKey(p.Job).Split()
+	key := core.BudgetKey{Team: team, Production: slices.Contains(p.observed.Production, stage)}
+	b, isLimited := p.observed.Budgets[key]
+	if !isLimited {
+		return ""
+	}
+	growth := placement.ChargeOf(&p.spec).Times(int64(p.desiredInstances()))
+	if p.old != nil {
+		growth = growth.Above(placement.ChargeOf(p.old).Times(int64(p.job.Instances)))
+	}
+	return b.Exceeds(b.Reserved.Plus(b.Running).Plus(growth), placement.ChargeOf(new(before.WithDefaults())))
 }

@@ -61,11 +61,11 @@ func Of(
 		p.checkUnavailable() // the trial empties the slots
 		p.simulatePlacement()
 	}
-	p.planBefore(cancelled)
 	p.describeContainers()
 	p.describeVolumes()
 	p.estimateMemory()
 	p.addWarnings()
+	p.planBefore(cancelled)
 	return p.Plan
 }
 
