@@ -29,6 +29,12 @@ func failedInBefore(d *api.Deploy) bool {
 		d.Before.State != "succeeded"
 }
 
+// lacksBefore reports whether a job can start no instance, because its deploy ended before update.before succeeded.
+func lacksBefore(j *api.Job) bool {
+	d := j.LatestDeploy
+	return d != nil && d.Number == j.Deploy && d.State.Over() && d.Before != nil && d.Before.State != "succeeded"
+}
+
 func printBeforeLog(o *output, d *api.Deploy) {
 	for _, line := range beforeLog(d) {
 		o.println(line)

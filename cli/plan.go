@@ -240,11 +240,13 @@ func formatValue(v any) string {
 	if s, ok := v.(string); ok && s != "" {
 		return digestPattern.ReplaceAllString(plain.Line(s), "$1…")
 	}
-	text, err := json.Marshal(v)
-	if err != nil {
+	var text strings.Builder
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false) // commands often contain <, > and &
+	if err := e.Encode(v); err != nil {
 		return fmt.Sprint(v)
 	}
-	return string(text)
+	return strings.TrimSpace(text.String())
 }
 
 // maxBatchesShown is the maximum number of batches to list. If there are more, only the first ones and the

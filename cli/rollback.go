@@ -83,6 +83,9 @@ func confirmRollback(ctx context.Context, a *app, c *client.Client, job string, 
 		}
 		question = fmt.Sprintf("Roll %s back to deploy %d (%s)?", job, r.To,
 			joinNonEmpty(", ", authorAndMessage(to), outcomePhrase(string(to.State))+" "+a.ago(to.CreatedAt)+" ago"))
+	case d != nil && j.Deploy != 0 && d.Number != j.Deploy:
+		question = fmt.Sprintf("Deploy %d %s, so %s is already on deploy %d. Roll it back further?",
+			d.Number, outcomePhrase(string(d.State)), job, j.Deploy)
 	case d != nil && d.From != 0:
 		question = fmt.Sprintf("Roll %s back from deploy %d (%s)?", job, d.Number,
 			joinNonEmpty(", ", authorAndMessage(d), outcomePhrase(string(d.State))+" "+a.ago(d.CreatedAt)+" ago"))
@@ -94,7 +97,7 @@ func confirmRollback(ctx context.Context, a *app, c *client.Client, job string, 
 // rollback deploy.
 func followRollback(ctx context.Context, o *output, c *client.Client, w *api.WrittenDeploy, f waitFlags) error {
 	switch {
-	case w.Kind == api.DeployOfRollback && w.State != api.DeployRollingBack:
+	case w.Kind == api.DeployOfRollback && w.State != api.DeployRollingBack, !w.Changed && w.State == api.DeploySucceeded:
 		return followStarted(ctx, o, c, w, f)
 	case w.Changed && w.State.Over() && !o.isJSON(): // no instance had to return
 		o.warn(w.Warnings...)

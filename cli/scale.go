@@ -42,6 +42,10 @@ func scaleCommand(a *app) *cobra.Command {
 			}
 			progress := fmt.Sprintf(" `perigee status %s` shows the progress.", args[0])
 			if err == nil && wait {
+				if !a.isJSON() { // the wait may be long, or fail
+					a.warn(w.Warnings...)
+					w.Warnings = nil
+				}
 				progress, err = "", awaitInstances(cmd.Context(), c, args[0], n, timeout)
 			}
 			if err != nil {
@@ -96,6 +100,9 @@ func awaitInstances(ctx context.Context, c *client.Client, name string, n int, t
 			return failuref("%s was scaled to %d meanwhile", name, job.Instances)
 		case job.Tasks.Ready == n && placedTasks(job.Tasks) == n:
 			return nil
+		case lacksBefore(job):
+			return failuref("%s is scaled, but no instance starts until update.before has succeeded: deploy it again",
+				name)
 		case job.Paused && job.Tasks.Ready < n, job.Tasks.Failing > 0:
 			return failuref("%s is scaled, but paused or failing: `perigee explain %[1]s` says why", name)
 		default:

@@ -112,10 +112,20 @@ func (a *app) writeSecret(cmd *cobra.Command, c *client.Client, name string, r a
 			a.printf("It is deployed to %s.\n", strings.Join(deployed, ", "))
 		}
 		if len(later) > 0 {
-			a.printf("Tasks of %s get it when they start; `perigee bounce JOB` restarts them.\n",
-				strings.Join(later, ", "))
+			a.printf("Tasks of %s get it when they start%s.\n",
+				strings.Join(later, ", "), bounceHint(cmd.Context(), c, later))
 		}
 	})
+}
+
+// bounceHint suggests a bounce for the first of the jobs that is a service, since no others can be bounced.
+func bounceHint(ctx context.Context, c *client.Client, jobs []string) string {
+	for _, name := range jobs {
+		if j, err := c.Job(ctx, name); err == nil && j.Kind == api.KindService {
+			return fmt.Sprintf("; `perigee bounce %s` restarts those of that service", name)
+		}
+	}
+	return ""
 }
 
 func secretListCommand(a *app) *cobra.Command {

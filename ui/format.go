@@ -245,8 +245,16 @@ func formatAuditValue(value any) string {
 		}
 		return value
 	}
-	text, _ := json.Marshal(value)
-	return string(text)
+	return formatJSON(value)
+}
+
+// formatJSON encodes a value that was decoded from JSON. It leaves the escaping of HTML to templates.
+func formatJSON(value any) string {
+	var text strings.Builder
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(value) // cannot fail for such a value
+	return strings.TrimSpace(text.String())
 }
 
 // runGrid draws a bar for each run, with the newest on the right. The height shows how long the run took.

@@ -2,7 +2,6 @@ package ui
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -101,8 +100,7 @@ func describeChange(c api.SpecChange) string {
 		if s, ok := value.(string); ok || value == nil {
 			return cmp.Or(s, "none")
 		}
-		encoded, _ := json.Marshal(value) // it was decoded from JSON
-		return string(encoded)
+		return formatJSON(value)
 	}
 	return fmt.Sprintf("%s: %s → %s", c.Field, text(c.Old), text(c.New))
 }
