@@ -54,9 +54,9 @@ func TestLimit_InputOfARun(t *testing.T) {
 	start(1, api.MaxValues+1, 0)
 	require.Equal(t, "runs[0].parameters.p0", w.reply.Err.Fields[0].Location)
 	start(0, 0, 257)
-	require.ErrorContains(t, w.reply.Err, "keeps at most 256 KiB")
+	require.Contains(t, w.reply.Err.Fields[0].Message, "keeps at most 256 KiB")
 	start(6, api.MaxValues, 30)
-	require.ErrorContains(t, w.reply.Err, "have 30 KiB, and it keeps at most 25 KiB")
+	require.Contains(t, w.reply.Err.Fields[0].Message, "have 30 KiB, and it keeps at most 25 KiB")
 }
 
 func TestLimit_Backfill(t *testing.T) {
