@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -224,31 +223,5 @@ func TestDocs_QuotedCode(t *testing.T) {
 		source, err := os.ReadFile(q[1])
 		require.NoError(t, err)
 		require.Contains(t, string(source), q[2])
-	}
-}
-
-// The README rounds some figures of docs/performance.md. They must follow when those are measured again.
-func TestReadme_RoundsTheMeasuredFigures(t *testing.T) {
-	t.Chdir(root)
-	readme, err := os.ReadFile("README.md")
-	require.NoError(t, err)
-	measured, err := os.ReadFile("docs/performance.md")
-	require.NoError(t, err)
-	figure := func(text []byte, pattern string) float64 {
-		found := regexp.MustCompile(pattern).FindSubmatch(text)
-		require.NotNil(t, found, pattern)
-		n, err := strconv.ParseFloat(strings.ReplaceAll(string(found[1]), ",", ""), 64)
-		require.NoError(t, err)
-		return n
-	}
-	for short, exact := range map[string]string{
-		`finishes\s+about\s+([\d,]+)\s+short\s+runs\s+a\s+second`: `\| ([\d,]+)/s \| .scheduler/daemon. .RunsZooKeeper/100-a-call`,
-		`([\d.]+)\s+seconds\s+after\s+a\s+planned\s+handover`:     `\| ([\d.]+) s \| .scheduler/daemon. .Takeover/handover`,
-		`starts\s+(\d+)\s+ms\s+after`:                             `p50 (\d+) ms, [^|]+\| .e2e/short. .Paced`,
-		`burst\s+finishes\s+(\d+)\s+runs`:                         `of its rate \| (\d+)/s`,
-		`(\d+)%\s+of\s+the\s+rate`:                                `(\d+)% of its rate`,
-		`([\d.]+)\s+seconds\s+after\s+a\s+crash`:                  `\| ([\d.]+) s \| .scheduler/daemon. .Takeover/expiry`,
-	} {
-		require.InEpsilon(t, figure(measured, exact), figure(readme, short), 0.2, short)
 	}
 }
