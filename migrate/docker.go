@@ -61,8 +61,8 @@ func (d *DockerRun) setEntrypoint(program string) {
 	}
 }
 
-// setHealth uses Docker's defaults. Docker begins to count failures after the start period, whereas Perigee ends the
-// task after startup, so that includes the failures.
+// setHealth uses Docker's defaults, or without a command the image's. Docker begins to count failures after the start
+// period, whereas Perigee ends the task after startup, so that includes the failures.
 func (d *DockerRun) setHealth() {
 	const subject, defaultTime, defaultRetries = "Docker's health check", 30 * time.Second, 3
 	s, h := d.Job.Spec, d.health
@@ -72,13 +72,17 @@ func (d *DockerRun) setHealth() {
 	}
 	interval, retries := cmp.Or(h.interval, defaultTime), cmp.Or(h.retries, defaultRetries)
 	s.Health = &api.Health{
-		Interval: api.Duration(interval), Timeout: api.Duration(cmp.Or(h.timeout, defaultTime)), Failures: retries,
-		Startup: api.Duration(h.startPeriod + time.Duration(retries)*interval), Image: h.command == "",
+		Interval: api.Duration(h.interval), Timeout: api.Duration(h.timeout), Failures: h.retries,
+		Image: h.command == "",
+	}
+	if h.startPeriod > 0 || !s.Health.Image {
+		s.Health.Startup = api.Duration(h.startPeriod + time.Duration(retries)*interval)
 	}
 	if s.Health.Image {
 		d.Job.AddNote(Decide, subject, "has no command: remove `health` if the image has no HEALTHCHECK")
 	} else {
-		s.Health.Command = &api.CommandCheck{Command: h.command}
+		s.Health.Command, s.Health.Failures = &api.CommandCheck{Command: h.command}, retries
+		s.Health.Interval, s.Health.Timeout = api.Duration(interval), api.Duration(cmp.Or(h.timeout, defaultTime))
 	}
 	d.Job.AddNote(Changed, subject, "becomes `health`, so a task that fails it is restarted")
 }

@@ -36,7 +36,7 @@ func (d *DockerRun) apply(at, name, value string) (err error) {
 	case "init":
 		s.Init, err = parseDockerFlag(value)
 	case "stop-signal":
-		ensure(&s.Stop).Signal = "SIG" + strings.TrimPrefix(strings.ToUpper(value), "SIG")
+		return setStopSignal(s, value)
 	case "stop-timeout":
 		return setGrace(s, value)
 
@@ -109,6 +109,21 @@ func addOnce(list *[]string, value string) {
 	if !slices.Contains(*list, value) {
 		*list = append(*list, value)
 	}
+}
+
+// signalNames has Linux's numbers of the signals that stop.signal accepts.
+var signalNames = map[string]string{
+	"1": "HUP", "2": "INT", "3": "QUIT", "9": "KILL", "10": "USR1", "12": "USR2", "15": "TERM", "28": "WINCH",
+	"30": "PWR",
+}
+
+func setStopSignal(s *api.Spec, text string) error {
+	signal := "SIG" + cmp.Or(signalNames[text], strings.TrimPrefix(strings.ToUpper(text), "SIG"))
+	if !Accepts(api.Spec{Stop: &api.Stop{Signal: signal}}, "stop.signal") {
+		return errors.New("stop.signal does not accept this signal: make it the image's STOPSIGNAL")
+	}
+	ensure(&s.Stop).Signal = signal
+	return nil
 }
 
 func setGrace(s *api.Spec, seconds string) error {

@@ -22,6 +22,8 @@ func TestDockerParameters(t *testing.T) {
 		"":                      {"workdir:image"},
 		"w=/srv/ init=true":     {"workdir:/srv,", "init:true"},
 		"entrypoint=/tini":      {"entrypoint:[/tini],args:[run]"},
+		"stop-signal=3":         {"signal:SIGQUIT"},
+		"stop-signal=RTMIN+3":   {"missing ", "parameters[0]"},
 		"entrypoint=":           {"entrypoint:[run],workdir"},
 		"hostname=db label=a=b": {"hostname:db", "a:b"},
 		"cap-drop=all e=a.b=c":  {"drop_capabilities:[ALL]", "a.b:c"},
@@ -38,7 +40,7 @@ func TestDockerHealthCheck(t *testing.T) {
 	t.Parallel()
 	for _, c := range [][]string{
 		{"health-cmd=up health-interval=10s health-start-period=1m", "", "{command:up}", "startup:1m30s"},
-		{"health-retries=5", "", "image:true", "failures:5"},
+		{"health-retries=5", "", "health:{image:true,failures:5}"}, // the rest is the image's
 		{"health-cmd=up", `{"protocol": "TCP"}`, "health:{tcp:"},
 		{"health-timeout=soon", "", "missing container.docker.parameters[0]"},
 	} {
