@@ -1,11 +1,14 @@
 package e2e
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testsupport/registrytest"
 )
 
 // These tests cover what `docker run` has no counterpart for, or does differently.
@@ -79,15 +82,73 @@ func workingDirectories(w *containerWorld) {
 	image := w.tools()
 	image.Files["/show"], image.Directory = "pwd", ""
 	head := w.push(api.KindBatch, image, nil)
+	w.storeKey()
 	const sandbox = "/mnt/mesos/sandbox"
+	const secret = "command: [sh, /show]\nsecrets: {key: {from: tls#key, file: true}}\n"
 	for settings, want := range map[string]string{
-		"command: [sh, /show]":                   "/",
-		"command: [sh, show]\nfiles: {other: x}": "/",
-		"command: [sh, own]\nfiles: {own: pwd}":  sandbox,
-		"command: pwd":                           sandbox,
-		"command: pwd\nworkdir: image":           "/",
-		"command: pwd\nworkdir: a/b":             sandbox + "/a/b",
+		"command: [sh, /show]":                           "/",
+		"command: [sh, show]\nfiles: {other: x}":         "/",
+		"command: [sh, own]\nfiles: {own: pwd}":          sandbox,
+		"command: [sh, own, show]\nfiles: {own: pwd}":    sandbox,
+		secret + "env: {KEY: /run/secrets/key}":          "/",
+		secret + "env: {KEY: secrets/key}":               sandbox,
+		secret + "files: {/app.conf: key ./secrets/key}": sandbox,
+		"command: pwd":                 sandbox,
+		"command: pwd\nworkdir: image": "/",
+		"command: pwd\nworkdir: a/b":   sandbox + "/a/b",
 	} {
 		require.Equal(w, want+"\n", w.must("run", w.deployApp(head+settings), "--logs"), settings)
 	}
+}
+
+// dropsRoot returns an image whose entrypoint switches to user 999, as those of Redis and PostgreSQL do.
+func dropsRoot(w *containerWorld) registrytest.Image {
+	image := w.tools("/usr/bin/setpriv")
+	image.Entrypoint = []string{"setpriv", "--reuid=999", "--regid=999", "--clear-groups"}
+	return image
+}
+
+func filesAfterDroppingRoot(w *containerWorld) {
+	w.storeKey()
+	job := w.deployApp(w.push(api.KindBatch, dropsRoot(w), nil) + `
+workdir: .
+secrets:
+  own: {from: tls#key, file: true, owner: "999"}
+  public: {from: tls#key, file: true, mode: "0444"}
+  roots: {from: tls#key, file: true}
+files: {conf/app: {content: "+\n", mode: "600", owner: "999"}}
+args:
+  - sh
+  - -c
+  - cat secrets/own $PERIGEE_SECRETS/public conf/app && test ! -r secrets/roots && echo a=b >$PERIGEE_VALUES
+`)
+	require.Equal(w, "correct-horsecorrect-horse+\n", w.must("run", job, "--logs"))
+}
+
+func adviceForFailures(w *containerWorld) {
+	w.storeKey()
+	head := w.push(api.KindBatch, dropsRoot(w), nil)
+	for settings, advice := range map[string]string{
+		"args: [cat, secrets/key]\nsecrets: {key: {from: tls#key, file: true}}": "make that the secret's owner",
+		"command: test $$ = 1 || ! echo can only run as pid 1 >&2":              "write command as a list",
+	} {
+		require.Contains(w, w.cli("run", w.deployApp(head+settings), "--wait").errors, advice)
+	}
+}
+
+func checksWithoutAShell(w *containerWorld) {
+	image := program.ImageWithCommands(w, "/bin/cat", "/bin/sleep")
+	image.Healthcheck = []string{"CMD", "cat", "/$up"} // Docker does not expand it
+	head := w.push(api.KindService, image, nil) + `
+command: [sleep, "1000"]
+health: {image: true, failures: 1, startup: 3s}
+ready: {command: [cat, /ready], after: 0s}
+`
+	job := w.deployApp(head+"files: {/ready: x}", "--detach")
+	w.await(job, "its check has failed it", func() bool {
+		return slices.ContainsFunc(w.tasks(job), func(t api.Task) bool {
+			return t.State == "failed" && strings.Contains(t.Message, "/$up")
+		})
+	})
+	w.must("deploy", w.file("healthy", strings.Replace(head, "3s", "3m", 1)+"files: {/ready: x, /$up: x}"))
 }

@@ -46,6 +46,9 @@ var containerTests = []containerTest{
 	{"FilesOfEarlierRuns", testtier.All, filesOfEarlierRuns},
 	{"WorkingDirectories", testtier.All, workingDirectories},
 	{"EntrypointSwitchesUser", testtier.All, entrypointSwitchesUser},
+	{"FilesAfterDroppingRoot", testtier.Test, filesAfterDroppingRoot},
+	{"AdviceForFailures", testtier.All, adviceForFailures},
+	{"ChecksWithoutAShell", testtier.All, checksWithoutAShell},
 	{"MemoryOfEachRun", testtier.All, memoryOfEachRun},
 	{"MemoryOfALargerRun", testtier.All, memoryOfALargerRun},
 	{"SecretFiles", testtier.All, secretFilesInSharedMemory},
@@ -215,11 +218,16 @@ auto_memory: {by: mib, min: 64MiB}
 	}
 }
 
-func secretFilesInSharedMemory(w *containerWorld) {
+// storeKey sets the team's secret tls#key to correct-horse.
+func (w *containerWorld) storeKey() {
 	resp, err := http.Post(w.url+"/v1/secrets/"+w.team+"/tls", "application/json",
 		strings.NewReader(`{"fields": {"key": "correct-horse"}}`))
 	require.NoError(w, err)
 	resp.Body.Close()
+}
+
+func secretFilesInSharedMemory(w *containerWorld) {
+	w.storeKey()
 	job := w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
 user: app
 network: none

@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/rootfs"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // workDir returns the working directory of the task's processes; but see chooseDir.
@@ -29,36 +30,44 @@ func (t *task) workDir() string {
 }
 
 // chooseDir starts a program in / if its image has no WORKDIR, as Docker does. It stays in the sandbox if the job may
-// have paths that are relative to that, unless it names a file that only / has.
+// have paths that are relative to that, unless its command names a file in / and none in the sandbox.
 func (t *task) chooseDir(c *process.Command, image *api.ImageConfig, program invocation) {
-	if image.Directory != "" {
+	if image.Directory != "" || program.line != "" {
 		return
 	}
-	isOnlyInRoot := func(word string) bool {
+	isInSandbox := func(word string) bool {
+		_, err := t.root.Lstat(word)
+		return err == nil
+	}
+	isInRoot := func(word string) bool {
 		info, err := os.Stat("/" + word)
-		_, sandboxErr := t.root.Lstat(word)
-		return filepath.IsLocal(word) && err == nil && !info.IsDir() && errors.Is(sandboxErr, os.ErrNotExist)
+		return filepath.IsLocal(word) && err == nil && !info.IsDir()
 	}
 	words := strings.Fields(strings.Join(program.argv(image, c.Env), " "))
 	_ = c.Container.Do(func() error { // if it has ended, so does the start
-		if program.line == "" && (!t.usesSandbox(words) || slices.ContainsFunc(words, isOnlyInRoot)) {
+		if !t.usesSandbox(slices.Concat(words, c.Env)) ||
+			slices.ContainsFunc(words, isInRoot) && !slices.ContainsFunc(words, isInSandbox) {
 			c.Dir = "/"
 		}
 		return nil
 	})
 }
 
-// usesSandbox reports whether the job has files in the sandbox that a command with these words may use.
-func (t *task) usesSandbox(words []string) bool {
+// relativeSecret matches the beginning of a secret file's path from the sandbox.
+var relativeSecret = lazyregexp.New(`(^|[^\w./-])(\./)?` + secretsLink + `/`)
+
+// usesSandbox reports whether the job has files in the sandbox that a program with these arguments and variables may
+// use.
+func (t *task) usesSandbox(texts []string) bool {
 	spec := &t.definition.Spec
-	for name := range spec.Files {
+	for name, file := range spec.Files {
 		if !filepath.IsAbs(name) {
 			return true
 		}
+		texts = append(texts, file.Content)
 	}
-	namesSecret := func(word string) bool { return t.secretsDir != "" && strings.Contains(word, secretsLink+"/") }
 	return len(spec.Artifacts)+len(spec.Outputs)+len(spec.Setup)+len(spec.Sidecars)+len(spec.After) > 0 ||
-		slices.ContainsFunc(words, namesSecret)
+		t.secretsDir != "" && slices.ContainsFunc(texts, relativeSecret().MatchString)
 }
 
 // makeWorkDir creates a missing working directory in the sandbox, or in the calling thread's image.
