@@ -96,19 +96,21 @@ func TestLoadFiles_ReportsMissingDependencies(t *testing.T) {
 	require.ErrorContains(t, err, "there is no no-python")
 }
 
-// TestDocs_ExamplesAreWhatAnImportWrites imports the configurations on docs/migrating/migrate-aurora.md, and compares them with
-// the job files there.
+// TestDocs_ExamplesAreWhatAnImportWrites imports the configurations in the manual, and compares them with the job
+// files there.
 func TestDocs_ExamplesAreWhatAnImportWrites(t *testing.T) {
 	t.Parallel()
 	with := python(t)
-	page, err := os.ReadFile("../../docs/migrating/migrate-aurora.md")
+	guide, err := os.ReadFile("../../docs/migrating/migrate-aurora.md")
+	require.NoError(t, err)
+	reference, err := os.ReadFile("../../docs/reference/aurora-import.md")
 	require.NoError(t, err)
 	for heading, rest := range map[string]struct{ python, yaml string }{
-		"### Aurora example": {},
-		"### Aurora processes": {"jobs = [Job(cluster='east', role='ml', environment='prod', name='train', task=task)]",
+		"## Aurora example": {},
+		"## Aurora processes": {"jobs = [Job(cluster='east', role='ml', environment='prod', name='train', task=task)]",
 			"job: ml/prod/train\nkind: batch\nuser: ml\nstop: {grace: 30s}\n"},
 	} {
-		_, section, found := strings.Cut(string(page), heading+"\n")
+		_, section, found := strings.Cut(string(guide)+string(reference), heading+"\n")
 		require.True(t, found)
 		dir, blocks := t.TempDir(),
 			regexp.MustCompile("(?s)```(?:python|yaml)\n(.*?)```").FindAllStringSubmatch(section, 2)

@@ -15,7 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/migrate/schematest"
 )
 
-var update = flag.Bool("update", false, "rewrite the tables in the manual")
+var _ = flag.Bool("update", false, "rewrite the tables in the manual")
 
 const baseJob = `{"role": "web", "environment": "devel", "name": "api", "service": true, "instances": 20,
 	"task": {"resources": {"cpu": 1, "ram": 67108864}, "processes": [{"name": "side", "cmdline": "./side"},
@@ -156,6 +156,6 @@ func TestSchema_HasTheFieldsThatFilesCanSet(t *testing.T) {
 }
 
 func TestSchema_IsInTheManual(t *testing.T) {
-	schematest.InManual(t, "../../docs/migrating/migrate-aurora.md", "Job", jobSchema, *update)
-	schematest.InManual(t, "../../docs/migrating/migrate-aurora.md", "JobConfiguration", thriftSchema, *update)
+	schematest.InManual(t, "aurora", "Job", jobSchema)
+	schematest.InManual(t, "aurora", "JobConfiguration", thriftSchema)
 }

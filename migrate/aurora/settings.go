@@ -60,7 +60,7 @@ var settings = []setting{
 		"Perigee runs no AppC images: build a Docker or OCI image, and set `image`", ""},
 	{"container.parameters[].{name,value} container.docker.parameters[].{name,value}",
 		"taskConfig.container.docker.parameters[].{name,value}", migrate.Carried,
-		"see [Docker parameters](migrate.md#docker-parameters)", ""},
+		"see [Docker parameters](../migrating/migrate.md#docker-parameters)", ""},
 	{"container.volumes[].{container_path,host_path,mode}",
 		"taskConfig.container.mesos.volumes[].{containerPath,hostPath,mode}", migrate.Carried,
 		"`volumes`, at absolute paths in an image", ""},
@@ -104,7 +104,7 @@ var settings = []setting{
 		"the task gets this time after SIGTERM, not before: with `stop.http`, a wait of more than 5 seconds is " +
 			"added to `stop.grace`", "5"},
 	{"announce.{primary_port,zk_path}", "", migrate.Carried,
-		"the first of `ports`, and `announce.serverset`: see [ServerSets](#services-in-serversets)", ""},
+		"the first of `ports`, and `announce.serverset`: see [ServerSets](#announcements)", ""},
 	{"announce.portmap.*", "", migrate.Carried,
 		"aliases are resolved, and a number becomes a [fixed port](../users/networks.md#fixed-ports). " +
 			"Each port is " +

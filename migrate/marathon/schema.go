@@ -43,7 +43,7 @@ const (
 	orderDetail    = "services have no order: deploy the others first"
 	factorDetail   = "the delay doubles with each failure; with 1, it stays the same"
 	checkDetail    = "Perigee has no checks that only report: use `health`"
-	optionDetail   = "see [Docker parameters](migrate.md#docker-parameters)"
+	optionDetail   = "see [Docker parameters](../migrating/migrate.md#docker-parameters)"
 	ruleDetail     = "see [Constraints](#constraints)"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/migrate/schematest"
 )
 
-var update = flag.Bool("update", false, "write the tables of the manual")
+var _ = flag.Bool("update", false, "write the tables of the manual")
 
 var options = Options{Scope: "shop/prod", Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 
@@ -126,6 +126,6 @@ func TestSchemas_EachFieldChangesTheJobOrIsReported(t *testing.T) {
 func TestSchemas_AreInTheManual(t *testing.T) {
 	t.Parallel()
 	for _, format := range formats {
-		schematest.InManual(t, "../../docs/migrating/migrate-marathon.md", format.name, format.schema, *update)
+		schematest.InManual(t, "marathon", format.name, format.schema)
 	}
 }

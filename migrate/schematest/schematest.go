@@ -5,14 +5,13 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/testsupport/generated"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -98,19 +97,8 @@ func subjectsOf(jobs []*migrate.Job) (text string) {
 	return text
 }
 
-// InManual requires that a page has the table of a schema, after the line <!-- fields of NAME -->. With update, it
-// writes the table there.
-func InManual(t *testing.T, page, name string, s migrate.Schema, update bool) {
+// InManual requires that the reference of an importer has the table of a schema, in the block "fields of NAME".
+func InManual(t *testing.T, importer, name string, s migrate.Schema) {
 	t.Helper()
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	marker := "<!-- fields of " + name + " -->\n"
-	require.Contains(t, string(text), marker)
-	table := regexp.MustCompile(regexp.QuoteMeta(marker) + `(\n?(\|.*\n)+)?`)
-	want := table.ReplaceAllLiteralString(string(text), marker+"\n"+s.Markdown())
-	if update {
-		require.NoError(t, os.WriteFile(page, []byte(want), 0o644))
-		return
-	}
-	require.Equal(t, want, string(text), "%s is outdated: run this test with -update", page)
+	generated.Block(t, "../../docs/reference/"+importer+"-import.md", "fields of "+name, s.Markdown())
 }

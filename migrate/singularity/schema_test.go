@@ -12,13 +12,13 @@ import (
 	"github.com/perigee-sched/perigee/migrate/schematest"
 )
 
-var update = flag.Bool("update", false, "rewrite the tables in the manual")
+var _ = flag.Bool("update", false, "rewrite the tables in the manual")
 
 func TestSchemas_AreInTheManual(t *testing.T) {
 	for name, s := range map[string]migrate.Schema{
 		"requests": RequestSchema, "deploys": DeploySchema, "runs": RunSchema, "actions": ActionSchema,
 	} {
-		schematest.InManual(t, "../../docs/migrating/migrate-singularity.md", name, s, *update)
+		schematest.InManual(t, "singularity", name, s)
 	}
 }
 

@@ -107,7 +107,7 @@ func New(o Options) *Server {
 	s.router.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.Error(w,
 			fmt.Sprintf("Perigee does not support %s %s of Singularity's API: "+
-				"docs/migrating/migrate-singularity.md lists the supported calls", r.Method, r.URL.Path), http.StatusNotFound)
+				"docs/reference/singularity-import.md lists the supported calls", r.Method, r.URL.Path), http.StatusNotFound)
 	})
 	s.router.MethodNotAllowedHandler = s.router.NotFoundHandler
 	return s
