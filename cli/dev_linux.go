@@ -20,8 +20,15 @@ and prints their events. It keeps its state in --dir, so the next start continue
 same jobs. Ctrl-C also stops all tasks. After a kill -9, tasks keep running, and the next start
 takes them over.
 
-With --docker, jobs' images run with the engine that your docker command uses, so they need no
-root. The engine must run as root on this machine: not rootless, remote, or in Docker Desktop.`,
+If you are root, tasks run as the user nobody. If that user cannot access --dir, the state is
+kept below /var/tmp, and the command prints where.
+
+Jobs with an image need root, or --docker, which runs them with the engine that your docker
+command uses. That engine must run as root on this machine: not rootless, remote, or in Docker
+Desktop.
+
+--config takes a scheduler's settings, except those that this command controls, such as api and
+journal. Load balancers and other services in that file are really used.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			options.PortFallback = !cmd.Flags().Changed("api-listen")
 			if options.Agents < 1 || options.Agents > dev.MaxAgents {

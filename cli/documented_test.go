@@ -64,11 +64,9 @@ func TestHelp_ShowsValidCommands(t *testing.T) {
 
 func TestDocumentedCommands_RejectOldSpellings(t *testing.T) {
 	t.Parallel()
-	for _, row := range referenceRows(t, "| old | new |") {
-		for i, old := range row[0] {
-			require.ErrorIs(t, checkCommandLine(old), errOldSpelling, old)
-			require.NoError(t, checkCommandLine(row[1][i]), row[1][i])
-		}
+	for _, pair := range oldSpellings {
+		require.ErrorIs(t, checkCommandLine(pair[0]), errOldSpelling, pair[0])
+		require.NoError(t, checkCommandLine(pair[1]), pair[1])
 	}
 }
 

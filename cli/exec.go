@@ -26,11 +26,13 @@ func execCommand(a *app) *cobra.Command {
 		Short: "Run a shell or another command inside of a task",
 		Args:  cobra.MinimumNArgs(1),
 		Long: `Runs a command beside the processes of a running task: as the same user, in the same
-directory and with the same environment. Without a command, it runs sh.
+directory and with the same environment. It counts towards the task's limits. Without a
+command, it runs sh. The job's name is enough if it has only one running task.
 
 On a terminal, the command has one too, and Ctrl-C goes to the command. In scripts and
 pipes, it gets stdin, stdout and stderr as they are. The exit status is the command's.
-Processes that it leaves running are killed, even with nohup or setsid.
+Processes that it leaves running are killed, even with nohup or setsid. The command is also
+killed if the connection is lost or the task ends.
 
 The audit log has your command, but not what you type into it. In production stages, this
 needs the role operator and a --reason.`,

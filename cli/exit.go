@@ -22,24 +22,23 @@ import (
 	"github.com/perigee-sched/perigee/config"
 )
 
-// Exit statuses. docs/reference/cli.md documents them.
+// Exit statuses. Their comments are the table in docs/reference/cli.md.
 const (
-	codeFailed      = 1 // the operation was tried and failed
-	codeUsage       = 2 // invalid command line
-	codeInvalid     = 3 // invalid file or value
-	codeNotFound    = 4 // no such job, task, run …
-	codeConflict    = 5 // not possible in the current state
-	codeUnavailable = 6 // no scheduler is reachable, it cannot write now, or the rate limit was exceeded
-	codeChanges     = 7 // plan: there are changes
-	codeRejected    = 8 // missing or insufficient token
-	// Outcomes of a deploy that the command waited for.
-	codeDeployFailed = 10
-	codeRolledBack   = 11
-	codeCancelled    = 12
-	codeSuperseded   = 13
-	codeFailedPaused = 14  // the deploy failed, and a user must decide how to continue
-	codeTimedOut     = 124 // --timeout
-	codeInterrupted  = 130 // Ctrl-C
+	codeFailed       = 1   // The command failed, or a run that it waited for did.
+	codeUsage        = 2   // The command line is wrong.
+	codeInvalid      = 3   // A file or a value is invalid, or cannot be read. Nothing was changed.
+	codeNotFound     = 4   // The job, task, run or other object does not exist.
+	codeConflict     = 5   // The current state does not allow it: for example, a deploy is in progress.
+	codeUnavailable  = 6   // No scheduler responds or can write, or the rate limit was exceeded for a minute.
+	codeChanges      = 7   // `plan` found changes, or `repository check` found a job or pool that was changed by hand.
+	codeRejected     = 8   // The token is missing, or does not permit this.
+	codeDeployFailed = 10  // The deploy failed, and instances keep their current spec.
+	codeRolledBack   = 11  // The deploy failed, and was rolled back.
+	codeCancelled    = 12  // The deploy was cancelled.
+	codeSuperseded   = 13  // The deploy was superseded by a later one.
+	codeFailedPaused = 14  // The deploy failed, and is paused because of `update.on_failure: pause`.
+	codeTimedOut     = 124 // `--timeout` expired. The deploy or the runs continue.
+	codeInterrupted  = 130 // The command was interrupted, for example with Ctrl-C.
 )
 
 // exitError is an error with a specific exit status.

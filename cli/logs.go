@@ -32,7 +32,7 @@ task, by default the first that failed. JOB/RUN shows what has failed, or else e
 --since and --grep show the lines of all instances or runs, and of their earlier attempts,
 in the order in which they were written.
 
---process shows the output of a sidecar or hook, which ` + "`perigee task`" + ` lists by name.
+--process shows the output of a sidecar or hook, which ` + "`perigee task show`" + ` lists by name.
 
 -f follows the output, including that of tasks that start later; for a cron or batch job,
 that of all active runs. With -o json, each line is an object with the job, the instance

@@ -30,13 +30,6 @@ var manualPages = map[string][]string{
 	"docs/operators/operations.md":                     {"scheduler", "state", "profile"},
 	"docs/operators/teams.md":                          {"quota"},
 
-	"docs/reference/cli.md#inspect-jobs-tasks-and-agents": {"status", "explain", "top", "queue", "find", "job", "task"},
-	"docs/reference/cli.md#read-logs":                     {"logs"},
-	"docs/reference/cli.md#run-a-local-cluster":           {"dev", "devcluster"},
-	"docs/reference/cli.md#run-commands-inside-of-a-task": {"exec"},
-	"docs/reference/cli.md#run-scale-pause-and-remove-jobs": {
-		"run", "rerun", "scale", "pause", "resume", "restart", "kill", "skip-health", "rebalance", "job remove",
-	},
 	"docs/reference/events.md":    {"event"},
 	"docs/reference/job-files.md": {"validate", "schema"},
 
@@ -65,8 +58,9 @@ func addManualPages(c *cobra.Command) {
 	}
 }
 
-func manualPage(c *cobra.Command) string {
-	for ; c.HasParent(); c = c.Parent() {
+// manualPage returns a command's guide or, if it has none, its section of the reference.
+func manualPage(command *cobra.Command) string {
+	for c := command; c.HasParent(); c = c.Parent() {
 		path := strings.TrimPrefix(c.CommandPath(), "perigee ")
 		for page, commands := range manualPages {
 			if slices.Contains(commands, path) {
@@ -77,7 +71,10 @@ func manualPage(c *cobra.Command) string {
 			return "docs/reference/cli.md#old-spellings"
 		}
 	}
-	return commandReference
+	if !command.HasParent() {
+		return commandReference
+	}
+	return commandReference + "#" + strings.ReplaceAll(command.CommandPath(), " ", "-")
 }
 
 // manualMention matches the path of a page, unless it is the end of a longer path or of a URL.

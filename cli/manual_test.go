@@ -76,5 +76,6 @@ func requirePage(t *testing.T, name, anchor, mentionedIn string) {
 	page, err := docs.Files.ReadFile(name)
 	require.NoError(t, err, mentionedIn)
 	heading := regexp.MustCompile(`(?mi)^#+ ` + strings.ReplaceAll(anchor, "-", ",?[ -]") + `$`)
-	require.True(t, anchor == "" || heading.Match(page), "%s: %s has no heading for #%s", mentionedIn, name, anchor)
+	found := anchor == "" || heading.Match(page) || strings.Contains(string(page), `<a id="`+anchor+`">`)
+	require.True(t, found, "%s: %s has no heading for #%s", mentionedIn, name, anchor)
 }

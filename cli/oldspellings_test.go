@@ -11,8 +11,59 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-// TestOldSpellings_MatchTheNewOnes runs both columns of the reference's table, and compares their requests, output and
-// exit status. Package compat checks that no released command or flag is gone.
+// oldSpellings pairs each spelling of an earlier release with the current one. The reference shows this table.
+var oldSpellings = [][]string{
+	{"jobs", "job list"},
+	{"remove JOB", "job remove JOB"},
+	{"tasks", "task list"},
+	{"task TASK", "task show TASK"},
+	{"runs JOB", "run list JOB"},
+	{"deploys JOB", "deploy list JOB"},
+	{"deploys JOB NUMBER", "deploy show JOB NUMBER"},
+	{"groups", "deploy-group list"},
+	{"groups GROUP", "deploy-group show GROUP"},
+	{"agents", "agent list"},
+	{"agents HOST", "agent show HOST"},
+	{"agents drain HOST", "agent drain HOST"},
+	{"events", "event list"},
+	{"endpoints JOB", "endpoint list JOB"},
+	{"outputs TASK", "output list TASK"},
+	{"outputs TASK FILE", "output download TASK FILE"},
+	{"images warm IMAGE", "image warm IMAGE"},
+	{"notify add URL", "notification create URL"},
+	{"notify list", "notification list"},
+	{"audit", "audit list"},
+	{"hold", "hold list"},
+	{"pool", "pool list"},
+	{"quarantine", "quarantine list"},
+	{"quota", "quota list"},
+	{"volume", "volume list"},
+	{"volumes", "volume list"},
+	{"history", "history show"},
+	{"identity", "identity show"},
+	{"quota TEAM", "quota show TEAM"},
+	{"hold deploys --reason TEXT", "hold create deploys --reason TEXT"},
+	{"hold --end deploys", "hold remove deploys"},
+	{"quarantine release NAME", "quarantine remove NAME"},
+	{"token revoke TOKEN", "token remove TOKEN"},
+	{"history tasks", "history task list"},
+	{"history task TASK", "history task show TASK"},
+	{"history runs", "history run list"},
+	{"history run JOB/RUN", "history run show JOB/RUN"},
+	{"history deploys", "history deploy list"},
+	{"history deploy JOB NUMBER", "history deploy show JOB NUMBER"},
+	{"history events", "history event list"},
+	{"history event ID", "history event show ID"},
+	{"webhook dead-letters ID", "webhook dead-letter list ID"},
+	{"webhook dead-letters ID --drop", "webhook dead-letter remove ID"},
+	{"workflow runs JOB", "workflow grid JOB"},
+	{"workflow rerun JOB/RUN --from TASK", "workflow rerun JOB/RUN --task TASK"},
+	{"workflow rerun JOB --since DATE --until DATE", "workflow rerun JOB --from DATE --to DATE"},
+	{"state restore FILE --dry-run", "state restore FILE --plan"},
+}
+
+// TestOldSpellings_MatchTheNewOnes runs both spellings, and compares their requests, output and exit status. Package
+// compat checks that no released command or flag is gone.
 func TestOldSpellings_MatchTheNewOnes(t *testing.T) {
 	t.Parallel()
 	values := strings.NewReplacer("JOB", "web/prod/shop", "RUN", "20260105T013000Z", "TASK", "t-1", "NUMBER", "3",
@@ -28,12 +79,9 @@ func TestOldSpellings_MatchTheNewOnes(t *testing.T) {
 		return []any{code, ages.ReplaceAllString(out, "AGE"), errs, r.requests}
 	}
 	listed := ""
-	for _, row := range referenceRows(t, "| old | new |") {
-		require.Len(t, row[1], len(row[0]))
-		for i, old := range row[0] {
-			require.Equal(t, run(old), run(row[1][i]), old)
-			listed += "perigee " + old + " \n"
-		}
+	for _, pair := range oldSpellings {
+		require.Equal(t, run(pair[0]), run(pair[1]), pair[0])
+		listed += "perigee " + pair[0] + " \n"
 	}
 	parents := visibleCommands()
 	parents[""] = newRoot()

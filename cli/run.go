@@ -38,7 +38,7 @@ func runCommand(a *app) *cobra.Command {
 --each starts a run for each line of a file, or for each row of a table, and puts them into
 a group. With --wait, or later with ` + "`perigee run list JOB --group GROUP --watch`" + `, the group is
 followed as one: failures are printed as they happen, and the exit status is 0 if all runs
-have succeeded.`,
+have succeeded. With -o json, each run is printed as one line when it has ended.`,
 		Example: `  perigee run web/devel/sum --param to=1000 --wait
   perigee run web/devel/sum --param to=9 --logs
   perigee run etl/prod/load --env LOG_LEVEL=debug --wait
@@ -68,7 +68,7 @@ have succeeded.`,
 	c.Flags().Uint32Var(&f.deploy, "deploy", 0, "run the spec of this deploy (default: the newest)")
 	c.Flags().BoolVarP(&f.wait, "wait", "w", false,
 		"wait until the runs end; the exit status is 0 if all have succeeded")
-	c.Flags().BoolVar(&f.logs, "logs", false, "wait, and print the stdout of the run; for a single run")
+	c.Flags().BoolVar(&f.logs, "logs", false, "wait, and print the output of the run; for a single run")
 	durationVar(c, &f.timeout, "timeout", 0, "stop waiting after this time; the runs continue")
 	must(c.RegisterFlagCompletionFunc("param", complete(a, parameterNames, cobra.ShellCompDirectiveNoSpace)))
 	return c

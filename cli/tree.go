@@ -11,7 +11,7 @@ import (
 // Annotations of commands.
 const (
 	// nounMark is on commands that group the verbs for one kind of object. docs/reference/cli.md#verbs-and-nouns has
-	// the rule that they follow, and its exceptions.
+	// the rule that they follow.
 	nounMark = "noun"
 	// verbMark is on nouns that are verbs too, such as deploy.
 	verbMark = "verb"

@@ -11,12 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/docs"
 )
 
 // newRoot returns the tree of commands, with the one that package main adds.
 func newRoot() *cobra.Command {
-	return (&app{output: &output{}}).root([]*cobra.Command{{Use: "devcluster"}})
+	return (&app{output: &output{}}).root([]*cobra.Command{{Use: "devcluster", DisableFlagParsing: true}})
 }
 
 // visibleCommands returns the commands that help shows, by their path without "perigee".
@@ -31,37 +30,51 @@ func visibleCommands() map[string]*cobra.Command {
 	return all
 }
 
-var codeSpan = regexp.MustCompile("`([^`]+)`")
-
-// referenceRows returns the code spans in the first two columns of the reference's tables with a header.
-func referenceRows(t *testing.T, header string) (rows [][2][]string) {
-	t.Helper()
-	page, err := docs.Files.ReadFile(docs.Path("cli"))
-	require.NoError(t, err)
-	for _, part := range strings.Split(string(page), "\n"+header+"\n")[1:] {
-		table, _, _ := strings.Cut(part, "\n\n")
-		for _, line := range strings.Split(table, "\n")[1:] {
-			var row [2][]string
-			for i, cell := range strings.Split(line, " | ")[:2] {
-				for _, m := range codeSpan.FindAllStringSubmatch(cell, -1) {
-					row[i] = append(row[i], m[1])
-				}
-			}
-			rows = append(rows, row)
-		}
-	}
-	require.NotEmpty(t, rows, header)
-	return rows
+// missingVerbs lists the nouns that lack some of list, show, create and remove.
+var missingVerbs = map[string]string{
+	// deploy FILE creates them.
+	"job":      "create",
+	"workflow": "create",
+	"volume":   "create",
+	// deploy FILE and run JOB start them, and cancel and kill stop them. Their records expire.
+	"deploy":       "create remove",
+	"deploy-group": "create remove",
+	"run":          "create remove",
+	"task":         "create remove",
+	// They record the past.
+	"event":          "create remove",
+	"output":         "create remove",
+	"history task":   "create remove",
+	"history run":    "create remove",
+	"history deploy": "create remove",
+	"history event":  "create remove",
+	// They come from Mesos or the configuration. agent decommission retires an agent.
+	"agent":      "create remove",
+	"scheduler":  "create remove",
+	"repository": "create remove",
+	// login URL creates one.
+	"context": "create",
+	// Only the scheduler starts one.
+	"quarantine": "create",
+	// They are read-only, and the list has every field.
+	"audit":    "show create remove",
+	"endpoint": "show create remove",
+	// A failed delivery creates one, and event show prints its event.
+	"webhook dead-letter": "show create",
+	// A cluster has exactly one.
+	"history":  "list create remove",
+	"identity": "list create remove",
+	// A cluster has exactly one, and status shows it.
+	"state": "list show remove",
+	// Your registry stores images.
+	"image": "list show create remove",
 }
 
 func TestNouns_FollowTheRule(t *testing.T) {
 	t.Parallel()
-	all, exceptions := visibleCommands(), map[string][]string{}
-	for _, row := range referenceRows(t, "| noun | has no | reason |") {
-		for _, name := range row[0] {
-			require.NotNil(t, all[name], "an exception for %s, which is no command", name)
-			exceptions[name] = row[1]
-		}
+	all := visibleCommands()
+	for name := range missingVerbs {
+		require.NotNil(t, all[name], "an exception for %s, which is no command", name)
 	}
 	for path, c := range all {
 		require.NotContains(t, []string{"add", "new", "get", "ls", "rm", "delete", "revoke"}, c.Name(), path)
@@ -75,8 +88,7 @@ func TestNouns_FollowTheRule(t *testing.T) {
 		missing := slices.DeleteFunc([]string{"list", "show", "create", "remove"}, func(verb string) bool {
 			return has(verb) || verb == "create" && has("set")
 		})
-		require.ElementsMatch(t, exceptions[path], missing, "the verbs that %s lacks, and its exception in %s",
-			path, commandReference)
+		require.ElementsMatch(t, strings.Fields(missingVerbs[path]), missing, "the verbs that %s lacks", path)
 	}
 }
 
@@ -127,22 +139,6 @@ func TestHelp_FitsOnOneScreen(t *testing.T) {
 	for _, c := range newRoot().Commands() {
 		listed := regexp.MustCompile(`(?m)^  .* ` + c.Name() + `(,|$)`).MatchString(out.String())
 		require.Equal(t, !c.Hidden, listed, c.Name())
-	}
-}
-
-func TestReference_ListsEveryCommand(t *testing.T) {
-	t.Parallel()
-	root, listed := newRoot(), map[string]bool{}
-	for _, row := range referenceRows(t, "| command | |") {
-		for _, line := range row[0] {
-			c, _, _ := root.Find(strings.Fields(line))
-			listed[c.CommandPath()] = true
-		}
-	}
-	for path, c := range visibleCommands() {
-		if !c.HasSubCommands() || hasMark(c, verbMark) {
-			require.True(t, listed[c.CommandPath()], "%s has no row for %s", commandReference, path)
-		}
 	}
 }
 
