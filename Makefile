@@ -103,7 +103,7 @@ release:
 ## site: the manual as a static site, in build/site
 site:
 	@rm -rf build/site
-	CGO_ENABLED=0 $(GO) run -trimpath ./ui/manual/export build/site
+	CGO_ENABLED=0 $(GO) run -trimpath ./packaging/site build/site
 
 ## bench: the figures of docs/performance.md
 bench:

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,11 +15,10 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/eventtest"
+	"github.com/perigee-sched/perigee/internal/testsupport/generated"
 )
 
-var update = flag.Bool("update", false, "write the catalogue in docs/reference/events.md anew")
-
-const eventDocs = "../docs/reference/events.md"
+var _ = flag.Bool("update", false, "rewrite the catalogue in docs/reference/events.md")
 
 func TestEventTypes_ExamplesConform(t *testing.T) {
 	t.Parallel()
@@ -66,18 +64,7 @@ func TestEventTest_FindsViolations(t *testing.T) {
 // TestDocs_HaveEveryEventType checks that the documentation has the same catalogue as the code.
 func TestDocs_HaveEveryEventType(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(eventDocs)
-	require.NoError(t, err)
-	const begin = "<!-- The rest is generated from api/eventtypes.go: go test ./api -run TestDocs_HaveEveryEventType " +
-		"-update -->\n"
-	head, _, ok := strings.Cut(string(text), begin)
-	require.True(t, ok, "%s has no line %q", eventDocs, begin)
-	want := head + begin + catalogue()
-	if *update {
-		require.NoError(t, os.WriteFile(eventDocs, []byte(want), 0o644))
-		return
-	}
-	require.Equal(t, want, string(text), "update it: go test ./api -run TestDocs_HaveEveryEventType -update")
+	generated.Block(t, "../docs/reference/events.md", "event types", catalogue())
 }
 
 // exampleTypes lists the types whose events the page shows, one of each kind.
@@ -92,7 +79,7 @@ func catalogue() string {
 		fields := quoteFields(all) + "; sometimes " + quoteFields(optionalFields(kind, all))
 		fmt.Fprintf(&out, "\n### %s\n\n%s\n\n%s\n", kind.Name, wrapText(kind.About),
 			wrapText("Fields: "+strings.TrimPrefix(strings.TrimSuffix(fields, "; sometimes "), "; ")+"."))
-		fmt.Fprint(&out, "\n| type | published when | always has |\n| --- | --- | --- |\n")
+		fmt.Fprint(&out, "\n| Type | Published when | Always has |\n| --- | --- | --- |\n")
 		for _, et := range kind.Types {
 			fmt.Fprintf(&out, "| `%s` | %s | %s |\n", et.Type, et.Means, quoteFields(without(et.Always, all)))
 		}

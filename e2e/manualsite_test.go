@@ -36,11 +36,13 @@ func TestUI_OnAPhone(t *testing.T) {
 	b.do("resize", chromedp.EmulateViewport(390, 800))
 	b.open("/ui/jobs")
 	b.awaitTrue("document.querySelector('.search input').offsetWidth > 180")
-	b.open("/docs/reference/job-files.html")
-	b.awaitTrue("[...document.querySelectorAll('td')].every((td) => td.getBoundingClientRect().right <= 390)")
+	for _, page := range []string{"job-files", "cli", "api/deploys"} {
+		b.open("/docs/reference/" + page + ".html")
+		b.awaitTrue("[...document.querySelectorAll('td')].every((td) => td.getBoundingClientRect().right <= 390)")
+	}
 	for query, want := range map[string]string{
 		"daemonset": "agent", "liveness": "health", "healthcheck": "health", "readiness probe": "health|read",
-		"ingress": "rout|balancer", "configmap": "#.*files",
+		"ingress": "rout|balancer", "configmap": "#.*files", "exec-volume": "api.volumes",
 	} {
 		b.open("/docs/?q=" + url.QueryEscape(query))
 		b.awaitTrue(fmt.Sprintf("/^(?!.*migrating).*(%s)/.test(document.querySelector('#search-results a')?.href)", want))

@@ -21,6 +21,8 @@ import (
 type Options struct {
 	// API serves the HTTP API of this scheduler.
 	API http.Handler
+	// OpenAPI returns the description of that API. The manual needs it.
+	OpenAPI func() ([]byte, error)
 	// Cluster is the name of the cluster, which every page and confirmation shows.
 	Cluster string
 	// Secret returns the key that seals sessions, which all schedulers of the cluster share. It returns
@@ -54,6 +56,7 @@ type Server struct {
 	sessions  sessions
 	refreshes refreshCache
 	hub       *liveHub
+	manual    *manual.Handler
 	actions   map[string][]*action // by route of the object
 }
 
@@ -74,6 +77,7 @@ func New(o Options) (*Server, error) {
 	s.sessions = sessions{secret: o.Secret, secure: o.TLS, basePath: o.BasePath, now: o.Now}
 	s.refreshes.byKey = map[[sha256.Size]byte]*tokenExchange{}
 	s.hub = newLiveHub(s)
+	s.manual = manual.NewHandler(o.OpenAPI)
 	s.templates = newTemplates(s)
 	s.addRoutes()
 	return s, nil
@@ -153,7 +157,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if manual.Owns(r.URL.Path) { // needs no journal, so that runbooks can be read during an outage
-		manual.Serve(w, r)
+		s.manual.ServeHTTP(w, r)
 		return
 	}
 	if !strings.HasPrefix(r.URL.Path, "/ui/static/") {

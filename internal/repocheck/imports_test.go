@@ -56,7 +56,7 @@ func aboveEngine(others ...string) []string {
 
 // importedOnlyBy restricts the importers of implementations. Other packages declare the interface that they need.
 var importedOnlyBy = []struct{ targets, importers []string }{
-	{[]string{"scheduler/httpapi"}, []string{"scheduler/daemon"}},
+	{[]string{"scheduler/httpapi"}, []string{"scheduler/daemon", "packaging/site"}},
 	{[]string{"scheduler/engine"}, []string{
 		"cli", "scheduler/daemon", "scheduler/httpapi", "scheduler/discovery/directory", "scheduler/query/search",
 		"scheduler/store/history", "scheduler/events/eventlog", "scheduler/events/webhook", "scheduler/events/firehose",

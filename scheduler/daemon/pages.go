@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/httpapi"
 	"github.com/perigee-sched/perigee/ui"
 )
 
@@ -32,7 +33,7 @@ func (p *process) withUI(api http.Handler) (http.Handler, error) {
 			_, err := p.engine.Await(ctx, func(v *engine.View) bool { return v.Loaded })
 			return err
 		},
-		Changes: p.watchChanges, Issuer: issuer, Cluster: p.Config.Cluster,
+		Changes: p.watchChanges, Issuer: issuer, Cluster: p.Config.Cluster, OpenAPI: httpapi.OpenAPI,
 		JSON: func(text string) (json.RawMessage, error) { return config.JSON("the spec", text) },
 	})
 	if err != nil {

@@ -101,16 +101,20 @@ func completeOpenAPI(d *huma.OpenAPI, all operations, basePath string) error {
 
 // tagDescriptions describes the groups of operations.
 var tagDescriptions = map[string]string{
-	"jobs":      "Services, crons and batch jobs",
-	"deploys":   "Deploys of new specs, and rollbacks",
-	"endpoints": "Where services are, for routers and monitoring",
-	"runs":      "Executions of cron and batch jobs",
-	"tasks":     "Tasks on agents, with their logs and files",
-	"history":   "Finished tasks, runs and deploys, and past events",
-	"events":    "All changes, as they happen",
-	"webhooks":  "Events sent to URLs",
-	"cluster":   "Agents, schedulers and backups",
-	"access":    "Tokens and the audit log",
+	"jobs":         "Services, crons and batch jobs",
+	"deploys":      "Deploys of new specs, rollbacks, and deploy groups",
+	"endpoints":    "Service discovery, for routers and monitoring",
+	"runs":         "Executions of cron and batch jobs",
+	"tasks":        "Tasks on agents, with their logs, files and outputs, and commands in them",
+	"history":      "Finished tasks, runs and deploys, and past events",
+	"events":       "All changes, as they happen",
+	"webhooks":     "Events sent to URLs",
+	"cluster":      "Agents, schedulers, quotas, holds, resource usage and backups",
+	"access":       "Tokens, workload identity and the audit log",
+	"workflows":    "Reruns, backfills and pools. The operations on runs start, list and cancel a workflow's runs",
+	"volumes":      "Persistent volumes",
+	"secrets":      "Secrets in Perigee's own store",
+	"repositories": "Git repositories whose commits are deployed",
 }
 
 // operationsAt returns the operations of a path, by method.

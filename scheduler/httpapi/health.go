@@ -91,7 +91,7 @@ func (s probeHandlers) serveIndex(w http.ResponseWriter, _ *http.Request) {
 <ul>
 <li><a href="v1/jobs">/v1/jobs</a>, <a href="v1/tasks">/v1/tasks</a>, <a href="v1/agents">/v1/agents</a>, <a href="v1/pending">/v1/pending</a></li>
 <li><a href="readyz">/readyz</a>, <a href="healthz">/healthz</a>, <a href="metrics">/metrics</a>, <a href="metrics/tasks">/metrics/tasks</a></li>
-<li><a href="openapi.json">/openapi.json</a> describes every route; the <a href="docs/reference/api.md">manual</a> has examples</li>
+<li><a href="openapi.json">/openapi.json</a> describes every route, and so does the <a href="docs/reference/api.md">manual</a></li>
 </ul>
 `)
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-var update = flag.Bool("update", false, "write the answers in testdata/requests.md and the tables of docs/reference/api.md anew")
+var update = flag.Bool("update", false, "rewrite the responses in testdata/requests.md")
 
 // requests contains every documented request and more, at least one for each route.
 const requests = "testdata/requests.md"

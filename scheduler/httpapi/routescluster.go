@@ -12,7 +12,10 @@ func (r routes) history() {
 	history := historyHandlers{r.common}
 	r.tag = "history"
 	handle(r, operation{id: "get-history", route: "GET " + path,
-		summary: "Get the completeness of this scheduler's history", perm: reader(ofAnyTeam)}, history.getHistory)
+		summary: "Get the completeness of this scheduler's history",
+		description: "If history is turned off or cannot be read, its operations respond with 503 and the " +
+			"reason.",
+		perm: reader(ofAnyTeam)}, history.getHistory)
 	handle(r,
 		operation{id: "list-past-tasks", route: "GET " + path + "/tasks", summary: "List finished tasks, latest first",
 			description: "`from` and `to` select the tasks that ran at any time in between. " +
@@ -41,8 +44,9 @@ func (r routes) history() {
 func (r routes) events() {
 	r.tag = "events"
 	handle(r, operation{id: "follow-events", route: "GET /v1/events", summary: "Stream events, as server-sent events",
-		description: "The data of each event is an `Event`, a CloudEvent 1.0. With Last-Event-ID or `after`, " +
-			"the stream continues after that event.",
+		description: "The data of each event is an `Event`, a CloudEvent 1.0. With Last-Event-ID or " +
+			"`after`, the stream continues after that event. See docs/reference/events.md for the types, and " +
+			"for how to resume.",
 		perm: reader(ofAnyTeam), extraStatuses: []int{http.StatusGone}, content: serverSentEvents},
 		eventHandlers{r.common}.followEvents)
 }
@@ -54,8 +58,10 @@ func (r routes) webhooks() {
 	webhooks := webhookHandlers{r.common}
 	r.tag = "webhooks"
 	write(r, operation{id: "create-webhook", route: "POST " + path, summary: "Create a webhook",
-		description: "Only this response has the secret that signs deliveries.",
-		perm:        operator(ofBody), maxBody: maxNotesBody, extraStatuses: []int{http.StatusCreated}},
+		description: "Only this response has the secret that signs deliveries. A request that is repeated " +
+			"with its idempotency key returns it again, until the webhook changes. See docs/users/webhooks.md " +
+			"for how to verify deliveries.",
+		perm: operator(ofBody), maxBody: maxNotesBody, extraStatuses: []int{http.StatusCreated}},
 		webhooks.createWebhook)
 	read(r, operation{id: "list-webhooks", route: "GET " + path, summary: "List webhooks, oldest first",
 		perm: operator(ofAnyTeam)}, webhooks.listWebhooks)
@@ -63,7 +69,8 @@ func (r routes) webhooks() {
 		perm: operator(ofWebhook), headers: headerDocs{etag: "Revision of the webhook, for If-Match"}},
 		webhooks.getWebhook)
 	write(r, operation{id: "update-webhook", route: "PUT " + itemPath, summary: "Change a webhook",
-		perm: operator(ofWebhook), maxBody: maxNotesBody}, webhooks.updateWebhook)
+		description: "Replaces everything but the team.",
+		perm:        operator(ofWebhook), maxBody: maxNotesBody}, webhooks.updateWebhook)
 	handle(r, operation{id: "remove-webhook", route: "DELETE " + itemPath,
 		summary: "Remove a webhook and its dead letters", perm: operator(ofWebhook)}, webhooks.removeWebhook)
 	write(r, operation{id: "rotate-webhook-secret", route: "POST " + itemPath + "/rotate-secret",
@@ -101,32 +108,40 @@ func (r routes) cluster() {
 	cluster := clusterHandlers{r.common, search.NewIndex(r.specs), r.files()}
 	r.tag = "cluster"
 	read(r, operation{id: "search", route: "GET /v1/search", summary: "Find jobs, agents, tasks, runs and deploys",
-		description: "All words must match, in any case. Finds what is in the live state, not in the history.",
-		perm:        reader(ofAnyTeam)}, cluster.search)
+		description: "All words must match, in any case. Finds jobs by name, owner or label; agents by " +
+			"host; tasks by port or the start of their ID; runs by ID, group or requester; and deploys by " +
+			"message, author, link or Git hash. It does not search history.",
+		perm: reader(ofAnyTeam)}, cluster.search)
 	read(r, operation{id: "list-pending", route: "GET /v1/pending", summary: "Explain why tasks are pending, by job",
 		perm: reader(ofAnyTeam), servedBy: leaderFirst}, jobs.listPending)
 	read(r, operation{id: "get-summary", route: "GET /v1/summary",
 		summary: "Summarize the cluster: agents, resources, jobs, deploys and pending tasks",
 		perm:    reader(ofAnyTeam), servedBy: leaderFirst}, cluster.getSummary)
 	read(r, operation{id: "get-queue", route: "GET /v1/queue",
-		summary:     "Get the work that waits for placement, and how many more machines would help",
-		description: "The totals are those of the whole cluster; the lists have the jobs that the caller may see.",
-		perm:        reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getQueue)
+		summary: "Get the work that waits for placement, and how many more machines would help",
+		description: "The totals are those of the whole cluster; the lists have the jobs that the caller " +
+			"may see. `need` is meant for autoscalers. It accounts for running tasks, their durations, and the " +
+			"runs to expect at the last hour's rate, and leaves out tasks that no new machine would help.",
+		perm: reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getQueue)
 	read(r, operation{id: "list-idle-agents", route: "GET /v1/idle-agents",
 		summary: "List the agents that the cluster can spare, in the order in which to remove them",
 		perm:    reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getIdleAgents)
 	read(r, operation{id: "get-waste", route: "GET /v1/usage/waste",
 		summary: "List the jobs that request much more than they use, with suggested resources",
-		description: "Services are judged by the last hour, once they have run for 10 minutes; " +
-			"other jobs by the runs that are still kept, at least 3.",
+		description: "Services are judged by the last hour, once they have run for 10 minutes. Other jobs " +
+			"are judged by the runs that are still kept, of which at least 3 must have succeeded.",
 		perm: reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getWaste)
 	read(r, operation{id: "get-usage", route: "GET /v1/usage",
-		summary:     "Get the CPU, memory and disk that tasks use, now and in the last hour",
-		description: "Agents are polled every 30 s (`mesos.usage_interval`). A new leader begins with an empty hour.",
-		perm:        reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getUsage)
+		summary: "Get the CPU, memory and disk that tasks use, now and in the last hour",
+		description: "Agents are polled every 30 s (`mesos.usage_interval`). A new leader begins with an " +
+			"empty hour. Slow agents are polled less often, so that responding takes at most 2% of their time. " +
+			"The leader measures at most 100 agents and 10,000 tasks a second. Disk usage needs the isolator " +
+			"`disk/du` or `disk/xfs`.",
+		perm: reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getUsage)
 
 	read(r, operation{id: "list-agents", route: "GET " + agentsPath, summary: "List agents by host name",
-		perm: reader(ofAnyTeam), servedBy: leaderFirst}, agents.listAgents)
+		description: "During a failover, `total` and `offered` may be unknown and 0, and `note` says why.",
+		perm:        reader(ofAnyTeam), servedBy: leaderFirst}, agents.listAgents)
 	read(r, operation{id: "get-agent", route: "GET " + agentsPath + "/{agent}",
 		summary: "Get an agent by ID or host name", perm: reader(ofAnyTeam), servedBy: leaderFirst}, agents.getAgent)
 	write(r,
@@ -195,13 +210,16 @@ func (r routes) cluster() {
 	handle(r, operation{id: "list-schedulers", route: "GET /v1/schedulers",
 		summary: "List all live schedulers, the leader first", perm: reader(ofAnyTeam)}, schedulers.listSchedulers)
 	handle(r, operation{id: "step-down", route: "POST " + schedulerPath + "/step-down",
-		summary:     "Hand leadership over to another scheduler",
-		description: "Returns when another scheduler can lead. The old leader becomes a standby.",
-		perm:        operator(ofCluster)}, schedulers.stepDown)
+		summary: "Hand leadership over to another scheduler",
+		description: "Returns when another scheduler can lead. The old leader becomes a standby. Send the " +
+			"request only once: a repetition would make the next leader step down too. If no other scheduler " +
+			"can lead, the status is 409.",
+		perm: operator(ofCluster)}, schedulers.stepDown)
 	read(r,
 		operation{id: "backup-state", route: "GET /v1/state/backup", summary: "Download a backup of the whole state",
-			description: "Returns a file for `perigee state restore`. It contains all secrets.",
-			perm:        admin(ofCluster), content: octets},
+			description: "Returns a file for `perigee state restore`. It contains all secrets. Any scheduler " +
+				"can make it. It ends with a checksum, so `perigee state inspect` detects a broken download.",
+			perm: admin(ofCluster), content: octets},
 		backupHandlers{r.common, make(chan struct{}, maxBackups)}.backupState)
 	handle(r, operation{id: "get-profile", route: "GET /v1/profiles/{kind}",
 		summary:     "Take a CPU or memory profile of this scheduler",
@@ -276,11 +294,15 @@ func (r routes) access() {
 		perm: anyAuthenticated}, tokens.getCaller)
 	handle(r, operation{id: "get-login", route: "GET /v1/login", summary: "Get the ways to sign in to this cluster",
 		perm: anyone}, tokens.getLogin)
-	read(r, operation{id: "list-tokens", route: "GET " + path, summary: "List tokens by ID", perm: admin(ofAnyTeam)},
+	read(r, operation{id: "list-tokens", route: "GET " + path, summary: "List tokens by ID",
+		description: "It lists only the tokens that the caller could create. The last use is accurate to " +
+			"about two minutes.",
+		perm: admin(ofAnyTeam)},
 		tokens.listTokens)
 	write(r, operation{id: "create-token", route: "POST " + path, summary: "Create a token",
-		description: "Only this response has the token itself; repeating the request with the same Idempotency-Key " +
-			"does not return it again.",
+		description: "Only this response has the token itself; repeating the request with the same " +
+			"Idempotency-Key does not return it again. The caller must be an admin wherever the new token is " +
+			"valid.",
 		perm: admin(ofBody), extraStatuses: []int{http.StatusCreated}}, tokens.createToken)
 	write(r, operation{id: initTokenOp, route: "POST " + path + "/init",
 		summary: "Create the first token, for an admin of all teams",
@@ -288,7 +310,8 @@ func (r routes) access() {
 			"Works only while there is no token.",
 		perm: anyone, extraStatuses: []int{http.StatusCreated}}, tokens.initToken) // its body contains a code
 	handle(r, operation{id: "revoke-token", route: "DELETE " + path + "/{token}", summary: "Revoke a token",
-		perm: admin(ofToken)}, tokens.revokeToken)
+		description: "Takes effect immediately. A token can always revoke itself.",
+		perm:        admin(ofToken)}, tokens.revokeToken)
 	handle(r,
 		operation{id: "list-audit", route: "GET /v1/audit", summary: "List writes and what they changed, newest first",
 			description: "Comes from history and, for the latest writes, from memory.",

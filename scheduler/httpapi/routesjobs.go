@@ -14,54 +14,62 @@ import (
 func (r routes) jobs() {
 	jobs, deploys := jobHandlers{r.common}, deployHandlers{r.common}
 	r.tag = "jobs"
-	read(r, operation{id: "list-jobs", route: "GET /v1/jobs", summary: "List jobs by name", perm: reader(ofAnyTeam),
-		servedBy: leaderIf(awaitsAgents)}, jobs.listJobs)
+	read(r, operation{id: "list-jobs", route: "GET /v1/jobs", summary: "List jobs by name",
+		description: "The jobs are listed without their specs.",
+		perm:        reader(ofAnyTeam),
+		servedBy:    leaderIf(awaitsAgents)}, jobs.listJobs)
 	read(r, operation{id: "get-job", route: "GET " + jobPath, summary: "Get a job with its spec",
 		perm: reader(ofJob), servedBy: leaderIf(jobNeedsLeader),
 		headers: headerDocs{etag: "Revision of the job, for If-Match"}}, jobs.getJob)
 	write(r, operation{id: "put-job", route: "PUT " + jobPath, summary: "Create a job or deploy a new spec",
-		description: "Returns 201 if the job is new. A spec that equals the current one changes nothing: 200, " +
-			"and `changed` is false.",
+		description: "Returns 201 if the job is new. A spec that equals the current one changes nothing: " +
+			"200, and `changed` is false. `warnings` points out valid input that may be a mistake. To record " +
+			"an author or links, deploy with `POST …/deploys` instead.",
 		perm: deployer(ofJob), maxBody: maxSpecBody, extraStatuses: []int{http.StatusCreated}}, jobs.putJob)
 	handle(r, operation{id: "remove-job", route: "DELETE " + jobPath, summary: "Remove a job and stop its tasks",
 		perm: deployer(ofJob)}, jobs.removeJob)
 	handle(r, operation{id: "pause-job", route: "POST " + jobPath + "/pause", summary: "Pause a job",
-		description: "Stops the tasks of a service. Nothing new starts until the job is resumed, " +
-			"or the time in `for` is over.",
+		description: "Stops the tasks of a service. Nothing new starts until the job is resumed, or the " +
+			"time in `for` is over. The runs of a cron or batch job that have reached an agent continue.",
 		perm: deployer(ofJob)}, jobs.pauseJob)
 	handle(r, operation{id: "resume-job", route: "POST " + jobPath + "/resume", summary: "Resume a paused job",
 		perm: deployer(ofJob)}, jobs.resumeJob)
 	write(r, operation{id: "scale-job", route: "PUT " + jobPath + "/instances", summary: "Scale a service",
 		perm: deployer(ofJob)}, jobs.scaleJob)
 	write(r, operation{id: "scale-job-for", route: "POST " + jobPath + "/scale",
-		summary:     "Scale a service, permanently or for a time",
-		description: "With `for`, the service returns to the old number of instances after that time.",
-		perm:        deployer(ofJob)}, jobs.scaleFor)
+		summary: "Scale a service, permanently or for a time",
+		description: "With `for`, the service returns to the old number of instances after that time. The " +
+			"job's `timed` lists such changes, and the event `job.reverted` reports their end.",
+		perm: deployer(ofJob)}, jobs.scaleFor)
 	handle(r, operation{id: "skip-health", route: "POST " + jobPath + "/skip-health",
-		summary:     "Ignore a service's health checks for a time",
-		description: "Until then, an instance is ready as soon as it runs.",
-		perm:        deployer(ofJob)}, jobs.skipHealth)
+		summary: "Ignore a service's health checks for a time",
+		description: "Until then, an instance is ready as soon as it runs. Tasks that start meanwhile never get a " +
+			"health or readiness check. An older task is still stopped if its health check fails too often.",
+		perm: deployer(ofJob)}, jobs.skipHealth)
 	handle(r, operation{id: "heed-health", route: "DELETE " + jobPath + "/skip-health",
 		summary: "Stop ignoring a service's health checks",
 		perm:    deployer(ofJob)}, jobs.heedHealth)
 	write(r, operation{id: "restart-instance", route: "POST " + jobPath + "/instances/{instance}/restart",
-		summary: "Replace the task of one instance",
-		perm:    deployer(ofJob), maxBody: maxNotesBody, optionalBody: true}, deploys.restartInstance)
+		summary:     "Replace the task of one instance",
+		description: "The new task starts before the old one stops, where the job allows that.",
+		perm:        deployer(ofJob), maxBody: maxNotesBody, optionalBody: true}, deploys.restartInstance)
 	read(r, operation{id: "get-job-pending", route: "GET " + jobPath + "/pending",
 		summary: "Explain why a job's tasks are pending",
 		perm:    reader(ofJob), servedBy: leaderFirst}, jobs.getPending)
 	handle(r, operation{id: "read-job-log", route: "GET " + jobPath + "/log",
 		summary: "Read the output of a job's tasks, merged by time, or follow it",
-		description: "Includes all instances or runs, and ended tasks for as long as their agents keep the files. " +
-			"Empty lines are heartbeats.",
+		description: "Includes all instances or runs, and ended tasks for as long as their agents keep the " +
+			"files. Empty lines are heartbeats. Times come from the agents' clocks.",
 		perm: viewer(ofJob), content: linesOf[api.JobLogLine]()}, r.files().readJobLog)
 	read(r, operation{id: "get-endpoints", route: "GET " + jobPath + "/endpoints",
-		summary: "List the instances of a service that serve",
-		perm:    reader(ofJob)}, jobs.getEndpoints)
+		summary:     "List the instances of a service that serve",
+		description: "These are the instances that are ready, and are not being stopped.",
+		perm:        reader(ofJob)}, jobs.getEndpoints)
 	read(r, operation{id: "follow-endpoints", route: "GET " + jobPath + "/endpoints/watch",
-		summary:     "Stream the instances that serve, as server-sent events",
-		description: "The data of each event is the whole list, as `Endpoints`.",
-		perm:        reader(ofJob), content: serverSentEvents}, jobs.followEndpoints)
+		summary: "Stream the instances that serve, as server-sent events",
+		description: "The data of each event is the whole list, as `Endpoints`. It is sent at the start, " +
+			"and after each change.",
+		perm: reader(ofJob), content: serverSentEvents}, jobs.followEndpoints)
 }
 
 func (r routes) deploys() {
@@ -76,21 +84,31 @@ func (r routes) deploys() {
 			perm: sandbox(ofJob), maxBody: maxSpecBody}, jobs.planJob)
 	write(r, operation{id: "start-deploy", route: "POST " + jobPath + "/deploys", summary: "Deploy a spec",
 		description: "Returns immediately: 201 with the deploy if one began; 200 if none was needed, " +
-			"because the spec equals the current one (`changed` is false) or only the number of instances differs; " +
-			"409 if another deploy is in progress and `replace` is false. The problem has that deploy in `deploy`.",
+			"because the spec equals the current one (`changed` is false) or only the number of instances " +
+			"differs; 409 if another deploy is in progress and `replace` is false. The problem has that deploy " +
+			"in `deploy`.\n\n" +
+			"A build should fail if the response lists `failures`: the job has this spec from a failed deploy, " +
+			"and is not ready. The deploy of a paused service waits until the job is resumed, and then starts " +
+			"all instances at once. A request that is repeated with its idempotency key returns the same " +
+			"deploy in its current state.",
 		perm: deployer(ofJob), maxBody: maxDeployBody, extraStatuses: []int{http.StatusCreated}},
 		deploys.startDeploy)
 	read(r, operation{id: "list-deploys", route: "GET " + jobPath + "/deploys",
-		summary: "List a job's deploys, newest first", perm: reader(ofJob)}, deploys.listDeploys)
+		summary:     "List a job's deploys, newest first",
+		description: "On the last page, `older` is the URL of the deploys that have moved to history.",
+		perm:        reader(ofJob)}, deploys.listDeploys)
 	read(r, operation{id: "get-deploy", route: "GET " + deployPath,
-		summary:     "Get a deploy with its spec, or wait for its end",
-		description: "With `wait` and If-None-Match, the response comes as soon as anything has changed.",
-		perm:        reader(ofJob), extraStatuses: []int{http.StatusNotModified},
+		summary: "Get a deploy with its spec, or wait for its end",
+		description: "With `wait` and If-None-Match, the response comes as soon as anything has changed. " +
+			"With `wait` alone, it comes when the deploy has ended, when it has failed and is paused " +
+			"(`rollout.failed`), or when the time is up. If no deploy is in progress, the number `current` " +
+			"stands for the job's current deploy.",
+		perm: reader(ofJob), extraStatuses: []int{http.StatusNotModified},
 		headers: headerDocs{etag: "Tag of the deploy's progress, for If-None-Match"}}, deploys.getDeploy)
 	read(r, operation{id: "follow-deploy", route: "GET " + deployPath + "/events",
 		summary: "Stream a deploy's progress, as server-sent events",
-		description: "The data of each event is a `Deploy` without its spec. There are at most 5 events a second; " +
-			"the last one is called `end`.",
+		description: "The data of each event is a `Deploy` without its spec. There are at most 5 events a " +
+			"second; the last one is called `end`. If the connection breaks, open it again.",
 		perm: reader(ofJob), content: serverSentEvents}, deploys.followDeploy)
 	steer := func(name, summary string, action core.Steer) {
 		write(r, operation{id: name + "-deploy", route: "POST " + deployPath + "/" + name, summary: summary,
@@ -105,15 +123,17 @@ func (r routes) deploys() {
 		perm:    deployer(ofJob), maxBody: maxNotesBody, optionalBody: true}, deploys.promote)
 	write(r, operation{id: "roll-back", route: "POST " + jobPath + "/rollback",
 		summary: "Roll back to the spec of an earlier deploy",
-		description: "Without `to`, undoes the deploy in progress, if there is one. Checks the image, " +
-			"and artifacts at http and https URLs, first: if one is missing, or its server does not respond, " +
-			"nothing changes and the status is 409.",
+		description: "Without `to`, undoes the deploy in progress, if there is one. Checks the image, and " +
+			"artifacts at http and https URLs, first: if one is missing, or its server does not respond, " +
+			"nothing changes and the status is 409. `unchecked` skips that check. Only agents can check other " +
+			"artifacts, so those get a warning.",
 		perm: deployer(ofJob), maxBody: maxNotesBody, optionalBody: true,
 		extraStatuses: []int{http.StatusCreated}}, deploys.rollBack)
 	write(r, operation{id: "bounce-job", route: "POST " + jobPath + "/bounce",
-		summary: "Replace all tasks of a service with the same spec",
-		perm:    deployer(ofJob), maxBody: maxNotesBody, optionalBody: true, extraStatuses: []int{http.StatusCreated}},
-		deploys.bounce)
+		summary:     "Replace all tasks of a service with the same spec",
+		description: "New tasks start before old ones stop, where the job allows that.",
+		perm:        deployer(ofJob), maxBody: maxNotesBody, optionalBody: true,
+		extraStatuses: []int{http.StatusCreated}}, deploys.bounce)
 
 	write(r, operation{id: "start-deploy-group", route: "POST " + groupsPath,
 		summary: "Deploy several jobs in order; if one fails, roll all back",
@@ -142,6 +162,8 @@ func (r routes) endpoints() {
 	formatHeaders := headerDocs{etag: "Changes with the response, for If-None-Match"}
 	r.tag = "endpoints"
 	read(r, operation{id: "list-endpoints", route: "GET " + path, summary: "List the instances that serve, by job",
+		description: "A service must match at least one `job` and every `label`. See docs/users/routing.md " +
+			"for routers and monitoring.",
 		perm: reader(ofAnyTeam)}, d.list)
 	read(r, operation{id: "watch-endpoints", route: "GET " + path + "/watch",
 		summary: "Stream services with their running instances, as server-sent events",
@@ -169,7 +191,8 @@ func (r routes) runs() {
 		description: fmt.Sprintf("Starts at most %d runs in one call, all or none.", api.MaxRunsPerCall),
 		perm:        deployer(ofJob), maxBody: maxRunsBody}, runs.startRuns)
 	read(r, operation{id: "list-runs", route: "GET " + path, summary: "List a job's runs, newest first",
-		perm: reader(ofJob)}, runs.listRuns)
+		description: "On the last page, `older` is the URL of the runs that have moved to history.",
+		perm:        reader(ofJob)}, runs.listRuns)
 	read(r, operation{id: "get-run", route: "GET " + path + "/{run}", summary: "Get a run", perm: reader(ofJob)},
 		runs.getRun)
 	handle(r, operation{id: "cancel-run", route: "DELETE " + path + "/{run}", summary: "Cancel a run",
@@ -179,13 +202,16 @@ func (r routes) runs() {
 	groups := runGroupHandlers{r.common}
 	read(r, operation{id: "list-run-groups", route: "GET " + groupsPath,
 		summary: "List the groups of a job's runs, newest first",
-		description: "Has the groups with runs in the live state. With `group`, it has only that one, " +
-			"and runs that are only in history count, too.",
+		description: "Has the groups with runs in the live state. With `group`, it has only that one, and " +
+			"runs that are only in history count, too. Without `group`, entries that are marked `live_only` do " +
+			"not count archived runs.",
 		perm: reader(ofJob)}, groups.list)
 	read(r, operation{id: "follow-run-group", route: "GET " + groupsPath + "/events",
 		summary: "Stream the progress of a group of runs, as server-sent events",
-		description: "The data of each event is a `RunGroup`, with the runs that have ended since the event before. " +
-			"The first event has all that have ended, and the last one, when no run is unfinished, is called `end`.",
+		description: "The data of each event is a `RunGroup`, with the runs that have ended since the event " +
+			"before. The first event has all that have ended, and the last one, when no run is unfinished, is " +
+			"called `end`. If a run leaves the live state between two events, the stream waits until history " +
+			"has its outcome. Without history, `total` drops instead.",
 		perm: reader(ofJob), content: serverSentEvents}, groups.follow)
 	write(r, operation{id: "cancel-runs", route: "POST " + groupsPath + "/cancel",
 		summary: "Cancel all unfinished runs of a group",
@@ -196,9 +222,11 @@ func (r routes) tasks() {
 	files, tasks := r.files(), taskHandlers{r.common}
 	r.tag = "tasks"
 	read(r, operation{id: "list-job-tasks", route: "GET " + jobPath + "/tasks", summary: "List a job's tasks",
-		perm: reader(ofJob)}, tasks.listJobTasks)
+		description: "Without `ended` or `state`, it lists only live tasks.",
+		perm:        reader(ofJob)}, tasks.listJobTasks)
 	read(r, operation{id: "list-tasks", route: "GET /v1/tasks", summary: "List the tasks of all jobs",
-		perm: reader(ofAnyTeam)}, tasks.listTasks)
+		description: "Without `ended` or `state`, it lists only live tasks.",
+		perm:        reader(ofAnyTeam)}, tasks.listTasks)
 	read(r, operation{id: "get-task", route: "GET " + taskPath, summary: "Get a task with its timeline",
 		perm: reader(ofPastTask), servedBy: leaderIf(isTaskPending)}, tasks.getTask)
 	handle(r, operation{id: "kill-task", route: "DELETE " + taskPath, summary: "Kill a task",
@@ -207,15 +235,24 @@ func (r routes) tasks() {
 	r.exec()
 	handle(r, operation{id: "read-log", route: "GET " + taskPath + "/log",
 		summary: "Read a task's output line by line, or follow it",
-		perm:    viewer(ofPastTask), extraStatuses: []int{http.StatusConflict, http.StatusBadGateway},
+		description: "Returns everything that log rotation has kept. With `follow`, it waits for a pending " +
+			"task. If the connection breaks, resume with `after`. If the cluster archives logs, this also " +
+			"works after the task's agent is gone.",
+		perm: viewer(ofPastTask), extraStatuses: []int{http.StatusConflict, http.StatusBadGateway},
 		content: linesOf[api.LogLine]()}, files.readLog)
 	handle(r, operation{id: "list-files", route: "GET " + taskPath + "/files",
 		summary: "List a directory of a task's sandbox",
-		perm:    sandbox(ofPastTask), extraStatuses: []int{http.StatusConflict, http.StatusBadGateway}},
+		description: "The files of an ended task can be read for as long as its agent keeps them. Paths are " +
+			"relative to the sandbox, and cannot leave it.",
+		perm: sandbox(ofPastTask), extraStatuses: []int{http.StatusConflict, http.StatusBadGateway}},
 		files.listFiles)
 	handle(r, operation{id: "read-file", route: "GET " + taskPath + "/files/content",
 		summary: "Read a file of a task's sandbox, or follow it",
-		perm:    sandbox(ofPastTask), extraStatuses: []int{http.StatusConflict, http.StatusBadGateway},
+		description: "The headers `X-Perigee-Offset` and `X-Perigee-Size` have the position of the response " +
+			"and the length of the file. With `follow`, it waits for a pending task, and continues across " +
+			"rotations. If the connection breaks, pass your position as `offset`, and the last 256 bytes that " +
+			"you read as `after`.",
+		perm: sandbox(ofPastTask), extraStatuses: []int{http.StatusConflict, http.StatusBadGateway},
 		content: octets},
 		files.readFile)
 	handle(r, operation{id: "download-file", route: "GET " + taskPath + "/files/download",
@@ -293,7 +330,9 @@ func (r routes) outputs() {
 	const path = taskPath + "/outputs"
 	files := r.files()
 	handle(r, operation{id: "list-outputs", route: "GET " + path, summary: "List the files that a task has uploaded",
-		perm: viewer(ofPastTask), extraStatuses: []int{http.StatusConflict, http.StatusBadGateway}}, files.listOutputs)
+		description: "It also lists the files that could not be uploaded. See docs/users/outputs.md.",
+		perm:        viewer(ofPastTask), extraStatuses: []int{http.StatusConflict, http.StatusBadGateway}},
+		files.listOutputs)
 	handle(r, operation{id: "read-output", route: "GET " + path + "/content",
 		summary:       "Download a file that a task has uploaded",
 		description:   "Supports range requests.",
@@ -311,9 +350,18 @@ func (r routes) exec() {
 			"`, which runs it. In production stages, this needs the role `operator` and a reason.",
 		perm: execPermission(ofTask), maxBody: maxNotesBody}, exec.execTask)
 	handle(r, operation{id: "attach-exec", route: "GET " + path,
-		summary:     "Run a command inside of a running task, over a WebSocket",
-		description: "The first message has the permit. See docs/reference/api.md for the others.",
-		perm:        execPermission(ofTask), extraStatuses: []int{http.StatusUpgradeRequired}, content: webSocket},
+		summary: "Run a command inside of a running task, over a WebSocket",
+		description: "Connect to any scheduler, with the token that requested the permit. Text messages are " +
+			"JSON objects.\n\n" +
+			"- Send `{\"permit\": \"…\"}` first, which starts the command.\n" +
+			"- Send input as binary messages, and `{\"end\": true}` after the last one. `{\"size\": " +
+			"{\"columns\": 80, \"rows\": 24}}` resizes the terminal.\n" +
+			"- You receive `{\"started\": true}`, and then output as binary messages. Their first byte is 1 " +
+			"for stdout or a terminal, and 2 for stderr. `{}` is a keepalive.\n" +
+			"- The last message is `{\"status\": 0}`, with 128 plus the signal's number if a signal ended the " +
+			"command, or `{\"problem\": {…}}` if there is no exit status.\n\n" +
+			"The command is killed if you close the connection, or if your token expires or is revoked.",
+		perm: execPermission(ofTask), extraStatuses: []int{http.StatusUpgradeRequired}, content: webSocket},
 		exec.attachExec)
 	// A header proves that the caller has the task's key.
 	r.handleRaw(operation{id: "accept-executor", route: "GET " + execstream.Path, perm: anyone, unlimited: true},

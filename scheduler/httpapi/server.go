@@ -35,6 +35,7 @@ import (
 type Server struct {
 	*relay
 	handler http.Handler
+	api     *lazyAPI
 	cancel  context.CancelFunc // cancels common.ctx
 }
 
@@ -102,7 +103,7 @@ func New(o Options) (*Server, error) {
 	if err := r.register(); err != nil {
 		return nil, err
 	}
-	s.handler = s.baseMiddleware(router)
+	s.api, s.handler = r.api, s.baseMiddleware(router)
 	if o.Front != nil {
 		s.handler, err = o.Front(s.handler)
 		if err != nil {

@@ -17,16 +17,27 @@ import (
 // Path is where schedulers serve the manual.
 const Path = "/docs"
 
-// embedded builds the site on first use, which keeps it out of a scheduler's startup time.
-var embedded = sync.OnceValues(func() (Site, error) { return Build(docs.Files, Repository) })
-
 // Owns reports whether a path belongs to the manual.
 func Owns(path string) bool { return path == Path || strings.HasPrefix(path, Path+"/") }
 
-// Serve serves the manual of this version. It redirects other names of a page: its source file, which messages
-// mention, and its bare name.
-func Serve(w http.ResponseWriter, r *http.Request) {
-	site, err := embedded()
+// Handler serves the manual of this version.
+type Handler struct{ site func() (Site, error) }
+
+// NewHandler returns a Handler that shows the operations in the OpenAPI document that describeAPI returns. It builds
+// the site on first use, which keeps that out of a scheduler's startup time.
+func NewHandler(describeAPI func() ([]byte, error)) *Handler {
+	return &Handler{sync.OnceValues(func() (Site, error) {
+		openAPI, err := describeAPI()
+		if err != nil {
+			return nil, err
+		}
+		return Build(docs.Files, Repository, openAPI)
+	})}
+}
+
+// ServeHTTP also redirects other names of a page: its source file, which messages mention, and its bare name.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	site, err := h.site()
 	name := cmp.Or(strings.TrimPrefix(r.URL.Path, Path+"/"), htmlPath(contentsPage))
 	root := "./" + strings.Repeat("../", strings.Count(name, "/"))
 	source := docs.Path(strings.TrimSuffix(path.Base(name), path.Ext(name)))

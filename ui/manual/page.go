@@ -14,6 +14,7 @@ import (
 	tableast "github.com/yuin/goldmark/extension/ast"
 	"github.com/yuin/goldmark/renderer/html"
 	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
 )
 
 // page is a rendered page.
@@ -37,7 +38,7 @@ type link struct{ Text, URL string }
 
 // render converts a page, which must begin with its title.
 func render(name string, source []byte, links *linker) (*page, error) {
-	// The only HTML in the pages is anchors and comments.
+	// The only HTML in the pages is anchors, comments and line breaks.
 	markdown := goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithRendererOptions(html.WithUnsafe()))
 	document := markdown.Parser().Parse(text.NewReader(source))
 	p, anchors := &page{Path: htmlPath(name)}, map[string]int{}
@@ -60,9 +61,9 @@ func render(name string, source []byte, links *linker) (*page, error) {
 	return p, err
 }
 
-// beginSection gives a heading the anchor that GitHub would, so that links work in both places.
-func (p *page) beginSection(h *ast.Heading, heading string, anchors map[string]int) {
-	anchor := strings.Map(func(r rune) rune {
+// anchorOf returns the anchor that GitHub gives a heading, so that links work in both places.
+func anchorOf(heading string) string {
+	return strings.Map(func(r rune) rune {
 		switch {
 		case r == ' ', r == '-':
 			return '-'
@@ -71,6 +72,10 @@ func (p *page) beginSection(h *ast.Heading, heading string, anchors map[string]i
 		}
 		return -1
 	}, heading)
+}
+
+func (p *page) beginSection(h *ast.Heading, heading string, anchors map[string]int) {
+	anchor := anchorOf(heading)
 	if anchors[anchor]++; anchors[anchor] > 1 {
 		anchor = fmt.Sprintf("%s-%d", anchor, anchors[anchor]-1)
 	}
@@ -120,8 +125,10 @@ func plainText(root ast.Node, source []byte) string {
 		switch n := n.(type) {
 		case *ast.FencedCodeBlock:
 			b.Write(n.Lines().Value(source))
+		case *ast.RawHTML: // a line break or an anchor
+			b.WriteByte(' ')
 		case *ast.Text:
-			b.Write(n.Value(source))
+			b.Write(util.UnescapePunctuations(n.Value(source)))
 			if n.SoftLineBreak() {
 				b.WriteByte(' ')
 			}

@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"html/template"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -26,31 +28,39 @@ const contentsPage = "README.md"
 // Site has the contents of files by their paths.
 type Site map[string][]byte
 
-// Build renders the pages in sources, and copies its other files. It adds the documents and examples in repository
-// that they link to.
-func Build(sources, repository fs.FS) (Site, error) {
-	site, pages, links := Site{}, map[string]*page{}, &linker{repository: repository}
-	var index []section
-	for _, files := range []fs.FS{sources, assets} {
+// Build renders the pages in files, and copies the others. It adds the operations and schemas of an OpenAPI document,
+// and the documents and examples in repository that the pages link to.
+func Build(files, repository fs.FS, openAPI []byte) (Site, error) {
+	site, sources := Site{}, map[string][]byte{}
+	for _, files := range []fs.FS{files, assets} {
 		if err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() {
-				return err
-			}
-			content, err := fs.ReadFile(files, name)
-			if err != nil || path.Ext(name) != ".md" {
-				site[name] = content
-				return err
-			}
-			if pages[name], err = render(name, content, links); err == nil && name != contentsPage {
-				index = append(index, pages[name].Sections...)
+			switch {
+			case err != nil || d.IsDir():
+			case path.Ext(name) == ".md":
+				sources[name], err = fs.ReadFile(files, name)
+			default:
+				site[name], err = fs.ReadFile(files, name)
 			}
 			return err
 		}); err != nil {
 			return nil, fmt.Errorf("build the manual: %w", err)
 		}
 	}
-	err := links.addLinked(pages)
+	err := addAPIPages(sources, openAPI)
 	if err != nil {
+		return nil, err
+	}
+	pages, links := map[string]*page{}, &linker{repository: repository}
+	var index []section
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
+		if pages[name], err = render(name, sources[name], links); err != nil {
+			return nil, fmt.Errorf("build the manual: %w", err)
+		}
+		if name != contentsPage {
+			index = append(index, pages[name].Sections...)
+		}
+	}
+	if err := links.addLinked(pages); err != nil {
 		return nil, err
 	}
 	if site["assets/search.json"], err = json.Marshal(index); err != nil {
@@ -65,9 +75,13 @@ func (s Site) addPages(pages map[string]*page) error {
 		return err
 	}
 	for name, p := range pages {
+		current := p.Path // in the navigation
+		if strings.HasPrefix(name, apiDir) {
+			current = htmlPath(conventionsPage)
+		}
 		var html bytes.Buffer
 		if err := layout.Execute(&html, map[string]any{
-			"Page": p, "Navigation": pages[contentsPage].Sections[1:],
+			"Page": p, "Current": current, "Navigation": pages[contentsPage].Sections[1:],
 			"Root": "./" + strings.Repeat("../", strings.Count(name, "/")),
 		}); err != nil {
 			return fmt.Errorf("lay out %s: %w", name, err)

@@ -2,6 +2,7 @@ package manual
 
 import (
 	"html"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -15,20 +16,42 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/docs"
+	"github.com/perigee-sched/perigee/scheduler/httpapi"
 )
 
 var (
 	reference = regexp.MustCompile(`<(\w+) [^>]*?(?:href|src)="([^"]*)"`)
 	tag       = regexp.MustCompile(`<([a-zA-Z][^ >]*)`)
+	anchorID  = regexp.MustCompile(` id="([^"]+)"`)
 	knownTags = strings.Fields("html head meta title link script body header a img form input main section article " +
 		"nav details summary h1 h2 h3 h4 p ul ol li pre code em strong blockquote br table thead tbody tr th td")
 )
 
+var handler = NewHandler(httpapi.OpenAPI)
+
 func TestSite_HasNoBrokenLinks_AndLoadsNothingFromOutside(t *testing.T) {
 	t.Parallel()
-	site, err := Build(docs.Files, os.DirFS("../.."))
+	openAPI, err := httpapi.OpenAPI()
 	require.NoError(t, err)
-	for _, source := range docs.Pages() {
+	site, err := Build(docs.Files, os.DirFS("../.."), openAPI)
+	require.NoError(t, err)
+	sources := docs.Pages()
+	for _, source := range sources {
+		assert.Equal(t, source, docs.Path(strings.TrimSuffix(path.Base(source), ".md")), "two pages have one name")
+	}
+	for name := range site {
+		if strings.HasPrefix(name, apiDir) {
+			sources = append(sources, name)
+		}
+	}
+	anchors := map[string]bool{} // the URLs of all files and of their anchors
+	for name, content := range site {
+		anchors[name+"#"] = true
+		for _, id := range anchorID.FindAllSubmatch(content, -1) {
+			anchors[name+"#"+string(id[1])] = true
+		}
+	}
+	for _, source := range sources {
 		name := htmlPath(source)
 		text := string(site[name])
 		for _, m := range reference.FindAllStringSubmatch(text, -1) {
@@ -38,9 +61,7 @@ func TestSite_HasNoBrokenLinks_AndLoadsNothingFromOutside(t *testing.T) {
 				assert.Equal(t, "a", m[1], "%s loads %s", name, u)
 				continue
 			}
-			target, exists := site[u.Path[1:]]
-			assert.True(t, exists && (u.Fragment == "" || strings.Contains(string(target), ` id="`+u.Fragment+`"`)),
-				"%s links to %s", name, m[2])
+			assert.True(t, anchors[u.Path[1:]+"#"+u.Fragment], "%s links to %s", name, m[2])
 		}
 		assert.False(t, strings.Contains(text, repositoryURL), "%s links to a file that the site lacks", source)
 		for _, m := range tag.FindAllStringSubmatch(text, -1) {
@@ -50,13 +71,12 @@ func TestSite_HasNoBrokenLinks_AndLoadsNothingFromOutside(t *testing.T) {
 		if source != contentsPage {
 			assert.Equal(t, 1, strings.Count(text, `aria-current`), "list %s once in docs/%s", source, contentsPage)
 		}
-		assert.Equal(t, source, docs.Path(strings.TrimSuffix(path.Base(source), ".md")), "two pages have one name")
 	}
 }
 
 func TestServe_FindsPagesBelowABasePath(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(http.StripPrefix("/perigee", http.HandlerFunc(Serve)))
+	server := httptest.NewServer(http.StripPrefix("/perigee", handler))
 	defer server.Close()
 	for request, want := range map[string]string{
 		"/docs":                  "200 OK /perigee/docs/",
@@ -74,7 +94,7 @@ func TestServe_FindsPagesBelowABasePath(t *testing.T) {
 
 func TestAlerts_LinkToTheirRunbooks(t *testing.T) {
 	t.Parallel()
-	site, err := embedded()
+	site, err := handler.site()
 	require.NoError(t, err)
 	rules, err := os.ReadFile("../../examples/monitoring/perigee.rules.yml")
 	require.NoError(t, err)
@@ -82,5 +102,24 @@ func TestAlerts_LinkToTheirRunbooks(t *testing.T) {
 	require.Len(t, links, strings.Count(string(rules), "- alert:"))
 	for _, l := range links {
 		require.True(t, strings.Contains(string(site[htmlPath(l[1])]), ` id="`+l[2]+`"`), l[0])
+	}
+}
+
+func TestReleasedLinks_Resolve(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	list, err := os.ReadFile("testdata/released-links.txt")
+	require.NoError(t, err)
+	links := regexp.MustCompile(`(?m)^(docs/[^#\n]+)#?(.*)$`).FindAllStringSubmatch(string(list), -1)
+	require.NotEmpty(t, links)
+	for _, l := range links {
+		resp, err := server.Client().Get(server.URL + "/" + l[1])
+		require.NoError(t, err)
+		page, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		require.NoError(t, err)
+		assert.Equal(t, http.StatusOK, resp.StatusCode, l[0])
+		assert.True(t, l[2] == "" || strings.Contains(string(page), ` id="`+l[2]+`"`), "%s has lost its anchor", l[0])
 	}
 }

@@ -3,6 +3,7 @@
 /** @typedef {{url: string, page: string, heading: string, text: string}} Section */
 
 const maxResults = 30;
+const secondaryPages = /^migrating\/|^reference\/(api\/|cli\.|\w+-(import|api)\.)/;
 const stopWords = new Set("a an and are can do does for how i in is it my of on the to what why with".split(" "));
 
 /**
@@ -46,7 +47,7 @@ function patternsOf(query) {
 
 /**
  * Returns a section's relevance, or 0 unless it has all terms. Headings count most, and long sections less. So do
- * the guides to migrating, whose tables mention every topic.
+ * the pages that mention every topic: those about migrating, and the generated references.
  * @param {Section} section
  * @param {RegExp[]} patterns
  */
@@ -55,7 +56,7 @@ function scoreOf(section, patterns) {
     const [heading, page, text] = [section.heading, section.page, section.text].map((s) => s.match(pattern)?.length ?? 0);
     return 2 * Math.sign(heading) + Math.sign(page) + (3 * text) / (text + 1 + section.text.length / 1500);
   });
-  return scores.includes(0) ? 0 : scores.reduce((a, b) => a + b, 0) * (section.url.startsWith("migrating/") ? 0.7 : 1);
+  return scores.includes(0) ? 0 : scores.reduce((a, b) => a + b, 0) * (secondaryPages.test(section.url) ? 0.7 : 1);
 }
 
 /**

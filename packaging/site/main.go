@@ -1,4 +1,4 @@
-// Command export writes the manual to a directory, for any web server. It runs in the repository's root.
+// Command site writes the manual to a directory, for any web server. It runs in the repository's root.
 package main
 
 import (
@@ -7,13 +7,14 @@ import (
 	"path/filepath"
 
 	"github.com/perigee-sched/perigee/docs"
+	"github.com/perigee-sched/perigee/scheduler/httpapi"
 	"github.com/perigee-sched/perigee/ui/manual"
 )
 
 func main() {
 	log.SetFlags(0)
 	if len(os.Args) != 2 {
-		log.Fatal("usage: export DIRECTORY")
+		log.Fatal("usage: site DIRECTORY")
 	}
 	if err := export(os.Args[1]); err != nil {
 		log.Fatal(err)
@@ -21,7 +22,11 @@ func main() {
 }
 
 func export(dir string) error {
-	site, err := manual.Build(docs.Files, os.DirFS("."))
+	openAPI, err := httpapi.OpenAPI()
+	if err != nil {
+		return err
+	}
+	site, err := manual.Build(docs.Files, os.DirFS("."), openAPI)
 	if err != nil {
 		return err
 	}
