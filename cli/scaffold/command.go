@@ -37,6 +37,10 @@ func (d *draft) findCommand() {
 	case flaskApp().Match(source) && !portVariable().Match(source):
 		d.Command = "python3 -u -m flask --app " + quoteShell(main.Name) + " run --host 0.0.0.0 --port $PORT"
 		d.listenInDevelopment("Flask")
+	case fastAPIApp().Match(source) && !portVariable().Match(source):
+		app := strings.TrimSuffix(main.Name, ".py") + ":" + string(fastAPIApp().FindSubmatch(source)[1])
+		d.Command = "python3 -u -m uvicorn " + quoteShell(app) + " --host 0.0.0.0 --port $PORT"
+		d.listen()
 	default:
 		d.Command = withShebang(interpreter, source) + " " + quoteShell(main.Name)
 		d.findPort(source)

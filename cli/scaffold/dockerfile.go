@@ -45,8 +45,12 @@ func exposedPorts(dockerfile string) (ports []string) {
 		}
 		switch strings.ToUpper(words[0]) {
 		case "FROM":
+			base := words[1]
+			if strings.HasPrefix(base, "--") && len(words) > 2 { // --platform
+				base = words[2]
+			}
 			stages[stage] = ports
-			ports, stage = slices.Clone(stages[words[1]]), words[len(words)-1]
+			ports, stage = slices.Clone(stages[strings.ToLower(base)]), strings.ToLower(words[len(words)-1])
 		case "EXPOSE":
 			ports = append(ports, words[1:]...)
 		case "ENV", "ARG":

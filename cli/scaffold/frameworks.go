@@ -16,6 +16,7 @@ var (
 	procfileRelease = lazyregexp.New(`(?m)^release:[ \t]*(\S.*)$`)
 	procfileProcess = lazyregexp.New(`(?m)^[\w-]+:`)
 	flaskApp        = lazyregexp.New(`(=|return) *(flask\.)?Flask\(`)
+	fastAPIApp      = lazyregexp.New(`(?m)^(\w+)(?:: *[\w.]+)? *= *(?:fastapi\.)?FastAPI\(`)
 	goMain          = lazyregexp.New(`(?m)^func main\(\)`)
 	fixedPort       = lazyregexp.New(`(?:\.listen\(|ListenAndServe\("[\w.]*:|Addr: +"[\d.]*:|const port = )(\d{2,5})\b`)
 )
@@ -132,6 +133,8 @@ func (d *draft) installDependencies() {
 	if d.indexOf("requirements.txt") >= 0 {
 		d.HasPipPrograms = true
 		d.Setup = append(d.Setup, "PIP_BREAK_SYSTEM_PACKAGES=1 python3 -m pip install --user -r requirements.txt")
+	} else if d.indexOf("pyproject.toml") >= 0 || d.indexOf("Pipfile") >= 0 {
+		d.warnf("no Python dependencies are installed: add a requirements.txt, or install them in setup")
 	}
 	p := d.packageJSON()
 	if len(p.Dependencies) > 0 || len(p.DevDependencies) > 0 && (p.Scripts.Build != "" || d.Command == "npm start") {

@@ -48,6 +48,7 @@ func TestWrite_GuessesCommandAndKind(t *testing.T) {
 		{"server.js", "process.env.PORT", "node server.js", "service"},
 		{"package.json", "\uFEFF" + `{"scripts": {"start": "next start"}}`, "npm start", "service"},
 		{"app.py", "return Flask(a)", "python3 -u -m flask --app app.py run --host 0.0.0.0 --port $PORT", "service"},
+		{"main.py", "api = FastAPI()", "python3 -u -m uvicorn 'main:api' --host 0.0.0.0 --port $PORT", "service"},
 		{"index.js", "server.listen(3000)", "node index.js", "service"},
 	} {
 		enter(t, map[string]string{c.name: c.text})
@@ -164,6 +165,19 @@ func TestWrite_Dockerfile(t *testing.T) {
 		require.EqualValues(t, 8000, spec.PortMappings["http"].Container)
 		require.Contains(t, warnings, "docker build -t "+spec.Image)
 	}
+}
+
+func TestWrite_DockerfileInheritsPortsOfAStage(t *testing.T) {
+	enter(t, map[string]string{"Dockerfile": "FROM a AS Base\nEXPOSE 3000\nFROM --platform=linux/amd64 base\n"})
+	spec, _, _ := write(t, Options{Source: "."})
+	require.Equal(t, api.KindService, spec.Kind)
+	require.EqualValues(t, 3000, spec.PortMappings["http"].Container)
+}
+
+func TestWrite_WarnsOfDependenciesThatItDoesNotInstall(t *testing.T) {
+	enter(t, map[string]string{"main.py": "", "pyproject.toml": ""})
+	_, _, warnings := write(t, Options{Source: "."})
+	require.Contains(t, warnings, "no Python dependencies are installed")
 }
 
 func TestWrite_InstallsBuildTools(t *testing.T) {
