@@ -114,13 +114,14 @@ func (p *problems) checkKind(s Spec) {
 	switch s.Kind {
 	case KindService:
 		p.forbid(s.Schedule != nil, "schedule", "a service always runs: only a cron has a schedule")
-		p.forbid(s.Parameters != nil, "parameters", "a service has no runs: only crons and batch jobs have parameters")
+		p.forbid(s.Parameters != nil, "parameters",
+			"a service has no runs: only crons, batch jobs and workflows have parameters")
 		p.forbid(s.Retries != 0, "retries",
 			"a service always restarts: only crons and batch jobs have retries; see restart")
 		p.forbid(s.Isolation != "", "isolation",
 			"each instance of a service has a container of its own: only crons and batch jobs have an isolation")
 		p.forbid(s.Timeout != 0, "timeout",
-			"a service runs until it is stopped: only crons and batch jobs have a timeout")
+			"a service runs until it is stopped: only crons, batch jobs and workflows have a timeout")
 	case KindCron, KindBatch:
 		p.checkCronOrBatch(s)
 	case KindWorkflow:
