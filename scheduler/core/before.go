@@ -180,7 +180,7 @@ func (ro *rollouts) checkBeforeDeadline(r *rollout) {
 		detail = ro.offers.explainTask(t)
 	}
 	ro.failBefore(r, fmt.Sprintf("update.before did not %s within %s: its task is %s",
-		verb, formatMillis(limit), steps.DescribeTask(t.rec, detail)))
+		verb, formatMillis(limit), steps.DescribeTask(run.job.rec, t.rec, detail)))
 }
 
 // failBefore ends a deploy that has touched no instance, so there is nothing for update.on_failure to decide.

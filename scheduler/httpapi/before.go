@@ -35,5 +35,5 @@ func describeBefore(v *engine.View, d *record.Deploy) string {
 	if p := pendingOf(v, t); p != nil && t.State == record.TaskState_TASK_STATE_PENDING {
 		detail = p.Summary
 	}
-	return "update.before is " + steps.DescribeTask(t, detail)
+	return "update.before is " + steps.DescribeTask(v.Job(t.Job), t, detail)
 }

@@ -76,3 +76,20 @@ func TestBefore_RollbackAfterItsFailureWarns(t *testing.T) {
 			"deploy 3 was not in effect, so this leaves deploy 2")
 	})
 }
+
+func TestBefore_NamesItsPausedJob(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const job, cause = "/v1/jobs/web/prod/site", "pending: web/prod/site--before is paused: resume it"
+		w := begin(t)
+		deploy := func(command string) {
+			w.put("web/prod/site", `{"kind":"service","update":{"before":"`+command+`","deadline":"10s"},`+work+`}`)
+		}
+		deploy("./broken")
+		w.awaitDeployEnd("web/prod/site", 1, api.DeployFailed)
+		require.Equal(t, 200, w.do("POST", job+"--before/pause", `{}`).status)
+
+		deploy("./migrate")
+		require.Equal(t, "update.before is "+cause, read[api.Deploy](w, job+"/deploys/2").Rollout.Waits)
+		require.Contains(t, read[api.Deploy](w, job+"/deploys/2?wait=1m").Reason, cause)
+	})
+}

@@ -13,9 +13,12 @@ func RunsBefore(old, next *api.Spec, inPlace bool) bool {
 	return next.Before() != nil && (!inPlace || len(api.Diff(only(old), only(next))) > 0)
 }
 
-// DescribeTask returns the state of a task with its host, and with a detail that may be empty.
-func DescribeTask(t *record.Task, detail string) string {
+// DescribeTask returns the state of a task of j with its host, and with a detail that may be empty.
+func DescribeTask(j *record.Job, t *record.Task, detail string) string {
 	state := record.StateName(t.State)
+	if j.GetPaused() && t.State == record.TaskState_TASK_STATE_PENDING {
+		detail = j.Key + " is paused: resume it"
+	}
 	if t.Host != "" {
 		state += " on " + t.Host
 	}
