@@ -124,6 +124,7 @@ func startRuns(ctx context.Context, o *output, c *client.Client, job string, run
 		}
 		return printWritten(o, written, message, message)
 	}
+	o.warn(written.Warnings...)
 	return awaitRuns(ctx, o, w, job, written.Runs, f)
 }
 

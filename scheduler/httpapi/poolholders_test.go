@@ -1,11 +1,13 @@
 package httpapi_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
 )
@@ -32,5 +34,26 @@ func TestPools_NameOnlyVisibleHolders(t *testing.T) {
 		require.Nil(t, pool.Holders)
 		require.Equal(t, "waits for the pool db, held by 1 other run",
 			read[api.WorkflowRun](w, run, devel).Tasks[0].Reason)
+	})
+}
+
+func TestRuns_OfATaskJobWarn(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		require.Less(t, w.do("PUT", "/v1/pools/alpha/db", `{"slots":1}`).status, 300)
+		w.put("alpha/devel/flow",
+			`{"kind":"workflow","tasks":{"load":{"pool":"db",`+work+`},"free":{`+work+`}}}`)
+		w.put("alpha/devel/web", `{"kind":"service","update":{"before":"migrate"},`+work+`}`)
+		warnings := func(name string) []string {
+			written, err := w.StartRuns(t.Context(), "alpha/devel/"+name, []api.NewRun{{}}, client.WriteOptions{})
+			require.NoError(t, err)
+			return written.Warnings
+		}
+		require.Equal(t,
+			[]string{"this run takes no slot of the pool db: only runs of the workflow alpha/devel/flow do"},
+			warnings("flow--load"))
+		require.Contains(t, strings.Join(warnings("web--before"), ""), "no deploy counts the result")
+		require.Empty(t, warnings("flow--free"))
+		require.Empty(t, warnings("flow"))
 	})
 }

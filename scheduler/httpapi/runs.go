@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -48,7 +49,28 @@ func (s runHandlers) startRuns(
 			return nil, err
 		}
 	}
-	return s.executeJobWrite(ctx, op)
+	out, err := s.executeJobWrite(ctx, op)
+	if err == nil {
+		out.Body.Warnings = append(out.Body.Warnings, s.taskJobWarnings(s.Scheduler.View(), op.Job)...)
+	}
+	return out, err
+}
+
+// taskJobWarnings describes how a run of a task job differs from one that its workflow or service starts.
+func (s runHandlers) taskJobWarnings(v *engine.View, job string) []string {
+	owner := v.Job(job).GetWorkflow()
+	p := s.specs.Get(v.Deploy(owner, v.Job(owner).GetDeploy()))
+	if p == nil {
+		return nil
+	}
+	if p.Spec.Kind == api.KindService {
+		return []string{"this runs the newest update.before of " + owner + ", even if its deploy has failed, " +
+			"and no deploy counts the result"}
+	}
+	if t := p.Spec.Tasks[strings.TrimPrefix(job, api.PartKey(owner, ""))]; t != nil && t.Pool != "" {
+		return []string{"this run takes no slot of the pool " + t.Pool + ": only runs of the workflow " + owner + " do"}
+	}
+	return nil
 }
 
 // prepareRerun loads the earlier run of a rerun, and fills in the inherited fields. location is the request field that
