@@ -48,6 +48,8 @@ const (
 	AttentionVolumeUnavailable AttentionReason = "volume_unavailable"
 	// an instance with persistent volumes breaks a placement rule, or makes the spread uneven
 	AttentionMisplaced AttentionReason = "misplaced"
+	// Marathon's API does not list a service as its labels ask, so routers that read it may send it no traffic
+	AttentionUnlisted AttentionReason = "unlisted"
 	// a sidecar is crash-looping, fails its health check, or has failed permanently
 	AttentionSidecarFailing AttentionReason = "sidecar_failing"
 	AttentionDeployFailed   AttentionReason = "deploy_failed" // the newest deploy failed

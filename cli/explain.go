@@ -80,6 +80,8 @@ func jobProblems(j *api.Job) []string {
 	for _, a := range j.Attention {
 		if a.Reason == api.AttentionMisplaced {
 			all = append(all, "Its "+a.Message+".")
+		} else if a.Reason == api.AttentionUnlisted {
+			all = append(all, a.Message+".")
 		}
 	}
 	if d := j.LatestDeploy; j.StopWait != "" && (d == nil || d.Rollout == nil || len(j.Pending) > 0) {

@@ -149,3 +149,16 @@ func TestStatus_OfAJobInAnImage(t *testing.T) {
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "first, the agent pulls the image if it does not have it")
 }
+
+func TestExplain_ServiceMissingFromMarathonsAPI(t *testing.T) {
+	t.Parallel()
+	const problem = "Marathon's API: it is not listed: web/devel does not own app /bank"
+	r := newFakeAPI(t, map[string]any{
+		"GET " + helloPath: api.Job{Job: "web/devel/hello", Kind: api.KindService, State: "running", Spec: &api.Spec{},
+			Attention: []api.Attention{{Reason: api.AttentionUnlisted, Message: problem}}},
+		"GET " + helloPath + "/tasks": api.Page[api.Task]{},
+	})
+	_, out, errs := r.run("explain", "web/devel/hello")
+	require.Contains(t, out, problem, errs)
+	require.NotContains(t, out, "No task is waiting or failing")
+}

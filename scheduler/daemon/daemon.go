@@ -247,6 +247,7 @@ func (p *process) open(ctx context.Context) error {
 		PullWithDocker: func(ctx context.Context, agent, job, image string) error {
 			return p.driver.Load().PullWithDocker(ctx, agent, job, image)
 		},
+		MarathonProblem: func(job string) string { return p.marathon.ProblemOf(job) },
 		RedeemLogin:     func(ticket string) []byte { return p.driver.Load().RedeemLogin(ticket) },
 		MessageExecutor: func(m core.MessageExecutor) { p.driver.Load().Perform([]core.Call{m}) },
 		// A session can expire up to one ZooKeeper tick late.

@@ -95,6 +95,15 @@ func testMarathon_TokensSeeTheirTeams(t *testing.T) {
 	p.deployService("shop/prod/web", twoOfShop)
 
 	p.awaitMarathonApps("Bearer "+admin.Text, "200 /bank:1 /shop:3 !other/prod/web")
+	for name, want := range map[string][]api.Attention{"shop/prod/web": nil, "shop/prod/unlabeled": nil,
+		"other/prod/web": {{Reason: api.AttentionUnlisted, Job: "other/prod/web",
+			Message: "Marathon's API: it is not listed: other/prod does not own app /bank: " +
+				"an operator can put /bank=other/prod first in marathon.apps"}},
+	} {
+		job, err := p.Job(t.Context(), name)
+		require.NoError(t, err)
+		require.Equal(t, want, job.Attention, name)
+	}
 	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("any:"+shop.Text))
 	for header, want := range map[string]string{
 		basic: "200 /shop:3", "token=" + shop.Text: "200 /shop:3", "": "401", "token=wrong": "401",

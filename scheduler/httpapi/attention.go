@@ -34,6 +34,7 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		all = append(all, deployProblems(v, f.latest, time.Now())...)
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
+		all = append(all, s.marathonProblems(r.Key)...)
 	}
 	for i := range all {
 		all[i].Job = r.Key
@@ -58,6 +59,18 @@ func (s *common) workflowTaskProblems(v *engine.View, workflow string) (all []ap
 		return true
 	})
 	return all
+}
+
+// marathonProblems returns the problem that keeps a service from the routers that read Marathon's API.
+func (s *common) marathonProblems(job string) []api.Attention {
+	if s.MarathonProblem == nil {
+		return nil
+	}
+	problem := s.MarathonProblem(job)
+	if problem == "" {
+		return nil
+	}
+	return []api.Attention{{Reason: api.AttentionUnlisted, Message: problemMessage("Marathon's API", problem)}}
 }
 
 // deployProblems returns the failure of a job's newest deploy, which may be nil.

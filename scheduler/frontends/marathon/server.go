@@ -46,6 +46,16 @@ type Server struct {
 // New returns a Server.
 func New(o Options) *Server { return &Server{Options: o, metrics: newMetrics()} }
 
+// ProblemOf returns why a job does not appear as its labels ask, or "". s may be nil.
+func (s *Server) ProblemOf(job string) string {
+	if s != nil {
+		if current := s.snapshot.Load(); current != nil {
+			return current.byJob[job]
+		}
+	}
+	return ""
+}
+
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call, serve := "other", serveUnsupported

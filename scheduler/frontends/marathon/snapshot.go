@@ -11,7 +11,8 @@ import (
 type snapshot struct {
 	entries  []*entry // by ID
 	problems []Problem
-	replaced chan struct{} // closed when there is a newer one
+	byJob    map[string]string // the message of each job's first problem
+	replaced chan struct{}     // closed when there is a newer one
 }
 
 type entry struct {
@@ -50,7 +51,10 @@ func buildSnapshot(variants []variant, old []app, ownerOf func(string) string) *
 		b.add(id, parts[id])
 	}
 	b.reportSharedPorts(parts)
-	s := &snapshot{problems: slices.Compact(b.problems), replaced: make(chan struct{})}
+	s := &snapshot{problems: slices.Compact(b.problems), byJob: map[string]string{}, replaced: make(chan struct{})}
+	for _, p := range slices.Backward(s.problems) {
+		s.byJob[p.Job] = p.Message
+	}
 	for _, id := range slices.Sorted(maps.Keys(b.entries)) {
 		e := b.entries[id]
 		if ownerOf != nil {
