@@ -579,8 +579,8 @@ var repositoryEvents = kindTable{
 				"write it as 64MiB, 2GiB or 500MB"),
 		},
 		{name: "quarantined",
-			doc: "A commit made the leader fail, so the repository is not followed until an operator " +
-				"releases it.", always: "reason",
+			doc: "A commit made the leader fail, so the repository deploys nothing until its ref moves to " +
+				"another commit, or an operator releases it.", always: "reason",
 			example: func(d *EventData) {
 				d.Message, d.Reason = "", "the leader ended while it checked commit 5d41402a"
 			}},
