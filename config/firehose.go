@@ -20,7 +20,7 @@ type Firehose struct {
 	User     string `yaml:"user" unset:"none" help:"User for SASL authentication with the brokers."`
 	Password string `yaml:"password" secret:"true" unset:"none" help:"Password of that user. Set it in the file or the environment: other users of the machine can see flags."`
 
-	Mechanism string `yaml:"mechanism" default:"scram-sha-512" help:"SASL mechanism. docs/operators/firehose.md lists them."`
+	Mechanism string `yaml:"mechanism" default:"scram-sha-512" help:"SASL mechanism: scram-sha-512 or scram-sha-256, and with TLS also plain, oauthbearer or aws-msk-iam, which uses the standard AWS credentials."`
 	OAuth     OAuth  `yaml:"oauth"`
 
 	Compression string `yaml:"compression" default:"snappy" help:"Codec for Kafka: none, gzip, snappy, lz4 or zstd."`

@@ -13,9 +13,9 @@ import (
 
 // Images configures tasks in container images.
 type Images struct {
-	Logins         string `yaml:"logins" unset:"none, only images without a login can be used" help:"File with the logins for registries, in the format of Docker's config.json. The scheduler reloads it when it changes. See docs/users/images.md."`
+	Logins         string `yaml:"logins" unset:"none, only teams' own logins are used" help:"File with the registry logins for all teams, in the format of Docker's config.json. The scheduler reloads it when it changes. See docs/users/images.md."`
 	Volumes        string `yaml:"volumes" unset:"none, jobs get no directories of agents" help:"Directories of agents that jobs may have as volumes, separated by commas: PATH for all teams, TEAM=PATH for one. With :ro after the path, jobs may only read it. For example /var/lib/models:ro,shop=/srv/shop."`
-	Containerizers string `yaml:"containerizers" unset:"mesos,docker, and docker,mesos in a bridge network" help:"Containerizers that new deploys may use, the preferred one first, separated by commas: mesos, docker or both."`
+	Containerizers string `yaml:"containerizers" unset:"mesos,docker, and docker,mesos in a bridge network" help:"Containerizers that new deploys may use, the preferred one first, separated by commas: mesos, docker or both. A change applies at each job's next deploy."`
 	CNINetwork     string `yaml:"cni_network" unset:"none, only the Docker containerizer maps ports" help:"CNI network in which Mesos's own containerizer runs jobs with container ports. See docs/users/networks.md."`
 	Privileges     string `yaml:"privileges" unset:"none" help:"Capabilities, devices and privileged containers that teams may use, as TEAM=PRIVILEGE, separated by commas. For example ops=NET_ADMIN,ml=/dev/fuse,ci=privileged."`
 	Mirror         string `yaml:"mirror" unset:"none, agents pull from the registries that jobs name" help:"Registry and path into which the scheduler copies each image at deploy time, such as registry.example.com/perigee. See docs/operators/mirror.md."`

@@ -18,7 +18,7 @@ type SMTP struct {
 	Password string `yaml:"password" secret:"true" unset:"none" help:"Password of that user. Set it in the file or the environment: other users of the machine can see flags."`
 	CA       string `yaml:"ca" unset:"the system's" help:"CA certificates that signed the mail server's, a PEM file."`
 
-	Mechanism string `yaml:"mechanism" default:"auto" help:"SASL mechanism, such as login. See docs/users/notifications.md."`
+	Mechanism string `yaml:"mechanism" default:"auto" help:"SASL mechanism. auto takes the first of these that the server offers: plain, login, scram-sha-256-plus, scram-sha-256, scram-sha-1-plus, scram-sha-1, cram-md5, ntlm. OAuth uses xoauth2."`
 	OAuth     OAuth  `yaml:"oauth"`
 }
 

@@ -11,7 +11,7 @@ import (
 
 // OIDC configures the OpenID Connect issuer whose JWTs are accepted in addition to tokens.
 type OIDC struct {
-	Issuer          string `yaml:"issuer" unset:"none" help:"URL of the OpenID Connect issuer whose JWTs are accepted, exactly as in their iss claim."`
+	Issuer          string `yaml:"issuer" unset:"none" help:"URL of the OpenID Connect issuer whose JWTs are accepted, exactly as in their iss claim. The machine must trust its certificate, or SSL_CERT_FILE name its CA."`
 	Audience        string `yaml:"audience" unset:"none" help:"Audience that JWTs must have: Perigee's client ID at the issuer. Required with access.oidc.issuer."`
 	ClientID        string `yaml:"client_id" unset:"none, the web interface accepts tokens only" help:"Client ID with which users of the web interface sign in at the issuer. Its ID tokens must have access.oidc.audience, so the two are usually the same."`
 	ClientSecret    string `yaml:"client_secret" secret:"true" unset:"none, a public client" help:"Secret of that client, the same on all schedulers. Set it in the file or the environment: other users of the machine can see flags."`

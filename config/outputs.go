@@ -13,7 +13,7 @@ import (
 // Outputs configures where files of ended tasks are uploaded to.
 type Outputs struct {
 	URL         string       `yaml:"url" unset:"none, jobs with outputs are rejected" help:"Where agents upload the outputs of tasks: s3://bucket or s3://bucket/prefix for S3 and compatible stores; https://host/path for an HTTP server that takes PUT. See docs/users/outputs.md."`
-	Credentials string       `yaml:"credentials" unset:"none" help:"File with the credentials for outputs.url: for S3 like ~/.aws/credentials, for an HTTP server with its headers, such as Authorization: Bearer …. The scheduler reloads it when it changes. Agents get no credentials for S3, but the headers."`
+	Credentials string       `yaml:"credentials" unset:"none" help:"File with the credentials for outputs.url: for S3 like ~/.aws/credentials, for an HTTP server with its headers, such as Authorization: Bearer …. The scheduler reloads it when it changes. Agents get presigned URLs for S3, but an HTTP server's headers as they are."`
 	AWSChain    bool         `yaml:"aws_chain" default:"false" help:"Whether S3 credentials come from the standard AWS sources instead of outputs.credentials: environment, web identity, shared files, container role, instance role."`
 	AWSProfile  string       `yaml:"aws_profile" unset:"AWS_PROFILE, or default" help:"Profile in the shared AWS files, for outputs.aws_chain. It overrides keys in the environment."`
 	Endpoint    string       `yaml:"endpoint" unset:"that of AWS in the region" help:"URL of the S3 service: https://minio.example.com:9000. Schedulers and agents must reach it."`

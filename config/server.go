@@ -63,14 +63,14 @@ type API struct {
 type TLS struct {
 	Cert string `yaml:"cert" unset:"none, the API serves plain HTTP" help:"Certificate of the HTTP API: a PEM file, with any intermediate certificates. The API then serves HTTPS only. The scheduler reloads certificate and key when the files change."`
 	Key  string `yaml:"key" unset:"none" help:"Private key of that certificate, a PEM file."`
-	CA   string `yaml:"ca" unset:"the system's" help:"CA certificates that schedulers trust when they connect to each other, a PEM file. They trust no others."`
+	CA   string `yaml:"ca" unset:"the system's" help:"CA certificates that schedulers and executors trust when they connect to schedulers, a PEM file. They trust no others."`
 }
 
 // Access configures authentication and authorization.
 type Access struct {
 	Mode     string `yaml:"mode" unset:"open on loopback; required elsewhere" help:"Who may use the API: token requires a token or a JWT of access.oidc; open lets everyone do everything. See docs/operators/access.md."`
 	Reads    string `yaml:"reads" default:"team" help:"Who may read when access.mode is token: team requires a role in the job's team and stage, authenticated a role in any team, open no credentials. The files and logs of tasks always require a role in the team and stage."`
-	Exec     bool   `yaml:"exec" default:"true" help:"Whether perigee exec may run commands inside of tasks. Set it to false on all schedulers to turn that off."`
+	Exec     bool   `yaml:"exec" default:"true" help:"Whether perigee exec may run commands inside of tasks. Set it to false on all schedulers to turn that off. Executors connect back to api.public_url over a WebSocket."`
 	Proxies  string `yaml:"proxies" unset:"none" help:"Reverse proxies whose X-Forwarded-For header is trusted, as addresses or networks separated by commas: 10.0.0.8, 10.1.0.0/16."`
 	Hosts    string `yaml:"hosts" unset:"none" help:"Further host names under which browsers reach the schedulers while access.mode is open, separated by commas: perigee.example.com. The name in api.public_url, host names of schedulers, addresses and names without a dot need not be listed."`
 	OIDC     OIDC   `yaml:"oidc"`
@@ -115,7 +115,7 @@ type Journal struct {
 // Mesos configures the Mesos cluster that runs the tasks.
 type Mesos struct {
 	Master          string       `yaml:"master" secret:"password" default:"127.0.0.1:5050" help:"Mesos masters, as host:port,host:port or zk://host:port,host:port/path. For a protected path in ZooKeeper, zk://user:password@…."`
-	Role            string       `yaml:"role" default:"perigee" help:"Mesos role whose resources Perigee uses."`
+	Role            string       `yaml:"role" default:"perigee" help:"Mesos role whose resources Perigee uses. Give it a role of its own: in a shared one, a large cluster needs frequent implicit reconciliations, which block the master."`
 	FrameworkName   string       `yaml:"framework_name" default:"perigee" help:"Name of the framework in the Mesos web UI."`
 	User            string       `yaml:"user" unset:"the scheduler's own user" help:"User that executors run as: root, so that each task can run as its job's user, or one user for all tasks. It must exist on every agent. Mesos does not let it change during a framework's lifetime."`
 	Principal       string       `yaml:"principal" unset:"none" help:"Principal for HTTP basic authentication with masters and agents. Mesos does not let it change during a framework's lifetime."`
@@ -130,7 +130,7 @@ type Mesos struct {
 
 // Executor configures the process that runs each task on its agent.
 type Executor struct {
-	URL         string    `yaml:"url" unset:"api.public_url followed by /v1/executor/perigee-executor" help:"URL from which agents download perigee-executor. Keep it stable: Mesos caches by URL."`
+	URL         string    `yaml:"url" unset:"api.public_url followed by /v1/executor/perigee-executor" help:"URL from which agents download perigee-executor. Keep it stable, because Mesos caches by URL. With several schedulers, use their load balancer, so that tasks start while one is down."`
 	Path        string    `yaml:"path" unset:"perigee-executor beside the perigee binary, or else that binary itself" help:"The perigee-executor binary that this scheduler serves to agents."`
 	CPUs        float64   `yaml:"cpus" default:"0.01" help:"CPUs for each task's executor, in addition to the task's own. Mesos requires at least 0.01."`
 	Memory      api.Bytes `yaml:"memory" default:"32MiB" help:"Memory for each task's executor, in addition to the task's own. Mesos requires at least 32MiB."`
@@ -270,7 +270,7 @@ type History struct {
 	URL        string       `yaml:"url" secret:"password" unset:"a SQLite file: beside the journal's directory, or /var/lib/perigee/history.db with a journal in ZooKeeper" help:"Where history is stored: sqlite:///file for a file of this scheduler alone; postgres://user:password@host/database for a database that all schedulers share; none to keep no history."`
 	Keep       api.Duration `yaml:"keep" default:"4320h" help:"How long history keeps finished tasks, runs and deploys."`
 	EventsKeep api.Duration `yaml:"events_keep" default:"2160h" help:"How long history keeps events, including the audit log."`
-	Size       api.Bytes    `yaml:"size" default:"20GiB" help:"Maximum size of the history. Beyond it, the oldest tasks, runs and events are deleted."`
+	Size       api.Bytes    `yaml:"size" default:"20GiB" help:"Maximum size of the history. Beyond it, the oldest tasks, runs and events are deleted. PostgreSQL's files are larger, because only the rows count."`
 }
 
 // NoHistory is the history.url that disables history.

@@ -11,7 +11,7 @@ import (
 // Signatures configures the verification of signatures on images and artifacts.
 type Signatures struct {
 	Keys     string `yaml:"keys" unset:"none, signatures are not checked" help:"Public keys of signers, from cosign and minisign, with the jobs that they sign for: JOBS=FILE, separated by commas. For example */prod/*=/etc/perigee/release.pub, shop/devel/*=/etc/perigee/shop-ci.pub. See docs/operators/signatures.md."`
-	Required string `yaml:"required" unset:"none, an unsigned job is deployed with a warning" help:"Jobs that may only run signed images and artifacts, as patterns separated by commas, such as */prod/*."`
+	Required string `yaml:"required" unset:"none, an unsigned job is deployed with a warning" help:"Jobs that may only run signed images and artifacts, as patterns separated by commas, such as */prod/*. A job that such a workflow runs must match too."`
 }
 
 // SignatureKey is a public key for the signatures of some jobs.
