@@ -32,14 +32,14 @@ func (a acls) allow(name string, principals any, field string, objects any) {
 	a[name] = []any{map[string]any{"principals": principals, field: objects}}
 }
 
-// documentedACLs returns the ACLs of masters and agents that allow the principal perigee what docs/operators/operations.md lists,
-// and no more.
+// documentedACLs returns the ACLs of masters and agents that allow the principal perigee what docs/reference/mesos.md
+// lists, and no more.
 func documentedACLs(t *testing.T) (masters, agents acls) {
 	t.Helper()
-	page, err := os.ReadFile("../docs/operators/operations.md")
+	page, err := os.ReadFile("../docs/reference/mesos.md")
 	require.NoError(t, err)
 	_, table, found := strings.Cut(string(page), "| ACL | On | Object | Without it |\n| --- | --- | --- | --- |\n")
-	require.True(t, found, "docs/operators/operations.md has no table of ACLs")
+	require.True(t, found, "docs/reference/mesos.md has no table of ACLs")
 	table, _, _ = strings.Cut(table, "\n\n")
 	masters, agents = acls{"permissive": false}, acls{"permissive": false}
 	objects := map[string]any{
