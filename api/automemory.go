@@ -11,13 +11,13 @@ import (
 
 // AutoMemory sizes the memory of a run from the usage of earlier runs.
 type AutoMemory struct {
-	// Name of the parameter whose value distinguishes runs with different needs, such as test; or several: suite,
-	// shard. By default the job's only parameter. With none, all runs are sized alike.
+	// Parameter that distinguishes runs with different needs, or several: `suite, shard`. With `none`, all runs are
+	// sized alike. By default it is the job's only parameter, or `none` if there are several.
 	By string `json:"by,omitempty" joined:", " mask:"none"`
-	// Headroom added to the usage of earlier runs, as a percentage of it; 25% by default.
+	// Headroom that is added to the usage of earlier runs; 25% by default.
 	Margin Portion `json:"margin,omitempty"`
 	Min    Bytes   `json:"min,omitempty"` // minimum memory of a run; 64MiB by default
-	// maximum memory of a run; 8GiB by default, or resources.memory if that is more
+	// Maximum memory of a run; 8GiB by default. A larger `resources.memory` raises the default.
 	Max Bytes `json:"max,omitempty"`
 }
 

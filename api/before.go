@@ -20,11 +20,13 @@ type Before struct {
 	Args    []string          `json:"args,omitempty" mask:"text"`
 	Env     map[string]string `json:"env,omitempty" mask:"value"` // variables that add to the job's, or replace them
 	Secrets map[string]Secret `json:"secrets,omitempty"`          // secrets that add to the job's, or replace them
-	// Names of the job's sidecars that run alongside it, such as a database proxy; none by default.
+	// Names of the job's sidecars that run beside it, such as a database proxy.
 	Sidecars  []string   `json:"sidecars,omitempty" mask:"none"`
 	Resources *Resources `json:"resources,omitempty"` // resources of the run; by default those of an instance
-	Timeout   Duration   `json:"timeout,omitempty"`   // how long an attempt may take; `update.deadline` by default
-	Retries   int        `json:"retries,omitempty"`   // how many failures are retried
+	// How long an attempt may take. By default it is `update.deadline`.
+	Timeout Duration `json:"timeout,omitempty"`
+	// How many failures are retried; 0 by default.
+	Retries int `json:"retries,omitempty"`
 }
 
 // BeforeRun is a deploy's run of `update.before`.

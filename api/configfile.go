@@ -16,16 +16,19 @@ import (
 
 // ConfigFile is a small file that is written before a task starts.
 type ConfigFile struct {
-	Content string `json:"content,omitempty" alone:"true" otherwise:"text,data" mask:"file"` // the file's text
+	// The file's text, in which a job file's variables are expanded. A file may have up to 96KiB.
+	Content string `json:"content,omitempty" alone:"true" otherwise:"text,data" mask:"file"`
 	// The file's bytes in base64, if they are not UTF-8 text.
 	Base64 string `json:"base64,omitempty" mask:"all"`
-	// Local file with the content, relative to the job file. It is read with the job file, so the API does not accept it.
+	// Local file to copy unchanged, relative to the job file or template. It is read with the job file, so the API does
+	// not accept it. In a Git repository, it must be below the repository's `directory`.
 	From string `json:"from,omitempty" otherwise:"source,src" mask:"none"`
-	Mode string `json:"mode,omitempty" mask:"none"` // permissions in octal; 644 by default
-	// Owner of the file in an image: a user or ID, perhaps with :group. By default it is the task's user.
+	// Permissions in octal. By default they are 644, or 755 if `from` is an executable file outside of a Git repository
+	// that schedulers follow.
+	Mode string `json:"mode,omitempty" mask:"none"`
+	// Owner of the file in an image: `USER` or `USER:GROUP`, as names or IDs. By default it is the task's user.
 	Owner string `json:"owner,omitempty" mask:"none"`
-	// Replace $(NAME) with the value of a variable in `env`, or of one that Perigee sets, such as $(PORT_HTTP).
-	// All other text is left as it is.
+	// Whether to fill in placeholders, such as `$(PORT_HTTP)`, for each task.
 	Template bool `json:"template,omitempty"`
 }
 

@@ -12,13 +12,15 @@ import (
 // Identity requests signed tokens that name the task. Each token has one audience, so that a service that receives it
 // cannot use it at another.
 type Identity struct {
-	// Audience of the token in the file that PERIGEE_IDENTITY_FILE names.
+	// Audience of the token in the file `$PERIGEE_IDENTITY_FILE`, which is `identity.jwt` in `$PERIGEE_SECRETS`.
 	Audience string `json:"audience,omitempty" otherwise:"aud" mask:"none"`
-	// Audiences of more tokens, by name. Each is in the file NAME.jwt, in the directory that PERIGEE_SECRETS names.
+	// Audiences of more tokens, by name. Each is in the file `$PERIGEE_SECRETS/NAME.jwt`.
 	Audiences map[string]string `json:"audiences,omitempty" mask:"none"`
-	// ARN of the IAM role that AWS's SDKs assume with a token for sts.amazonaws.com.
+	// ARN of the IAM role that AWS's SDKs assume. The task gets `AWS_ROLE_ARN`, `AWS_WEB_IDENTITY_TOKEN_FILE` and
+	// `AWS_ROLE_SESSION_NAME`. It cannot have `AWS_ACCESS_KEY_ID`, which SDKs would prefer.
 	AWSRole string `json:"aws_role,omitempty" otherwise:"role,role_arn" mask:"none"`
-	// Whether the task gets a token for Perigee's API, with the roles that were granted to its job.
+	// Whether the task gets a token for Perigee's API, with the roles that were granted to its job. It sets
+	// `PERIGEE_API`, `PERIGEE_TOKEN_FILE`, and with `api.tls.ca` also `PERIGEE_CA`.
 	API bool `json:"api,omitempty"`
 }
 

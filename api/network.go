@@ -34,7 +34,9 @@ const (
 type PortMapping struct {
 	// Port that the program listens on inside its container; by default the same as the agent's port.
 	Container int `json:"container,omitempty" otherwise:"target,container_port,containerport"`
-	// Fixed port of the agent, which must be among the ports that the agent offers; by default Perigee assigns one.
+	// Fixed port of the agent, which must be among the ports that the agent offers. By default, Perigee assigns one. A
+	// service keeps a fixed port during restarts and deploys, and in production during pauses. That outlasts a change
+	// of leader only with a persistent volume.
 	Host     int      `json:"host,omitempty" otherwise:"published,static,host_port,hostport"`
 	Protocol Protocol `json:"protocol,omitempty"` // which traffic is forwarded to the container; tcp by default
 }

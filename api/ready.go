@@ -6,13 +6,17 @@ import "time"
 // while that fails, the instance gets no traffic, and is not restarted.
 type Ready struct {
 	Successes int `json:"successes,omitempty"` // how many times in a row each check must succeed; 1 by default
-	// Minimum time that the instance must run; 0 with a check, 5s without.
+	// Minimum time that an instance runs before it is ready. By default it is 0s with a check, and 5s without.
 	After *Duration `json:"after,omitempty"`
 
-	HTTP    *HTTPCheck    `json:"http,omitempty"`    // check with an HTTP request
-	TCP     *TCPCheck     `json:"tcp,omitempty"`     // check by opening a TCP connection
-	GRPC    *GRPCCheck    `json:"grpc,omitempty"`    // check with gRPC's health protocol
-	Command *CommandCheck `json:"command,omitempty"` // check by running a command
+	// Checks with a GET request. `fail_at_once` does not apply.
+	HTTP *HTTPCheck `json:"http,omitempty"`
+	// Checks by opening a TCP connection.
+	TCP *TCPCheck `json:"tcp,omitempty"`
+	// Checks with gRPC's health protocol.
+	GRPC *GRPCCheck `json:"grpc,omitempty"`
+	// Checks with a command.
+	Command *CommandCheck `json:"command,omitempty"`
 	// Use the image's HEALTHCHECK, which also provides the defaults of `interval`, `timeout` and `failures`.
 	Image bool `json:"image,omitempty"`
 

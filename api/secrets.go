@@ -17,14 +17,16 @@ import (
 // Secret is a reference to a secret: where a task finds it, and where its value comes from. It never contains the
 // value.
 type Secret struct {
-	// Where the value comes from: NAME#FIELD for a secret that `perigee secret set` stored for the job's
-	// team, vault:PATH#FIELD for Vault, or file:PATH for a file on the agent.
+	// Where the value comes from: `NAME#FIELD` for a secret of the job's team in Perigee, `vault:PATH#FIELD` for Vault,
+	// or `file:PATH` for a file on the agent, which is read as the job's user when the task starts. In Vault,
+	// `PATH?version=3` reads a version of a KV secret, and other parameters make the request a write. References with
+	// the same path and parameters share one response.
 	From string `json:"from" alone:"true" mask:"none"`
-	// Whether the task gets a file instead of a variable. Its directory is in PERIGEE_SECRETS.
+	// Whether the task gets a file in the directory `$PERIGEE_SECRETS` instead of a variable.
 	File bool `json:"file,omitempty"`
-	// Permissions of the file; "0400" by default.
+	// Permissions of the file, in octal. By default they are 0400.
 	Mode string `json:"mode,omitempty" mask:"none"`
-	// Owner of the file in an image: a user or ID, perhaps with :group. By default it is the task's user.
+	// Owner of the file in an image: `USER` or `USER:GROUP`, as names or IDs. By default it is the task's user.
 	Owner string `json:"owner,omitempty" mask:"none"`
 	// What happens when a stored secret gets a new version; start by default.
 	OnChange SecretChange `json:"on_change,omitempty"`

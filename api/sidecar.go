@@ -9,24 +9,27 @@ import (
 
 // Sidecar is a process that runs alongside the main one, in the same sandbox and with the same ports.
 type Sidecar struct {
-	// name of the sidecar in states and logs: lower-case letters, digits and hyphens
+	// Name of the sidecar in states and logs: up to 32 lower-case letters, digits and inner hyphens.
 	Name string `json:"name" mask:"none"`
-	// Container image that only the sidecar runs in; by default it runs where the main process does.
+	// Container image that only the sidecar runs in, fresh at each start. It shares the sandbox, `volumes`, network and
+	// `env`. Its user is the job's `user`, or else the image's if the job has an image, too; a user other than the main
+	// process's cannot write to the sandbox. By default, the sidecar runs where the main process does.
 	Image string `json:"image,omitempty" mask:"none"`
-	// A line for /bin/sh. If it is missing, the default command of the sidecar's image runs.
+	// A line for `/bin/sh`. It is required unless the sidecar has `image` or `entrypoint`.
 	Command string   `json:"command" mask:"text"`
 	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args
 	// Like the job's entrypoint: a program and its first arguments, in place of `command`.
 	Entrypoint []string `json:"entrypoint,omitempty" mask:"text"`
 	// Resources in addition to those of the main process; by default it shares those.
 	Resources *Resources `json:"resources,omitempty"`
-	// How its health is checked. Later processes start only after the first success.
+	// The sidecar's health check. Later processes start after its first success, and the task fails without one by
+	// `startup`. After that, `failures` failed checks in a row count as a failure of the sidecar.
 	Health *Health `json:"health,omitempty"`
 	// what happens when it exits; restart by default
 	OnExit OnExit `json:"on_exit,omitempty" otherwise:"restart_policy"`
-	// How many consecutive failures are retried. By default all with `on_exit` restart, else none.
+	// How many consecutive failures are retried. By default, all are with `on_exit: restart`, and otherwise none.
 	Retries *int `json:"retries,omitempty"`
-	// Delay before it restarts.
+	// Backoff before it restarts. After a success, the delay is `min`.
 	Restart *Restart `json:"restart,omitempty"`
 }
 
@@ -37,18 +40,19 @@ type OnExit string
 const (
 	ExitRestarts OnExit = "restart" // it restarts, whatever its status was (the default)
 	ExitEnds     OnExit = "end"     // the task ends, too, as a failure
-	ExitLeaves   OnExit = "leave"   // nothing: the task continues without it
+	ExitLeaves   OnExit = "leave"   // the task continues without it
 	ExitNext     OnExit = "next"    // the next process starts; a failure ends the task
-	// nothing: the task ends when the main process has ended, too; a failure ends the task
+	// the task finishes once the main process has ended, too; a failure ends the task
 	ExitJoins OnExit = "join"
 )
 
 // Hook is a command that runs after the main process and the sidecars have ended, whatever the outcome.
 type Hook struct {
-	Name string `json:"name" mask:"none"` // name of the hook in states and logs: lower-case letters, digits and hyphens
+	// Name of the hook in states and logs: up to 32 lower-case letters, digits and inner hyphens.
+	Name string `json:"name" mask:"none"`
 	// Container image that only the hook runs in; by default it runs where the main process does.
 	Image string `json:"image,omitempty" mask:"none"`
-	// A line for /bin/sh. If it is missing, the default command of the hook's image runs.
+	// A line for `/bin/sh`. It is required unless the hook has `image` or `entrypoint`.
 	Command string   `json:"command" mask:"text"`
 	Args    []string `json:"args,omitempty" mask:"text"` // like the job's args
 	// Like the job's entrypoint: a program and its first arguments, in place of `command`.
@@ -57,11 +61,13 @@ type Hook struct {
 	Resources *Resources `json:"resources,omitempty"`
 	// how long it may take, with its retries, before it is killed; 1m by default
 	Timeout Duration `json:"timeout,omitempty"`
-	Retries int      `json:"retries,omitempty"` // how many failures are retried
+	// How many failures are retried; 0 by default.
+	Retries int `json:"retries,omitempty"`
 
-	// In a workflow, in place of the above: the job that it waits for.
-	Job      string   `json:"job,omitempty" mask:"none"`
-	Interval Interval `json:"interval,omitempty"` // which run of that job; same by default
+	// In a workflow, in place of all fields of a hook: the upstream job to wait for.
+	Job string `json:"job,omitempty" mask:"none"`
+	// Which runs of the upstream job to wait for.
+	Interval Interval `json:"interval,omitempty"`
 }
 
 // MainProcess is the name of the main process among those of a task.

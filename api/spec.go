@@ -15,198 +15,234 @@ const (
 // Spec is everything that defines a job. It never changes once it is deployed: a change
 // is a new deploy.
 type Spec struct {
-	Job  string `json:"job" mask:"none" restart:"yes"` // name of the job, as team/stage/name: payments/prod/checkout
-	Kind Kind   `json:"kind" restart:"yes"`            // when the job's tasks run
+	// Name of the job, as `team/stage/name`. Each part has up to 63 lower-case letters, digits and inner hyphens. A job
+	// file with `stages` omits the stage.
+	Job  string `json:"job" mask:"none" restart:"yes"`
+	Kind Kind   `json:"kind" restart:"yes"` // when the job's tasks run
 
-	// Container image that the task runs in, such as registry.example.com/shop/checkout:4f2a91c. Each deploy is pinned
-	// to the image that the tag resolved to.
+	// Container image that the task runs in, such as `registry.example.com/shop/checkout:1.4`. Each deploy pins the tag
+	// to a digest. The image's `USER`, `WORKDIR`, `ENV` and `STOPSIGNAL` apply.
 	Image string `json:"image,omitempty" otherwise:"docker,container" mask:"none" restart:"yes"`
-	// Containerizer that runs the image; by default each agent uses one that can run the job.
+	// Containerizer that runs the image. Without this, each agent uses the first of `images.containerizers` that can
+	// run the job, and Docker comes first for a bridge network unless that setting is changed.
 	Containerizer Containerizer `json:"containerizer,omitempty" restart:"yes"`
-	// Files that are fetched into the sandbox, in order, before anything runs.
+	// Files that are downloaded into the sandbox, in order, before anything runs.
 	Artifacts []Artifact `json:"artifacts,omitempty" otherwise:"packages,uris" restart:"yes"`
-	// Small files that are written after the artifacts, by path: relative to the sandbox, or absolute in an image.
+	// Small files that are written after the artifacts, by path: relative to the sandbox, or absolute in an image. They
+	// are part of the spec, and are stored unencrypted.
 	Files map[string]ConfigFile `json:"files,omitempty" otherwise:"configs" restart:"yes"`
-	// Commands that run in order before `command`; if one fails, the task fails.
+	// Commands that run in order before `command`, in every task. If one fails, the task fails.
 	Setup []string `json:"setup,omitempty" mask:"text" restart:"yes"`
-	// The main process: a line for /bin/sh, run with exec. If it is empty or missing, an image's own command runs. In
-	// requests and job files, a list stands for `entrypoint`.
+	// The main process: a line for `/bin/sh`. It is required unless the job has `image` or `entrypoint`, and replaces
+	// the image's `ENTRYPOINT` and `CMD`. In requests and job files, a list stands for `entrypoint`.
 	Command string `json:"command" otherwise:"cmd,cmdline,run" mask:"text" restart:"yes"`
 	// The main process without a shell: a program and its first arguments, expanded like `args`. It replaces the
-	// image's ENTRYPOINT and CMD.
+	// image's `ENTRYPOINT` and `CMD`.
 	Entrypoint []string `json:"entrypoint,omitempty" mask:"text" restart:"yes"`
-	// Arguments for the entrypoint, in place of the image's CMD. $(NAME) stands for the value of an
-	// environment variable, and $$ for $.
+	// Arguments for `entrypoint`, or for the image's in place of its `CMD`. `$(NAME)` stands for the value of an
+	// environment variable, and `$$` for `$`. An argument `$(NAME...)` becomes one argument for each word of the value.
 	Args []string `json:"args,omitempty" mask:"text" restart:"yes"`
 	// Working directory: absolute, or relative to the sandbox. By default it is the image's, or the sandbox. The word
-	// image stands for the image's WORKDIR, or / if it has none.
+	// `image` stands for the image's `WORKDIR`, or `/` if it has none.
 	Workdir string `json:"workdir,omitempty" otherwise:"working_dir,cwd" mask:"none" restart:"yes"`
 	// Whether PID 1 in the image is an init that forwards signals and reaps zombies, as with `docker run --init`.
 	Init bool `json:"init,omitempty" restart:"yes"`
-	// User that the task runs as; by default the one that the scheduler is configured with, or that of the
-	// image. In an image it is one of the image's users, or an ID, perhaps with a group: app:app.
+	// User that the task runs as. By default it is the image's user, or else the scheduler's default. In an image, it
+	// is one of the image's users or an ID, optionally with a group: `app:app`.
 	User string `json:"user,omitempty" mask:"none" restart:"yes"`
-	// Environment variables of the task, in addition to those that Perigee sets.
+	// Environment variables. Names may have `.` and `-`, but a shell may drop those. `PORT_…`, `PARAM_…`, `PERIGEE_…`
+	// and `MESOS_SANDBOX` are reserved.
 	Env map[string]string `json:"env,omitempty" otherwise:"vars" mask:"value" restart:"yes"`
-	// Environment variables that are filled in for each task, like files with `template`: {PORT0: $(PORT_HTTP)}. They
-	// may replace PORT and PORT_<NAME>.
+	// Environment variables with placeholders, which are filled in for each task: `{PORT0: $(PORT_HTTP)}`. They need no
+	// shell, and may replace `PORT` and `PORT_…`.
 	EnvTemplates map[string]string `json:"env_templates,omitempty" mask:"value" restart:"yes"`
-	// Passwords, keys and other secrets, by the name of the variable or file in which the task finds them. The job
-	// names the source of each value, and never contains it.
+	// References to secrets, by the name of the environment variable or file that receives the value.
 	Secrets map[string]Secret `json:"secrets,omitempty" restart:"yes"`
 	// Short-lived tokens that prove to clouds, Vault and Perigee's API which job the task belongs to.
 	Identity *Identity `json:"identity,omitempty" otherwise:"service_account,iam_role" restart:"yes"`
-	// Directories of the agent, and scratch space, for a task in an image.
+	// Persistent volumes. With an image, also directories of the agent and scratch space. Persistent volumes rule out
+	// `per_agent`, blue-green deploys, `update.surge`, `auto_memory` and overlapping runs.
 	Volumes   []Volume  `json:"volumes,omitempty" otherwise:"mounts" restart:"yes"`
 	Resources Resources `json:"resources" restart:"yes"` // resources of one task, not counting its executor
-	// How much memory a run gets, based on the usage of earlier runs. With resources.memory: auto, the whole section is
-	// optional; an amount there applies to runs without predecessors.
+	// Sizes the memory of each run from the peak usage of the last six like it, ignoring one high outlier unless that
+	// is the latest. `resources.memory: auto` turns this on with 1GiB for the first run; with this section, an amount
+	// there applies to the first run.
 	AutoMemory *AutoMemory `json:"auto_memory,omitempty" restart:"yes"`
-	// Names of ports. Each gets a port of the agent, which the task finds in PORT_<NAME>. In requests and job files, a
-	// map such as {http: 80} sets both the names and `port_mappings`.
+	// Names of ports, in lower case. Each gets a free port of the agent: the task finds the port `http` in
+	// `$PORT_HTTP`. In requests and job files, a map such as `{http: 80, dns: 53/udp}` also sets `port_mappings`.
 	Ports []string `json:"ports,omitempty" mask:"none" restart:"yes"`
 	// Container ports, fixed ports of the agent, and protocols, by the names in `ports`.
 	PortMappings map[string]PortMapping `json:"port_mappings,omitempty" restart:"yes"`
-	// Network of the task's processes; by default bridge if there is a container port, and else host.
+	// Network of the task's processes. By default it is `bridge` if there is a container port, and otherwise `host`.
 	Network Network `json:"network,omitempty" otherwise:"network_mode,net" restart:"yes"`
 	// Host name in the image; by default the container's in a bridge network, and else the agent's.
 	Hostname string `json:"hostname,omitempty" mask:"none" restart:"yes"`
 	DNS      *DNS   `json:"dns,omitempty" restart:"yes"` // name resolution in the image
 	// IP addresses that are added to the image's /etc/hosts, by host name.
 	ExtraHosts map[string]string `json:"extra_hosts,omitempty" otherwise:"add_host" mask:"none" restart:"yes"`
-	// Whether the image's files are read-only. The sandbox, /tmp and volumes stay writable.
+	// Whether the image's files are read-only. The sandbox, `/tmp`, `/dev/shm`, `volumes` and the image's `VOLUME`
+	// paths stay writable.
 	ReadOnlyRoot bool `json:"read_only_root,omitempty" otherwise:"read_only,readonly_rootfs" restart:"yes"`
-	// Size of /dev/shm in an image. Its files count toward resources.memory.
+	// Size of `/dev/shm` in an image. Its files, including secret files, count toward `resources.memory`.
 	ShmSize Bytes `json:"shm_size,omitempty" restart:"yes"`
-	// Resource limits of the task's processes, by name: {nofile: 65536}.
+	// Resource limits of the task's processes, such as `{nofile: 65536}`. The names are `as`, `core`, `cpu`, `data`,
+	// `fsize`, `locks`, `memlock`, `msgqueue`, `nofile`, `nproc`, `sigpending` and `stack`. `nproc` counts all
+	// processes of the user on the agent, and `core` does not apply to a job with secrets.
 	Ulimits map[string]Ulimit `json:"ulimits,omitempty" otherwise:"rlimits" restart:"yes"`
-	// Additional Linux capabilities of root in an image, such as NET_RAW. An operator must allow those that are not
-	// among the defaults.
+	// Additional Linux capabilities of root in an image, such as `NET_RAW`. Those beyond the default set must be
+	// allowed in `images.privileges`.
 	Capabilities []string `json:"capabilities,omitempty" otherwise:"cap_add" mask:"none" restart:"yes"`
-	// Default capabilities that a task in an image does not get, or ALL. Those in `capabilities` are kept.
+	// Default capabilities that a task in an image does not get, or `ALL`. Those in `capabilities` are kept.
 	DropCapabilities []string `json:"drop_capabilities,omitempty" otherwise:"cap_drop" mask:"none" restart:"yes"`
-	// Devices of the agent for a task in an image, such as /dev/fuse. An operator must allow them.
+	// Devices of the agent for a task in an image, such as `/dev/fuse`. They need Docker, and must be allowed in
+	// `images.privileges`.
 	Devices []string `json:"devices,omitempty" mask:"none" restart:"yes"`
-	// Whether the container has all capabilities and devices. An operator must allow it.
+	// Whether the container has all capabilities and devices, and no seccomp filter. This needs Docker, and must be
+	// allowed in `images.privileges`.
 	Privileged bool `json:"privileged,omitempty" restart:"yes"`
-	// Processes that run alongside the main one. They start before it, in order, and stop after it.
+	// Processes that run beside the main one, with the same sandbox and ports. They start before it, in order, and stop
+	// after it, in reverse order.
 	Sidecars []Sidecar `json:"sidecars,omitempty" otherwise:"processes,init_containers" restart:"yes"`
-	// Commands that run in order when the main process has ended, whatever its outcome. For a workflow, the jobs that
-	// it waits for.
+	// Hooks: commands that run in order when the main process has ended, whatever its outcome. At the top level of a
+	// workflow, the upstream jobs that it waits for.
 	After []Hook `json:"after,omitempty" otherwise:"hooks,finally,post" restart:"yes"`
 
-	// how many instances a service keeps running; 1 by default
+	// How many instances to keep running; 1 by default. `perigee scale` changes this without a deploy.
 	Instances *int `json:"instances,omitempty" otherwise:"replicas,count" restart:"no"`
-	// Whether a service has one instance on each agent that meets its constraints, in place of `instances`.
+	// Whether the service has one instance on each agent that meets its `constraints` and can run its image. This rules
+	// out `instances`, the other placement fields, `availability`, `unreachable.never` and blue-green deploys. Old
+	// tasks stop before new ones start, unless `update.surge` is set.
 	PerAgent bool `json:"per_agent,omitempty" otherwise:"daemon,daemonset,global,system" restart:"yes"`
-	// Priority from -1000 to 1000; higher is placed first; 0 by default.
+	// Tasks with a higher priority are placed first, and get the slots of a pool first; 0 by default.
 	Priority int `json:"priority,omitempty" restart:"yes"`
-	// how the task's health is checked, for as long as it runs
+	// The health check, which fails a task that does not pass it. Give exactly one of `http`, `tcp`, `grpc`, `command`
+	// and `image`.
 	Health *Health `json:"health,omitempty" otherwise:"check,checks,livenessprobe" restart:"yes"`
-	// when an instance gets traffic
+	// When an instance gets traffic. One of `http`, `tcp`, `grpc`, `command` and `image` adds a readiness check: while
+	// that fails, the instance gets no traffic, but is not restarted.
 	Ready *Ready `json:"ready,omitempty" otherwise:"readiness,readinessprobe" restart:"yes"`
-	// Delay before a failed instance restarts.
-	Restart  *Restart  `json:"restart,omitempty" restart:"yes"`
-	Stop     *Stop     `json:"stop,omitempty" restart:"yes"`    // how a task is stopped
+	// Backoff before a failed instance restarts or a failed run is retried. If a cron job, batch job or workflow task
+	// sets it, each retry waits, however long the attempt took.
+	Restart *Restart `json:"restart,omitempty" restart:"yes"`
+	// How a task is stopped. It leaves the endpoints, gets the `http` request and the signal after `drain`, and is
+	// killed after `grace`.
+	Stop     *Stop     `json:"stop,omitempty" restart:"yes"`
 	Update   *Update   `json:"update,omitempty" restart:"no"`   // how a deploy replaces a service's instances
 	Announce *Announce `json:"announce,omitempty" restart:"no"` // where ready instances of a service are announced
 	Balancer *Balancer `json:"balancer,omitempty" restart:"no"` // load balancer that instances are registered with
 	Metrics  *Metrics  `json:"metrics,omitempty" restart:"no"`  // where tasks serve metrics
-	// How many instances of a service keep serving when agents are drained, when instances are
-	// moved, and during deploys.
+	// How many instances keep serving when agents are drained, when instances are moved, and during deploys. By
+	// default, all but `update.max_unavailable` do.
 	Availability *Availability `json:"availability,omitempty" restart:"no"`
 	Logs         *Logs         `json:"logs,omitempty" restart:"yes"` // how much output is kept
-	// Files that are uploaded when a task has ended, successful or not, as paths or patterns in the sandbox:
-	// junit.xml, shots/**, videos/*.mp4.
+	// Files that are uploaded when a task has ended, successful or not, as paths or glob patterns in the sandbox. A
+	// directory stands for all files below it. Patterns may have `*`, `?`, `**`, `[a-z]`, `[!a-z]` and `{a,b}`, and `\`
+	// escapes a character. A leading `!` excludes files, and the last entry that matches decides. Unchanged artifacts
+	// are never uploaded, and `tmp` only if a pattern begins with it. Symbolic links are followed only to files in the
+	// sandbox.
 	Outputs []string `json:"outputs,omitempty" otherwise:"results,collect" mask:"none" restart:"yes"`
 
-	// Conditions on the attributes of agents, all of which must hold, such as rack=r1.
+	// Conditions on an agent's attributes and its `host`, such as `rack = r1`. An agent must meet all of them.
 	Constraints []string `json:"constraints,omitempty" mask:"none" restart:"yes"`
-	// Conditions on agents, written like constraints. Agents that meet more of them are preferred; earlier conditions
-	// break ties.
+	// Soft constraints. Agents that meet more of them are preferred, and earlier ones break ties. `spread` takes
+	// precedence, and running tasks do not move.
 	Prefer []string `json:"prefer,omitempty" mask:"none" restart:"yes"`
-	// How many tasks of the job may run per value of an attribute: {host: 1, rack: 2}.
+	// Maximum number of the job's tasks for each value of an attribute: `{host: 1, rack: 2}`.
 	Limits map[string]int `json:"limits,omitempty" restart:"yes"`
-	// Attributes of agents across whose values instances are spread evenly: rack; or several,
-	// of which the first matters most: region, rack.
+	// Attribute over whose values instances are spread evenly, or up to four, the most important first: `region, rack,
+	// host`. Agents without the attribute get no tasks of the job.
 	Spread string `json:"spread,omitempty" joined:", " mask:"none" restart:"yes"`
-	// Conditions on agents, each with the minimum number of a service's instances that run where it holds: {"spot !=
-	// true": 70%}.
+	// Maps a constraint to the minimum number or percentage of instances on agents that meet it: `{"spot != true":
+	// 70%}`. If those agents are full, instances wait. If too few are left there, others move one at a time.
 	MinShare map[string]Portion `json:"min_share,omitempty" restart:"yes"`
-	// Jobs that this one runs near, by name: only where one of their tasks has the same value of an
-	// attribute of agents: {web/prod/cache: host}. A name may be a pattern: web/prod/*.
+	// Affinity: maps jobs to an agent attribute, as in `{web/prod/cache: host}`. Tasks start only where it has the same
+	// value as for a task of that job, so they wait until there is one. Names may have `*`, or be the job's own. Adding
+	// an entry requires the viewer role for the jobs that it can match.
 	Near map[string]string `json:"near,omitempty" mask:"none" restart:"yes"`
-	// Jobs that this one runs apart from, by name: never where one of their tasks has the same value of an attribute of
-	// agents: {batch/prod/crunch: rack}. Their tasks avoid this job's tasks too.
+	// Anti-affinity: like `near`, but tasks never start there. The other job's tasks also avoid this job's, so adding
+	// an entry requires the deployer role for the jobs that it can match.
 	Apart map[string]string `json:"apart,omitempty" mask:"none" restart:"yes"`
 	// what happens to tasks whose agent is unreachable
 	Unreachable *Unreachable `json:"unreachable,omitempty" restart:"yes"`
 
 	// Tasks of a workflow, by name.
 	Tasks map[string]*WorkflowTask `json:"tasks,omitempty" otherwise:"steps,dag,operators" restart:"yes"`
-	// Jobs of other teams whose workflows may wait for this one, such as growth/prod/*. Those of its own team always
-	// may.
+	// Jobs of other teams whose workflows may wait for this one, such as `growth/prod/*`. A workflow of the same team
+	// needs no entry if its deployer may view this job.
 	Dependents []string  `json:"dependents,omitempty" mask:"none" restart:"yes"`
 	Schedule   *Schedule `json:"schedule,omitempty" restart:"yes"` // when a cron job or workflow runs
-	// parameters of the runs of a batch or cron job or workflow, by name
+	// Parameters of a run, by name. The task gets `dry-run` as `$PARAM_DRY_RUN`.
 	Parameters map[string]Parameter `json:"parameters,omitempty" restart:"yes"`
-	// how many failures of a run are retried
+	// How many failures of a run are retried; 0 by default. Failures that the cluster causes do not count.
 	Retries int `json:"retries,omitempty" restart:"yes"`
-	// How long an attempt of a run may take, including the time to fetch artifacts, before it
-	// fails; unlimited by default.
+	// How long an attempt may take before it fails, including its downloads, but not its hooks. In a workflow, it
+	// limits the whole run. Unlimited by default.
 	Timeout Duration `json:"timeout,omitempty" restart:"yes"`
-	// How many runs of a batch job may be launched at a time; the others wait. Unlimited by default.
+	// How many runs may be launched at a time. The others wait, preempt nothing, and do not count as demand in `perigee
+	// queue`. The newest deploy's limit applies to all runs, but stops none. Unlimited by default.
 	MaxRunning int `json:"max_running,omitempty" restart:"yes"`
-	// Whether each run of a cron or batch job has a container of its own.
+	// Whether a run may reuse the container of an earlier run of the same deploy, which makes it start sooner.
 	Isolation Isolation `json:"isolation,omitempty" restart:"yes"`
 
 	// names or addresses of the people to contact about the job
 	Owners []string `json:"owners,omitempty" mask:"none" restart:"no"`
-	// your own labels, which Perigee does not interpret
+	// Your own labels. Searches and service discovery select jobs by them. Those that the importers write have an
+	// effect: `marathon.id`, for example, publishes a service in Marathon's API, and so routes traffic to it.
 	Labels map[string]string `json:"labels,omitempty" mask:"none" restart:"yes"`
 }
 
 // Artifact is a file that a task needs.
 type Artifact struct {
-	// Where the file is: http://, https:// or file:// with an absolute path on the agent.
+	// Where the file is: `http://`, `https://`, or `file://` with an absolute path on the agent. In a job file,
+	// `file://./` and `file://../` are relative to that file, and so work only if the agent is the same machine.
 	URI string `json:"uri" mask:"url"`
-	// Checksum of the file, 64 hexadecimal digits. Nothing runs unless it matches. Required
-	// except for file://.
+	// SHA-256 of the file, as `sha256sum` prints it. Nothing runs unless it matches. It is required except for
+	// `file://`.
 	SHA256 string `json:"sha256,omitempty" mask:"none"`
-	// URL of the file's signature, by minisign or cosign; by default `uri` with .minisig, .sigstore.json or
-	// .sig.
+	// URL of the file's signature, by minisign or cosign, if the schedulers verify signatures. By default it is `uri`
+	// with `.minisig`, `.sigstore.json` or `.sig`.
 	Signature string `json:"signature,omitempty" mask:"url"`
 	// Name of the file in the sandbox; by default the last segment of `uri`.
 	Name string `json:"name,omitempty" mask:"none"`
-	// Unpack the archive; by default true for .tar.gz, .tgz, .tar and .zip.
+	// Whether to unpack the file. By default, `.tar.gz`, `.tgz`, `.tar` and `.zip` files are unpacked.
 	Unpack *bool `json:"unpack,omitempty"`
-	// Make the file executable; by default true unless it is unpacked.
+	// Whether to make the file executable. By default it is, unless it is unpacked.
 	Executable *bool `json:"executable,omitempty"`
 }
 
 // Resources are amounts of CPU, memory and disk.
 type Resources struct {
-	CPUs   float64 `json:"cpus"`                   // CPU cores; 0.5 is half of one
-	Memory Bytes   `json:"memory" otherwise:"ram"` // memory; a task that uses more is killed
-	Disk   Bytes   `json:"disk,omitempty"`         // disk space of the sandbox
-	GPUs   int     `json:"gpus,omitempty"`         // whole GPUs
+	// CPU cores, in steps of 0.001.
+	CPUs float64 `json:"cpus"`
+	// Memory. A task that uses more is killed. For runs, `auto` turns on `auto_memory`.
+	Memory Bytes `json:"memory" otherwise:"ram"`
+	Disk   Bytes `json:"disk,omitempty"` // disk space of the sandbox
+	// Whole GPUs. The scheduler needs `mesos.gpus`. Tasks without GPUs go to GPU agents only if no other agent has
+	// capacity.
+	GPUs int `json:"gpus,omitempty"`
 }
 
 // Health is how a task is checked, for as long as it runs. Exactly one of `http`, `tcp`, `grpc`,
 // `command` and `image` is given.
 type Health struct {
-	HTTP    *HTTPCheck    `json:"http,omitempty"`    // check with an HTTP request
-	TCP     *TCPCheck     `json:"tcp,omitempty"`     // check by opening a TCP connection
-	GRPC    *GRPCCheck    `json:"grpc,omitempty"`    // check with gRPC's health protocol
-	Command *CommandCheck `json:"command,omitempty"` // check by running a command
-	// Use the image's HEALTHCHECK, which also provides the defaults of the other fields.
+	// Checks with a GET request, which passes with a status of 200 to 399.
+	HTTP *HTTPCheck `json:"http,omitempty"`
+	// Checks by opening a TCP connection.
+	TCP *TCPCheck `json:"tcp,omitempty"`
+	// Checks with `grpc.health.v1.Health/Check`, which passes with `SERVING`.
+	GRPC *GRPCCheck `json:"grpc,omitempty"`
+	// Checks with a command, which runs as the task's user, and passes with exit status 0. A string stands for
+	// `command`, and a list for `args`.
+	Command *CommandCheck `json:"command,omitempty"`
+	// Whether to use the image's `HEALTHCHECK`, whose timing replaces the defaults. `startup` is then its start period
+	// plus `failures` × (`interval` + `timeout`).
 	Image bool `json:"image,omitempty"`
 
 	// Pause between the end of one check and the start of the next; 5s by default.
 	Interval Duration `json:"interval,omitempty"`
 	Timeout  Duration `json:"timeout,omitempty"` // how long one check may take; 5s by default
-	// How long a task may fail checks after its start, until the first success; 60s by
-	// default. A task without a success by then has failed.
+	// How long checks may fail after the task starts; 1m by default. The first success ends this period, and the task
+	// fails without one.
 	Startup Duration `json:"startup,omitempty"`
 	// How many failures in a row end the task after startup; 3 by default.
 	Failures int `json:"failures,omitempty"`
@@ -214,12 +250,13 @@ type Health struct {
 
 // HTTPCheck is a GET request, which succeeds with a status of 200 to 399.
 type HTTPCheck struct {
-	Port string `json:"port" mask:"none"`           // name of one of the spec's ports, or a port number
+	// One of `ports`, or a number. A number is neither published nor reserved, and in the host's network it implies
+	// `limits: {host: 1}`.
+	Port string `json:"port" mask:"none"`
 	Path string `json:"path,omitempty" mask:"text"` // path of the request; /healthz by default
-	// Scheme of the request; http by default. With https certificates are not verified,
-	// since the request goes to the task's own host.
+	// `http` or `https`; http by default. Certificates are not verified.
 	Scheme string `json:"scheme,omitempty" mask:"none"`
-	// Headers of the request, such as Host.
+	// Headers of the request. With HTTPS, `Host` is also the TLS server name.
 	Headers map[string]string `json:"headers,omitempty" mask:"value"`
 	// HTTP statuses that end the task immediately, even during startup
 	FailAtOnce []int `json:"fail_at_once,omitempty"`
@@ -250,18 +287,22 @@ type Restart struct {
 	// Delay after the first failure; 1s by default. It doubles with each further one.
 	Min Duration `json:"min,omitempty"`
 	Max Duration `json:"max,omitempty"` // maximum delay; 5m by default
-	// How long a task must run for the delay to start over at `min`; 5m by default, and for runs never.
+	// After a task has run for this long, the delay starts over at `min`. By default it is 5m for services, and never
+	// for runs.
 	Reset Duration `json:"reset,omitempty"`
 }
 
 // Stop is how a task is stopped. The task leaves the endpoints. After `drain` it gets the
 // request of `http` and SIGTERM, and after `grace` SIGKILL.
 type Stop struct {
-	// Time between leaving the endpoints and the first signal; 0 by default.
-	Drain Duration  `json:"drain,omitempty"`
-	HTTP  *HTTPCall `json:"http,omitempty"`  // shutdown request to the task, before SIGTERM
-	Grace *Duration `json:"grace,omitempty"` // time between SIGTERM and SIGKILL; 10s by default
-	// Signal that the main process gets in place of SIGTERM; by default the image's STOPSIGNAL.
+	// Time between leaving the endpoints and the first signal, for clients to notice; 0s by default.
+	Drain Duration `json:"drain,omitempty"`
+	// A POST request that the task gets before the signal. It may take 5s.
+	HTTP *HTTPCall `json:"http,omitempty"`
+	// Time between the signal and SIGKILL; 10s by default.
+	Grace *Duration `json:"grace,omitempty"`
+	// Signal for the main process: SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGPWR or SIGKILL. By
+	// default it is the image's `STOPSIGNAL`, or else SIGTERM.
 	Signal string `json:"signal,omitempty" mask:"none"`
 }
 
@@ -274,8 +315,8 @@ type HTTPCall struct {
 // Availability is how many instances of a service keep serving during planned disruptions. Instances that are
 // unavailable for another reason, such as a crash, count as well.
 type Availability struct {
-	// How many instances keep serving: a number or percentage; by default all but
-	// `update.max_unavailable`.
+	// How many instances keep serving: a number or percentage. Instances that are down for other reasons count as
+	// unavailable.
 	Min Portion `json:"min"`
 }
 
@@ -283,7 +324,7 @@ type Availability struct {
 // to `size`.
 type Logs struct {
 	Size Bytes `json:"size,omitempty"` // size at which a file is rotated; 16MiB by default
-	// How many files are kept, including the current one; 4 by default.
+	// How many files of each stream are kept, including the current one; 4 by default.
 	Keep int `json:"keep,omitempty"`
 }
 
@@ -329,22 +370,25 @@ const (
 
 // Schedule is when a cron job runs.
 type Schedule struct {
-	// five fields of cron, or a name such as @daily
+	// Minute, hour, day of month, month and day of week; or `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly` or
+	// `@every 10m`. `L` is the last day of the month.
 	Cron string `json:"cron" mask:"none"`
-	// IANA time zone, such as Europe/Berlin; UTC by default
+	// IANA time zone, such as Europe/Berlin; UTC by default. A time that a daylight-saving change skips or repeats runs
+	// exactly once.
 	Zone string `json:"zone,omitempty" otherwise:"timezone,tz" mask:"none"`
-	// What happens when a run is due while another is in progress; forbid by default.
+	// What happens when a run is due while another is active; forbid by default. For workflows, the default is `queue`.
 	Overlap Overlap `json:"overlap,omitempty"`
-	// What happens to runs that were due while no scheduler was running; skip by default.
+	// What happens to runs that were due while there was no leader, or while a workflow was paused; skip by default.
 	Missed Missed `json:"missed,omitempty"`
 	// How late a run may be started before it counts as missed; 1m by default.
 	Deadline Duration `json:"deadline,omitempty"`
-	// How many runs may be in progress with `overlap` allow, or wait with queue; 10 by
-	// default.
-	MaxRuns   int `json:"max_runs,omitempty"`
-	MaxMissed int `json:"max_missed,omitempty"` // how many runs `missed` all catches up on; 10 by default
-	// How soon after it was due a run must have succeeded. Otherwise, there is an event
-	// `run.late`, on which notifications are sent. No limit by default.
+	// How many runs may be active with `overlap: allow`, or wait with `queue`; 10 by default. For workflows, the
+	// default is 100.
+	MaxRuns int `json:"max_runs,omitempty"`
+	// How many runs `missed: all` catches up on; 10 by default.
+	MaxMissed int `json:"max_missed,omitempty"`
+	// How soon after it was due a run must have succeeded. Otherwise, the event `run.late` triggers notifications. One
+	// event covers all runs until the next success.
 	SucceedWithin Duration `json:"succeed_within,omitempty"`
 }
 
@@ -363,8 +407,9 @@ const (
 // capitals, "-" as "_", after PARAM_.
 type Parameter struct {
 	Type ParameterType `json:"type,omitempty"` // type of the value; string by default
-	// Value of runs that give none; without a default the parameter is required.
-	Default     *string  `json:"default,omitempty" mask:"value"`
-	Values      []string `json:"values,omitempty" mask:"value"`     // values that are allowed; absent allows any
+	// Value for runs that give none. Without it, every run must give a value, so a job with a schedule needs it.
+	Default *string `json:"default,omitempty" mask:"value"`
+	// Allowed values. Without this list, any value is allowed.
+	Values      []string `json:"values,omitempty" mask:"value"`
 	Description string   `json:"description,omitempty" mask:"none"` // description for people
 }

@@ -33,10 +33,11 @@ const (
 // Update is how a deploy replaces a service's instances, beginning with instance 0.
 type Update struct {
 	Strategy Strategy `json:"strategy,omitempty"` // how instances are moved to the new spec; rolling by default
-	// How many instances move at a time: a number or percentage, or a list of which the last
-	// repeats. [1, 25%] by default.
+	// How many instances move at a time: a number or percentage, or a list of which the last repeats. By default it is
+	// `[1, 25%]`. In a canary deploy, it applies after the steps, and is 100% by default.
 	Batch Portions `json:"batch,omitempty"`
-	// Stop an instance's old task before its new one starts, not after.
+	// Whether an instance's old task stops before its new one starts. A ready task stops first only if the job can
+	// spare it and its replacement could start.
 	StopFirst bool `json:"stop_first,omitempty"`
 	// How many tasks may run in addition to the number of instances while new ones start; a
 	// whole batch by default.
@@ -48,8 +49,8 @@ type Update struct {
 	Steps          []Step  `json:"steps,omitempty"` // steps of a canary deploy
 	// How long a blue-green deploy keeps the old set for an instant rollback; 5m by default.
 	Keep *Duration `json:"keep,omitempty"`
-	// How long a step may take without another instance becoming ready before the deploy
-	// fails; 10m by default.
+	// The deploy fails if no further instance becomes ready for this long; 10m by default. The clock stops while the
+	// job is paused.
 	Deadline Duration `json:"deadline,omitempty"`
 	// How often one instance may fail; 2 by default. Failures caused by the cluster do not
 	// count.
@@ -58,9 +59,12 @@ type Update struct {
 	// default.
 	Failures  Portion   `json:"failures,omitempty"`
 	OnFailure OnFailure `json:"on_failure,omitempty"` // what happens to a deploy that fails; rollback by default
-	// How often a user or program must confirm that the deploy may continue.
+	// The deploy pauses unless `perigee pulse` or the API confirms at least this often that it may continue.
 	Pulse Duration `json:"pulse,omitempty"`
-	// A command that runs once before any instance is touched. If it fails, the deploy fails.
+	// A command that runs once before a deploy touches any instance, as a run of the batch job `JOB--before`. It gets
+	// the new spec's image, artifacts, files, `setup`, environment and secrets, but no persistent volumes or fixed
+	// ports. It needs capacity and quota beside the instances, and must start within `deadline`. If it fails, so does
+	// the deploy, whatever `on_failure` is. Rollbacks, restarts, scaling and new versions of secrets do not repeat it.
 	Before *Before `json:"before,omitempty" otherwise:"pre_deploy,release_command,migrate"`
 }
 
@@ -70,7 +74,7 @@ type Step struct {
 	// Name of the step, for people; "step 1", "step 2", … by default.
 	Name      string  `json:"name,omitempty" mask:"none"`
 	Instances Portion `json:"instances"` // how many instances have moved when the step is complete
-	// How long they must serve without interruption before the deploy continues.
+	// How long these instances must serve without interruption before the deploy continues.
 	Bake   Duration `json:"bake,omitempty"`
 	Checks *Checks  `json:"checks,omitempty"` // conditions during and after the bake
 	Manual bool     `json:"manual,omitempty"` // wait after the step until a user promotes the deploy
@@ -90,9 +94,9 @@ type Checks struct {
 // responds 200 with a GateAnswer.
 type Gate struct {
 	URL string `json:"url" mask:"url"` // URL that the request is POSTed to
-	// Pause between requests while the decision is wait, or there is no response; 10s by default.
+	// Pause between requests while the decision is `wait`, or there is no valid response; 10s by default.
 	Interval Duration `json:"interval,omitempty"`
-	// How long to wait for the decision go before the deploy fails; 10m by default.
+	// How long to wait for the decision `go` before the deploy fails; 10m by default.
 	Deadline Duration `json:"deadline,omitempty"`
 }
 

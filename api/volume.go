@@ -11,17 +11,19 @@ import (
 
 // Volume is a directory that a task gets: a persistent volume, a directory of its agent, or scratch space.
 type Volume struct {
-	// Name of a persistent volume, such as data. Each instance has its own, which outlives its tasks and the job.
+	// Name of a persistent volume. Each instance has its own, which outlives its tasks and the job. The path of the
+	// volume `data` is in `$PERIGEE_VOLUME_DATA`. If a deploy changes the task's user, all files get the new owner.
 	Name string `json:"name,omitempty" mask:"none"`
-	// Path at which the task finds the directory, such as /models. Without an image, it is relative to the sandbox.
+	// Mount path. Without an image, it is the name of a link in the sandbox.
 	Path string `json:"path" otherwise:"target,mount,container_path" mask:"none"`
-	// Size of a persistent volume, such as 50GiB. It can grow, but not shrink.
+	// Size of a persistent volume, which requires one. It can grow with Mesos 1.6 or later, but not shrink. On a root
+	// disk, only Mesos's disk isolators enforce it.
 	Size Bytes `json:"size,omitempty"`
-	// Disk for a persistent volume: root (the default) for a part of the agent's own disk, or mount for a whole
-	// mount disk of at least the size.
+	// Disk for a persistent volume: `root`, the default, for a part of the agent's own disk, or `mount` for the
+	// smallest whole mount disk that is large enough.
 	Disk DiskType `json:"disk,omitempty" enum:"root,mount" mask:"none"`
-	// Directory on the agent, which must exist there. Without this or a name, the volume is scratch space: an empty
-	// directory that is removed with the task.
+	// Directory on the agent, which must exist there and be allowed in `images.volumes`. Without this or a name, the
+	// volume is scratch space: an empty directory that is removed with the task.
 	Host     string `json:"host,omitempty" otherwise:"source,host_path" mask:"none"`
 	ReadOnly bool   `json:"read_only,omitempty"` // whether the task may only read it
 	// The `path` of a scratch or persistent volume that also appears at this path.

@@ -17,16 +17,16 @@ type WorkflowTask struct {
 	Needs []string `json:"needs,omitempty" otherwise:"depends_on,dependencies,requires,upstream" mask:"none"`
 	// how its upstream tasks must have ended; succeeded by default
 	When When `json:"when,omitempty" otherwise:"trigger_rule"`
-	// batch job that the task runs, of the same team and stage
+	// Batch job of the same team and stage that the task runs. That job supplies all other fields, except `retries` and
+	// `priority`.
 	Run string `json:"run,omitempty" mask:"none"`
-	// Values for the parameters of the batch job. A command of the task's own finds them in its environment: day
-	// as PARAM_DAY.
+	// Values of parameters, by name. A task with its own command gets `day` as `$PARAM_DAY`.
 	Parameters map[string]Input `json:"parameters,omitempty"`
-	// Items, each of which gets a run of its own, with the item as a parameter: a list, or where it comes from.
+	// Makes this a mapped task, which runs once for each item. Its command gets the item as `$PARAM_ITEM`.
 	Each *Each `json:"each,omitempty" otherwise:"foreach,matrix,with_items,expand"`
 	// how many items run at a time; by default all
 	Limit int `json:"limit,omitempty" otherwise:"parallelism,concurrency"`
-	// pool of the team, which limits how many runs use it at a time
+	// Pool of the team, which limits how many tasks use a shared resource at a time.
 	Pool string `json:"pool,omitempty" mask:"none"`
 
 	Spec
@@ -45,16 +45,18 @@ const (
 
 // Input is the value of a parameter: a literal, or a source that is resolved when the task starts.
 type Input struct {
-	Value string `json:"value,omitempty" alone:"true" mask:"value"` // the value itself
-	// Where the value comes from: TASK.NAME for a value that an upstream task wrote, interval.start, interval.end,
-	// interval.date, parameters.NAME for a parameter of the workflow, or item.
+	// A literal value.
+	Value string `json:"value,omitempty" alone:"true" mask:"value"`
+	// Where the value comes from: `TASK.NAME` for a value that an upstream task wrote, `interval.start`,
+	// `interval.end`, `interval.date`, `parameters.NAME` for a parameter of the workflow, or `item`.
 	From string `json:"from,omitempty" mask:"none"`
 }
 
 // Each is a list of items.
 type Each struct {
-	Items []string `json:"items,omitempty" alone:"true" mask:"value"` // the items themselves
-	// where they come from, as for a parameter: a JSON list, or one item
+	// A literal list of items.
+	Items []string `json:"items,omitempty" alone:"true" mask:"value"`
+	// Where the items come from, as for a parameter. A value that is not a JSON list is one item.
 	From string `json:"from,omitempty" mask:"none"`
 }
 

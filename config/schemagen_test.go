@@ -25,14 +25,19 @@ type schemaWriter struct {
 	defs     object
 }
 
-// jobFileSchema returns the schema.
-func jobFileSchema() ([]byte, error) {
+func newSchemaWriter() (*schemaWriter, error) {
 	words, err := godoc.Read(api.Source, os.DirFS("."))
 	if err != nil {
 		return nil, err
 	}
 	w := &schemaWriter{words: words, defs: object{}}
-	if err := w.fillDefaults(); err != nil {
+	return w, w.fillDefaults()
+}
+
+// jobFileSchema returns the schema.
+func jobFileSchema() ([]byte, error) {
+	w, err := newSchemaWriter()
+	if err != nil {
 		return nil, err
 	}
 	spec := w.properties(reflect.TypeFor[api.Spec](), "json", "")
@@ -355,6 +360,12 @@ func (w *schemaWriter) fillDefaults() error {
 		`{"job":"a/b/c","kind":"service","command":"x","ports":["p"],"resources":{"cpus":1,"memory":"1GiB"},"health":{"http":{"port":"p"}}}`,
 		`{"job":"a/b/c","kind":"cron","command":"x","resources":{"cpus":1,"memory":"1GiB"},"auto_memory":{},"schedule":{"cron":"@daily"}}`,
 		`{"job":"a/b/c","kind":"service","command":"x","resources":{"cpus":1,"memory":"1GiB"},"update":{"strategy":"blue-green"}}`,
+		`{"job":"a/b/c","kind":"service","command":"x","ports":["p"],"resources":{"cpus":1,"memory":"1GiB"},
+			"ready":{"tcp":{"port":"p"}},"metrics":{"port":"p"},"balancer":{"groups":["g"],"path":"/","service":"s"}}`,
+		`{"job":"a/b/c","kind":"service","command":"x","resources":{"cpus":1,"memory":"1GiB"},
+			"update":{"strategy":"canary","steps":[{"name":"a","instances":1,"checks":{"gate":{"url":"http://gate"}}}]}}`,
+		`{"job":"a/b/c","kind":"batch","command":"x","resources":{"cpus":1,"memory":"1GiB"},"parameters":{"x":{}},
+			"sidecars":[{"name":"a","command":"x"}],"after":[{"name":"b","command":"x"}]}`,
 	} {
 		s, err := api.DecodeSpec([]byte(text))
 		if err != nil {
@@ -377,7 +388,8 @@ func (w *schemaWriter) fillDefaults() error {
 	return nil
 }
 
-// withoutGiven removes the given fields from a spec with defaults, which leaves the defaults.
+// withoutGiven removes the given fields from a spec with defaults, which leaves the defaults. Those of a
+// list's only entry move to the key NAME[].
 func withoutGiven(filled, given object) {
 	for name, v := range given {
 		inner, isObject := v.(object)
@@ -385,13 +397,23 @@ func withoutGiven(filled, given object) {
 			withoutGiven(f, inner)
 			continue
 		}
+		if list, isList := v.([]any); isList && len(list) == 1 {
+			if entry, isObject := list[0].(object); isObject {
+				withoutGiven(filled[name].([]any)[0].(object), entry)
+				filled[name+"[]"] = filled[name].([]any)[0]
+			}
+		}
 		delete(filled, name)
 	}
 }
 
 func (w *schemaWriter) defaultOf(path string) (any, bool) {
 	for _, d := range w.defaults {
-		v := valueAt(d, path)
+		var v any = d
+		for name := range strings.SplitSeq(strings.ReplaceAll(path, "*", "x"), ".") {
+			outer, _ := v.(object)
+			v = outer[name]
+		}
 		if _, inner := v.(object); v != nil && !inner {
 			return v, true
 		}

@@ -30,7 +30,7 @@ type jobFileFields struct {
 	Variables map[string]declared `yaml:"variables"`
 	// Default fields of a workflow's tasks. Tasks with `run` take only retries and priority from here.
 	Defaults taskDefaults `yaml:"defaults"`
-	// Whether to ask for confirmation before a deploy; true by default in the cluster's production stages.
+	// Whether `perigee deploy` asks for confirmation. By default it does in the cluster's production stages.
 	Confirm bool `yaml:"confirm"`
 }
 
