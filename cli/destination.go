@@ -95,7 +95,7 @@ func (a *app) destination() (*destination, error) {
 	return a.selected, nil
 }
 
-// selectDestination implements the table in docs/users/contexts.md.
+// selectDestination implements "Flags and variables" in docs/users/contexts.md.
 func (a *app) selectDestination(f *contexts.File) (*destination, error) {
 	address, addressSource := a.setting(a.api, "--api", "PERIGEE_API")
 	url, err := normalizeURL(cmp.Or(address, DefaultAPI))

@@ -75,7 +75,7 @@ web/prod/shop/http/1 127.0.0.1 31001
 	require.NoError(t, err)
 	require.Equal(t, `SHOP 2 {"http":31000}{"http":31001}`, string(text))
 
-	docs, err := os.ReadFile("../../docs/users/routing.md")
+	docs, err := os.ReadFile("../../docs/reference/endpoint-templates.md")
 	require.NoError(t, err)
 	example := regexp.MustCompile("(?s)```\n({{range .*?)```").FindSubmatch(docs)
 	require.NotNil(t, example)

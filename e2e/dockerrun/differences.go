@@ -14,7 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-// A difference from `docker run` that is intended. Each is a row of the table in docs/users/images.md.
+// A difference from `docker run` that is intended. Each is a row of the table in docs/reference/executor.md.
 type difference struct {
 	topic, here, reason string
 
@@ -25,7 +25,7 @@ type difference struct {
 var differences = []difference{
 	{
 		"network",
-		"The agent's, unless the job has container ports or sets [`network`](networks.md). Outside a bridge, the " +
+		"The agent's, unless the job has container ports or sets [`network`](../users/networks.md). Outside a bridge, the " +
 			"host name and `/etc/hosts` are the agent's, and `mesos` sets no `HOSTNAME`; in one, it lists no " +
 			"IPv6 names. A `hostname` always resolves",
 		"A bridge needs setup on agents",
@@ -47,7 +47,7 @@ var differences = []difference{
 	},
 	{
 		"files",
-		"A task also has a [sandbox](../reference/executor.md#sandbox), Perigee's variables, a writable `/tmp` and " +
+		"A task also has a [sandbox](#sandbox), Perigee's variables, a writable `/tmp` and " +
 			"CA certificates. Without `WORKDIR`, a job with a `command` or files in the sandbox starts there, unless " +
 			"it sets `workdir: image`. New volumes are empty; they and new directories belong to the task's user. " +
 			"The mount table differs",
@@ -57,7 +57,7 @@ var differences = []difference{
 	{
 		"limits",
 		"Default ulimits and the size of `/dev/shm` are the agent's. The " +
-			"[memory limit](../reference/executor.md#memory-limit) has some headroom, and no swap. A task with " +
+			"[memory limit](#memory-limit) has some headroom, and no swap. A task with " +
 			"secrets dumps no core",
 		"Mesos creates the container, and a core would contain the secrets",
 		nil, allowsLimits,

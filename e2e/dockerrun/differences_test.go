@@ -2,32 +2,22 @@ package dockerrun
 
 import (
 	"flag"
-	"fmt"
-	"os"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/generated"
 )
 
-var update = flag.Bool("update", false, "write the table of differences in the manual")
+var _ = flag.Bool("update", false, "write the table of differences in the manual")
 
 func TestTheManualListsTheDifferences(t *testing.T) {
-	const page, marker = "../../docs/users/images.md", "<!-- generated from e2e/dockerrun/differences.go -->\n"
-	table := "\n| | Here | Why |\n| --- | --- | --- |\n"
+	var rows [][]string
 	for _, d := range differences {
-		table += fmt.Sprintf("| %s | %s | %s |\n", d.topic, d.here, d.reason)
+		rows = append(rows, []string{d.topic, d.here, d.reason})
 	}
-	table += "\n"
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	parts := strings.Split(string(text), marker)
-	require.Len(t, parts, 3, "the table stands between two markers")
-	if *update {
-		parts[1] = table
-		require.NoError(t, os.WriteFile(page, []byte(strings.Join(parts, marker)), 0o644))
-	}
-	require.Equal(t, table, parts[1], "run: go test ./e2e/dockerrun -update")
+	generated.Block(t, "../../docs/reference/executor.md", "differences",
+		generated.Table([]string{"", "Here", "Why"}, rows))
 }
 
 func TestNoDifferenceExcusesADefect(t *testing.T) {

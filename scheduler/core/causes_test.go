@@ -2,36 +2,20 @@ package core
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/require"
+	"github.com/perigee-sched/perigee/internal/testsupport/generated"
 )
 
-// docs/users/failures.md shows the table of causes.
 func TestCauses_AreDocumented(t *testing.T) {
 	t.Parallel()
-	const page, head = "../../docs/users/failures.md", "| Reason | What it means | Caused by | A failure | Next attempt " +
-		"|\n| --- | --- | --- | --- | --- |\n"
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	before, rest, found := strings.Cut(string(text), head)
-	require.True(t, found, "%s has no table of reasons", page)
-	_, after, _ := strings.Cut(rest, "\n\n")
-	now := before + head + causesTable() + "\n" + after
-	if *update {
-		require.NoError(t, os.WriteFile(page, []byte(now), 0o644))
-		return
-	}
-	require.Equal(t, string(text), now, "run with -update, and look at the difference")
+	generated.Block(t, "../../docs/reference/task-reasons.md", "reasons",
+		generated.Table([]string{"Reason", "Meaning", "Caused by", "A failure", "Next attempt"}, causeRows()))
 }
 
-func causesTable() string {
-	var b strings.Builder
+func causeRows() (rows [][]string) {
 	order := []Initiator{ByJob, ByCluster, ByOperator, ByPerigee, ByUnknown}
 	names := slices.SortedFunc(maps.Keys(Causes), func(a, b string) int {
 		return cmp.Or(cmp.Compare(slices.Index(order, Causes[a].By), slices.Index(order, Causes[b].By)),
@@ -52,7 +36,7 @@ func causesTable() string {
 		if cause.By == ByUnknown || cause.By == ByPerigee {
 			counts, next = "-", "-"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", name, cause.Description, by, counts, next)
+		rows = append(rows, []string{"`" + name + "`", cause.Description, by, counts, next})
 	}
-	return b.String()
+	return rows
 }

@@ -1,7 +1,7 @@
 package daemon_test
 
-// This file is a naive model of "Rules" in docs/users/repositories.md. It imports nothing, so it cannot share a mistake with
-// the scheduler. Jobs and the pool are objects with a version, which for the pool is its size. 0 means absent.
+// This file is a naive model of docs/reference/repository-rules.md. It imports nothing, so it cannot share a mistake
+// with the scheduler. Jobs and the pool are objects with a version, which for the pool is its size. 0 means absent.
 
 const (
 	modelPool     = "db"
