@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"iter"
 	"net/http"
@@ -51,7 +52,8 @@ func (c *Client) RepeatFailures(ctx context.Context, job, group string, o WriteO
 }
 
 // RepeatFailuresOn is like RepeatFailures, but pins the new runs to a deploy. With 0, they use the newest, or the one
-// that the old runs were pinned to.
+// that the old runs were pinned to. The default idempotency key depends on the failures, so a caller's concurrent calls
+// repeat them once.
 func (c *Client) RepeatFailuresOn(
 	ctx context.Context, job, group string, deploy uint32, o WriteOptions,
 ) ([]string, error) {
@@ -60,8 +62,14 @@ func (c *Client) RepeatFailuresOn(
 		return nil, err
 	}
 	runs := make([]api.NewRun, len(failures))
+	key := sha256.New()
+	fmt.Fprintln(key, job, deploy)
 	for i, r := range failures {
 		runs[i] = api.NewRun{RerunOf: r.ID, Deploy: deploy}
+		fmt.Fprintln(key, r.ID)
+	}
+	if o.IdempotencyKey == "" {
+		o.IdempotencyKey = fmt.Sprintf("rerun-%.16x", key.Sum(nil))
 	}
 	return c.StartManyRuns(ctx, job, runs, o)
 }
@@ -92,7 +100,11 @@ func (c *Client) UnsuccessfulRuns(ctx context.Context, job, group string) ([]api
 func (c *Client) StartManyRuns(
 	ctx context.Context, job string, runs []api.NewRun, o WriteOptions,
 ) (started []string, err error) {
+	key := o.IdempotencyKey
 	for batch := range slices.Chunk(runs, api.MaxRunsPerCall) {
+		if key != "" && len(started) > 0 { // a key stands for one request
+			o.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendln(nil, key, len(started))))
+		}
 		written, err := c.StartRuns(ctx, job, batch, o)
 		if err != nil && len(started) > 0 {
 			err = fmt.Errorf("%d of %d runs were started; the others were not: %w", len(started), len(runs), err)

@@ -170,3 +170,44 @@ func testRunGroup_IsRepeatedOnADeploy(t *testing.T) {
 	require.Len(t, second, 1)
 	require.Equal(t, newest, w.engine.View().Run(job, second[0]).Deploy)
 }
+
+// beforeWrite is a transport that calls a function before each write.
+type beforeWrite func()
+
+func (f beforeWrite) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method != http.MethodGet {
+		f()
+	}
+	return http.DefaultClient.Do(r)
+}
+
+func TestRunGroup_ConcurrentRerunsRepeatOnce(t *testing.T) {
+	bubble.Run(t, testRunGroup_ConcurrentRerunsRepeatOnce)
+}
+func testRunGroup_ConcurrentRerunsRepeatOnce(t *testing.T) {
+	const job, build = "ci/prod/test", "build-1"
+	w := begin(t)
+	w.put(job, batch)
+	started, err := w.StartRuns(ctx, job, []api.NewRun{{Group: build}}, client.WriteOptions{})
+	require.NoError(t, err)
+	w.cancelRun(job, started.Runs[0])
+
+	var first []string
+	overtaken, err := client.New(w.url, client.WithActor("tester"),
+		client.WithHTTPClient(&http.Client{Transport: beforeWrite(func() {
+			var err error
+			first, err = w.RepeatFailures(ctx, job, build, client.WriteOptions{})
+			require.NoError(t, err)
+		})}))
+	require.NoError(t, err)
+	second, err := overtaken.RepeatFailures(ctx, job, build, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Len(t, first, 1)
+	require.Equal(t, first, second)
+
+	w.cancelRun(job, first[0])
+	third, err := w.RepeatFailures(ctx, job, build, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Len(t, third, 1)
+	require.NotEqual(t, first, third, "a rerun that has failed too is repeated")
+}
