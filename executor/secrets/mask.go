@@ -27,19 +27,20 @@ func (s *Secrets) Mask(text string) string {
 	return s.masks.Replace(strings.Join(parts, "…"))
 }
 
-// maskTruncated masks the start of text if it is a suffix of a secret.
+// maskTruncated masks the longest start of text that is a suffix of a secret.
 func (s *Secrets) maskTruncated(text string) string {
-	for _, value := range s.allValues() {
-		for line := range bytes.Lines(value) {
-			line = bytes.TrimSpace(line)
-			for n := min(len(line), len(text)); n >= minMasked; n-- {
-				if strings.HasPrefix(text, string(line[len(line)-n:])) {
-					return "***" + text[n:]
-				}
+	longest := 0
+	for _, fragment := range fragments(s.allValues()...) {
+		for n := min(len(fragment), len(text)); n > longest; n-- {
+			if strings.HasSuffix(fragment, text[:n]) {
+				longest = n
 			}
 		}
 	}
-	return text
+	if longest == 0 {
+		return text
+	}
+	return "***" + text[longest:]
 }
 
 // allValues returns the task's current and previous secret values.

@@ -13,13 +13,14 @@ func TestMask(t *testing.T) {
 		"key": []byte("BEGIN\nabcdefgh\nEND\n"), "short": []byte("no")},
 		old: map[string][][]byte{"B": {[]byte("battery")}}}
 	for text, want := range map[string]string{
-		"":                              "",
-		"a horse, no correct-horse":     "a ***, no ***",
-		"battery, which was replaced":   "***, which was replaced",
-		"a line of a file: abcdefgh":    "a line of a file: ***",
-		"(step…): …rrect-horse is cut":  "(step…): …*** is cut",
-		"…defgh":                        "…***",
-		"…fgh is too short to be known": "…fgh is too short to be known",
+		"":                             "",
+		"a horse, no correct-horse":    "a ***, no ***",
+		"battery, which was replaced":  "***, which was replaced",
+		"a line of a file: abcdefgh":   "a line of a file: ***",
+		"(step…): …rrect-horse is cut": "(step…): …*** is cut",
+		"…defgh":                       "…***",
+		"…h is its last character":     "…*** is its last character",
+		"…o is no part of a secret":    "…o is no part of a secret",
 	} {
 		require.Equal(t, want, s.Mask(text))
 	}
