@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -154,6 +155,23 @@ func TestDrain_RestartsTheOnlyInstanceUntilItIsKilled(t *testing.T) {
 	c.fails = func(uint32) bool { return false }
 	c.run(60)
 	require.NotZero(t, c.core.holds.byHost["a1"].rec.DrainedAt)
+}
+
+func TestDrain_ForPlannedMaintenanceRestartsAnInstanceUntilShortlyBefore(t *testing.T) {
+	c := parallelCluster(t, 2)
+	c.must(c.service(database, 1, quorum))
+	a := c.agent(c.ready(database)[0].Agent)
+	c.maintenance[a] = placement.Window{From: c.now + 20*minute}
+	c.run(1)
+	require.True(t, c.core.placer.IsDraining(a.name))
+	c.crash(c.ready(database)[0])
+	c.run(14 * 60)
+	require.Len(t, c.ready(database), 3)
+	c.run(60)
+	require.Empty(t, a.tasks)
+	delete(c.maintenance, a)
+	c.run(20)
+	require.Len(t, c.ready(database), 3)
 }
 
 func TestDrain_OfAPerAgentCanaryLeavesOneCanary(t *testing.T) {

@@ -25,13 +25,15 @@ type storageCluster struct {
 	drops    func(VolumeOperation) bool
 	sent     []VolumeOperationKind
 	verdict  MesosState // of verifications; MesosFinished by default
+
+	maintenance map[*clusterAgent]placement.Window
 }
 
 var mountDisks = []placement.Mount{{Root: "/mnt/large", Size: 400 * gibi}, {Root: "/mnt/small", Size: 200 * gibi}}
 
 func newStorageCluster(t testing.TB, racks int) *storageCluster {
 	c := &storageCluster{cluster: newCluster(t, racks), hosts: map[*clusterAgent]string{}, inUse: map[string]Launch{},
-		reserved: map[*clusterAgent][]placement.LabeledReservation{}}
+		reserved: map[*clusterAgent][]placement.LabeledReservation{}, maintenance: map[*clusterAgent]placement.Window{}}
 	for _, a := range c.agents {
 		c.hosts[a] = a.name
 	}
@@ -66,7 +68,7 @@ func (c *storageCluster) describe(a *clusterAgent) placement.Agent {
 	for _, r := range s.Reserved {
 		s.Mounts = slices.DeleteFunc(s.Mounts, func(m placement.Mount) bool { return m.Root == r.Mount })
 	}
-	return placement.Agent{ID: a.name, Host: c.hosts[a], Active: true, Storage: s,
+	return placement.Agent{ID: a.name, Host: c.hosts[a], Active: true, Storage: s, Maintenance: c.maintenance[a],
 		TotalPorts: []placement.PortRange{{First: 31000, Last: 31999}},
 		Total:      placement.Amounts{CPUs: a.cpus, Memory: 1e9, Disk: 100 * gibi},
 		Attributes: placement.Attributes{{Name: "rack", Value: a.rack}}}
@@ -95,7 +97,24 @@ func (c *storageCluster) reoffer(a *clusterAgent) {
 	a.offer = fmt.Sprint("o", c.offers)
 	c.waiting = append(c.waiting, Offers{[]placement.Offer{
 		{ID: a.offer, Agent: d.ID, Host: d.Host, Attributes: d.Attributes, Free: free, Storage: d.Storage,
-			Ports: d.TotalPorts}}})
+			Ports: c.unusedPorts(a), Maintenance: d.Maintenance}}})
+}
+
+func (c *storageCluster) unusedPorts(a *clusterAgent) (ranges []placement.PortRange) {
+	used := []uint32{32000}
+	for id := range a.tasks {
+		if t := c.core.taskByID[id]; t != nil {
+			used = append(used, t.rec.Ports...)
+		}
+	}
+	first := uint32(31000)
+	for _, port := range slices.Sorted(slices.Values(used)) {
+		if port > first {
+			ranges = append(ranges, placement.PortRange{First: first, Last: port - 1})
+		}
+		first = port + 1
+	}
+	return ranges
 }
 
 func (c *storageCluster) handle(call Call) {

@@ -73,6 +73,8 @@ func (d *decision) checkLaunch(t *record.Task) {
 	switch {
 	case d.hold(t.Host).GetDrainedAt() != 0:
 		broken = "the machine is drained"
+	case slices.ContainsFunc(f.reservedPorts(at), func(port uint32) bool { return slices.Contains(t.Ports, port) }):
+		broken = "it takes the fixed port of a reservation"
 	case t.Pin == "" && !f.spec.IsStateful():
 		broken = d.choiceObstacle(f, at, func(r *resident) bool { return r.task == t })
 	}

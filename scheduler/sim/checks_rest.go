@@ -272,8 +272,8 @@ func (c *checks) fits(t *record.Task) bool {
 				return false
 			}
 		}
-		// Preemption frees capacity, but does not make way for rules or ports.
-		return f.ruleObstacle(at) == "" && l.roomOn(at).ports >= len(f.spec.Ports) &&
+		// Preemption frees capacity, but does not make way for rules or fixed ports.
+		return f.ruleObstacle(at) == "" &&
 			l.without(func(o *record.Task) bool { return o == r.task }).fitOf(t, true).obstacle(at) == ""
 	})
 }

@@ -98,10 +98,30 @@ func (f fit) roomObstacle(at site, own []*record.Volume) string {
 			mounts++
 		}
 	}
+	if f.strict {
+		free.ports -= len(f.reservedPorts(at))
+	}
 	if !covers(free.Max(f.offered), needs) || max(free.ports, 0) < len(f.spec.Ports) || max(free.mounts, 0) < mounts {
 		return "it has no room"
 	}
 	return ""
+}
+
+// reservedPorts returns the unused fixed ports that the reservations of other instances hold on an agent.
+func (f fit) reservedPorts(at site) (ports []uint32) {
+	for _, r := range f.residents {
+		if r.agentID != at.id || r.slot == f.slot || isProduction(f.slot.job) && !isProduction(r.job) {
+			continue
+		}
+		for _, v := range r.volumes {
+			for _, port := range v.Ports {
+				if !slices.Contains(r.task.GetPorts(), port) {
+					ports = append(ports, port)
+				}
+			}
+		}
+	}
+	return ports
 }
 
 // holdsFor reports whether a condition holds for a resident's spec. Core does not read that of a quarantined job.

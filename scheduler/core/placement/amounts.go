@@ -18,7 +18,7 @@ func (a Amounts) Plus(b Amounts) Amounts {
 
 func (a Amounts) String() string { return Charge{Amounts: a}.String() }
 
-func (a Amounts) each() [4]int64 { return [...]int64{a.CPUs, a.Memory, a.Disk, a.GPUs} }
+func (c Charge) each() [5]int64 { return [...]int64{c.CPUs, c.Memory, c.Disk, c.GPUs, c.Ports} }
 
 // Times returns the sum of n such amounts.
 func (a Amounts) Times(n int64) Amounts {

@@ -134,24 +134,24 @@ func (p *Placer) renewHolds() (holds []*claim) {
 // renewHold updates a hold, and reports whether the services on its agent still leave enough.
 func (p *Placer) renewHold(c *claim) bool {
 	a, before := c.agent, c.backfillUntil
-	at, ok := p.roomAt(a, c.footprint(), a.available(), c.since)
+	free := c.class.roomOn(a, a.available())
+	at, ok := p.roomAt(a, c.footprint(), free, c.since)
 	c.backfillUntil = at
-	if ok && (!a.available().covers(c.need) || a.availablePorts() < c.ports) {
+	if ok && !free.covers(c.footprint()) {
 		c.until = p.now + offerWait
 	}
 	if at > max(before, p.now) && len(a.offers) > 0 {
 		p.markFresh(a)
 	}
 	if !ok && a.total != (Amounts{}) { // its offers may be on their way
-		_, ok = p.roomAt(a, c.footprint(), a.unused(), c.since)
+		_, ok = p.roomAt(a, c.footprint(), c.class.roomOn(a, a.unused()), c.since)
 	}
 	return ok
 }
 
 // roomAt returns when enough runs should have ended for a need, and false if that never suffices. Runs that were
 // launched after a time count as ended, so that backfilling cannot postpone a hold forever.
-func (p *Placer) roomAt(a *agent, need Charge, available Amounts, after int64) (at int64, ok bool) {
-	free := Charge{Amounts: available, Ports: int64(a.availablePorts())}
+func (p *Placer) roomAt(a *agent, need, free Charge, after int64) (at int64, ok bool) {
 	var runs []*resident
 	p.Visits += len(a.residents)
 	for i := range a.residents {
@@ -164,7 +164,7 @@ func (p *Placer) roomAt(a *agent, need Charge, available Amounts, after int64) (
 		}
 	}
 	slices.SortFunc(runs, func(a, b *resident) int { return cmp.Compare(a.expectedEnd(p.now), b.expectedEnd(p.now)) })
-	for at = p.now; !free.covers(need.Amounts) || free.Ports < need.Ports; runs = runs[1:] {
+	for at = p.now; !free.covers(need); runs = runs[1:] {
 		if len(runs) == 0 {
 			return p.now, false
 		}
@@ -178,7 +178,7 @@ func (p *Placer) waitOn(cl *Class, a *agent, f filter) (wait int64, ok bool) {
 	if !f.isCapacity() && f != byPorts || a.claim != nil && (!a.claim.isHold() || !cl.displaces(a.claim)) {
 		return 0, false
 	}
-	at, ok := p.roomAt(a, cl.footprint(), a.available(), p.now)
+	at, ok := p.roomAt(a, cl.footprint(), cl.roomOn(a, a.available()), p.now)
 	return at - p.now, ok
 }
 

@@ -32,10 +32,11 @@ func ChargeOf(spec *api.Spec) Charge { return Charge{NeedsOf(spec), int64(len(sp
 
 func (cl *Class) charge() Charge { return Charge{cl.requests, int64(cl.ports)} }
 
-// Plus, Minus, Times and Above are those of Amounts.
+// Plus, Minus, Times, Max and Above are those of Amounts.
 func (c Charge) Plus(d Charge) Charge  { return Charge{c.Amounts.Plus(d.Amounts), c.Ports + d.Ports} }
 func (c Charge) Minus(d Charge) Charge { return c.Plus(d.Times(-1)) }
 func (c Charge) Times(n int64) Charge  { return Charge{c.Amounts.Times(n), c.Ports * n} }
+func (c Charge) Max(d Charge) Charge   { return Charge{c.Amounts.Max(d.Amounts), max(c.Ports, d.Ports)} }
 func (c Charge) Above(d Charge) Charge {
 	return Charge{c.Amounts.Above(d.Amounts), max(c.Ports-d.Ports, 0)}
 }

@@ -73,7 +73,7 @@ func (cl *Class) isClaimedByOther(a *agent) bool {
 		c.isHold() && (cl.overrides(c) || cl.mayBackfill(c) || cl.awaitedOn(a) != nil):
 		return false
 	default:
-		return !a.free.Minus(cl.need).covers(c.need) || cl.ports > 0 && a.nports < cl.ports+c.ports ||
+		return !a.free.Minus(cl.need).covers(c.need) || cl.ports > 0 && cl.portsOn(a) < cl.ports+c.ports ||
 			slices.ContainsFunc(cl.fixedPorts, c.class.hasFixedPort)
 	}
 }

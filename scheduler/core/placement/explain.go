@@ -40,7 +40,7 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 		f, short := cl.wouldReject(a)
 		counts[f]++
 		examples[f] = firstByName(examples[f], a)
-		maxFree[f] = max(maxFree[f], a.freeFor(f))
+		maxFree[f] = max(maxFree[f], cl.freeOn(a, f))
 		if f == byCPUs || f == byMemory || f == byDisk || f == byPorts || f == byFreeGPUs && a.hasGPUs {
 			if nearest == nil || short < shortest || short == shortest && a.host < nearest.host {
 				nearest, shortest = a, short
@@ -71,7 +71,7 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	}
 	if nearest != nil {
 		f, _ := cl.wouldReject(nearest)
-		reason.Nearest = fmt.Sprintf("%s: %s", nearest.host, cl.detail(f, nearest.freeFor(f)))
+		reason.Nearest = fmt.Sprintf("%s: %s", nearest.host, cl.detail(f, cl.freeOn(nearest, f)))
 	}
 	return reason
 }
@@ -154,11 +154,11 @@ func summary(r api.PendingReason, fit int) string {
 	return fmt.Sprintf("fits on none of %d agents: %s", r.Agents, strings.Join(parts, "; "))
 }
 
-// hidden is the result of freeFor if the master does not show an agent's resources.
+// hidden is the result of freeOn if the master does not show an agent's resources.
 const hidden = 1
 
-// freeFor returns how much an agent has free of the resource that a filter checks.
-func (a *agent) freeFor(f filter) int64 {
+// freeOn returns how much an agent has free of the resource that a filter checks.
+func (cl *Class) freeOn(a *agent, f filter) int64 {
 	free := a.available()
 	switch f {
 	case byCPUs:
@@ -170,7 +170,7 @@ func (a *agent) freeFor(f filter) int64 {
 	case byFreeGPUs:
 		return free.GPUs
 	case byPorts:
-		return int64(a.availablePorts())
+		return int64(cl.portsOn(a))
 	case byStarts:
 		return int64(a.starts.inFlight)
 	case byOffer:

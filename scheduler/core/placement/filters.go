@@ -225,7 +225,7 @@ func (cl *Class) rejects(a *agent) filter {
 	if cl.missesPortInOffers(a) {
 		return byFixedPort
 	}
-	f, _ := cl.shortfall(a.free, a.nports)
+	f, _ := cl.shortfall(a.free, cl.portsOn(a))
 	if f == fits && a.starts.full() {
 		return byStarts
 	}
@@ -259,18 +259,18 @@ func (cl *Class) wouldReject(a *agent) (f filter, short int64) {
 		return ruled, 0
 	}
 	offers := len(a.offers) > 0
-	free, ports := a.free, a.nports
+	free := a.free
 	switch {
 	case !a.active:
 		return byActive, 0
 	case !offers && a.total == Amounts{}:
 		return byOffer, 0
 	case !offers:
-		free, ports = a.unused(), a.availablePorts()
+		free = a.unused()
 	case cl.missesPortInOffers(a):
 		return byFixedPort, 0
 	}
-	if f, short := cl.shortfall(free, ports); f != fits {
+	if f, short := cl.shortfall(free, cl.portsOn(a)); f != fits {
 		return f, short
 	}
 	switch {

@@ -113,7 +113,7 @@ func (cl *Class) ownerOf(a *agent, port uint32) string {
 	for _, r := range a.reservations() {
 		switch {
 		case !slices.Contains(r.At.Ports, port):
-		case cl.binding != nil && r.isOf(cl.Job, cl.binding.Instance), r == a.placer.stopping:
+		case cl.replaces(r, a):
 			return ""
 		default:
 			return r.At.Job
@@ -123,6 +123,11 @@ func (cl *Class) ownerOf(a *agent, port uint32) string {
 		return keeper
 	}
 	return ""
+}
+
+// replaces reports whether a reservation on an agent belongs to the instance that a class is being placed for.
+func (cl *Class) replaces(r *ReservedInstance, a *agent) bool {
+	return cl.binding != nil && r.isOf(cl.Job, cl.binding.Instance) || r == a.placer.stopping
 }
 
 // inherits reports whether the task of its own job that has a port is the one that a bound class replaces.

@@ -40,8 +40,8 @@ func (cl *Class) footprint() Charge {
 // need returns what the place takes beyond its occupant.
 func (k Kept) need() Charge {
 	n, has := k.Rollback.footprint(), k.Occupant.footprint()
-	if next := k.Class.footprint(); k.Awaited {
-		n = Charge{Amounts: n.Max(next.Amounts), Ports: max(n.Ports, next.Ports)}
+	if k.Awaited {
+		n = n.Max(k.Class.footprint())
 	}
 	return n.Above(has)
 }
@@ -121,7 +121,7 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 		free = free.Min(a.unused()) // an occupant may have failed
 	}
 	if keeper == nil ||
-		!clashes && free.Above(sum.Amounts).covers(cl.need) && max(a.availablePorts()-int(sum.Ports), 0) >= cl.ports {
+		!clashes && free.Above(sum.Amounts).covers(cl.need) && max(cl.portsOn(a)-int(sum.Ports), 0) >= cl.ports {
 		return nil
 	}
 	for _, place := range p.kept[a.id] {

@@ -233,9 +233,10 @@ func (p *Placer) PreemptionWindow(first Task) (tasks []Task) {
 // PreemptPinned is like Preempt, for the agent of a pinned task.
 func (p *Placer) PreemptPinned(t Task, mayEnd func(Task, []Task) bool) *Preemption {
 	cl, a := p.pinnedClass(t)
-	if !p.rejectsPinned(cl, a).isCapacity() || a.isPreempted() || a.claim != nil && cl.isClaimedByOther(a) ||
-		a.availablePorts() < cl.ports || cl.keeperOn(a) != nil {
+	f := p.rejectsPinned(cl, a)
+	if !f.isCapacity() && f != byPorts || a.isPreempted() || a.claim != nil && cl.isClaimedByOther(a) ||
+		cl.keeperOn(a) != nil {
 		return nil
 	}
-	return a.preemption(cl, a.available(), mayEnd)
+	return a.preemption(cl, cl.roomOn(a, a.available()), mayEnd)
 }

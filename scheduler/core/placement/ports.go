@@ -11,25 +11,52 @@ func (p *Placer) takePorts(a *agent, cl *Class) []uint32 {
 	for _, f := range cl.fixedPorts {
 		a.dropPort(f.number, rangeOf(a.ports, f.number))
 	}
-	taken := a.assignPorts(cl.ports-len(cl.fixedPorts), p.portReservations.counts)
+	taken := a.assignPorts(cl.ports-len(cl.fixedPorts), p.portReservations.counts, cl.withheldPorts(a))
 	for _, f := range cl.fixedPorts {
 		taken = slices.Insert(taken, f.index, f.number)
 	}
 	return taken
 }
 
+// withheldPorts returns the unused ports of an agent that must not be assigned to a class, since they are the fixed
+// ports of instances that can run nowhere else. Those outside production cannot keep production out.
+func (cl *Class) withheldPorts(a *agent) (ports []uint32) {
+	if cl.ports == len(cl.fixedPorts) {
+		return nil
+	}
+	for _, r := range a.reservations() {
+		if r.At.Agent != a.id || cl.replaces(r, a) || cl.Production && !r.class.Production {
+			continue
+		}
+		for _, port := range r.At.Ports {
+			isUnused := rangeOf(a.ports, port) >= 0 || len(a.offers) == 0 && a.portHolders()[port] == ""
+			if isUnused && !cl.hasFixedPort(fixedPort{number: port}) && !slices.Contains(ports, port) {
+				ports = append(ports, port)
+			}
+		}
+	}
+	return ports
+}
+
+// portsOn returns how many of an agent's available ports a class may take.
+func (cl *Class) portsOn(a *agent) int { return max(a.availablePorts()-len(cl.withheldPorts(a)), 0) }
+
+// roomOn returns some amounts of an agent together with its ports for a class.
+func (cl *Class) roomOn(a *agent, free Amounts) Charge { return Charge{free, int64(cl.portsOn(a))} }
+
 // assignPorts takes n ports in rotation, so that a freed port is not reused immediately. The fixed ports of jobs go
-// last.
-func (a *agent) assignPorts(n int, fixed portCounts) []uint32 {
+// last, and the withheld ones never.
+func (a *agent) assignPorts(n int, fixed portCounts, withheld []uint32) []uint32 {
 	if n == 0 {
 		return nil
 	}
 	taken, from := make([]uint32, 0, n), a.nextPort
+	skip := func(port uint32) bool { return fixed.has(port) || slices.Contains(withheld, port) }
 	for len(taken) < n {
-		port, i := a.findPort(from, fixed)
+		port, i := a.findPort(from, skip)
 		if i < 0 {
 			fixed = nil
-			port, i = a.findPort(from, nil)
+			port, i = a.findPort(from, skip)
 		}
 		a.dropPort(port, i)
 		taken, from = append(taken, port), port+1
@@ -40,7 +67,7 @@ func (a *agent) assignPorts(n int, fixed portCounts) []uint32 {
 }
 
 // findPort is firstPort for an agent. Ports that Mesos reserves for the role go first.
-func (a *agent) findPort(from uint32, skip portCounts) (port uint32, index int) {
+func (a *agent) findPort(from uint32, skip func(uint32) bool) (port uint32, index int) {
 	if port, i := firstPort(a.ports[:a.reserved], from, skip); i >= 0 {
 		return port, i
 	}
@@ -48,11 +75,11 @@ func (a *agent) findPort(from uint32, skip portCounts) (port uint32, index int) 
 }
 
 // firstPort returns the first port that is at least from, or else the first port of all, and the index of its range.
-// The index is -1 if there is no port outside skip.
-func firstPort(ports []PortRange, from uint32, skip portCounts) (port uint32, index int) {
+// The index is -1 if all ports are skipped.
+func firstPort(ports []PortRange, from uint32, skip func(uint32) bool) (port uint32, index int) {
 	for i, r := range ports {
 		for port := max(r.First, from); port <= r.Last; port++ {
-			if !skip.has(port) {
+			if !skip(port) {
 				return port, i
 			}
 		}

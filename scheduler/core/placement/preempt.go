@@ -68,6 +68,13 @@ func (a Amounts) covers(need Amounts) bool {
 	return a.CPUs >= need.CPUs && a.Memory >= need.Memory && a.Disk >= need.Disk && a.GPUs >= need.GPUs
 }
 
+func (c Charge) covers(need Charge) bool {
+	return c.Amounts.covers(need.Amounts) && c.Ports >= need.Ports
+}
+
+// frees returns what the end of a task makes available.
+func (r *resident) frees() Charge { return Charge{r.class.TaskNeed(), int64(r.class.ports)} }
+
 // compareCost orders tasks by how much their end matters, least important first: those outside production, then
 // those with a lower priority, then runs before instances, small before large, and young before old.
 func (r *resident) compareCost(o *resident) int {
@@ -87,7 +94,7 @@ func (r *resident) compareCost(o *resident) int {
 // candidate is an agent on which preemption could free enough capacity.
 type candidate struct {
 	agent      *agent
-	free       Amounts
+	free       Charge
 	minVictims int // minimum number of tasks that have to end there
 }
 
@@ -126,10 +133,10 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 }
 
 // preemption returns the cheapest way to make room for a class on an agent with some free amounts, or nil.
-func (a *agent) preemption(cl *Class, free Amounts, mayEnd func(Task, []Task) bool) *Preemption {
+func (a *agent) preemption(cl *Class, free Charge, mayEnd func(Task, []Task) bool) *Preemption {
 	set, yielded := &Preemption{Agent: a.id, Host: a.host, class: cl}, a.yieldedTo(cl)
-	free = free.Plus(yielded)
-	if yielded != (Amounts{}) && free.covers(cl.need) {
+	free.Amounts = free.Amounts.Plus(yielded)
+	if yielded != (Amounts{}) && free.covers(cl.footprint()) {
 		return set
 	}
 	victims := a.smallestSet(cl, cl.priority, free, mayEnd)
@@ -161,25 +168,25 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 	for _, a := range p.all {
 		yielded := a.yieldedTo(cl)
 		if !a.active || a.total == (Amounts{}) || a.isPreempted() || len(a.residents) == 0 && yielded == (Amounts{}) ||
-			cl.ports > 0 && a.availablePorts() < cl.ports || len(a.offers) > 0 && cl.missesPortInOffers(a) {
+			len(a.offers) > 0 && cl.missesPortInOffers(a) {
 			continue
 		}
-		free := a.free
+		free := cl.roomOn(a, a.free)
 		if len(a.offers) == 0 {
-			free = a.lastFree
+			free.Amounts = a.lastFree
 		}
 		victims := 0
-		if !free.Plus(yielded).covers(cl.need) {
+		if room := free.Plus(Charge{Amounts: yielded}); !room.covers(cl.footprint()) {
 			if len(all) >= limit || a.nonProduction == 0 && a.minPriority >= priority {
 				continue
 			}
 			p.Visits += len(a.residents) / residentsPerVisit
-			victims = a.minVictims(cl, priority, free.Plus(yielded))
+			victims = a.minVictims(cl, priority, room)
 		}
 		if victims < 0 || cl.rulesReject(a) != fits {
 			continue
 		}
-		if len(a.offers) > 0 && free.covers(cl.need) {
+		if len(a.offers) > 0 && free.covers(cl.footprint()) {
 			return nil, false
 		}
 		all = append(all, candidate{a, free, victims})
@@ -190,8 +197,8 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 
 // minVictims returns a lower bound on the number of victims on an agent, -1 if even all preemptible tasks are not
 // enough.
-func (a *agent) minVictims(cl *Class, priority int32, free Amounts) int {
-	sum, largest := free, Amounts{}
+func (a *agent) minVictims(cl *Class, priority int32, free Charge) int {
+	sum, largest := free, Charge{}
 	var last *Class // consecutive tasks are mostly of the same class
 	outranks := false
 	for i := range a.residents {
@@ -200,15 +207,15 @@ func (a *agent) minVictims(cl *Class, priority int32, free Amounts) int {
 			last, outranks = r.class, cl.outranks(priority, r)
 		}
 		if outranks {
-			n := r.class.TaskNeed()
+			n := r.frees()
 			sum, largest = sum.Plus(n), largest.Max(n)
 		}
 	}
-	if !sum.covers(cl.need) {
+	if !sum.covers(cl.footprint()) {
 		return -1
 	}
 	victims := int64(0)
-	for i, missing := range cl.need.Above(free).each() {
+	for i, missing := range cl.footprint().Above(free).each() {
 		if n := largest.each()[i]; missing > 0 {
 			victims = max(victims, (missing+n-1)/n)
 		}
@@ -218,7 +225,7 @@ func (a *agent) minVictims(cl *Class, priority int32, free Amounts) int {
 
 // smallestSet returns the fewest tasks of an agent whose end frees enough, preferring the least important
 // ones.
-func (a *agent) smallestSet(cl *Class, priority int32, free Amounts, mayEnd func(Task, []Task) bool) []*resident {
+func (a *agent) smallestSet(cl *Class, priority int32, free Charge, mayEnd func(Task, []Task) bool) []*resident {
 	var preemptible []*resident
 	sum := free
 	var single *resident // enough by itself
@@ -227,9 +234,9 @@ func (a *agent) smallestSet(cl *Class, priority int32, free Amounts, mayEnd func
 		if !cl.outranks(priority, r) {
 			continue
 		}
-		sum = sum.Plus(r.class.TaskNeed())
+		sum = sum.Plus(r.frees())
 		preemptible = append(preemptible, r)
-		if free.Plus(r.class.TaskNeed()).covers(cl.need) && (single == nil || r.compareCost(single) < 0) &&
+		if free.Plus(r.frees()).covers(cl.footprint()) && (single == nil || r.compareCost(single) < 0) &&
 			mayEnd(r.task, nil) {
 			single = r
 		}
@@ -237,29 +244,29 @@ func (a *agent) smallestSet(cl *Class, priority int32, free Amounts, mayEnd func
 	switch {
 	case single != nil:
 		return []*resident{single}
-	case !sum.covers(cl.need):
+	case !sum.covers(cl.footprint()):
 		return nil
 	}
-	short := cl.need.Minus(free)
+	short := cl.footprint().Minus(free)
 	slices.SortStableFunc(preemptible, func(a, b *resident) int {
-		return cmp.Or(cmp.Compare(b.class.need.coverage(short), a.class.need.coverage(short)), a.compareCost(b))
+		return cmp.Or(cmp.Compare(b.frees().coverage(short), a.frees().coverage(short)), a.compareCost(b))
 	})
 	var set []*resident
 	var tasks []Task
 	for _, r := range preemptible {
-		if free.covers(cl.need) {
+		if free.covers(cl.footprint()) {
 			break
 		}
 		if mayEnd(r.task, tasks) {
-			set, tasks, free = append(set, r), append(tasks, r.task), free.Plus(r.class.TaskNeed())
+			set, tasks, free = append(set, r), append(tasks, r.task), free.Plus(r.frees())
 		}
 	}
-	if !free.covers(cl.need) {
+	if !free.covers(cl.footprint()) {
 		return nil
 	}
 	// A later task may have made an earlier one unnecessary.
 	return slices.DeleteFunc(set, func(r *resident) bool {
-		if less := free.Minus(r.class.TaskNeed()); less.covers(cl.need) {
+		if less := free.Minus(r.frees()); less.covers(cl.footprint()) {
 			free = less
 			return true
 		}
@@ -267,11 +274,11 @@ func (a *agent) smallestSet(cl *Class, priority int32, free Amounts, mayEnd func
 	})
 }
 
-// coverage returns how much of the missing amounts a covers, in thousandths, summed over all resources.
-func (a Amounts) coverage(missing Amounts) (sum int64) {
+// coverage returns how much of the missing amounts c covers, in thousandths, summed over all resources.
+func (c Charge) coverage(missing Charge) (sum int64) {
 	for i, m := range missing.each() {
 		if m > 0 {
-			sum += min(a.each()[i], m) * 1000 / m
+			sum += min(c.each()[i], m) * 1000 / m
 		}
 	}
 	return sum

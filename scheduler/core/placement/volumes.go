@@ -214,13 +214,13 @@ func (cl *Class) explainBound(a *agent, f filter) string {
 	case f.isCapacity():
 		problem = "lacks " + cl.need.Above(a.available()).String()
 	case f == byPorts:
-		problem = fmt.Sprintf("offers %d ports, and the task needs %d", a.availablePorts(), cl.ports)
+		problem = fmt.Sprintf("offers %d ports, and the task needs %d", cl.portsOn(a), cl.ports)
 	case f == byOffer:
 		problem = "Mesos has not offered yet"
 	case f == byConstraint:
 		problem = "does not qualify: it " + cl.constraintTexts()
 	default:
-		problem = "does not take it: " + cl.detail(f, a.freeFor(f))
+		problem = "does not take it: " + cl.detail(f, cl.freeOn(a, f))
 	}
 	return fmt.Sprintf("its volume %s is on %s, which %s", cl.binding.Volume, a.host, problem)
 }

@@ -1,0 +1,44 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// allPorts takes the 1,000 ports of the first agent.
+const allPorts = onFirst + "," + tenPorts + `,"instances":100`
+
+func TestPreempt_ForPorts(t *testing.T) {
+	t.Parallel()
+	for name, fields := range map[string]string{
+		"service":   onFirst,
+		"per-agent": onFirst + `,"per_agent":true`,
+		"volume":    onFirst + "," + withData,
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := parallelCluster(t, 1)
+			c.must(c.service(toy, 0.01, allPorts))
+			c.run(60)
+			require.Len(t, c.ready(toy), 100)
+			c.must(c.service(frontend, 1, fields, `"ports":["http"]`))
+			require.Empty(t, c.ready(frontend))
+			c.run(70)
+			require.Len(t, c.ready(frontend), 1)
+			c.run(300)
+			require.Len(t, c.ready(toy), 99)
+		})
+	}
+}
+
+func TestReservations_KeepAFixedPortThatIsTheAgentsLast(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData, fixedPort, onFirst))
+	c.must(PauseJob{Job: database})
+	c.must(c.service(toy, 0.01, allPorts))
+	c.run(60)
+	require.Len(t, c.ready(toy), 99)
+	require.Contains(t, c.core.Observe().Pending[toy][0].Summary, "the most free is 9")
+	c.must(ResumeJob{Job: database})
+	require.Len(t, c.ready(database), 1)
+}
