@@ -18,10 +18,10 @@ import (
 
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/internal/testsupport/dockertest"
 	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
-	"github.com/perigee-sched/perigee/libprocess"
 )
 
 // startCluster starts a Mesos cluster for one test, as startMesos does.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/perigee-sched/perigee/libprocess"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 )
 
 // Environment has the settings that a Mesos agent passes to an executor in environment variables.

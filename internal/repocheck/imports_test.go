@@ -20,15 +20,15 @@ var mayImport = map[string][]string{
 	"config":     {},
 	"ui":         {"docs"},
 	"devcluster": {},
-	"executor":   {"libprocess"},
+	"executor":   {},
 	"migrate":    {"config"},
 
 	"scheduler/record": {},
 	"scheduler/core":   {"scheduler/record"},
 	"scheduler/engine": {"scheduler/record", "scheduler/core", "scheduler/store/journal", "scheduler/store/lease"},
-	"scheduler/mesos":  {"scheduler/core", "scheduler/store/zookeeper", "libprocess"},
+	"scheduler/mesos":  {"scheduler/core", "scheduler/store/zookeeper"},
 	"scheduler/auth":   {"scheduler/record"},
-	"scheduler/tasks":  {"scheduler/record", "libprocess"},
+	"scheduler/tasks":  {"scheduler/record"},
 
 	"scheduler/events":    aboveEngine(),
 	"scheduler/discovery": aboveEngine("scheduler/store/zookeeper"),
@@ -45,8 +45,8 @@ var mayImport = map[string][]string{
 	"scheduler/discovery/directory": {"scheduler/discovery", "scheduler/engine", "scheduler/record"},
 	"scheduler/query/search":        {"scheduler/discovery/directory", "scheduler/engine", "scheduler/record"},
 	"scheduler/tasks/outputs":       {"scheduler/record"},
-	"scheduler/tasks/taskexec":      {"scheduler/record", "libprocess"},
-	"scheduler/tasks/tasklog":       {"scheduler/record", "libprocess"},
+	"scheduler/tasks/taskexec":      {"scheduler/record"},
+	"scheduler/tasks/tasklog":       {"scheduler/record"},
 	"scheduler/verify/registry":     {},
 }
 

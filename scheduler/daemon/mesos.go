@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/perigee-sched/perigee/config"
-	"github.com/perigee-sched/perigee/libprocess"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper"
 )

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/internal/network"
 	"github.com/perigee-sched/perigee/internal/redirect"
-	"github.com/perigee-sched/perigee/libprocess"
 )
 
 // Credentials authenticate a framework, by HTTP basic authentication. There are none if Principal is

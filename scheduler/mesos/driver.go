@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/internal/redirect"
 	"github.com/perigee-sched/perigee/internal/retry"
-	"github.com/perigee-sched/perigee/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
 

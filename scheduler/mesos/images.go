@@ -13,8 +13,8 @@ import (
 	"github.com/mesos/mesos-go/api/v1/lib/master"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/internal/retry"
-	"github.com/perigee-sched/perigee/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/internal/testsupport/tlstest"
-	"github.com/perigee-sched/perigee/libprocess"
 )
 
 func TestExecutorCommand_PassesUpTo64KiBOfAuthorities(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/mesos/mesos-go/api/v1/lib/master"
 
-	"github.com/perigee-sched/perigee/libprocess"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 )
 
 // optionalCall is a call to the master that Perigee can schedule without.

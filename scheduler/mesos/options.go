@@ -11,8 +11,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/internal/network"
-	"github.com/perigee-sched/perigee/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper"

@@ -14,7 +14,7 @@ import (
 	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/mesos/mesos-go/api/v1/lib/agent"
 
-	"github.com/perigee-sched/perigee/libprocess"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 )
 
 // An agent pulls an image only to start a container, and counts that towards the time in which an executor has to

@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/perigee-sched/perigee/libprocess"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 

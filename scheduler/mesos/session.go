@@ -15,7 +15,7 @@ import (
 	"github.com/mesos/mesos-go/api/v1/lib/scheduler"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/perigee-sched/perigee/libprocess"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )

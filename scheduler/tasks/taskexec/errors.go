@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/perigee-sched/perigee/libprocess"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 )
 
 // ErrorKind is why a command could not run.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/perigee-sched/perigee/libprocess"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 )
 
 const (

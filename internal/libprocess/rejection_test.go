@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/perigee-sched/perigee/libprocess"
+	"github.com/perigee-sched/perigee/internal/libprocess"
 )
 
 // The bodies are those of Mesos 1.4 to 1.12.

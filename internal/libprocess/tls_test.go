@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/internal/testsupport/tlstest"
-	"github.com/perigee-sched/perigee/libprocess"
 )
 
 // server is an HTTPS server with libprocess's default TLS settings.
