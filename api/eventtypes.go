@@ -18,7 +18,7 @@ var taskEvents = kindTable{
 		{name: "pending", doc: "The task waits for an agent, or for its backoff to end; `message` says which.",
 			example: func(d *EventData) {
 				d.State, d.Agent, d.Host, d.Ports, d.Attempt = "pending", "", "", nil, 2
-				d.Message = "waits 1s: earlier attempts ended soon after they started"
+				d.Message = "waits 1s: crash loop backoff"
 			}},
 		{
 			name:    "launching",

@@ -29,7 +29,7 @@ func TestExplain_FailedStarts(t *testing.T) {
 	full.Timeline = append(slices.Repeat([]api.Moment{{State: "pending"}, {State: "launching"}, {State: "lost"}}, 4),
 		api.Moment{State: "pending"})
 	second := api.Task{ID: "t-3", Job: job, Run: "r", State: "pending", Attempt: 2, NotBefore: &next,
-		Message: "waits 4s: earlier attempts ended soon after they started", Timeline: []api.Moment{{State: "pending"}}}
+		Message: "waits 4s: crash loop backoff", Timeline: []api.Moment{{State: "pending"}}}
 	for name, c := range map[string]struct {
 		kind  api.Kind
 		tasks []api.Task

@@ -22,7 +22,7 @@ func (ts *tasks) newTask(cl *class, r *run, rec *record.Task) *task {
 	ts.track(t)
 	message := ""
 	if wait := rec.NotBefore - ts.now; wait > 0 {
-		reason := "earlier attempts ended soon after they started"
+		reason := "crash loop backoff"
 		if t.delaysRetries() {
 			reason = "the job's restart delays retries"
 		}

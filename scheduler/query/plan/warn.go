@@ -154,11 +154,11 @@ func (p *planner) checkCompetingTasks() {
 	switch {
 	case !p.Fit.Fits || p.Fit.Needs == 0 || waiting == 0:
 	case waiting == 1:
-		p.warnf("a task of another job waits for a place too, and may take one that is counted on here")
+		p.warnf("a task of another job is pending too, and may take this capacity first")
 	case jobs == 1:
-		p.warnf("%d tasks of another job wait for a place too, and may take some that are counted on here", waiting)
+		p.warnf("%d tasks of another job are pending too, and may take this capacity first", waiting)
 	default:
-		p.warnf("%d tasks of %d other jobs wait for a place too, and may take some that are counted on here",
+		p.warnf("%d tasks of %d other jobs are pending too, and may take this capacity first",
 			waiting, jobs)
 	}
 }
