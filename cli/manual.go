@@ -35,10 +35,12 @@ var manualPages = map[string][]string{
 
 	"docs/users/deploys.md": {"plan", "deploy", "deploy-group", "rollback", "promote", "pulse", "cancel", "bounce"},
 
+	"docs/users/batch.md":         {"run", "rerun"},
 	"docs/users/contexts.md":      {"login", "logout", "context"},
 	"docs/users/first-job.md":     {"init"},
 	"docs/users/identity.md":      {"identity"},
 	"docs/users/images.md":        {"image"},
+	"docs/users/logs.md":          {"logs"},
 	"docs/users/notifications.md": {"notification"},
 	"docs/users/outputs.md":       {"output"},
 	"docs/users/repositories.md":  {"repository"},
