@@ -153,17 +153,13 @@ func configurationDocument(t *testing.T) string {
 		"  public_url: http://perigee.example.com:7300\n"
 	path := filepath.Join(t.TempDir(), "perigee.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(file), 0o600))
-	s, origins, err := LoadServer(path, []string{"PERIGEE_MESOS_ROLE=web"}, nil)
-	require.NoError(t, err)
-	var printed strings.Builder
-	require.NoError(t, s.Print(&printed, origins))
-	_, shown, _ := strings.Cut(printed.String(), "mesos:\n")
-	shown, _, _ = strings.Cut(shown, "executor:\n")
+	_, _, err := LoadServer(path, nil, nil)
+	require.NoError(t, err, "the page's example")
 
 	head, err := os.ReadFile("testdata/configuration.head.md")
 	require.NoError(t, err)
 	var b strings.Builder
-	fmt.Fprintf(&b, string(head), file, strings.ReplaceAll("mesos:\n"+shown, path, DefaultServerFile))
+	fmt.Fprintf(&b, string(head), file)
 	section := "none"
 	for _, s := range settings {
 		outer, _, nested := strings.Cut(s.path, ".")
