@@ -101,7 +101,7 @@ or run, the task and the line.`,
 	c.Flags().StringVar(&since, "since", "", "only lines written within this `duration`: 30m, 3h, 7d")
 	c.Flags().StringVar(&grep, "grep", "", "only lines that contain this text, ignoring case")
 	c.Flags().IntVarP(&lines, "lines", "n", 100,
-		"start with this many lines of each task, or with --since or --grep of all tasks together; -1 for all")
+		"start with this many lines of each stream of a task, or with --since or --grep in all; -1 for all")
 	c.Flags().IntVar(&lines, "tail", 100, "the same as --lines")
 	must(c.Flags().MarkHidden("tail"))
 	return c

@@ -18,13 +18,13 @@ import (
 // selectStreams applies --stdout and --stderr. Without either, a task's stderr goes to ours, as with `docker logs`, so
 // that a pipe still gets only its stdout. All matches of a search go to stdout.
 func (r *logReader) selectStreams(stdout, stderr, searches bool) {
-	switch isDefault := !stdout && !stderr && !searches; {
-	case stdout && !stderr, isDefault && r.isJSON(): // there, stderr is for problem details
+	switch {
+	case stdout && !stderr:
 		r.streams = []string{api.LogStdout}
 	case stderr && !stdout:
 		r.streams = []string{api.LogStderr}
 	default:
-		r.streams, r.splits = []string{api.LogStdout, api.LogStderr}, isDefault
+		r.streams, r.splits = []string{api.LogStdout, api.LogStderr}, !stdout && !searches
 	}
 }
 

@@ -215,7 +215,7 @@ func (r *runWatch) handleEvent(e *api.Event) {
 func (r *runWatch) printLog(ctx context.Context, id string) {
 	run, err := r.client.Run(ctx, r.job, id)
 	logs := &logReader{output: r.output, client: r.client, lines: -1, follow: true}
-	logs.selectStreams(false, false, false)
+	logs.selectStreams(logs.isJSON(), false, false) // with JSON, stderr is for the problem details of a failed run
 	if err == nil && run.Task == "" && isWorkflow(ctx, r.client, r.job) {
 		err = logs.printWorkflow(ctx, &api.WorkflowRun{Run: *run})
 	} else if err == nil {
