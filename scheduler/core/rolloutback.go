@@ -75,10 +75,10 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 	rec.StepAt, rec.ProgressAt, rec.MaxStable, rec.StableAt = ro.now, ro.now, 0, 0
 	ro.editJob(j).Deploy = rec.Back
 	j.rec.Stable = rec.Back
-	ro.restoreInstanceCount(r)
-	if r.isBlueGreen() && rec.Phase == phaseKeeping { // the endpoints switch back in this entry
-		j.rec.Withheld, j.rec.ServingOnly = 0, rec.Back
-		ro.emitDeploy(j, d, "deploy.switched", fmt.Sprintf("the endpoints point to deploy %d again", rec.Back))
+	if rec.Phase != phaseKeeping {
+		ro.restoreInstanceCount(r)
+	} else if !ro.trySwitchBack(r) {
+		cause += fmt.Sprintf("; deploy %d serves until deploy %d is ready", d.rec.Number, rec.Back)
 	}
 	ro.setPhase(r, phaseRollingBack)
 	ro.setDeployState(j, d, deployRollingBack, cause)
@@ -98,6 +98,10 @@ func (ro *rollouts) restoreInstanceCount(r *rollout) {
 // advanceRollback rolls instances back to the previous deploy, highest first, in batches as large as the deploy's
 // largest. An updated instance that is serving keeps running until its old spec serves again.
 func (ro *rollouts) advanceRollback(r *rollout, n int) {
+	if r.awaitsSwitchBack() {
+		ro.awaitOldSet(r, n)
+		return
+	}
 	prev := r.fallback()
 	size := r.policy.RollbackBatch(r.rec, n)
 	m := &moveBudget{rollout: r, gen: prev.class.gen}
@@ -203,6 +207,10 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 		ro.touchAt(r.job, due)
 		return
 	}
+	wait := r.job.stopWait
+	if wait == "" {
+		wait = ro.describeUnready(r, r.fallback().class.gen, n, ro.offers.explainTask)
+	}
 	ro.endDeploy(r.job, r.deploy, deployFailed, fmt.Sprintf("%s; returning to deploy %d made no progress for %s: %s",
-		r.rec.Cause, r.rec.Back, r.policy.Deadline, strings.TrimSuffix(r.job.describeMix(n)+"; "+r.job.stopWait, "; ")))
+		r.rec.Cause, r.rec.Back, r.policy.Deadline, strings.TrimSuffix(r.job.describeMix(n)+"; "+wait, "; ")))
 }

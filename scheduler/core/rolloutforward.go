@@ -223,9 +223,28 @@ func (ro *rollouts) makeRoom(m *moveBudget, t, old *task, reason string) {
 
 func (ro *rollouts) stopFirst(m *moveBudget, old *task, next *class, reason string) {
 	m.isStuck = m.unavailable <= 0
+	isFirstWait := m.job.stopWait == ""
 	if ro.services.stopFirst(old, next, m.unavailable, reason) {
 		m.unavailable, m.repairs = m.unavailable-1, 0
+	} else if m.isStuck && isFirstWait && m.job.stopWait != "" {
+		m.job.stopWait += ro.unavailableNote(m.rollout)
 	}
+}
+
+// unavailableNote returns a message suffix about the first instance that does not serve, unless it is just starting.
+func (ro *rollouts) unavailableNote(r *rollout) string {
+	for i := range int(r.job.rec.Instances) {
+		instance := r.job.rec.InstanceAt(i)
+		if _, isSteady := r.job.steadyOn(instance); isSteady {
+			continue
+		}
+		s := r.job.slot(instance)
+		if t := s.newest(); t != nil && s.serving() == nil && (!t.launched() || t.isCrashLooping() ||
+			t.rec.State == taskUnreachable || t.rec.CheckFailure() != "") {
+			return validText("; " + ro.describeInstance(r, t.class.gen, instance, "", unexplained))
+		}
+	}
+	return ""
 }
 
 // runBothSets keeps both an old and a new task of a blue-green instance running.

@@ -88,6 +88,9 @@ func (ro *rollouts) setDeployState(j *job, d *deploy, state record.DeployState, 
 // endDeploy ends a deploy and its rollout.
 func (ro *rollouts) endDeploy(j *job, d *deploy, state record.DeployState, reason string) {
 	if r := j.rollout; r != nil && r.deploy == d {
+		if r.awaitsSwitchBack() {
+			ro.abandonSwitchBack(r)
+		}
 		ro.cancelBefore(r, reason)
 		ro.endRollout(r)
 	}

@@ -25,7 +25,7 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	case n == 0: // nothing runs, so there is nothing to wait for
 		ro.completeStep(r, n, step.Last())
 	case ro.checkBake(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
-		(!step.Last() || ro.switchBalancer(r, n)):
+		(!step.Last() || ro.checkNewSet(r, n) && ro.switchBalancer(r, n)):
 		ro.completeStep(r, n, step.Last())
 	}
 }
@@ -263,36 +263,54 @@ func (ro *rollouts) keepOldSet(r *rollout, n int) {
 
 // notReadyReason describes what the first instance that does not serve is waiting for.
 func (ro *rollouts) notReadyReason(r *rollout, n int) string {
-	gen := r.deploy.class.gen
 	for i := range n {
-		instance := r.job.rec.InstanceAt(i)
-		s := r.job.slot(instance)
-		if ro.isStable(r, s, instance) {
-			continue
+		if instance := r.job.rec.InstanceAt(i); !ro.isStable(r, r.job.slot(instance), instance) {
+			return ro.describeInstance(r, r.deploy.class.gen, instance, r.job.stopWait, ro.offers.explainTask)
 		}
-		inst := steps.Instance{
-			Number:     int(instance),
-			Others:     len(s.live) > 0,
-			StopWait:   r.job.stopWait,
-			StopsFirst: r.policy.StopFirst,
-			Pending:    func(rec *record.Task) string { return ro.offers.explainTask(ro.taskByID[rec.Id]) },
-		}
-		if t := s.onGen(gen); t != nil {
-			inst.Task, inst.Balancer = t.rec, balancerOf(t) != nil && t.upstream != upstreamAdded
-			if r.job.upstreams != nil {
-				inst.Rejection = r.job.upstreams.rec.Rejection()
-			}
-		}
-		if inst.Others {
-			inst.Old = s.live[0].rec
-		}
-		if t := s.lastOn(gen); t != nil {
-			inst.Ended = t.rec
-		}
-		return inst.WaitReason()
 	}
 	return "the service has no instances"
 }
+
+// describeUnready describes the first instance whose task of a generation is not ready, "" if there is none.
+func (ro *rollouts) describeUnready(r *rollout, gen uint32, n int, explain func(*task) string) string {
+	for i := range n {
+		instance := r.job.rec.InstanceAt(i)
+		if s := r.job.slot(instance); s.onGen(gen) != nil && s.ready(gen) == nil {
+			return ro.describeInstance(r, gen, instance, "", explain)
+		}
+	}
+	return ""
+}
+
+// describeInstance describes what keeps an instance from serving on a generation. explain says why a task is pending.
+func (ro *rollouts) describeInstance(
+	r *rollout, gen, instance uint32, stopWait string, explain func(*task) string,
+) string {
+	s := r.job.slot(instance)
+	inst := steps.Instance{
+		Number:     int(instance),
+		Others:     len(s.live) > 0,
+		StopWait:   stopWait,
+		StopsFirst: r.policy.StopFirst,
+		Pending:    func(rec *record.Task) string { return explain(ro.taskByID[rec.Id]) },
+	}
+	if t := s.onGen(gen); t != nil {
+		inst.Task, inst.Balancer = t.rec, balancerOf(t) != nil && t.upstream != upstreamAdded
+		if r.job.upstreams != nil {
+			inst.Rejection = r.job.upstreams.rec.Rejection()
+		}
+	}
+	if inst.Others {
+		inst.Old = s.live[0].rec
+	}
+	if t := s.lastOn(gen); t != nil {
+		inst.Ended = t.rec
+	}
+	return inst.WaitReason()
+}
+
+// unexplained gives no reason for a pending task. It is for texts that every reconciliation builds and records.
+func unexplained(*task) string { return "" }
 
 // recordProgress records a new maximum of stable instances in this deploy step, and when all of them became stable.
 func (ro *rollouts) recordProgress(r *rollout, stable, target int) {

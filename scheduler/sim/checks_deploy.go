@@ -138,12 +138,41 @@ func (c *checks) checkDeploys() {
 	for _, key := range slices.Sorted(maps.Keys(dc.jobs)) {
 		if j := c.w.journal.job(key); j != nil && c.spec(j).Kind == api.KindService {
 			c.checkSurge(j)
+			c.checkSwitch(dc.before[key], j)
 		}
 	}
 	dc.ended = dc.ended[:0]
 	clear(dc.jobs)
 	clear(dc.before)
 	clear(dc.rollouts)
+}
+
+// checkSwitch checks that a blue-green deploy does not switch from a set that serves to one that does not.
+func (c *checks) checkSwitch(before, j *record.Job) {
+	if before == nil || before.Withheld == j.Withheld && before.ServingOnly == j.ServingOnly {
+		return
+	}
+	for _, t := range c.tasks.changed {
+		if t.Job == j.Key && t.ReadyAt != 0 && inEndpoints(j, t) {
+			return // it may have served until later in the entry
+		}
+	}
+	lost := ""
+	for _, i := range instancesOf(j) {
+		for _, t := range c.w.journal.live.slots[slot{j.Key, i}] {
+			switch {
+			case !t.Ready || t.StopAt != 0:
+			case inEndpoints(j, t):
+				return
+			case inEndpoints(before, t) && !slices.ContainsFunc(c.tasks.changed,
+				func(changed *record.Task) bool { return changed.Id == t.Id }):
+				lost = t.Id
+			}
+		}
+	}
+	if lost != "" {
+		c.fail("endpoints switch to a set that serves: %s has none left, and %s served", j.Key, lost)
+	}
 }
 
 // boundsOf returns the bounds that currently apply to a job: those of the deploy in progress, even during its rollback,

@@ -1,0 +1,104 @@
+package core
+
+import (
+	"fmt"
+	"strings"
+)
+
+// The endpoints of a blue-green deploy switch only to a set that can serve, unless the other one serves no better.
+
+// countReady counts how many of the first n instances have a ready task of a generation.
+func (j *job) countReady(gen uint32, n int) (ready int) {
+	for i := range n {
+		if j.slot(j.rec.InstanceAt(i)).ready(gen) != nil {
+			ready++
+		}
+	}
+	return ready
+}
+
+// checkNewSet fails a blue-green deploy that has tolerated the failure of every instance, and reports whether it may
+// continue.
+func (ro *rollouts) checkNewSet(r *rollout, n int) bool {
+	if !r.isBlueGreen() || r.job.countReady(r.deploy.class.gen, n) > 0 || !r.job.runsOtherGens() {
+		return true
+	}
+	ro.failDeploy(r, "no instance of the new set is ready: "+lastFailure(r, 0))
+	return false
+}
+
+// awaitsSwitchBack reports whether a blue-green deploy is rolling back while its new set still has the endpoints.
+func (r *rollout) awaitsSwitchBack() bool {
+	return r.rec.Phase == phaseRollingBack && r.job.rec.ServingOnly == r.deploy.rec.Number
+}
+
+// oldSetSize returns how many of the current instances remain after a rollback.
+func (r *rollout) oldSetSize() int {
+	if r.rec.InstancesChanged {
+		return int(min(r.job.rec.Instances, r.rec.InstancesBefore))
+	}
+	return int(r.job.rec.Instances)
+}
+
+// countOldSet returns how many instances of the old set are ready, and how many it needs to get the endpoints back:
+// those that its availability requires and at least one, but no more than the new set has.
+func (r *rollout) countOldSet() (ready, needed int) {
+	j, prev, size := r.job, r.fallback().class, r.oldSetSize()
+	return j.countReady(prev.gen, size),
+		min(max(prev.spec.Keeps(size), 1), size, j.countReady(r.deploy.class.gen, int(j.rec.Instances)))
+}
+
+// trySwitchBack points the endpoints to the old set if that can serve, and reports whether it did.
+func (ro *rollouts) trySwitchBack(r *rollout) bool {
+	if ready, needed := r.countOldSet(); ready < needed {
+		return false
+	}
+	ro.restoreInstanceCount(r)
+	rec := ro.editJob(r.job)
+	rec.Withheld, rec.ServingOnly = r.deploy.rec.Number, 0
+	ro.emitDeploy(r.job, r.deploy, "deploy.switched", fmt.Sprintf("the endpoints point to deploy %d again", r.rec.Back))
+	return true
+}
+
+// awaitOldSet keeps both sets running until the old one can serve, or the rollback's deadline passes.
+func (ro *rollouts) awaitOldSet(r *rollout, n int) {
+	j, next, prev := r.job, r.deploy.class, r.fallback().class
+	if ro.trySwitchBack(r) {
+		rec := ro.editRollout(r)
+		rec.StepAt, rec.ProgressAt, rec.MaxStable = ro.now, ro.now, 0
+		ro.editDeploy(r.deploy).Reason = rec.Cause
+		ro.touch(j) // the number of instances may have changed
+		return
+	}
+	for i := range n {
+		s := j.slot(uint32(i))
+		if !s.hasLive(next.gen) && len(s.live) < 2 {
+			ro.services.startInstance(next, s, uint32(i))
+		}
+		if !s.hasLive(prev.gen) && len(s.live) < 2 && i < r.oldSetSize() {
+			ro.services.startInstance(prev, s, uint32(i))
+		}
+	}
+	ready, needed := r.countOldSet()
+	if ready > int(r.rec.MaxStable) {
+		rec := ro.editRollout(r)
+		rec.MaxStable, rec.ProgressAt = uint32(ready), ro.now
+	}
+	j.stopWait = validText(strings.TrimSuffix(fmt.Sprintf(
+		"deploy %d keeps serving, since deploy %d has too few ready instances (%d, and it needs %d): %s",
+		r.deploy.rec.Number, r.rec.Back, ready, needed, ro.describeUnready(r, prev.gen, n, unexplained)), ": "))
+	ro.checkRollbackDeadline(r, n)
+}
+
+// abandonSwitchBack ends the wait for the old set. The job stays on the set that serves, unless it is paused.
+func (ro *rollouts) abandonSwitchBack(r *rollout) {
+	if r.job.rec.Paused {
+		ro.restoreInstanceCount(r)
+		return
+	}
+	rec := ro.editJob(r.job)
+	rec.Deploy, rec.Stable = r.deploy.rec.Number, r.deploy.rec.Number
+	for _, s := range r.job.slots {
+		ro.stopOthers(s, r.deploy)
+	}
+}

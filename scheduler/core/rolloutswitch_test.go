@@ -1,0 +1,145 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+const (
+	readyCheck = `"ports":["http"],"ready":{"http":{"port":"http","path":"/ready"},"after":"0s"}`
+	blueGreen  = `"update":{"strategy":"blue-green","keep":"1h","deadline":"1m"}`
+)
+
+// reportReady reports the result of the readiness check for a deploy's tasks: for some instances, or else for all.
+func (c *storageCluster) reportReady(deploy uint32, passes bool, instances ...uint32) {
+	j := c.core.jobByKey[frontend]
+	if instances == nil {
+		for i := range j.rec.Instances {
+			instances = append(instances, i)
+		}
+	}
+	for _, i := range instances {
+		t := j.slot(i).onGen(deploy)
+		if t == nil {
+			continue
+		}
+		c.sendUpdate(c.agent(t.rec.Agent), t.rec.Id, MesosRunning)
+		u := c.waiting[len(c.waiting)-1].(Update)
+		if u.Healthy = &passes; !passes {
+			u.Report = &api.Report{Phase: api.PhaseRun, ReadyCheck: "503", ReadyFailures: 3}
+		}
+		c.waiting[len(c.waiting)-1] = u
+	}
+	c.run(1)
+}
+
+// endpoints returns the deploy of each endpoint.
+func (c *storageCluster) endpoints() (deploys []uint32) {
+	for _, t := range c.ready(frontend) {
+		if t.StopAt == 0 && serves(c.core.taskByID[t.Id]) {
+			deploys = append(deploys, t.Deploy)
+		}
+	}
+	return deploys
+}
+
+// deployChecked deploys a service with a readiness check, which passes.
+func (c *storageCluster) deployChecked(deploy uint32, instances int, update string) {
+	c.must(c.put("service", frontend, float64(deploy), readyCheck, update, fmt.Sprintf(`"instances":%d`, instances)))
+	c.reportReady(deploy, true)
+}
+
+// withUnreadyOldSet returns a cluster in which a rollback from three instances to two waits for the old set.
+func withUnreadyOldSet(t *testing.T) *storageCluster {
+	c := parallelCluster(t, 1)
+	c.deployChecked(1, 2, blueGreen)
+	c.deployChecked(2, 3, blueGreen)
+	c.reportReady(1, false)
+	c.must(RollBack{Job: frontend})
+	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
+	require.Contains(t, c.jobRecord(frontend).StopWait, "instance 0 is running, but its readiness check fails")
+	return c
+}
+
+func TestBlueGreen_RollbackWaitsForTheOldSet(t *testing.T) {
+	c := withUnreadyOldSet(t)
+	c.failOver()
+	c.run(5)
+	c.crash(c.core.jobByKey[frontend].slot(0).onGen(2).rec)
+	c.reportReady(2, true)
+	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
+	c.reportReady(1, true)
+	require.Equal(t, []uint32{1, 1}, c.endpoints())
+	require.Equal(t, deployRolledBack, c.core.jobByKey[frontend].latest().rec.State)
+}
+
+func TestBlueGreen_RollbackFailsIfTheOldSetStaysUnready(t *testing.T) {
+	c := withUnreadyOldSet(t)
+	c.run(60)
+	d := c.core.jobByKey[frontend].latest().rec
+	require.Equal(t, deployFailed, d.State)
+	require.Contains(t, d.Reason, "deploy 2 keeps serving")
+	c.crash(c.ready(frontend)[0])
+	c.reportReady(2, true)
+	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
+	c.must(RollBack{Job: frontend})
+	require.EqualValues(t, 1, c.core.jobByKey[frontend].latest().rec.Of, "it can be tried again")
+}
+
+func TestBlueGreen_AWaitingRollbackIsSuperseded(t *testing.T) {
+	c := withUnreadyOldSet(t)
+	c.deployChecked(3, 3, blueGreen)
+	require.Equal(t, []uint32{3, 3, 3}, c.endpoints())
+}
+
+func TestBlueGreen_AWaitingRollbackEndsWithAPause(t *testing.T) {
+	c := withUnreadyOldSet(t)
+	c.must(PauseJob{Job: frontend})
+	j := c.jobRecord(frontend)
+	require.Equal(t, []uint32{1, 2}, []uint32{j.Deploy, j.Instances})
+}
+
+func TestBlueGreen_RollbackDoesNotWaitIfNeitherSetServes(t *testing.T) {
+	c := withUnreadyOldSet(t)
+	c.reportReady(2, false)
+	require.Equal(t, deployRolledBack, c.core.jobByKey[frontend].latest().rec.State)
+}
+
+func TestBlueGreen_RollbackRestartsTheOldSet(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.deployChecked(1, 1, blueGreen)
+	c.deployChecked(2, 1, blueGreen)
+	c.crash(c.core.jobByKey[frontend].slot(0).onGen(1).rec)
+	c.must(RollBack{Job: frontend})
+	require.Equal(t, []uint32{2}, c.endpoints())
+	c.reportReady(1, true)
+	require.Equal(t, []uint32{1}, c.endpoints())
+}
+
+func TestBlueGreen_NoSwitchIfEveryFailureIsTolerated(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.deployChecked(1, 1, blueGreen)
+	c.fails = func(deploy uint32) bool { return deploy == 2 }
+	c.must(c.put("service", frontend, 2, readyCheck, `"update":{"strategy":"blue-green","retries":0,"failures":1}`))
+	require.Equal(t, []uint32{1}, c.endpoints())
+	require.Equal(t, deployRolledBack, c.core.jobByKey[frontend].latest().rec.State)
+}
+
+func TestStopFirst_NamesTheInstanceThatIsNotReady(t *testing.T) {
+	const update = `"update":{"stop_first":true,"batch":1,"max_unavailable":1,"deadline":"1m"}`
+	const cause = "instance 2 is running, but its readiness check fails"
+	c := parallelCluster(t, 1)
+	c.deployChecked(1, 3, update)
+	c.reportReady(1, false, 2)
+	c.must(c.put("service", frontend, 2, readyCheck, update))
+	c.reportReady(2, false, 2)
+	c.run(45)
+	require.Contains(t, c.core.jobByKey[frontend].latest().rec.Reason, cause)
+	c.reportReady(1, false, 2)
+	c.run(70)
+	require.Regexp(t, "made no progress.*"+cause, c.core.jobByKey[frontend].latest().rec.Reason)
+}
