@@ -163,25 +163,44 @@ func (f fit) portObstacle(at site, countIdle bool) string {
 			return fmt.Sprintf("%v has the fixed port", r)
 		}
 	}
-	if f.strict && port != 0 && f.mayBeKept(at, port) {
+	if f.strict && port != 0 && f.mayBeKept(at, func(s *parsedSpec) bool { return s.fixedPort() == port }) {
 		return "another service keeps the fixed port"
+	}
+	return f.checkObstacle(at)
+}
+
+// checkObstacle checks that no other job checks the same port of the host.
+func (f fit) checkObstacle(at site) string {
+	if !f.spec.checksHostPort() {
+		return ""
+	}
+	for _, r := range f.residents {
+		if r.job == f.slot.job || !f.counts(r, at, "host") {
+			continue
+		}
+		if r.task != nil && r.agentID == at.id && f.specOf(r.task).checksHostPort() ||
+			f.strict && r.volumes != nil && f.holdsFor(r, (*parsedSpec).checksHostPort) {
+			return fmt.Sprintf("%v would answer its check", r)
+		}
+	}
+	if f.strict && f.mayBeKept(at, (*parsedSpec).checksHostPort) {
+		return "another service keeps the checked port"
 	}
 	return ""
 }
 
 // mayBeKept reports whether another service has had a port of an agent, and still lacks instances. Production
 // keeps its ports during a pause.
-func (f fit) mayBeKept(at site, port uint32) bool {
+func (f fit) mayBeKept(at site, usesPort func(*parsedSpec) bool) bool {
 	return slices.ContainsFunc(f.jobs(), func(j *record.Job) bool {
-		return j.Key != f.slot.job && f.targetOf(j).fixedPort() == port && f.c.tasks.hasRunOn[jobHost{j.Key, at.host}] &&
+		return j.Key != f.slot.job && usesPort(f.targetOf(j)) && f.c.tasks.hasRunOn[jobHost{j.Key, at.host}] &&
 			(!j.Paused || isProduction(j.Key)) && f.servedInstances(j) < int(j.Instances)
 	})
 }
 
 // ruleObstacle checks the rules that other residents can break.
 func (f fit) ruleObstacle(at site) string {
-	if f.spec.Ready.Check().PortNumber() != 0 && f.spec.NetworkMode() == api.NetworkHost && !f.spec.PerAgent &&
-		f.siblingsIn(at, "host") > 0 {
+	if f.spec.checksHostPort() && !f.spec.PerAgent && f.siblingsIn(at, "host") > 0 {
 		return "another task would answer its check"
 	}
 	for attribute, limit := range f.spec.Limits {
@@ -245,6 +264,11 @@ func (f fit) avoids(at site) bool { return at.total.GPUs > 0 && f.needs.GPUs == 
 func matches(pattern, job string) bool {
 	ok, _ := path.Match(pattern, job) // the patterns are valid
 	return ok
+}
+
+// checksHostPort reports whether the spec checks a port of the host by number. All simulated specs use the same one.
+func (s *parsedSpec) checksHostPort() bool {
+	return s.Ready.Check().PortNumber() != 0 && s.NetworkMode() == api.NetworkHost
 }
 
 // fixedPort returns 0 if the spec has none. No simulated spec has several.

@@ -101,6 +101,7 @@ type agent struct {
 	nonProduction int   // residents
 	minPriority   int32 // no resident has a lower one
 
+	checkers  []checker
 	holders   map[uint32]string // see portHolders
 	keepers   map[uint32]string // see portReservations.kept
 	sandboxes string            // common prefix of its tasks' sandbox paths

@@ -74,7 +74,7 @@ func (cl *Class) isClaimedByOther(a *agent) bool {
 		return false
 	default:
 		return !a.free.Minus(cl.need).covers(c.need) || cl.ports > 0 && cl.portsOn(a) < cl.ports+c.ports ||
-			slices.ContainsFunc(cl.fixedPorts, c.class.hasFixedPort)
+			cl.sharesPortWith(c.class)
 	}
 }
 

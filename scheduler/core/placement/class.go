@@ -38,6 +38,7 @@ type Class struct {
 	priority     int32        // of the task that is being placed or explained
 	ports        int
 	fixedPorts   []fixedPort
+	checkedPorts []uint32 // see checkedPortsOf
 	runtime      Runtime
 	isService    bool     // services prefer hosts without other instances
 	spread       []string // attributes to spread tasks over
@@ -80,7 +81,7 @@ type family struct {
 type limit struct {
 	attribute string
 	maxTasks  int
-	port      int // the checked port that implies the limit, or 0
+	port      uint32 // the checked port that implies the limit, or 0
 }
 
 // NewClass returns the class of a deploy. Each of its tasks needs
@@ -103,9 +104,9 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		}
 		cl.limits = append(cl.limits, limit{attribute: attribute, maxTasks: maximum})
 	}
-	if port := checkedHostPort(spec); port != 0 && !spec.PerAgent {
+	if cl.checkedPorts = checkedPortsOf(spec); len(cl.checkedPorts) > 0 && !spec.PerAgent {
 		cl.limits = slices.DeleteFunc(cl.limits, func(l limit) bool { return l.attribute == hostAttribute })
-		cl.limits = append(cl.limits, limit{attribute: hostAttribute, maxTasks: 1, port: port})
+		cl.limits = append(cl.limits, limit{attribute: hostAttribute, maxTasks: 1, port: cl.checkedPorts[0]})
 	}
 	slices.SortFunc(cl.limits, func(a, b limit) int { return cmp.Compare(a.attribute, b.attribute) })
 	for _, l := range cl.limits {
@@ -137,19 +138,6 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		}
 	}
 	return cl
-}
-
-// checkedHostPort returns a port of the host that a spec checks by number, or 0. Two such tasks on a host would answer
-// each other's checks.
-func checkedHostPort(spec *api.Spec) int {
-	if spec.NetworkMode() != api.NetworkHost {
-		return 0
-	}
-	port := cmp.Or(spec.Health.PortNumber(), spec.Ready.Check().PortNumber())
-	for _, c := range spec.Sidecars {
-		port = cmp.Or(port, c.Health.PortNumber())
-	}
-	return port
 }
 
 // WithMemory returns the variant of the class whose tasks get memory MiB instead of the spec's amount.

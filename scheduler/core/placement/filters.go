@@ -84,7 +84,7 @@ var rules = []rule{
 		rejects:  (*Class).reachedLimit,
 		describe: (*Class).limitTexts},
 	{filter: byFixedPort,
-		applies:  func(cl *Class) bool { return len(cl.fixedPorts) > 0 },
+		applies:  (*Class).namesPorts,
 		rejects:  (*Class).conflictsOnPort,
 		describe: (*Class).fixedPortText,
 		diagnose: (*Class).portProblem},

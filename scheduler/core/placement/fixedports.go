@@ -29,6 +29,29 @@ func (cl *Class) hasFixedPort(port fixedPort) bool {
 	return slices.ContainsFunc(cl.fixedPorts, func(f fixedPort) bool { return f.number == port.number })
 }
 
+// namedPorts returns the numbers of the fixed and the checked ports of a class.
+func (cl *Class) namedPorts() []uint32 {
+	ports := slices.Clip(cl.checkedPorts)
+	for _, f := range cl.fixedPorts {
+		if !slices.Contains(ports, f.number) {
+			ports = append(ports, f.number)
+		}
+	}
+	return ports
+}
+
+func (cl *Class) namesPorts() bool { return len(cl.fixedPorts)+len(cl.checkedPorts) > 0 }
+
+func (cl *Class) namesPort(port uint32) bool {
+	return cl.hasFixedPort(fixedPort{number: port}) || slices.Contains(cl.checkedPorts, port)
+}
+
+// sharesPortWith reports whether two classes name the same port.
+func (cl *Class) sharesPortWith(other *Class) bool {
+	return slices.ContainsFunc(cl.fixedPorts, other.hasFixedPort) ||
+		cl.Job != other.Job && slices.ContainsFunc(cl.namedPorts(), other.namesPort)
+}
+
 // portCounts has a count for each port number. It may be nil.
 type portCounts []int32
 
@@ -72,17 +95,17 @@ func (p *Placer) ReservePorts(job string, cl *Class) {
 	}
 }
 
-// vacatePorts releases the ports of a task that has ended, and keeps the fixed ones for its service.
+// vacatePorts releases the ports of a task that has ended, and keeps the named ones for its service.
 func (p *Placer) vacatePorts(a *agent, t *record.Task, cl *Class) {
-	if a.holders == nil || len(t.Ports) == 0 {
+	if a.holders == nil || len(t.Ports)+len(cl.checkedPorts) == 0 {
 		return
 	}
 	a.releasePorts(t)
 	p.markFresh(a) // Mesos may have offered the ports before the update
-	for _, f := range cl.fixedPorts {
-		if cl.isService && !cl.isReserved() && a.keepers[f.number] == "" {
-			a.keepers[f.number] = cl.Job
-			p.portReservations.kept[cl.Job] = append(p.portReservations.kept[cl.Job], keptPort{a, f.number})
+	for _, port := range cl.namedPorts() {
+		if cl.isService && !cl.isReserved() && a.keepers[port] == "" {
+			a.keepers[port] = cl.Job
+			p.portReservations.kept[cl.Job] = append(p.portReservations.kept[cl.Job], keptPort{a, port})
 		}
 	}
 }
@@ -91,8 +114,7 @@ func (p *Placer) vacatePorts(a *agent, t *record.Task, cl *Class) {
 func (p *Placer) releaseKeptPorts(job string, cl *Class) {
 	kept := p.portReservations.kept
 	kept[job] = slices.DeleteFunc(kept[job], func(k keptPort) bool {
-		if cl != nil && cl.siblings.live < cl.Wanted() &&
-			slices.ContainsFunc(cl.fixedPorts, func(f fixedPort) bool { return f.number == k.number }) {
+		if cl != nil && cl.siblings.live < cl.Wanted() && cl.namesPort(k.number) {
 			return false
 		}
 		delete(k.agent.keepers, k.number)
@@ -107,6 +129,9 @@ func (p *Placer) releaseKeptPorts(job string, cl *Class) {
 
 // ownerOf returns the job that keeps a class from using a port of an agent, or "".
 func (cl *Class) ownerOf(a *agent, port uint32) string {
+	if job := cl.checkerOf(a, port); job != "" {
+		return job
+	}
 	if holder := a.portHolders()[port]; holder != "" && (holder != cl.Job || !cl.inherits(a, port)) {
 		return holder
 	}
@@ -179,11 +204,12 @@ func (a *agent) neverOffers(port uint32) bool {
 	return len(a.totalPorts) > 0 && rangeOf(a.totalPorts, port) < 0
 }
 
-// conflictsOnPort reports whether no offer of an agent will have the fixed ports of a class.
+// conflictsOnPort reports whether no offer of an agent will have the fixed ports of a class, or another job has a port
+// that it checks.
 func (cl *Class) conflictsOnPort(a *agent) bool {
 	return slices.ContainsFunc(cl.fixedPorts, func(f fixedPort) bool {
 		return a.neverOffers(f.number) || cl.ownerOf(a, f.number) != ""
-	})
+	}) || slices.ContainsFunc(cl.checkedPorts, func(port uint32) bool { return cl.rivalFor(a, port) != "" })
 }
 
 // NeedsPortOf reports whether a task has one of the fixed ports of a class.
@@ -199,9 +225,9 @@ func (cl *Class) missesPortInOffers(a *agent) bool {
 }
 
 func (cl *Class) fixedPortText() string {
-	numbers := make([]string, len(cl.fixedPorts))
-	for i, f := range cl.fixedPorts {
-		numbers[i] = fmt.Sprint(f.number)
+	var numbers []string
+	for _, port := range cl.namedPorts() {
+		numbers = append(numbers, fmt.Sprint(port))
 	}
 	return "needs port " + strings.Join(numbers, " and ")
 }
@@ -217,6 +243,11 @@ func (cl *Class) portProblem(a *agent) string {
 			return fmt.Sprintf("has given %d to another task of this job", f.number)
 		default:
 			return fmt.Sprintf("has given %d to %s", f.number, cl.nameOf(holder))
+		}
+	}
+	for _, port := range cl.checkedPorts {
+		if rival := cl.rivalFor(a, port); rival != "" {
+			return fmt.Sprintf("has given %d to %s, which would answer this job's checks", port, cl.nameOf(rival))
 		}
 	}
 	return "does not offer it: another framework has it, or a container that is stopping"

@@ -16,7 +16,7 @@ const maxHolders = 10
 // Not everyone who sees the class may see them.
 func (p *Placer) Holders(cl *Class) (all []api.Holder) {
 	switch l := p.laneOf(cl); {
-	case l == nil, len(p.claims)+len(p.kept)+len(p.reservations)+len(cl.fixedPorts) == 0 && !cl.hasAffinity():
+	case l == nil, len(p.claims)+len(p.kept)+len(p.reservations) == 0 && !cl.namesPorts() && !cl.hasAffinity():
 	case l.pinned:
 		for _, t := range l.tasks[:min(len(l.tasks), maxExplainedPins)] {
 			if !l.has(t) {
@@ -49,8 +49,8 @@ func (cl *Class) appendHolders(all []api.Holder, a *agent, f filter) []api.Holde
 	}
 	switch {
 	case f == byFixedPort:
-		for _, port := range cl.fixedPorts {
-			add(cl.ownerOf(a, port.number), fmt.Sprint("port ", port.number))
+		for _, port := range cl.namedPorts() {
+			add(cl.ownerOf(a, port), fmt.Sprint("port ", port))
 		}
 	case f == byPorts:
 		ports := map[string]int64{}

@@ -385,6 +385,7 @@ func (p *Placer) count(t Task, a *agent, n int) {
 	need := cl.need.Times(int64(n))
 	a.tasks += n
 	a.usedPorts += n * cl.ports
+	a.countCheckers(cl.Job, cl.checkedPorts, n)
 	a.used = a.used.Plus(need)
 	t.Placement().share.running += n
 	cl.running += n

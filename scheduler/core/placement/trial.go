@@ -73,7 +73,7 @@ func NewTrial(agents []Status, quotas []Quota, overhead Amounts, spec *api.Spec,
 	p.AddOffers(offers)
 	p.SyncAgents(known)
 	p.clearFresh()
-	if len(cl.fixedPorts) > 0 { // see CountPorts
+	if cl.namesPorts() { // see CountPorts
 		for _, a := range p.all {
 			a.ports, a.holders = []PortRange{{First: 1, Last: trialPorts}}, map[uint32]string{}
 		}
@@ -136,9 +136,9 @@ func (t *Trial) stopOf(old *record.Task, spec *api.Spec) Stop {
 	return Stop{Task: old, Class: cmp.Or(t.olderClasses[old.Deploy], t.class), Next: t.class, Spare: 1}
 }
 
-// CountPorts marks the ports of all live tasks as taken. It reads the tasks only if the spec has fixed ports.
+// CountPorts marks the ports of all live tasks as taken. It reads the tasks only if the spec names port numbers.
 func (t *Trial) CountPorts(tasks iter.Seq[*record.Task]) {
-	if len(t.class.fixedPorts) == 0 {
+	if !t.class.namesPorts() {
 		return
 	}
 	for task := range tasks {

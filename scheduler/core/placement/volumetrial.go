@@ -17,7 +17,9 @@ func ReservedWith(v *record.Volume) Amounts {
 func (t *Trial) countReservations(a *Status) {
 	for _, r := range a.Reservations {
 		if r.At.Job != t.class.Job && r.At.Agent == a.ID {
-			t.placer.ReplaceReservation(nil, &ReservedInstance{At: r.At, class: t.classOf(r.At.Job)})
+			other := t.classOf(r.At.Job)
+			other.checkedPorts = r.class.checkedPorts
+			t.placer.ReplaceReservation(nil, &ReservedInstance{At: r.At, class: other})
 		}
 	}
 }

@@ -121,6 +121,7 @@ func (p *planner) newTrial() (*placement.Trial, error) {
 	t, err := placement.NewTrial(o.Agents, o.Quotas, o.Overhead, &p.spec, p.runtime())
 	if err == nil {
 		t.CountPorts(p.allTasks)
+		t.CountChecks(p.allTasks, p.specOf)
 		p.addAffinityTasks(t)
 	}
 	return t, err
