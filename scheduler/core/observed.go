@@ -5,6 +5,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Observed is a snapshot of the cluster state that is not stored in the journal.
@@ -18,7 +19,7 @@ type Observed struct {
 	Agents []placement.Status
 	// Quotas are Mesos's limits for the framework's role.
 	Quotas []placement.Quota
-	// Budgets has the budgets of teams with a quota.
+	// Budgets has the budgets of all teams, also of those without a quota.
 	Budgets map[BudgetKey]placement.Budget
 	// Production lists the stages whose jobs are production.
 	Production []string
@@ -54,6 +55,14 @@ type Observed struct {
 	FinishedTasks, FinishedRuns, Unrecorded int
 }
 
+// BudgetUnder returns a budget with the limits of a quota, which may be newer than the observation.
+func (o *Observed) BudgetUnder(quota *record.Quota, production bool) placement.Budget {
+	key := BudgetKey{quota.Team, production}
+	b := o.Budgets[key]
+	b.Of, b.Limit = key.owner(), key.limitIn(quota)
+	return b
+}
+
 // DeployOf identifies a deploy.
 type DeployOf struct {
 	Job    string
@@ -82,9 +91,7 @@ func (c *Core) Observe() *Observed {
 	}
 	o.Production, o.Budgets = c.cfg.Production, map[BudgetKey]placement.Budget{}
 	for key, b := range c.budgets {
-		if b.Limit != placement.Unlimited {
-			o.Budgets[key] = *b
-		}
+		o.Budgets[key] = *b
 	}
 	for i := range o.Agents {
 		o.LiveTasks += o.Agents[i].Tasks

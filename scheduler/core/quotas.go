@@ -22,6 +22,21 @@ type BudgetKey struct {
 	Production bool
 }
 
+func (k BudgetKey) owner() string {
+	if k.Production {
+		return "team " + k.Team + " in production"
+	}
+	return "team " + k.Team + " outside production"
+}
+
+// limitIn returns the budget's limit in the team's quota, which may be nil.
+func (k BudgetKey) limitIn(quota *record.Quota) placement.Charge {
+	if k.Production {
+		return limitOf(quota.GetProduction())
+	}
+	return limitOf(quota.GetOther())
+}
+
 // budgetOf returns the budget that a job belongs to.
 func (s *state) budgetOf(j *job) *placement.Budget {
 	return s.budget(BudgetKey{j.team, s.isProduction(j)})
@@ -37,11 +52,7 @@ func (s *state) priority(j *job, own int32) int32 { return own + s.cfg.Prioritie
 func (s *state) budget(key BudgetKey) *placement.Budget {
 	b := s.budgets[key]
 	if b == nil {
-		name := "team " + key.Team + " outside production"
-		if key.Production {
-			name = "team " + key.Team + " in production"
-		}
-		b = placement.NewBudget(name)
+		b = placement.NewBudget(key.owner())
 		s.budgets[key] = b
 	}
 	return b
@@ -50,11 +61,9 @@ func (s *state) budget(key BudgetKey) *placement.Budget {
 // apply applies a quota to the budgets of its team. A nil record lifts the quota.
 func (q *quotas) apply(team string, rec *record.Quota) {
 	for _, production := range []bool{true, false} {
-		b, allowed := q.budget(BudgetKey{team, production}), rec.GetOther()
-		if production {
-			allowed = rec.GetProduction()
-		}
-		b.Limit, b.Weight = limitOf(allowed), cmp.Or(int64(rec.GetWeight()), 100)
+		key := BudgetKey{team, production}
+		b := q.budget(key)
+		b.Limit, b.Weight = key.limitIn(rec), cmp.Or(int64(rec.GetWeight()), 100)
 	}
 }
 

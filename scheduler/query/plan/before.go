@@ -5,15 +5,18 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // planBefore describes the run of update.before, and checks that it has room beside the current instances.
 func (p *planner) planBefore(cancelled func() error) {
-	if p.Action == api.PlanNone || p.Action == api.PlanScale ||
-		!steps.RunsBefore(p.old, &p.spec, p.Action == api.PlanInPlace) {
+	if p.Action == api.PlanNone || p.Action == api.PlanScale {
+		return
+	}
+	p.checkRunningBefore()
+	if !steps.RunsBefore(p.old, &p.spec, p.Action == api.PlanInPlace) {
 		return
 	}
 	job := p.submitted.BeforeJob()
@@ -31,15 +34,37 @@ func (p *planner) planBefore(cancelled func() error) {
 	}
 }
 
+// checkRunningBefore warns if replacing the deploy in progress would stop its update.before.
+func (p *planner) checkRunningBefore() {
+	rollout := p.state.Rollout(p.Job)
+	if !rollout.IsBefore() {
+		return
+	}
+	run := p.state.Deploy(p.Job, rollout.Deploy).GetBefore().GetRun()
+	p.state.JobTasks(api.PartKey(p.Job, api.BeforeTask), "", func(t *record.Task) bool {
+		isRunning := t.Run == run && t.Agent != "" && !t.State.Terminal()
+		if isRunning {
+			p.warnf("update.before of deploy %d is running: replacing that deploy interrupts the command, "+
+				"which may leave it half done", rollout.Deploy)
+		}
+		return !isRunning
+	})
+}
+
 // exceededQuota returns which limits of the team would keep update.before waiting, or "". While it runs, the service
 // reserves the larger of its old and new needs.
 func (p *planner) exceededQuota(before *api.Spec) string {
 	team, stage, _ := api.JobKey(p.Job).Split()
-	key := core.BudgetKey{Team: team, Production: slices.Contains(p.observed.Production, stage)}
-	b, isLimited := p.observed.Budgets[key]
-	if !isLimited {
+	var quota *record.Quota // the observation lags behind a quota that was just set
+	for q := range p.state.Quotas {
+		if q.Team == team {
+			quota = q
+		}
+	}
+	if quota == nil {
 		return ""
 	}
+	b := p.observed.BudgetUnder(quota, slices.Contains(p.observed.Production, stage))
 	growth := placement.ChargeOf(&p.spec).Times(int64(p.desiredInstances()))
 	if p.old != nil {
 		growth = growth.Above(placement.ChargeOf(p.old).Times(int64(p.job.Instances)))

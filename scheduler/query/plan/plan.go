@@ -25,6 +25,7 @@ type State interface {
 	Rollout(job string) *record.Rollout
 	JobTasks(job, from string, yield func(*record.Task) bool)
 	Jobs(from string, yield func(*record.Job) bool)
+	Quotas(yield func(*record.Quota) bool)
 	JobVolumes(job string, yield func(*record.Volume) bool)
 	Estimates(job string, yield func(*record.Estimate) bool)
 }

@@ -29,10 +29,11 @@ var update = flag.Bool("update", false, "write the transcripts as they are now")
 //	> tasks FIRST-LAST AGENT [deploy=N] [ports=N] [stopping]     running ones of the job
 //	> rollout N [keeping]                   a deploy is in progress, or keeps its old set
 //	> quota RESOURCE LIMIT USED
-//	> budget TEAM CPUS RESERVED           the team's quota for production
+//	> budget TEAM CPUS RESERVED           the team's quota for production, set after the observation
+//	> before N AGENT                      deploy N is in progress, and its update.before runs there
 //	> hold REASON                         no new deploys
 //	> waiting JOB N [{spec}]                tasks of it have no place
-//	> beside JOB AGENT                      another job has a task there
+//	> beside JOB AGENT [{spec}]              another job has a task there
 //	> keeps AGENT JOB PATTERN ATTRIBUTE     the tasks of a job there keep others away
 //	> ran MIB                             a run of the job, unlike all others, used that much memory
 //	> volume INSTANCE AGENT [orphaned]      named data, of 1 GiB, with 1.01 CPUs
@@ -75,7 +76,8 @@ type world struct {
 	rollout  *record.Rollout
 	tasks    []*record.Task
 	others   []*record.Job
-	waiting  map[string]*record.Deploy // of other jobs with pending tasks
+	waiting  map[string]*record.Deploy // of other jobs
+	quotas   []*record.Quota
 	ran      []*record.Estimate
 	volumes  []*record.Volume
 }
@@ -117,6 +119,9 @@ func (w *world) Estimates(_ string, yield func(*record.Estimate) bool) {
 		}
 	}
 }
+
+func (w *world) Quotas(yield func(*record.Quota) bool) { slices.Values(w.quotas)(yield) }
+
 func (w *world) Rollout(string) *record.Rollout { return w.rollout }
 func (w *world) JobTasks(job, _ string, yield func(*record.Task) bool) {
 	for _, t := range w.tasks {
@@ -145,6 +150,20 @@ func (w *world) do(command string, out *strings.Builder) {
 		words := strings.Fields(rest)
 		w.observed.Quotas = append(w.observed.Quotas, placement.Quota{Role: "perigee", Resource: words[0],
 			Limit: w.thousandths(words[1]), Used: w.thousandths(words[2])})
+	case "budget":
+		words := strings.Fields(rest)
+		w.quotas = []*record.Quota{{Team: words[0], Production: &record.Allowance{Cpus: new(w.thousandths(words[1]))}}}
+		b := placement.NewBudget("")
+		b.Reserved.CPUs = w.thousandths(words[2])
+		w.observed.Production = []string{"prod"}
+		w.observed.Budgets = map[core.BudgetKey]placement.Budget{{Team: words[0], Production: true}: *b}
+	case "before":
+		number, agent, _ := strings.Cut(rest, " ")
+		w.do("rollout "+number, out)
+		w.rollout.Phase = record.RolloutPhase_ROLLOUT_PHASE_BEFORE
+		w.deploys[w.rollout.Deploy].Before = &record.BeforeRun{Run: "r"}
+		w.tasks = append(w.tasks, &record.Task{Job: api.PartKey(w.job.Key, api.BeforeTask), Run: "r", Agent: agent,
+			State: record.TaskState_TASK_STATE_RUNNING})
 	case "waiting":
 		words := strings.SplitN(rest, " ", 3)
 		w.observed.Pending[words[0]] = []api.PendingReason{{Tasks: w.number(words[1])}}
@@ -155,8 +174,13 @@ func (w *world) do(command string, out *strings.Builder) {
 			w.others = append(w.others, &record.Job{Key: words[0]})
 		}
 	case "beside":
-		job, agent, _ := strings.Cut(rest, " ")
-		a := w.agentNamed(agent)
+		words := strings.SplitN(rest, " ", 3)
+		job, a := words[0], w.agentNamed(words[1])
+		if len(words) == 3 {
+			canonical, err := w.spec(words[2]).Canonical()
+			require.NoError(w, err)
+			w.waiting[job] = &record.Deploy{Job: job, Spec: canonical}
+		}
 		w.others = append(w.others, &record.Job{Key: job})
 		w.tasks = append(w.tasks, &record.Task{
 			Job: job, Agent: a.ID, Host: a.Host, State: record.TaskState_TASK_STATE_RUNNING,
