@@ -15,6 +15,9 @@ import (
 // succeeded, so rosters, volumes, ports and load balancers see nothing of it until then. A job that has nothing else
 // to run targets it at once, and starts no instance.
 
+// halfDone describes a command that was stopped after it may have started.
+const halfDone = "was interrupted and may be half done"
+
 // beforeRollout returns the rollout that waits for update.before, or nil. j may be nil.
 func (j *job) beforeRollout() *rollout {
 	if j != nil && j.rollout != nil && j.rollout.rec.IsBefore() {
@@ -67,6 +70,17 @@ func (s *state) beforeRunOf(r *rollout) *run {
 		}
 	}
 	return nil
+}
+
+// interruptionNote returns a suffix for the reason why a rollout is about to end, if that stops its update.before.
+func (s *state) interruptionNote(r *rollout) string {
+	if !r.rec.IsBefore() {
+		return ""
+	}
+	if run := s.beforeRunOf(r); run == nil || run.task == nil || !run.task.launched() {
+		return ""
+	}
+	return "; update.before " + halfDone
 }
 
 // recordBefore copies the state of a run into the deploy that waits for it, if there is one.
@@ -186,6 +200,7 @@ func (ro *rollouts) checkBeforeDeadline(r *rollout) {
 // failBefore ends a deploy that has touched no instance, so there is nothing for update.on_failure to decide.
 func (ro *rollouts) failBefore(r *rollout, cause string) {
 	j, back := r.job, r.fallback()
+	cause += ro.interruptionNote(r)
 	if r.rec.Resumed && !j.rec.Paused {
 		ro.failAndPause(r, cause)
 		return

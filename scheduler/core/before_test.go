@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -165,4 +166,21 @@ func TestBefore_InAGroup_AndRemoval(t *testing.T) {
 	require.Contains(t, w.play("remove "+migration), "is deployed and removed with")
 	w.play("fail over", "put "+specWithBefore(3, 2, ""), "remove "+migrating)
 	require.NotContains(t, w.records, record.JobKey(migration))
+}
+
+func TestBefore_TheReasonReportsAnInterruption(t *testing.T) {
+	for _, command := range []string{
+		"deploy " + migrating + " cancel", "rollback " + migrating, "put " + specWithBefore(3, 2, "") + " supersede",
+	} {
+		for _, isRunning := range []bool{false, true} {
+			w := newBeforeWorld(t)
+			w.play("fail over", "put "+specWithBefore(2, 2, ""))
+			if isRunning {
+				w.play("offer a2 cpus=8 mem=8192", "update "+w.live(migration)[0].Id+" RUNNING")
+			}
+			w.play(command)
+			reason := w.deploy(2).Reason
+			require.Equal(t, isRunning, strings.Contains(reason, "update.before was interrupted"), command+": "+reason)
+		}
+	}
 }

@@ -209,7 +209,7 @@ func (ds *deploys) supersede(j *job, reason string) {
 		if from := j.deploy(r.deploy.rec.From); r.rec.AwaitsResume && from != nil {
 			ds.editJob(j).Deploy = from.rec.Number // the last one that ran
 		}
-		ds.rollouts.endDeploy(j, r.deploy, deploySuperseded, reason)
+		ds.rollouts.endDeploy(j, r.deploy, deploySuperseded, reason+ds.interruptionNote(r))
 	}
 }
 
@@ -348,7 +348,7 @@ func (ds *deploys) reverseRollout(j *job, r *rollout, op RollBack, actor string)
 	}
 	result := ds.bumpRevision(j)
 	result.Deploy, result.Warnings = r.deploy.rec.Number, ds.dataWarnings(r.deploy, r.fallback())
-	ds.rollouts.beginRollback(r, deployRolledBack, reason)
+	ds.rollouts.beginRollback(r, deployRolledBack, reason+ds.interruptionNote(r))
 	return result, nil
 }
 

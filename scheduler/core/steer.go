@@ -111,6 +111,7 @@ func (ro *rollouts) promote(r *rollout, full bool, by string) (changed bool, err
 // cancelDeploy ends a deploy, and rolls its instances back if possible.
 func (ro *rollouts) cancelDeploy(r *rollout, reason string) {
 	j, d := r.job, r.deploy
+	reason += ro.interruptionNote(r)
 	switch from := j.deploy(d.rec.From); {
 	case r.fallback() != nil:
 		ro.beginRollback(r, deployCancelled, reason)
