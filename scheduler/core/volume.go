@@ -37,6 +37,7 @@ type volume struct {
 	awaited    volumeGoal                  // what pending tasks need
 	resident   *placement.ReservedInstance // nil unless it stands for its instance in placement
 	delivery   delivery
+	refusal    string // why it stays orphaned although its instance wants it
 
 	borrower      *volumeSet // of the temporary job of a one-off task, or nil
 	verifyInImage bool       // see failVerification
@@ -74,6 +75,7 @@ type volumeSet struct {
 	// These are valid unless it is dirty.
 	hasQueued bool      // some task waits for an offer
 	unsettled []*volume // those whose reservation has to change
+	refused   []*volume // those with a refusal
 
 	runAgents []string // the agents that its runs were last pinned to, by deploy
 	retryAt   int64    // when placement next retries the tasks that fit nowhere, Unix ms

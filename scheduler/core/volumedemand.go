@@ -71,9 +71,11 @@ func (vs *volumes) Compare(placing *placement.Class, instance uint32) placement.
 	if anchor != nil {
 		d.Agent, d.Volume, d.IsMet = anchor.rec.Agent, anchor.rec.Name, len(missing) == 0
 	}
-	switch {
+	switch returnWait := set.returnWait(cl, instance); {
 	case set == nil || set.compared == 0 || !vs.hasCensus():
 		d.Wait = "waits for the Mesos master to list its agents with their volumes"
+	case returnWait != "":
+		d.Wait = returnWait
 	case anchor != nil && vs.agentObstacle(anchor) != "":
 		d.Wait = vs.agentObstacle(anchor)
 	case d.IsOneOff:
@@ -107,6 +109,8 @@ func (vs *volumes) withChoice(d placement.Demand, t *task) placement.Demand {
 	for _, v := range vs.storage.byJob[t.rec.Job].all {
 		if v.rec.Instance == t.rec.Instance && !v.rec.IsAttached() {
 			d.Avoid = v.rec.Agent
+		} else if v.rec.IsAttached() && !v.isNeeded() && v.set.holder(t.class, v.rec.Instance) == v {
+			d.Orphans = append(d.Orphans, v.rec.Host)
 		}
 	}
 	if len(vs.mesos.recovered) > 0 && t.job.statefulInstances() > 1 &&

@@ -102,7 +102,8 @@ func (vs *volumes) creationObstacle(set *volumeSet, cl *class, specs []api.Volum
 		}
 	}
 	if reason := b.Exceeds(b.Reserved.Minus(charged), need); reason != "" {
-		return "gets no new volume, since " + reason + "; orphaned volumes count too"
+		return "gets no new volume, since " + reason +
+			"; orphaned volumes count too, as do the new ones that other instances wait for"
 	}
 	return ""
 }

@@ -177,3 +177,16 @@ func TestExecVolume_OutlastsOtherRequestsAndARestartOfItsAgent(t *testing.T) {
 	c.must(RemoveJob{Job: task.rec.Job})
 	require.False(t, task.live())
 }
+
+func TestRemoveVolume_SaysThatItsVerificationLacksRoom(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(toy, 1, withData, onFirst))
+	c.must(PauseJob{Job: toy})
+	c.must(c.service(replica, 15.99, onFirst))
+	require.Len(t, c.ready(replica), 1)
+	c.submit(RemoveVolume{ID: c.volumes()[0].Id})
+	c.run(7)
+	require.Contains(t, c.volumes()[0].Trouble(), "more on a0, which has no room")
+	c.must(RemoveJob{Job: replica})
+	c.requireVolumes()
+}

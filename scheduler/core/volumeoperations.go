@@ -99,12 +99,15 @@ func (vs *volumes) serve(set *volumeSet) {
 			vs.adjust(v)
 		}
 	}
-	if j := vs.jobByKey[set.key]; j != nil && set.hasQueued {
-		vs.storage.demand = true
-		if vs.now >= set.retryAt { // the choice of an agent depends on the time, and on agents without offers
-			set.retryAt = vs.now + volumeRetry
-			j.unblock()
-		}
+	j := vs.jobByKey[set.key]
+	if j == nil {
+		return
+	}
+	vs.storage.demand = vs.storage.demand || set.hasQueued
+	if vs.now >= set.retryAt && (set.hasQueued || len(set.refused) > 0) {
+		set.retryAt = vs.now + volumeRetry
+		j.unblock() // the choice of an agent depends on the time, and on agents without offers
+		vs.retryReturns(set, j)
 	}
 }
 

@@ -58,7 +58,7 @@ func (vs *volumes) abandonInstance(op AbandonVolume, actor string) (Result, *Err
 		return Result{Job: v.rec.Job}, nil
 	}
 	all := v.set.attached(v.rec.Instance)
-	if !v.isNeeded() && int(v.rec.Instance) < vs.jobByKey[v.rec.Job].statefulInstances() {
+	if !v.isNeeded() && v.refusal == "" && int(v.rec.Instance) < vs.jobByKey[v.rec.Job].statefulInstances() {
 		all = []*volume{v} // the instance runs without it
 	}
 	for _, each := range all {
@@ -98,6 +98,15 @@ func (vs *volumes) reattach(id string) (Result, *Error) {
 		return Result{}, conflict("instance %d cannot return to volume %s: %s. If you mean that, pause the job first",
 			instance, id, obstacle)
 	}
+	isWanted := func(each *volume) bool {
+		return int(instance) < j.statefulInstances() && j.target().class.hasVolume(each.rec.Name)
+	}
+	if slices.ContainsFunc(all, isWanted) {
+		if rule := vs.returnObstacle(j.target().class, v); rule != "" {
+			return Result{}, conflict("instance %d cannot return to volume %s: %s; change the rule or move the other "+
+				"tasks first", instance, id, rule)
+		}
+	}
 	for _, each := range all {
 		pins := j == nil || j.target().class.hasVolume(each.rec.Name)
 		for _, rival := range v.set.attached(instance) {
@@ -106,10 +115,14 @@ func (vs *volumes) reattach(id string) (Result, *Error) {
 			}
 		}
 		rec := vs.editVolume(each)
-		rec.Abandoned, rec.AbandonedAt, rec.Orphaned, rec.RemoveFailure = false, 0, "", ""
+		rec.Abandoned, rec.AbandonedAt, rec.RemoveFailure = false, 0, ""
+		if isWanted(each) { // otherwise the rules are checked once it is
+			rec.Orphaned = ""
+		}
 		v.set.byInstance[instance] = insertByAge(v.set.attached(instance), each)
 		vs.emitVolume(each, "volume.reattached", "is used again")
 	}
+	vs.updateResidents(v.set) // the next request has to see it
 	vs.skipBackoff(v, v.describe("was reattached"))
 	return Result{Job: v.rec.Job, Changed: true, Count: len(all)}, nil
 }

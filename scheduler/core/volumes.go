@@ -28,7 +28,7 @@ func (vs *volumes) reconcileDirty() (worked bool) {
 }
 
 func (vs *volumes) reconcile(set *volumeSet) {
-	set.hasQueued, set.unsettled = false, nil
+	set.hasQueued, set.unsettled, set.refused = false, nil, nil
 	j := vs.jobByKey[set.key]
 	defer vs.quotas.chargeVolumes(set)
 	if vs.quarantined.jobs[set.key] != nil {
@@ -37,7 +37,7 @@ func (vs *volumes) reconcile(set *volumeSet) {
 	vs.trace.job(j, Reconciling)
 	vs.compare(set)
 	for _, v := range set.all {
-		v.goal, v.awaited = volumeGoal{}, volumeGoal{}
+		v.goal, v.awaited, v.refusal = volumeGoal{}, volumeGoal{}, ""
 		if v.borrower != nil {
 			v.goal.forTask = v.goalFor(vs.jobByKey[v.borrower.key].target().class).forTask
 			v.awaited = v.goal
@@ -91,14 +91,14 @@ func (vs *volumes) endStrandedTask(v *volume) {
 	}
 }
 
-func (set *volumeSet) isBusy() bool { return set.hasQueued || len(set.unsettled) > 0 }
+func (set *volumeSet) isBusy() bool { return set.hasQueued || len(set.unsettled)+len(set.refused) > 0 }
 
 func (d *deploy) isStateful() bool { return d.class.isStateful() }
 
 // setGoals keeps enough for every spec that an instance runs, or may run next.
 func (vs *volumes) setGoals(set *volumeSet, j *job) {
 	for _, v := range set.all {
-		if !v.rec.IsAttached() {
+		if vs.tryReturn(j, v); !v.rec.IsAttached() || v.refusal != "" {
 			continue
 		}
 		for cl, use := range vs.classesOf(j, v) {
@@ -183,6 +183,8 @@ func (vs *volumes) updateOrphaned(v *volume, j *job) {
 	case !v.mayExist() && v.awaited.room == 0:
 		vs.release(v)
 	case v.rec.IsLeaving(), v.goal.room > 0:
+	case v.refusal != "":
+		reason = v.refusal
 	case v.rec.Abandoned:
 		return // it has its reason
 	case j == nil || j.rec.Removing:

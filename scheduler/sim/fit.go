@@ -63,6 +63,10 @@ func (f fit) obstacle(at site) string {
 	if f.pin != "" && f.strict {
 		return cmp.Or(f.ruleObstacle(at), f.nearObstacle(at)) // it may be of a spec from before per_agent
 	}
+	if f.strict && slices.ContainsFunc(own, func(v *record.Volume) bool { return v.Orphaned != "" }) &&
+		f.reservationOf(f.slot) == nil {
+		return cmp.Or(f.returnObstacle(at), f.portObstacle(at, true))
+	}
 	if own != nil || f.pin != "" {
 		return f.portObstacle(at, f.strict)
 	}

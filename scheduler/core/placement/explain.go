@@ -244,6 +244,9 @@ func (p *Placer) Warnings(cl *Class) []string {
 	var largest Amounts
 	matching := 0
 	for _, a := range p.agents {
+		if cl.isReservedOn(a) {
+			a = p.forPinned(a)
+		}
 		if cl.isBarredFrom(a) || !cl.meets(a) {
 			continue
 		}

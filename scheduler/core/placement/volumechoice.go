@@ -32,6 +32,7 @@ type choice struct {
 	timeout, until int64 // ms, and Unix ms
 	madeAt         int64 // when the last one ended, Unix ms
 	avoid          string
+	orphans        map[[2]string]int // instances that may return, by the attribute of a limit or the host, and its value
 
 	layout  *layout
 	numbers numbers // of the layout's domains
@@ -39,8 +40,9 @@ type choice struct {
 	lowest  cost
 }
 
-// cost orders agents by minimum shares, spread, the agent to avoid, preferences, and instances on the host.
-type cost [4 + api.MaxSpread]int64
+// cost orders agents by minimum shares, spread, whether a limit would keep an instance from its orphaned volume, the
+// agent to avoid, preferences, and the instances and orphans on the host.
+type cost [6 + api.MaxSpread]int64
 
 func (c *choice) costOf(cl *Class, a *agent) (k cost) {
 	k[0] = int64(c.layout.unmetShares(a))
@@ -53,15 +55,40 @@ func (c *choice) costOf(cl *Class, a *agent) (k cost) {
 	if cl.spreadsHosts {
 		k[len(cl.spread)] = onHost
 	}
-	copy(k[1+api.MaxSpread:], []int64{int64(boolDelta(false, a.id == c.avoid)), cl.penalty(a), onHost})
+	copy(k[1+api.MaxSpread:], []int64{int64(boolDelta(false, c.displacesOrphan(cl, a))),
+		int64(boolDelta(false, a.id == c.avoid)), cl.penalty(a), onHost,
+		int64(c.orphans[[2]string{hostAttribute, a.host}])})
 	return k
+}
+
+// displacesOrphan reports whether one more instance on an agent leaves too little of a limit for those that may return.
+func (c *choice) displacesOrphan(cl *Class, a *agent) bool {
+	return len(c.orphans) > 0 && slices.ContainsFunc(cl.limits, func(l limit) bool {
+		value, _ := a.value(l.attribute)
+		n := c.orphans[[2]string{l.attribute, value}]
+		return n > 0 && n+cl.siblings.countsBy(a.placer, l.attribute)[value] >= l.maxTasks
+	})
+}
+
+// countOrphans returns choice.orphans for some hosts.
+func (p *Placer) countOrphans(cl *Class, hosts []string) map[[2]string]int {
+	counts := map[[2]string]int{}
+	for _, host := range hosts {
+		counts[[2]string{hostAttribute, host}]++
+		for _, l := range cl.limits {
+			if value, ok := p.valueOnHost(host, l.attribute); ok && l.attribute != hostAttribute {
+				counts[[2]string{l.attribute, value}]++
+			}
+		}
+	}
+	return counts
 }
 
 // beginChoice prepares the search for a task without a reservation, and reports whether there is any point in it.
 func (p *Placer) beginChoice(t Task) bool {
 	cl, d := t.Class(), p.Reserver.DemandOf(t)
 	c := &cl.volumes.choice
-	c.avoid, c.until = d.Avoid, d.Since+c.timeout
+	c.avoid, c.orphans, c.until = d.Avoid, p.countOrphans(cl, d.Orphans), d.Since+c.timeout
 	if cl.blocked && !slices.ContainsFunc(p.fresh, func(a *agent) bool { return a.free.covers(cl.need) }) {
 		return false
 	}

@@ -58,6 +58,12 @@ func (p *Placer) ReplaceReservation(old, next *ReservedInstance) {
 // ReservationsOn returns the reservations on a machine.
 func (p *Placer) ReservationsOn(host string) []*ReservedInstance { return p.reservations[host] }
 
+// isReservedOn reports whether an instance of a class's job has its reservation on an agent.
+func (cl *Class) isReservedOn(a *agent) bool {
+	return cl.isReserved() &&
+		slices.ContainsFunc(a.reservations(), func(r *ReservedInstance) bool { return r.At.Job == cl.Job })
+}
+
 func (a *agent) reservations() []*ReservedInstance { return a.placer.reservations[a.host] }
 
 // reservationOf returns the reservation of a launched task's instance on its machine, or nil.
@@ -134,6 +140,39 @@ func (p *Placer) brokenRules(cl *Class, r *ReservedInstance) (broken []*rule) {
 		}
 	}
 	return broken
+}
+
+// ReturnObstacle describes the constraint, limit or apart rule that an instance would break on the agent of a volume
+// that it has not been using, or returns "". Its own reservations do not count, nor do the tasks that it replaces.
+func (p *Placer) ReturnObstacle(cl *Class, v *record.Volume, replaced []*record.Task) string {
+	p.Visits++
+	for _, r := range cl.siblings.reserved {
+		if r.At.Instance == v.Instance {
+			replaced = append(slices.Clip(replaced), r.At)
+		}
+	}
+	p.resolveAffinity(cl)
+	for _, t := range replaced {
+		cl.siblings.count(t, -1)
+		defer cl.siblings.count(t, 1)
+	}
+	a := p.agents[v.Agent]
+	isAway := a == nil || !a.registered
+	if isAway {
+		a = &agent{host: v.Host, placer: p}
+		for name, value := range v.Attributes {
+			a.attributes = append(a.attributes, Attribute{Name: name, Value: value})
+		}
+	}
+	switch {
+	case !isAway && !cl.meets(a): // each launch checks this too
+		return "its agent " + v.Host + " " + cl.constraintTexts()
+	case cl.reachedLimit(a):
+		return "on " + v.Host + " it would break `limits` (" + cl.limitTexts() + ")"
+	case cl.violatesApart(a):
+		return "on " + v.Host + " it would break `apart` (" + cl.apartTexts() + ")"
+	}
+	return ""
 }
 
 // Misplaced returns a reservation that is not where a class wants it, and why; nil if there is none.

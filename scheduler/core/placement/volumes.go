@@ -37,6 +37,8 @@ type Demand struct {
 
 	// Avoid is the agent of an abandoned volume.
 	Avoid string
+	// Orphans has the host of each instance that may return to an orphaned volume.
+	Orphans []string
 	// Since is when the wait for an agent began, Unix ms.
 	Since int64
 }

@@ -67,6 +67,11 @@ func (t *Trial) GrowReservation(spec *api.Spec, volumes []*record.Volume, old *r
 	if a == nil || v.State == record.VolumeState_VOLUME_STATE_LOST {
 		return "its volume " + v.Name + " " + cmp.Or(v.Trouble(), "is on "+v.Host+", which is "+noContact)
 	}
+	if !slices.ContainsFunc(volumes, func(v *record.Volume) bool { return v.Orphaned == "" }) {
+		if rule := t.placer.ReturnObstacle(t.class, v, nil); rule != "" {
+			return "it cannot return to its orphaned volume " + v.Name + ": " + rule
+		}
+	}
 	var mounts []int64
 	for _, wanted := range spec.PersistentVolumes() {
 		switch i := slices.IndexFunc(volumes, func(v *record.Volume) bool { return v.Name == wanted.Name }); {

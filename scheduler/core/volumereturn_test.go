@@ -1,0 +1,97 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+const (
+	onePerHost = `"limits":{"host":1}`
+	onFirstTwo = `"constraints":["host in (a0, a1)"]`
+	twoOfThem  = `"instances":2`
+)
+
+func TestVolumeReturn_WaitsWhileApartForbidsIt(t *testing.T) {
+	t.Parallel()
+	for name, rules := range map[string][2]string{
+		"apart":    {`"apart":{"` + replica + `":"host"}`, `"instances":1`},
+		"repelled": {`"instances":1`, `"apart":{"` + database + `":"host"}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := parallelCluster(t, 1)
+			c.must(c.service(database, 1, withData, onFirst, rules[0]))
+			c.must(ScaleJob{Job: database})
+			c.must(c.service(replica, 1, onFirst, rules[1]))
+			c.must(ScaleJob{Job: database, Instances: 1})
+			c.failOver()
+			c.run(20)
+			c.requireVolumes("0 data orphaned 10GiB")
+			require.Contains(t, c.pendingReason(), "on a0 it would break `apart`")
+			require.Contains(t, c.pendingReason(), "perigee volume abandon "+c.volumes()[0].Id)
+			c.must(RemoveJob{Job: replica})
+			c.run(5)
+			c.requireVolumes(firstInUse)
+		})
+	}
+}
+
+func TestVolumeReturn_RespectsLimitsUntilTheVolumesAreAbandoned(t *testing.T) {
+	c, both := parallelCluster(t, 1), `"volumes":[`+dataVolume+`,{"name":"log","path":"log","size":"1GiB"}]`
+	c.must(c.service(database, 1, both, onFirst, twoOfThem))
+	c.must(RemoveJob{Job: database})
+	c.must(c.service(database, 1, both, onePerHost, twoOfThem))
+	require.Len(t, c.ready(database), 1)
+	require.Contains(t, c.pendingReason(), "on a0 it would break `limits` (at most 1 per host)")
+	refused := c.core.storage.byJob[database].attached(1)[0].rec
+	require.Equal(t, api.VolumeOrphaned, refused.Status())
+	c.must(AbandonVolume{ID: refused.Id})
+	require.Len(t, c.ready(database), 2)
+	require.NotEqual(t, "a0", c.ready(database)[1].Host)
+	require.NotContains(t, c.sent, Destroy)
+}
+
+func TestVolumeReturn_IsNotKeptByTheTaskThatItReplaces(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData, onFirst, onePerHost))
+	c.must(RemoveJob{Job: database})
+	c.must(c.service(database, 1, onFirst, onePerHost))
+	c.must(c.service(database, 1, withData, onFirst, onePerHost))
+	c.run(20)
+	c.requireVolumes(firstInUse)
+}
+
+func TestReattachVolume_RespectsLimits(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData, onFirstTwo, onePerHost))
+	old := c.volumes()[0].Id
+	c.must(AbandonVolume{ID: old})
+	c.must(ScaleJob{Job: database, Instances: 2})
+	require.Contains(t, c.try(ReattachVolume{ID: old}), "at most 1 per host")
+	c.must(PauseJob{Job: database})
+	require.Contains(t, c.try(ReattachVolume{ID: old}), "at most 1 per host")
+	c.must(ScaleJob{Job: database, Instances: 1})
+	c.must(ReattachVolume{ID: old})
+	c.must(ScaleJob{Job: database, Instances: 2})
+	c.must(ResumeJob{Job: database})
+	require.Len(t, c.ready(database), 1)
+}
+
+func TestVolumeReturn_IsLeftRoomByNewVolumes(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData, onFirstTwo, onePerHost, twoOfThem))
+	c.must(ScaleJob{Job: database, Instances: 1})
+	c.must(AbandonVolume{ID: c.volumes()[0].Id})
+	c.must(ScaleJob{Job: database, Instances: 2})
+	require.Len(t, c.ready(database), 2)
+	require.NotEqual(t, c.ready(database)[0].Host, c.ready(database)[1].Host)
+}
+
+func TestVolumes_OnAFrozenAgentDeployWithoutAWarning(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData, onFirst))
+	c.must(HoldAgents{Hosts: []string{"a0"}})
+	require.Empty(t, c.core.placer.Warnings(c.core.jobByKey[database].target().class.placing))
+}
