@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -193,4 +194,17 @@ func TestQuotas_LimitPorts(t *testing.T) {
 	c.must(c.put("batch", "toy/devel/test", 1, `"ports":["a"]`))
 	c.must(StartRuns{Job: "toy/devel/test", Runs: make([]NewRun, 2)})
 	require.Equal(t, 2, c.core.running)
+}
+
+func TestQuotas_SayThatAwaitedVolumesCount(t *testing.T) {
+	c := parallelCluster(t, 1)
+	disk := placement.SizeOf(api.Volume{Size: 25 * api.GiB})
+	c.must(SetQuota{Team: "shop", Production: &record.Allowance{Disk: &disk}})
+	c.must(c.service(database, 1, withData, twoOfThem))
+	c.must(PauseJob{Job: database})
+	for _, v := range c.volumes() {
+		c.must(AbandonVolume{ID: v.Id})
+	}
+	c.must(ResumeJob{Job: database})
+	require.Regexp(t, "30GiB of 25GiB disk are used.*the new ones that other instances wait for", c.pendingReason())
 }
