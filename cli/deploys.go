@@ -252,7 +252,7 @@ func printLatestDeploy(o *output, j *api.Job, current *api.Deploy) {
 	}
 	if j.Deploy != d.Number && d.State != api.DeployRollingBack && d.State != api.DeployRolledBack &&
 		d.State != api.DeployCancelled && (d.Before == nil || d.Before.State == "succeeded") {
-		o.printf("  the instances return to deploy %d\n", j.Deploy)
+		o.printf("  new tasks start on deploy %d\n", j.Deploy)
 	}
 }
 
