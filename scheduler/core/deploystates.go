@@ -20,6 +20,6 @@ var deployTransitions = map[record.DeployState]map[record.DeployState]string{
 		deploySuperseded: "a user started another deploy",
 	},
 	deploySucceeded: {
-		deployRollingBack: "a blue-green deploy, while its old set is kept: the endpoints switch back at once",
+		deployRollingBack: "a blue-green deploy, while its old set is kept: the endpoints switch back once it is ready",
 	},
 }
