@@ -168,6 +168,37 @@ func TestBefore_InAGroup_AndRemoval(t *testing.T) {
 	require.NotContains(t, w.records, record.JobKey(migration))
 }
 
+func TestBefore_AnInterruptionCountsAgainstRetries(t *testing.T) {
+	start := func(w beforeWorld) string {
+		w.play("offer a2 cpus=8 mem=8192")
+		id := w.live(migration)[0].Id
+		w.play("update " + id + " RUNNING")
+		return id
+	}
+	for name, interrupt := range map[string]func(w beforeWorld, id string){
+		"lost": func(w beforeWorld, id string) { w.play("update " + id + " GONE by=agent") },
+		"drained": func(w beforeWorld, id string) {
+			w.play("drain "+w.live(migration)[0].Host+" deadline=1s repair", "wait 2s", "update "+id+" KILLED")
+		},
+	} {
+		w := newBeforeWorld(t)
+		w.play("put " + specWithBefore(2, 2, ""))
+		interrupt(w, start(w))
+		require.Equal(t, deployFailed, w.deploy(2).State, name)
+		require.Contains(t, w.deploy(2).Reason, "its command was interrupted and may be half done: ", name)
+		require.Empty(t, w.live(migration), name)
+	}
+
+	w := newBeforeWorld(t)
+	w.play("put "+strings.Replace(specWithBefore(2, 2, ""), `"migrate"`, `"migrate","retries":1`, 1),
+		"offer a2 cpus=8 mem=8192")
+	w.play("update "+w.live(migration)[0].Id+" DROPPED by=agent", "wait 1m") // it never started
+	w.play("update "+start(w)+" GONE by=agent", "wait 1m")
+	require.False(t, w.deploy(2).State.Terminal())
+	w.play("update " + start(w) + " GONE by=agent")
+	require.Equal(t, deployFailed, w.deploy(2).State)
+}
+
 func TestBefore_TheReasonReportsAnInterruption(t *testing.T) {
 	for _, command := range []string{
 		"deploy " + migrating + " cancel", "rollback " + migrating, "put " + specWithBefore(3, 2, "") + " supersede",

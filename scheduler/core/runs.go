@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -47,7 +48,7 @@ func (rn *runs) startAttempt(r *run, last *task) {
 	rn.useNewest(r)
 	rec := rn.editRun(r)
 	next := &record.Task{Run: rec.Id, Group: rec.Group, Priority: rn.priority(r.job, rec.Priority)}
-	if last != nil && last.rec.State == taskLost && !last.rec.Started && !last.mayHaveRun {
+	if last != nil && last.rec.State == taskLost && !last.mayHaveStarted() {
 		last.relaunched, next.Timeline, next.Message = true, slices.Clip(last.rec.Timeline), last.rec.Message
 	} else {
 		rec.Attempts++
@@ -72,20 +73,21 @@ func (rn *runs) markStarted(r *run) {
 }
 
 // handleTaskEnd ends or retries a run whose task has ended. If the cluster caused the end, it does not count as a
-// failure.
+// failure, unless update.before may have started: only its retries allow that to run twice.
 func (rn *runs) handleTaskEnd(t *task) {
 	r := t.run
 	rec := rn.editRun(r)
 	r.task = nil
 	rn.recordMemoryUsage(t)
+	isBefore := r.awaitingRollout() != nil
 	switch {
 	case t.rec.State == taskFinished:
 		rn.endRun(r, runSucceeded, r.memoryNote())
 	case rec.Cancel:
 		rn.endRun(r, runCancelled, rec.Reason)
-	case t.rec.State == taskLost, t.rec.State == taskKilled && (!t.stopping() || t.rec.Infrastructure):
+	case t.wasInterrupted() && !(isBefore && t.mayHaveStarted()):
 		rn.startAttempt(r, t)
-	case rn.retryWithMoreMemory(r, t):
+	case !isBefore && rn.retryWithMoreMemory(r, t):
 	default:
 		rec.Failures++
 		if rec.Failures > rec.Retries {
@@ -96,11 +98,22 @@ func (rn *runs) handleTaskEnd(t *task) {
 	}
 }
 
+// wasInterrupted reports whether the cluster caused the end of a task.
+func (t *task) wasInterrupted() bool {
+	return t.rec.State == taskLost || t.rec.State == taskKilled && (!t.stopping() || t.rec.Infrastructure)
+}
+
+func (t *task) mayHaveStarted() bool { return t.rec.Started || t.mayHaveRun }
+
 func failureReason(rec *record.Run, t *task) string {
-	if rec.Failures == 1 {
-		return t.rec.Message
+	message := t.rec.Message
+	if t.wasInterrupted() {
+		message = strings.TrimSuffix("its command "+halfDone+": "+message, ": ")
 	}
-	return fmt.Sprintf("failed after %d attempts: %s", rec.Attempts, t.rec.Message)
+	if rec.Failures == 1 {
+		return message
+	}
+	return fmt.Sprintf("failed after %d attempts: %s", rec.Attempts, message)
 }
 
 func (rn *runs) endRun(r *run, state record.RunState, reason string) {

@@ -3,6 +3,7 @@ package sim
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -49,4 +50,17 @@ func (c *checks) checkBefore() {
 			c.fail("update.before comes first: %s has left deploy %d for %d", key, j.Stable, j.Deploy)
 		}
 	}
+}
+
+// checkBeforeAttempt reports whether a run is an update.before whose attempt had started, and checks that another
+// attempt follows only as a retry, whatever ended this one.
+func (c *checks) checkBeforeAttempt(before, after *record.Run) bool {
+	ended := c.w.journal.task(before.Task)
+	if !strings.HasSuffix(after.Job, api.PartKey("", api.BeforeTask)) || !ended.GetStarted() {
+		return false
+	}
+	if after.Task != before.Task && after.Failures == before.Failures {
+		c.fail("update.before runs once: run %s of %s repeats %s without a retry", after.Id, after.Job, ended.Id)
+	}
+	return true
 }

@@ -83,6 +83,7 @@ func (c *checks) checkRunChange(before, after *record.Run) {
 	case after.State == record.RunState_RUN_STATE_FAILED && after.Failures != after.Retries+1:
 		c.fail("a run fails after its retries: run %s of %s has %d and failed after %d failures",
 			after.Id, after.Job, after.Retries, after.Failures)
+	case c.checkBeforeAttempt(before, after):
 	case after.Failures == before.Failures+1 && after.Attempts <= before.Attempts+1:
 		c.checkFailureCause(after, c.w.journal.task(before.Task))
 	}
