@@ -25,7 +25,7 @@ type Before struct {
 	Resources *Resources `json:"resources,omitempty"` // resources of the run; by default those of an instance
 	// How long an attempt may take. By default it is `update.deadline`.
 	Timeout Duration `json:"timeout,omitempty"`
-	// How many failures are retried; 0 by default.
+	// How many failed or interrupted attempts are retried; 0 by default.
 	Retries int `json:"retries,omitempty"`
 }
 

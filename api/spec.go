@@ -250,8 +250,8 @@ type Health struct {
 
 // HTTPCheck is a GET request, which succeeds with a status of 200 to 399.
 type HTTPCheck struct {
-	// One of `ports`, or a number. A number is neither published nor reserved, and in the host's network it implies
-	// `limits: {host: 1}`.
+	// One of `ports`, or a number. A number is not published. In the host's network, tasks that check the same number
+	// never share an agent, even if they belong to different jobs.
 	Port string `json:"port" mask:"none"`
 	Path string `json:"path,omitempty" mask:"text"` // path of the request; /healthz by default
 	// `http` or `https`; http by default. Certificates are not verified.
