@@ -349,7 +349,7 @@ func (v *rolloutView) footer(width int) []string {
 	case r.Phase == api.PhasePromotion:
 		lines = append(lines, fmt.Sprintf("`perigee promote %s` continues it%s", d.Job, v.cancelHint()))
 	case r.Phase == api.PhaseKeeping:
-		lines = append(lines, fmt.Sprintf("`perigee rollback %s` switches back immediately", d.Job))
+		lines = append(lines, fmt.Sprintf("`perigee rollback %s` switches back to the old set", d.Job))
 	}
 	var wrapped []string
 	for _, line := range lines {

@@ -93,7 +93,7 @@ func TestRollout_Descriptions(t *testing.T) {
 		{"keeps its old set", api.Rollout{Phase: api.PhaseKeeping, Target: 2, Until: in(time.Minute)},
 			[]string{
 				"▸ batch 1 of 2  2 of 2 serve; the old set is kept for 1m00s more",
-				"`perigee rollback web/devel/hello` switches back immediately",
+				"`perigee rollback web/devel/hello` switches back to the old set",
 			}},
 		{"returns", api.Rollout{Phase: api.PhaseReturning, Cause: "status 1", Deadline: in(time.Minute)},
 			[]string{
