@@ -209,7 +209,10 @@ func TestBefore_TheReasonReportsAnInterruption(t *testing.T) {
 			if isRunning {
 				w.play("offer a2 cpus=8 mem=8192", "update "+w.live(migration)[0].Id+" RUNNING")
 			}
-			w.play(command)
+			output := w.play(command)
+			if strings.HasSuffix(command, "supersede") {
+				require.Equal(t, isRunning, strings.Contains(output, "update.before of deploy 2 was interrupted"), output)
+			}
 			reason := w.deploy(2).Reason
 			require.Equal(t, isRunning, strings.Contains(reason, "update.before was interrupted"), command+": "+reason)
 		}

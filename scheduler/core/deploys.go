@@ -29,12 +29,18 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	if err != nil {
 		return Result{}, err
 	}
+	replaced := j.beforeRollout()
+	interrupts := replaced != nil && ds.interruptionNote(replaced) != ""
 	result := ds.putUnit(units[0], units[1:], op, actor)
 	if result.Began {
 		j = ds.jobByKey[op.Job.Key()]
 		cl := j.requested().class
 		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing),
 			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy))
+	}
+	if interrupts && j.rollout != replaced {
+		result.Warnings = append(result.Warnings,
+			fmt.Sprintf("update.before of deploy %d %s", replaced.deploy.rec.Number, halfDone))
 	}
 	return result, nil
 }
