@@ -180,12 +180,12 @@ func putImage(
 }
 
 // withRetries repeats f after transient errors, and after a denial: a token can expire during an upload, which the
-// transport cannot replay.
+// transport cannot replay. It also repeats an upload that the mirror has received damaged.
 func withRetries[T any](ctx context.Context, f func() (T, error)) (T, error) {
 	backoff := retry.Backoff{Min: 250 * time.Millisecond, Max: time.Second}
 	for attempt := 1; ; attempt++ {
 		result, err := f()
-		retryable := hasClass(err, retry.Transient) || hasClass(err, retry.Denied)
+		retryable := hasClass(err, retry.Transient) || hasClass(err, retry.Denied) || isDamaged(err)
 		if !retryable || attempt == maxAttempts || retry.Sleep(ctx, backoff.Delay(attempt)) != nil {
 			return result, err
 		}

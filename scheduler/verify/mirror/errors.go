@@ -43,6 +43,12 @@ func hasClass(err error, class retry.Class) bool {
 
 func isMissing(err error) bool { return hasClass(err, retry.Missing) }
 
+// isDamaged reports whether the mirror has stored other bytes than those that were sent and hashed.
+func isDamaged(err error) bool {
+	e, ok := errors.AsType[*registry.RequestError](err)
+	return ok && e.Code == "DIGEST_INVALID"
+}
+
 // explain converts the error of a transfer.
 func (m *Mirror) explain(err error) *Error {
 	if known, ok := errors.AsType[*Error](err); ok {

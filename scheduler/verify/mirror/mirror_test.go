@@ -219,6 +219,20 @@ func TestCopy_RepeatsABrokenDownload(t *testing.T) {
 	requireCopy(t, m, image)
 }
 
+func TestCopy_RepeatsADamagedUpload(t *testing.T) {
+	t.Parallel()
+	image, target := push(registrytest.Start(t), "site", randomImage(t, false)), registrytest.Start(t)
+	var damaged atomic.Bool
+	target.Intercept(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPatch && damaged.CompareAndSwap(false, true) {
+			r.Body = io.NopCloser(io.MultiReader(r.Body, strings.NewReader("x")))
+		}
+		target.Forward(w, r)
+	})
+	requireCopy(t, open(t, target, "", ""), image)
+	require.True(t, damaged.Load())
+}
+
 func TestCopy_OneTeamsSlowRegistryDelaysNoOther(t *testing.T) {
 	t.Parallel()
 	origin, built := registrytest.Start(t), randomImage(t, false)
