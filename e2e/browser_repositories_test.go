@@ -43,11 +43,13 @@ tasks:
 	b.awaitText(job + " task load")
 	require.NotContains(t, b.text(), "report--load")
 	b.open("/ui/pools")
-	b.awaitText("1 of 2\ttest")
+	b.awaitText("shop/db\t1 of 2\t")
+	b.awaitText(job + " load") // the holder
 	b.click("Change")
 	b.fill("slots", "3")
 	b.do("set", chromedp.Click("dialog button"))
-	b.awaitText("1 of 3\ttest")
+	b.awaitText("shop/db\t1 of 3\t")
+	require.Contains(t, b.text(), "\ttest\t", "the pool keeps its stages")
 
 	broken := r.Commit("Break", map[string]string{"report.yaml": workflow + "timeout: soon\n"})
 	b.open("/ui/repositories/shop")

@@ -8,9 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -126,21 +128,31 @@ func TestExecInDocker_InAWarmContainer(t *testing.T) {
 	job := w.job("tests")
 	w.must("deploy", w.file("tests", "job: JOB\nkind: batch\nresources: {cpus: 0.05, memory: 32MiB}\n"+
 		"command: until test -e stop; do sleep 0.05; done\n"))
-	commands := map[string]string{} // the PID of the last run's command, by container
+	// Each run has its own PID namespace, so only the machine's shows what an earlier one has left.
+	seconds, used := fmt.Sprint(time.Now().UnixMicro()%1e9+1e6), map[string]bool{}
+	isSleeping := func() bool {
+		files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+		return slices.ContainsFunc(files, func(file string) bool {
+			args, _ := os.ReadFile(file)
+			return string(args) == "sleep\x00"+seconds+"\x00"
+		})
+	}
 	for range 10 {
 		w.must("run", job)
 		w.await(job, "the run is running", func() bool { return w.lastTask(job).State == "running" })
 		task := w.lastTask(job)
 		require.Equal(w, task.ID+"\n", w.must("exec", task.ID, "--", "sh", "-c", "echo $PERIGEE_TASK"))
 		container := filepath.Dir(task.Sandbox)
-		if pid, warm := commands[container]; warm {
-			require.False(w, w.hasProcess(task.ID, pid), "the previous run's command")
+		if used[container] {
+			require.False(w, isSleeping(), "the previous run's command")
 			return
 		}
-		pid, done := w.startScript(w.ctx, task.ID, "echo $$; touch stop; exec sleep 1000", nil)
+		_, done := w.startScript(w.ctx, task.ID, "echo $$; exec sleep "+seconds, nil)
+		w.await(job, "the command is running", isSleeping)
+		require.NoError(w, os.WriteFile(filepath.Join(task.Sandbox, "stop"), nil, 0o644))
 		require.ErrorContains(w, <-done, "has ended")
 		w.await(job, "the run has ended", func() bool { return w.lastTask(job).State == "finished" })
-		commands[container] = pid
+		used[container] = true
 	}
 	require.FailNow(w, "no run reused a container")
 }

@@ -100,7 +100,7 @@ retries: 1
 	require.Equal(w, []int{2, 1}, []int{page.Items[0].Failures, page.Items[1].Failures})
 	require.Contains(w, w.must("explain", job), "exited with status 7")
 	require.Contains(w, w.must("logs", "--stderr", job+"/"+page.Items[0].ID), "attempt 2 of 3")
-	line := fmt.Sprintf(`{"job":%q,"run":%q,"task":%q,"line":"attempt 2 of 3"}`,
+	line := fmt.Sprintf(`{"job":%q,"run":%q,"task":%q,"stream":"stderr","line":"attempt 2 of 3"}`,
 		job, page.Items[0].ID, page.Items[0].Task)
 	require.JSONEq(w, line, w.must("logs", "--stderr", "-o", "json", job+"/"+page.Items[0].ID))
 }
