@@ -29,7 +29,8 @@ func (c *storageCluster) reportReady(deploy uint32, passes bool, instances ...ui
 		}
 		c.sendUpdate(c.agent(t.rec.Agent), t.rec.Id, MesosRunning)
 		u := c.waiting[len(c.waiting)-1].(Update)
-		if u.Healthy = &passes; !passes {
+		u.Healthy = &passes
+		if !passes {
 			u.Report = &api.Report{Phase: api.PhaseRun, ReadyCheck: "503", ReadyFailures: 3}
 		}
 		c.waiting[len(c.waiting)-1] = u

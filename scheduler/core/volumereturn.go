@@ -16,7 +16,8 @@ func (vs *volumes) tryReturn(j *job, v *volume) {
 	if cl == nil {
 		return
 	}
-	if v.refusal = vs.refusalOf(cl, v); v.refusal != "" {
+	v.refusal = vs.refusalOf(cl, v)
+	if v.refusal != "" {
 		v.set.refused = append(v.set.refused, v)
 		return
 	}

@@ -98,7 +98,8 @@ func (d *deploy) isStateful() bool { return d.class.isStateful() }
 // setGoals keeps enough for every spec that an instance runs, or may run next.
 func (vs *volumes) setGoals(set *volumeSet, j *job) {
 	for _, v := range set.all {
-		if vs.tryReturn(j, v); !v.rec.IsAttached() || v.refusal != "" {
+		vs.tryReturn(j, v)
+		if !v.rec.IsAttached() || v.refusal != "" {
 			continue
 		}
 		for cl, use := range vs.classesOf(j, v) {

@@ -104,7 +104,8 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		}
 		cl.limits = append(cl.limits, limit{attribute: attribute, maxTasks: maximum})
 	}
-	if cl.checkedPorts = checkedPortsOf(spec); len(cl.checkedPorts) > 0 && !spec.PerAgent {
+	cl.checkedPorts = checkedPortsOf(spec)
+	if len(cl.checkedPorts) > 0 && !spec.PerAgent {
 		cl.limits = slices.DeleteFunc(cl.limits, func(l limit) bool { return l.attribute == hostAttribute })
 		cl.limits = append(cl.limits, limit{attribute: hostAttribute, maxTasks: 1, port: cl.checkedPorts[0]})
 	}
