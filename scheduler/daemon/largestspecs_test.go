@@ -31,6 +31,9 @@ var fieldValues = map[string]func(s size) object{
 	"setup":         func(s size) object { return object{"setup": s.list(`"~"`)} },
 	"command":       func(s size) object { return object{"command": strings.Repeat("a=b ", 16*s.n)} },
 	"args":          inImage(func(s size) object { return object{"command": "", "args": s.list(`"$(A#)~"`)} }),
+	"entrypoint":    inImage(func(s size) object { return object{"command": "", "entrypoint": s.list(`"#~"`)} }),
+	"workdir":       inImage(fixed(`{"workdir": "/srv"}`)),
+	"init":          inImage(fixed(`{"init": true}`)),
 	"user":          fixed(`{"user": "nobody"}`),
 	"env":           func(s size) object { return object{"env": s.table("A#", `"#"`)} },
 	"env_templates": func(s size) object { return object{"env_templates": s.table("A#", `"`+placeholders+`~"`)} },
@@ -47,28 +50,39 @@ var fieldValues = map[string]func(s size) object{
 	"port_mappings": func(s size) object {
 		return object{"ports": s.list(`"p#"`), "port_mappings": s.table("p#", `{"host": 310#}`)}
 	},
-	"network":        inImage(fixed(`{"network": "bridge"}`)),
-	"extra_hosts":    inImage(func(s size) object { return object{"extra_hosts": s.table("h#", `"127.0.0.1"`)} }),
-	"read_only_root": inImage(fixed(`{"read_only_root": true}`)),
-	"shm_size":       inImage(fixed(`{"shm_size": "1MiB"}`)),
-	"ulimits":        inImage(fixed(`{"ulimits": {"nofile": 1024, "nproc": 1024}}`)),
-	"capabilities":   inImage(fixed(`{"capabilities": ["NET_ADMIN"]}`)),
-	"devices":        inImage(fixed(`{"devices": ["/dev/fuse"]}`)),
-	"privileged":     inImage(fixed(`{"privileged": true}`)),
-	"sidecars":       func(s size) object { return object{"sidecars": s.processes()} },
-	"after":          func(s size) object { return object{"after": s.processes()} },
-	"instances":      func(s size) object { return object{"instances": s.n} },
-	"per_agent":      func(s size) object { return object{"per_agent": true, "constraints": s.conditions()} },
-	"priority":       fixed(`{"priority": 1000}`),
+	"network":     inImage(fixed(`{"network": "bridge"}`)),
+	"extra_hosts": inImage(func(s size) object { return object{"extra_hosts": s.table("h#", `"127.0.0.1"`)} }),
+	"hostname":    inImage(fixed(`{"hostname": "app"}`)),
+	"dns": inImage(func(s size) object {
+		return object{"dns": object{"servers": s.list(`"192.0.2.#"`), "search": s.list(`"d#.example.com"`),
+			"options": s.list(`"ndots:#"`)}}
+	}),
+	"drop_capabilities": inImage(fixed(`{"drop_capabilities": ["CHOWN"]}`)),
+	"read_only_root":    inImage(fixed(`{"read_only_root": true}`)),
+	"shm_size":          inImage(fixed(`{"shm_size": "1MiB"}`)),
+	"ulimits":           inImage(fixed(`{"ulimits": {"nofile": 1024, "nproc": 1024}}`)),
+	"capabilities":      inImage(fixed(`{"capabilities": ["NET_ADMIN"]}`)),
+	"devices":           inImage(fixed(`{"devices": ["/dev/fuse"]}`)),
+	"privileged":        inImage(fixed(`{"privileged": true}`)),
+	"sidecars":          func(s size) object { return object{"sidecars": s.processes()} },
+	"after":             func(s size) object { return object{"after": s.processes()} },
+	"instances":         func(s size) object { return object{"instances": s.n} },
+	"per_agent":         func(s size) object { return object{"per_agent": true, "constraints": s.conditions()} },
+	"priority":          fixed(`{"priority": 1000}`),
 	"health": withPort(func(s size) object {
 		return object{"health": object{"http": object{"port": "http", "headers": s.table("H#", `"~"`),
 			"fail_at_once": []int{500}}}}
 	}),
-	"ready":   fixed(`{"ready": {"after": "100ms"}}`),
+	"ready": func(s size) object {
+		return object{"ready": object{"after": "100ms", "command": object{"args": s.list(`"#~"`)}}}
+	},
 	"restart": fixed(`{"restart": {"min": "100ms"}, "retries": 1}`),
 	"stop":    withPort(fixed(`{"stop": {"http": {"port": "http", "path": "/quit"}}}`)),
 	"update": func(s size) object {
-		return object{"instances": 100, "update": object{"strategy": "canary", "steps": s.list(`{"instances": #}`)}}
+		return object{"instances": 100, "sidecars": size{n: 1, image: s.image}.processes(),
+			"update": object{"strategy": "canary", "steps": s.list(`{"instances": #}`), "before": object{
+				"entrypoint": s.list(`"#"`), "args": s.list(`"~"`), "env": s.table("A#", `"#"`),
+				"secrets": s.table("B#", `"db\u0023password"`), "sidecars": []string{"p1"}}}}
 	},
 	"announce": withPort(fixed(`{"announce": {"serverset": "/heavy/prod/service", "port": "http"}}`)),
 	"balancer": withPort(func(s size) object {
@@ -144,7 +158,7 @@ func (s size) table(key, value string) object {
 }
 
 func (s size) processes() []json.RawMessage {
-	return s.list(`{"name": "p#", "image": "` + s.image + `", "args": ["~"]}`)
+	return s.list(`{"name": "p#", "image": "` + s.image + `", "entrypoint": ["#"], "args": ["~"]}`)
 }
 
 // conditions returns one that is slow to match, and one that is slow to parse. All agents meet both.
@@ -254,12 +268,13 @@ func TestIsolationBenchmark_HasEveryFieldOfSpec(t *testing.T) {
 // a path, or because core only stores them.
 var cheapFields = strings.Fields(`
 	Artifact.Name Artifact.SHA256 Artifact.Signature AutoMemory.Margin Balancer.Port Balancer.Service
-	Balancer.Template Balancer.UpstreamGroup Checks.Failures CommandCheck.Command ConfigFile.Base64 ConfigFile.From
-	ConfigFile.Mode Each.From Gate.URL HTTPCheck.Path HTTPCheck.Scheme Hook.Command Hook.Interval Hook.Job
-	Identity.AWSRole Identity.Audience Input.From Metrics.Path Parameter.Description Parameter.Type
-	PortMapping.Protocol Schedule.Missed Schedule.Overlap Secret.Mode Secret.OnChange Sidecar.Command Sidecar.OnExit
-	Step.Name Stop.Signal TCPCheck.Port Update.Batch Update.Failures Update.MaxUnavailable Update.OnFailure
-	Update.Surge Volume.Disk Volume.Host WorkflowTask.Pool WorkflowTask.Run WorkflowTask.When`)
+	Balancer.Template Balancer.UpstreamGroup Before.Command Checks.Failures CommandCheck.Command ConfigFile.Base64
+	ConfigFile.From ConfigFile.Mode ConfigFile.Owner Each.From GRPCCheck.Port GRPCCheck.Service Gate.URL
+	HTTPCheck.Path HTTPCheck.Scheme Hook.Command Hook.Interval Hook.Job Identity.AWSRole Identity.Audience Input.From
+	Metrics.Path Parameter.Description Parameter.Type PortMapping.Protocol Schedule.Missed Schedule.Overlap
+	Secret.Mode Secret.OnChange Secret.Owner Sidecar.Command Sidecar.OnExit Step.Name Stop.Signal TCPCheck.Port
+	Update.Batch Update.Failures Update.MaxUnavailable Update.OnFailure Update.Surge Volume.Disk Volume.Host
+	Volume.SameAs WorkflowTask.Pool WorkflowTask.Run WorkflowTask.When`)
 
 // nestedFields records for each text, list and map below v whether it is set, by the names of its type and field.
 func nestedFields(v reflect.Value, isSet map[string]bool) {
