@@ -31,7 +31,7 @@ func TestGRPC_RealServer(t *testing.T) {
 	testtier.Require(t, testtier.Test)
 	t.Parallel()
 	plain, secure, peer := testport.Address(t), testport.Address(t), "http://"+testport.Address(t)
-	etcd := exec.CommandContext(t.Context(), testenv.Program(t, "etcd"), "--data-dir", t.TempDir(), "--auto-tls",
+	etcd := exec.CommandContext(t.Context(), testenv.File(t, "/usr/bin/etcd"), "--data-dir", t.TempDir(), "--auto-tls",
 		"--listen-client-urls", "http://"+plain+",https://"+secure, "--advertise-client-urls", "http://"+plain,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
 	require.NoError(t, etcd.Start())
