@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,6 +36,10 @@ func breakingGoChanges(t *testing.T, name, path string) []string {
 	return runTool(t, "apidiff", "-incompatible", old, path)
 }
 
+// building lets one go command at a time write a tool to the build cache. A second one would open the same file for
+// writing, and executing it meanwhile fails with "text file busy".
+var building sync.Mutex
+
 // runTool runs a tool from tools/go.mod and returns the lines of its output.
 func runTool(t *testing.T, name string, args ...string) []string {
 	t.Helper()
@@ -47,5 +52,10 @@ func runTool(t *testing.T, name string, args ...string) []string {
 		require.NoError(t, err, failed.String())
 		return strings.FieldsFunc(string(out), func(r rune) bool { return r == '\n' })
 	}
-	return run(run("go", "-C", "tools", "tool", "-n", name)[0], args...)
+	program := func() string {
+		building.Lock()
+		defer building.Unlock()
+		return run("go", "-C", "tools", "tool", "-n", name)[0]
+	}()
+	return run(program, args...)
 }
