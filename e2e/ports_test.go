@@ -99,7 +99,7 @@ func nginxOnPort80(w *world) {
 ports: {http: 80}
 health: {http: {port: http, path: /}, interval: 500ms}
 files: {/etc/nginx/conf.d/default.conf: {from: nginx.conf}}
-stop: {drain: 3s}
+stop: {drain: 15s}
 resources: {cpus: 0.1, memory: 128MiB}
 `)
 	configure := func(version string) {
@@ -113,6 +113,9 @@ resources: {cpus: 0.1, memory: 128MiB}
 	require.Contains(w, w.must("explain", job), "2 tasks use the "+containerizer+" containerizer")
 	load := w.startLoad(w.balance(job))
 	load.awaitOnly("v1 on 80")
+	old, err := w.Endpoints(w.ctx, job)
+	require.NoError(w, err)
+	require.Len(w, old.Endpoints, 2)
 
 	configure("v2")
 	plan := w.cli("plan", file).out
@@ -120,12 +123,16 @@ resources: {cpus: 0.1, memory: 128MiB}
 	require.Contains(w, plan, "runs with the "+containerizer+" containerizer on ")
 	w.must("deploy", file)
 	load.awaitOnly("v2 on 80")
-	w.await(job, "the old tasks have ended", func() bool {
-		tasks := w.tasks(job)
-		return tasks[0].EndedAt != nil && tasks[1].EndedAt != nil
-	})
+	for _, endpoint := range old.Endpoints {
+		var task *api.Task
+		w.await(job, "the old task has ended", func() bool {
+			task, err = w.Task(w.ctx, endpoint.Task)
+			require.NoError(w, err)
+			return task.EndedAt != nil
+		})
+		require.Contains(w, task.Message, "after SIGQUIT")
+	}
 	load.requireNoErrors()
-	require.Contains(w, w.tasks(job)[0].Message, "after SIGQUIT")
 }
 
 func postgresOnPort5432(w *world) {
