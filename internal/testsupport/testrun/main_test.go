@@ -94,6 +94,7 @@ func TestRun_EndsWithTheCauseOfEachFailure(t *testing.T) {
 	require.Contains(t, summary, "  a TestPlain\n      a_test.go:4: want 1, got 2\n  a TestVerbose\n"+
 		"      Error Trace: a_test.go:7\n      Error: "+strings.Repeat("x", maxCauseWidth-len("Error: "))+"\n")
 	require.Equal(t, maxCauseLines-2, strings.Count(summary, "server log"))
+	require.Regexp(t, `\nError Trace: a_test.go:7\nError: x+\n(.*server log\n){6}--- FAIL: TestVerbose`, output)
 }
 
 func TestRun_FailsIfNoTestRuns(t *testing.T) {

@@ -51,6 +51,16 @@ func (r result) cause() (lines []string) {
 	return lines
 }
 
+// outputWithCause returns the output. If logs follow the cause, it repeats the cause above the line "--- FAIL", whose
+// surroundings CI services quote.
+func (r result) outputWithCause() string {
+	start, end := strings.Index(r.output, "Error Trace:"), strings.LastIndex(r.output, "--- FAIL")
+	if start < 0 || end < start || strings.Count(r.output[start:end], "\n") <= maxCauseLines {
+		return r.output
+	}
+	return r.output[:end] + "\n" + strings.Join(r.cause(), "\n") + "\n" + r.output[end:]
+}
+
 // report collects the events of concurrent `go test` commands. It prints a line for each package as it ends.
 type report struct {
 	out, log io.Writer
@@ -140,7 +150,7 @@ func (r *report) endTest(action string, test result) {
 // summarize prints the end of the report. It returns errFailed if the run has failed.
 func (r *report) summarize(elapsed time.Duration) error {
 	for _, f := range r.failures {
-		fmt.Fprintf(r.out, "\n=== Output of %s\n%s", f.name(), f.output)
+		fmt.Fprintf(r.out, "\n=== Output of %s\n%s", f.name(), f.outputWithCause())
 	}
 	slices.SortStableFunc(r.packages, func(a, b result) int { return cmp.Compare(b.seconds, a.seconds) })
 	fmt.Fprintln(r.out, "\nSlowest packages:")
