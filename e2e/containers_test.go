@@ -52,6 +52,8 @@ var containerTests = []containerTest{
 	{"MemoryOfEachRun", testtier.All, memoryOfEachRun},
 	{"MemoryOfALargerRun", testtier.All, memoryOfALargerRun},
 	{"SecretFiles", testtier.All, secretFilesInSharedMemory},
+	{"SecretsInTheImage", testtier.Test, secretsWrittenToTheImage},
+	{"SecretsWithoutACache", testtier.All, secretsWithoutACacheOnDisk},
 	{"NumericUserOnPort80", testtier.All, numericUserOnPort80},
 	{"ListensOnLoopback", testtier.All, listensOnLoopback},
 	{"Celery", testtier.All, celeryFinishesItsJob},
@@ -61,9 +63,10 @@ var containerTests = []containerTest{
 // containerWorld is a world with one agent, so that a run gets the container that waits for it.
 type containerWorld struct {
 	*world
-	agent    mesostest.AgentOptions
-	registry *registrytest.Registry
-	hostDir  string // an empty directory of the agent that the test's jobs may mount
+	agent      mesostest.AgentOptions
+	registry   *registrytest.Registry
+	hostDir    string // an empty directory of the agent that the test's jobs may mount
+	secretsKey string // file for --secrets-key
 }
 
 func TestContainers_OfMesos(t *testing.T) {
@@ -108,8 +111,8 @@ func runContainerTests(t *testing.T, agent mesostest.AgentOptions, more ...conta
 		t.Run(test.name, func(t *testing.T) {
 			testtier.Require(t, test.tier)
 			t.Parallel()
-			w := &containerWorld{newWorld(t, s.url), agent, registrytest.Start(t), volumes[i]}
-			w.team = strings.ToLower(test.name)
+			w := &containerWorld{newWorld(t, s.url), agent, registrytest.Start(t), volumes[i], key}
+			w.team, w.cluster = strings.ToLower(test.name), c
 			t.Cleanup(w.removeAll)
 			test.run(w)
 		})
@@ -215,29 +218,6 @@ auto_memory: {by: mib, min: 64MiB}
 	require.Len(w, w.tasks(job), 3, "no attempt was repeated")
 	if w.agent.Docker != nil {
 		require.NotContains(w, w.lastTask(job).Sandbox, small.ID)
-	}
-}
-
-// storeKey sets the team's secret tls#key to correct-horse.
-func (w *containerWorld) storeKey() {
-	resp, err := http.Post(w.url+"/v1/secrets/"+w.team+"/tls", "application/json",
-		strings.NewReader(`{"fields": {"key": "correct-horse"}}`))
-	require.NoError(w, err)
-	resp.Body.Close()
-}
-
-func secretFilesInSharedMemory(w *containerWorld) {
-	w.storeKey()
-	job := w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
-user: app
-network: none
-read_only_root: true
-shm_size: 1MiB
-secrets: {tls.key: {from: tls#key, file: true}}
-command: cat secrets/tls.key; echo
-`)
-	for _, task := range runsOfOneContainer(w.world, job) {
-		require.Equal(w, "correct-horse\n", w.must("logs", task.ID))
 	}
 }
 

@@ -160,6 +160,5 @@ func runsOfOneContainer(w *world, job string) []api.Task {
 
 // containerOf returns the sandbox of a task's container, which has one folder for each of its tasks.
 func containerOf(t *api.Task) string {
-	sandbox, _, _ := strings.Cut(t.Sandbox, "/"+t.ID)
-	return sandbox
+	return strings.TrimSuffix(t.Sandbox, "/"+t.ID)
 }

@@ -23,24 +23,25 @@ type containerSetup struct {
 	done bool
 	err  error // if not nil, no task can run in the container
 
-	cache        *os.File // the hidden mount with the agent's cache
-	cacheDir     string   // path of the cache for this process, "" without one
-	certificates string   // CA bundle added to the image; "" if the image has its own
-	address      string   // in a bridge network; "" in other networks
+	cache        *os.File    // the hidden mount with the agent's cache
+	cacheDir     string      // path of the cache for this process, "" without one
+	layers       *layerStore // nil if runs get no overlay
+	certificates string      // CA bundle added to the image; "" if the image has its own
+	address      string      // in a bridge network; "" in other networks
 
 	guestCgroups atomic.Bool // guests need agent.Container.OwnCgroups
 }
 
 // prepareOnce prepares the container on the first call. The image is untrusted, but none of its code has run yet.
 // All tasks of an executor belong to one deploy, so the first definition holds for all.
-func (s *containerSetup) prepareOnce(c Config, sandbox string, d *api.Definition) error {
+func (s *containerSetup) prepareOnce(c Config, sandbox string, d *api.Definition, wantsOverlay bool) error {
 	if !s.done {
-		s.done, s.err = true, s.prepare(c, sandbox, d)
+		s.done, s.err = true, s.prepare(c, sandbox, d, wantsOverlay)
 	}
 	return s.err
 }
 
-func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition) (err error) {
+func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition, wantsOverlay bool) (err error) {
 	if err := verifyProgram(c.ProgramDigest); err != nil {
 		return err
 	}
@@ -58,6 +59,12 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition) (e
 	}
 	if os.Getuid() != 0 {
 		return nil
+	}
+	if wantsOverlay {
+		s.layers, err = newLayerStore(c, sandbox, d.Spec.HasCredentials())
+		if err != nil {
+			logNoOverlay(err)
+		}
 	}
 	if err := s.protect(c, sandbox, &d.Spec); err != nil {
 		return err

@@ -71,6 +71,8 @@ func Run(ctx context.Context, c Config) error {
 	x.execs.Close()
 	cancel()
 	wg.Wait()
+	x.container.layers.close(x.container.cacheDir)
+	x.sweep.Wait()
 	return err
 }
 

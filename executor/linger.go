@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -25,6 +26,8 @@ type shared struct {
 	initProgram string               // pinnedProgram for children in any namespace
 	container   *containerSetup      // for tasks in a container image
 	limit       *process.MemoryLimit // nil if the container has no memory cgroup
+	hasSwept    bool                 // startSweep has been called with a cache
+	sweep       sync.WaitGroup       // waits for sweepLayers
 }
 
 func newShared(lifetime time.Duration) *shared {

@@ -2,10 +2,10 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
-	"path/filepath"
 	"syscall"
 	"time"
 
@@ -38,12 +38,12 @@ func (t *task) sandbox() string {
 func (t *task) openNamespaces() (err error) {
 	spec := &t.definition.Spec
 	t.nameFiles = rootfs.ReadNameFiles()
-	if t.spare == nil && t.wantsToLinger() && spec.Isolation != api.IsolationShared {
+	if t.spare == nil && t.container.layers != nil && t.wantsOverlay() {
 		t.prepareOverlay()
 	}
 	t.thread, t.hasOverlay, t.spare = t.spare, t.spare != nil, nil
 	if !t.hasOverlay {
-		t.thread, err = newNamespaces("")
+		t.thread, err = newNamespaces(nil)
 		if err != nil {
 			return err
 		}
@@ -61,15 +61,17 @@ func (t *task) openNamespaces() (err error) {
 	})
 }
 
-// layerDir has the task's changes to the image.
-func (t *task) layerDir() string { return filepath.Join(t.containerSandbox(), ".perigee-layer") }
+// wantsOverlay reports whether another run may follow, which must find the image unchanged.
+func (t *task) wantsOverlay() bool {
+	return t.wantsToLinger() && t.definition.Spec.Isolation != api.IsolationShared
+}
 
-// newNamespaces returns a thread in new namespaces, with an overlay unless layer is "".
-func newNamespaces(layer string) (*process.Thread, error) {
+// newNamespaces returns a thread in new namespaces, with an overlay unless layers is nil.
+func newNamespaces(layers *layerStore) (*process.Thread, error) {
 	return process.NewThread(func() error {
 		err := rootfs.Unshare()
-		if err == nil && layer != "" {
-			err = rootfs.MountOverlay(layer)
+		if err == nil && layers != nil {
+			err = errors.Join(rootfs.MountOverlay(layers.layer()), layers.hide())
 		}
 		if err != nil {
 			return err
@@ -80,10 +82,14 @@ func newNamespaces(layer string) (*process.Thread, error) {
 
 func (t *task) prepareOverlay() {
 	var err error
-	t.spare, err = newNamespaces(t.layerDir())
+	t.spare, err = newNamespaces(t.container.layers)
 	if err != nil {
-		log.Printf("this container cannot keep the image clean for further runs: %v", err)
+		logNoOverlay(err)
 	}
+}
+
+func logNoOverlay(err error) {
+	log.Printf("this container cannot keep the image clean for further runs: %v", err)
 }
 
 // closeNamespaces frees the namespaces of a task that has ended, and prepares those of the next run.
@@ -102,7 +108,7 @@ func (t *task) closeNamespaces() {
 	if !t.hasOverlay {
 		return
 	}
-	if err := os.RemoveAll(t.layerDir()); err != nil { // the next run then goes without an overlay, and is the last
+	if err := os.RemoveAll(t.container.layers.layer()); err != nil { // the next run then has no overlay, and is last
 		log.Printf("remove the changes to the image: %v", err)
 	} else if t.isLingering() {
 		t.prepareOverlay()

@@ -16,7 +16,7 @@ import (
 // sandbox and the persistent volumes to the user.
 func (t *task) openSandbox(ctx context.Context) error {
 	if t.definition.Image != nil {
-		if err := t.container.prepareOnce(t.config, t.containerSandbox(), t.definition); err != nil {
+		if err := t.container.prepareOnce(t.config, t.containerSandbox(), t.definition, t.wantsOverlay()); err != nil {
 			return err
 		}
 	}

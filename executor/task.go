@@ -66,7 +66,7 @@ type task struct {
 
 	isolation    process.Isolation
 	thread       *process.Thread   // in the task's namespaces; nil unless it is confined
-	hasOverlay   bool              // its changes to the image go to layerDir
+	hasOverlay   bool              // its changes to the image go to a layerStore
 	sharedInit   *process.Process  // see startSharedInit
 	initSignals  *os.File          // numbers of the signals that sharedInit gets
 	nameFiles    map[string][]byte // see rootfs.ReadNameFiles
@@ -241,6 +241,7 @@ func (t *task) fetch(ctx context.Context) error {
 	}
 	t.openPEXRoot(cache)
 	t.cache = cache
+	t.startSweep(cache)
 	if len(spec.Artifacts) == 0 {
 		return nil
 	}

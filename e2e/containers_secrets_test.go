@@ -1,0 +1,142 @@
+package e2e
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/e2e/program"
+)
+
+// storeKey sets the team's secret tls#key to correct-horse.
+func (w *containerWorld) storeKey() {
+	resp, err := http.Post(w.url+"/v1/secrets/"+w.team+"/tls", "application/json",
+		strings.NewReader(`{"fields": {"key": "correct-horse"}}`))
+	require.NoError(w, err)
+	resp.Body.Close()
+}
+
+// createCache runs a task without an image. Mesos's own containerizer can mount the tests' cache only once it exists.
+func (w *containerWorld) createCache() {
+	if w.agent.Docker == nil {
+		const text = "job: JOB\nkind: batch\ncommand: 'true'\nresources: {cpus: 0.05, memory: 16MiB}"
+		w.must("deploy", w.file("plain", text))
+		w.must("run", w.job("plain"), "--wait")
+	}
+}
+
+func secretFilesInSharedMemory(w *containerWorld) {
+	w.createCache()
+	w.storeKey()
+	job := w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
+user: app
+network: none
+read_only_root: true
+shm_size: 1MiB
+secrets: {tls.key: {from: tls#key, file: true}}
+command: cat secrets/tls.key; echo
+`)
+	for _, task := range runsOfOneContainer(w.world, job) {
+		require.Equal(w, "correct-horse\n", w.must("logs", task.ID))
+	}
+}
+
+func secretsWrittenToTheImage(w *containerWorld) {
+	w.createCache()
+	job, conf := w.deployRenderer()
+	layers := filepath.Join(built.dir, "cache/layers")
+	orphan := filepath.Join(layers, program.UniqueName("killed"))
+	require.NoError(w, os.MkdirAll(orphan, 0o700))
+	runsOfOneContainer(w.world, job)
+	w.await(job, "the layer of a killed executor is gone", func() bool { return !anyMatches(orphan) })
+	task := w.requireSecretIsNotServed(job)
+	copies, err := filepath.Glob(filepath.Join(layers, "*/run/upper", conf))
+	require.NoError(w, err)
+	require.Len(w, copies, 1)
+	w.must("kill", task.ID)
+	w.await(job, "the executor has removed its directory", func() bool {
+		return !anyMatches(strings.TrimSuffix(copies[0], "/run/upper"+conf) + "*")
+	})
+}
+
+func anyMatches(pattern string) bool {
+	matches, _ := filepath.Glob(pattern)
+	return len(matches) > 0
+}
+
+// Docker mounts a cache in memory, which the executor rejects. Mesos's own containerizer does not mount it.
+func secretsWithoutACacheOnDisk(w *containerWorld) {
+	cache, err := os.MkdirTemp("/dev/shm", "perigee-cache-")
+	require.NoError(w, err)
+	w.Cleanup(func() { require.NoError(w, os.RemoveAll(cache)) })
+	s := w.cluster.ownScheduler(w.T, "cacheless", "--secrets-key", w.secretsKey, "--executor-cache-dir", cache)
+	w.world = w.withScheduler(s.url)
+	w.Cleanup(w.removeAll)
+	job, _ := w.deployRenderer()
+	w.must("run", job, "--wait")
+	first := w.lastTask(job)
+	require.NotEqual(w, containerOf(first), containerOf(w.requireSecretIsNotServed(job)))
+	require.NoDirExists(w, filepath.Join(cache, "layers"))
+}
+
+// deployRenderer deploys a job that writes a secret to a new file in its image, as entrypoints do.
+func (w *containerWorld) deployRenderer() (job, conf string) {
+	w.storeKey()
+	conf = "/" + program.UniqueName("conf")
+	return w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
+secrets: {KEY: tls#key}
+parameters: {seconds: {type: int, default: 0}}
+command: test ! -e ` + conf + ` && echo $KEY >` + conf + ` && echo rendered-$PARAM_SECONDS && exec sleep $PARAM_SECONDS
+`), conf
+}
+
+// requireSecretIsNotServed starts a long run of deployRenderer's job, and searches its container's sandbox.
+func (w *containerWorld) requireSecretIsNotServed(job string) *api.Task {
+	w.must("run", job, "-p", "seconds=1000")
+	w.await(job, "the run has written its secret", func() bool {
+		return strings.Contains(w.cliQuietly("logs", job), "rendered-1000")
+	})
+	var response struct {
+		GetAgents struct{ Agents []struct{ PID string } } `json:"get_agents"`
+	}
+	require.NoError(w, w.cluster.operate(map[string]any{"type": "GET_AGENTS"}, &response))
+	_, agent, _ := strings.Cut(response.GetAgents.Agents[0].PID, "@")
+	task := w.lastTask(job)
+	foundLog := false
+	w.walkServedFiles(agent, containerOf(task), func(path, content string) {
+		require.False(w, strings.Contains(content, "correct-horse"), "the agent serves the secret in %s", path)
+		foundLog = foundLog || content == "rendered-1000\n"
+	})
+	require.True(w, foundLog, "the search must reach the run's files")
+	return task
+}
+
+// walkServedFiles visits the regular files that an agent serves below dir.
+func (w *containerWorld) walkServedFiles(agent, dir string, visit func(path, content string)) {
+	get := func(endpoint, path string) []byte {
+		resp, err := http.Get("http://" + agent + "/files/" + endpoint + "?path=" + url.QueryEscape(path))
+		require.NoError(w, err)
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		require.NoError(w, err)
+		require.Equal(w, http.StatusOK, resp.StatusCode, "%s %s: %s", endpoint, path, body)
+		return body
+	}
+	var files []struct{ Path, Mode string }
+	require.NoError(w, json.Unmarshal(get("browse", dir), &files))
+	for _, f := range files {
+		switch f.Mode[0] {
+		case 'd':
+			w.walkServedFiles(agent, f.Path, visit)
+		case '-':
+			visit(f.Path, string(get("download", f.Path)))
+		}
+	}
+}
