@@ -438,6 +438,7 @@ func newCore(cfg Config) *Core {
 	c.quotas = quotas{state: s, records: map[string]*record.Quota{}}
 	c.volumes = volumes{state: s, offers: &c.offers, tasks: &c.tasks, quotas: &c.quotas}
 	s.placer.Reserver, s.placer.Preempts = &c.volumes, cfg.PreemptAfter > 0
+	s.placer.ProductionStages = s.cfg.Production
 	c.secrets = secrets{s}
 	c.identities = identities{state: s, grants: map[string]*record.JobGrants{}}
 	c.admission = admission{state: s, pools: &c.pools, rollouts: &c.rollouts}

@@ -129,7 +129,7 @@ func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason 
 		reason.Summary = wait
 	}
 	full := func(r api.Refusal) bool {
-		return slices.Contains([]string{"cpus", "memory", "disk", "free-gpus", "ports"}, r.Filter)
+		return slices.Contains([]string{"cpus", "memory", "disk", "free-gpus", "ports", "fixed-port", "apart"}, r.Filter)
 	}
 	if cl.preempts() && o.cfg.PreemptAfter > 0 && slices.ContainsFunc(reason.Refused, full) &&
 		o.placer.MayPreempt(placing, o.priority(cl.job, int32(cl.spec.Priority))) {

@@ -80,10 +80,12 @@ func (pr *preemption) maybePreempt() {
 func (cl *class) preempts() bool { return cl.placing.Production && cl.job.oneOff() != api.OneOffExec }
 
 // patienceOf returns how long a task waits before it preempts. If a stop has counted on that, it only awaits offers.
+// So does a task whose reservation lacks nothing: its old task has ended, and only rivals are in its way.
 func (pr *preemption) patienceOf(t *task) int64 {
 	// A stop for a task that was already pending makes enough room by itself.
 	precedes := func(old *task) bool { return old.rec.Instance == t.rec.Instance && old.rec.StopAt <= t.rec.CreatedAt }
-	if slices.ContainsFunc(t.job.displaced, precedes) {
+	hasReservation := t.class.isStateful() && pr.placer.PinOf(t) != "" && pr.placer.Reserver.DemandOf(t).IsMet
+	if hasReservation || slices.ContainsFunc(t.job.displaced, precedes) {
 		return min(pr.cfg.PreemptAfter, capacityWait)
 	}
 	return pr.cfg.PreemptAfter

@@ -30,6 +30,11 @@ func (vs *volumes) Reserve(queued placement.Task, at placement.Place) bool {
 		vs.updateResident(set.holder(cl, instance), cl)
 		vs.placer.Repin(t)
 	}
+	for _, v := range set.attached(instance) {
+		if v.resident != nil && v.resident.IsBare && !cl.job.isOneOff() { // nor may production overlook it any more
+			vs.setResident(v, cl)
+		}
+	}
 	if len(vs.storage.operations[at.Agent]) == before {
 		return false
 	}

@@ -60,7 +60,7 @@ func (vs *volumes) updateResident(v *volume, resident *class) {
 	attributes := v.rec.Attributes
 	if resident != nil {
 		for cl, use := range vs.classesOf(resident.job, v) {
-			if use == useLaunched || !cl.job.isIdle() {
+			if use == useLaunched || !vs.keepsOnlyDisk(cl, v) {
 				ports = vs.placer.AppendReservablePorts(ports, cl.placing, v.rec)
 			}
 		}
@@ -78,16 +78,18 @@ func (vs *volumes) setResident(v *volume, cl *class) {
 	var next *placement.ReservedInstance
 	if cl != nil {
 		var idle placement.Amounts
+		isBare := vs.userOf(v) == nil
 		for _, each := range v.set.attached(v.rec.Instance) {
 			idle = idle.Plus(each.reserved.Spare)
+			isBare = isBare && each.reserved.Spare.CPUs == 0 && each.rec.Cpus == 0
 		}
 		if t := vs.userOf(v); t != nil {
 			idle = idle.Above(t.Class().TaskNeed())
 		}
-		if v.resident.Matches(cl.placing, v.rec, idle) {
+		if v.resident.Matches(cl.placing, v.rec, idle, isBare) {
 			return
 		}
-		next = placement.NewReservedInstance(cl.placing, v.rec, idle)
+		next = placement.NewReservedInstance(cl.placing, v.rec, idle, isBare)
 	}
 	if j := vs.jobByKey[v.rec.Job]; j != nil && v.resident != nil {
 		j.unblock()

@@ -107,12 +107,17 @@ func (vs *volumes) setGoals(set *volumeSet, j *job) {
 			if use == usePending {
 				v.awaited = v.awaited.max(g)
 			}
-			if use != useLaunched && (j.isIdle() || vs.placer.MustYield(cl.placing, v.rec.Agent)) {
+			if use != useLaunched && vs.keepsOnlyDisk(cl, v) {
 				g = volumeGoal{room: min(g.room, v.rec.Size)}
 			}
 			v.goal = v.goal.max(g)
 		}
 	}
+}
+
+// keepsOnlyDisk reports whether a volume's reservation holds nothing else for a class that has no launched task.
+func (vs *volumes) keepsOnlyDisk(cl *class, v *volume) bool {
+	return cl.job.isIdle() || vs.placer.MustYield(cl.placing, v.rec.Agent)
 }
 
 // isIdle reports whether the reservations of a job keep only their disks. Those in production always keep everything.

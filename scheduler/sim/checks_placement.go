@@ -52,11 +52,13 @@ func (d *decision) checkVolumeReturned(v *record.Volume) {
 	d.c.fail("placement rules hold for a volume: %s of %s is used again on %s, but %s", v.Id, v.Job, v.Host, broken)
 }
 
-// returnObstacle checks limits and apart for an instance with orphaned volumes. Its fixed port counts at its launch.
+// returnObstacle checks limits and apart for an instance with orphaned volumes. Its fixed port counts at its launch,
+// and so do the jobs that it can preempt.
 func (f fit) returnObstacle(at site) string {
 	others := *f.layout
 	others.residents = slices.DeleteFunc(slices.Clone(others.residents), func(r *resident) bool {
-		return r.slot == f.slot && r.task.GetRun() == ""
+		mayPreempt := f.c.w.has(withPreemption) && isProduction(f.slot.job) && !isProduction(r.job)
+		return r.slot == f.slot && r.task.GetRun() == "" || !f.strict && mayPreempt && r.agent == at.agent
 	})
 	f.layout = &others
 	if broken := f.ruleObstacle(at); broken != f.portObstacle(at, true) {
@@ -114,6 +116,8 @@ func (d *decision) checkLaunch(t *record.Task) {
 		broken = "it takes the fixed port of a reservation"
 	case t.Pin == "" && !f.spec.IsStateful():
 		broken = d.choiceObstacle(f, at, func(r *resident) bool { return r.task == t })
+	case f.spec.IsStateful() && !isOneOff(t.Job):
+		broken = cmp.Or(broken, f.stageObstacle(at))
 	}
 	if broken != "" {
 		d.c.fail("placement rules hold for a task: %s of %s is launched on %s, but %s", t.Id, t.Job, t.Host, broken)

@@ -252,7 +252,8 @@ func (c *checks) hasLiveRun(job string) bool {
 	return false
 }
 
-// fits reports whether a pending task could certainly start on a usable agent, if need be by preempting one task.
+// fits reports whether a pending task could certainly start on a usable agent, if need be by preempting one task or
+// the idle reservations.
 func (c *checks) fits(t *record.Task) bool {
 	l := c.atRest
 	if s := c.w.leader(); s == nil || !l.isDue(t, s.coreAt) {
@@ -263,8 +264,16 @@ func (c *checks) fits(t *record.Task) bool {
 		return true
 	}
 	return slices.ContainsFunc(l.residents, func(r *resident) bool {
-		at := site{r.agent, r.agentID}
-		if r.task == nil || !l.mayPreempt(t.Job, t.Priority, r.task) || !slices.Contains(sites, at) {
+		at, after := site{r.agent, r.agentID}, f
+		switch {
+		case !slices.Contains(sites, at):
+			return false
+		case r.task != nil && l.mayPreempt(t.Job, t.Priority, r.task):
+			after.layout = l.without(func(o *record.Task) bool { return o == r.task })
+		case r.task == nil && r.isReservation() && !isProduction(r.job) && isProduction(t.Job) &&
+			c.w.has(withPreemption):
+			after.layout = l.afterYield()
+		default:
 			return false
 		}
 		for pattern := range f.spec.Near {
@@ -272,9 +281,7 @@ func (c *checks) fits(t *record.Task) bool {
 				return false
 			}
 		}
-		// Preemption frees capacity, but does not make way for rules or fixed ports.
-		return f.ruleObstacle(at) == "" &&
-			l.without(func(o *record.Task) bool { return o == r.task }).fitOf(t, true).obstacle(at) == ""
+		return after.ruleObstacle(at) == "" && after.obstacle(at) == ""
 	})
 }
 

@@ -36,8 +36,10 @@ type taskChecks struct {
 
 	stops        map[taskStop]stopCause
 	stoppedFirst map[slot]*record.Task // until the instance is ready again
-	hasRunOn     map[jobHost]bool
-	lastUpdate   map[string]string // by task: uuid of the last update from its executor or agent
+	// preemptedFrom has how many instances the job of each victim had in the step that preempted it.
+	preemptedFrom map[string]uint32
+	hasRunOn      map[jobHost]bool
+	lastUpdate    map[string]string // by task: uuid of the last update from its executor or agent
 
 	// Executors in start order. Some of them may have exited.
 	executors map[string]*executorProcess // by task

@@ -67,7 +67,10 @@ func (f fit) obstacle(at site) string {
 		f.reservationOf(f.slot) == nil {
 		return cmp.Or(f.returnObstacle(at), f.portObstacle(at, true))
 	}
-	if own != nil || f.pin != "" {
+	if own != nil {
+		return cmp.Or(f.stageObstacle(at), f.portObstacle(at, f.strict))
+	}
+	if f.pin != "" {
 		return f.portObstacle(at, f.strict)
 	}
 	return cmp.Or(f.ruleObstacle(at), f.nearObstacle(at))
@@ -147,6 +150,43 @@ func (f fit) counts(r *resident, at site, attribute string) bool {
 		(r.task != nil || r.specs[0].IsStateful())
 }
 
+// yields reports whether an idle reservation outside production does not count against production on its machine.
+func (f fit) yields(r *resident, at site) bool {
+	return isProduction(f.slot.job) && !isProduction(r.job) && r.task == nil && r.agent == at.agent &&
+		(r.hasYielded || !f.strict && r.needs.CPUs == 0)
+}
+
+// repels reports whether a spec keeps a job off an agent, or itself, because of where a resident is.
+func (f fit) repels(s *parsedSpec, job string, r *resident, at site) bool {
+	for pattern, attribute := range s.Apart {
+		if matches(pattern, job) && f.counts(r, at, attribute) {
+			return true
+		}
+	}
+	return false
+}
+
+// isApartFrom reports whether apart forbids an agent because of a resident, in either direction.
+func (f fit) isApartFrom(r *resident, at site) bool {
+	return r.job != f.slot.job && !f.yields(r, at) && (f.repels(f.spec, r.job, r, at) ||
+		f.holdsFor(r, func(s *parsedSpec) bool { return f.repels(s, f.slot.job, r, at) }))
+}
+
+// stageObstacle checks apart for a task on its volumes, where it holds only between production and the other stages.
+// Without preemption, production does not wait for that.
+func (f fit) stageObstacle(at site) string {
+	if isProduction(f.slot.job) && !f.c.w.has(withPreemption) {
+		return ""
+	}
+	for _, r := range f.residents {
+		if isProduction(r.job) != isProduction(f.slot.job) && r.agent == at.agent &&
+			(f.strict || r.task != nil && r.agentID == at.id) && f.isApartFrom(r, at) {
+			return fmt.Sprintf("it must be apart from %v", r)
+		}
+	}
+	return ""
+}
+
 // holdsPort reports whether a reservation has a fixed port. One that has yet to use it may have found it taken.
 func (f fit) holdsPort(r *resident, port uint32) bool {
 	return slices.ContainsFunc(r.volumes, func(v *record.Volume) bool {
@@ -162,7 +202,7 @@ func (f fit) portObstacle(at site, countIdle bool) string {
 		if port == 0 || r.agentID != at.id && (r.volumes == nil || !f.strict) || !f.counts(r, at, "host") {
 			continue
 		}
-		isReserved := countIdle && r.slot != f.slot && f.holdsPort(r, port)
+		isReserved := countIdle && r.slot != f.slot && f.holdsPort(r, port) && !(r.hasYielded && f.yields(r, at))
 		if isReserved || !f.isOffered && slices.Contains(r.task.GetPorts(), port) {
 			return fmt.Sprintf("%v has the fixed port", r)
 		}
@@ -179,7 +219,7 @@ func (f fit) checkObstacle(at site) string {
 		return ""
 	}
 	for _, r := range f.residents {
-		if r.job == f.slot.job || !f.counts(r, at, "host") {
+		if r.job == f.slot.job || !f.counts(r, at, "host") || f.yields(r, at) {
 			continue
 		}
 		if r.task != nil && r.agentID == at.id && f.specOf(r.task).checksHostPort() ||
@@ -194,11 +234,12 @@ func (f fit) checkObstacle(at site) string {
 }
 
 // mayBeKept reports whether another service has had a port of an agent, and still lacks instances. Production
-// keeps its ports during a pause.
+// keeps its ports during a pause, and other stages keep none from it.
 func (f fit) mayBeKept(at site, usesPort func(*parsedSpec) bool) bool {
 	return slices.ContainsFunc(f.jobs(), func(j *record.Job) bool {
 		return j.Key != f.slot.job && usesPort(f.targetOf(j)) && f.c.tasks.hasRunOn[jobHost{j.Key, at.host}] &&
-			(!j.Paused || isProduction(j.Key)) && f.servedInstances(j) < int(j.Instances)
+			(isProduction(j.Key) || !j.Paused && !isProduction(f.slot.job)) &&
+			f.servedInstances(j) < int(j.Instances)
 	})
 }
 
@@ -213,16 +254,7 @@ func (f fit) ruleObstacle(at site) string {
 		}
 	}
 	for _, r := range f.residents {
-		repels := func(s *parsedSpec, job string) bool {
-			for pattern, attribute := range s.Apart {
-				if matches(pattern, job) && f.counts(r, at, attribute) {
-					return true
-				}
-			}
-			return false
-		}
-		if r.job != f.slot.job &&
-			(repels(f.spec, r.job) || f.holdsFor(r, func(s *parsedSpec) bool { return repels(s, f.slot.job) })) {
+		if f.isApartFrom(r, at) {
 			return fmt.Sprintf("it must be apart from %v", r)
 		}
 	}

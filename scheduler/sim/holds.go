@@ -108,6 +108,9 @@ func (c *checks) checkAvailability() {
 			continue
 		}
 		serving, n := 0, int(j.Instances)
+		if before, ok := c.tasks.preemptedFrom[moved[key]]; ok && c.spec(j).PerAgent {
+			n = min(n, int(before)) // an agent may have joined in a later step of the entry
+		}
 		for _, i := range instancesOf(j) {
 			if c.serves(slot{key, i}) {
 				serving++
@@ -123,17 +126,17 @@ func (c *checks) checkAvailability() {
 				serving++
 			}
 		}
-		if minServing := c.minServing(j); serving < minServing {
+		if minServing := c.minServing(j, n); serving < minServing {
 			c.fail("a service stays available: %s was stopped, and %d of %d instances of %s serve, "+
 				"where at least %d should", moved[key], serving, n, key, minServing)
 		}
 	}
 }
 
-// minServing returns how many instances must serve after an entry. Unless the job sets its availability, a deploy may
-// stop a whole batch, also after another stop, and also tasks that are marked for a restart.
-func (c *checks) minServing(j *record.Job) int {
-	n, spec, journal := int(j.Instances), c.spec(j), c.w.journal
+// minServing returns how many of n instances must serve after an entry. Unless the job sets its availability, a deploy
+// may stop a whole batch, also after another stop, and also tasks that are marked for a restart.
+func (c *checks) minServing(j *record.Job, n int) int {
+	spec, journal := c.spec(j), c.w.journal
 	isDeployed := func(t *record.Task) bool {
 		return t.Job == j.Key && (c.wasStopped(t, stopForDeploy) || c.wasStopped(t, stopForRestart)) &&
 			journal.generationOf(j.Key, t.Deploy) != journal.generationOf(j.Key, j.Deploy)

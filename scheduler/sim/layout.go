@@ -27,6 +27,8 @@ type resident struct {
 	// specs has several entries while a deploy changes what volumes are reserved for, and none for orphaned ones.
 	specs []*parsedSpec
 	needs placement.Amounts // apart from the volumes themselves
+	// hasYielded means that a preemption is assumed to have left it only its disk space.
+	hasYielded bool
 }
 
 func (c *checks) layoutOf(s *state) *layout {
@@ -102,7 +104,7 @@ func (l *layout) without(ends func(*record.Task) bool) *layout {
 			idle := *r
 			idle.task = nil
 			if !isProduction(r.job) {
-				idle.needs = placement.Amounts{}
+				idle.needs, idle.hasYielded = placement.Amounts{}, true
 			}
 			rest.residents = append(rest.residents, &idle)
 		}
@@ -157,7 +159,7 @@ func (l *layout) afterYield() *layout {
 	for i, r := range rest.residents {
 		if r.task == nil && !isProduction(r.job) {
 			rest.residents[i] = new(*r)
-			rest.residents[i].needs = placement.Amounts{}
+			rest.residents[i].needs, rest.residents[i].hasYielded = placement.Amounts{}, true
 		}
 	}
 	return rest

@@ -103,11 +103,12 @@ type agent struct {
 
 	checkers  []checker
 	holders   map[uint32]string // see portHolders
-	keepers   map[uint32]string // see portReservations.kept
+	keepers   map[uint32]*Class // see portReservations.kept
 	sandboxes string            // common prefix of its tasks' sandbox paths
 	lingering int               // executors waiting for another run
 	program   string            // path of its copy of the executor, "" while unknown
 	storage   agentStorage
+	cleared   *clearance // nil unless withoutRivals has made it
 }
 
 // hostAttribute is the attribute that every agent has: its host name. Mesos's own tools
@@ -171,6 +172,7 @@ type Status struct {
 	Unregistered  bool                // known only from its tasks
 	Retired       bool                // see Placer.SetRetired
 	Reservations  []*ReservedInstance // of its machine
+	Production    []string            // the stages that reservations yield to
 }
 
 // Claim means that the tasks of Job keep those of Others off all agents that have the same value of
@@ -216,7 +218,8 @@ func (p *Placer) Agents() []Status {
 			Active: a.active, Barred: a.barred, Held: a.held, Maintenance: a.maintenance, Images: a.images,
 			Claims: claims[a.host], MesosBarred: a.mesosBarred, Drain: p.drains[a.host], Unregistered: !a.registered,
 			Retired: p.retired[a.host], Reservations: a.reservations(), HeldFor: a.heldFor(),
-			Preemptible: p.Preempts && (a.nonProduction > 0 || a.yieldedTo(production) != Amounts{})})
+			Preemptible: p.Preempts && (a.nonProduction > 0 || a.yieldedTo(production) != Amounts{}),
+			Production:  p.ProductionStages})
 	}
 	return all
 }

@@ -45,8 +45,8 @@ func (a *agent) countCheckers(job string, ports []uint32, n int) {
 	}
 }
 
-// checkerOf returns another job that checks a port of an agent, or "". Only tasks count against a class that is bound
-// to a reservation, or two reservations on one agent would block each other forever.
+// checkerOf returns another job that checks a port of an agent, or "". Against a bound class, a reservation counts only
+// if it outranks the class, or two reservations on one agent would block each other forever.
 func (cl *Class) checkerOf(a *agent, port uint32) string {
 	for _, c := range a.checkers {
 		if c.port == port && c.job != cl.Job {
@@ -54,7 +54,8 @@ func (cl *Class) checkerOf(a *agent, port uint32) string {
 		}
 	}
 	for _, r := range a.reservations() {
-		if cl.binding == nil && r.At.Job != cl.Job && slices.Contains(r.class.checkedPorts, port) {
+		counts := cl.binding == nil && !r.yieldsTo(cl, a) || r.class.Production && !cl.Production
+		if counts && r.At.Job != cl.Job && slices.Contains(r.class.checkedPorts, port) {
 			return r.At.Job
 		}
 	}

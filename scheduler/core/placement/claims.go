@@ -41,7 +41,33 @@ func (c *claim) describe() string {
 }
 
 // Claim keeps the capacity that a preemption frees for the class that it is for.
-func (p *Placer) Claim(set *Preemption) { p.addClaim(p.agents[set.Agent], set.class, claimTTL) }
+func (p *Placer) Claim(set *Preemption) {
+	c := p.addClaim(p.agents[set.Agent], set.class, claimTTL)
+	if p.hasApart(c.class) {
+		p.repellingClaims = append(p.repellingClaims, c)
+	}
+}
+
+// repellingClaim returns a claim in the domains of an agent that a class must be apart from, or nil. Otherwise the
+// replacement of a victim would block the claimant again, even from another host of the rack.
+func (cl *Class) repellingClaim(a *agent) *claim {
+	for _, c := range a.placer.repellingClaims {
+		if !c.isActive() || cl.binding != nil {
+			continue
+		}
+		repels := func(x, y *Class) bool {
+			return slices.ContainsFunc(x.apart, func(r relation) bool {
+				here, ok := a.value(r.attribute)
+				there, _ := c.agent.value(r.attribute)
+				return ok && here == there && new(r.key(x.Job, true)).matches(y.Job)
+			})
+		}
+		if repels(cl, c.class) || repels(c.class, cl) {
+			return c
+		}
+	}
+	return nil
+}
 
 func (p *Placer) addClaim(a *agent, cl *Class, ttl int64) *claim {
 	a.claim = &claim{agent: a, class: cl.origin(), need: cl.need, ports: cl.ports, priority: cl.priority,
@@ -87,6 +113,11 @@ func (p *Placer) expireClaims() {
 		}
 		return !c.isActive()
 	})
+	before := len(p.repellingClaims)
+	p.repellingClaims = slices.DeleteFunc(p.repellingClaims, func(c *claim) bool { return !c.isActive() })
+	for i := 0; len(p.repellingClaims) < before && i < len(p.all); i++ {
+		p.Recheck(p.all[i].id)
+	}
 }
 
 // Claims returns on how many agents tasks were preempted for a class.

@@ -124,7 +124,13 @@ func (cl *Class) diagnose(f filter, a *agent) string {
 		if k := cl.keeperOn(a); k != nil {
 			return "keeps a place for " + cl.nameOf(k.Class.Job)
 		}
+		if c := cl.repellingClaim(a); c != nil {
+			return "is claimed for " + cl.nameOf(c.class.Job) + ", which this job must be apart from"
+		}
 		return fmt.Sprintf("holds %s for %s", a.claim.need, cl.nameOf(a.claim.class.Job))
+	}
+	if other := cl.repellerOn(a); f == byApart && other != nil {
+		return "has " + cl.nameOf(other.Job) + ", which this job must be apart from"
 	}
 	for _, r := range cl.rules {
 		if r.filter == f && r.diagnose != nil {

@@ -46,6 +46,9 @@ const (
 // isCapacity reports whether a filter is about resources that ending tasks free.
 func (f filter) isCapacity() bool { return byCPUs <= f && f <= byFreeGPUs }
 
+// isRivalry reports whether a filter is about what rivals hold.
+func (f filter) isRivalry() bool { return f == byFixedPort || f == byApart }
+
 var filterNames = [numFilters]string{
 	"", "held", "deactivated", "gpus", "maintenance", "region", "images", "constraint", "limit", "fixed-port", "share",
 	"near", "apart", "volume", "spread", "claim", "cpus", "memory", "disk", "free-gpus", "ports", "starts", "agent",
@@ -124,10 +127,11 @@ func (cl *Class) rulesReject(a *agent) filter {
 			return r.filter
 		}
 	}
-	if cl.repelled && cl.violatesApart(a) { // by jobs that are apart from this one
+	if cl.repelled && cl.violatesApart(a) || cl.binding != nil && cl.repellerOn(a) != nil {
 		return byApart
 	}
-	if a.claim != nil && cl.isClaimedByOther(a) || len(a.placer.kept) > 0 && cl.keeperOn(a) != nil {
+	if a.claim != nil && cl.isClaimedByOther(a) || len(a.placer.kept) > 0 && cl.keeperOn(a) != nil ||
+		len(a.placer.repellingClaims) > 0 && cl.repellingClaim(a) != nil {
 		return byClaim
 	}
 	return fits

@@ -97,14 +97,16 @@ func (p *Placer) ReservePorts(job string, cl *Class) {
 
 // vacatePorts releases the ports of a task that has ended, and keeps the named ones for its service.
 func (p *Placer) vacatePorts(a *agent, t *record.Task, cl *Class) {
-	if a.holders == nil || len(t.Ports)+len(cl.checkedPorts) == 0 {
+	if !cl.namesPorts() && (a.holders == nil || len(t.Ports) == 0) {
 		return
 	}
+	a.portHolders() // a new leader may not have needed it yet
 	a.releasePorts(t)
 	p.markFresh(a) // Mesos may have offered the ports before the update
 	for _, port := range cl.namedPorts() {
-		if cl.isService && !cl.isReserved() && a.keepers[port] == "" {
-			a.keepers[port] = cl.Job
+		isClaimed := a.isPreempted() && a.claim.class.Job != cl.Job && a.claim.class.namesPort(port)
+		if cl.isService && !cl.isReserved() && !isClaimed && cl.keeperOf(a, port) == nil {
+			a.keepers[port] = cl
 			p.portReservations.kept[cl.Job] = append(p.portReservations.kept[cl.Job], keptPort{a, port})
 		}
 	}
@@ -117,7 +119,9 @@ func (p *Placer) releaseKeptPorts(job string, cl *Class) {
 		if cl != nil && cl.siblings.live < cl.Wanted() && cl.namesPort(k.number) {
 			return false
 		}
-		delete(k.agent.keepers, k.number)
+		if keeper := k.agent.keepers[k.number]; keeper != nil && keeper.Job == job {
+			delete(k.agent.keepers, k.number)
+		}
 		p.markFresh(k.agent)
 		p.WantsOffers = p.WantsOffers || p.Queued() > 0
 		return true
@@ -125,6 +129,14 @@ func (p *Placer) releaseKeptPorts(job string, cl *Class) {
 	if len(kept[job]) == 0 {
 		delete(kept, job)
 	}
+}
+
+// keeperOf returns the service that keeps a port of an agent, or nil. Other stages keep none from production.
+func (cl *Class) keeperOf(a *agent, port uint32) *Class {
+	if keeper := a.keepers[port]; keeper != nil && (keeper.Production || !cl.Production) {
+		return keeper
+	}
+	return nil
 }
 
 // ownerOf returns the job that keeps a class from using a port of an agent, or "".
@@ -137,15 +149,15 @@ func (cl *Class) ownerOf(a *agent, port uint32) string {
 	}
 	for _, r := range a.reservations() {
 		switch {
-		case !slices.Contains(r.At.Ports, port):
+		case !slices.Contains(r.At.Ports, port), a.cleared != nil && r.yieldsTo(cl, a):
 		case cl.replaces(r, a):
 			return ""
 		default:
 			return r.At.Job
 		}
 	}
-	if keeper := a.keepers[port]; keeper != cl.Job {
-		return keeper
+	if keeper := cl.keeperOf(a, port); keeper != nil && keeper.Job != cl.Job {
+		return keeper.Job
 	}
 	return ""
 }
@@ -166,7 +178,7 @@ func (cl *Class) inherits(a *agent, port uint32) bool {
 // portHolders returns the job that uses each port of an agent. Only clusters with fixed ports pay for this index.
 func (a *agent) portHolders() map[uint32]string {
 	if a.holders == nil {
-		a.holders, a.keepers = map[uint32]string{}, map[uint32]string{}
+		a.holders, a.keepers = map[uint32]string{}, map[uint32]*Class{}
 		for i := range a.residents {
 			a.holdPorts(a.residents[i].task.Record())
 		}

@@ -66,6 +66,11 @@ func (cl *Class) appendHolders(all []api.Holder, a *agent, f filter) []api.Holde
 		for _, h := range a.heldFor() {
 			add(h.Job, h.Holds)
 		}
+		if c := cl.repellingClaim(a); c != nil {
+			add(c.class.Job, "a place for a pending task by an apart rule")
+		}
+	case f == byApart && cl.binding != nil:
+		add(cl.repellerOn(a).Job, "the host by an apart rule")
 	case f == byApart:
 		for job, attribute := range cl.repellersOf(a) {
 			add(job, "the "+attribute+" by an apart rule")
@@ -101,11 +106,11 @@ func (a *agent) heldFor() (all []api.Holder) {
 func (cl *Class) repellersOf(a *agent) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for _, c := range cl.siblings.repelledBy {
-			if c.has(a) && !yield(c.repeller, c.attribute) {
+			if c.excludes(cl, a) && !yield(c.repeller, c.attribute) {
 				return
 			}
 		}
-		i := slices.IndexFunc(cl.apart, func(r relation) bool { return r.index.has(a) })
+		i := slices.IndexFunc(cl.apart, func(r relation) bool { return r.index.excludes(cl, a) })
 		if i < 0 {
 			return
 		}

@@ -135,7 +135,8 @@ func (cl *Class) clashesWith(other *Class) bool {
 	repels := func(a, b *Class) bool {
 		return slices.ContainsFunc(a.apart, func(r relation) bool { return new(r.key(a.Job, true)).matches(b.Job) })
 	}
-	return cl.binding == nil && (cl.sharesPortWith(other) || repels(cl, other) || repels(other, cl))
+	return (cl.binding == nil || other.Production && !cl.Production && !cl.binding.IsOneOff) &&
+		(cl.sharesPortWith(other) || repels(cl, other) || repels(other, cl))
 }
 
 // countAwaited adds n to the limits' counts of the tasks that a job's places wait for.

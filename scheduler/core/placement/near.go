@@ -166,12 +166,12 @@ func (cl *Class) nearTexts() string {
 // violatesApart reports whether a task must not run on an agent because of the tasks of another job.
 func (cl *Class) violatesApart(a *agent) bool {
 	for i := range cl.apart {
-		if cl.apart[i].index.has(a) {
+		if cl.apart[i].index.excludes(cl, a) {
 			return true
 		}
 	}
 	for _, c := range cl.siblings.repelledBy {
-		if c.has(a) {
+		if c.excludes(cl, a) {
 			return true
 		}
 	}

@@ -234,7 +234,12 @@ func (p *Placer) PreemptionWindow(first Task) (tasks []Task) {
 func (p *Placer) PreemptPinned(t Task, mayEnd func(Task, []Task) bool) *Preemption {
 	cl, a := p.pinnedClass(t)
 	f := p.rejectsPinned(cl, a)
-	if !f.isCapacity() && f != byPorts || a.isPreempted() || a.claim != nil && cl.isClaimedByOther(a) ||
+	if f.isRivalry() {
+		a = cl.withoutRivals(a, cl.priority)
+		f = p.rejectsPinned(cl, a)
+	}
+	needsVictims := f.isCapacity() || f == byPorts || f.hasRoom() && a.cleared != nil
+	if !needsVictims || a.isPreempted() || a.claim != nil && cl.isClaimedByOther(a) ||
 		cl.keeperOn(a) != nil {
 		return nil
 	}

@@ -28,6 +28,8 @@ type Placer struct {
 	Reserver Reserver
 	// Preempts means that preemption is enabled.
 	Preempts bool
+	// ProductionStages lets a Trial tell whether its spec is in production.
+	ProductionStages []string
 	// OnHold, if not nil, must record in a task that an agent holds capacity for it.
 	OnHold func(t Task, agent string)
 	// OnSearch, if not nil, is called before Pass looks for an agent for a task.
@@ -41,6 +43,7 @@ type Placer struct {
 	pass             uint64 // number of the current pass
 	preemptOffset    int    // how many candidates earlier preemption searches have tried without success
 	claims           []*claim
+	repellingClaims  []*claim                       // those of preemptions for a class that apart concerns
 	holdsDue         int64                          // see HoldCapacity
 	holdCursor       int                            // where the next search for an agent to hold starts
 	reservations     map[string][]*ReservedInstance // by host name
@@ -160,7 +163,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		if !reserves {
 			p.assign(t, cl, a, executor, launch)
 		}
-		if a.claim != nil && a.claim.class == l.class && cl.need != (Amounts{}) {
+		if a.claim != nil && a.claim.class == l.class && (cl.need != Amounts{} || a.claim.need == Amounts{}) {
 			a.claim = nil
 		}
 		if len(cl.siblings.kept) > 0 {

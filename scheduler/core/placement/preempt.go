@@ -136,18 +136,32 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 func (a *agent) preemption(cl *Class, free Charge, mayEnd func(Task, []Task) bool) *Preemption {
 	set, yielded := &Preemption{Agent: a.id, Host: a.host, class: cl}, a.yieldedTo(cl)
 	free.Amounts = free.Amounts.Plus(yielded)
-	if yielded != (Amounts{}) && free.covers(cl.footprint()) {
+	for _, r := range a.rivals() {
+		if !mayEnd(r.task, set.Tasks) {
+			return nil
+		}
+		set.add(r)
+	}
+	if (yielded != Amounts{} || a.cleared != nil) && free.covers(cl.footprint()) {
 		return set
 	}
-	victims := a.smallestSet(cl, cl.priority, free, mayEnd)
+	victims := a.smallestSet(cl, cl.priority, free, func(t Task, others []Task) bool {
+		return mayEnd(t, append(slices.Clip(others), set.Tasks...))
+	})
 	if len(victims) == 0 {
 		return nil
 	}
-	set.costliest = slices.MaxFunc(victims, (*resident).compareCost)
 	for _, r := range victims {
-		set.Tasks = append(set.Tasks, r.task)
+		set.add(r)
 	}
 	return set
+}
+
+func (s *Preemption) add(victim *resident) {
+	s.Tasks = append(s.Tasks, victim.task)
+	if s.costliest == nil || victim.compareCost(s.costliest) > 0 {
+		s.costliest = victim
+	}
 }
 
 func (s *Preemption) isCheaper(other *Preemption) bool {
@@ -166,8 +180,12 @@ func (p *Placer) MayPreempt(cl *Class, priority int32) bool {
 func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all []candidate, ok bool) {
 	p.Visits += len(p.all)
 	for _, a := range p.all {
+		if !a.active || a.total == (Amounts{}) || a.isPreempted() {
+			continue
+		}
+		a = cl.withoutRivals(a, priority)
 		yielded := a.yieldedTo(cl)
-		if !a.active || a.total == (Amounts{}) || a.isPreempted() || len(a.residents) == 0 && yielded == (Amounts{}) ||
+		if len(a.residents) == 0 && yielded == (Amounts{}) && a.cleared == nil ||
 			len(a.offers) > 0 && cl.missesPortInOffers(a) {
 			continue
 		}
@@ -186,10 +204,10 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 		if victims < 0 || cl.rulesReject(a) != fits {
 			continue
 		}
-		if len(a.offers) > 0 && free.covers(cl.footprint()) {
+		if len(a.offers) > 0 && a.cleared == nil && free.covers(cl.footprint()) {
 			return nil, false
 		}
-		all = append(all, candidate{a, free, victims})
+		all = append(all, candidate{a, free, victims + len(a.rivals())})
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.minVictims, b.minVictims) })
 	return all, true

@@ -103,6 +103,7 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 
 // afterStop returns a copy of an agent as the replacement would find it.
 func (p *Placer) afterStop(s Stop, original *agent) *agent {
+	original = p.reclaimed(s.Next, original)
 	a, freed := *original, Amounts{}
 	if s.Pin != "" || s.Demand.Agent != "" {
 		a = *p.forPinned(original)
@@ -142,7 +143,7 @@ func (p *Placer) otherAgentFor(s Stop) *agent {
 			continue
 		}
 		f, _ := s.Next.wouldReject(a)
-		if f.isCapacity() || f == byClaim {
+		if f.isCapacity() || f == byClaim || f.isRivalry() && !s.IsQueued {
 			f, _ = s.Next.wouldReject(p.afterStop(s, a))
 		}
 		if f.hasRoom() && !s.Next.losesNear(a, s.Task) {

@@ -41,6 +41,8 @@ func NewTrial(agents []Status, quotas []Quota, overhead Amounts, spec *api.Spec,
 	cl, p := NewClass(req, runtime, 1, overhead, NewSiblings()), New(nil)
 	var known []Agent
 	var offers []Offer
+	_, stage, _ := api.JobKey(spec.Job).Split()
+	cl.Production = len(agents) > 0 && slices.Contains(agents[0].Production, stage)
 	for i, a := range agents {
 		known = append(known, Agent{
 			ID:         a.ID,

@@ -128,9 +128,9 @@ func (p *Placer) mayTakeSoon(cl *Class, a *agent) bool {
 	case p.now >= c.until, a.id == c.avoid, p.retired[a.host], a.barred == BarredGPUs, f == byRegion:
 		return false
 	}
-	open := *a
-	open.barred, open.claim = BarredNot, nil
-	return cl.rulesReject(&open) == fits && a.available().Max(a.unused()).Plus(p.reclaimable(cl, a)).covers(cl.need)
+	a = new(*p.reclaimed(cl, a))
+	a.barred, a.claim = BarredNot, nil
+	return cl.rulesReject(a) == fits && a.available().Max(a.unused()).Plus(p.reclaimable(cl, a)).covers(cl.need)
 }
 
 // awaitsBetter reports whether a class waits for a better agent than a.

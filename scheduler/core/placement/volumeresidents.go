@@ -14,20 +14,22 @@ type ReservedInstance struct {
 	// At stands in for its task. It has the job, the instance, the fixed ports, and the agent with all its attributes.
 	At *record.Task
 	// Idle is the part of its resources that neither its volumes nor a task use.
-	Idle  Amounts
-	class *Class
+	Idle Amounts
+	// IsBare means that it has no task, and nothing but its disk.
+	IsBare bool
+	class  *Class
 }
 
 // NewReservedInstance returns the reservation of an instance that runs a class, or will.
-func NewReservedInstance(cl *Class, v *record.Volume, idle Amounts) *ReservedInstance {
-	return &ReservedInstance{class: cl, Idle: idle, At: &record.Task{
+func NewReservedInstance(cl *Class, v *record.Volume, idle Amounts, isBare bool) *ReservedInstance {
+	return &ReservedInstance{class: cl, Idle: idle, IsBare: isBare, At: &record.Task{
 		Job: v.Job, Instance: v.Instance, Agent: v.Agent, Host: v.Host, Ports: v.Ports, PlacedOn: v.Attributes}}
 }
 
 // Matches reports whether NewReservedInstance would return an equal value. r may be nil.
-func (r *ReservedInstance) Matches(cl *Class, v *record.Volume, idle Amounts) bool {
-	return r != nil && r.class == cl && r.Idle == idle && r.At.Agent == v.Agent && r.At.Host == v.Host &&
-		slices.Equal(r.At.Ports, v.Ports) && maps.Equal(r.At.PlacedOn, v.Attributes)
+func (r *ReservedInstance) Matches(cl *Class, v *record.Volume, idle Amounts, isBare bool) bool {
+	return r != nil && r.class == cl && r.Idle == idle && r.IsBare == isBare && r.At.Agent == v.Agent &&
+		r.At.Host == v.Host && slices.Equal(r.At.Ports, v.Ports) && maps.Equal(r.At.PlacedOn, v.Attributes)
 }
 
 func (r *ReservedInstance) isOf(job string, instance uint32) bool {
@@ -115,7 +117,23 @@ func (a *agent) yieldedTo(cl *Class) (sum Amounts) {
 	return sum
 }
 
-// MustYield reports whether the reservations of a class on an agent have to give up their idle resources.
+// yieldsTo reports whether a reservation outside production does not count against a production class on an agent:
+// it has given up everything but its disk, or a preemption would make it do so.
+func (r *ReservedInstance) yieldsTo(cl *Class, a *agent) bool {
+	runsOnIt := func(t resident) bool {
+		return t.class.isReserved() && r.isOf(t.class.Job, t.task.Record().Instance)
+	}
+	return cl.Production && !r.class.Production &&
+		(r.IsBare || a.cleared != nil && !slices.ContainsFunc(a.residents, runsOnIt))
+}
+
+// isRivalOf reports whether a reservation keeps a class off an agent.
+func (r *ReservedInstance) isRivalOf(cl *Class, a *agent) bool {
+	return slices.ContainsFunc(r.At.Ports, cl.namesPort) ||
+		!r.IsBare && (slices.ContainsFunc(r.class.checkedPorts, cl.namesPort) || cl.isApartFrom(r.class, a))
+}
+
+// MustYield reports whether the reservations of a class on an agent have to give up their idle resources and ports.
 func (p *Placer) MustYield(cl *Class, agent string) bool {
 	a := p.agents[agent]
 	return a != nil && cl.mustYield(a)
@@ -132,6 +150,7 @@ func (p *Placer) brokenRules(cl *Class, r *ReservedInstance) (broken []*rule) {
 		return nil
 	}
 	p.resolveAffinity(cl)
+	a = p.reclaimed(cl, a)
 	r.class.siblings.count(r.At, -1)
 	defer r.class.siblings.count(r.At, 1)
 	for _, rule := range cl.rules {
@@ -169,7 +188,7 @@ func (p *Placer) ReturnObstacle(cl *Class, v *record.Volume, replaced []*record.
 		return "its agent " + v.Host + " " + cl.constraintTexts()
 	case cl.reachedLimit(a):
 		return "on " + v.Host + " it would break `limits` (" + cl.limitTexts() + ")"
-	case cl.violatesApart(a):
+	case cl.violatesApart(p.reclaimed(cl, a)):
 		return "on " + v.Host + " it would break `apart` (" + cl.apartTexts() + ")"
 	}
 	return ""

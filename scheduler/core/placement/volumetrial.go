@@ -18,15 +18,16 @@ func (t *Trial) countReservations(a *Status) {
 	for _, r := range a.Reservations {
 		if r.At.Job != t.class.Job && r.At.Agent == a.ID {
 			other := t.classOf(r.At.Job)
-			other.checkedPorts = r.class.checkedPorts
-			t.placer.ReplaceReservation(nil, &ReservedInstance{At: r.At, class: other})
+			other.checkedPorts, other.Production = r.class.checkedPorts, r.class.Production
+			t.placer.ReplaceReservation(nil, &ReservedInstance{At: r.At, IsBare: r.IsBare, class: other})
+			other.apart = r.class.apart // only now, since Status.Claims has counted it
 		}
 	}
 }
 
 // CountReservation adds the reservation of one of the job's instances.
 func (t *Trial) CountReservation(v *record.Volume) {
-	r := NewReservedInstance(t.class, v, Amounts{})
+	r := NewReservedInstance(t.class, v, Amounts{}, false)
 	r.At.PlacedOn = t.placer.AttributesOf(v.Agent, v.Attributes)
 	r.At.Ports = t.placer.AppendReservablePorts(nil, t.class, v)
 	t.placer.ReplaceReservation(nil, r)
