@@ -37,6 +37,7 @@ type volume struct {
 	awaited    volumeGoal                  // what pending tasks need
 	resident   *placement.ReservedInstance // nil unless it stands for its instance in placement
 	delivery   delivery
+	isStandby  bool   // only a rollback would use it, so it does not count for the placement rules
 	refusal    string // why it stays orphaned although its instance wants it
 
 	borrower      *volumeSet // of the temporary job of a one-off task, or nil
@@ -68,6 +69,8 @@ type volumeSet struct {
 	all        []*volume            // oldest first
 	byInstance map[uint32][]*volume // the attached or borrowed ones, oldest first
 	charged    int64                // disk space in the team's budget
+	promised   int64                // the part of that which no volume has yet
+	orphaned   int64                // the part that orphaned volumes have
 	compared   uint64               // number of the last list of agents that it was compared with
 	dirty      bool                 // is in storage.dirty
 	busy       bool                 // is in volumes.busy

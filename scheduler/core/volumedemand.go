@@ -71,7 +71,7 @@ func (vs *volumes) Compare(placing *placement.Class, instance uint32) placement.
 	if anchor != nil {
 		d.Agent, d.Volume, d.IsMet = anchor.rec.Agent, anchor.rec.Name, len(missing) == 0
 	}
-	switch returnWait := set.returnWait(cl, instance); {
+	switch returnWait := vs.returnWait(set, cl, instance); {
 	case set == nil || set.compared == 0 || !vs.hasCensus():
 		d.Wait = "waits for the Mesos master to list its agents with their volumes"
 	case returnWait != "":

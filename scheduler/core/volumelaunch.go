@@ -96,7 +96,7 @@ func (vs *volumes) creationObstacle(set *volumeSet, cl *class, specs []api.Volum
 	for _, spec := range specs {
 		charged.Disk += placement.SizeOf(spec)
 	}
-	need, b := charged, cl.placing.Budget
+	need, b := charged, *cl.placing.Budget
 	if sizes := mountSizes(specs); anchor != nil {
 		mounts, ok := vs.placer.ChooseMounts(cl.placing, anchor.rec.Agent, sizes)
 		if !ok {
@@ -106,9 +106,9 @@ func (vs *volumes) creationObstacle(set *volumeSet, cl *class, specs []api.Volum
 			need.Disk += m.Size - sizes[i]
 		}
 	}
+	b.PromisedDisk = max(b.PromisedDisk-charged.Disk, 0)
 	if reason := b.Exceeds(b.Reserved.Minus(charged), need); reason != "" {
-		return "gets no new volume, since " + reason +
-			"; orphaned volumes count too, as do the new ones that other instances wait for"
+		return "gets no new volume, since " + reason + b.OrphanNote(b.Reserved.Minus(charged), need)
 	}
 	return ""
 }

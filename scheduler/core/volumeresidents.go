@@ -75,6 +75,7 @@ func (vs *volumes) updateResident(v *volume, resident *class) {
 }
 
 func (vs *volumes) setResident(v *volume, cl *class) {
+	v.isStandby = cl == nil && v.isNeeded() && vs.isOnlyForRollback(v)
 	var next *placement.ReservedInstance
 	if cl != nil {
 		var idle placement.Amounts

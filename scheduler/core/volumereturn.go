@@ -8,7 +8,8 @@ import (
 )
 
 // An orphaned volume does not count for the placement rules, so others may take its place. It therefore stays orphaned
-// until its instance meets these rules on its agent. Nothing is reserved with it or launched on it until then.
+// until its instance meets these rules on its agent. Nothing is reserved with it or launched on it until then. The same
+// check applies when a rollback begins to use a volume that was on standby for it.
 
 // tryReturn gives an orphaned volume back to an instance that wants it, or records why it cannot.
 func (vs *volumes) tryReturn(j *job, v *volume) {
@@ -21,18 +22,20 @@ func (vs *volumes) tryReturn(j *job, v *volume) {
 		v.set.refused = append(v.set.refused, v)
 		return
 	}
-	vs.editVolume(v).Orphaned = ""
+	if v.rec.Orphaned != "" {
+		vs.editVolume(v).Orphaned = ""
+	}
 	vs.updateResident(v, cl) // the next instance has to see it
 	if j.rec.StopWait != "" {
 		vs.touch(j)
 	}
 }
 
-// returningClass returns the class for which the instance of an orphaned volume wants it back, or nil.
+// returningClass returns the class for which the instance of an orphaned or standby volume wants it back, or nil.
 func (vs *volumes) returningClass(j *job, v *volume) *class {
-	if j != nil && v.rec.IsAttached() && v.rec.Orphaned != "" {
-		for cl := range vs.classesOf(j, v) {
-			if cl.hasVolume(v.rec.Name) {
+	if j != nil && v.rec.IsAttached() && (v.rec.Orphaned != "" || v.isStandby) {
+		for cl, use := range vs.classesOf(j, v) {
+			if cl.hasVolume(v.rec.Name) && (use != useFallback || !v.isStandby) {
 				return cl
 			}
 		}
@@ -40,9 +43,19 @@ func (vs *volumes) returningClass(j *job, v *volume) *class {
 	return nil
 }
 
+// isOnlyForRollback reports whether no spec but the one that a rollback would restore has volumes for v's instance.
+func (vs *volumes) isOnlyForRollback(v *volume) bool {
+	if j := vs.jobByKey[v.rec.Job]; j != nil {
+		for _, use := range vs.classesOf(j, v) {
+			return use == useFallback
+		}
+	}
+	return false
+}
+
 // refusalOf returns why a volume stays orphaned although a class wants it, or "".
 func (vs *volumes) refusalOf(cl *class, v *volume) string {
-	if !vs.hasCensus() { // the rules need the agents' attributes
+	if !vs.hasCensus() && !v.isStandby { // the rules need the agents' attributes
 		return v.rec.Orphaned
 	}
 	if rule := vs.returnObstacle(cl, v); rule != "" {
@@ -55,7 +68,9 @@ func (vs *volumes) refusalOf(cl *class, v *volume) string {
 // returnObstacle describes the rule that an instance would break on the agent of a volume, or returns "". An instance
 // that is there already may stay.
 func (vs *volumes) returnObstacle(cl *class, v *volume) string {
-	isThere := func(other *volume) bool { return other.isNeeded() && other.rec.Agent == v.rec.Agent }
+	isThere := func(other *volume) bool {
+		return other.isNeeded() && !other.isStandby && other.rec.Agent == v.rec.Agent
+	}
 	if slices.ContainsFunc(v.set.attached(v.rec.Instance), isThere) {
 		return ""
 	}
@@ -81,9 +96,13 @@ func (vs *volumes) retryReturns(set *volumeSet, j *job) {
 }
 
 // returnWait returns why a task cannot use a volume that is still orphaned, or "".
-func (set *volumeSet) returnWait(cl *class, instance uint32) string {
+func (vs *volumes) returnWait(set *volumeSet, cl *class, instance uint32) string {
 	for _, v := range set.attached(instance) {
 		switch {
+		case v.isStandby && cl.hasVolume(v.rec.Name) && !cl.job.isOneOff():
+			if refusal := vs.refusalOf(cl, v); refusal != "" { // a stop may be checked before tryReturn
+				return v.describe("cannot be used, since " + refusal)
+			}
 		case v.isNeeded(), !cl.hasVolume(v.rec.Name), cl.job.isOneOff():
 		case v.refusal != "":
 			return v.describe("stays orphaned, since " + v.refusal)

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
 const (
@@ -61,6 +62,37 @@ func TestVolumeReturn_IsNotKeptByTheTaskThatItReplaces(t *testing.T) {
 	c.must(c.service(database, 1, withData, onFirst, onePerHost))
 	c.run(20)
 	c.requireVolumes(firstInUse)
+}
+
+func TestVolumeReturn_IsCheckedInARollback(t *testing.T) {
+	c, apart := parallelCluster(t, 1), `"apart":{"`+replica+`":"host"}`
+	c.must(c.service(database, 1, withData, onFirst, apart))
+	c.must(PauseJob{Job: database})
+	c.must(c.service(database, 1, `"constraints":["host = nowhere"]`, `"update":{"deadline":"1m"}`))
+	c.must(ResumeJob{Job: database})
+	c.must(c.service(replica, 1, onFirst))
+	require.Len(t, c.ready(replica), 1)
+	c.run(60)
+	require.Empty(t, c.ready(database))
+	require.Contains(t, c.pendingReason(), "on a0 it would break `apart`")
+	c.must(RemoveJob{Job: replica})
+	c.requireVolumes(firstInUse)
+}
+
+func TestVolumeReturn_ATrialRefusesTheSameInstance(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData, onFirst, twoOfThem))
+	c.must(RemoveJob{Job: database})
+	spec := &api.Spec{Job: database, Kind: api.KindService, Limits: map[string]int{"host": 1},
+		Volumes: []api.Volume{{Name: "data", Path: "data", Size: 10 * api.GiB}}}
+	trial, err := placement.NewTrial(c.core.Observe().Agents, nil, placement.Amounts{}, spec, placement.Runtime{})
+	require.NoError(t, err)
+	all := c.volumes()
+	for _, v := range all {
+		trial.CountReservation(v)
+	}
+	require.Empty(t, trial.GrowReservation(spec, all[:1], nil, nil))
+	require.Contains(t, trial.GrowReservation(spec, all[1:], nil, nil), "would break `limits`")
 }
 
 func TestReattachVolume_RespectsLimits(t *testing.T) {

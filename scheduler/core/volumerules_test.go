@@ -206,5 +206,7 @@ func TestQuotas_SayThatAwaitedVolumesCount(t *testing.T) {
 		c.must(AbandonVolume{ID: v.Id})
 	}
 	c.must(ResumeJob{Job: database})
-	require.Regexp(t, "30GiB of 25GiB disk are used.*the new ones that other instances wait for", c.pendingReason())
+	const used, orphans = "20GiB of 25GiB disk are used, ", "; orphaned volumes count too, and have 20GiB"
+	require.Contains(t, c.pendingReason(), used+"10GiB are promised to other instances, and this needs 10GiB"+orphans)
+	require.Regexp(t, used+"20GiB are promised.*"+orphans, c.try(c.service(replica, 1, withData)))
 }

@@ -246,8 +246,17 @@ func (q *quotas) chargeVolumes(set *volumeSet) {
 	}
 	team, stage, _ := api.JobKey(set.key).Split()
 	disk := set.diskWith(specs, j.statefulInstances())
-	q.budget(BudgetKey{team, q.isProductionStage(stage)}).Reserved.Disk += disk - set.charged
-	set.charged = disk
+	promised, orphaned := disk-set.diskWith(nil, 0), int64(0)
+	for _, v := range set.all {
+		if !v.isNeeded() && !v.rec.IsLeaving() {
+			orphaned += v.rec.Size
+		}
+	}
+	b := q.budget(BudgetKey{team, q.isProductionStage(stage)})
+	b.Reserved.Disk += disk - set.charged
+	b.PromisedDisk += promised - set.promised
+	b.OrphanedDisk += orphaned - set.orphaned
+	set.charged, set.promised, set.orphaned = disk, promised, orphaned
 }
 
 // updateStorage charges the volumes of a job that has changed, and schedules their reconciliation.

@@ -38,7 +38,7 @@ func withinQuota(c *checker, u *Unit) *Rejection {
 		}
 	}
 	if reason := budget.Exceeds(budget.Reserved, growth); reason != "" {
-		return conflict("%s%s", reason, c.largestIn(budget))
+		return conflict("%s%s%s", reason, c.largestIn(budget), budget.OrphanNote(budget.Reserved, growth))
 	}
 	return nil
 }

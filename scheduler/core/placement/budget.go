@@ -17,6 +17,9 @@ type Budget struct {
 	Limit    Charge
 	Reserved Charge // by services and reservations
 	Running  Charge // by runs
+	// PromisedDisk is the part of Reserved that pending instances have yet to get, so it is not shown as used.
+	// OrphanedDisk is the part that no instance uses.
+	PromisedDisk, OrphanedDisk int64
 	// Weight of the team's tasks when several teams wait, in hundredths.
 	Weight int64
 }
@@ -99,8 +102,12 @@ func (b *Budget) Exceeds(used, need Charge) string {
 	var parts []string
 	for _, r := range resources {
 		if limit := r.get(b.Limit); limit >= 0 && r.get(need) > 0 && r.get(used)+r.get(need) > limit {
-			parts = append(parts, fmt.Sprintf("%s of %s are used, and this needs %s",
-				r.format(r.get(used)), r.text(limit), r.format(r.get(need))))
+			promised, note := r.get(Charge{Amounts: Amounts{Disk: min(b.PromisedDisk, used.Disk)}}), ""
+			if promised > 0 {
+				note = ", " + r.format(promised) + " are promised to other instances"
+			}
+			parts = append(parts, fmt.Sprintf("%s of %s are used%s, and this needs %s",
+				r.format(r.get(used)-promised), r.text(limit), note, r.format(r.get(need))))
 		}
 	}
 	if parts == nil {

@@ -165,6 +165,15 @@ func (cl *Class) reservationProblem(a *agent) string {
 	return ""
 }
 
+// OrphanNote returns a suffix for the result of Exceeds if orphaned volumes take disk space that is missing, or "".
+func (b *Budget) OrphanNote(used, need Charge) string {
+	if b.OrphanedDisk == 0 || b.Affords(used, Charge{Amounts: Amounts{Disk: need.Disk}}) > 0 {
+		return ""
+	}
+	return "; orphaned volumes count too, and have " + formatMiB(b.OrphanedDisk) +
+		": see `perigee volume list --state orphaned`"
+}
+
 // binding is the reservation that a copy of a class stands on.
 type binding struct {
 	Demand

@@ -25,8 +25,11 @@ func (t *Trial) countReservations(a *Status) {
 	}
 }
 
-// CountReservation adds the reservation of one of the job's instances.
+// CountReservation adds the reservation of one of the job's instances, unless it is orphaned and cannot return.
 func (t *Trial) CountReservation(v *record.Volume) {
+	if v.Orphaned != "" && t.placer.ReturnObstacle(t.class, v, nil) != "" {
+		return
+	}
 	r := NewReservedInstance(t.class, v, Amounts{}, false)
 	r.At.PlacedOn = t.placer.AttributesOf(v.Agent, v.Attributes)
 	r.At.Ports = t.placer.AppendReservablePorts(nil, t.class, v)
