@@ -3,8 +3,11 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"io"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -46,7 +49,7 @@ func listVolumesCommand(a *app) *cobra.Command {
 				func(v api.PersistentVolume) []string {
 					used := ""
 					if v.Usage != nil && !v.Usage.Stale {
-						used = fmt.Sprintf("%d%%", v.Usage.Percent())
+						used = fmt.Sprintf("%d%%", percentUsed(&v))
 					}
 					return []string{v.ID, fmt.Sprintf("%s/%d", v.Job, v.Instance), v.Name, a.state(string(v.State)),
 						v.Size.String(), used, v.Host, cmp.Or(v.Problem, v.Orphaned)}
@@ -93,7 +96,7 @@ func printVolume(o *output, v *api.PersistentVolume) {
 	t.addField("State", o.state(string(v.State)))
 	t.addField("Orphaned", v.Orphaned)
 	t.addField("Size", fmt.Sprintf("%s, on the %s disk%s", v.Size, v.Disk, prefixed(" ", v.Mount)))
-	t.addField("Used", describeVolumeUsage(o, v.Usage))
+	t.addField("Used", describeVolumeUsage(o, v))
 	t.addField("Agent", v.Host+" ("+v.Agent+")")
 	if r := v.Reserved; r != (api.Resources{}) {
 		text := fmt.Sprintf("%g CPUs, %s memory", r.CPUs, r.Memory)
@@ -113,12 +116,21 @@ func printVolume(o *output, v *api.PersistentVolume) {
 	}
 }
 
-func describeVolumeUsage(o *output, u *api.VolumeUsage) string {
+// percentUsed returns how full a measured volume is. Unless its agent enforces the size, that may be more than 100.
+func percentUsed(v *api.PersistentVolume) int {
+	if used, size := v.Usage.UsedBytes, int64(v.Size); 0 < size && size < used {
+		return int(math.Ceil(100 * float64(used) / float64(size)))
+	}
+	return v.Usage.Percent()
+}
+
+func describeVolumeUsage(o *output, v *api.PersistentVolume) string {
+	u := v.Usage
 	if u == nil {
 		return "unknown"
 	}
-	text := fmt.Sprintf("%s (%d%%) with %s available, measured %s ago", formatSize(api.Bytes(u.UsedBytes)), u.Percent(),
-		formatSize(api.Bytes(u.AvailableBytes)), o.ago(u.MeasuredAt))
+	text := fmt.Sprintf("%s (%d%%) with %s available, measured %s ago", formatSize(api.Bytes(u.UsedBytes)),
+		percentUsed(v), formatSize(api.Bytes(u.AvailableBytes)), o.ago(u.MeasuredAt))
 	if u.Stale {
 		return "unknown; it was " + text
 	}
@@ -142,10 +154,8 @@ Input, output, exit status, roles and the audit log are those of ` + "`perigee e
 			if err != nil {
 				return err
 			}
-			if isTerminal(a.Err) { // scripts get only the command's stderr
-				fmt.Fprintln(a.Err, "Waiting up to 2 minutes for a task on the volume's agent.")
-			}
 			return a.exec(true, func(s client.ExecStreams) (int, error) {
+				defer announceWait(&s)()
 				e.Command, e.Terminal = command, s.Sizes != nil
 				return c.ExecVolume(cmd.Context(), v.ID, e, s)
 			})
@@ -155,6 +165,34 @@ Input, output, exit status, roles and the audit log are those of ` + "`perigee e
 	c.Flags().StringVar(&e.Image, "image", "", "run in this image, if the job's lacks the program")
 	c.Flags().StringVar(&e.User, "user", "", "run as this user")
 	return c
+}
+
+// quietWait is how long a script waits for its task without a notice, so that its stderr is usually the command's.
+const quietWait = 5 * time.Second
+
+// announceWait says that a command waits for its task: at once on a terminal, and otherwise if that takes a while.
+func announceWait(s *client.ExecStreams) (cancel func()) {
+	stderr := s.Err
+	announce := func() { fmt.Fprintln(stderr, "Waiting up to 2 minutes for a task on the volume's agent.") }
+	if isTerminal(stderr) {
+		announce()
+		return func() {}
+	}
+	timer := time.AfterFunc(quietWait, announce)
+	cancel = func() { timer.Stop() }
+	s.In = notifyingReader{s.In, cancel} // the client reads the input once the command has started
+	return cancel
+}
+
+// notifyingReader calls onRead before each Read.
+type notifyingReader struct {
+	io.Reader
+	onRead func()
+}
+
+func (r notifyingReader) Read(p []byte) (int, error) {
+	r.onRead()
+	return r.Reader.Read(p)
 }
 
 func reattachVolumeCommand(a *app) *cobra.Command {

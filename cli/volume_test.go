@@ -1,11 +1,16 @@
 package cli
 
 import (
+	"io"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 )
 
 func TestVolumeRemove_SaysHowToCheckAMountDisk(t *testing.T) {
@@ -36,6 +41,34 @@ func TestVolume_ShowsNoStaleUsageAsCurrent(t *testing.T) {
 	_, out, _ = r.run("volume", "list")
 	require.Contains(t, out, "v1")
 	require.NotContains(t, out, "75%")
+}
+
+func TestVolume_ShowsHowOverfullItIs(t *testing.T) {
+	t.Parallel()
+	v := api.PersistentVolume{ID: "v1", Size: 16 * api.MiB, Usage: &api.VolumeUsage{UsedBytes: 40 << 20}}
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/volumes/v1": v, "GET /v1/volumes": api.Page[api.PersistentVolume]{Items: []api.PersistentVolume{v}},
+	})
+	_, out, _ := r.run("volume", "show", "v1")
+	require.Contains(t, out, "(250%)")
+	_, out, _ = r.run("volume", "list")
+	require.Contains(t, out, "250%")
+}
+
+func TestVolumeExec_TellsAScriptOnlyOfALongWait(t *testing.T) {
+	t.Parallel()
+	for startsAfter, want := range map[time.Duration]bool{quietWait / 2: false, 2 * quietWait: true} {
+		synctest.Test(t, func(t *testing.T) {
+			stderr, w := io.Pipe()
+			s := client.ExecStreams{In: strings.NewReader(""), Err: w}
+			defer announceWait(&s)()
+			time.AfterFunc(startsAfter, func() { _, _ = io.ReadAll(s.In) })
+			time.AfterFunc(time.Minute, func() { w.Close() })
+			text, err := io.ReadAll(stderr)
+			require.NoError(t, err)
+			require.Equal(t, want, strings.Contains(string(text), "Waiting up to 2 minutes"))
+		})
+	}
 }
 
 func TestVolumeAbandon_WarnsOfAvailabilityBeforeItAsks(t *testing.T) {
