@@ -25,6 +25,7 @@ func TestReusedExecutor_EndsBeforeItReports(t *testing.T) {
 		"crash of a namesake":  {cleanExit + "exited a1 abcd-000002; " + crash, 0, 1, 1},
 		"dropped":              {update + "DROPPED" + terminated, 0, 1, 0},
 		"rejected":             {update + "ERROR by=master reason=TASK_INVALID", 0, 1, 0},
+		"wrong limit":          {update + "FAILED reason=CONTAINER_UPDATE_FAILED", 0, 1, 0},
 		"reboot":               {crash + unknownContainer, 0, 2, 0},
 		"agent gone":           {update + "GONE by=master", 0, 2, 0},
 	} {

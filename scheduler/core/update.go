@@ -265,6 +265,7 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 		to, message = taskLost, "the executor of an earlier run had ended"
 	case u.Reason == reasonResize && u.Source == SourceExecutor && !t.stopping():
 		to, message = taskLost, "could not reuse the container of an earlier run: "+firstLine
+		m.editTask(t).Started = false // the executor checks that first, so the next task continues the attempt
 	case t.stopping() && u.State != MesosError:
 		if to == taskFailed {
 			to = taskKilled // it stopped as requested, though not gracefully
