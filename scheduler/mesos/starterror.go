@@ -113,6 +113,13 @@ func withStartError(u core.Update, stderr string) core.Update {
 		u.State, u.Reason, u.Message = core.MesosError, "TASK_INVALID", "correct the image's WORKDIR: "+quoteEnd(last)
 		return u
 	}
+	if strings.HasSuffix(last, "tmpfs at /tmp in new root: No such file or directory") {
+		// Mesos follows the link before it has changed the root, on every agent.
+		u.State, u.Reason = core.MesosError, "TASK_INVALID"
+		u.Message = "Mesos's own containerizer cannot start an image whose /tmp is an absolute symbolic link: " +
+			"set containerizer: docker, or make /tmp a directory"
+		return u
+	}
 	if strings.HasPrefix(last, "Failed to ") && !strings.Contains(last, executorFile) {
 		// Mesos's launch helper has failed before it started the executor, so the agent's copy of that is not at fault.
 		u.Reason, u.Message = "CONTAINER_LAUNCH_FAILED", "Mesos cannot start the container: "+quoteEnd(last)

@@ -23,6 +23,10 @@ func TestWithStartError(t *testing.T) {
 		{"", same},
 		{"Failed to prepare mounts: No such device\n",
 			"CONTAINER_LAUNCH_FAILED Mesos cannot start the container: Failed to prepare mounts: No such device"},
+		{"Failed to enter chroot '/r': Failed to mount the temporary tmpfs at /tmp in new root: " +
+			"No such file or directory",
+			"TASK_INVALID Mesos's own containerizer cannot start an image whose /tmp is an absolute symbolic link: " +
+				"set containerizer: docker, or make /tmp a directory"},
 		{missing, quoted + missing},
 		{"docker: Error response from daemon: port is in use.\nSee 'docker run --help'.\n",
 			"EXECUTOR_TERMINATED Docker cannot start the container: port is in use."},
