@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/stretchr/testify/require"
@@ -49,4 +50,23 @@ func listensOnLoopback(w *containerWorld) {
 	})
 	require.Contains(w, w.must("status", job), "  port http (tcp) is unreachable")
 	require.Contains(w, w.awaitFailure(w.job("checked")).Message, ":80/healthz: connection refused: "+advice)
+}
+
+func socketsOfEarlierRuns(w *containerWorld) {
+	if w.agent.Docker == nil && w.agent.CNI == nil {
+		w.Skip("a CNI network needs real Mesos")
+	}
+	image := w.tools()
+	maps.Copy(image.Programs, program.Busybox(w))
+	job := w.deployApp(w.push(api.KindBatch, image, nil) + `
+network: bridge
+parameters: {serve: {default: "false"}}
+command: |
+  ! busybox grep :1F90 /proc/net/tcp || exit
+  if $PARAM_SERVE; then busybox httpd -p 127.0.0.1:8080 -h / && echo x | busybox nc 127.0.0.1 8080; fi
+`)
+	runsOfOneContainer(w.world, job)
+	for range 2 {
+		require.Contains(w, w.must("run", job, "-p", "serve=true", "--logs"), "400 Bad Request")
+	}
 }

@@ -93,3 +93,17 @@ command: |
 `)
 	require.Equal(w, "1 2 3 4 5 host host \n", w.must("run", job, "--logs"))
 }
+
+// A service has no overlay of its own, and neither has a run with isolation: fresh.
+func renameInAVolume(w *containerWorld) {
+	image := w.tools("/bin/mv", "/usr/bin/stat")
+	image.Files["/data/sub/inner/f"], image.Volumes = "kept\n", []string{"/data"}
+	text := w.push(api.KindBatch, image, nil) + `
+command: |
+  cd /data; : >sub/new; inode=$(stat -c %i sub/new); mv sub moved
+  test $inode = $(stat -c %i moved/new) && cat moved/inner/f
+`
+	for _, setting := range []string{"", "isolation: fresh"} {
+		require.Equal(w, "kept\n", w.must("run", w.deployApp(text+setting), "--logs"), setting)
+	}
+}

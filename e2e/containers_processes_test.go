@@ -50,8 +50,12 @@ func stopsOfPID1(w *containerWorld) {
 	const idle = "; sleep 1000 & : >/up; wait"
 	image.Files["/worker"] = "trap 'trap \"\" TERM; sleep 0.1; echo finished; exit' TERM" + idle
 	image.Files["/raise"] = "trap 'trap - TERM; kill $$' TERM" + idle + "; echo survived" // like Node.js
-	head := w.push(api.KindService, image, nil) + "health: {command: [cat, /up]}\nstop: {grace: 10m}\n"
+	image.Files["/parent"] = "trap 'echo finished; exit $1' USR1; (trap '' TERM; : >/up; sleep 1000) & wait"
+	head := w.push(api.KindService, image, nil) + "health: {command: [cat, /up]}\n"
+	const usr1 = "\nstop: {grace: 10m, signal: SIGUSR1}"
 	for _, c := range []struct{ name, settings, end, output string }{
+		{"orphan", "command: sh /parent 0" + usr1, "exited with status 0", "finished\n"},
+		{"orphan-in-shell", "command: sh /parent 3; echo next" + usr1, "killed by SIGTERM", "finished\n"},
 		{"unhandled", "command: [sleep, '1000']\nfiles: {/up: x}", "killed by SIGTERM", ""},
 		{"raised", "command: [sh, /raise]", "killed by SIGTERM", ""},
 		{"compound", "command: sh /worker; echo next", "killed by SIGTERM", "finished\n"},
@@ -59,6 +63,9 @@ func stopsOfPID1(w *containerWorld) {
 		{"init", "command: [sh, /worker]\ninit: true", "exited with status", "finished\n"},
 	} {
 		job := w.job(c.name)
+		if !strings.HasSuffix(c.settings, usr1) {
+			c.settings += "\nstop: {grace: 10m}"
+		}
 		w.must("deploy", w.file(c.name, head+c.settings))
 		w.must("scale", job, "0")
 		w.await(job, "its task has ended", func() bool { return w.tasks(job)[0].EndedAt != nil })
@@ -81,21 +88,21 @@ func filesOfEarlierRuns(w *containerWorld) {
 func workingDirectories(w *containerWorld) {
 	image := w.tools()
 	image.Files["/show"], image.Directory = "pwd", ""
+	image.Entrypoint, image.Command = []string{"sh"}, []string{"show"}
 	head := w.push(api.KindBatch, image, nil)
 	w.storeKey()
 	const sandbox = "/mnt/mesos/sandbox"
-	const secret = "command: [sh, /show]\nsecrets: {key: {from: tls#key, file: true}}\n"
 	for settings, want := range map[string]string{
-		"command: [sh, /show]":                           "/",
-		"command: [sh, show]\nfiles: {other: x}":         "/",
-		"command: [sh, own]\nfiles: {own: pwd}":          sandbox,
-		"command: [sh, own, show]\nfiles: {own: pwd}":    sandbox,
-		secret + "env: {KEY: /run/secrets/key}":          "/",
-		secret + "env: {KEY: secrets/key}":               sandbox,
-		secret + "files: {/app.conf: key ./secrets/key}": sandbox,
-		"command: pwd":                 sandbox,
-		"command: pwd\nworkdir: image": "/",
-		"command: pwd\nworkdir: a/b":   sandbox + "/a/b",
+		"command: [sh, /show]":                                       "/",
+		"files: {other: x}":                                          "/",
+		"files: {show: pwd}":                                         sandbox,
+		"args: [/show, show]\nfiles: {other: x}":                     sandbox,
+		"command: [sh, /show, show]\nfiles: {other: x}":              sandbox,
+		"command: [bin/sh, /show]\nfiles: {other: x}":                "/",
+		"args: [/show]\nsecrets: {key: {from: tls#key, file: true}}": sandbox,
+		"command: pwd":                                               sandbox,
+		"command: pwd\nworkdir: image":                               "/",
+		"command: pwd\nworkdir: a/b":                                 sandbox + "/a/b",
 	} {
 		require.Equal(w, want+"\n", w.must("run", w.deployApp(head+settings), "--logs"), settings)
 	}
@@ -151,4 +158,24 @@ ready: {command: [cat, /ready], after: 0s}
 		})
 	})
 	w.must("deploy", w.file("healthy", strings.Replace(head, "3s", "3m", 1)+"files: {/ready: x, /$up: x}"))
+}
+
+func initIgnoresSettingsForGo(w *containerWorld) {
+	job := w.deployApp(w.push(api.KindBatch, w.tools(), nil) +
+		"init: true\nenv: {GODEBUG: inittrace=1}\ncommand: [sh, -c, 'echo $GODEBUG']")
+	require.Equal(w, "inittrace=1\n", w.must("run", job, "--logs"))
+	require.Empty(w, w.must("logs", "--stderr", w.lastTask(job).ID))
+}
+
+func groupsOfGuests(w *containerWorld) {
+	image := w.tools("/usr/bin/id")
+	image.User = "77:88"
+	guest := w.registry.PushWithLinks("guest:1", image, nil)
+	for user, groups := range map[string]string{"0:0": "88\n", "5:6": "88 6\n"} {
+		image.User = user
+		job := w.deployApp(w.push(api.KindBatch, image, nil) + "command: echo main >file\nworkdir: .\n" +
+			"after: [{name: last, image: '" + guest + "', command: 'cat $MESOS_SANDBOX/file; id -G'}]")
+		w.must("run", job, "--wait")
+		require.Equal(w, "main\n"+groups, w.must("logs", w.lastTask(job).ID, "--process", "last"))
+	}
 }

@@ -35,13 +35,13 @@ func (w *containerWorld) createCache() {
 func secretFilesInSharedMemory(w *containerWorld) {
 	w.createCache()
 	w.storeKey()
-	job := w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
+	job := w.deployApp(w.push(api.KindBatch, w.tools("/bin/rm"), nil) + `
 user: app
 network: none
 read_only_root: true
 shm_size: 1MiB
 secrets: {tls.key: {from: tls#key, file: true}}
-command: cat secrets/tls.key; echo
+command: rm -rf /dev/shm/* && cat secrets/tls.key && echo
 `)
 	for _, task := range runsOfOneContainer(w.world, job) {
 		require.Equal(w, "correct-horse\n", w.must("logs", task.ID))

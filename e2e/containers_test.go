@@ -38,6 +38,7 @@ var containerTests = []containerTest{
 	{"LinksOutOfTheImage", testtier.All, linksOutOfTheImage},
 	{"LinkOfAnEarlierRun", testtier.All, linkOfAnEarlierRun},
 	{"VolumesOfTheImage", testtier.Test, volumesOfTheImage},
+	{"RenameInAVolume", testtier.All, renameInAVolume},
 	{"PersistentVolumes", testtier.Test, persistentVolumes},
 	{"IsolationOfAllProcesses", testtier.Test, isolationOfAllProcesses},
 	{"PID1AndItsSidecars", testtier.Test, pid1AndItsSidecars},
@@ -56,6 +57,8 @@ var containerTests = []containerTest{
 	{"SecretsWithoutACache", testtier.All, secretsWithoutACacheOnDisk},
 	{"NumericUserOnPort80", testtier.All, numericUserOnPort80},
 	{"ListensOnLoopback", testtier.All, listensOnLoopback},
+	{"SocketsOfEarlierRuns", testtier.All, socketsOfEarlierRuns},
+	{"InitIgnoresSettingsForGo", testtier.All, initIgnoresSettingsForGo},
 	{"Celery", testtier.All, celeryFinishesItsJob},
 	{"Cron", testtier.All, cronLogsThroughPID1},
 }
@@ -80,6 +83,7 @@ func TestContainers_OfMesos(t *testing.T) {
 		t.Cleanup(func() { require.NoError(t, agent.CNI.Release()) })
 	}
 	runContainerTests(t, agent, containerTest{"Guests", testtier.All, guestsShareTheIsolation},
+		containerTest{"GroupsOfGuests", testtier.All, groupsOfGuests},
 		containerTest{"VolumesOfGuests", testtier.All, guestsSharePersistentVolumes})
 }
 

@@ -130,7 +130,7 @@ func (w oracleWorld) compareWith(want dockerrun.Observation, containerizer api.C
 		compare("second", want.Start, second.Start)
 		compare("second", want.End, second.End)
 		isWarm := strings.Contains(secondTask.Sandbox, "/executors/"+firstTask.ID+"/")
-		if isWarm || w.Spec.Isolation == api.IsolationFresh {
+		if isWarm || !w.ReusesContainer() {
 			return
 		}
 	}

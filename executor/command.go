@@ -52,10 +52,17 @@ func (t *task) mainCommand() (c process.Command, err error) {
 		t.chooseDir(&c, image, program)
 	}
 	err = program.apply(&c, image)
-	if err == nil && spec.Init && c.PID1 && t.isConfined() { // otherwise, the executor is its init
-		err = t.useInit(&c)
-	}
 	return c, err
+}
+
+// startMain starts the main process, below an init if the job asks for one.
+func (t *task) startMain(c process.Command) (*process.Process, error) {
+	if t.definition.Spec.Init && c.PID1 && t.isConfined() { // otherwise, the executor is its init
+		if err := t.useInit(&c); err != nil {
+			return nil, err
+		}
+	}
+	return t.children.Start(c)
 }
 
 // beside returns the template for health checks and exec sessions of the process p, which c has started.

@@ -72,6 +72,11 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition, wa
 	if !c.InDocker {
 		rootfs.AddDockerDefaults(d.Image.Volumes)
 	}
+	if s.layers == nil {
+		if err := rootfs.CopyUpVolumes(d.Image.Volumes); err != nil {
+			return err
+		}
+	}
 	return s.addCertificates()
 }
 

@@ -57,7 +57,7 @@ func (t *task) writeFile(name string) error {
 		return err
 	}
 	content := rootfs.ApplyNames(name, file.Render(t.templateValues(t.secretsDir)), spec, t.container.address)
-	f := rootfs.File{Content: content, Mode: file.Perm(), Owner: owner}
+	f := rootfs.File{Content: content, Mode: file.Perm(), Owner: owner, DirOwner: t.user}
 	switch {
 	case t.secretsDir != "" && strings.HasPrefix(name+"/", secretsLink+"/"):
 		return errors.New(secretsLink + " has the task's secret files: choose another path")

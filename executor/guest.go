@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -169,9 +170,14 @@ func (t *task) setUpGuest(c *process.Command, image *api.ImageConfig) (removeSec
 		}
 	}
 	rootfs.ShowMemoryLimit(t.memory)
-	if err := errors.Join(rootfs.ProtectCgroups(process.TaskCgroup), t.mountShared()); err != nil {
+	err = errors.Join(rootfs.ProtectCgroups(process.TaskCgroup), rootfs.CopyUpVolumes(image.Volumes), t.mountShared())
+	if err != nil {
 		return nil, err
 	}
+	if err := rootfs.MountDevices(); err != nil {
+		return nil, err
+	}
+	mountImageVolumes(image)
 	user, err := t.guestUser(image)
 	if err != nil {
 		return nil, err
@@ -220,6 +226,9 @@ func (t *task) guestUser(image *api.ImageConfig) (rootfs.Account, error) {
 		return a, err
 	}
 	a, err := rootfs.LookupAccount(cmp.Or(image.User, "0"))
-	a.Groups = append(a.Groups, t.user.GID) // this group may read the sandbox
+	// The main process's group lets it share files that others may not read. Root's would open those of its own image.
+	if t.user.GID != 0 && !slices.Contains(a.Groups, t.user.GID) {
+		a.Groups = append(a.Groups, t.user.GID)
+	}
 	return a, err
 }

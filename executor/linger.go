@@ -48,7 +48,8 @@ func (t *task) wantsToLinger() bool {
 // mayLinger reports whether the ended task has left the container fit for another.
 func (t *task) mayLinger() bool {
 	shares := t.definition.Image == nil || t.definition.Spec.Isolation == api.IsolationShared
-	return t.wantsToLinger() && (t.hasOverlay || shares && !t.hasDisplacedFiles()) && !t.leavesMemory()
+	return t.wantsToLinger() && (t.hasOverlay || shares && !t.hasDisplacedFiles()) && !t.leavesMemory() &&
+		!t.leavesNetworkState()
 }
 
 // isLingering reports whether the last update announced that the executor waits for another task.

@@ -112,6 +112,15 @@ func (t *task) mountVolumes(source string) error {
 	return nil
 }
 
+// mountImageVolumes makes each VOLUME of the calling thread's image a mount point, as it is in Docker.
+func mountImageVolumes(image *api.ImageConfig) {
+	for _, dir := range image.Volumes {
+		if err := rootfs.KeepWritable(dir); err != nil {
+			log.Printf("the VOLUME %s is not a mount point: %v", dir, err)
+		}
+	}
+}
+
 // hasAgentsSharedMemory reports whether /dev/shm is a directory of the agent.
 func (t *task) hasAgentsSharedMemory() bool {
 	return slices.ContainsFunc(t.definition.Spec.Volumes,

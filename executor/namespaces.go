@@ -190,6 +190,6 @@ func (t *task) useInit(c *process.Command) error {
 	if c.Path != "" {
 		args = append(args, c.Path)
 	}
-	c.Path, c.Args = t.initProgram, append(args, c.Args...)
+	c.Path, c.Args, c.Env = t.initProgram, append(args, c.Args...), pid1.Environment(c.Env)
 	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/health"
 	"github.com/perigee-sched/perigee/executor/process"
@@ -52,6 +54,14 @@ func ownAddresses() (own []netip.Addr, err error) {
 		}
 	}
 	return own, err
+}
+
+// leavesNetworkState reports whether the next run could find a container's bridge network changed. That namespace is
+// the executor's, so it outlives the task. Routes, firewall rules and sysctls are too many to compare, so the
+// capability to change them counts as a change.
+func (t *task) leavesNetworkState() bool {
+	const configures = 1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_SYS_ADMIN // which can make /proc/sys writable
+	return t.container.address != "" && (t.isolation.Capabilities&configures != 0 || health.HasLingeringSockets())
 }
 
 // listenPorts returns the ports that the task's processes listen on, by name.

@@ -70,7 +70,7 @@ func withSecrets(d *api.Definition, all map[string]api.Secret) *api.Definition {
 
 // secretDirectories returns the directories in memory with the secrets of a task.
 func secretDirectories(t testing.TB, file string) []string {
-	found, err := filepath.Glob("/dev/shm/perigee-secrets-*/" + file)
+	found, err := filepath.Glob("/dev/shm/.perigee-secrets-*/" + file)
 	require.NoError(t, err)
 	return found
 }
@@ -252,7 +252,7 @@ func TestSecrets_InReusedContainer(t *testing.T) {
 	k := newSecretServer(t, map[string]string{"TOKEN": "abcdef", "again-key": "secret of a run"})
 	run := func(task string) *api.Definition {
 		return withSecrets(batch(task,
-			`echo "$TOKEN $(cat secrets/again-key)"; ls -d /dev/shm/perigee-secrets-*/again-key; `+
+			`echo "$TOKEN $(cat secrets/again-key)"; ls -d /dev/shm/.perigee-secrets-*/again-key; `+
 				`cat /proc/$PPID/environ`), map[string]api.Secret{
 			"TOKEN": {From: "api#token"}, "again-key": {From: "api#key", File: true}})
 	}
@@ -263,7 +263,7 @@ func TestSecrets_InReusedContainer(t *testing.T) {
 		}
 		require.True(t, r.awaitEnd(task).report.Lingers)
 		require.Empty(t, secretDirectories(t, "again-key"))
-		require.Regexp(t, `^abcdef secret of a run\n/dev/shm/perigee-secrets-\w+/again-key\n$`,
+		require.Regexp(t, `^abcdef secret of a run\n/dev/shm/\.perigee-secrets-\w+/again-key\n$`,
 			r.file(task+"/logs/stdout"))
 		require.Contains(t, r.file(task+"/logs/stderr"), "Permission denied")
 	}

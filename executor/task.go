@@ -229,6 +229,7 @@ func (t *task) finishFiles() error {
 	if err != nil || !t.isConfined() {
 		return err
 	}
+	mountImageVolumes(t.definition.Image)
 	return errors.Join(t.protectRoot(), rootfs.ShareMounts())
 }
 
@@ -307,7 +308,7 @@ func (t *task) runMain(ctx context.Context) outcome {
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
-	p, err := t.children.Start(main)
+	p, err := t.startMain(main)
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/rootfs"
-	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // workDir returns the working directory of the task's processes; but see chooseDir.
@@ -30,7 +29,8 @@ func (t *task) workDir() string {
 }
 
 // chooseDir starts a program in / if its image has no WORKDIR, as Docker does. It stays in the sandbox if the job may
-// have paths that are relative to that, unless its command names a file in / and none in the sandbox.
+// have paths that are relative to that, unless the program itself is named relative to /. The job's arguments never
+// decide, since they may differ for each run.
 func (t *task) chooseDir(c *process.Command, image *api.ImageConfig, program invocation) {
 	if image.Directory != "" || program.line != "" {
 		return
@@ -43,31 +43,42 @@ func (t *task) chooseDir(c *process.Command, image *api.ImageConfig, program inv
 		info, err := os.Stat("/" + word)
 		return filepath.IsLocal(word) && err == nil && !info.IsDir()
 	}
-	words := strings.Fields(strings.Join(program.argv(image, c.Env), " "))
+	words := program.programWords(image)
 	_ = c.Container.Do(func() error { // if it has ended, so does the start
-		if !t.usesSandbox(slices.Concat(words, c.Env)) ||
-			slices.ContainsFunc(words, isInRoot) && !slices.ContainsFunc(words, isInSandbox) {
+		if !t.usesSandbox() || slices.ContainsFunc(words, isInRoot) && !slices.ContainsFunc(words, isInSandbox) {
 			c.Dir = "/"
 		}
 		return nil
 	})
 }
 
-// relativeSecret matches the beginning of a secret file's path from the sandbox.
-var relativeSecret = lazyregexp.New(`(^|[^\w./-])(\./)?` + secretsLink + `/`)
+// programWords returns the words that may be paths of the program: the first one, and those that the image itself adds,
+// such as the script for an interpreter.
+func (i invocation) programWords(image *api.ImageConfig) []string {
+	argv, own := image.Argv(i.args), 1
+	switch {
+	case len(i.entrypoint) > 0:
+		argv = i.entrypoint
+	case len(argv) > len(i.args):
+		own = len(argv) - len(i.args)
+	}
+	words := strings.Fields(strings.Join(argv[:min(own, len(argv))], " "))
+	if len(words) > 0 && !strings.Contains(words[0], "/") { // it is found in PATH
+		return words[1:]
+	}
+	return words
+}
 
-// usesSandbox reports whether the job has files in the sandbox that a program with these arguments and variables may
-// use.
-func (t *task) usesSandbox(texts []string) bool {
+// usesSandbox reports whether the job has files in the sandbox.
+func (t *task) usesSandbox() bool {
 	spec := &t.definition.Spec
-	for name, file := range spec.Files {
+	for name := range spec.Files {
 		if !filepath.IsAbs(name) {
 			return true
 		}
-		texts = append(texts, file.Content)
 	}
 	return len(spec.Artifacts)+len(spec.Outputs)+len(spec.Setup)+len(spec.Sidecars)+len(spec.After) > 0 ||
-		t.secretsDir != "" && slices.ContainsFunc(texts, relativeSecret().MatchString)
+		t.secretsDir != ""
 }
 
 // makeWorkDir creates a missing working directory in the sandbox, or in the calling thread's image.

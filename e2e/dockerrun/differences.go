@@ -48,15 +48,15 @@ var differences = []difference{
 	{
 		"files",
 		"A task also has a [sandbox](#sandbox), Perigee's variables, a writable `/tmp` and " +
-			"CA certificates. Without `WORKDIR`, a job with a `command` or files in the sandbox starts there, unless " +
-			"it sets `workdir: image`. New volumes are empty; they and new directories belong to the task's user. " +
-			"The mount table differs",
+			"CA certificates. Without `WORKDIR`, a job with a `command`, secret files or files in the sandbox starts " +
+			"there, unless it sets `workdir: image`. New volumes are empty; they and new directories belong to the " +
+			"task's user. The mount table differs: with `mesos` or `shm_size`, `/dev/shm` allows execution",
 		"Artifacts, outputs and volumes work as they do without an image",
 		nil, func(m mismatch) bool { return allowsAdditions(m) || allowsNewDirectories(m) || allowsMounts(m) },
 	},
 	{
 		"limits",
-		"Default ulimits and the size of `/dev/shm` are the agent's. The " +
+		"With `mesos`, default ulimits and the size of `/dev/shm` are the agent's. The " +
 			"[memory limit](#memory-limit) has some headroom, and no swap. A task with " +
 			"secrets dumps no core",
 		"Mesos creates the container, and a core would contain the secrets",
@@ -147,10 +147,10 @@ func allowsAdditions(m mismatch) bool {
 		return false
 	case m.is("directory", "env PWD"):
 		return m.here == sandbox && m.Config.WorkingDir+m.Spec.Workdir == "" &&
-			(m.Spec.Command != "" || hasRelativeFile)
+			(m.Spec.Command != "" || hasRelativeFile || m.Spec.Secrets["key"].File)
 	case m.is("env PORT", "env PORT_HTTP"):
 		return len(m.Spec.Ports) > 0 && m.here != absent
-	case m.is("env PERIGEE_SECRETS", "file /dev/shm/perigee-secrets-*"):
+	case m.is("env PERIGEE_SECRETS", "file /dev/shm/.perigee-secrets-*"):
 		return m.Spec.Secrets["key"].File && m.here != absent
 	case m.is("file /tmp"):
 		return m.here == "dtrwxrwxrwx 0:0 writable"
@@ -163,44 +163,38 @@ func allowsAdditions(m mismatch) bool {
 }
 
 func allowsNewDirectories(m mismatch) bool {
-	belongsTo := func(owner string) bool {
-		uid, gid := m.ids(owner)
-		mode, _, _ := strings.Cut(m.docker, " ")
-		return strings.TrimSuffix(m.here, " writable") == fmt.Sprintf("%s %d:%d", mode, uid, gid)
-	}
+	uid, gid := m.ids("")
+	mode, _, _ := strings.Cut(m.docker, " ")
+	belongsToUser := strings.TrimSuffix(m.here, " writable") == fmt.Sprintf("%s %d:%d", mode, uid, gid)
 	if m.usesMesos() && m.adds("file /missing*") { // Mesos creates the WORKDIR even if the job has another
 		return strings.HasPrefix("file "+m.Config.WorkingDir, m.name)
 	}
-	uid, _ := m.ids("")
 	for _, v := range m.Spec.Volumes {
-		isOwn := m.is("file "+v.Path) && belongsTo("") || m.lacks("listing "+v.Path)
+		isOwn := m.is("file "+v.Path) && belongsToUser || m.lacks("listing "+v.Path)
 		if v.Host == "" && (m.lacks("file "+v.Path+"/kept") || uid != 0 && isOwn) {
 			return true
 		}
 	}
-	return m.is("file /missing/in/image", "file /missing/in/job") && belongsTo("") ||
-		m.is("file /etc/new") && belongsTo(m.Spec.Files["/etc/new/app.conf"].Owner)
+	return m.is("file /missing/in/image", "file /missing/in/job", "file /etc/new") && belongsToUser
 }
 
 // allowsMounts matches files that are provided in another way. Their modes, owners and contents are compared.
 func allowsMounts(m mismatch) bool {
 	point, isMount := strings.CutPrefix(m.name, "mount ")
-	_, isDeclared := m.Config.Volumes[point]
 	_, isFile := m.Spec.Files[point]
 	switch {
-	case isMount && (isDeclared || isFile):
+	case isMount && isFile:
 		return m.here == absent
 	case m.is("mount /etc/hosts", "mount /etc/hostname", "mount /etc/resolv.conf"):
 		return strings.Replace(m.here, " nosuid", "", 1) == m.docker
 	case m.is("mount /proc/*") && m.docker == "[rw nosuid]": // masked by the agent's /dev/null, with its flags
 		return m.here != absent
 	case m.is("mount /dev/shm"):
-		return m.here == "[rw nosuid nodev]"
+		return m.here == "[rw nosuid nodev]" && (m.usesMesos() || m.Spec.ShmSize != 0)
 	case m.is("mount /sys/fs/cgroup"):
 		return m.here == "[ro nosuid nodev noexec]"
 	}
-	return m.adds("mount /tmp", "mount "+sandbox, "mount /proc/key-users", "mount /dev/full", "mount /dev/null",
-		"mount /dev/random", "mount /dev/urandom", "mount /dev/tty", "mount /dev/zero") ||
+	return m.adds("mount /tmp", "mount "+sandbox, "mount /proc/key-users", "mount /dev/null") ||
 		m.lacks("mount /run/secrets/key", "mount /sbin/docker-init", "file /sbin/docker-init", "file /sbin") ||
 		m.usesMesos() && m.lacks("file /.dockerenv", "file /dev/core") ||
 		m.usesMesos() && m.lacks("mount /sys/devices/*", "mount /sys/fs/cgroup/*") ||

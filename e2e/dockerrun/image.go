@@ -27,6 +27,7 @@ func BaseImage(t testing.TB, root string) v1.Image {
 	require.NoError(t, program.Build(root, map[string]string{programs["/bin/probe"]: "./e2e/dockerrun/probe"}))
 	var agentFiles strings.Builder
 	for path := range strings.FieldsSeq(`/ /etc/hosts /etc/hostname /etc/resolv.conf /tmp /run /dev /dev/shm /dev/mqueue
+		/dev/null /dev/urandom /dev/pts /dev/pts/ptmx
 		/proc/thread-self/ns/ipc /proc/thread-self/ns/mnt /proc/thread-self/ns/net /proc/thread-self/ns/pid
 		/proc/thread-self/ns/uts`) {
 		var stat syscall.Stat_t

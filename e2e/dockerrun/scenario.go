@@ -50,6 +50,7 @@ func Generate(seed uint64, hostDir string) *Scenario {
 	s.chooseNetwork()
 	s.chooseVolumes(hostDir)
 	s.chooseLimits()
+	s.chooseLeftovers()
 	return s
 }
 
@@ -67,6 +68,7 @@ func (s *Scenario) rarely() bool { return s.random.IntN(4) == 0 }
 func (s *Scenario) chooseEnvironment() {
 	s.Config.Env = someOf(s, "PATH=/opt:/bin", "HOME=/opt", "COLOR=red", "EMPTY=", "LANG=de_DE.UTF-8", "PORT=3000",
 		"node.roles=a=b c", "MESOS_NATIVE_JAVA_LIBRARY=/lib/libmesos.so", "HOSTNAME=0.0.0.0", "TMPDIR=/opt")
+	s.Config.Env = append(s.Config.Env, "GOGC=200") // an init must pass it on
 	s.Spec.Env = map[string]string{"HANDLER": fmt.Sprint(!s.rarely())}
 	for _, variable := range someOf(s, "COLOR=blue", "HOME=/srv", "discovery.type=one", "log-level=$ü", "LANG=") {
 		name, value, _ := strings.Cut(variable, "=")
@@ -165,6 +167,22 @@ func (s *Scenario) chooseLimits() {
 	for _, name := range someOf(s, "nofile", "core", "memlock") {
 		s.Spec.Ulimits[name] = api.Ulimit{Soft: new(oneOf(s, 300, 1000)), Hard: new(1000)}
 	}
+}
+
+// chooseLeftovers chooses what the probe does that the next run must not notice.
+func (s *Scenario) chooseLeftovers() {
+	s.Spec.Env["LISTEN"] = fmt.Sprint(maybe(s, true))
+	if !s.rarely() {
+		s.Config.Volumes["/filled"] = struct{}{}
+		s.files = append(s.files, file{"/filled/", 0o777, 0, ""}, file{"/filled/sub/", 0o2775, 999, ""},
+			file{"/filled/sub/inner/", 0o755, 1000, ""}, file{"/filled/sub/inner/kept", 0o644, 999, "of the image"})
+	}
+}
+
+// ReusesContainer reports whether a second run should get the container of the first.
+func (s *Scenario) ReusesContainer() bool {
+	changesNetwork := s.Spec.Env["LISTEN"] == "true" || slices.Contains(s.Spec.Capabilities, "SYS_ADMIN")
+	return s.Spec.Isolation != api.IsolationFresh && (s.Spec.Network != api.NetworkBridge || !changesNetwork)
 }
 
 func (s *Scenario) hasHandler() bool { return s.Spec.Env["HANDLER"] == "true" }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/perigee-sched/perigee/executor/process"
@@ -14,6 +16,22 @@ import (
 // to start. Without any, it runs until it is killed, and writes to descriptor 3: 0 once it is ready, and then the
 // number of each signal.
 const Verb = "init"
+
+// forProgram is the prefix of variables that are meant for the program, but would also configure the init.
+const forProgram = "PERIGEE_INIT_"
+
+// Environment returns the environment of an init whose program gets env. The init keeps the other variables under their
+// names, because scripts read them in /proc/1/environ.
+func Environment(env []string) []string {
+	env = slices.Clone(env)
+	for i, variable := range env {
+		switch name, _, _ := strings.Cut(variable, "="); name {
+		case "GODEBUG", "GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GOTRACEBACK":
+			env[i] = forProgram + variable
+		}
+	}
+	return env
+}
 
 // Main returns the exit status of the program, or 128+signal.
 func Main(args []string) int {
@@ -30,7 +48,11 @@ func Main(args []string) int {
 			<-exits
 		}
 	}
-	pid, err := syscall.ForkExec(args[0], args[1:], &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}})
+	env := os.Environ()
+	for i := range env {
+		env[i] = strings.TrimPrefix(env[i], forProgram)
+	}
+	pid, err := syscall.ForkExec(args[0], args[1:], &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}})
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "start %s: %v\n", args[0], process.ExplainExecError(args[0], err))
 		return 126

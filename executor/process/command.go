@@ -61,8 +61,10 @@ func (command Command) fork(null *os.File) (pid int, err error) {
 	defer namespace.Close()
 	err = command.Container.Do(func() error {
 		err := os.NewSyscallError("setns", unix.Setns(int(namespace.Fd()), unix.CLONE_NEWPID))
-		if err = errors.Join(err, EnterDir(command.Dir)); err == nil {
-			pid, err = forkExec(command, null)
+		own, nullErr := os.OpenFile(os.DevNull, os.O_RDWR, 0) // entrypoints change the owner of /dev/stdin
+		defer own.Close()
+		if err = errors.Join(err, nullErr, EnterDir(command.Dir)); err == nil {
+			pid, err = forkExec(command, own)
 		}
 		return err
 	})

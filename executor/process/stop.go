@@ -25,7 +25,10 @@ func (p *Process) StopSignal() syscall.Signal { return cmp.Or(p.stopSignal, sysc
 // Stop asks p to exit, and waits until its process group is empty or ctx is done.
 //
 // In an image or with a Command.StopSignal, the signal is for the program alone, as in Docker: to its workers it may
-// mean something else, or be fatal. They get SIGTERM if they outlive it. Otherwise, the whole group gets SIGTERM.
+// mean something else, or be fatal. Otherwise, the whole group gets SIGTERM.
+//
+// In an image, workers that outlive a program that has handled the signal are killed, as they are after PID 1. In all
+// other cases they get SIGTERM, since the program may be a wrapper that has passed nothing on.
 func (p *Process) Stop(ctx context.Context) error {
 	if p.tracer != nil {
 		p.tracer.attach()
@@ -37,14 +40,18 @@ func (p *Process) Stop(ctx context.Context) error {
 			}
 		}()
 	}
+	forTheRest := syscall.SIGTERM
 	if p.stopSignal != 0 || p.inImage {
 		procs, _ := descendants() // without /proc, only p gets the signal
-		recipients := p.signalProgram(p.Pid, procs)
+		recipients, handled := p.signalProgram(p.Pid, procs)
 		if !p.awaitExit(ctx, func() bool { return slices.ContainsFunc(recipients, p.isMember) }) {
 			return nil
 		}
+		if p.inImage && p.tracer == nil && (handled || p.Exit().OK()) {
+			forTheRest = syscall.SIGKILL
+		}
 	}
-	err := p.Signal(syscall.SIGTERM)
+	err := p.Signal(forTheRest)
 	// The shell of a compound command dies immediately, while its server may still be shutting down.
 	p.awaitExit(ctx, p.isGroupAlive)
 	return err
@@ -78,7 +85,9 @@ func (p *Process) isMember(pid int) bool {
 
 // signalProgram sends the stop signal to a process and, since shells pass no signals on, to the commands of a shell.
 // Shells and their commands get SIGTERM instead if they do not handle it, or they would ignore it or dump core.
-func (p *Process) signalProgram(pid int, procs []procStat) (recipients []int) {
+//
+// handled means that a program has a handler for the signal. SIGTERM does not count: most runtimes catch it anyway.
+func (p *Process) signalProgram(pid int, procs []procStat) (recipients []int, handled bool) {
 	h := readSignalHandling(pid, p.StopSignal())
 	signal := syscall.SIGTERM
 	if h.catches || p.stopSignal == syscall.SIGKILL || !h.isShell && (h.mayAwait || pid == p.Pid) {
@@ -90,14 +99,15 @@ func (p *Process) signalProgram(pid int, procs []procStat) (recipients []int) {
 	// signal. Shells catch SIGINT even without a trap.
 	traps := h.catches && signal != syscall.SIGINT
 	if !h.isShell || traps && (!p.isShellLine || h.isScript && p.stopSignal != 0) {
-		return recipients
+		return recipients, h.catches && signal != syscall.SIGTERM
 	}
 	for _, m := range procs {
 		if m.parent == pid && m.group == p.Pid {
-			recipients = append(recipients, p.signalProgram(m.pid, procs)...)
+			more, ok := p.signalProgram(m.pid, procs)
+			recipients, handled = append(recipients, more...), handled || ok
 		}
 	}
-	return recipients
+	return recipients, handled
 }
 
 // signalHandling describes how a process would react to a signal.

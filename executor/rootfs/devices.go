@@ -4,27 +4,30 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
-// MountDevices gives a thread that has called Unshare a /dev of its own, without the executor's files. Its devices are
-// mounts, which a task cannot replace.
+// MountDevices gives a thread in a mount namespace of its own a /dev of its own, without the executor's files. Its
+// nodes are copies, so that their modes and owners are the task's to change.
 func MountDevices() error {
-	entries, err := os.ReadDir("/dev")
-	if err = errors.Join(err, unix.Chdir("/dev")); err != nil { // relative paths then lead to the covered one
-		return err
+	var old unix.Stat_t
+	err := errors.Join(unix.Stat("/dev", &old), stopPropagation("/dev"), unix.Chdir("/dev"))
+	if err == nil { // relative paths then lead to the covered one
+		err = unix.Mount("tmpfs", "/dev", "tmpfs", unix.MS_NOSUID, "mode=755,size=64m")
 	}
-	if err := unix.Mount("tmpfs", "/dev", "tmpfs", unix.MS_NOSUID, "mode=755,size=64m"); err != nil {
+	if err != nil {
 		return fmt.Errorf("mount /dev: %w", err)
 	}
-	for _, e := range entries {
-		if err := copyDevice(e); err != nil {
-			return fmt.Errorf("provide /dev/%s: %w", e.Name(), err)
-		}
+	if err := copyDevices(".", old.Dev); err != nil {
+		return err
+	}
+	// The executor opens and mounts this one for each process, so the task must not replace it.
+	if err := unix.Mount(os.DevNull, os.DevNull, "", unix.MS_BIND, ""); err != nil {
+		return fmt.Errorf("mount %s: %w", os.DevNull, err)
 	}
 	const queues = "/dev/mqueue"
 	if err := os.Mkdir(queues, 0o755); err != nil {
@@ -34,18 +37,51 @@ func MountDevices() error {
 	return unix.Chdir("/")
 }
 
-func copyDevice(e fs.DirEntry) error {
-	name, path := e.Name(), "/dev/"+e.Name()
-	if strings.HasPrefix(name, "perigee") || name == "mqueue" {
-		return nil
+// copyDevices copies a directory of the covered /dev, whose file system has the device number filesystem.
+func copyDevices(dir string, filesystem uint64) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		name := filepath.Join(dir, e.Name())
+		if strings.HasPrefix(name, "perigee") || name == "mqueue" {
+			continue
+		}
+		if err := copyDevice(name, filesystem); err != nil {
+			return fmt.Errorf("provide /dev/%s: %w", name, err)
+		}
 	}
-	if target, err := os.Readlink(name); err == nil {
-		return os.Symlink(target, path)
-	}
-	if err := makeMountPoint(path, e.IsDir()); err != nil {
+	return err
+}
+
+func copyDevice(name string, filesystem uint64) error {
+	var stat unix.Stat_t
+	if err := unix.Lstat(name, &stat); err != nil {
 		return err
 	}
-	return unix.Mount(name, path, "", unix.MS_BIND|unix.MS_REC, "")
+	path, kind := "/dev/"+name, stat.Mode&unix.S_IFMT
+	switch {
+	case kind == unix.S_IFLNK:
+		target, err := os.Readlink(name)
+		return errors.Join(err, os.Symlink(target, path))
+	case name == "pts":
+		const options = "newinstance,ptmxmode=0666,mode=0620,gid=5" // as in Docker and Mesos
+		return errors.Join(os.Mkdir(path, 0o755),
+			unix.Mount("devpts", path, "devpts", unix.MS_NOSUID|unix.MS_NOEXEC, options))
+	case kind == unix.S_IFDIR && stat.Dev == filesystem:
+		return errors.Join(os.Mkdir(path, 0o700), copyAccess(path, &stat), copyDevices(name, filesystem))
+	case (kind == unix.S_IFCHR || kind == unix.S_IFBLK) && unix.Mknod(path, kind, int(stat.Rdev)) == nil:
+		return copyAccess(path, &stat)
+	}
+	err := errors.Join(makeMountPoint(path, kind == unix.S_IFDIR),
+		unix.Mount(name, path, "", unix.MS_BIND|unix.MS_REC, ""))
+	if err != nil || kind != unix.S_IFCHR && kind != unix.S_IFBLK {
+		return err
+	}
+	return Protect(path) // without CAP_MKNOD. It may be the agent's node; the device itself stays writable
+}
+
+// copyAccess gives a file the owner and mode of another.
+func copyAccess(path string, from *unix.Stat_t) error {
+	return errors.Join(os.Chown(path, int(from.Uid), int(from.Gid)), unix.Chmod(path, from.Mode&0o7777))
 }
 
 // MountSharedMemory covers /dev/shm with an empty one. A size of 0 bytes means that of the present one.

@@ -16,12 +16,14 @@ import (
 type File struct {
 	Content []byte
 	Mode    fs.FileMode
-	Owner   process.User // also of the directories that are created for it
+	Owner   process.User
+	// DirOwner gets the directories that are created for it. Other files may be in those too.
+	DirOwner process.User
 }
 
 // Write creates the file below root. It replaces a file or link with that name instead of writing through it.
 func (f File) Write(root *os.Root, name string) error {
-	if err := MakeDir(root, filepath.Dir(name), f.Owner); err != nil {
+	if err := MakeDir(root, filepath.Dir(name), f.DirOwner); err != nil {
 		return err
 	}
 	if info, err := root.Lstat(name); err == nil && info.IsDir() {

@@ -35,10 +35,13 @@ func MountOverlay(layer string) error {
 	if err = errors.Join(err, enterNewLayer(layer)); err != nil {
 		return err
 	}
-	const options = "lowerdir=/,upperdir=upper,workdir=work"
-	err = unix.Mount("overlay", "/", "overlay", 0, options+",index=off,volatile") // unmounting need not sync the disk
-	if errors.Is(err, unix.EINVAL) {                                              // before Linux 5.10
-		err = unix.Mount("overlay", "/", "overlay", 0, options)
+	// With volatile (Linux 5.10), unmounting need not sync the disk. With redirect_dir (4.10, but not in a user
+	// namespace), the image's directories can be renamed, as those in a VOLUME must be.
+	for _, more := range []string{",index=off,volatile,redirect_dir=on", ",index=off,volatile", ",redirect_dir=on", ""} {
+		err = unix.Mount("overlay", "/", "overlay", 0, "lowerdir=/,upperdir=upper,workdir=work"+more)
+		if !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.EPERM) {
+			break
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("mount an overlay: %w", err)
@@ -58,8 +61,7 @@ func enterNewLayer(layer string) error {
 	if err := errors.Join(unix.Stat("/", &root), os.Mkdir(layer, 0o700), unix.Chdir(layer)); err != nil {
 		return err
 	}
-	return errors.Join(os.Mkdir("work", 0o700), os.Mkdir("upper", 0o700),
-		os.Chown("upper", int(root.Uid), int(root.Gid)), unix.Chmod("upper", root.Mode&0o7777))
+	return errors.Join(os.Mkdir("work", 0o700), os.Mkdir("upper", 0o700), copyAccess("upper", &root))
 }
 
 // outermostMounts returns the mount points in the image itself, except for nameFiles, which each task replaces.

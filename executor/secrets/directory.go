@@ -23,8 +23,8 @@ import (
 // tmpfs exists on every Linux machine and in every Mesos container. Some containers have their own.
 const tmpfs = "/dev/shm"
 
-// prefix begins the names of all directories with secrets.
-const prefix = "perigee-secrets-"
+// prefix begins the names of all directories with secrets. The dot hides them from an entrypoint's `rm -rf /dev/shm/*`.
+const prefix = ".perigee-secrets-"
 
 // directory holds a task's secret files in memory, because every viewer of a job can read its sandbox. It is accessed
 // through descriptors, since a container with another image has another file system.
@@ -188,7 +188,7 @@ const lockSuffix = ".lock"
 
 // Sweep removes the secret directories of killed executors.
 func Sweep() error {
-	found, err := filepath.Glob(filepath.Join(tmpfs, prefix+"*"+lockSuffix))
+	found, err := filepath.Glob(filepath.Join(tmpfs, "*"+prefix[1:]+"*"+lockSuffix)) // older ones used no dot
 	for _, name := range found {
 		lock, lockErr := lockfile.Try(name, syscall.LOCK_EX)
 		if errors.Is(lockErr, fs.ErrPermission) {

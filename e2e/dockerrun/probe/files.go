@@ -88,6 +88,18 @@ func leaveTraces(paths, agentFiles []string) {
 		_, _, _ = unix.Syscall(unix.SYS_SEMGET, unix.IPC_PRIVATE, 1, 0o666)
 		_, _, _ = unix.Syscall(unix.SYS_MSGGET, unix.IPC_PRIVATE, 0o666, 0)
 	}
+	if os.Getenv("LISTEN") == "true" && !isShared("/proc/self/ns/net") {
+		report("bind a port", leaveTimeWait())
+	}
+	stdin := must(os.Stdin.Stat())
+	report("standard input", stdin.Mode(), os.SameFile(stdin, must(os.Stat(os.DevNull))))
+	for _, path := range []string{"/dev/stdin", "/dev/urandom", "/dev/pts/ptmx", "/dev/pts"} {
+		if isShared(path) {
+			report("shares "+path, true)
+		} else {
+			report("change "+path, os.Chmod(path, 0o700), os.Chown(path, 7, 7))
+		}
+	}
 	spared := map[string]bool{}
 	for _, path := range paths {
 		spared[path] = spared[filepath.Dir(path)] || isShared(path)
@@ -98,6 +110,7 @@ func leaveTraces(paths, agentFiles []string) {
 			_ = errors.Join(appendTo(path, "\n127.0.0.9 trace\n"), os.WriteFile(path+"/trace", nil, 0o644))
 		}
 	}
+	report("rename in a VOLUME", os.Rename("/filled/sub", "/filled/moved"))
 	_ = errors.Join(os.Remove("/etc/seed"), os.Chmod("/opt", 0o711))
 	if !spared["/dev"] {
 		_ = os.Remove("/dev/full")

@@ -5,6 +5,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // networkFiles are reported by their meaning, since their comments and white space vary.
@@ -42,6 +44,21 @@ func reportNetwork() {
 	for name, values := range facts {
 		report(name, values)
 	}
+}
+
+// leaveTimeWait serves one connection on loopback, and closes it first. Unlike package net, it sets no SO_REUSEADDR.
+func leaveTimeWait() error {
+	address := &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: 8080}
+	server := must(unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0))
+	defer unix.Close(server)
+	if err := unix.Bind(server, address); err != nil {
+		return err
+	}
+	check(unix.Listen(server, 1))
+	defer must(net.Dial("tcp", "127.0.0.1:8080")).Close()
+	accepted, _, err := unix.Accept(server)
+	check(err)
+	return unix.Close(accepted)
 }
 
 // entries returns the words of each line, without comments.

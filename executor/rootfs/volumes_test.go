@@ -1,0 +1,26 @@
+package rootfs
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestCopyableDirs_StayWithinTheLimits(t *testing.T) {
+	t.Parallel()
+	volume := t.TempDir()
+	if same, _ := isSameMount(volume, "/"); !same {
+		t.Skip("the temporary directory must be on the root file system, like a VOLUME")
+	}
+	for dir, files := range map[string]int{"large": 1, "many": maxCopiedFiles, "small": 2} {
+		require.NoError(t, os.Mkdir(filepath.Join(volume, dir), 0o755))
+		for i := range files {
+			require.NoError(t, os.WriteFile(filepath.Join(volume, dir, fmt.Sprint(i)), nil, 0o644))
+		}
+	}
+	require.NoError(t, os.Truncate(volume+"/large/0", maxCopiedBytes+1))
+	require.Equal(t, []string{volume + "/small"}, copyableDirs(volume))
+}
