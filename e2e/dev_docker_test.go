@@ -101,6 +101,7 @@ kind: batch
 image: `+image+`
 user: app
 network: bridge
+isolation: shared # with secrets, an overlay needs the cache, which is mounted only for root
 command: read host </etc/hostname; echo "$host has ${#WORD} letters"; echo done >result
 secrets: {WORD: "words#first"}
 outputs: [result]
