@@ -200,12 +200,15 @@ func (c *checks) boundsFor(j *record.Job, n int) deployBounds {
 }
 
 // checkDeployEnded checks that after a successful deploy all instances serve on it, except for the tolerated failures,
-// and that a deploy that was rolled back no longer serves.
+// and that a deploy that was rolled back no longer serves. A change in place waits for no instance, like scaling, but
+// none may serve on another generation.
 func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 	if d.State == deploySucceeded && j.Deploy == d.Number {
 		var missing []uint32
 		for _, i := range instancesOf(j) {
-			if s := (slot{j.Key, i}); !c.servesOn(s, d) && !c.stoppedSince(s, d) && !c.joinedSince(s, d) {
+			s := slot{j.Key, i}
+			isAwaited := d.Kind != record.DeployKind_DEPLOY_KIND_IN_PLACE || c.servesOn(s, nil)
+			if isAwaited && !c.servesOn(s, d) && !c.stoppedSince(s, d) && !c.joinedSince(s, d) {
 				missing = append(missing, i)
 			}
 		}
