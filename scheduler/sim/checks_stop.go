@@ -78,15 +78,27 @@ func (d *decision) checkVoluntaryStop(t *record.Task, cause stopCause) {
 // replacementObstacle returns "" if the next task of an instance may fit somewhere once all stopping tasks have ended,
 // and otherwise why it fits on no agent.
 func (d *decision) replacementObstacle(stopped *record.Task, spec *parsedSpec) string {
-	l := d.layout()
 	for _, t := range d.live.slots[slotOf(stopped)] {
 		if t.StopAt == 0 && t.State != taskPending {
 			return ""
 		}
 	}
+	obstacle := d.obstacleBeside(nil, stopped, spec)
+	for _, r := range d.layout().residents { // a task that it has to be near need not make room
+		mayStay := r.task != nil && r.task.StopAt == 0 && !d.isNew(r)
+		if obstacle != "" && len(spec.Near) > 0 && mayStay && d.obstacleBeside(r.task, stopped, spec) == "" {
+			return ""
+		}
+	}
+	return obstacle
+}
+
+// obstacleBeside is replacementObstacle if all tasks that could make room do so, except for neighbor, which may be nil.
+func (d *decision) obstacleBeside(neighbor, stopped *record.Task, spec *parsedSpec) string {
+	l := d.layout()
 	f := fit{slot: slotOf(stopped), spec: spec, needs: needsOf(spec, nil), layout: l.without(func(t *record.Task) bool {
-		return t.StopAt != 0 || t.Run != "" || slices.Contains(d.launched, t) || d.quarantined[t.Job] ||
-			l.mayPreempt(stopped.Job, int32(spec.Priority), t)
+		return t != neighbor && (t.StopAt != 0 || t.Run != "" || slices.Contains(d.launched, t) ||
+			d.quarantined[t.Job] || l.mayPreempt(stopped.Job, int32(spec.Priority), t))
 	})}
 	if isProduction(stopped.Job) && d.c.w.has(withPreemption) {
 		f.layout = f.afterYield()
