@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
 // allPorts takes the 1,000 ports of the first agent.
@@ -41,4 +43,24 @@ func TestReservations_KeepAFixedPortThatIsTheAgentsLast(t *testing.T) {
 	require.Contains(t, c.core.Observe().Pending[toy][0].Summary, "the most free is 9")
 	c.must(ResumeJob{Job: database})
 	require.Len(t, c.ready(database), 1)
+}
+
+func TestReservations_KeepAFixedPortInQuarantine(t *testing.T) {
+	t.Parallel()
+	for name, fields := range map[string]string{"fixed": onFirst + "," + fixedPort, "assigned": allPorts} {
+		t.Run(name, func(t *testing.T) {
+			c, owner := parallelCluster(t, 1), Owner{api.QuarantineJob, database}
+			c.must(c.service(database, 1, withData, fixedPort, onFirst))
+			c.must(PauseJob{Job: database})
+			c.must(Quarantine{Owner: owner, Reason: "a test"})
+			c.failOver()
+			c.must(c.service(frontend, 0.01, fields))
+			c.run(60)
+			require.Len(t, c.core.Observe().Pending[frontend], 1)
+			c.must(ReleaseQuarantine{owner})
+			c.failOver()
+			c.must(ResumeJob{Job: database})
+			require.Len(t, c.ready(database), 1)
+		})
+	}
 }

@@ -17,6 +17,9 @@ func (vs *volumes) resume() {
 	for _, set := range vs.storage.dirty {
 		for v, cl := range vs.residentsOf(set) {
 			vs.setResident(v, cl)
+			if j := vs.quarantined.jobs[set.key]; j != nil {
+				vs.placer.HoldQuarantinedPorts(set.key, vs.isProduction(newJob(j.rec)), v.rec.Agent, v.rec.Ports)
+			}
 		}
 	}
 }

@@ -65,6 +65,14 @@ type portReservations struct {
 	// kept has the ports that the tasks of a service have left, by job. Until the service has all its instances again,
 	// no other job gets them as fixed ports. A new leader starts without any.
 	kept map[string][]keptPort
+	// quarantined has the ports of reservations whose jobs have no class, by agent ID.
+	quarantined map[string][]quarantinedPort
+}
+
+type quarantinedPort struct {
+	job        string
+	production bool
+	number     uint32
 }
 
 type keptPort struct {
@@ -93,6 +101,25 @@ func (p *Placer) ReservePorts(job string, cl *Class) {
 	for _, f := range cl.fixedPorts {
 		r.counts[f.number]++
 	}
+}
+
+// HoldQuarantinedPorts keeps the fixed ports of a quarantined job's reservation, which needs them after the release.
+func (p *Placer) HoldQuarantinedPorts(job string, production bool, agent string, ports []uint32) {
+	held := p.portReservations.quarantined
+	for _, port := range ports {
+		held[agent] = append(held[agent], quarantinedPort{job, production, port})
+	}
+}
+
+// quarantinedPorts returns the ports of an agent that quarantined jobs keep from a class. Other stages keep none from
+// production.
+func (cl *Class) quarantinedPorts(a *agent) (ports []quarantinedPort) {
+	for _, q := range a.placer.portReservations.quarantined[a.id] {
+		if q.production || !cl.Production {
+			ports = append(ports, q)
+		}
+	}
+	return ports
 }
 
 // vacatePorts releases the ports of a task that has ended, and keeps the named ones for its service.
@@ -154,6 +181,11 @@ func (cl *Class) ownerOf(a *agent, port uint32) string {
 			return ""
 		default:
 			return r.At.Job
+		}
+	}
+	for _, q := range cl.quarantinedPorts(a) {
+		if q.number == port {
+			return q.job
 		}
 	}
 	if keeper := cl.keeperOf(a, port); keeper != nil && keeper.Job != cl.Job {

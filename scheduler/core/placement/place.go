@@ -105,7 +105,7 @@ func New(savedAgent func(id string) *record.Agent) *Placer {
 		reservations: map[string][]*ReservedInstance{}, retired: map[string]bool{},
 		kept:             map[string][]*keptPlace{},
 		siblingsByJob:    map[string]*Siblings{},
-		portReservations: portReservations{kept: map[string][]keptPort{}},
+		portReservations: portReservations{kept: map[string][]keptPort{}, quarantined: map[string][]quarantinedPort{}},
 		queue:            queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}}}
 }
 

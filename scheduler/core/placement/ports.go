@@ -24,16 +24,22 @@ func (cl *Class) withheldPorts(a *agent) (ports []uint32) {
 	if cl.ports == len(cl.fixedPorts) {
 		return nil
 	}
+	withhold := func(port uint32) {
+		isUnused := rangeOf(a.ports, port) >= 0 || len(a.offers) == 0 && a.portHolders()[port] == ""
+		if isUnused && !cl.hasFixedPort(fixedPort{number: port}) && !slices.Contains(ports, port) {
+			ports = append(ports, port)
+		}
+	}
 	for _, r := range a.reservations() {
 		if r.At.Agent != a.id || cl.replaces(r, a) || cl.Production && !r.class.Production {
 			continue
 		}
 		for _, port := range r.At.Ports {
-			isUnused := rangeOf(a.ports, port) >= 0 || len(a.offers) == 0 && a.portHolders()[port] == ""
-			if isUnused && !cl.hasFixedPort(fixedPort{number: port}) && !slices.Contains(ports, port) {
-				ports = append(ports, port)
-			}
+			withhold(port)
 		}
+	}
+	for _, q := range cl.quarantinedPorts(a) {
+		withhold(q.number)
 	}
 	return ports
 }
