@@ -92,6 +92,9 @@ func TestProcessSettings_Warnings(t *testing.T) {
 		{`"command":"x","env":{"a.b":"c"}`, "may drop variables"},
 		{`"command":["x","$PORT"]`, "entrypoint[1] has $PORT"},
 		{`"entrypoint":"x y"`, "one word with spaces"},
+		{`"command":"x","workdir":"$HOME/app"`, `workdir is "$HOME/app", which nothing expands`},
+		{`"command":"x","sidecars":[{"name":"s","command":"y","health":{"command":["CMD","true"]}}]`,
+			"sidecars[0].health.command.args[0] is CMD, as in a Compose file"},
 		{`"image":"i","secrets":{"A":"a#b"},"files":{"f":{"template":true,"content":"$(A)$(A)"}}`, "files.f has $(A)"},
 		{`"image":"i","env_templates":{"A":"a","B":"$(A)"}`, "cannot refer to each other"},
 	} {

@@ -137,6 +137,14 @@ func (s *Spec) warnShellMistakes(warn func(format string, args ...any)) {
 			warn("%sentrypoint is one word with spaces, which no shell splits: write it as [program, argument]", c.at)
 		}
 	}
+	if strings.HasPrefix(s.Workdir, "~") || strings.Contains(s.Workdir, "$") {
+		warn("workdir is %q, which nothing expands: write the directory's path", strict.Shorten(s.Workdir))
+	}
+	s.visitArguments(func(at, word string) {
+		if strings.HasSuffix(at, ".command.args[0]") && slices.Contains([]string{"CMD", "CMD-SHELL", "NONE"}, word) {
+			warn("%s is %s, as in a Compose file, but here it names the program: write only the command", at, word)
+		}
+	})
 }
 
 // warnExposedSecrets warns of secrets that more people can read than need to.
