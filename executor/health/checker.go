@@ -279,7 +279,8 @@ func (c *Checker) runCommand(ctx context.Context) Result {
 		err = errors.New(exit.String())
 	}
 	err = fmt.Errorf("%w%s", err, formatBody(bytes.NewReader(out)))
-	line := cmp.Or(c.health.Command.Command, strings.Join(c.health.Command.Argv(), " "))
+	words := strings.Join(c.health.Command.Argv(), " ")
+	line := cmp.Or(c.health.Command.Command, strings.ReplaceAll(words, "$$", "$")) // as the program got them
 	return Result{Err: fmt.Errorf("command %q: %w", line, err)}
 }
 
