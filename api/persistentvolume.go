@@ -49,6 +49,14 @@ func (u VolumeUsage) Percent() int {
 	return int(math.Ceil(100 * float64(u.UsedBytes) / float64(u.UsedBytes+u.AvailableBytes)))
 }
 
+// PercentUsed returns how full a volume with a Usage is. Unless its agent enforces the size, that may exceed 100.
+func (v PersistentVolume) PercentUsed() int {
+	if used, size := v.Usage.UsedBytes, int64(v.Size); 0 < size && size < used {
+		return int(math.Ceil(100 * float64(used) / float64(size)))
+	}
+	return v.Usage.Percent()
+}
+
 // VolumeExec is a command to run on a persistent volume, in a task of its own.
 type VolumeExec struct {
 	// Command with its arguments. It starts in the volume's directory.

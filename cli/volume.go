@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -49,7 +48,7 @@ func listVolumesCommand(a *app) *cobra.Command {
 				func(v api.PersistentVolume) []string {
 					used := ""
 					if v.Usage != nil && !v.Usage.Stale {
-						used = fmt.Sprintf("%d%%", percentUsed(&v))
+						used = fmt.Sprintf("%d%%", v.PercentUsed())
 					}
 					return []string{v.ID, fmt.Sprintf("%s/%d", v.Job, v.Instance), v.Name, a.state(string(v.State)),
 						v.Size.String(), used, v.Host, cmp.Or(v.Problem, v.Orphaned)}
@@ -116,21 +115,13 @@ func printVolume(o *output, v *api.PersistentVolume) {
 	}
 }
 
-// percentUsed returns how full a measured volume is. Unless its agent enforces the size, that may be more than 100.
-func percentUsed(v *api.PersistentVolume) int {
-	if used, size := v.Usage.UsedBytes, int64(v.Size); 0 < size && size < used {
-		return int(math.Ceil(100 * float64(used) / float64(size)))
-	}
-	return v.Usage.Percent()
-}
-
 func describeVolumeUsage(o *output, v *api.PersistentVolume) string {
 	u := v.Usage
 	if u == nil {
 		return "unknown"
 	}
 	text := fmt.Sprintf("%s (%d%%) with %s available, measured %s ago", formatSize(api.Bytes(u.UsedBytes)),
-		percentUsed(v), formatSize(api.Bytes(u.AvailableBytes)), o.ago(u.MeasuredAt))
+		v.PercentUsed(), formatSize(api.Bytes(u.AvailableBytes)), o.ago(u.MeasuredAt))
 	if u.Stale {
 		return "unknown; it was " + text
 	}
