@@ -86,7 +86,7 @@ func checkCatalogue(typ string, data json.RawMessage) error {
 	name, ok := strings.CutPrefix(typ, api.EventPrefix)
 	t, known := types[name]
 	if !ok || !known {
-		return fmt.Errorf("type %q is not in the catalogue: add it to api/eventtypes.go", typ)
+		return fmt.Errorf("type %q is not in the catalogue: add it to api/eventtypes*.go", typ)
 	}
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(data, &fields); err != nil {

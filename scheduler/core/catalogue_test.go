@@ -45,7 +45,7 @@ func TestCatalogue_MatchesEmittedEvents(t *testing.T) {
 	}
 	catalogue := api.EventTypes()
 	for typ := range named {
-		require.NotEmpty(t, catalogue[typ].Type, "%s is told, and not in the catalogue: add it to api/eventtypes.go",
+		require.NotEmpty(t, catalogue[typ].Type, "%s is told, and not in the catalogue: add it to api/eventtypes*.go",
 			typ)
 	}
 	for typ := range catalogue {
