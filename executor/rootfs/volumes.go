@@ -22,7 +22,7 @@ func CopyUpVolumes(volumes []string) error {
 			continue // the image has no files there
 		}
 		staging := filepath.Join(dir, ".perigee-copy")
-		for _, path := range copyableDirs(dir) {
+		for _, path := range copyableDirs("/", dir) {
 			err := unix.Rename(path, staging)
 			if errors.Is(err, unix.EXDEV) {
 				err = moveTree(path, staging)
@@ -40,9 +40,10 @@ func CopyUpVolumes(volumes []string) error {
 	return nil
 }
 
-// copyableDirs returns the directories in a VOLUME that contain no mounts, as far as they fit within the limits.
-func copyableDirs(volume string) (dirs []string) {
-	image, _ := mountID("/")
+// copyableDirs returns the directories in a VOLUME that are wholly on the mount of root, as far as they fit within
+// the limits.
+func copyableDirs(root, volume string) (dirs []string) {
+	image, _ := mountID(root)
 	entries, _ := os.ReadDir(volume) // the image need not have it
 	var files, bytes int64
 	for _, e := range entries {

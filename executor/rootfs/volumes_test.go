@@ -12,9 +12,6 @@ import (
 func TestCopyableDirs_StayWithinTheLimits(t *testing.T) {
 	t.Parallel()
 	volume := t.TempDir()
-	if same, _ := isSameMount(volume, "/"); !same {
-		t.Skip("the temporary directory must be on the root file system, like a VOLUME")
-	}
 	for dir, files := range map[string]int{"large": 1, "many": maxCopiedFiles, "small": 2} {
 		require.NoError(t, os.Mkdir(filepath.Join(volume, dir), 0o755))
 		for i := range files {
@@ -22,5 +19,6 @@ func TestCopyableDirs_StayWithinTheLimits(t *testing.T) {
 		}
 	}
 	require.NoError(t, os.Truncate(volume+"/large/0", maxCopiedBytes+1))
-	require.Equal(t, []string{volume + "/small"}, copyableDirs(volume))
+	require.Equal(t, []string{volume + "/small"}, copyableDirs(volume, volume))
+	require.Empty(t, copyableDirs("/proc", volume), "on another mount")
 }
