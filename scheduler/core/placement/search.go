@@ -103,9 +103,13 @@ const rankedScanLimit = 64
 // it checked.
 func (s *search) scan(agents []*agent, from int) (scanned int) {
 	ranked := s.class.spreadsHosts || len(s.class.prefers.all) > 0
+	next := from % max(len(agents), 1)
 	for scanned < len(agents) && s.found < sampleSize && (scanned < rankedScanLimit || s.found == 0 || !ranked) {
-		a := agents[(from+scanned)%len(agents)]
-		scanned++
+		if next == len(agents) { // a division for each agent would be a quarter of the scan
+			next = 0
+		}
+		a := agents[next]
+		next, scanned = next+1, scanned+1
 		if len(a.offers) == 0 {
 			continue
 		}
