@@ -45,7 +45,7 @@ var mutantCases = []mutantCase{
 	{MutantNoReconcile, 1, clusterFaults, ""},
 	{MutantNeverAck, 1, clusterFaults, ""},
 	{MutantHoard, 1, clusterFaults, ""},
-	{MutantStaleList, 47, clusterFaults, ""},
+	{MutantStaleList, 97, clusterFaults, ""},
 	{MutantOmitRecovered, 1, clusterFaults, ""},
 	{MutantForgetAgents, 1, clusterFaults, ""},
 	{MutantCronLate, 1, runFaults, ""},
