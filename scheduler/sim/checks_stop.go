@@ -23,7 +23,7 @@ func (d *decision) checkStops() {
 				continue
 			}
 			cause := d.causeOf(m)
-			d.c.tasks.stops[taskStop{m.Id, m.StopAt}] = cause
+			d.c.tasks.stops[taskStop{m.Id, m.StopAt}], d.c.tasks.instancesAtStop[m.Id] = cause, d.instancesAtStop(m)
 			if cause.isVoluntary() {
 				d.checkVoluntaryStop(m, cause)
 			}
@@ -33,6 +33,17 @@ func (d *decision) checkStops() {
 			}
 		}
 	}
+}
+
+// instancesAtStop returns how many instances the job of a task had when this step stopped the task.
+func (d *decision) instancesAtStop(t *record.Task) uint32 {
+	first := slices.IndexFunc(d.Events, func(e *record.Event) bool {
+		return e.Task == t.Id && e.Type == "task.stopping" || e.Job == t.Job && e.Type == "job.scaled"
+	})
+	if before, ok := d.previous[record.JobKey(t.Job)].(*record.Job); ok && first >= 0 && d.Events[first].Task == t.Id {
+		return before.GetInstances()
+	}
+	return d.job(t.Job).GetInstances()
 }
 
 func (d *decision) checkVoluntaryStop(t *record.Task, cause stopCause) {
