@@ -60,10 +60,13 @@ func (command Command) fork(null *os.File) (pid int, err error) {
 	}
 	defer namespace.Close()
 	err = command.Container.Do(func() error {
-		err := os.NewSyscallError("setns", unix.Setns(int(namespace.Fd()), unix.CLONE_NEWPID))
-		own, nullErr := os.OpenFile(os.DevNull, os.O_RDWR, 0) // entrypoints change the owner of /dev/stdin
+		own, err := os.OpenFile(os.DevNull, os.O_RDWR, 0) // entrypoints change the owner of /dev/stdin
+		if err != nil {
+			return err
+		}
 		defer own.Close()
-		if err = errors.Join(err, nullErr, EnterDir(command.Dir)); err == nil {
+		err = os.NewSyscallError("setns", unix.Setns(int(namespace.Fd()), unix.CLONE_NEWPID))
+		if err = errors.Join(err, EnterDir(command.Dir)); err == nil {
 			pid, err = forkExec(command, own)
 		}
 		return err
