@@ -116,6 +116,7 @@ func (vs *volumes) reattach(id string) (Result, *Error) {
 		}
 		rec := vs.editVolume(each)
 		rec.Abandoned, rec.AbandonedAt, rec.RemoveFailure = false, 0, ""
+		rec.Orphaned = "it was reattached, and its instance has yet to use it"
 		if isWanted(each) { // otherwise the rules are checked once it is
 			rec.Orphaned = ""
 		}

@@ -111,6 +111,17 @@ func TestReattachVolume_RespectsLimits(t *testing.T) {
 	require.Len(t, c.ready(database), 1)
 }
 
+func TestReattachVolume_NoLongerSaysAbandoned(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(database, 1, withData))
+	c.must(ScaleJob{Job: database})
+	id := c.volumes()[0].Id
+	c.must(AbandonVolume{ID: id})
+	_, err := c.core.volumes.reattach(id) // without the reconciliation, which a new leader has to put off
+	require.Nil(t, err)
+	require.Contains(t, c.core.storage.byID[id].rec.Orphaned, "was reattached")
+}
+
 func TestVolumeReturn_IsLeftRoomByNewVolumes(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.must(c.service(database, 1, withData, onFirstTwo, onePerHost, twoOfThem))
