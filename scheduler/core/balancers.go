@@ -189,7 +189,9 @@ func (b *balancers) syncJob(j *job) {
 	case j.upstreams == nil:
 		j.upstreams = &upstreams{entry: entryOf(&record.Upstreams{Job: j.rec.Key})}
 	case len(add)+len(remove) == 0 && len(j.upstreams.rec.All) == 0:
-		b.deleteUpstreams(j)
+		if !j.upstreams.rec.Replace || j.rec.Removing || spec.Balancer == nil { // else the replacement is still due
+			b.deleteUpstreams(j)
+		}
 		return
 	case len(add)+len(remove) == 0 && same:
 		return

@@ -47,10 +47,33 @@ func (b *balancers) handleList(list UpstreamsListed) {
 				jobs = append(jobs, j)
 			}
 		}
-		if !slices.ContainsFunc(jobs, b.changedSinceList) {
-			b.compare(jobs, list[service])
+		if slices.ContainsFunc(jobs, b.changedSinceList) {
+			continue
 		}
+		if len(jobs) == 1 {
+			b.replaceWithNone(jobs[0], list[service])
+		}
+		b.compare(jobs, list[service])
 	}
+}
+
+// replaceWithNone removes the listed instances of a restored job that wants none. A request cannot replace a service's
+// instances with an empty list, so it has to name those that were added after the backup.
+func (b *balancers) replaceWithNone(j *job, listed []ListedUpstream) {
+	if !j.upstreams.rec.Replace || len(j.upstreams.rec.All) > 0 || j.rec.Instances > 0 && !j.rec.Paused {
+		return
+	}
+	rec := b.edit(j)
+	rec.Replace = false
+	for _, l := range listed {
+		u := &record.Upstream{Address: l.Address, Unsure: true}
+		if l.Group != DefaultUpstreamGroup {
+			u.Group = l.Group
+		}
+		rec.All = append(rec.All, u)
+	}
+	slices.SortStableFunc(rec.All, func(x, y *record.Upstream) int { return cmp.Compare(x.Address, y.Address) })
+	b.touch(j)
 }
 
 func (b *balancers) changedSinceList(j *job) bool {
