@@ -47,7 +47,7 @@ func (r *rollout) isOutOfRetries(instance uint32) bool {
 // spec.
 func lastFailure(r *rollout, instance uint32) string {
 	if t := r.job.slot(instance).onGen(r.deploy.class.gen); t != nil && r.job.upstreams != nil &&
-		t.upstream != upstreamAdded && serves(t) {
+		t.rec.State == taskRunning && t.upstream != upstreamAdded && serves(t) {
 		return "its load balancer did not take it: " + r.job.upstreams.rec.LastResponse
 	}
 	if t := r.job.slot(instance).lastOn(r.deploy.class.gen); t != nil {

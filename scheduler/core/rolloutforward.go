@@ -65,6 +65,11 @@ func (ro *rollouts) newMoveBudget(r *rollout, n int, step steps.Step) *moveBudge
 	m := &moveBudget{rollout: r, gen: r.deploy.class.gen}
 	m.surge, m.unavailable = r.policy.MoveLimits(n, size)
 	allowed, down := m.unavailable, 0
+	isTolerated := true // else the deploy fails, and must not stop another instance first
+	if r.job.roster != nil && len(r.rec.Failures) > 0 {
+		failed, example := r.countFailed(n)
+		isTolerated = example == nil || failed <= r.policy.Failures.AtMost(n)
+	}
 	countUnavailable := func(position int) {
 		m.unavailable--
 		if position < target {
@@ -81,7 +86,8 @@ func (ro *rollouts) newMoveBudget(r *rollout, n int, step steps.Step) *moveBudge
 			continue
 		}
 		s := r.job.slot(instance)
-		if s.agent != "" && (i >= target && s.countActive() < 2 && !r.job.awaitsReturn(instance) || r.isOutOfRetries(instance)) {
+		if s.agent != "" && (i >= target && s.countActive() < 2 && !r.job.awaitsReturn(instance) ||
+			isTolerated && r.isOutOfRetries(instance)) {
 			continue // per-agent instances do not stand in for each other
 		}
 		if s.countActive() > 1 {
