@@ -17,8 +17,11 @@ import (
 type balancer struct {
 	upstreams map[string]map[string]bool  // addresses, by service
 	outcomes  map[string]*balancerOutcome // by request
-	lost      map[string]bool             // addresses that a fault removed and that have not been re-added
+	lost      map[upstream]bool           // those that a fault removed and that have not been re-added
 }
+
+// upstream is an address of a service. Services reuse each other's addresses.
+type upstream struct{ service, address string }
 
 // balancerOutcome is the outcome of a request. Even if it was applied, the scheduler may not learn that.
 type balancerOutcome struct{ finished, succeeded bool }
@@ -88,7 +91,7 @@ func (b *balancer) apply(w *world, c core.ChangeUpstreams, o *balancerOutcome) {
 	}
 	for _, u := range slices.Concat(c.Keep, c.Add) {
 		addrs[u.Address] = true
-		delete(b.lost, u.Address)
+		delete(b.lost, upstream{c.Service.Service, u.Address})
 	}
 }
 
@@ -115,7 +118,7 @@ func (c *checks) checkRouted(t *record.Task) {
 	// Else it switches sets.
 	if j := c.w.journal.job(t.Job); address != "" && j != nil && inEndpoints(j, t) &&
 		(j.Withheld == 0 || t.Deploy == j.Withheld) &&
-		!c.w.balancer.upstreams[service][address] && !c.w.balancer.lost[address] {
+		!c.w.balancer.upstreams[service][address] && !c.w.balancer.lost[upstream{service, address}] {
 		c.fail("ready is what its load balancer has: %s is ready, and %s is not among %v",
 			t.Id, address, slices.Sorted(maps.Keys(c.w.balancer.upstreams[service])))
 	}

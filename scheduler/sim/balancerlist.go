@@ -26,7 +26,7 @@ func (w *world) loseUpstreams() {
 				if all || w.listRNG.IntN(4) == 0 {
 					w.trace("load balancer loses %s of %s", address, service)
 					delete(w.balancer.upstreams[service], address)
-					w.balancer.lost[address] = true
+					w.balancer.lost[upstream{service, address}] = true
 				}
 			}
 		}

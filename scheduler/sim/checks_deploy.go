@@ -221,8 +221,11 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 	if rolledBack && j.Deploy == d.Number {
 		c.fail("a deploy that was rolled back is not wanted: %s still wants deploy %d", j.Key, d.Number)
 	}
+	isOfDeploy := func(t *record.Task) bool { return c.w.journal.generationOf(t.Job, t.Deploy) == d.TaskGeneration() }
 	for _, i := range instancesOf(j) {
-		if s := (slot{j.Key, i}); rolledBack && !j.Paused && j.Deploy == d.From && c.servesOn(s, d) &&
+		s := slot{j.Key, i}
+		remains := slices.ContainsFunc(c.w.journal.live.slots[s], isOfDeploy) // servesOn also counts ended tasks
+		if rolledBack && !j.Paused && j.Deploy == d.From && remains && c.servesOn(s, d) &&
 			!c.servesOn(s, c.w.journal.deploy(j.Key, j.Deploy)) {
 			c.fail("a deploy that was rolled back serves no more: instance %d of %s still serves on deploy %d",
 				i, j.Key, d.Number)

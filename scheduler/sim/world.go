@@ -121,7 +121,7 @@ func newWorld(opts Options) *world {
 	}
 	w.rng = rand.New(w.pcg)
 	w.balancer = balancer{
-		upstreams: map[string]map[string]bool{}, outcomes: map[string]*balancerOutcome{}, lost: map[string]bool{},
+		upstreams: map[string]map[string]bool{}, outcomes: map[string]*balancerOutcome{}, lost: map[upstream]bool{},
 	}
 	w.checks = newChecks(w)
 	w.journal = newJournal(w)
