@@ -73,8 +73,9 @@ func (d *decision) choiceObstacle(f fit, at site, isSelf func(*resident) bool) s
 		if r.task != nil {
 			tasks = []*record.Task{r.task}
 		}
-		return d.isNew(r) && r.job == f.slot.job &&
-			!slices.ContainsFunc(tasks, func(t *record.Task) bool { return f.specOf(t) == f.spec })
+		hasSameSpec := (r.volumes == nil || f.spec.IsStateful()) &&
+			slices.ContainsFunc(tasks, func(t *record.Task) bool { return f.specOf(t) == f.spec })
+		return d.isNew(r) && r.job == f.slot.job && !hasSameSpec
 	})
 	broken := cmp.Or(f.agentObstacle(at), f.ruleObstacle(at))
 	others.residents = slices.DeleteFunc(others.residents, d.isNew)
@@ -113,7 +114,7 @@ func (d *decision) checkRunLimits(t *record.Task) {
 		return
 	}
 	used := int64(0)
-	counts := func(job string) bool { return l.allowanceOf(job) == allowed && !l.quarantined[job] }
+	counts := func(job string) bool { return l.allowanceOf(job) == allowed && !l.isQuarantined(job) }
 	for _, j := range l.jobs() {
 		if spec := l.targetOf(j); spec.Kind == api.KindService && counts(j.Key) {
 			used += placement.NeedsOf(spec.Spec).CPUs * int64(j.Instances)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -109,7 +110,7 @@ func (d *decision) obstacleBeside(neighbor, stopped *record.Task, spec *parsedSp
 	l := d.layout()
 	f := fit{slot: slotOf(stopped), spec: spec, needs: needsOf(spec, nil), layout: l.without(func(t *record.Task) bool {
 		return t != neighbor && (t.StopAt != 0 || t.Run != "" || slices.Contains(d.launched, t) ||
-			d.quarantined[t.Job] || l.mayPreempt(stopped.Job, int32(spec.Priority), t))
+			d.isQuarantined(t.Job) || l.mayPreempt(stopped.Job, int32(spec.Priority), t))
 	})}
 	if isProduction(stopped.Job) && d.c.w.has(withPreemption) {
 		f.layout = f.afterYield()
@@ -191,7 +192,7 @@ func (d *decision) checkKeptPlaces() {
 			}
 			hasRoomWithout := func(other *record.Task) bool {
 				rest := l.without(func(t *record.Task) bool {
-					return t.StopAt != 0 || t == other || d.launchOrder(t) > d.launchOrder(taker)
+					return t.StopAt != 0 || t == other || d.launchOrder(t) > d.launchOrder(taker) || d.hasFreedPorts(t)
 				})
 				f := fit{layout: rest, slot: at, spec: spec, needs: needsOf(spec, nil)}
 				return f.roomObstacle(site{d.c.w.byHost[taker.Host], taker.Agent}, f.ownVolumes()) == ""
@@ -202,6 +203,20 @@ func (d *decision) checkKeptPlaces() {
 			}
 		}
 	}
+}
+
+// hasFreedPorts reports whether Mesos offers the ports of an earlier task. It has ended, and its update is on the way.
+func (d *decision) hasFreedPorts(t *record.Task) bool {
+	if len(t.Ports) == 0 || slices.Contains(d.launched, t) {
+		return false
+	}
+	hasPort := func(r placement.PortRange) bool { return r.First <= t.Ports[0] && t.Ports[0] <= r.Last }
+	for _, o := range d.offers {
+		if o.Agent == t.Agent && slices.ContainsFunc(o.Ports, hasPort) {
+			return true
+		}
+	}
+	return false
 }
 
 // launchOrder orders the launches of the step, since a task is not to blame for later ones. It is -1 for other tasks.

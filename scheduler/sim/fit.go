@@ -136,7 +136,7 @@ func (f fit) holdsFor(r *resident, condition func(*parsedSpec) bool) bool {
 	if f.strict {
 		return slices.ContainsFunc(r.specs, condition)
 	}
-	return r.specs != nil && !f.quarantined[r.job] &&
+	return r.specs != nil && !f.isQuarantined(r.job) &&
 		!slices.ContainsFunc(r.specs, func(s *parsedSpec) bool { return !condition(s) })
 }
 
@@ -146,7 +146,7 @@ func (f fit) counts(r *resident, at site, attribute string) bool {
 	if r.specs == nil || r.agent.value(attribute) != at.value(attribute) {
 		return false
 	}
-	return f.strict || f.decoded[record.AgentKey(r.agentID)] != nil && !f.quarantined[r.job] &&
+	return f.strict || f.decoded[record.AgentKey(r.agentID)] != nil && !f.isQuarantined(r.job) &&
 		(r.task != nil || r.specs[0].IsStateful())
 }
 
@@ -312,7 +312,7 @@ func (s *parsedSpec) fixedPort() uint32 { return uint32(s.PortMappings["http"].H
 
 // isDue reports whether a task is pending, and certainly waits for nothing but an agent. now is core's time.
 func (l *layout) isDue(t *record.Task, now int64) bool {
-	if t == nil || t.State != taskPending || t.NotBefore > now || l.job(t.Job).Paused || l.quarantined[t.Job] ||
+	if t == nil || t.State != taskPending || t.NotBefore > now || l.job(t.Job).Paused || l.isQuarantined(t.Job) ||
 		isOneOff(t.Job) || l.lends(t.Job) {
 		return false
 	}

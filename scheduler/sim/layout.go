@@ -112,6 +112,11 @@ func (l *layout) without(ends func(*record.Task) bool) *layout {
 	return rest
 }
 
+// isQuarantined reports whether a job is quarantined, by itself or with the job whose task job it is.
+func (s *state) isQuarantined(job string) bool {
+	return s.quarantined[job] || s.quarantined[s.job(job).GetWorkflow()]
+}
+
 func isProduction(job string) bool { return strings.Contains(job, "/prod/") }
 
 // needsOf returns the resources of a task and its executor. t may be nil.
