@@ -64,6 +64,7 @@ type agent struct {
 	total         Amounts
 	totalPorts    []PortRange
 	active        bool // as reported by the master; true while unknown
+	reactivated   bool // an offer has made it active since the master's last list
 	listed        bool // in the master's last list
 	registered    bool // listed or offered, and not removed since
 	listedBarred  Barred
@@ -244,11 +245,11 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	}
 	for _, known := range list {
 		old := p.agents[known.ID]
-		joined = joined || known.Active && (old == nil || !old.active || old.total != known.Total)
+		joined = joined || known.Active && (old == nil || !old.active || old.reactivated || old.total != known.Total)
 		a := p.agent(known.ID, known.Host, known.URL)
 		p.setAttributes(a, known.Host, known.Attributes)
 		a.total, a.active, a.listed, a.listedBarred = known.Total, known.Active, true, known.Barred
-		a.maintenance, a.totalPorts = known.Maintenance, known.TotalPorts
+		a.maintenance, a.totalPorts, a.reactivated = known.Maintenance, known.TotalPorts, false
 		a.storage.listed, a.storage.setAside = known.Storage, known.Storage.setAside()
 		a.compareAllocated(known.AllocatedMemory, p.now)
 		p.setImages(a, known.Images)

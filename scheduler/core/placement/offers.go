@@ -38,6 +38,7 @@ func (p *Placer) AddOffers(list []Offer) {
 		a := p.agent(o.Agent, o.Host, o.URL)
 		p.setAttributes(a, o.Host, o.Attributes)
 		p.EligibilityChanged = p.EligibilityChanged || !a.active || !a.registered
+		a.reactivated = a.reactivated || !a.active
 		a.active, a.registered = true, true
 		if len(a.offers) == 0 {
 			a.since = p.now
