@@ -195,6 +195,9 @@ func (d *decision) checkKeptPlaces() {
 					return t.StopAt != 0 || t == other || d.launchOrder(t) > d.launchOrder(taker) || d.hasFreedPorts(t)
 				})
 				f := fit{layout: rest, slot: at, spec: spec, needs: needsOf(spec, nil)}
+				if other == nil {
+					f.offered = d.offeredAfter(taker)
+				}
 				return f.roomObstacle(site{d.c.w.byHost[taker.Host], taker.Agent}, f.ownVolumes()) == ""
 			}
 			if !l.specOf(taker).IsStateful() && hasRoomWithout(taker) && !hasRoomWithout(nil) {
@@ -203,6 +206,18 @@ func (d *decision) checkKeptPlaces() {
 			}
 		}
 	}
+}
+
+// offeredAfter returns what is left of an agent's offers once a task of this step is launched. Offers can include the
+// resources of a task whose last update is on the way.
+func (d *decision) offeredAfter(taker *record.Task) placement.Amounts {
+	l, left := d.layout(), d.offered(taker.Agent)
+	for _, t := range d.launched {
+		if t.Agent == taker.Agent && d.launchOrder(t) <= d.launchOrder(taker) {
+			left = left.Minus(needsOf(l.specOf(t), t))
+		}
+	}
+	return left
 }
 
 // hasFreedPorts reports whether Mesos offers the ports of an earlier task. It has ended, and its update is on the way.
