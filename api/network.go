@@ -2,12 +2,14 @@ package api
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Network is the network of a task's processes.
@@ -46,11 +48,14 @@ func (m PortMapping) Protocols() []string {
 	return strings.Split(string(cmp.Or(m.Protocol, ProtocolTCP)), "+")
 }
 
-// NetworkMode returns the network of the job's tasks. The default is bridge if the job has a container port, and else
-// host.
+// NetworkMode returns the network of the job's tasks. The default is bridge if the job has a container port or names a
+// network, and else host.
 func (s *Spec) NetworkMode() Network {
 	if s.Network != "" {
 		return s.Network
+	}
+	if s.NetworkName != "" {
+		return NetworkBridge
 	}
 	for _, m := range s.PortMappings {
 		if m.Container != 0 {
@@ -126,7 +131,7 @@ const maxPort = 65535
 
 // checkNetwork checks the network and the port mappings.
 func (p *problems) checkNetwork(s Spec) {
-	p.checkEnum("network", string(s.Network), string(NetworkHost), string(NetworkBridge), string(NetworkNone))
+	p.checkNetworkName(s)
 	p.forbid(s.Network == NetworkBridge && s.Image == "", "network", "only a task in an image can use bridge")
 	if s.Network == NetworkNone {
 		const reason = "with network: none, nothing outside the task can reach it"
@@ -146,6 +151,41 @@ func (p *problems) checkNetwork(s Spec) {
 		fixed[m.Host] = name
 	}
 	p.checkTCPUsers(s)
+}
+
+var (
+	networkModes = []string{string(NetworkHost), string(NetworkBridge), string(NetworkNone)}
+	networkName  = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$`)
+)
+
+// CheckNetworkName returns an error unless a name can be that of a user-defined Docker or CNI network.
+func CheckNetworkName(name string) error {
+	switch {
+	case name == "default" || slices.Contains(networkModes, name): // Docker takes these for modes
+		return fmt.Errorf("%q is a network mode, not the name of a network: a job sets the mode with network", name)
+	case !networkName().MatchString(name):
+		return fmt.Errorf("%q is not the name of a network: it must be up to 128 letters, digits, _, . and -",
+			strict.Shorten(name))
+	}
+	return nil
+}
+
+// checkNetworkName checks network and network_name.
+func (p *problems) checkNetworkName(s Spec) {
+	mode := string(s.Network)
+	if mode != "" && !slices.Contains(networkModes, mode) {
+		p.add("network", mode, "%q is not known: it must be %s%s", strict.Shorten(mode), orList(networkModes),
+			cmp.Or(didYouMean(mode, networkModes), "; to join a Docker or CNI network, set network_name"))
+	}
+	if s.NetworkName == "" {
+		return
+	}
+	if err := CheckNetworkName(s.NetworkName); err != nil {
+		p.add("network_name", s.NetworkName, "%v", err)
+	}
+	p.forbid(s.Image == "", "network_name", "only a task in an image can join a network")
+	p.forbid(s.Network == NetworkHost || s.Network == NetworkNone, "network_name",
+		"it implies network: bridge, but the job has network: "+mode)
 }
 
 func (p *problems) checkPortMapping(at string, m PortMapping, s *Spec) {

@@ -73,8 +73,12 @@ type Spec struct {
 	Ports []string `json:"ports,omitempty" mask:"none" restart:"yes"`
 	// Container ports, fixed ports of the agent, and protocols, by the names in `ports`.
 	PortMappings map[string]PortMapping `json:"port_mappings,omitempty" restart:"yes"`
-	// Network of the task's processes. By default it is `bridge` if there is a container port, and otherwise `host`.
+	// Network of the task's processes. By default it is `bridge` if there is a container port or `network_name`, and
+	// otherwise `host`.
 	Network Network `json:"network,omitempty" otherwise:"network_mode,net" restart:"yes"`
+	// Docker or CNI network that a task in an image joins, in place of the default bridge. It must exist on the agents,
+	// and be allowed in `images.networks`.
+	NetworkName string `json:"network_name,omitempty" otherwise:"networks" mask:"none" restart:"yes"`
 	// Host name in the image; by default the container's in a bridge network, and else the agent's.
 	Hostname string `json:"hostname,omitempty" mask:"none" restart:"yes"`
 	DNS      *DNS   `json:"dns,omitempty" restart:"yes"` // name resolution in the image
@@ -186,8 +190,9 @@ type Spec struct {
 
 	// names or addresses of the people to contact about the job
 	Owners []string `json:"owners,omitempty" mask:"none" restart:"no"`
-	// Your own labels. Searches and service discovery select jobs by them. Those that the importers write have an
-	// effect: `marathon.id`, for example, publishes a service in Marathon's API, and so routes traffic to it.
+	// Your own labels. Searches and service discovery select jobs by them, and a service's Mesos tasks and Docker
+	// containers carry them. Those that route traffic, such as `marathon.id` and `traefik.…`, take effect only if
+	// `marathon.apps` allows it.
 	Labels map[string]string `json:"labels,omitempty" mask:"none" restart:"yes"`
 }
 

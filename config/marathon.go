@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"net/netip"
 	"net/url"
 	"path"
 	"strings"
@@ -13,8 +14,16 @@ import (
 // Marathon configures the read-only compatibility API for load balancers and monitoring that follow Marathon.
 type Marathon struct {
 	Enabled bool          `yaml:"enabled" default:"false" help:"Whether to serve Marathon's list of apps and its event stream, at /marathon. See docs/migrating/marathon-api.md."`
-	Apps    string        `yaml:"apps" unset:"any job may be any app; required if access.mode is token" help:"Whose jobs may appear as which apps, as ID=team/stage, separated by commas: /billing=payments/prod,/shop=shop/prod. An ID includes the apps below it and may contain *. The first match counts."`
+	Apps    string        `yaml:"apps" unset:"any job may be any app; required if access.mode is token" help:"Whose jobs may appear as which apps, as ID=team/stage, separated by commas: /billing=payments/prod,/shop=shop/prod. An ID includes the apps below it and may contain *. The first match counts. Labels that route traffic reach Mesos and Docker only if the job owns its app."`
 	Merge   MarathonMerge `yaml:"merge"`
+	DNS     MarathonDNS   `yaml:"dns"`
+}
+
+// MarathonDNS configures the names under which the DNS server has the apps. They are those of Mesos-DNS.
+type MarathonDNS struct {
+	Framework string `yaml:"framework" default:"marathon" help:"Marathon's framework name, as Mesos-DNS writes it in web.marathon.mesos. With marathon.enabled and dns.listen, the DNS server answers such names. See docs/migrating/mesos-tools.md."`
+	Domain    string `yaml:"domain" default:"mesos" help:"Domain of Mesos-DNS."`
+	Fallback  string `yaml:"fallback" unset:"none, other names do not exist" help:"Addresses of Mesos-DNS, as IP:PORT, separated by commas. It gets the queries for Marathon's names that are not those of a listed app, such as pods and marathon.mesos itself."`
 }
 
 // MarathonMerge configures the old Marathon, whose apps are listed along with Perigee's.
@@ -80,6 +89,16 @@ func (c *checker) checkMarathon(s *Server) {
 		c.require(err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.RawQuery == "",
 			"marathon.merge.url", "is not a URL: write it as http://marathon.example.com:8080") // may have a password
 	}
+	for _, name := range [][2]string{{"framework", m.DNS.Framework}, {"domain", m.DNS.Domain}} {
+		c.require(domainName.MatchString(name[1]), "marathon.dns."+name[0],
+			"%q is not a DNS name in lower case", name[1])
+	}
+	for _, server := range strict.Split(m.DNS.Fallback) {
+		_, err := netip.ParseAddrPort(server)
+		c.require(err == nil, "marathon.dns.fallback", "%q is not an address: write it as 10.0.0.2:53", server)
+	}
+	c.require(m.DNS.Fallback == "" || m.Enabled && s.DNS.Listen != "", "marathon.dns.fallback",
+		"needs marathon.enabled and dns.listen")
 	c.require(m.Enabled || m.Merge.URL == "", "marathon.enabled", "must be true: marathon.merge.url needs it")
 	c.require(m.Merge.URL != "" || m.Merge == MarathonMerge{}, "marathon.merge.url",
 		"is missing: the other settings of marathon.merge need it")

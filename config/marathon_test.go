@@ -29,6 +29,11 @@ func TestMarathon_RejectsInvalidSettings(t *testing.T) {
 		"PERIGEE_MARATHON_MERGE_URL=ann:hunter2@marathon":         "is not a URL",
 		"PERIGEE_MARATHON_MERGE_URL=http://marathon":              "must be true",
 		"PERIGEE_MARATHON_MERGE_CA=ca.pem":                        "is missing",
+		"PERIGEE_MARATHON_DNS_DOMAIN=mesos.":                      "is not a DNS name",
+		"PERIGEE_MARATHON_DNS_FALLBACK=mesos-dns":                 "write it as 10.0.0.2:53",
+		"PERIGEE_MARATHON_DNS_FALLBACK=127.0.0.1:53":              "needs marathon.enabled and dns.listen",
+		"PERIGEE_IMAGES_NETWORKS=backend":                         "write it as shop=backend",
+		"PERIGEE_IMAGES_NETWORKS=shop=cni:host":                   "is a network mode",
 	} {
 		_, _, err := config.LoadServer("", strings.Fields(env), nil)
 		require.ErrorContains(t, err, want)

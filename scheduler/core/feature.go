@@ -22,7 +22,8 @@ var knownFeatures = []string{featureHolds, featureStops, featureQuotas, admit.Fe
 	admit.FeatureSecrets, admit.FeatureIdentity,
 	admit.FeatureNotifications, featureRunEnv, admit.FeatureWorkflows, featurePoolStages, featureCancellations,
 	featureSharedParameters, featureAcceptedRuns, featureKeptItems, admit.FeatureContainers, admit.FeatureLongRepeats,
-	admit.FeatureMaxRunning, admit.FeaturePerAgent, featureOneOffs, featurePortQuotas, admit.FeatureProcessSettings}
+	admit.FeatureMaxRunning, admit.FeaturePerAgent, featureOneOffs, featurePortQuotas, admit.FeatureProcessSettings,
+	admit.FeatureNamedNetworks}
 
 // KnownFeatures returns the features of this version, to announce them to other
 // schedulers.

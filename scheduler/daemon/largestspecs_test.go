@@ -50,9 +50,10 @@ var fieldValues = map[string]func(s size) object{
 	"port_mappings": func(s size) object {
 		return object{"ports": s.list(`"p#"`), "port_mappings": s.table("p#", `{"host": 310#}`)}
 	},
-	"network":     inImage(fixed(`{"network": "bridge"}`)),
-	"extra_hosts": inImage(func(s size) object { return object{"extra_hosts": s.table("h#", `"127.0.0.1"`)} }),
-	"hostname":    inImage(fixed(`{"hostname": "app"}`)),
+	"network":      inImage(fixed(`{"network": "bridge"}`)),
+	"network_name": inImage(fixed(`{"network_name": "backend"}`)),
+	"extra_hosts":  inImage(func(s size) object { return object{"extra_hosts": s.table("h#", `"127.0.0.1"`)} }),
+	"hostname":     inImage(fixed(`{"hostname": "app"}`)),
 	"dns": inImage(func(s size) object {
 		return object{"dns": object{"servers": s.list(`"192.0.2.#"`), "search": s.list(`"d#.example.com"`),
 			"options": s.list(`"ndots:#"`)}}

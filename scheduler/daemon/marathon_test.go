@@ -69,7 +69,7 @@ func withOldMarathon(t *testing.T, down *atomic.Bool) func(*daemon.Options) {
 	}))
 	t.Cleanup(old.Close)
 	return func(o *daemon.Options) {
-		o.Config.Marathon = config.Marathon{Enabled: true, Apps: "/shop=shop/prod",
+		o.Config.Marathon = config.Marathon{Enabled: true, Apps: "/shop=shop/prod", DNS: o.Config.Marathon.DNS,
 			Merge: config.MarathonMerge{URL: "http://ann:pw@" + old.Listener.Addr().String()}}
 	}
 }

@@ -20,6 +20,10 @@ func PolicyOf(c *config.Server) admit.Policy {
 	p.CNINetwork = c.Images.CNINetwork
 	p.Containerizers, _ = c.Images.ContainerizerList()
 	p.Privileges, _ = c.Images.PrivilegesByTeam()
+	networks, _ := c.Images.NetworkRules()
+	for _, r := range networks {
+		p.Networks = append(p.Networks, admit.NetworkRule(r))
+	}
 	volumes, _ := c.Images.VolumeRules()
 	for _, r := range volumes {
 		p.Volumes = append(p.Volumes, admit.VolumeRule(r))

@@ -1,6 +1,7 @@
 package mesos
 
 import (
+	"cmp"
 	"encoding/json"
 	"path"
 	"slices"
@@ -44,7 +45,8 @@ func (l *launcher) imageContainer(
 		Mesos: &mesos.ContainerInfo_MesosInfo{Image: imageOf(launch.Spec.Job, image, l.logins)},
 	}
 	if isBridged(launch) {
-		container.NetworkInfos = []mesos.NetworkInfo{{Name: &l.cniNetwork, PortMappings: portMappings(launch)}}
+		name := cmp.Or(launch.Spec.NetworkName, l.cniNetwork)
+		container.NetworkInfos = []mesos.NetworkInfo{{Name: &name, PortMappings: portMappings(launch)}}
 	}
 	for _, v := range api.InMountOrder(launch.Spec.Volumes) {
 		if v.Host != "" {

@@ -58,7 +58,7 @@ func (l *launcher) dockerContainer(
 	}
 	container.Volumes = append(container.Volumes, l.checkpointVolumes(agent, launch.Task)...)
 	cmd.Shell, cmd.Value, cmd.URIs = &shell, nil, slices.Concat(cmd.URIs, login)
-	setDockerNetwork(docker, launch)
+	setDockerNetwork(container, launch)
 	docker.Privileged = new(launch.Spec.Privileged)
 	docker.Parameters = slices.Concat([]mesos.Parameter{{Key: "entrypoint", Value: program}}, executorParameters,
 		privilegeParameters(launch.Spec), ulimitParameters(launch.Spec), volumeParameters(launch.Spec, launch.Image),
@@ -89,12 +89,17 @@ func (l *launcher) checkpointVolumes(agent, executor string) []mesos.Volume {
 
 // setDockerNetwork sets the container's network. With network: none, the executor needs the agent's, and isolates the
 // task itself.
-func setDockerNetwork(docker *mesos.ContainerInfo_DockerInfo, launch *core.Launch) {
+func setDockerNetwork(container *mesos.ContainerInfo, launch *core.Launch) {
+	docker := container.Docker
 	if !isBridged(launch) {
 		docker.Network = mesos.ContainerInfo_DockerInfo_HOST.Enum()
 		return
 	}
 	docker.Network = mesos.ContainerInfo_DockerInfo_BRIDGE.Enum()
+	if name := launch.Spec.NetworkName; name != "" {
+		docker.Network = mesos.ContainerInfo_DockerInfo_USER.Enum()
+		container.NetworkInfos = []mesos.NetworkInfo{{Name: &name}}
+	}
 	for _, m := range portMappings(launch) {
 		docker.PortMappings = append(docker.PortMappings, mesos.ContainerInfo_DockerInfo_PortMapping(m))
 	}

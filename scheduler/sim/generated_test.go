@@ -29,7 +29,8 @@ var notScheduling = map[string]string{
 		Entrypoint Workdir Init Hostname DNS DropCapabilities Volumes.SameAs Secrets.Owner Sidecars.Entrypoint
 		After.Entrypoint`,
 	"admission turns it into a command":                                  `Health.Image Ready.Image`,
-	"admission allows or rejects it, and then only the container has it": `Capabilities Devices Privileged`,
+	"admission allows or rejects it, and then only the container has it": `Capabilities Devices Privileged
+		NetworkName`,
 	"core only stores it, or passes it on": `Labels Metrics Announce.Port Balancer.Service Balancer.Port Balancer.Domains
 		Balancer.Paths Balancer.Template Balancer.UpstreamGroup Balancer.Options Update.Steps.Name
 		Parameters.Description Tasks.Parameters.Value`,

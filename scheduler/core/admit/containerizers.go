@@ -43,7 +43,9 @@ func (p *Policy) EnabledContainerizers() []api.Containerizer {
 
 // obstacle returns why a containerizer cannot run a job, and the alternative, as a predicate; "" if it can.
 func (p *Policy) obstacle(c api.Containerizer, spec *api.Spec, image *api.ImageConfig) string {
-	switch {
+	switch withNetwork := p.networkContainerizers(spec); {
+	case len(withNetwork) > 0 && !slices.Contains(withNetwork, c):
+		return fmt.Sprintf("does not have the network %s (see images.networks)", spec.NetworkName)
 	case spec.Containerizer != "" && spec.Containerizer != c:
 		return fmt.Sprintf("is ruled out by containerizer: %s", spec.Containerizer)
 	case !slices.Contains(p.EnabledContainerizers(), c):
@@ -80,7 +82,7 @@ func (p *Policy) mesosObstacle(spec *api.Spec, image *api.ImageConfig) string {
 	switch {
 	case spec.Privileged || len(spec.Devices) > 0:
 		return "supports neither devices nor privileged (it does support capabilities)"
-	case spec.NetworkMode() == api.NetworkBridge && p.CNINetwork == "":
+	case spec.NetworkMode() == api.NetworkBridge && spec.NetworkName == "" && p.CNINetwork == "":
 		return "maps ports only in a CNI network (an operator can set images.cni_network, or the program can " +
 			"listen on an assigned port)"
 	case !p.hasRootExecutors() && needsRootExecutor(spec):

@@ -10,6 +10,21 @@ import (
 
 const mesos, docker = api.ContainerizerMesos, api.ContainerizerDocker
 
+var networks = Policy{Networks: []NetworkRule{
+	{"shop", "backend", docker}, {"shop", "overlay", mesos}, {"bank", "vault", docker},
+}}
+
+func joining(network string) api.Spec { return api.Spec{Job: "shop/prod/a", NetworkName: network} }
+
+func TestNetworks_NeedThePermissionOfTheTeam(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, messages(allowedNetwork, networks, joining("backend")))
+	require.Empty(t, messages(allowedNetwork, Policy{}, joining("")))
+	rejected := messages(allowedNetwork, networks, joining("vault"))
+	require.Len(t, rejected, 1)
+	require.Contains(t, rejected[0], "an operator can add shop=vault to images.networks")
+}
+
 func TestContainerizersFor(t *testing.T) {
 	t.Parallel()
 	type list = []api.Containerizer
@@ -28,6 +43,8 @@ func TestContainerizersFor(t *testing.T) {
 		"OCI":              {oci: true, want: list{docker}},
 		"ports":            {spec: mapped, want: list{docker}},
 		"ports with CNI":   {policy: Policy{CNINetwork: "net"}, spec: mapped, want: list{docker, mesos}},
+		"Docker network":   {policy: networks, spec: joining("backend"), current: released, want: list{docker}},
+		"CNI network":      {policy: networks, spec: joining("overlay"), want: list{mesos}},
 		"device":           {spec: api.Spec{Devices: []string{"/dev/fuse"}}, want: list{docker}},
 		"GPU":              {spec: api.Spec{Resources: api.Resources{GPUs: 1}}, want: list{mesos}},
 		"guest":            {spec: api.Spec{After: []api.Hook{{Image: "a"}}}, want: list{mesos}},

@@ -30,6 +30,7 @@ const (
 	FeatureLongRepeats   = "long-repeats"  // see constraint.Constraint.HasLongRepeats
 
 	FeatureProcessSettings = "process-settings" // see NeedsProcessSettings
+	FeatureNamedNetworks   = "named-networks"   // network_name
 )
 
 // newFields lists the fields of a spec that schedulers without a feature would ignore.
@@ -81,6 +82,7 @@ var newFields = []struct {
 			slices.ContainsFunc(s.Sidecars, func(c api.Sidecar) bool { return hasHeaders(c.Health) })
 	}},
 	{FeatureProcessSettings, "entrypoint, workdir and the other new process settings", NeedsProcessSettings},
+	{FeatureNamedNetworks, "network_name", func(s *api.Spec) bool { return s.NetworkName != "" }},
 }
 
 // newConditions lists the conditions on agents that schedulers without a feature cannot parse.

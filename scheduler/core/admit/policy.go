@@ -26,6 +26,8 @@ type Policy struct {
 	Containerizers []api.Containerizer
 	// CNINetwork is where Mesos's own containerizer maps ports; "" if it cannot.
 	CNINetwork string
+	// Networks lists the named networks that teams may join.
+	Networks []NetworkRule
 	// Privileges has the capabilities and devices that each team may use, and "privileged".
 	Privileges map[string][]string
 	// Signed has patterns of the jobs that may run only signed code.

@@ -31,6 +31,7 @@ var rules = []rule{
 	{on: anySpec, problems: keepsData},
 	{on: newSpec, problems: possibleVolumes},
 	{on: anySpec, problems: allowedPrivileges},
+	{on: anySpec, problems: allowedNetwork},
 	{on: anySpec, problems: runnableGuests},
 	{on: anySpec, problems: isolatableNetwork},
 	{on: newSpec, problems: runnableImages, fatal: true},
