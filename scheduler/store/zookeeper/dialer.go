@@ -96,7 +96,7 @@ func (d *dialer) close() {
 // may block briefly, because it probes servers that accept connections but grant no session.
 func (d *dialer) describeFailures() string {
 	d.mu.Lock()
-	if d.connectingTo != "" && time.Since(d.opened) > probeTimeout {
+	if d.connectingTo != "" && time.Since(d.opened) > diagnosisTimeout {
 		d.markUnresponsive(d.connectingTo)
 	}
 	servers := slices.Sorted(maps.Keys(d.failures))

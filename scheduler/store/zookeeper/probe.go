@@ -6,16 +6,25 @@ import (
 	"time"
 )
 
-// probeTimeout limits a request to a server. With TLS, a JVM that has just started needs longer.
 const (
-	probeTimeout    = 500 * time.Millisecond
-	tlsProbeTimeout = 5 * time.Second
+	// probeTimeout limits the request of Probe. It outlasts a JVM's garbage collection, and its first TLS handshake.
+	probeTimeout = 5 * time.Second
+	// diagnosisTimeout limits a request without TLS that only adds detail to an error.
+	diagnosisTimeout = 500 * time.Millisecond
 )
 
-// diagnose finds out why a server grants no session. It uses "srvr", the four-letter word that servers respond to by
-// default, even if they serve no clients.
+// diagnose finds out why a server grants no session.
 func diagnose(server string, tls TLS) string {
-	response, _ := fourLetterWord(server, "srvr", tls)
+	timeout := diagnosisTimeout
+	if tls.Enabled {
+		timeout = probeTimeout
+	}
+	response, _ := requestStatus(server, tls, diagnosisTimeout, timeout)
+	return explainStatus(response, tls)
+}
+
+// explainStatus interprets the response of a server that serves no client.
+func explainStatus(response string, tls TLS) string {
 	switch {
 	case strings.Contains(response, "Mode: read-only"):
 		return "is in read-only mode: it has lost quorum"
@@ -43,7 +52,7 @@ type Server struct {
 // Probe returns the status of a server, given as host:port.
 func Probe(address string, tls TLS) Server {
 	s := Server{Address: address}
-	response, err := fourLetterWord(address, "srvr", tls)
+	response, err := requestStatus(address, tls, probeTimeout, probeTimeout)
 	if err != nil {
 		s.Problem = rootCause(err)
 		return s
@@ -58,18 +67,15 @@ func Probe(address string, tls TLS) Server {
 		}
 	}
 	if s.Mode == "" && !strings.Contains(response, "not in the whitelist") || s.Mode == "read-only" {
-		s.Problem = diagnose(address, tls)
+		s.Problem = explainStatus(response, tls)
 	}
 	return s
 }
 
-// fourLetterWord sends a four-letter word and returns as much of the response as arrives before the timeout.
-func fourLetterWord(server, word string, tls TLS) (string, error) {
-	timeout := probeTimeout
-	if tls.Enabled {
-		timeout = tlsProbeTimeout
-	}
-	c, err := tls.dial(server, probeTimeout, timeout)
+// requestStatus sends "srvr", the four-letter word that servers respond to by default, even if they serve no clients.
+// It returns as much of the response as arrives before the timeout.
+func requestStatus(server string, tls TLS, dialTimeout, timeout time.Duration) (string, error) {
+	c, err := tls.dial(server, dialTimeout, timeout)
 	if err != nil {
 		return "", err
 	}
@@ -77,7 +83,7 @@ func fourLetterWord(server, word string, tls TLS) (string, error) {
 	if err := c.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return "", err
 	}
-	_, _ = io.WriteString(c, word)                       // after an error, there is no response
+	_, _ = io.WriteString(c, "srvr")                     // after an error, there is no response
 	response, _ := io.ReadAll(io.LimitReader(c, 16<<10)) // a partial response is useful, too
 	return string(response), nil
 }

@@ -39,6 +39,23 @@ func connect(t *testing.T, o zookeeper.Options) (*zookeeper.Client, *zookeeper.S
 	return c, s
 }
 
+func TestProbe_OutlastsAPause(t *testing.T) {
+	t.Parallel()
+	paused, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = paused.Close() })
+	time.AfterFunc(time.Second, func() {
+		if c, err := paused.Accept(); err == nil {
+			_, _ = c.Read(make([]byte, len("srvr")))
+			_, _ = c.Write([]byte("Zookeeper version: 3.8.0-1, built on a day\nMode: follower\n"))
+			_ = c.Close()
+		}
+	})
+	address := paused.Addr().String()
+	require.Equal(t, zookeeper.Server{Address: address, Version: "3.8.0", Mode: "follower"},
+		zookeeper.Probe(address, zookeeper.TLS{}))
+}
+
 func TestConnectErrors(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
