@@ -19,7 +19,7 @@ import (
 
 var (
 	// endToEnd packages watch other processes, in which the race detector finds nothing.
-	endToEnd = []string{"e2e", "e2e/fault", "e2e/short", "devcluster/conformance"}
+	endToEnd = []string{"e2e", "e2e/fault", "e2e/python", "e2e/short", "devcluster/conformance"}
 
 	// servers are the packages whose tests nearly all start a cluster, a scheduler or an executor. The tier Check omits
 	// them. Other packages skip single tests, see testtier.Require.

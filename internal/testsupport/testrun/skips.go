@@ -44,7 +44,7 @@ func skippedChecks() (skipped []result) {
 	if !hasCCompiler() {
 		skipped = append(skipped, result{dir: "the race detector", output: "gcc " + testenv.ErrMissing.Error()})
 	}
-	for _, linter := range []string{"tsc", "actionlint"} {
+	for _, linter := range []string{"tsc", "actionlint", "ruff", "mypy"} {
 		if _, err := testenv.LookPath(linter); err != nil {
 			skipped = append(skipped, result{dir: "scripts/lint", output: err.Error()})
 		}

@@ -1,0 +1,30 @@
+"""A client for Perigee's HTTP API. The operator for Airflow is in perigee.airflow."""
+
+from ._client import Client
+from ._errors import DeployFailed, Error, InvalidSignature, Problem, RunFailed, Timeout, Unavailable
+from ._events import Events
+from ._logs import LogLine
+from ._models import Deploy, DeployState, Event, EventData, ProblemField, Rollout, Run, RunState
+from ._webhooks import verify_webhook
+
+__all__ = [
+    "Client",
+    "Deploy",
+    "DeployFailed",
+    "DeployState",
+    "Error",
+    "Event",
+    "EventData",
+    "Events",
+    "InvalidSignature",
+    "LogLine",
+    "Problem",
+    "ProblemField",
+    "Rollout",
+    "Run",
+    "RunFailed",
+    "RunState",
+    "Timeout",
+    "Unavailable",
+    "verify_webhook",
+]

@@ -1,0 +1,89 @@
+"""The stream of events."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Mapping
+from http.client import HTTPResponse
+
+from . import _operations as ops
+from ._errors import Error
+from ._http import CONNECTION_ERRORS, read_lines
+from ._models import Event
+from ._transport import NEVER, Request, Transport, backoff, parse
+
+
+class Events:
+    """An iterator of events that resumes after lost connections and failovers. Close it, or use it in `with`.
+
+    It raises a Problem with status 410 if the events after last_id are no longer kept.
+    """
+
+    def __init__(self, transport: Transport, filters: Mapping[str, str], after: str, follow: bool) -> None:
+        self.last_id = after
+        """The position in the stream. Pass it as `after` to continue in another process."""
+        self._transport = transport
+        self._filters = filters
+        self._follow = follow
+        self._is_closed = False
+        transport.send(self._request(), self._begin)
+
+    def _request(self) -> Request[Event]:
+        return Request(ops.FOLLOW_EVENTS, query={**self._filters, "after": self.last_id})
+
+    def _begin(self, response: HTTPResponse) -> None:
+        self._response, self._lines = response, read_lines(response)
+        self._backlog_end = response.headers.get(ops.BACKLOG_END)
+        try:
+            if response.headers.get_content_type() != "text/event-stream":
+                raise Error(f"the response from {response.url} is not a stream of events")
+            if not self._follow and not self._backlog_end:
+                raise Error("this scheduler does not mark the end of past events: upgrade it, or pass follow=True")
+            if not self.last_id:
+                self._read()  # a stream begins with its position, without which it could not be resumed
+        except BaseException:
+            response.close()
+            raise
+
+    def _read(self) -> Event | None:
+        """Reads one message. A heartbeat has only an ID."""
+        fields: dict[bytes, bytes] = {}
+        for line in self._lines:
+            if line.rstrip(b"\r"):
+                name, _, value = line.partition(b":")
+                fields[name] = fields.get(name, b"") + value.strip()
+                continue
+            event = parse(self._request(), fields[b"data"]) if b"data" in fields else None
+            self.last_id = fields.get(b"id", b"").decode() or self.last_id
+            return event
+        raise ConnectionError("the stream of events has ended")
+
+    def __next__(self) -> Event:
+        failures = 0
+        while not self._is_closed and (self._follow or self.last_id != self._backlog_end):
+            position = self.last_id
+            try:
+                if event := self._read():
+                    return event
+            except CONNECTION_ERRORS:
+                self._response.close()
+                time.sleep(backoff(failures))
+                failures += 1
+                self._transport.send(self._request(), self._begin, NEVER if self._follow else None)
+            if self.last_id != position:
+                failures = 0
+        self.close()
+        raise StopIteration
+
+    def __iter__(self) -> Iterator[Event]:
+        return self
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._response.close()
+
+    def __enter__(self) -> Events:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()

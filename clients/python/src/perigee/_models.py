@@ -1,0 +1,192 @@
+"""The bodies of requests and responses, with the field names of the OpenAPI document.
+
+Annotations are evaluated at run time, so they must be valid in Python 3.9.
+"""
+
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any, Literal, Optional
+
+RunState = Literal["waiting", "active", "succeeded", "failed", "cancelled", "skipped", "missed"]
+DeployState = Literal["in_progress", "rolling_back", "succeeded", "failed", "rolled_back", "cancelled", "superseded"]
+
+
+@dataclass(frozen=True)
+class Run:
+    """A run of a batch job, a cron job or a workflow."""
+
+    job: str
+    id: str
+    state: RunState
+    deploy: int
+    attempts: int
+    created_at: datetime
+    started_at: Optional[datetime] = None
+    ended_at: Optional[datetime] = None
+    reason: str = ""
+    group: str = ""
+    task: str = ""
+    """The ID of the latest attempt's task."""
+    parameters: dict[str, str] = field(default_factory=dict)
+    env: dict[str, str] = field(default_factory=dict)
+    values: dict[str, str] = field(default_factory=dict)
+    """The values that the task wrote to $PERIGEE_VALUES."""
+    archived: bool = False
+    """True if the run is only in history."""
+
+    @property
+    def finished(self) -> bool:
+        return self.state not in ("waiting", "active")
+
+
+@dataclass(frozen=True)
+class Rollout:
+    """The progress of a service's deploy."""
+
+    step: int
+    steps: int
+    paused: bool = False
+    failed: str = ""
+    """Why the deploy has failed, while it waits for a user's decision."""
+    held: str = ""
+    """Set while the job is paused."""
+
+
+@dataclass(frozen=True)
+class Deploy:
+    """A deploy of a job."""
+
+    job: str
+    number: int
+    state: DeployState
+    instances: int
+    updated: int
+    """How many instances run the new spec and are ready."""
+    created_at: datetime
+    ended_at: Optional[datetime] = None
+    reason: str = ""
+    message: str = ""
+    rollout: Optional[Rollout] = None
+
+    @property
+    def finished(self) -> bool:
+        return self.state not in ("in_progress", "rolling_back")
+
+
+@dataclass(frozen=True)
+class EventData:
+    """The subject of an event. Its type decides which fields are set."""
+
+    job: str = ""
+    deploy: Optional[int] = None
+    instance: Optional[int] = None
+    run: str = ""
+    task: str = ""
+    attempt: Optional[int] = None
+    agent: str = ""
+    host: str = ""
+    ports: list[int] = field(default_factory=list)
+    object: str = ""
+    state: str = ""
+    reason: str = ""
+    message: str = ""
+    exit_code: Optional[int] = None
+    actor: str = ""
+    audit: Optional[dict[str, Any]] = None
+
+
+@dataclass(frozen=True)
+class Event:
+    """A CloudEvent, with a type such as dev.perigee.run.failed."""
+
+    id: str
+    type: str
+    source: str
+    time: datetime
+    data: EventData
+    subject: str = ""
+
+
+@dataclass(frozen=True)
+class ProblemField:
+    """One mistake in a request, at a location such as body.spec.command."""
+
+    message: str
+    location: str = ""
+    value: Any = None
+
+
+@dataclass(frozen=True)
+class ProblemDetails:
+    title: str
+    type: str = ""
+    detail: str = ""
+    errors: list[ProblemField] = field(default_factory=list)
+    deploy: Optional[Deploy] = None
+    copying: list[dict[str, Any]] = field(default_factory=list)
+
+
+@dataclass(frozen=True)
+class DeployRequest:
+    spec: dict[str, Any]
+    message: str = ""
+    replace: bool = False
+
+
+@dataclass(frozen=True)
+class WrittenDeploy(Deploy):
+    warnings: list[str] = field(default_factory=list)
+    failures: Optional[list[str]] = None
+
+
+@dataclass(frozen=True)
+class NewRun:
+    parameters: Optional[dict[str, str]] = None
+    env: Optional[dict[str, str]] = None
+    group: str = ""
+    priority: Optional[int] = None
+    retries: Optional[int] = None
+    deploy: Optional[int] = None
+
+
+@dataclass(frozen=True)
+class StartRuns:
+    runs: list[NewRun]
+
+
+@dataclass(frozen=True)
+class CancelRuns:
+    group: str
+    reason: str = ""
+
+
+@dataclass(frozen=True)
+class Written:
+    runs: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
+
+@dataclass(frozen=True)
+class RunPage:
+    items: list[Run] = field(default_factory=list)
+    next: str = ""
+
+
+@dataclass(frozen=True)
+class LiveRunPage(RunPage):
+    older: str = ""
+
+
+@dataclass(frozen=True)
+class JobLogLine:
+    task: str
+    place: str
+    line: str
+    stream: str = ""
+    time: Optional[datetime] = None
+    instance: Optional[int] = None
+    run: str = ""
+    partial: bool = False
+    missing: int = 0
+    note: str = ""
+    ended: bool = False

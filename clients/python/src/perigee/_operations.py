@@ -1,0 +1,55 @@
+"""The operations that the client uses. A test compares them with the scheduler's OpenAPI document."""
+
+from dataclasses import dataclass
+from typing import Generic, Optional, TypeVar
+
+from . import _models as m
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Operation(Generic[T]):
+    """The transport sends nothing that is not declared here."""
+
+    method: str
+    path: str
+    response: type[T]
+    """The type of the body, or of each item of a stream."""
+    query: tuple[str, ...] = ()
+    body: Optional[type] = None
+
+    @property
+    def is_write(self) -> bool:
+        return self.method != "GET"
+
+
+_JOB = "/v1/jobs/{team}/{stage}/{name}"
+
+START_DEPLOY = Operation("POST", _JOB + "/deploys", m.WrittenDeploy, body=m.DeployRequest)
+GET_DEPLOY = Operation("GET", _JOB + "/deploys/{number}", m.Deploy, ("min_index",))
+START_RUNS = Operation("POST", _JOB + "/runs", m.Written, body=m.StartRuns)
+GET_RUN = Operation("GET", _JOB + "/runs/{run}", m.Run, ("min_index",))
+CANCEL_RUN = Operation("DELETE", _JOB + "/runs/{run}", m.Written)
+CANCEL_GROUP = Operation("POST", _JOB + "/run-groups/cancel", m.Written, body=m.CancelRuns)
+LIST_RUNS = Operation("GET", _JOB + "/runs", m.LiveRunPage, ("min_index", "limit", "cursor", "group", "state"))
+LIST_PAST_RUNS = Operation("GET", "/v1/history/runs", m.RunPage, ("job", "limit", "cursor", "group", "state"))
+READ_LOG = Operation("GET", _JOB + "/log", m.JobLogLine, ("min_index", "run", "process", "from", "after", "follow"))
+FOLLOW_EVENTS = Operation("GET", "/v1/events", m.Event, ("after", "team", "job", "type"))
+
+# Headers of requests that write.
+ACTOR = "X-Perigee-Actor"
+IDEMPOTENCY_KEY = "Idempotency-Key"
+
+# Headers of responses.
+INDEX = "X-Perigee-Index"
+ROLE = "X-Perigee-Role"
+BACKLOG_END = "X-Perigee-Backlog-End"
+
+
+def job_path(job: str, **more: str) -> dict[str, str]:
+    """Returns the path parameters of an operation on a job."""
+    parts = job.split("/")
+    if len(parts) != 3 or not all(parts):
+        raise ValueError(f"{job!r} is not a job: write it as team/stage/name")
+    return {"team": parts[0], "stage": parts[1], "name": parts[2], **more}

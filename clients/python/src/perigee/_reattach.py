@@ -1,0 +1,119 @@
+"""Decides whether a try of an Airflow task starts a run, or reattaches to the run of an earlier try.
+
+Airflow clears a task's XComs before each try, and a worker can crash before it has stored anything. So the run itself
+records its task, in the name of its group. This module does not import Airflow.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import logging
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from ._client import Client
+from ._errors import Error, Problem, RunFailed
+from ._models import Run
+
+
+@dataclass(frozen=True)
+class Try:
+    """One try of a task instance."""
+
+    conn_id: str
+    dag_id: str
+    task_id: str
+    run_id: str
+    map_index: int
+    try_number: int
+    max_tries: int
+    """Clearing a task sets this to the number of its last try plus retries. A retry leaves it unchanged."""
+    retries: int
+    dag_run_start: str
+    """Tells apart DAG runs that have the same ID, because one was deleted."""
+
+    @property
+    def is_retry(self) -> bool:
+        return self.try_number > self.max_tries - self.retries + 1
+
+    @property
+    def group_prefix(self) -> str:
+        """Identifies the task instance."""
+        name = f"{self.dag_id}.{self.task_id}".encode()[:200].decode(errors="ignore")  # a group has at most 255 bytes
+        return f"airflow:{name}:{_digest(self.conn_id, self.dag_id, self.task_id, self.run_id, self.map_index)}:"
+
+    @property
+    def group(self) -> str:
+        """Identifies the tries of the task instance since it was last cleared."""
+        return self.group_prefix + _digest(self.max_tries, self.retries, self.dag_run_start)
+
+
+def _digest(*values: object) -> str:
+    return hashlib.sha256(json.dumps(values, default=str).encode()).hexdigest()[:16]
+
+
+@dataclass
+class Execution:
+    """Carries out one try."""
+
+    client: Client
+    job: str
+    current: Try
+    log: logging.Logger
+    is_cancelled: bool = False
+
+    def run(self, parameters: Mapping[str, object], env: Mapping[str, object]) -> Run:
+        """Returns the run when it has succeeded, or raises RunFailed."""
+        # A first try does not depend on history, which may be unavailable.
+        last = next(self.client.runs(self.job, group=self.current.group, archived=self.current.is_retry), None)
+        if last and self.current.is_retry and (not last.finished or last.state == "succeeded"):
+            self.log.info("Reattaching to run %s of %s, which an earlier try has started", last.id, self.job)
+            try:
+                return self._follow(last)
+            except RunFailed as failure:
+                # A run stays active until its task has stopped, but it has its final reason from the cancellation on.
+                was_stopping = failure.run.state == "cancelled" and failure.run.reason == last.reason
+                if self.is_cancelled or not was_stopping:
+                    raise
+                self.log.info("Run %s was already being cancelled when this try began", last.id)
+        if not last and self.current.try_number > 1:
+            self._cancel_orphans()
+        if self.is_cancelled:
+            raise Error("Airflow has stopped the task before it started a run")
+        run = self._start(last.id if last else "", parameters, env)
+        if self.is_cancelled:  # while the request was in flight
+            self.cancel()
+        self.log.info("Started run %s of %s", run.id, self.job)
+        return self._follow(run)
+
+    def cancel(self) -> None:
+        """Cancels the run. A signal handler calls this, so it must not log: the interrupted code may hold the lock."""
+        self.is_cancelled = True
+        self.client.cancel_group(self.job, self.current.group, reason="Airflow has stopped the task")
+
+    def _start(self, previous: str, parameters: Mapping[str, object], env: Mapping[str, object]) -> Run:
+        while True:
+            # If a lagging standby has not listed the successor of previous, the key prevents a second one.
+            key = "airflow-" + _digest(self.job, self.current.group, previous, dict(parameters), dict(env))
+            run = self.client.start_run(self.job, parameters, env=env, group=self.current.group, idempotency_key=key)
+            if not run.archived:
+                return run
+            previous = run.id  # `airflow tasks test` has repeated an old try
+
+    def _cancel_orphans(self) -> None:
+        """Stops runs from before the task was cleared, whose workers have crashed."""
+        for state in ("waiting", "active"):
+            for run in self.client.runs(self.job, state=state):
+                if run.group.startswith(self.current.group_prefix) and run.group != self.current.group:
+                    self.log.info("Cancelling run %s, which was started before the task was cleared", run.id)
+                    self.client.cancel_group(self.job, run.group, reason="the Airflow task was cleared")
+                    self.client.wait_for_run(self.job, run.id, check=False)
+
+    def _follow(self, run: Run) -> Run:
+        try:
+            for line in self.client.logs(self.job, run.id, follow=True):
+                self.log.info("%s" if line.stream == "stdout" else f"[{line.stream}] %s", line.text)
+        except Problem as problem:
+            self.log.warning("The log of run %s cannot be read: %s", run.id, problem)
+        return self.client.wait_for_run(self.job, run.id)

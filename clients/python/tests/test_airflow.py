@@ -1,0 +1,190 @@
+"""Runs DAGs on Airflow's own scheduler and workers, and kills the workers."""
+
+import contextlib
+import json
+import os
+import signal
+import sqlite3
+import subprocess
+import sys
+import unittest
+from urllib.parse import urlencode
+
+from support import CA, DIR, TIMEOUT, TOKEN, URLS, Gate, await_line, batch, client, eventually, guide_blocks, guide_file
+
+HOME = DIR / "airflow"
+AIRFLOW = os.environ["TEST_AIRFLOW"]
+ADDRESS = os.environ["TEST_AIRFLOW_ADDRESS"]
+
+# Each task has a job of its own. They run one after the other, in the order of the tests.
+FAULTS = """
+from datetime import datetime, timedelta
+from airflow import DAG
+from perigee.airflow import PerigeeRunOperator
+
+with DAG("faults", start_date=datetime(2025, 1, 1), schedule="@once"):
+    previous = []
+    for name, (job, arguments) in {tasks!r}.items():
+        task = PerigeeRunOperator(
+            task_id=name, job=job, env={{"TRY": "{{{{ ti.try_number }}}}"}}, trigger_rule="all_done",
+            retry_delay=timedelta(0), execution_timeout=timedelta(hours=1), **arguments
+        )
+        previous >> task
+        previous = task
+"""
+TASKS = {
+    "crash": {"retries": 1},
+    "failure": {"retries": 1, "conn_id": "{{ 'as_uri' }}"},
+    "timeout": {"cancel_on_kill": False},
+    "kill": {},
+    "spot": {"retries": 1, "cancel_on_kill": False},
+    "clear": {},
+}
+gates, jobs = {name: Gate() for name in TASKS}, {}
+
+
+def setUpModule():
+    subprocess.run([sys.executable, "-c", guide_file("count.py")], check=True)
+    for name, gate in gates.items():
+        step = 'test "$TRY" = 2' if name == "failure" else gate.wait
+        jobs[name] = batch(f'echo "try=$TRY" >> "$PERIGEE_VALUES"; echo started; {step}')
+    (HOME / "dags").mkdir(parents=True)
+    (HOME / "dags/counts.py").write_text(guide_file("counts.py"))
+    (HOME / "dags/faults.py").write_text(FAULTS.format(tasks={name: (jobs[name], TASKS[name]) for name in TASKS}))
+
+    (connection,) = [json.loads(text) for language, text in guide_blocks() if language == "json"]
+    connection.update(host=",".join(URLS), password=TOKEN)
+    connection["extra"]["ca_file"] = CA
+    for name in ("PERIGEE_API", "PERIGEE_TOKEN", "PERIGEE_CA"):
+        del os.environ[name]
+    os.environ.update(
+        AIRFLOW_HOME=str(HOME),
+        AIRFLOW_CONN_PERIGEE_DEFAULT=json.dumps(connection),
+        AIRFLOW_CONN_AS_URI=URLS[0].replace("//", f"//:{TOKEN}@") + "?" + urlencode({"ca_file": CA}),
+        AIRFLOW__CORE__LOAD_EXAMPLES="false",
+        AIRFLOW__CORE__DAGS_ARE_PAUSED_AT_CREATION="false",
+        AIRFLOW__CORE__DAGBAG_IMPORT_TIMEOUT=str(TIMEOUT),
+        AIRFLOW__CORE__PARALLELISM="2",
+        AIRFLOW__CORE__EXECUTION_API_SERVER_URL=f"http://{ADDRESS}/execution/",
+        AIRFLOW__API_AUTH__JWT_SECRET=os.urandom(64).hex(),
+        AIRFLOW__DAG_PROCESSOR__DAG_FILE_PROCESSOR_TIMEOUT=str(TIMEOUT),
+        AIRFLOW__DAG_PROCESSOR__MIN_FILE_PROCESS_INTERVAL="3600",
+        AIRFLOW__USAGE_DATA_COLLECTION__ENABLED="false",
+    )
+    airflow("db", "migrate")
+    if not airflow("version").splitlines()[-1].startswith("2."):
+        host, port = ADDRESS.split(":")
+        start("api-server", "--host", host, "--port", port, "--workers", "1", "--apps", "execution")
+        airflow("dags", "reserialize")
+        eventually(lambda: "Uvicorn running" in (DIR / "airflow-api-server.log").read_text())
+    start("scheduler", "--skip-serve-logs")
+
+
+def airflow(*args):
+    result = subprocess.run([AIRFLOW, *args], capture_output=True, text=True, timeout=TIMEOUT)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
+
+
+def clear(task):
+    airflow("tasks", "clear", "faults", "--task-regex", task, "--yes")
+
+
+def start(command, *args):
+    with open(DIR / f"airflow-{command}.log", "w") as log:
+        process = subprocess.Popen([AIRFLOW, command, *args], stdout=log, stderr=log, start_new_session=True)
+    unittest.addModuleCleanup(process.wait)
+    unittest.addModuleCleanup(os.killpg, process.pid, signal.SIGKILL)
+
+
+def query(sql, *args):
+    with contextlib.closing(sqlite3.connect(HOME / "airflow.db", timeout=TIMEOUT)) as db:
+        return db.execute(sql, args).fetchall()
+
+
+def await_end(task, try_number=1, map_index=-1):
+    """Returns the final state of a task, which must be reached in a certain try."""
+    sql = "select state, try_number from task_instance where task_id = ? and map_index = ? and try_number >= ?"
+    sql += " and state in ('success', 'failed', 'upstream_failed')"
+    ((state, tries),) = eventually(lambda: query(sql, task, map_index, try_number))
+    assert tries == try_number, f"{task} took {tries} tries"
+    return state
+
+
+def xcoms(task):
+    return {key: json.loads(value) for key, value in query("select key, value from xcom where task_id = ?", task)}
+
+
+def task_log(task, try_number):
+    return "".join(path.read_text() for path in HOME.glob(f"logs/*/*/task_id={task}/attempt={try_number}.log"))
+
+
+def signal_worker(task, number):
+    """Sends a signal to the process of a task once its run has started, and returns the run."""
+    (run,) = eventually(lambda: list(client.runs(jobs[task])))
+    await_line(run.job, run.id, "started")
+    ((pid,),) = eventually(lambda: query("select pid from task_instance where task_id = ? and pid > 0", task))
+    os.kill(pid, number)
+    return run
+
+
+def states(task):
+    """Returns the final states of a task's runs, oldest first."""
+    return [client.wait_for_run(r.job, r.id, check=False, timeout=TIMEOUT).state for r in client.runs(jobs[task])][::-1]
+
+
+class AirflowTest(unittest.TestCase):
+    def check_reattaches(self, task):
+        eventually(lambda: "Reattaching" in task_log(task, 2))
+        gates[task].open()
+        self.assertEqual(await_end(task, 2), "success")
+        self.assertEqual(states(task), ["succeeded"])
+        self.assertEqual(xcoms(task)["return_value"], {"try": "1"})
+
+    def test_1_retry_after_a_crash_reattaches(self):
+        signal_worker("crash", signal.SIGKILL)
+        self.check_reattaches("crash")
+
+    def test_2_retry_after_a_failure_starts_a_new_run(self):
+        self.assertEqual(await_end("failure", 2), "success")
+        self.assertEqual(states("failure"), ["failed", "succeeded"])
+
+    def test_3_timeout_cancels_the_run(self):
+        signal_worker("timeout", signal.SIGALRM)  # as Airflow's timer would in an hour
+        self.assertEqual(await_end("timeout"), "failed")
+        self.assertIn("AirflowTaskTimeout", task_log("timeout", 1))
+        self.assertEqual(states("timeout"), ["cancelled"])
+
+    def test_4_kill_cancels_the_run(self):
+        signal_worker("kill", signal.SIGTERM)
+        self.assertEqual(await_end("kill"), "failed")
+        self.assertEqual(states("kill"), ["cancelled"])
+
+    def test_5_run_can_outlive_a_shutdown(self):
+        signal_worker("spot", signal.SIGTERM)
+        self.check_reattaches("spot")
+
+    def test_6_clear_replaces_an_orphan_a_running_task_and_a_success(self):
+        signal_worker("clear", signal.SIGKILL)
+        self.assertEqual(await_end("clear"), "failed")
+        for try_number in (2, 3):
+            clear("clear")
+            eventually(lambda n=try_number: "Started run" in task_log("clear", n))
+        reasons = [run.reason.rpartition(": ")[2] for run in client.runs(jobs["clear"])]
+        self.assertEqual(reasons[1:], ["Airflow has stopped the task", "the Airflow task was cleared"])
+        gates["clear"].open()
+        self.assertEqual(await_end("clear", 3), "success")
+        clear("clear")
+        self.assertEqual(await_end("clear", 4), "success")
+        self.assertEqual(states("clear"), ["cancelled", "cancelled", "succeeded", "succeeded"])
+        self.assertEqual(xcoms("clear")["try"], "4")
+
+    def test_7_dag_of_the_guide(self):
+        self.assertEqual([await_end("others", map_index=i) for i in range(2)], ["success"] * 2)
+        self.assertEqual(xcoms("orders"), {"return_value": {"rows": "42"}, "rows": "42"})
+        self.assertIn("counting orders of 2025-01-01", task_log("orders", 1))
+        runs = [run for run in client.runs("data/devel/count") if run.group]
+        self.assertCountEqual(
+            [(run.parameters["table"], run.env) for run in runs],
+            [("orders", {}), ("users", {"ORDERS": "42"}), ("items", {"ORDERS": "42"})],
+        )

@@ -1,0 +1,144 @@
+"""Deploys, runs, logs, events and webhooks on a healthy cluster."""
+
+import contextlib
+import io
+import os
+import time
+import unittest
+from datetime import date, datetime, timedelta, timezone
+from unittest import mock
+
+from support import Gate, await_line, batch, cli, client, eventually, guide_file, serve, spec, stdout
+
+import perigee
+
+
+def service(command, **update):
+    return spec(command, "service", instances=1, ready={"after": "200ms"}, update={"retries": 0, **update})
+
+
+def failing(good):
+    """Returns a spec that never becomes ready."""
+    return {**good, "command": "exit 3", "ready": {"after": "1h"}, "update": {**good["update"], "deadline": "2h"}}
+
+
+class DeployTest(unittest.TestCase):
+    def test_success_no_change_and_rollback(self):
+        good = service("exec sleep 3600")
+        first = client.deploy(good, message="first")
+        self.assertEqual((first.state, first.updated, first.message), ("succeeded", 1, "first"))
+        self.assertEqual(client.deploy(good).number, first.number)
+        with self.assertRaises(perigee.DeployFailed) as caught:
+            client.deploy(failing(good))
+        self.assertEqual(caught.exception.deploy.state, "rolled_back")
+
+    def test_repeating_a_failed_deploy_fails_again(self):
+        bad = failing(service("", on_failure="stop"))
+        for _ in range(2):
+            self.assertRaisesRegex(perigee.DeployFailed, "deploy 1 of .* ended as failed", client.deploy, bad)
+
+    def test_deploy_that_pauses_on_failure_ends_the_wait(self):
+        good = service("exec sleep 3600", on_failure="pause")
+        client.deploy(good)
+        self.assertRaisesRegex(perigee.DeployFailed, "has failed, and is paused", client.deploy, failing(good))
+
+    def test_timeout_conflict_and_supersede(self):
+        good = service("exec sleep 3600")
+        slow = {**failing(good), "command": "exec sleep 3601"}
+        self.assertRaisesRegex(perigee.Timeout, "it continues", client.deploy, slow, timeout=0)
+        with self.assertRaises(perigee.Problem) as caught:
+            client.deploy(good)
+        self.assertEqual((caught.exception.status, caught.exception.deploy.number), (409, 1))
+        self.assertEqual(client.deploy(good, supersede=True).state, "succeeded")
+        self.assertRaisesRegex(perigee.DeployFailed, "superseded", client.wait_for_deploy, good["job"], 1)
+
+    def test_deploy_of_a_paused_job_is_not_awaited(self):
+        good = service("exec sleep 3600")
+        cli("pause", client.deploy(good).job)
+        with self.assertLogs("perigee") as logs:
+            self.assertFalse(client.deploy({**good, "command": "exec sleep 3601"}).finished)
+        self.assertIn("starts when the job is resumed", logs.output[-1])
+
+
+class RunTest(unittest.TestCase):
+    def test_parameters_and_values(self):
+        job = batch('echo "all=$PARAM_DAY $PARAM_FULL $LIST" > "$PERIGEE_VALUES"', parameters={"day": {}, "full": {}})
+        parameters, env = {"day": date(2026, 1, 2), "full": True}, {"LIST": [1, "é"]}
+        run = client.start_run(job, parameters, env=env, idempotency_key="schlüssel-" + job)
+        self.assertEqual(client.start_run(job, parameters, env=env, idempotency_key="schlüssel-" + job).id, run.id)
+        ended = client.wait_for_run(job, run.id)
+        self.assertEqual(ended.values, {"all": '2026-01-02 true [1, "é"]'})
+        self.assertLess(ended.created_at, ended.ended_at)
+
+    def test_log_has_all_attempts_of_a_failed_run(self):
+        job = batch("printf 'no line ending'; exit 3", retries=5, restart={"min": "100ms"})
+        run = client.start_run(job, retries=1)
+        self.assertEqual(stdout(client.logs(job, run.id, follow=True)), ["no line ending"] * 2)
+        with self.assertRaisesRegex(perigee.RunFailed, "ended as failed") as caught:
+            client.wait_for_run(job, run.id)
+        self.assertEqual(caught.exception.run.attempts, 2)
+        self.assertEqual(stdout(client.logs(job)), ["no line ending"] * 2)
+        self.assertEqual(stdout(client.logs(job, since=datetime.now(timezone.utc) + timedelta(hours=1))), [])
+
+    def test_long_lines_are_joined_up_to_a_limit(self):
+        job = batch(r"for n in 600000 1500000; do head -c $n /dev/zero | tr '\0' x; echo; done")
+        lines = [line for line in client.logs(job, client.start_run(job).id, follow=True) if line.stream == "stdout"]
+        self.assertEqual([line.partial for line in lines], [False, True, False])
+        self.assertEqual([len(lines[0].text), len(lines[1].text + lines[2].text)], [600000, 1500000])
+
+    def test_cancel(self):
+        job = batch("echo started; " + Gate().wait)
+        run = client.start_run(job)
+        await_line(job, run.id, "started")
+        self.assertEqual(stdout(client.logs(job, run.id)), ["started"])
+        self.assertRaises(perigee.Timeout, client.wait_for_run, job, run.id, timeout=0.1)
+        client.cancel_run(job, run.id)
+        self.assertEqual(client.wait_for_run(job, run.id, check=False).state, "cancelled")
+        client.cancel_run(job, run.id)
+        self.assertRaisesRegex(perigee.Problem, "has no run", client.cancel_run, job, "none")
+
+
+class EventTest(unittest.TestCase):
+    def test_past_events(self):
+        job = batch("true")
+        with client.events(job=job, types=["run.succeeded", "run.failed"]) as events:
+            start = events.last_id
+            run = client.start_run(job)
+            live = next(events)
+        self.assertEqual((live.type, live.data.run), ("dev.perigee.run.succeeded", run.id))
+        self.assertEqual(list(events), [], "it is closed")
+        self.assertEqual(list(client.events(job=job, types="run.succeeded", after=start, follow=False)), [live])
+        self.assertEqual(list(client.events(job=job, types="run.succeeded", after=live.id, follow=False)), [])
+
+    def test_events_of_another_cluster_are_gone(self):
+        with self.assertRaises(perigee.Problem) as caught:
+            client.events(after="zzzz-1-0")
+        self.assertEqual(caught.exception.status, 410)
+
+    def test_webhook(self):
+        job = batch("true")
+        url, requests = serve(self, lambda request: request.respond(204))
+        secret = cli("webhook", "create", url, "--job", job, "--type", "run.succeeded")["secret"]
+        run = client.start_run(job)
+        delivery = eventually(lambda: requests)[0]
+        headers, body, other = dict(delivery.headers), delivery.body, "whsec_" + "A" * 32
+
+        self.assertEqual(perigee.verify_webhook([other, secret], headers, body).data.run, run.id)
+        for name, arguments in {
+            "secret": (other, headers, body),
+            "body": (secret, headers, body + b" "),
+            "ID": (secret, {**headers, "Webhook-Id": "other"}, body),
+            "timestamp": (secret, {**headers, "Webhook-Timestamp": str(int(time.time()) + 60)}, body),
+            "signature": (secret, {**headers, "Webhook-Signature": "v1,é"}, body),
+            "no headers": (secret, {}, body),
+        }.items():
+            with self.subTest(name):
+                self.assertRaises(perigee.InvalidSignature, perigee.verify_webhook, *arguments)
+        with mock.patch("time.time", return_value=time.time() + 301):
+            self.assertRaisesRegex(perigee.InvalidSignature, "300s", perigee.verify_webhook, secret, headers, body)
+        self.assertRaises(ValueError, perigee.verify_webhook, "", headers, body)
+
+        example = {}
+        exec(guide_file("receive.py"), example)
+        with mock.patch.dict(os.environ, WEBHOOK_SECRET=secret), contextlib.redirect_stdout(io.StringIO()):
+            self.assertEqual([example["receive"](delivery.headers, b) for b in (body, b"{}")], [204, 401])

@@ -1,0 +1,104 @@
+"""The operator's choice between a new run and an earlier one, without Airflow."""
+
+import dataclasses
+import unittest
+from unittest import mock
+
+from support import Gate, await_line, batch, client
+
+import perigee
+from perigee._reattach import Execution, Try
+
+FIRST = Try("perigee", "dag", "ü" * 250, "run", -1, try_number=1, max_tries=2, retries=2, dag_run_start="noon")
+RETRY = dataclasses.replace(FIRST, try_number=2)
+CLEARED = dataclasses.replace(FIRST, try_number=2, max_tries=3)
+
+
+class Crash(BaseException):
+    pass
+
+
+def execute(job, current, on_log=None, **env):
+    """Runs a try, and calls on_log with its execution and each message that it logs."""
+    log = mock.Mock()
+    execution = Execution(client, job, current, log)
+    if on_log:
+        log.info.side_effect = lambda text, *args: on_log(execution, text % args)
+    return execution.run({}, env)
+
+
+def when(prefix, action):
+    return lambda execution, message: message.startswith(prefix) and action(execution)
+
+
+def crash(execution):
+    raise Crash
+
+
+class ReattachTest(unittest.TestCase):
+    def start_and_crash(self, job, **env):
+        self.assertRaises(Crash, execute, job, FIRST, when("Started", crash), **env)
+        (run,) = client.runs(job)
+        return run
+
+    def test_retry_reattaches_before_and_after_the_run_succeeds(self):
+        gate = Gate()
+        job = batch(gate.wait)
+        run = self.start_and_crash(job, TRY=1)
+        self.assertEqual(execute(job, RETRY, when("Reattaching", lambda _: gate.open()), TRY=2).id, run.id)
+        self.assertEqual(execute(job, dataclasses.replace(FIRST, try_number=3), TRY=3).id, run.id)
+
+    def test_lagging_standby_does_not_cause_a_second_run(self):
+        job = batch("true")
+        run = self.start_and_crash(job)
+        with mock.patch.object(client, "runs", lambda *args, **filters: iter(())):
+            self.assertEqual(execute(job, RETRY).id, run.id)
+
+    def test_retry_of_a_failed_run_starts_a_new_one(self):
+        job = batch("exit 1")
+        for current in (FIRST, RETRY):
+            self.assertRaises(perigee.RunFailed, execute, job, current)
+        self.assertEqual(len(list(client.runs(job))), 2)
+
+    def test_other_tries_get_their_own_runs(self):
+        job = batch("true")
+        tries = [FIRST, FIRST, CLEARED]  # `airflow tasks test` repeats a first try
+        tries += [dataclasses.replace(RETRY, **c) for c in ({"map_index": 0}, {"run_id": "2"}, {"dag_run_start": "2"})]
+        self.assertEqual(len({execute(job, current).id for current in tries}), len(tries))
+
+    def test_cleared_task_cancels_only_its_own_orphan(self):
+        job = batch(f'test -n "$QUICK" || {Gate().wait}')
+        orphan = self.start_and_crash(job)
+        sibling = client.start_run(job, group=dataclasses.replace(FIRST, map_index=1).group)
+        run = execute(job, CLEARED, QUICK=1)
+        orphan = client.get_run(job, orphan.id)
+        self.assertEqual(orphan.state, "cancelled")
+        self.assertLessEqual(orphan.ended_at, run.created_at)
+        self.assertEqual(client.get_run(job, sibling.id).reason, "")
+        client.cancel_run(job, sibling.id)
+
+    def test_retry_waits_for_a_run_that_is_stopping_and_starts_a_new_one(self):
+        gate = Gate()
+        job = batch(f"trap '' TERM; echo started; {gate.wait}", stop={"grace": "5m"})
+        old = self.start_and_crash(job)
+        await_line(job, old.id, "started")
+        Execution(client, job, FIRST, mock.Mock()).cancel()
+        run = execute(job, RETRY, when("Reattaching", lambda _: gate.open()))
+        self.assertEqual([(r.id, r.state) for r in client.runs(job)], [(run.id, "succeeded"), (old.id, "cancelled")])
+
+    def test_cancellation_after_reattaching_fails_the_try(self):
+        job = batch(Gate().wait)
+        run = self.start_and_crash(job)
+        with self.assertRaisesRegex(perigee.RunFailed, f"{run.id} .* cancelled"):
+            execute(job, RETRY, when("Reattaching", lambda _: client.cancel_run(job, run.id)))
+
+    def test_kill_during_the_start_cancels_the_run(self):
+        job, start_run = batch(Gate().wait), client.start_run
+        execution = Execution(client, job, FIRST, mock.Mock())
+
+        def killed_first(*args, **kwargs):
+            execution.cancel()
+            return start_run(*args, **kwargs)
+
+        with mock.patch.object(client, "start_run", killed_first):
+            self.assertRaisesRegex(perigee.RunFailed, "Airflow has stopped the task", execution.run, {}, {})

@@ -1,0 +1,164 @@
+"""Credentials, errors and retries. Faults that a scheduler cannot be made to produce come from a proxy before it."""
+
+import json
+import os
+import pickle
+import unittest
+from unittest import mock
+
+from support import CA, DIR, TOKEN, URLS, batch, client, serve, spec, stdout
+
+import perigee
+from perigee import Client
+
+PROBLEM = {"Content-Type": "application/problem+json"}
+
+
+def problem(name, **fields):
+    return json.dumps({"title": name, "type": "urn:perigee:" + name, **fields}).encode()
+
+
+class CredentialsTest(unittest.TestCase):
+    def test_explicit_urls_do_not_get_the_token_of_the_environment(self):
+        with self.assertRaises(perigee.Problem) as caught:
+            Client(URLS, ca_file=CA).get_run("py/devel/none", "1")
+        self.assertEqual((caught.exception.status, caught.exception.type), (401, "urn:perigee:unauthorized"))
+
+    def test_token_file_is_read_for_each_request(self):
+        job, path = batch("true"), DIR / "token"
+        with mock.patch.dict(os.environ, PERIGEE_TOKEN="", PERIGEE_TOKEN_FILE=str(path)):
+            from_file = Client.from_env()
+        self.assertRaisesRegex(perigee.Error, "read the token", list, from_file.runs(job))
+        path.write_text(TOKEN + "\n")
+        self.assertEqual(list(from_file.runs(job)), [])
+
+    def test_redirects_are_not_followed(self):
+        elsewhere, leaked = serve(self, lambda request: request.respond(200))
+        url, _ = serve(self, lambda request: request.respond(307, headers={"Location": elsewhere}))
+        with self.assertRaisesRegex(perigee.Problem, "redirects to " + elsewhere):
+            Client(url, token=TOKEN).get_run("py/devel/none", "1")
+        self.assertEqual(leaked, [])
+
+    def test_misconfigured_tls_is_explained(self):
+        plain, _ = serve(self, lambda request: request.respond(200))
+        for url, message in [
+            (URLS[0], "is not trusted .* ca_file"),
+            (URLS[0].replace("https", "http"), "this is an https server: use " + URLS[0]),
+            (plain.replace("http", "https"), "this is an http server: use " + plain),
+        ]:
+            with self.subTest(url), self.assertRaisesRegex(perigee.Error, message):
+                Client(url).get_run("py/devel/none", "1")
+
+    def test_invalid_arguments(self):
+        for message, call in {
+            "either https or http": lambda: Client([URLS[0], URLS[1].replace("https", "http")]),
+            "at least one": lambda: Client([]),
+            "not the address": lambda: Client("ftp://127.0.0.1"),
+            "user or password": lambda: Client("https://ann:secret@127.0.0.1"),
+            "one word": lambda: Client(URLS, token="Bearer abc"),
+            "team/stage/name": lambda: client.get_run("py/devel", "1"),
+            "not a valid run": lambda: client.cancel_run("py/devel/none", ""),
+        }.items():
+            with self.subTest(message):
+                self.assertRaisesRegex(ValueError, message, call)
+        self.assertRaisesRegex(TypeError, "day is of type NoneType", client.start_run, "py/devel/none", {"day": None})
+        with mock.patch.dict(os.environ, PERIGEE_API=""):
+            self.assertRaisesRegex(perigee.Error, "PERIGEE_API is not set", Client.from_env)
+
+
+class RetryTest(unittest.TestCase):
+    def setUp(self):
+        patch = mock.patch("perigee._transport.log")
+        patch.start()
+        self.addCleanup(patch.stop)
+
+    def test_problem_names_the_field_and_survives_pickling(self):
+        with self.assertRaises(perigee.Problem) as caught:
+            client.deploy(spec("true", comand="true"))
+        error = pickle.loads(pickle.dumps(caught.exception))
+        self.assertEqual((error.status, error.errors[0].location), (422, "body.spec.comand"))
+        self.assertIn('did you mean "command"', str(error))
+
+    def test_lost_response_starts_one_run(self):
+        job = batch("true")
+        lossy, lost = serve(self, lambda request: request.forward().close())
+        healthy, requests = serve(self, lambda request: request.relay())
+        run = Client([lossy, healthy], token=TOKEN).start_run(job)
+        self.assertEqual([r.id for r in client.runs(job)], [run.id])
+        self.assertEqual(len(lost), 1, "the client stays with the scheduler that responds")
+        self.assertRegex(requests[-1].path, "min_index=[1-9]", "it reads its own write")
+
+    def test_retry_after_is_honored(self):
+        job, limit = batch("true"), (429, problem("too-many-requests"), {**PROBLEM, "Retry-After": "7"})
+        url, requests = serve(self, lambda request: request.respond(*limit) if len(requests) == 1 else request.relay())
+        with mock.patch("time.sleep") as sleep:
+            self.assertEqual(list(Client(url, token=TOKEN).runs(job)), [])
+        self.assertTrue(7 <= sleep.call_args[0][0] < 9, sleep.call_args)
+
+    def test_copying_an_image_needs_no_patience(self):
+        copying = (503, problem("copying", copying=[{"image": "app"}]), PROBLEM)
+        url, requests = serve(self, lambda request: request.respond(*copying) if len(requests) < 5 else request.relay())
+        self.assertEqual(Client(url, token=TOKEN, patience=0).deploy(spec("true")).state, "succeeded")
+
+    def test_patience_ends_with_the_key_of_the_write(self):
+        url, requests = serve(self, lambda request: request.respond(502, b"no upstream"))
+        with self.assertRaisesRegex(perigee.Unavailable, "502 Bad Gateway: no upstream") as caught:
+            Client(url, patience=0.3).start_run("py/devel/none")
+        self.assertGreater(len(requests), 1)
+        (key,) = {request.headers["Idempotency-Key"] for request in requests}
+        self.assertIn(key, str(caught.exception))
+
+    def test_index_is_forgotten_after_a_restore(self):
+        def handle(request):
+            if "min_index" in request.path:
+                request.respond(504, problem("behind"), {**PROBLEM, "X-Perigee-Role": "leader"})
+            else:
+                request.respond(200, b'{"items": []}', {"X-Perigee-Index": 9})
+
+        restored = Client(serve(self, handle)[0], patience=0)
+        self.assertEqual(list(restored.runs("py/devel/none")), [])
+        self.assertRaises(perigee.Unavailable, list, restored.runs("py/devel/none"))
+        self.assertEqual(list(restored.runs("py/devel/none")), [])
+
+    def test_response_of_another_server(self):
+        url, _ = serve(self, lambda request: request.respond(200, b"<html>Sign in</html>"))
+        self.assertRaisesRegex(perigee.Error, "not from Perigee's API", Client(url).get_run, "py/devel/none", "1")
+        self.assertRaisesRegex(perigee.Error, "not a stream of events", Client(url).events)
+
+    def test_log_resumes_after_each_line(self):
+        job = batch('for i in 1 2; do echo "out $i"; echo "err $i" >&2; done')
+        run = client.wait_for_run(job, client.start_run(job).id)
+
+        def cut_off(request):
+            if "/log" not in request.path:
+                return request.relay()
+            with request.forward() as response:
+                line = response.readline()
+            request.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+            return request.wfile.write(b"%x\r\n%s\r\n" % (len(line), line))
+
+        lines = list(Client(serve(self, cut_off)[0], token=TOKEN).logs(job))
+        self.assertEqual(stdout(lines), ["out 1", "out 2"])
+        self.assertEqual(
+            [(line.text, line.run) for line in lines if line.stream == "stderr"], [("err 1", run.id), ("err 2", run.id)]
+        )
+
+    def test_gaps_in_a_log_are_reported(self):
+        job = batch("true")
+        run = client.wait_for_run(job, client.start_run(job).id)
+        gap = json.dumps({"task": "other", "place": "9", "line": "rest", "stream": "stdout", "missing": 5}) + "\n"
+        url, _ = serve(self, lambda r: r.respond(200, gap.encode()) if "/log" in r.path else r.relay())
+        rotated, rest, absent = Client(url, token=TOKEN).logs(job, run.id)
+        self.assertEqual((rotated.stream, rest.text, absent.stream), ("note", "rest", "note"))
+        self.assertIn("5 bytes of stdout", rotated.text)
+        self.assertIn(f"the log of task {run.task} is missing", absent.text)
+
+    def test_runs_continue_over_pages_and_in_history(self):
+        def page(ids, **fields):
+            run = {"job": "py/devel/none", "state": "failed", "deploy": 1, "attempts": 1, "added_later": True}
+            return {"items": [{**run, "id": i, "created_at": "2026-01-01T00:00:00.12Z"} for i in ids], **fields}
+
+        pages = [page("", next="1"), page("dc", older="/v1/history/runs"), page("cb", next="2"), page("a")]
+        url, requests = serve(self, lambda request: request.respond(200, json.dumps(pages.pop(0)).encode()))
+        self.assertEqual([run.id for run in Client(url).runs("py/devel/none")], list("dcba"))
+        self.assertEqual([r.path.partition("cursor=")[2] for r in requests], ["", "1", "", "2"])
