@@ -28,9 +28,10 @@ class DeployTest(unittest.TestCase):
         first = client.deploy(good, message="first")
         self.assertEqual((first.state, first.updated, first.message), ("succeeded", 1, "first"))
         self.assertEqual(client.deploy(good).number, first.number)
-        with self.assertRaises(perigee.DeployFailed) as caught:
-            client.deploy(failing(good))
-        self.assertEqual(caught.exception.deploy.state, "rolled_back")
+        for _ in range(2):  # the second response is a replay
+            with self.assertRaises(perigee.DeployFailed) as caught:
+                client.deploy(failing(good), idempotency_key=first.job)
+            self.assertEqual((caught.exception.deploy.number, caught.exception.deploy.state), (2, "rolled_back"))
 
     def test_repeating_a_failed_deploy_fails_again(self):
         bad = failing(service("", on_failure="stop"))

@@ -4,7 +4,7 @@ import dataclasses
 import unittest
 from unittest import mock
 
-from support import Gate, await_line, batch, client
+from support import Gate, await_line, batch, client, spec
 
 import perigee
 from perigee._reattach import Execution, Try
@@ -65,6 +65,26 @@ class ReattachTest(unittest.TestCase):
         tries = [FIRST, FIRST, CLEARED]  # `airflow tasks test` repeats a first try
         tries += [dataclasses.replace(RETRY, **c) for c in ({"map_index": 0}, {"run_id": "2"}, {"dag_run_start": "2"})]
         self.assertEqual(len({execute(job, current).id for current in tries}), len(tries))
+
+    def test_first_try_does_not_return_an_archived_run(self):
+        job, get_run = batch("true"), client.get_run
+        old = execute(job, FIRST)
+        unlisted = mock.patch.object(client, "runs", lambda *args, **filters: iter(()))
+        with unlisted, mock.patch.object(client, "get_run") as fetch:
+            fetch.side_effect = lambda job, run: dataclasses.replace(get_run(job, run), archived=run == old.id)
+            self.assertNotEqual(execute(job, FIRST).id, old.id)
+
+    def test_workflow(self):
+        task = spec("true")
+        job = client.deploy(
+            {
+                "job": task.pop("job"),
+                "kind": "workflow",
+                "tasks": {"only": {"command": "true", "resources": task["resources"]}},
+            }
+        ).job
+        run = self.start_and_crash(job)
+        self.assertEqual(execute(job, RETRY).id, run.id)
 
     def test_cleared_task_cancels_only_its_own_orphan(self):
         job = batch(f'test -n "$QUICK" || {Gate().wait}')
