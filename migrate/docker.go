@@ -7,6 +7,10 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
+// LabelDetail is the note on a label of a container or a task.
+const LabelDetail = "becomes a label of the job: Mesos tasks and Docker containers carry it only for a service, and " +
+	"not if it looks like a secret, or routes traffic without an operator's permission"
+
 // DockerRun translates the options of `docker run` for a job. Importers handle only env, label, volume, network and
 // publish themselves, which they merge with the old scheduler's own fields.
 type DockerRun struct {

@@ -15,7 +15,7 @@ var headings = map[Urgency]string{
 }
 
 // renderReport returns the migration report as Markdown, and the number of jobs that need attention.
-func renderReport(from string, jobs []*Job, paths []string) (text string, unresolved int) {
+func renderReport(from string, jobs []*Job) (text string, unresolved int) {
 	var b strings.Builder
 	for _, j := range jobs {
 		if len(j.openIssues()) > 0 {
@@ -52,9 +52,9 @@ func renderReport(from string, jobs []*Job, paths []string) (text string, unreso
 	}
 	b.WriteString("\n## Files\n\n| Before | File | Missing, or to decide | Changed, or without effect |\n" +
 		"| --- | --- | --- | --- |\n")
-	for i, j := range jobs {
+	for _, j := range jobs {
 		fmt.Fprintf(&b, "| %s | [%s](%s) | %s | %s |\n",
-			escapeCell(j.From), j.Spec.Job, paths[i], escapeCell(strings.Join(j.openIssues(), ", ")),
+			escapeCell(j.From), j.Spec.Job, j.File, escapeCell(strings.Join(j.openIssues(), ", ")),
 			escapeCell(strings.Join(j.subjects(Changed, Ignored), ", ")))
 	}
 	return b.String(), unresolved

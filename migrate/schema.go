@@ -36,6 +36,25 @@ type Field struct {
 // manual all read it.
 type Schema []Field
 
+// RowsOf returns a function that returns a row for each of the paths, which are separated by spaces.
+func RowsOf(support Support) func(paths, detail string, quiet ...string) Schema {
+	return func(paths, detail string, quiet ...string) (rows Schema) {
+		for path := range strings.FieldsSeq(paths) {
+			rows = append(rows, Field{Path: path, Support: support, Detail: detail, Quiet: quiet})
+		}
+		return rows
+	}
+}
+
+// Under returns rows as fields of the object at a path.
+func Under(path string, parts ...Schema) Schema {
+	rows := slices.Concat(parts...)
+	for i := range rows {
+		rows[i].Path = path + "." + rows[i].Path
+	}
+	return rows
+}
+
 // Finding is a field of an object that is not carried over as it is.
 type Finding struct {
 	Field

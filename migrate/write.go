@@ -24,6 +24,9 @@ type Job struct {
 	Spec *api.Spec
 	// Notes lists the differences from the original job.
 	Notes []Note
+	// Rank orders the jobs that must be deployed one after the other, from 1. It starts the name of the file.
+	Rank int
+	File string // set by Write, relative to its directory
 }
 
 // Urgency is the action that a note calls for.
@@ -42,6 +45,9 @@ type Note struct {
 	Urgency
 	Subject, Detail string
 }
+
+// NeedsAttention reports whether the job may not run as before until the user acts.
+func (n Note) NeedsAttention() bool { return n.Urgency == Missing || n.Urgency == Decide }
 
 // AddNote adds a note.
 func (j *Job) AddNote(u Urgency, subject, format string, args ...any) {
@@ -63,7 +69,9 @@ func Write(dir, from string, jobs []*Job) (unresolved int, err error) {
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err
 	}
-	slices.SortFunc(jobs, func(a, b *Job) int { return cmp.Compare(a.Spec.Job, b.Spec.Job) })
+	slices.SortFunc(jobs, func(a, b *Job) int {
+		return cmp.Or(cmp.Compare(a.Rank, b.Rank), cmp.Compare(a.Spec.Job, b.Spec.Job))
+	})
 	trees := make([]*strict.Node, len(jobs))
 	for i, j := range jobs {
 		if trees[i], err = jobTree(j); err != nil {
@@ -75,14 +83,13 @@ func Write(dir, from string, jobs []*Job) (unresolved int, err error) {
 	if template != nil {
 		files[templateFile] = "# What most of the jobs have in common.\n" + config.RenderTree(template)
 	}
-	paths := make([]string, len(jobs))
 	for i, j := range jobs {
 		if template != nil { // after the job's name
 			trees[i].Fields = slices.Insert(trees[i].Fields, 1,
 				strict.Field{Name: "extends", Value: &strict.Node{Kind: strict.String, Text: templateFile}})
 		}
-		paths[i] = uniqueFileName(j.Spec.Job, files)
-		files[paths[i]] = config.RenderTree(trees[i])
+		j.File = uniqueFileName(j, files)
+		files[j.File] = config.RenderTree(trees[i])
 	}
 	if err := os.MkdirAll(filepath.Join(dir, filepath.Dir(templateFile)), 0o755); err != nil {
 		return 0, err
@@ -93,16 +100,19 @@ func Write(dir, from string, jobs []*Job) (unresolved int, err error) {
 			return 0, err
 		}
 	}
-	for i, j := range jobs {
-		j.verify(filepath.Join(dir, paths[i]))
+	for _, j := range jobs {
+		j.verify(filepath.Join(dir, j.File))
 	}
-	text, unresolved := renderReport(from, jobs, paths)
+	text, unresolved := renderReport(from, jobs)
 	return unresolved, os.WriteFile(filepath.Join(dir, reportFile), []byte(text), 0o644)
 }
 
 // uniqueFileName returns an unused name for a job's file: a/b-c/d and a-b/c/d would otherwise collide.
-func uniqueFileName(job string, taken map[string]string) string {
-	name := strings.ReplaceAll(job, "/", "-")
+func uniqueFileName(j *Job, taken map[string]string) string {
+	name := strings.ReplaceAll(j.Spec.Job, "/", "-")
+	if j.Rank > 0 {
+		name = fmt.Sprintf("%02d-%s", j.Rank, name)
+	}
 	path := name + ".yaml"
 	for n := 2; taken[path] != ""; n++ {
 		path = fmt.Sprintf("%s-%d.yaml", name, n)
@@ -141,6 +151,11 @@ func simplify(tree *strict.Node, spec *api.Spec) {
 	}
 	if spec.Command == "" { // the image's default command runs
 		removeField(tree, "command")
+	}
+	for name, check := range map[string]*api.Health{"health": spec.Health, "ready": spec.Ready.Check()} {
+		if check != nil && check.Command != nil && check.Command.Command == "" && check.Command.Args != nil {
+			removeField(tree.Field(name).Field("command"), "command")
+		}
 	}
 	if update := tree.Field("update"); update != nil {
 		simplifyBatch(update)

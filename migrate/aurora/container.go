@@ -27,6 +27,10 @@ func (t *translator) setContainer() {
 	if s.Image != "" && s.Command != "" {
 		s.Workdir = "." // Thermos runs processes in the sandbox
 	}
+	if s.Image == "" && s.User == "root" {
+		t.AddNote(migrate.Decide, "user",
+			"is the role root: choose another, or have an operator set executor.allow_root")
+	}
 	if s.Image != "" && s.User == t.Key.Role {
 		t.AddNote(migrate.Decide, "user",
 			"must exist in the image: Aurora may have created it there. Without user, the image's own runs the task")

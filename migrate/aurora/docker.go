@@ -42,9 +42,9 @@ func (t *translator) addDockerParameter(run *migrate.DockerRun, name, value stri
 	case "label":
 		key, text, _ := strings.Cut(value, "=")
 		migrate.Put(&s.Labels, key, text)
-		t.AddNote(migrate.Changed, "docker parameter "+name, "is a label of the job, not of the container")
+		t.AddNote(migrate.Changed, "docker parameter "+name, migrate.LabelDetail)
 	case "network":
-		return t.setDockerNetwork(value)
+		return t.setDockerNetwork("docker parameter "+name, value)
 	case "publish":
 		return t.publishPort(value)
 	default:
@@ -82,7 +82,7 @@ func (t *translator) addDockerVolume(text string) error {
 	return nil
 }
 
-func (t *translator) setDockerNetwork(name string) error {
+func (t *translator) setDockerNetwork(at, name string) error {
 	switch name {
 	case "host":
 		t.Spec.Network = ""
@@ -91,7 +91,10 @@ func (t *translator) setDockerNetwork(name string) error {
 	case "none":
 		t.Spec.Network = api.NetworkNone
 	default:
-		return errors.New("the job has the agent's network: set network to bridge or none if it must not")
+		if api.CheckNetworkName(name) != nil {
+			return errors.New("the job has the agent's network: set network to bridge or none if it must not")
+		}
+		t.JoinNetwork(at, name)
 	}
 	return nil
 }

@@ -97,13 +97,23 @@ func TestDockerParameters(t *testing.T) {
 	require.Equal(t, "db", s.Hostname)
 	require.Equal(t, ".", s.Workdir)
 	require.Equal(t, api.NetworkNone, s.Network)
+
+	s, _ = importDocker(t, "net=backend")
+	require.Equal(t, "backend", s.NetworkName)
+}
+
+func TestTranslate_RoleRootNeedsADecision(t *testing.T) {
+	t.Parallel()
+	s, open := importWith(t, "role", `"root"`)
+	require.Equal(t, "root", s.User)
+	require.Contains(t, open, "user")
 }
 
 func TestDockerParameters_AreReportedIfLeftOut(t *testing.T) {
 	t.Parallel()
 	want, _ := importDocker(t, "net=bridge")
-	for p := range strings.FieldsSeq(`net=overlay publish=127.0.0.1:80:80 publish=80-90 env=A volume=data:/data pid=host
-		device=/dev/a:/dev/b ulimit=nofile shm-size=big privileged=maybe`) {
+	for p := range strings.FieldsSeq(`net=container:a publish=127.0.0.1:80:80 publish=80-90 env=A volume=data:/data
+		pid=host device=/dev/a:/dev/b ulimit=nofile shm-size=big privileged=maybe`) {
 		s, open := importDocker(t, "net=bridge "+p)
 		name, _, _ := strings.Cut(p, "=")
 		require.Equal(t, []string{"docker parameter " + name}, open)

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/migrate"
@@ -39,16 +41,36 @@ func (b *builder) note(u migrate.Urgency, about value, format string, args ...an
 	b.AddNote(u, about.path, format, args...)
 }
 
-var clusterHost = regexp.MustCompile(`\.(marathon\.mesos|dcos\.mesos|thisdcos\.directory)\b`)
+// clusterHost matches the names of Mesos-DNS and DC/OS.
+var clusterHost = regexp.MustCompile(`(?i)[\w.-]*\w\.(?:mesos|thisdcos\.directory)(?:$|[^\w.-]|\.(?:$|[^\w-]))`)
+
+// reportHostNames adds a note for each name in a definition that depends on the old scheduler.
+func (b *builder) reportHostNames(definition string) {
+	for _, found := range clusterHost.FindAllString(definition, -1) {
+		name := strings.ToLower(strings.TrimRightFunc(found, func(r rune) bool { return !unicode.IsLetter(r) }))
+		switch domain := strings.Replace(name, ".slave.mesos", ".mesos", 1); {
+		case slices.Contains([]string{"leader.mesos", "master.mesos", "slave.mesos"}, name): // Mesos's own
+		case strings.HasSuffix(domain, ".marathon.mesos"):
+			b.AddNote(migrate.Decide, "host names", "%s outlasts the move of its app only if Perigee's DNS serves "+
+				"Marathon's names: see docs/migrating/mesos-tools.md", name)
+		case name == "marathon.mesos":
+			b.AddNote(migrate.Decide, "host names", "%s is Marathon itself, and ends with it: see "+
+				"docs/migrating/marathon-api.md", name)
+		case strings.HasSuffix(name, ".mesos") && !strings.HasSuffix(name, ".dcos.mesos"):
+			b.AddNote(migrate.Decide, "host names", "%s stops working when its service moves, unless that is an app, "+
+				"and `marathon.dns.framework` names its Marathon: see docs/migrating/mesos-tools.md", name)
+		default:
+			b.AddNote(migrate.Decide, "host names", "%s is a name of DC/OS, which stops working when its service "+
+				"moves: see docs/users/routing.md for Perigee's names", name)
+		}
+	}
+}
 
 // checkFields adds the notes that do not depend on the translation.
 func (b *builder) checkFields(v value, schema migrate.Schema) {
 	text := v.encode()
 	b.AddFindings(schema.Check(text))
-	if clusterHost.Match(text) {
-		b.AddNote(migrate.Decide, "host names", "it uses names of Mesos-DNS or DC/OS, which stop working when their "+
-			"services move: see docs/users/routing.md for Perigee's names")
-	}
+	b.reportHostNames(string(text))
 }
 
 // clamp returns a number within Perigee's range, with a note if it was outside.

@@ -22,11 +22,7 @@ func (s *step) translateChronos(job value) {
 	if container.has("image") {
 		s.setImage(container.get("image"), container.get("type").enum("DOCKER", "MESOS") == "DOCKER")
 	}
-	if network := container.get("network"); s.isDocker() {
-		s.setNetwork(dockerMode(network), network)
-	} else if dockerMode(network) != modeHost {
-		s.note(migrate.Ignored, network, "it applied only to Docker's containerizer")
-	}
+	s.setChronosNetwork(container)
 	s.setChronosCommand(job)
 	s.setUser(job.get("runAsUser"))
 	s.addArtifacts(job.get("fetch"), job.get("uris"))
@@ -47,6 +43,21 @@ func (s *step) translateChronos(job value) {
 	}
 	s.isSerial, s.failsSoftly = !job.get("concurrent").flag(false), job.get("softError").flag(false)
 	s.setChronosTrigger(job)
+}
+
+func (s *step) setChronosNetwork(container value) {
+	network := container.get("network")
+	names := append(networkNames(container.get("networkInfos")), container.get("networkName"))
+	if s.isDocker() {
+		s.setNetwork(dockerMode(network), network, names...)
+		return
+	}
+	if dockerMode(network) != modeHost {
+		s.note(migrate.Ignored, network, "it applied only to Docker's containerizer")
+	}
+	for _, name := range names {
+		s.JoinNetwork(name.path, name.text())
+	}
 }
 
 // withoutZeros removes the fields that are 0, which Chronos takes as missing.

@@ -44,7 +44,9 @@ func (b *builder) addDockerOption(run *migrate.DockerRun, from value) {
 		b.note(migrate.Changed, from, "--label is left out: the job has a label with this name already")
 	case key == "label":
 		b.addLabel(name, rest, from)
-		b.note(migrate.Changed, from, "becomes a label of the job: programs that ask Docker do not see it")
+		b.note(migrate.Changed, from, migrate.LabelDetail)
+	case key == "network" && api.CheckNetworkName(text) == nil && b.Spec.Network == api.NetworkBridge:
+		b.JoinNetwork(from.path, text)
 	case key == "volume":
 		b.addDockerVolume(text, from)
 	case !run.Set(from.path, key, text):

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/config"
 )
 
 // maxDocument is the maximum size of a file or a response, in bytes.
@@ -22,7 +25,8 @@ type Document struct {
 	root *strict.Node
 }
 
-// ReadFile reads a JSON file in UTF-8 or UTF-16. Errors begin with the file, and the line if there is one.
+// ReadFile reads a JSON file, or one named .yaml or .yml, in UTF-8 or UTF-16. Errors begin with the file, and
+// the line if there is one.
 func ReadFile(path string) (Document, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -42,6 +46,10 @@ func parse(name string, data []byte) (Document, error) {
 	}
 	doc := Document{name: name}
 	text, err := strict.ToUTF8(data)
+	if extension := strings.ToLower(filepath.Ext(name)); err == nil && (extension == ".yaml" || extension == ".yml") {
+		doc.root, err = parseYAML(name, text)
+		return doc, err
+	}
 	if err == nil {
 		text = toStrictJSON(text)
 		doc.root, err = strict.ParseJSON(text)
@@ -51,6 +59,32 @@ func parse(name string, data []byte) (Document, error) {
 		err = fmt.Errorf("%s: %s%s", location(name, syntax.At), syntax.Message, syntaxAdvice(syntax, text))
 	}
 	return doc, err
+}
+
+// parseYAML reads a definition as chronos-sync keeps it. Messages about its values have no line numbers, since those
+// would be of the JSON.
+func parseYAML(name string, text []byte) (*strict.Node, error) {
+	converted, err := config.JSON(name, string(text))
+	if err != nil {
+		return nil, err
+	}
+	root, err := strict.ParseJSON(converted)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	clearPositions(root)
+	return root, nil
+}
+
+func clearPositions(n *strict.Node) {
+	n.At = strict.Position{}
+	for _, item := range n.Items {
+		clearPositions(item)
+	}
+	for i := range n.Fields {
+		n.Fields[i].At = strict.Position{}
+		clearPositions(n.Fields[i].Value)
+	}
 }
 
 func location(name string, at strict.Position) string {

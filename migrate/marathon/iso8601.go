@@ -50,8 +50,12 @@ func parsePeriod(text string) (period, bool) {
 
 func (p period) length() time.Duration { return time.Duration(30*p.months+p.days)*day + p.elapsed }
 
-// parseStart parses the start of a repetition. Like Joda-Time, it takes fields of one digit.
+// parseStart parses the start of a repetition. Like Joda-Time, it takes fields of one digit, and a time without a
+// date, which is on the first day of 1970.
 func parseStart(text string) (start time.Time, hasOffset, ok bool) {
+	if strings.HasPrefix(strings.ToUpper(text), "T") {
+		text = "1970-01-01" + text
+	}
 	for _, clock := range []string{"T15:4:5", "T15:4", "T15", "T", ""} {
 		for _, offset := range []string{"Z07:00", "Z0700", "Z07", ""} {
 			if t, err := time.ParseInLocation("2006-1-2"+clock+offset, strings.ToUpper(text), time.UTC); err == nil {

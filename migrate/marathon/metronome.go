@@ -18,7 +18,7 @@ func (s *step) translateMetronome(job value) {
 	}
 	s.setCommand(run.get("cmd"), run.get("args"))
 	s.setUser(run.get("user"))
-	s.setNetwork(networksMode(run.get("networks")), run.get("networks"))
+	s.setNetwork(networksMode(run.get("networks")), run.get("networks"), networkNames(run.get("networks"))...)
 	s.addLabels("", job.get("labels"))
 	s.describe(job.get("description"))
 	s.addArtifacts(run.get("artifacts"))

@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -69,7 +70,24 @@ func appMode(app value) (mode string, from value) {
 	return modeUser, address
 }
 
-func (b *builder) setNetwork(mode string, from value) {
+// networkNames returns the names in a list of networks.
+func networkNames(networks value) (names []value) {
+	for _, network := range networks.items() {
+		names = append(names, network.get("name"))
+	}
+	return names
+}
+
+// setNetwork sets the mode. The names apply only to modeUser.
+func (b *builder) setNetwork(mode string, from value, names ...value) {
+	names = slices.DeleteFunc(names, func(name value) bool {
+		return name.text() == "" || name.text() == "mesos-bridge"
+	})
+	if mode != modeUser {
+		for _, name := range names {
+			b.note(migrate.Ignored, name, "only a container network has a name")
+		}
+	}
 	switch {
 	case mode == modeHost:
 	case mode == modeNone:
@@ -77,11 +95,16 @@ func (b *builder) setNetwork(mode string, from value) {
 	case b.Spec.Image == "":
 		b.note(migrate.Missing, from, "a task without an image uses the agent's network, and has no container ports: "+
 			"let the program listen on the assigned ones")
+	case mode == modeUser && len(names) > 0:
+		b.Spec.Network = api.NetworkBridge
+		for _, name := range names {
+			b.JoinNetwork(name.path, name.text())
+		}
 	default:
 		b.Spec.Network = api.NetworkBridge
 		if mode == modeUser {
-			b.note(migrate.Missing, from, "becomes a bridge network: tasks have no address that other agents reach, "+
-				"and each port is published on the agent")
+			b.note(migrate.Decide, from, "names no network, and becomes a bridge network: set `network_name` to the "+
+				"old scheduler's default network")
 		}
 		if !b.isDocker() {
 			b.note(migrate.Decide, from, "without Docker, an operator must set `images.cni_network`")
@@ -92,7 +115,7 @@ func (b *builder) setNetwork(mode string, from value) {
 // addAppPorts follows Marathon's AppNormalization.
 func (b *builder) addAppPorts(app value) {
 	mode, from := appMode(app)
-	b.setNetwork(mode, from)
+	b.setNetwork(mode, from, append(networkNames(app.get("networks")), app.get("ipAddress.networkName"))...)
 	definitions := app.get("portDefinitions").or(app.get("ports"))
 	mappings := app.get("container.portMappings").or(app.get("container.docker.portMappings"))
 	for _, old := range []value{app.get("container.docker.portMappings"), app.get("ipAddress.discovery.ports")} {

@@ -21,7 +21,7 @@ func (b *builder) translatePod(pod value) {
 	s.Entrypoint = process.Entrypoint
 	b.setUser(main.get("user").or(pod.get("user")))
 	b.setShmSize(pod.get("linuxInfo.ipcInfo.shmSize"))
-	b.setNetwork(networksMode(pod.get("networks")), pod.get("networks"))
+	b.setNetwork(networksMode(pod.get("networks")), pod.get("networks"), networkNames(pod.get("networks"))...)
 	b.addLabels("", pod.get("labels"))
 
 	// Unlike in an app, Marathon's variables replace those of the definition.

@@ -2,43 +2,24 @@ package marathon
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/migrate"
 )
 
-// Each of these returns a row for each of the paths, which are separated by spaces.
 var (
-	carried     = rowsOf(migrate.Carried)
-	adapted     = rowsOf(migrate.Adapted)
-	noEffect    = rowsOf(migrate.NoEffect)
-	unsupported = rowsOf(migrate.Unsupported)
+	carried     = migrate.RowsOf(migrate.Carried)
+	adapted     = migrate.RowsOf(migrate.Adapted)
+	noEffect    = migrate.RowsOf(migrate.NoEffect)
+	unsupported = migrate.RowsOf(migrate.Unsupported)
+	under       = migrate.Under
 )
-
-func rowsOf(support migrate.Support) func(paths, detail string, quiet ...string) migrate.Schema {
-	return func(paths, detail string, quiet ...string) (rows migrate.Schema) {
-		for path := range strings.FieldsSeq(paths) {
-			rows = append(rows, migrate.Field{Path: path, Support: support, Detail: detail, Quiet: quiet})
-		}
-		return rows
-	}
-}
-
-// under returns rows as fields of the object at a path.
-func under(path string, parts ...migrate.Schema) migrate.Schema {
-	rows := slices.Concat(parts...)
-	for i := range rows {
-		rows[i].Path = path + "." + rows[i].Path
-	}
-	return rows
-}
 
 const (
 	stateDetail    = "state of the old scheduler"
 	pullDetail     = "a tag is resolved at each deploy, not at each start: deploy again for a new build"
 	loginDetail    = "store the registry's login with `perigee secret set TEAM/logins REGISTRY=-`"
 	dataDetail     = "Perigee has no external volumes: the data is lost with each task"
-	overlayDetail  = "Perigee has no named networks"
+	overlayDetail  = "a task joins one network, without labels or groups, and all its ports are published on the agent"
 	executorDetail = "Perigee runs the command with its own executor"
 	orderDetail    = "services have no order: deploy the others first"
 	factorDetail   = "the delay doubles with each failure; with 1, it stays the same"
@@ -54,8 +35,8 @@ var (
 		carried("uri extract executable", "`artifacts`"),
 		noEffect("cache", "the executor fetches artifacts, so Mesos's cache does not apply", "false"))
 	networkRows = under("networks[]",
-		carried("mode", "`network`; `container` becomes `bridge`"),
-		unsupported("name labels", overlayDetail))
+		carried("mode name", "`network` and `network_name`"),
+		unsupported("labels", overlayDetail))
 	dockerRows = slices.Concat(
 		carried("image", "`image`"),
 		adapted("forcePullImage", pullDetail, "false"),
@@ -75,7 +56,7 @@ var (
 		noEffect("unreachableStrategy.expungeAfterSeconds", "one delay applies, that of the replacement", "0"))
 	serviceRows = slices.Concat(
 		carried("id", "`job`, and the label `marathon.id`"),
-		carried("labels", "`labels`"),
+		carried("labels", "`labels`, which Mesos tasks and Docker containers carry too"),
 		carried("user", "`user`; with Docker, it had no effect"),
 		carried("secrets.*.source", "`secrets`; you store the values"),
 		adapted("version", "`MARATHON_APP_VERSION` keeps this value in later deploys"),

@@ -24,9 +24,8 @@ var chronosSchema = slices.Concat(
 	carried("constraints", ruleDetail),
 	under("container", dockerRows,
 		carried("type", "`containerizer: docker` for DOCKER"),
-		carried("network", "`network`; USER becomes `bridge`"),
-		unsupported("networkName", overlayDetail),
-		under("networkInfos[]", unsupported("name protocol labels[].key labels[].value portMappings[].hostPort "+
+		carried("network networkName networkInfos[].name", "`network` and `network_name`"),
+		under("networkInfos[]", unsupported("protocol labels[].key labels[].value portMappings[].hostPort "+
 			"portMappings[].containerPort portMappings[].protocol", overlayDetail)),
 		under("volumes[]", hostVolumeRows,
 			under("external", unsupported("name provider options[].key options[].value", dataDetail)))),

@@ -120,7 +120,7 @@ func (im *importer) addService(v value, in group, schema migrate.Schema, transla
 	id := v.get("id").text()
 	isUnnamed := id == "" // PUT /v2/apps/ID needs none
 	if isUnnamed {
-		id = strings.TrimSuffix(filepath.Base(v.file), ".json")
+		id = strings.TrimSuffix(filepath.Base(v.file), filepath.Ext(v.file))
 	}
 	if id = resolveID(in.id, id); !im.isSelected(id) {
 		return
@@ -134,6 +134,11 @@ func (im *importer) addService(v value, in group, schema migrate.Schema, transla
 	b.checkFields(v, schema)
 	translate(b, v)
 	migrate.Put(&b.Spec.Labels, IDLabel, id)
+	if len(b.Spec.Ports) > 0 {
+		b.AddNote(migrate.Changed, "Mesos-DNS",
+			"callers that use its name below marathon.mesos find the new tasks only "+
+				"if Perigee's DNS serves that domain: see docs/migrating/mesos-tools.md before you stop the old ones")
+	}
 	im.jobs = append(im.jobs, b.Job)
 }
 

@@ -61,6 +61,7 @@ func (im *importer) assemble(f *flow) {
 	case len(f.steps) > 1 || len(upstream) > 0:
 		f.job = im.workflowOf(f)
 		im.waitFor(f, upstream)
+		f.reportOverlap()
 	case len(f.schedules) > 0:
 		f.job.Spec.Kind = api.KindCron
 	default:
@@ -71,6 +72,24 @@ func (im *importer) assemble(f *flow) {
 	}
 	im.jobs = append(im.jobs, f.job)
 	im.applySchedules(f)
+}
+
+// reportOverlap asks for a decision if a slow task can hold up the next run of its parent. Each job ran by itself
+// before, whereas a workflow's run lasts until its last task has ended.
+func (f *flow) reportOverlap() {
+	for _, c := range f.schedules {
+		switch {
+		case len(f.steps) == 1:
+		case c.Overlap != api.OverlapAllow:
+			f.job.AddNote(migrate.Decide, "overlap", "**a slow task makes the whole workflow skip runs**, also those "+
+				"of %s, which kept its own schedule before: if a run can outlast the period, set `schedule.overlap: "+
+				"allow`, and give each task that must not overlap itself a `pool` with one slot", f.steps[0].From)
+		case slices.ContainsFunc(f.steps, func(s *step) bool { return s.isSerial }):
+			f.job.AddNote(migrate.Decide, "overlap",
+				"runs of the workflow may overlap, and so may all its tasks: give "+
+					"each task that must not overlap itself a `pool` with one slot")
+		}
+	}
 }
 
 func (im *importer) workflowOf(f *flow) *migrate.Job {

@@ -27,7 +27,10 @@ type container struct {
 			} `json:"docker"`
 		} `json:"image"`
 	} `json:"mesos"`
-	Volumes []volume `json:"volumes"`
+	Volumes  []volume `json:"volumes"`
+	Networks []struct {
+		Name string `json:"name"`
+	} `json:"networkInfos"`
 }
 
 type volume struct {
@@ -51,6 +54,9 @@ func (t *translation) setContainer() {
 		}
 	}
 	t.applyParameters()
+	for i, network := range c.Networks {
+		t.JoinNetwork(fmt.Sprintf("containerInfo.networkInfos[%d].name", i), network.Name)
+	}
 	if s.Network == api.NetworkNone {
 		t.AddNote(migrate.Decide, networkAt,
 			"`network: none` needs executors that run as root, and a service with it has no ports")
@@ -59,7 +65,7 @@ func (t *translation) setContainer() {
 
 func (t *translation) setNetwork(at, name string) {
 	checkEnum(t.Job, at, strings.ToUpper(name), "HOST", "BRIDGE", "NONE")
-	t.Spec.Network = ""
+	t.Spec.Network, t.Spec.NetworkName = "", ""
 	if n := api.Network(strings.ToLower(name)); n == api.NetworkBridge || n == api.NetworkNone {
 		t.Spec.Network = n
 	}

@@ -146,7 +146,7 @@ func clearDeploy(s *api.Spec) {
 	s.Command, s.Args, s.Env, s.EnvTemplates, s.Stop = "", nil, nil, nil, nil
 	s.Entrypoint, s.Workdir, s.Init, s.Hostname, s.DNS, s.DropCapabilities = nil, "", false, "", nil, nil
 	s.Artifacts, s.Files, s.Volumes = nil, nil, nil
-	s.Ports, s.PortMappings, s.Network, s.ExtraHosts = nil, nil, "", nil
+	s.Ports, s.PortMappings, s.Network, s.NetworkName, s.ExtraHosts = nil, nil, "", "", nil
 	s.Ulimits, s.Capabilities, s.Devices, s.ShmSize, s.ReadOnlyRoot = nil, nil, nil, 0, false
 	if s.Kind == api.KindService {
 		s.Health, s.Ready, s.Balancer = nil, nil, nil
@@ -171,7 +171,7 @@ func (t *translation) addLabel(at, name, value string) {
 		return
 	}
 	migrate.Put(&t.Spec.Labels, name, value)
-	t.AddNote(migrate.Changed, at, "labels belong to the job: programs that ask Mesos or Docker do not see them")
+	t.AddNote(migrate.Changed, at, migrate.LabelDetail)
 }
 
 func (t *translation) setResources() {

@@ -156,7 +156,8 @@ func TestDeploy_Redeployed(t *testing.T) {
 	d, err := ParseDeploy([]byte(plain))
 	require.NoError(t, err)
 	j := translate(t, worker, "{"+inDocker(`"parameters": {"entrypoint": "/e", "workdir": "/w", "init": "true",
-		"hostname": "h", "dns": "10.0.0.2", "cap-drop": "ALL", "health-cmd": "up"}`)+"}")
+		"hostname": "h", "dns": "10.0.0.2", "cap-drop": "ALL", "health-cmd": "up", "net": "backend"}`)+"}")
+	require.Equal(t, "backend", j.Spec.NetworkName)
 	d.Apply(j, Target{Request: r})
 	require.Equal(t, specOf(t, worker, plain), j.Spec, "no parameter of the earlier deploy remains")
 

@@ -46,8 +46,9 @@ var containerRows = below("containerInfo",
 		unsupported("source.type source.dockerVolume.driver source.dockerVolume.name "+
 			"source.dockerVolume.driverOptions.*", "mount the volume on the agents, and name it in `hostPath`")),
 	unsupported("mesos.image.type mesos.image.appc.name mesos.image.appc.id", "use a Docker image", `"DOCKER"`),
-	below("networkInfos[]", unsupported("name groups portMappings[].hostPort portMappings[].containerPort "+
-		"portMappings[].protocol", "use a bridge network; operators name its CNI network in `images.cni_network`")),
+	carried("networkInfos[].name", "`network_name`"),
+	below("networkInfos[]", unsupported("groups portMappings[].hostPort portMappings[].containerPort "+
+		"portMappings[].protocol", "a network has no groups, and `docker.portMappings` sets the ports")),
 )
 
 const (

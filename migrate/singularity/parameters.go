@@ -27,6 +27,8 @@ func (t *translation) applyParameter(at, option, text string) {
 		migrate.Put(&t.dockerEnv, name, value)
 	case option == "label":
 		t.addLabel(at, name, value)
+	case option == "network" && api.CheckNetworkName(strings.ToLower(text)) == nil:
+		t.JoinNetwork(at, text)
 	case option == "network":
 		t.setNetwork(at, text)
 	case option == "volume":
