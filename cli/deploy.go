@@ -86,17 +86,22 @@ Ctrl-C stops watching, not the deploy.`,
 	}
 	f.file.add(c)
 	namesVar(c, &f.only, "only", "deploy only this job of the file, as NAME or team/stage/name; may be repeated")
-	f.notes.add(c)
-	c.Flags().BoolVar(&f.supersede, "replace", false, "replace a deploy that is in progress, instead of failing")
+	f.addSubmitFlags(c)
 	c.Flags().BoolVar(&f.supersede, "supersede", false, "the same as --replace")
 	must(c.Flags().MarkHidden("supersede"))
 	c.Flags().BoolVar(&f.resume, "resume", false,
 		"resume a paused job with this deploy; if it fails, the job is paused again")
+	return c
+}
+
+// addSubmitFlags adds the flags that an import with --deploy has too.
+func (f *deployFlags) addSubmitFlags(c *cobra.Command) {
+	f.notes.add(c)
+	c.Flags().BoolVar(&f.supersede, "replace", false, "replace a deploy that is in progress, instead of failing")
 	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation before deploying to production")
 	c.Flags().StringVar(&f.key, "idempotency-key", "",
 		"execute this request only once, even if it is repeated with the same key")
 	f.wait.add(c)
-	return c
 }
 
 func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) error {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -18,7 +19,7 @@ func importCommand(a *app) *cobra.Command {
 		Use: "import", Short: "Write job files for the jobs of another scheduler", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	c.AddCommand(importSingularityCommand(a), importAuroraCommand(a), importMarathonCommand(a))
+	c.AddCommand(importSingularityCommand(a), importAuroraCommand(a), importMarathonCommand(a), importComposeCommand(a))
 	return c
 }
 
@@ -32,8 +33,8 @@ them have in common, and REPORT.md with what to check. It changes nothing in Sin
 Perigee.`,
 		Example: "  perigee import singularity https://singularity.example.com/singularity --jobs shop/prod --dir jobs",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, _, _, err := api.ParseJobKey(flags.jobs + "/name"); err != nil {
-				return usageErrorf("--jobs %s is not a team with a stage: write it as shop/prod", flags.jobs)
+			if err := flags.checkScope(); err != nil {
+				return err
 			}
 			source, err := flags.server(a, "Singularity", args[0])
 			if err != nil {
@@ -46,9 +47,10 @@ Perigee.`,
 			if len(jobs) == 0 {
 				return notFoundf("%s has no requests", args[0])
 			}
-			return flags.write(a, "Singularity", jobs)
+			return flags.finish(cmd.Context(), a, "Singularity", jobs)
 		},
 	}
+	flags.addHeader(c)
 	flags.add(c, "team and stage of the jobs, such as shop/prod")
 	_ = c.MarkFlagRequired("jobs") // cannot fail: the flag exists
 	return c
@@ -58,11 +60,25 @@ Perigee.`,
 type importFlags struct {
 	dir, jobs string
 	headers   []string
+	deploy    importDeployFlags
 }
 
 func (f *importFlags) add(c *cobra.Command, jobsUsage string) {
 	c.Flags().StringVar(&f.dir, "dir", "jobs", "new directory for the files")
 	c.Flags().StringVar(&f.jobs, "jobs", "", jobsUsage)
+	f.deploy.add(c)
+}
+
+// checkScope requires that --jobs has a team and a stage.
+func (f *importFlags) checkScope() error {
+	if _, _, _, err := api.ParseJobKey(f.jobs + "/name"); err != nil {
+		return usageErrorf("--jobs %s is not a team with a stage: write it as shop/prod", f.jobs)
+	}
+	return nil
+}
+
+// addHeader adds the flag of the commands that read from a running scheduler.
+func (f *importFlags) addHeader(c *cobra.Command) {
 	c.Flags().StringArrayVar(&f.headers, "header", nil,
 		"header for the other scheduler, such as 'Authorization: Token …'; may be repeated")
 }
@@ -86,8 +102,11 @@ func (f *importFlags) server(a *app, name, url string) (*migrate.Server, error) 
 	return s, nil
 }
 
-// write writes the job files, and prints how many of them need attention.
-func (f *importFlags) write(a *app, source string, jobs []*migrate.Job) error {
+// finish deploys the jobs, or writes their files and prints how many of them need attention.
+func (f *importFlags) finish(ctx context.Context, a *app, source string, jobs []*migrate.Job) error {
+	if f.deploy.enabled {
+		return f.deploy.run(ctx, a, f.dir, source, jobs)
+	}
 	unresolved, err := migrate.Write(f.dir, source, jobs)
 	if err != nil {
 		return failuref("%v", err)

@@ -68,9 +68,10 @@ the stage. --jobs chooses others.`,
 				}
 				return notFoundf("%s: there are no jobs to import%s", strings.Join(args, ", "), hint)
 			}
-			return flags.write(a, "Aurora", aurora.Translate(jobs, team, stage))
+			return flags.finish(cmd.Context(), a, "Aurora", aurora.Translate(jobs, team, stage))
 		},
 	}
+	flags.addHeader(c)
 	flags.add(c,
 		"team and stage of all jobs, such as shop/prod, or only their team; by default their role and environment")
 	c.Flags().StringArrayVar((*[]string)(&selection), "only", nil,

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/migrate/marathon"
 )
 
@@ -26,19 +25,21 @@ func importMarathonCommand(a *app) *cobra.Command {
 		Short:   "Write job files for the apps of Marathon, or the jobs of Chronos or Metronome",
 		Args:    cobra.MinimumNArgs(1),
 		Long: `Reads apps, groups and pods of Marathon, and jobs of Chronos and Metronome, from a running scheduler or
-from JSON files. It writes a job file for each, a template with what most of them have in common, and REPORT.md with
-what to check. It changes nothing in the old scheduler, and needs no Perigee.
+from JSON or YAML files. It writes a job file for each, a template with what most of them have in common, and
+REPORT.md with what to check. It changes nothing in the old scheduler, and needs Perigee only for --deploy.
 
 With --jobs shop/prod, the app /front/web becomes shop/prod/front-web. Jobs that depend on each other become a workflow.
 For basic authentication, write USER:PASSWORD@ before the host.`,
 		Example: `  perigee import marathon http://marathon.example.com:8080 --jobs shop/prod --only /shop
   perigee import marathon https://dcos.example.com/service/marathon --jobs shop/prod \
     --header "Authorization: token=$TOKEN"
-  perigee import marathon marathon.json chronos/*.json --jobs shop/prod --dir jobs`,
+  perigee import marathon marathon.json chronos/*.json --jobs shop/prod --dir jobs
+  perigee import marathon marathon.json --jobs shop/prod --deploy --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return importMarathon(cmd.Context(), a, &flags, only, args)
 		},
 	}
+	flags.addHeader(c)
 	flags.add(c, "team and stage of the jobs, such as shop/prod")
 	_ = c.MarkFlagRequired("jobs") // cannot fail: the flag exists
 	c.Flags().StringArrayVar(&only, "only", nil,
@@ -47,8 +48,8 @@ For basic authentication, write USER:PASSWORD@ before the host.`,
 }
 
 func importMarathon(ctx context.Context, a *app, flags *importFlags, only, sources []string) error {
-	if _, _, _, err := api.ParseJobKey(flags.jobs + "/name"); err != nil {
-		return usageErrorf("--jobs %s is not a team with a stage: write it as shop/prod", flags.jobs)
+	if err := flags.checkScope(); err != nil {
+		return err
 	}
 	for _, pattern := range only {
 		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
@@ -68,7 +69,7 @@ func importMarathon(ctx context.Context, a *app, flags *importFlags, only, sourc
 	case len(jobs) == 0:
 		return notFoundf("there are no apps or jobs to import")
 	}
-	return flags.write(a, from, jobs)
+	return flags.finish(ctx, a, from, jobs)
 }
 
 func readMarathon(ctx context.Context, a *app, flags *importFlags, sources []string) ([]marathon.Document, error) {

@@ -63,3 +63,28 @@ func TestImport_JobsOfChronosRunAsAWorkflow(t *testing.T) {
 	require.Contains(t, w.must("run", job, "--logs"), "a_load rows $$\n")
 	require.Regexp(t, `extract +succeeded.*\na-load +succeeded`, w.must("workflow", "show", job))
 }
+
+func TestImport_DeploysOnlyIfNothingNeedsAttention(t *testing.T) {
+	w := begin(t)
+	source := filepath.Join(t.TempDir(), "marathon.json")
+	deploy := func(fields string, flags ...string) result {
+		require.NoError(t, os.WriteFile(source, []byte(`[{"id": "a", "cmd": "sleep 1000", "cpus": 0.05, "mem": 32},
+			{"id": "b", "cmd": "sleep 1000", "cpus": 0.05, "mem": 32, `+fields+`}]`), 0o600))
+		return w.cli(append([]string{"import", "marathon", source, "--jobs", w.team + "/test"}, flags...)...)
+	}
+	const open = `"dependencies": ["/a"], "instances": 1`
+	require.Contains(t, deploy(open, "--accept", "dependencies").errors, "--accept needs --deploy")
+	rejected := deploy(open, "--deploy", "--accept", "other")
+	require.Equal(t, 3, rejected.code, rejected.errors)
+	require.Contains(t, rejected.errors, w.job("b")+": dependencies: ")
+	require.Equal(t, 4, w.cli("status", w.job("a")).code, "not even the other job is deployed")
+
+	accepted := deploy(open, "--deploy", "--accept", "dependencies", "--message", "build 811")
+	require.Zero(t, accepted.code, accepted.errors)
+	require.True(t, w.tasks(w.job("b"))[0].Ready)
+	require.Contains(t, w.must("deploy", "show", w.job("b"), "1"), "build 811")
+	next := deploy(`"instances": 2`, "--deploy")
+	require.Zero(t, next.code, next.errors)
+	w.awaitReady(w.job("b"), 2)
+	require.NoDirExists(t, "jobs")
+}

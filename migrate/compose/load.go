@@ -1,0 +1,161 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/sirupsen/logrus"
+
+	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/migrate"
+)
+
+// Options control an import.
+type Options struct {
+	Scope    string   // team/stage of all jobs
+	Domain   string   // the schedulers' dns.domain
+	Files    []string // later ones override earlier ones; paths in all are relative to the first
+	Profiles []string
+	EnvFiles []string          // variables for interpolation; by default the .env beside the first file
+	Env      map[string]string // variables that take precedence over those of EnvFiles
+	// Withheld names the variables of the user's environment, which Compose would have read. The report mentions those
+	// that the files use.
+	Withheld []string
+	// MesosCompose selects mesos-compose's format even if the file has none of its extensions.
+	MesosCompose bool
+}
+
+// project is a set of Compose files, merged and interpolated.
+type project struct {
+	*types.Project
+	options   Options
+	variables *variables
+	// fields has the project in Compose's long syntax, including the fields that Project lacks.
+	fields map[string]any
+	// shared collects the notes that apply to all jobs.
+	shared migrate.Job
+}
+
+// Import returns a job for each service in the order in which to deploy them, and the name of the format.
+func Import(ctx context.Context, o Options) (jobs []*migrate.Job, from string, err error) {
+	files := make([]types.ConfigFile, len(o.Files))
+	for i, name := range o.Files {
+		files[i].Content, err = readText(name)
+		if err != nil {
+			return nil, "", err
+		}
+		files[i].Filename = name
+	}
+	dir, err := filepath.Abs(filepath.Dir(o.Files[0]))
+	if err != nil {
+		return nil, "", err
+	}
+	p := &project{options: o, variables: newVariables(o.Env, files)}
+	if extension := findExtension(files[0].Content); extension != "" || o.MesosCompose {
+		if jobs, err = p.importMesosCompose(files); err != nil && extension != "" {
+			err = fmt.Errorf("%w\nThe file is read as one of mesos-compose, because of its %s", err, extension)
+		}
+		return jobs, "mesos-compose", err
+	}
+	if err := p.load(ctx, dir, files); err != nil {
+		if unset := p.variables.blank(); len(unset) > 0 {
+			err = fmt.Errorf("%w\nThese variables are not set: %s. Pass them with --env or --env-file", err,
+				strings.Join(unset, ", "))
+		}
+		return nil, "", err
+	}
+	jobs, err = p.translate()
+	return jobs, "Compose", err
+}
+
+// maxFile is the maximum size of a Compose file or a file with variables, in bytes.
+const maxFile = 16 << 20
+
+// readText returns a file as UTF-8 without a byte order mark.
+func readText(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(data) > maxFile:
+		return nil, fmt.Errorf("%s is larger than %d MiB: check that it is the right file", name, maxFile>>20)
+	}
+	if data, err = strict.ToUTF8(data); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return append([]byte{}, data...), nil // compose-go would read a file with nil content again
+}
+
+func (p *project) load(ctx context.Context, dir string, files []types.ConfigFile) error {
+	logrus.SetOutput(io.Discard) // compose-go logs warnings; the report has those that matter
+	if err := p.variables.readFiles(dir, p.options.EnvFiles); err != nil {
+		return err
+	}
+	values := p.variables.values
+	profiles := p.options.Profiles
+	if len(profiles) == 0 {
+		profiles = strict.Split(values["COMPOSE_PROFILES"])
+	}
+	var options *loader.Options
+	details := types.ConfigDetails{WorkingDir: dir, ConfigFiles: files, Environment: values}
+	model, err := loader.LoadModelWithContext(ctx, details, func(o *loader.Options) {
+		name := values["COMPOSE_PROJECT_NAME"]
+		o.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(dir)), "default"), name != "")
+		o.Interpolate.Substitute = p.variables.substitute
+		o.Profiles, o.SkipResolveEnvironment, options = profiles, true, o
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", strings.Join(p.options.Files, ", "), err)
+	}
+	if err := p.keepFields(model); err != nil { // first, since ModelToProject changes the model
+		return err
+	}
+	p.Project, err = loader.ModelToProject(model, options, details)
+	if err != nil {
+		return fmt.Errorf("%s: %w", strings.Join(p.options.Files, ", "), err)
+	}
+	p.reportLeftOut()
+	if len(p.Services)+len(p.Jobs) == 0 {
+		return errors.New("there are no services to import: if they have profiles, select some with --profile")
+	}
+	return nil
+}
+
+func (p *project) keepFields(model map[string]any) error {
+	text, err := json.Marshal(model)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.options.Files[0], err)
+	}
+	return json.Unmarshal(text, &p.fields)
+}
+
+// reportLeftOut adds notes on the services and files that the import does not select.
+func (p *project) reportLeftOut() {
+	names := append(p.DisabledServiceNames(), slices.Sorted(maps.Keys(p.DisabledJobs))...)
+	for _, name := range names {
+		p.shared.AddNote(migrate.Changed, "profiles", "%s is not imported: select its profile with --profile", name)
+	}
+	first := p.options.Files[0]
+	override := strings.TrimSuffix(first, filepath.Ext(first)) + ".override" + filepath.Ext(first)
+	if _, err := os.Stat(override); err == nil && len(p.options.Files) == 1 {
+		p.shared.AddNote(migrate.Changed, "override file",
+			"%s is not read: name it after the first file if you need it",
+			filepath.Base(override))
+	}
+}
