@@ -73,7 +73,9 @@ func (s *service) addStoredSecret(at, name string, ref api.Secret, reason string
 	_, stage, job := api.JobKey(s.Spec.Job).Split()
 	stored := normalize(stage + "-" + job) // a team's secrets have no stages
 	ref.From = stored + "#" + name
-	if s.try(at, func() { migrate.Put(&s.Spec.Secrets, name, ref) }) {
+	if _, taken := s.Spec.Secrets[name]; taken {
+		s.AddNote(migrate.Missing, at, "is left out: `secrets` has a file with this name already")
+	} else if s.try(at, func() { migrate.Put(&s.Spec.Secrets, name, ref) }) {
 		s.AddNote(migrate.Decide, at, "%s: store it with `perigee secret set %s/%s %s=-`", reason, s.team(), stored,
 			name)
 	}

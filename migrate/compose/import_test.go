@@ -118,8 +118,9 @@ services: {web: {image: "web:${TAG:-1}", env_file: [a.env, gone.env], environmen
 func TestImport_KeepsSecretsOutOfJobFiles(t *testing.T) {
 	t.Parallel()
 	jobs := mustImport(t, Options{}, map[string]string{
-		".env":    "DB_PASSWORD=hunter2",
-		"web.env": "API_TOKEN=hunter3\nHEADER=x$API_TOKEN", "token.txt": "hunter4", "tls/site.key": "hunter5",
+		".env":      "DB_PASSWORD=hunter2",
+		"web.env":   "API_TOKEN=hunter3\nHEADER=x$API_TOKEN\ntoken=hunter7",
+		"token.txt": "hunter4", "tls/site.key": "hunter5",
 		"compose.yaml": `services:
   web:
     image: web
@@ -141,6 +142,7 @@ secrets: {token: {file: token.txt}}`})
 	require.Equal(t, "$(PERIGEE_SECRETS)/token", web.Spec.EnvTemplates["TOKEN_FILE"])
 	require.Contains(t, issuesOf(web), "`perigee secret set shop/prod-web LOGIN=-`")
 	require.Contains(t, issuesOf(web), "environment.DEMO_PASSWORD: looks like a secret")
+	require.Contains(t, issuesOf(web), "environment.token: is left out")
 	require.Contains(t, issuesOf(web), "tls/site.key looks like a secret")
 	require.Contains(t, issuesOf(jobs["cache"]), "command: **the job file has the value of DB_PASSWORD**")
 
@@ -274,7 +276,7 @@ networks: {default: {name: weave, external: true}}`)["web"]
 	requireFields(t, j.Spec, `{args: [serve, $HOME], containerizer: docker, network_name: weave, env: {a.b: "true"},
   port_mappings: {port-8888: {container: 8888}}, secrets: {KEY: {from: "vault:secret/data/web#key"}},
   resources: {cpus: 0.1, memory: 200MiB}, limits: {host: 1}, constraints: ['gpu = "True"']}`)
-	require.Contains(t, issuesOf(j), "user: ")
+	require.Contains(t, issuesOf(j), "user: mesos-compose ignored it")
 }
 
 func requireFields(t *testing.T, s *api.Spec, want string) {

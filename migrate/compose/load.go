@@ -63,6 +63,10 @@ func Import(ctx context.Context, o Options) (jobs []*migrate.Job, from string, e
 	}
 	p := &project{options: o, variables: newVariables(o.Env, files)}
 	if extension := findExtension(files[0].Content); extension != "" || o.MesosCompose {
+		if !o.MesosCompose {
+			p.shared.AddNote(migrate.Changed, "format", "the file is read as one of mesos-compose, because of its %s",
+				extension)
+		}
 		if jobs, err = p.importMesosCompose(files); err != nil && extension != "" {
 			err = fmt.Errorf("%w\nThe file is read as one of mesos-compose, because of its %s", err, extension)
 		}
@@ -92,7 +96,7 @@ func readText(name string) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, fmt.Errorf("%w: name a file", err)
 	case len(data) > maxFile:
 		return nil, fmt.Errorf("%s is larger than %d MiB: check that it is the right file", name, maxFile>>20)
 	}
@@ -121,6 +125,9 @@ func (p *project) load(ctx context.Context, dir string, files []types.ConfigFile
 		o.Profiles, o.SkipResolveEnvironment, options = profiles, true, o
 	})
 	if err != nil {
+		if problem, ok := strings.CutSuffix(err.Error(), " false schema"); ok { // JSON Schema's term
+			return fmt.Errorf("%s is not a field of Compose: check its spelling and indentation", problem)
+		}
 		return fmt.Errorf("%s: %w", strings.Join(p.options.Files, ", "), err)
 	}
 	if err := p.keepFields(model); err != nil { // first, since ModelToProject changes the model

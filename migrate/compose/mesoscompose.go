@@ -103,6 +103,7 @@ func (p *project) importMesosCompose(files []types.ConfigFile) ([]*migrate.Job, 
 	if o := p.options; len(files) > 1 || len(o.Env)+len(o.EnvFiles)+len(o.Profiles) > 0 {
 		return nil, errors.New("mesos-compose has no variables, profiles or overrides: import one file at a time")
 	}
+	p.options.MesosCompose = true
 	var file mesosFile
 	var model map[string]any
 	if err := cmp.Or(yaml.Unmarshal(files[0].Content, &model), yaml.Unmarshal(files[0].Content, &file)); err != nil {
@@ -133,6 +134,7 @@ func (p *project) importMesosCompose(files []types.ConfigFile) ([]*migrate.Job, 
 		s.addPorts()
 		s.addExtensions(file.Services[s.From])
 		s.reportSecrets()
+		s.Notes = append(s.Notes, p.shared.Notes...)
 	}
 	return jobsOf(services), nil
 }

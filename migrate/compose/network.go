@@ -66,7 +66,7 @@ func (s *service) addPorts() {
 			return
 		}
 		s.AddNote(migrate.Decide, "ports", "port %d is fixed, so that other services reach it by name: agents must "+
-			"offer it, and **it is open to all who reach the agent**", m.Host)
+			"offer it, only one task on each can have it, and **it is open to all who reach the agent**", m.Host)
 	}
 	for i, p := range s.config.Ports {
 		at := fmt.Sprintf("ports[%d]", i)

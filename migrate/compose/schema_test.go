@@ -119,7 +119,7 @@ func TestServiceSchema_EachFieldChangesTheJobOrIsReported(t *testing.T) {
 				"configs": {"c": {"content": "c"}}, "secrets": {"c": {"external": true}}}`,
 		})
 		if strings.Contains(text, "notInTheSchema") { // Compose's own validation rejects it
-			require.ErrorContains(t, err, "notInTheSchema")
+			require.ErrorContains(t, err, "notInTheSchema is not a field of Compose")
 			return []*migrate.Job{{Notes: []migrate.Note{{Subject: "notInTheSchema"}}}}
 		}
 		require.NoError(t, err)

@@ -138,6 +138,8 @@ func (s *service) check(schema migrate.Schema, value any) {
 	for i, f := range findings {
 		if f.Unknown && extensionField.MatchString(f.At) {
 			findings[i].Support, findings[i].Detail = migrate.NoEffect, "an extension; its anchors are expanded"
+		} else if f.Unknown && s.project.options.MesosCompose {
+			findings[i].Detail = "mesos-compose ignored it, and so does the import: check whether the job needs it"
 		}
 	}
 	s.AddFindings(findings)
