@@ -48,15 +48,12 @@ func (s fileHandlers) readJobLog(ctx context.Context, in *readJobLogInput) (*hum
 	}
 	log.Tasks, log.Heartbeat = &jobTaskSource{s: s, in: in, ended: map[string]tasklog.Files{}}, s.Heartbeat
 	tasks, _ := log.Tasks.Now()
-	past, historyErr := s.archivedTasks(ctx, v, in, log.From)
+	past, note := s.archivedTasks(ctx, v, in, log.From)
 	if v.Job(in.key()) == nil && len(tasks)+len(past) == 0 {
 		_, err := in.lookup(v)
 		return nil, err
 	}
-	log.Initial = append(past, tasks...)
-	if historyErr != nil {
-		log.Note = fmt.Sprintf("tasks that are only in history are missing: %v", historyErr)
-	}
+	log.Initial, log.Note = append(past, tasks...), note
 	return stream(func(ctx context.Context, w *responseWriter) {
 		defer s.metrics.trackStream(w, "logs")()
 		ctx, cancel := s.streamContext(ctx)
@@ -79,21 +76,39 @@ func (s fileHandlers) readJobLog(ctx context.Context, in *readJobLogInput) (*hum
 	}), nil
 }
 
-// archivedTasks returns tasks that are only in history. Their agents may still have the
-// logs.
+// archivedTasks returns tasks that are only in history. Their agents may still have the logs. If the response may lack
+// lines of further tasks, note says so.
 func (s fileHandlers) archivedTasks(
 	ctx context.Context, v *engine.View, in *readJobLogInput, from time.Time,
-) (past []*record.Task, err error) {
+) (past []*record.Task, note string) {
 	if s.History == nil || in.After != "" && from.IsZero() {
-		return nil, nil
+		return nil, ""
 	}
-	found, _, err := s.History.Tasks(ctx, api.HistoryFilter{Job: in.key(), From: from, Limit: maxPastTasks})
-	for _, t := range found {
-		if v.Task(t.Id) == nil && in.includes(t) {
-			past = append(past, t)
+	const truncated = "the lines of older tasks are missing: name a run, or read the log of one task"
+	runs := slices.Compact(slices.Sorted(slices.Values(in.Run)))
+	if len(runs) == 0 {
+		runs = []string{""}
+	}
+	for _, run := range runs {
+		if len(past) == maxPastTasks {
+			return past, truncated
+		}
+		found, next, err := s.History.Tasks(ctx,
+			api.HistoryFilter{Job: in.key(), Run: run, From: from, Limit: maxPastTasks - len(past)})
+		if err != nil {
+			return past, fmt.Sprintf("tasks that are only in history are missing: %v", err)
+		}
+		for _, t := range found {
+			if v.Task(t.Id) == nil && in.includes(t) {
+				past = append(past, t)
+			}
+		}
+		// The last lines of the whole log are those of the newest tasks.
+		if next != "" && (in.Lines < 0 || in.Grep != "" || in.To != "" || len(in.Instance) > 0) {
+			note = truncated
 		}
 	}
-	return past, err
+	return past, note
 }
 
 // includes reports whether to include a task.

@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -15,6 +16,8 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+	"github.com/perigee-sched/perigee/scheduler/httpapi"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // timedLine is a line of a log, with the time when it was written in seconds after begun.
@@ -167,4 +170,32 @@ func testJobLog_OfAJobThatOnlyHistoryHas(t *testing.T) {
 		require.Equal(t, []string{run + " stdout: old"},
 			w.jobLog("etl/prod/load", client.JobLogOptions{Lines: lines, Runs: []string{run}}))
 	}
+}
+
+// shortPages is a history in which one task fills a page.
+type shortPages struct{ httpapi.History }
+
+func (h shortPages) Tasks(ctx context.Context, f api.HistoryFilter) ([]*record.Task, string, error) {
+	f.Limit = 1
+	return h.History.Tasks(ctx, f)
+}
+
+func TestJobLog_OfARunBehindManyOthers(t *testing.T) {
+	bubble.Run(t, testJobLog_OfARunBehindManyOthers)
+}
+func testJobLog_OfARunBehindManyOthers(t *testing.T) {
+	const job = "etl/prod/load"
+	w := begin(t, withHistory, func(w *world) { w.options.History = shortPages{w.options.History} })
+	oldTask, oldRun := w.runAndRemove(job)
+	bubble.Advance(time.Second)
+	newTask, newRun := w.runAndRemove(job)
+	w.mesos.writeLog(oldTask, "stdout", timedLine{1, "old"})
+	w.mesos.writeLog(newTask, "stdout", timedLine{2, "new"})
+
+	require.Equal(t, []string{oldRun + " stdout: old"},
+		w.jobLog(job, client.JobLogOptions{Lines: -1, Runs: []string{oldRun}}))
+	require.Equal(t, []string{newRun + " stdout: new"}, w.jobLog(job, client.JobLogOptions{Lines: 1}))
+	require.Equal(t, []string{
+		" the lines of older tasks are missing: name a run, or read the log of one task", newRun + " stdout: new",
+	}, w.jobLog(job, client.JobLogOptions{Lines: -1}))
 }

@@ -49,7 +49,7 @@ func (m *merge) encode(line *api.JobLogLine) {
 
 func newLine(t *record.Task) api.JobLogLine {
 	line := api.JobLogLine{Task: t.Id, Run: t.Run, Host: t.Host}
-	if t.Run == "" {
+	if t.Run == "" && t.Id != "" { // a note about the whole log has no task
 		n := int(t.Instance)
 		line.Instance = &n
 	}
