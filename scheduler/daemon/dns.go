@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/discovery/nameserver"
 )
@@ -18,7 +19,7 @@ func (p *process) metricsAndDNS() []Component {
 		Directory: directory.New(p.engine.View, directory.NewSpecs()), Ready: func() bool {
 			return p.engine.View().Loaded
 		},
-		Log: p.Log.With("part", "dns"),
+		Marathon: p.marathonNames(), Log: p.Log.With("part", "dns"),
 	})
 	return []Component{p.jobMetrics(), {"dns", func(ctx context.Context) error {
 		if err := p.api.Metrics.Register(s.Queries); err != nil {
@@ -26,4 +27,14 @@ func (p *process) metricsAndDNS() []Component {
 		}
 		return s.Run(ctx)
 	}}}
+}
+
+func (p *process) marathonNames() nameserver.Marathon {
+	if p.marathon == nil {
+		return nameserver.Marathon{}
+	}
+	c := p.Config.Marathon.DNS
+	return nameserver.Marathon{
+		Apps: p.marathon, Framework: c.Framework, Domain: c.Domain, Fallback: strict.Split(c.Fallback),
+	}
 }

@@ -69,10 +69,12 @@ func (s *Server) answer(r *dns.Msg) *dns.Msg {
 	}
 	q := r.Question[0]
 	name := strings.ToLower(q.Name)
-	switch {
-	case !dns.IsSubDomain(s.zone, name), q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY, q.Qtype == dns.TypeAXFR,
-		q.Qtype == dns.TypeIXFR:
+	switch zone, isOfApps := s.appZoneOf(name); {
+	case !isOfApps && !dns.IsSubDomain(s.zone, name), q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY,
+		q.Qtype == dns.TypeAXFR, q.Qtype == dns.TypeIXFR:
 		return m.SetRcode(r, dns.RcodeRefused)
+	case isOfApps:
+		return s.answerApps(m, zone)
 	case !s.Ready():
 		return m.SetRcode(r, dns.RcodeServerFailure)
 	}
@@ -82,7 +84,7 @@ func (s *Server) answer(r *dns.Msg) *dns.Msg {
 		m.Rcode = dns.RcodeNameError
 	}
 	if len(m.Answer) == 0 {
-		soa := s.soaRecord()
+		soa := s.soaRecord(s.zone)
 		if _, ok := instanceNumber(labels); ok {
 			soa.Minttl = min(soa.Minttl, instanceNegativeTTL)
 			soa.Hdr.Ttl = soa.Minttl
@@ -100,7 +102,7 @@ func (s *Server) answerName(m *dns.Msg, q dns.Question, labels []string) bool {
 	switch {
 	case n == 0:
 		if q.Qtype == dns.TypeSOA || q.Qtype == dns.TypeANY {
-			m.Answer = []dns.RR{s.soaRecord()}
+			m.Answer = []dns.RR{s.soaRecord(s.zone)}
 		}
 		return true
 	case n == 1:
@@ -228,12 +230,12 @@ func (s *Server) header(name string, kind uint16) dns.RR_Header {
 }
 
 // soaRecord returns the SOA record, which tells resolvers how long to cache an empty response.
-func (s *Server) soaRecord() *dns.SOA {
+func (s *Server) soaRecord(zone string) *dns.SOA {
 	ttl := uint32(s.TTL / time.Second)
 	return &dns.SOA{
-		Hdr:     s.header(s.zone, dns.TypeSOA),
-		Ns:      s.zone,
-		Mbox:    "hostmaster." + s.zone,
+		Hdr:     s.header(zone, dns.TypeSOA),
+		Ns:      zone,
+		Mbox:    "hostmaster." + zone,
 		Serial:  1,
 		Refresh: 3600,
 		Retry:   600,

@@ -2,8 +2,8 @@
 // service discovery.
 //
 // It answers queries for the names below its domain and looks up the addresses of agents. A Directory
-// provides the instances. The server does not answer for other domains; resolvers must forward queries
-// for its domain to it.
+// provides the instances. The server can also have the names that Mesos-DNS gives Marathon's apps. It does not answer
+// for other domains; resolvers must forward queries for its domains to it.
 package nameserver
 
 import (
@@ -37,6 +37,7 @@ type Options struct {
 	Domain    string // in lower case, without a trailing dot
 	TTL       time.Duration
 	Directory Directory
+	Marathon  Marathon
 	// Ready reports whether the directory has loaded the services. Until then, queries fail, so that resolvers try
 	// other servers.
 	Ready func() bool

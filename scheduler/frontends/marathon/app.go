@@ -1,6 +1,12 @@
 package marathon
 
-import "slices"
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/perigee-sched/perigee/api/secret"
+)
 
 const (
 	taskRunning = "TASK_RUNNING"
@@ -8,7 +14,7 @@ const (
 )
 
 // app has the fields of Marathon's apps that routing needs. The old Marathon's apps are decoded into it too, which
-// drops their commands, variables and secrets. Clients tell missing lists from empty ones, hence omitzero.
+// drops their commands and secrets. Clients tell missing lists from empty ones, hence omitzero.
 type app struct {
 	ID              string            `json:"id"`
 	Labels          map[string]string `json:"labels"`
@@ -20,15 +26,38 @@ type app struct {
 	PortDefinitions []port            `json:"portDefinitions,omitzero"`
 	HealthChecks    []healthCheck     `json:"healthChecks,omitzero"`
 	Tasks           []task            `json:"tasks"`
+	Ports           []int             `json:"ports,omitzero"` // the service ports again, where Bamboo reads them
+	Env             bambooEnv         `json:"env,omitempty"`
 
 	// Only the old Marathon's apps have these.
-	Ports                 []int             `json:"ports,omitzero"`
 	RequirePorts          bool              `json:"requirePorts,omitzero"`
 	IPAddress             map[string]any    `json:"ipAddress,omitzero"`
 	Constraints           [][]string        `json:"constraints,omitzero"`
 	Deployments           []deployment      `json:"deployments,omitzero"`
 	ReadinessChecks       []readinessCheck  `json:"readinessChecks,omitzero"`
 	ReadinessCheckResults []readinessResult `json:"readinessCheckResults,omitzero"`
+}
+
+// bambooEnv has the only variables that an app shows: those that configure Bamboo.
+type bambooEnv map[string]string
+
+func bambooEnvOf[V any](env map[string]V) bambooEnv {
+	shown := bambooEnv{}
+	for name, value := range env {
+		text, ok := any(value).(string) // Marathon's references to secrets are objects
+		if ok && strings.HasPrefix(name, "BAMBOO_") && secret.MaskValue(name, text) == text {
+			shown[name] = text
+		}
+	}
+	return shown
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (e *bambooEnv) UnmarshalJSON(data []byte) error {
+	var env map[string]any
+	err := json.Unmarshal(data, &env)
+	*e = bambooEnvOf(env)
+	return err
 }
 
 type versionInfo struct {
@@ -90,6 +119,7 @@ type readinessResult struct {
 type task struct {
 	ID                 string         `json:"id"`
 	AppID              string         `json:"appId"`
+	AgentID            string         `json:"slaveId,omitzero"`
 	Host               string         `json:"host"`
 	Ports              []int          `json:"ports,omitzero"`
 	State              string         `json:"state,omitzero"`
@@ -126,8 +156,8 @@ func (a *app) hasTaskAddresses() bool {
 	return a.IPAddress != nil || a.Container.Docker.Network == "USER"
 }
 
-func (a *app) hasRunningTasks() bool {
-	return slices.ContainsFunc(a.Tasks, func(t task) bool { return t.State == taskRunning || t.State == "" })
-}
+func (a *app) hasRunningTasks() bool { return slices.ContainsFunc(a.Tasks, task.isRunning) }
+
+func (t task) isRunning() bool { return t.State == taskRunning || t.State == "" }
 
 func (p port) service() int { return max(p.Port, p.ServicePort) }

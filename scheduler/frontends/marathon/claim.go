@@ -24,6 +24,32 @@ func checkClaim(ownerOf func(id string) string, job, id string) error {
 	return nil
 }
 
+// checkClaims returns why a service may not be listed as the app that its labels name.
+func checkClaims(ownerOf func(id string) string, spec *api.Spec) error {
+	if err := checkClaim(ownerOf, spec.Job, absoluteID(spec.Labels[migrate.IDLabel])); err != nil {
+		return err
+	}
+	if group, ok := spec.Labels[deploymentGroupLabel]; ok {
+		if err := checkClaim(ownerOf, spec.Job, absoluteID(group)); err != nil {
+			return fmt.Errorf("label %s: %w", deploymentGroupLabel, err)
+		}
+	}
+	return nil
+}
+
+// CheckRoutes returns why routers may not act on the labels of a service's tasks. It takes the same permission as being
+// listed as an app. ownerOf is nil if all jobs have that.
+func CheckRoutes(ownerOf func(id string) string, spec *api.Spec) error {
+	switch {
+	case ownerOf == nil:
+		return nil
+	case spec.Labels[migrate.IDLabel] == "":
+		return fmt.Errorf("set the label %s to an app that marathon.apps assigns to %s, or ask an operator for one",
+			migrate.IDLabel, path.Dir(spec.Job))
+	}
+	return checkClaims(ownerOf, spec)
+}
+
 // CheckLabels returns the problems of a service whose labels name an invalid app, or that of another team. An app
 // without an owner is allowed, and so is one of another stage, because the stages of a job file share their labels.
 func CheckLabels(ownerOf func(id string) string, spec *api.Spec) (problems []api.ProblemField) {

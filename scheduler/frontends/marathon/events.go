@@ -16,6 +16,8 @@ const (
 	eventType = "status_update_event"
 	// resyncInterval is the longest time without an event. Traefik does not repeat a failed read until the next one.
 	resyncInterval = 30 * time.Second
+	// keepaliveInterval is the longest time without a line. nixy reconnects after 15 s.
+	keepaliveInterval = 10 * time.Second
 	// cutOffInterval is how often a stream checks that its scheduler is not cut off.
 	cutOffInterval = time.Second
 
@@ -67,7 +69,7 @@ func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request) error {
 // streamEvents starts with an event, because Traefik does not read the list when it reconnects.
 func streamEvents(w http.ResponseWriter, current func() (*snapshot, error), sees viewer, ended <-chan struct{}) {
 	var last *snapshot
-	var sentAt time.Time
+	var sentAt, wroteAt time.Time
 	for {
 		snap, err := current()
 		if err != nil {
@@ -78,11 +80,14 @@ func streamEvents(w http.ResponseWriter, current func() (*snapshot, error), sees
 			changed = firstChange(sees.entries(last), sees.entries(snap))
 		}
 		last = snap
-		if changed != "" || time.Since(sentAt) >= resyncInterval {
-			sentAt = time.Now()
-			if writeEvent(w, event{eventType, sentAt.UTC().Format(timeFormat), changed}) != nil {
-				return
-			}
+		switch now := time.Now(); {
+		case changed != "" || now.Sub(sentAt) >= resyncInterval:
+			sentAt, wroteAt, err = now, now, writeEvent(w, event{eventType, now.UTC().Format(timeFormat), changed})
+		case now.Sub(wroteAt) >= keepaliveInterval:
+			wroteAt, err = now, writeText(w, "\r\n") // as Marathon does
+		}
+		if err != nil {
+			return
 		}
 		select {
 		case <-ended:
@@ -110,10 +115,14 @@ func firstChange(a, b []*entry) string {
 }
 
 func writeEvent(w http.ResponseWriter, e event) error {
+	data, _ := json.Marshal(e) // only strings
+	return writeText(w, fmt.Sprintf("event: %s\ndata: %s\n\n", e.EventType, data))
+}
+
+func writeText(w http.ResponseWriter, text string) error {
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
-	data, _ := json.Marshal(e) // only strings
-	fmt.Fprintf(w, "event: %s\ndata: %s\n\n", e.EventType, data)
+	fmt.Fprint(w, text)
 	return control.Flush()
 }
 

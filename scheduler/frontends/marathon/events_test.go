@@ -28,6 +28,7 @@ func TestEvents_FollowVisibleChanges(t *testing.T) {
 		s.publish(buildSnapshot(nil, nil, ownerOf))
 		<-time.After(resyncInterval)
 		require.Equal(t, 4, events(), "for the removal, and after a quiet time")
+		require.Equal(t, 2, strings.Count(w.Body.String(), "\r\n"), "keepalives after 10 and 20 s")
 	})
 }
 

@@ -73,12 +73,14 @@ func (a *app) join(p part) bool {
 	if !ok {
 		return len(p.Tasks) == 0
 	}
+	// Bamboo wants a result for each check, and other clients want one even without a check.
+	alive := slices.Repeat([]healthResult{{Alive: true}}, max(len(a.HealthChecks), 1))
 	for _, t := range p.Tasks {
 		ports := make([]int, len(indexes))
 		for i, j := range indexes {
 			ports[i] = t.Ports[j]
 		}
-		t.Ports = ports
+		t.Ports, t.HealthCheckResults = ports, alive
 		a.Tasks = append(a.Tasks, t)
 		if len(a.ReadinessChecks) > 0 {
 			a.ReadinessCheckResults = append(a.ReadinessCheckResults, readinessResult{t.ID, true})

@@ -9,7 +9,8 @@ import (
 
 // snapshot is an immutable list of all apps. All clients share it.
 type snapshot struct {
-	entries  []*entry // by ID
+	entries  []*entry            // by ID
+	byName   map[string][]*entry // in DNS
 	problems []Problem
 	byJob    map[string]string // the message of each job's first problem
 	replaced chan struct{}     // closed when there is a newer one
@@ -36,25 +37,23 @@ type builder struct {
 	ownerOf  func(id string) string // see Options
 	used     servicePorts
 	entries  map[string]*entry
+	inOld    map[string]bool // the IDs of the old Marathon's apps
 	problems []Problem
 }
 
 // buildSnapshot merges Perigee's services and the old Marathon's apps. It modifies neither.
 func buildSnapshot(variants []variant, old []app, ownerOf func(string) string) *snapshot {
-	b := &builder{ownerOf: ownerOf, used: servicePorts{}, entries: map[string]*entry{}}
+	b := &builder{ownerOf: ownerOf, used: servicePorts{}, entries: map[string]*entry{}, inOld: map[string]bool{}}
 	for _, a := range old {
 		b.used.reserve(&a)
-		b.entries[a.ID] = &entry{app: a, source: "marathon"}
+		b.entries[a.ID], b.inOld[a.ID] = &entry{app: a, source: "marathon"}, true
 	}
 	parts := b.translate(variants)
 	for _, id := range slices.Sorted(maps.Keys(parts)) {
 		b.add(id, parts[id])
 	}
 	b.reportSharedPorts(parts)
-	s := &snapshot{problems: slices.Compact(b.problems), byJob: map[string]string{}, replaced: make(chan struct{})}
-	for _, p := range slices.Backward(s.problems) {
-		s.byJob[p.Job] = p.Message
-	}
+	s := &snapshot{byJob: map[string]string{}, replaced: make(chan struct{})}
 	for _, id := range slices.Sorted(maps.Keys(b.entries)) {
 		e := b.entries[id]
 		if ownerOf != nil {
@@ -62,6 +61,11 @@ func buildSnapshot(variants []variant, old []app, ownerOf func(string) string) *
 		}
 		e.json, _ = json.Marshal(&e.app) // JSON can represent all of its fields
 		s.entries = append(s.entries, e)
+	}
+	s.byName = b.indexNames(s.entries, parts)
+	s.problems = slices.Compact(b.problems)
+	for _, p := range slices.Backward(s.problems) {
+		s.byJob[p.Job] = p.Message
 	}
 	return s
 }
@@ -99,13 +103,7 @@ func (b *builder) reportSharedPorts(parts map[string][]part) {
 func (b *builder) translate(variants []variant) map[string][]part {
 	parts := map[string][]part{}
 	for _, v := range variants {
-		err := checkClaim(b.ownerOf, v.spec.Job, v.id())
-		if group, ok := v.spec.Labels[deploymentGroupLabel]; ok && err == nil {
-			if err = checkClaim(b.ownerOf, v.spec.Job, absoluteID(group)); err != nil {
-				err = fmt.Errorf("label %s: %w", deploymentGroupLabel, err)
-			}
-		}
-		if err != nil {
+		if err := checkClaims(b.ownerOf, v.spec); err != nil {
 			b.report(v.spec.Job, "it is not listed: %v", err)
 			continue
 		}
@@ -139,7 +137,13 @@ func (b *builder) add(id string, parts []part) {
 				"give the job the same ports", id)
 		}
 	}
-	if e.source == "perigee" && !b.used.assign(&e.app) {
+	if e.source != "perigee" {
+		return
+	}
+	if !b.used.assign(&e.app) {
 		b.report(parts[0].job, "no service port is free for %s: set the label marathon.port.N.service", id)
+	}
+	for _, p := range *e.portList() {
+		e.Ports = append(e.Ports, p.service())
 	}
 }

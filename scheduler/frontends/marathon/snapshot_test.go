@@ -49,7 +49,8 @@ func taskPorts(s *snapshot) (text string) {
 func TestSnapshot_TranslatesAService(t *testing.T) {
 	v := web(1, "a", "HAPROXY_GROUP=external", "marathon.port.0.service=10001", "marathon.port.0.name=www",
 		"marathon.port.0.label.metrics=/m")
-	require.NoError(t, json.Unmarshal([]byte(`{"image":"web:1","env":{"A":"b"},"port_mappings":{"a":{"container":80}},
+	require.NoError(t, json.Unmarshal([]byte(`{"image":"docker.io/library/web:1@sha256:0a",
+		"env":{"A":"b","BAMBOO_TCP_PORT":"1080","BAMBOO_PASSWORD":"hunter2"},"port_mappings":{"a":{"container":80}},
 		"health":{"http":{"port":"a","path":"/up"},"interval":"200ms","timeout":"2s","startup":"1m","failures":3}}`),
 		v.spec))
 	require.JSONEq(t, `{"id":"/shop/web","labels":{"HAPROXY_GROUP":"external"},"instances":1,"tasksRunning":1,
@@ -57,9 +58,12 @@ func TestSnapshot_TranslatesAService(t *testing.T) {
 		"container":{"docker":{"image":"web:1"},"portMappings":[
 			{"servicePort":10001,"containerPort":80,"name":"www","protocol":"tcp","labels":{"metrics":"/m"}}]},
 		"healthChecks":[{"protocol":"MESOS_HTTP","path":"/up","portIndex":0,"gracePeriodSeconds":60,
+			"intervalSeconds":1,"timeoutSeconds":2,"maxConsecutiveFailures":3},
+			{"protocol":"HTTP","path":"/up","portIndex":0,"gracePeriodSeconds":60,
 			"intervalSeconds":1,"timeoutSeconds":2,"maxConsecutiveFailures":3}],
+		"ports":[10001],"env":{"BAMBOO_TCP_PORT":"1080"},
 		"tasks":[{"id":"t0","appId":"/shop/web","host":"h","ports":[1],"state":"TASK_RUNNING",
-			"startedAt":"0001-01-01T00:00:00.000Z","healthCheckResults":[{"alive":true}]}]}`,
+			"startedAt":"0001-01-01T00:00:00.000Z","healthCheckResults":[{"alive":true},{"alive":true}]}]}`,
 		string(buildSnapshot([]variant{v}, nil, ownerOf).entries[0].json))
 
 	v.spec.Health.HTTP.Path = "/up?token=hunter2"
@@ -109,13 +113,15 @@ func TestSnapshot_JoinsTheOldMarathon(t *testing.T) {
 		{`"networks":[{"mode":"container"}]` + running, "[8 9]", "container network"},
 		{`"networks":[{"mode":"container"}]`, "[1 2]", ""},
 	} {
-		text := `{"id":"/shop/web","env":{"A":"hunter2"},"cmd":"hunter2",` + c.fields + `}`
+		text := `{"id":"/shop/web","cmd":"hunter2",
+			"env":{"A":"hunter2","BAMBOO_TCP_PORT":"1080","BAMBOO_KEY":{"secret":"hunter2"}},` + c.fields + `}`
 		old := oldApps(t, text)
 		v := web(1, "a b", "marathon.port.0.service=80", "marathon.port.1.service=81")
 		s := buildSnapshot([]variant{v}, old, ownerOf)
 		require.Equal(t, c.ports, taskPorts(s), text)
 		require.Equal(t, c.problem == "", len(s.problems) == 0, text)
 		require.Contains(t, fmt.Sprint(s.problems), c.problem)
+		require.Equal(t, s.entries[0].source != "perigee", s.entries[0].Env["BAMBOO_TCP_PORT"] == "1080")
 		require.NotRegexp(t, "hunter2|hostPort|requirePorts", string(s.entries[0].json))
 		require.Equal(t, oldApps(t, text), old, "the next snapshot uses them again")
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,7 +35,7 @@ func (v variant) toApp() (app, error) {
 	a := app{
 		ID: v.id(), Labels: maps.Clone(v.spec.Labels), HealthChecks: healthChecksOf(v.spec), Tasks: v.tasks(),
 		VersionInfo: versionInfo{v.createdAt.UTC().Format(timeFormat)},
-		Container:   container{Docker: docker{Image: v.spec.Image}},
+		Container:   container{Docker: docker{Image: familiarImage(v.spec.Image)}}, Env: bambooEnvOf(v.spec.Env),
 	}
 	maps.DeleteFunc(a.Labels, func(name, _ string) bool {
 		return name == migrate.IDLabel || strings.HasPrefix(name, migrate.PortPrefix)
@@ -48,9 +49,19 @@ func (v variant) toApp() (app, error) {
 	return a, err
 }
 
+// familiarImage returns an image as an app's definition has it, without the digest and the default registry that a
+// deploy adds. Only an image without a tag keeps its digest.
+func familiarImage(image string) string {
+	if name, _, _ := strings.Cut(image, "@"); strings.Contains(path.Base(name), ":") {
+		image = name
+	}
+	if name, ok := strings.CutPrefix(image, "docker.io/"); ok {
+		return strings.TrimPrefix(name, "library/")
+	}
+	return image
+}
+
 func (v variant) tasks() []task {
-	// Also without a check: the tasks may be listed under a definition that has one.
-	alive := []healthResult{{Alive: true}}
 	id, tasks := v.id(), make([]task, len(v.instances))
 	for i, in := range v.instances {
 		ports := make([]int, len(v.spec.Ports))
@@ -58,7 +69,7 @@ func (v variant) tasks() []task {
 			ports[j] = int(in.Ports[name])
 		}
 		tasks[i] = task{ID: in.Task, AppID: id, Host: in.Host, Ports: ports, State: taskRunning,
-			StartedAt: in.ReadyAt.Format(timeFormat), HealthCheckResults: alive}
+			StartedAt: in.ReadyAt.Format(timeFormat)}
 	}
 	return tasks
 }
@@ -122,6 +133,11 @@ func healthChecksOf(spec *api.Spec) []healthCheck {
 	default:
 		c.Protocol = "MESOS_" + strings.ToUpper(cmp.Or(h.HTTP.Scheme, "http"))
 		c.PortIndex, c.Path = index(h.HTTP.Port), h.HTTP.Path
+		if *c.PortIndex == 0 { // Bamboo checks the first port, and knows only the older name of the protocol
+			forBamboo := c
+			forBamboo.Protocol = strings.TrimPrefix(c.Protocol, "MESOS_")
+			return []healthCheck{c, forBamboo} // marathon-lb takes the first
+		}
 	}
 	return []healthCheck{c}
 }
