@@ -107,7 +107,15 @@ func (r Run) volumes() (args []string, err error) {
 func (r Run) network() (args []string, err error) {
 	name := strings.ToLower(r.Container.Docker.GetNetwork().String())
 	if name == "user" {
-		return nil, errors.New("devcluster does not support user-defined Docker networks")
+		switch infos := r.Container.NetworkInfos; {
+		case len(infos) == 0:
+			return nil, errors.New("No network info found in container info")
+		case len(infos) > 1:
+			return nil, errors.New("Only a single network can be defined in Docker run")
+		case infos[0].Name == nil:
+			return nil, errors.New("No network name found in network info")
+		}
+		name = *r.Container.NetworkInfos[0].Name
 	}
 	if r.Container.Hostname != nil {
 		if name == "host" {
@@ -131,8 +139,8 @@ func (r Run) ports() (args []string, err error) {
 	}
 	for _, m := range r.Container.Docker.PortMappings {
 		port := uint64(m.HostPort)
-		switch {
-		case r.Container.Docker.GetNetwork() != mesos.ContainerInfo_DockerInfo_BRIDGE:
+		switch network := r.Container.Docker.GetNetwork(); {
+		case network != mesos.ContainerInfo_DockerInfo_BRIDGE && network != mesos.ContainerInfo_DockerInfo_USER:
 			return nil, errors.New("Port mappings are only supported for bridge and user-defined networks")
 		case len(ranges) == 0:
 			return nil, errors.New("Port mappings require port resources")
