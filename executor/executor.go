@@ -159,7 +159,9 @@ func (x *Executor) handle(e agent.Event) (done bool) {
 	case agent.Kill:
 		x.kill(e)
 	case agent.Message:
-		x.execs.HandleMessage(e.Data)
+		if x.task == nil || !x.task.handleListing(e.Data) {
+			x.execs.HandleMessage(e.Data)
+		}
 	case agent.Shutdown:
 		x.gotShutdown = true
 		return x.shutdown("the agent shut the executor down")
@@ -189,8 +191,12 @@ func (x *Executor) launch(l agent.Launch) {
 	x.cancelExit()
 	x.task, x.taskDone, x.exitReady = t, t.done, nil
 	run := t.run
-	var d api.Definition
-	if err := json.Unmarshal(l.Data, &d); err != nil {
+	var data struct {
+		api.Definition
+		Unlisted bool `json:"unlisted"`
+	}
+	d := &data.Definition
+	if err := json.Unmarshal(l.Data, &data); err != nil {
 		run = func() {
 			t.report(agent.Failed, api.Report{Phase: api.PhaseEnd},
 				fmt.Sprintf("perigee-executor cannot read the task's definition; is it older than the scheduler? %v",
@@ -204,7 +210,7 @@ func (x *Executor) launch(l agent.Launch) {
 		if d.Spec.Image == "" {
 			d.Image = nil // only guests have images
 		}
-		t.definition, t.budget = &d, newStopBudget(d.Spec.Stop.Grace.Std())
+		t.definition, t.budget, t.unlisted = d, newStopBudget(d.Spec.Stop.Grace.Std()), data.Unlisted
 		t.processes = newProcessTable(&d.Spec, t.reportProcesses)
 	}
 	if prev != nil || d.Linger > 0 || t.isConfined() {

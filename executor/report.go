@@ -7,6 +7,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
+	"github.com/perigee-sched/perigee/internal/listing"
 )
 
 func (t *task) report(state agent.State, r api.Report, message string) {
@@ -54,6 +55,25 @@ func (t *task) reportPortProblem(problem string) {
 	}
 }
 
+// handleListing handles a framework message that lists or unlists the task, and reports whether it was one.
+func (t *task) handleListing(data []byte) bool {
+	if t.definition == nil {
+		return false
+	}
+	isListed, ok := listing.Verify(data, t.definition.ExecKey)
+	if !ok {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unlisted = !isListed
+	if t.lastStatus.State == agent.Running {
+		log.Printf("listed for routers: %t", isListed)
+		t.sendLocked(t.lastStatus, t.lastReport)
+	}
+	return true
+}
+
 // sendLocked sends an update. The caller holds mu.
 func (t *task) sendLocked(s agent.Status, r api.Report) {
 	r.Processes = nil
@@ -67,6 +87,9 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 		}
 	}
 	t.lastStatus, t.lastReport = s, r
+	if t.unlisted && s.State == agent.Running {
+		s.State = agent.Starting
+	}
 	r.Coalesced = t.held.take()
 	if r.Phase == api.PhaseRun {
 		r.Check = cmp.Or(r.Check, t.portProblem)

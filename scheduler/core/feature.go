@@ -23,7 +23,10 @@ var knownFeatures = []string{featureHolds, featureStops, featureQuotas, admit.Fe
 	admit.FeatureNotifications, featureRunEnv, admit.FeatureWorkflows, featurePoolStages, featureCancellations,
 	featureSharedParameters, featureAcceptedRuns, featureKeptItems, admit.FeatureContainers, admit.FeatureLongRepeats,
 	admit.FeatureMaxRunning, admit.FeaturePerAgent, featureOneOffs, featurePortQuotas, admit.FeatureProcessSettings,
-	admit.FeatureNamedNetworks}
+	admit.FeatureNamedNetworks, FeatureListing}
+
+// FeatureListing means that a scheduler understands running tasks that Mesos has as TASK_STARTING.
+const FeatureListing = "listing"
 
 // KnownFeatures returns the features of this version, to announce them to other
 // schedulers.

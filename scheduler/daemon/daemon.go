@@ -261,7 +261,7 @@ func (p *process) open(ctx context.Context) error {
 // connect creates the driver of a leadership.
 func (p *process) connect(executors mesos.ExecutorOptions, deliver engine.Deliver) engine.Driver {
 	o := p.mesos
-	o.Framework.WebUI = p.url
+	o.Framework.WebUI, o.AllowsUnlisted = p.url, p.allowsUnlisted
 	o.Executor, o.Deliver, o.IsLeader, o.Logger = executors, deliver, p.leads, p.Log.With("part", "mesos")
 	d := mesos.New(o)
 	p.driver.Store(d)
@@ -356,7 +356,7 @@ func (p *process) run(ctx context.Context) error {
 	components := []Component{
 		{"gates", p.gates.Run}, {"balancers", p.balancers.Run}, {"engine", p.engine.Run}, {"readiness", p.notifyReady},
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
-		{"attention", p.api.RunAttentionEvents}, {"gc", tuneGC},
+		{"attention", p.api.RunAttentionEvents}, {"listing", p.runLister}, {"gc", tuneGC},
 	}
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})

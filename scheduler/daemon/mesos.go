@@ -36,7 +36,7 @@ func MesosOptions(c *config.Server) (mesos.Options, error) {
 			GPUs:            c.Mesos.GPUs,
 		},
 		Credentials: mesos.Credentials{Principal: c.Mesos.Principal, Secret: c.Mesos.Secret}, TLS: secure,
-		CNINetwork: c.Images.CNINetwork,
+		CNINetwork: c.Images.CNINetwork, MayRoute: routeCheck(c),
 	}, err
 }
 

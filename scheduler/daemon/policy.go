@@ -7,6 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/frontends/marathon"
+	"github.com/perigee-sched/perigee/scheduler/mesos"
 )
 
 // PolicyOf returns the admission policy of a valid configuration.
@@ -33,11 +34,22 @@ func PolicyOf(c *config.Server) admit.Policy {
 		p.Users = append(p.Users, admit.UserRule(r))
 	}
 	p.Registries, p.ArtifactHosts = sourceRules(c.Jobs.Registries), sourceRules(c.Jobs.ArtifactHosts)
+	mayRoute := routeCheck(c)
+	p.LabelWarnings = func(spec *api.Spec) []string { return mesos.LabelWarnings(spec, mayRoute) }
 	if c.Marathon.Enabled {
 		owners := c.Marathon.Owners()
 		p.CheckLabels = func(spec *api.Spec) []api.ProblemField { return marathon.CheckLabels(owners, spec) }
 	}
 	return p
+}
+
+// routeCheck returns the permission for labels that route traffic. Only an open API lets all jobs have them by default.
+func routeCheck(c *config.Server) mesos.RouteCheck {
+	owners := c.Marathon.Owners()
+	if owners == nil && c.Access.RequiresToken() {
+		owners = func(string) string { return "" }
+	}
+	return func(spec *api.Spec) error { return marathon.CheckRoutes(owners, spec) }
 }
 
 func sourceRules(setting string) (rules []admit.SourceRule) {

@@ -106,8 +106,10 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 		NeedsVolumes         bool                `json:"TASK,omitempty"`
 		NeedsProcessSettings bool                `json:"JOB,omitempty"`
 		NeedsChecks          bool                `json:"HOST,omitempty"`
+		Unlisted             bool                `json:"unlisted,omitempty"`
 	}{Key: launch.Key, Pulls: map[string]api.Pull{}, NeedsVolumes: len(launch.Volumes) > 0,
-		NeedsProcessSettings: admit.NeedsProcessSettings(launch.Spec), NeedsChecks: admit.NeedsChecks(launch.Spec)}
+		NeedsProcessSettings: admit.NeedsProcessSettings(launch.Spec), NeedsChecks: admit.NeedsChecks(launch.Spec),
+		Unlisted: l.startsUnlisted(launch.Spec)}
 	if l.proof != nil && launch.Key != "" {
 		extra.Key = l.proof(launch.Key)
 	}
@@ -124,7 +126,7 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 		extra.Pulls[*g.Image] = p
 	}
 	if extra.Key == "" && len(extra.Pulls) == 0 && !extra.NeedsVolumes && !extra.NeedsProcessSettings &&
-		!extra.NeedsChecks {
+		!extra.NeedsChecks && !extra.Unlisted {
 		return launch.Definition
 	}
 	text, err := json.Marshal(extra)

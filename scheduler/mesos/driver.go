@@ -34,6 +34,7 @@ type Driver struct {
 	slow        *slowImages
 	tickets     loginTickets
 	dockerPulls dockerPulls
+	unlisted    unlistedTasks
 	outbox      *outbox
 	subscribes  chan core.Subscribe // capacity 1: at most one is expected
 	agentsDue   chan struct{}       // capacity 1

@@ -38,6 +38,9 @@ type launcher struct {
 	cniNetwork string
 	loginURL   string // without the ticket
 	tickets    *loginTickets
+
+	mayRoute       RouteCheck
+	allowsUnlisted func() bool
 }
 
 func (d *Driver) newLauncher(framework string) *launcher {
@@ -58,6 +61,9 @@ func (d *Driver) newLauncher(framework string) *launcher {
 		cniNetwork: o.CNINetwork,
 		loginURL:   strings.TrimSuffix(o.Framework.WebUI, "/") + api.RegistryLoginPath + "?ticket=",
 		tickets:    &d.tickets,
+
+		mayRoute:       o.MayRoute,
+		allowsUnlisted: o.AllowsUnlisted,
 	}
 }
 
@@ -100,6 +106,10 @@ func (l *launcher) taskInfos(agent string, launches []core.Launch, offers []*off
 			x.Info = info // Mesos requires the same one for its other tasks
 		}
 		tasks[i] = l.taskInfo(agent, &launches[i], taskResources, info)
+		tasks[i].Labels, tasks[i].Discovery = l.describe(&launches[i])
+		if docker := container.GetDocker(); docker != nil {
+			docker.Parameters = slices.Concat(docker.Parameters, labelParameters(tasks[i].Labels))
+		}
 	}
 	return tasks, nil
 }

@@ -49,6 +49,11 @@ type Options struct {
 	// CNINetwork is the network in which Mesos's own containerizer maps ports; "" if there is none.
 	CNINetwork string
 
+	// MayRoute, if not nil, restricts the labels that route traffic.
+	MayRoute RouteCheck
+	// AllowsUnlisted, if not nil, reports whether the tasks of routed services start unlisted; see package listing.
+	AllowsUnlisted func() bool
+
 	// Proof, if not nil, derives from a task's key the token with which its executor requests secrets.
 	Proof func(key string) string
 

@@ -87,6 +87,7 @@ func (s *session) translate(e *scheduler.Event) core.Input {
 		if err != nil {
 			s.driver.log.Warn("malformed report from an executor", "error", err)
 		}
+		s.driver.unlisted.observeUpdate(&u)
 		if u.Report != nil && u.Report.Program != s.driver.o.Executor.cachedPath() {
 			u.Report.Program = ""
 		}

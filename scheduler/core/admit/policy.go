@@ -34,6 +34,8 @@ type Policy struct {
 	Signed []string
 	// CheckLabels is a pure function that checks the labels that a frontend reads; nil if there is none.
 	CheckLabels func(*api.Spec) []api.ProblemField
+	// LabelWarnings names the labels that Mesos and Docker will not get; nil if they get all.
+	LabelWarnings func(*api.Spec) []string
 	// Outputs, Vault, Balancer and Identity say whether these services are configured.
 	Outputs, Vault, Balancer, Identity bool
 }

@@ -84,6 +84,9 @@ func (r *Resolver) Job(ctx context.Context, v *engine.View, spec *api.Spec) (*ad
 		return nil, nil, err
 	}
 	lookups, warnings := admit.Lookups{}, []string(nil)
+	if r.Policy.LabelWarnings != nil {
+		warnings = r.Policy.LabelWarnings(spec)
+	}
 	for i, u := range units {
 		lookups[u.Task] = results[i].Lookup
 		warnings = append(warnings, results[i].warnings...)
