@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -106,7 +107,7 @@ func (j *jobLogReader) print(ctx context.Context) error {
 
 // add appends the output for a line. Notes go to stderr instead.
 func (j *jobLogReader) add(out []byte, l *api.JobLogLine) []byte {
-	name := j.job + "/" + l.Run
+	name := strings.TrimSuffix(j.job+"/"+l.Run, "/") // a note can be about the whole log
 	if l.Instance != nil {
 		name = fmt.Sprintf("%s/%d", j.job, *l.Instance)
 	}
