@@ -2,16 +2,8 @@ package repocheck
 
 import (
 	"go/ast"
-	"go/parser"
-	"go/token"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 // TestHeaders checks that no header of an if or switch statement changes state, since readers skip to the condition.
@@ -25,24 +17,6 @@ func TestHeaders(t *testing.T) {
 			}
 		}
 	}
-}
-
-// parseAll returns all Go files by their paths.
-func parseAll(t *testing.T) (*token.FileSet, map[string]*ast.File) {
-	fset, files := token.NewFileSet(), map[string]*ast.File{}
-	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(p string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && (p != "." && strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || p == "build"):
-			return filepath.SkipDir
-		case !strings.HasSuffix(p, ".go"):
-			return nil
-		}
-		files[p], err = parser.ParseFile(fset, filepath.Join(root, p), nil, parser.SkipObjectResolution)
-		return err
-	}))
-	return fset, files
 }
 
 func headerOf(n ast.Node) ast.Stmt {

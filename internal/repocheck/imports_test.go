@@ -118,7 +118,6 @@ func checkImport(from, to string) error {
 }
 
 func TestImports(t *testing.T) {
-	t.Chdir(root)
 	for dir, pkg := range sources(t) {
 		for _, name := range pkg.imports {
 			if to, ok := strings.CutPrefix(name, module); ok {

@@ -2,13 +2,10 @@ package repocheck
 
 import (
 	"go/ast"
-	"go/parser"
 	"go/token"
-	"io/fs"
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,49 +19,6 @@ const (
 	root   = "../.." // of the repository
 )
 
-// source has the files of one package, without tests.
-type source struct {
-	dir     string
-	files   []*ast.File
-	imports []string
-}
-
-func sources(t *testing.T) map[string]*source {
-	t.Helper()
-	all := map[string]*source{}
-	fset := token.NewFileSet()
-	require.NoError(t, filepath.WalkDir(".", func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() && (strings.HasPrefix(d.Name(), ".") && p != "." || d.Name() == "testdata") {
-			if err == nil {
-				err = filepath.SkipDir
-			}
-			return err
-		}
-		if !strings.HasSuffix(p, ".go") || strings.HasSuffix(p, "_test.go") {
-			return nil
-		}
-		f, err := parser.ParseFile(fset, p, nil, parser.ParseComments)
-		if err != nil {
-			return err
-		}
-		dir := filepath.ToSlash(filepath.Dir(p))
-		if all[dir] == nil {
-			all[dir] = &source{dir: dir}
-		}
-		s := all[dir]
-		s.files = append(s.files, f)
-		for _, i := range f.Imports {
-			name, err := strconv.Unquote(i.Path.Value)
-			if err != nil {
-				return err
-			}
-			s.imports = append(s.imports, name)
-		}
-		return nil
-	}))
-	return all
-}
-
 // within reports whether dir is one of roots, or below one.
 func within(dir string, roots ...string) bool {
 	return slices.ContainsFunc(roots, func(r string) bool { return dir == r || strings.HasPrefix(dir, r+"/") })
@@ -72,7 +26,6 @@ func within(dir string, roots ...string) bool {
 
 // TestPure checks that the packages that make decisions use no goroutines, locks, clocks or I/O.
 func TestPure(t *testing.T) {
-	t.Chdir(root)
 	impure := []string{
 		"os", "net", "net/http", "io", "bufio", "sync", "sync/atomic", "context", "log", "log/slog", "math/rand",
 		"math/rand/v2", "crypto/rand", "os/exec", "syscall",
@@ -115,7 +68,6 @@ func TestPure(t *testing.T) {
 // TestSubsystems checks the layers inside core: each struct type may only refer to types declared before it, so
 // that no call runs back up, except when a task ends.
 func TestSubsystems(t *testing.T) {
-	t.Chdir(root)
 	core := sources(t)["scheduler/core"]
 	i := slices.IndexFunc(core.files, func(f *ast.File) bool { return f.Scope.Lookup("Core") != nil })
 	below, up := map[string]bool{}, []string{}
@@ -154,7 +106,6 @@ func baseName(e ast.Expr) string {
 
 // TestPackageComments checks that every package has a comment.
 func TestPackageComments(t *testing.T) {
-	t.Chdir(root)
 	for dir, s := range sources(t) {
 		require.True(t, slices.ContainsFunc(s.files, func(f *ast.File) bool {
 			return f.Doc != nil || f.Name.Name == "main"
