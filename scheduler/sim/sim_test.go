@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 var (
@@ -39,6 +41,9 @@ const (
 
 // defaultSeeds is enough to generate every field, operation and pair of features.
 const defaultSeeds = 120
+
+// checkSeeds is the number of seeds in the tier Check.
+const checkSeeds = 20
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400) // simulations allocate much, and keep little
@@ -66,11 +71,15 @@ func TestSeeds(t *testing.T) {
 		playScript(t, *script)
 		return
 	}
-	coverage := play(t, *seeds, *agents, *steps)
-	if *seeds >= defaultSeeds {
+	n := *seeds
+	if testtier.Current() == testtier.Check {
+		n = min(n, checkSeeds)
+	}
+	coverage := play(t, n, *agents, *steps)
+	if n >= defaultSeeds {
 		requireAllGenerated(t, coverage.generated)
 	}
-	if *seeds >= fullCoverageSeeds {
+	if n >= fullCoverageSeeds {
 		require.Empty(t, coverage.Missing(), "no seed met these")
 	}
 }

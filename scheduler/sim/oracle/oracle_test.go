@@ -12,9 +12,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
-const defaultSeeds = 500
+const (
+	defaultSeeds = 500
+	checkSeeds   = 100 // in the tier Check
+)
 
 // rareSeeds reach the rules that the default seeds miss. A change of the generator may need others.
 var rareSeeds = []uint64{864}
@@ -51,13 +56,17 @@ func play(c *cluster, seed uint64, reached map[rule]bool, script func(*scenario)
 func TestSeeds(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is tiny, so collections would take much of the time
 	c, reached, failures := newCluster(), map[rule]bool{}, 0
-	for n := uint64(0); n < *seeds && failures < *maxFailures; n++ {
+	count := *seeds
+	if testtier.Current() == testtier.Check {
+		count = min(count, checkSeeds)
+	}
+	for n := uint64(0); n < count && failures < *maxFailures; n++ {
 		if err := play(c, *firstSeed+n, reached, (*scenario).playRandomly); err != nil {
 			t.Error(err)
 			failures++
 		}
 	}
-	if *firstSeed == 1 && *seeds >= defaultSeeds && failures == 0 {
+	if *firstSeed == 1 && count >= defaultSeeds && failures == 0 {
 		for _, seed := range rareSeeds {
 			require.NoError(t, play(c, seed, reached, (*scenario).playRandomly))
 		}
