@@ -9,6 +9,7 @@ import (
 )
 
 // mutantCase is a mutant with the features that expose it, and a part of the failure's message, if that matters.
+// Any change of core may change what a seed does, so choose features with which many seeds detect the mutant.
 type mutantCase struct {
 	mutant   Mutant
 	seed     uint64 // the first that detects it
@@ -40,17 +41,17 @@ var mutantCases = []mutantCase{
 	{MutantReleaseUnknown, 1, leaderFaults, ""},
 	{MutantAckUnwritten, 1, clusterFaults, ""},
 	{MutantRelaunch, 9, clusterFaults, ""},
-	{MutantForgetStrays, 5, clusterFaults, ""},
+	{MutantForgetStrays, 6, clusterFaults, ""},
 	{MutantNoKillRetry, 2, clusterFaults, ""},
-	{MutantNoReconcile, 1, clusterFaults, ""},
+	{MutantNoReconcile, 2, clusterFaults, ""},
 	{MutantNeverAck, 1, clusterFaults, ""},
 	{MutantHoard, 1, clusterFaults, ""},
-	{MutantStaleList, 97, clusterFaults, ""},
+	{MutantStaleList, 2, "agent-faults master-faults lost-agents lost-messages", ""},
 	{MutantOmitRecovered, 1, clusterFaults, ""},
 	{MutantForgetAgents, 1, clusterFaults, ""},
 	{MutantCronLate, 1, runFaults, ""},
 	{MutantCronBack, 1, runFaults, ""},
-	{MutantCronEarly, 36, runFaults, ""},
+	{MutantCronEarly, 2, "crons clock-faults prompt-leader", ""},
 	{MutantCronPassed, 1, runFaults, ""},
 	{MutantForgetFailures, 6, runFaults, ""},
 	{MutantHistoryAhead, 1, runFaults, ""},
@@ -59,7 +60,7 @@ var mutantCases = []mutantCase{
 	{MutantReadyEarly, 1, deploys, ""},
 	{MutantStopEarly, 1, deploys, ""},
 	{MutantNoRollback, 1, deploys, ""},
-	{MutantNoRestoreGrace, 66, "services batches crons scaling executor-faults master-faults restore",
+	{MutantNoRestoreGrace, 4, "services scaling kills prompt-leader restore",
 		"which the restored backup does not know"},
 	{MutantForgetApart, 9, "services volumes apart scheduler-faults lulls", "placement rules hold for a volume"},
 	{MutantForgetConstraints, 35, "services constraints stop-first scheduler-faults lulls",
@@ -81,6 +82,9 @@ func (m mutantCase) firstFailure() *Failure {
 	opts := Options{Agents: 5, Steps: 1500, Mutant: m.mutant}
 	for _, name := range strings.Fields(m.features) {
 		opts.Features = append(opts.Features, Feature(name))
+	}
+	if m.mutant == MutantNoRestoreGrace {
+		opts.Steps = 300 // longer runs hardly ever detect it
 	}
 	for n := range uint64(300) {
 		opts.Seed = m.seed + n
