@@ -72,17 +72,25 @@ func (a *agent) assignPorts(n int, fixed portCounts, withheld []uint32) []uint32
 	return taken
 }
 
-// findPort is firstPort for an agent. Ports that Mesos reserves for the role go first.
+// firstDefaultPort is the first port that Mesos offers by default. Operators offer lower ones for use as fixed ports.
+const firstDefaultPort = 31000
+
+// findPort is firstPort for an agent. Ports below firstDefaultPort go last. Otherwise, those that Mesos reserves for
+// the role go first.
 func (a *agent) findPort(from uint32, skip func(uint32) bool) (port uint32, index int) {
-	if port, i := firstPort(a.ports[:a.reserved], from, skip); i >= 0 {
-		return port, i
+	for _, lowest := range [...]uint32{firstDefaultPort, 0} {
+		for _, ports := range [...][]PortRange{a.ports[:a.reserved], a.ports} {
+			if port, i := firstPort(ports, max(from, lowest), lowest, skip); i >= 0 {
+				return port, i
+			}
+		}
 	}
-	return firstPort(a.ports, from, skip)
+	return 0, -1
 }
 
-// firstPort returns the first port that is at least from, or else the first port of all, and the index of its range.
-// The index is -1 if all ports are skipped.
-func firstPort(ports []PortRange, from uint32, skip func(uint32) bool) (port uint32, index int) {
+// firstPort returns the first port that is at least from, or else the first that is at least lowest, and the index of
+// its range. The index is -1 if all those are skipped.
+func firstPort(ports []PortRange, from, lowest uint32, skip func(uint32) bool) (port uint32, index int) {
 	for i, r := range ports {
 		for port := max(r.First, from); port <= r.Last; port++ {
 			if !skip(port) {
@@ -90,10 +98,10 @@ func firstPort(ports []PortRange, from uint32, skip func(uint32) bool) (port uin
 			}
 		}
 	}
-	if from == 0 {
+	if from == lowest {
 		return 0, -1
 	}
-	return firstPort(ports, 0, skip)
+	return firstPort(ports, lowest, lowest, skip)
 }
 
 // rangeOf returns the index of the range that has a port, or -1.

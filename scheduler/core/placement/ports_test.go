@@ -36,3 +36,14 @@ func TestTakePorts_FixedPortsOfOtherJobsGoLast(t *testing.T) {
 	require.Equal(t, []uint32{90}, p.takePorts(p.agents["a"], &Class{ports: 1}))
 	require.Equal(t, []uint32{80}, p.takePorts(p.agents["a"], &Class{ports: 1}))
 }
+
+func TestTakePorts_PortsBelowTheDefaultRangeGoLast(t *testing.T) {
+	t.Parallel()
+	p := New(nil)
+	ports := []PortRange{{80, 80}, {5432, 5432}, {31000, 31001}}
+	p.AddOffers([]Offer{{ID: "o", Agent: "a", Ports: ports, Reserved: 1}})
+	p.agents["a"].nextPort = 31001
+	for _, want := range []uint32{31001, 31000, 80, 5432} {
+		require.Equal(t, []uint32{want}, p.takePorts(p.agents["a"], &Class{ports: 1}))
+	}
+}
