@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -50,11 +51,41 @@ func descendants() ([]procStat, error) {
 	return procs, nil
 }
 
+// walkDescendants is like descendants, but reads only their own entries in /proc, so its cost does not grow with the
+// other tasks of the machine. It sets only pid and parent. It is not for finding processes to signal: the kernel's list
+// of children can omit one while a sibling exits.
+func walkDescendants() ([]procStat, error) {
+	if unix.Access("/proc/thread-self/children", unix.R_OK) != nil { // a kernel without CONFIG_PROC_CHILDREN
+		return descendants()
+	}
+	procs := childrenOf(os.Getpid())
+	for i := 0; i < len(procs); i++ {
+		procs = append(procs, childrenOf(procs[i].pid)...)
+	}
+	return procs, nil
+}
+
+// childrenOf returns the children of all threads of a process, or none if it has exited.
+func childrenOf(parent int) (children []procStat) {
+	threads, _ := os.ReadDir(procDir(parent) + "/task")
+	seen := map[int]bool{} // the children of a thread that exits meanwhile move to another
+	for _, thread := range threads {
+		list, _ := os.ReadFile(procDir(parent) + "/task/" + thread.Name() + "/children")
+		for field := range strings.FieldsSeq(string(list)) {
+			if pid, err := strconv.Atoi(field); err == nil && !seen[pid] {
+				seen[pid] = true
+				children = append(children, procStat{pid: pid, parent: parent})
+			}
+		}
+	}
+	return children
+}
+
 func procDir(pid int) string { return "/proc/" + strconv.Itoa(pid) }
 
 // readProcStat parses /proc/PID/stat: "pid (name) state ppid pgrp …". The name may contain any characters.
 //
-// Each sample calls it for every process of the machine, so it avoids the garbage of os.ReadFile.
+// descendants calls it for every process of the machine, so it avoids the garbage of os.ReadFile.
 func readProcStat(pid int) (procStat, bool) {
 	var buf [256]byte // a name has at most 64 bytes, and no later field has a parenthesis
 	stat := readStart(procDir(pid)+"/stat", buf[:])

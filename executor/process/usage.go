@@ -77,7 +77,7 @@ func (m *meter) take() Usage {
 // sample measures all descendants of the executor, schedules the next sample, and returns the descendants.
 func (m *meter) sample() []procStat {
 	start := threadTime()
-	procs, err := descendants()
+	procs, err := walkDescendants()
 	if err != nil {
 		return nil // without /proc, the kernel's figures must do
 	}
