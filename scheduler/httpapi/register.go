@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"reflect"
+	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humamux"
@@ -38,8 +39,23 @@ func (r routes) add(o operation) *operation {
 
 // handleRaw registers a route that is not in the OpenAPI document.
 func (r routes) handleRaw(o operation, serve http.HandlerFunc) {
-	added := r.add(o)
-	r.router.Path(added.path()).Methods(added.method()).HandlerFunc(serve)
+	r.route(r.add(o), serve)
+}
+
+// compiledRoutes has a *mux.Route without a handler for each operation.route. Compiling their regular expressions is
+// most of the work of New, which tests call hundreds of times.
+var compiledRoutes sync.Map
+
+// route makes the router pass the requests for an operation to serve.
+func (r routes) route(o *operation, serve http.HandlerFunc) {
+	compiled, ok := compiledRoutes.Load(o.route)
+	if !ok {
+		compiled = new(mux.Route).Path(o.path()).Methods(o.method())
+		compiledRoutes.Store(o.route, compiled)
+	}
+	route := r.router.NewRoute()
+	*route = *compiled.(*mux.Route)
+	route.HandlerFunc(serve)
 }
 
 // handle registers an operation. Its handler gets the parameters of the request.
@@ -73,7 +89,7 @@ func handle[I, O any](r routes, o operation, handler func(context.Context, *I) (
 		return out, nil
 	}
 	register := func(to huma.API) { huma.Register(to, op, serve) }
-	r.router.Path(op.Path).Methods(op.Method).HandlerFunc(r.api.add(register))
+	r.route(added, r.api.add(register))
 }
 
 // readInput is the input of a read, which embeds ReadParams.
