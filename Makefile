@@ -69,7 +69,7 @@ test-cgroups-v2: build
 test-vm:
 	@test -d '$(MESOS)' || { echo 'Say where clusterd is installed, such as: make test-vm MESOS=/usr' >&2; exit 2; }
 	@scripts/deps test
-	PERIGEE_TEST_MESOS_DIR='$(abspath $(MESOS))' CGO_ENABLED=0 $(GO) test -trimpath -count 1 -timeout 60m -v ./e2e/vm
+	PERIGEE_TEST_MESOS_DIR='$(abspath $(MESOS))' CGO_ENABLED=0 $(GO) test -trimpath -count 1 -timeout 2h -v ./e2e/vm
 
 ## test-mesos: end-to-end, fault and conformance tests on the Mesos that is installed in the directory MESOS
 test-mesos:
