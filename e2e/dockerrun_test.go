@@ -114,7 +114,7 @@ func (w oracleWorld) compareWith(want dockerrun.Observation, containerizer api.C
 	require.NoError(w, err)
 	w.Logf("%s", scenario)
 	_, err = w.PutJob(w.ctx, &w.Spec, client.PutOptions{})
-	for err != nil && strings.Contains(err.Error(), "its registry did not respond in") { // on a slow machine
+	for err != nil && registryTimeout.MatchString(err.Error()) {
 		_, err = w.PutJob(w.ctx, &w.Spec, client.PutOptions{})
 	}
 	require.NoError(w, err)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -147,11 +148,14 @@ func (w *world) cli(args ...string) result {
 	return result{c.ProcessState.ExitCode(), out.String(), errs.String()}
 }
 
+// registryTimeout matches errors that a slow machine causes, and that ask for a retry.
+var registryTimeout = regexp.MustCompile(`(its registry|the mirror \S+) did not respond in`)
+
 // must runs a command that must succeed, and returns its output.
 func (w *world) must(args ...string) string {
 	w.Helper()
 	r := w.cli(args...)
-	for r.code != 0 && strings.Contains(r.errors, "its registry did not respond in") { // on a slow machine
+	for r.code != 0 && registryTimeout.MatchString(r.out+r.errors) {
 		r = w.cli(args...)
 	}
 	require.Zero(w, r.code, "perigee %v: %s%s", args, r.out, r.errors)
