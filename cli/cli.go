@@ -95,6 +95,7 @@ func (a *app) root(extra []*cobra.Command) *cobra.Command {
 A job is named team/stage/name, such as web/devel/hello. Commands talk to the
 scheduler of --api, PERIGEE_API or your context, or else to ` + DefaultAPI + `.`,
 		SilenceErrors: true, SilenceUsage: true,
+		DisableSuggestions: true, // unknownCommand makes its own
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			a.isAPIEmpty = cmd.Flags().Changed("api") && a.api == ""
 			a.isTokenEmpty = cmd.Flags().Changed("token") && a.token == ""
