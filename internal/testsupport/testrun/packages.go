@@ -19,8 +19,12 @@ type testPackage struct {
 	concurrent bool   // its code or its tests use goroutines, channels or locks
 }
 
-// concurrency matches go statements, and the types and functions that only concurrent code uses.
-var concurrency = regexp.MustCompile(`(?m)^\s*go \w|\.Go\(|\.AfterFunc\(|\bchan\b|\bsync\.(RW)?Mutex\b|\batomic\.[A-Z]`)
+// concurrency matches go statements, and the types and functions that only concurrent code uses. Each expression begins
+// with a literal, which package regexp finds much faster than alternatives.
+var concurrency = []*regexp.Regexp{
+	regexp.MustCompile(`\tgo \S+\(`), regexp.MustCompile(`\.Go\(`), regexp.MustCompile(`\.AfterFunc\(`),
+	regexp.MustCompile(`chan\b`), regexp.MustCompile(`sync\.(RW)?Mutex\b`), regexp.MustCompile(`atomic\.[A-Z]`),
+}
 
 // listPackages returns the packages with tests that match the patterns, or all of them without patterns.
 func listPackages(patterns []string) ([]testPackage, error) {
@@ -51,7 +55,7 @@ func listPackages(patterns []string) ([]testPackage, error) {
 			if err != nil {
 				return nil, err
 			}
-			p.concurrent = concurrency.Match(source)
+			p.concurrent = slices.ContainsFunc(concurrency, func(r *regexp.Regexp) bool { return r.Match(source) })
 			if p.concurrent {
 				break
 			}
