@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,20 +57,35 @@ func (f *importDeployFlags) run(ctx context.Context, a *app, dir, source string,
 	if _, err := migrate.Write(dir, source, jobs); err != nil {
 		return failuref("%v", err)
 	}
-	var issues, paths []string
+	if err := f.review(a.Err, jobs); err != nil {
+		return err
+	}
+	var paths []string
 	for _, j := range jobs {
 		paths = append(paths, filepath.Join(dir, j.File))
-		for _, n := range j.Notes {
-			line := fmt.Sprintf("  %s: %s: %s", j.Spec.Job, n.Subject, strings.ReplaceAll(n.Detail, "**", ""))
-			if n.NeedsAttention() && !slices.Contains(f.accepted, n.Subject) && !slices.Contains(issues, line) {
-				issues = append(issues, line)
-			}
-		}
-	}
-	if len(issues) > 0 {
-		return &exitError{code: codeInvalid, err: errors.New("nothing is deployed, because these need attention:\n" +
-			strings.Join(issues, "\n") + "\nChange the definition, or pass --accept with each subject that you have " +
-			"dealt with: the text after the job's name")}
 	}
 	return deployFiles(ctx, a, paths, f.deployFlags)
+}
+
+// review prints the differences, since the report may not be kept. It fails if one of them has to be accepted first.
+func (f *importDeployFlags) review(log io.Writer, jobs []*migrate.Job) error {
+	isOpen := func(n migrate.Note) bool { return n.BlocksDeploy() && !slices.Contains(f.accepted, n.Subject) }
+	printNotes := func(heading string, selects func(migrate.Note) bool) {
+		if lines, _ := migrate.Summarize(jobs, selects); lines != "" {
+			fmt.Fprint(log, heading, ":\n", lines)
+		}
+	}
+	printNotes("Changed", func(n migrate.Note) bool { return n.Urgency == migrate.Changed })
+	printNotes("Accepted", func(n migrate.Note) bool { return n.BlocksDeploy() && !isOpen(n) })
+	printNotes("The deploy requires", func(n migrate.Note) bool { return n.Urgency == migrate.Prepare })
+	lines, subjects := migrate.Summarize(jobs, isOpen)
+	if lines == "" {
+		return nil
+	}
+	for i, subject := range subjects {
+		subjects[i] = "--accept " + shellQuote(subject)
+	}
+	return &exitError{code: codeInvalid, err: errors.New("nothing is deployed, because these need attention:\n" +
+		lines + "Change the definition, or add the flags of those that you have dealt with:\n  " +
+		strings.Join(subjects, " "))}
 }

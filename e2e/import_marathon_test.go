@@ -77,6 +77,7 @@ func TestImport_DeploysOnlyIfNothingNeedsAttention(t *testing.T) {
 	rejected := deploy(open, "--deploy", "--accept", "other")
 	require.Equal(t, 3, rejected.code, rejected.errors)
 	require.Contains(t, rejected.errors, w.job("b")+": dependencies: ")
+	require.Contains(t, rejected.errors, "\n  --accept dependencies\n")
 	require.Equal(t, 4, w.cli("status", w.job("a")).code, "not even the other job is deployed")
 
 	accepted := deploy(open, "--deploy", "--accept", "dependencies", "--message", "build 811")

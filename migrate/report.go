@@ -10,6 +10,7 @@ import (
 var headings = map[Urgency]string{
 	Missing: "## Missing\n\nPerigee has no equivalent, or it works differently. These jobs may not run as before.",
 	Decide:  "## To decide\n\nEach needs a change in the job file, the build or the cluster, or a confirmation.",
+	Prepare: "## To prepare\n\nWithout these, a deploy is rejected or does not finish.",
 	Changed: "## Changed\n\nThese work, but not exactly as before.",
 	Ignored: "## Without effect\n\nThese are left out, because Perigee does not need them.",
 }
@@ -26,21 +27,8 @@ func renderReport(from string, jobs []*Job) (text string, unresolved int) {
 		"`perigee validate *.yaml` checks the files, and "+
 		"`perigee plan FILE` shows what a deploy would do. The [last table](#files) lists these fields for each file.\n",
 		from, len(jobs), unresolved)
-	for _, u := range []Urgency{Missing, Decide, Changed, Ignored} {
-		// A note that several jobs share is listed once.
-		type group struct{ Note }
-		var order []group
-		jobsByNote := map[group][]string{}
-		for _, j := range jobs {
-			for i, n := range j.Notes {
-				if g := (group{n}); n.Urgency == u && !slices.Contains(j.Notes[:i], n) {
-					if jobsByNote[g] == nil {
-						order = append(order, g)
-					}
-					jobsByNote[g] = append(jobsByNote[g], j.Spec.Job)
-				}
-			}
-		}
+	for _, u := range []Urgency{Missing, Decide, Prepare, Changed, Ignored} {
+		order, jobsByNote := groupNotes(jobs, func(n Note) bool { return n.Urgency == u })
 		if len(order) == 0 {
 			continue
 		}
@@ -60,8 +48,37 @@ func renderReport(from string, jobs []*Job) (text string, unresolved int) {
 	return b.String(), unresolved
 }
 
+// groupNotes returns the selected notes without duplicates, and the jobs that have each.
+func groupNotes(jobs []*Job, selects func(Note) bool) (order []Note, jobsByNote map[Note][]string) {
+	jobsByNote = map[Note][]string{}
+	for _, j := range jobs {
+		for i, n := range j.Notes {
+			if selects(n) && !slices.Contains(j.Notes[:i], n) {
+				if jobsByNote[n] == nil {
+					order = append(order, n)
+				}
+				jobsByNote[n] = append(jobsByNote[n], j.Spec.Job)
+			}
+		}
+	}
+	return order, jobsByNote
+}
+
+// Summarize returns an indented line of plain text for each selected note, and their subjects without duplicates.
+func Summarize(jobs []*Job, selects func(Note) bool) (lines string, subjects []string) {
+	order, jobsByNote := groupNotes(jobs, selects)
+	for _, n := range order {
+		lines += fmt.Sprintf("  %s: %s: %s\n", summarizeJobs(jobsByNote[n], len(jobs)), n.Subject,
+			strings.ReplaceAll(n.Detail, "**", ""))
+		if !slices.Contains(subjects, n.Subject) {
+			subjects = append(subjects, n.Subject)
+		}
+	}
+	return lines, subjects
+}
+
 // openIssues returns the job's settings that were not translated or need a decision, without duplicates.
-func (j *Job) openIssues() []string { return j.subjects(Missing, Decide) }
+func (j *Job) openIssues() []string { return j.subjects(Missing, Decide, Prepare) }
 
 func (j *Job) subjects(urgencies ...Urgency) (all []string) {
 	for _, n := range j.Notes {

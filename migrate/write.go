@@ -36,6 +36,7 @@ type Urgency int
 const (
 	Missing Urgency = iota // a feature of the original job has no equivalent
 	Decide                 // the user has to decide
+	Prepare                // the cluster needs something, without which a deploy is rejected or does not finish
 	Changed                // it works, with a difference
 	Ignored                // a setting that Perigee does not need
 )
@@ -47,7 +48,10 @@ type Note struct {
 }
 
 // NeedsAttention reports whether the job may not run as before until the user acts.
-func (n Note) NeedsAttention() bool { return n.Urgency == Missing || n.Urgency == Decide }
+func (n Note) NeedsAttention() bool { return n.Urgency <= Prepare }
+
+// BlocksDeploy reports whether the note needs attention, and a deploy would not reveal the problem.
+func (n Note) BlocksDeploy() bool { return n.Urgency <= Decide }
 
 // AddNote adds a note.
 func (j *Job) AddNote(u Urgency, subject, format string, args ...any) {

@@ -34,7 +34,7 @@ func (s *service) setResources() {
 	memory := api.Bytes(cmp.Or(limits.MemoryBytes, c.MemLimit))
 	if memory <= 0 {
 		memory = max(defaultMemory, api.Bytes(cmp.Or(reserved.MemoryBytes, c.MemReservation)))
-		s.AddNote(migrate.Decide, "memory", "the service had no limit, and is now killed above %s: set "+
+		s.AddNote(migrate.Changed, "memory", "the service had no limit, and is now killed above %s: set "+
 			"`resources.memory`", memory)
 	}
 	s.Spec.Resources = api.Resources{

@@ -76,7 +76,7 @@ func (s *service) addStoredSecret(at, name string, ref api.Secret, reason string
 	if _, taken := s.Spec.Secrets[name]; taken {
 		s.AddNote(migrate.Missing, at, "is left out: `secrets` has a file with this name already")
 	} else if s.try(at, func() { migrate.Put(&s.Spec.Secrets, name, ref) }) {
-		s.AddNote(migrate.Decide, at, "%s: store it with `perigee secret set %s/%s %s=-`", reason, s.team(), stored,
+		s.AddNote(migrate.Prepare, at, "%s: store it with `perigee secret set %s/%s %s=-`", reason, s.team(), stored,
 			name)
 	}
 }
@@ -113,7 +113,7 @@ func (s *service) secretFileAt(at string) string {
 // reportSecrets adds a note for each secret in a field that cannot refer to a stored one.
 func (s *service) reportSecrets() {
 	for _, t := range s.texts {
-		if strings.HasPrefix(t.at, "environment.") {
+		if t.isVariable() {
 			continue
 		}
 		if name := s.project.variables.secretIn(t.value); name != "" {

@@ -181,6 +181,95 @@ func TestServiceNames_CalledPortsAreFixed(t *testing.T) {
 	}
 }
 
+func TestServiceNames_FindsPortsApartFromTheHost(t *testing.T) {
+	t.Parallel()
+	const other, byName = `image: i`, `environment: [REDIS=p]`
+	for _, c := range []struct {
+		caller, callee string
+		want           []int
+	}{
+		{`environment: [PGHOST=p, PGPORT=6543, MAIL_PORT=25, PORT=80]`, `image: postgres`, []int{6543}},
+		{`environment: [A_HOST_RO=p, A_PORT_RO=1, A_PORT=2]`, other, []int{1}},
+		{`environment: [API_URL=http://p, API_PORT=3000]`, other, []int{3000}},
+		{`environment: [REDIS=p, REDIS_PORT=7000]`, other, []int{7000}},
+		{`environment: ["DSN=Host=p;Port=6543"]`, other, []int{6543}},
+		{`environment: [URL=http://p/x]`, other, []int{80}},
+		{`environment: [DB_HOST=p, "METRICS=p:9187"]`, `image: postgres`, []int{5432, 9187}},
+		{`command: psql -p 6543 -h p`, other, []int{6543}},
+		{`command: serve --port 80 --db-host p --db-port 6543`, other, []int{6543}},
+		{`command: nc -z p 6543`, other, []int{6543}},
+		{`depends_on: [p], environment: [P_PORT=6543]`, other, []int{6543}},
+		{byName, `image: redis, command: [redis-server, --port, "7000"]`, []int{7000}},
+		{byName, `image: postgres, environment: [PGPORT=6543]`, []int{6543}},
+		{byName, `image: i, command: "gunicorn -b 0.0.0.0:8000"`, []int{8000}},
+		{byName, `image: i, environment: [PORT=3000, DB_PORT=1], command: wait -h x -p 2`, []int{3000}},
+		{byName, other, nil},
+		{`command: serve --cache p`, other, nil},
+	} {
+		jobs := importText(t, "services: {p: {"+c.callee+"}, app: {image: app, "+c.caller+"}}")
+		var got []int
+		for _, m := range jobs["p"].Spec.PortMappings {
+			got = append(got, m.Host)
+		}
+		require.ElementsMatch(t, c.want, got, "%v", c)
+		require.Equal(t, c.want == nil, strings.Contains(issuesOf(jobs["app"]), "is not reachable"), "%v", c)
+		require.NotContains(t, fmt.Sprint(jobs["p"].Notes), "no other service seems", "%v", c)
+	}
+	db := importText(t, `services: {app: {image: i}, db: {image: postgres, environment: [POSTGRES_DB=app]}}`)["db"]
+	require.Empty(t, issuesOf(db))
+}
+
+func TestImport_UnquotedValuesKeepTheirText(t *testing.T) {
+	t.Parallel()
+	jobs := mustImport(t, Options{Files: []string{"more.yaml"}}, map[string]string{
+		"more.yaml": "services: {a: {environment: {LATER: 1e3}}}\r\n---\r\nservices: {a: {labels: {w: 0x10}}}\r\n",
+		"base.yaml": "services: {base: {image: i, environment: {FAR: 2.50}}}",
+		"compose.yaml": `x-env: &env {É: é, V: &v 1.10, MODE: 0755}
+services:
+  a:
+    image: i
+    environment: {<<: *env, DAY: 2024-01-01, ON: True, N: 7, PASSWORD: 0123}
+    labels: {v: *v}
+    command: [run, 1.20, 5]
+    cpus: 0.50
+  b: {extends: a}
+  c: {extends: {file: base.yaml, service: base}}`})
+	a := jobs["a"]
+	require.Subset(t, a.Spec.Env, map[string]string{"V": "1.10", "MODE": "0755", "DAY": "2024-01-01", "ON": "True",
+		"N": "7", "PASSWORD": "0123", "LATER": "1e3"})
+	require.Equal(t, map[string]string{"v": "1.10", "w": "0x10"}, a.Spec.Labels)
+	require.Equal(t, []string{"run", "1.20", "5"}, a.Spec.Args)
+	for _, name := range []string{"a", "b"} {
+		notes := fmt.Sprint(jobs[name].Notes)
+		require.Contains(t, notes, "MODE stays as it is written in line 1, but Docker Compose reads it as `493`")
+		require.NotContains(t, notes, "environment.N ")
+		require.NotContains(t, notes, "`83`", "a password is not logged")
+	}
+	require.Contains(t, issuesOf(jobs["c"]), "environment.FAR: is not quoted in base.yaml:1, so it becomes `2.5`")
+}
+
+func TestImport_UnreadOverrideNeedsAttention(t *testing.T) {
+	t.Parallel()
+	for name, env := range map[string]string{
+		"compose.override.yaml": "", "docker-compose.override.yml": "", "b.yaml": "COMPOSE_FILE=compose.yaml:b.yaml",
+	} {
+		files := map[string]string{"compose.yaml": "services: {a: {image: i}}", name: "services: {}", ".env": env}
+		require.Contains(t, issuesOf(mustImport(t, Options{}, files)["a"]), "override file: "+name+" is not read")
+		require.NotContains(t, fmt.Sprint(mustImport(t, Options{Files: []string{name}}, files)["a"].Notes), "override")
+	}
+}
+
+func TestImport_OnlyDecisionsBlockADeploy(t *testing.T) {
+	t.Parallel()
+	jobs, err := importFiles(t, Options{}, map[string]string{".env": "PW=hunter2", "compose.yaml": `services:
+  db: {image: postgres, environment: {POSTGRES_PASSWORD: $PW}, volumes: [data:/data]}
+  app: {image: i, environment: {DATABASE_URL: "postgres://shop:$PW@db:5432/shop"}, ports: ["8080:80"]}
+volumes: {data: }`})
+	require.NoError(t, err)
+	_, subjects := migrate.Summarize(jobs, migrate.Note.BlocksDeploy)
+	require.Equal(t, []string{"volumes[0]", "ports", "dns.listen"}, subjects)
+}
+
 func TestServiceNames_ReportSaysWhatToChange(t *testing.T) {
 	t.Parallel()
 	jobs := importText(t, `services:

@@ -45,6 +45,8 @@ type project struct {
 	fields map[string]any
 	// shared collects the notes that apply to all jobs.
 	shared migrate.Job
+	quoted []unquoted        // the values that Compose would have changed
+	bases  map[string]string // the service that each one extends
 }
 
 // Import returns a job for each service in the order in which to deploy them, and the name of the format.
@@ -111,6 +113,9 @@ func (p *project) load(ctx context.Context, dir string, files []types.ConfigFile
 	if err := p.variables.readFiles(dir, p.options.EnvFiles); err != nil {
 		return err
 	}
+	for i, f := range files {
+		files[i].Content = p.keepText(dir, f.Filename, f.Content)
+	}
 	values := p.variables.values
 	profiles := p.options.Profiles
 	if len(profiles) == 0 {
@@ -158,11 +163,38 @@ func (p *project) reportLeftOut() {
 	for _, name := range names {
 		p.shared.AddNote(migrate.Changed, "profiles", "%s is not imported: select its profile with --profile", name)
 	}
-	first := p.options.Files[0]
-	override := strings.TrimSuffix(first, filepath.Ext(first)) + ".override" + filepath.Ext(first)
-	if _, err := os.Stat(override); err == nil && len(p.options.Files) == 1 {
-		p.shared.AddNote(migrate.Changed, "override file",
-			"%s is not read: name it after the first file if you need it",
-			filepath.Base(override))
+	urgency := migrate.Decide
+	if len(p.options.Files) > 1 { // the user has chosen the overrides
+		urgency = migrate.Changed
 	}
+	for _, name := range p.implicitFiles() {
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(p.WorkingDir, name)
+		}
+		info, err := os.Stat(name)
+		if err == nil && !slices.ContainsFunc(p.options.Files, func(given string) bool {
+			other, err := os.Stat(given)
+			return err == nil && os.SameFile(info, other)
+		}) {
+			p.shared.AddNote(urgency, "override file", "%s is not read, unlike with a plain `docker compose up`: "+
+				"name it after the first file if you need its values", p.relative(name))
+		}
+	}
+}
+
+// implicitFiles returns the files that Compose looks for if its command line names none.
+func (p *project) implicitFiles() (names []string) {
+	values := p.variables.values
+	if list := values["COMPOSE_FILE"]; list != "" {
+		return strings.Split(list, cmp.Or(values["COMPOSE_PATH_SEPARATOR"], ":"))
+	}
+	first := filepath.Base(p.options.Files[0])
+	stems := []string{strings.TrimSuffix(first, filepath.Ext(first))}
+	if standard := []string{"compose", "docker-compose"}; slices.Contains(standard, stems[0]) {
+		stems = standard
+	}
+	for _, name := range stems {
+		names = append(names, name+".override.yml", name+".override.yaml")
+	}
+	return names
 }

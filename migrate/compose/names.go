@@ -2,7 +2,6 @@ package compose
 
 import (
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,14 +14,6 @@ import (
 // In Compose, services reach each other by name at any port. Perigee's DNS has the job shop/prod/db as
 // db.prod.shop.perigee, with its agent's address. So db:5432 keeps working if callers search that domain, and the
 // agent forwards its own port 5432. This file works out who calls whom, and at which ports.
-
-// defaultPorts has the ports of common servers, by the last part of the image's name. Compose files seldom list them.
-var defaultPorts = map[string]int{
-	"postgres": 5432, "postgresql": 5432, "postgis": 5432, "pgvector": 5432, "timescaledb": 5432,
-	"mysql": 3306, "mariadb": 3306, "mongo": 27017, "mongodb": 27017, "cassandra": 9042,
-	"redis": 6379, "valkey": 6379, "memcached": 11211, "rabbitmq": 5672, "nats": 4222,
-	"elasticsearch": 9200, "opensearch": 9200, "zookeeper": 2181, "cp-zookeeper": 2181, "minio": 9000,
-}
 
 const namesSubject = "service names"
 
@@ -41,7 +32,9 @@ func connect(services []*service) {
 				callers = append(callers, caller)
 			}
 		}
-		callee.reportCallers(callers, len(services))
+		if !callee.reportMentions(callers, services, names) {
+			callee.reportCallers(callers, len(services))
+		}
 	}
 	if len(services) > 1 {
 		for _, s := range services {
@@ -89,22 +82,77 @@ func (s *service) hostNames(services []*service) (all []hostName) {
 // imageLine matches the lines of a copied file in which postgres:17 is an image, not an address.
 var imageLine = regexp.MustCompile(`(?m)^\s*(image:|FROM ).*$`)
 
+// Variables that have the name of a service by coincidence, as in POSTGRES_USER=app.
+var (
+	identityVariable = regexp.MustCompile(`(?i)user|pass|pwd|secret|name$|schema|role|mode$|env$|profile`)
+	databaseVariable = regexp.MustCompile(`(?i).(db|database)$`)
+)
+
+// arguments returns the words of a command or a variable's value that may be the name of callee.
+func (t text) arguments(callee *service) []string {
+	value := t.value
+	if t.isVariable() {
+		var name string
+		name, value, _ = strings.Cut(value, "=")
+		isServer := defaultPorts[callee.imageName()] != 0
+		if identityVariable.MatchString(name) || databaseVariable.MatchString(name) && !isServer {
+			return nil
+		}
+	} else if !t.isCommand() && t.at != "healthcheck.test" {
+		return nil
+	}
+	return strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune(" \t\n,;=\"'[]", r) })
+}
+
+// portsIn returns the ports at which a text of s addresses callee by one of its names, and whether it does.
+func (s *service) portsIn(t text, callee *service, n hostName) (_ []api.PortMapping, isCall bool) {
+	t.value = imageLine.ReplaceAllString(t.value, "")
+	matches, arguments := n.pattern.FindAllStringSubmatch(t.value, -1), t.arguments(callee)
+	if len(matches) == 0 && (s == callee || !slices.Contains(arguments, n.name)) {
+		return nil, false
+	}
+	var ports []int
+	for _, match := range matches {
+		if port := parsePort(match[1]); port != 0 {
+			ports = append(ports, port)
+		}
+	}
+	if len(ports) > 0 {
+		return tcpPorts(ports), true
+	}
+	ports, isCertain := s.pairedPorts(t, n.name)
+	isWholeValue := t.isVariable() && len(arguments) == 1
+	switch lower, name := strings.ToLower(t.value), strings.ToLower(n.name); {
+	case len(matches)+len(ports) == 0 && !isWholeValue:
+		return nil, false
+	case isCertain:
+		return tcpPorts(ports), true
+	case strings.Contains(lower, name+":$"): // the port is in a variable
+	case strings.Contains(lower, "http://"+name):
+		return tcpPorts(append(ports, 80)), true
+	case strings.Contains(lower, "https://"+name):
+		return tcpPorts(append(ports, 443)), true
+	}
+	return append(tcpPorts(ports), s.likelyPorts(callee)...), true
+}
+
+// likelyPorts returns the ports for a call that names none. The program may have the host or the port built in.
+func (s *service) likelyPorts(callee *service) []api.PortMapping {
+	stems := slices.DeleteFunc([]string{stem(callee.From), stem(callee.imageName())},
+		func(stem string) bool { return stem == "" })
+	return append(callee.knownPorts(), tcpPorts(s.variablePorts(stems...))...)
+}
+
 // connectTo records the ports at which s calls another service, and reports whether it does.
 func (s *service) connectTo(callee *service, names []hostName) bool {
 	_, isCaller := s.config.DependsOn[callee.From]
 	var ports []api.PortMapping
 	for _, t := range s.texts {
-		value := imageLine.ReplaceAllString(t.value, "")
 		for _, n := range names {
-			for _, match := range n.pattern.FindAllStringSubmatch(value, -1) {
-				if s == callee {
-					s.resolveOwnName(t.at, n.name)
-					continue
-				}
-				isCaller = true
-				if port, _ := strconv.Atoi(match[1]); port > 0 && port <= 65535 {
-					ports = append(ports, api.PortMapping{Container: port})
-				}
+			if found, isCall := s.portsIn(t, callee, n); isCall && s == callee {
+				s.resolveOwnName(t.at, n.name)
+			} else if isCall {
+				isCaller, ports = true, append(ports, found...)
 				s.reportRenamed(t.at, n.name, callee)
 			}
 		}
@@ -112,8 +160,8 @@ func (s *service) connectTo(callee *service, names []hostName) bool {
 	if !isCaller {
 		return false
 	}
-	if len(ports) == 0 { // the program may have the name and the port built in
-		ports = callee.knownPorts()
+	if len(ports) == 0 {
+		ports = s.likelyPorts(callee)
 		s.reportRenamed(namesSubject, callee.From, callee)
 	}
 	callee.calledPorts = slices.Concat(callee.calledPorts, ports, callee.exposedPorts())
@@ -142,34 +190,25 @@ func (s *service) resolveOwnName(at, name string) {
 	}
 }
 
-// knownPorts returns the ports at which the service probably listens.
-func (s *service) knownPorts() (ports []api.PortMapping) {
-	image, _, _ := strings.Cut(s.config.Image, "@")
-	image, _, _ = strings.Cut(path.Base(image), ":")
-	if port := defaultPorts[image]; port != 0 {
-		ports = append(ports, api.PortMapping{Container: port})
-	}
-	for _, p := range s.config.Ports {
-		ports = append(ports, api.PortMapping{Container: int(p.Target), Protocol: protocolOf(p.Protocol)})
-	}
-	return ports
-}
+const addPort = "add `ports: {NAME: {container: PORT, host: PORT}}` to %s"
 
-func (s *service) exposedPorts() (ports []api.PortMapping) {
-	for _, text := range s.config.Expose {
-		numbers, protocol, _ := strings.Cut(text, "/")
-		from, to, _ := strings.Cut(numbers, "-")
-		first, _ := strconv.ParseUint(from, 10, 16)
-		last, _ := strconv.ParseUint(to, 10, 16) // 0 without a range
-		for port := max(first, 1); port <= max(first, last); port++ {
-			ports = append(ports, api.PortMapping{Container: int(port), Protocol: protocolOf(protocol)})
+// reportMentions asks about each word that may be the name of a service without callers, and reports whether it has.
+func (s *service) reportMentions(callers, services []*service, names []hostName) (isMentioned bool) {
+	for _, other := range services {
+		for _, t := range other.texts {
+			for _, n := range names {
+				if len(callers) == 0 && other != s && slices.Contains(t.arguments(s), n.name) {
+					isMentioned = true
+					other.AddNote(migrate.Decide, t.at, "has the word `%s`: if that is a host, **it is not "+
+						"reachable** until you "+addPort, n.name, s.Spec.Job)
+				}
+			}
 		}
 	}
-	return ports
+	return isMentioned
 }
 
 func (s *service) reportCallers(callers []*service, services int) {
-	const addPort = "add `ports: {NAME: {container: PORT, host: PORT}}` to %s"
 	if len(callers) == 0 && services > 1 {
 		s.AddNote(migrate.Changed, namesSubject, "no other service seems to connect to it: if one does, "+addPort,
 			"this job, and use the job's name as the host")
@@ -181,7 +220,7 @@ func (s *service) reportCallers(callers []*service, services int) {
 		}
 	}
 	for _, caller := range callers {
-		caller.AddNote(migrate.Decide, namesSubject,
+		caller.AddNote(migrate.Decide, "dns.listen",
 			"an operator must set `dns.listen`, and the agents' resolver must "+
 				"forward `%s` to it: see docs/users/routing.md#dns", s.project.options.Domain)
 		if len(numbers) == 0 {

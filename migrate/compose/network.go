@@ -79,7 +79,7 @@ func (s *service) addPorts() {
 			m.Host = host
 		case host != 0:
 			m.Host = host
-			s.AddNote(migrate.Decide, at, "needs agents that offer port %d: for an assigned one, remove `host`", host)
+			s.AddNote(migrate.Prepare, at, "needs agents that offer port %d: for an assigned one, remove `host`", host)
 		}
 		if p.Protocol == "sctp" {
 			s.AddNote(migrate.Missing, at, "becomes TCP: a port has tcp, udp or tcp+udp")

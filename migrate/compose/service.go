@@ -72,6 +72,7 @@ func (p *project) translate() ([]*migrate.Job, error) {
 	p.variables.report(&p.shared, p.options.Withheld)
 	for _, s := range services {
 		s.addPorts()
+		s.reportQuoted()
 		s.reportSecrets()
 		s.Notes = append(s.Notes, p.shared.Notes...)
 	}
