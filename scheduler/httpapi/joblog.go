@@ -54,6 +54,9 @@ func (s fileHandlers) readJobLog(ctx context.Context, in *readJobLogInput) (*hum
 		return nil, err
 	}
 	log.Initial, log.Note = append(past, tasks...), note
+	if err := s.checkJobProcess(v, in, log.Initial); err != nil {
+		return nil, err
+	}
 	return stream(func(ctx context.Context, w *responseWriter) {
 		defer s.metrics.trackStream(w, "logs")()
 		ctx, cancel := s.streamContext(ctx)
@@ -74,6 +77,39 @@ func (s fileHandlers) readJobLog(ctx context.Context, in *readJobLogInput) (*hum
 			panic(http.ErrAbortHandler) // the client must not mistake this for the end of the log
 		}
 	}), nil
+}
+
+// checkJobProcess rejects the name of a process that none of the tasks has, nor any that may join them.
+func (s fileHandlers) checkJobProcess(v *engine.View, in *readJobLogInput, tasks []*record.Task) error {
+	if in.Process == "" {
+		return nil
+	}
+	deploys := map[uint32]bool{}
+	for _, t := range tasks {
+		deploys[t.Deploy] = true
+	}
+	for _, id := range in.Run {
+		if r := v.Run(in.key(), id); r != nil {
+			deploys[r.Deploy] = true
+		}
+	}
+	if job := v.Job(in.key()); job != nil && len(in.Run) == 0 {
+		deploys[job.Deploy], deploys[job.LastDeploy] = true, true
+	}
+	names := []string{api.MainProcess}
+	for number := range deploys {
+		p := s.specs.Get(v.Deploy(in.key(), number))
+		if p == nil { // the spec of an old task is gone, so any name may be right
+			return nil
+		}
+		names = append(names, p.Spec.ProcessNames()...)
+	}
+	if len(deploys) == 0 || slices.Contains(names, in.Process) {
+		return nil
+	}
+	slices.Sort(names)
+	return newProblem(http.StatusNotFound, "these tasks of %s have no process %s: they have %s",
+		in.key(), in.Process, strings.Join(slices.Compact(names), ", ")).withKind("no-log")
 }
 
 // archivedTasks returns tasks that are only in history. Their agents may still have the logs. If the response may lack

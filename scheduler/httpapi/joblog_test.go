@@ -114,6 +114,9 @@ func testJobLog_MergesByTime(t *testing.T) {
 	w.do("GET", "/v1/jobs/"+job+"/log?after=nowhere", "").problem(http.StatusUnprocessableEntity)
 	w.do("GET", "/v1/jobs/"+job+"/log?from=noon", "").problem(http.StatusUnprocessableEntity)
 	w.do("GET", "/v1/jobs/web/devel/other/log", "").problem(http.StatusNotFound)
+	require.Equal(t, all, w.jobLog(job, client.JobLogOptions{Lines: -1, Process: api.MainProcess}))
+	_, err := w.ReadJobLog(w.Context(), job, client.JobLogOptions{Process: "nope"})
+	require.ErrorContains(t, err, "have no process nope: they have main")
 }
 
 // A followed log continues with the task that replaces another, with a note about it.

@@ -95,7 +95,6 @@ func (l *JobLog) openStreams(t *record.Task, joined bool) (streams []*taskStream
 		switch {
 		case isCount:
 			s.log.Lines, _ = strconv.Atoi(last) // validated by the caller
-		case cursor == "0": // from the earliest line, without reporting bytes lost to rotation
 		case cursor != "":
 			s.log.After = cursor
 		case joined || len(l.After) > 0 && !l.From.IsZero() && !startedAt.Before(l.From): // the whole log

@@ -255,6 +255,32 @@ func TestJobLog_FollowingManyQuietTasksIsCheap(t *testing.T) {
 	})
 }
 
+// The reader learns of a retry while lines of the failed attempt are still unread.
+func TestJobLog_RetryStartsAfterTheLastLineOfTheAttemptBefore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(2, fleetLine)
+		for _, task := range f.tasks {
+			task.Run, task.Instance = "run", 0
+			task.State, task.EndedAt = record.TaskState_TASK_STATE_FAILED, task.LaunchedAt
+		}
+		l := JobLog{Tasks: f, Initial: f.tasks[:1], Stream: api.LogStdout, Lines: -1, Follow: true, Heartbeat: time.Hour}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var got []string
+		l.Write(ctx, func(b []byte) bool {
+			for text := range bytes.Lines(b) {
+				var line api.JobLogLine
+				require.NoError(t, json.Unmarshal(text, &line))
+				got = append(got, line.Note+strings.TrimSpace(line.Line))
+			}
+			return true
+		})
+		require.Equal(t,
+			[]string{"0", "task t-0 ended: failed", "task t-1 started on host-1", "0", "task t-1 ended: failed"}, got)
+	})
+}
+
 // BenchmarkJobLog merges 300 logs from the beginning.
 func BenchmarkJobLog(b *testing.B) {
 	lines := int64(0)

@@ -180,7 +180,8 @@ func (l *Log) open(ctx context.Context, files Files) error {
 			return nil
 		}
 	}
-	pos, end := segments[0].begin, segments[len(segments)-1].end()
+	// The whole log begins at 0, not at the oldest file, so that the reader learns what rotation has deleted.
+	pos, end := int64(0), segments[len(segments)-1].end()
 	switch {
 	case l.After != "":
 		if pos, err = strconv.ParseInt(l.After, 10, 64); err != nil || pos < 0 {

@@ -190,6 +190,18 @@ func TestTaskLog_ReportsMissingBytes(t *testing.T) {
 	require.EqualValues(t, len("file 0\nfile 1\nfile 2\n"), missing)
 }
 
+func TestTaskLog_WholeLogReportsItsMissingStart(t *testing.T) {
+	t.Parallel()
+	m := &movingLog{keep: 1, hasSegments: true}
+	for _, text := range []string{"gone\n", "kept\n"} {
+		m.rotate()
+		m.write(text)
+	}
+	text, missing := readAll(t, &Log{Stream: "stdout", Lines: -1, Snapshot: true}, m)
+	require.Equal(t, "kept\n", text)
+	require.EqualValues(t, len("gone\n"), missing)
+}
+
 func TestTaskLog_BeginsWithTheLastLines(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 100_000)

@@ -125,14 +125,29 @@ func (m *merge) joinNewTasks() {
 	var tasks []*record.Task
 	tasks, m.noMoreTasks = m.Tasks.Now()
 	for _, t := range tasks {
-		if !m.known[t.Id] && t.AgentUrl != "" {
-			if streams := m.add(t); len(streams) > 0 {
-				line := newNote(t, t.LaunchedAt, "task %s started on %s", t.Id, t.Host)
-				line.Lifecycle = true
-				m.encode(&line)
-			}
+		switch {
+		case m.known[t.Id] || t.AgentUrl == "":
+		case m.isReadingPredecessor(t):
+			m.noMoreTasks = false
+		case len(m.add(t)) > 0:
+			line := newNote(t, t.LaunchedAt, "task %s started on %s", t.Id, t.Host)
+			line.Lifecycle = true
+			m.encode(&line)
 		}
 	}
+}
+
+// isReadingPredecessor reports whether lines are still to come from a task of the same run or instance that had ended
+// when t was launched. A hanging agent does not count.
+func (m *merge) isReadingPredecessor(t *record.Task) bool {
+	return slices.ContainsFunc(m.streams, func(s *taskStream) bool {
+		old := s.task.record
+		if old.Run != t.Run || old.Instance != t.Instance || m.hanging[old.AgentUrl] {
+			return false
+		}
+		old = m.Tasks.State(old)
+		return old.State.Terminal() && old.EndedAt <= t.LaunchedAt
+	})
 }
 
 // findHanging marks the agents with a failed or overdue read as hanging, and recounts the active reads.

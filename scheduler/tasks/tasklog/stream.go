@@ -106,11 +106,10 @@ func (s *taskStream) seek(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.skipPartial = at > segments[0].begin
-		if s.skipPartial { // include the line end before it
-			at--
+		s.skipPartial, s.log.Lines = at > segments[0].begin, -1
+		if s.skipPartial { // otherwise read the whole log: deleted lines may be recent enough too
+			s.log.After = strconv.FormatInt(at-1, 10) // includes the line end before it
 		}
-		s.log.After = strconv.FormatInt(at, 10)
 	}
 	s.since = time.Time{}
 	return nil
