@@ -153,6 +153,7 @@ class AirflowTest(unittest.TestCase):
         signal_worker("timeout", signal.SIGALRM)  # as Airflow's timer would in an hour
         self.assertEqual(await_end("timeout"), "failed")
         self.assertIn("AirflowTaskTimeout", task_log("timeout", 1))
+        self.assertIn("ended: killed", task_log("timeout", 1), "the task lasts until its run has stopped")
         self.assertEqual(states("timeout"), ["cancelled"])
 
     def test_4_kill_cancels_the_run(self):

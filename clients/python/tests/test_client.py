@@ -3,12 +3,13 @@
 import contextlib
 import io
 import os
+import threading
 import time
 import unittest
 from datetime import date, datetime, timedelta, timezone
 from unittest import mock
 
-from support import Gate, await_line, batch, cli, client, eventually, guide_file, serve, spec, stdout
+from support import DIR, TIMEOUT, Gate, await_line, batch, cli, client, eventually, guide_file, serve, spec, stdout
 
 import perigee
 
@@ -32,6 +33,31 @@ class DeployTest(unittest.TestCase):
             with self.assertRaises(perigee.DeployFailed) as caught:
                 client.deploy(failing(good), idempotency_key=first.job)
             self.assertEqual((caught.exception.deploy.number, caught.exception.deploy.state), (2, "rolled_back"))
+
+    def test_scaling_waits_for_the_instances(self):
+        good = {**service("exec sleep 3600"), "stop": {"grace": "1s"}}
+        client.deploy(good)
+        for n in (3, 2):
+            deploy = client.deploy({**good, "instances": n})
+            self.assertEqual((deploy.number, deploy.instances, deploy.updated), (1, n, n))
+
+    def test_scaling_fails_if_the_new_instances_do(self):
+        gate = Gate()
+        good = service(f"test ! -e {gate.path} && exec sleep 3600")
+        good.update(ready={"after": "3s"}, restart={"min": "100ms"})
+        client.deploy(good)
+        gate.open()
+        self.assertRaisesRegex(perigee.DeployFailed, "1 of 2 .* failing", client.deploy, {**good, "instances": 2})
+        cli("pause", good["job"])
+
+    def test_rendered_job_file_is_a_spec(self):
+        path = DIR / "rendered.yaml"
+        path.write_text(
+            "job: py/devel/rendered\nkind: batch\ncommand: exit 0\nresources: {cpus: 0.05, memory: 32MiB}\n"
+            "parameters: {width: {type: int, default: 800}}\n"
+        )
+        (rendered,) = cli("render", path)
+        self.assertEqual(client.start_run(client.deploy(rendered).job).parameters, {"width": "800"})
 
     def test_repeating_a_failed_deploy_fails_again(self):
         bad = failing(service("", on_failure="stop"))
@@ -87,6 +113,19 @@ class RunTest(unittest.TestCase):
         self.assertEqual([line.partial for line in lines], [False, True, False])
         self.assertEqual([len(lines[0].text), len(lines[1].text + lines[2].text)], [600000, 1500000])
 
+    def test_log_reports_that_its_start_was_rotated_away(self):
+        job = batch("seq -f %01000g 3500", logs={"size": "1MiB", "keep": 2})
+        run = client.wait_for_run(job, client.start_run(job).id)
+        for lines in (client.logs(job, run.id), client.logs(job)):
+            note, *rest = lines
+            self.assertRegex(note.text, "^[0-9]{7} bytes of stdout were rotated away")
+            self.assertEqual(int(stdout(rest)[-1]), 3500)
+
+    def test_log_of_an_unknown_process(self):
+        job = batch("true")
+        for run in (None, client.start_run(job).id):
+            self.assertRaisesRegex(perigee.Problem, "no process nope", list, client.logs(job, run, process="nope"))
+
     def test_cancel(self):
         job = batch("echo started; " + Gate().wait)
         run = client.start_run(job)
@@ -111,6 +150,20 @@ class EventTest(unittest.TestCase):
         self.assertEqual(list(client.events(job=job, types="run.succeeded", after=start, follow=False)), [live])
         self.assertEqual(list(client.events(job=job, types="run.succeeded", after=live.id, follow=False)), [])
 
+    def test_close_interrupts_another_thread(self):
+        def stay_silent(request):
+            request.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\nid: 1\n\n")
+            request.rfile.read()  # until the client disconnects
+
+        with mock.patch("perigee._transport._IDLE_TIMEOUT", 2 * TIMEOUT):
+            events, results = perigee.Client(serve(self, stay_silent)[0]).events(), []
+        reader = threading.Thread(target=lambda: results.append(list(events)), daemon=True)
+        reader.start()
+        eventually(events._reading.locked)
+        events.close()
+        reader.join(TIMEOUT)
+        self.assertEqual(results, [[]])
+
     def test_events_of_another_cluster_are_gone(self):
         with self.assertRaises(perigee.Problem) as caught:
             client.events(after="zzzz-1-0")
@@ -125,6 +178,10 @@ class EventTest(unittest.TestCase):
         headers, body, other = dict(delivery.headers), delivery.body, "whsec_" + "A" * 32
 
         self.assertEqual(perigee.verify_webhook([other, secret], headers, body).data.run, run.id)
+        asgi = [(name.lower().encode(), value.encode()) for name, value in headers.items()]
+        for arguments in ((headers, body.decode()), (asgi, body), (dict(asgi), body)):
+            self.assertEqual(perigee.verify_webhook(secret, *arguments).data.run, run.id)
+        self.assertRaisesRegex(TypeError, "the body is a dict", perigee.verify_webhook, secret, headers, {})
         for name, arguments in {
             "secret": (other, headers, body),
             "body": (secret, headers, body + b" "),

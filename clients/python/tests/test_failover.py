@@ -2,11 +2,15 @@
 
 import os
 import signal
+import threading
 import unittest
+from concurrent.futures import Future
+from unittest import mock
 
-from support import CA, TOKEN, URLS, Gate, batch, get, spec, stdout
+from support import CA, TIMEOUT, TOKEN, URLS, Gate, batch, eventually, get, spec, stdout
 
 from perigee import Client
+from perigee._reattach import Execution, Try
 
 
 class FailoverTest(unittest.TestCase):
@@ -16,7 +20,14 @@ class FailoverTest(unittest.TestCase):
         leader = get(URLS[0] + "/v1/scheduler")["leader"]
         pid = int(os.environ["TEST_SCHEDULER_PIDS"].split(",")[URLS.index(leader)])
         urls = sorted(URLS, key=lambda url: url != leader)
-        writer, reader, listener = (Client(urls, token=TOKEN, ca_file=CA) for _ in range(3))
+        writer, reader, listener, worker = (Client(urls, token=TOKEN, ca_file=CA) for _ in range(4))
+
+        messages, result = [], Future()
+        log = mock.Mock(info=lambda text, *args: messages.append(text % args))
+        current = Try("perigee", "dag", "task", "run", -1, try_number=1, max_tries=0, retries=0, dag_run_start="noon")
+        operator = Execution(worker, batch(f"echo before; {gate.wait}; echo after"), current, log)
+        threading.Thread(target=lambda: result.set_result(operator.run({}, {})), daemon=True).start()
+        eventually(lambda: "before" in messages)
 
         events = listener.events(job=job)
         start = events.last_id
@@ -29,6 +40,9 @@ class FailoverTest(unittest.TestCase):
         gate.open()
         second = writer.start_run(job)
         self.assertEqual(writer.deploy(spec("true")).state, "succeeded")
+
+        self.assertEqual([result.result(TIMEOUT).id], [run.id for run in worker.runs(operator.job)])
+        self.assertEqual([m for m in messages if m in ("before", "after")], ["before", "after"])
 
         numbers = [str(n) for n in range(1, 2001)]
         run_lines += run_log

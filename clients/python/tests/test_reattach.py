@@ -103,8 +103,26 @@ class ReattachTest(unittest.TestCase):
         old = self.start_and_crash(job)
         await_line(job, old.id, "started")
         Execution(client, job, FIRST, mock.Mock()).cancel()
-        run = execute(job, RETRY, when("Reattaching", lambda _: gate.open()))
+        run = execute(job, RETRY, when("Waiting for run", lambda _: gate.open()))
         self.assertEqual([(r.id, r.state) for r in client.runs(job)], [(run.id, "succeeded"), (old.id, "cancelled")])
+
+    def test_try_that_timed_out_waits_for_its_run_and_copies_the_last_lines(self):
+        gate, messages = Gate(), []
+        job = batch(f"trap '' TERM; echo started; {gate.wait}; echo cleaned", stop={"grace": "5m"})
+
+        def log(text, *args):
+            messages.append(text % args)
+            if messages[-1] == "started":
+                raise Crash
+            if text.startswith("Waiting"):
+                gate.open()
+
+        execution = Execution(client, job, FIRST, mock.Mock(info=log))
+        self.assertRaises(Crash, execution.run, {}, {})
+        execution.cancel()
+        execution.wait_until_stopped()
+        self.assertEqual([run.state for run in client.runs(job)], ["cancelled"])
+        self.assertEqual([m for m in messages if m in ("started", "cleaned")], ["started", "cleaned"])
 
     def test_cancellation_after_reattaching_fails_the_try(self):
         job = batch(Gate().wait)

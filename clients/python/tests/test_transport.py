@@ -62,6 +62,7 @@ class CredentialsTest(unittest.TestCase):
             with self.subTest(message):
                 self.assertRaisesRegex(ValueError, message, call)
         self.assertRaisesRegex(TypeError, "day is of type NoneType", client.start_run, "py/devel/none", {"day": None})
+        self.assertRaisesRegex(TypeError, "the job is None", client.start_run, None)
         with mock.patch.dict(os.environ, PERIGEE_API=""):
             self.assertRaisesRegex(perigee.Error, "PERIGEE_API is not set", Client.from_env)
 
@@ -124,6 +125,17 @@ class RetryTest(unittest.TestCase):
         url, _ = serve(self, lambda request: request.respond(200, b"<html>Sign in</html>"))
         self.assertRaisesRegex(perigee.Error, "not from Perigee's API", Client(url).get_run, "py/devel/none", "1")
         self.assertRaisesRegex(perigee.Error, "not a stream of events", Client(url).events)
+
+    def test_close_ends_the_reconnecting_of_events(self):
+        def handle(request):
+            if len(requests) == 1:
+                return request.respond(200, b"id: 1\n\n", {"Content-Type": "text/event-stream"})
+            events.close()
+            return request.respond(502)
+
+        url, requests = serve(self, handle)
+        events = Client(url).events()
+        self.assertEqual((list(events), len(requests)), ([], 2))
 
     def test_log_resumes_after_each_line(self):
         job = batch('for i in 1 2; do echo "out $i"; echo "err $i" >&2; done')

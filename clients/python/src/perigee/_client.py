@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from typing import Any, Callable, TypeVar
 
@@ -13,7 +14,7 @@ from ._codec import as_text
 from ._errors import DeployFailed, Error, Problem, RunFailed, Timeout, Unavailable
 from ._events import Events
 from ._logs import LogLine, LogReader
-from ._models import CancelRuns, Deploy, DeployRequest, NewRun, Run, RunPage, RunState, StartRuns
+from ._models import CancelRuns, Deploy, DeployRequest, Job, NewRun, Run, RunPage, RunState, StartRuns
 from ._transport import NEVER, Request, Transport, log
 
 T = TypeVar("T")
@@ -75,7 +76,10 @@ class Client:
     ) -> Deploy:
         """Deploys a spec and, by default, waits as wait_for_deploy does.
 
-        If the job already has this spec, or only the number of instances differs, this returns its current deploy.
+        spec has the form that `perigee render FILE -o json` prints. If the job already has this spec, this returns its
+        current deploy. It does so too if only the number of instances differs, but first waits until that many are
+        ready and the others have stopped, and raises DeployFailed if instances keep failing.
+
         With supersede, a deploy in progress is replaced instead of causing a Problem.
         """
         body = DeployRequest(dict(spec), message, supersede)
@@ -86,9 +90,33 @@ class Client:
         if deploy.failures or (deploy.failures is None and deploy.state == "failed"):
             raise DeployFailed(deploy, "; ".join(deploy.failures or [deploy.reason]))
         has_begun = status == 201
-        if not wait or (deploy.finished and not has_begun):
+        if not wait:
             return deploy
-        return self.wait_for_deploy(deploy.job, deploy.number, timeout=timeout)
+        if has_begun or not deploy.finished:
+            return self.wait_for_deploy(deploy.job, deploy.number, timeout=timeout)
+        return self._wait_for_instances(deploy, timeout) if deploy.changed else deploy
+
+    def _wait_for_instances(self, deploy: Deploy, timeout: float | None) -> Deploy:
+        """Waits for a service that was scaled, as `perigee scale --wait` does."""
+        name, wanted = deploy.job, deploy.instances
+
+        def is_settled(job: Job) -> bool:
+            if job.kind != "service" or job.tasks.ready == job.tasks.placed == job.instances == wanted:
+                return True
+            if job.instances != wanted:
+                raise DeployFailed(deploy, f"{name} was scaled to {job.instances} meanwhile")
+            if deploy.before and deploy.before.state != "succeeded":
+                raise DeployFailed(deploy, f"{name} is scaled, but no instance starts until update.before succeeds")
+            if job.paused and job.tasks.ready < wanted:
+                log.warning("the new instances of %s start when the job is resumed", name)
+                return True
+            if job.tasks.failing:
+                count = f"{job.tasks.failing} of {wanted} instances keep failing"
+                raise DeployFailed(deploy, f"{name} is scaled, but {count}: `perigee explain {name}` says why")
+            return False
+
+        job = self._poll(Request(ops.GET_JOB, ops.job_path(name)), is_settled, timeout, f"the scaling of {name}")
+        return replace(deploy, updated=job.tasks.ready)
 
     def wait_for_deploy(self, job: str, number: int, *, timeout: float | None = None) -> Deploy:
         """Waits until a deploy has succeeded, or raises DeployFailed or Timeout.
@@ -187,12 +215,17 @@ class Client:
         since: datetime | None = None,
         process: str = "",
     ) -> Iterator[LogLine]:
-        """Yields the log of a job's tasks, or of all attempts of one run, in the order in which it was written.
+        """Yields the log of a job's tasks, or of all attempts of one run.
+
+        The lines of each stream are in order. Streams and tasks are merged by times with a resolution of 0.1 s, so
+        lines of stdout and stderr that are closer than that may be swapped. A note replaces lines that were rotated
+        away.
 
         With follow, it continues until the run has ended, or until the job is removed. After a lost connection or a
-        failover, it resumes without losing or repeating a line. process selects a sidecar or hook.
+        failover, it resumes without losing or repeating a line. process selects a sidecar or hook; an unknown one
+        raises a Problem.
         """
-        reader = LogReader(self._transport, job, process, since)
+        reader = self._log_reader(job, process, since)
         return reader.read_job(follow) if run is None else reader.read_run(self.get_run(job, run), follow)
 
     def events(
@@ -205,6 +238,9 @@ class Client:
         """
         filters = {"team": team, "job": job, "type": types if isinstance(types, str) else ",".join(types)}
         return Events(self._transport, filters, after, follow)
+
+    def _log_reader(self, job: str, process: str = "", since: datetime | None = None) -> LogReader:
+        return LogReader(self._transport, job, process, since)
 
     def _poll(self, request: Request[T], is_done: Callable[[T], bool], timeout: float | None, subject: str) -> T:
         start = time.monotonic()

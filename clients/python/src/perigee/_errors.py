@@ -32,7 +32,7 @@ class Timeout(Error, TimeoutError):
 
 
 class DeployFailed(Error):
-    """A deploy has ended without success, or has failed and is paused."""
+    """A deploy has ended without success, or has failed and is paused, or the instances that it added fail."""
 
     def __init__(self, deploy: Deploy, reason: str) -> None:
         super().__init__(deploy, reason)
@@ -41,6 +41,8 @@ class DeployFailed(Error):
 
     def __str__(self) -> str:
         d = self.deploy
+        if d.state == "succeeded":  # before the job was scaled
+            return self.reason
         outcome = f"ended as {d.state}" if d.finished else "has failed, and is paused"
         return f"deploy {d.number} of {d.job} {outcome}" + (f": {self.reason}" if self.reason else "")
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-import time
+import contextlib
+import socket
+import threading
 from collections.abc import Iterator, Mapping
 from http.client import HTTPResponse
 
@@ -25,7 +27,8 @@ class Events:
         self._transport = transport
         self._filters = filters
         self._follow = follow
-        self._is_closed = False
+        self._closed = threading.Event()
+        self._reading = threading.Lock()  # its holder owns the response
         transport.send(self._request(), self._begin)
 
     def _request(self) -> Request[Event]:
@@ -33,6 +36,8 @@ class Events:
 
     def _begin(self, response: HTTPResponse) -> None:
         self._response, self._lines = response, read_lines(response)
+        # Only a shutdown of the socket interrupts a read in another thread, and a response exposes just its descriptor.
+        self._socket = socket.fromfd(response.fileno(), socket.AF_INET, socket.SOCK_STREAM)
         self._backlog_end = response.headers.get(ops.BACKLOG_END)
         try:
             if response.headers.get_content_type() != "text/event-stream":
@@ -42,8 +47,12 @@ class Events:
             if not self.last_id:
                 self._read()  # a stream begins with its position, without which it could not be resumed
         except BaseException:
-            response.close()
+            self._disconnect()
             raise
+
+    def _disconnect(self) -> None:
+        self._response.close()
+        self._socket.close()
 
     def _read(self) -> Event | None:
         """Reads one message. A heartbeat has only an ID."""
@@ -59,28 +68,45 @@ class Events:
         raise ConnectionError("the stream of events has ended")
 
     def __next__(self) -> Event:
+        try:
+            with self._reading:
+                return self._next()
+        finally:
+            if self._closed.is_set():
+                self.close()
+
+    def _next(self) -> Event:
         failures = 0
-        while not self._is_closed and (self._follow or self.last_id != self._backlog_end):
+        while not self._closed.is_set() and (self._follow or self.last_id != self._backlog_end):
             position = self.last_id
             try:
                 if event := self._read():
                     return event
             except CONNECTION_ERRORS:
-                self._response.close()
-                time.sleep(backoff(failures))
+                self._disconnect()
+                self._sleep(backoff(failures))
                 failures += 1
-                self._transport.send(self._request(), self._begin, NEVER if self._follow else None)
+                self._transport.send(self._request(), self._begin, NEVER if self._follow else None, self._sleep)
             if self.last_id != position:
                 failures = 0
-        self.close()
+        self._closed.set()
         raise StopIteration
+
+    def _sleep(self, seconds: float) -> None:
+        if self._closed.wait(seconds):
+            raise StopIteration
 
     def __iter__(self) -> Iterator[Event]:
         return self
 
     def close(self) -> None:
-        self._is_closed = True
-        self._response.close()
+        """Ends the iteration, also while another thread waits for an event."""
+        self._closed.set()
+        with contextlib.suppress(OSError):  # it is closed already
+            self._socket.shutdown(socket.SHUT_RDWR)
+        if self._reading.acquire(blocking=False):  # otherwise the reader disconnects
+            self._disconnect()
+            self._reading.release()
 
     def __enter__(self) -> Events:
         return self

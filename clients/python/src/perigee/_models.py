@@ -53,6 +53,13 @@ class Rollout:
 
 
 @dataclass(frozen=True)
+class BeforeRun:
+    """The run of a service's update.before."""
+
+    state: str
+
+
+@dataclass(frozen=True)
 class Deploy:
     """A deploy of a job."""
 
@@ -67,6 +74,7 @@ class Deploy:
     reason: str = ""
     message: str = ""
     rollout: Optional[Rollout] = None
+    before: Optional[BeforeRun] = None
 
     @property
     def finished(self) -> bool:
@@ -135,8 +143,31 @@ class DeployRequest:
 
 @dataclass(frozen=True)
 class WrittenDeploy(Deploy):
+    changed: bool = False
     warnings: list[str] = field(default_factory=list)
     failures: Optional[list[str]] = None
+
+
+@dataclass(frozen=True)
+class Counts:
+    starting: int
+    running: int
+    ready: int
+    stopping: int
+    unreachable: int
+    failing: int = 0
+
+    @property
+    def placed(self) -> int:
+        return self.starting + self.running + self.stopping + self.unreachable
+
+
+@dataclass(frozen=True)
+class Job:
+    kind: str
+    instances: int
+    tasks: Counts
+    paused: bool = False
 
 
 @dataclass(frozen=True)

@@ -26,6 +26,7 @@ class Operation(Generic[T]):
 
 _JOB = "/v1/jobs/{team}/{stage}/{name}"
 
+GET_JOB = Operation("GET", _JOB, m.Job, ("min_index",))
 START_DEPLOY = Operation("POST", _JOB + "/deploys", m.WrittenDeploy, body=m.DeployRequest)
 GET_DEPLOY = Operation("GET", _JOB + "/deploys/{number}", m.Deploy, ("min_index",))
 START_RUNS = Operation("POST", _JOB + "/runs", m.Written, body=m.StartRuns)
@@ -49,6 +50,8 @@ BACKLOG_END = "X-Perigee-Backlog-End"
 
 def job_path(job: str, **more: str) -> dict[str, str]:
     """Returns the path parameters of an operation on a job."""
+    if not isinstance(job, str):
+        raise TypeError(f"the job is {job!r}: pass a string of the form team/stage/name")
     parts = job.split("/")
     if len(parts) != 3 or not all(parts):
         raise ValueError(f"{job!r} is not a job: write it as team/stage/name")

@@ -14,7 +14,11 @@ from dataclasses import dataclass
 
 from ._client import Client
 from ._errors import Error, Problem, RunFailed
+from ._logs import LogReader
 from ._models import Run
+
+# How long a try that has timed out waits for its run to stop, in seconds. The run's agent may be unreachable.
+_STOP_TIMEOUT = 900
 
 
 @dataclass(frozen=True)
@@ -62,13 +66,17 @@ class Execution:
     current: Try
     log: logging.Logger
     is_cancelled: bool = False
+    _followed: tuple[Run, LogReader] | None = None
 
     def run(self, parameters: Mapping[str, object], env: Mapping[str, object]) -> Run:
         """Returns the run when it has succeeded, or raises RunFailed."""
         # A first try does not depend on history, which may be unavailable.
         last = next(self.client.runs(self.job, group=self.current.group, archived=self.current.is_retry), None)
         if last and self.current.is_retry and (not last.finished or last.state == "succeeded"):
-            self.log.info("Reattaching to run %s of %s, which an earlier try has started", last.id, self.job)
+            if last.state == "active" and last.reason.startswith("cancelled by "):
+                self.log.info("Waiting for run %s to stop before starting a new one: it was %s", last.id, last.reason)
+            else:
+                self.log.info("Reattaching to run %s of %s, which an earlier try has started", last.id, self.job)
             try:
                 return self._follow(last)
             except RunFailed as failure:
@@ -92,6 +100,17 @@ class Execution:
         self.is_cancelled = True
         self.client.cancel_group(self.job, self.current.group, reason="Airflow has stopped the task")
 
+    def wait_until_stopped(self) -> None:
+        """Waits for the cancelled run to end, so that a retry need not spend its own time on that."""
+        if not self._followed:
+            return
+        run, reader = self._followed
+        self.log.info("Waiting for run %s to stop", run.id)
+        try:
+            self._copy_log(self.client.wait_for_run(self.job, run.id, timeout=_STOP_TIMEOUT, check=False), reader)
+        except Error as error:
+            self.log.warning("No longer waiting: %s", error)
+
     def _start(self, previous: str, parameters: Mapping[str, object], env: Mapping[str, object]) -> Run:
         while True:
             # If a lagging standby has not listed the successor of previous, the key prevents a second one.
@@ -111,9 +130,14 @@ class Execution:
                     self.client.wait_for_run(self.job, run.id, check=False)
 
     def _follow(self, run: Run) -> Run:
+        self._followed = (run, self.client._log_reader(self.job))
+        self._copy_log(*self._followed)
+        return self.client.wait_for_run(self.job, run.id)
+
+    def _copy_log(self, run: Run, reader: LogReader) -> None:
+        """Copies the lines that reader has not yet returned."""
         try:
-            for line in self.client.logs(self.job, run.id, follow=True):
+            for line in reader.read_run(run, follow=True):
                 self.log.info("%s" if line.stream == "stdout" else f"[{line.stream}] %s", line.text)
         except Problem as problem:
             self.log.warning("The log of run %s cannot be read: %s", run.id, problem)
-        return self.client.wait_for_run(self.job, run.id)

@@ -102,10 +102,17 @@ class Transport:
 
         return self.send(request, read, deadline)
 
-    def send(self, request: Request[T], read: Callable[[HTTPResponse], R], deadline: float | None = None) -> R:
+    def send(
+        self,
+        request: Request[T],
+        read: Callable[[HTTPResponse], R],
+        deadline: float | None = None,
+        sleep: Callable[[float], None] | None = None,
+    ) -> R:
         """Passes a successful response to read, which must close it. If read loses the connection, it is retried too.
 
-        deadline is a time of time.monotonic(). By default, it is the client's patience after the first failure.
+        deadline is a time of time.monotonic(). By default, it is the client's patience after the first failure. sleep
+        waits before a retry, and may raise to prevent it.
         """
         assert set(request.query) <= set(request.operation.query), "undeclared query parameter"
         assert isinstance(request.body, request.operation.body or type(None)), "undeclared body"
@@ -129,7 +136,7 @@ class Transport:
                 advice = f". The write may have taken effect: repeat it with the idempotency key {key}"
                 raise Unavailable(f"request failed: {failure}{advice if request.operation.is_write else ''}")
             log.warning("%s; retrying in %.1fs", failure, delay)
-            time.sleep(delay)
+            (sleep or time.sleep)(delay)
 
     def _try_each(
         self, request: Request[T], key: str, body: bytes | None, read: Callable[[HTTPResponse], R], deadline: float

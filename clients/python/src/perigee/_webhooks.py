@@ -19,19 +19,25 @@ _TOLERANCE = 300  # in seconds
 class Headers(Protocol):
     """A dict, or the headers of a request in any web framework."""
 
-    def items(self) -> Iterable[tuple[str, str]]: ...
+    def items(self) -> Iterable[tuple[str | bytes, str | bytes]]: ...
 
 
-def verify_webhook(secret: str | Sequence[str], headers: Headers, body: bytes) -> Event:
+def verify_webhook(
+    secret: str | Sequence[str], headers: Headers | Iterable[tuple[str | bytes, str | bytes]], body: bytes | str
+) -> Event:
     """Returns the event of a delivery, or raises InvalidSignature.
 
-    body must be the raw bytes of the request. During a rotation, pass both secrets. Perigee may deliver an event more
-    than once, so drop those whose ID you have seen.
+    headers is a mapping, or a list of pairs as in ASGI. body is the unparsed body of the request. During a rotation,
+    pass both secrets. Perigee may deliver an event more than once, so drop those whose ID you have seen.
     """
     keys = [_key(text) for text in ([secret] if isinstance(secret, str) else secret)]
     if not keys:
         raise ValueError("pass at least one secret")
-    fields = {name.lower(): value for name, value in headers.items()}
+    body = body.encode(errors="replace") if isinstance(body, str) else body
+    if not isinstance(body, (bytes, bytearray)):
+        raise TypeError(f"the body is a {type(body).__name__}: pass it as it arrived, since the signature covers that")
+    pairs = headers.items() if hasattr(headers, "items") else headers
+    fields = {_text(name).lower(): _text(value) for name, value in pairs}
     timestamp = fields.get("webhook-timestamp", "")
     if not re.fullmatch(r"[0-9]{1,12}", timestamp):
         raise InvalidSignature("the header Webhook-Timestamp is missing or malformed")
@@ -43,6 +49,10 @@ def verify_webhook(secret: str | Sequence[str], headers: Headers, body: bytes) -
     if abs(time.time() - int(timestamp)) > _TOLERANCE:
         raise InvalidSignature(f"the timestamp is more than {_TOLERANCE}s from this machine's clock")
     return decode(Event, body)
+
+
+def _text(value: str | bytes) -> str:
+    return value.decode("latin-1") if isinstance(value, bytes) else value
 
 
 def _key(secret: str) -> bytes:

@@ -57,7 +57,8 @@ class PerigeeRunOperator(BaseOperator):
         env: Environment variables for this run only. Templated.
         conn_id: The Airflow connection: see get_client. Templated.
         cancel_on_kill: Whether to cancel the run when the task gets SIGTERM. A worker that shuts down sends the same
-            signal as a user who stops the task. The run is always cancelled at the task's execution_timeout.
+            signal as a user who stops the task. The run is always cancelled at the task's execution_timeout, and the
+            task then fails once the run has stopped.
     """
 
     template_fields: Sequence[str] = ("job", "parameters", "env", "conn_id")
@@ -98,7 +99,8 @@ class PerigeeRunOperator(BaseOperator):
         try:
             run = execution.run(self.parameters or {}, self.env or {})
         except AirflowTaskTimeout:
-            self._cancel(execution)
+            if self._cancel(execution):
+                execution.wait_until_stopped()
             raise
         finally:
             self._execution = None  # Airflow copies and pickles operators
@@ -115,9 +117,11 @@ class PerigeeRunOperator(BaseOperator):
             raise AirflowException("the task was stopped; its run continues, since cancel_on_kill is False")
         self._cancel(self._execution)
 
-    def _cancel(self, execution: Execution) -> None:
+    def _cancel(self, execution: Execution) -> bool:
         try:
             execution.cancel()
         except Error as error:
             command = f"perigee cancel {self.job} --group {execution.current.group}"
             self.log.error("The run cannot be cancelled, so use `%s`: %s", command, error)
+            return False
+        return True
