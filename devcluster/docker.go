@@ -170,6 +170,11 @@ func (x *dockerContainer) start() (*process.Process, error) {
 	if a.bridgeAddr != "" {
 		run.PublishIP = a.spec.IP
 	}
+	if edit := a.c.opts.EditDockerRun; edit != nil {
+		if err := edit(x.wanted, l.Executor.GetName(), &run); err != nil {
+			return nil, err
+		}
+	}
 	if err := errors.Join(x.createLogs(), a.checkpointEngine(l.Container), a.createRunDir(l)); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package devcluster
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
@@ -57,6 +58,9 @@ type Options struct {
 	// ExecutorEnvironment has variables for executors as NAME=value, like Mesos's
 	// --executor_environment_variables.
 	ExecutorEnvironment []string
+
+	// EditDockerRun, if not nil, may change the Docker container of the executor with that name before it starts.
+	EditDockerRun func(ctx context.Context, executor string, run *docker.Run) error
 
 	// MeasureDisk makes agents report the disk usage of sandboxes, like the isolator disk/du.
 	MeasureDisk bool

@@ -65,6 +65,7 @@ type Options struct {
 	imagesErr error          // why Mesos's own containerizer cannot run images; nil if it can
 	engine    *docker.Client // nil without Docker
 	bridge    docker.Bridge
+	network   *network // nil without Docker
 }
 
 // Run runs everything until ctx ends, and then stops the tasks. If the process is killed instead, tasks
@@ -84,6 +85,10 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	defer lock.Close()
+	if o.Docker {
+		o.network = o.newNetwork()
+		defer o.network.remove()
+	}
 	o.imagesErr = devcluster.CheckImages(o.Dir)
 	if o.Fresh {
 		if err := o.wipe(); err != nil {
@@ -168,10 +173,14 @@ func (o *Options) clusterOptions(log *slog.Logger) devcluster.Options {
 	c := devcluster.Options{Dir: o.path("mesos"), Listen: o.Master, Ephemeral: true, MeasureDisk: true,
 		KeepVolumeOwners: true, RestartAgents: 2 * time.Second, Logger: log.With("part", "devcluster"),
 		ExecutorEnvironment: []string{"PATH=" + os.Getenv("PATH")}} // tasks find the programs that the developer has
+	if o.network != nil {
+		c.EditDockerRun = o.network.attach
+	}
 	for n := range o.Agents {
 		begin := o.FirstPort + n*portsPerAgent
+		assigned := fmt.Sprintf("%d-%d", begin, begin+portsPerAgent-1)
 		c.Agents = append(c.Agents, devcluster.AgentOptions{
-			Resources:    fmt.Sprintf("cpus:4;mem:8192;disk:204800;ports:[%d-%d]", begin, begin+portsPerAgent-1),
+			Resources:    "cpus:4;mem:8192;disk:204800;ports:[" + o.fixedPorts() + assigned + "]",
 			Attributes:   fmt.Sprintf("rack:r%d", n+1),
 			MountDisks:   []int{102400},
 			Images:       o.imagesErr == nil,

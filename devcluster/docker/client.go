@@ -74,6 +74,22 @@ func (c Client) CreateEmptyImage(ctx context.Context, name string) error {
 	return err
 }
 
+// CreateNetwork creates a bridge network, unless the name exists.
+func (c Client) CreateNetwork(ctx context.Context, name string) error {
+	if c.run(ctx, "network", "inspect", name) == nil {
+		return nil
+	}
+	return c.run(ctx, "network", "create", name)
+}
+
+// RemoveNetwork removes a network, if it exists.
+func (c Client) RemoveNetwork(ctx context.Context, name string) error {
+	if c.run(ctx, "network", "inspect", name) != nil {
+		return nil
+	}
+	return c.run(ctx, "network", "rm", name)
+}
+
 // State describes a container.
 type State struct {
 	Pid int // of its first process; 0 unless it runs

@@ -123,11 +123,17 @@ func (r Run) network() (args []string, err error) {
 		}
 		args = append(args, "--hostname", *r.Container.Hostname)
 	}
-	isNetwork := func(p mesos.Parameter) bool { return p.Key == "net" || p.Key == "network" }
-	if !slices.ContainsFunc(r.Container.Docker.Parameters, isNetwork) {
+	if !r.HasNetworkParameter() {
 		args = append(args, "--net", name)
 	}
 	return args, nil
+}
+
+// HasNetworkParameter reports whether a parameter overrides the container's network.
+func (r Run) HasNetworkParameter() bool {
+	return slices.ContainsFunc(r.Container.Docker.Parameters, func(p mesos.Parameter) bool {
+		return p.Key == "net" || p.Key == "network"
+	})
 }
 
 func (r Run) ports() (args []string, err error) {

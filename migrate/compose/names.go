@@ -222,7 +222,8 @@ func (s *service) reportCallers(callers []*service, services int) {
 	for _, caller := range callers {
 		caller.AddNote(migrate.Decide, "dns.listen",
 			"an operator must set `dns.listen`, and the agents' resolver must "+
-				"forward `%s` to it: see docs/users/routing.md#dns", s.project.options.Domain)
+				"forward `%s` to it (`perigee dev --docker` needs neither): see docs/users/routing.md#dns",
+			s.project.options.Domain)
 		if len(numbers) == 0 {
 			caller.AddNote(migrate.Decide, namesSubject, "**`%s` is not reachable**, because the file does not say at "+
 				"which port: "+addPort, s.name(), s.Spec.Job)
