@@ -94,6 +94,9 @@ func (e *Engine) spawn(program string, args ...string) (*daemon, error) {
 	// With the variable container, the engine loads no AppArmor profile into the machine's kernel.
 	cmd.Env = []string{"container=dockertest", testenv.LibraryPath(),
 		"PATH=" + testenv.Unpacked("usr/sbin") + ":" + testenv.Unpacked("usr/bin") + ":/usr/sbin:/usr/bin:/sbin:/bin"}
+	if dir, err := testenv.FindFile("/usr/lib/*/xtables"); err == nil { // for the rules of a container's own DNS server
+		cmd.Env = append(cmd.Env, "XTABLES_LIBDIR="+dir)
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if err := e.namespace.Run(cmd.Start); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
