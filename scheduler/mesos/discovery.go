@@ -30,19 +30,24 @@ func discoveryName(job string) string {
 	return strings.TrimRight(full[:maxDNSLabel-len(digest)], "-.") + digest
 }
 
-// describe returns the labels and DiscoveryInfo of a service's task, and nil for other tasks.
-func (l *launcher) describe(launch *core.Launch) (*mesos.Labels, *mesos.DiscoveryInfo) {
+// describe gives a service's task its labels and DiscoveryInfo. docker is nil unless the task runs in Docker.
+func (l *launcher) describe(launch *core.Launch, task *mesos.TaskInfo, docker *mesos.ContainerInfo_DockerInfo) {
 	spec := launch.Spec
 	if spec == nil || spec.Kind != api.KindService {
-		return nil, nil
+		return
 	}
 	name, suffix := discoveryName(spec.Job), ""
 	labels, _ := publicLabels(spec, l.mayRoute)
 	labels[jobLabel] = spec.Job
 	if slices.ContainsFunc(slices.Collect(maps.Keys(labels)), isTraefikLabel) {
 		suffix = "_" + strings.ReplaceAll(name, ".", "-")
-		labels = qualifyTraefikNames(labels, spec.Ports, suffix)
 	}
+	if docker != nil {
+		docker.Parameters = slices.Concat(docker.Parameters,
+			labelParameters(qualifyTraefikNames(labels, spec.Ports, suffix)))
+	}
+	labels, _ = forMesosProvider(labels, spec)
+	task.Labels = mesosLabels(qualifyTraefikNames(labels, spec.Ports, suffix))
 	ports := new(mesos.Ports)
 	for i, port := range spec.Ports {
 		number := launch.Ports[i]
@@ -53,7 +58,7 @@ func (l *launcher) describe(launch *core.Launch) (*mesos.Labels, *mesos.Discover
 			ports.Ports = append(ports.Ports, mesos.Port{Number: number, Name: new(port + suffix), Protocol: &protocol})
 		}
 	}
-	return mesosLabels(labels), &mesos.DiscoveryInfo{
+	task.Discovery = &mesos.DiscoveryInfo{
 		Visibility: mesos.FRAMEWORK, Name: &name, Environment: new(api.JobKey(spec.Job).Stage()), Ports: ports,
 	}
 }

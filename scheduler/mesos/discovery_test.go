@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	mesos "github.com/mesos/mesos-go/api/v1/lib"
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
@@ -68,27 +69,16 @@ func TestLabels_HaveNoSecrets(t *testing.T) {
 	}
 }
 
-func TestLabels_TraefikNamesAreOfOneJob(t *testing.T) {
-	t.Parallel()
-	const r, s = "traefik.http.routers.", "traefik.http.services."
-	require.Equal(t, map[string]string{
-		r + "a_x.service": "http_x", r + "b_x.service": "own_x", r + "c_x.service": "api@internal",
-		r + "__mesos_portname__.service": "__mesos_portname__", s + "own_x.loadbalancer.server.port": "80",
-	}, qualifyTraefikNames(map[string]string{
-		r + "a.service": "http", r + "b.service": "own", r + "c.service": "api@internal",
-		r + "__mesos_portname__.service": "__mesos_portname__", s + "own.loadbalancer.server.port": "80",
-	}, []string{"http"}, "_x"))
-}
-
 func TestDescribe_CostsRunsNothing(t *testing.T) {
 	l, launch := &launcher{allowsUnlisted: func() bool { return true }}, &core.Launch{Spec: serviceWith("traefik.a=b")}
 	require.True(t, l.startsUnlisted(launch.Spec))
 	launch.Spec.Kind = api.KindBatch
 	var unlisted unlistedTasks
+	task := new(mesos.TaskInfo)
 	u := &core.Update{Task: "t", State: core.MesosStarting, Source: core.SourceExecutor, Report: &api.Report{}}
 	require.Zero(t, testing.AllocsPerRun(10, func() {
 		unlisted.observeUpdate(u)
-		if labels, info := l.describe(launch); labels != nil || info != nil || l.startsUnlisted(launch.Spec) {
+		if l.describe(launch, task, nil); task.Labels != nil || task.Discovery != nil || l.startsUnlisted(launch.Spec) {
 			t.Error("a run is described like a service")
 		}
 	}))

@@ -3,7 +3,6 @@ package mesos
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -38,9 +37,6 @@ func isRoutingLabel(name, value string) bool {
 		slices.ContainsFunc(routingPrefixes, func(prefix string) bool { return strings.HasPrefix(lower, prefix) }) ||
 		lower == "tags" && (isTraefikLabel(value) || strings.Contains(value, "urlprefix-")) // through Consul
 }
-
-// isTraefikLabel matches anywhere in the name, as Traefik's Mesos provider does.
-func isTraefikLabel(name string) bool { return strings.Contains(strings.ToLower(name), "traefik") }
 
 // IsRouted reports whether a job is a service with labels that route traffic.
 func IsRouted(kind api.Kind, labels map[string]string) bool {
@@ -102,39 +98,13 @@ func publicLabels(spec *api.Spec, mayRoute RouteCheck) (labels map[string]string
 }
 
 // LabelWarnings says which labels of a service its tasks will not carry, and why.
-func LabelWarnings(spec *api.Spec, mayRoute RouteCheck) (warnings []string) {
-	if spec.Kind == api.KindService {
-		_, warnings = publicLabels(spec, mayRoute)
+func LabelWarnings(spec *api.Spec, mayRoute RouteCheck) []string {
+	if spec.Kind != api.KindService {
+		return nil
 	}
-	return warnings
-}
-
-// traefikObject matches a label of a router or service, and captures the text before its name, the name, and the rest.
-var traefikObject = regexp.MustCompile(`(?i)^(traefik\.(?:http|tcp|udp)\.(?:routers|services)\.)([^.]+)(\..*)$`)
-
-// firstPortPlaceholder is replaced by Traefik's Mesos provider with the name of the task's first port.
-const firstPortPlaceholder = "__mesos_portname__"
-
-// qualifyTraefikNames appends a suffix to the names of the routers and services that a job defines. Traefik has one
-// namespace for all tasks: it merges services of the same name, and drops routers of the same name. The Mesos provider
-// makes a service of each port, so without the suffix, all jobs with a port "http" would get each other's requests.
-func qualifyTraefikNames(labels map[string]string, ports []string, suffix string) map[string]string {
-	qualified, services := make(map[string]string, len(labels)), slices.Clone(ports)
-	for name, value := range labels {
-		if m := traefikObject.FindStringSubmatch(name); m != nil && m[2] != firstPortPlaceholder {
-			if name = m[1] + m[2] + suffix + m[3]; strings.HasSuffix(strings.ToLower(m[1]), ".services.") {
-				services = append(services, m[2])
-			}
-		}
-		qualified[name] = value
-	}
-	for name, value := range qualified {
-		if isTraefikLabel(name) && strings.HasSuffix(strings.ToLower(name), ".service") &&
-			slices.Contains(services, value) {
-			qualified[name] = value + suffix
-		}
-	}
-	return qualified
+	labels, withheld := publicLabels(spec, mayRoute)
+	_, unbound := forMesosProvider(labels, spec)
+	return append(withheld, unbound...)
 }
 
 func mesosLabels(labels map[string]string) *mesos.Labels {
@@ -146,10 +116,10 @@ func mesosLabels(labels map[string]string) *mesos.Labels {
 }
 
 // labelParameters leaves out the names that `docker run` would reject or misread.
-func labelParameters(labels *mesos.Labels) (parameters []mesos.Parameter) {
-	for _, label := range labels.GetLabels() {
-		if !strings.ContainsFunc(label.Key, func(r rune) bool { return r == '=' || unicode.IsSpace(r) }) {
-			parameters = append(parameters, mesos.Parameter{Key: "label", Value: label.Key + "=" + label.GetValue()})
+func labelParameters(labels map[string]string) (parameters []mesos.Parameter) {
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		if !strings.ContainsFunc(name, func(r rune) bool { return r == '=' || unicode.IsSpace(r) }) {
+			parameters = append(parameters, mesos.Parameter{Key: "label", Value: name + "=" + labels[name]})
 		}
 	}
 	return parameters

@@ -106,10 +106,7 @@ func (l *launcher) taskInfos(agent string, launches []core.Launch, offers []*off
 			x.Info = info // Mesos requires the same one for its other tasks
 		}
 		tasks[i] = l.taskInfo(agent, &launches[i], taskResources, info)
-		tasks[i].Labels, tasks[i].Discovery = l.describe(&launches[i])
-		if docker := container.GetDocker(); docker != nil {
-			docker.Parameters = slices.Concat(docker.Parameters, labelParameters(tasks[i].Labels))
-		}
+		l.describe(&launches[i], &tasks[i], container.GetDocker())
 	}
 	return tasks, nil
 }
