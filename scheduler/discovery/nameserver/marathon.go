@@ -28,7 +28,7 @@ import (
 type Apps interface {
 	// Tasks returns the running tasks of the app with a name such as web-shop, and whether the app exists.
 	Tasks(name string) ([]discovery.AppTask, bool)
-	// IsLoaded reports whether the list of apps has been read.
+	// IsLoaded reports whether the list of apps has been read. Until then, Tasks may know only Perigee's own.
 	IsLoaded() bool
 }
 
@@ -98,8 +98,8 @@ func (s *Server) answerApps(m *dns.Msg, z appZone) *dns.Msg {
 		}
 		isLoaded = false
 	}
-	if !isLoaded {
-		m.Rcode, m.Answer, m.Extra = dns.RcodeServerFailure, nil, nil
+	if !isLoaded && !exists {
+		m.Rcode = dns.RcodeServerFailure
 		return m
 	}
 	m.Authoritative = true

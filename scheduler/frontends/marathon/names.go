@@ -44,7 +44,7 @@ func (b *builder) indexNames(entries []*entry, parts map[string][]part) map[stri
 
 // Tasks implements nameserver.Apps.
 func (s *Server) Tasks(name string) (tasks []discovery.AppTask, exists bool) {
-	snap := s.snapshot.Load()
+	snap := cmp.Or(s.partial.Load(), s.snapshot.Load())
 	if snap == nil {
 		return nil, false
 	}

@@ -63,7 +63,7 @@ func (s *Server) refreshLoop(ctx context.Context, changed signal) {
 		if s.Upstream != nil {
 			old = s.Upstream.apps.Load()
 		}
-		if !v.Loaded || old == nil {
+		if !v.Loaded {
 			continue
 		}
 		services := dir.Services(v)
@@ -75,7 +75,12 @@ func (s *Server) refreshLoop(ctx context.Context, changed signal) {
 		for _, l := range services {
 			variants = append(variants, variantsOf(v, specs, l.Service)...)
 		}
-		s.publish(buildSnapshot(variants, *old, s.OwnerOf))
+		if old == nil {
+			s.partial.Store(buildSnapshot(variants, nil, s.OwnerOf))
+		} else {
+			s.publish(buildSnapshot(variants, *old, s.OwnerOf))
+			s.partial.Store(nil)
+		}
 		_ = retry.Sleep(ctx, max(minRefreshInterval, 4*time.Since(began))) // at most a fifth of a core
 	}
 }

@@ -39,6 +39,7 @@ type Options struct {
 type Server struct {
 	Options
 	snapshot atomic.Pointer[snapshot] // nil until all sources have been read
+	partial  atomic.Pointer[snapshot] // only Perigee's own apps, for DNS, until the old Marathon has been read
 	streams  streamLimiter
 	metrics  *metrics
 }
