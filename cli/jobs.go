@@ -244,7 +244,7 @@ func jobNote(o *output, j api.Job) string {
 	case j.Tasks.Failing > 0:
 		return english.Plural(j.Tasks.Failing, "task keeps", "tasks keep") + " failing: `perigee explain " + j.Job + "`"
 	case j.Tasks.Unconfirmed > 0:
-		return fmt.Sprintf("an agent has not returned to the new Mesos master: `perigee explain %s`", j.Job)
+		return fmt.Sprintf("an agent has not reconnected to the Mesos master: `perigee explain %s`", j.Job)
 	case len(j.Attention) > 0:
 		return j.Attention[0].Message
 	case j.NextRun != nil:
