@@ -23,10 +23,11 @@ func isTraefikLabel(name string) bool { return strings.Contains(strings.ToLower(
 type traefikObject struct{ protocol, kind, name string }
 
 const (
-	traefikRouters     = "routers"
-	traefikServices    = "services"
-	traefikMiddlewares = "middlewares"
-	traefikServerPort  = "loadbalancer.server.port"
+	traefikRouters      = "routers"
+	traefikServices     = "services"
+	traefikMiddlewares  = "middlewares"
+	traefikServerPort   = "loadbalancer.server.port"
+	traefikServerScheme = "loadbalancer.server.scheme"
 )
 
 var traefikLabel = regexp.MustCompile(`(?i)^traefik\.(http|tcp|udp)\.(routers|services|middlewares)\.([^.]+)\.(.+)$`)
@@ -45,7 +46,7 @@ func parseTraefikLabels(labels map[string]string) (objects traefikObjects, other
 		}
 		o, option := traefikObject{strings.ToLower(m[1]), strings.ToLower(m[2]), m[3]}, m[4]
 		if lower := strings.ToLower(option); slices.Contains(
-			[]string{"service", "middlewares", "chain.middlewares", traefikServerPort}, lower) {
+			[]string{"service", "middlewares", "chain.middlewares", traefikServerPort, traefikServerScheme}, lower) {
 			option = lower
 		}
 		if objects[o] == nil {
@@ -76,8 +77,9 @@ func (objects traefikObjects) sorted(kind string) []traefikObject {
 }
 
 // qualifyTraefikNames appends a suffix to the names of the objects that a job defines. Traefik has one namespace for
-// all tasks: it merges services of the same name, and drops routers and middlewares of the same name. The Mesos provider
-// makes a service of each port, so without the suffix, all jobs with a port "http" would get each other's requests.
+// all tasks: it merges services of the same name, and drops routers and middlewares of the same name. The Mesos
+// provider makes a service of each port, so without the suffix, all jobs with a port "http" would get each other's
+// requests.
 func qualifyTraefikNames(labels map[string]string, ports []string, suffix string) map[string]string {
 	objects, others := parseTraefikLabels(labels)
 	qualify := func(protocol, kind, reference string) string {
@@ -120,6 +122,11 @@ func forMesosProvider(labels map[string]string, spec *api.Spec) (rewritten map[s
 		}
 	}
 	services, renamed := objects.sorted(traefikServices), map[traefikObject]string{}
+	for _, service := range services {
+		if objects[service][traefikServerScheme] == "http" { // the default; the provider would add an empty server
+			delete(objects[service], traefikServerScheme)
+		}
+	}
 	for _, router := range objects.sorted(traefikRouters) {
 		service := traefikObject{router.protocol, traefikServices, objects[router]["service"]}
 		candidates := slices.DeleteFunc(slices.Clone(services),
@@ -139,6 +146,10 @@ func forMesosProvider(labels map[string]string, spec *api.Spec) (rewritten map[s
 		}
 		renamed[service], objects[router]["service"] = port, port
 	}
+	if len(objects.sorted(traefikRouters)) > 0 && (spec.Stop == nil || spec.Stop.Drain == 0) {
+		warnings = append(warnings, "stop.drain is 0s, so Traefik sends requests to tasks that have stopped: "+
+			"set it above the interval at which Traefik polls, such as 15s")
+	}
 	return objects.addTo(others), warnings
 }
 
@@ -150,17 +161,22 @@ func (objects traefikObjects) bindToPort(service traefikObject, spec *api.Spec) 
 	}
 	options, port := objects[service], service.name
 	isPort := slices.Contains(spec.Ports, port)
-	byNumber := slices.IndexFunc(spec.Ports, func(name string) bool {
+	named := slices.IndexFunc(spec.Ports, func(name string) bool {
 		mapping := spec.PortMappings[name]
-		return (!isPort || name == port) &&
-			strconv.Itoa(cmp.Or(mapping.Container, mapping.Host)) == options[traefikServerPort]
+		return (!isPort || name == port) && slices.Contains([]string{
+			strconv.Itoa(cmp.Or(mapping.Container, mapping.Host)),
+			"name:" + name, fmt.Sprint("index:", slices.Index(spec.Ports, name)), // for the Marathon provider
+		}, options[traefikServerPort])
 	})
 	switch {
 	case len(spec.Ports) == 0:
 		return "", fmt.Errorf("%s has no ports", spec.Job)
-	case byNumber >= 0:
-		port = spec.Ports[byNumber]
+	case named >= 0:
+		port = spec.Ports[named]
 		delete(options, traefikServerPort) // the provider would use it with the agent's address
+	case options[traefikServerPort] != "":
+		return "", fmt.Errorf("%s is %s, which is no container port or fixed port of the job: add it to ports, "+
+			"or remove the label", traefikServerPort, strict.Shorten(options[traefikServerPort]))
 	case isPort:
 	case len(spec.Ports) == 1 && (options != nil || service.name == ""):
 		port = spec.Ports[0]

@@ -3,6 +3,7 @@ package mesos
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -41,8 +42,13 @@ func TestTraefik_EveryRouterHasAPortOfItsJob(t *testing.T) {
 		{"admin http", "routers.a.rule=r routers.b.service=web services.web" + port + "80 services.web" + sticky,
 			"routers.a.rule=r routers.a.service=http routers.b.service=http services.http" + sticky, ""},
 		{"http", "routers.a.service=http services.http" + port + "80", "routers.a.service=http", ""},
-		{"admin", "routers.a.service=web services.web" + port + "99",
-			"routers.a.service=admin services.admin" + port + "99", ""},
+		{"http", "routers.a.rule=r services.web.loadbalancer.server.scheme=http",
+			"routers.a.rule=r routers.a.service=http", ""},
+		{"http", "routers.a.service=web services.web" + port + "99", "services.web" + port + "99", "no container port"},
+		{"admin", "routers.a.service=admin services.admin" + port + "80", "services.admin" + port + "80",
+			"no container port"},
+		{"http admin", "routers.a.service=web services.web" + port + "index:1", "routers.a.service=admin", ""},
+		{"http admin", "routers.a.service=web services.web" + port + "name:admin", "routers.a.service=admin", ""},
 		{"http admin", "routers.a.rule=r", "", "the name of a port: http, admin"},
 		{"http", "routers.a.service=htpp", "", "the name of a port: http"},
 		{"http", "routers.a.service=http_web-prod-bank", "", "the name of a port: http"},
@@ -51,7 +57,8 @@ func TestTraefik_EveryRouterHasAPortOfItsJob(t *testing.T) {
 			"services.web" + sticky + " services.http" + sticky, "has another service"},
 	} {
 		spec := &api.Spec{Job: "shop/prod/web", Kind: api.KindService, Labels: traefikLabels(c.given),
-			Ports: strings.Fields(c.ports), PortMappings: map[string]api.PortMapping{"http": {Container: 80}}}
+			Ports: strings.Fields(c.ports), PortMappings: map[string]api.PortMapping{"http": {Container: 80}},
+			Stop: &api.Stop{Drain: api.Duration(time.Minute)}}
 		labels, _ := forMesosProvider(spec.Labels, spec)
 		require.Equal(t, traefikLabels(c.want), labels, c.given)
 		if warnings := LabelWarnings(spec, nil); c.warning == "" {
@@ -61,6 +68,13 @@ func TestTraefik_EveryRouterHasAPortOfItsJob(t *testing.T) {
 			require.Contains(t, warnings[0], c.warning)
 		}
 	}
+}
+
+func TestTraefik_RoutersNeedADrain(t *testing.T) {
+	t.Parallel()
+	spec := serviceWith("traefik.http.routers.a.rule=r")
+	spec.Ports = []string{"http"}
+	require.Contains(t, strings.Join(LabelWarnings(spec, nil), "\n"), "stop.drain is 0s")
 }
 
 func TestTraefik_DisabledServicesHaveNoLabels(t *testing.T) {
