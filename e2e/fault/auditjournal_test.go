@@ -99,10 +99,11 @@ func (w *world) auditInstants() error {
 	through, last := int64(0), int64(0)
 	for _, g := range w.journal.groups {
 		before := through
-		if last == 0 {
-			last = before - before%int64(tickEvery/time.Second)
-		}
 		if j, ok := g.puts[record.JobKey(tick)].(*record.Job); ok {
+			if before == 0 { // the entry that creates the job may have its first run too
+				before = j.CreatedAt / 1000
+				last = before - before%int64(tickEvery/time.Second)
+			}
 			if j.DecidedThrough < through {
 				return violationf("entry %d: the cron had decided through %d, and now through %d",
 					g.last, through, j.DecidedThrough)
