@@ -78,7 +78,8 @@ func TestDescribe_CostsRunsNothing(t *testing.T) {
 	u := &core.Update{Task: "t", State: core.MesosStarting, Source: core.SourceExecutor, Report: &api.Report{}}
 	require.Zero(t, testing.AllocsPerRun(10, func() {
 		unlisted.observeUpdate(u)
-		if l.describe(launch, task, nil); task.Labels != nil || task.Discovery != nil || l.startsUnlisted(launch.Spec) {
+		l.describe(launch, task, nil)
+		if task.Labels != nil || task.Discovery != nil || l.startsUnlisted(launch.Spec) {
 			t.Error("a run is described like a service")
 		}
 	}))
