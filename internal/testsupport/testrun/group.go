@@ -153,6 +153,11 @@ func (g *group) compile() error {
 // test runs the group's tests. flags come last, so they override the defaults.
 func (g *group) test(flags []string, r *report) error {
 	args := []string{"-json", "-vet=off", "-timeout=30m", "-p", strconv.Itoa(g.parallel)} // scripts/lint runs vet
+	if g.race {
+		// The race detector crashes if two processors run timers of one synctest bubble: go.dev/issue/78156. It finds
+		// races by missing synchronization, so it does not need several.
+		args = append(args, "-cpu=1", "-parallel", strconv.Itoa(runtime.GOMAXPROCS(0)))
+	}
 	root, err := os.Getwd()
 	if err != nil {
 		return err
