@@ -21,31 +21,18 @@ type process struct {
 
 // readProcess fails with fs.ErrNotExist if the process does not exist.
 func readProcess(pid int) (process, error) {
-	text, err := readStat(pid)
+	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if errors.Is(err, syscall.ESRCH) { // the process exited between open and read
 		err = fs.ErrNotExist
 	}
 	if err != nil {
 		return process{}, fmt.Errorf("look up process %d: %w", pid, err)
 	}
-	p, err := parseStat(text)
+	p, err := parseStat(string(text))
 	if err != nil {
 		return process{}, fmt.Errorf("look up process %d: %w", pid, err)
 	}
 	return p, nil
-}
-
-// readStat returns the start of /proc/PID/stat, with all fields that parseStat needs. The end of each container reads
-// it for every process of the machine, and os.ReadFile would take three times as many system calls.
-func readStat(pid int) (string, error) {
-	fd, err := syscall.Open("/proc/"+strconv.Itoa(pid)+"/stat", syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
-	if err != nil {
-		return "", err
-	}
-	defer syscall.Close(fd)
-	var buf [1024]byte
-	n, err := syscall.Read(fd, buf[:])
-	return string(buf[:max(n, 0)]), err
 }
 
 // parseStat parses proc_pid_stat(5). The second field is the program's name in parentheses. It may
