@@ -117,8 +117,7 @@ func forMesosProvider(labels map[string]string, spec *api.Spec) (rewritten map[s
 	objects, others := parseTraefikLabels(labels)
 	for name, value := range others {
 		if enabled, err := strconv.ParseBool(value); strings.EqualFold(name, "traefik.enable") && err == nil && !enabled {
-			maps.DeleteFunc(others, func(name, _ string) bool { return isTraefikLabel(name) })
-			return others, nil
+			return withoutTraefikLabels(others), nil
 		}
 	}
 	services, renamed := objects.sorted(traefikServices), map[traefikObject]string{}
@@ -146,11 +145,20 @@ func forMesosProvider(labels map[string]string, spec *api.Spec) (rewritten map[s
 		}
 		renamed[service], objects[router]["service"] = port, port
 	}
-	if len(objects.sorted(traefikRouters)) > 0 && (spec.Stop == nil || spec.Stop.Drain == 0) {
+	hasRouters := len(objects.sorted(traefikRouters)) > 0
+	if !hasRouters && len(warnings) > 0 { // the provider would make a default router for the remaining labels
+		return withoutTraefikLabels(others), warnings
+	}
+	if hasRouters && (spec.Stop == nil || spec.Stop.Drain == 0) {
 		warnings = append(warnings, "stop.drain is 0s, so Traefik sends requests to tasks that have stopped: "+
 			"set it above the interval at which Traefik polls, such as 15s")
 	}
 	return objects.addTo(others), warnings
+}
+
+func withoutTraefikLabels(labels map[string]string) map[string]string {
+	maps.DeleteFunc(labels, func(name, _ string) bool { return isTraefikLabel(name) })
+	return labels
 }
 
 // bindToPort renames a service after the port that it stands for, and returns the new name. The name of service is ""
