@@ -17,7 +17,8 @@ type AutoMemory struct {
 	// Headroom that is added to the usage of earlier runs; 25% by default.
 	Margin Portion `json:"margin,omitempty"`
 	Min    Bytes   `json:"min,omitempty"` // minimum memory of a run; 64MiB by default
-	// Maximum memory of a run; 8GiB by default. A larger `resources.memory` raises the default.
+	// Maximum memory of a run; 8GiB by default. A larger `resources.memory` raises the default, and
+	// `resources.max.memory` replaces it.
 	Max Bytes `json:"max,omitempty"`
 }
 
@@ -67,6 +68,9 @@ func (a *AutoMemory) withDefaults(s *Spec) *AutoMemory {
 	}
 	setDefault(&a.Margin, DefaultAutoMemoryMargin)
 	setDefault(&a.Min, min(DefaultAutoMemoryMin, s.Resources.Memory))
+	if s.Resources.Max.Memory != 0 {
+		setDefault(&a.Max, s.LargestNeeds().Memory)
+	}
 	setDefault(&a.Max, max(DefaultAutoMemoryMax, s.Needs().Memory))
 	return a
 }

@@ -134,7 +134,7 @@ func (p *problems) checkBefore(s Spec) {
 			own.add(strict.Index("sidecars", i), name, "the job has no sidecar %q", strict.Shorten(name))
 		}
 	}
-	own.checkResources("resources", job.Resources)
+	own.checkFixedResources("resources", job.Resources)
 	own.checkDuration("timeout", b.Timeout, minDuration, week)
 	own.checkRange("retries", b.Retries, 0, 1000)
 	for _, f := range *own {

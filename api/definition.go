@@ -21,6 +21,8 @@ type Definition struct {
 	Attributes map[string]string `json:"attributes,omitempty"`
 	// Parameters of the run by name, with defaults filled in.
 	Parameters map[string]string `json:"parameters,omitempty"`
+	// Resources of the run's main process, if they differ from those in the spec.
+	Resources *Resources `json:"resources,omitempty"`
 	// Linger is how long the executor waits for another run of the same deploy after this one has ended. With 0, it
 	// exits immediately.
 	Linger Duration `json:"linger,omitempty"`
@@ -110,7 +112,11 @@ func (d *Definition) Variables(sandbox string) map[string]string {
 		env["PERIGEE_INSTANCE"] = number(d.Instance)
 	}
 	if d.Run != "" {
+		r := cmp.Or(d.Resources, &d.Spec.Resources)
 		env["PERIGEE_RUN"] = d.Run
+		env["PERIGEE_CPUS"] = strconv.FormatFloat(r.CPUs, 'f', -1, 64)
+		env["PERIGEE_MEMORY_MIB"] = strconv.FormatInt(int64(r.Memory/MiB), 10)
+		env["PERIGEE_GPUS"] = strconv.Itoa(r.GPUs)
 	}
 	bridge := d.Spec.NetworkMode() == NetworkBridge
 	for name, port := range d.Ports {

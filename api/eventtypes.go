@@ -105,9 +105,10 @@ var taskEvents = kindTable{
 var runEvents = kindTable{
 	name: "run",
 	doc: "A run is one execution of a cron or batch job, with one task for each attempt. `actor` is who started it; " +
-		"scheduled runs have none. `attempt` counts its tasks, and `task` is the latest.",
+		"scheduled runs have none. `attempt` counts its tasks, and `task` is the latest. A run that was started " +
+		"with resources of its own has them in `resources`.",
 	always:    "job run deploy state",
-	sometimes: "task attempt reason",
+	sometimes: "task attempt reason resources",
 	example: EventData{Job: "etl/prod/load", Run: "20261121T031136Z-000003", Deploy: 1, State: "active",
 		Task:    "yqly-000004",
 		Attempt: 1, Actor: "ann"},

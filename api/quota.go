@@ -84,11 +84,13 @@ func parseCount(text string) (*int, error) {
 	return &n, err
 }
 
+var errNoUnit = errors.New("it has no unit")
+
 // parseLimit parses a size. It requires a unit, since a limit of 200 bytes would be a mistake.
 func parseLimit(text string) (*Bytes, error) {
 	b := new(Bytes)
 	if n, err := strconv.ParseFloat(text, 64); err == nil && n != 0 {
-		return nil, errors.New("it has no unit")
+		return nil, errNoUnit
 	}
 	return b, b.UnmarshalText([]byte(text))
 }

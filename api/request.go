@@ -114,11 +114,13 @@ type NewRun struct {
 	Priority *int   `json:"priority,omitempty"` // priority of the run; by default that of the spec
 	// How many times a failed attempt is retried; by default as in the spec.
 	Retries *int `json:"retries,omitempty"`
+	// Resources of this run, in place of the job's. Every attempt gets them.
+	Resources *RunResources `json:"resources,omitempty"`
 	// Number of the deploy that the run is pinned to, even if the job is redeployed before it starts; by default each
 	// attempt uses the newest.
 	Deploy uint32 `json:"deploy,omitempty"`
-	// ID of an earlier run to rerun, with the same parameters, env, group, priority and retries unless others are
-	// given.
+	// ID of an earlier run to rerun, with the same parameters, env, group, priority, retries and resources unless
+	// others are given.
 	RerunOf string `json:"rerun_of,omitempty"`
 }
 

@@ -111,6 +111,8 @@ type Run struct {
 	Failures int    `json:"failures"`
 	Retries  int    `json:"retries"`        // how many times a failed attempt is retried
 	Task     string `json:"task,omitempty"` // ID of the current or last task
+	// resources that the run was started with, in place of the job's
+	Resources *RunResources `json:"resources,omitempty"`
 	// memory that attempts get since one ran out of it, with auto_memory
 	Memory      Bytes             `json:"memory,omitempty"`
 	RequestedBy string            `json:"requested_by,omitempty"` // who started the run; absent for a scheduled run
@@ -149,7 +151,7 @@ type Task struct {
 	Agent     string            `json:"agent,omitempty"`     // Mesos's ID of the agent that runs the task
 	Host      string            `json:"host,omitempty"`      // host name of the agent that runs the task
 	Ports     map[string]uint32 `json:"ports,omitempty"`     // ports on the host, by their names in the spec
-	Asked     *Resources        `json:"asked,omitempty"`     // CPUs and memory that the task requests
+	Asked     *Resources        `json:"asked,omitempty"`     // resources that the task requests, with its sidecars
 	Used      *Consumption      `json:"used,omitempty"`      // resource usage of the ended task, without its executor
 	ExitCode  *int              `json:"exit_code,omitempty"` // exit code of the main process, once it has ended
 	CreatedAt time.Time         `json:"created_at"`          // when the task became pending

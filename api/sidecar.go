@@ -80,14 +80,25 @@ var processName = lazyregexp.New(`^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$`)
 
 // Needs returns the resources of a task: the sum of its main process and its sidecars, or a hook's resources where they
 // are larger.
-func (s *Spec) Needs() Resources {
-	sum := s.Resources
-	for _, c := range s.Sidecars {
-		if r := c.Resources; r != nil {
-			sum.CPUs, sum.Memory, sum.Disk, sum.GPUs = sum.CPUs+r.CPUs, sum.Memory+r.Memory,
-				sum.Disk+r.Disk, sum.GPUs+r.GPUs
+func (s *Spec) Needs() Resources { return s.NeedsWith(s.Resources) }
+
+// SidecarResources returns the sum of the resources of all sidecars.
+func (s *Spec) SidecarResources() (sum Resources) {
+	for i := range s.Sidecars {
+		if r := s.Sidecars[i].Resources; r != nil {
+			sum = sum.plus(*r)
 		}
 	}
+	return sum
+}
+
+func (r Resources) plus(o Resources) Resources {
+	return Resources{CPUs: r.CPUs + o.CPUs, Memory: r.Memory + o.Memory, Disk: r.Disk + o.Disk, GPUs: r.GPUs + o.GPUs}
+}
+
+// NeedsWith is like Needs, for a task whose main process has other resources.
+func (s *Spec) NeedsWith(main Resources) Resources {
+	sum := main.plus(s.SidecarResources())
 	for _, h := range s.After {
 		if r := h.Resources; r != nil {
 			sum.CPUs, sum.Memory, sum.Disk, sum.GPUs = max(sum.CPUs, r.CPUs), max(sum.Memory, r.Memory),
@@ -190,7 +201,7 @@ func (p *problems) checkProcesses(s Spec) {
 		}
 		p.checkCommand(process)
 		if r != nil {
-			p.checkResources(at+".resources", *r)
+			p.checkFixedResources(at+".resources", *r)
 		}
 	}
 	for i, c := range s.Sidecars[:p.checkCount("sidecars", len(s.Sidecars), maxProcesses)] {

@@ -225,6 +225,9 @@ type Resources struct {
 	// Whole GPUs. The scheduler needs `mesos.gpus`. Tasks without GPUs go to GPU agents only if no other agent has
 	// capacity.
 	GPUs int `json:"gpus,omitempty"`
+	// The most that a run may request in place of the other amounts, as with `perigee run --cpus`. Only the job's own
+	// `resources` have it, not those of sidecars and hooks.
+	Max MaxResources `json:"max,omitzero"`
 }
 
 // Health is how a task is checked, for as long as it runs. Exactly one of `http`, `tcp`, `grpc`,

@@ -70,6 +70,7 @@ func (s Spec) validate(parser *constraint.Parser) []ProblemField {
 	p.checkSecrets(s)
 	p.checkIdentity(s)
 	p.checkResources("resources", s.Resources)
+	p.checkMaxResources(s)
 	p.checkAutoMemory(s)
 	s.Ports = p.checkPorts(s.Ports)
 	p.checkNetwork(s)
@@ -223,24 +224,42 @@ func CheckVariable(name string) error {
 	return nil
 }
 
+// Bounds of the resources of a process.
+const (
+	minCPUs, maxCPUs = 0.01, 1024
+	maxMemory        = 64 * TiB
+	maxDisk          = 1024 * TiB
+	maxGPUs          = 1024
+)
+
 func (p *problems) checkResources(at string, r Resources) {
-	const minCPUs, maxCPUs = 0.01, 1024
-	switch thousandths := r.CPUs * 1000; {
-	case r.CPUs == 0:
+	if r.CPUs == 0 {
 		p.add(at+".cpus", nil, "is missing: it must be from %v to %d", minCPUs, maxCPUs)
-	case !(r.CPUs >= minCPUs && r.CPUs <= maxCPUs): // written this way to reject NaN too
-		p.add(at+".cpus", nil, "is %v: it must be from %v to %d", r.CPUs, minCPUs, maxCPUs)
-	case math.Abs(thousandths-math.Round(thousandths)) > 1e-6:
-		p.add(at+".cpus", r.CPUs, "is %v: Mesos allocates thousandths of a CPU; write %v",
-			r.CPUs, math.Ceil(thousandths)/1000)
+	} else {
+		p.checkCPUs(at+".cpus", r.CPUs)
 	}
 	if r.Memory == 0 {
 		p.add(at+".memory", nil, "is missing: write it as 64MiB or 2GiB")
 	} else {
-		p.checkBytes(at+".memory", r.Memory, MiB, 64*TiB)
+		p.checkBytes(at+".memory", r.Memory, MiB, maxMemory)
 	}
-	p.checkBytes(at+".disk", r.Disk, 0, 1024*TiB)
-	p.checkRange(at+".gpus", r.GPUs, 0, 1024)
+	p.checkBytes(at+".disk", r.Disk, 0, maxDisk)
+	p.checkRange(at+".gpus", r.GPUs, 0, maxGPUs)
+}
+
+// checkFixedResources checks resources that no run can change.
+func (p *problems) checkFixedResources(at string, r Resources) {
+	p.checkResources(at, r)
+	p.forbid(r.Max != MaxResources{}, at+".max", "runs can only replace the resources of a cron or batch job itself")
+}
+
+func (p *problems) checkCPUs(at string, cpus float64) {
+	switch thousandths := cpus * 1000; {
+	case !(cpus >= minCPUs && cpus <= maxCPUs): // written this way to reject NaN too
+		p.add(at, nil, "is %v: it must be from %v to %d", cpus, minCPUs, maxCPUs)
+	case math.Abs(thousandths-math.Round(thousandths)) > 1e-6:
+		p.add(at, cpus, "is %v: Mesos allocates thousandths of a CPU; write %v", cpus, math.Ceil(thousandths)/1000)
+	}
 }
 
 // checkPorts checks the names of ports. It returns them within their limits, because later checks search and list them.

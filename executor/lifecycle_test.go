@@ -110,7 +110,7 @@ func TestTask_DefinitionThatCannotBeRead(t *testing.T) {
 func TestTask_Environment(t *testing.T) {
 	t.Parallel()
 	d := definition("/usr/bin/env")
-	d.Run = "run-9"
+	d.Run, d.Resources = "run-9", &api.Resources{CPUs: 2.5, Memory: 3 * api.GiB}
 	d.Spec.Ports = []string{"http", "admin-port"}
 	d.Ports = map[string]uint32{"http": 31005, "admin-port": 31006}
 	d.Parameters = map[string]string{"input-file": "a b"}
@@ -132,6 +132,7 @@ func TestTask_Environment(t *testing.T) {
 	require.Equal(t, map[string]string{
 		"PERIGEE_JOB": "web/devel/hello", "PERIGEE_INSTANCE": "2", "PERIGEE_TASK": "task-1", "PERIGEE_DEPLOY": "7",
 		"PERIGEE_HOST": "agent-1.example", "PERIGEE_ATTEMPT": "3", "PERIGEE_RUN": "run-9",
+		"PERIGEE_CPUS": "2.5", "PERIGEE_MEMORY_MIB": "3072", "PERIGEE_GPUS": "0",
 		"PERIGEE_VALUES": r.sandbox + "/perigee-values",
 		"PORT":           "1", "PORT_HTTP": "31005", "PORT_ADMIN_PORT": "31006", "PARAM_INPUT_FILE": "a b",
 		"HOME": r.sandbox, "TMPDIR": r.sandbox + "/tmp", "MESOS_SANDBOX": r.sandbox, "SHELL": "/bin/sh",

@@ -24,7 +24,8 @@ func (t *Task) Copy() *Task {
 		Outputs: t.Outputs, NoOutputs: t.NoOutputs, Processes: t.Processes,
 		ChecksReadiness: t.ChecksReadiness, ReadyCheck: t.ReadyCheck,
 		CheckFailures: t.CheckFailures, ReadyFailures: t.ReadyFailures,
-		Cpus: t.Cpus, Memory: t.Memory, UsedMemory: t.UsedMemory, UsedCpu: t.UsedCpu,
+		Cpus: t.Cpus, Memory: t.Memory, Disk: t.Disk, Gpus: t.Gpus, Sized: t.Sized,
+		UsedMemory: t.UsedMemory, UsedCpu: t.UsedCpu,
 	}
 	c.unknownFields = t.unknownFields
 	return c
@@ -39,7 +40,7 @@ func (r *Run) Copy() *Run {
 		Failures: r.Failures, Retries: r.Retries, Task: r.Task, RequestedBy: r.RequestedBy, Missed: r.Missed,
 		Cancel: r.Cancel, Given: r.Given, Pinned: r.Pinned, OwnPriority: r.OwnPriority, OwnRetries: r.OwnRetries,
 		RerunOf: r.RerunOf, Env: r.Env,
-		Memory: r.Memory,
+		Memory: r.Memory, Resources: r.Resources,
 		Values: r.Values, Parent: r.Parent, Since: r.Since, MaxParallel: r.MaxParallel,
 		Resolved: slices.Clip(r.Resolved), TimedOut: r.TimedOut, SkipUpstreamWait: r.SkipUpstreamWait,
 		ChildRuns: r.ChildRuns, Shared: r.Shared, Zone: r.Zone, Progress: r.Progress, TimedOutAt: r.TimedOutAt,

@@ -2356,6 +2356,7 @@ type Run struct {
 	RerunOf     string                 `protobuf:"bytes,24,opt,name=rerun_of,proto3" json:"rerun_of,omitempty"`                                                                 // ID of the run that this one repeats
 	Env         map[string]string      `protobuf:"bytes,25,rep,name=env,proto3" json:"env,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // variables that it was started with, in place of the spec's
 	Memory      uint32                 `protobuf:"varint,30,opt,name=memory,proto3" json:"memory,omitempty"`                                                                    // MiB that attempts get, since one ran out of memory; 0 if none did
+	Resources   *RunResources          `protobuf:"bytes,31,opt,name=resources,proto3" json:"resources,omitempty"`                                                               // that it was started with, in place of the spec's; unset if it has none
 	Values      []byte                 `protobuf:"bytes,40,opt,name=values,proto3" json:"values,omitempty"`                                                                     // JSON of its task's output values, by name
 	Shared      string                 `protobuf:"bytes,50,opt,name=shared,proto3" json:"shared,omitempty"`                                                                     // ID of the job's SharedParameters with its other parameters; "" if it has all itself
 	Parent      *Parent                `protobuf:"bytes,41,opt,name=parent,json=part,proto3" json:"parent,omitempty"`                                                           // of a workflow; unset for other runs
@@ -2589,6 +2590,13 @@ func (x *Run) GetMemory() uint32 {
 	return 0
 }
 
+func (x *Run) GetResources() *RunResources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
 func (x *Run) GetValues() []byte {
 	if x != nil {
 		return x.Values
@@ -2701,6 +2709,75 @@ func (x *Run) GetAwaitsSlot() bool {
 	return false
 }
 
+// RunResources are the amounts that a run requests for its main process. It has the spec's for those that are unset.
+type RunResources struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cpus          *uint32                `protobuf:"varint,1,opt,name=cpus,proto3,oneof" json:"cpus,omitempty"`     // thousandths
+	Memory        *int64                 `protobuf:"varint,2,opt,name=memory,proto3,oneof" json:"memory,omitempty"` // bytes
+	Disk          *int64                 `protobuf:"varint,3,opt,name=disk,proto3,oneof" json:"disk,omitempty"`     // bytes
+	Gpus          *uint32                `protobuf:"varint,4,opt,name=gpus,proto3,oneof" json:"gpus,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunResources) Reset() {
+	*x = RunResources{}
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunResources) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunResources) ProtoMessage() {}
+
+func (x *RunResources) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
+func (*RunResources) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *RunResources) GetCpus() uint32 {
+	if x != nil && x.Cpus != nil {
+		return *x.Cpus
+	}
+	return 0
+}
+
+func (x *RunResources) GetMemory() int64 {
+	if x != nil && x.Memory != nil {
+		return *x.Memory
+	}
+	return 0
+}
+
+func (x *RunResources) GetDisk() int64 {
+	if x != nil && x.Disk != nil {
+		return *x.Disk
+	}
+	return 0
+}
+
+func (x *RunResources) GetGpus() uint32 {
+	if x != nil && x.Gpus != nil {
+		return *x.Gpus
+	}
+	return 0
+}
+
 // Progress holds the outcomes of the tasks of a workflow's run.
 type Progress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2713,7 +2790,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2725,7 +2802,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2738,7 +2815,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -2768,7 +2845,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2780,7 +2857,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2793,7 +2870,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -2845,7 +2922,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2934,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +2947,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -2961,7 +3038,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3050,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3063,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -3024,7 +3101,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3036,7 +3113,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3049,7 +3126,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Parent) GetJob() string {
@@ -3105,7 +3182,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3194,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3207,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -3201,7 +3278,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3290,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3303,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -3264,7 +3341,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3353,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3366,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Estimate) GetJob() string {
@@ -3360,6 +3437,7 @@ type Task struct {
 	Docker          bool                   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                     // launched with the Docker containerizer
 	ServesExec      bool                   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`           // its executor runs the commands of `perigee exec`; without this, only one in Docker does
 	ChecksReadiness bool                   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"` // launched with a readiness check
+	Sized           bool                   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                       // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
 	Check           string                 `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                        // error of the last health check
 	ReadyCheck      string                 `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`            // error of the last readiness check
 	CheckFailures   uint32                 `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"`     // consecutive failed health checks, as last reported; only valid with check
@@ -3379,6 +3457,8 @@ type Task struct {
 	PlacedOn   map[string]string `protobuf:"bytes,41,rep,name=placed_on,proto3" json:"placed_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Cpus       uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; 0 in records of earlier versions
 	Memory     uint32            `protobuf:"varint,61,opt,name=memory,proto3" json:"memory,omitempty"`           // requested memory, in MiB; 0 in records of earlier versions
+	Disk       uint32            `protobuf:"varint,74,opt,name=disk,proto3" json:"disk,omitempty"`               // requested disk space, in MiB; 0 in records of earlier versions
+	Gpus       uint32            `protobuf:"varint,75,opt,name=gpus,proto3" json:"gpus,omitempty"`               // requested GPUs; 0 in records of earlier versions
 	UsedMemory uint32            `protobuf:"varint,62,opt,name=used_memory,proto3" json:"used_memory,omitempty"` // peak usage, in KiB; 0 until it has ended, or if its executor did not report it
 	UsedCpu    uint64            `protobuf:"varint,63,opt,name=used_cpu,proto3" json:"used_cpu,omitempty"`       // CPU time, ms
 	Home       string            `protobuf:"bytes,48,opt,name=home,proto3" json:"home,omitempty"`                // agent that has the task's container image, because an earlier attempt ran there
@@ -3395,7 +3475,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3407,7 +3487,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3420,7 +3500,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Task) GetId() string {
@@ -3668,6 +3748,13 @@ func (x *Task) GetChecksReadiness() bool {
 	return false
 }
 
+func (x *Task) GetSized() bool {
+	if x != nil {
+		return x.Sized
+	}
+	return false
+}
+
 func (x *Task) GetCheck() string {
 	if x != nil {
 		return x.Check
@@ -3794,6 +3881,20 @@ func (x *Task) GetMemory() uint32 {
 	return 0
 }
 
+func (x *Task) GetDisk() uint32 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *Task) GetGpus() uint32 {
+	if x != nil {
+		return x.Gpus
+	}
+	return 0
+}
+
 func (x *Task) GetUsedMemory() uint32 {
 	if x != nil {
 		return x.UsedMemory
@@ -3860,7 +3961,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3872,7 +3973,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3885,7 +3986,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -3907,7 +4008,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3919,7 +4020,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3932,7 +4033,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -3976,7 +4077,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4089,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4102,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -4049,16 +4150,17 @@ type Event struct {
 	Object   string                 `protobuf:"bytes,18,opt,name=object,proto3" json:"object,omitempty"` // ID of a subject without its own field, such as a webhook, token or group
 	// Jobs of a deploy group; or the team of a webhook, and its pattern of jobs. They decide who may see an
 	// event that is about no single job.
-	About         []string `protobuf:"bytes,19,rep,name=about,proto3" json:"about,omitempty"`
-	Workflow      string   `protobuf:"bytes,70,opt,name=workflow,proto3" json:"workflow,omitempty"` // set if the run or deploy is part of a run or deploy of this workflow
-	Date          string   `protobuf:"bytes,71,opt,name=date,proto3" json:"date,omitempty"`         // of a workflow's run that has ended, for notifications
+	About         []string      `protobuf:"bytes,19,rep,name=about,proto3" json:"about,omitempty"`
+	Workflow      string        `protobuf:"bytes,70,opt,name=workflow,proto3" json:"workflow,omitempty"`   // set if the run or deploy is part of a run or deploy of this workflow
+	Date          string        `protobuf:"bytes,71,opt,name=date,proto3" json:"date,omitempty"`           // of a workflow's run that has ended, for notifications
+	Resources     *RunResources `protobuf:"bytes,72,opt,name=resources,proto3" json:"resources,omitempty"` // of a run that has its own
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4172,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4185,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Event) GetType() string {
@@ -4233,6 +4335,13 @@ func (x *Event) GetDate() string {
 	return ""
 }
 
+func (x *Event) GetResources() *RunResources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
 // Audit records who requested a write, how, and what it changed.
 type Audit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4249,7 +4358,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4370,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4383,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Audit) GetOperation() string {
@@ -4562,7 +4671,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\fR\x05image\x12\x1e\n" +
 	"\n" +
 	"signatures\x18\x02 \x01(\fR\n" +
-	"signatures\"\x9b\v\n" +
+	"signatures\"\xda\v\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -4596,7 +4705,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vown_retries\x18\x17 \x01(\bR\vown_retries\x12\x1a\n" +
 	"\brerun_of\x18\x18 \x01(\tR\brerun_of\x121\n" +
 	"\x03env\x18\x19 \x03(\v2\x1f.perigee.record.v1.Run.EnvEntryR\x03env\x12\x16\n" +
-	"\x06memory\x18\x1e \x01(\rR\x06memory\x12\x16\n" +
+	"\x06memory\x18\x1e \x01(\rR\x06memory\x12=\n" +
+	"\tresources\x18\x1f \x01(\v2\x1f.perigee.record.v1.RunResourcesR\tresources\x12\x16\n" +
 	"\x06values\x18( \x01(\fR\x06values\x12\x16\n" +
 	"\x06shared\x182 \x01(\tR\x06shared\x12/\n" +
 	"\x06parent\x18) \x01(\v2\x19.perigee.record.v1.ParentR\x04part\x12\x14\n" +
@@ -4621,7 +4731,16 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"R\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x01\n" +
+	"\fRunResources\x12\x17\n" +
+	"\x04cpus\x18\x01 \x01(\rH\x00R\x04cpus\x88\x01\x01\x12\x1b\n" +
+	"\x06memory\x18\x02 \x01(\x03H\x01R\x06memory\x88\x01\x01\x12\x17\n" +
+	"\x04disk\x18\x03 \x01(\x03H\x02R\x04disk\x88\x01\x01\x12\x17\n" +
+	"\x04gpus\x18\x04 \x01(\rH\x03R\x04gpus\x88\x01\x01B\a\n" +
+	"\x05_cpusB\t\n" +
+	"\a_memoryB\a\n" +
+	"\x05_diskB\a\n" +
+	"\x05_gpus\"R\n" +
 	"\bProgress\x120\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x1a.perigee.record.v1.OutcomeR\x05tasks\x12\x14\n" +
 	"\x05final\x18\x02 \x01(\bR\x05final\"\xa8\x01\n" +
@@ -4673,7 +4792,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xb0\x0e\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xee\x0e\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -4719,6 +4838,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06docker\x18@ \x01(\bR\x06docker\x12 \n" +
 	"\vserves_exec\x18B \x01(\bR\vserves_exec\x12*\n" +
 	"\x10checks_readiness\x18I \x01(\bR\x10checks_readiness\x12\x14\n" +
+	"\x05sized\x18L \x01(\bR\x05sized\x12\x14\n" +
 	"\x05check\x18- \x01(\tR\x05check\x12 \n" +
 	"\vready_check\x18F \x01(\tR\vready_check\x12&\n" +
 	"\x0echeck_failures\x18G \x01(\rR\x0echeck_failures\x12&\n" +
@@ -4736,7 +4856,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05avoid\x18( \x01(\tR\x05avoid\x12C\n" +
 	"\tplaced_on\x18) \x03(\v2%.perigee.record.v1.Task.PlacedOnEntryR\tplaced_on\x12\x12\n" +
 	"\x04cpus\x18< \x01(\rR\x04cpus\x12\x16\n" +
-	"\x06memory\x18= \x01(\rR\x06memory\x12 \n" +
+	"\x06memory\x18= \x01(\rR\x06memory\x12\x12\n" +
+	"\x04disk\x18J \x01(\rR\x04disk\x12\x12\n" +
+	"\x04gpus\x18K \x01(\rR\x04gpus\x12 \n" +
 	"\vused_memory\x18> \x01(\rR\vused_memory\x12\x1a\n" +
 	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12\x12\n" +
 	"\x04home\x180 \x01(\tR\x04home\x12\x10\n" +
@@ -4760,7 +4882,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fIdempotentReply\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\fR\x04body\"\xfb\x03\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"\xba\x04\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x10\n" +
@@ -4783,7 +4905,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06object\x18\x12 \x01(\tR\x06object\x12\x14\n" +
 	"\x05about\x18\x13 \x03(\tR\x05about\x12\x1a\n" +
 	"\bworkflow\x18F \x01(\tR\bworkflow\x12\x12\n" +
-	"\x04date\x18G \x01(\tR\x04date\"\xa3\x01\n" +
+	"\x04date\x18G \x01(\tR\x04date\x12=\n" +
+	"\tresources\x18H \x01(\v2\x1f.perigee.record.v1.RunResourcesR\tresources\"\xa3\x01\n" +
 	"\x05Audit\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x12\n" +
@@ -4872,7 +4995,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -4897,81 +5020,84 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*GroupMember)(nil),     // 20: perigee.record.v1.GroupMember
 	(*CheckedTask)(nil),     // 21: perigee.record.v1.CheckedTask
 	(*Run)(nil),             // 22: perigee.record.v1.Run
-	(*Progress)(nil),        // 23: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 24: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 25: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 26: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 27: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 28: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 29: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 30: perigee.record.v1.Estimate
-	(*Task)(nil),            // 31: perigee.record.v1.Task
-	(*Timeline)(nil),        // 32: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 33: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 34: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 35: perigee.record.v1.Event
-	(*Audit)(nil),           // 36: perigee.record.v1.Audit
-	nil,                     // 37: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 38: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 39: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 40: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 41: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 42: perigee.record.v1.Group.LinksEntry
-	nil,                     // 43: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 44: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 45: perigee.record.v1.Run.EnvEntry
-	nil,                     // 46: perigee.record.v1.Task.PlacedOnEntry
-	(*Restored)(nil),        // 47: perigee.record.v1.Restored
-	(*Results)(nil),         // 48: perigee.record.v1.Results
+	(*RunResources)(nil),    // 23: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 24: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 25: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 26: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 27: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 28: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 29: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 30: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 31: perigee.record.v1.Estimate
+	(*Task)(nil),            // 32: perigee.record.v1.Task
+	(*Timeline)(nil),        // 33: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 34: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 35: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 36: perigee.record.v1.Event
+	(*Audit)(nil),           // 37: perigee.record.v1.Audit
+	nil,                     // 38: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 39: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 40: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 41: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 42: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 43: perigee.record.v1.Group.LinksEntry
+	nil,                     // 44: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 45: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 46: perigee.record.v1.Run.EnvEntry
+	nil,                     // 47: perigee.record.v1.Task.PlacedOnEntry
+	(*Restored)(nil),        // 48: perigee.record.v1.Restored
+	(*Results)(nil),         // 49: perigee.record.v1.Results
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	9,  // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	9,  // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	47, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	48, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
 	15, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
 	14, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
 	13, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	48, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	49, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
 	0,  // 7: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
 	1,  // 8: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
 	2,  // 9: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
 	3,  // 10: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	37, // 11: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	38, // 12: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	39, // 13: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	38, // 11: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	39, // 12: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	40, // 13: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
 	17, // 14: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
 	5,  // 15: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
 	4,  // 16: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	40, // 17: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	41, // 17: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
 	2,  // 18: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	41, // 19: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	42, // 19: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
 	2,  // 20: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
 	20, // 21: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	42, // 22: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	43, // 23: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	43, // 22: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	44, // 23: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
 	5,  // 24: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	44, // 25: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	45, // 26: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	27, // 27: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	28, // 28: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	23, // 29: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	24, // 30: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 31: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	25, // 32: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	26, // 33: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 34: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	29, // 35: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 36: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	46, // 37: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	33, // 38: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 39: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	36, // 40: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	21, // 41: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	45, // 25: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	46, // 26: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	23, // 27: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	28, // 28: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	29, // 29: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	24, // 30: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	25, // 31: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 32: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	26, // 33: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	27, // 34: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 35: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	30, // 36: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 37: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	47, // 38: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	34, // 39: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 40: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	37, // 41: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	23, // 42: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	21, // 43: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -4982,13 +5108,14 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
 	file_scheduler_record_record_proto_msgTypes[10].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -34,7 +34,8 @@ var notScheduling = map[string]string{
 	"core only stores it, or passes it on": `Labels Metrics Announce.Port Balancer.Service Balancer.Port Balancer.Domains
 		Balancer.Paths Balancer.Template Balancer.UpstreamGroup Balancer.Options Update.Steps.Name
 		Parameters.Description Tasks.Parameters.Value`,
-	"it only makes input invalid": `Parameters.Type Parameters.Values`,
+	"it only makes input invalid": `Parameters.Type Parameters.Values Sidecars.Resources.Max
+		After.Resources.Max Update.Before.Resources.Max`,
 	"it is the spec of a batch job, whose fields are checked as such": `Tasks.Spec Update.Before.Entrypoint
 		Update.Before.Args Update.Before.Env Update.Before.Secrets Update.Before.Sidecars Update.Before.Resources.Disk
 		Update.Before.Resources.GPUs`,
