@@ -50,6 +50,8 @@ const (
 	AttentionMisplaced AttentionReason = "misplaced"
 	// Marathon's API does not list a service as its labels ask, so routers that read it may send it no traffic
 	AttentionUnlisted AttentionReason = "unlisted"
+	// a signal of an autoscaled service is missing, stale or invalid, so the service does not scale down
+	AttentionAutoscaleFailing AttentionReason = "autoscale_failing"
 	// a sidecar is crash-looping, fails its health check, or has failed permanently
 	AttentionSidecarFailing AttentionReason = "sidecar_failing"
 	AttentionDeployFailed   AttentionReason = "deploy_failed" // the newest deploy failed

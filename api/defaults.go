@@ -90,9 +90,12 @@ func (s *Spec) setServiceDefaults() {
 	}
 	s.Restart = s.Restart.withDefaults()
 	s.Update = s.Update.withDefaults()
-	if !s.PerAgent {
+	switch {
+	case s.Autoscale != nil:
+		s.Autoscale = s.Autoscale.withDefaults()
+	case !s.PerAgent:
 		s.Instances = orDefault(s.Instances, 1)
-	} else if s.Update.Surge == "" {
+	case s.Update.Surge == "":
 		s.Update.StopFirst = true // two log shippers on one agent would send every line twice
 	}
 	if s.Balancer != nil {

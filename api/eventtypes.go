@@ -341,10 +341,16 @@ var jobEvents = kindTable{
 		{
 			name: "scaled",
 			doc: "The number of instances changed, alone or with a deploy or rollback; " +
-				"or a temporary number was extended.",
+				"or a temporary number was extended. For autoscaling, `reason` has the arithmetic.",
 			always:  "message",
 			example: func(d *EventData) { d.Message = "from 2 to 3 instances" },
 		},
+		{name: "autoscale_limited", doc: "An autoscaled service stays below its demand: `reason` is `max`, `quota` " +
+			"or `cluster`. There is one such event while the limit lasts.", always: "message reason actor",
+			example: func(d *EventData) {
+				d.Actor, d.Reason, d.Message = "perigee", string(AutoscaleLimitMax),
+					"the demand is 52 instances, and autoscale.max is 40"
+			}},
 		{
 			name: "paused",
 			doc: "The job is paused: nothing starts, and the tasks of a service stop. " +

@@ -197,10 +197,7 @@ func (p *problems) checkAvailability(s Spec) {
 		return
 	}
 	p.checkPortion("availability.min", v, 0)
-	n := 1
-	if s.Instances != nil {
-		n = *s.Instances
-	}
+	n := s.InitialInstances()
 	if (s.IsStateful() || s.Update != nil && s.Update.StopFirst) && n > 0 && v.Of(n) >= n {
 		p.add("availability.min", string(v), "is %s, all of %d: with update.stop_first or volumes, one instance "+
 			"at a time does not serve, so none could ever be replaced", v, n)

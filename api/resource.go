@@ -29,6 +29,8 @@ type Job struct {
 	Instances int `json:"instances"`
 	// True for a service with one instance on each matching agent. Its instance numbers may have gaps.
 	PerAgent bool `json:"per_agent,omitempty"`
+	// State of the autoscaler; absent unless the service has `autoscale`.
+	Autoscaling *Autoscaling `json:"autoscaling,omitempty"`
 	// True when the job is paused: it starts no tasks until it is resumed.
 	Paused bool `json:"paused,omitempty"`
 	// why the job is paused, in the words of the user who paused it

@@ -113,6 +113,9 @@ type Spec struct {
 
 	// How many instances to keep running; 1 by default. `perigee scale` changes this without a deploy.
 	Instances *int `json:"instances,omitempty" otherwise:"replicas,count" restart:"no"`
+	// Scales the service by its CPU usage or a Prometheus query, in place of `instances`. Deploys and rollbacks keep
+	// the current number. This rules out `per_agent` and persistent volumes.
+	Autoscale *Autoscale `json:"autoscale,omitempty" otherwise:"autoscaling,scaling,hpa" restart:"no"`
 	// Whether the service has one instance on each agent that meets its `constraints` and can run its image. This rules
 	// out `instances`, the other placement fields, `availability`, `unreachable.never` and blue-green deploys. Old
 	// tasks stop before new ones start, unless `update.surge` is set.

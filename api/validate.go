@@ -83,6 +83,7 @@ func (s Spec) validate(parser *constraint.Parser) []ProblemField {
 		p.checkRange("instances", *s.Instances, 0, MaxInstances)
 	}
 	p.checkPerAgent(s)
+	p.checkAutoscale(s)
 	p.forbid(s.MaxRunning != 0 && s.Kind != KindBatch, "max_running",
 		"it is for batch jobs; a cron has schedule.overlap")
 	p.checkOptionalRange("max_running", s.MaxRunning, 1, MaxInstances)

@@ -913,9 +913,10 @@ type Job struct {
 	StopWait  string   `protobuf:"bytes,73,opt,name=stop_wait,proto3" json:"stop_wait,omitempty"` // why an instance keeps a task that should be replaced; "" if none does
 	Misplaced string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"` // why an instance that cannot move is not where its spec wants it; "" if all are
 	// Set for the temporary job of a one-off task.
-	Volume        string   `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`        // ID
-	OneOff        string   `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"`      // api.OneOff
-	Attention     []string `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"` // each api.AttentionReason that an event has raised, and none has resolved
+	Volume        string       `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`            // ID
+	OneOff        string       `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"`          // api.OneOff
+	Attention     []string     `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`     // each api.AttentionReason that an event has raised, and none has resolved
+	Autoscaling   *Autoscaling `protobuf:"bytes,120,opt,name=autoscaling,proto3" json:"autoscaling,omitempty"` // set while the current deploy has autoscale
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1174,6 +1175,90 @@ func (x *Job) GetAttention() []string {
 	return nil
 }
 
+func (x *Job) GetAutoscaling() *Autoscaling {
+	if x != nil {
+		return x.Autoscaling
+	}
+	return nil
+}
+
+// Autoscaling is what the autoscaler last reported about a service. See api.Autoscaling.
+type Autoscaling struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ScaledAt      int64                  `protobuf:"varint,1,opt,name=scaled_at,proto3" json:"scaled_at,omitempty"`
+	Decision      string                 `protobuf:"bytes,2,opt,name=decision,proto3" json:"decision,omitempty"`
+	Limit         string                 `protobuf:"bytes,3,opt,name=limit,proto3" json:"limit,omitempty"` // api.AutoscaleLimit
+	LimitMessage  string                 `protobuf:"bytes,4,opt,name=limit_message,proto3" json:"limit_message,omitempty"`
+	Problem       string                 `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Autoscaling) Reset() {
+	*x = Autoscaling{}
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Autoscaling) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Autoscaling) ProtoMessage() {}
+
+func (x *Autoscaling) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Autoscaling.ProtoReflect.Descriptor instead.
+func (*Autoscaling) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Autoscaling) GetScaledAt() int64 {
+	if x != nil {
+		return x.ScaledAt
+	}
+	return 0
+}
+
+func (x *Autoscaling) GetDecision() string {
+	if x != nil {
+		return x.Decision
+	}
+	return ""
+}
+
+func (x *Autoscaling) GetLimit() string {
+	if x != nil {
+		return x.Limit
+	}
+	return ""
+}
+
+func (x *Autoscaling) GetLimitMessage() string {
+	if x != nil {
+		return x.LimitMessage
+	}
+	return ""
+}
+
+func (x *Autoscaling) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // PastSchedule is a schedule that a deploy has replaced. It still defines the intervals of its time.
 type PastSchedule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1186,7 +1271,7 @@ type PastSchedule struct {
 
 func (x *PastSchedule) Reset() {
 	*x = PastSchedule{}
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1198,7 +1283,7 @@ func (x *PastSchedule) String() string {
 func (*PastSchedule) ProtoMessage() {}
 
 func (x *PastSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1211,7 +1296,7 @@ func (x *PastSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSchedule.ProtoReflect.Descriptor instead.
 func (*PastSchedule) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PastSchedule) GetCron() string {
@@ -1250,7 +1335,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1347,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1360,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Cancellation) GetScope() CancelScope {
@@ -1333,7 +1418,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1430,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1443,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -1422,7 +1507,7 @@ type Deploy struct {
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1434,7 +1519,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1447,7 +1532,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Deploy) GetJob() string {
@@ -1617,7 +1702,7 @@ type BeforeRun struct {
 
 func (x *BeforeRun) Reset() {
 	*x = BeforeRun{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1714,7 @@ func (x *BeforeRun) String() string {
 func (*BeforeRun) ProtoMessage() {}
 
 func (x *BeforeRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1727,7 @@ func (x *BeforeRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
 func (*BeforeRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BeforeRun) GetState() RunState {
@@ -1723,7 +1808,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1820,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1833,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Rollout) GetJob() string {
@@ -2037,7 +2122,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2049,7 +2134,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2062,7 +2147,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Group) GetId() string {
@@ -2162,7 +2247,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2174,7 +2259,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2187,7 +2272,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -2285,7 +2370,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2382,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2395,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -2380,7 +2465,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2477,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +2490,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Run) GetJob() string {
@@ -2722,7 +2807,7 @@ type RunResources struct {
 
 func (x *RunResources) Reset() {
 	*x = RunResources{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2819,7 @@ func (x *RunResources) String() string {
 func (*RunResources) ProtoMessage() {}
 
 func (x *RunResources) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2832,7 @@ func (x *RunResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
 func (*RunResources) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RunResources) GetCpus() uint32 {
@@ -2790,7 +2875,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +2887,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +2900,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -2845,7 +2930,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2942,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +2955,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -2922,7 +3007,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3019,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3032,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -3038,7 +3123,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3050,7 +3135,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3063,7 +3148,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -3101,7 +3186,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3113,7 +3198,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3126,7 +3211,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Parent) GetJob() string {
@@ -3182,7 +3267,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3194,7 +3279,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3207,7 +3292,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -3278,7 +3363,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3290,7 +3375,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3303,7 +3388,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -3341,7 +3426,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3353,7 +3438,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3366,7 +3451,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Estimate) GetJob() string {
@@ -3475,7 +3560,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3487,7 +3572,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3500,7 +3585,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Task) GetId() string {
@@ -3961,7 +4046,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3973,7 +4058,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3986,7 +4071,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -4008,7 +4093,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4020,7 +4105,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4033,7 +4118,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -4077,7 +4162,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4089,7 +4174,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4102,7 +4187,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -4160,7 +4245,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4172,7 +4257,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4185,7 +4270,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Event) GetType() string {
@@ -4358,7 +4443,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4370,7 +4455,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4383,7 +4468,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Audit) GetOperation() string {
@@ -4474,7 +4559,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
-	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xb7\b\n" +
+	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xf9\b\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -4512,7 +4597,14 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\tmisplaced\x18J \x01(\tR\tmisplaced\x12\x16\n" +
 	"\x06volume\x18Z \x01(\tR\x06volume\x12\x18\n" +
 	"\aone_off\x18[ \x01(\tR\aone_off\x12\x1c\n" +
-	"\tattention\x18n \x03(\tR\tattention\"L\n" +
+	"\tattention\x18n \x03(\tR\tattention\x12@\n" +
+	"\vautoscaling\x18x \x01(\v2\x1e.perigee.record.v1.AutoscalingR\vautoscaling\"\x9d\x01\n" +
+	"\vAutoscaling\x12\x1c\n" +
+	"\tscaled_at\x18\x01 \x01(\x03R\tscaled_at\x12\x1a\n" +
+	"\bdecision\x18\x02 \x01(\tR\bdecision\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\tR\x05limit\x12$\n" +
+	"\rlimit_message\x18\x04 \x01(\tR\rlimit_message\x12\x18\n" +
+	"\aproblem\x18\x05 \x01(\tR\aproblem\"L\n" +
 	"\fPastSchedule\x12\x12\n" +
 	"\x04cron\x18\x01 \x01(\tR\x04cron\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x14\n" +
@@ -4995,7 +5087,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -5010,94 +5102,96 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Cluster)(nil),         // 10: perigee.record.v1.Cluster
 	(*Leader)(nil),          // 11: perigee.record.v1.Leader
 	(*Job)(nil),             // 12: perigee.record.v1.Job
-	(*PastSchedule)(nil),    // 13: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 14: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 15: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 16: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 17: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 18: perigee.record.v1.Rollout
-	(*Group)(nil),           // 19: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 20: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 21: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 22: perigee.record.v1.Run
-	(*RunResources)(nil),    // 23: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 24: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 25: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 26: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 27: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 28: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 29: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 30: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 31: perigee.record.v1.Estimate
-	(*Task)(nil),            // 32: perigee.record.v1.Task
-	(*Timeline)(nil),        // 33: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 34: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 35: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 36: perigee.record.v1.Event
-	(*Audit)(nil),           // 37: perigee.record.v1.Audit
-	nil,                     // 38: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 39: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 40: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 41: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 42: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 43: perigee.record.v1.Group.LinksEntry
-	nil,                     // 44: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 45: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 46: perigee.record.v1.Run.EnvEntry
-	nil,                     // 47: perigee.record.v1.Task.PlacedOnEntry
-	(*Restored)(nil),        // 48: perigee.record.v1.Restored
-	(*Results)(nil),         // 49: perigee.record.v1.Results
+	(*Autoscaling)(nil),     // 13: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 14: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 15: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 16: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 17: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 18: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 19: perigee.record.v1.Rollout
+	(*Group)(nil),           // 20: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 21: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 22: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 23: perigee.record.v1.Run
+	(*RunResources)(nil),    // 24: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 25: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 26: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 27: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 28: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 29: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 30: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 31: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 32: perigee.record.v1.Estimate
+	(*Task)(nil),            // 33: perigee.record.v1.Task
+	(*Timeline)(nil),        // 34: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 35: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 36: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 37: perigee.record.v1.Event
+	(*Audit)(nil),           // 38: perigee.record.v1.Audit
+	nil,                     // 39: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 40: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 41: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 42: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 43: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 44: perigee.record.v1.Group.LinksEntry
+	nil,                     // 45: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 46: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 47: perigee.record.v1.Run.EnvEntry
+	nil,                     // 48: perigee.record.v1.Task.PlacedOnEntry
+	(*Restored)(nil),        // 49: perigee.record.v1.Restored
+	(*Results)(nil),         // 50: perigee.record.v1.Results
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	9,  // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	9,  // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	48, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	15, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	14, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	13, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	49, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	0,  // 7: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 8: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 9: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 10: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	38, // 11: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	39, // 12: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	40, // 13: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	17, // 14: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	5,  // 15: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 16: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	41, // 17: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	2,  // 18: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	42, // 19: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	2,  // 20: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	20, // 21: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	43, // 22: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	44, // 23: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	5,  // 24: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	45, // 25: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	46, // 26: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	23, // 27: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	28, // 28: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	29, // 29: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	24, // 30: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	25, // 31: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 32: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	26, // 33: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	27, // 34: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 35: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	30, // 36: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 37: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	47, // 38: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	34, // 39: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 40: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	37, // 41: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	23, // 42: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	21, // 43: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	49, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	16, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	15, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	14, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	50, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	13, // 7: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	0,  // 8: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 9: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 10: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 11: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	39, // 12: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	40, // 13: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	41, // 14: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	18, // 15: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	5,  // 16: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 17: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	42, // 18: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	2,  // 19: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	43, // 20: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	2,  // 21: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	21, // 22: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	44, // 23: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	45, // 24: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	5,  // 25: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	46, // 26: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	47, // 27: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	24, // 28: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	29, // 29: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	30, // 30: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	25, // 31: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	26, // 32: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 33: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	27, // 34: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	28, // 35: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 36: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	31, // 37: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 38: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	48, // 39: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	35, // 40: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 41: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	38, // 42: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	24, // 43: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	22, // 44: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -5107,15 +5201,15 @@ func file_scheduler_record_record_proto_init() {
 	}
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
-	file_scheduler_record_record_proto_msgTypes[10].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[15].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[11].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
