@@ -121,8 +121,9 @@ func (rs *rosters) keeps(j *job, s *slot, member bool) bool {
 	switch rs.placer.Eligibility(cl.placing, s.agent) {
 	case placement.Eligible, placement.Retained:
 		return member || s.find((*task).launched) != nil
-	case placement.Absent:
-		return member && (s.launchedOn() != "" || rs.mesos.recovered[s.agent])
+	case placement.Absent: // a task from before the service was per-agent may run elsewhere
+		isThere := func(t *task) bool { return t.launched() && t.rec.Agent == s.agent }
+		return member && (slices.ContainsFunc(s.live, isThere) || rs.mesos.recovered[s.agent])
 	case placement.Unsupported: // a running task proves the report wrong
 		t := s.onGen(cl.gen)
 		return t != nil && t.launched()
