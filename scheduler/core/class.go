@@ -30,7 +30,7 @@ func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 	full := *u.Full
 	full.User = s.cfg.UserOf(u.Spec, j.rec.Workflow)
 	cl := &class{unit: u, job: j, deploy: d, gen: d.rec.TaskGeneration(), spec: &full,
-		autoMemory: full.AutoMemory != nil, replaceAfter: s.cfg.ReplaceAfter,
+		replaceAfter: s.cfg.ReplaceAfter,
 		restart: api.Restart{
 			Min: api.DefaultRestartMin, Max: api.DefaultRestartMax, Reset: api.DefaultRestartReset,
 		}}
@@ -55,14 +55,6 @@ func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 	cl.placing.Team, cl.placing.Production = j.team, s.isProduction(j)
 	cl.placing.Wanted = func() int { return int(j.rec.Instances) }
 	return cl
-}
-
-// setResources sets the CPUs and memory of a new task. It keeps memory that auto_memory has already set.
-func (cl *class) setResources(rec *record.Task) {
-	rec.Cpus = uint32(cl.spec.Needs().CPUs*1000 + 0.5)
-	if !cl.autoMemory || rec.Memory == 0 {
-		rec.Memory = toMiB(cl.spec.Needs().Memory)
-	}
 }
 
 // tasksGraph returns the task graph of this workflow deploy, building it on first use.

@@ -32,6 +32,8 @@ type cluster struct {
 	started int
 	// needsRevive means that the unused rest of an accepted offer is re-offered only after a REVIVE.
 	needsRevive bool
+	// renewsOffers means that the end of a task rescinds its agent's offer, so that the next one has its resources.
+	renewsOffers bool
 	// intercept, if set, gets the calls instead of the master.
 	intercept func(Call)
 }
@@ -189,6 +191,9 @@ func (c *cluster) offerAll(a *clusterAgent) {
 func (c *cluster) end(a *clusterAgent, task string, state MesosState) {
 	a.used -= a.tasks[task]
 	delete(a.tasks, task)
+	if c.renewsOffers && a.offer != "" {
+		c.waiting, a.offer = append(c.waiting, Rescinded{a.offer}), ""
+	}
 	c.sendUpdate(a, task, state)
 }
 

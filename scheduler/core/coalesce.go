@@ -24,7 +24,7 @@ func (t *task) coalescing() (window api.Duration, running bool) {
 
 // mayHaveCoalesced reports whether the first update from a task's executor is still to come, and may report several
 // states. A new leader does not know which tasks reuse an executor.
-func (t *task) mayHaveCoalesced() bool { return !t.rec.Started && t.class.placing.ReusesExecutors() }
+func (t *task) mayHaveCoalesced() bool { return !t.rec.Started && t.Class().ReusesExecutors() }
 
 // recordExit remembers an executor that has exited with status 0, as at the end of its linger time. It does so only
 // after reporting every task that it has started.

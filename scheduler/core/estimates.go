@@ -67,13 +67,20 @@ func (s *state) dropEstimates(j *job) {
 	}
 }
 
-// memoryOf returns the memory of a run's next task in MiB, or 0 to use the spec's.
-func (rn *runs) memoryOf(r *run, cl *class) uint32 {
-	auto := cl.spec.AutoMemory
-	if auto == nil {
-		return 0
+// autoMemoryOf returns the settings that size a run's memory, nil if there are none or the run has its own. The usage
+// of such a run does not count either: it was started as an exception.
+func (cl *class) autoMemoryOf(r *run) *api.AutoMemory {
+	if r.hasOwnMemory() {
+		return nil
 	}
-	memory := cl.spec.Needs().Memory
+	return cl.spec.AutoMemory
+}
+
+func (r *run) hasOwnMemory() bool { return r.ownResources().GetMemory() != 0 }
+
+// estimateMemory returns the memory of a run's next task in MiB. It gets first if no earlier run is like it.
+func (r *run) estimateMemory(auto *api.AutoMemory, first api.Bytes) uint32 {
+	memory := first
 	if e := r.job.estimates.byKey[estimateKey(auto, r.binding().all())]; e != nil {
 		memory = auto.After(api.Bytes(e.rec.Expected()) * api.MiB)
 	}
@@ -82,7 +89,7 @@ func (rn *runs) memoryOf(r *run, cl *class) uint32 {
 
 // recordMemoryUsage adds a task's memory usage to the estimate for its run.
 func (rn *runs) recordMemoryUsage(t *task) {
-	auto := t.class.spec.AutoMemory
+	auto := t.class.autoMemoryOf(t.run)
 	if auto == nil || t.rec.State != taskFinished && t.rec.State != taskFailed || retryMemory(t) != 0 {
 		return
 	}
@@ -122,7 +129,7 @@ func (rn *runs) retryWithMoreMemory(r *run, t *task) bool {
 
 // retryMemory returns the memory with which to retry the run of an ended task, 0 for no such retry.
 func retryMemory(t *task) api.Bytes {
-	auto := t.class.spec.AutoMemory
+	auto := t.class.autoMemoryOf(t.run)
 	if auto == nil || t.run.rec.Memory != 0 || !isOutOfMemory(t.rec) {
 		return 0
 	}
@@ -160,13 +167,15 @@ func memoryLimit(t *task) api.Bytes {
 	return api.Bytes(t.rec.Memory) * api.MiB
 }
 
-// memoryAdvice describes the limit of an out-of-memory task, and how to raise it in the job file.
+// memoryAdvice describes the limit of an out-of-memory task, and how to raise it.
 func memoryAdvice(t *task) string {
-	limit, auto := memoryLimit(t).String(), t.class.spec.AutoMemory
+	limit, auto := memoryLimit(t).String(), t.class.autoMemoryOf(t.run)
 	if len(t.class.spec.Sidecars) > 0 {
 		limit += " with its sidecars"
 	}
 	switch {
+	case t.run.hasOwnMemory():
+		return fmt.Sprintf("it had %s, which the run was started with: rerun it with more", limit)
 	case auto != nil && auto.More(memoryLimit(t)) == 0:
 		return fmt.Sprintf("it had %s, and auto_memory.max allows no more", limit)
 	case auto != nil && t.run.rec.Memory != 0:

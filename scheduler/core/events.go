@@ -56,7 +56,7 @@ func (s *state) emitRunEvent(r *run, typ string) {
 		date = r.date()
 	}
 	s.emit(&record.Event{Type: typ, Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy,
-		Workflow: owner, Date: date,
+		Workflow: owner, Date: date, Resources: rec.Resources,
 		State: record.StateName(rec.State), Reason: rec.Reason, Task: id, Attempt: attempt,
 		Actor: cmp.Or(s.actor, rec.RequestedBy)})
 }

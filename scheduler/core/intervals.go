@@ -46,12 +46,13 @@ func (r *run) location() *time.Location {
 
 // checkWorkflowOptions rejects workflow runs with options that apply only to runs with a task of their own.
 func checkWorkflowOptions(j *job, all []NewRun) *Error {
-	if j.kind() == api.KindWorkflow &&
-		slices.ContainsFunc(all,
-			func(n NewRun) bool { return len(n.Env) > 0 || n.Retries != nil || n.Priority != nil }) {
+	hasOptions := func(n NewRun) bool {
+		return len(n.Env) > 0 || n.Resources != nil || n.Retries != nil || n.Priority != nil
+	}
+	if j.kind() == api.KindWorkflow && slices.ContainsFunc(all, hasOptions) {
 		return &Error{
 			Kind: Invalid,
-			Detail: fmt.Sprintf("%s is a workflow, whose runs take no env, retries or priority: "+
+			Detail: fmt.Sprintf("%s is a workflow, whose runs take no env, resources, retries or priority: "+
 				"set them for its tasks in the job file, or pass parameters", j.rec.Key),
 		}
 	}

@@ -26,7 +26,7 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	o.setTaskState(t, taskLaunching, "", "")
 	program := o.placer.Program(place.Agent)
 	t.executor, t.usesCachedExecutor = place.Executor, place.Executor == nil && program != ""
-	if t.executor == nil && t.class.placing.ReusesExecutors() {
+	if t.executor == nil && t.Class().ReusesExecutors() {
 		t.executor = &placement.Executor{ID: rec.Id}
 	}
 	if t.executor != nil {
@@ -203,9 +203,9 @@ func (e *definitionEncoder) encode(
 		d.Attributes = t.rec.PlacedOn
 	}
 	if t.run != nil {
-		d.Parameters = t.run.binding().all()
+		d.Parameters, d.Resources = t.run.binding().all(), t.mainResources()
 	}
-	if t.class.placing.ReusesExecutors() {
+	if t.Class().ReusesExecutors() {
 		d.Linger = api.Duration(placement.Linger * time.Millisecond)
 		d.Coalesce, d.CoalesceRunning = t.coalescing()
 	}

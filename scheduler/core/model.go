@@ -79,7 +79,6 @@ type class struct {
 	deploy       *deploy
 	gen          uint32           // generation: tasks of a job with the same one are interchangeable
 	spec         *api.Spec        // with defaults
-	autoMemory   bool             // its tasks may differ in memory
 	image        *api.ImageConfig // nil without images
 	specJSON     json.RawMessage  // see encodedSpec
 	tasks        int              // number of live tasks
@@ -105,7 +104,8 @@ type task struct {
 	entry[*record.Task]
 	job   *job
 	class *class
-	run   *run // nil for a service
+	run   *run             // nil for a service
+	sized *placement.Class // nil unless it may have another size than its spec; see acquireSize
 	placement.TaskState
 
 	replaceAt     int64               // when it may be replaced if it is unreachable; 0 while not known

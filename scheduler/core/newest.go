@@ -32,8 +32,8 @@ func (rn *runs) moveRun(r *run) {
 }
 
 // useNewest moves a run, with its pending task, to the newest spec. A run stays on its
-// deploy if it was started for that one, or if its parameters do not fit the new spec,
-// which is then reported.
+// deploy if it was started for that one, or if its parameters or resources do not fit the
+// new spec, which is then reported.
 func (rn *runs) useNewest(r *run) {
 	from, to := r.job.deploy(r.rec.Deploy), r.job.target()
 	if from == to || r.rec.Pinned || r.workflow != nil {
@@ -44,7 +44,11 @@ func (rn *runs) useNewest(r *run) {
 		problems = append(problems, api.ProblemField{Location: "with its defaults,", Message: err.Error()})
 	}
 	if len(problems) > 0 {
-		rn.keepDeploy(r, to, problems[0])
+		rn.keepDeploy(r, to, "parameters", problems[0])
+		return
+	}
+	if problems := to.class.spec.CheckRunResources(r.rec.Resources.API()); len(problems) > 0 {
+		rn.keepDeploy(r, to, "resources", problems[0])
 		return
 	}
 	rec, old, spec := rn.editRun(r), from.class.spec, to.class.spec
@@ -74,14 +78,14 @@ func (rn *runs) useNewest(r *run) {
 		when = "for its next attempt"
 	}
 	rn.emit(&record.Event{Type: "run.moved", Job: rec.Job, Run: rec.Id, Deploy: rec.Deploy,
-		State: record.StateName(rec.State),
-		Task:  rec.Task, Attempt: rec.Attempts, Reason: fmt.Sprintf("from deploy %d, %s", from.rec.Number, when)})
+		State: record.StateName(rec.State), Resources: rec.Resources,
+		Task: rec.Task, Attempt: rec.Attempts, Reason: fmt.Sprintf("from deploy %d, %s", from.rec.Number, when)})
 }
 
 // keepDeploy reports, once, that a run cannot use the newest spec.
-func (rn *runs) keepDeploy(r *run, newest *deploy, problem api.ProblemField) {
-	reason := fmt.Sprintf("stays on deploy %d: its parameters do not fit deploy %d: %s %s",
-		r.rec.Deploy, newest.rec.Number, problem.Location, problem.Message)
+func (rn *runs) keepDeploy(r *run, newest *deploy, input string, problem api.ProblemField) {
+	reason := fmt.Sprintf("stays on deploy %d: its %s do not fit deploy %d: %s %s",
+		r.rec.Deploy, input, newest.rec.Number, problem.Location, problem.Message)
 	if reason = clip(reason, maxRunReason); r.rec.Reason == reason {
 		return
 	}
@@ -120,13 +124,14 @@ func (r *run) explicitParameters(cl *class) map[string]string {
 func (rn *runs) moveTask(t *task, cl *class, priority int32) {
 	age := rn.placer.Age(t)
 	rn.placer.Dequeue(t)
+	t.Class().ReleaseSize()
 	t.class.tasks--
 	cl.tasks++
 	t.class = cl
 	rec := rn.editTask(t)
 	rec.Deploy, rec.Priority = cl.deploy.rec.Number, rn.priority(t.job, priority)
-	rec.Memory = rn.memoryOf(t.run, cl)
-	cl.setResources(rec)
+	cl.setResources(rec, t.run)
+	t.acquireSize()
 	rn.offers.enqueue(t)
 	rn.placer.KeepAge(t, age)
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -27,6 +28,8 @@ type Observed struct {
 	Overhead placement.Amounts
 	// Pending has the reasons why tasks are pending, by job.
 	Pending map[string][]api.PendingReason
+	// Sizes has the reasons for each size, for deploys whose tasks differ in size.
+	Sizes map[SizeOf]*api.PendingReason
 	// Holders has the jobs that keep these tasks out, by job and deploy. Not every reader may see them.
 	Holders map[DeployOf][]api.Holder
 	// Partial means that some of them are outdated or missing, and that the next Observe continues with these.
@@ -69,6 +72,15 @@ type DeployOf struct {
 	Number uint32
 }
 
+// SizeOf identifies the tasks of a deploy that request the same resources.
+type SizeOf struct {
+	DeployOf
+	Requests api.Resources
+}
+
+// SizeOfTask returns the key of a task in Observed.Sizes.
+func SizeOfTask(t *record.Task) SizeOf { return SizeOf{DeployOf{t.Job, t.Deploy}, t.Requests()} }
+
 // Observe returns the current state of the cluster. Its cost grows with the number of agents, so call it from time to
 // time, not in every step.
 func (c *Core) Observe() *Observed {
@@ -97,29 +109,54 @@ func (c *Core) Observe() *Observed {
 		o.LiveTasks += o.Agents[i].Tasks
 	}
 	o.Partial = c.refreshExplanations()
+	c.addPendingReasons(o)
+	c.pools.explainRetries(o.Pending)
+	return o
+}
+
+// addPendingReasons adds one reason for each deploy with queued tasks. If they differ in size, it prefers the reason of
+// a size that fits nowhere.
+func (c *Core) addPendingReasons(o *Observed) {
 	fitsNowhere, isThrottled := map[DeployOf]bool{}, c.offers.launchWaitReason() != ""
-	for cl, n := range c.placer.Waiting() {
+	chosen := map[DeployOf]*api.PendingReason{}
+	o.Sizes = map[SizeOf]*api.PendingReason{}
+	for first, n := range c.placer.Lanes {
+		cl, size := first.Class(), SizeOfTask(first.Record())
 		if j := c.jobByKey[cl.Job]; j.target().class.spec.MaxRunning > 0 {
 			o.Launchable[cl.Job] = j.siblings.Launchable()
 		}
+		key, e := size.DeployOf, c.explanations[cl]
+		reason := e.reason
+		if cl.HasSizes() {
+			if o.Sizes[size] == nil {
+				o.Sizes[size] = new(reason)
+			}
+			o.Sizes[size].Tasks += n
+		}
 		reasons := o.Pending[cl.Job]
 		i := slices.IndexFunc(reasons, func(r api.PendingReason) bool { return r.Deploy == cl.Deploy })
-		key, e := DeployOf{cl.Job, cl.Deploy}, c.explanations[cl]
 		if fitsNowhere[key] {
 			reasons[i].Tasks += n
 			continue
 		}
-		reason := e.reason
 		fitsNowhere[key] = e.isKnown && !reason.Fits && !(isThrottled && placement.MayFit(reason))
+		if fitsNowhere[key] && len(reason.Refused) > 0 && cl.HasSizes() {
+			chosen[key] = o.Sizes[size]
+		}
 		reason.Tasks, o.Holders[key] = n, e.holders
 		if i < 0 {
 			o.Pending[cl.Job] = append(reasons, reason)
 			continue
 		}
-		// Tasks of one deploy may differ in memory: prefer the reason of those that fit nowhere.
 		reason.Tasks += reasons[i].Tasks
 		reasons[i] = reason
 	}
-	c.pools.explainRetries(o.Pending)
-	return o
+	for key, size := range chosen {
+		for i := range o.Pending[key.Job] {
+			if r := &o.Pending[key.Job][i]; r.Deploy == key.Number && r.Tasks > size.Tasks {
+				r.Summary += fmt.Sprintf("; this applies to %d of the %d tasks, and the others differ in size",
+					size.Tasks, r.Tasks)
+			}
+		}
+	}
 }

@@ -106,7 +106,7 @@ func (o *offers) place() {
 }
 
 // explain returns the reason why the tasks of a class are pending. placing is their placement class, which may differ
-// from cl's in memory.
+// from cl's in size.
 func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason {
 	blocker := ""
 	switch {

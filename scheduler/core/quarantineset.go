@@ -230,8 +230,7 @@ func (l *loader) reserveQuarantined() {
 		pin(t.rec.Job, t.rec.Deploy)
 		if t.mayBeRunning() {
 			b := c.budgetOf(newJob(&record.Job{Key: t.rec.Job}))
-			b.Reserved = b.Reserved.Plus(placement.ChargeOf(&api.Spec{Resources: api.Resources{
-				CPUs: float64(t.rec.Cpus) / 1000, Memory: api.Bytes(t.rec.Memory) * api.MiB}}))
+			b.Reserved = b.Reserved.Plus(placement.Charge{Amounts: placement.AmountsOf(t.rec.Requests())})
 		}
 	}
 }

@@ -65,7 +65,10 @@ func TestRunEnv_IsNotForWorkflows(t *testing.T) {
 	w.load()
 	w.do("lead")
 	w.do(`put {"job":"a/prod/x","kind":"workflow","tasks":{"one":{"command":"one"}}}`)
-	for _, run := range []NewRun{{Env: map[string]string{"A": "b"}}, {Retries: new(1)}, {Priority: new(1)}} {
+	for _, run := range []NewRun{
+		{Env: map[string]string{"A": "b"}}, {Retries: new(1)}, {Priority: new(1)},
+		{Resources: &api.RunResources{CPUs: new(1.0)}},
+	} {
 		var rejected *Error
 		w.seen = func(r Ready) {
 			for _, a := range r.Replies {
@@ -74,6 +77,6 @@ func TestRunEnv_IsNotForWorkflows(t *testing.T) {
 		}
 		w.request(StartRuns{Job: "a/prod/x", Runs: []NewRun{run}})
 		require.NotNil(t, rejected)
-		require.Contains(t, rejected.Detail, "whose runs take no env, retries or priority")
+		require.Contains(t, rejected.Detail, "whose runs take no env, resources, retries or priority")
 	}
 }

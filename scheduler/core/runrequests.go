@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -60,6 +61,8 @@ type NewRun struct {
 	Group    string // build, for fair share; "" is the job itself
 	Priority *int   // the spec's when nil
 	Retries  *int   // the spec's when nil, but 0 for a cron that is run manually
+	// Resources replace those of the spec. Core checks them.
+	Resources *api.RunResources
 	// Deploy pins the run to a deploy, whatever is deployed later. 0 is the newest one.
 	Deploy uint32
 	// RerunOf is the ID of the run that this one repeats. It may be in history only.

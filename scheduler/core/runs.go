@@ -59,9 +59,7 @@ func (rn *runs) startAttempt(r *run, last *task) {
 		next.NotBefore, next.QuickFailures = rn.tasks.backoff(last)
 		next.Avoid, next.Home = last.agentToAvoid(), last.homeAgent()
 	}
-	cl := r.job.deploy(rec.Deploy).class
-	next.Memory = rn.memoryOf(r, cl)
-	r.task = rn.tasks.newTask(cl, r, next)
+	r.task = rn.tasks.newTask(r.class(), r, next)
 	rec.Task = r.task.rec.Id
 }
 
@@ -263,6 +261,10 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		rn.checkShare(j, len(op.Runs), bulk)); err != nil {
 		return Result{}, err
 	}
+	warnings, err := rn.checkResources(j, op)
+	if err != nil {
+		return Result{}, err
+	}
 	state, err := rn.manualRunState(j, len(op.Runs))
 	if err != nil {
 		return Result{}, err
@@ -282,7 +284,7 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	if j.kind() == api.KindCron {
 		lastDue = j.cron.Before(rn.wall()/1000 + 1)
 	}
-	result := Result{Job: op.Job, Changed: true, Deploy: j.rec.Deploy, Revision: j.rec.Revision}
+	result := Result{Job: op.Job, Changed: true, Deploy: j.rec.Deploy, Revision: j.rec.Revision, Warnings: warnings}
 	prefix := instantID(rn.now/1000) + "-"
 	rn.accept(j, len(op.Runs), op.Staged, func(i int) (*record.Run, binding) {
 		n := op.Runs[i]
@@ -290,7 +292,7 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 		spec := d.class.spec
 		rec := &record.Run{
 			Id: prefix + rn.nextID(), Env: n.Env, Group: n.Group, Priority: int32(spec.Priority), RequestedBy: actor,
-			State: state, Parameters: n.Parameters,
+			State: state, Parameters: n.Parameters, Resources: record.NewRunResources(n.Resources),
 			Given: namesOf(n.Parameters), Deploy: d.rec.Number, Pinned: n.Deploy != 0, RerunOf: n.RerunOf,
 			OwnPriority: n.Priority != nil, OwnRetries: n.Retries != nil || spec.Kind == api.KindCron,
 		}

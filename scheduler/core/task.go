@@ -12,8 +12,8 @@ func (t *task) launched() bool { return t.rec.State != taskPending }
 // Record and Class implement placement.Task.
 func (t *task) Record() *record.Task { return t.rec }
 func (t *task) Class() *placement.Class {
-	if t.class.autoMemory && t.rec.Memory != 0 {
-		return t.class.placing.WithMemory(t.rec.Memory)
+	if t.sized != nil {
+		return t.sized
 	}
 	return t.class.placing
 }

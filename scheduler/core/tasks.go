@@ -15,7 +15,7 @@ func (ts *tasks) newTask(cl *class, r *run, rec *record.Task) *task {
 	rec.Deploy = cl.deploy.rec.Number
 	rec.CreatedAt = ts.now
 	rec.State = taskPending
-	cl.setResources(rec)
+	cl.setResources(rec, r)
 	t := &task{entry: entryOf(rec), job: cl.job, class: cl, run: r}
 	ts.taskByID[rec.Id] = t
 	create(&ts.ledger, &t.entry, record.TaskKey(rec.Id))
@@ -40,6 +40,7 @@ func (ts *tasks) newTask(cl *class, r *run, rec *record.Task) *task {
 func (ts *tasks) track(t *task) {
 	t.class.tasks++
 	t.job.live++
+	t.acquireSize()
 	ts.placer.Track(t)
 	if t.run == nil {
 		t.job.slot(t.rec.Instance).add(t)
@@ -113,6 +114,7 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	}
 	ts.onEnd(t)
 	ts.placer.Untrack(t)
+	t.Class().ReleaseSize()
 	ts.retention.retainTask(t)
 	t.job.unblock()
 	ts.offers.freed = true

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -97,7 +99,8 @@ type world struct {
 	t                       testing.TB
 	cfg                     Config
 	core                    *Core
-	seen                    func(Ready) // called for each step, if set
+	seen                    func(Ready)         // called for each step, if set
+	timed                   func(time.Duration) // called with the duration of each step, if set
 	now                     int64
 	wake                    int64
 	records                 map[string]Record
@@ -136,7 +139,11 @@ func (w *world) load() {
 }
 
 func (w *world) step(events ...Input) Ready {
+	start := time.Now()
 	r := w.core.Step(w.now, events)
+	if w.timed != nil {
+		w.timed(time.Since(start))
+	}
 	w.wake = r.Wake
 	w.checkCounts()
 	if w.seen != nil {
@@ -446,6 +453,9 @@ func (w *world) newRuns(args []string) StartRuns {
 		case "retries":
 			r := w.int(value)
 			run.Retries = &r
+		case "cpus", "memory", "disk", "gpus":
+			run.Resources = cmp.Or(run.Resources, new(api.RunResources))
+			require.NoError(w.t, run.Resources.Set(name, value))
 		case "deploy":
 			run.Deploy = uint32(w.int(value))
 		default:

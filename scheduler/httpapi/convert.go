@@ -90,7 +90,7 @@ func runOf(r *record.Run) api.Run {
 		EndedAt:  record.OptionalTime(r.EndedAt),
 		Attempts: int(r.Attempts), Failures: int(r.Failures), Retries: int(r.Retries), Task: r.Task,
 		RequestedBy: r.RequestedBy, Missed: int(r.Missed), RerunOf: r.RerunOf, Memory: api.Bytes(r.Memory) * api.MiB,
-		Values: flow.ParseValues(r.Values), Interval: intervalOf(r),
+		Values: flow.ParseValues(r.Values), Interval: intervalOf(r), Resources: r.Resources.API(),
 	}
 	if p := r.Parent; p != nil {
 		out.Part = &api.RunPart{Workflow: p.Job, Run: p.Run, Task: p.Task, Item: int(p.Item), ItemName: p.ItemName}
@@ -128,7 +128,7 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 		t.Instance = &n
 	}
 	if r.Cpus != 0 {
-		t.Asked = &api.Resources{CPUs: float64(r.Cpus) / 1000, Memory: api.Bytes(r.Memory) * api.MiB}
+		t.Asked = new(r.Requests())
 	}
 	if r.UsedMemory != 0 {
 		t.Used = &api.Consumption{CPUSeconds: float64(r.UsedCpu) / 1000, Memory: api.Bytes(r.UsedMemory) * api.KiB}

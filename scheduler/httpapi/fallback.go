@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -49,6 +50,9 @@ func (s *common) taskPendingReason(ctx context.Context, v *engine.View, r *recor
 func pendingOf(v *engine.View, r *record.Task) *api.PendingReason {
 	if summary := v.Observed.Pinned[r.Id]; summary != "" {
 		return &api.PendingReason{Deploy: r.Deploy, Tasks: 1, Agents: 1, Summary: summary}
+	}
+	if reason := v.Observed.Sizes[core.SizeOfTask(r)]; reason != nil {
+		return reason
 	}
 	reasons := v.Observed.Pending[r.Job]
 	for i := range reasons {

@@ -223,12 +223,12 @@ func jobState(r *record.Job, latest *record.Deploy, f *jobFacts) string {
 
 // resourceLookup looks up the resources that a job's tasks request, without their executors.
 type resourceLookup struct {
-	s          *common
-	v          *engine.View
-	job        string
-	last       uint32 // deploy of the last lookup; consecutive tasks mostly share it
-	need       *placement.Amounts
-	autoMemory bool // the deploy sizes memory automatically, so it differs between tasks
+	s    *common
+	v    *engine.View
+	job  string
+	last uint32 // deploy of the last lookup; consecutive tasks mostly share it
+	need *placement.Amounts
+	spec *api.Spec
 }
 
 func (s *common) newResourceLookup(v *engine.View, job string) *resourceLookup {
@@ -241,13 +241,11 @@ func (n *resourceLookup) get(t *record.Task) *placement.Amounts {
 		n.last, n.need = t.Deploy, nil
 		if p := n.s.specs.Get(n.v.Deploy(n.job, t.Deploy)); p != nil {
 			need := placement.NeedsOf(&p.Spec)
-			n.need, n.autoMemory = &need, p.Spec.AutoMemory != nil
+			n.need, n.spec = &need, &p.Spec
 		}
 	}
-	if n.need != nil && n.autoMemory && t.Memory != 0 {
-		need := *n.need
-		need.Memory = int64(t.Memory) * 1000
-		return &need
+	if n.need != nil && placement.HasOwnSize(n.spec, t) {
+		return new(placement.RequestsOf(n.spec, t))
 	}
 	return n.need
 }

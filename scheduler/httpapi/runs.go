@@ -36,6 +36,7 @@ func (s runHandlers) startRuns(
 			Deploy:     r.Deploy,
 			RerunOf:    r.RerunOf,
 			Env:        r.Env,
+			Resources:  r.Resources.Or(nil),
 		}
 		if r.RerunOf != "" {
 			location := fmt.Sprintf("body.runs[%d].rerun_of", i)

@@ -226,7 +226,8 @@ func (c *checks) checkReply(r *request, result core.Result) {
 	if len(result.Runs) != len(op.Runs) {
 		c.fail("%s requested %d runs and got %d", r.name, len(op.Runs), len(result.Runs))
 	}
-	for _, id := range result.Runs {
+	for i, id := range result.Runs {
+		c.checkSizeRecorded(op.Job, id, op.Runs[i].Resources)
 		if !slices.Contains(c.runs[r.name], id) && !c.removed[record.RunKey(op.Job, id)] {
 			c.fail("durable before visible: %s returned run %s, which is not durable", r.name, id)
 		}

@@ -52,6 +52,7 @@ func (c *checks) runWritten(before, after *record.Run) {
 	c.coverRun(before, after)
 	if before != nil {
 		c.checkRunChange(before, after)
+		c.checkSizeKept(before, after)
 		return
 	}
 	if after.Instant == 0 || after.RequestedBy != "" {

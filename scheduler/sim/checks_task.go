@@ -245,6 +245,7 @@ func (c *checks) checkTaskStarted(x *executorProcess) {
 	tc.started[id] = true
 	tc.executors[id] = x
 	c.checkWriter(x)
+	c.checkLaunchedSize(x)
 	var others []*executorProcess
 	desc := "run " + x.def.Run
 	if x.def.Run == "" {

@@ -244,6 +244,9 @@ func (c *checks) coverRun(before, after *record.Run) {
 	} else if after.Attempts > before.Attempts && after.Failures == before.Failures && before.Attempts > 0 {
 		w.cover("run lost with its agent and retried")
 	}
+	if after.Stayed && after.Resources != nil {
+		w.cover("run stays on a deploy that allows its size")
+	}
 	if after.Cancel && !before.Cancel {
 		switch {
 		case strings.HasPrefix(after.Reason, "replaced by"):

@@ -30,6 +30,7 @@ var coveragePoints = []string{
 	"scaled up", "scaled down", "paused", "resumed", "task killed by hand", "run cancelled",
 	"batch run succeeds", "batch run retried", "batch run failed after its retries",
 	"run lost with its agent and retried", "run repeated with more memory",
+	"run with its own size launched", "run with its own size retried", "run stays on a deploy that allows its size",
 	"cron run by hand", "cron instant on time", "cron run retried", "cron instant skipped", "cron run replaced",
 	"cron instant waits", "cron runs side by side", "cron instant caught up after an outage",
 	"cron instants missed in an outage",

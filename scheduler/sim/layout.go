@@ -122,7 +122,9 @@ func isProduction(job string) bool { return strings.Contains(job, "/prod/") }
 // needsOf returns the resources of a task and its executor. t may be nil.
 func needsOf(spec *parsedSpec, t *record.Task) placement.Amounts {
 	needs := placement.NeedsOf(spec.Spec)
-	if spec.AutoMemory != nil && t != nil {
+	if t.GetSized() { // checkLaunchedSize compares it with the run
+		needs = placement.AmountsOf(t.Requests())
+	} else if spec.AutoMemory != nil && t != nil {
 		needs.Memory = int64(t.Memory) * 1000
 	}
 	return needs.Plus(overhead)

@@ -44,6 +44,8 @@ const (
 	MutantCronEarly      Mutant = "crons do not wait for a clock that was set back"
 	MutantCronPassed     Mutant = "instants of an outage are passed over"
 	MutantForgetFailures Mutant = "failures are forgotten after a failover"
+	MutantForgetRunSize  Mutant = "the resources of a run are forgotten after a failover"
+	MutantForgetTaskSize Mutant = "a pending task has its job's size after a failover"
 
 	MutantHistoryAhead Mutant = "finished work goes before histories have it"
 

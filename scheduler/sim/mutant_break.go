@@ -154,7 +154,11 @@ func (b *mutantState) records(s *schedulerProcess) iter.Seq2[string, core.Record
 			case *record.Run:
 				if s.w.opts.Mutant == MutantForgetFailures {
 					m.Failures = 0
+				} else if s.w.opts.Mutant == MutantForgetRunSize {
+					m.Resources = nil
 				}
+			case *record.Task:
+				m.Sized = m.Sized && s.w.opts.Mutant != MutantForgetTaskSize
 			}
 			if m = b.mutateWorkflowRecord(s, m); m != nil && !yield(key, m) {
 				return

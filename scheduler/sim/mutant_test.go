@@ -21,6 +21,7 @@ const (
 	leaderFaults  = "services batches scheduler-faults journal-faults master-faults"
 	clusterFaults = "services batches kills scheduler-faults master-faults agent-faults mesos-drains lost-messages"
 	runFaults     = "crons batches failing-tasks scheduler-faults clock-faults"
+	sizedRuns     = "batches run-resources scheduler-faults"
 	deploys       = "services steering health delays failing-tasks lulls"
 	workflows     = "workflows scheduler-faults lulls"
 )
@@ -54,6 +55,8 @@ var mutantCases = []mutantCase{
 	{MutantCronEarly, 2, "crons clock-faults prompt-leader", ""},
 	{MutantCronPassed, 1, runFaults, ""},
 	{MutantForgetFailures, 6, runFaults, ""},
+	{MutantForgetRunSize, 1, sizedRuns, "a run keeps its size"},
+	{MutantForgetTaskSize, 1, sizedRuns, "a launch has exactly the size of its run"},
 	{MutantHistoryAhead, 1, runFaults, ""},
 	{MutantEventOrder, 1, runFaults, ""},
 	{MutantNoDrain, 1, deploys, ""},

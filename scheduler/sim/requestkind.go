@@ -68,7 +68,7 @@ func (u *users) cronOp() core.Op {
 	if u.w.chance(2) {
 		return u.put(u.cron(job))
 	}
-	return core.StartRuns{Job: job, Runs: make([]core.NewRun, 1+u.w.rng.IntN(3))}
+	return u.withSizes(core.StartRuns{Job: job, Runs: make([]core.NewRun, 1+u.w.rng.IntN(3))})
 }
 
 func (u *users) batchOp() core.Op {
@@ -87,7 +87,7 @@ func (u *users) batchOp() core.Op {
 	if w.chance(6) {
 		op.Runs[0].Deploy = uint32(1 + w.rng.IntN(3))
 	}
-	return op
+	return u.withSizes(op)
 }
 
 func (u *users) quotaOp() core.Op {

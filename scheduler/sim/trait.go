@@ -102,6 +102,7 @@ var traits = []trait{
 		s.AutoMemory = pick(w, &api.AutoMemory{},
 			&api.AutoMemory{By: "suite", Margin: "50%", Min: 48 * api.MiB, Max: api.GiB})
 	}},
+	{withRunResources, 2, "", addMaxResources},
 	{"isolation", 2, "", func(_ *world, s *api.Spec) { s.Isolation = api.IsolationFresh }},
 }
 

@@ -61,7 +61,7 @@ func dockerObstacle(spec *api.Spec) string {
 	case len(guests) > 0:
 		return fmt.Sprintf("has no nested containers for %s (put the program into the job's image or an artifact)",
 			guests[0].Path)
-	case spec.Needs().GPUs > 0:
+	case spec.LargestNeeds().GPUs > 0:
 		return "cannot give GPUs to a task"
 	}
 	return ""

@@ -30,6 +30,7 @@ const (
 	FeatureLongRepeats   = "long-repeats"  // see constraint.Constraint.HasLongRepeats
 
 	FeatureProcessSettings = "process-settings" // see NeedsProcessSettings
+	FeatureRunResources    = "run-resources"    // resources.max, and runs with resources of their own
 	FeatureNamedNetworks   = "named-networks"   // network_name
 )
 
@@ -66,6 +67,7 @@ var newFields = []struct {
 	{FeatureMaxRunning, "max_running", func(s *api.Spec) bool { return s.MaxRunning != 0 }},
 	{FeatureBefore, "update.before", func(s *api.Spec) bool { return s.Before() != nil }},
 	{FeaturePerAgent, "per_agent", func(s *api.Spec) bool { return s.PerAgent }},
+	{FeatureRunResources, "resources.max", func(s *api.Spec) bool { return s.Resources.Max != api.MaxResources{} }},
 	{FeatureMemory, "auto_memory", func(s *api.Spec) bool { return s.AutoMemory != nil }},
 	{FeatureContainers, "the network and the numbers of ports", func(s *api.Spec) bool {
 		return s.Network != "" || len(s.PortMappings) > 0

@@ -43,6 +43,22 @@ func withinQuota(c *checker, u *Unit) *Rejection {
 	return nil
 }
 
+// maxWithinQuota rejects a resources.max that its team's quota could never grant. One that does not change always
+// passes, even if the quota was lowered.
+func maxWithinQuota(c *checker, u *Unit) *Rejection {
+	limits := u.Spec.Resources.Max
+	if limits == (api.MaxResources{}) {
+		return nil
+	}
+	budget, largest := c.cluster.Budget(u.Spec.Job), placement.AmountsOf(u.Spec.LargestNeeds())
+	if current := c.current(u); budget == nil || budget.Admits(largest) ||
+		current != nil && current.Resources.Max == limits {
+		return nil
+	}
+	return conflict("resources.max of %s allows runs with %s, but the quota of %s is %s: lower it, "+
+		"or raise the quota", u.Spec.Job, largest, budget.Of, placement.LimitText(budget.Limit))
+}
+
 // growthOf returns how much more of each resource a job will reserve.
 func (c *checker) growthOf(u *Unit) placement.Charge {
 	spec := u.Spec

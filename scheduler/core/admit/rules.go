@@ -51,6 +51,7 @@ var rules = []rule{
 	{on: anySpec, conflict: supportedFeatures},
 	// A rollback ends an incident, so a quota does not stop it.
 	{on: newSpec | Run | Scale | BeginRollout, conflict: withinQuota},
+	{on: newSpec, conflict: maxWithinQuota},
 	{on: newSpec | Scale, conflict: withinPending},
 	{on: newSpec, conflict: notRemoving},
 	{on: Deploy | StartGroup, conflict: notHeld},

@@ -43,8 +43,10 @@ func (a Amounts) Above(b Amounts) Amounts {
 }
 
 // NeedsOf returns the resources that a spec with defaults requests.
-func NeedsOf(spec *api.Spec) Amounts {
-	r := spec.Needs()
+func NeedsOf(spec *api.Spec) Amounts { return AmountsOf(spec.Needs()) }
+
+// AmountsOf converts resources to Mesos's precision.
+func AmountsOf(r api.Resources) Amounts {
 	return Amounts{
 		CPUs:   int64(r.CPUs*1000 + 0.5),
 		Memory: int64(r.Memory.Mebi()*1000 + 0.5),

@@ -116,6 +116,11 @@ func (b *Budget) Exceeds(used, need Charge) string {
 	return "the quota of " + b.Of + " is reached: " + strings.Join(parts, "; ")
 }
 
+// Admits reports whether a task with some requests fits into the limits by itself.
+func (b *Budget) Admits(requests Amounts) bool {
+	return b.Affords(Charge{}, Charge{Amounts: requests}) > 0
+}
+
 // isPrepaid reports whether the tasks of a class count in Budget.Reserved.
 func (cl *Class) isPrepaid() bool { return cl.isService || cl.isReserved() }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// Class holds the placement requirements of interchangeable tasks: those of one deploy.
+// Class holds the placement requirements of interchangeable tasks: those of one deploy and size.
 type Class struct {
 	// Job and Deploy identify the class.
 	Job    string
@@ -29,9 +29,9 @@ type Class struct {
 	IsMountTaken func(host, root string) bool
 
 	*family
-	sizes        []*Class // the same for other amounts of memory, see Sized
 	siblings     *Siblings
-	requests     Amounts      // by the spec
+	requests     Amounts      // by each task
+	maxRequests  Amounts      // see api.Spec.LargestNeeds
 	need         Amounts      // including the executor's
 	volumes      *volumeNeeds // nil without persistent volumes
 	binding      *binding     // nil unless boundTo has made it
@@ -45,29 +45,26 @@ type Class struct {
 	levels       []string // spread without the host
 	levelsKey    string   // key of their grouping
 	spreadsHosts bool     // the last attribute of spread is the host
-	constraints  conditions
-	isSlow       bool // see Requirements.isSlow
+	isSlow       bool     // see Requirements.isSlow
 	limits       []limit
 	shares       shares
-	prefers      conditions
-	minPenalty   int64 // lowest penalty among the first examples, see Placer.minPenalty
-	examples     int
 	instances    int // according to the spec
 	near, apart  []relation
-	mutualUntil  int64     // see findMutual; Unix ms
 	vicinity     *vicinity // last result of Placer.vicinityOf
 	repelled     bool      // other jobs are apart from this one, as of the last resolveAffinity
 	rules        []*rule   // those that apply to the spec
 	leavesRegion bool      // may leave the masters' region
 	attributes   []string  // attributes that limits, spread, shares, near and apart use, except for host
-	verdicts     []int8    // results of meets by set of attributes: 0 unknown, 1 met, -1 not met
 	queued       int       // tasks in the queue
+	firstLane    *lane     // its oldest lane, unless that is empty
+	holders      int       // live tasks, if it is one of the family's sizes
+	isListed     bool      // it is in blockedSizes
 	blocked      bool      // its queued tasks fit on none of the held offers
 	reuses       bool      // its executors run one task after the other
 	startsLater  bool      // blocked only because agents are busy starting executors
 }
 
-// family is the state shared by the classes of one deploy. There are several if its tasks differ in memory: an executor
+// family is the state shared by the classes of one deploy. There are several if its tasks differ in size: an executor
 // runs tasks of different sizes, since its container grows with them.
 type family struct {
 	waiting   int             // tasks in the queue
@@ -75,6 +72,15 @@ type family struct {
 	starting  int             // executors that have not registered
 	lingering []*idleExecutor // executors that wait for another task, oldest first
 	timings   timings         // of the runs
+
+	sizes        map[Amounts]*Class // by their requests; see AcquireSize
+	blockedSizes []*Class           // the classes that may be blocked
+
+	constraints, prefers conditions
+	verdicts             []int8 // results of meets by set of attributes: 0 unknown, 1 met, -1 not met
+	minPenalty           int64  // lowest penalty among the first examples, see Placer.minPenalty
+	examples             int
+	mutualUntil          int64 // see findMutual; Unix ms
 }
 
 // limit is the maximum number of tasks with the same value of an attribute.
@@ -88,11 +94,11 @@ type limit struct {
 // overhead in addition. Limits and spreading count its siblings.
 func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amounts, siblings *Siblings) *Class {
 	spec := req.spec
-	cl := &Class{Job: spec.Job, Deploy: deploy, family: new(family), siblings: siblings, requests: NeedsOf(spec),
-		need:  NeedsOf(spec).Plus(overhead),
+	cl := &Class{Job: spec.Job, Deploy: deploy, siblings: siblings,
+		family:   &family{constraints: req.constraints, prefers: req.prefers},
+		requests: NeedsOf(spec), need: NeedsOf(spec).Plus(overhead), maxRequests: AmountsOf(spec.LargestNeeds()),
 		ports: len(spec.Ports), isService: spec.Kind == api.KindService, runtime: runtime,
-		spread: spec.SpreadOver(), fixedPorts: fixedPortsOf(spec), constraints: req.constraints,
-		prefers: req.prefers, shares: req.shares, isSlow: req.isSlow()}
+		spread: spec.SpreadOver(), fixedPorts: fixedPortsOf(spec), shares: req.shares, isSlow: req.isSlow()}
 	cl.setVolumes(spec)
 	cl.timings.timeout = spec.Timeout.Millis()
 	// Port mappings belong to the container, so the next run could not have its own.
@@ -141,27 +147,6 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 	return cl
 }
 
-// WithMemory returns the variant of the class whose tasks get memory MiB instead of the spec's amount.
-func (cl *Class) WithMemory(memory uint32) *Class {
-	need := int64(memory) * 1000
-	if cl.requests.Memory == need {
-		return cl
-	}
-	for _, other := range cl.sizes {
-		if other.requests.Memory == need {
-			return other
-		}
-	}
-	other := *cl
-	other.need.Memory += need - cl.requests.Memory
-	other.requests.Memory = need
-	other.sizes, other.queued, other.blocked, other.startsLater = nil, 0, false, false
-	other.verdicts, other.vicinity = nil, nil
-	other.constraints.met, other.prefers.met, other.constraints.byAgent, other.prefers.byAgent = nil, nil, nil, nil
-	cl.sizes = append(cl.sizes, &other)
-	return &other
-}
-
 // Requests returns the resources that a task requests, without its executor's.
 func (cl *Class) Requests() Amounts { return cl.requests }
 
@@ -186,15 +171,6 @@ func (cl *Class) ReusesExecutors() bool { return cl.reuses }
 
 // HasLimits reports whether the spec limits how many tasks run in one place, with limits or a fixed port.
 func (cl *Class) HasLimits() bool { return len(cl.limits)+len(cl.fixedPorts) > 0 }
-
-// Unblock retries queued tasks that fit nowhere after one of their siblings ended, which may bring the job under a
-// limit.
-func (cl *Class) Unblock() {
-	cl.blocked = false
-	for _, other := range cl.sizes {
-		other.blocked = false
-	}
-}
 
 // Siblings are the live, launched tasks of one job. Limits and spreading count them
 // together.

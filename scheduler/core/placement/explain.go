@@ -78,6 +78,10 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 
 // laneOf returns a lane of a class, or nil. It prefers an unpinned one, since pinned tasks have reasons of their own.
 func (p *Placer) laneOf(cl *Class) (found *lane) {
+	if l := cl.firstLane; l != nil && l.n > 0 && !l.pinned {
+		cl.priority = l.priority
+		return l
+	}
 	for _, l := range p.order {
 		if l.class == cl && l.n > 0 && (found == nil || found.pinned && !l.pinned) {
 			found, cl.priority = l, l.priority
@@ -240,58 +244,4 @@ func (cl *Class) detail(f filter, limit int64) string {
 		return "no offer at present"
 	}
 	return ""
-}
-
-// Warnings returns warnings about an accepted spec that no known agent can run.
-func (p *Placer) Warnings(cl *Class) []string {
-	if len(p.agents) == 0 {
-		return nil
-	}
-	var largest Amounts
-	matching := 0
-	for _, a := range p.agents {
-		if cl.isReservedOn(a) {
-			a = p.forPinned(a)
-		}
-		if cl.isBarredFrom(a) || !cl.meets(a) {
-			continue
-		}
-		matching++
-		if a.total == (Amounts{}) || a.total.CPUs >= cl.need.CPUs && a.total.Memory >= cl.need.Memory &&
-			a.total.Disk >= cl.need.Disk && a.total.GPUs >= cl.need.GPUs {
-			return nil
-		}
-		largest.CPUs, largest.Memory, largest.Disk = max(largest.CPUs, a.total.CPUs),
-			max(largest.Memory, a.total.Memory), max(largest.Disk, a.total.Disk)
-		largest.GPUs = max(largest.GPUs, a.total.GPUs)
-	}
-	if p.withGPUs == 0 {
-		largest.GPUs = noGPUs
-	}
-	if matching == 0 {
-		return []string{
-			fmt.Sprintf("none of the %d known agents can run this: %s", len(p.agents), cl.detail(byConstraint, 0)),
-		}
-	}
-	var short []string
-	for _, r := range []struct {
-		f             filter
-		need, largest int64
-	}{
-		{byCPUs, cl.need.CPUs, largest.CPUs}, {byMemory, cl.need.Memory, largest.Memory},
-		{byDisk, cl.need.Disk, largest.Disk}, {byFreeGPUs, cl.need.GPUs, largest.GPUs},
-	} {
-		if r.need > max(r.largest, 0) {
-			short = append(short,
-				filterNames[r.f]+" "+
-					strings.Replace(cl.detail(r.f, r.largest), "the most free is", "the largest agent has", 1))
-		}
-	}
-	if short == nil {
-		short = []string{"no single agent has enough of everything"}
-	}
-	return []string{
-		fmt.Sprintf("none of the %d known agents can run this, even when idle: %s",
-			len(p.agents), strings.Join(short, "; ")),
-	}
 }

@@ -14,7 +14,7 @@ type Executor struct {
 	// container's limit and the executor sets none of its own.
 	KeepsLimit bool
 	// maxMemory is the most that a task can get in it, 0 for no maximum. A Docker container cannot grow: its swap limit
-	// forbids that, and whenever systemd reloads, it restores the limit of `docker run`.
+	// forbids that, and whenever systemd reloads, it restores the limits of `docker run`. So its CPUs are fixed, too.
 	maxMemory int64
 	// Info is data of the caller, which needs it to launch the next task.
 	Info any
@@ -58,7 +58,8 @@ func (p *Placer) AddLingering(t Task, x *Executor, ended int64) bool {
 	if a == nil || a.barred != BarredNot || x.Exited || until <= p.now {
 		return false
 	}
-	if a.lingering >= max(minLingerLimit, int(a.total.CPUs/1000)*lingerPerCPU) && len(cl.lingering) >= cl.waiting {
+	isWanted := len(cl.lingering) < cl.waiting && (!rec.Docker || cl.queued > 0) // in Docker, mostly by the same size
+	if a.lingering >= max(minLingerLimit, int(a.total.CPUs/1000)*lingerPerCPU) && !isWanted {
 		return false
 	}
 	if rec.Docker && x.maxMemory == 0 {
@@ -86,11 +87,12 @@ func (l *idleExecutor) remove() {
 	l.class.lingering = slices.DeleteFunc(l.class.lingering, func(other *idleExecutor) bool { return other == l })
 }
 
-// canResize reports whether a task of a class would get its own memory limit in this executor. With KeepsLimit, the
-// executor's last task was its largest, since it gets no smaller ones.
+// canResize reports whether a task of a class would get exactly its own limits in this executor. With KeepsLimit, the
+// executor's last task was its largest, since it gets no smaller ones. A container gets its GPUs when it starts.
 func (l *idleExecutor) canResize(cl *Class) bool {
-	memory := cl.requests.Memory
-	return (!l.KeepsLimit || memory >= l.class.requests.Memory) && (l.maxMemory == 0 || memory <= l.maxMemory)
+	next, last := &cl.requests, &l.class.requests
+	return cl.reuses && next.GPUs == last.GPUs && (!l.KeepsLimit || next.Memory >= last.Memory) &&
+		(l.maxMemory == 0 || next.Memory <= l.maxMemory && next.CPUs == last.CPUs)
 }
 
 // reuse returns a lingering executor that can run a task of a class immediately, with its agent; nil if there is none.

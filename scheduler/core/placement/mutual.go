@@ -18,7 +18,8 @@ func (p *Placer) findMutual(cl *Class) {
 	}
 	s := mutualSearch{job: cl.Job, seen: map[*Class]bool{}}
 	for _, l := range p.order {
-		if l.n > 0 && len(l.class.near) > 0 {
+		isRepeat := len(s.pending) > 0 && s.pending[len(s.pending)-1].family == l.class.family
+		if l.n > 0 && len(l.class.near) > 0 && !isRepeat {
 			s.pending = append(s.pending, l.class)
 		}
 	}
@@ -29,7 +30,7 @@ func (p *Placer) findMutual(cl *Class) {
 			clear(s.seen) // otherwise, they are all dead ends
 		}
 	}
-	visits := s.names/namesPerVisit + s.patterns*visitsPerPattern
+	visits := len(p.order)/residentsPerVisit + s.names/namesPerVisit + s.patterns*visitsPerPattern
 	p.Visits += visits
 	if visits > slowSearch {
 		cl.mutualUntil = p.now + slowSearchTTL

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"container/heap"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -174,25 +175,25 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		return true
 	}
 	h := p.candidates(len(p.fresh) > 0, p.ProductionFirst > 0)
-	for h.Len() > 0 && !p.Full {
-		if (*h)[0].ahead && p.ProductionFirst <= 0 {
+	for len(h.first) > 0 && !p.Full {
+		if h.first[0].ahead && p.ProductionFirst <= 0 {
 			h.restoreOrder()
 		}
-		l := (*h)[0]
+		l := h.first[0]
 		t := l.head()
 		if t == nil {
-			heap.Pop(h)
+			h.skip()
 			continue
 		}
 		l.class.priority = l.priority
 		if l.pinned {
-			heap.Pop(h)
+			h.skip()
 			p.placePinned(l, place)
 			continue
 		}
 		if l.class.siblings.isCapped() || p.Defer != nil && p.Defer(t) {
 			l.class.blocked = false // it misses the fresh offers
-			heap.Pop(h)
+			h.skip()
 			continue
 		}
 		if p.Visits > counted {
@@ -201,16 +202,16 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		lastTeam, counted = l.class.Team, p.Visits
 		if l.class.isSlow && visitsByTeam[lastTeam] >= passVisits {
 			l.class.blocked, p.retryAt = false, p.now+1
-			heap.Pop(h)
+			h.skip()
 			continue
 		}
 		if l.class.overBudget() {
-			heap.Pop(h)
+			h.skip()
 			continue
 		}
 		if size := p.sizeOf(l); l.running != size {
 			l.running = size
-			heap.Fix(h, 0)
+			heap.Fix(&h.first, 0)
 			continue
 		}
 		if p.OnSearch != nil {
@@ -221,30 +222,38 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		}
 		p.resolveAffinity(l.class)
 		if l.class.isReserved() && !p.beginChoice(t) {
-			heap.Pop(h)
+			h.skip()
+			continue
+		}
+		if slices.ContainsFunc(tooLarge, l.class.need.covers) {
+			l.class.startsLater = false
+			l.class.block()
+			h.skip()
 			continue
 		}
 		a, executor := p.reuse(l.class, t.Record().Avoid)
 		if a == nil && p.awaitExecutor(l.class) {
-			heap.Pop(h)
+			h.skip()
 			continue
 		}
 		if a == nil {
 			a = p.agentWithImage(l.class, t.Record().Home)
 		}
 		if a == nil {
-			a = p.findUnlessTooLarge(l.class, t.Record().Avoid, &tooLarge)
+			a = p.findAndLearn(l.class, t.Record().Avoid, &tooLarge)
 		}
 		if a == nil {
-			l.class.blocked = true // until an agent offers, or has started an executor
-			heap.Pop(h)
+			l.class.block() // until an agent offers, or has started an executor
+			h.skip()
 			continue
 		}
 		if !place(l, t, l.class, a, executor) {
-			heap.Pop(h)
+			h.skip()
+		} else if l.class.HasSizes() {
+			h.requeue()
 		}
 	}
-	p.deferLanes(*h, place)
+	p.deferLanes(h.drain(), place)
 	if len(used) > 0 {
 		p.markOvertaken(&served)
 	}

@@ -50,7 +50,7 @@ func (a *agent) removeResident(t Task) {
 // outranks reports whether a task of a class may preempt another one.
 func (cl *Class) outranks(priority int32, r *resident) bool {
 	switch {
-	case !cl.Production || r.class == cl || cl.isNear(r.class):
+	case !cl.Production || r.class.family == cl.family || cl.isNear(r.class):
 		return false
 	case !r.class.Production:
 		return true

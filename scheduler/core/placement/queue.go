@@ -1,9 +1,7 @@
 package placement
 
 import (
-	"container/heap"
 	"iter"
-	"math/bits"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -21,6 +19,7 @@ type Task interface {
 // TaskState is placement's private state for a task.
 type TaskState struct {
 	share *share
+	seq   uint64 // queue.seq when it was last queued
 	// How many executors were starting on the agent once it was launched; 0 if another leader launched it.
 	position      int32
 	residentIndex int32 // index among the residents of its agent
@@ -41,7 +40,7 @@ func (n *TaskState) Queued() bool { return n.queued }
 type queue struct {
 	lanes     map[laneKey]*lane
 	order     []*lane // those with tasks, oldest first
-	seq       uint64  // of the newest lane
+	seq       uint64  // of the task that was queued last
 	queued    int
 	instances int  // queued tasks of services
 	coarse    bool // in this pass; see sizeOf
@@ -73,6 +72,7 @@ type share struct {
 	key     shareKey
 	running int // launched, live tasks
 	live    int
+	behind  laneHeap // during a pass: its lanes, apart from the one in turns
 }
 
 type shareKey struct{ job, group string }
@@ -110,12 +110,16 @@ func (p *Placer) Enqueue(t Task) {
 	key := keyOf(t)
 	key.class.priority = key.priority
 	l := p.lanes[key]
+	p.seq++
+	t.Placement().seq = p.seq
 	if l == nil {
-		p.seq++
 		l = &lane{laneKey: key, seq: p.seq}
 		p.lanes[key] = l
 		p.order = append(p.order, l)
 		p.WantsOffers = true
+		if key.class.queued == 0 {
+			key.class.firstLane = l
+		}
 	}
 	if key.pinned {
 		p.addPin(l, t, pin)
@@ -229,80 +233,4 @@ func (l *lane) head() Task {
 		l.tasks = l.tasks[1:]
 	}
 	return nil
-}
-
-// laneHeap is a heap by priority, then the smallest share by its team's weight, then age. Shares only grow
-// during a pass, so a lane whose share has grown through another lane is sorted again when it reaches the
-// top.
-type laneHeap []*lane
-
-func (h laneHeap) Len() int           { return len(h) }
-func (h laneHeap) Less(i, j int) bool { return precedes(h[i], h[j]) }
-
-func precedes(a, b *lane) bool {
-	switch {
-	case a.ahead != b.ahead:
-		return a.ahead
-	case a.priority != b.priority:
-		return a.priority > b.priority
-	case a.pinned != b.pinned:
-		return a.pinned // the others can go elsewhere
-	case a.load() != b.load():
-		return a.load() < b.load()
-	}
-	return a.seq < b.seq
-}
-func (h laneHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *laneHeap) Push(x any)   { *h = append(*h, x.(*lane)) }
-func (h *laneHeap) Pop() any {
-	last := len(*h) - 1
-	l := (*h)[last]
-	(*h)[last] = nil
-	*h = (*h)[:last]
-	return l
-}
-
-// coarseQueue is the number of queued tasks from which services take turns in batches.
-const coarseQueue = 10_000
-
-// sizeOf returns the size of a lane's share, by which lanes take turns. Each turn of a service costs a pass over its
-// instances, and so does each step with its status updates. So in a long queue, sizes are rounded down to 0, 1, 2, 3,
-// 4, 6, 8, 12 and so on: every service still gets its first instances early, but 200 take only 16 turns.
-func (q *queue) sizeOf(l *lane) int {
-	n := l.share.running
-	if !q.coarse || !l.class.isService {
-		return n
-	}
-	dropped := max(bits.Len(uint(n))-2, 0)
-	return n >> dropped << dropped
-}
-
-// restoreOrder ends the precedence of production.
-func (h *laneHeap) restoreOrder() {
-	for _, l := range *h {
-		l.ahead = false
-	}
-	heap.Init(h)
-}
-
-// candidates returns the lanes to try in this pass: those that are not blocked, or all if
-// there are fresh offers.
-func (q *queue) candidates(fresh, productionFirst bool) *laneHeap {
-	h := make(laneHeap, 0, len(q.lanes))
-	q.coarse = q.queued >= coarseQueue
-	kept := q.order[:0]
-	for _, l := range q.order {
-		if l.n == 0 {
-			continue
-		}
-		kept = append(kept, l)
-		if !l.class.blocked || fresh || l.pinned {
-			l.running, l.ahead = q.sizeOf(l), productionFirst && l.class.Production
-			h = append(h, l)
-		}
-	}
-	clear(q.order[len(kept):])
-	q.order = kept
-	heap.Init(&h)
-	return &h
 }

@@ -12,13 +12,9 @@ const (
 	maxTooLarge = 64
 )
 
-// findUnlessTooLarge is like find, but spares a full cluster from checking each of thousands of classes against each
-// offer. tooLarge has needs that no offer covers, which stays true until the end of the pass.
-func (p *Placer) findUnlessTooLarge(cl *Class, avoid string, tooLarge *[]Amounts) *agent {
-	if slices.ContainsFunc(*tooLarge, cl.need.covers) {
-		cl.startsLater = false
-		return nil
-	}
+// findAndLearn is like find, and adds to the needs that no offer covers, which stays true until the end of the pass.
+// That spares a full cluster from checking each of thousands of classes against each offer.
+func (p *Placer) findAndLearn(cl *Class, avoid string, tooLarge *[]Amounts) *agent {
 	isLongSearch := !cl.blocked || len(p.fresh) >= len(p.offered)/manyLanes
 	found := p.find(cl, avoid)
 	if found == nil && isLongSearch && len(p.lanes) >= manyLanes && len(*tooLarge) < maxTooLarge &&

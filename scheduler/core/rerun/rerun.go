@@ -15,8 +15,8 @@ import (
 // errUnfinished is worded to follow the ID of the earlier run.
 var errUnfinished = errors.New("has not ended yet: cancel it first, or wait for its end")
 
-// Inherit gives a run the parameters, variables, group, priority, retries and pinned deploy of the one that it repeats,
-// unless it has its own. isKept reports whether a deploy of the job is still kept.
+// Inherit gives a run the parameters, variables, group, priority, retries, resources and pinned deploy of the one that
+// it repeats, unless it has its own. isKept reports whether a deploy of the job is still kept.
 func Inherit(run *core.NewRun, earlier *record.Run, isKept func(deploy uint32) bool) error {
 	if !canRerun(earlier) {
 		return errUnfinished
@@ -30,6 +30,7 @@ func Inherit(run *core.NewRun, earlier *record.Run, isKept func(deploy uint32) b
 		maps.Copy(env, run.Env)
 		run.Env = env
 	}
+	run.Resources = run.Resources.Or(earlier.Resources.API())
 	if earlier.OwnPriority && run.Priority == nil {
 		run.Priority = new(int(earlier.Priority))
 	}

@@ -123,6 +123,21 @@ func TestQueue_CountsMissingMachines(t *testing.T) {
 		Oldest: api.Duration(2 * time.Minute)}, q.Groups[0])
 }
 
+func TestQueue_CountsTheSizeOfEachRun(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.job("ml/devel/train", `{}`)
+	c.add(11, "ml/devel/train", pending, 0, 1)
+	for _, task := range c.tasks {
+		task.Cpus, task.Memory, task.Sized = 8000, 1024, true
+	}
+	c.tasks[10].Gpus = 1
+	q := c.queue()
+	require.Equal(t, []int{11, 10, 5}, []int{q.Tasks, q.Helped, q.Need})
+	require.Equal(t, api.Resources{CPUs: 8, Memory: api.GiB}, q.Waiting[0].Needs)
+	require.Contains(t, q.Waiting[1].Why, "needs 1 GPU")
+}
+
 func TestQueue_IgnoresUnplaceableTasks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -75,7 +75,7 @@ type average struct{ sum, n int64 }
 type laneKey struct {
 	job     string
 	deploy  uint32
-	memory  uint32
+	size    api.Resources
 	hasHome bool // its tasks wait for the agents of their persistent volumes
 }
 
@@ -183,7 +183,7 @@ func (l *load) addPending(s *State, lanes map[laneKey]*lane, t *record.Task) {
 	if t.NotBefore > s.Now {
 		l.delayed++
 	}
-	key := laneKey{t.Job, t.Deploy, t.Memory, l.homes[instanceKey{t.Job, t.Instance}]}
+	key := laneKey{t.Job, t.Deploy, t.Requests(), l.homes[instanceKey{t.Job, t.Instance}]}
 	w := lanes[key]
 	if w == nil {
 		spec := s.Spec(t.Job, t.Deploy)
@@ -205,12 +205,13 @@ func (l *load) addPending(s *State, lanes map[laneKey]*lane, t *record.Task) {
 
 // needsOf returns the resources that a task needs, including its executor.
 func needsOf(s *State, t *record.Task) placement.Amounts {
-	var a placement.Amounts
-	if spec := s.Spec(t.Job, t.Deploy); spec != nil {
-		a = placement.NeedsOf(spec)
-	}
-	if t.Memory != 0 { // tasks of one deploy may differ
-		a.CPUs, a.Memory = int64(t.Cpus), int64(t.Memory)*1000
+	a := placement.AmountsOf(t.Requests())
+	if spec := s.Spec(t.Job, t.Deploy); spec != nil && !t.Sized { // records of earlier versions lack amounts
+		needs := placement.NeedsOf(spec)
+		if t.Memory == 0 {
+			a = needs
+		}
+		a.Disk, a.GPUs = needs.Disk, needs.GPUs
 	}
 	return a.Plus(s.Observed.Overhead)
 }
@@ -223,7 +224,7 @@ type needsCache struct {
 }
 
 func (c *needsCache) of(t *record.Task) placement.Amounts {
-	if key := (laneKey{job: t.Job, deploy: t.Deploy, memory: t.Memory}); key != c.key {
+	if key := (laneKey{job: t.Job, deploy: t.Deploy, size: t.Requests()}); key != c.key {
 		c.key, c.needs = key, needsOf(c.state, t)
 	}
 	return c.needs

@@ -43,7 +43,7 @@ func (p *planner) describeContainers() {
 		p.Containers = append(p.Containers,
 			fmt.Sprintf("cannot run on %s: %s", english.Count(counts[""], "agent"), example))
 	}
-	if counts[api.ContainerizerDocker] > 0 && p.spec.Needs().Disk > 0 {
+	if counts[api.ContainerizerDocker] > 0 && p.spec.LargestNeeds().Disk > 0 {
 		p.warnf("resources.disk is reserved, but the docker containerizer does not enforce it")
 	}
 }

@@ -37,6 +37,13 @@ func (u *user) startRuns() {
 			u.texts(listDimension{"input: given variables", maxParameters, maxParameter, 10}, &budget))
 	}
 	op := core.StartRuns{Job: mainJob, Runs: slices.Repeat([]core.NewRun{run}, n)}
+	if u.isLarge("runs: sizes") && spec.Kind != api.KindWorkflow {
+		for i := range op.Runs { // all differ, and are within the job's own resources
+			op.Runs[i].Resources = &api.RunResources{
+				CPUs: new(float64(1000-i%900) / 1000), Memory: new(api.Bytes(1+i%61) * api.MiB),
+			}
+		}
+	}
 	u.recordRuns(u.send(op, fmt.Sprintf("%d times %s", n, abridge(run))))
 }
 

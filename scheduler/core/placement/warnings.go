@@ -1,0 +1,105 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Warnings returns warnings about an accepted spec that no known agent can run, or whose resources.max none can meet.
+func (p *Placer) Warnings(cl *Class) []string {
+	largest := cl.need.Minus(cl.requests).Plus(cl.maxRequests)
+	totals, isEnough := p.agentTotals(cl, largest)
+	switch {
+	case isEnough:
+		return nil
+	case len(totals) == 0:
+		return []string{
+			fmt.Sprintf("none of the %d known agents can run this: %s", len(p.agents), cl.detail(byConstraint, 0)),
+		}
+	case !anyCovers(totals, cl.need):
+		return []string{fmt.Sprintf("none of the %d known agents can run this, even when idle: %s",
+			len(p.agents), p.shortage(cl.need, totals))}
+	}
+	// A run need not request the maximum of all resources at once.
+	if short := p.shortages(largest, totals); short != "" {
+		return []string{fmt.Sprintf("none of the %d known agents can give a run all of resources.max, even when "+
+			"idle: %s", len(p.agents), short)}
+	}
+	return nil
+}
+
+// FirstOversized returns the index of the first of some requests that no known agent of a class can meet, even when
+// idle, and what is missing. The index is -1 if there is none.
+func (p *Placer) FirstOversized(cl *Class, requests []Amounts) (index int, shortage string) {
+	overhead := cl.need.Minus(cl.requests)
+	var largest Amounts
+	for _, r := range requests {
+		largest = largest.Max(r)
+	}
+	totals, isEnough := p.agentTotals(cl, largest.Plus(overhead))
+	if isEnough || len(totals) == 0 {
+		return -1, ""
+	}
+	index = slices.IndexFunc(requests, func(r Amounts) bool { return !anyCovers(totals, r.Plus(overhead)) })
+	if index < 0 {
+		return -1, ""
+	}
+	return index, p.shortage(requests[index].Plus(overhead), totals)
+}
+
+// agentTotals returns the resources of the largest agents that a class may use. It stops early and sets isEnough if one
+// of them covers need, or if that is not known.
+func (p *Placer) agentTotals(cl *Class, need Amounts) (totals []Amounts, isEnough bool) {
+	for _, a := range p.all {
+		if cl.isReservedOn(a) {
+			a = p.forPinned(a)
+		}
+		switch {
+		case cl.isBarredFrom(a) || !cl.meets(a):
+		case a.total == (Amounts{}) || a.total.covers(need):
+			return nil, true
+		case !anyCovers(totals, a.total):
+			totals = append(slices.DeleteFunc(totals, a.total.covers), a.total)
+		}
+	}
+	return totals, len(p.all) == 0
+}
+
+func anyCovers(totals []Amounts, need Amounts) bool {
+	return slices.ContainsFunc(totals, func(total Amounts) bool { return total.covers(need) })
+}
+
+// shortage returns why none of some agents covers a need.
+func (p *Placer) shortage(need Amounts, totals []Amounts) string {
+	if short := p.shortages(need, totals); short != "" {
+		return short
+	}
+	return "no single agent has enough of everything"
+}
+
+// shortages lists the resources of which a need exceeds all of some agents, "" if there are none.
+func (p *Placer) shortages(need Amounts, totals []Amounts) string {
+	var largest Amounts
+	for _, total := range totals {
+		largest = largest.Max(total)
+	}
+	if p.withGPUs == 0 {
+		largest.GPUs = noGPUs
+	}
+	var short []string
+	for _, r := range []struct {
+		f             filter
+		need, largest int64
+	}{
+		{byCPUs, need.CPUs, largest.CPUs}, {byMemory, need.Memory, largest.Memory},
+		{byDisk, need.Disk, largest.Disk}, {byFreeGPUs, need.GPUs, largest.GPUs},
+	} {
+		if r.need > max(r.largest, 0) {
+			detail := (&Class{need: need}).detail(r.f, r.largest)
+			short = append(short,
+				filterNames[r.f]+" "+strings.Replace(detail, "the most free is", "the largest agent has", 1))
+		}
+	}
+	return strings.Join(short, "; ")
+}
