@@ -76,7 +76,8 @@ func printQueue(o *output, q *api.Queue) {
 			if w.Lasts != 0 {
 				lasts = w.Lasts.String()
 			}
-			return []string{w.Job, fmt.Sprint(w.Tasks), w.Oldest.String(), cpusAndMemory(w.Needs), lasts, helps}
+			needs := cpusAndMemory(w.Needs) + gpuSuffix(w.Needs)
+			return []string{w.Job, fmt.Sprint(w.Tasks), w.Oldest.String(), needs, lasts, helps}
 		})
 	printSection(o, q.Groups, []string{"GROUP", "JOB", "TASKS", "OLDEST"}, func(g api.QueuedGroup) []string {
 		return []string{g.Group, g.Job, fmt.Sprint(g.Tasks), g.Oldest.String()}

@@ -18,10 +18,10 @@ func rerunCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "rerun JOB/RUN|JOB --group GROUP", Short: "Repeat a run, or those of a group that did not succeed",
 		Args: cobra.ExactArgs(1),
-		Long: `Starts runs with the same parameters as earlier ones. They use the newest spec of the job, or
-the same as before if the earlier ones were started with --deploy. In their group, the new runs
-count instead of the old ones.`,
-		Example: "  perigee rerun ci/prod/test/20261224T093000Z-7f3 --wait\n" +
+		Long: `Starts runs with the same parameters and resources as earlier ones. They use the newest spec of
+the job, or the same as before if the earlier ones were started with --deploy. In their group, the
+new runs count instead of the old ones. A single run can get other resources.`,
+		Example: "  perigee rerun ci/prod/test/20261224T093000Z-7f3 --memory 16GiB --wait\n" +
 			"  perigee rerun ci/prod/test --group build-812 --wait",
 		ValidArgsFunction: completeJobs(a, api.KindBatch, api.KindCron, api.KindWorkflow),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -33,14 +33,22 @@ count instead of the old ones.`,
 				return usageErrorf(
 					"name a run, `perigee rerun JOB/RUN`, or a group of runs, `perigee rerun JOB --group GROUP`")
 			}
+			resources, err := parseResourceFlags(cmd)
+			if err != nil {
+				return err
+			}
+			if resources != nil && (group != "" || f.plan) {
+				return usageErrorf("--cpus, --memory, --disk and --gpus are for repeating one run: " +
+					"leave out --group and --plan")
+			}
 			ctx, cancel := withOptionalTimeout(cmd.Context(), f.timeout)
 			defer cancel()
 			if f.plan {
 				return planRerun(ctx, a.output, c, t, group, deploy)
 			}
 			if t.isRun() {
-				return startRuns(ctx, a.output, c, t.job, api.NewRun{RerunOf: t.rest, Deploy: deploy},
-					runFlags{count: 1, wait: f.wait, timeout: f.timeout})
+				run := api.NewRun{RerunOf: t.rest, Deploy: deploy, Resources: resources}
+				return startRuns(ctx, a.output, c, t.job, run, runFlags{count: 1, wait: f.wait, timeout: f.timeout})
 			}
 			err = rerunGroup(ctx, a.output, c, t.job, group, deploy, f.wait)
 			return explainTimeout(err, ctx, "the runs have not finished after %s; they continue", f.timeout)
@@ -48,6 +56,7 @@ count instead of the old ones.`,
 	}
 	c.Flags().StringVar(&group, "group", "", "repeat all runs of this group that failed or were cancelled")
 	c.Flags().Uint32Var(&deploy, "deploy", 0, "run the spec of this deploy")
+	addResourceFlags(c)
 	f.add(c)
 	return c
 }

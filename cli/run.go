@@ -38,10 +38,14 @@ func runCommand(a *app) *cobra.Command {
 --each starts a run for each line of a file, or for each row of a table, and puts them into
 a group. With --wait, or later with ` + "`perigee run list JOB --group GROUP --watch`" + `, the group is
 followed as one: failures are printed as they happen, and the exit status is 0 if all runs
-have succeeded. With -o json, each run is printed as one line when it has ended.`,
+have succeeded. With -o json, each run is printed as one line when it has ended.
+
+--cpus, --memory, --disk and --gpus replace the job's resources, up to its resources.max. In a
+table, the columns resources.cpus, resources.memory and so on do that for each row.`,
 		Example: `  perigee run web/devel/sum --param to=1000 --wait
   perigee run web/devel/sum --param to=9 --logs
   perigee run etl/prod/load --env LOG_LEVEL=debug --wait
+  perigee run ml/prod/train --cpus 4 --memory 8GiB
   perigee run ci/prod/test --each test=tests.txt --param commit=4f2a91c --group build-812 --wait
   perigee run ci/prod/test --each runs.csv`,
 		ValidArgsFunction: completeJobs(a, api.KindBatch, api.KindCron, api.KindWorkflow),
@@ -63,6 +67,7 @@ have succeeded. With -o json, each run is printed as one line when it has ended.
 	c.Flags().IntVar(&f.count, "count", 1, "how many runs to start")
 	c.Flags().StringVar(&f.each, "each", "", "start a run for each line of a file, as NAME=FILE with the name of a "+
 		"parameter, or for each row of a CSV file that names the parameters in its first line; - is stdin")
+	addResourceFlags(c)
 	c.Flags().IntVar(&f.priority, "priority", 0, "priority instead of the job's")
 	c.Flags().IntVar(&f.retries, "retries", 0, "retries instead of the job's")
 	c.Flags().Uint32Var(&f.deploy, "deploy", 0, "run the spec of this deploy (default: the newest)")
@@ -84,6 +89,10 @@ func (f runFlags) newRun(cmd *cobra.Command) (api.NewRun, error) {
 	}
 	var err error
 	run.Parameters, err = parsePairs("--param", "NAME=VALUE", f.parameters)
+	if err != nil {
+		return run, err
+	}
+	run.Resources, err = parseResourceFlags(cmd)
 	if err != nil {
 		return run, err
 	}

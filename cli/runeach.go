@@ -21,8 +21,8 @@ import (
 
 // eachRow is a run in the file of --each.
 type eachRow struct {
-	parameters map[string]string
-	source     string // FILE:LINE
+	values map[string]string // by column
+	source string            // FILE:LINE
 }
 
 // readEach returns the parameters of the runs that --each describes. arg is NAME=FILE, for a file with a value on each
@@ -102,6 +102,26 @@ func readTable(file string, data []byte) ([]eachRow, error) {
 	}
 }
 
+// newRun returns the run of a row. Its values replace those of the flags, except for empty resources.
+func (row eachRow) newRun(run api.NewRun) (api.NewRun, error) {
+	parameters := map[string]string{}
+	maps.Copy(parameters, run.Parameters)
+	var own api.RunResources
+	for _, column := range slices.Sorted(maps.Keys(row.values)) {
+		name, isResource := strings.CutPrefix(column, "resources.") // the names of parameters have no dots
+		switch value := row.values[column]; {
+		case !isResource:
+			parameters[column] = value
+		case strings.TrimSpace(value) != "":
+			if err := own.Set(name, value); err != nil {
+				return run, fmt.Errorf("%s: %s: %w", row.source, column, err)
+			}
+		}
+	}
+	run.Parameters, run.Resources = parameters, own.Or(run.Resources)
+	return run, nil
+}
+
 // startEach starts the runs that --each describes.
 func startEach(ctx context.Context, a *app, c *client.Client, job string, run api.NewRun, f runFlags) error {
 	rows, err := readEach(f.each, a.In)
@@ -113,22 +133,32 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	}
 	runs := make([]api.NewRun, len(rows))
 	for i, row := range rows {
-		runs[i] = run
-		runs[i].Parameters = maps.Clone(run.Parameters)
-		if runs[i].Parameters == nil {
-			runs[i].Parameters = row.parameters
+		if runs[i], err = row.newRun(run); err != nil {
+			return usageErrorf("--each: %v", err)
 		}
-		maps.Copy(runs[i].Parameters, row.parameters)
 	}
 	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
 	defer cancel()
-	ids, err := c.StartManyRuns(ctx, job, runs, client.WriteOptions{})
+	ids, err := startAll(ctx, a.output, c, job, runs)
 	if err != nil {
 		return locateRows(err, rows, len(ids))
 	}
 	err = newRunGroupWatch(a.output, c, job, run.Group).reportStarted(ctx, ids, f.wait)
 	return explainTimeout(err, ctx, "the runs of group %s have not finished after %s; they continue",
 		run.Group, f.timeout)
+}
+
+// startAll starts runs. If one request holds them all, it prints its warnings.
+func startAll(ctx context.Context, o *output, c *client.Client, job string, runs []api.NewRun) ([]string, error) {
+	if len(runs) > api.MaxRunsPerCall {
+		return c.StartManyRuns(ctx, job, runs, client.WriteOptions{})
+	}
+	written, err := c.StartRuns(ctx, job, runs, client.WriteOptions{})
+	if err != nil {
+		return nil, err
+	}
+	o.warn(written.Warnings...)
+	return written.Runs, nil
 }
 
 // runLocation matches the location of a run in a request.

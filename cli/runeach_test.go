@@ -34,3 +34,18 @@ func TestEach_ErrorsNameTheLine(t *testing.T) {
 		require.EqualError(t, locateRows(test.err, rows, test.started), test.want)
 	}
 }
+
+func TestEach_RowsHaveResources(t *testing.T) {
+	t.Parallel()
+	rows, err := readEach("-", strings.NewReader("cpus,resources.cpus,resources.memory\na,,\nb,4,\nc,,512\n"))
+	require.NoError(t, err)
+	flags := api.NewRun{Resources: &api.RunResources{CPUs: new(2.0), GPUs: new(0)}}
+	for i, want := range []string{"cpus=2,gpus=0", "cpus=4,gpus=0"} {
+		run, err := rows[i].newRun(flags)
+		require.NoError(t, err)
+		require.Equal(t, want, run.Resources.String())
+		require.Equal(t, map[string]string{"cpus": "ab"[i : i+1]}, run.Parameters)
+	}
+	_, err = rows[2].newRun(flags)
+	require.ErrorContains(t, err, `stdin:4: resources.memory: "512" has no unit`)
+}

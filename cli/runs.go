@@ -98,13 +98,17 @@ func runsCommand(a *app) *cobra.Command {
 	return c
 }
 
-// printRuns prints runs as a table, or emptyMsg if there are none. Intervals and parameters have a column if a run has
-// any.
+// printRuns prints runs as a table, or emptyMsg if there are none. Intervals, parameters and resources have a column if
+// a run has any.
 func printRuns(o *output, runs []api.Run, emptyMsg string) {
 	header := []string{"RUN", "STATE", "DEPLOY", "ATTEMPTS", "BEGAN", "TOOK", "BY", "NOTE"}
 	parameters := slices.ContainsFunc(runs, func(r api.Run) bool { return len(r.Parameters) > 0 })
 	if parameters {
 		header = slices.Insert(header, len(header)-1, "PARAMETERS")
+	}
+	resources := slices.ContainsFunc(runs, func(r api.Run) bool { return r.Resources != nil })
+	if resources {
+		header = slices.Insert(header, len(header)-1, "RESOURCES")
 	}
 	intervals := slices.ContainsFunc(runs, func(r api.Run) bool { return r.Interval != nil })
 	if intervals {
@@ -132,6 +136,9 @@ func printRuns(o *output, runs []api.Run, emptyMsg string) {
 		}
 		if parameters {
 			row = slices.Insert(row, len(row)-1, formatPairs(r.Parameters))
+		}
+		if resources {
+			row = slices.Insert(row, len(row)-1, r.Resources.String())
 		}
 		return row
 	})

@@ -170,7 +170,7 @@ func TestUI_RunsAJobWithParameters(t *testing.T) {
 job: JOB
 kind: batch
 command: echo "the sum of 1 to $PARAM_TO is $((PARAM_TO * (PARAM_TO + 1) / 2))"
-resources: {cpus: 0.05, memory: 32MiB, disk: 32MiB}
+resources: {cpus: 0.05, memory: 32MiB, disk: 32MiB, max: {memory: 64MiB}}
 parameters:
   to: {type: int, default: "10", description: the last number}
 `))
@@ -179,8 +179,13 @@ parameters:
 	b.awaitText("There are no runs yet.")
 	b.click("Run")
 	b.fill("parameter.to", "100")
+	b.fill("resources.memory", "1GiB")
+	b.do("run", chromedp.Click("dialog button"))
+	b.awaitText("is 1GiB, but the job allows at most 64MiB")
+	b.fill("resources.memory", "48MiB")
 	b.do("run", chromedp.Click("dialog button"))
 	b.awaitText("run of " + job)
+	b.awaitText("Memory\t48MiB")
 	b.awaitText("succeeded")
 	runs, err := w.Runs(w.ctx, job, client.RunFilter{})
 	require.NoError(t, err)

@@ -62,6 +62,7 @@ var lifecycleTests = []test{
 	{"ShortRunsHaveAllStates", shortRunsHaveAllStates},
 	{"RunIsRetried", runIsRetried},
 	{"RunGetsMemoryByEarlierRuns", runGetsMemoryByEarlierRuns},
+	{"RunHasItsOwnSize", runHasItsOwnSize},
 	{"RunCancelled", runCancelled},
 	{"RunsAsOne", runsAsOne},
 	{"KilledExecutorDuringRun", killedExecutorDuringRun},

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -118,13 +119,17 @@ func (s *Server) addRunPages() {
 		}})
 	s.addActions(jobRoute,
 		&action{name: "run", operation: "start-runs", label: "Run", explain: "Starts a run with these parameters.",
-			fields: func(v *visit) ([]field, error) { return v.parameterFields() },
+			fields: func(v *visit) ([]field, error) { return v.runFields() },
 			do: func(v *visit, form url.Values) (string, string, error) {
 				j, err := v.Job(v.ctx(), v.job())
 				if err != nil {
 					return "", "", err
 				}
-				run := api.NewRun{Parameters: map[string]string{}}
+				resources, err := parseResources(form)
+				if err != nil {
+					return "", "", err
+				}
+				run := api.NewRun{Parameters: map[string]string{}, Resources: resources}
 				if id := v.query("like"); id != "" {
 					if r, err := v.runOrPast(v.job(), id); err == nil && r.EndedAt != nil {
 						run.RerunOf = id // with the same variables, group and priority
@@ -141,24 +146,24 @@ func (s *Server) addRunPages() {
 				if err != nil {
 					return "", "", err
 				}
-				return "The run has started.", pathOf("ui/jobs", v.job(), "runs", w.Runs[0]), nil
+				note := strings.Join(append([]string{"The run has started."}, w.Warnings...), " Warning: ")
+				return note, pathOf("ui/jobs", v.job(), "runs", w.Runs[0]), nil
 			}})
 }
 
-// parameterFields returns form fields for the job's parameters. They contain the values of the run in the
+// runFields returns form fields for the job's parameters and resources. They contain the values of the run in the
 // query, to run it again, or else the defaults.
-func (v *visit) parameterFields() ([]field, error) {
+func (v *visit) runFields() ([]field, error) {
 	j, err := v.Job(v.ctx(), v.job())
 	if err != nil {
 		return nil, err
 	}
-	previous := map[string]string{}
+	previous := new(api.Run)
 	if id := v.query("like"); id != "" {
-		r, err := v.runOrPast(v.job(), id)
+		previous, err = v.runOrPast(v.job(), id)
 		if err != nil {
 			return nil, err
 		}
-		previous = r.Parameters
 	}
 	var fields []field
 	for _, name := range slices.Sorted(maps.Keys(j.Spec.Parameters)) {
@@ -168,7 +173,7 @@ func (v *visit) parameterFields() ([]field, error) {
 			Label:    name,
 			Help:     p.Description,
 			Required: p.Default == nil,
-			Value:    previous[name],
+			Value:    previous.Parameters[name],
 		}
 		if p.Default != nil && f.Value == "" {
 			f.Value = *p.Default
@@ -178,7 +183,7 @@ func (v *visit) parameterFields() ([]field, error) {
 		}
 		fields = append(fields, f)
 	}
-	return fields, nil
+	return append(fields, resourceFields(j.Spec, previous.Resources)...), nil
 }
 
 // groupPath returns the path of the group in the query.
