@@ -184,9 +184,21 @@ func (t *translation) setResources() {
 		t.AddNote(migrate.Changed, "resources.cpus", "is rounded to %v", cpus)
 		r.CPUs = cpus
 	}
-	t.Spec.Resources = api.Resources{
+	own := api.Resources{
 		CPUs: r.CPUs, Memory: api.Bytes(r.Memory * float64(api.MiB)), Disk: api.Bytes(r.Disk * float64(api.MiB)),
 	}
+	m := t.Spec.Resources.Max // only job files set it
+	own.Max = api.MaxResources{CPUs: keepAbove(m.CPUs, own.CPUs), Memory: keepAbove(m.Memory, own.Memory),
+		Disk: keepAbove(m.Disk, own.Disk), GPUs: m.GPUs}
+	t.Spec.Resources = own
+}
+
+// keepAbove returns a maximum, or 0 if a deploy itself requests more.
+func keepAbove[T float64 | api.Bytes](maximum, requested T) T {
+	if maximum < requested {
+		return 0
+	}
+	return maximum
 }
 
 const balancerFields = "loadBalancerGroups serviceBasePath loadBalancerPortIndex loadBalancerOptions " +

@@ -83,7 +83,9 @@ var RunSchema = slices.Concat(
 	noEffect("allowedAgentAttributeOverrides.* allowedSlaveAttributeOverrides.*", "no attribute reserves an agent"),
 	unsupported("runAt", "start the run when it is due, or use a schedule", "0"),
 	unsupported("runAsUserOverride requiredAgentAttributeOverrides.* requiredSlaveAttributeOverrides.*", sameForRuns),
-	below("resources", unsupported(resourceFields, sameForRuns, "0")),
+	below("resources", carried("cpus memoryMb diskMb", "the run's `resources`, up to `resources.max` in a job file, "+
+		"which later deploys keep. The run also gets `DEPLOY_CPUS` and `DEPLOY_MEM`")),
+	noEffect("resources.numPorts", "a run has the ports of its deploy, and is rejected if it needs more", "0"),
 	below("extraArtifacts[]", unsupported("uri cache executable extract outputFile", sameForRuns, "false")),
 	uploadRows,
 )

@@ -2,7 +2,9 @@ package singularity
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"strings"
 	"time"
@@ -28,6 +30,33 @@ type runBody struct {
 	Args    []string          `json:"commandLineArgs"`
 	Env     map[string]string `json:"envOverrides"`
 	Message string            `json:"message"`
+	// Clients send 0 for the amounts that they do not set.
+	Resources resources `json:"resources"`
+}
+
+// setResources gives a run the resources of a run-now request, and the variables in which Singularity passes them.
+func setResources(run *api.NewRun, s *api.Spec, r resources) error {
+	id := s.Labels[migrate.RequestLabel]
+	if r.Ports > len(s.Ports) {
+		return reject(http.StatusBadRequest, "resources.numPorts is %d, but all runs of %s have the %d of its deploy",
+			r.Ports, id, len(s.Ports))
+	}
+	var own api.RunResources
+	if r.CPUs != 0 {
+		own.CPUs, run.Env["DEPLOY_CPUS"] = new(math.Round(r.CPUs*1000)/1000), fmt.Sprint(int64(r.CPUs))
+	}
+	if r.Memory != 0 {
+		own.Memory, run.Env["DEPLOY_MEM"] = new(api.Bytes(r.Memory*float64(api.MiB))), fmt.Sprint(int64(r.Memory))
+	}
+	if r.Disk != 0 {
+		own.Disk = new(api.Bytes(r.Disk * float64(api.MiB)))
+	}
+	run.Resources = own.Or(nil)
+	if problems := new(s.WithDefaults()).CheckRunResources(run.Resources); len(problems) > 0 {
+		return reject(http.StatusBadRequest, "%s %s; only the job file of %s can set a maximum",
+			problems[0].Location, problems[0].Message, s.Job)
+	}
+	return nil
 }
 
 func (c *call) newRun(s *api.Spec, body *runBody) (*api.NewRun, error) {
@@ -39,6 +68,9 @@ func (c *call) newRun(s *api.Spec, body *runBody) (*api.NewRun, error) {
 	maps.Copy(run.Env, body.Env)
 	if user := c.FormValue("user"); user != "" {
 		run.Env["STARTED_BY_USER"] = user
+	}
+	if err := setResources(run, s, body.Resources); err != nil {
+		return nil, err
 	}
 	if len(body.Args) == 0 {
 		return run, nil
@@ -72,6 +104,9 @@ func (c *call) startRun() (any, error) {
 	written, err := c.StartRuns(c.Context(), j.Job, []api.NewRun{*run}, client.WriteOptions{})
 	if err != nil {
 		return nil, err
+	}
+	for _, warning := range written.Warnings {
+		c.warn("run", warning)
 	}
 	current, err := c.loadParent(c.pathVar("request"))
 	if err != nil {

@@ -97,6 +97,7 @@ func deployTraits(s *api.Spec) any {
 		m.Args[i] = strings.TrimSuffix(arg, secret.Marker)
 	}
 	image, _, _ := strings.Cut(m.Image, "@")
+	m.Resources.Max = api.MaxResources{} // a job file may add it to a deploy
 	return []any{m.Command, m.Args, image, m.Resources, m.Ports, len(m.Artifacts), slices.Sorted(maps.Keys(m.Env))}
 }
 

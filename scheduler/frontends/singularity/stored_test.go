@@ -39,6 +39,23 @@ func TestStoreDeploy_ShowsSecretsOnlyToDeployers(t *testing.T) {
 	require.Nil(t, loadDeploy(s))
 }
 
+// Singularity's API has no field for resources.max, so a job file sets it.
+func TestDeploy_KeepsMaxResources(t *testing.T) {
+	t.Parallel()
+	s, _ := storedSpec(t, `{"command": "run", "resources": {"cpus": 1, "memoryMb": 64}}`)
+	s.Resources.Max = api.MaxResources{CPUs: 4, Memory: api.GiB}
+	require.NotNil(t, loadDeploy(s))
+	d, err := migrate.ParseDeploy([]byte(`{"command": "run", "resources": {"cpus": 2, "memoryMb": 2048}}`))
+	require.NoError(t, err)
+	d.Apply(&report.Job{Spec: s}, migrate.Target{Request: new(migrate.Request)})
+	require.Equal(t, api.Resources{CPUs: 2, Memory: 2 * api.GiB, Max: api.MaxResources{CPUs: 4}}, s.Resources)
+
+	run, err := (&call{Request: new(http.Request)}).newRun(s, &runBody{Resources: resources{CPUs: 3.5}})
+	require.NoError(t, err)
+	require.Equal(t, "cpus=3.5", run.Resources.String())
+	require.Equal(t, map[string]string{"DEPLOY_CPUS": "3"}, run.Env)
+}
+
 func TestStoreDeploy_Limit(t *testing.T) {
 	t.Parallel()
 	for kib, want := range map[int]bool{23: true, 24: false} {
@@ -51,11 +68,15 @@ func TestStoreDeploy_Limit(t *testing.T) {
 func TestRunSchema_EachField(t *testing.T) {
 	t.Parallel()
 	examples := map[string]schematest.Example{"commandLineArgs": {Value: `["x"]`}}
+	for _, name := range []string{"cpus", "memoryMb", "diskMb", "numPorts"} {
+		examples["resources."+name] = schematest.Example{Value: "2"}
+	}
 	schematest.EachField(t, migrate.RunSchema, "{}", examples, func(t *testing.T, sent []byte) []*report.Job {
 		var body runBody
 		doc, err := migrate.Decode(sent, migrate.RunSchema, &body)
 		require.NoError(t, err)
-		j := &report.Job{Spec: &api.Spec{Command: "run"}}
+		j := &report.Job{Spec: &api.Spec{Command: "run", Ports: []string{"a", "b"},
+			Resources: api.Resources{CPUs: 1000, Memory: api.TiB, Disk: api.TiB}}}
 		acceptArguments(j.Spec)
 		run, err := (&call{Request: new(http.Request)}).newRun(j.Spec, &body)
 		require.NoError(t, err)
