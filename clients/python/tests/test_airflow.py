@@ -34,7 +34,7 @@ with DAG("faults", start_date=datetime(2025, 1, 1), schedule="@once"):
 """
 TASKS = {
     "crash": {"retries": 1},
-    "failure": {"retries": 1, "conn_id": "{{ 'as_uri' }}"},
+    "failure": {"retries": 1, "conn_id": "{{ 'as_uri' }}", "cpus": "{{ ti.try_number / 50 }}", "memory": "24MiB"},
     "timeout": {"cancel_on_kill": False},
     "kill": {},
     "spot": {"retries": 1, "cancel_on_kill": False},
@@ -148,6 +148,8 @@ class AirflowTest(unittest.TestCase):
     def test_2_retry_after_a_failure_starts_a_new_run(self):
         self.assertEqual(await_end("failure", 2), "success")
         self.assertEqual(states("failure"), ["failed", "succeeded"])
+        sizes = [(run.resources.cpus, run.resources.memory) for run in client.runs(jobs["failure"])]
+        self.assertEqual(sizes, [(0.04, "24MiB"), (0.02, "24MiB")])
 
     def test_3_timeout_cancels_the_run(self):
         signal_worker("timeout", signal.SIGALRM)  # as Airflow's timer would in an hour

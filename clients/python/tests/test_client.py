@@ -97,6 +97,14 @@ class RunTest(unittest.TestCase):
         self.assertEqual(ended.values, {"all": '2026-01-02 true [1, "é"]'})
         self.assertLess(ended.created_at, ended.ended_at)
 
+    def test_resources(self):
+        resources = {"cpus": 0.05, "memory": "32MiB", "max": {"cpus": 0.5, "memory": "64MiB"}}
+        job = batch('echo "size=$PERIGEE_CPUS $PERIGEE_MEMORY_MIB" > "$PERIGEE_VALUES"', resources=resources)
+        run = client.wait_for_run(job, client.start_run(job, cpus=0.25, memory="48MiB", gpus=0).id)
+        self.assertEqual(run.values, {"size": "0.25 48"})
+        self.assertEqual(run.resources, perigee.RunResources(cpus=0.25, memory="48MiB", gpus=0))
+        self.assertRaisesRegex(perigee.Problem, "allows at most 64MiB", client.start_run, job, memory="1GiB")
+
     def test_log_has_all_attempts_of_a_failed_run(self):
         job = batch("printf 'no line ending'; exit 3", retries=5, restart={"min": "100ms"})
         run = client.start_run(job, retries=1)

@@ -11,7 +11,15 @@ from support import URLS, get
 from perigee import _codec, _models
 from perigee import _operations as ops
 
-JSON_TYPES = {str: "string", datetime: "string", int: "integer", bool: "boolean", list: "array", dict: "object"}
+JSON_TYPES = {
+    str: "string",
+    datetime: "string",
+    int: "integer",
+    float: "number",
+    bool: "boolean",
+    list: "array",
+    dict: "object",
+}
 
 
 class OpenAPITest(unittest.TestCase):

@@ -41,6 +41,10 @@ class ReattachTest(unittest.TestCase):
         (run,) = client.runs(job)
         return run
 
+    def test_run_has_the_resources_of_the_task(self):
+        run = Execution(client, batch("true"), FIRST, mock.Mock(), {"cpus": 0.02}).run({}, {})
+        self.assertEqual(run.resources, perigee.RunResources(cpus=0.02))
+
     def test_retry_reattaches_before_and_after_the_run_succeeds(self):
         gate = Gate()
         job = batch(gate.wait)

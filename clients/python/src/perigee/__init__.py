@@ -4,7 +4,7 @@ from ._client import Client
 from ._errors import DeployFailed, Error, InvalidSignature, Problem, RunFailed, Timeout, Unavailable
 from ._events import Events
 from ._logs import LogLine
-from ._models import Deploy, DeployState, Event, EventData, ProblemField, Rollout, Run, RunState
+from ._models import Deploy, DeployState, Event, EventData, ProblemField, Rollout, Run, RunResources, RunState
 from ._webhooks import verify_webhook
 
 __all__ = [
@@ -23,6 +23,7 @@ __all__ = [
     "Rollout",
     "Run",
     "RunFailed",
+    "RunResources",
     "RunState",
     "Timeout",
     "Unavailable",

@@ -14,7 +14,7 @@ from ._codec import as_text
 from ._errors import DeployFailed, Error, Problem, RunFailed, Timeout, Unavailable
 from ._events import Events
 from ._logs import LogLine, LogReader
-from ._models import CancelRuns, Deploy, DeployRequest, Job, NewRun, Run, RunPage, RunState, StartRuns
+from ._models import CancelRuns, Deploy, DeployRequest, Job, NewRun, Run, RunPage, RunResources, RunState, StartRuns
 from ._transport import NEVER, Request, Transport, log
 
 T = TypeVar("T")
@@ -148,14 +148,22 @@ class Client:
         priority: int | None = None,
         retries: int | None = None,
         deploy: int | None = None,
+        cpus: float | None = None,
+        memory: str | None = None,
+        disk: str | None = None,
+        gpus: int | None = None,
         idempotency_key: str = "",
     ) -> Run:
         """Starts a run of a batch job, a cron job or a workflow. priority and retries override those of the job.
 
+        cpus, memory, disk and gpus replace the job's resources, up to its resources.max. Sizes are like "8GiB".
+
         In parameters and env, dates are sent in ISO 8601, and other values that are not strings as JSON. Calls with
         the same idempotency_key start only one run, even from different processes.
         """
-        run = NewRun(_as_texts(parameters), _as_texts(env), group, priority, retries, deploy)
+        own = RunResources(cpus, memory, disk, gpus)
+        resources = own if own != RunResources() else None
+        run = NewRun(_as_texts(parameters), _as_texts(env), group, priority, retries, deploy, resources)
         request = Request(ops.START_RUNS, ops.job_path(job), {}, StartRuns([run]), idempotency_key)
         written = self._transport.call(request)
         _warn(written.warnings)

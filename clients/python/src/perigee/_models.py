@@ -12,6 +12,16 @@ DeployState = Literal["in_progress", "rolling_back", "succeeded", "failed", "rol
 
 
 @dataclass(frozen=True)
+class RunResources:
+    """The amounts that a run requests in place of its job's. Sizes have a unit, as in "8GiB"."""
+
+    cpus: Optional[float] = None
+    memory: Optional[str] = None
+    disk: Optional[str] = None
+    gpus: Optional[int] = None
+
+
+@dataclass(frozen=True)
 class Run:
     """A run of a batch job, a cron job or a workflow."""
 
@@ -33,6 +43,7 @@ class Run:
     """The values that the task wrote to $PERIGEE_VALUES."""
     archived: bool = False
     """True if the run is only in history."""
+    resources: Optional[RunResources] = None
 
     @property
     def finished(self) -> bool:
@@ -101,6 +112,7 @@ class EventData:
     exit_code: Optional[int] = None
     actor: str = ""
     audit: Optional[dict[str, Any]] = None
+    resources: Optional[RunResources] = None
 
 
 @dataclass(frozen=True)
@@ -178,6 +190,7 @@ class NewRun:
     priority: Optional[int] = None
     retries: Optional[int] = None
     deploy: Optional[int] = None
+    resources: Optional[RunResources] = None
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,8 @@ import hashlib
 import json
 import logging
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import Any
 
 from ._client import Client
 from ._errors import Error, Problem, RunFailed
@@ -65,6 +66,8 @@ class Execution:
     job: str
     current: Try
     log: logging.Logger
+    resources: Mapping[str, Any] = field(default_factory=dict)
+    """Keyword arguments of start_run."""
     is_cancelled: bool = False
     _followed: tuple[Run, LogReader] | None = None
 
@@ -112,10 +115,13 @@ class Execution:
             self.log.warning("No longer waiting: %s", error)
 
     def _start(self, previous: str, parameters: Mapping[str, object], env: Mapping[str, object]) -> Run:
+        size = sorted(self.resources.items())
         while True:
             # If a lagging standby has not listed the successor of previous, the key prevents a second one.
-            key = "airflow-" + _digest(self.job, self.current.group, previous, dict(parameters), dict(env))
-            run = self.client.start_run(self.job, parameters, env=env, group=self.current.group, idempotency_key=key)
+            key = "airflow-" + _digest(self.job, self.current.group, previous, dict(parameters), dict(env), *size)
+            run = self.client.start_run(
+                self.job, parameters, env=env, group=self.current.group, idempotency_key=key, **self.resources
+            )
             if not run.archived:
                 return run
             previous = run.id  # `airflow tasks test` has repeated an old try

@@ -55,13 +55,15 @@ class PerigeeRunOperator(BaseOperator):
         job: The batch job, cron job or workflow, as team/stage/name. Templated.
         parameters: The parameters of the run. Templated.
         env: Environment variables for this run only. Templated.
+        cpus, memory, disk, gpus: The resources of the run, up to the job's resources.max. Sizes are like "8GiB".
+            Templated. Airflow's own argument resources does not apply to the run.
         conn_id: The Airflow connection: see get_client. Templated.
         cancel_on_kill: Whether to cancel the run when the task gets SIGTERM. A worker that shuts down sends the same
             signal as a user who stops the task. The run is always cancelled at the task's execution_timeout, and the
             task then fails once the run has stopped.
     """
 
-    template_fields: Sequence[str] = ("job", "parameters", "env", "conn_id")
+    template_fields: Sequence[str] = ("job", "parameters", "env", "cpus", "memory", "disk", "gpus", "conn_id")
     template_fields_renderers = {"parameters": "json", "env": "json"}  # noqa: RUF012 - as BaseOperator declares it
 
     def __init__(
@@ -70,6 +72,10 @@ class PerigeeRunOperator(BaseOperator):
         job: str,
         parameters: Mapping[str, object] | None = None,
         env: Mapping[str, object] | None = None,
+        cpus: float | str | None = None,
+        memory: str | None = None,
+        disk: str | None = None,
+        gpus: int | str | None = None,
         conn_id: str = "perigee_default",
         cancel_on_kill: bool = True,
         **kwargs: Any,
@@ -78,6 +84,10 @@ class PerigeeRunOperator(BaseOperator):
         self.job = job
         self.parameters = parameters
         self.env = env
+        self.cpus = cpus
+        self.memory = memory
+        self.disk = disk
+        self.gpus = gpus
         self.conn_id = conn_id
         self.cancel_on_kill = cancel_on_kill
         self._execution: Execution | None = None
@@ -95,7 +105,7 @@ class PerigeeRunOperator(BaseOperator):
             retries=self.retries or 0,
             dag_run_start=str(context["dag_run"].start_date),
         )
-        self._execution = execution = Execution(get_client(self.conn_id), self.job, current, self.log)
+        self._execution = execution = Execution(get_client(self.conn_id), self.job, current, self.log, self._size())
         try:
             run = execution.run(self.parameters or {}, self.env or {})
         except AirflowTaskTimeout:
@@ -108,6 +118,19 @@ class PerigeeRunOperator(BaseOperator):
             for name, value in run.values.items():
                 ti.xcom_push(key=name, value=value)
         return run.values
+
+    def _size(self) -> dict[str, Any]:
+        """Returns the resources that are set. Templates render numbers as strings, which may be empty."""
+        if self.resources:
+            self.log.warning("resources does not size the run: use cpus, memory, disk and gpus")
+        size: dict[str, Any] = {}
+        for name in ("cpus", "memory", "disk", "gpus"):
+            value = getattr(self, name)
+            if isinstance(value, str) and value and name in ("cpus", "gpus"):
+                value = float(value) if name == "cpus" else int(value)
+            if value not in (None, ""):
+                size[name] = value
+        return size
 
     def on_kill(self) -> None:
         if not self._execution:
