@@ -59,9 +59,8 @@ func TestExamples(t *testing.T) {
 			w.must("run", "web/devel/sum", "--param", "to=1000", "--logs"))
 		deploy(w, "sizes.yaml", []string{"ml/devel/train"})
 		w.must("run", "ml/devel/train", "--each", filepath.Join(examples, "sizes.csv"), "--wait")
-		for _, size := range []string{"spam with 0.1 CPUs and 32", "churn with 0.25 CPUs and 32", "0.5 CPUs and 256"} {
-			require.Contains(t, w.must("logs", "ml/devel/train"), size)
-		}
+		require.Regexp(t, `(?s)model=ranking +cpus=0.5,memory=256MiB.*model=churn +cpus=0.25\s`,
+			w.must("run", "list", "ml/devel/train"))
 		deploy(w, "tick.yaml", []string{"web/devel/tick"})
 		var r result
 		w.await("web/devel/tick", "no scheduled run is active", func() bool {
