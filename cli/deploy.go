@@ -14,7 +14,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/config"
-	"github.com/perigee-sched/perigee/internal/english"
 )
 
 // deployFlags are the flags of `deploy`.
@@ -71,6 +70,9 @@ func deployCommand(a *app) *cobra.Command {
 files are deployed one after the other, in order. If one fails, those before it are
 rolled back. Pools that the file declares are set with it. A directory stands for all job
 files in it and below.
+
+If only the number of instances differs, the service is scaled without a deploy. The command
+still waits for the instances, and fails if they crash-loop or miss update.deadline.
 
 A deploy of a paused job starts when you resume the job; this command does not wait for it.
 
@@ -189,9 +191,7 @@ func (d *submission) deployJob(ctx context.Context) error {
 		return reportUnchanged(ctx, o, c, w)
 	}
 	if w.Changed && !w.Began && w.State.Over() {
-		return printDeployResult(o, w,
-			"Only the number of instances differs: JOB is scaled to "+english.Count(w.Instances, "instance")+
-				", without a deploy. `perigee status JOB` shows the progress.", "")
+		return d.followScaled(ctx, w)
 	}
 	return followStarted(ctx, o, c, w, f.wait)
 }

@@ -117,6 +117,9 @@ func awaitGroup(ctx context.Context, o *output, c *client.Client, g *api.DeployG
 	}
 	end := w.group
 	if end.State == api.DeploySucceeded {
+		if err := awaitScaledMembers(ctx, o, c, end, timeout); err != nil {
+			return errors.Join(err, o.show(end, nil))
+		}
 		return errors.Join(o.show(end, func() {
 			o.printf("Group %s %s: %s, in %s.\n", end.ID, o.state(outcomePhrase(string(end.State))),
 				english.Count(len(end.Members), "job"), o.elapsed(&end.CreatedAt, end.EndedAt))
@@ -253,9 +256,7 @@ func (d *submission) deployGroup(ctx context.Context) error {
 	case err != nil:
 		return err
 	case w.State.Over() && (!w.Changed || f.wait.detached()):
-		same := fmt.Sprintf("Nothing to change: the %d jobs already have these specs.", len(jobs))
-		return errors.Join(o.printResult(w, w.Changed, w.Warnings, same, same),
-			checkUnchangedMembers(ctx, o, c, &w.DeployGroup))
+		return reportFinishedGroup(ctx, o, c, w)
 	case f.wait.detached():
 		message := fmt.Sprintf("Group %s of %d jobs has started: `perigee deploy-group show %s --watch` follows it.",
 			w.ID, len(jobs), w.ID)
@@ -263,4 +264,20 @@ func (d *submission) deployGroup(ctx context.Context) error {
 	}
 	o.warn(w.Warnings...)
 	return awaitGroup(ctx, o, c, &w.DeployGroup, f.wait.timeout)
+}
+
+// reportFinishedGroup reports a group that had already ended when its request returned, without waiting for instances.
+func reportFinishedGroup(ctx context.Context, o *output, c *client.Client, w *api.WrittenGroup) error {
+	scaled, err := scaledMembers(ctx, c, &w.DeployGroup)
+	if err != nil {
+		return err
+	}
+	message := fmt.Sprintf("Nothing to change: the %d jobs already have these specs.", len(w.Members))
+	hasDeploys := slices.ContainsFunc(w.Members, func(m api.DeployGroupEntry) bool { return m.Deploy != 0 })
+	if w.Changed && (hasDeploys || len(scaled) > 0) {
+		message = fmt.Sprintf("Group %s of %d jobs %s: `perigee deploy-group show %[1]s` has the details.",
+			w.ID, len(w.Members), outcomePhrase(string(w.State)))
+	}
+	return errors.Join(o.printResult(w, w.Changed, w.Warnings, message, message),
+		checkUnchangedMembers(ctx, o, c, &w.DeployGroup))
 }

@@ -49,6 +49,10 @@ func (r *fakeAPI) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	case *api.Problem:
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(a.Status)
+	case api.WrittenDeploy:
+		if a.Created {
+			w.WriteHeader(http.StatusCreated)
+		}
 	case string:
 		w.Header().Set(api.HeaderSize, fmt.Sprint(len(a)))
 		io.WriteString(w, a)

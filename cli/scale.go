@@ -46,7 +46,11 @@ func scaleCommand(a *app) *cobra.Command {
 					a.warn(w.Warnings...)
 					w.Warnings = nil
 				}
-				progress, err = "", awaitInstances(cmd.Context(), c, args[0], n, timeout)
+				ctx, cancel := withOptionalTimeout(cmd.Context(), timeout)
+				defer cancel()
+				watch := scaleWatch{output: a.output, client: c, job: args[0], instances: n, timeout: timeout}
+				progress = ""
+				_, err = watch.run(ctx)
 			}
 			if err != nil {
 				return err
@@ -83,31 +87,4 @@ func (a *app) confirmScaleToZero(ctx context.Context, c *client.Client, name str
 		return err
 	}
 	return a.confirm(false, "Stop all instances of "+name+"?")
-}
-
-// awaitInstances waits until a service has n ready tasks, and no others.
-func awaitInstances(ctx context.Context, c *client.Client, name string, n int, timeout time.Duration) (err error) {
-	ctx, cancel := withOptionalTimeout(ctx, timeout)
-	defer cancel()
-	events, err := openWatch(ctx, c, client.EventFilter{Job: name})
-	defer events.close()
-	for err == nil {
-		var job *api.Job
-		job, err = c.Job(ctx, name)
-		switch {
-		case err != nil:
-		case job.Instances != n:
-			return failuref("%s was scaled to %d meanwhile", name, job.Instances)
-		case job.Tasks.Ready == n && placedTasks(job.Tasks) == n:
-			return nil
-		case lacksBefore(job):
-			return failuref("%s is scaled, but no instance starts until update.before has succeeded: deploy it again",
-				name)
-		case job.Paused && job.Tasks.Ready < n, job.Tasks.Failing > 0:
-			return failuref("%s is scaled, but paused or failing: `perigee explain %[1]s` says why", name)
-		default:
-			_, _, err = events.next(ctx, pollInterval)
-		}
-	}
-	return explainTimeout(err, ctx, "%s is scaled, but not ready yet: `perigee explain %[1]s` says why", name)
 }

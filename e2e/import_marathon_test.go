@@ -86,6 +86,6 @@ func TestImport_DeploysOnlyIfNothingNeedsAttention(t *testing.T) {
 	require.Contains(t, w.must("deploy", "show", w.job("b"), "1"), "build 811")
 	next := deploy(`"instances": 2`, "--deploy")
 	require.Zero(t, next.code, next.errors)
-	w.awaitReady(w.job("b"), 2)
+	require.Equal(t, 2, w.getJob(w.job("b")).Tasks.Ready)
 	require.NoDirExists(t, "jobs")
 }

@@ -110,7 +110,7 @@ class Client:
             if job.paused and job.tasks.ready < wanted:
                 log.warning("the new instances of %s start when the job is resumed", name)
                 return True
-            if job.tasks.failing:
+            if job.tasks.failing and job.tasks.ready < wanted:
                 count = f"{job.tasks.failing} of {wanted} instances keep failing"
                 raise DeployFailed(deploy, f"{name} is scaled, but {count}: `perigee explain {name}` says why")
             return False

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/english"
+)
+
+// scaleWatch follows a service that was scaled. Scaling starts no deploy, so the scheduler reports no outcome for it.
+type scaleWatch struct {
+	*output
+	client    *client.Client
+	job       string
+	instances int
+	timeout   time.Duration // of the context, for messages
+	// asDeploy applies the rules of a deploy: its exit statuses, update.deadline, and no waiting for a paused job.
+	asDeploy bool
+
+	maxReady     int
+	progressedAt time.Time // when maxReady last grew, or no scheduler responded
+	lastLine     string
+}
+
+// run waits until the service has the wanted number of ready tasks, and no others. It returns the job's last state.
+func (w *scaleWatch) run(ctx context.Context) (*api.Job, error) {
+	w.progressedAt = w.now()
+	events, err := openWatch(ctx, w.client, client.EventFilter{Job: w.job})
+	defer events.close()
+	for err == nil {
+		var job *api.Job
+		job, err = w.client.Job(ctx, w.job)
+		switch {
+		case err == nil:
+			if done, err := w.observe(ctx, job); done {
+				return job, err
+			}
+		case ctx.Err() == nil && isUnavailable(err):
+			w.progressedAt = w.now()
+			w.printProgress("no scheduler is reachable; retrying")
+		default:
+			continue
+		}
+		_, _, err = events.next(ctx, pollInterval)
+	}
+	return nil, watchAbortedError(ctx, w.output, err, "the scaling of "+w.job,
+		fmt.Sprintf("`perigee explain %s` shows the current state", w.job), w.timeout)
+}
+
+// observe reports the job's progress, and returns whether the wait is over, and with which result.
+func (w *scaleWatch) observe(ctx context.Context, job *api.Job) (done bool, err error) {
+	if job.PerAgent || job.Spec != nil && job.Spec.Autoscale != nil { // the scheduler chooses the number
+		w.instances = job.Instances
+	}
+	n, ready := w.instances, job.Tasks.Ready
+	if ready > w.maxReady {
+		w.maxReady, w.progressedAt = ready, w.now()
+	}
+	stalled := w.now().Sub(w.progressedAt)
+	progress := fmt.Sprintf("%d of %s ready", ready, english.Count(n, "instance"))
+	if job.Tasks.Stopping > 0 {
+		progress += fmt.Sprintf(", %d stopping", job.Tasks.Stopping)
+	}
+	pending := ""
+	if len(job.Pending) > 0 {
+		pending = fmt.Sprintf("; %d pending: %s", job.Pending[0].Tasks, job.Pending[0].Summary)
+	}
+	switch {
+	case job.Instances != n:
+		return true, w.errorf(codeSuperseded, "was scaled to %d in the meantime", job.Instances)
+	case ready == n && placedTasks(job.Tasks) == n:
+		return true, nil
+	case lacksBefore(job):
+		return true, w.errorf(codeDeployFailed,
+			"is scaled, but no instance starts until update.before has succeeded: deploy it again")
+	case job.Paused && ready < n && w.asDeploy:
+		w.warn(fmt.Sprintf("%s is paused: its instances start after `perigee resume %[1]s`", w.job))
+		return true, nil
+	case job.Paused && ready < n:
+		return true, w.errorf(codeFailed, "is scaled, but paused")
+	case job.Tasks.Failing > 0 && ready < n:
+		log := failedTaskLog(ctx, w.client, &api.Deploy{Job: w.job, Number: job.Deploy})
+		return true, w.errorf(codeDeployFailed, "is scaled, but %s crash-looping: %s%s",
+			english.Plural(job.Tasks.Failing, "instance is", "instances are"), progress,
+			prefixed("\n", strings.Join(log, "\n")))
+	case w.asDeploy && stalled >= updateDeadline(job) && ready < n:
+		return true, w.errorf(codeDeployFailed, "is scaled, but no instance became ready within %s: %s%s",
+			api.Duration(updateDeadline(job)), progress, pending)
+	case w.asDeploy && stalled >= updateDeadline(job):
+		w.warn(fmt.Sprintf("%s is ready, but its surplus tasks have not stopped yet", w.job))
+		return true, nil
+	case stalled >= waitReportDelay:
+		progress += pending
+	}
+	w.printProgress(progress)
+	return false, nil
+}
+
+// updateDeadline returns how long a deploy of a service may go without progress.
+func updateDeadline(job *api.Job) time.Duration {
+	if job.Spec == nil || job.Spec.Update == nil {
+		return api.DefaultUpdateDeadline.Std()
+	}
+	return job.Spec.Update.Deadline.Std()
+}
+
+// errorf returns an error about the job. code is its exit status in a deploy.
+func (w *scaleWatch) errorf(code int, format string, args ...any) error {
+	if !w.asDeploy {
+		code = codeFailed
+	}
+	return &exitError{code: code, err: fmt.Errorf("%s %s\n`perigee explain %[1]s` shows the current state",
+		w.job, fmt.Sprintf(format, args...))}
+}
+
+// printProgress prints a line, unless it repeats the last one.
+func (w *scaleWatch) printProgress(line string) {
+	if line != w.lastLine && !w.isJSON() {
+		w.printf("%s  %s: %s\n", w.clock(w.now()), w.job, line)
+	}
+	w.lastLine = line
+}
