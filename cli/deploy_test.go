@@ -124,7 +124,7 @@ func TestDeploy_PausedOnFailure(t *testing.T) {
 		require.Contains(t, errs,
 			"error: deploy 4 of web/devel/hello has failed, and is paused: instance 1 failed once\n")
 		require.Contains(t, errs, "`perigee resume web/devel/hello --deploy` continues it, "+
-			"`perigee cancel web/devel/hello` returns to deploy 3")
+			"`perigee cancel web/devel/hello` rolls back to deploy 3")
 	}
 }
 
@@ -144,7 +144,7 @@ func TestDeploy_TimesOut(t *testing.T) {
 	})
 	code, out, errs := r.run("deploy", file(t, oneJob), "--stage", "devel", "--timeout", "300ms")
 	require.Equal(t, codeTimedOut, code)
-	require.Contains(t, out, "waits: "+waits.Rollout.Waits)
+	require.Contains(t, out, "waiting: "+waits.Rollout.Waits)
 	require.Contains(t, errs, "deploy 4 of web/devel/hello is still in progress after 300ms, and continues")
 	require.Contains(t, errs, "perigee deploy show web/devel/hello 4 --watch")
 }
@@ -456,7 +456,7 @@ func TestDeploys_Lists(t *testing.T) {
 	require.Contains(t, out, "abababababab")
 	require.Contains(t, out, "build=https://ci/41")
 	_, out, _ = r.run("deploys", "web/devel/hello", "4")
-	require.Contains(t, out, "0         failing  t0    9")
+	require.Regexp(t, `(?m)^0 +failing +t0 +9`, out)
 	_, out, _ = r.run("__complete", "promote", "web/devel/hello", "")
 	require.Contains(t, out, "4\trollback to 2, was rolled back, build 41 of main\n")
 	_, out, _ = r.run("__complete", "rollback", "web/devel/hello", "--to", "")

@@ -90,22 +90,23 @@ func (l *deployLog) phaseLines(d *api.Deploy, before *api.Rollout) []progressLin
 	case api.PhaseBefore:
 		return []progressLine{{text: "update.before: " + v.stepProgress()}}
 	case api.PhaseMoving:
-		return []progressLine{{text: fmt.Sprintf("%s: to %d of %d", name, cur.Target, d.Instances)}}
+		all := english.Count(d.Instances, "instance")
+		return []progressLine{{text: fmt.Sprintf("%s: rolling out to %d of %s", name, cur.Target, all)}}
 	case api.PhaseBaking:
-		return []progressLine{{text: name + ": bakes" + v.timeLeft(", ", cur.Until, " left")}}
+		return []progressLine{{text: name + ": baking" + v.timeLeft(", ", cur.Until, " left")}}
 	case api.PhaseGate:
 		return []progressLine{{text: name + ": querying its gate"}}
 	case api.PhasePromotion:
-		return []progressLine{{text: fmt.Sprintf("%s: waits for promotion: perigee promote %s", name, d.Job)}}
+		return []progressLine{{text: fmt.Sprintf("%s: waiting for promotion: perigee promote %s", name, d.Job)}}
 	case api.PhaseKeeping:
 		return []progressLine{
-			{text: "all instances serve" + v.timeLeft("; the old set is kept for ", cur.Until, " more")},
+			{text: "all instances are serving" + v.timeLeft("; the old set is kept for ", cur.Until, " more")},
 		}
 	case api.PhaseReturning: // below
 	}
-	to := "the instances are stopped"
+	to := "stopping the instances"
 	if cur.Back != 0 {
-		to = fmt.Sprintf("returns to deploy %d", cur.Back)
+		to = fmt.Sprintf("rolling back to deploy %d", cur.Back)
 	}
 	return []progressLine{{to + prefixed(": ", cur.Cause), true}}
 }
@@ -173,13 +174,13 @@ func (l *deployLog) instanceLines(d, prev *api.Deploy) []progressLine {
 	var lines []progressLine
 	if n := arrived[instanceReady]; len(n) > 0 {
 		lines = append(lines, progressLine{
-			text: fmt.Sprintf("%s ready, %d of %d", formatInstances(n), total[instanceReady], d.Instances),
+			text: fmt.Sprintf("%s ready (%d of %d)", formatInstances(n), total[instanceReady], d.Instances),
 		})
 	}
 	// Instances that never moved were ready all along, so only report them on a rollback.
 	if n := arrived[instanceBack]; len(n) > 0 && prev.Rollout != nil && prev.Rollout.Phase == api.PhaseReturning {
 		lines = append(lines,
-			progressLine{text: fmt.Sprintf("%s back on deploy %d, %d of %d",
+			progressLine{text: fmt.Sprintf("%s rolled back to deploy %d (%d of %d)",
 				formatInstances(n), d.Rollout.Back, total[instanceBack],
 				max(d.Instances, len(d.Rollout.Progress)))})
 	}
@@ -257,5 +258,5 @@ func (l *deployLog) waitLines() []progressLine {
 		return nil
 	}
 	l.waitReported = true
-	return []progressLine{{text: "waits: " + r.Waits}}
+	return []progressLine{{text: "waiting: " + r.Waits}}
 }

@@ -223,7 +223,7 @@ func printDeploy(o *output, d *api.Deploy) {
 		"NOTE"}, func(p api.InstanceProgress) []string {
 		return []string{fmt.Sprint(p.Instance), o.state(instanceState(d, p)), p.Task, formatNonZero(p.Deploy),
 			o.state(yesOrNo(p.Ready)), p.Host,
-			fmt.Sprint(p.Failures), joinNonEmpty("; ", prefixed("beside ", p.Old), p.Message)}
+			fmt.Sprint(p.Failures), joinNonEmpty("; ", prefixed("replacing ", p.Old), p.Message)}
 	})
 }
 

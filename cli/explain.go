@@ -221,8 +221,8 @@ func printExplanation(o *output, e *explanation) {
 	retrying := slices.DeleteFunc(slices.Clone(e.unplaced), func(t api.Task) bool {
 		return e.LastEnd[targetName(&t)].State != "failed"
 	})
-	explainTasks(o, e, retrying, "wait for an agent after a failure", func(*api.Task) string {
-		return "waits for an agent after a failure"
+	explainTasks(o, e, retrying, "are pending after a failure", func(*api.Task) string {
+		return "is pending after a failure"
 	})
 	if j.Unannounced != "" {
 		printLine("Its instances are not announced in ZooKeeper as they should be: %s.", j.Unannounced)
@@ -232,26 +232,25 @@ func printExplanation(o *output, e *explanation) {
 		unexplained = max(j.Tasks.Pending-len(e.Waiting), 0)
 	}
 	if unexplained > 0 {
-		printLine("%s %s for an agent, and the scheduler does not know yet why.",
-			english.Count(unexplained, "task"), english.Verb(unexplained, "wait"))
+		printLine("%s pending; the reason is not known yet.", english.Plural(unexplained, "task is", "tasks are"))
 	}
-	explainTasks(o, e, e.Waiting, "wait for their next attempt", func(t *api.Task) string {
-		if n := e.failedStarts[targetName(t)]; n > 0 {
-			return fmt.Sprintf("could not start%s: retrying in %s",
-				timesInARow(n), shortDuration(t.NotBefore.Sub(o.now())+time.Second))
+	explainTasks(o, e, e.Waiting, "are waiting to restart", func(t *api.Task) string {
+		delay := shortDuration(t.NotBefore.Sub(o.now()) + time.Second)
+		switch n := e.failedStarts[targetName(t)]; {
+		case n > 0:
+			return fmt.Sprintf("could not start%s: retrying in %s", timesInARow(n), delay)
+		case e.LastEnd[targetName(t)].State == "lost":
+			return fmt.Sprintf("restarts in %s, as attempt %d", delay, t.Attempt)
+		case t.Run != "":
+			return fmt.Sprintf("failed: retrying in %s, as attempt %d", delay, t.Attempt)
 		}
-		if e.LastEnd[targetName(t)].State == "lost" {
-			return fmt.Sprintf("restarts in %s, as attempt %d",
-				shortDuration(t.NotBefore.Sub(o.now())+time.Second), t.Attempt)
-		}
-		return fmt.Sprintf("keeps failing: it restarts in %s, as attempt %d",
-			shortDuration(t.NotBefore.Sub(o.now())+time.Second), t.Attempt)
+		return fmt.Sprintf("is in crash loop backoff: it restarts in %s, as attempt %d", delay, t.Attempt)
 	})
 	explainTasks(o, e, e.NotReady, "are not ready", func(t *api.Task) string {
 		return "is not ready: " + notReadyReason(o, j, t)
 	})
 	explainTasks(o, e, e.Troubled, "are running with a failing check, sidecar or port", func(t *api.Task) string {
-		return "runs, but " + processProblem(t)
+		return "is running, but " + processProblem(t)
 	})
 	if r := e.LastRun; r != nil {
 		printLine("The last run, %s, %s%s.",
@@ -310,22 +309,27 @@ func printOldFailures(o *output, e *explanation) {
 	}
 }
 
+// pendingLine says how many tasks are pending for a reason, and summarizes it.
+func pendingLine(p api.PendingReason) string {
+	return fmt.Sprintf("%s of deploy %d %s pending: %s",
+		english.Count(p.Tasks, "task"), p.Deploy, english.Agree(p.Tasks, "is", "are"), p.Summary)
+}
+
 func printPending(o *output, p api.PendingReason) {
-	o.printf("%s of deploy %d %s: %s\n",
-		english.Count(p.Tasks, "task"), p.Deploy, english.Verb(p.Tasks, "wait"), p.Summary)
+	o.println(pendingLine(p))
 	for _, h := range p.Holders {
 		o.printf("  %s holds %s on %s\n", cmp.Or(h.Job, "another job"), h.Holds, h.Host)
 	}
 	if len(p.Refused) == 0 {
 		return
 	}
-	t := o.table("  FILTER", "REFUSED", "WHY")
+	t := o.table("  FILTER", "REJECTED", "REASON")
 	for _, r := range p.Refused {
 		t.add("  "+r.Filter, fmt.Sprintf("%d of %d agents", r.Agents, p.Agents), r.Detail)
 	}
 	t.print()
 	if p.Nearest != "" {
-		o.println("  nearest:", p.Nearest)
+		o.println("  closest match:", p.Nearest)
 	}
 }
 
@@ -376,5 +380,5 @@ func notReadyReason(o *output, j *api.Job, t *api.Task) string {
 	if j.Spec != nil && j.Spec.Ready.HasCheck() {
 		return "its readiness check has not been passing for long enough yet"
 	}
-	return fmt.Sprintf("it has been running for %s, which is not long enough yet", o.since(t.RunningAt))
+	return fmt.Sprintf("it has been running for %s, and has not reached ready.after yet", o.since(t.RunningAt))
 }

@@ -63,7 +63,7 @@ func TestExplain_FailedAndWaitsForAnAgent(t *testing.T) {
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "fits on none of 3 agents")
 	require.Regexp(t,
-		`web/prod/shop/0 waits for an agent after a failure\.\n  .* ago task t-1 failed: exited with status 127\n`, out)
+		`web/prod/shop/0 is pending after a failure\.\n  .* ago task t-1 failed: exited with status 127\n`, out)
 }
 
 // An instance that has run for long enough waits for its load balancer.
@@ -71,7 +71,7 @@ func TestExplain_WaitsForItsLoadBalancer(t *testing.T) {
 	t.Parallel()
 	const job, path = "web/prod/shop", "/v1/jobs/web/prod/shop"
 	for running, want := range map[time.Duration]string{
-		time.Second: "not long enough yet", time.Minute: "its load balancer has not confirmed it yet",
+		time.Second: "not reached ready.after", time.Minute: "its load balancer has not confirmed it yet",
 	} {
 		instance, since := 0, time.Now().Add(-running)
 		code, out, errs := newFakeAPI(t, map[string]any{

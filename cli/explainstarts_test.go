@@ -40,7 +40,7 @@ func TestExplain_FailedStarts(t *testing.T) {
 		"run that failed": {api.KindBatch, []api.Task{failed, retry},
 			`/r could not start the last 4 times: .*\n  waits 4s: ` + reason},
 		"run that started": {api.KindBatch, []api.Task{failed, second},
-			`/r keeps failing: .* as attempt 2\.\n.* failed: exited with status 1`},
+			`/r failed: retrying in .* as attempt 2\.\n.* failed: exited with status 1`},
 		"instance": {api.KindService, []api.Task{lost, ran, lost, lost, restart},
 			`/0 could not start the last 2 times: .*\n.* lost: ` + reason},
 		"instance, once":    {api.KindService, []api.Task{lost, restart}, `/0 could not start: retrying in `},

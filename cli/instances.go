@@ -14,9 +14,9 @@ const (
 	instanceReady    = "ready"
 	instanceNotReady = "not ready" // running
 	instanceFailing  = "failing"   // failed, and will be retried
-	instanceToMove   = "to move"
-	instanceBack     = "back"
-	instanceToReturn = "to return"
+	instanceToMove   = "outdated"
+	instanceBack     = "rolled back"
+	instanceToReturn = "to roll back"
 )
 
 // instanceStates lists the states in the order in which to show them.

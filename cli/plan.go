@@ -146,16 +146,16 @@ func planText(o *output, p *api.Plan) string {
 func describeRunMemory(m *api.PlanMemory) string {
 	first := fmt.Sprintf("memory: %s", m.First)
 	if m.Known == 0 {
-		return first + " for the first run, then by what earlier runs used"
+		return first + " for the first run, then based on the usage of earlier runs"
 	}
 	known := m.Least.String()
 	if m.Most != m.Least {
 		known += " to " + m.Most.String()
 	}
 	if len(m.By) == 0 {
-		return "memory: " + known + ", by what earlier runs used"
+		return "memory: " + known + ", based on the usage of earlier runs"
 	}
-	return fmt.Sprintf("memory: %s, by what earlier runs with the same %s used (%d known); %s for others",
+	return fmt.Sprintf("memory: %s, based on earlier runs with the same %s (%d known); %s for others",
 		known, strings.Join(m.By, " and "), m.Known, m.First)
 }
 
@@ -226,7 +226,7 @@ func changeRow(o *output, c api.SpecChange) []string {
 		change = formatValue(c.New) + o.paint(dim, "  (the secret changes)")
 	}
 	if !c.Restart {
-		change += o.paint(dim, "  (restarts nothing)")
+		change += o.paint(dim, "  (no restart)")
 	}
 	return []string{"  " + sign, plain.Line(c.Field), change}
 }
@@ -270,7 +270,7 @@ func writeBatches(o *output, b *strings.Builder, p *api.Plan) {
 		if name == "" {
 			name = fmt.Sprintf("batch %d", i+1)
 		}
-		fmt.Fprintf(b, "    %s: %s%s", name, formatInstances(batch.Instances), prefixed(", bakes ", batch.Bake))
+		fmt.Fprintf(b, "    %s: %s%s", name, formatInstances(batch.Instances), prefixed(", bakes for ", batch.Bake))
 		if batch.Manual {
 			b.WriteString(", waits for promotion")
 		}

@@ -108,7 +108,7 @@ func idleCommand(a *app) *cobra.Command {
 		Long: `Lists agents in the order in which to remove them: first those where nothing runs, then
 those whose runs end soonest, then those whose services move. It leaves out agents that are
 needed: for pending or running tasks, for new runs at the last hour's rate, and for
-services that would find no place elsewhere or are spread over their racks.
+services that could not be placed elsewhere or are spread over their racks.
 
 'perigee agent decommission HOST' then moves its tasks, and reports when the machine
 may be switched off.`,

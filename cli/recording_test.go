@@ -152,7 +152,7 @@ func TestRolloutView_FitsIntoTheTerminal(t *testing.T) {
 			if height >= 12 {
 				require.Less(t, len(frame), height, text)
 			}
-			require.Contains(t, text, "waits: 20 instances")
+			require.Contains(t, text, "waiting: 20 instances")
 			require.Contains(t, text, "fails in 10m00s")
 			require.NotContains(t, text, "\x1b")
 			for _, line := range frame {

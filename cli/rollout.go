@@ -181,7 +181,7 @@ func (v *rolloutView) stepLines() []string {
 	var lines []string
 	if from > 0 {
 		lines = append(lines,
-			v.paint(green, "✓ ")+v.paint(dim, fmt.Sprintf("%s before, %d of %d",
+			v.paint(green, "✓ ")+v.paint(dim, fmt.Sprintf("%s done, %d of %d",
 				english.Count(from, "step"), steps[from-1].target, v.deploy.Instances)))
 	}
 	for i := from; i < to; i++ {
@@ -195,11 +195,11 @@ func (v *rolloutView) stepLines() []string {
 			lines = append(lines, v.paint(bold, "▸ ")+name+"  "+v.stepProgress())
 		default:
 			lines = append(lines,
-				v.paint(dim, fmt.Sprintf("· %s  to %d of %d", name, steps[i].target, v.deploy.Instances)))
+				v.paint(dim, fmt.Sprintf("· %s  %d of %d", name, steps[i].target, v.deploy.Instances)))
 		}
 	}
 	if to < len(steps) {
-		lines = append(lines, v.paint(dim, fmt.Sprintf("· %s after that", english.Count(len(steps)-to, "step"))))
+		lines = append(lines, v.paint(dim, fmt.Sprintf("· %s", english.Count(len(steps)-to, "more step"))))
 	}
 	return lines
 }
@@ -212,23 +212,23 @@ func (v *rolloutView) stepProgress() string {
 	case r.Phase == api.PhaseBefore:
 		return "no instance is touched until it has succeeded"
 	case isHeldByJob(r):
-		return "to " + moved + v.paint(yellow, "when the job is resumed")
+		return moved + v.paint(yellow, "waiting for the job to be resumed")
 	case isHeld(r) && r.Phase != api.PhaseMoving:
 		return moved + v.paint(yellow, "paused")
 	}
 	switch r.Phase {
 	case api.PhaseBaking:
-		return moved + v.paint(yellow, "bakes") + v.timeLeft(", ", r.Until, " left")
+		return moved + v.paint(yellow, "baking") + v.timeLeft(", ", r.Until, " left")
 	case api.PhaseGate:
 		return moved + v.paint(yellow, "querying its gate")
 	case api.PhasePromotion:
-		return moved + v.paint(yellow, "waits for promotion")
+		return moved + v.paint(yellow, "waiting for promotion")
 	case api.PhaseKeeping:
-		return fmt.Sprintf("%d of %d ", r.Target, d.Instances) + v.paint(green, "serve") +
+		return fmt.Sprintf("%d of %d ", r.Target, d.Instances) + v.paint(green, "serving") +
 			v.timeLeft("; the old set is kept for ", r.Until, " more")
 	case api.PhaseBefore, api.PhaseMoving, api.PhaseReturning:
 	}
-	return "to " + strings.TrimSuffix(moved+v.counts(), ": ")
+	return "rolling out to " + strings.TrimSuffix(moved+v.counts(), ": ")
 }
 
 // counts returns the number of instances in each state, for all steps so far.
@@ -255,7 +255,7 @@ func (v *rolloutView) formatStateCounts(n map[string]int) string {
 func (v *rolloutView) rollbackProgress() string {
 	d, r := v.deploy, v.deploy.Rollout
 	if r.Back == 0 {
-		return "stops its instances" + prefixed(": ", r.Cause)
+		return "stopping the instances" + prefixed(": ", r.Cause)
 	}
 	back := 0
 	for _, p := range r.Progress {
@@ -263,8 +263,8 @@ func (v *rolloutView) rollbackProgress() string {
 			back++
 		}
 	}
-	return fmt.Sprintf("returns to deploy %d, %d of %d are back%s", r.Back, back, max(d.Instances, len(r.Progress)),
-		prefixed(": ", r.Cause))
+	return fmt.Sprintf("rolling back to deploy %d, %d of %d done%s", r.Back, back,
+		max(d.Instances, len(r.Progress)), prefixed(": ", r.Cause))
 }
 
 // waitReason returns what the deploy waits for, unless the states of the deploy and its instances already show
@@ -296,7 +296,7 @@ func awaitsResume(d *api.Deploy) bool { return d.Rollout != nil && d.Rollout.Hel
 // pauseSuffix describes who paused a deploy, or the failure that did.
 func pauseSuffix(r *api.Rollout) string {
 	if r.Failed != "" {
-		return ", since it failed: " + r.Failed
+		return " after a failure: " + r.Failed
 	}
 	return prefixed(" ", r.Pause)
 }
@@ -330,14 +330,14 @@ func (v *rolloutView) footer(width int) []string {
 		lines = append(lines, held)
 	}
 	if waits := v.waitReason(); waits != "" {
-		lines = append(lines, "waits: "+waits)
+		lines = append(lines, "waiting: "+waits)
 	}
 	switch {
 	case r.Deadline == nil:
 	case r.Phase == api.PhaseGate:
 		lines = append(lines, v.timeLeft("fails in ", r.Deadline, " unless the gate passes"))
 	case r.Phase == api.PhaseReturning:
-		lines = append(lines, v.timeLeft("gives up in ", r.Deadline, " unless another instance is back"))
+		lines = append(lines, v.timeLeft("times out in ", r.Deadline, " unless another instance is rolled back"))
 	default:
 		lines = append(lines, v.timeLeft("fails in ", r.Deadline, " unless another instance becomes ready"))
 	}
@@ -362,7 +362,7 @@ func (v *rolloutView) cancelHint() string {
 	if v.deploy.Rollout.Back == 0 {
 		return ""
 	}
-	return fmt.Sprintf(", `perigee cancel %s` returns to deploy %d", v.deploy.Job, v.deploy.Rollout.Back)
+	return fmt.Sprintf(", `perigee cancel %s` rolls back to deploy %d", v.deploy.Job, v.deploy.Rollout.Back)
 }
 
 // timeLeft formats the time remaining until a deadline, between two texts. It returns "" if until is nil.

@@ -16,7 +16,7 @@ func TestRollout_Descriptions(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 21, 3, 0, 0, 0, time.UTC)
 	in := func(d time.Duration) *time.Time { at := now.Add(d); return &at }
-	const cancel = ", `perigee cancel web/devel/hello` returns to deploy 3"
+	const cancel = ", `perigee cancel web/devel/hello` rolls back to deploy 3"
 	for _, test := range []struct {
 		name    string
 		rollout api.Rollout
@@ -24,23 +24,24 @@ func TestRollout_Descriptions(t *testing.T) {
 	}{
 		{"moves", api.Rollout{Deadline: in(time.Minute), PulseUntil: in(time.Hour)},
 			[]string{
-				"▸ batch 1 of 2  to 1 of 2: 1 to move", "fails in 1m00s unless another instance becomes ready",
+				"▸ batch 1 of 2  rolling out to 1 of 2: 1 outdated",
+				"fails in 1m00s unless another instance becomes ready",
 				"continues for 1h00m without another pulse",
 			}},
 		{"moves, paused", api.Rollout{
 			Held: api.HeldByPause, Paused: true, Pause: "by ann: lunch", Waits: "paused by ann: lunch",
 		},
 			[]string{
-				"▸ batch 1 of 2  to 1 of 2: 1 to move",
+				"▸ batch 1 of 2  rolling out to 1 of 2: 1 outdated",
 				"paused by ann: lunch; `perigee resume web/devel/hello --deploy` continues it" + cancel,
 			}},
 		{"its job is paused", api.Rollout{Held: api.HeldByJob, Waits: "the job is paused"},
 			[]string{
-				"▸ batch 1 of 2  to 1 of 2: when the job is resumed",
+				"▸ batch 1 of 2  1 of 2: waiting for the job to be resumed",
 				"the job is paused; `perigee resume web/devel/hello` continues the deploy" + cancel,
 			}},
 		{"both are paused", api.Rollout{Held: api.HeldByJob, Paused: true, Pause: "by ann", Waits: "the job is paused"},
-			[]string{"▸ batch 1 of 2  to 1 of 2: when the job is resumed",
+			[]string{"▸ batch 1 of 2  1 of 2: waiting for the job to be resumed",
 				"the job is paused, and the deploy is paused by ann; " +
 					"`perigee resume web/devel/hello --tasks` and `perigee resume web/devel/hello " +
 					"--deploy` continue it" +
@@ -49,23 +50,23 @@ func TestRollout_Descriptions(t *testing.T) {
 			Held: api.HeldAtFirst, Steps: 1, Waits: "to be rolled out when the job is resumed",
 		},
 			[]string{
-				"▸ all at once  to 1 of 2: when the job is resumed",
+				"▸ all at once  1 of 2: waiting for the job to be resumed",
 				"the job is paused; `perigee resume web/devel/hello` continues the deploy" + cancel,
 			}},
 		{"failed, and is paused", api.Rollout{
 			Held: api.HeldByPause, Paused: true, Pause: "it failed: status 1", Failed: "status 1",
 		},
 			[]string{
-				"▸ batch 1 of 2  to 1 of 2: 1 to move",
-				"paused, since it failed: status 1; `perigee resume web/devel/hello --deploy` continues it" + cancel,
+				"▸ batch 1 of 2  rolling out to 1 of 2: 1 outdated",
+				"paused after a failure: status 1; `perigee resume web/devel/hello --deploy` continues it" + cancel,
 			}},
 		{"no pulse came", api.Rollout{Held: api.HeldByPulse, Waits: "no pulse for 5m"},
 			[]string{
-				"▸ batch 1 of 2  to 1 of 2: 1 to move",
+				"▸ batch 1 of 2  rolling out to 1 of 2: 1 outdated",
 				"no pulse for 5m; `perigee pulse web/devel/hello` continues it" + cancel,
 			}},
 		{"bakes", api.Rollout{Phase: api.PhaseBaking, Until: in(time.Minute)},
-			[]string{"▸ batch 1 of 2  1 of 2: bakes, 1m00s left"}},
+			[]string{"▸ batch 1 of 2  1 of 2: baking, 1m00s left"}},
 		{"bakes, paused", api.Rollout{Phase: api.PhaseBaking, Held: api.HeldByPause, Paused: true, Pause: "by ann"},
 			[]string{
 				"▸ batch 1 of 2  1 of 2: paused",
@@ -75,12 +76,12 @@ func TestRollout_Descriptions(t *testing.T) {
 			Phase: api.PhaseGate, Waits: "the gate: too many errors", Deadline: in(time.Minute),
 		},
 			[]string{
-				"▸ batch 1 of 2  1 of 2: querying its gate", "waits: the gate: too many errors",
+				"▸ batch 1 of 2  1 of 2: querying its gate", "waiting: the gate: too many errors",
 				"fails in 1m00s unless the gate passes",
 			}},
-		{"waits for somebody", api.Rollout{Phase: api.PhasePromotion, Waits: "to be promoted"},
+		{"waits for somebody", api.Rollout{Phase: api.PhasePromotion, Waits: "promotion is required"},
 			[]string{
-				"▸ batch 1 of 2  1 of 2: waits for promotion",
+				"▸ batch 1 of 2  1 of 2: waiting for promotion",
 				"`perigee promote web/devel/hello` continues it" + cancel,
 			}},
 		{"waits for somebody, no pulse came", api.Rollout{
@@ -92,12 +93,13 @@ func TestRollout_Descriptions(t *testing.T) {
 			}},
 		{"keeps its old set", api.Rollout{Phase: api.PhaseKeeping, Target: 2, Until: in(time.Minute)},
 			[]string{
-				"▸ batch 1 of 2  2 of 2 serve; the old set is kept for 1m00s more",
+				"▸ batch 1 of 2  2 of 2 serving; the old set is kept for 1m00s more",
 				"`perigee rollback web/devel/hello` switches back to the old set",
 			}},
 		{"returns", api.Rollout{Phase: api.PhaseReturning, Cause: "status 1", Deadline: in(time.Minute)},
 			[]string{
-				"↩ returns to deploy 3, 0 of 2 are back: status 1", "gives up in 1m00s unless another instance is back",
+				"↩ rolling back to deploy 3, 0 of 2 done: status 1",
+				"times out in 1m00s unless another instance is rolled back",
 			}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -137,6 +139,6 @@ func TestExplain_ADeployThatWaits(t *testing.T) {
 	code, out, errs := newFakeAPI(t, map[string]any{"GET " + helloPath: job,
 		"GET " + helloPath + "/tasks": api.Page[api.Task]{}}).run("explain", "web/devel/hello")
 	require.Zero(t, code, errs)
-	require.Contains(t, out, "one: 1 of 2: waits for promotion\n  `perigee promote web/devel/hello`")
+	require.Contains(t, out, "one: 1 of 2: waiting for promotion\n  `perigee promote web/devel/hello`")
 	require.NotContains(t, out, "No task is waiting")
 }

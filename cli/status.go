@@ -67,7 +67,7 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 	var p *api.Problem
 	status.Agents, err = c.Agents(ctx)
 	if errors.As(err, &p) && p.Status == http.StatusServiceUnavailable {
-		agents = "its agents are not known" // there is no leader to query
+		agents = "agents unknown" // there is no leader to query
 	} else if err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func printStatus(o *output, s *jobStatus) {
 			prefixed(": ", cron.Describe(sch.Schedule.Cron)), describeNextRun(o, j))
 	}
 	unconfirmed := unconfirmedNotes(j)
-	printSection(o, s.Tasks, []string{"WHAT", "TASK", "STATE", "READY", "HOST", "PORTS", "SINCE", "NOTE"},
+	printSection(o, s.Tasks, []string{"NAME", "TASK", "STATE", "READY", "HOST", "PORTS", "SINCE", "NOTE"},
 		func(t api.Task) []string {
 			ready := ""
 			if t.Instance != nil {
@@ -247,8 +247,7 @@ func printStatus(o *output, s *jobStatus) {
 		printUnconfirmed(o, j)
 	}
 	for _, p := range j.Pending {
-		o.printf("\n%s of deploy %d %s: %s\n",
-			english.Count(p.Tasks, "task"), p.Deploy, english.Verb(p.Tasks, "wait"), p.Summary)
+		o.println("\n" + pendingLine(p))
 	}
 	if len(s.Runs) > 0 {
 		o.println()

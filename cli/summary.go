@@ -55,7 +55,7 @@ func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
 			formatCounts(t.Tasks, false),
 		}
 	})
-	printSection(o, s.Deploys, []string{"JOB", "DEPLOY", "STATE", "BY", "BEGAN", "READY", "WAITS FOR"},
+	printSection(o, s.Deploys, []string{"JOB", "DEPLOY", "STATE", "BY", "BEGAN", "READY", "WAITING FOR"},
 		func(d api.Deploy) []string {
 			waits := ""
 			if d.Rollout != nil {
@@ -72,19 +72,20 @@ func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
 	for _, w := range s.Waiting {
 		jobs := w.Job
 		if w.Jobs > 1 {
-			jobs += fmt.Sprintf(" and %s more", english.Count(w.Jobs-1, "job"))
+			jobs += " and " + english.Count(w.Jobs-1, "other job")
 		}
-		o.printf("\n%s of %s %s: %s\n", english.Count(w.Tasks, "task"), jobs, english.Verb(w.Tasks, "wait"), w.Summary)
+		o.printf("\n%s of %s %s pending: %s\n",
+			english.Count(w.Tasks, "task"), jobs, english.Agree(w.Tasks, "is", "are"), w.Summary)
 	}
 }
 
 func formatAgentCounts(n api.AgentCounts) string {
 	text := english.Count(n.Total, "agent")
 	if n.Inactive > 0 {
-		text += fmt.Sprintf(", %d without contact", n.Inactive)
+		text += fmt.Sprintf(", %d disconnected", n.Inactive)
 	}
 	if n.Barred > 0 {
-		text += fmt.Sprintf(", %d without new tasks", n.Barred)
+		text += fmt.Sprintf(", %d unschedulable", n.Barred)
 	}
 	return text
 }
@@ -139,7 +140,7 @@ func placeNote(p api.Place, d drainCounts) string {
 	if h := p.Hold; h != nil {
 		parts = append(parts, string(h.State)+" by "+h.By+prefixed(": ", h.Reason))
 	} else if p.Agents.Barred > 0 {
-		parts = append(parts, fmt.Sprintf("%d without new tasks", p.Agents.Barred))
+		parts = append(parts, fmt.Sprintf("%d unschedulable", p.Agents.Barred))
 	}
 	if d.total > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %d drained agents empty", d.empty, d.total))

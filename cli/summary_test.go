@@ -29,12 +29,12 @@ func TestStatus_Cluster(t *testing.T) {
 	code, out, errs := r.run("status", "--by", "zone")
 	require.Zero(t, code, errs)
 	require.Equal(t, []string{"GET /v1/summary?by=zone"}, r.requests)
-	require.Contains(t, out, "2 agents, 1 without contact: 2.5 of 8 cpus, 512MiB of 16GiB of memory and 0B of 0B of "+
+	require.Contains(t, out, "2 agents, 1 disconnected: 2.5 of 8 cpus, 512MiB of 16GiB of memory and 0B of 0B of "+
 		"disk in use\n3 jobs: 2 running, 1 waiting\ntasks: 4 running, 2 pending\n")
 	require.Regexp(t, `ZONE +AGENTS +CPUS +FREE.*\nnorth +2 +8 +1.5 +16GiB +1GiB`, out)
 	require.Regexp(t, `web +3 +2.5 +512MiB`, out)
 	require.Regexp(t, `web/prod/shop +7 +in progress .* 1/3`, out)
-	require.Contains(t, out, "2 tasks of web/prod/huge and 1 job more wait: fits on none of 2 agents\n")
+	require.Contains(t, out, "2 tasks of web/prod/huge and 1 other job are pending: fits on none of 2 agents\n")
 
 	code, _, errs = r.run("status", "--cluster", "web/prod/shop")
 	require.Equal(t, codeUsage, code)

@@ -18,13 +18,13 @@ func TestExplain_UnknownReason(t *testing.T) {
 	responses := map[string]any{"GET " + helloPath: job, "GET " + helloPath + "/tasks": api.Page[api.Task]{}}
 	code, out, errs := newFakeAPI(t, responses).run("explain", "web/devel/hello")
 	require.Zero(t, code, errs)
-	require.Contains(t, out, "2 tasks wait for an agent, and the scheduler does not know yet why.")
+	require.Contains(t, out, "2 tasks are pending; the reason is not known yet.")
 	require.NotContains(t, out, "No task is waiting")
 
 	job.Pending = []api.PendingReason{{Deploy: 1, Tasks: 2, Summary: "why is not known here: nobody leads"}}
 	responses["GET "+helloPath] = job
 	_, out, _ = newFakeAPI(t, responses).run("explain", "web/devel/hello")
-	require.Contains(t, out, "2 tasks of deploy 1 wait: why is not known here: nobody leads")
+	require.Contains(t, out, "2 tasks of deploy 1 are pending: why is not known here: nobody leads")
 	require.NotContains(t, out, "does not know yet")
 }
 
@@ -83,6 +83,6 @@ func TestAgents_DuringFailover(t *testing.T) {
 	responses["GET /v1/agents"] = &api.Problem{Status: http.StatusServiceUnavailable, Detail: "nobody leads"}
 	code, out, errs = newFakeAPI(t, responses).run("status")
 	require.Zero(t, code, errs)
-	require.Contains(t, out, "its agents are not known")
+	require.Contains(t, out, "agents unknown")
 	require.Contains(t, out, "web/devel/hello")
 }

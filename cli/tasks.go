@@ -58,7 +58,7 @@ func sortTasks(tasks []api.Task) {
 
 // printTasks prints tasks of any jobs.
 func printTasks(o *output, tasks []api.Task, emptyMsg string) {
-	header := []string{"WHAT", "TASK", "STATE", "HOST", "PORTS", "SINCE"}
+	header := []string{"NAME", "TASK", "STATE", "HOST", "PORTS", "SINCE"}
 	if o.wide {
 		header = append(header, "DEPLOY", "ATTEMPT", "AGENT")
 	}

@@ -243,7 +243,7 @@ func TestDeployWatch_Interrupted(t *testing.T) {
 		defer cancel()
 		_, err := r.watch(term, time.Second).run(ctx)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.Contains(t, term.String(), "▸ one      1 of 6: bakes")
+		require.Contains(t, term.String(), "▸ one      1 of 6: baking")
 	})
 }
 
@@ -289,7 +289,7 @@ func TestDeployWatch_ShowsWhyItFails(t *testing.T) {
 		require.Equal(t, api.DeployRolledBack, end.State)
 		require.True(t, w.failureLogShown)
 		require.Contains(t, term.String(),
-			"returns to deploy 4: instance 0 failed 2 times\n  its last lines:\n    cannot open database")
+			"rolling back to deploy 4: instance 0 failed 2 times\n  its last lines:\n    cannot open database")
 		require.Equal(t, 1, strings.Count(term.String(), "\n    cannot open database"))
 	})
 }

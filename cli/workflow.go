@@ -54,7 +54,7 @@ func workflowShowCommand(a *app) *cobra.Command {
 		Use: "show JOB[/RUN]", Short: "Show the tasks of a workflow's run, by default of the newest",
 		Args: cobra.ExactArgs(1),
 		Long: `Lists the tasks of a run in their order. WAITED is the time that a task could have started but had
-to wait: for a pool, for its limit, or for a place on an agent.
+to wait: for a pool, for its limit, or for capacity on an agent.
 
 In all workflow commands and in logs, RUN is an ID or a date, which stands for the latest run with that date.`,
 		Example: "  perigee workflow show growth/prod/report\n" +

@@ -46,7 +46,7 @@ func listensOnLoopback(w *containerWorld) {
 	w.must("deploy", "--detach", w.file("checked", text+"health: {http: {port: http}, startup: 5s}"))
 	job := w.deployApp(text + "ready: {after: 0s}")
 	w.await(job, "the port is reported", func() bool {
-		return strings.Contains(w.must("explain", job), "runs, but port http (tcp) is unreachable: "+advice)
+		return strings.Contains(w.must("explain", job), "is running, but port http (tcp) is unreachable: "+advice)
 	})
 	require.Contains(w, w.must("status", job), "  port http (tcp) is unreachable")
 	require.Contains(w, w.awaitFailure(w.job("checked")).Message, ":80/healthz: connection refused: "+advice)

@@ -116,7 +116,7 @@ func TestDocs_Canary(t *testing.T) {
 	p.awaitDeployEnd(p.job, 2, api.DeploySucceeded)
 	out := p.run(0, "deploy bluegreen.yaml --stage prod --set githash=9f86 --yes -m 'build 814' --author jenkins",
 		"--set", "githash=c0de")
-	p.requireOnPage(out, "all at once: ", "all instances serve", "Deploy 3 of ", "The old set is kept until")
+	p.requireOnPage(out, "all at once: ", "all instances are serving", "Deploy 3 of ", "The old set is kept until")
 	require.Regexp(t, `^Deploy 3 of `+p.job+` was rolled back by \S+; the instances are back on deploy 2\.`,
 		p.run(0, "rollback JOB --yes"))
 }

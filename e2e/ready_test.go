@@ -68,7 +68,7 @@ func TestReady_LeavesHAProxyAndReturnsWithTheSamePID(t *testing.T) {
 	w.must("exec", job+"/0", "--", "mv", "ready", "healthz")
 	require.Equal(t, both, w.awaitResponders(job, url, 2))
 	w.await(job, "instance 0 is unhealthy", func() bool { return w.getJob(job).Tasks.Unhealthy == 1 })
-	require.Regexp(t, `/0 runs, but its health check fails.*503`, w.must("explain", job))
+	require.Regexp(t, `/0 is running, but its health check fails.*503`, w.must("explain", job))
 	require.Regexp(t, `healthy +no`, w.must("task", "show", job+"/0"))
 	require.Contains(t, w.must("event", "list", "--job", job, "--type", "task.unhealthy"), "/healthz: 503")
 	require.NotEmpty(t, w.getJob(job).Attention)

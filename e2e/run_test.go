@@ -138,7 +138,7 @@ auto_memory: {by: test, min: 32MiB}
 	require.Contains(w, w.must("runs", job), "repeated with 112MiB, because it ran out of memory with less")
 	require.Contains(w, w.must("explain", job), "repeated with 112MiB")
 
-	require.Regexp(w, `memory: 80MiB, by what earlier runs with the same test used \(1 known\); 1GiB for others`,
+	require.Regexp(w, `memory: 80MiB, based on earlier runs with the same test \(1 known\); 1GiB for others`,
 		w.cli("plan", file).out)
 	w.must("run", job, "-p", "test=a", "-p", "mib=40", "--wait")
 	_, task = last()

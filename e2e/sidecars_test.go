@@ -88,7 +88,7 @@ sidecars: [{name: shipper, command: 'echo no route to host >&2; exit 1'}]
 `))
 	w.await(job, "explain names the sidecar", func() bool {
 		return strings.Contains(w.must("explain", job),
-			job+"/0 runs, but sidecar shipper is crash-looping: exited with status 1 after ")
+			job+"/0 is running, but sidecar shipper is crash-looping: exited with status 1 after ")
 	})
 	require.Contains(w, w.must("status", job), "sidecar shipper is crash-looping")
 	require.Contains(w, w.must("logs", job, "--process", "shipper", "--stderr"), "no route to host")

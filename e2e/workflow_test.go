@@ -141,10 +141,10 @@ tasks:
 		return strings.Contains(output, "flaky running: attempt 2 starts at") &&
 			strings.Contains(output, "nowhere running: waits for an agent: fits on none") &&
 			// Each is read at a different time.
-			strings.Contains(output, "--nowhere is waiting.\n1 task of deploy 1 waits: fits on none")
+			strings.Contains(output, "--nowhere is waiting.\n1 task of deploy 1 is pending: fits on none")
 	})
 	require.Contains(t, output, job+" is running.\n")
-	require.Regexp(t, `--flaky/\S+ keeps failing: it restarts in (1h|5\dm).*, as attempt 2.\n.*no database`, output)
+	require.Regexp(t, `--flaky/\S+ failed: retrying in (1h|5\dm).*, as attempt 2.\n.*no database`, output)
 	require.Regexp(t, `stuck +workflow +running +1 run active`, w.must("jobs", job))
 	w.must("cancel", job+"/"+regexp.MustCompile(`Run (\S+) is active`).FindStringSubmatch(output)[1])
 	w.await(job, "it is idle", func() bool { return w.getJob(job).State == "idle" })

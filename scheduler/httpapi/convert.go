@@ -254,7 +254,7 @@ func timedActionsOf(r *record.Job) []api.TimedAction {
 		case record.TimedAction_TIMED_ACTION_PAUSE:
 			a.Action, a.Revert = api.TimedPause, "resume"
 		case record.TimedAction_TIMED_ACTION_SKIP_HEALTH:
-			a.Action, a.Revert = api.TimedSkipHealth, "heed health checks again"
+			a.Action, a.Revert = api.TimedSkipHealth, "re-enable health checks"
 		default:
 			continue // from a newer version
 		}

@@ -201,9 +201,9 @@ func (g *liveRollout) waitReason() string {
 		}
 		return "the gate: " + g.rec.GateResponse
 	case record.RolloutPhase_ROLLOUT_PHASE_PROMOTION:
-		return "to be promoted"
+		return "promotion is required"
 	case record.RolloutPhase_ROLLOUT_PHASE_KEEPING:
-		return fmt.Sprintf("keeps the instances of deploy %d for a way back", g.rec.Back)
+		return fmt.Sprintf("keeping the instances of deploy %d for a rollback", g.rec.Back)
 	}
 	return ""
 }

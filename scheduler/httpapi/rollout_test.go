@@ -62,11 +62,11 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 			waits: "the gate has not responded yet", deadline: 3*minute + 3*second, pulse: 5*minute + second,
 		}},
 		{"asks its gate, paused", gate, false, byAnn, report{held: api.HeldByPause, waits: "paused by ann: lunch"}},
-		{"waits for somebody", promotion, false, nil, report{waits: "to be promoted", pulse: 5*minute + second}},
+		{"waits for somebody", promotion, false, nil, report{waits: "promotion is required", pulse: 5*minute + second}},
 		{"waits for somebody, no pulse came", promotion, false, func(r *record.Rollout) { r.PulseMissed = true },
 			report{held: api.HeldByPulse, waits: "no pulse for 5m"}},
 		{"keeps its old set", keeping, false, nil,
-			report{waits: "keeps the instances of deploy 1 for a way back", until: 9 * minute}},
+			report{waits: "keeping the instances of deploy 1 for a rollback", until: 9 * minute}},
 		{"returns", returning, false, nil, report{
 			waits: "instance 0 waits for its turn", deadline: 10*minute + second,
 		}},

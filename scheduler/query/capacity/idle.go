@@ -149,7 +149,7 @@ func (l *load) neededReason(s *State, c candidate, rest []placement.Status) stri
 			trials[t.Job] = jobTrial
 		}
 		if !trials[t.Job].Place() {
-			return fmt.Sprintf("%s/%d would find no place elsewhere", t.Job, t.Instance)
+			return fmt.Sprintf("%s/%d could not be placed elsewhere", t.Job, t.Instance)
 		}
 	}
 	return ""

@@ -10,7 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// planBefore describes the run of update.before, and checks that it has room beside the current instances.
+// planBefore describes the run of update.before, and checks that it fits while the current instances run.
 func (p *planner) planBefore(cancelled func() error) {
 	if p.Action == api.PlanNone || p.Action == api.PlanScale {
 		return

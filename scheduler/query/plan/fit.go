@@ -15,8 +15,8 @@ import (
 type wave struct {
 	first, last int // instances; both are -1 for a run
 	stopFirst   bool
-	// maxStopFirst is how many instances at a time may stop their old task first, if the new one does not fit beside
-	// it.
+	// maxStopFirst is how many instances at a time may stop their old task first, if there is no capacity for both
+	// tasks.
 	maxStopFirst int
 }
 
@@ -103,9 +103,9 @@ func (p *planner) simulatePlacement() {
 	switch {
 	case p.Fit.Needs == 0:
 	case p.spec.Kind != api.KindService:
-		p.Fit.Summary = "fits: a run has a place now"
+		p.Fit.Summary = "fits: a run can be placed now"
 	case len(p.Fit.StopFirst) > 0:
-		p.Fit.Summary = fmt.Sprintf("fits, but not beside the old tasks: %s", p.describeStopFirst())
+		p.Fit.Summary = fmt.Sprintf("fits, but without surge capacity: %s", p.describeStopFirst())
 	default:
 		p.Fit.Summary = fmt.Sprintf("fits: at most %s started at once",
 			english.Plural(p.Fit.Needs, "task is", "tasks are"))
@@ -136,18 +136,18 @@ func (p *planner) reportNoFit(f *placement.Trial, w wave, placed int) {
 	reason := f.Explain(held)
 	p.Fit.Fits, p.Fit.Needs, p.Fit.Room, p.Fit.Refused = false, w.size(), placed, reason.Refused
 	p.Fit.StopFirst = nil
-	p.Fit.Summary = fmt.Sprintf("%d of %d tasks that start together have a place", placed, w.size())
+	p.Fit.Summary = fmt.Sprintf("%d of %d tasks that start together can be placed", placed, w.size())
 	switch {
 	case w.first < 0:
-		p.Fit.Summary = "a run has no place now"
+		p.Fit.Summary = "a run cannot be placed now"
 	case w.first == w.last:
-		p.Fit.Summary = fmt.Sprintf("instance %d has no place", w.first)
+		p.Fit.Summary = fmt.Sprintf("instance %d cannot be placed", w.first)
 	case w.first > 0:
-		p.Fit.Summary += fmt.Sprintf(" once it comes to instances %d to %d", w.first, w.last)
+		p.Fit.Summary += fmt.Sprintf(" (instances %d to %d)", w.first, w.last)
 	}
 	p.Fit.Summary += ": " + reason.Summary
 	if reason.Nearest != "" {
-		p.Fit.Summary += "; nearest is " + reason.Nearest
+		p.Fit.Summary += "; closest match is " + reason.Nearest
 	}
 }
 
@@ -171,7 +171,7 @@ type trial struct {
 	isBlocked bool // some task could not stop
 }
 
-// place places a wave, and returns how many of its tasks found a place.
+// place places a wave, and returns how many of its tasks were placed.
 func (t *trial) place(w wave) (placed int) {
 	yielded := 0
 	for i := w.first; i <= w.last; i++ {

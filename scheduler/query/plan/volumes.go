@@ -93,7 +93,7 @@ func (p *planner) simulateReservations(f *placement.Trial) {
 		if len(kept[i]) > 0 {
 			if obstacle := f.GrowReservation(&p.spec, kept[i], old, oldSpec); obstacle != "" {
 				p.Fit.Fits, p.Fit.Needs = false, 1
-				p.Fit.Summary = fmt.Sprintf("instance %d has no place: %s", i, obstacle)
+				p.Fit.Summary = fmt.Sprintf("instance %d cannot be placed: %s", i, obstacle)
 				return
 			}
 			continue
@@ -109,12 +109,12 @@ func (p *planner) simulateReservations(f *placement.Trial) {
 		}
 		if wait != "" && firstWait == "" {
 			firstWait = wait
-			p.warnf("instance %d does not start at once: %s", i, wait)
+			p.warnf("instance %d will not start immediately: %s", i, wait)
 		}
 	}
 	if reason := f.Misplaced(); reason != "" {
-		p.warnf("with the agents as they are now, %s", reason)
+		p.warnf("with the current agents, %s", reason)
 	}
 	p.Fit.Needs, p.Fit.Room = len(kept)-first, len(kept)-first
-	p.Fit.Summary = "fits: each instance has room with its volumes"
+	p.Fit.Summary = "fits: each instance can be placed with its volumes"
 }

@@ -25,7 +25,7 @@ func (p *planner) addWarnings() {
 	case p.spec.PerAgent, p.old != nil && p.old.PerAgent:
 		p.warnf("%s by the end of the deploy", english.Plural(p.Stops, "instance stops", "instances stop"))
 	default:
-		p.warnf("instances goes from %d to %d: %s immediately",
+		p.warnf("scales down from %d to %d instances: %s immediately",
 			p.currentInstances(), p.desiredInstances(), describeStops(p.desiredInstances(), p.currentInstances()-1))
 		p.checkScaleDown()
 	}
@@ -44,7 +44,7 @@ func (p *planner) addWarnings() {
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
 	p.checkCluster()
 	if p.mixed {
-		p.warnf("some instances run another spec than deploy %d's: all are replaced", p.From)
+		p.warnf("some instances do not run the spec of deploy %d: all are replaced", p.From)
 	}
 	switch {
 	case !p.isPaused():
@@ -77,12 +77,12 @@ func describeStops(first, last int) string {
 // readinessWithoutHealth describes what readiness means without a health check.
 func (p *planner) readinessWithoutHealth() string {
 	if p.spec.Ready.HasCheck() {
-		return "nothing restarts an instance that hangs"
+		return "a hung instance will not be restarted"
 	}
 	if p.spec.Ready == nil {
-		return "nothing notices a task that hangs"
+		return "a hung task will not be detected"
 	}
-	return fmt.Sprintf("an instance counts as ready once it ran for %s, whether or not it responds",
+	return fmt.Sprintf("an instance counts as ready once it has run for %s, whether or not it responds",
 		*p.spec.Ready.After)
 }
 
@@ -94,8 +94,8 @@ func (p *planner) checkDeadline() {
 		p.warnf("update.deadline is %s: no instance can be ready before ready.after, %s, so every deploy fails",
 			u.Deadline, *ready.After)
 	case p.spec.Health != nil && u.Deadline < p.spec.Health.Startup:
-		p.warnf("update.deadline is %s, shorter than health.startup, %s: an instance that takes as long to start as "+
-			"it may fails the deploy",
+		p.warnf("update.deadline is %s, shorter than health.startup, %s: an instance that needs its full startup "+
+			"time fails the deploy",
 			u.Deadline, p.spec.Health.Startup)
 	}
 }
@@ -125,7 +125,7 @@ func (p *planner) checkCluster() {
 	}
 	unmet := f.Unmet()
 	for _, text := range unmet {
-		p.warnf("none of the %d agents now known meets %q", len(p.observed.Agents), text)
+		p.warnf("none of the %d known agents satisfies %q", len(p.observed.Agents), text)
 	}
 	if len(unmet) == 0 {
 		p.Warnings = append(p.Warnings, f.Warnings()...)
@@ -134,7 +134,7 @@ func (p *planner) checkCluster() {
 	_, stage, _ := api.JobKey(p.Job).Split()
 	if !p.Fit.Fits && len(unmet)+len(f.Warnings()) == 0 && slices.Contains(p.observed.Production, stage) &&
 		slices.ContainsFunc(p.observed.Agents, func(a placement.Status) bool { return a.Preemptible }) {
-		p.warnf("this counts only free resources: the deploy preempts tasks outside production if that makes room")
+		p.warnf("this counts only free resources: the deploy may preempt tasks outside production")
 	}
 }
 
