@@ -138,6 +138,20 @@ func TestQueue_CountsTheSizeOfEachRun(t *testing.T) {
 	require.Contains(t, q.Waiting[1].Why, "needs 1 GPU")
 }
 
+func TestQueue_NeedsAMachineForAShortRunThatExceedsAllAgents(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 20)
+	c.job("ml/devel/train", `{}`)
+	c.addFinished("ml/devel/train", 1)
+	c.add(1, "ml/devel/train", pending, 0, 0)
+	run, machine := c.tasks[len(c.tasks)-1], c.state.Observed.Agents[0]
+	run.Memory, run.Sized, machine.Total.CPUs = 1024, true, 64_000
+	for cpus, need := range map[uint32]int{16_000: 0, 17_000: 1} {
+		run.Cpus = cpus
+		require.Equal(t, need, Queue(&c.state, &machine, 10*minute).Need, cpus)
+	}
+}
+
 func TestQueue_IgnoresUnplaceableTasks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -45,7 +45,7 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 			}
 			pending.add(w.needs, float64(w.launchable)*float64(min(duration, horizon)))
 			out.Helped += w.launchable
-			stuck = stuck || s.Now-w.oldest >= horizon
+			stuck = stuck || s.Now-w.oldest >= horizon || i < maxTrialLanes && exceedsAllAgents(s, w.needs)
 		}
 		out.Tasks, out.Oldest = out.Tasks+w.tasks, max(out.Oldest, q.Oldest)
 		out.Waiting = append(out.Waiting, q)
@@ -65,6 +65,16 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 		}
 	}
 	return out
+}
+
+// exceedsAllAgents reports whether a task is too large for each agent, even when that is idle.
+func exceedsAllAgents(s *State, needs placement.Amounts) bool {
+	for i := range s.Observed.Agents {
+		if total := s.Observed.Agents[i].Total; total == (placement.Amounts{}) || needs.Max(total) == total {
+			return false
+		}
+	}
+	return true
 }
 
 // machinesNeeded returns how many more machines the pending demand needs, on top of running tasks and arriving runs.
