@@ -42,7 +42,8 @@ func (r *RunResources) Set(name, text string) (err error) {
 	case "disk":
 		r.Disk, err = parseSize(text)
 	case "gpus":
-		if r.GPUs, err = parseCount(text); err != nil {
+		r.GPUs, err = parseCount(text)
+		if err != nil {
 			err = fmt.Errorf("%q is not a whole number of GPUs", strict.Shorten(text))
 		}
 	default:

@@ -63,7 +63,7 @@ type Spec struct {
 	// Persistent volumes. With an image, also directories of the agent and scratch space. Persistent volumes rule out
 	// `per_agent`, blue-green deploys, `update.surge`, `auto_memory` and overlapping runs.
 	Volumes   []Volume  `json:"volumes,omitempty" otherwise:"mounts" restart:"yes"`
-	Resources Resources `json:"resources" restart:"yes"` // resources of one task, not counting its executor
+	Resources Resources `json:"resources" otherwise:"cpu" restart:"yes"` // resources of one task, not counting its executor
 	// Sizes the memory of each run from the peak usage of the last six like it, ignoring one high outlier unless that
 	// is the latest. `resources.memory: auto` turns this on with 1GiB for the first run; with this section, an amount
 	// there applies to the first run.
@@ -221,7 +221,7 @@ type Artifact struct {
 // Resources are amounts of CPU, memory and disk.
 type Resources struct {
 	// CPU cores, in steps of 0.001.
-	CPUs float64 `json:"cpus"`
+	CPUs float64 `json:"cpus" otherwise:"cpu"`
 	// Memory. A task that uses more is killed. For runs, `auto` turns on `auto_memory`.
 	Memory Bytes `json:"memory" otherwise:"ram"`
 	Disk   Bytes `json:"disk,omitempty"` // disk space of the sandbox

@@ -364,8 +364,12 @@ func (d *decoder) failUnknown(f Field, t reflect.Type, path string) {
 	}
 	p := Problem{Path: Join(path, f.Name), At: f.At}
 	names := Names(t, d.key)
-	near, nested, at := cmp.Or(fieldByAlias(t, d.key, f.Name), Nearest(f.Name, names)),
-		findNestedField(t, d.key, f.Name), findNestedField(d.root, d.key, f.Name)
+	near, nested, at := Nearest(f.Name, names), findNestedField(t, d.key, f.Name), findNestedField(d.root, d.key, f.Name)
+	if alias := fieldByAlias(t, d.key, f.Name); alias != "" && at != f.Name {
+		nested = alias
+	} else {
+		near = cmp.Or(alias, near)
+	}
 	switch prefix := fmt.Sprintf("unknown field %q", Shorten(f.Name)); {
 	case nested != "":
 		p.Message = fmt.Sprintf("%s: did you mean %q?", prefix, nested)
