@@ -129,7 +129,7 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 		switch op {
 		case "PlanJobs": // changes nothing
 		case "SaveDeliveries", "SaveRepository", "Quarantine", "UseTokens", "ReadSecrets", "StageInputs",
-			"NoteSigningKey", "ReportAttention":
+			"NoteSigningKey", "ReportAttention", "Autoscale":
 			// The scheduler's own.
 			require.False(t, a.seen[op], op)
 		case "Rebalance": // see TestRebalance_ByHand
@@ -199,6 +199,12 @@ func (a *auditor) checkJobOps() {
 	a.audited(ResumeJob{Job: "web/prod/site"})
 	_, change = a.audited(RemoveJob{Job: "web/prod/site"})
 	require.Contains(t, change, `"removing":true`)
+
+	a.step(Features{Names: KnownFeatures()})
+	a.audited(a.put(`{"job":"web/prod/auto","kind":"service","autoscale":{"max":2,"cpu":"50%"}}`))
+	a.audited(ScaleJob{Job: "web/prod/auto", Instances: 0})
+	_, change = a.audited(ResumeAutoscaling{Job: "web/prod/auto"})
+	require.Contains(t, change, `{"scale_until":"2026-11-21T02:30:00.000Z"}`)
 
 	a.audited(a.put(auditedBuild))
 	_, change = a.audited(StartRuns{

@@ -47,6 +47,9 @@ func (r *rollout) instancesAfter() int {
 	if n := r.rec.InstancesAfter; n != nil {
 		return int(*n)
 	}
+	if a := r.deploy.class.spec.Autoscale; a != nil {
+		return max(steps.KeptInstances(r.job.rec, r.deploy.class.spec), a.MinInstances())
+	}
 	return r.job.reservedInstances()
 }
 

@@ -51,19 +51,36 @@ func unchanged(j *job) Result {
 }
 
 func (s *state) setInstances(j *job, instances uint32, actor string) {
+	s.setInstancesBecause(j, instances, actor, "")
+}
+
+func (s *state) setInstancesBecause(j *job, instances uint32, actor, reason string) {
 	before := j.rec.Instances
 	s.editJob(j).Instances = instances
 	s.touch(j)
 	if before != instances {
-		s.emit(&record.Event{Type: "job.scaled", Job: j.rec.Key, Actor: actor,
+		j.markResized()
+		s.emit(&record.Event{Type: "job.scaled", Job: j.rec.Key, Actor: actor, Reason: reason,
 			Message: fmt.Sprintf("from %d to %d instances", before, instances)})
 	}
 }
 
-// restoreInstances returns a service to an earlier number of instances, unless its agents decide that.
+// markResized tells the job's rollout, if any, that instances came or went.
+func (j *job) markResized() {
+	if j.rollout != nil {
+		j.rollout.resized = true
+	}
+}
+
+// restoreInstances returns a service to an earlier number of instances, unless its agents or its load decide that. A
+// service that leaves autoscaling loses none of the instances that its load needed.
 func (s *state) restoreInstances(j *job, instances uint32, actor string) {
-	if !j.isPerAgent() {
+	switch {
+	case j.isPerAgent():
+	case j.rec.Autoscaling == nil:
 		s.setInstances(j, instances, actor)
+	case j.autoscale() == nil:
+		s.setInstances(j, max(instances, j.rec.Instances), actor)
 	}
 }
 

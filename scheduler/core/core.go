@@ -254,6 +254,7 @@ func (c *Core) reconcileDirty() {
 			switch j.kind() {
 			case api.KindService:
 				c.deploys.advanceBefore(j)
+				c.applyAutoscale(j)
 				if c.rosters.prepare(j) {
 					c.rollouts.reconcileService(j)
 				}

@@ -18,8 +18,8 @@ func admissionCost(jobs ...*admit.Job) int {
 		spec := job.Spec()
 		bytes += job.Size()
 		units += 4 * (1 + len(spec.Tasks)) // a job and a deploy for each, and parsing their specs
-		if spec.Instances != nil {
-			units += *spec.Instances
+		if spec.Instances != nil || spec.Autoscale != nil {
+			units += spec.InitialInstances()
 		} else if spec.PerAgent {
 			units += unknownCost
 		}

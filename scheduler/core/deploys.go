@@ -114,9 +114,8 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 	ds.deployTaskJobs(j, d, tasks, op, actor)
 	var old *api.Spec
 	if created {
-		if instances != nil {
-			ds.editJob(j).Instances = uint32(*instances)
-		} else if p.Spec.PerAgent {
+		ds.editJob(j).Instances = uint32(p.Spec.InitialInstances())
+		if p.Spec.PerAgent {
 			ds.editJob(j).Instances = 0
 		}
 		ds.jobByKey[j.rec.Key] = j

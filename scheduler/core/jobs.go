@@ -125,16 +125,26 @@ func (js *jobs) scaleJob(j *job, op ScaleJob, actor string) (Result, *Error) {
 		return Result{}, conflict("%s has one instance on each matching agent, and cannot be scaled: "+
 			"change its constraints, pause it, or deploy it with instances in place of per_agent", j.rec.Key)
 	}
-	for _, d := range slices.Compact([]*deploy{j.target(), j.requested()}) {
-		request := admit.Request{Action: admit.Scale, Instances: &op.Instances}
-		if err := js.admission.checkStored(request, j, d, nil); err != nil {
-			return Result{}, err
-		}
+	if err := js.admitInstances(j, admit.Request{Action: admit.Scale, Instances: &op.Instances}); err != nil {
+		return Result{}, err
 	}
 	if r := j.beforeRollout(); r != nil {
 		js.editRollout(r).InstancesAfter = nil // the later request wins
 	}
+	if j.autoscale() != nil {
+		return js.overrideAutoscale(j, op, actor), nil
+	}
 	return js.setScale(j, op, actor), nil
+}
+
+// admitInstances admits a number of instances for the current spec of a service, and for one that awaits update.before.
+func (js *jobs) admitInstances(j *job, request admit.Request) *Error {
+	for _, d := range slices.Compact([]*deploy{j.target(), j.requested()}) {
+		if err := js.admission.checkStored(request, j, d, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // setScale scales a service to an admitted number of instances.

@@ -170,6 +170,7 @@ type rollout struct {
 	policy *steps.Policy
 
 	switching bool // blue-green: requests should go to the new set
+	resized   bool // instances came or went since it last advanced
 
 	gateQueriedAt int64 // when the gate was last queried, Unix ms
 	gatePending   bool  // the gate has not responded yet

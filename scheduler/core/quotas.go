@@ -84,13 +84,10 @@ func limitOf(a *record.Allowance) placement.Charge {
 
 // reservedInstances returns the instances that a service has, or that it returns to after a temporary scale-down.
 func (j *job) reservedInstances() int {
-	n := j.rec.Instances
-	for _, t := range j.rec.Timed {
-		if t.Action == timedScale {
-			n = max(n, t.Instances)
-		}
+	if a := j.autoscale(); a != nil {
+		return max(int(j.rec.Instances), a.MinInstances())
 	}
-	return int(n)
+	return int(max(j.rec.Instances, j.rec.TimedScale().GetInstances()))
 }
 
 // updateReservation updates the amounts reserved for a service. A paused service keeps its reservation, so that it

@@ -28,13 +28,14 @@ func (ds *deploys) prepareInstances(j *job, d *deploy, rec *record.Rollout) {
 	ds.rosters.update(j)
 	switch back := j.deploy(rec.Back); {
 	case wasPerAgent && back != nil && !back.class.spec.PerAgent:
-		rec.InstancesChanged, rec.InstancesBefore = true, uint32(*back.class.spec.Instances)
+		rec.InstancesChanged, rec.InstancesBefore = true, uint32(back.class.spec.InitialInstances())
 	case spec.PerAgent:
 		rec.InstancesChanged = true
 	}
 	if wasPerAgent && !spec.PerAgent && d.rec.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK {
-		ds.setInstances(j, uint32(*spec.Instances), d.rec.Author)
+		ds.setInstances(j, uint32(spec.InitialInstances()), d.rec.Author)
 	}
+	ds.applyAutoscale(j)
 }
 
 // outlastsInstance reports whether a task whose slot is no longer an instance serves until the deploy ends. That is
@@ -71,20 +72,6 @@ func (ro *rollouts) awaitAgents(r *rollout) {
 		ro.touchAt(r.job, due)
 	default:
 		ro.failDeploy(r, ro.lacksAgents(r.job))
-	}
-}
-
-// reopenStep restarts a deploy step that was stable until agents came or went. That is no failure of its instances.
-func (ro *rollouts) reopenStep(r *rollout, stable, target int) {
-	roster := r.job.roster
-	if roster == nil || !roster.resized {
-		return
-	}
-	roster.resized = false
-	if stable < target && r.rec.StableAt != 0 {
-		rec := ro.editRollout(r)
-		rec.FirstStableAt, rec.GateAt, rec.ProgressAt, rec.MaxStable = 0, 0, ro.now, uint32(stable)
-		ro.setPhase(r, phaseMoving)
 	}
 }
 

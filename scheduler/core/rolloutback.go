@@ -88,9 +88,9 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 	ro.touch(j)
 }
 
-// restoreInstanceCount restores the number of instances if the deploy changed it.
+// restoreInstanceCount restores the number of instances if the deploy, or the autoscaling that it began, changed it.
 func (ro *rollouts) restoreInstanceCount(r *rollout) {
-	if r.rec.InstancesChanged {
+	if r.rec.InstancesChanged || r.job.rec.Autoscaling != nil {
 		ro.restoreInstances(r.job, r.rec.InstancesBefore, "perigee")
 	}
 }

@@ -312,6 +312,17 @@ func (ro *rollouts) describeInstance(
 // unexplained gives no reason for a pending task. It is for texts that every reconciliation builds and records.
 func unexplained(*task) string { return "" }
 
+// reopenStep restarts a deploy step that was stable until instances came or went. That is no failure of the deploy.
+func (ro *rollouts) reopenStep(r *rollout, stable, target int) {
+	resized := r.resized
+	r.resized = false
+	if resized && stable < target && r.rec.StableAt != 0 {
+		rec := ro.editRollout(r)
+		rec.FirstStableAt, rec.GateAt, rec.ProgressAt, rec.MaxStable = 0, 0, ro.now, uint32(stable)
+		ro.setPhase(r, phaseMoving)
+	}
+}
+
 // recordProgress records a new maximum of stable instances in this deploy step, and when all of them became stable.
 func (ro *rollouts) recordProgress(r *rollout, stable, target int) {
 	if stable > int(r.rec.MaxStable) {

@@ -14,10 +14,9 @@ import (
 // roster tracks which agents have the instances of a per-agent service. Job.vacant and Job.instances say which slots
 // are instances, and slot.agent where each one runs.
 type roster struct {
-	deploy  uint32 // the job's target at the last update
-	stale   bool   // the eligibility of some agent may have changed since
-	queued  bool   // is in rosters.queue
-	resized bool   // instances came or went since the rollout last advanced
+	deploy uint32 // the job's target at the last update
+	stale  bool   // the eligibility of some agent may have changed since
+	queued bool   // is in rosters.queue
 }
 
 func (j *job) isPerAgent() bool { return j.target().class.spec.PerAgent }
@@ -223,7 +222,7 @@ func (rs *rosters) forgetFailures(j *job, members []bool) {
 		if member || !j.rec.HasInstance(instance) {
 			continue
 		}
-		j.roster.resized = true
+		j.markResized()
 		if r.rec.Failures[instance] > 0 || r.rec.Skipped[instance] {
 			rec := rs.editRollout(r)
 			delete(rec.Failures, instance)
@@ -245,7 +244,8 @@ func (rs *rosters) save(j *job, members []bool) {
 	}
 	if n := uint32(len(members) - len(vacant)); n != j.rec.Instances || !slices.Equal(vacant, j.rec.Vacant) {
 		rs.setInstances(j, n, byPerigee)
-		j.rec.Vacant, j.roster.resized = vacant, true
+		j.rec.Vacant = vacant
+		j.markResized()
 	}
 }
 

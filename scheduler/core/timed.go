@@ -24,7 +24,7 @@ func (js *jobs) revertExpired(j *job) {
 			Message: TimedActionName(t)})
 		switch t.Action {
 		case timedScale:
-			js.setInstances(j, t.Instances, perigee)
+			js.restoreInstances(j, t.Instances, perigee)
 		case timedPause:
 			js.setResumed(j, perigee)
 		case timedSkipHealth:

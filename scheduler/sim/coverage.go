@@ -27,7 +27,7 @@ var coveragePoints = []string{
 	"instance never ready", "instance flaps", "instance fails immediately", "instance turns unhealthy",
 	"instance fits nowhere", "unready instance serves again",
 	"instance waits after quick failures", "drain before a KILL",
-	"scaled up", "scaled down", "paused", "resumed", "task killed by hand", "run cancelled",
+	"scaled up", "autoscaled", "scaled down", "paused", "resumed", "task killed by hand", "run cancelled",
 	"batch run succeeds", "batch run retried", "batch run failed after its retries",
 	"run lost with its agent and retried", "run repeated with more memory",
 	"run with its own size launched", "run with its own size retried", "run stays on a deploy that allows its size",

@@ -122,6 +122,7 @@ func (c *checks) checkDecision(s *schedulerProcess, inputs []core.Input, ready c
 	d.checkClaims()
 	d.checkOvertaking()
 	d.checkStops()
+	d.checkAutoscaling()
 	d.checkKeptPlaces()
 	d.checkUnreportedCrashes()
 	for _, call := range ready.Calls {

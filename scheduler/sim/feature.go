@@ -20,6 +20,7 @@ const (
 	withWorkflows Feature = "workflows"
 	withBacklog   Feature = "backlog"
 
+	withAutoscale    Feature = "autoscale"
 	withBalancer     Feature = "balancer"
 	withGPUs         Feature = "gpus"
 	withIdentity     Feature = "identity"

@@ -28,6 +28,7 @@ var notScheduling = map[string]string{
 		Sidecars.OnExit Sidecars.Retries Sidecars.Restart After.Args After.Timeout After.Retries
 		Entrypoint Workdir Init Hostname DNS DropCapabilities Volumes.SameAs Secrets.Owner Sidecars.Entrypoint
 		After.Entrypoint`,
+	"only the autoscaler reads it":      `Autoscale.CPU Autoscale.ScaleDownDelay`,
 	"admission turns it into a command": `Health.Image Ready.Image`,
 	"admission allows or rejects it, and then only the container has it": `Capabilities Devices Privileged
 		NetworkName`,

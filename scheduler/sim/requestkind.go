@@ -16,6 +16,7 @@ var requestKinds = []action{
 	{"steer", "steering", 30, func(w *world) { w.users.steer(w.users.anyService()) }},
 	{"group", "groups", 4, func(w *world) { w.users.deployGroup() }},
 	{"scale", "scaling", 6, send((*users).scale)},
+	{"autoscale", withAutoscale, 20, send((*users).autoscale)},
 	{"pause", "pauses", 10, send((*users).pauseOrResume)},
 	{"kill", "kills", 10, send((*users).killOrCancel)},
 	{"remove", "removals", 2, send(func(u *users) core.Op { return core.RemoveJob{Job: u.anyJob()} })},

@@ -178,7 +178,8 @@ func (s *schedulerProcess) campaign() bool {
 
 func (w *world) config() core.Config {
 	cfg := core.Config{Overhead: overhead, ReplaceAfter: 2 * 60_000,
-		Policy:       admit.Policy{Balancer: true, Identity: true, DefaultUser: "nobody", CNINetwork: "bridge"},
+		Policy: admit.Policy{Balancer: true, Identity: true, DefaultUser: "nobody", CNINetwork: "bridge",
+			PrometheusTeams: []string{"*"}},
 		FinishedKeep: maxFinished, History: true, FinishedFor: finishedRetention.Milliseconds()}
 	if w.uses(withPreemption) {
 		cfg.PreemptAfter = []int64{5_000, 5_000, 60_000}[w.opts.Seed%3]

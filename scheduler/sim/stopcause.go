@@ -91,13 +91,16 @@ func (d *decision) wasUnwanted(t *record.Task) bool {
 			if e.Job != t.Job || started == nil {
 				return false
 			}
-			n := d.c.specOf(started).Instances
-			return n != nil && *n <= int(t.Instance)
+			s := d.c.specOf(started)
+			return s.Instances != nil && *s.Instances <= int(t.Instance) ||
+				s.Autoscale != nil && s.Autoscale.Max <= int(t.Instance)
 		}) ||
 		slices.ContainsFunc(d.inputs, func(in core.Input) bool {
 			r, _ := in.(core.Request)
 			scale, _ := r.Op.(core.ScaleJob)
-			return scale.Job == t.Job && scale.Instances <= int(t.Instance)
+			auto, _ := r.Op.(core.Autoscale)
+			return scale.Job == t.Job && scale.Instances <= int(t.Instance) ||
+				auto.Job == t.Job && auto.To <= int(t.Instance) && auto.From > int(t.Instance)
 		})
 }
 

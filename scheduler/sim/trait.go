@@ -24,6 +24,7 @@ var traits = []trait{
 		s.Containerizer = pick(w, api.ContainerizerMesos, api.ContainerizerDocker)
 	}},
 	{"per-agent", 3, api.KindService, func(_ *world, s *api.Spec) { s.PerAgent, s.Instances = true, nil }},
+	{withAutoscale, 3, api.KindService, addAutoscale},
 	{withVolumes, 1, "", addVolumes},
 
 	{"large-tasks", 2, "", func(w *world, s *api.Spec) { s.Resources.CPUs = pick(w, 1, 1.5, 1.5, 3, 3, 3.5, 5) }},

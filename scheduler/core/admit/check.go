@@ -35,6 +35,8 @@ type Request struct {
 	Supersede bool
 	// Instances overrides the number of instances; nil uses the spec's, or else the job's current one.
 	Instances *int
+	// Brief omits the details of a rejection that name other jobs, and take a pass over all of them.
+	Brief bool
 	// Preview means that nothing will be written. Viewers may request a preview.
 	Preview bool
 }
@@ -140,10 +142,18 @@ func (c *checker) instancesOf(u *Unit) int {
 	if spec.Instances != nil && c.Action&newSpec != 0 {
 		return *spec.Instances
 	}
-	if state, ok := c.cluster.Job(spec.Job); ok {
+	switch state, exists := c.cluster.Job(spec.Job); {
+	case !exists:
+		return spec.InitialInstances()
+	case spec.Autoscale != nil && state.TimedScale:
+		return max(state.Instances, spec.Autoscale.MinInstances())
+	case spec.Autoscale != nil:
+		return spec.Autoscale.Clamp(state.Instances)
+	case state.Spec.Autoscale != nil:
+		return max(state.Instances, spec.InitialInstances())
+	default:
 		return state.Instances
 	}
-	return 1
 }
 
 // role returns the role that the caller needs for resources that the job shares with other stages. A viewer's plan is

@@ -27,6 +27,7 @@ const (
 	FeatureMaxRunning    = "max-running"   // limits on the concurrent runs of batch jobs
 	FeatureBefore        = "before"        // update.before
 	FeaturePerAgent      = "per-agent"     // services with one instance on each agent
+	FeatureAutoscale     = "autoscale"     // autoscaling of services
 	FeatureLongRepeats   = "long-repeats"  // see constraint.Constraint.HasLongRepeats
 
 	FeatureProcessSettings = "process-settings" // see NeedsProcessSettings
@@ -68,6 +69,7 @@ var newFields = []struct {
 	{FeatureBefore, "update.before", func(s *api.Spec) bool { return s.Before() != nil }},
 	{FeaturePerAgent, "per_agent", func(s *api.Spec) bool { return s.PerAgent }},
 	{FeatureRunResources, "resources.max", func(s *api.Spec) bool { return s.Resources.Max != api.MaxResources{} }},
+	{FeatureAutoscale, "autoscale", func(s *api.Spec) bool { return s.Autoscale != nil }},
 	{FeatureMemory, "auto_memory", func(s *api.Spec) bool { return s.AutoMemory != nil }},
 	{FeatureContainers, "the network and the numbers of ports", func(s *api.Spec) bool {
 		return s.Network != "" || len(s.PortMappings) > 0

@@ -36,6 +36,11 @@ type Policy struct {
 	CheckLabels func(*api.Spec) []api.ProblemField
 	// LabelWarnings names the labels that Mesos and Docker will not get; nil if they get all.
 	LabelWarnings func(*api.Spec) []string
+	// PrometheusTeams lists the teams whose services may autoscale by queries, or has "*". It is empty without a
+	// Prometheus.
+	PrometheusTeams []string
+	// NoUsage means that the usage of tasks is not measured.
+	NoUsage bool
 	// Outputs, Vault, Balancer and Identity say whether these services are configured.
 	Outputs, Vault, Balancer, Identity bool
 }

@@ -85,6 +85,9 @@ func (c *checker) reservingInstances(u *Unit) int {
 // largestIn names the services with the largest reservations in a budget, among those that the caller sees.
 func (c *checker) largestIn(b *placement.Budget) string {
 	const maxNamed = 3
+	if c.Brief {
+		return ""
+	}
 	reserved := c.cluster.Reservations(b)
 	jobs := slices.DeleteFunc(slices.Collect(maps.Keys(reserved)), func(job string) bool { return !c.mayName(job) })
 	if len(jobs) == 0 {

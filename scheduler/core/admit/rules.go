@@ -25,6 +25,7 @@ var rules = []rule{
 	{on: anySpec, problems: allowedArtifactHosts, beforeLookups: true, fatal: true},
 	{on: newSpec, problems: fitsJournal},
 	{on: newSpec | Scale, problems: allowedInstances},
+	{on: newSpec, problems: allowedAutoscale},
 	{on: anySpec, problems: allowedUser},
 	{on: anySpec, problems: allowedVolumes},
 	{on: newSpec | Scale | Rollback, problems: allowedPersistence},

@@ -134,8 +134,8 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 	for _, r := range slices.Concat(cl.near, cl.apart) {
 		cl.trackAttribute(r.attribute)
 	}
-	if spec.Instances != nil {
-		cl.instances = *spec.Instances
+	if spec.Instances != nil || spec.Autoscale != nil {
+		cl.instances = spec.InitialInstances()
 	}
 	cl.levelsKey = strings.Join(cl.levels, ",")
 	cl.leavesRegion = cl.choosesRegion()
