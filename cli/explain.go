@@ -59,6 +59,8 @@ type explanation struct {
 	// Sources are the Git repositories that deploy the job.
 	Sources []api.Repository `json:"sources,omitempty"`
 	Gaps    []api.Gap        `json:"gaps,omitempty"` // intervals of a workflow without a successful run
+	// Autoscale is the latest evaluation of an autoscaled service.
+	Autoscale *api.AutoscaleEvaluation `json:"autoscale,omitempty"`
 	// Containerizers counts the live tasks in images.
 	Containerizers map[api.Containerizer]int `json:"containerizers,omitempty"`
 
@@ -123,6 +125,9 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 		if withLog, err := c.Deploy(ctx, name, d.Number); err == nil { // otherwise, the hint to its log remains
 			d.Before = withLog.Before
 		}
+	}
+	if e.Job.Autoscaling != nil {
+		e.Autoscale, _ = c.AutoscaleEvaluation(ctx, name) // a new leader has none, and the job has the rest
 	}
 	e.Pending = append(e.Pending, e.Job.Pending...)
 	tasks, err := tasksOfJob(ctx, c, name, true)
@@ -210,6 +215,7 @@ func printExplanation(o *output, e *explanation) {
 			printLine("  %s", line)
 		}
 	}
+	printAutoscaling(o, j, e.Autoscale)
 	printUnconfirmed(o, j)
 	for _, problem := range jobProblems(j) {
 		o.println(problem)

@@ -187,6 +187,8 @@ func summarizeTasks(j api.Job) string {
 		ready := fmt.Sprintf("%d/%d ready", j.Tasks.Ready, j.Instances)
 		if j.PerAgent {
 			ready += ", one per agent"
+		} else if a := j.Autoscaling; a != nil {
+			ready += fmt.Sprintf(", autoscaled %d-%d", a.Min, a.Max)
 		}
 		return ready + unconfirmedSuffix(j.Tasks)
 	}

@@ -19,9 +19,18 @@ func scaleCommand(a *app) *cobra.Command {
 	var wait, yes bool
 	c := &cobra.Command{
 		Use: "scale JOB INSTANCES", Short: "Set how many instances of a service run", Args: cobra.ExactArgs(2),
-		Example:           "  perigee scale web/prod/checkout 40\n  perigee scale web/prod/checkout 60 --for 2h",
+		Long: `Sets the number of instances of a service. For an autoscaled service, this overrides autoscaling
+for an hour, or for the time in --for. With auto in place of the number, autoscaling resumes.`,
+		Example: "  perigee scale web/prod/checkout 40\n  perigee scale web/prod/checkout 60 --for 2h\n" +
+			"  perigee scale web/prod/checkout auto",
 		ValidArgsFunction: completeJobs(a, api.KindService),
 		RunE: a.withJob(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if args[1] == "auto" {
+				if wait || cmd.Flags().Changed("for") {
+					return usageErrorf("--for and --wait need a number of instances")
+				}
+				return a.resumeAutoscaling(cmd.Context(), c, args[0])
+			}
 			n, err := strconv.Atoi(args[1])
 			if err != nil || n < 0 {
 				return usageErrorf("%q is not a number of instances", args[1])

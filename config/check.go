@@ -84,6 +84,7 @@ func (s *Server) validate() []Problem {
 	c.require(err == nil, "stages.priorities", "%v", err)
 	c.require(s.Stages.PreemptAfter == 0 || s.Stages.PreemptAfter.Std() >= time.Second, "stages.preempt_after",
 		"is %s: it must be at least 1s, or 0", s.Stages.PreemptAfter)
+	c.checkAutoscale(s)
 	c.checkRouting(s)
 	c.checkRange("events.keep", s.Events.Keep, 1, 10_000_000)
 	c.checkWebhooks(s.Webhooks)

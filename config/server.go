@@ -37,6 +37,7 @@ type Server struct {
 	Defaults     Defaults      `yaml:"defaults"`
 	Limits       Limits        `yaml:"limits"`
 	Stages       StageSettings `yaml:"stages"`
+	Autoscale    Autoscale     `yaml:"autoscale"`
 	Announce     Announce      `yaml:"announce"`
 	Balancer     Balancer      `yaml:"balancer"`
 	DNS          DNS           `yaml:"dns"`

@@ -49,7 +49,7 @@ func (v *visit) specText() (string, error) {
 	var shown any = spec
 	switch spec.Kind {
 	case api.KindService:
-		if !spec.PerAgent {
+		if !spec.PerAgent && spec.Autoscale == nil {
 			spec.Instances = &j.Instances // the job may have been scaled since the deploy
 		}
 	case api.KindWorkflow: // hide the fields that a spec encodes even if they are empty

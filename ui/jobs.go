@@ -257,6 +257,10 @@ func jobActions() []*action {
 				if err != nil {
 					return nil, err
 				}
+				hint := "Leave it empty to keep the number. Otherwise the old one returns after this time."
+				if j.Autoscaling != nil {
+					hint = "Autoscaling resumes after this time, by default an hour."
+				}
 				return []field{{
 					Name:     "instances",
 					Label:    "Instances",
@@ -264,8 +268,7 @@ func jobActions() []*action {
 					Value:    fmt.Sprint(j.Instances),
 					Required: true,
 				},
-					durationField("for", "For",
-						"Leave it empty to keep the number. Otherwise the old one returns after this time.")}, nil
+					durationField("for", "For", hint)}, nil
 			},
 			do: func(v *visit, form url.Values) (string, string, error) {
 				n, err := formInt(form, "instances", "the number of instances")
@@ -344,6 +347,12 @@ func jobActions() []*action {
 			do: func(v *visit, _ url.Values) (string, string, error) {
 				_, err := v.HeedHealth(v.ctx(), v.job(), writeOptions())
 				return "Health checks of " + v.job() + " count again.", "", err
+			}},
+		{name: "resume-autoscaling", operation: "resume-autoscaling", label: "Resume autoscaling",
+			explain: "Ends the manual scale. The number of instances follows the load again.",
+			do: func(v *visit, _ url.Values) (string, string, error) {
+				_, err := v.ResumeAutoscaling(v.ctx(), v.job(), writeOptions())
+				return v.job() + " is autoscaled again.", "", err
 			}},
 		{name: "remove", operation: "remove-job", label: "Remove", danger: true,
 			explain: "Stops all tasks of the job and deletes it, with its deploys. Its history is retained.",

@@ -30,6 +30,7 @@ var mayImport = map[string][]string{
 	"scheduler/auth":   {"scheduler/record"},
 	"scheduler/tasks":  {"scheduler/record"},
 
+	"scheduler/autoscale": aboveEngine("scheduler/discovery/directory", "scheduler/tasks/usage"),
 	"scheduler/events":    aboveEngine(),
 	"scheduler/discovery": aboveEngine("scheduler/store/zookeeper"),
 	"scheduler/query":     aboveEngine("scheduler/discovery/directory"),
@@ -42,6 +43,7 @@ var mayImport = map[string][]string{
 		"scheduler/auth/identity"),
 
 	// These are stricter than the directory that contains them.
+	"scheduler/autoscale/policy":    {},
 	"scheduler/discovery/directory": {"scheduler/discovery", "scheduler/engine", "scheduler/record"},
 	"scheduler/query/search":        {"scheduler/discovery/directory", "scheduler/engine", "scheduler/record"},
 	"scheduler/tasks/outputs":       {"scheduler/record"},
@@ -61,6 +63,7 @@ var importedOnlyBy = []struct{ targets, importers []string }{
 		"cli", "scheduler/daemon", "scheduler/httpapi", "scheduler/discovery/directory", "scheduler/query/search",
 		"scheduler/store/history", "scheduler/events/eventlog", "scheduler/events/webhook", "scheduler/events/firehose",
 		"scheduler/frontends/repository", "scheduler/frontends/marathon", "scheduler/verify/resolve",
+		"scheduler/autoscale",
 	}},
 	{[]string{"devcluster"}, []string{".", "cli", "compat", "scheduler/sim", "e2e", "packaging"}},
 	{

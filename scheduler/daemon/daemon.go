@@ -29,6 +29,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/auth/identity"
 	"github.com/perigee-sched/perigee/scheduler/auth/oidc"
 	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
+	"github.com/perigee-sched/perigee/scheduler/autoscale"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/discovery/balancer"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -124,6 +125,7 @@ type process struct {
 	repositories *repository.Runner // nil if none are followed
 	marathon     *marathon.Server   // nil unless enabled
 	usage        *usage.Meter
+	autoscaler   *autoscale.Autoscaler
 	driver       atomic.Pointer[mesos.Driver] // of the latest leadership
 	history      *history.History             // nil if there is none
 	oidc         *oidc.Verifier               // nil when no issuer is trusted
@@ -229,11 +231,14 @@ func (p *process) open(ctx context.Context) error {
 	if err := p.openUsage(registry, agents); err != nil {
 		return err
 	}
+	if err := p.openAutoscaler(registry); err != nil {
+		return err
+	}
 	p.api, err = httpapi.New(httpapi.Options{
 		Scheduler: p.engine, History: p.apiHistory(), Webhooks: p.webhooks, Repositories: p.apiRepositories(),
 		Firehose: p.Config.Firehose.URL, Usage: p.usage,
 		Cluster: p.Config.Cluster, Version: build.Version, Production: p.Config.Stages.ProductionStages(),
-		Policy: PolicyOf(p.Config),
+		Policy: PolicyOf(p.Config), Autoscaler: p.autoscaler,
 		// Not by its path: a binary that is built or installed later has another checksum.
 		Executor: fmt.Sprintf("/proc/self/fd/%d", p.binary.Fd()),
 		Front:    p.withUI, BasePath: p.basePath(), Hosts: p.hosts(), NoExec: !p.Config.Access.Exec,
@@ -357,6 +362,7 @@ func (p *process) run(ctx context.Context) error {
 		{"gates", p.gates.Run}, {"balancers", p.balancers.Run}, {"engine", p.engine.Run}, {"readiness", p.notifyReady},
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
 		{"attention", p.api.RunAttentionEvents}, {"listing", p.runLister}, {"gc", tuneGC},
+		{"autoscaler", p.autoscaler.Run},
 	}
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})

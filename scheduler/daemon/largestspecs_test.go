@@ -69,6 +69,7 @@ var fieldValues = map[string]func(s size) object{
 	"after":             func(s size) object { return object{"after": s.processes()} },
 	"instances":         func(s size) object { return object{"instances": s.n} },
 	"per_agent":         func(s size) object { return object{"per_agent": true, "constraints": s.conditions()} },
+	"autoscale":         func(s size) object { return object{"autoscale": object{"min": s.n, "max": s.n, "cpu": "70%"}} },
 	"priority":          fixed(`{"priority": 1000}`),
 	"health": withPort(func(s size) object {
 		return object{"health": object{"http": object{"port": "http", "headers": s.table("H#", `"~"`),

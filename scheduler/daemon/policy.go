@@ -17,6 +17,7 @@ func PolicyOf(c *config.Server) admit.Policy {
 		MaxInstances: c.Limits.Instances, ExecutorUser: u.executors, DefaultUser: u.tasks,
 		Signed:   c.Signatures.RequiredFor(),
 		Balancer: c.Balancer.URL != "", Vault: c.Secrets.Vault.URL != "", Identity: c.Identity.Issuer != "",
+		PrometheusTeams: c.Autoscale.Prometheus.AllowedTeams(), NoUsage: c.Mesos.UsageInterval == 0,
 	}
 	p.CNINetwork = c.Images.CNINetwork
 	p.Containerizers, _ = c.Images.ContainerizerList()

@@ -32,6 +32,7 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 			all = append(all, s.workflowTaskProblems(v, r.Key)...)
 		}
 		all = append(all, deployProblems(v, f.latest, time.Now())...)
+		all = append(all, autoscaleProblems(r)...)
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
 		all = append(all, s.marathonProblems(r.Key)...)
@@ -71,6 +72,15 @@ func (s *common) marathonProblems(job string) []api.Attention {
 		return nil
 	}
 	return []api.Attention{{Reason: api.AttentionUnlisted, Message: problemMessage("Marathon's API", problem)}}
+}
+
+func autoscaleProblems(r *record.Job) []api.Attention {
+	problem := r.Autoscaling.GetProblem()
+	if problem == "" {
+		return nil
+	}
+	return []api.Attention{{Reason: api.AttentionAutoscaleFailing,
+		Message: problemMessage("autoscaling lacks data, and does not scale down", problem)}}
 }
 
 // deployProblems returns the failure of a job's newest deploy, which may be nil.

@@ -54,6 +54,7 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 		}
 		if j.Kind == api.KindService {
 			j.Instances, j.PerAgent = int(r.Instances), p.Spec.PerAgent
+			j.Autoscaling = autoscalingOf(r, p.Spec.Autoscale)
 		}
 		if p.Schedule != nil && !r.Paused && !r.Removing {
 			if next := p.Schedule.Next(time.Unix(r.DecidedThrough, 0)); !next.IsZero() {
@@ -243,6 +244,20 @@ func (s *common) apiEvent(c *caller, p engine.Published) api.Event {
 	return e
 }
 
+// autoscalingOf returns the state of a service's autoscaler, or nil if its spec has none.
+func autoscalingOf(r *record.Job, spec *api.Autoscale) *api.Autoscaling {
+	if spec == nil {
+		return nil
+	}
+	state := r.Autoscaling
+	return &api.Autoscaling{
+		Min: spec.MinInstances(), Max: spec.Max, ScaledAt: record.OptionalTime(state.GetScaledAt()),
+		Decision: state.GetDecision(), Limit: api.AutoscaleLimit(state.GetLimit()),
+		LimitMessage: state.GetLimitMessage(), Problem: state.GetProblem(),
+		ManualUntil: record.OptionalTime(r.TimedScale().GetUntil()),
+	}
+}
+
 // timedActionsOf returns the temporary changes of a job.
 func timedActionsOf(r *record.Job) []api.TimedAction {
 	var out []api.TimedAction
@@ -251,6 +266,9 @@ func timedActionsOf(r *record.Job) []api.TimedAction {
 		switch t.Action {
 		case record.TimedAction_TIMED_ACTION_SCALE:
 			a.Action, a.Revert = api.TimedScale, fmt.Sprintf("scale to %d", t.Instances)
+			if r.Autoscaling != nil {
+				a.Revert = "resume autoscaling"
+			}
 		case record.TimedAction_TIMED_ACTION_PAUSE:
 			a.Action, a.Revert = api.TimedPause, "resume"
 		case record.TimedAction_TIMED_ACTION_SKIP_HEALTH:

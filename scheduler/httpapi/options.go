@@ -99,6 +99,8 @@ type Options struct {
 	Repositories Repositories
 	// Usage measures the resource usage of tasks; nil disables that.
 	Usage *usage.Meter
+	// Autoscaler scales services by their load; nil in tests.
+	Autoscaler Autoscaler
 	// Limits configures rate limits; the zero value has none.
 	Limits Limits
 	// InitCode is the code for creating the first token; "" disables that.
@@ -182,6 +184,14 @@ type Repositories interface {
 	Check(ctx context.Context, name string) error
 	// Push schedules a check of a repository, if a push notification from its server is authentic.
 	Push(name string, header http.Header, body io.Reader) error
+}
+
+// Autoscaler scales services by their load. *autoscale.Autoscaler implements it.
+type Autoscaler interface {
+	// Evaluation returns the latest evaluation of a service, or nil.
+	Evaluation(job string) *api.AutoscaleEvaluation
+	// CheckQuery runs the query of a spec with defaults, and returns why it could not scale the service, or "".
+	CheckQuery(ctx context.Context, job string, spec *api.Autoscale) string
 }
 
 // Announcements provides the state of service announcements. Announces reports whether a service is announced. On the

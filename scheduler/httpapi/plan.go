@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
@@ -60,6 +61,9 @@ func (s *common) planOf(
 	if out.Action != api.PlanNone {
 		out.Warnings = slices.Concat(planned.Warnings, out.Warnings)
 	}
+	if planned.Rejection == nil {
+		out.Warnings = append(out.Warnings, s.queryWarnings(ctx, job.Spec())...)
+	}
 	out.Warnings = core.JoinWarnings(out.Warnings, slices.Concat(warnings, s.identityWarnings(v, job.Spec())))
 	if r := planned.Rejection; r != nil {
 		out.Blocked, out.Temporary, out.Problem = r.Summary(), r.Temporary, &problemOf(r).truncated().Problem
@@ -68,6 +72,18 @@ func (s *common) planOf(
 		}
 	}
 	return out
+}
+
+// queryWarnings tries the query of a planned service. Viewers may request plans, but must not run queries.
+func (s *common) queryWarnings(ctx context.Context, spec *api.Spec) []string {
+	a := spec.Autoscale
+	if a == nil || a.Query == nil || s.Autoscaler == nil || callerOf(ctx).requireRole(access.Deployer, spec.Job) != nil {
+		return nil
+	}
+	if problem := s.Autoscaler.CheckQuery(ctx, spec.Job, spec.WithDefaults().Autoscale); problem != "" {
+		return []string{problemMessage("autoscale." + problem)}
+	}
+	return nil
 }
 
 // plannedCopies returns the images that deploying a job would copy.

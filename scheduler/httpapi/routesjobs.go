@@ -39,8 +39,16 @@ func (r routes) jobs() {
 	write(r, operation{id: "scale-job-for", route: "POST " + jobPath + "/scale",
 		summary: "Scale a service, permanently or for a time",
 		description: "With `for`, the service returns to the old number of instances after that time. The " +
-			"job's `timed` lists such changes, and the event `job.reverted` reports their end.",
+			"job's `timed` lists such changes, and the event `job.reverted` reports their end. For an " +
+			"autoscaled service, autoscaling resumes instead, by default after an hour.",
 		perm: deployer(ofJob)}, jobs.scaleFor)
+	read(r, operation{id: "get-autoscale", route: "GET " + jobPath + "/autoscale",
+		summary:     "Get the latest evaluation of an autoscaled service",
+		description: "The job's `autoscaling` has the last change. Returns 404 until the leader has evaluated it.",
+		perm:        reader(ofJob), servedBy: leaderOnly}, jobs.getAutoscale)
+	handle(r, operation{id: "resume-autoscaling", route: "POST " + jobPath + "/autoscale",
+		summary: "End the manual scale of an autoscaled service",
+		perm:    deployer(ofJob)}, jobs.resumeAutoscaling)
 	handle(r, operation{id: "skip-health", route: "POST " + jobPath + "/skip-health",
 		summary: "Ignore a service's health checks for a time",
 		description: "Until then, an instance is ready as soon as it runs. Tasks that start meanwhile never get a " +

@@ -141,6 +141,9 @@ func (c *call) mergeRequest(j *api.Job, req *migrate.Request) (*api.Spec, error)
 		before.Schedule = spec.Schedule // an earlier release may have read the same text differently
 	}
 	spec.Instances, spec.PerAgent = after.Instances, after.PerAgent && !isPlaceholder(j)
+	if spec.Autoscale != nil && after.Instances != nil && *after.Instances == j.Instances {
+		spec.Instances = nil // the client repeats the current number
+	}
 	setIfChanged(&spec.Owners, before.Owners, after.Owners)
 	setIfChanged(&spec.Labels, before.Labels, after.Labels)
 	setIfChanged(&spec.Limits, before.Limits, after.Limits)

@@ -92,6 +92,9 @@ type slot struct{ tasks []*record.Task }
 func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 	if p.job == nil {
 		p.Action = api.PlanCreate
+		if p.spec.Autoscale != nil {
+			p.spec.Instances = new(p.spec.InitialInstances())
+		}
 		return
 	}
 	p.readTasks()
@@ -111,7 +114,8 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 			wanted = int(*rollout.InstancesAfter)
 		}
 		if submitted.Instances == nil && !submitted.PerAgent {
-			p.spec.Instances = &wanted
+			kept := &record.Job{Instances: uint32(wanted), Timed: p.job.Timed, Autoscaling: p.job.Autoscaling}
+			p.spec.Instances = new(steps.KeptInstances(kept, &p.spec))
 		}
 		if p.old != nil && !p.old.PerAgent {
 			p.old.Instances = &wanted // scaling is not a deploy

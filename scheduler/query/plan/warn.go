@@ -39,6 +39,7 @@ func (p *planner) addWarnings() {
 	if p.old != nil && p.old.Ready.HasCheck() && !p.spec.Ready.HasCheck() {
 		p.warnf("the readiness check is removed: instances that would fail it get traffic")
 	}
+	p.checkAutoscale()
 	p.checkDeadline()
 	p.checkImageSettings()
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)

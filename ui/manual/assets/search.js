@@ -17,6 +17,7 @@ const synonyms = [
   [/\bingress(es)?\b/g, "route load balancer"],
   [/\bconfig ?maps?\b/g, "configuration files"],
   [/\b(stateful ?set|pvc)s?\b/g, "persistent volume"],
+  [/\b(hpa|keda|horizontal ?pod ?autoscaler)\b/g, "autoscale"],
   [/\bcronjobs?\b/g, "cron"],
   [/\binit ?containers?\b/g, "setup"],
   [/\breplicas?\b/g, "instances"],

@@ -1,0 +1,194 @@
+package autoscale
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"sync/atomic"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/autoscale/policy"
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// These times are in intervals of the autoscaler.
+const (
+	// pendingIntervals is how long an instance waits for an agent before the cluster counts as the limit.
+	pendingIntervals = 2
+	// limitIntervals is how long a limit must be absent to end, so that a noisy demand causes one event.
+	limitIntervals = 4
+	// gapIntervals is the longest time between evaluations, besides their queries, that keeps a stabilization window.
+	gapIntervals = 4
+)
+
+// minStaleAfter is the lowest age at which a task's measurement is stale. Slow agents are polled less often.
+const minStaleAfter = 2 * time.Minute
+
+// service is the state of one autoscaled service during a leadership.
+type service struct {
+	*Autoscaler
+	job          string
+	createdAt    int64 // of the job, whose name a new job may take
+	leadingSince time.Time
+	latest       atomic.Pointer[api.AutoscaleEvaluation]
+
+	// These belong to takeDue.
+	next, seenAt time.Time
+
+	// busy is set during an evaluation, which owns the fields after it.
+	busy       atomic.Bool
+	spec       *api.Autoscale // of the last evaluation
+	window     policy.Window
+	hadProblem bool
+	limitedAt  time.Time
+}
+
+// evaluate reads the signals of the service, and submits what has changed.
+func (s *service) evaluate(ctx context.Context) {
+	in := policy.Input{Spec: s.specIn(s.Engine.View())}
+	if in.Spec == nil {
+		return
+	}
+	if q := in.Spec.Query; q != nil {
+		in.Query = s.query(ctx, s.job, q.PromQL)
+	}
+	v := s.Engine.View() // the query may have taken a while
+	if ctx.Err() != nil || !reflect.DeepEqual(in.Spec, s.specIn(v)) {
+		return
+	}
+	r := v.Job(s.job)
+	in.Now, in.Instances, in.Deploying = time.Now(), int(r.Instances), isDeploying(v, r)
+	var pending int
+	in.CPU, pending = s.observeTasks(v, r, in.Now)
+	d := s.decide(r, in)
+
+	op := core.Autoscale{Job: s.job, Revision: r.Revision, From: in.Instances, To: d.Instances, Reason: d.Reason,
+		Problem: s.problemToReport(r, in, d)}
+	op.Limit, op.LimitMessage = s.limitToReport(r, in, d, pending)
+	if op.To == op.From && op.Problem == r.Autoscaling.Problem && string(op.Limit) == r.Autoscaling.Limit {
+		return
+	}
+	_, after, err := s.Engine.Do(ctx, core.Request{Op: op})
+	switch {
+	case err != nil:
+		s.Log.Debug("cannot autoscale; retrying at the next evaluation", "job", s.job, "error", err)
+	case op.To > op.From && after.Job(s.job).GetAutoscaling().GetLimit() != "":
+		s.limitedAt = in.Now
+	}
+}
+
+// specIn returns the settings of the service, or nil if it is no longer autoscaled.
+func (s *service) specIn(v *engine.View) *api.Autoscale {
+	r := v.Job(s.job)
+	if r.GetAutoscaling() == nil {
+		return nil
+	}
+	if p := s.specs.Get(v.Deploy(s.job, r.Deploy)); p != nil {
+		return p.Spec.Autoscale
+	}
+	return nil
+}
+
+func isDeploying(v *engine.View, r *record.Job) bool {
+	d := v.Deploy(r.Key, r.LastDeploy)
+	return d != nil && !d.State.Terminal()
+}
+
+// decide applies the policy, unless a user has paused or scaled the service.
+func (s *service) decide(r *record.Job, in policy.Input) policy.Decision {
+	last := s.latest.Load()
+	if last == nil || in.Now.Sub(last.At) > gapIntervals*s.Interval+queryTimeout || !reflect.DeepEqual(in.Spec, s.spec) {
+		s.window, s.spec = nil, in.Spec
+	}
+	var d policy.Decision
+	d, s.window = policy.Decide(in, s.window)
+	s.Evaluations.Add(1)
+	switch {
+	case r.Paused:
+		d, s.window = policy.Decision{Instances: in.Instances, Reason: "the job is paused"}, nil
+	case r.TimedScale() != nil:
+		d.Reason += fmt.Sprintf("; without the manual scale, it would have %d", d.Instances)
+		d.Instances, d.OverMax = in.Instances, ""
+	}
+	if d.Problem != "" {
+		s.Incomplete.Add(1)
+	}
+	s.latest.Store(&api.AutoscaleEvaluation{At: in.Now, Instances: d.Instances, Demand: d.Demand,
+		Message: d.Reason})
+	return d
+}
+
+// problemToReport ignores a single failure. It keeps what the last leader has reported until this one could know better.
+func (s *service) problemToReport(r *record.Job, in policy.Input, d policy.Decision) string {
+	isRepeated := s.hadProblem
+	s.hadProblem = d.Problem != ""
+	awaitsUsage := !r.Paused && in.Spec.CPU != "" && in.Now.Sub(s.leadingSince) <= s.staleAfter() &&
+		in.CPU.Measured < in.Instances
+	if s.hadProblem && !isRepeated || !s.hadProblem && awaitsUsage {
+		return r.Autoscaling.Problem
+	}
+	return d.Problem
+}
+
+// limitToReport returns what keeps the service below its demand. Core finds out whether a quota does.
+func (s *service) limitToReport(
+	r *record.Job, in policy.Input, d policy.Decision, pending int,
+) (api.AutoscaleLimit, string) {
+	switch recorded := api.AutoscaleLimit(r.Autoscaling.Limit); {
+	case r.Paused || r.TimedScale() != nil:
+	case pending > 0:
+		s.limitedAt = in.Now
+		return api.AutoscaleLimitCluster, fmt.Sprintf("no agent can run %d of its %s", pending,
+			english.Count(in.Instances, "instance"))
+	case d.OverMax != "":
+		s.limitedAt = in.Now
+		return api.AutoscaleLimitMax, d.OverMax
+	case d.Instances == in.Instances && in.Now.Sub(s.limitedAt) < limitIntervals*s.Interval:
+		return recorded, r.Autoscaling.LimitMessage
+	}
+	return "", ""
+}
+
+func (a *Autoscaler) staleAfter() time.Duration { return max(4*a.Usage.Interval, minStaleAfter) }
+
+// observeTasks returns the CPU usage of the tasks that serve, and how many instances have waited too long for an agent.
+func (s *service) observeTasks(v *engine.View, r *record.Job, now time.Time) (cpu policy.CPU, pending int) {
+	var waiting []uint32
+	placed := make([]bool, r.Instances)
+	v.JobTasks(s.job, "", func(t *record.Task) bool {
+		switch {
+		case t.State.Terminal() || t.Instance >= r.Instances:
+		case t.Agent != "":
+			placed[t.Instance] = true
+		case now.Sub(time.UnixMilli(max(t.CreatedAt, t.NotBefore))) >= pendingIntervals*s.Interval:
+			waiting = append(waiting, t.Instance)
+		}
+		if engine.IsServing(r, t) {
+			s.addUsage(&cpu, v, t, now)
+		}
+		return true
+	})
+	for _, instance := range waiting {
+		if !placed[instance] {
+			pending++
+		}
+	}
+	return cpu, pending
+}
+
+// addUsage counts a ready task. A measurement is an average since the one before, so the first includes the startup.
+func (s *service) addUsage(cpu *policy.CPU, v *engine.View, t *record.Task, now time.Time) {
+	warmAt := time.UnixMilli(t.ReadyAt).Add(s.Usage.Interval)
+	sample, at, measured := s.Usage.Latest(t.Id)
+	switch p := s.specs.Get(v.Deploy(s.job, t.Deploy)); {
+	case p != nil && measured && !at.Before(warmAt) && now.Sub(at) <= s.staleAfter():
+		cpu.Measured++
+		cpu.Utilization += float64(sample.CPUs) / (p.Spec.Resources.CPUs + p.Spec.SidecarResources().CPUs)
+	case now.Sub(warmAt) > s.staleAfter() && now.Sub(s.leadingSince) > s.staleAfter():
+		cpu.Stale++
+	}
+}
