@@ -1,24 +1,19 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/e2e/program"
-	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
-	"github.com/perigee-sched/perigee/internal/testsupport/testport"
 )
 
 // prometheus queries a Prometheus server.
@@ -45,7 +40,6 @@ func (p *prometheus) get(path string, query url.Values, into any) {
 // and intervals.
 func (w *world) startPrometheus() *prometheus {
 	w.Helper()
-	prometheusProgram := testenv.Program(w, "prometheus")
 	dir := w.TempDir()
 	for _, name := range []string{"prometheus.yml", "perigee.rules.yml"} {
 		text, err := os.ReadFile(filepath.Join(built.examples, "monitoring", name))
@@ -54,21 +48,7 @@ func (w *world) startPrometheus() *prometheus {
 		changed = regexp.MustCompile(`(_interval): \w+`).ReplaceAllString(changed, "$1: 1s")
 		require.NoError(w, os.WriteFile(filepath.Join(dir, name), []byte(changed), 0o644))
 	}
-	address := testport.Address(w)
-	p, err := program.StartWith(dir, "prometheus",
-		exec.Command(prometheusProgram, "--config.file="+filepath.Join(dir, "prometheus.yml"),
-			"--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+address))
-	require.NoError(w, err)
-	w.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
-		defer cancel()
-		require.NoError(w, p.End(ctx, syscall.SIGTERM))
-		if w.Failed() {
-			w.Logf("Prometheus wrote:\n%s", p.Stderr)
-		}
-	})
-	w.awaitLine(p.Stderr, "Server is ready to receive web requests")
-	return &prometheus{w, "http://" + address}
+	return &prometheus{w, program.Prometheus(w, dir)}
 }
 
 // With the example configuration, Prometheus finds a service automatically, and can evaluate every alert
