@@ -243,6 +243,9 @@ func eventLine(o *output, e *api.Event, withJob bool) string {
 	if kind == "run" && d.Task != "" {
 		d.Actor = "" // the requester was shown before the run had a task
 	}
+	if action == "autoscale_limited" {
+		d.Reason = "" // the message says the same
+	}
 	return line + eventDetail(kind, &d)
 }
 

@@ -47,7 +47,7 @@ func TestEdit_AcceptsUnchangedJobs(t *testing.T) {
 	s.config.Access.Mode, s.config.Access.OIDC.Issuer, s.config.Access.OIDC.ClientID = "open", "", ""
 	store := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(store.Close)
-	s.config.Outputs.URL = store.URL + "/outputs"
+	s.config.Outputs.URL, s.config.Autoscale.Prometheus.URL = store.URL+"/outputs", store.URL
 	s.restart()
 	c, err := client.New("http://" + s.at)
 	require.NoError(t, err)

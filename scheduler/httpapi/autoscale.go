@@ -16,11 +16,13 @@ func (s jobHandlers) getAutoscale(
 	if err != nil {
 		return nil, err
 	}
-	if r.Autoscaling == nil || s.Autoscaler == nil {
+	switch {
+	case r.Autoscaling == nil:
 		return nil, newProblem(http.StatusNotFound, "%s is not autoscaled", r.Key).withKind("not-found")
-	}
-	if e := s.Autoscaler.Evaluation(r.Key); e != nil {
-		return reply(*e), nil
+	case s.Autoscaler != nil:
+		if e := s.Autoscaler.Evaluation(r.Key); e != nil {
+			return reply(*e), nil
+		}
 	}
 	return nil, newProblem(http.StatusNotFound, "this leader has not evaluated %s yet", r.Key).withKind("not-found")
 }
