@@ -88,7 +88,7 @@ func (t Task) SidecarFailure() string {
 		case p.State == ProcessRestarting && crashed && p.Restarts >= crashLoopRestarts:
 			return fmt.Sprintf("sidecar %s is crash-looping (%d restarts): %s", p.Name, p.Restarts, p.Message)
 		case p.State == ProcessRunning && p.Check != "":
-			return fmt.Sprintf("sidecar %s runs, but %s", p.Name, p.CheckFailure())
+			return fmt.Sprintf("sidecar %s is running, but %s", p.Name, p.CheckFailure())
 		}
 	}
 	return ""

@@ -23,7 +23,7 @@ func (p *problems) checkPerAgent(s Spec) {
 		"with per_agent, no instance is replaced on another agent; to wait longer, set unreachable.replace_after")
 	if u := s.Update; u != nil {
 		p.forbid(u.Strategy == StrategyBlueGreen, "update.strategy",
-			"with per_agent, there is no second set; to start new tasks beside the old ones, set update.surge")
+			"with per_agent, there is no second set; to start new tasks before old ones stop, set update.surge")
 		if u.MaxUnavailable == "0" && u.Surge == "" && !u.StopFirst {
 			p.add("update.max_unavailable", "0", "is 0, but with per_agent an old task stops before its new one "+
 				"starts: to run them side by side, set update.surge")

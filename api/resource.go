@@ -225,7 +225,7 @@ type Reservation struct {
 type Refusal struct {
 	// What ruled agents out: cpus, memory, disk, ports, constraint, limit, …
 	Filter string `json:"filter"`
-	Detail string `json:"detail"` // details for people: "needs 4, the most free is 2.5"
+	Detail string `json:"detail"` // details for people: "needs 4, max available is 2.5"
 	Agents int    `json:"agents"` // how many agents were ruled out
 }
 

@@ -186,8 +186,8 @@ func (p *problems) checkUpdate(u *Update) {
 	p.forbid(u.Steps != nil && !canary, "update.steps",
 		"only strategy: canary takes steps; a rolling deploy takes batches")
 	p.forbid(u.StopFirst && blueGreen, "update.stop_first",
-		"a blue-green deploy starts its whole set beside the old one")
-	p.forbid(u.Surge != "" && blueGreen, "update.surge", "a blue-green deploy starts its whole set beside the old one")
+		"a blue-green deploy always starts a complete second set")
+	p.forbid(u.Surge != "" && blueGreen, "update.surge", "a blue-green deploy always starts a complete second set")
 	p.forbid(len(u.Batch) > 0 && blueGreen, "update.batch", "a blue-green deploy starts its whole set at once")
 	p.forbid(u.MaxUnavailable != "" && blueGreen, "update.max_unavailable",
 		"a blue-green deploy keeps the old set serving until it switches")

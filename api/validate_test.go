@@ -207,7 +207,7 @@ func TestBadInputErrorsNameProblemAndAllowedValues(t *testing.T) {
 			"a rolling deploy takes batches"},
 		{service, `{"update":{"strategy":"blue-green","stop_first":true,"batch":2}}`, "update.batch: does not apply: " +
 			"a blue-green deploy starts its whole set at once\n" +
-			"update.stop_first: does not apply: a blue-green deploy starts its whole set beside the old one"},
+			"update.stop_first: does not apply: a blue-green deploy always starts a complete second set"},
 		{service, `{"update":{"stop_first":true,"max_unavailable":0}}`,
 			`update.max_unavailable: is 0: with stop_first, at least one instance at a time is unavailable; leave it out, or set it to 1 or more`},
 		// Placement.

@@ -15,7 +15,7 @@ var volumeEvents = kindTable{
 		volumeEvent("created", "Mesos has created the volume.", "has 50GiB"),
 		volumeEvent("grown", "The volume has a new size.", "has 80GiB"),
 		volumeEvent("stuck", "Its reservation cannot be made or changed for now, or it was not safe to remove.",
-			"needs 2 CPUs more on agent17.example.com, which has no room"),
+			"needs 2 CPUs more on agent17.example.com, which lacks the capacity"),
 		volumeEvent("orphaned", "No instance needs the volume. It is used again when its instance returns.",
 			"is kept, but not used: the job was removed"),
 		volumeEvent("abandoned", "The instance has given up the volume. Its data is kept.",

@@ -185,7 +185,7 @@ func TestBalancer(t *testing.T) {
 	w.await(job, "the deploy waits for its load balancer", func() bool {
 		d, err := w.Deploy(w.ctx, job, 4)
 		require.NoError(t, err)
-		return d.Rollout != nil && strings.Contains(d.Rollout.Waits, "waits for its load balancer")
+		return d.Rollout != nil && strings.Contains(d.Rollout.Waits, "waiting for its load balancer")
 	})
 	require.NoError(t, s.restart(ctx))
 	b.set(func() { b.stalled = false })

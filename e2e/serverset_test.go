@@ -200,7 +200,7 @@ func TestServerSet_DeployWaitsForZooKeeper(t *testing.T) {
 	a.must("deploy", "--detach", a.file("waits", strings.Replace(waits, "v1", "v2", 1)))
 	a.await(job, "the deploy says what it waits for", func() bool {
 		r := a.getDeploy(job, 2).Rollout
-		return r != nil && strings.Contains(r.Waits, "waits to be announced in ZooKeeper")
+		return r != nil && strings.Contains(r.Waits, "waiting to be announced in ZooKeeper")
 	})
 	require.Equal(t, 2, a.getJob(job).Tasks.Ready, "the old instances serve")
 	for _, job := range []string{job, other} {

@@ -47,6 +47,6 @@ func TestSidecar_ReportsAFailingCheck(t *testing.T) {
 	s := r.awaitMatch("the failure", func(s status) bool {
 		return s.report.Processes != nil && (*s.report.Processes)[0].Check != ""
 	})
-	require.Regexp(t, "^sidecar proxy runs, but its health check fails.*503",
+	require.Regexp(t, "^sidecar proxy is running, but its health check fails.*503",
 		api.Task{State: "running", Processes: *s.report.Processes}.SidecarFailure())
 }

@@ -39,7 +39,7 @@ var Causes = map[string]Cause{
 	"CONTAINER_LIMITATION_MEMORY": {By: ByJob, IsFailure: true, Description: "ran out of memory"},
 	"CONTAINER_LIMITATION_DISK":   {By: ByJob, IsFailure: true, Description: "exceeded its disk limit"},
 	"CONTAINER_LIMITATION":        {By: ByJob, IsFailure: true, Description: "exceeded a resource limit"},
-	"MAX_COMPLETION_TIME_REACHED": {By: ByJob, IsFailure: true, Description: "ran for too long"},
+	"MAX_COMPLETION_TIME_REACHED": {By: ByJob, IsFailure: true, Description: "timed out"},
 	"TASK_INVALID":                {By: ByJob, IsFailure: true, Description: "rejected by Mesos"},
 	"TASK_UNAUTHORIZED":           {By: ByJob, IsFailure: true, Description: "not authorized by Mesos"},
 	"TASK_GROUP_INVALID":          {By: ByJob, IsFailure: true, Description: "rejected by Mesos"},

@@ -17,7 +17,7 @@ func TestCheckedPort_KeepsJobsApart(t *testing.T) {
 	require.Contains(t, w.play("lead", put(first, 9190, 9191), offer), "LAUNCH")
 	require.NotContains(t, w.play("fail over", put(second, 9191, 9191), offer), "LAUNCH")
 	reason := w.play("pending")
-	require.Contains(t, reason, "has given 9191 to a job of another team or stage, which would answer")
+	require.Contains(t, reason, "has assigned 9191 to a job of another team or stage, which would answer")
 	require.NotContains(t, reason, first)
 	require.Contains(t, w.play(put("other/prod/next", 9192, 9192), offer), "LAUNCH")
 

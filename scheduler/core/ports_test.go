@@ -40,7 +40,7 @@ func TestReservations_KeepAFixedPortThatIsTheAgentsLast(t *testing.T) {
 	c.must(c.service(toy, 0.01, allPorts))
 	c.run(60)
 	require.Len(t, c.ready(toy), 99)
-	require.Contains(t, c.core.Observe().Pending[toy][0].Summary, "the most free is 9")
+	require.Contains(t, c.core.Observe().Pending[toy][0].Summary, "max available is 9")
 	c.must(ResumeJob{Job: database})
 	require.Len(t, c.ready(database), 1)
 }

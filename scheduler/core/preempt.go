@@ -124,7 +124,7 @@ func (pr *preemption) preemptFor(t *task, set *placement.Preemption) int {
 		if record.SameStage(t.rec.Job, v.rec.Job) {
 			preemptor = t.rec.Name()
 		}
-		pr.tasks.stop(v, "preempted by "+preemptor+", which has a higher priority and no room")
+		pr.tasks.stop(v, "preempted by "+preemptor+", which has a higher priority")
 	}
 	pr.placer.Claim(set)
 	pr.yieldOn(set.Host)

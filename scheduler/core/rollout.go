@@ -48,7 +48,7 @@ func (r *rollout) isOutOfRetries(instance uint32) bool {
 func lastFailure(r *rollout, instance uint32) string {
 	if t := r.job.slot(instance).onGen(r.deploy.class.gen); t != nil && r.job.upstreams != nil &&
 		t.rec.State == taskRunning && t.upstream != upstreamAdded && serves(t) {
-		return "its load balancer did not take it: " + r.job.upstreams.rec.LastResponse
+		return "its load balancer did not register it: " + r.job.upstreams.rec.LastResponse
 	}
 	if t := r.job.slot(instance).lastOn(r.deploy.class.gen); t != nil {
 		return t.rec.Message

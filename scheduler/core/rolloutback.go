@@ -172,7 +172,7 @@ func (r *rollout) isUntouchedAndUnready(s *slot) bool {
 func (ro *rollouts) rollBackInstance(m *moveBudget, s *slot, instance uint32, inBatch bool) {
 	prev := m.fallback().class
 	old, t := s.onGen(m.gen), s.onOtherGen(m.gen)
-	reason := fmt.Sprintf("returns to deploy %d", m.rec.Back)
+	reason := fmt.Sprintf("rolling back to deploy %d", m.rec.Back)
 	switch {
 	case old == nil && t == nil:
 		if len(s.live) == 0 {
@@ -211,6 +211,6 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 	if wait == "" {
 		wait = ro.describeUnready(r, r.fallback().class.gen, n, ro.offers.explainTask)
 	}
-	ro.endDeploy(r.job, r.deploy, deployFailed, fmt.Sprintf("%s; returning to deploy %d made no progress for %s: %s",
+	ro.endDeploy(r.job, r.deploy, deployFailed, fmt.Sprintf("%s; the rollback to deploy %d made no progress for %s: %s",
 		r.rec.Cause, r.rec.Back, r.policy.Deadline, strings.TrimSuffix(r.job.describeMix(n)+"; "+wait, "; ")))
 }

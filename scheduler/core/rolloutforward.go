@@ -180,13 +180,13 @@ func (ro *rollouts) moveInstance(m *moveBudget, s *slot, instance uint32) {
 	case t.rec.Ready:
 		ro.services.stopReplaced(s)
 	case old != nil:
-		ro.makeRoom(m, t, old, fmt.Sprintf("makes room for deploy %d", m.deploy.rec.Number))
+		ro.makeRoom(m, t, old, fmt.Sprintf("replaced by deploy %d", m.deploy.rec.Number))
 	}
 }
 
 // replaceOld replaces the old task of an instance that has no new one yet.
 func (ro *rollouts) replaceOld(m *moveBudget, s *slot, instance uint32, old *task) {
-	reason := fmt.Sprintf("makes room for deploy %d", m.deploy.rec.Number)
+	reason := fmt.Sprintf("replaced by deploy %d", m.deploy.rec.Number)
 	switch {
 	case !old.launched(), !old.rec.Ready && old.rec.State != taskUnreachable:
 		// The old task does not serve, so it can stop first.
@@ -223,7 +223,7 @@ func (ro *rollouts) makeRoom(m *moveBudget, t, old *task, reason string) {
 	case t.class.isStateful():
 		ro.stopFirst(m, old, t.class, reason)
 	default:
-		ro.stopFirst(m, old, t.class, reason+", whose task has no room while this one runs")
+		ro.stopFirst(m, old, t.class, reason+", whose task does not fit while this one runs")
 	}
 }
 

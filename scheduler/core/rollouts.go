@@ -108,7 +108,7 @@ func (ro *rollouts) describeProgress(r *rollout) string {
 		return "it waits for update.before"
 	}
 	if r.rec.Phase == phaseRollingBack {
-		return fmt.Sprintf("its instances are returning to deploy %d", r.rec.Back)
+		return fmt.Sprintf("it is rolling back to deploy %d", r.rec.Back)
 	}
 	n, gen := 0, r.deploy.class.gen
 	for i, s := range r.job.slots {

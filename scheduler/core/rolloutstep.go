@@ -92,7 +92,7 @@ func (ro *rollouts) checkGate(r *rollout, step steps.Step) bool {
 		if msg == "" {
 			msg = "it did not respond"
 		}
-		ro.failDeploy(r, fmt.Sprintf("%s: the gate %s did not say go within %s: %s",
+		ro.failDeploy(r, fmt.Sprintf("%s: the gate %s did not pass within %s: %s",
 			step.Label(), gate.URL, gate.Deadline, msg))
 		return false
 	}

@@ -42,9 +42,9 @@ func (sv *services) replaceMarked(s *slot, instance uint32) (stoppedServing bool
 		case old == nil, !old.isEstablished(), !sv.needsCapacityOf(t, old):
 		case old.rec.Moves:
 			sv.cancelReplace(old)
-			sv.tasks.stop(t, "not moved: there is no room for it while the old task runs")
+			sv.tasks.stop(t, "not moved: there is no capacity while the old task runs")
 		default:
-			return sv.stopMarked(old, t.class, sv.restartReason(old)+"; its new task has no room while this one runs")
+			return sv.stopMarked(old, t.class, sv.restartReason(old)+"; its new task does not fit while this one runs")
 		}
 	case s.agent != "" && t.rec.Ready: // only a deploy may run two on one agent, and no other stands in for it
 		return sv.stopFirst(t, t.successorClass(), 1, "restarted")

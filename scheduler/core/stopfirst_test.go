@@ -24,11 +24,12 @@ func TestStopFirst_KeepsATaskWhoseReplacementCannotStart(t *testing.T) {
 		cpus          float64
 		want          string
 	}{
-		{stopsFirst, stopsFirst, 500, "its new task could not start: cpus on"},
-		{`"per_agent":true`, `"per_agent":true`, 500, "its new task could not start: cpus on a0"},
+		{stopsFirst, stopsFirst, 500, "its new task could not start: insufficient cpus on"},
+		{`"per_agent":true`, `"per_agent":true`, 500, "its new task could not start: insufficient cpus on a0"},
 		{withData, withData + "," + strings.ReplaceAll(fixedPort, "31432", "5432"), 1, "needs 5432 among the ports"},
-		{withData + "," + onFirst, withData + "," + fixedPort, 1, "has given 31432 to " + replica},
-		{onFirst, onFirst + `,"volumes":[` + dataOf("95GiB") + "]", 1, "its new task could not start: disk on a0"},
+		{withData + "," + onFirst, withData + "," + fixedPort, 1, "has assigned 31432 to " + replica},
+		{onFirst, onFirst + `,"volumes":[` + dataOf("95GiB") + "]", 1,
+			"its new task could not start: insufficient disk on a0"},
 		{pair, pair + `,"limits":{"host":1}`, 1, "at most 1 per host"},
 		{pair, pair + `,"apart":{"` + replica + `":"host"}`, 1, "must not be on the same host"},
 	} {

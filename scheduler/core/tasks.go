@@ -24,7 +24,7 @@ func (ts *tasks) newTask(cl *class, r *run, rec *record.Task) *task {
 	if wait := rec.NotBefore - ts.now; wait > 0 {
 		reason := "crash loop backoff"
 		if t.delaysRetries() {
-			reason = "the job's restart delays retries"
+			reason = "retry backoff"
 		}
 		message = "waits " + formatMillis(wait) + ": " + cmp.Or(rec.Message, reason)
 		if rec.QuickFailures == 0 {

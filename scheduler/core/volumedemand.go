@@ -158,7 +158,7 @@ func (v *volume) obstacle(spec api.Volume, anchor *volume) string {
 // predecessorWait keeps a task that has only been created to reserve resources from starting beside the old one.
 func (t *task) predecessorWait() string {
 	if t.run == nil && t.job.slot(t.rec.Instance).launchedOn() != "" {
-		return "waits for the end of its old task"
+		return "waits for its old task to stop"
 	}
 	return ""
 }

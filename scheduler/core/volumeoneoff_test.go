@@ -186,7 +186,7 @@ func TestRemoveVolume_SaysThatItsVerificationLacksRoom(t *testing.T) {
 	require.Len(t, c.ready(replica), 1)
 	c.submit(RemoveVolume{ID: c.volumes()[0].Id})
 	c.run(7)
-	require.Contains(t, c.volumes()[0].Trouble(), "more on a0, which has no room")
+	require.Contains(t, c.volumes()[0].Trouble(), "more on a0, which lacks the capacity")
 	c.must(RemoveJob{Job: replica})
 	c.requireVolumes()
 }

@@ -249,7 +249,7 @@ func (vs *volumes) handleShortage(v *volume) {
 			vs.release(sibling)
 		}
 	case missing != placement.Amounts{} && !vs.placer.HasRoom(v.rec.Agent, missing):
-		vs.setProblem(v, "needs "+missing.String()+" more on "+v.rec.Host+", which has no room")
+		vs.setProblem(v, "needs "+missing.String()+" more on "+v.rec.Host+", which lacks the capacity")
 	case waited >= creationTimeout && (v.rec.IsLeaving() || v.rec.State == volumeCreating):
 		vs.setProblem(v, "waits for Mesos to offer its disk on "+v.rec.Host)
 	}

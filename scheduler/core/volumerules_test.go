@@ -131,7 +131,7 @@ func TestReservations_OutsideProductionKeepOnlyTheirDiskWhileIdle(t *testing.T) 
 
 	c.must(ResumeJob{Job: toy})
 	o := c.core.Observe()
-	require.Contains(t, o.Pending[toy][0].Summary, "has given 31432 to a job of another team or stage")
+	require.Contains(t, o.Pending[toy][0].Summary, "has assigned 31432 to a job of another team or stage")
 	require.Equal(t, []api.Holder{{Job: replica, Host: "a0", Holds: "port 31432"}}, o.Holders[DeployOf{toy, 1}])
 	c.must(RemoveJob{Job: replica})
 	c.requireVolumes(firstInUse)

@@ -317,7 +317,7 @@ func TestVolumes_ImpossibleSpecsChangeNothing(t *testing.T) {
 	moved := strings.Replace(dataVolume, `"path":"data"`, `"path":"pg"`, 1)
 	for volumes, want := range map[string]string{
 		dataOf("5GiB"):                 "has 10GiB, and cannot shrink to 5GiB",
-		dataOf("101GiB"):               "has room for 100GiB",
+		dataOf("101GiB"):               "can hold only 100GiB",
 		dataOf(`10GiB","disk":"mount`): "cannot move to another disk",
 		moved:                          "was data, so tasks would not find their data there",
 		mountVolume:                    "lacks the persistent volume data",

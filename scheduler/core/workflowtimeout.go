@@ -71,5 +71,5 @@ func (fs *workflows) timeOut(w *run) {
 }
 
 func (f *workflowRun) timeoutReason() string {
-	return "took longer than " + f.graph.Spec.Timeout.String() + ", its timeout"
+	return "timed out after " + f.graph.Spec.Timeout.String()
 }

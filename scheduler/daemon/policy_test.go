@@ -51,7 +51,7 @@ func testPolicy_AppliesToRepositories(t *testing.T) {
 	// Each service fits the quota, and both together do not.
 	require.Equal(t, http.StatusOK, p.send(t, "PUT", "/v1/quotas/shop", `{"production":{"cpus":0.15}}`))
 	r.Commit("Second", map[string]string{"flow.yaml": "", "b.yaml": serviceFile("shop/prod/b", "1")})
-	rejects("the quota of team shop in production is reached")
+	rejects("the quota of team shop in production would be exceeded")
 }
 
 // send returns the status of a request.

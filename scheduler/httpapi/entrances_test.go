@@ -141,7 +141,7 @@ func TestAdmission_SameProblemAtEveryEntrance(t *testing.T) {
 			restrict: func(w *world) {
 				require.Equal(w, http.StatusOK, w.do("PUT", "/v1/quotas/a", `{"production":{"cpus":1}}`).status)
 			},
-			want: verdict{409, "", "the quota of team a in production is reached: 0 of 1 CPU"}},
+			want: verdict{409, "", "the quota of team a in production would be exceeded: 0 of 1 CPU"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

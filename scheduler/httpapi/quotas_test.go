@@ -38,7 +38,8 @@ func testQuota(t *testing.T) {
 	p := w.do("PUT", "/v1/jobs/web/prod/more",
 		`{"kind":"service","command":"./more","instances":4,"resources":{"cpus":0.1,"memory":"64MiB"}}`).
 		problem(http.StatusConflict)
-	require.Equal(t, "the quota of team web in production is reached: 0.2 of 0.5 CPUs are used, and this needs 0.4; "+
+	require.Equal(t, "the quota of team web in production would be exceeded: "+
+		"0.2 of 0.5 CPUs are used, and this needs 0.4; "+
 		"it is used by web/prod/hello (0.2 CPUs, 128MiB memory, 4 ports)", p.Detail)
 	require.Equal(t, http.StatusOK, w.do("DELETE", "/v1/quotas/web", "").status)
 	w.do("DELETE", "/v1/quotas/web", "").problem(http.StatusNotFound)

@@ -40,7 +40,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		want   report
 	}{
 		{"moves", moving, false, nil, report{
-			waits: "instance 0 waits for its turn", deadline: 10*minute + second, pulse: 5*minute + second,
+			waits: "instance 0 has not been rolled out yet", deadline: 10*minute + second, pulse: 5*minute + second,
 		}},
 		{"moves, paused", moving, false, byAnn, report{held: api.HeldByPause, waits: "paused by ann: lunch"}},
 		{"moves, its job is paused", moving, true, nil, report{held: api.HeldByJob, waits: "the job is paused"}},
@@ -50,7 +50,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		{"failed, and is paused", moving, false, func(r *record.Rollout) {
 			r.Paused, r.PauseReason, r.PauseFailure = true, "it failed: status 1", "status 1"
 		},
-			report{held: api.HeldByPause, waits: "paused, since it failed: status 1"}},
+			report{held: api.HeldByPause, waits: "paused after a failure: status 1"}},
 		{"moves, no pulse came", moving, false, func(r *record.Rollout) { r.PulseMissed = true },
 			report{held: api.HeldByPulse, waits: "no pulse for 5m"}},
 		{"bakes", baking, false, nil, report{
@@ -68,7 +68,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		{"keeps its old set", keeping, false, nil,
 			report{waits: "keeping the instances of deploy 1 for a rollback", until: 9 * minute}},
 		{"returns", returning, false, nil, report{
-			waits: "instance 0 waits for its turn", deadline: 10*minute + second,
+			waits: "instance 0 has not been rolled out yet", deadline: 10*minute + second,
 		}},
 		{"returns, its job is paused", returning, true, nil, report{held: api.HeldByJob, waits: "the job is paused"}},
 	} {

@@ -80,7 +80,7 @@ func testVisible_QuotaOfAStage(t *testing.T) {
 	require.InDelta(t, 0.2, read[api.Quota](w, "/v1/quotas/alpha", devel).OtherUsed.CPUs, 0.001)
 	w.do("GET", "/v1/quotas/beta", "", devel).problem(http.StatusNotFound)
 	reported := w.do("PUT", "/v1/jobs/alpha/devel/more", service, devel).problem(http.StatusConflict).Detail
-	require.Contains(t, reported, "the quota of team alpha outside production is reached")
+	require.Contains(t, reported, "the quota of team alpha outside production would be exceeded")
 	require.NotContains(t, reported, "secret")
 	require.Contains(t, w.do("PUT", "/v1/jobs/alpha/devel/more", service, admin).problem(http.StatusConflict).Detail,
 		"alpha/staging/secret (0.2 CPUs")

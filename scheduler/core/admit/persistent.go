@@ -104,7 +104,7 @@ func (c *checker) checkPersistent(spec, old api.Volume, existing []VolumeState, 
 		case v.OldAgent:
 			return "size", fmt.Sprintf("%s cannot grow: upgrade the agent on %s to Mesos 1.6 or later", which, v.Host)
 		case v.GrowthLimit != 0 && size > v.GrowthLimit:
-			return "size", fmt.Sprintf("%s cannot grow to %s: the disk of %s has room for %s",
+			return "size", fmt.Sprintf("%s cannot grow to %s: the disk of %s can hold only %s",
 				which, spec.Size, v.Host, placement.BytesOf(v.GrowthLimit))
 		}
 	}

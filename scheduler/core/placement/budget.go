@@ -113,7 +113,7 @@ func (b *Budget) Exceeds(used, need Charge) string {
 	if parts == nil {
 		return ""
 	}
-	return "the quota of " + b.Of + " is reached: " + strings.Join(parts, "; ")
+	return "the quota of " + b.Of + " would be exceeded: " + strings.Join(parts, "; ")
 }
 
 // Admits reports whether a task with some requests fits into the limits by itself.

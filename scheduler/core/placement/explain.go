@@ -126,7 +126,7 @@ func (cl *Class) example(f filter, a *agent) string {
 func (cl *Class) diagnose(f filter, a *agent) string {
 	if f == byClaim {
 		if k := cl.keeperOn(a); k != nil {
-			return "keeps a place for " + cl.nameOf(k.Class.Job)
+			return "holds capacity for " + cl.nameOf(k.Class.Job)
 		}
 		if c := cl.repellingClaim(a); c != nil {
 			return "is claimed for " + cl.nameOf(c.class.Job) + ", which this job must be apart from"
@@ -151,7 +151,7 @@ func MayFit(r api.PendingReason) bool {
 }
 
 // WaitsForTurn is why a task is pending although it fits somewhere.
-const WaitsForTurn = "waits for its turn"
+const WaitsForTurn = "queued for placement"
 
 func summary(r api.PendingReason, fit int) string {
 	if fit > 0 {
@@ -159,9 +159,17 @@ func summary(r api.PendingReason, fit int) string {
 	}
 	parts := make([]string, len(r.Refused))
 	for i, f := range r.Refused {
-		parts[i] = fmt.Sprintf("%s on %d (%s)", f.Filter, f.Agents, f.Detail)
+		parts[i] = fmt.Sprintf("%s on %d (%s)", filterLabel(f.Filter), f.Agents, f.Detail)
 	}
 	return fmt.Sprintf("fits on none of %d agents: %s", r.Agents, strings.Join(parts, "; "))
+}
+
+// filterLabel returns how a summary refers to the filter with a name.
+func filterLabel(name string) string {
+	if f := filter(slices.Index(filterNames[:], name)); f.isCapacity() || f == byPorts {
+		return "insufficient " + name
+	}
+	return name
 }
 
 // hidden is the result of freeOn if the master does not show an agent's resources.
@@ -213,27 +221,27 @@ func (cl *Class) detail(f filter, limit int64) string {
 	case byRegion:
 		return BarredRegion.String()
 	case byCPUs:
-		return fmt.Sprintf("needs %s with its executor, the most free is %s",
+		return fmt.Sprintf("needs %s with its executor, max available is %s",
 			formatThousandths(cl.need.CPUs), formatThousandths(limit))
 	case byMemory:
-		return fmt.Sprintf("needs %s with its executor, the most free is %s",
+		return fmt.Sprintf("needs %s with its executor, max available is %s",
 			formatMiB(cl.need.Memory), formatMiB(limit))
 	case byDisk:
-		return fmt.Sprintf("needs %s, the most free is %s", formatMiB(cl.need.Disk), formatMiB(limit))
+		return fmt.Sprintf("needs %s, max available is %s", formatMiB(cl.need.Disk), formatMiB(limit))
 	case byFreeGPUs:
 		if limit == noGPUs {
 			return fmt.Sprintf("needs %s, and there are none without mesos.gpus: true in the scheduler's configuration",
 				gpuCount(cl.need.GPUs))
 		}
-		return fmt.Sprintf("needs %s, the most free is %s", gpuCount(cl.need.GPUs), formatThousandths(limit))
+		return fmt.Sprintf("needs %s, max available is %s", gpuCount(cl.need.GPUs), formatThousandths(limit))
 	case byPorts:
-		return fmt.Sprintf("needs %d, the most free is %d", cl.ports, limit)
+		return fmt.Sprintf("needs %d, max available is %d", cl.ports, limit)
 	case byClaim:
-		return "must not delay a task that is ahead of it"
+		return "must not delay a task ahead of it in the queue"
 	case byStarts:
 		return fmt.Sprintf("%d executors are starting, and more would not register in time", limit)
 	case byStray:
-		return "a task that was given up has to stop first"
+		return "a stray task must be killed first"
 	case byActive:
 		return noContact
 	case byOffer:

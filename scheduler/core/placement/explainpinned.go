@@ -89,6 +89,6 @@ func (cl *Class) explainFilter(a *agent, f filter) string {
 	if cl.binding != nil {
 		return cl.explainBound(a, f)
 	}
-	detail := strings.Replace(cl.detail(f, cl.freeOn(a, f)), "the most free is", "and the agent has", 1)
-	return fmt.Sprintf("%s on %s (%s%s)", filterNames[f], a.host, detail, cl.example(f, a))
+	detail := strings.Replace(cl.detail(f, cl.freeOn(a, f)), "max available is", "and the agent has", 1)
+	return fmt.Sprintf("%s on %s (%s%s)", filterLabel(filterNames[f]), a.host, detail, cl.example(f, a))
 }

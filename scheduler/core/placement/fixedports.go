@@ -284,14 +284,14 @@ func (cl *Class) portProblem(a *agent) string {
 			return fmt.Sprintf("needs %d among the ports in its --resources", f.number)
 		case holder == "":
 		case holder == cl.Job:
-			return fmt.Sprintf("has given %d to another task of this job", f.number)
+			return fmt.Sprintf("has assigned %d to another task of this job", f.number)
 		default:
-			return fmt.Sprintf("has given %d to %s", f.number, cl.nameOf(holder))
+			return fmt.Sprintf("has assigned %d to %s", f.number, cl.nameOf(holder))
 		}
 	}
 	for _, port := range cl.checkedPorts {
 		if rival := cl.rivalFor(a, port); rival != "" {
-			return fmt.Sprintf("has given %d to %s, which would answer this job's checks", port, cl.nameOf(rival))
+			return fmt.Sprintf("has assigned %d to %s, which would answer this job's checks", port, cl.nameOf(rival))
 		}
 	}
 	return "does not offer it: another framework has it, or a container that is stopping"

@@ -67,13 +67,13 @@ func (cl *Class) appendHolders(all []api.Holder, a *agent, f filter) []api.Holde
 			add(h.Job, h.Holds)
 		}
 		if c := cl.repellingClaim(a); c != nil {
-			add(c.class.Job, "a place for a pending task by an apart rule")
+			add(c.class.Job, "a slot for a pending task with anti-affinity (apart)")
 		}
 	case f == byApart && cl.binding != nil:
-		add(cl.repellerOn(a).Job, "the host by an apart rule")
+		add(cl.repellerOn(a).Job, "the host through anti-affinity (apart)")
 	case f == byApart:
 		for job, attribute := range cl.repellersOf(a) {
-			add(job, "the "+attribute+" by an apart rule")
+			add(job, "the "+attribute+" through anti-affinity (apart)")
 		}
 	case f.isCapacity():
 		for _, r := range a.reservations() {

@@ -41,7 +41,7 @@ func (q *Quota) describe(need Amounts) string {
 	if q.Resource == "cpus" || q.Resource == "gpus" {
 		format = formatThousandths
 	}
-	return fmt.Sprintf("Mesos's quota for the role %s is reached: %s of %s %s are used, and this needs %s",
+	return fmt.Sprintf("Mesos's quota for the role %s would be exceeded: %s of %s %s are used, and this needs %s",
 		q.Role, format(q.Used), format(q.Limit),
 		map[string]string{"cpus": "CPUs", "mem": "of memory", "disk": "of disk", "gpus": "GPUs"}[q.Resource],
 		format(q.amountIn(need)))

@@ -29,7 +29,7 @@ type Stop struct {
 func (p *Placer) CheckStop(s Stop) (agentID, obstacle string) {
 	switch {
 	case s.Spare <= 0:
-		return "", "its job cannot spare it until more instances are ready, by update.max_unavailable and availability"
+		return "", "too few instances are ready to stop it, given update.max_unavailable and availability"
 	case s.Next == nil:
 		return "", ""
 	case s.Demand.Wait != "":
@@ -61,7 +61,7 @@ func (p *Placer) CheckStop(s Stop) (agentID, obstacle string) {
 	if a := p.otherAgentFor(s); a != nil {
 		return a.id, ""
 	}
-	return "", "its new task could not start: " + s.Next.explainFilter(own, f) + ", and no other agent takes it"
+	return "", "its new task could not start: " + s.Next.explainFilter(own, f) + ", and it fits on no other agent"
 }
 
 // StopObstacle is CheckStop for a caller that keeps no place.

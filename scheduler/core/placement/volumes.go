@@ -231,7 +231,7 @@ func (cl *Class) explainBound(a *agent, f filter) string {
 	case f == byConstraint:
 		problem = "does not qualify: it " + cl.constraintTexts()
 	default:
-		problem = "does not take it: " + cl.detail(f, cl.freeOn(a, f))
+		problem = "rejects it: " + cl.detail(f, cl.freeOn(a, f))
 	}
 	return fmt.Sprintf("its volume %s is on %s, which %s", cl.binding.Volume, a.host, problem)
 }

@@ -98,7 +98,7 @@ func (p *Placer) shortages(need Amounts, totals []Amounts) string {
 		if r.need > max(r.largest, 0) {
 			detail := (&Class{need: need}).detail(r.f, r.largest)
 			short = append(short,
-				filterNames[r.f]+" "+strings.Replace(detail, "the most free is", "the largest agent has", 1))
+				filterNames[r.f]+" "+strings.Replace(detail, "max available is", "the largest agent has", 1))
 		}
 	}
 	return strings.Join(short, "; ")

@@ -20,7 +20,7 @@ func PausedByFailure(rec *record.Rollout) string {
 // PausedText describes a paused deploy: by whom, and why.
 func PausedText(rec *record.Rollout) string {
 	if cause := PausedByFailure(rec); cause != "" {
-		return "paused, since it failed: " + cause
+		return "paused after a failure: " + cause
 	}
 	return "paused " + rec.PauseReason
 }
@@ -91,24 +91,24 @@ func (i Instance) WaitReason() string {
 	}
 	if old := i.Old; t == nil && old.GetStopAt() != 0 &&
 		(old.Pin != "" || old.State == record.TaskState_TASK_STATE_UNREACHABLE) {
-		return fmt.Sprintf("instance %d waits for the end of its old task on %s, which is %s",
+		return fmt.Sprintf("instance %d is waiting for its old task on %s, which is %s",
 			i.Number, old.Host, record.StateName(old.State))
 	}
 	if t == nil {
 		if t = i.Ended; t == nil || i.Others {
-			return fmt.Sprintf("instance %d waits for its turn", i.Number)
+			return fmt.Sprintf("instance %d has not been rolled out yet", i.Number)
 		}
 	}
 	switch {
 	case t.State == record.TaskState_TASK_STATE_PENDING && t.QuickFailures > 0 && i.Ended != nil:
-		return fmt.Sprintf("instance %d keeps ending soon after it starts: %s", i.Number, i.Ended.Message)
+		return fmt.Sprintf("instance %d is crash-looping: %s", i.Number, i.Ended.Message)
 	case t.State == record.TaskState_TASK_STATE_PENDING:
 		return strings.TrimSuffix(fmt.Sprintf("instance %d is pending: %s", i.Number, i.Pending(t)), ": ")
 	case t.Proven && i.Balancer:
-		return strings.TrimSuffix(fmt.Sprintf("instance %d runs, and waits for its load balancer: %s",
+		return strings.TrimSuffix(fmt.Sprintf("instance %d is waiting for its load balancer: %s",
 			i.Number, i.Rejection), ": ")
 	case t.Proven:
-		return fmt.Sprintf("instance %d runs, and waits to be announced in ZooKeeper", i.Number)
+		return fmt.Sprintf("instance %d is waiting to be announced in ZooKeeper", i.Number)
 	case t.CheckFailure() != "":
 		return fmt.Sprintf("instance %d is running, but %s", i.Number, t.CheckFailure())
 	case t.IsUnhealthy():

@@ -173,7 +173,7 @@ func TestQueue_IgnoresUnplaceableTasks(t *testing.T) {
 	}
 	require.Contains(t, reason["ci/devel/huge"], "needs 64")
 	require.Contains(t, reason["ci/devel/elsewhere"], "rack = r9")
-	require.Contains(t, reason["ops/prod/limited"], "the quota of team ops in production is reached")
+	require.Contains(t, reason["ops/prod/limited"], "the quota of team ops in production would be exceeded")
 
 	c.job("ci/devel/stuck", `{"resources":{"cpus":12,"memory":"1GiB"}}`)
 	c.addFinished("ci/devel/stuck", 1)
