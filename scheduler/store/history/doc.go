@@ -1,4 +1,5 @@
-// Package history stores finished tasks, runs and deploys, and all events, in SQLite or PostgreSQL.
+// Package history stores finished tasks, runs and deploys, all events, and the usage of jobs, in SQLite or
+// PostgreSQL.
 //
 // The package owns the database: schema and migrations, the mark (the journal position up to which entries are stored),
 // gaps, retention and queries. The engine decides which records a history receives and in which order; core decides

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 //go:embed schema
@@ -30,8 +31,11 @@ func migrationScripts(dialect string) []string {
 	return out
 }
 
+// additivePrefix begins a migration that earlier versions of Perigee can ignore.
+const additivePrefix = "-- Additive"
+
 // migrate upgrades the schema to this version, with one transaction for each version. It rejects the history of another
-// cluster or of a newer Perigee.
+// cluster, or one with a newer migration that is not additive.
 func (s *store) migrate(ctx context.Context, cluster string) error {
 	scripts := s.migrations()
 	for done := false; !done; {
@@ -39,21 +43,24 @@ func (s *store) migrate(ctx context.Context, cluster string) error {
 			if err := s.lockMigration(ctx, s.conn); err != nil {
 				return err
 			}
-			version, err := s.schemaVersion(ctx, cluster)
+			version, required, err := s.schemaVersion(ctx, cluster)
 			if err != nil {
 				return err
 			}
-			if version > len(scripts) {
+			if required > len(scripts) {
 				return configErrorf("this history was written by a newer Perigee (schema version %d, "+
-					"this version reads up to %d): use that version, or another history", version, len(scripts))
+					"this version reads up to %d): use that version, or another history", required, len(scripts))
 			}
-			if done = version == len(scripts); done {
+			if done = version >= len(scripts); done {
 				return nil
 			}
 			if _, err := s.conn.ExecContext(ctx, scripts[version]); err != nil {
 				return fmt.Errorf("migrate the history schema to version %d: %w", version+1, err)
 			}
-			return s.setSchemaVersion(ctx, version+1, cluster)
+			if !strings.HasPrefix(scripts[version], additivePrefix) {
+				required = version + 1
+			}
+			return s.setSchemaVersion(ctx, version+1, required, cluster)
 		})
 		if err != nil {
 			return err
@@ -62,41 +69,45 @@ func (s *store) migrate(ctx context.Context, cluster string) error {
 	return nil
 }
 
-// schemaVersion returns the schema's version, or 0 if there is no schema yet.
-func (s *store) schemaVersion(ctx context.Context, cluster string) (int, error) {
+// schemaVersion returns the schema's version, and the version that a scheduler must know in order to use it. Both are
+// 0 if there is no schema yet.
+func (s *store) schemaVersion(ctx context.Context, cluster string) (version, required int, err error) {
 	empty, err := s.isEmpty(ctx, s.conn)
 	if err != nil || empty {
-		return 0, err
+		return 0, 0, err
 	}
 	meta := map[string]string{}
 	rows, err := s.conn.QueryContext(ctx, `SELECT name, value FROM meta`)
 	if err != nil {
-		return 0, fmt.Errorf("read the history's metadata: %w", err)
+		return 0, 0, fmt.Errorf("read the history's metadata: %w", err)
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var name, value string
 		if err := rows.Scan(&name, &value); err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		meta[name] = value
 	}
-	version, err := strconv.Atoi(meta["schema"])
+	required, err = strconv.Atoi(meta["schema"])
 	switch {
 	case rows.Err() != nil:
-		return 0, rows.Err()
-	case err != nil || version < 1:
-		return 0, configErrorf("this is not a Perigee history: its schema version is %q", meta["schema"])
+		return 0, 0, rows.Err()
+	case err != nil || required < 1:
+		return 0, 0, configErrorf("this is not a Perigee history: its schema version is %q", meta["schema"])
 	case meta["cluster"] != cluster:
-		return 0, configErrorf("this is the history of the cluster %q, and this one is %q: "+
+		return 0, 0, configErrorf("this is the history of the cluster %q, and this one is %q: "+
 			"give each cluster a history of its own", meta["cluster"], cluster)
 	}
-	return version, nil
+	version, _ = strconv.Atoi(meta["migrations"]) // absent before version 2
+	return max(version, required), required, nil
 }
 
-func (s *store) setSchemaVersion(ctx context.Context, version int, cluster string) error {
-	_, err := s.conn.ExecContext(ctx, s.rebind(`INSERT INTO meta (name, value) VALUES ('schema', ?), ('cluster', ?)
-		ON CONFLICT (name) DO UPDATE SET value = excluded.value`), strconv.Itoa(version), cluster)
+func (s *store) setSchemaVersion(ctx context.Context, version, required int, cluster string) error {
+	_, err := s.conn.ExecContext(ctx, s.rebind(`INSERT INTO meta (name, value)
+		VALUES ('migrations', ?), ('schema', ?), ('cluster', ?)
+		ON CONFLICT (name) DO UPDATE SET value = excluded.value`),
+		strconv.Itoa(version), strconv.Itoa(required), cluster)
 	if err != nil {
 		return fmt.Errorf("record the history schema version: %w", err)
 	}

@@ -47,7 +47,7 @@ func (s *scheduler) queryText(query string) (out string) {
 }
 
 const (
-	schemaVersion = `SELECT value FROM meta WHERE name = 'schema'`
+	schemaVersion = `SELECT value FROM meta WHERE name = 'migrations'`
 	ofTheShop     = `SELECT text || ' by ' || by_whom FROM notes WHERE text LIKE '%shop'`
 )
 

@@ -7,7 +7,7 @@ import (
 	"maps"
 )
 
-// nameCache maps recently used names to their numbers. Only Run uses it.
+// nameCache maps recently used names to their numbers. Only the writer uses it.
 type nameCache struct {
 	jobs   map[string]int64
 	agents map[agent]int64

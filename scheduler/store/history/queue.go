@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -137,6 +138,13 @@ func (q *queue) peek(limit int) []queueEntry {
 		}
 	}
 	return q.entries[:n:n]
+}
+
+// all returns a copy of the entries.
+func (q *queue) all() []queueEntry {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.entries)
 }
 
 // ack removes a stored batch from the queue. An overflow may have dropped the batch in the meantime.

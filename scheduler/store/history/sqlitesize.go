@@ -24,6 +24,10 @@ func (f *sqliteFile) vacuum(ctx context.Context, s *store, limit int64) error {
 	if err != nil || free < all/4 && (limit <= 0 || all*size <= limit) || free < vacuumPages {
 		return err
 	}
+	if err := s.lockWriter(ctx); err != nil {
+		return err
+	}
+	defer s.unlockWriter()
 	if s.conn == nil {
 		return nil
 	}

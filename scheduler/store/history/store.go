@@ -64,7 +64,8 @@ type store struct {
 	write, read *sql.DB
 	now         func() time.Time
 
-	// Used only by Run:
+	// writer has a value while a goroutine uses the following fields. Unlike a mutex, waiting for it can time out.
+	writer   chan struct{}
 	conn     *sql.Conn // from write; nil if there is none
 	prepared map[string]statement
 	packer   packer
@@ -94,7 +95,7 @@ func openStore(ctx context.Context, d dialect, cluster string, now func() time.T
 	if err != nil {
 		return nil, err
 	}
-	s := &store{dialect: d, write: write, read: read, now: now, names: newNameCache()}
+	s := &store{dialect: d, write: write, read: read, now: now, names: newNameCache(), writer: make(chan struct{}, 1)}
 	err = s.migrate(ctx, cluster)
 	if err == nil {
 		err = s.refreshMark(ctx)
@@ -132,7 +133,21 @@ func (s *store) cachedMark() mark {
 	return s.mark
 }
 
+// lockWriter waits until no other goroutine writes.
+func (s *store) lockWriter(ctx context.Context) error {
+	select {
+	case s.writer <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s *store) unlockWriter() { <-s.writer }
+
 func (s *store) close() error {
+	s.writer <- struct{}{}
+	defer s.unlockWriter()
 	s.dropConn()
 	return errors.Join(s.write.Close(), s.read.Close(), s.dialect.close())
 }
@@ -208,6 +223,10 @@ func (s *store) inTransaction(ctx context.Context, fn func() error) (err error) 
 
 // withBatch runs fn in a write transaction that locks the mark, and returns the number of lost events.
 func (s *store) withBatch(ctx context.Context, fn func(*batch) error) (lost int, err error) {
+	if err := s.lockWriter(ctx); err != nil {
+		return 0, err
+	}
+	defer s.unlockWriter()
 	b := &batch{store: s, ctx: ctx, added: map[string]*count{}, newNames: newNameCache()}
 	err = s.inTransaction(ctx, func() (err error) {
 		// A separate statement, because a query that waits for a lock still reads the old mark.
@@ -301,7 +320,7 @@ func (b *batch) flushCounts() error {
 	return nil
 }
 
-var countedTables = []string{"tasks", "runs", "deploys", eventsTable, specsTable}
+var countedTables = []string{"tasks", "runs", "deploys", eventsTable, specsTable, usageTable}
 
 // specsTable holds the specs, which are counted too.
 const specsTable = "specs"

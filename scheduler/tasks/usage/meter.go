@@ -23,7 +23,7 @@ type Agent struct {
 	CurrentTasks map[string]string
 }
 
-// Options configure a Meter. All except Log are required.
+// Options configure a Meter. All except OnMeasurement and Log are required.
 type Options struct {
 	// Interval is the interval between queries of an agent; 0 disables measurements.
 	Interval time.Duration
@@ -33,6 +33,8 @@ type Options struct {
 	Agents func() []*Agent
 	// Running returns when a task was launched, or false if it is not running.
 	Running func(task string) (launched time.Time, running bool)
+	// OnMeasurement receives each measurement. It must not block.
+	OnMeasurement func(Measurement)
 	// Transport is used for requests to agents.
 	Transport http.RoundTripper
 	// Log defaults to slog.Default.
@@ -176,8 +178,15 @@ func (m *Meter) measure(ctx context.Context, a *Agent) {
 			task = c.Executor
 		}
 		launched, running := m.Running(task)
-		if running && c.Statistics != nil && c.Statistics.Memory > 0 {
-			m.add(task, reused, c.Statistics, now, launched)
+		if !running || c.Statistics == nil || c.Statistics.Memory <= 0 {
+			continue
+		}
+		m.add(task, reused, c.Statistics, now, launched)
+		if m.OnMeasurement != nil {
+			m.OnMeasurement(Measurement{
+				Task: task, CPUSeconds: c.Statistics.User + c.Statistics.System, Reused: reused,
+				Memory: c.Statistics.Memory,
+			})
 		}
 	}
 }
