@@ -126,6 +126,7 @@ type process struct {
 	marathon     *marathon.Server   // nil unless enabled
 	usage        *usage.Meter
 	autoscaler   *autoscale.Autoscaler
+	recorder     *usage.Recorder
 	driver       atomic.Pointer[mesos.Driver] // of the latest leadership
 	history      *history.History             // nil if there is none
 	oidc         *oidc.Verifier               // nil when no issuer is trusted
@@ -205,6 +206,7 @@ func (p *process) open(ctx context.Context) error {
 	p.balancers = balancer.New(balancer.Options{
 		URL: p.Config.Balancer.URL, Deliver: p.deliver, Leads: p.leads, Log: p.Log.With("part", "balancer"),
 	})
+	p.recorder = p.newRecorder()
 	p.engine = engine.New(p.engineOptions(executors))
 	p.engineRef.Store(p.engine)
 	if err := registerMetrics(registry, p.engine, p.driver.Load, p.journal, p.lease); err != nil {
@@ -236,7 +238,7 @@ func (p *process) open(ctx context.Context) error {
 	}
 	p.api, err = httpapi.New(httpapi.Options{
 		Scheduler: p.engine, History: p.apiHistory(), Webhooks: p.webhooks, Repositories: p.apiRepositories(),
-		Firehose: p.Config.Firehose.URL, Usage: p.usage,
+		Firehose: p.Config.Firehose.URL, Usage: p.usage, PastUsage: p.recorder.Archive,
 		Cluster: p.Config.Cluster, Version: build.Version, Production: p.Config.Stages.ProductionStages(),
 		Policy: PolicyOf(p.Config), Autoscaler: p.autoscaler,
 		// Not by its path: a binary that is built or installed later has another checksum.
@@ -310,7 +312,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 		},
 		History: p.engineHistory(), Journal: p.journal, Lease: p.lease, Logger: p.Log.With("part", "engine"),
 		MaxEvents: p.Config.Events.Keep,
-		Features:  p.features(), Now: p.Now, OnWork: p.onWork,
+		Features:  p.features(), Now: p.Now, OnWork: p.onWork, OnDurable: p.accountFinished,
 		QueryGates:     p.gates.Enqueue,
 		Balance:        p.balancers.Change,
 		BeforeStepDown: p.saveBeforeStepDown,
@@ -363,6 +365,7 @@ func (p *process) run(ctx context.Context) error {
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
 		{"attention", p.api.RunAttentionEvents}, {"listing", p.runLister}, {"gc", tuneGC},
 		{"autoscaler", p.autoscaler.Run},
+		{"past usage", p.recorder.Run},
 	}
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})

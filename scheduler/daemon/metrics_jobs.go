@@ -83,7 +83,8 @@ func (p *process) jobMetrics() Component {
 	}
 	return Component{"metrics", func(ctx context.Context) error {
 		for _, c := range []prometheus.Collector{m, &queueMetrics{leads: p.engine.Leads, queue: p.api.Queue},
-			&repositoryMetrics{leads: p.engine.Leads, problems: p.api.RepositoryProblems}} {
+			&repositoryMetrics{leads: p.engine.Leads, problems: p.api.RepositoryProblems},
+			quotaMetrics{leads: p.engine.Leads, api: p.api}} {
 			if err := p.api.Metrics.Register(c); err != nil {
 				return fmt.Errorf("register metrics: %w", err)
 			}

@@ -212,6 +212,11 @@ func TestReleased_StateOpens(t *testing.T) {
 					require.NoError(t, err, path)
 					require.Empty(t, diffResponses(before, now, path))
 				}
+				bubble.Eventually(t, "usage is recorded in the upgraded history", func() bool {
+					totals, err := r.get(url, "/v1/usage/totals")
+					require.NoError(t, err)
+					return totals.(map[string]any)["period"].(map[string]any)["since"] != nil
+				})
 			})
 		}
 	}

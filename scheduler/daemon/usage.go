@@ -3,21 +3,26 @@ package daemon
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage"
+	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
 )
 
 func (p *process) openUsage(registry *prometheus.Registry, agents http.RoundTripper) error {
 	p.usage = usage.New(usage.Options{
 		Interval: p.Config.Mesos.UsageInterval.Std(), IsLeader: p.leads, Transport: agents,
-		Log: p.Log.With("part", "usage"),
+		Log: p.Log.With("part", "usage"), OnMeasurement: p.recorder.AddMeasurement,
 		Agents: func() []*usage.Agent {
 			known := map[string]*usage.Agent{}
 			p.engine.View().Tasks("", func(t *record.Task) bool {
@@ -49,10 +54,72 @@ func (p *process) openUsage(registry *prometheus.Registry, agents http.RoundTrip
 		"Times that an agent did not report the usage of its tasks.", p.usage.Failed.Load)
 	measured := gauge("perigee_usage_measured_tasks", "Tasks whose usage this leader has measured.",
 		func() float64 { return float64(p.usage.Measured()) })
-	if err := errors.Join(registry.Register(failures), registry.Register(measured)); err != nil {
+	unsaved := counter("perigee_usage_write_errors_total",
+		"Attempts to record the usage of jobs in the history that failed.", p.recorder.Failed.Load)
+	err := errors.Join(registry.Register(failures), registry.Register(measured), registry.Register(unsaved))
+	if err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
 	return nil
+}
+
+const (
+	// usageSizeDivisor gives past usage a quarter of history.size at most.
+	usageSizeDivisor = 4
+	// maxUsageInMemory limits past usage on a scheduler without a history.
+	maxUsageInMemory = 32 << 20
+)
+
+// newRecorder returns the recorder of past usage. It uses the engine and the API only once it runs.
+func (p *process) newRecorder() *usage.Recorder {
+	now, specs := time.Now, directory.NewSpecs()
+	if p.Now != nil {
+		now = p.Now
+	}
+	o := usage.RecorderOptions{
+		Archive: &rollup.Archive{
+			Store: new(rollup.Memory), MaxBytes: maxUsageInMemory, Now: func() int64 { return now().UnixMilli() },
+		},
+		Interval: p.Config.Mesos.UsageInterval.Std(), IsLeader: p.leads, Log: p.Log.With("part", "usage"),
+		Peers: func() []rollup.Source { return p.api.UsagePeers() },
+		Tasks: func() iter.Seq[*record.Task] {
+			v := p.engine.View()
+			return func(yield func(*record.Task) bool) { v.Tasks("", yield) }
+		},
+		Requested: func(t *record.Task) (cpus, memory uint32) {
+			if t.Memory != 0 {
+				return t.Cpus, t.Memory
+			}
+			spec := specs.Get(p.engine.View().Deploy(t.Job, t.Deploy)) // an early version launched the task
+			if spec == nil {
+				return 0, 0
+			}
+			needs := spec.Spec.Needs()
+			return uint32(math.Round(needs.CPUs * 1000)), uint32(math.Ceil(needs.Memory.Mebi()))
+		},
+	}
+	if h := p.history; h != nil {
+		o.Archive.Store, o.Archive.MaxBytes = h, int64(p.Config.History.Size)/usageSizeDivisor
+		o.PastTasks = h.TasksSince
+		_, o.Shared = h.Through()
+	}
+	return usage.NewRecorder(o)
+}
+
+// accountFinished passes the tasks that have ended to the recorder.
+func (p *process) accountFinished(d engine.Durable) {
+	p.recorder.AddFinished(d.Finished)
+	if p.history != nil {
+		return
+	}
+	// Without a history, the last tasks of a removed job leave only their events.
+	for _, published := range d.Events {
+		if e := published.Event; e.Type == "task.killed" && p.engine.View().Task(e.Task) == nil {
+			p.recorder.AddFinished([]record.Message{
+				&record.Task{Id: e.Task, State: record.TaskState_TASK_STATE_KILLED, EndedAt: e.At},
+			})
+		}
+	}
 }
 
 // isOnAgent reports whether a task is placed on an agent and has not ended.

@@ -77,8 +77,11 @@ func historyOnlyRecords(group []*record.Entry) []record.Message {
 	return out
 }
 
-// recordDurable passes durable changes to the history, if there is one. v includes them.
+// recordDurable passes durable changes to OnDurable and the history. v includes them.
 func (e *Engine) recordDurable(d Durable, v *View) {
+	if e.opts.OnDurable != nil {
+		e.opts.OnDurable(d)
+	}
 	if e.opts.History != nil {
 		e.opts.History.Record(withShared(d, v))
 	}

@@ -58,7 +58,10 @@ type Options struct {
 	Balance func([]core.ChangeUpstreams)
 	// History belongs to this scheduler; nil if it keeps none.
 	History History
-	Logger  *slog.Logger
+	// OnDurable, if not nil, receives the same as History.Record, also without a history. It must not block, or keep
+	// the slices.
+	OnDurable func(Durable)
+	Logger    *slog.Logger
 	// Elected is the first input of each leadership. Its Incarnation is for a new journal.
 	Elected core.Elected
 	// Features lists the features that this version supports. The core may use features that all members of the lease

@@ -405,7 +405,7 @@ func (w *writer) publish(group []*record.Entry, batch []effects) {
 	e.Stats.recordEvents(events)
 	e.events.publish(events, w.l.position.Index-1)
 	e.publishMu.Unlock()
-	if e.opts.History != nil {
+	if e.opts.History != nil || e.opts.OnDurable != nil {
 		e.recordDurable(Durable{Incarnation: incarnation, Index: w.l.position.Index - 1,
 			Finished: finishedOf(group, batch), Events: events}, e.View())
 	}

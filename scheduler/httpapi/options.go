@@ -21,6 +21,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasks/outputs"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage"
+	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
 	"github.com/perigee-sched/perigee/scheduler/verify/mirror"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 	"github.com/perigee-sched/perigee/scheduler/verify/signature"
@@ -101,6 +102,8 @@ type Options struct {
 	Usage *usage.Meter
 	// Autoscaler scales services by their load; nil in tests.
 	Autoscaler Autoscaler
+	// PastUsage has the usage of jobs over time; nil means that none is recorded.
+	PastUsage *rollup.Archive
 	// Limits configures rate limits; the zero value has none.
 	Limits Limits
 	// InitCode is the code for creating the first token; "" disables that.

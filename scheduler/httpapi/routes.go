@@ -63,4 +63,6 @@ func (r routes) rawRoutes() {
 	r.handleRaw(operation{id: "give-secrets", route: "POST " + api.SecretsPath, perm: anyone, unlimited: true},
 		s.serveTaskSecrets)
 	r.handleRaw(operation{id: "note-token-uses", route: "POST " + tokenUsesPath, perm: otherSchedulers}, r.uses.receive)
+	r.handleRaw(operation{id: "get-usage-buckets", route: "GET " + usageBucketsPath, perm: otherSchedulers},
+		usageHandlers{r.common}.serveBuckets)
 }

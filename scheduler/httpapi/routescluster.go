@@ -106,6 +106,7 @@ func (r routes) cluster() {
 	jobs, agents, holds, quotas, schedulers := jobHandlers{r.common}, agentHandlers{r.common}, holdHandlers{r.common},
 		quotaHandlers{r.common}, schedulerHandlers{r.peers}
 	cluster := clusterHandlers{r.common, search.NewIndex(r.specs), r.files()}
+	pastUsage := usageHandlers{r.common}
 	r.tag = "cluster"
 	read(r, operation{id: "search", route: "GET /v1/search", summary: "Find jobs, agents, tasks, runs and deploys",
 		description: "All words must match, in any case. Finds jobs by name, owner or label; agents by " +
@@ -128,9 +129,19 @@ func (r routes) cluster() {
 		perm:    reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getIdleAgents)
 	read(r, operation{id: "get-waste", route: "GET /v1/usage/waste",
 		summary: "List the jobs that request much more than they use, with suggested resources",
-		description: "Services are judged by the last hour, once they have run for 10 minutes. Other jobs " +
-			"are judged by the runs that are still kept, of which at least 3 must have succeeded.",
-		perm: reader(ofAnyTeam), servedBy: leaderOnly}, cluster.getWaste)
+		description: "Services are judged by the last 7 days, once they have been measured for 10 minutes. Other " +
+			"jobs are judged by the last 30 days, in which at least 3 runs must have succeeded.",
+		perm: reader(ofAnyTeam), servedBy: leaderOnly}, pastUsage.getWaste)
+	read(r, operation{id: "get-usage-totals", route: "GET /v1/usage/totals",
+		summary:     "Get the CPU-hours and GiB-hours that jobs or teams requested and used",
+		description: "The period is 30 days by default. Jobs that have been removed count too.",
+		perm:        reader(ofAnyTeam), servedBy: leaderFirst}, pastUsage.getUsageTotals)
+	read(r, operation{id: "get-usage-history", route: "GET " + jobPath + "/usage",
+		summary: "Get the requested and used CPUs and memory of a job over time",
+		description: "The period is a day by default. The step is a minute, 10 minutes, an hour, 4 hours or a day: " +
+			"the shortest that is still stored and gives at most about 200 points. It also works for a job that " +
+			"has been removed.",
+		perm: reader(ofJob), servedBy: leaderFirst}, pastUsage.getUsageHistory)
 	read(r, operation{id: "get-usage", route: "GET /v1/usage",
 		summary: "Get the CPU, memory and disk that tasks use, now and in the last hour",
 		description: "Agents are polled every 30 s (`mesos.usage_interval`). A new leader begins with an " +

@@ -2,11 +2,8 @@ package httpapi
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"sync"
 	"time"
 
@@ -169,22 +166,10 @@ const peerStatusTimeout = time.Second
 func (s schedulerHandlers) fetchPeerStatus(ctx context.Context, address string) (*api.Scheduler, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerStatusTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address+schedulerPath, nil)
-	if err != nil {
-		return nil, err
-	}
-	s.signRequest(r, "")
-	resp, err := s.transport.RoundTrip(r)
+	out := new(api.Scheduler)
+	err := s.getFromPeer(ctx, address+schedulerPath, 1<<20, out)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil, fmt.Errorf("it did not respond within %s", peerStatusTimeout)
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("it responded with %s", resp.Status)
-	}
-	out := new(api.Scheduler)
-	return out, json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(out)
+	return out, err
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
+	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 	"github.com/perigee-sched/perigee/scheduler/verify/signature"
 )
@@ -74,6 +75,9 @@ func New(o Options) (*Server, error) {
 	if o.Keys == nil {
 		o.Keys = func() *secrets.Keys { return new(secrets.Keys) }
 	}
+	if o.PastUsage == nil {
+		o.PastUsage = &rollup.Archive{Store: new(rollup.Memory), Now: func() int64 { return time.Now().UnixMilli() }}
+	}
 	if o.Signatures == nil {
 		o.Signatures = new(signature.Verifier) // which has no keys
 	}
@@ -116,6 +120,17 @@ func New(o Options) (*Server, error) {
 
 // Handler returns the handler of the whole API.
 func (s *Server) Handler() http.Handler { return s.handler }
+
+// UsagePeers returns the other live schedulers, as sources of past usage.
+func (s *Server) UsagePeers() (all []rollup.Source) {
+	status := s.Scheduler.Status()
+	for _, m := range status.Schedulers {
+		if m.Address != status.Address {
+			all = append(all, usagePeer{s.peers, m.Address})
+		}
+	}
+	return all
+}
 
 // shutdownGrace is how long requests in progress may take when the server stops.
 const shutdownGrace = 10 * time.Second

@@ -16,9 +16,7 @@ import (
 
 type usageInput struct {
 	ReadParams
-	Job    string `query:"job" doc:"Pattern of jobs: web/prod/*"`
-	Team   string `query:"team" doc:"Team that owns the job"`
-	Stage  string `query:"stage" doc:"Stage of the job"`
+	JobFilterParams
 	Host   string `query:"host" doc:"Host name of the agent that runs the tasks"`
 	Task   string `query:"task" maxLength:"255" doc:"ID of one task"`
 	By     string `query:"by" enum:"task,job" default:"task" doc:"What each item is"`
@@ -50,16 +48,11 @@ func (u *resourceUsage) add(other *resourceUsage) {
 func (s clusterHandlers) getUsage(
 	ctx context.Context, v *engine.View, in *usageInput,
 ) (*opResponse[api.UsageReport], error) {
-	job, err := jobGlob(in.Job)
+	matchesJob, err := in.matcher(ctx)
 	if err != nil {
 		return nil, err
 	}
-	sees := callerOf(ctx).sees
-	matches := func(t *record.Task) bool {
-		team, stage, _ := api.JobKey(t.Job).Split()
-		return (in.Team == "" || in.Team == team) && (in.Stage == "" || in.Stage == stage) &&
-			(in.Host == "" || in.Host == t.Host) && job(t.Job) && sees(t.Job)
-	}
+	matches := func(t *record.Task) bool { return (in.Host == "" || in.Host == t.Host) && matchesJob(t.Job) }
 	var all []*resourceUsage
 	var total resourceUsage
 	unmeasured := s.forEachMeasured(v, in, matches, func(u *resourceUsage) {

@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -12,12 +13,13 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
 
-// runWithUsage runs a batch job once, and reports the given usage for the run.
+// runWithUsage runs a batch job for a second, and reports the given usage for the run.
 func (w *world) runWithUsage(job string, used api.Consumption) api.Task {
 	w.Helper()
 	_, err := w.StartRuns(context.Background(), job, []api.NewRun{{}}, client.WriteOptions{})
 	require.NoError(w, err)
 	id := w.awaitRunning(job, 1)[0].ID
+	bubble.Advance(time.Second)
 	w.deliver(w.mesos.update(id, core.MesosFinished, &api.Report{Phase: api.PhaseEnd, Exited: true, Used: &used}))
 	var task *api.Task
 	task, err = w.Task(context.Background(), id)
@@ -28,7 +30,7 @@ func (w *world) runWithUsage(job string, used api.Consumption) api.Task {
 
 func TestWaste_OfRuns(t *testing.T) { bubble.Run(t, testWaste_OfRuns) }
 func testWaste_OfRuns(t *testing.T) {
-	w := begin(t, withUsage)
+	w := begin(t, withPastUsage)
 	ctx := context.Background()
 	w.put("ci/devel/greedy", `{"kind":"batch","command":"x","resources":{"cpus":2,"memory":"4GiB"}}`)
 	w.put("ci/devel/fair", `{"kind":"batch","command":"x","resources":{"cpus":0.1,"memory":"256MiB"}}`)
@@ -36,9 +38,11 @@ func testWaste_OfRuns(t *testing.T) {
 	for range 2 {
 		w.runWithUsage("ci/devel/greedy", api.Consumption{CPUSeconds: 0.1, Memory: 300 * api.MiB})
 	}
+	bubble.Advance(time.Minute)
 	waste, err := w.Waste(ctx, client.UsageFilter{})
 	require.NoError(t, err)
 	require.Empty(t, waste.Items, "two runs say little")
+	require.Equal(t, 1, waste.Unmeasured)
 
 	task := w.runWithUsage("ci/devel/greedy", api.Consumption{CPUSeconds: 0.2, Memory: 400 * api.MiB})
 	require.Equal(t, &api.Resources{CPUs: 2, Memory: 4 * api.GiB}, task.Asked)
@@ -50,6 +54,7 @@ func testWaste_OfRuns(t *testing.T) {
 	require.Equal(t, 128*api.MiB,
 		w.runWithUsage("ci/devel/auto", api.Consumption{CPUSeconds: 0.1, Memory: api.MiB}).Asked.Memory)
 
+	bubble.Advance(time.Minute)
 	waste, err = w.Waste(ctx, client.UsageFilter{})
 	require.NoError(t, err)
 	require.Len(t, waste.Items, 1)
@@ -60,6 +65,8 @@ func testWaste_OfRuns(t *testing.T) {
 	require.Equal(t, api.Resources{CPUs: 0.25, Memory: 512 * api.MiB}, got.Write)
 	require.Equal(t, api.Resources{CPUs: 2, Memory: 4 * api.GiB}, got.Asked)
 	require.Positive(t, got.Wasted.Memory)
+	require.Equal(t, "resources: {cpus: 0.25, memory: 512MiB}", got.Line)
+	require.True(t, got.Provisional)
 
 	waste, err = w.Waste(ctx, client.UsageFilter{Team: "web"})
 	require.NoError(t, err)
