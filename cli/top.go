@@ -28,8 +28,9 @@ the peak of the last hour. JOB may be a pattern, such as 'web/prod/*'. A termina
 refreshed until you press Ctrl-C. Disk is shown where the agents measure it, with the
 isolator disk/du or disk/xfs. Agents that respond slowly are measured less often.
 
-With --wasted, it lists the jobs that request much more than they use, and what to write in
-the job file instead.`,
+With --wasted, it lists the jobs that request much more than they use: the resources line to
+write in the job file, what that would free, and how much data the advice rests on. Services
+are judged by the last 7 days, and other jobs by the last 30.`,
 		Example: "  perigee top\n  perigee top web/prod/shop --sort memory\n" +
 			"  perigee top --jobs --team web --once\n  perigee top --wasted",
 		ValidArgsFunction: completeJobs(a),

@@ -33,7 +33,7 @@ func verbSections(a *app, extra []*cobra.Command) []section {
 		{"Repair", []*cobra.Command{restartCommand(a), bounceCommand(a), killCommand(a), skipHealthCommand(a),
 			rebalanceCommand(a)}},
 		{"Inspect", []*cobra.Command{statusCommand(a), explainCommand(a), logsCommand(a), execCommand(a),
-			topCommand(a), queueCommand(a), findCommand(a)}},
+			topCommand(a), usageCommand(a), queueCommand(a), findCommand(a)}},
 		{"Set up", slices.Concat([]*cobra.Command{loginCommand(a), logoutCommand(a)}, machineCommands(a), extra,
 			[]*cobra.Command{profileCommand(a), versionCommand(a.output)})},
 	}

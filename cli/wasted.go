@@ -1,26 +1,56 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
 )
 
-// showWaste shows the jobs that request much more than they use.
+// showWaste shows the jobs that request much more than they use. It prints no table, which could cut off the lines to
+// paste.
 func showWaste(o *output, w *api.WasteReport) error {
 	return o.show(w, func() {
-		printList(o, w.Items, "No job that was measured asks for much more than it uses. "+
-			"Services are judged once they have run for 10 minutes, other jobs after 3 runs.",
-			[]string{"JOB", "TASKS", "ASKS FOR", "USES", "WASTES", "WRITE"}, func(i api.Waste) []string {
-				return []string{i.Job, fmt.Sprint(i.Tasks), cpusAndMemory(i.Asked),
-					cpusAndMemory(api.Resources{CPUs: i.Used.CPUs, Memory: i.Used.Memory}),
-					cpusAndMemory(i.Wasted),
-					fmt.Sprintf("resources: {cpus: %s, memory: %s}", formatNumber(i.Write.CPUs), i.Write.Memory)}
-			})
+		if len(w.Items) == 0 {
+			o.println("No job that was measured requests much more than it uses.")
+		}
+		for n, i := range w.Items {
+			if n > 0 {
+				o.println()
+			}
+			printWaste(o, i)
+		}
 		if w.More {
-			o.printf("There are more: these are the first %d.\n", len(w.Items))
+			o.printf("\nThere are more: these are the first %d.\n", len(w.Items))
+		}
+		if w.Unmeasured > 0 {
+			o.printf("\n%s too few measurements: a service needs 10 minutes, and another job 3 successful runs.\n",
+				english.Plural(w.Unmeasured, "job has", "jobs have"))
 		}
 	})
+}
+
+func printWaste(o *output, w api.Waste) {
+	basis, average := english.Count(w.Tasks, "run"), " on average"
+	if w.Kind == api.KindService {
+		basis, average = english.Count(w.Tasks, "instance"), ""
+		if w.Measured > 0 {
+			basis += " for " + shortDuration(w.Measured.Std())
+		}
+	}
+	o.printf("%s requests %s for each task, and used at most %s (%s).\n", w.Job, cpusAndMemory(w.Asked),
+		cpusAndMemory(api.Resources{CPUs: w.Used.CPUs, Memory: w.Used.Memory}), basis)
+	// Earlier schedulers send no line.
+	o.printf("  %s\n", cmp.Or(w.Line,
+		fmt.Sprintf("resources: {cpus: %s, memory: %s}", formatNumber(w.Write.CPUs), w.Write.Memory)))
+	o.printf("  would free %s%s.\n", cpusAndMemory(w.Wasted), average)
+	switch {
+	case w.Provisional:
+		o.printf("  %s %s.\n", o.paint(yellow, "Provisional:"), w.Note)
+	case w.Note != "":
+		o.printf("  Note: %s.\n", w.Note)
+	}
 }
 
 func cpusAndMemory(r api.Resources) string {

@@ -36,6 +36,7 @@ type jobPage struct {
 	Deploys []deployChanges
 	Runs    []api.Run
 	Flow    *workflowGrid // of a workflow
+	Past    *jobUsage     // nil for a workflow, whose tasks are jobs of their own
 	usages
 	workflowOverview
 	Source jobSource
@@ -138,6 +139,9 @@ func (v *visit) loadJob() (string, any, error) {
 	j.workflowOverview, err = loadWorkflowOverview(v, j.Job)
 	if err != nil {
 		return "", nil, err
+	}
+	if j.Kind != api.KindWorkflow {
+		j.Past = v.loadJobUsage(j.Job)
 	}
 	if j.Kind == api.KindWorkflow {
 		j.Flow, err = v.loadWorkflowGrid(j.Spec)

@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 
@@ -10,6 +11,13 @@ import (
 )
 
 const teamRoute = "/ui/teams/{team}"
+
+// teamsPage shows the quotas of all teams, or the quota and the past usage of one.
+type teamsPage struct {
+	Quotas []api.Quota
+	Team   string
+	Totals *teamTotals
+}
 
 // teamUsage is a team's usage of its quota, in or outside production.
 type teamUsage struct {
@@ -54,15 +62,21 @@ func amountOf[T int | float64 | api.Bytes](name string, used T, limit *T, text f
 func (s *Server) addTeamPages() {
 	s.addPage("/ui/teams", "teams", func(v *visit) (string, any, error) {
 		all, err := v.Quotas(v.ctx())
-		return "Teams", all, err
+		return "Teams", &teamsPage{Quotas: all}, err
 	})
 	s.addPage(teamRoute, "teams", func(v *visit) (string, any, error) {
-		q, err := v.Quota(v.ctx(), v.arg("team"))
-		if err != nil {
+		p := &teamsPage{Team: v.arg("team")}
+		p.Totals, _ = v.loadTeamTotals() // the page shows the problem
+		q, err := v.Quota(v.ctx(), p.Team)
+		switch {
+		case err == nil:
+			p.Quotas = []api.Quota{*q}
+		case !isNotFound(err) || p.Totals.UsageTotals == nil || len(p.Totals.Items) == 0: // removed jobs count too
 			return "", nil, err
 		}
-		return "Team " + q.Team, []api.Quota{*q}, nil
+		return "Team " + p.Team, p, nil
 	})
+	s.router.HandleFunc(teamRoute+"/usage.csv", s.serveTeamCSV).Methods(http.MethodGet)
 	team := func(v *visit, _ url.Values) string { return v.arg("team") }
 	teamFromForm := func(_ *visit, form url.Values) string { return form.Get("team") }
 	s.addActions(teamRoute, setQuotaAction(team),

@@ -1,0 +1,112 @@
+package e2e
+
+import (
+	"encoding/csv"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+)
+
+// awaitTotal waits until the usage of a job meets a condition.
+func (w *world) awaitTotal(job, desc string, cond func(api.UsageTotal) bool) api.UsageTotal {
+	w.Helper()
+	var total api.UsageTotal
+	w.await(job, desc, func() bool {
+		totals, err := w.UsageTotals(w.ctx, client.TotalsFilter{Job: job})
+		require.NoError(w, err)
+		total = totals.Total
+		return cond(total)
+	})
+	return total
+}
+
+// Short runs count with exactly what they requested and used, also after their job is removed, and the advice for
+// examples/oversized.yaml can be pasted into it.
+func TestUsage_OfShortRuns(t *testing.T) {
+	w := begin(t)
+	job := w.job("oversized")
+	example, err := os.ReadFile(filepath.Join(built.examples, "oversized.yaml"))
+	require.NoError(t, err)
+	text := strings.Replace(string(example), "web/devel/oversized", "JOB", 1)
+	w.must("deploy", w.file("oversized", text))
+	var hours, cpuHours float64
+	for range 3 {
+		w.must("run", "--wait", job)
+	}
+	tasks, err := w.Tasks(w.ctx, client.TaskFilter{Job: job, Ended: true})
+	require.NoError(t, err)
+	for _, task := range tasks.Items {
+		hours += task.EndedAt.Sub(*task.LaunchedAt).Hours()
+		cpuHours += task.Used.CPUSeconds / 3600
+	}
+	var advice string
+	w.await(job, "there is advice", func() bool {
+		advice = w.must("top", "--wasted", job)
+		return strings.Contains(advice, "(3 runs)")
+	})
+	require.Contains(t, advice, "Provisional: fewer than 20 runs")
+	total := w.awaitTotal(job, "it is measured", func(t api.UsageTotal) bool { return t.Used != nil })
+	const rounding = 1e-6
+	require.InDelta(t, hours/2, total.Requested.CPUHours, rounding)
+	require.InDelta(t, hours/4, total.Requested.GiBHours, rounding)
+	require.GreaterOrEqual(t, total.Used.CPUHours, cpuHours-rounding, "measurements add the executor")
+	require.Equal(t, 1.0, total.Measured)
+
+	line := regexp.MustCompile(`resources: .*`)
+	smaller := w.file("oversized", line.ReplaceAllString(text, line.FindString(advice)))
+	w.must("deploy", "--yes", smaller)
+	resized, err := w.Job(w.ctx, job)
+	require.NoError(t, err)
+	require.Less(t, resized.Spec.Resources.Memory, 128*api.MiB)
+	w.must("run", "--wait", job)
+
+	w.must("remove", "--yes", job)
+	require.Contains(t, w.must("usage", "--team", w.team), job+" (removed)")
+	resp, err := http.Get(w.url + "/ui/teams/" + w.team + "/usage.csv")
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	for _, text := range []io.Reader{strings.NewReader(w.must("usage", "--csv", "--team", w.team)), resp.Body} {
+		rows, err := csv.NewReader(text).ReadAll()
+		require.NoError(t, err)
+		require.Len(t, rows, 2)
+		require.Equal(t, []string{w.team, job, "true"}, rows[1][:3])
+		taskHours, err := strconv.ParseFloat(rows[1][6], 64)
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, taskHours, total.TaskHours)
+	}
+}
+
+// The agents' measurements of a service reach its charts and its team's page.
+func TestUI_ChartsUsage(t *testing.T) {
+	w := begin(t)
+	job := w.job("busy")
+	w.must("deploy", w.file("busy", `
+job: JOB
+kind: service
+command: while sleep 0.2; do i=0; while [ $i -lt 5000 ]; do i=$((i+1)); done; done
+instances: 2
+resources: {cpus: 0.1, memory: 64MiB}
+`))
+	b := browse(t, w.url)
+	b.open("/ui/jobs/" + job)
+	w.awaitTotal(job, "it has used CPU and memory", func(t api.UsageTotal) bool {
+		return t.Used != nil && t.Used.CPUHours > 0 && t.Used.GiBHours > 0 && t.Measured > 0.7
+	})
+	b.click("week")
+	b.awaitTrue(`document.querySelector('.periods [aria-current]')?.textContent === 'week'`)
+	b.awaitTrue(`[...document.querySelectorAll('.charts .used')].filter(p => p.getBBox().width > 0).length === 3`)
+	require.Equal(t, 3, b.count(".charts .deploy"))
+	b.open("/ui/teams/" + w.team)
+	b.awaitText("CPU-hours requested")
+	b.awaitText(job)
+}

@@ -1,0 +1,37 @@
+package ui
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// Of five minutes, the second is not measured, and the fourth is not recorded.
+func TestCharts_ShowGapsAndDeploys(t *testing.T) {
+	from := time.Date(2026, 11, 21, 2, 0, 0, 0, time.UTC)
+	point := func(minute time.Duration, used *api.CPUsAndMemory) api.UsageAverage {
+		return api.UsageAverage{At: from.Add(minute * time.Minute), Tasks: 3, Used: used,
+			Requested: api.CPUsAndMemory{CPUs: 1.6, Memory: 3 * api.GiB}}
+	}
+	used := &api.CPUsAndMemory{CPUs: 1, Memory: api.GiB}
+	charts := chartsOf(&api.UsageHistory{
+		Job: "web/prod/shop", Step: api.Duration(time.Minute),
+		Period:  api.UsagePeriod{From: from, To: from.Add(5 * time.Minute), Since: &from},
+		Points:  []api.UsageAverage{point(0, used), point(1, nil), point(2, used), point(4, used)},
+		Deploys: []api.DeployMark{{Number: 7, At: from.Add(time.Minute)}},
+	}, "Instances")
+	require.Equal(t, "1 of 1.6 on average", charts[0].Summary)
+	require.Equal(t, "1 GiB of 3 GiB on average", charts[1].Summary)
+	require.Equal(t, "3 on average", charts[2].Summary)
+	for _, want := range []string{
+		`class="used" d="M0 50.0H200M400 50.0H600M800 50.0H1000"`,
+		`class="requested" d="M0 20.0H200V20.0H400V20.0H600M800 20.0H1000"`,
+		`<rect class="gap" x="200" width="200.0" height="100"/><rect class="gap" x="600" width="200.0" height="100"/>`,
+		`href="/ui/jobs/web/prod/shop/deploys/7"`, `<line x1="20.00%"`, `>2m ago<`,
+	} {
+		require.Contains(t, charts[0].SVG, want)
+	}
+}
