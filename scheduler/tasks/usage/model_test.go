@@ -335,7 +335,7 @@ func TestRecorder_LongOutageIsAGap(t *testing.T) {
 func TestLedger_FirstMeasurementOfAnEarlierTask(t *testing.T) {
 	t.Parallel()
 	const start = 20_000 * rollup.Day
-	task := &modelTask{id: "a", job: "web/prod/shop", launched: start - rollup.Hour, ended: rollup.Forever}
+	task := &modelTask{id: "a", job: "web/prod/shop", launched: start - 5*rollup.Minute, ended: rollup.Forever}
 	l := newLedger(start, func(*record.Task) (uint32, uint32) { return 1000, 64 })
 	l.measurements = []Measurement{
 		{Task: "a", CPUSeconds: 3000, Memory: 1 << 20, at: start + 10*second},
