@@ -65,6 +65,9 @@ func (m *master) handleUpdate(u *Update) {
 	if u.State == MesosUnknown && t.rec.State == taskLaunching {
 		to = taskLost // the launch never arrived
 	}
+	if (to == taskStaging || to == taskStarting) && t.rec.State == taskUnreachable && t.rec.RunningAt != 0 {
+		to = taskRunning // the master's state is behind, and the agent's retry of TASK_RUNNING counts as a duplicate
+	}
 	m.replayCoalesced(t, u)
 	changes := canTransition(t.rec.State, to)
 	if !changes && to != t.rec.State {
