@@ -82,14 +82,15 @@ func (cl *Class) awaitedOn(a *agent) *keptPlace {
 	return nil
 }
 
-// useKept records that a task has got a place on an agent. If it is of another instance, the kept one stays.
-func (cl *Class) useKept(a *agent, instance uint32) {
+// useKept records that a task has got a place on an agent. The kept one stays if the task is of another instance, or
+// has only made its reservation, which has no ports.
+func (cl *Class) useKept(a *agent, instance uint32, isLaunched bool) {
 	k := cl.awaitedOn(a)
 	if k == nil {
 		return
 	}
 	k.isUsed = true
-	if k.Instance == instance {
+	if k.Instance == instance && isLaunched {
 		k.Awaited, k.Occupant, k.Stopping = false, k.Class, false
 	}
 }

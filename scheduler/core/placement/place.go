@@ -168,7 +168,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			a.claim = nil
 		}
 		if len(cl.siblings.kept) > 0 {
-			cl.useKept(a, t.Record().Instance)
+			cl.useKept(a, t.Record().Instance, !reserves)
 		}
 		p.ProductionFirst--
 		l.overtakenAt, served = 0, *l
