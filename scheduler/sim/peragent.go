@@ -75,9 +75,11 @@ func (c *checks) coverageMismatch(j *record.Job) string {
 	return ""
 }
 
-// joinedSince reports whether an instance's agent may have joined after the end of a deploy, within the same entry.
+// joinedSince reports whether an agent or the autoscaler has added an instance after the end of a deploy, within the
+// same entry.
 func (c *checks) joinedSince(s slot, d *record.Deploy) bool {
-	return c.specOf(d).PerAgent && !slices.ContainsFunc(c.w.journal.live.slots[s], func(t *record.Task) bool {
+	mayGrow := c.specOf(d).PerAgent || c.w.journal.job(s.job).GetAutoscaling().GetScaledAt() >= d.EndedAt
+	return mayGrow && !slices.ContainsFunc(c.w.journal.live.slots[s], func(t *record.Task) bool {
 		return t.CreatedAt < d.EndedAt && t.StopAt == 0
 	})
 }
