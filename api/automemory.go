@@ -34,7 +34,7 @@ const (
 // byNone is the value of AutoMemory.By that puts all runs in one group.
 const byNone = "none"
 
-// expandAutoMemory expands the shorthand `memory: auto` to DefaultFirstMemory and an auto_memory section. Code that
+// expandAutoMemory expands the shorthand `memory: auto` to its first amount and an auto_memory section. Code that
 // reads specs can then rely on resources.memory being an amount.
 func expandAutoMemory(tree *strict.Node) *strict.Node {
 	resources := tree.Field("resources")
@@ -45,12 +45,24 @@ func expandAutoMemory(tree *strict.Node) *strict.Node {
 	if memory == nil || memory.Kind != strict.String || memory.Text != "auto" {
 		return tree
 	}
-	amount := &strict.Node{Kind: strict.String, Text: DefaultFirstMemory.String(), At: memory.At}
+	amount := &strict.Node{Kind: strict.String, Text: firstMemory(resources.Field("max")).String(), At: memory.At}
 	out := tree.With("resources", resources.With("memory", amount))
 	if settings := tree.Field("auto_memory"); settings == nil || settings.Kind == strict.Null {
 		out = out.With("auto_memory", &strict.Node{Kind: strict.Map, At: memory.At})
 	}
 	return out
+}
+
+// firstMemory returns DefaultFirstMemory, or the memory in resources.max if that is less. limits may be nil.
+func firstMemory(limits *strict.Node) Bytes {
+	if limits == nil || limits.Field("memory") == nil {
+		return DefaultFirstMemory
+	}
+	var limit Bytes
+	if limit.UnmarshalText([]byte(limits.Field("memory").Text)) != nil || limit < MiB { // validation reports it
+		return DefaultFirstMemory
+	}
+	return min(limit, DefaultFirstMemory)
 }
 
 func (a *AutoMemory) withDefaults(s *Spec) *AutoMemory {

@@ -100,6 +100,8 @@ const MaxTimed = 30 * 24 * time.Hour
 // StartRuns is a request to start runs, at most 5000: all of them start, or none.
 type StartRuns struct {
 	Runs []NewRun `json:"runs"` // runs to start, in this order
+	// Only checks whether the runs would be accepted, and starts none.
+	Plan bool `json:"plan,omitempty"`
 }
 
 // NewRun is one run to start.

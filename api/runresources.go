@@ -122,6 +122,11 @@ func (s *Spec) CheckRunResources(own *RunResources) []ProblemField {
 	case s.IsStateful():
 		p.forbid(r != s.Resources, "resources", "the job's resources are reserved with its persistent volume")
 	default:
+		if limits.Disk == 0 && r.Disk > 0 {
+			p.add("resources.disk", r.Disk.String(), "is %s, but the job neither reserves nor limits disk space: "+
+				"leave it out, or deploy the job with resources.max.disk", r.Disk)
+			r.Disk = 0
+		}
 		for _, e := range r.excesses(limits) {
 			p.add("resources."+e.name, e.amount, "is %s, but the job allows at most %s: request less, or deploy it "+
 				"with a larger resources.max.%s", e.amount, e.limit, e.name)

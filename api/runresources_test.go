@@ -67,6 +67,7 @@ func TestCheckRunResources(t *testing.T) {
 		{withMax, `{"disk":"10GiB"}`, "resources.disk: is 10GiB, but the job allows at most 9GiB"},
 		{withMax, `{"gpus":3}`, "resources.gpus: is 3, but the job allows at most 2"},
 		{auto, `{"memory":"8GiB"}`, ""},
+		{auto, `{"disk":"10MiB"}`, "neither reserves nor limits disk space: leave it out, or deploy the job with"},
 		{auto, `{"memory":"9GiB"}`, "the job allows at most 8GiB"},
 		{autoMax, `{"memory":"4GiB"}`, "the job allows at most 3GiB"},
 		{stateful, `{"cpus":1}`, ""},
@@ -91,6 +92,16 @@ func TestAutoMemory_StaysWithinMaxResources(t *testing.T) {
 		`"sidecars":[{"name":"s","command":"x","resources":{"cpus":1,"memory":"1GiB"}}]`)
 	require.NoError(t, err)
 	require.Equal(t, 4*GiB, s.WithDefaults().AutoMemory.Max, "it counts the sidecars")
+}
+
+func TestAutoMemory_StartsWithinMaxResources(t *testing.T) {
+	t.Parallel()
+	for limit, first := range map[string]Bytes{"32MiB": 32 * MiB, "512MiB": 512 * MiB, "2GiB": GiB} {
+		s, err := decodeSized(`"resources":{"cpus":1,"memory":"auto","max":{"memory":"` + limit + `"}}`)
+		require.NoError(t, err)
+		require.Equal(t, first, s.Resources.Memory)
+		require.Equal(t, limit, s.WithDefaults().AutoMemory.Max.String())
+	}
 }
 
 func TestRunResources_Set(t *testing.T) {

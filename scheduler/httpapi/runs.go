@@ -24,6 +24,9 @@ func (s runHandlers) startRuns(
 	if err := checkRuns(start.Runs); err != nil {
 		return nil, err
 	}
+	if start.Plan {
+		return nil, invalidInput("body.plan", true, "is not supported: leave it out")
+	}
 	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs))}
 	var budget rerun.Budget
 	reader := s.newChainReader(s.Scheduler.View(), in.key())
