@@ -89,6 +89,9 @@ func (o *offers) place() {
 		t.Record().Keeps = "" // launch has made a copy
 	})
 	o.trace.cluster(Placing)
+	if at := o.placer.HoldQuotas(scanBudget); at != 0 {
+		o.checkDue(at)
+	}
 	if at := o.placer.RetryAt(); at != 0 {
 		o.checkDue(at)
 	}

@@ -22,6 +22,8 @@ type Budget struct {
 	PromisedDisk, OrphanedDisk int64
 	// Weight of the team's tasks when several teams wait, in hundredths.
 	Weight int64
+
+	hold *quotaHold // nil without one
 }
 
 // Charge has the resources that count toward a Budget.
@@ -129,7 +131,16 @@ func (cl *Class) OverBudgetReason() string {
 	if cl.Budget == nil || cl.isPrepaid() {
 		return ""
 	}
-	return cl.Budget.Exceeds(cl.Budget.Reserved.Plus(cl.Budget.Running), cl.charge())
+	b := cl.Budget
+	switch reason := b.Exceeds(b.Reserved.Plus(b.Running), cl.charge()); {
+	case reason != "" && b.hold.isActive() && b.hold.task.Class() == cl:
+		return reason + "; the quota is held for it as other runs finish"
+	case reason == "" && cl.overBudget():
+		return fmt.Sprintf("the rest of the quota of %s is held for a run that has waited longer, and needs %s",
+			b.Of, cl.heldQuota())
+	default:
+		return reason
+	}
 }
 
 // overBudget reports whether the next run of a class has to wait until its team uses less.
@@ -138,13 +149,7 @@ func (cl *Class) overBudget() bool {
 	if b == nil || cl.isPrepaid() || b.Limit == Unlimited {
 		return false
 	}
-	for _, r := range resources {
-		if limit, need := r.get(b.Limit), r.get(cl.charge()); limit >= 0 && need > 0 &&
-			r.get(b.Reserved)+r.get(b.Running)+need > limit {
-			return true
-		}
-	}
-	return false
+	return b.Affords(b.Reserved.Plus(b.Running).Plus(cl.heldQuota()), cl.charge()) == 0
 }
 
 // spend adds n launched runs of a class to its budget.

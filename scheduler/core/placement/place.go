@@ -46,6 +46,8 @@ type Placer struct {
 	claims           []*claim
 	repellingClaims  []*claim                       // those of preemptions for a class that apart concerns
 	holdsDue         int64                          // see HoldCapacity
+	heldBudgets      []*Budget                      // those with a hold
+	quotaHoldsDue    int64                          // see HoldQuotas
 	holdCursor       int                            // where the next search for an agent to hold starts
 	reservations     map[string][]*ReservedInstance // by host name
 	stopping         *ReservedInstance              // StopObstacle assumes that it is released
@@ -151,7 +153,8 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 	var lastLane *lane
 	firstCursor := p.cursor
 	visitsByTeam, lastTeam, counted := map[string]int{}, "", p.Visits
-	var served lane // the last one, as it was then
+	var served lane                    // the last one, as it was then
+	overQuota := map[*Budget][]*lane{} // skipped since the last launch within that budget
 	place := func(l *lane, t Task, cl *Class, a *agent, executor *Executor) bool {
 		reserves := cl.isReserved() && (cl.binding == nil || !cl.binding.IsMet)
 		if reserves && !p.reserve(t, cl, a) {
@@ -171,7 +174,11 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			cl.useKept(a, t.Record().Instance, !reserves)
 		}
 		p.ProductionFirst--
-		l.overtakenAt, served = 0, *l
+		if len(overQuota) > 0 && !cl.isPrepaid() {
+			p.markQuotaOvertaken(overQuota[cl.Budget])
+			delete(overQuota, cl.Budget)
+		}
+		l.overtakenAt, l.quotaOvertakenAt, served = 0, 0, *l
 		return true
 	}
 	h := p.candidates(len(p.fresh) > 0, p.ProductionFirst > 0)
@@ -206,6 +213,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			continue
 		}
 		if l.class.overBudget() {
+			overQuota[l.class.Budget] = append(overQuota[l.class.Budget], l)
 			h.skip()
 			continue
 		}

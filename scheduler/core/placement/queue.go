@@ -65,6 +65,8 @@ type lane struct {
 	// overtakenAt is when a later lane first got a place while this one fit nowhere, Unix ms; 0 after a placement.
 	overtakenAt int64
 	searchAt    int64 // when to look for an agent to hold, Unix ms
+	// quotaOvertakenAt is like overtakenAt, for a lane that waits for its team's quota.
+	quotaOvertakenAt int64
 }
 
 // share is the unit of fair sharing: the tasks of one job for one build.
