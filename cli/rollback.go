@@ -21,7 +21,7 @@ func rollbackCommand(a *app) *cobra.Command {
 		Use: "rollback JOB", Short: "Roll a job back to an earlier deploy", Args: cobra.ExactArgs(1),
 		Long: `Rolls a job back. If a deploy is in progress, or the old set of a blue-green deploy is
 still kept, the job returns immediately. Otherwise it is deployed again with the spec of an
-earlier deploy: that of --to, or the last one that succeeded before the current one. If its
+earlier deploy: that of --to, or the last successful one with a different spec. If its
 image or an artifact is gone, nothing changes, unless you pass --unchecked.
 
 Exit status: 0 once the instances are back, otherwise that of a deploy.`,

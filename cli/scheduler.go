@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -65,10 +66,19 @@ func listSchedulersCommand(a *app) *cobra.Command {
 						clock = fmt.Sprintf("%+.3fs", s.ClockAhead.Std().Seconds())
 					}
 					return []string{s.Address, s.Role, s.Version, fmt.Sprint(s.Index), lag, clock,
-						strings.Join(s.Features, " "), cmp.Or(s.Unreachable, s.NotWritable)}
+						strings.Join(unsharedFeatures(s, all), " "), cmp.Or(s.Unreachable, s.NotWritable)}
 				})
 		}),
 	}
+}
+
+// unsharedFeatures returns the features of a scheduler that another one lacks, and that therefore wait for an upgrade.
+func unsharedFeatures(s api.Scheduler, all []api.Scheduler) []string {
+	return slices.DeleteFunc(slices.Clone(s.Features), func(feature string) bool {
+		return !slices.ContainsFunc(all, func(other api.Scheduler) bool {
+			return other.Unreachable == "" && !slices.Contains(other.Features, feature)
+		})
+	})
 }
 
 func printScheduler(o *output, s *api.Scheduler) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
@@ -146,13 +147,34 @@ func (w *world) screenshotDeploy(path string) {
 		w.must(append([]string{"deploy", file, "--yes"}, args...)...)
 	}
 	deploy("{VERSION: v1}", "--author", "ann", "-m", "Opening day")
+	for minute, instances := range []string{"2", "3", "5", "6", "5", "4", "4"} { // the charts have a point for each minute
+		w.must("scale", job, instances)
+		w.await(job, "the next minute is recorded", func() bool {
+			w.requestEndpoints(job, 25)
+			past, err := w.UsageHistory(w.ctx, job, time.Now().Add(-time.Hour), time.Time{})
+			return err == nil && len(past.Points) > minute
+		})
+	}
 	b := browse(w.T, w.url)
-	b.do("crop", chromedp.EmulateViewport(1280, 680))
+	b.do("crop", chromedp.EmulateViewport(1280, 760))
 	b.open("/ui/jobs/" + job)
 	b.awaitText("4/4 ready")
 	deploy("{VERSION: v2}", "--author", "jenkins", "-m", "Faster checkout", "--detach")
 	b.awaitText("step 2 of 2")
 	b.saveScreenshot(path)
+}
+
+// requestEndpoints sends n requests to each instance of a service, which may be stopping.
+func (w *world) requestEndpoints(job string, n int) {
+	endpoints, err := w.Endpoints(w.ctx, job)
+	require.NoError(w, err)
+	for _, e := range endpoints.Endpoints {
+		for range n {
+			if resp, err := http.Get(fmt.Sprintf("http://%s:%d/", e.Host, e.Ports["http"])); err == nil {
+				require.NoError(w, resp.Body.Close())
+			}
+		}
+	}
 }
 
 func (b *browser) saveScreenshot(path string) {
