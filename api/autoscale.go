@@ -17,7 +17,7 @@ type Autoscale struct {
 	// A query to the Prometheus of the setting `autoscale.prometheus.url`, such as the length of a queue.
 	Query *AutoscaleQuery `json:"query,omitempty"`
 	// Stabilization window: the service scales down only to the highest demand during this time; 5m by default.
-	ScaleDownDelay Duration `json:"scale_down_delay,omitempty" otherwise:"cooldown,stabilization_window"`
+	ScaleDownDelay *Duration `json:"scale_down_delay,omitempty" otherwise:"cooldown,stabilization_window"`
 }
 
 // AutoscaleQuery measures the load of a whole service.
@@ -46,7 +46,7 @@ type Autoscaling struct {
 	Decision string     `json:"decision,omitempty"` // that change with its arithmetic, for people
 	// What keeps the service below its demand; absent if nothing does.
 	Limit        AutoscaleLimit `json:"limit,omitempty"`
-	LimitMessage string         `json:"limit_message,omitempty"` // details of `limit` when it began, for people
+	LimitMessage string         `json:"limit_message,omitempty"` // details of `limit`, for people
 	// Why a signal is missing, stale or invalid. The service does not scale down meanwhile.
 	Problem string `json:"problem,omitempty"`
 	// When a manual scale stops overriding the autoscaler; absent if none does.
@@ -96,7 +96,7 @@ func (s *Spec) InitialInstances() int {
 func (a *Autoscale) withDefaults() *Autoscale {
 	a = cloneOrNew(a)
 	a.Min = orDefault(a.Min, 1)
-	setDefault(&a.ScaleDownDelay, DefaultScaleDownDelay)
+	a.ScaleDownDelay = orDefault(a.ScaleDownDelay, DefaultScaleDownDelay)
 	return a
 }
 
@@ -135,5 +135,5 @@ func (p *problems) checkAutoscale(s Spec) {
 		p.add("autoscale.min", 0, "is 0, but a service without instances uses no CPU, and would never scale up: "+
 			"raise it, or add a query")
 	}
-	p.checkDuration("autoscale.scale_down_delay", a.ScaleDownDelay, Duration(time.Second), day)
+	p.checkDuration("autoscale.scale_down_delay", *orDefault(a.ScaleDownDelay, 0), 0, day)
 }

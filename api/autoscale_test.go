@@ -31,7 +31,7 @@ func TestAutoscale_RejectsWhatCannotWork(t *testing.T) {
 		`{"autoscale":{"min":0}}`:                  "autoscale.min: would never scale up",
 		`{"autoscale":{"cpu":70}}`:                 "autoscale.cpu: such as 70%",
 		`{"autoscale":{"cpu":"101%"}}`:             "autoscale.cpu: 1% to 100%",
-		`{"autoscale":{"scale_down_delay":"25h"}}`: "autoscale.scale_down_delay: from 1s to",
+		`{"autoscale":{"scale_down_delay":"25h"}}`: "autoscale.scale_down_delay: from 0s to",
 
 		`{"autoscale":{"query":{"promql":"up"}}}`:                              "autoscale.query.per_instance: missing",
 		`{"autoscale":{"query":{"promql":" ","per_instance":1}}}`:              "autoscale.query.promql: blank",
@@ -57,5 +57,6 @@ func TestAutoscale_DefaultsKeepTheSpecValid(t *testing.T) {
 	t.Parallel()
 	full := autoscaledSpec(t, "{}").WithDefaults()
 	require.Empty(t, full.Validate())
-	require.Equal(t, &Autoscale{Min: new(1), Max: 10, CPU: "70%", ScaleDownDelay: DefaultScaleDownDelay}, full.Autoscale)
+	require.Equal(t, &Autoscale{Min: new(1), Max: 10, CPU: "70%", ScaleDownDelay: new(DefaultScaleDownDelay)},
+		full.Autoscale)
 }

@@ -126,7 +126,7 @@ type Mesos struct {
 	ZooKeeperTLS    ZooKeeperTLS `yaml:"zookeeper_tls"`
 	GPUs            bool         `yaml:"gpus" default:"false" help:"Whether jobs may use GPUs. By default, Mesos offers agents with GPUs only to schedulers that do."`
 	FailoverTimeout api.Duration `yaml:"failover_timeout" default:"168h" help:"How long Mesos keeps tasks running without a connected scheduler before it kills them all."`
-	UsageInterval   api.Duration `yaml:"usage_interval" default:"30s" help:"How often each agent with tasks is polled for their CPU, memory and disk usage. 0 disables it."`
+	UsageInterval   api.Duration `yaml:"usage_interval" default:"30s" help:"How often each agent with tasks is polled for their CPU, memory and disk usage; less often in a large cluster, or if it keeps responding slowly. 0 disables it."`
 }
 
 // Executor configures the process that runs each task on its agent.

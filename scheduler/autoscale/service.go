@@ -19,14 +19,12 @@ import (
 const (
 	// pendingIntervals is how long an instance waits for an agent before the cluster counts as the limit.
 	pendingIntervals = 2
-	// limitIntervals is how long a limit must be absent to end, so that a noisy demand causes one event.
+	// limitIntervals is how long a limit must be absent to end, so that a noisy demand causes one event. Its
+	// message is updated as often.
 	limitIntervals = 4
 	// gapIntervals is the longest time between evaluations, besides their queries, that keeps a stabilization window.
 	gapIntervals = 4
 )
-
-// minStaleAfter is the lowest age at which a task's measurement is stale. Slow agents are polled less often.
-const minStaleAfter = 2 * time.Minute
 
 // service is the state of one autoscaled service during a leadership.
 type service struct {
@@ -45,6 +43,7 @@ type service struct {
 	window     policy.Window
 	hadProblem bool
 	limitedAt  time.Time
+	reportedAt time.Time
 }
 
 // evaluate reads the signals of the service, and submits what has changed.
@@ -62,16 +61,18 @@ func (s *service) evaluate(ctx context.Context) {
 	}
 	r := v.Job(s.job)
 	in.Now, in.Instances, in.Deploying = time.Now(), int(r.Instances), isDeploying(v, r)
-	var pending int
-	in.CPU, pending = s.observeTasks(v, r, in.Now)
+	pending := s.observeTasks(v, r, &in)
 	d := s.decide(r, in)
 
 	op := core.Autoscale{Job: s.job, Revision: r.Revision, From: in.Instances, To: d.Instances, Reason: d.Reason,
 		Problem: s.problemToReport(r, in, d)}
 	op.Limit, op.LimitMessage = s.limitToReport(r, in, d, pending)
-	if op.To == op.From && op.Problem == r.Autoscaling.Problem && string(op.Limit) == r.Autoscaling.Limit {
+	isCurrent := string(op.Limit) == r.Autoscaling.Limit &&
+		(op.LimitMessage == r.Autoscaling.LimitMessage || in.Now.Sub(s.reportedAt) < limitIntervals*s.Interval)
+	if op.To == op.From && op.Problem == r.Autoscaling.Problem && isCurrent {
 		return
 	}
+	s.reportedAt = in.Now
 	_, after, err := s.Engine.Do(ctx, core.Request{Op: op})
 	switch {
 	case err != nil:
@@ -153,36 +154,43 @@ func (s *service) limitToReport(
 	return "", ""
 }
 
-func (a *Autoscaler) staleAfter() time.Duration { return max(4*a.Usage.Interval, minStaleAfter) }
+// staleAfter returns the age at which a measurement is stale.
+func (a *Autoscaler) staleAfter() time.Duration { return 4 * a.Usage.Period() }
 
-// observeTasks returns the CPU usage of the tasks that serve, and how many instances have waited too long for an agent.
-func (s *service) observeTasks(v *engine.View, r *record.Job, now time.Time) (cpu policy.CPU, pending int) {
-	var waiting []uint32
-	placed := make([]bool, r.Instances)
+// observeTasks adds the readiness and the CPU usage of the instances to an input. It returns how many have waited too
+// long for an agent.
+func (s *service) observeTasks(v *engine.View, r *record.Job, in *policy.Input) (pending int) {
+	instances := make([]struct{ isWaiting, isPlaced, isReady bool }, r.Instances)
 	v.JobTasks(s.job, "", func(t *record.Task) bool {
-		switch {
-		case t.State.Terminal() || t.Instance >= r.Instances:
-		case t.Agent != "":
-			placed[t.Instance] = true
-		case now.Sub(time.UnixMilli(max(t.CreatedAt, t.NotBefore))) >= pendingIntervals*s.Interval:
-			waiting = append(waiting, t.Instance)
+		if t.State.Terminal() || t.Instance >= r.Instances {
+			return true
+		}
+		instance := &instances[t.Instance]
+		if t.Agent != "" {
+			instance.isPlaced = true
+		} else if in.Now.Sub(time.UnixMilli(max(t.CreatedAt, t.NotBefore))) >= pendingIntervals*s.Interval {
+			instance.isWaiting = true
 		}
 		if engine.IsServing(r, t) {
-			s.addUsage(&cpu, v, t, now)
+			instance.isReady = true
+			s.addUsage(&in.CPU, v, t, in.Now)
 		}
 		return true
 	})
-	for _, instance := range waiting {
-		if !placed[instance] {
+	for i, instance := range instances {
+		if !instance.isReady {
+			in.Unready = append(in.Unready, i)
+		}
+		if instance.isWaiting && !instance.isPlaced {
 			pending++
 		}
 	}
-	return cpu, pending
+	return pending
 }
 
 // addUsage counts a ready task. A measurement is an average since the one before, so the first includes the startup.
 func (s *service) addUsage(cpu *policy.CPU, v *engine.View, t *record.Task, now time.Time) {
-	warmAt := time.UnixMilli(t.ReadyAt).Add(s.Usage.Interval)
+	warmAt := time.UnixMilli(t.ReadyAt).Add(s.Usage.Period())
 	sample, at, measured := s.Usage.Latest(t.Id)
 	switch p := s.specs.Get(v.Deploy(s.job, t.Deploy)); {
 	case p != nil && measured && !at.Before(warmAt) && now.Sub(at) <= s.staleAfter():

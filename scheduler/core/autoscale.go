@@ -83,13 +83,17 @@ func (js *jobs) autoscale(j *job, op Autoscale) (Result, *Error) {
 		}
 	}
 	if to != op.From {
-		reason := validText(op.Reason)
-		js.setInstancesBecause(j, uint32(to), byPerigee, reason)
-		state := js.editJob(j).Autoscaling
-		state.ScaledAt, state.Decision = js.now, fmt.Sprintf("from %d to %d instances: %s", op.From, to, reason)
+		js.setAutoscaled(j, to, validText(op.Reason))
 	}
 	js.recordAutoscaleStatus(j, op)
 	return unchanged(j), nil
+}
+
+// setAutoscaled changes the number of instances of an autoscaled service, and records why.
+func (s *state) setAutoscaled(j *job, instances int, reason string) {
+	state := s.editJob(j).Autoscaling
+	state.ScaledAt, state.Decision = s.now, fmt.Sprintf("from %d to %d instances: %s", j.rec.Instances, instances, reason)
+	s.setInstancesBecause(j, uint32(instances), byPerigee, reason)
 }
 
 // admitGrowth returns the highest number of instances up to n that a service may have, and why n is not admitted.
@@ -111,12 +115,13 @@ func (js *jobs) recordAutoscaleStatus(j *job, op Autoscale) {
 	if problem := validText(op.Problem); problem != j.rec.Autoscaling.Problem {
 		js.editJob(j).Autoscaling.Problem = problem
 	}
-	if string(op.Limit) == j.rec.Autoscaling.Limit {
+	isNew, message := string(op.Limit) != j.rec.Autoscaling.Limit, validText(op.LimitMessage)
+	if !isNew && message == j.rec.Autoscaling.LimitMessage {
 		return
 	}
 	state := js.editJob(j).Autoscaling
-	state.Limit, state.LimitMessage = string(op.Limit), validText(op.LimitMessage)
-	if op.Limit != "" {
+	state.Limit, state.LimitMessage = string(op.Limit), message
+	if isNew && op.Limit != "" {
 		js.emit(&record.Event{Type: "job.autoscale_limited", Job: j.rec.Key, Actor: byPerigee, Reason: state.Limit,
 			Message: state.LimitMessage})
 	}
@@ -125,23 +130,17 @@ func (js *jobs) recordAutoscaleStatus(j *job, op Autoscale) {
 // applyAutoscale keeps the number of instances within the bounds of a service's current spec, and begins or ends
 // autoscaling if that spec has changed.
 func (s *state) applyAutoscale(j *job) {
-	spec, wasAutoscaled := j.target().class.spec, j.rec.Autoscaling != nil
-	if spec.Autoscale == nil && !wasAutoscaled {
-		return
-	}
-	if n := steps.KeptInstances(j.rec, spec); n != int(j.rec.Instances) {
-		reason := "autoscaling has ended"
-		if a := spec.Autoscale; a != nil {
-			reason = fmt.Sprintf("autoscale.min is %d, and autoscale.max is %d", a.MinInstances(), a.Max)
-		}
-		s.setInstancesBecause(j, uint32(n), byPerigee, reason)
-	}
-	switch {
-	case spec.Autoscale == nil:
-		s.editJob(j).Autoscaling = nil
-		s.dropTimed(j, timedScale)
-	case !wasAutoscaled:
+	a := j.autoscale()
+	if a != nil && j.rec.Autoscaling == nil {
 		s.editJob(j).Autoscaling = &record.Autoscaling{}
+	}
+	switch n := steps.KeptInstances(j.rec, j.target().class.spec); {
+	case a == nil && j.rec.Autoscaling != nil:
+		s.setInstancesBecause(j, uint32(n), byPerigee, "autoscaling has ended")
+		j.rec.Autoscaling = nil
+		s.dropTimed(j, timedScale)
+	case n != int(j.rec.Instances):
+		s.setAutoscaled(j, n, fmt.Sprintf("autoscale.min is %d, and autoscale.max is %d", a.MinInstances(), a.Max))
 	}
 }
 

@@ -71,6 +71,15 @@ func TestAutoscale_KeepsItsCountThroughDeploysAndRollbacks(t *testing.T) {
 	c.requireInstances(t, 2)
 }
 
+func TestAutoscale_ADeployWithoutInstancesWarns(t *testing.T) {
+	c := newAutoscaledCluster(t, between(0, 8))
+	c.demand(0)
+	require.NotContains(t, c.out.String(), "is scaled to 0")
+	c.deployWorker(between(0, 8), `"command":"v2"`)
+	require.Contains(t, c.out.String(), "is scaled to 0, so its deploy succeeds at once")
+	c.requireInstances(t, 0)
+}
+
 func TestAutoscale_AGroupsRollbackKeepsTheCount(t *testing.T) {
 	c := newAutoscaledCluster(t, between(1, 8))
 	unplaceable := c.service("mail/prod/other", 1, `"constraints":["rack = none"],"update":{"deadline":"5m"}`)

@@ -37,6 +37,9 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 		cl := j.requested().class
 		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing),
 			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy))
+		if cl.spec.Autoscale != nil && j.rec.Instances == 0 && j.rollout != nil && !j.rec.Paused {
+			result.Warnings = append(result.Warnings, steps.UntestedWarning(j.rec.Key))
+		}
 	}
 	if interrupts && j.rollout != replaced {
 		result.Warnings = append(result.Warnings,

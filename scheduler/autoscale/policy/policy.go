@@ -25,7 +25,9 @@ type Input struct {
 	Now       time.Time
 	Spec      *api.Autoscale // with defaults
 	Instances int
-	// Deploying keeps the last instance, since a deploy without instances succeeds whatever its spec does.
+	// Unready lists the instances that do not serve, in ascending order.
+	Unready []int
+	// Deploying prevents a scale-down, which would stop the old instances first, and leave the load to a canary.
 	Deploying bool
 	CPU       CPU   // ignored without Spec.CPU
 	Query     Query // ignored without Spec.Query
@@ -83,15 +85,39 @@ func Decide(in Input, w Window) (Decision, Window) {
 	case stable > recommended:
 		texts = append(texts, fmt.Sprintf("scale_down_delay keeps %d for up to %s more", stable,
 			api.Duration(max(w[0].at.Add(in.Spec.ScaleDownDelay.Std()).Sub(in.Now).Round(time.Second), time.Second))))
-	case stable == 0 && in.Instances > 0 && in.Deploying:
-		d.Instances, texts = 1, append(texts, "the deploy in progress needs one instance")
 	case d.Problem != "":
 		texts = append(texts, "it does not scale down without complete data")
 	case stable == in.Instances && d.Demand != nil && roundUp(*d.Demand) != stable && in.hasAllData():
 		texts = append(texts, fmt.Sprintf("that is within the tolerance for %d", stable))
 	}
+	if n, reason := in.safeSize(d.Instances); n != d.Instances {
+		d.Instances, texts = n, append(texts, reason)
+	}
 	d.Reason = strings.Join(texts, "; ")
 	return d, w
+}
+
+// safeSize returns how many instances to keep in place of a wanted number, and why. The highest instances stop first,
+// so unready ones below them must not count as capacity.
+func (in Input) safeSize(wanted int) (int, string) {
+	if wanted >= in.Instances {
+		return wanted, ""
+	}
+	if in.Deploying {
+		return in.Instances, "it does not scale down during a deploy"
+	}
+	n, ready := 0, min(wanted, in.Instances-len(in.Unready))
+	for unready := in.Unready; ready > 0; n++ {
+		if len(unready) > 0 && unready[0] == n {
+			unready = unready[1:]
+		} else {
+			ready--
+		}
+	}
+	if n <= wanted {
+		return wanted, ""
+	}
+	return n, fmt.Sprintf("it keeps %d, since instance %d is not ready", n, in.Unready[0])
 }
 
 // add returns the window with a new recommendation, and without those that have expired or can never be the highest.

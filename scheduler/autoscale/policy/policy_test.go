@@ -14,7 +14,7 @@ import (
 var start = time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC)
 
 func spec(low int, cpu api.Portion, perInstance float64) *api.Autoscale {
-	a := &api.Autoscale{Min: &low, Max: 40, CPU: cpu, ScaleDownDelay: api.DefaultScaleDownDelay}
+	a := &api.Autoscale{Min: &low, Max: 40, CPU: cpu, ScaleDownDelay: new(api.DefaultScaleDownDelay)}
 	if perInstance > 0 {
 		a.Query = &api.AutoscaleQuery{PromQL: "depth", PerInstance: perInstance}
 	}
@@ -55,8 +55,12 @@ func TestDecide(t *testing.T) {
 
 		"query: 1 / 100 per instance = 0.01": {Input{Spec: byQuery, Query: Query{Value: 1}}, 1},
 		"query: 0 / 100 per instance = 0":    {Input{Spec: byQuery, Instances: 5}, 0},
-		"query: 0 / 100 per instance = 0; the deploy in progress needs one instance": {
-			Input{Spec: byQuery, Instances: 5, Deploying: true}, 1},
+		"query: 0 / 100 per instance = 0; it does not scale down during a deploy": {
+			Input{Spec: byQuery, Instances: 5, Deploying: true}, 5},
+		"query: 200 / 100 per instance = 2; it keeps 4, since instance 0 is not ready": {
+			Input{Spec: byQuery, Instances: 6, Unready: []int{0, 2, 5}, Query: Query{Value: 200}}, 4},
+		"query: 300 / 100 per instance = 3": {
+			Input{Spec: byQuery, Instances: 6, Unready: []int{1, 2, 3, 4, 5}, Query: Query{Value: 300}}, 3},
 		"query: 1e+300 / 100 per instance = 1e+298; autoscale.max is 40": {
 			Input{Spec: byQuery, Instances: 5, Query: Query{Value: 1e300}}, 40},
 		"query: 0.3 / 0.1 per instance = 3": {Input{Spec: spec(0, "", 0.1), Query: Query{Value: 0.1 + 0.2}}, 3},

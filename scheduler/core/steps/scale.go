@@ -1,6 +1,11 @@
 package steps
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
 
 // ScaleWarnings warns if scaling stops a ready instance and keeps one that is not ready.
 func ScaleWarnings(from, to int, isReady func(instance int) bool) []string {
@@ -20,4 +25,23 @@ func ScaleWarnings(from, to int, isReady func(instance int) bool) []string {
 	return []string{fmt.Sprintf(
 		"scaling down leaves %d of %d instances ready: the highest instances stop, even if they are the ready ones",
 		kept, to)}
+}
+
+// KeptInstances returns how many instances a service has once spec is its current one, unless a deploy names the
+// number. The service keeps its instances, except that autoscale has bounds, and that it may have left too few.
+func KeptInstances(j *record.Job, spec *api.Spec) int {
+	n := int(j.Instances)
+	switch {
+	case spec.Autoscale != nil && j.TimedScale() == nil:
+		return spec.Autoscale.Clamp(n)
+	case spec.Autoscale == nil && j.Autoscaling != nil && !spec.PerAgent:
+		return max(n, spec.InitialInstances())
+	}
+	return n
+}
+
+// UntestedWarning is for a deploy of an autoscaled service that has no instances.
+func UntestedWarning(job string) string {
+	return "the service is scaled to 0, so its deploy succeeds at once, without an instance or a canary: " +
+		"to test a spec, run `perigee scale " + job + " 1 --for 10m` before you deploy it"
 }

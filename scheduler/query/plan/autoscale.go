@@ -6,6 +6,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
 // checkAutoscale warns about what autoscaling cannot do for the spec.
@@ -15,8 +16,7 @@ func (p *planner) checkAutoscale() {
 		return
 	}
 	if p.Action == api.PlanDeploy && p.desiredInstances() == 0 && !p.isPaused() {
-		p.warnf("the service is scaled to 0, so the deploy succeeds without starting an instance: "+
-			"to test the new spec, run `perigee scale %s 1 --for 10m` first", p.Job)
+		p.Warnings = append(p.Warnings, steps.UntestedWarning(p.Job))
 	}
 	team, stage, _ := api.JobKey(p.Job).Split()
 	key := core.BudgetKey{Team: team, Production: slices.Contains(p.observed.Production, stage)}
@@ -28,7 +28,7 @@ func (p *planner) checkAutoscale() {
 	if p.old != nil {
 		others = others.Minus(placement.ChargeOf(p.old).Times(int64(p.currentInstances())))
 	}
-	if reason := budget.Exceeds(others, placement.ChargeOf(&p.spec).Times(int64(a.Max))); reason != "" {
-		p.warnf("the service cannot scale up to autoscale.max, %d: %s", a.Max, reason)
+	if n := budget.Affords(others, placement.ChargeOf(&p.spec)); n < a.Max {
+		p.warnf("autoscale.max is %d, but the quota of %s now allows only %d", a.Max, budget.Of, n)
 	}
 }

@@ -213,7 +213,7 @@ func (p *planner) policy() *steps.Policy {
 // planRestarts lists the instances that each deploy step would replace. It includes named steps of a canary even if
 // they replace none.
 func (p *planner) planRestarts() {
-	if p.Action != api.PlanDeploy || p.spec.Kind != api.KindService || p.isPaused() {
+	if p.Action != api.PlanDeploy || p.spec.Kind != api.KindService || p.isPaused() || p.desiredInstances() == 0 {
 		return
 	}
 	moved := 0

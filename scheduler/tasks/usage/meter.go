@@ -46,11 +46,18 @@ type Meter struct {
 	Options
 	// Failed counts failed queries.
 	Failed   atomic.Uint64
-	rejected atomic.Bool // the last responses were 401 or 403
+	round    atomic.Int64 // the latest roundTime
+	rejected atomic.Bool  // the last responses were 401 or 403
 
-	mu             sync.RWMutex
-	tasks          map[string]*series
-	throttledUntil map[string]time.Time // when slow agents may be queried again, by host
+	mu    sync.RWMutex
+	tasks map[string]*series
+	slow  map[string]slowAgent // by host
+}
+
+// slowAgent is an agent whose last response was slow.
+type slowAgent struct {
+	pause          time.Duration // for that response
+	throttledUntil time.Time
 }
 
 // New returns a Meter. Call Run to start it.
@@ -58,7 +65,7 @@ func New(o Options) *Meter {
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}
-	return &Meter{Options: o, tasks: map[string]*series{}, throttledUntil: map[string]time.Time{}}
+	return &Meter{Options: o, tasks: map[string]*series{}, slow: map[string]slowAgent{}}
 }
 
 const (
@@ -93,7 +100,8 @@ func (m *Meter) Run(ctx context.Context) error {
 			retry.Sleep(ctx, min(m.Interval, leaderPollInterval))
 			continue
 		}
-		next, gap := time.Now(), m.roundTime(agents)/time.Duration(len(agents))
+		m.round.Store(int64(m.roundTime(agents)))
+		next, gap := time.Now(), m.Period()/time.Duration(len(agents))
 		for _, a := range agents {
 			select {
 			case sem <- struct{}{}:
@@ -114,6 +122,10 @@ func (m *Meter) Run(ctx context.Context) error {
 	return nil
 }
 
+// Period returns the time between two measurements of a task, unless its agent is slow. In a large cluster, it is
+// longer than Interval.
+func (m *Meter) Period() time.Duration { return max(m.Interval, time.Duration(m.round.Load())) }
+
 // roundTime returns the time in which each agent is queried once.
 func (m *Meter) roundTime(agents []*Agent) time.Duration {
 	tasks := 0
@@ -126,17 +138,17 @@ func (m *Meter) roundTime(agents []*Agent) time.Duration {
 func (m *Meter) isThrottled(host string, now time.Time) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return now.Before(m.throttledUntil[host])
+	return now.Before(m.slow[host].throttledUntil)
 }
 
-// throttle delays the next query of an agent in proportion to its response time.
+// throttle delays the next query of an agent in proportion to its response time, unless only one response was slow.
 func (m *Meter) throttle(host string, start, ended time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if pause := min(throttleFactor*ended.Sub(start), maxThrottle); pause > m.Interval {
-		m.throttledUntil[host] = ended.Add(pause)
+		m.slow[host] = slowAgent{pause, ended.Add(min(pause, m.slow[host].pause))}
 	} else {
-		delete(m.throttledUntil, host)
+		delete(m.slow, host)
 	}
 }
 

@@ -129,6 +129,15 @@ func TestMeter_ThrottlesSlowAgents(t *testing.T) {
 	})
 }
 
+func TestMeter_IgnoresASingleSlowResponse(t *testing.T) {
+	c := &cluster{leads: true, memory: mib, latency: 5 * time.Second, tasks: map[string][]string{"slow": {"one"}}}
+	withMeter(t, c, func(m *usage.Meter) {
+		c.set(func() { c.latency, c.requests = 0, nil })
+		time.Sleep(2 * time.Minute)
+		c.set(func() { require.GreaterOrEqual(t, len(c.requests), 3) })
+	})
+}
+
 func TestMeter_NowAndLastHour(t *testing.T) {
 	c := &cluster{leads: true, memory: 100 * mib, tasks: map[string][]string{"a": {"one", "two"}}}
 	withMeter(t, c, func(m *usage.Meter) {
