@@ -254,6 +254,26 @@ func TestQueue_RunsBeyondMaxRunningNeedNoMachines(t *testing.T) {
 	require.Len(t, Idle(&c.state, within, 10).Items, 1)
 }
 
+func TestQueue_RunsThatFitNowhereDoNotFillMaxRunning(t *testing.T) {
+	t.Parallel()
+	const job = "ci/devel/few"
+	c := newCluster(t, 2)
+	c.job(job, `{"max_running":1}`)
+	c.add(4, job, pending, 0, 1)
+	cpus := []uint32{900_000, 901_000, 1000, 2000}
+	c.state.Tasks(func(task *record.Task) bool {
+		task.Sized, task.Memory, task.Cpus, cpus = true, 64, cpus[0], cpus[1:]
+		return true
+	})
+	c.state.Observed.Launchable = map[string]int{job: 1}
+	q := c.queue()
+	require.Contains(t, q.Waiting[0].Why, "insufficient cpus")
+	require.Contains(t, q.Waiting[1].Why, "insufficient cpus")
+	require.True(t, q.Waiting[2].Helped)
+	require.Equal(t, "other waiting runs of the job will fill its max_running", q.Waiting[3].Why)
+	require.Equal(t, 1, q.Helped)
+}
+
 func TestPerAgentServicesMakeMachinesSmaller(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

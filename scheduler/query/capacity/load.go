@@ -1,8 +1,6 @@
 package capacity
 
 import (
-	"maps"
-
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -82,11 +80,11 @@ type laneKey struct {
 // lane is a set of pending tasks with the same requirements.
 type lane struct {
 	laneKey
-	spec       *api.Spec
-	needs      placement.Amounts // with the executor
-	tasks      int
-	launchable int   // the tasks that max_running does not hold back
-	oldest     int64 // when the first was created
+	spec     *api.Spec
+	needs    placement.Amounts // with the executor
+	tasks    int
+	isCapped bool  // its job has reached its max_running
+	oldest   int64 // when the first was created
 }
 
 type groupKey struct{ job, group string }
@@ -139,7 +137,6 @@ func measure(s *State, horizon int64) *load {
 		}
 		return true
 	})
-	l.applyMaxRunning(s)
 	l.busy.add(s.Settled, float64(horizon))
 	needs := needsCache{state: s}
 	for _, t := range l.running {
@@ -163,18 +160,6 @@ func (l *load) index() {
 	}
 }
 
-// applyMaxRunning divides the runs that each job may still launch among its lanes.
-func (l *load) applyMaxRunning(s *State) {
-	left := maps.Clone(s.Observed.Launchable)
-	for _, w := range l.lanes {
-		w.launchable = w.tasks
-		if n, limited := left[w.job]; limited {
-			w.launchable = min(w.tasks, n)
-			left[w.job] -= w.launchable
-		}
-	}
-}
-
 // addPending adds a pending task to its lane and group.
 func (l *load) addPending(s *State, lanes map[laneKey]*lane, t *record.Task) {
 	if t.NotBefore > s.Now+l.horizon {
@@ -190,7 +175,8 @@ func (l *load) addPending(s *State, lanes map[laneKey]*lane, t *record.Task) {
 		if spec == nil {
 			return
 		}
-		w = &lane{laneKey: key, spec: spec, needs: needsOf(s, t), oldest: t.CreatedAt}
+		left, limited := s.Observed.Launchable[t.Job]
+		w = &lane{laneKey: key, spec: spec, needs: needsOf(s, t), oldest: t.CreatedAt, isCapped: limited && left == 0}
 		lanes[key], l.lanes = w, append(l.lanes, w)
 	}
 	w.tasks, w.oldest = w.tasks+1, min(w.oldest, t.CreatedAt)
@@ -260,7 +246,7 @@ func (w *lane) blocker() string {
 	if w.hasHome {
 		return "each instance waits for the agent of its persistent volume"
 	}
-	if w.launchable == 0 {
+	if w.isCapped {
 		return "the job has reached its max_running"
 	}
 	return ""

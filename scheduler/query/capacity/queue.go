@@ -27,7 +27,7 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 	}
 	slices.SortStableFunc(l.lanes, func(a, b *lane) int { return cmp.Or(b.tasks-a.tasks, cmp.Compare(a.job, b.job)) })
 	var pending demand
-	stuck := false
+	stuck, left := false, maps.Clone(s.Observed.Launchable)
 	for i, w := range l.lanes {
 		q := api.QueuedNeed{Job: w.job, Tasks: w.tasks, Oldest: age(s, w.oldest), Needs: resources(w.needs)}
 		if duration := l.duration(w.job); w.spec.Kind != api.KindService && duration != forever {
@@ -37,14 +37,22 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 		if q.Why == "" && i < maxTrialLanes {
 			q.Why = unplaceableReason(s, []placement.Status{*machine}, w)
 		}
+		launchable := w.tasks
+		if n, limited := left[w.job]; limited && q.Why == "" { // runs that cannot start do not count for max_running
+			launchable = min(w.tasks, n)
+			left[w.job] -= launchable
+		}
+		if launchable == 0 {
+			q.Why = "other waiting runs of the job will fill its max_running"
+		}
 		q.Helped = q.Why == ""
 		if q.Helped {
 			duration := l.duration(w.job)
 			if w.spec.Kind == api.KindService {
 				duration = forever
 			}
-			pending.add(w.needs, float64(w.launchable)*float64(min(duration, horizon)))
-			out.Helped += w.launchable
+			pending.add(w.needs, float64(launchable)*float64(min(duration, horizon)))
+			out.Helped += launchable
 			stuck = stuck || s.Now-w.oldest >= horizon || i < maxTrialLanes && exceedsAllAgents(s, w.needs)
 		}
 		out.Tasks, out.Oldest = out.Tasks+w.tasks, max(out.Oldest, q.Oldest)
