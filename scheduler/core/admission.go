@@ -40,7 +40,7 @@ type Planned struct {
 // PlannedJob is the admission result for one job.
 type PlannedJob struct {
 	Rejection *admit.Rejection // nil if the job would be admitted
-	Warnings  []string         // about workflows that would no longer run
+	Warnings  []string         // about workflows that would no longer run, and runs that would keep their deploy
 }
 
 func (ds *deploys) plan(op PlanJobs) Result {
@@ -53,10 +53,14 @@ func (ds *deploys) plan(op PlanJobs) Result {
 		planned.Rejection = admit.Check(ds.admission, r)
 		members = []*admit.Rejection{planned.Rejection}
 	}
+	stays := ds.newStayCheck()
 	for i, job := range op.Jobs {
 		result := PlannedJob{Rejection: members[i]}
 		if j := ds.jobByKey[job.Key()]; j != nil {
 			result.Warnings = ds.breakageWarnings(j, job.Spec())
+		}
+		if result.Rejection == nil && planned.Rejection == nil {
+			result.Warnings = append(result.Warnings, stays.plannedWarnings(job)...)
 		}
 		planned.Jobs = append(planned.Jobs, result)
 	}

@@ -36,7 +36,8 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 		j = ds.jobByKey[op.Job.Key()]
 		cl := j.requested().class
 		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing),
-			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy))
+			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy),
+			ds.newStayCheck().warnings(j, cl))
 		if cl.spec.Autoscale != nil && j.rec.Instances == 0 && j.rollout != nil && !j.rec.Paused {
 			result.Warnings = append(result.Warnings, steps.UntestedWarning(j.rec.Key))
 		}
@@ -318,7 +319,9 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 	if op.Message == "" {
 		op.Message = fmt.Sprintf("rollback to deploy %d", to.rec.Number)
 	}
-	return ds.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK, op.Notes, actor, &record.Rollout{}), nil
+	result := ds.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK, op.Notes, actor, &record.Rollout{})
+	result.Warnings = ds.newStayCheck().warnings(j, j.requested().class)
+	return result, nil
 }
 
 // redeploy deploys the spec of an earlier deploy.

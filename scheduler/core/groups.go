@@ -48,8 +48,9 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	author := cmp.Or(op.Author, actor)
 	rec := &record.Group{Id: gs.newID(), State: deployInProgress, Author: author, Message: op.Message,
 		Links: op.Links, CreatedAt: gs.now, Replace: op.Supersede, Actor: actor}
-	units := 0
+	result, stays, units := Result{Group: rec.Id, Changed: true, Created: true}, gs.deploys.newStayCheck(), 0
 	for _, job := range op.Jobs {
+		result.Warnings = append(result.Warnings, stays.plannedWarnings(job)...)
 		units += 1 + len(job.Tasks())
 		rec.Members = append(rec.Members, memberOf(job))
 	}
@@ -66,7 +67,7 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	} else {
 		gs.deployGroups.dirty = append(gs.deployGroups.dirty, g)
 	}
-	return Result{Group: rec.Id, Changed: true, Created: true}, nil
+	return result, nil
 }
 
 // memberOf returns the record that holds a job until the group reaches it.

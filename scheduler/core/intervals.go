@@ -60,12 +60,14 @@ func checkWorkflowOptions(j *job, all []NewRun) *Error {
 }
 
 // chooseIntervals assigns intervals to manually started workflow runs, and rejects a second run of an interval.
-func (rn *runs) chooseIntervals(j *job, all []NewRun) ([]NewRun, *Error) {
+func (rn *runs) chooseIntervals(j *job, op StartRuns) ([]NewRun, *Error) {
 	if j.kind() != api.KindWorkflow || j.cron == nil {
-		return all, nil
+		return op.Runs, nil
 	}
-	rn.decideCron(j) // the last interval may have ended just now
-	all, chosen := slices.Clone(all), map[int64]bool{}
+	if !op.Plan {
+		rn.decideCron(j) // the last interval may have ended just now
+	}
+	all, chosen := slices.Clone(op.Runs), map[int64]bool{}
 	for i := range all {
 		n := &all[i]
 		switch {

@@ -26,29 +26,26 @@ func (rn *runs) moveRuns(j *job) {
 
 // moveRun moves a run to the newest spec, unless it is cancelled or its task was launched.
 func (rn *runs) moveRun(r *run) {
-	if !r.rec.Cancel && (r.task == nil || !r.task.launched()) {
+	if r.awaitsLaunch() {
 		rn.useNewest(r)
 	}
 }
+
+func (r *run) awaitsLaunch() bool { return !r.rec.Cancel && (r.task == nil || !r.task.launched()) }
+
+func (r *run) followsDeploys() bool { return !r.rec.Pinned && r.workflow == nil }
 
 // useNewest moves a run, with its pending task, to the newest spec. A run stays on its
 // deploy if it was started for that one, or if its parameters or resources do not fit the
 // new spec, which is then reported.
 func (rn *runs) useNewest(r *run) {
 	from, to := r.job.deploy(r.rec.Deploy), r.job.target()
-	if from == to || r.rec.Pinned || r.workflow != nil {
+	if from == to || !r.followsDeploys() {
 		return
 	}
-	values, problems := to.class.bind(&rn.ledger, r.explicitParameters(from.class))
-	if err := to.class.checkInput(values.size(), r.rec.Env, r.rec.Resolved); err != nil {
-		problems = append(problems, api.ProblemField{Location: "with its defaults,", Message: err.Error()})
-	}
-	if len(problems) > 0 {
-		rn.keepDeploy(r, to, "parameters", problems[0])
-		return
-	}
-	if problems := to.class.spec.CheckRunResources(r.rec.Resources.API()); len(problems) > 0 {
-		rn.keepDeploy(r, to, "resources", problems[0])
+	values, misfit := rn.fit(r, from.class, to.class)
+	if misfit != nil {
+		rn.keepDeploy(r, to, misfit)
 		return
 	}
 	rec, old, spec := rn.editRun(r), from.class.spec, to.class.spec
@@ -82,10 +79,34 @@ func (rn *runs) useNewest(r *run) {
 		Task: rec.Task, Attempt: rec.Attempts, Reason: fmt.Sprintf("from deploy %d, %s", from.rec.Number, when)})
 }
 
+// misfit is why a run cannot use a spec.
+type misfit struct {
+	input   string // "parameters" or "resources"
+	problem api.ProblemField
+}
+
+func (m *misfit) describe(spec string) string {
+	return fmt.Sprintf("its %s do not fit %s: %s %s", m.input, spec, m.problem.Location, m.problem.Message)
+}
+
+// fit returns the parameters that a run would have with another spec, or why it cannot use that.
+func (rn *runs) fit(r *run, from, to *class) (binding, *misfit) {
+	values, problems := to.bind(&rn.ledger, r.explicitParameters(from))
+	if err := to.checkInput(values.size(), r.rec.Env, r.rec.Resolved); err != nil {
+		problems = append(problems, api.ProblemField{Location: "with its defaults,", Message: err.Error()})
+	}
+	if len(problems) > 0 {
+		return values, &misfit{"parameters", problems[0]}
+	}
+	if problems := to.spec.CheckRunResources(r.rec.Resources.API()); len(problems) > 0 {
+		return values, &misfit{"resources", problems[0]}
+	}
+	return values, nil
+}
+
 // keepDeploy reports, once, that a run cannot use the newest spec.
-func (rn *runs) keepDeploy(r *run, newest *deploy, input string, problem api.ProblemField) {
-	reason := fmt.Sprintf("stays on deploy %d: its %s do not fit deploy %d: %s %s",
-		r.rec.Deploy, input, newest.rec.Number, problem.Location, problem.Message)
+func (rn *runs) keepDeploy(r *run, newest *deploy, m *misfit) {
+	reason := fmt.Sprintf("stays on deploy %d: %s", r.rec.Deploy, m.describe(fmt.Sprint("deploy ", newest.rec.Number)))
 	if reason = clip(reason, maxRunReason); r.rec.Reason == reason {
 		return
 	}

@@ -3,6 +3,7 @@ package core
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -74,6 +75,31 @@ func TestRunResources_ManySizesStayWithinTheBudget(t *testing.T) {
 	c.finishRuns()
 	require.Equal(t, want, got)
 	require.False(t, c.core.jobByKey[sizedJob].target().class.placing.HasSizes(), "sizes outlive their tasks")
+}
+
+func TestStayWarnings_StayWithinTheirBudget(t *testing.T) {
+	t.Parallel()
+	c := newSizedCluster(t, 1)
+	for range 3 {
+		c.submit(runsOfSizes(api.MaxRunsPerCall, 10))
+	}
+	for c.core.jobByKey[sizedJob].accepted.n > 0 {
+		c.pass(1000)
+	}
+	var warnings []string
+	c.seen = func(r Ready) {
+		c.out.Reset()
+		require.True(t, c.core.StepCost().below(MaxStepCost), "a step costs %+v", c.core.StepCost())
+		for _, reply := range r.Replies {
+			warnings = reply.Result.Warnings
+		}
+	}
+	c.deploy(strings.Replace(sizedSpec, `"kind"`, `"retries":1,"kind"`, 1))
+	require.Empty(t, warnings, "all runs fit a spec with the same limits")
+	c.deploy(strings.Replace(sizedSpec, `"cpus":15`, `"cpus":2`, 1))
+	require.Len(t, warnings, 2)
+	require.Contains(t, warnings[0], "waiting runs of ci/prod/test will not get the new spec")
+	require.Contains(t, warnings[1], "runs of ci/prod/test could not be checked")
 }
 
 // The small runs are of the same job and group, so fair sharing does not help the large one.

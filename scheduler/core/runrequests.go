@@ -17,6 +17,7 @@ type StartRuns struct {
 	Older map[uint32]*admit.Job
 	// Staged has the results of Stages.
 	Staged []uint64
+	Plan   bool // only check whether the runs would be accepted
 }
 
 func (op StartRuns) cost() int {
@@ -31,6 +32,7 @@ func (op StartRuns) cost() int {
 func (op StartRuns) subject(rq *requests) subject {
 	s := rq.jobSubject(op.Job)
 	s.fields = nil // there may be thousands a second, and they change none
+	s.preview = op.Plan
 	return s
 }
 

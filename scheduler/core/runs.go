@@ -273,9 +273,13 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	if err != nil {
 		return Result{}, err
 	}
-	op.Runs, err = rn.chooseIntervals(j, op.Runs)
+	op.Runs, err = rn.chooseIntervals(j, op)
 	if err != nil {
 		return Result{}, err
+	}
+	result := Result{Job: op.Job, Changed: !op.Plan, Deploy: j.rec.Deploy, Revision: j.rec.Revision, Warnings: warnings}
+	if op.Plan {
+		return result, nil
 	}
 	for _, r := range replaced {
 		rn.cancelRun(r, "replaced by a rerun")
@@ -284,7 +288,6 @@ func (rn *runs) startRuns(j *job, op StartRuns, actor string) (Result, *Error) {
 	if j.kind() == api.KindCron {
 		lastDue = j.cron.Before(rn.wall()/1000 + 1)
 	}
-	result := Result{Job: op.Job, Changed: true, Deploy: j.rec.Deploy, Revision: j.rec.Revision, Warnings: warnings}
 	prefix := instantID(rn.now/1000) + "-"
 	rn.accept(j, len(op.Runs), op.Staged, func(i int) (*record.Run, binding) {
 		n := op.Runs[i]

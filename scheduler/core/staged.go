@@ -47,7 +47,7 @@ func (op StartRuns) Stages() (stages []StageInputs) {
 			return nil // it will be rejected
 		}
 	}
-	if total <= maxUnstaged {
+	if total <= maxUnstaged || op.Plan {
 		return nil
 	}
 	inputs := make([]*record.Run, len(op.Runs))
