@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -45,11 +46,19 @@ func pastRunsCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&p.f.Actor, "by", "", "only started by this user")
 	c.Flags().StringVar(&p.f.Group, "group", "", "only runs in this group")
 	return historyListCommand(a, c, p, (*client.Client).PastRuns, func(o *output, runs []api.Run) error {
-		return list(o, runs, fmt.Sprintf(noHistoryFormat, "run"), []string{"RUN", "STATE", "DEPLOY", "ATTEMPTS",
-			"BEGAN", "ENDED", "TOOK", "BY", "PARAMETERS", "WHY"}, func(r api.Run) []string {
-			return []string{r.Job + "/" + r.ID, o.state(r.State), fmt.Sprint(r.Deploy), fmt.Sprint(r.Attempts),
+		header := []string{"RUN", "STATE", "DEPLOY", "ATTEMPTS", "BEGAN", "ENDED", "TOOK", "BY", "PARAMETERS"}
+		sized := slices.ContainsFunc(runs, func(r api.Run) bool { return r.Resources != nil })
+		if sized {
+			header = append(header, "RESOURCES")
+		}
+		return list(o, runs, fmt.Sprintf(noHistoryFormat, "run"), append(header, "WHY"), func(r api.Run) []string {
+			row := []string{r.Job + "/" + r.ID, o.state(r.State), fmt.Sprint(r.Deploy), fmt.Sprint(r.Attempts),
 				o.clock(r.CreatedAt), o.optionalClock(r.EndedAt),
-				o.elapsed(r.StartedAt, r.EndedAt), r.RequestedBy, formatPairs(r.Parameters), r.Reason}
+				o.elapsed(r.StartedAt, r.EndedAt), r.RequestedBy, formatPairs(r.Parameters)}
+			if sized {
+				row = append(row, r.Resources.String())
+			}
+			return append(row, r.Reason)
 		})
 	})
 }
@@ -135,6 +144,7 @@ func printPastRun(o *output, r *api.Run, tasks []api.Task) {
 	facts.addField("deploy", fmt.Sprint(r.Deploy))
 	facts.addField("by", r.RequestedBy)
 	facts.addField("parameters", formatPairs(r.Parameters))
+	facts.addField("resources", r.Resources.String())
 	facts.addField("env", formatPairs(r.Env))
 	facts.addField("group", r.Group)
 	facts.addField("began", o.clock(r.CreatedAt))

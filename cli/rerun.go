@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +22,7 @@ func rerunCommand(a *app) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		Long: `Starts runs with the same parameters and resources as earlier ones. They use the newest spec of
 the job, or the same as before if the earlier ones were started with --deploy. In their group, the
-new runs count instead of the old ones. A single run can get other resources.`,
+new runs count instead of the old ones. Flags such as --memory give them other resources.`,
 		Example: "  perigee rerun ci/prod/test/20261224T093000Z-7f3 --memory 16GiB --wait\n" +
 			"  perigee rerun ci/prod/test --group build-812 --wait",
 		ValidArgsFunction: completeJobs(a, api.KindBatch, api.KindCron, api.KindWorkflow),
@@ -37,20 +39,17 @@ new runs count instead of the old ones. A single run can get other resources.`,
 			if err != nil {
 				return err
 			}
-			if resources != nil && (group != "" || f.plan) {
-				return usageErrorf("--cpus, --memory, --disk and --gpus are for repeating one run: " +
-					"leave out --group and --plan")
-			}
+			changes := api.NewRun{Deploy: deploy, Resources: resources}
 			ctx, cancel := withOptionalTimeout(cmd.Context(), f.timeout)
 			defer cancel()
 			if f.plan {
-				return planRerun(ctx, a.output, c, t, group, deploy)
+				return planRerun(ctx, a.output, c, t, group, changes)
 			}
 			if t.isRun() {
-				run := api.NewRun{RerunOf: t.rest, Deploy: deploy, Resources: resources}
-				return startRuns(ctx, a.output, c, t.job, run, runFlags{count: 1, wait: f.wait, timeout: f.timeout})
+				changes.RerunOf = t.rest
+				return startRuns(ctx, a.output, c, t.job, changes, runFlags{count: 1, wait: f.wait, timeout: f.timeout})
 			}
-			err = rerunGroup(ctx, a.output, c, t.job, group, deploy, f.wait)
+			err = rerunGroup(ctx, a.output, c, t.job, group, changes, f.wait)
 			return explainTimeout(err, ctx, "the runs have not finished after %s; they continue", f.timeout)
 		}),
 	}
@@ -62,8 +61,10 @@ new runs count instead of the old ones. A single run can get other resources.`,
 }
 
 // rerunGroup repeats the runs of a group that have ended without success.
-func rerunGroup(ctx context.Context, o *output, c *client.Client, job, group string, deploy uint32, wait bool) error {
-	started, err := c.RepeatFailuresOn(ctx, job, group, deploy, client.WriteOptions{})
+func rerunGroup(
+	ctx context.Context, o *output, c *client.Client, job, group string, changes api.NewRun, wait bool,
+) error {
+	started, err := c.RepeatFailuresWith(ctx, job, group, changes, client.WriteOptions{})
 	if err != nil {
 		return err
 	}
@@ -73,10 +74,10 @@ func rerunGroup(ctx context.Context, o *output, c *client.Client, job, group str
 	return newRunGroupWatch(o, c, job, group).reportStarted(ctx, started, wait)
 }
 
-// planRerun lists the runs that rerun would repeat.
-func planRerun(ctx context.Context, o *output, c *client.Client, t target, group string, deploy uint32) error {
-	if deploy != 0 {
-		if _, err := c.Deploy(ctx, t.job, deploy); err != nil {
+// planRerun lists the runs that rerun would repeat, or returns the error that it would get.
+func planRerun(ctx context.Context, o *output, c *client.Client, t target, group string, changes api.NewRun) error {
+	if changes.Deploy != 0 {
+		if _, err := c.Deploy(ctx, t.job, changes.Deploy); err != nil {
 			return err
 		}
 	}
@@ -84,6 +85,17 @@ func planRerun(ctx context.Context, o *output, c *client.Client, t target, group
 	if err != nil {
 		return err
 	}
+	warnings, err := c.PlanRuns(ctx, t.job, client.RerunsOf(runs, changes))
+	var p *api.Problem
+	switch {
+	case rejectsField(err, "body.plan"):
+		o.warn("the scheduler is too old to check whether it would accept the new runs")
+	case errors.As(err, &p) && p.Status == http.StatusForbidden: // viewers may still list the runs
+		o.warn("the new runs were not checked: " + p.Error())
+	case err != nil:
+		return err
+	}
+	o.warn(warnings...)
 	return o.show(append([]api.Run{}, runs...), func() {
 		printRuns(o, runs, fmt.Sprintf("No run of %s in group %s has failed.", t.job, group))
 		if len(runs) == 0 {

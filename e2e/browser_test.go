@@ -221,6 +221,7 @@ parameters:
 
 	w.must("run", job, "--param", "to=100", "--env", "ROUND=second", "--logs")
 	b.open("/ui/jobs/" + job + "/runs")
+	b.awaitText("with memory=48MiB")
 	b.click("Run again")
 	b.awaitText("Starts a run")
 	second, err := chromedp.Run(b.ctx,

@@ -3,19 +3,20 @@ package ui
 import (
 	"fmt"
 	"net/url"
+	"reflect"
 
 	"github.com/perigee-sched/perigee/api"
 )
 
-// resourceFields returns form fields for the resources that a run may request more of than its job, and for those that
-// an earlier run has requested. earlier may be nil.
+// resourceFields returns form fields for the resources that a run may request, and for those that an earlier run has
+// requested. earlier may be nil.
 func resourceFields(spec *api.Spec, earlier *api.RunResources) (fields []field) {
 	if earlier == nil {
 		earlier = new(api.RunResources)
 	}
 	own, limits := spec.Resources, spec.RunLimits()
 	add := func(name, label, value string, usual, limit any) {
-		if value != "" || usual != limit {
+		if value != "" || !reflect.ValueOf(limit).IsZero() && !spec.IsStateful() {
 			fields = append(fields, field{Name: "resources." + name, Label: label, Value: value,
 				Help:     fmt.Sprintf("The job has %v. A run may have up to %v.", usual, limit),
 				Required: value != ""}) // without a value, the earlier run's would apply

@@ -3,11 +3,15 @@ package client
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -57,21 +61,37 @@ func (c *Client) RepeatFailures(ctx context.Context, job, group string, o WriteO
 func (c *Client) RepeatFailuresOn(
 	ctx context.Context, job, group string, deploy uint32, o WriteOptions,
 ) ([]string, error) {
+	return c.RepeatFailuresWith(ctx, job, group, api.NewRun{Deploy: deploy}, o)
+}
+
+// RepeatFailuresWith is like RepeatFailures, but the fields that are set in changes replace those of the old runs.
+func (c *Client) RepeatFailuresWith(
+	ctx context.Context, job, group string, changes api.NewRun, o WriteOptions,
+) ([]string, error) {
 	failures, err := c.UnsuccessfulRuns(ctx, job, group)
 	if err != nil {
 		return nil, err
 	}
-	runs := make([]api.NewRun, len(failures))
+	runs := RerunsOf(failures, changes)
 	key := sha256.New()
-	fmt.Fprintln(key, job, deploy)
-	for i, r := range failures {
-		runs[i] = api.NewRun{RerunOf: r.ID, Deploy: deploy}
-		fmt.Fprintln(key, r.ID)
+	fmt.Fprintln(key, job)
+	if err := json.NewEncoder(key).Encode(runs); err != nil {
+		return nil, err
 	}
 	if o.IdempotencyKey == "" {
 		o.IdempotencyKey = fmt.Sprintf("rerun-%.16x", key.Sum(nil))
 	}
 	return c.StartManyRuns(ctx, job, runs, o)
+}
+
+// RerunsOf returns a rerun of each earlier run, with the fields that are set in changes.
+func RerunsOf(earlier []api.Run, changes api.NewRun) []api.NewRun {
+	runs := make([]api.NewRun, len(earlier))
+	for i := range earlier {
+		runs[i] = changes
+		runs[i].RerunOf = earlier[i].ID
+	}
+	return runs
 }
 
 // UnsuccessfulRuns returns the runs of a group that have ended without success so far, and were not repeated.
@@ -106,6 +126,7 @@ func (c *Client) StartManyRuns(
 			o.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendln(nil, key, len(started))))
 		}
 		written, err := c.StartRuns(ctx, job, batch, o)
+		nameReruns(err, batch)
 		if err != nil && len(started) > 0 {
 			err = fmt.Errorf("%d of %d runs were started; the others were not: %w", len(started), len(runs), err)
 		}
@@ -115,6 +136,42 @@ func (c *Client) StartManyRuns(
 		started = append(started, written.Runs...)
 	}
 	return started, nil
+}
+
+// PlanRuns returns the warnings or the error that starting runs would give, and starts none.
+func (c *Client) PlanRuns(ctx context.Context, job string, runs []api.NewRun) (warnings []string, err error) {
+	for batch := range slices.Chunk(runs, api.MaxRunsPerCall) {
+		written, err := c.writeJob(ctx, jobWrite{method: http.MethodPost, job: job, rest: "/runs",
+			body: api.StartRuns{Runs: batch, Plan: true}}, WriteOptions{})
+		if err != nil {
+			nameReruns(err, batch)
+			return nil, err
+		}
+		warnings = append(warnings, written.Warnings...)
+	}
+	return warnings, nil
+}
+
+// nameReruns replaces the indexes of reruns in the error of a request with the IDs of the runs that they repeat. Users
+// never see the list that the indexes refer to.
+func nameReruns(err error, runs []api.NewRun) {
+	var p *api.Problem
+	if !errors.As(err, &p) {
+		return
+	}
+	for i, e := range p.Errors {
+		rest, isRun := strings.CutPrefix(strings.TrimPrefix(e.Location, "body."), "runs[")
+		index, field, _ := strings.Cut(rest, "]")
+		n, err := strconv.Atoi(index)
+		if !isRun || err != nil || n < 0 || n >= len(runs) || runs[n].RerunOf == "" {
+			continue
+		}
+		p.Errors[i].Location = "run " + runs[n].RerunOf
+		if field != "" && field != ".rerun_of" {
+			p.Errors[i].Location += ", " + strings.TrimPrefix(field, ".")
+		}
+		p.Detail = strings.Replace(p.Detail, e.Location, p.Errors[i].Location, 1)
+	}
 }
 
 // CancelRuns cancels all unfinished runs of a group.

@@ -2,6 +2,7 @@ package singularity
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -184,21 +185,41 @@ func (t *translation) setResources() {
 		t.AddNote(migrate.Changed, "resources.cpus", "is rounded to %v", cpus)
 		r.CPUs = cpus
 	}
-	own := api.Resources{
-		CPUs: r.CPUs, Memory: api.Bytes(r.Memory * float64(api.MiB)), Disk: api.Bytes(r.Disk * float64(api.MiB)),
+	size := func(field string, mebibytes float64) api.Bytes {
+		b, err := Size(mebibytes)
+		if err != nil {
+			t.AddNote(migrate.Missing, "resources."+field, "%v", err)
+		}
+		return b
 	}
+	own := api.Resources{CPUs: r.CPUs, Memory: size("memoryMb", r.Memory), Disk: size("diskMb", r.Disk)}
 	m := t.Spec.Resources.Max // only job files set it
-	own.Max = api.MaxResources{CPUs: keepAbove(m.CPUs, own.CPUs), Memory: keepAbove(m.Memory, own.Memory),
-		Disk: keepAbove(m.Disk, own.Disk), GPUs: m.GPUs}
+	own.Max = api.MaxResources{
+		CPUs:   raiseMaximum(t, "cpus", m.CPUs, own.CPUs),
+		Memory: raiseMaximum(t, "memory", m.Memory, own.Memory),
+		Disk:   raiseMaximum(t, "disk", m.Disk, own.Disk),
+		GPUs:   m.GPUs,
+	}
 	t.Spec.Resources = own
 }
 
-// keepAbove returns a maximum, or 0 if a deploy itself requests more.
-func keepAbove[T float64 | api.Bytes](maximum, requested T) T {
-	if maximum < requested {
-		return 0
+// Size converts memoryMb or diskMb. It fails for amounts that api.Bytes cannot hold, and leaves other limits to the
+// validation of specs and runs.
+func Size(mebibytes float64) (api.Bytes, error) {
+	if math.Abs(mebibytes) > math.MaxInt64/2/float64(api.MiB) {
+		return 0, fmt.Errorf("is %v, which is out of range: the unit is MiB", mebibytes)
 	}
-	return maximum
+	return api.Bytes(mebibytes * float64(api.MiB)), nil
+}
+
+// raiseMaximum returns an amount of resources.max, raised to what the deploy itself requests. 0 is no maximum.
+func raiseMaximum[T float64 | api.Bytes](t *translation, name string, maximum, requested T) T {
+	if maximum == 0 || maximum >= requested {
+		return maximum
+	}
+	t.AddNote(migrate.Changed, "resources", "the job's resources.max.%s is raised from %v to %v, which this deploy "+
+		"requests; only a job file can lower it", name, maximum, requested)
+	return requested
 }
 
 const balancerFields = "loadBalancerGroups serviceBasePath loadBalancerPortIndex loadBalancerOptions " +

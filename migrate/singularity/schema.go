@@ -84,7 +84,8 @@ var RunSchema = slices.Concat(
 	unsupported("runAt", "start the run when it is due, or use a schedule", "0"),
 	unsupported("runAsUserOverride requiredAgentAttributeOverrides.* requiredSlaveAttributeOverrides.*", sameForRuns),
 	below("resources", carried("cpus memoryMb diskMb", "the run's `resources`, up to `resources.max` in a job file, "+
-		"which later deploys keep. The run also gets `DEPLOY_CPUS` and `DEPLOY_MEM`")),
+		"which later deploys keep, or raise if they request more. Any run with its own size gets it in `DEPLOY_CPUS` "+
+		"and `DEPLOY_MEM`, rounded down as in Singularity. `diskMb` is ignored if the job has no disk limit")),
 	noEffect("resources.numPorts", "a run has the ports of its deploy, and is rejected if it needs more", "0"),
 	below("extraArtifacts[]", unsupported("uri cache executable extract outputFile", sameForRuns, "false")),
 	uploadRows,

@@ -37,6 +37,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/events/webhook"
 	"github.com/perigee-sched/perigee/scheduler/frontends/marathon"
 	"github.com/perigee-sched/perigee/scheduler/frontends/repository"
+	"github.com/perigee-sched/perigee/scheduler/frontends/singularity"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
 	"github.com/perigee-sched/perigee/scheduler/store/history"
@@ -240,7 +241,7 @@ func (p *process) open(ctx context.Context) error {
 		Scheduler: p.engine, History: p.apiHistory(), Webhooks: p.webhooks, Repositories: p.apiRepositories(),
 		Firehose: p.Config.Firehose.URL, Usage: p.usage, PastUsage: p.recorder.Archive,
 		Cluster: p.Config.Cluster, Version: build.Version, Production: p.Config.Stages.ProductionStages(),
-		Policy: PolicyOf(p.Config), Autoscaler: p.autoscaler,
+		Policy: PolicyOf(p.Config), Autoscaler: p.autoscaler, RunVariables: singularity.RunVariables,
 		// Not by its path: a binary that is built or installed later has another checksum.
 		Executor: fmt.Sprintf("/proc/self/fd/%d", p.binary.Fd()),
 		Front:    p.withUI, BasePath: p.basePath(), Hosts: p.hosts(), NoExec: !p.Config.Access.Exec,

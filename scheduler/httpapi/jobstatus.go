@@ -65,7 +65,11 @@ func (s *common) runState(v *engine.View, r *record.Run) (state, reason string) 
 		j := v.Job(r.Job)
 		p := s.specs.Get(v.Deploy(r.Job, j.GetDeploy()))
 		if p != nil && p.Spec.MaxRunning > 0 && s.factsOf(v, j).placed >= int64(p.Spec.MaxRunning) {
-			return "waiting", fmt.Sprintf("waits for another run to end: max_running is %d", p.Spec.MaxRunning)
+			reason = fmt.Sprintf("waits for another run to end: max_running is %d", p.Spec.MaxRunning)
+			if r.Stayed {
+				reason += "; " + r.Reason
+			}
+			return "waiting", reason
 		}
 	}
 	reason = r.Reason

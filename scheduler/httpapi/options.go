@@ -115,6 +115,9 @@ type Options struct {
 	BasePath string
 	// FailoverTimeout is how long a write waits for the next leader during a failover; 0 means 10 s.
 	FailoverTimeout time.Duration
+	// RunVariables returns the variables in which a job with these labels expects the resources that a run was started
+	// with, besides Perigee's own. It may be nil.
+	RunVariables func(labels map[string]string, own *api.RunResources) map[string]string
 }
 
 // Scheduler is the API's access to the scheduler. *engine.Engine implements it.

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -63,4 +64,57 @@ func testRunResources_AreShownAndRepeated(t *testing.T) {
 		})
 		require.Contains(t, task.Pending.Summary, needs)
 	}
+}
+
+func TestRunResources_ThatDoNotFitADeployAreReported(t *testing.T) {
+	bubble.Run(t, testRunResources_ThatDoNotFitADeployAreReported)
+}
+func testRunResources_ThatDoNotFitADeployAreReported(t *testing.T) {
+	const job = "ci/prod/test"
+	spec := func(memory string) string {
+		return `{"kind":"batch","command":"x","max_running":1,"resources":{"cpus":0.1,"memory":"` + memory + `"}}`
+	}
+	w := begin(t)
+	w.put(job, spec("512MiB"))
+	sized := []api.NewRun{{Resources: &api.RunResources{Memory: new(400 * api.MiB)}}}
+	_, err := w.StartRuns(ctx, job, sized, client.WriteOptions{})
+	require.NoError(t, err)
+	w.awaitRunning(job, 1)
+	waiting, err := w.StartRuns(ctx, job, append(sized, api.NewRun{}), client.WriteOptions{})
+	require.NoError(t, err)
+
+	const why = "resources.memory is 400MiB, but the job allows at most 256MiB"
+	want := "1 waiting run of ci/prod/test will not get the new spec: " + waiting.Runs[0] +
+		" keeps deploy 1, since its resources do not fit the new one: " + why
+	require.NotContains(t, w.do("POST", "/v1/jobs/"+job+"/plan", spec("400MiB")).body, "waiting run")
+	require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/plan", spec("256MiB")).body, want)
+	require.Contains(t, strings.Join(w.put(job, spec("256MiB")).Warnings, "\n"), want)
+	run, err := w.Run(ctx, job, waiting.Runs[0])
+	require.NoError(t, err)
+	require.Contains(t, run.Reason, "max_running is 1; stays on deploy 1: its resources do not fit deploy 2: "+why)
+
+	require.Empty(t, w.put(job, spec("450MiB")).Warnings)
+	require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{"to":2}`).body, "keeps deploy 3")
+}
+
+func TestRunResources_PlanStartsNothing(t *testing.T) {
+	bubble.Run(t, testRunResources_PlanStartsNothing)
+}
+func testRunResources_PlanStartsNothing(t *testing.T) {
+	w := begin(t)
+	w.put("ci/prod/flow", `{"kind":"workflow","tasks":{"a":{"command":"x",`+
+		`"resources":{"cpus":0.1,"memory":"64MiB","max":{"cpus":1}}}}}`)
+	job := api.PartKey("ci/prod/flow", "a") // it can be run by hand, so its maximum applies
+	withCPUs := func(n float64) []api.NewRun { return []api.NewRun{{Resources: &api.RunResources{CPUs: &n}}} }
+	_, err := w.PlanRuns(ctx, job, withCPUs(2))
+	require.ErrorContains(t, err, "the job allows at most 1")
+	_, err = w.PlanRuns(ctx, job, withCPUs(1))
+	require.NoError(t, err)
+	page, err := w.Runs(ctx, job, client.RunFilter{})
+	require.NoError(t, err)
+	require.Empty(t, page.Items)
+
+	_, err = w.StartRuns(ctx, job, withCPUs(1), client.WriteOptions{})
+	require.NoError(t, err)
+	require.Equal(t, 1.0, w.awaitRunning(job, 1)[0].Asked.CPUs)
 }

@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -24,10 +26,7 @@ func (s runHandlers) startRuns(
 	if err := checkRuns(start.Runs); err != nil {
 		return nil, err
 	}
-	if start.Plan {
-		return nil, invalidInput("body.plan", true, "is not supported: leave it out")
-	}
-	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs))}
+	op := core.StartRuns{Job: in.key(), Runs: make([]core.NewRun, len(start.Runs)), Plan: start.Plan}
 	var budget rerun.Budget
 	reader := s.newChainReader(s.Scheduler.View(), in.key())
 	for i, r := range start.Runs {
@@ -48,6 +47,7 @@ func (s runHandlers) startRuns(
 			}
 		}
 	}
+	s.addRunVariables(reader.v, op)
 	if v := s.Scheduler.View(); !isRetry(ctx, v) {
 		if err := s.resolver.Runs(ctx, v, &op); err != nil {
 			return nil, err
@@ -58,6 +58,27 @@ func (s runHandlers) startRuns(
 		out.Body.Warnings = append(out.Body.Warnings, s.taskJobWarnings(s.Scheduler.View(), op.Job)...)
 	}
 	return out, err
+}
+
+// addRunVariables gives runs with resources of their own the variables of Options.RunVariables. They replace those
+// that a rerun has inherited.
+func (s runHandlers) addRunVariables(v *engine.View, op core.StartRuns) {
+	for i := range op.Runs {
+		run := &op.Runs[i]
+		if s.RunVariables == nil || run.Resources == nil {
+			continue
+		}
+		p := s.specs.Get(v.Deploy(op.Job, cmp.Or(run.Deploy, v.Job(op.Job).GetDeploy())))
+		if p == nil {
+			continue // core reports the error
+		}
+		if added := s.RunVariables(p.Spec.Labels, run.Resources); len(added) > 0 {
+			env := map[string]string{}
+			maps.Copy(env, run.Env)
+			maps.Copy(env, added)
+			run.Env = env
+		}
+	}
 }
 
 // taskJobWarnings describes how a run of a task job differs from one that its workflow or service starts.

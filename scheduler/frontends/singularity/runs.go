@@ -34,22 +34,48 @@ type runBody struct {
 	Resources resources `json:"resources"`
 }
 
-// setResources gives a run the resources of a run-now request, and the variables in which Singularity passes them.
-func setResources(run *api.NewRun, s *api.Spec, r resources) error {
+// RunVariables returns the variables in which Singularity passes the resources that a run was started with, or nil if
+// the job with these labels is not a request. Like SingularityMesosTaskBuilder, it drops fractions.
+func RunVariables(labels map[string]string, own *api.RunResources) map[string]string {
+	if labels[migrate.RequestLabel] == "" {
+		return nil
+	}
+	env := map[string]string{}
+	if own.CPUs != nil {
+		env["DEPLOY_CPUS"] = fmt.Sprint(int64(*own.CPUs))
+	}
+	if own.Memory != nil {
+		env["DEPLOY_MEM"] = fmt.Sprint(int64(*own.Memory / api.MiB))
+	}
+	return env
+}
+
+// setResources gives a run the resources of a run-now request.
+func (c *call) setResources(run *api.NewRun, s *api.Spec, r resources) error {
 	id := s.Labels[migrate.RequestLabel]
 	if r.Ports > len(s.Ports) {
 		return reject(http.StatusBadRequest, "resources.numPorts is %d, but all runs of %s have the %d of its deploy",
 			r.Ports, id, len(s.Ports))
 	}
+	memory, err := migrate.Size(r.Memory)
+	if err != nil {
+		return reject(http.StatusBadRequest, "resources.memoryMb %v", err)
+	}
+	disk, err := migrate.Size(r.Disk)
+	if err != nil {
+		return reject(http.StatusBadRequest, "resources.diskMb %v", err)
+	}
 	var own api.RunResources
 	if r.CPUs != 0 {
-		own.CPUs, run.Env["DEPLOY_CPUS"] = new(math.Round(r.CPUs*1000)/1000), fmt.Sprint(int64(r.CPUs))
+		own.CPUs = new(math.Round(r.CPUs*1000) / 1000)
 	}
 	if r.Memory != 0 {
-		own.Memory, run.Env["DEPLOY_MEM"] = new(api.Bytes(r.Memory*float64(api.MiB))), fmt.Sprint(int64(r.Memory))
+		own.Memory = &memory
 	}
-	if r.Disk != 0 {
-		own.Disk = new(api.Bytes(r.Disk * float64(api.MiB)))
+	if r.Disk > 0 && s.Resources.Largest().Disk == 0 { // some clients always send it
+		c.warn("resources.diskMb", "is ignored: the job neither reserves nor limits disk space")
+	} else if r.Disk != 0 {
+		own.Disk = &disk
 	}
 	run.Resources = own.Or(nil)
 	if problems := new(s.WithDefaults()).CheckRunResources(run.Resources); len(problems) > 0 {
@@ -69,7 +95,7 @@ func (c *call) newRun(s *api.Spec, body *runBody) (*api.NewRun, error) {
 	if user := c.FormValue("user"); user != "" {
 		run.Env["STARTED_BY_USER"] = user
 	}
-	if err := setResources(run, s, body.Resources); err != nil {
+	if err := c.setResources(run, s, body.Resources); err != nil {
 		return nil, err
 	}
 	if len(body.Args) == 0 {

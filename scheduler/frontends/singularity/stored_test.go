@@ -1,6 +1,7 @@
 package singularity
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -47,13 +48,32 @@ func TestDeploy_KeepsMaxResources(t *testing.T) {
 	require.NotNil(t, loadDeploy(s))
 	d, err := migrate.ParseDeploy([]byte(`{"command": "run", "resources": {"cpus": 2, "memoryMb": 2048}}`))
 	require.NoError(t, err)
-	d.Apply(&report.Job{Spec: s}, migrate.Target{Request: new(migrate.Request)})
-	require.Equal(t, api.Resources{CPUs: 2, Memory: 2 * api.GiB, Max: api.MaxResources{CPUs: 4}}, s.Resources)
+	j := &report.Job{Spec: s}
+	d.Apply(j, migrate.Target{Request: new(migrate.Request)})
+	require.Equal(t, api.Resources{CPUs: 2, Memory: 2 * api.GiB, Max: api.MaxResources{CPUs: 4, Memory: 2 * api.GiB}},
+		s.Resources)
+	require.Contains(t, fmt.Sprint(j.Notes), "resources.max.memory is raised from 1GiB to 2GiB")
+}
 
-	run, err := (&call{Request: new(http.Request)}).newRun(s, &runBody{Resources: resources{CPUs: 3.5}})
+func TestNewRun_Resources(t *testing.T) {
+	t.Parallel()
+	s, _ := storedSpec(t, `{"command": "run", "resources": {"cpus": 4, "memoryMb": 64}}`)
+	c := &call{Request: new(http.Request)}
+	run, err := c.newRun(s, &runBody{Resources: resources{CPUs: 3.5, Disk: 1024}})
 	require.NoError(t, err)
 	require.Equal(t, "cpus=3.5", run.Resources.String())
-	require.Equal(t, map[string]string{"DEPLOY_CPUS": "3"}, run.Env)
+	require.Contains(t, fmt.Sprint(c.notes), "resources.diskMb is ignored")
+	require.Equal(t, map[string]string{"DEPLOY_CPUS": "3"},
+		RunVariables(map[string]string{migrate.RequestLabel: "R"}, run.Resources))
+	require.Nil(t, RunVariables(nil, run.Resources))
+
+	_, err = c.newRun(s, &runBody{Resources: resources{Memory: 1e30}})
+	require.ErrorContains(t, err, "resources.memoryMb is 1e+30, which is out of range")
+	d, err := migrate.ParseDeploy([]byte(`{"command": "run", "resources": {"cpus": 1, "memoryMb": 1e30}}`))
+	require.NoError(t, err)
+	j := &report.Job{Spec: s}
+	d.Apply(j, migrate.Target{Request: new(migrate.Request)})
+	require.ErrorContains(t, c.review(nil, j.Notes...), "resources.memoryMb: is 1e+30, which is out of range")
 }
 
 func TestStoreDeploy_Limit(t *testing.T) {
