@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -36,7 +37,7 @@ For what tasks use now, and for advice on their resources, see perigee top.`,
 			if asCSV && a.isJSON() {
 				return usageErrorf("--csv and --output exclude each other: leave one out")
 			}
-			f.From, f.To = period.From, period.To
+			f.From, f.To = explicitTime(from, period.From), explicitTime(to, period.To)
 			if len(args) == 1 {
 				f.Job = args[0]
 			}
@@ -45,6 +46,9 @@ For what tasks use now, and for advice on their resources, see perigee top.`,
 			}
 			totals, err := c.UsageTotals(cmd.Context(), f)
 			if err != nil {
+				return err
+			}
+			if err := checkTeam(cmd.Context(), c, f.Team, len(totals.Items)); err != nil {
 				return err
 			}
 			if !asCSV {
@@ -64,6 +68,23 @@ For what tasks use now, and for advice on their resources, see perigee top.`,
 	c.Flags().StringVar(&since, "since", "", "only usage within this `duration`: 3h, 7d")
 	c.Flags().BoolVar(&asCSV, "csv", false, "print CSV, for a spreadsheet")
 	return c
+}
+
+// explicitTime returns the time of a flag. The client omits the zero time, so 1970 stands in if the flag names it.
+func explicitTime(flag string, t time.Time) time.Time {
+	if flag != "" && t.IsZero() {
+		return time.Unix(0, 0)
+	}
+	return t
+}
+
+// checkTeam returns an error if nothing was found for a team because it is unknown, or hidden from the caller.
+func checkTeam(ctx context.Context, c *client.Client, team string, found int) error {
+	if team == "" || found > 0 {
+		return nil
+	}
+	_, err := c.Quota(ctx, team)
+	return err
 }
 
 func printTotals(o *output, totals *api.UsageTotals, teams bool) {

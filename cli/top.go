@@ -43,6 +43,9 @@ are judged by the last 7 days, and other jobs by the last 30.`,
 				if err != nil {
 					return err
 				}
+				if err := checkTeam(cmd.Context(), c, f.Team, len(w.Items)+w.Unmeasured); err != nil {
+					return err
+				}
 				return showWaste(a.output, w)
 			}
 			if jobs {

@@ -140,9 +140,7 @@ func (v *visit) loadJob() (string, any, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	if j.Kind != api.KindWorkflow {
-		j.Past = v.loadJobUsage(j.Job)
-	}
+	j.Past = v.loadJobUsage(j.Job)
 	if j.Kind == api.KindWorkflow {
 		j.Flow, err = v.loadWorkflowGrid(j.Spec)
 		if err != nil {

@@ -54,6 +54,8 @@ func (v *visit) loadJobUsage(j *api.Job) *jobUsage {
 	case !slices.ContainsFunc(h.Points, func(p api.UsageAverage) bool { return p.Tasks > 0 }):
 	case j.Kind == api.KindService:
 		u.Charts, u.MoreDeploys = chartsOf(h, "Instances"), h.MoreDeploys
+	case j.Kind == api.KindWorkflow:
+		u.Charts, u.MoreDeploys = chartsOf(h, "Tasks"), h.MoreDeploys
 	default:
 		u.Charts, u.MoreDeploys = chartsOf(h, "Runs"), h.MoreDeploys
 	}
@@ -82,11 +84,28 @@ func (t *teamTotals) Gaps() string { return usagereport.Gaps(t.Period, time.UTC)
 // Cells returns the figures of a row.
 func (*teamTotals) Cells(row api.UsageTotal) []string { return usagereport.Cells(row) }
 
+// loadTeamCSV is stricter than the team's page, because a file shows neither which period was chosen nor a problem.
+func (v *visit) loadTeamCSV() (*teamTotals, error) {
+	totals, err := v.loadTeamTotals()
+	if err != nil {
+		return nil, err
+	}
+	name := v.query("period")
+	if name != "" && !slices.ContainsFunc(totals.Periods, func(p period) bool { return p.Name == name }) {
+		return nil, &api.Problem{Status: http.StatusUnprocessableEntity, Title: "There is no such period",
+			Detail: fmt.Sprintf("%q is not a period: choose hour, day, week or month", name)}
+	}
+	if len(totals.Items) == 0 { // the team may be unknown, or hidden from the user
+		_, err = v.Quota(v.ctx(), v.arg("team"))
+	}
+	return totals, err
+}
+
 func (s *Server) serveTeamCSV(w http.ResponseWriter, r *http.Request) {
 	var totals *teamTotals
 	v, err := s.newVisit(r)
 	if err == nil {
-		totals, err = v.loadTeamTotals()
+		totals, err = v.loadTeamCSV()
 	}
 	if err != nil {
 		s.fail(w, r, err)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html/template"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -58,7 +59,8 @@ func chartsOf(h *api.UsageHistory, tasks string) []chart {
 // formatAverage keeps two digits of the small averages that short runs have.
 func formatAverage(n float64) string {
 	if n > 0 && n < 0.1 {
-		return fmt.Sprintf("%.2g", n)
+		scale := math.Pow10(1 - int(math.Floor(math.Log10(n))))
+		return strconv.FormatFloat(math.Round(n*scale)/scale, 'f', -1, 64)
 	}
 	return formatCPUs(n)
 }
@@ -75,19 +77,20 @@ func span(h *api.UsageHistory, p *api.UsageAverage) (from, to time.Time) {
 	return from, to
 }
 
-// summary returns the averages over the points that have all values.
+// summary returns the averages over the recorded time. That of the area leaves out the points without a value.
 func (q quantity) summary(h *api.UsageHistory) string {
-	var area, line, seconds float64
+	var area, line, seconds, recorded float64
 	for i := range h.Points {
 		p := &h.Points[i]
+		from, to := span(h, p)
+		weight := to.Sub(from).Seconds()
+		recorded += weight
 		if a, ok := q.area(p); ok {
-			from, to := span(h, p)
-			weight := to.Sub(from).Seconds()
 			area, seconds = area+a*weight, seconds+weight
-			if q.line != nil {
-				l, _ := q.line(p)
-				line += l * weight
-			}
+		}
+		if q.line != nil {
+			l, _ := q.line(p)
+			line += l * weight
 		}
 	}
 	switch {
@@ -95,8 +98,10 @@ func (q quantity) summary(h *api.UsageHistory) string {
 		return "not measured"
 	case q.line == nil:
 		return q.format(area/seconds) + " on average"
+	case seconds < recorded:
+		return q.format(area/seconds) + " (where measured) of " + q.format(line/recorded) + " on average"
 	}
-	return q.format(area/seconds) + " of " + q.format(line/seconds) + " on average"
+	return q.format(area/seconds) + " of " + q.format(line/recorded) + " on average"
 }
 
 // top returns a round number above all values, whose half is round too.

@@ -23,8 +23,8 @@ func TestCharts_ShowGapsAndDeploys(t *testing.T) {
 		Points:  []api.UsageAverage{point(0, used), point(1, nil), point(2, used), point(4, used)},
 		Deploys: []api.DeployMark{{Number: 7, At: from.Add(time.Minute)}},
 	}, "Instances")
-	require.Equal(t, "1 of 1.6 on average", charts[0].Summary)
-	require.Equal(t, "1 GiB of 3 GiB on average", charts[1].Summary)
+	require.Equal(t, "1 (where measured) of 1.6 on average", charts[0].Summary)
+	require.Equal(t, "1 GiB (where measured) of 3 GiB on average", charts[1].Summary)
 	require.Equal(t, "3 on average", charts[2].Summary)
 	for _, want := range []string{
 		`class="used" d="M0 50.0H200M400 50.0H600M800 50.0H1000"`,
@@ -34,4 +34,17 @@ func TestCharts_ShowGapsAndDeploys(t *testing.T) {
 	} {
 		require.Contains(t, charts[0].SVG, want)
 	}
+}
+
+func TestCharts_AverageRequestsOverAllRecordedTime(t *testing.T) {
+	from := time.Date(2026, 11, 21, 2, 0, 0, 0, time.UTC)
+	h := &api.UsageHistory{Step: api.Duration(time.Minute),
+		Period: api.UsagePeriod{From: from, To: from.Add(2 * time.Minute), Since: &from},
+		Points: []api.UsageAverage{
+			{At: from, Tasks: 1, Requested: api.CPUsAndMemory{CPUs: 1}, Used: &api.CPUsAndMemory{CPUs: 0.0000412}},
+			{At: from.Add(time.Minute), Tasks: 3, Requested: api.CPUsAndMemory{CPUs: 3}},
+		}}
+	require.Equal(t, "0.000041 (where measured) of 2 on average", chartsOf(h, "Runs")[0].Summary)
+	h.Points = h.Points[:1]
+	require.Equal(t, "0.000041 of 1 on average", chartsOf(h, "Runs")[0].Summary)
 }

@@ -270,7 +270,8 @@ func (p *process) open(ctx context.Context) error {
 func (p *process) connect(executors mesos.ExecutorOptions, deliver engine.Deliver) engine.Driver {
 	o := p.mesos
 	o.Framework.WebUI, o.AllowsUnlisted = p.url, p.allowsUnlisted
-	o.Executor, o.Deliver, o.IsLeader, o.Logger = executors, deliver, p.leads, p.Log.With("part", "mesos")
+	o.Executor, o.IsLeader, o.Logger = executors, p.leads, p.Log.With("part", "mesos")
+	o.Deliver = accountEnds(p.recorder, deliver)
 	d := mesos.New(o)
 	p.driver.Store(d)
 	return d

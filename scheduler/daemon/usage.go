@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"iter"
@@ -8,10 +9,12 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -119,6 +122,26 @@ func (p *process) accountFinished(d engine.Durable) {
 				&record.Task{Id: e.Task, State: record.TaskState_TASK_STATE_KILLED, EndedAt: e.At},
 			})
 		}
+	}
+}
+
+// accountEnds wraps deliver, and passes the timestamps of terminal updates to the recorder. The record of a task has
+// only the time at which the update arrived, which is much later after an outage.
+func accountEnds(r *usage.Recorder, deliver engine.Deliver) engine.Deliver {
+	var subscribedAt atomic.Int64
+	return func(ctx context.Context, inputs ...core.Input) error {
+		for _, input := range inputs {
+			switch in := input.(type) {
+			case core.Subscribed:
+				subscribedAt.Store(r.Archive.Now())
+			case core.Update:
+				ends := in.State == core.MesosFinished || in.State == core.MesosFailed || in.State == core.MesosKilled
+				if ends && len(in.UUID) > 0 { // the response to a reconciliation has its own time
+					r.AddEnd(in.Task, in.Timestamp, subscribedAt.Load())
+				}
+			}
+		}
+		return deliver(ctx, inputs...)
 	}
 }
 

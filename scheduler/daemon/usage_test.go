@@ -2,6 +2,7 @@ package daemon_test
 
 import (
 	"context"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -64,6 +65,28 @@ func TestUsage_SurvivesFailovers(t *testing.T) {
 			require.InDelta(t, 0.1, old.Requested.GiBHours, 2*second)
 		})
 	}
+}
+
+func TestUsage_OfARunThatEndsDuringAnOutage(t *testing.T) {
+	bubble.Run(t, testUsage_OfARunThatEndsDuringAnOutage)
+}
+func testUsage_OfARunThatEndsDuringAnOutage(t *testing.T) {
+	s, history := beginGroupWithTaskTime(t, 0, 15*time.Second), "sqlite://"+filepath.Join(t.TempDir(), "history.db")
+	p := s.start(withHistory(history))
+	bubble.Advance(5 * time.Second)
+	p.putJob(`{"job":"etl/prod/load","kind":"batch","command":"./work","resources":{"cpus":1,"memory":"1GiB"}}`)
+	runs := p.run(1)
+	bubble.Advance(8 * time.Second)
+	require.NoError(t, p.end())
+	bubble.Advance(35 * time.Second)
+	p = s.start(withHistory(history))
+	p.awaitSuccess(runs)
+	bubble.Advance(time.Minute)
+
+	totals, err := p.UsageTotals(context.Background(), client.TotalsFilter{})
+	require.NoError(t, err)
+	require.Zero(t, totals.Period.Missing)
+	require.InDelta(t, 15, totals.Total.TaskHours*3600, 1)
 }
 
 func TestMetrics_OfQuotasAndPools(t *testing.T) { bubble.Run(t, testMetrics_OfQuotasAndPools) }

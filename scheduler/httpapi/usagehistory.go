@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -22,6 +23,9 @@ type PeriodParams struct {
 	To   string `query:"to" maxLength:"64" doc:"End of the period (RFC 3339); now by default"`
 }
 
+// maxUnixMilli is the last time that RFC 3339 can express in UTC.
+const maxUnixMilli = 253_402_300_799_999
+
 // parse returns the period in Unix ms.
 func (p PeriodParams) parse(now, defaultLength int64) (from, to int64, err error) {
 	start, err := parseTime("query.from", p.From)
@@ -34,7 +38,7 @@ func (p PeriodParams) parse(now, defaultLength int64) (from, to int64, err error
 	}
 	to = rollup.Forever
 	if p.To != "" {
-		to = max(end.UnixMilli(), 0)
+		to = min(max(end.UnixMilli(), 0), maxUnixMilli)
 	}
 	if p.From == "" {
 		return max(min(to, now)-defaultLength, 0), to, nil
@@ -42,7 +46,7 @@ func (p PeriodParams) parse(now, defaultLength int64) (from, to int64, err error
 	if p.To != "" && !start.Before(end) {
 		return 0, 0, invalidInput("query.to", p.To, "is not after query.from, %s", p.From)
 	}
-	return min(max(start.UnixMilli(), 0), now), to, nil
+	return min(max(start.UnixMilli(), 0), maxUnixMilli), to, nil
 }
 
 func usagePeriod(p rollup.Period) api.UsagePeriod {
@@ -86,7 +90,7 @@ func (s usageHandlers) getUsageHistory(
 	if err != nil {
 		return nil, err
 	}
-	series, err := s.PastUsage.Series(ctx, in.key(), from, to)
+	series, err := s.seriesOf(ctx, v, in.key(), from, to)
 	if err != nil {
 		return nil, historyProblem(err)
 	}
@@ -99,11 +103,26 @@ func (s usageHandlers) getUsageHistory(
 	if _, err := in.lookup(v); err != nil && !hasRun {
 		return nil, err
 	}
-	out.Deploys, out.MoreDeploys, err = s.deployMarks(ctx, v, in.key(), series.From, to)
+	out.Deploys, out.MoreDeploys, err = s.deployMarks(ctx, v, in.key(), min(series.From, s.PastUsage.Now()), to)
 	if err != nil {
 		return nil, historyProblem(err)
 	}
 	return reply(out), nil
+}
+
+// seriesOf returns the usage of a job. That of a workflow is the sum of its task jobs, including removed ones.
+func (s usageHandlers) seriesOf(
+	ctx context.Context, v *engine.View, job string, from, to int64,
+) (*rollup.Series, error) {
+	if j := v.Job(job); j != nil {
+		if p := s.specs.Get(v.Deploy(job, j.Deploy)); p == nil || p.Spec.Kind != api.KindWorkflow {
+			return s.PastUsage.Series(ctx, job, from, to)
+		}
+	}
+	prefix, sees := api.PartKey(job, ""), callerOf(ctx).sees
+	return s.PastUsage.SeriesOfAll(ctx, func(name string) bool {
+		return name == job || strings.HasPrefix(name, prefix) && pastWorkflow(v, name) == job && sees(name)
+	}, from, to)
 }
 
 func averageOf(p *rollup.Point) api.UsageAverage {
@@ -169,6 +188,16 @@ func (p JobFilterParams) matcher(ctx context.Context) (func(job string) bool, er
 	}, err
 }
 
+// matcherWithTaskJobs is like matcher, but a workflow brings along its task jobs, and a service that of update.before.
+func (p JobFilterParams) matcherWithTaskJobs(ctx context.Context, v *engine.View) (func(job string) bool, error) {
+	matches, err := p.matcher(ctx)
+	sees := callerOf(ctx).sees
+	return func(job string) bool {
+		owner := pastWorkflow(v, job)
+		return matches(job) || owner != "" && matches(owner) && sees(job)
+	}, err
+}
+
 type usageTotalsInput struct {
 	ReadParams
 	JobFilterParams
@@ -179,7 +208,7 @@ type usageTotalsInput struct {
 func (s usageHandlers) getUsageTotals(
 	ctx context.Context, v *engine.View, in *usageTotalsInput,
 ) (*opResponse[api.UsageTotals], error) {
-	matches, err := in.matcher(ctx)
+	matches, err := in.matcherWithTaskJobs(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +223,7 @@ func (s usageHandlers) getUsageTotals(
 	var total rollup.Sums
 	groups := rollup.Jobs{}
 	for name, sums := range jobs {
-		if !matches(name) {
+		if sums.TaskTime == 0 || !matches(name) { // a refund can leave a job without any time
 			continue
 		}
 		if in.By == "team" {

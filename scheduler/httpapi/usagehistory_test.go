@@ -105,3 +105,38 @@ func testUsageHistory_OnlyOfVisibleJobs(t *testing.T) {
 	w.do("GET", "/v1/jobs/ads/prod/bids/usage", "", viewer).problem(http.StatusForbidden)
 	w.do("GET", "/v1/scheduler/usage", "", admin).problem(http.StatusNotFound)
 }
+
+func TestUsageHistory_OfAWorkflowAndOfTheFuture(t *testing.T) {
+	bubble.Run(t, testUsageHistory_OfAWorkflowAndOfTheFuture)
+}
+func testUsageHistory_OfAWorkflowAndOfTheFuture(t *testing.T) {
+	const job, task = "etl/prod/flow", `{"command":"x","resources":{"cpus":0.5,"memory":"64MiB"}}`
+	w := begin(t, withPastUsage)
+	began := time.Now()
+	w.put(job, `{"kind":"workflow","tasks":{"a":`+task+`,"b":`+task+`}}`)
+	w.put(job+"-other", service)
+	_, err := w.StartRuns(ctx, job, []api.NewRun{{}}, client.WriteOptions{})
+	require.NoError(t, err)
+	w.awaitRunning(job+"--a", 1)
+	w.awaitRunning(job+"--b", 1)
+	bubble.Advance(3*time.Minute + 30*time.Second)
+
+	totals, err := w.UsageTotals(ctx, client.TotalsFilter{Job: job})
+	require.NoError(t, err)
+	require.Len(t, totals.Items, 2)
+	require.InDelta(t, totals.Period.To.Sub(began).Hours(), totals.Total.Requested.CPUHours, 0.001)
+	h, err := w.UsageHistory(ctx, job, began, time.Time{})
+	require.NoError(t, err)
+	require.Equal(t, []float64{2, 1}, []float64{h.Points[1].Tasks, h.Points[1].Requested.CPUs})
+
+	for _, from := range []time.Time{time.Now().Add(time.Second), time.Now().AddDate(0, 1, 0)} {
+		totals, err = w.UsageTotals(ctx, client.TotalsFilter{From: from, To: from.Add(time.Hour)})
+		require.NoError(t, err)
+		require.Empty(t, totals.Items)
+		require.Nil(t, totals.Period.Since)
+		require.WithinDuration(t, from, totals.Period.From, time.Millisecond)
+		h, err = w.UsageHistory(ctx, job, from, time.Time{})
+		require.NoError(t, err)
+		require.Empty(t, h.Points)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/query/sizing"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
 )
 
 type wasteInput struct {
@@ -21,30 +22,32 @@ type wasteInput struct {
 func (s usageHandlers) getWaste(
 	ctx context.Context, v *engine.View, in *wasteInput,
 ) (*opResponse[api.WasteReport], error) {
-	matches, err := in.matcher(ctx)
+	matches, err := in.matcherWithTaskJobs(ctx, v)
 	if err != nil {
 		return nil, err
 	}
-	// The jobs by how far back they are judged, with the time at which each was created: an earlier job of the same
-	// name says nothing about it.
-	windows := map[int64]map[string]int64{sizing.ServiceWindow: {}, sizing.RunWindow: {}}
+	// The jobs by how far back they are judged. An earlier job of the same name says nothing about one.
+	windows := map[int64]map[string]rollup.JobTimes{sizing.ServiceWindow: {}, sizing.RunWindow: {}}
 	jobs := map[string]sizing.Job{}
 	v.Jobs("", func(j *record.Job) bool {
 		d := v.Deploy(j.Key, j.Deploy)
 		if p := s.specs.Get(d); p != nil && j.OneOff == "" && matches(j.Key) {
 			job := sizing.Job{Spec: &p.Spec, Record: j, DeployedAt: d.CreatedAt}
-			jobs[j.Key], windows[job.Window()][j.Key] = job, j.CreatedAt
+			jobs[j.Key] = job
+			windows[job.Window()][j.Key] = rollup.JobTimes{Created: j.CreatedAt, Deployed: d.CreatedAt}
 		}
 		return true
 	})
 	out := api.WasteReport{Items: []api.Waste{}}
-	for window, created := range windows {
-		used, period, err := s.PastUsage.Recent(ctx, s.PastUsage.Now()-window, created)
+	for window, times := range windows {
+		used, newRuns, period, err := s.PastUsage.Recent(ctx, s.PastUsage.Now()-window, times)
 		if err != nil {
 			return nil, historyProblem(err)
 		}
 		for name, sums := range used {
-			switch w, isMeasured := jobs[name].Advise(sums, period); {
+			job := jobs[name]
+			job.NewRuns = newRuns[name]
+			switch w, isMeasured := job.Advise(sums, period); {
 			case !isMeasured:
 				out.Unmeasured++
 			case w != nil:

@@ -72,3 +72,27 @@ func testWaste_OfRuns(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, waste.Items)
 }
+
+func TestWaste_IsProvisionalAfterADeploy(t *testing.T) {
+	bubble.Run(t, testWaste_IsProvisionalAfterADeploy)
+}
+func testWaste_IsProvisionalAfterADeploy(t *testing.T) {
+	const job = "ci/devel/greedy"
+	w := begin(t, withPastUsage)
+	adviceAfter := func(runs int) api.Waste {
+		for range runs {
+			w.runWithUsage(job, api.Consumption{CPUSeconds: 0.1, Memory: 300 * api.MiB})
+		}
+		bubble.Advance(time.Minute)
+		waste, err := w.Waste(ctx, client.UsageFilter{})
+		require.NoError(t, err)
+		require.Len(t, waste.Items, 1)
+		return waste.Items[0]
+	}
+	w.put(job, `{"kind":"batch","command":"old","resources":{"cpus":2,"memory":"4GiB"}}`)
+	require.False(t, adviceAfter(20).Provisional)
+	w.put(job, `{"kind":"batch","command":"new","resources":{"cpus":2,"memory":"4GiB"}}`)
+	require.Contains(t, adviceAfter(0).Note, "since its last deploy")
+	require.True(t, adviceAfter(19).Provisional)
+	require.False(t, adviceAfter(1).Provisional)
+}

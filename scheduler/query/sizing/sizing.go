@@ -35,6 +35,8 @@ type Job struct {
 	Record     *record.Job
 	Spec       *api.Spec // of its current deploy, with defaults
 	DeployedAt int64
+	// NewRuns is how many of the measured runs are known to have ended after DeployedAt.
+	NewRuns float64
 }
 
 func (j Job) isService() bool { return j.Spec.Kind == api.KindService }
@@ -143,6 +145,9 @@ func (j Job) doubts(s *rollup.Sums, period rollup.Period) (all []string) {
 	if !j.isService() {
 		if s.Runs < enoughRuns {
 			all = append(all, fmt.Sprintf("fewer than %d runs were measured", enoughRuns))
+		}
+		if j.DeployedAt > max(j.Record.CreatedAt, period.From) && j.NewRuns < min(s.Runs, enoughRuns) {
+			all = append(all, "too few runs were measured since its last deploy, which may need more than earlier ones")
 		}
 		return all
 	}

@@ -17,6 +17,10 @@ type Measurement struct {
 	at         int64
 }
 
+// lateEnd is when a task ended by its agent's clock, if that was before the leader subscribed to Mesos. The task's
+// record has the time at which the leader learned of it.
+type lateEnd struct{ at, subscribedAt int64 }
+
 // ledger adds up the usage of tasks by job and minute, from one time on. It has no clock and does no I/O. Times are
 // Unix ms, and amounts have the units of rollup.Sums.
 type ledger struct {
@@ -31,12 +35,15 @@ type ledger struct {
 	// Inputs that advance has not reached yet. A finished task may be there several times.
 	finished     []*record.Task
 	measurements []Measurement
+	lateEnds     map[string]lateEnd // by task; may be repeated
 }
 
 // account is how far a task is accounted for.
 type account struct {
 	job               string
 	launched, through int64
+	// excess is how long before through it really ended. Only a lateEnd sets it.
+	excess int64
 	// Its usage is accounted for between these times. Both are 0 before its first measurement.
 	measuredFrom, measuredTo int64
 	// counter is its container's CPU time at measuredTo, and counted how much CPU time is accounted for, in µs.
@@ -127,6 +134,12 @@ func (l *ledger) advance(to int64, tasks iter.Seq[*record.Task]) {
 	}
 	l.finished = later
 	l.addMeasurements(to)
+	for id, end := range l.lateEnds {
+		// A task that was launched later can only seem to have ended before, because its agent's clock is behind.
+		if a := l.accounts[id]; a != nil && a.isEnded && a.launched < end.subscribedAt {
+			l.refund(a, end.at)
+		}
+	}
 	for _, t := range ending {
 		l.addReport(l.accounts[t.Id], t)
 	}
@@ -170,7 +183,15 @@ func (l *ledger) addRequests(t *record.Task, to int64) (ends bool) {
 	if a.isEnded {
 		return false
 	}
-	l.spread(a.job, a.through, min(end, to), func(s *rollup.Sums, ms float64) {
+	l.charge(a, a.through, min(end, to), 1)
+	a.through, a.isEnded = max(a.through, min(end, to)), end <= to
+	return a.isEnded
+}
+
+// charge adds a task's requests between two times, or subtracts them if sign is -1.
+func (l *ledger) charge(a *account, from, to int64, sign float64) {
+	l.spread(a.job, from, to, func(s *rollup.Sums, ms float64) {
+		ms *= sign
 		s.TaskTime += ms
 		s.RequestedCPU += ms * float64(a.requestedCPUs)
 		s.RequestedMemory += ms * float64(a.requestedMemory)
@@ -178,8 +199,18 @@ func (l *ledger) addRequests(t *record.Task, to int64) (ends bool) {
 			s.DefaultTime += ms
 		}
 	})
-	a.through, a.isEnded = max(a.through, min(end, to)), end <= to
-	return a.isEnded
+}
+
+// refund takes back the requests of an ended task after its real end, but not for time with recorded usage.
+func (l *ledger) refund(a *account, end int64) {
+	end = max(end, a.launched+1, l.openFrom()+1) // its report needs an open minute
+	if a.measuredFrom < a.measuredTo {
+		end = max(end, a.measuredTo)
+	} else if a.measuredTo > end { // an executor can outlive its task
+		a.measuredFrom, a.measuredTo = 0, 0
+	}
+	l.charge(a, end, a.through-a.excess, -1)
+	a.excess = max(a.excess, a.through-end)
 }
 
 // addUsage spreads CPU time evenly between two times, at a constant amount of memory.
@@ -246,7 +277,7 @@ func (l *ledger) addMeasurement(a *account, m Measurement) {
 // addReport accounts for what the executor reported at a task's end. The CPU time that measurements have missed goes
 // to the time before the first and after the last of them, which is all the time of a short run.
 func (l *ledger) addReport(a *account, t *record.Task) {
-	cpu, peak, end := float64(t.UsedCpu)*1000, float64(t.UsedMemory)/1024, a.through
+	cpu, peak, end := float64(t.UsedCpu)*1000, float64(t.UsedMemory)/1024, a.through-a.excess
 	if t.Reason == reasonMemory {
 		l.addPeak(a, end, 0, float64(a.requestedMemory))
 	}
@@ -256,7 +287,11 @@ func (l *ledger) addReport(a *account, t *record.Task) {
 	}
 	var peakCPUs float64
 	if a.isRun {
-		peakCPUs = cpu / float64(max(end-max(t.RunningAt, a.launched), minPeakTime))
+		began := max(t.RunningAt, a.launched)
+		if began > end { // the leader learned of its start late, too
+			began = a.launched
+		}
+		peakCPUs = cpu / float64(max(end-began, minPeakTime))
 	}
 	sums := l.addPeak(a, end, peakCPUs, peak)
 	if sums != nil && a.isRun && t.State == record.TaskState_TASK_STATE_FINISHED {
@@ -267,12 +302,17 @@ func (l *ledger) addReport(a *account, t *record.Task) {
 		a.measuredFrom, a.measuredTo, memory = a.launched, a.launched, peak
 	}
 	head, tail := a.measuredFrom-a.launched, end-a.measuredTo
-	if !a.isWhole || head+tail == 0 || max(head, tail) > rollup.OpenFor {
+	switch {
+	case !a.isWhole && a.excess > 0: // another ledger has an unknown part of the total, so this is the task's average
+		l.addUsage(a, a.measuredTo, end, cpu*float64(tail)/float64(end-a.launched), memory)
+	case !a.isWhole || head+tail == 0 || max(head, tail) > rollup.OpenFor:
 		return
+	default:
+		rate := max(cpu-a.counted, 0) / float64(head+tail)
+		l.addUsage(a, a.launched, a.measuredFrom, rate*float64(head), memory)
+		l.addUsage(a, a.measuredTo, end, rate*float64(tail), memory)
 	}
-	rate := max(cpu-a.counted, 0) / float64(head+tail)
-	l.addUsage(a, a.launched, a.measuredFrom, rate*float64(head), memory)
-	l.addUsage(a, a.measuredTo, end, rate*float64(tail), memory)
+	a.measuredFrom, a.measuredTo = a.launched, end
 }
 
 // takeChanges returns the minutes that have changed since the last call, and forgets those that no longer can.

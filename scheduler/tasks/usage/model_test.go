@@ -366,3 +366,39 @@ func TestLedger_Peaks(t *testing.T) {
 		require.Equal(t, want, []float64{s.Runs, s.PeakCPUs, s.PeakMemory, s.DefaultTime}, job)
 	}
 }
+
+// A run lasts 15 s, and the leader fails after 8 of them. The next leader subscribes 35 s later.
+func TestLedger_EndDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	const start = 20_000*rollup.Day + 40*second
+	const launched, subscribed = start - 8*second, start + 35*second
+	for name, c := range map[string]struct {
+		launched     int64
+		isReconciled bool      // the record ends without a report, before the executor's update arrives
+		want         []float64 // task time, measured time, CPU time, runs
+	}{
+		"its update ends it":          {launched, false, []float64{7 * second, 7 * second, 7e6, 1}},
+		"reconciliation ends it":      {launched, true, []float64{7 * second, 0, 0, 0}},
+		"its agent's clock is behind": {subscribed + 3*second, false, []float64{second, second, 15e6, 1}},
+	} {
+		task := &record.Task{Id: "a", Job: "etl/prod/a", Run: "r", LaunchedAt: c.launched,
+			State: record.TaskState_TASK_STATE_RUNNING}
+		tasks, ends := slices.Values([]*record.Task{task}), map[string]lateEnd{"a": {launched + 15*second, subscribed}}
+		l := newLedger(start, func(*record.Task) (uint32, uint32) { return 1000, 64 })
+		l.advance(subscribed+second, tasks)
+		task.State, task.EndedAt = record.TaskState_TASK_STATE_FINISHED, subscribed+4*second
+		if !c.isReconciled {
+			task.UsedCpu, task.UsedMemory, l.lateEnds = 15*second, 1024, ends
+		}
+		for i := range int64(5) { // the record and its end are repeated
+			l.advance(subscribed+(i+1)*15*second, tasks)
+			l.lateEnds = ends
+		}
+		var s rollup.Sums
+		for _, m := range l.minutes {
+			s.Add(m.jobs.Of(task.Job))
+		}
+		require.Equal(t, c.want, []float64{s.TaskTime, s.MeasuredTime, s.UsedCPU, s.Runs}, name)
+		require.Equal(t, s.TaskTime*1000, s.RequestedCPU, name)
+	}
+}

@@ -51,6 +51,7 @@ type Recorder struct {
 	collecting   bool // there is a ledger, or about to be
 	finished     []*record.Task
 	measurements []Measurement
+	lateEnds     map[string]lateEnd // also without a ledger: they arrive as soon as this scheduler leads
 }
 
 const (
@@ -73,7 +74,7 @@ const (
 // NewRecorder returns a Recorder. Call Run to start it.
 func NewRecorder(o RecorderOptions) *Recorder {
 	o.Interval = max(min(cmp.Or(o.Interval, maxAccountInterval), maxAccountInterval), time.Second)
-	return &Recorder{RecorderOptions: o, unsaved: map[rollup.Key]*rollup.Bucket{}}
+	return &Recorder{RecorderOptions: o, unsaved: map[rollup.Key]*rollup.Bucket{}, lateEnds: map[string]lateEnd{}}
 }
 
 // AddFinished takes records that have ended, which may be repeated. They can leave the live state at any moment, so
@@ -96,6 +97,25 @@ func (r *Recorder) AddMeasurement(m Measurement) {
 		m.at = r.Archive.Now()
 		r.measurements = append(r.measurements, m)
 	}
+}
+
+// AddEnd takes the timestamp of a task's terminal status update, and the time at which this leader last subscribed to
+// Mesos. A task that ended before then is accounted for only up to the timestamp. It does not block.
+func (r *Recorder) AddEnd(task string, at, subscribedAt int64) {
+	if at <= 0 || at >= subscribedAt {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lateEnds[task] = lateEnd{at, subscribedAt}
+}
+
+// recentLateEnds returns the late ends that can still change an open minute, and forgets the others.
+func (r *Recorder) recentLateEnds(now int64) map[string]lateEnd {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.lateEnds, func(_ string, e lateEnd) bool { return e.subscribedAt < now-rollup.OpenFor })
+	return maps.Clone(r.lateEnds)
 }
 
 // takeInputs returns the inputs since the last call, and sets whether to collect more.
@@ -165,6 +185,7 @@ func (r *Recorder) account(ctx context.Context) error {
 	finished, measurements := r.takeInputs(r.ledger != nil)
 	if l := r.ledger; l != nil {
 		l.finished, l.measurements = append(l.finished, finished...), append(l.measurements, measurements...)
+		l.lateEnds = r.recentLateEnds(now)
 		l.advance(now-commitLag, tasks)
 		for _, b := range l.takeChanges(now) {
 			r.unsaved[b.Key] = b

@@ -43,31 +43,50 @@ func (a *Archive) read(
 	return p, err
 }
 
-// Totals returns the usage of all jobs from from to to. A time in the future stands for now.
+// futurePeriod returns a period that has not begun. Rounding its start down would give it the current minute.
+func futurePeriod(from, to int64) Period {
+	if to == Forever {
+		to = from
+	}
+	return Period{From: from, To: to}
+}
+
+// Totals returns the usage of all jobs from from to to. An end in the future stands for now.
 func (a *Archive) Totals(ctx context.Context, from, to int64) (Jobs, Period, error) {
 	jobs := Jobs{}
 	p, err := a.scan(ctx, from, to, func(b *Bucket) error { return b.AddTo(jobs) })
 	return jobs, p, err
 }
 
-// Recent returns the usage of the jobs in since, from from until now. It leaves out the buckets that end before a
-// job's own time.
-func (a *Archive) Recent(ctx context.Context, from int64, since map[string]int64) (Jobs, Period, error) {
-	jobs := Jobs{}
-	p, err := a.scan(ctx, from, Forever, func(b *Bucket) error {
+// JobTimes says when a job was created, and when its current deploy was.
+type JobTimes struct{ Created, Deployed int64 }
+
+// Recent returns the usage of the jobs in times, from from until now. It leaves out the buckets that end before a job
+// was created. newRuns counts the runs in buckets that begin after its deploy.
+func (a *Archive) Recent(
+	ctx context.Context, from int64, times map[string]JobTimes,
+) (jobs Jobs, newRuns map[string]float64, p Period, err error) {
+	jobs, newRuns = Jobs{}, map[string]float64{}
+	p, err = a.scan(ctx, from, Forever, func(b *Bucket) error {
 		return b.each("", func(job []byte, s *Sums) {
-			if at, ok := since[string(job)]; ok && b.Through > at {
+			if at, ok := times[string(job)]; ok && b.Through > at.Created {
 				jobs.Of(string(job)).Add(s)
+				if s.Runs > 0 && b.First >= at.Deployed {
+					newRuns[string(job)] += s.Runs
+				}
 			}
 		})
 	})
-	return jobs, p, err
+	return jobs, newRuns, p, err
 }
 
 // Forever is the end of a period that lasts until now.
 const Forever int64 = 1 << 60
 
 func (a *Archive) scan(ctx context.Context, from, to int64, yield func(*Bucket) error) (Period, error) {
+	if from > a.Now() {
+		return futurePeriod(from, to), nil
+	}
 	t, err := a.tree(ctx)
 	if err != nil {
 		return Period{}, err
@@ -92,8 +111,30 @@ type Point struct {
 // maxPoints is the number of points beyond which a series has the next larger step, if there is one.
 const maxPoints = 200
 
-// Series returns the usage of a job from from to to. A time in the future stands for now.
+// Series returns the usage of a job from from to to. An end in the future stands for now.
 func (a *Archive) Series(ctx context.Context, job string, from, to int64) (*Series, error) {
+	return a.series(ctx, shardOf(job), from, to, func(b *Bucket, sum *Sums) error {
+		return b.each(job, func(_ []byte, s *Sums) { sum.Add(s) })
+	})
+}
+
+// SeriesOfAll is like Series for the sum of the jobs that match. It has to read all shards.
+func (a *Archive) SeriesOfAll(ctx context.Context, matches func(job string) bool, from, to int64) (*Series, error) {
+	return a.series(ctx, AllShards, from, to, func(b *Bucket, sum *Sums) error {
+		return b.each("", func(job []byte, s *Sums) {
+			if matches(string(job)) {
+				sum.Add(s)
+			}
+		})
+	})
+}
+
+func (a *Archive) series(
+	ctx context.Context, shard int, from, to int64, add func(*Bucket, *Sums) error,
+) (*Series, error) {
+	if from > a.Now() {
+		return &Series{Period: futurePeriod(from, to), Step: Minute}, nil
+	}
 	t, err := a.tree(ctx)
 	if err != nil {
 		return nil, err
@@ -106,7 +147,7 @@ func (a *Archive) Series(ctx context.Context, job string, from, to int64) (*Seri
 		}
 	}
 	points := map[int64]*Point{}
-	out.Period, err = a.read(ctx, t, floor(from, out.Step), to, out.Step, shardOf(job), func(b *Bucket) error {
+	out.Period, err = a.read(ctx, t, floor(from, out.Step), to, out.Step, shard, func(b *Bucket) error {
 		start := floor(b.Key.Start(), out.Step)
 		p := points[start]
 		if p == nil {
@@ -114,7 +155,7 @@ func (a *Archive) Series(ctx context.Context, job string, from, to int64) (*Seri
 			points[start] = p
 		}
 		p.Covered += b.Covered
-		return b.each(job, func(_ []byte, s *Sums) { p.Add(s) })
+		return add(b, &p.Sums)
 	})
 	out.Points = slices.SortedFunc(maps.Values(points), func(a, b *Point) int { return cmp.Compare(a.Start, b.Start) })
 	return out, err

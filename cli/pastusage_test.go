@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+func TestUsage_OfAnUnknownTeamIsAnError(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{"GET /v1/usage/totals": api.UsageTotals{},
+		"GET /v1/usage/waste": api.WasteReport{}, "GET /v1/quotas/web": api.Quota{Team: "web"}})
+	for _, command := range [][]string{{"usage"}, {"usage", "--csv"}, {"top", "--wasted"}} {
+		code, out, errs := r.run(append(command, "--team", "wbe")...)
+		require.NotZero(t, code)
+		require.Empty(t, out)
+		require.Contains(t, errs, "wbe")
+		code, _, errs = r.run(append(command, "--team", "web")...)
+		require.Zero(t, code, errs)
+	}
+}
+
+func TestUsage_FromTheZeroTime(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{"GET /v1/usage/totals": api.UsageTotals{}})
+	code, _, errs := r.run("usage", "--from", "0001-01-01T00:00:00Z")
+	require.Zero(t, code, errs)
+	require.Equal(t, []string{"GET /v1/usage/totals?from=1970-01-01T00%3A00%3A00Z"}, r.requests)
+}
