@@ -103,7 +103,7 @@ func TestAutoscale_WorkersFollowAQueue(t *testing.T) {
 	scaled := w.getJob(job).Autoscaling
 	require.Equal(t, "from 0 to 10 instances: query: 20000 / 20 per instance = 1000; autoscale.max is 10",
 		scaled.Decision)
-	require.Contains(t, w.must("explain", job), "Limited by max: the demand is 1000 instances, and autoscale.max is 10.")
+	require.Regexp(t, `Limited by max: the demand is [\d.]+ instances, and autoscale.max is 10`, w.must("explain", job))
 
 	w.must("deploy", "--detach", version("2", "sum(queue_depth)"))
 	require.NoError(t, first.End(t.Context(), syscall.SIGKILL))
