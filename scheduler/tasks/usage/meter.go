@@ -145,10 +145,11 @@ func (m *Meter) isThrottled(host string, now time.Time) bool {
 func (m *Meter) throttle(host string, start, ended time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if pause := min(throttleFactor*ended.Sub(start), maxThrottle); pause > m.Interval {
-		m.slow[host] = slowAgent{pause, ended.Add(min(pause, m.slow[host].pause))}
-	} else {
+	switch last, pause := m.slow[host], min(throttleFactor*ended.Sub(start), maxThrottle); {
+	case pause <= m.Interval:
 		delete(m.slow, host)
+	case start.After(last.throttledUntil): // queries that overlap have waited for the same stall
+		m.slow[host] = slowAgent{pause, ended.Add(min(pause, last.pause))}
 	}
 }
 

@@ -37,7 +37,9 @@ type cluster struct {
 
 func (c *cluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Host == "slow" {
-		time.Sleep(c.latency)
+		var latency time.Duration
+		c.set(func() { latency = c.latency })
+		time.Sleep(latency)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,10 +131,16 @@ func TestMeter_ThrottlesSlowAgents(t *testing.T) {
 	})
 }
 
-func TestMeter_IgnoresASingleSlowResponse(t *testing.T) {
-	c := &cluster{leads: true, memory: mib, latency: 5 * time.Second, tasks: map[string][]string{"slow": {"one"}}}
+// Two queries wait for the stall.
+func TestMeter_IgnoresASingleStall(t *testing.T) {
+	c := &cluster{leads: true, memory: mib, latency: 45 * time.Second, tasks: map[string][]string{"slow": {"one"}}}
 	withMeter(t, c, func(m *usage.Meter) {
-		c.set(func() { c.latency, c.requests = 0, nil })
+		time.Sleep(20 * time.Second)
+		c.set(func() { c.latency = 16 * time.Second })
+		time.Sleep(20 * time.Second)
+		c.set(func() { c.latency = 0 })
+		time.Sleep(40 * time.Second)
+		c.set(func() { c.requests = nil })
 		time.Sleep(2 * time.Minute)
 		c.set(func() { require.GreaterOrEqual(t, len(c.requests), 3) })
 	})
