@@ -103,7 +103,7 @@ func (c *Core) Observe() *Observed {
 	}
 	o.Production, o.Budgets = c.cfg.Production, map[BudgetKey]placement.Budget{}
 	for key, b := range c.budgets {
-		o.Budgets[key] = *b
+		o.Budgets[key] = b.Snapshot()
 	}
 	for i := range o.Agents {
 		o.LiveTasks += o.Agents[i].Tasks

@@ -79,5 +79,7 @@ func TestQuotaHold_IsBackfilled(t *testing.T) {
 	large := c.core.jobByKey[sizedJob].runs.last
 	c.addSmallRuns(90)
 	require.Contains(t, c.core.offers.explainTask(large.task), "the quota is held for it")
-	require.GreaterOrEqual(t, c.core.budgetOf(large.job).Running.CPUs, int64(7000))
+	budget := c.core.Observe().Budgets[BudgetKey{"ci", true}]
+	require.GreaterOrEqual(t, budget.Running.CPUs, int64(7000))
+	require.EqualValues(t, 7000, budget.Held.CPUs)
 }

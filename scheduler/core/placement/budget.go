@@ -22,6 +22,8 @@ type Budget struct {
 	PromisedDisk, OrphanedDisk int64
 	// Weight of the team's tasks when several teams wait, in hundredths.
 	Weight int64
+	// Held is what a pending run holds of the rest. Only a Snapshot has it.
+	Held Charge
 
 	hold *quotaHold // nil without one
 }
@@ -136,8 +138,7 @@ func (cl *Class) OverBudgetReason() string {
 	case reason != "" && b.hold.isActive() && b.hold.task.Class() == cl:
 		return reason + "; the quota is held for it as other runs finish"
 	case reason == "" && cl.overBudget():
-		return fmt.Sprintf("the rest of the quota of %s is held for a run that has waited longer, and needs %s",
-			b.Of, cl.heldQuota())
+		return b.HoldReason(cl.heldQuota())
 	default:
 		return reason
 	}

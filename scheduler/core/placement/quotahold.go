@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 )
 
@@ -18,6 +19,21 @@ type quotaHold struct {
 }
 
 func (h *quotaHold) isActive() bool { return h != nil && h.task.Placement().queued }
+
+// Snapshot returns a copy of b for readers.
+func (b *Budget) Snapshot() Budget {
+	out := *b
+	out.hold = nil
+	if b.hold.isActive() {
+		out.Held = b.hold.task.Class().charge()
+	}
+	return out
+}
+
+// HoldReason returns why a run waits for a hold of some amounts.
+func (b *Budget) HoldReason(held Charge) string {
+	return fmt.Sprintf("the rest of the quota of %s is held for a run that has waited longer, and needs %s", b.Of, held)
+}
 
 // heldQuota returns the part of its budget that a class must leave for another run.
 func (cl *Class) heldQuota() Charge {

@@ -291,3 +291,16 @@ func TestPerAgentServicesMakeMachinesSmaller(t *testing.T) {
 	c.add(72, "web/prod/shop", pending, 0, 0)
 	require.Equal(t, 6, c.queue().Need, "80 CPUs at 90%, of which the agents have 32, and each new one 8")
 }
+
+func TestQueue_NoMachineHelpsARunBehindAQuotaHold(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.job("ops/devel/small", `{}`)
+	budget := placement.NewBudget("team ops outside production")
+	budget.Limit.CPUs, budget.Running.CPUs, budget.Held.CPUs = 8000, 1000, 7000
+	c.state.Observed.Budgets = map[core.BudgetKey]placement.Budget{{Team: "ops"}: *budget}
+	c.add(50, "ops/devel/small", pending, 0, 30)
+	q := c.queue()
+	require.Zero(t, q.Helped)
+	require.Contains(t, q.Waiting[0].Why, "is held for a run that has waited longer")
+}

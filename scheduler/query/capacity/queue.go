@@ -113,6 +113,9 @@ func unplaceableReason(s *State, empty []placement.Status, w *lane) string {
 		if reason := b.Exceeds(b.Reserved.Plus(b.Running), need); reason != "" {
 			return reason
 		}
+		if need != b.Held && b.Affords(b.Reserved.Plus(b.Running).Plus(b.Held), need) == 0 {
+			return b.HoldReason(b.Held)
+		}
 	}
 	spec := *w.spec
 	spec.Near = maps.Clone(spec.Near) // which tasks will run near the new machine is not known, except on itself
