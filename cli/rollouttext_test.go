@@ -79,7 +79,7 @@ func TestRollout_Descriptions(t *testing.T) {
 				"▸ batch 1 of 2  1 of 2: querying its gate", "waiting: the gate: too many errors",
 				"fails in 1m00s unless the gate passes",
 			}},
-		{"waits for somebody", api.Rollout{Phase: api.PhasePromotion, Waits: "promotion is required"},
+		{"waits for somebody", api.Rollout{Phase: api.PhasePromotion, Waits: "to be promoted"},
 			[]string{
 				"▸ batch 1 of 2  1 of 2: waiting for promotion",
 				"`perigee promote web/devel/hello` continues it" + cancel,

@@ -272,7 +272,7 @@ func timedActionsOf(r *record.Job) []api.TimedAction {
 		case record.TimedAction_TIMED_ACTION_PAUSE:
 			a.Action, a.Revert = api.TimedPause, "resume"
 		case record.TimedAction_TIMED_ACTION_SKIP_HEALTH:
-			a.Action, a.Revert = api.TimedSkipHealth, "re-enable health checks"
+			a.Action, a.Revert = api.TimedSkipHealth, "heed health checks again"
 		default:
 			continue // from a newer version
 		}

@@ -298,7 +298,7 @@ func testDeploy_CanaryPromotionAndGate(t *testing.T) {
 		{"name": "ask", "instances": 2, "checks": {"gate": {"url": "`+gate.URL+`/check", "interval": "100ms"}}}]}`))
 	require.Equal(t, "look", d.Rollout.StepName)
 	stands := w.awaitPhase(shop, 2, api.PhasePromotion)
-	require.Equal(t, "promotion is required", stands.Rollout.Waits)
+	require.Equal(t, "to be promoted", stands.Rollout.Waits)
 	require.Equal(t, 1, stands.Updated)
 	_, err := w.PromoteDeploy(ctx, shop, 0, false, client.WriteOptions{})
 	require.NoError(t, err)

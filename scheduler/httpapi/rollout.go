@@ -201,7 +201,7 @@ func (g *liveRollout) waitReason() string {
 		}
 		return "the gate: " + g.rec.GateResponse
 	case record.RolloutPhase_ROLLOUT_PHASE_PROMOTION:
-		return "promotion is required"
+		return "to be promoted"
 	case record.RolloutPhase_ROLLOUT_PHASE_KEEPING:
 		return fmt.Sprintf("keeping the instances of deploy %d for a rollback", g.rec.Back)
 	}

@@ -62,7 +62,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 			waits: "the gate has not responded yet", deadline: 3*minute + 3*second, pulse: 5*minute + second,
 		}},
 		{"asks its gate, paused", gate, false, byAnn, report{held: api.HeldByPause, waits: "paused by ann: lunch"}},
-		{"waits for somebody", promotion, false, nil, report{waits: "promotion is required", pulse: 5*minute + second}},
+		{"waits for somebody", promotion, false, nil, report{waits: "to be promoted", pulse: 5*minute + second}},
 		{"waits for somebody, no pulse came", promotion, false, func(r *record.Rollout) { r.PulseMissed = true },
 			report{held: api.HeldByPulse, waits: "no pulse for 5m"}},
 		{"keeps its old set", keeping, false, nil,

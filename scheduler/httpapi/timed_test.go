@@ -33,7 +33,7 @@ func testTimed_ActionsAreReportedAndRevert(t *testing.T) {
 	require.Len(t, job.Timed, 3)
 	for i, want := range []api.TimedAction{
 		{Action: api.TimedScale, Revert: "scale to 2", By: "tester"},
-		{Action: api.TimedSkipHealth, Revert: "re-enable health checks", By: "tester"},
+		{Action: api.TimedSkipHealth, Revert: "heed health checks again", By: "tester"},
 		{Action: api.TimedPause, Revert: "resume", By: "tester"},
 	} {
 		got := job.Timed[i]
