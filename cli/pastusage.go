@@ -48,7 +48,7 @@ For what tasks use now, and for advice on their resources, see perigee top.`,
 			if err != nil {
 				return err
 			}
-			if err := checkTeam(cmd.Context(), c, f.Team, len(totals.Items)); err != nil {
+			if err := checkUsageFilter(cmd.Context(), c, f.Team, f.Job, len(totals.Items)); err != nil {
 				return err
 			}
 			if !asCSV {
@@ -78,13 +78,26 @@ func explicitTime(flag string, t time.Time) time.Time {
 	return t
 }
 
-// checkTeam returns an error if nothing was found for a team because it is unknown, or hidden from the caller.
-func checkTeam(ctx context.Context, c *client.Client, team string, found int) error {
-	if team == "" || found > 0 {
-		return nil
+// checkUsageFilter returns an error if nothing was found because a team or a job is unknown, or hidden from the caller.
+// One that was removed is known for as long as it has usage. job may be a pattern.
+func checkUsageFilter(ctx context.Context, c *client.Client, team, job string, found int) error {
+	always := time.Unix(0, 0)
+	switch {
+	case found > 0:
+	case checkJob(job) == nil:
+		_, err := c.UsageHistory(ctx, job, always, time.Time{})
+		return err
+	case team != "":
+		if _, err := c.Quota(ctx, team); !isGone(err) {
+			return err
+		}
+		totals, err := c.UsageTotals(ctx, client.TotalsFilter{Team: team, By: "team", From: always})
+		if err == nil && len(totals.Items) == 0 {
+			return notFoundf("team %s does not exist, or you may not view it", team)
+		}
+		return err
 	}
-	_, err := c.Quota(ctx, team)
-	return err
+	return nil
 }
 
 func printTotals(o *output, totals *api.UsageTotals, teams bool) {

@@ -8,7 +8,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-func TestUsage_OfAnUnknownTeamIsAnError(t *testing.T) {
+func TestUsage_OfAnUnknownTeamOrJobIsAnError(t *testing.T) {
 	t.Parallel()
 	r := newFakeAPI(t, map[string]any{"GET /v1/usage/totals": api.UsageTotals{},
 		"GET /v1/usage/waste": api.WasteReport{}, "GET /v1/quotas/web": api.Quota{Team: "web"}})
@@ -18,6 +18,10 @@ func TestUsage_OfAnUnknownTeamIsAnError(t *testing.T) {
 		require.Empty(t, out)
 		require.Contains(t, errs, "wbe")
 		code, _, errs = r.run(append(command, "--team", "web")...)
+		require.Zero(t, code, errs)
+		code, _, _ = r.run(append(command, "web/prod/nope")...)
+		require.Equal(t, codeNotFound, code)
+		code, _, errs = r.run(append(command, "web/prod/*")...)
 		require.Zero(t, code, errs)
 	}
 }

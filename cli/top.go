@@ -43,7 +43,7 @@ are judged by the last 7 days, and other jobs by the last 30.`,
 				if err != nil {
 					return err
 				}
-				if err := checkTeam(cmd.Context(), c, f.Team, len(w.Items)+w.Unmeasured); err != nil {
+				if err := checkUsageFilter(cmd.Context(), c, f.Team, f.Job, len(w.Items)+w.Unmeasured); err != nil {
 					return err
 				}
 				return showWaste(a.output, w)

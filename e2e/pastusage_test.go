@@ -72,6 +72,8 @@ func TestUsage_OfShortRuns(t *testing.T) {
 
 	w.must("remove", "--yes", job)
 	require.Contains(t, w.must("usage", "--team", w.team), job+" (removed)")
+	w.must("usage", "--team", w.team, "--from", "2020-01-01", "--to", "2020-02-01")
+	w.must("usage", job, "--from", "2020-01-01", "--to", "2020-02-01")
 	resp, err := http.Get(w.url + "/ui/teams/" + w.team + "/usage.csv")
 	require.NoError(t, err)
 	defer resp.Body.Close()
