@@ -211,7 +211,7 @@ func twoJobsWantOnePort(w *world) {
 	w.must("deploy", w.file("first", fixed)) // its old task has the port, and stops first
 	require.Equal(w, address, w.addressesOf(w.job("first"), "http"))
 
-	taken := "has given " + port + " to " + w.job("first")
+	taken := "has assigned " + port + " to " + w.job("first")
 	require.Contains(w, w.cli("plan", w.file("second", fixed)).out, taken)
 	require.Contains(w, w.cli("plan", w.file("second", base+"ports: {http: {host: 80}}")).out,
 		"needs 80 among the ports in its --resources")

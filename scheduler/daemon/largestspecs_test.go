@@ -269,14 +269,14 @@ func TestIsolationBenchmark_HasEveryFieldOfSpec(t *testing.T) {
 // cheapFields are the nested texts and lists that fieldValues leaves out, because they hold only a keyword, a name or
 // a path, or because core only stores them.
 var cheapFields = strings.Fields(`
-	Artifact.Name Artifact.SHA256 Artifact.Signature AutoMemory.Margin Balancer.Port Balancer.Service
-	Balancer.Template Balancer.UpstreamGroup Before.Command Checks.Failures CommandCheck.Command ConfigFile.Base64
-	ConfigFile.From ConfigFile.Mode ConfigFile.Owner Each.From GRPCCheck.Port GRPCCheck.Service Gate.URL
-	HTTPCheck.Path HTTPCheck.Scheme Hook.Command Hook.Interval Hook.Job Identity.AWSRole Identity.Audience Input.From
-	Metrics.Path Parameter.Description Parameter.Type PortMapping.Protocol Schedule.Missed Schedule.Overlap
-	Secret.Mode Secret.OnChange Secret.Owner Sidecar.Command Sidecar.OnExit Step.Name Stop.Signal TCPCheck.Port
-	Update.Batch Update.Failures Update.MaxUnavailable Update.OnFailure Update.Surge Volume.Disk Volume.Host
-	Volume.SameAs WorkflowTask.Pool WorkflowTask.Run WorkflowTask.When`)
+	Artifact.Name Artifact.SHA256 Artifact.Signature AutoMemory.Margin AutoscaleQuery.PromQL Balancer.Port
+	Balancer.Service Balancer.Template Balancer.UpstreamGroup Before.Command Checks.Failures CommandCheck.Command
+	ConfigFile.Base64 ConfigFile.From ConfigFile.Mode ConfigFile.Owner Each.From GRPCCheck.Port GRPCCheck.Service
+	Gate.URL HTTPCheck.Path HTTPCheck.Scheme Hook.Command Hook.Interval Hook.Job Identity.AWSRole Identity.Audience
+	Input.From Metrics.Path Parameter.Description Parameter.Type PortMapping.Protocol Schedule.Missed
+	Schedule.Overlap Secret.Mode Secret.OnChange Secret.Owner Sidecar.Command Sidecar.OnExit Step.Name Stop.Signal
+	TCPCheck.Port Update.Batch Update.Failures Update.MaxUnavailable Update.OnFailure Update.Surge Volume.Disk
+	Volume.Host Volume.SameAs WorkflowTask.Pool WorkflowTask.Run WorkflowTask.When`)
 
 // nestedFields records for each text, list and map below v whether it is set, by the names of its type and field.
 func nestedFields(v reflect.Value, isSet map[string]bool) {
