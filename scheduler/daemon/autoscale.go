@@ -15,7 +15,8 @@ import (
 func (p *process) openAutoscaler(registry *prometheus.Registry) error {
 	c := p.Config.Autoscale
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConnsPerHost = transport.MaxIdleConns
+	// Queries come in bursts, and their responses are tiny.
+	transport.MaxIdleConns, transport.MaxIdleConnsPerHost, transport.DisableCompression = 1000, 1000, true
 	if c.Prometheus.CA != "" {
 		pool, err := readCertPool("autoscale.prometheus.ca", c.Prometheus.CA)
 		if err != nil {
