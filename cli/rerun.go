@@ -101,7 +101,8 @@ func planRerun(ctx context.Context, o *output, c *client.Client, t target, group
 		if len(runs) == 0 {
 			return
 		}
-		o.printf("%s would be repeated.\n", english.Count(len(runs), "run"))
+		o.printf("%s would be repeated%s.\n", english.Count(len(runs), "run"),
+			prefixed(" with ", changes.Resources.String()))
 		if isWorkflow(ctx, c, t.job) {
 			o.printf("`perigee workflow rerun %s/%s --plan` shows which tasks would run.\n", t.job, runs[0].ID)
 		}

@@ -63,7 +63,8 @@ resources: {cpus: 0.05, memory: 32MiB, max: {cpus: 1, memory: 128MiB}}
 		require.Equal(t, 3, r.code, args)
 		require.Contains(t, r.errors, "run "+failed+", resources.memory: is 1GiB, but the job allows at most 128MiB")
 	}
-	require.Contains(t, w.must("rerun", job+"/"+failed, "--memory", "100MiB", "--plan"), "1 run would be repeated")
+	require.Contains(t, w.must("rerun", job+"/"+failed, "--memory", "100MiB", "--plan"),
+		"1 run would be repeated with memory=100MiB.")
 	w.must("rerun", job, "--group", "g", "--memory", "100MiB", "--wait")
 	require.Equal(t, "1 100\n", w.must("logs", job+"/"+w.lastTask(job).Run))
 	page, err := w.Runs(w.ctx, job, client.RunFilter{})
