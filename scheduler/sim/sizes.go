@@ -62,7 +62,7 @@ func (c *checks) checkSizeKept(before, after *record.Run) {
 }
 
 // checkLaunchedSize checks that Mesos has given a run's task exactly the run's resources, within the limits of its
-// spec, and that its processes are told so.
+// spec, and that its definition has the same.
 func (c *checks) checkLaunchedSize(x *executorProcess) {
 	r, ok := c.w.journal.decoded[record.RunKey(x.def.Job, x.def.Run)].(*record.Run)
 	spec := x.def.Spec
@@ -82,14 +82,14 @@ func (c *checks) checkLaunchedSize(x *executorProcess) {
 	}
 	main.CPUs, main.Memory = *cmp.Or(own.CPUs, &main.CPUs), *cmp.Or(own.Memory, &main.Memory)
 	main.Disk, main.GPUs = *cmp.Or(own.Disk, &main.Disk), *cmp.Or(own.GPUs, &main.GPUs)
-	want, told := placement.NeedsOf(&spec), cmp.Or(x.def.Resources, &x.def.Spec.Resources)
+	want, defined := placement.NeedsOf(&spec), cmp.Or(x.def.Resources, &x.def.Spec.Resources)
 	want.Memory = (want.Memory + 999) / 1000 * 1000 // whole MiB
 	if isEstimated {
-		want.Memory, main.Memory = got.Memory, told.Memory
+		want.Memory, main.Memory = got.Memory, defined.Memory
 	}
-	if got != want || told.With(nil) != main.With(nil) {
-		c.fail("a launch has exactly the size of its run: %s of run %s needs %s, has %s, and is told %+v",
-			x.def.Task, r.Id, want, got, *told)
+	if got != want || defined.With(nil) != main.With(nil) {
+		c.fail("a launch has exactly the size of its run: %s of run %s needs %s, has %s, and its definition has %+v",
+			x.def.Task, r.Id, want, got, *defined)
 	}
 	if r.Resources != nil {
 		c.w.cover("run with its own size launched")
