@@ -38,7 +38,7 @@ type Definition struct {
 	Upload *Upload `json:"upload,omitempty"`
 	// Key proves to schedulers that a request is for this task. It is only set for secrets and identity.
 	Key string `json:"key,omitempty"`
-	// ExecKey authenticates schedulers and the executor to each other for `perigee exec`.
+	// ExecKey authenticates schedulers and the executor to each other, for `perigee exec` and the sandbox browser.
 	ExecKey string `json:"exec_key,omitempty"`
 	// CA has the CA certificates of the schedulers, as PEM; "" means the system roots. It is only set if the executor
 	// needs to call a scheduler.
@@ -193,6 +193,10 @@ type Report struct {
 	Used *Consumption `json:"used,omitempty"`
 	// Coalesced is set in a task's first update if the executor has held any.
 	Coalesced *Coalesced `json:"coalesced,omitempty"`
+	// Startup is set in each update up to the one that reports the start of the main process, or the task's end.
+	Startup *StartupTimes `json:"startup,omitempty"`
+	// Artifacts is set with Startup, once the task has its artifacts.
+	Artifacts *ArtifactReport `json:"artifacts,omitempty"`
 }
 
 // Coalesced has the states whose updates an executor has held, as milliseconds before the update that reports them. So

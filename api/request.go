@@ -148,6 +148,13 @@ type File struct {
 	Modified  time.Time `json:"modified"`            // when the file was last written
 }
 
+// FileList is the content of a directory in a task's sandbox.
+type FileList struct {
+	Page[File]
+	// Why the files of the task's artifacts are missing from the list; absent when it is complete.
+	Incomplete string `json:"incomplete,omitempty"`
+}
+
 // Roles of a scheduler.
 const (
 	RoleLeader  = "leader"

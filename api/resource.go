@@ -170,6 +170,10 @@ type Task struct {
 	Containerizer Containerizer `json:"containerizer,omitempty"`
 	// Sidecars and hooks of the task, as last reported; absent when the spec has none.
 	Processes []Process `json:"processes,omitempty"`
+	// How the task got its artifacts; absent without any, and until it has them.
+	Artifacts *ArtifactReport `json:"artifacts,omitempty"`
+	// How long each part of the task's startup took, in order; only in responses about a single task.
+	Startup []StartupPart `json:"startup,omitempty"`
 	// Every change of state, oldest first; only in responses about a single task.
 	Timeline []Moment       `json:"timeline,omitempty"`
 	Pending  *PendingReason `json:"pending,omitempty"` // why the task is pending
@@ -255,6 +259,10 @@ type Agent struct {
 	Containerizers []Containerizer `json:"containerizers,omitempty"`
 	// What the agent lacks for the other containerizer, or for container ports.
 	Lacks []string `json:"lacks,omitempty"`
+	// How the agent gives large artifacts to tasks: overlay, reflink or copy; absent until a task has shown it.
+	ArtifactMethod ArtifactMethod `json:"artifact_method,omitempty"`
+	// Why the agent cannot mount artifacts as an overlay; absent when it can, or when that is not known.
+	NoOverlay string `json:"no_overlay,omitempty"`
 	// When the agent was first seen, or first seen again after it was lost.
 	JoinedAt *time.Time `json:"joined_at,omitempty"`
 	// Why the agent's resources are not known, while a leader is being replaced: `total` and

@@ -65,8 +65,8 @@ type Spec struct {
 	Volumes   []Volume  `json:"volumes,omitempty" otherwise:"mounts" restart:"yes"`
 	Resources Resources `json:"resources" otherwise:"cpu" restart:"yes"` // resources of one task, not counting its executor
 	// Sizes the memory of each run from the peak usage of the last six like it, ignoring one high outlier unless that
-	// is the latest. `resources.memory: auto` turns this on with 1GiB for the first run; with this section, an amount
-	// there applies to the first run.
+	// is the latest. `resources.memory: auto` turns this on with 1GiB for the first run, or with
+	// `resources.max.memory` if that is less; with this section, an amount there applies to the first run.
 	AutoMemory *AutoMemory `json:"auto_memory,omitempty" restart:"yes"`
 	// Names of ports, in lower case. Each gets a free port of the agent: the task finds the port `http` in
 	// `$PORT_HTTP`. In requests and job files, a map such as `{http: 80, dns: 53/udp}` also sets `port_mappings`.
@@ -216,6 +216,10 @@ type Artifact struct {
 	Unpack *bool `json:"unpack,omitempty"`
 	// Whether to make the file executable. By default it is, unless it is unpacked.
 	Executable *bool `json:"executable,omitempty"`
+	// Whether the task's artifacts are copied into its sandbox, instead of mounted from the agent's cache. Programs
+	// outside of the task see only copies. By default, they are copied if they are small, if the task runs as root
+	// without an image, or if it can reach Docker's socket. `true` on one artifact copies all of them.
+	Copy *bool `json:"copy,omitempty"`
 }
 
 // Resources are amounts of CPU, memory and disk.

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -20,6 +21,27 @@ func (c *Client) Files(ctx context.Context, task, path string) ([]api.File, erro
 		return nil, err
 	}
 	return list.Items, nil
+}
+
+// AvailableFiles is like Files. But where Files fails, because only the task's executor sees its artifacts and cannot
+// be reached, AvailableFiles returns the other files, and says so in Incomplete.
+func (c *Client) AvailableFiles(ctx context.Context, task, path string) (*api.FileList, error) {
+	route, q := "/v1/tasks/"+url.PathEscape(task)+"/files", url.Values{}
+	setParam(q, "path", path)
+	list, err := get[api.FileList](ctx, c, route, q)
+	var p *api.Problem
+	if !errors.As(err, &p) || p.Status != http.StatusBadGateway {
+		return list, err
+	}
+	q.Set("source", "agent")
+	list, agentErr := get[api.FileList](ctx, c, route, q)
+	if agentErr != nil {
+		return nil, err
+	}
+	if list.Incomplete != "" {
+		list.Incomplete = p.Detail
+	}
+	return list, nil
 }
 
 // Content is a chunk of a file in a sandbox.
