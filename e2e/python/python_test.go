@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -150,8 +151,48 @@ func (c *cluster) run(t *testing.T, path string, args ...string) string {
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, time.Minute
 	stdout, err := cmd.Output()
 	t.Log(stderr.String())
-	require.NoError(t, err, "%s", stdout)
+	require.NoError(t, err, "%s%s", summarizeFailures(stderr.String()), stdout)
 	return string(stdout)
+}
+
+// lastFrame matches the end of a traceback: the position and source of its innermost frame, and the exception.
+var lastFrame = regexp.MustCompile(`(?m)^  File ".*", (.+)\n(?:    .*\n)*(\S.*)`)
+
+// summarizeFailures returns a line for each failed Python test, since the summary of a run omits the test's log.
+func summarizeFailures(output string) string {
+	var summary strings.Builder
+	for _, report := range strings.Split(output, strings.Repeat("=", 70)+"\n")[1:] {
+		title, _, _ := strings.Cut(report, "\n")
+		var place, exception string
+		for _, match := range lastFrame.FindAllStringSubmatch(report, -1) { // the last of chained exceptions counts
+			place, exception = match[1], match[2]
+		}
+		fmt.Fprintf(&summary, "%s: %s: %s\n", title, place, exception)
+	}
+	return summary.String()
+}
+
+func TestSummarizeFailures(t *testing.T) {
+	const tests = `import unittest
+class T(unittest.TestCase):
+    def test_differs(self):
+        self.assertEqual(["succeeded"], ["cancelled"])
+    def test_passes(self):
+        pass
+    def test_raises(self):
+        try:
+            {}["key"]
+        except KeyError:
+            raise ValueError("second")
+`
+	cmd := exec.Command(testenv.Program(t, "python39"), "-m", "unittest", "--verbose", "test_t")
+	cmd.Dir = t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(cmd.Dir, "test_t.py"), []byte(tests), 0o644))
+	output, err := cmd.CombinedOutput()
+	require.Error(t, err)
+	require.Equal(t, "ERROR: test_raises (test_t.T): line 11, in test_raises: ValueError: second\n"+
+		"FAIL: test_differs (test_t.T): line 4, in test_differs: "+
+		"AssertionError: Lists differ: ['succeeded'] != ['cancelled']\n", summarizeFailures(string(output)))
 }
 
 func (c *cluster) unittest(t *testing.T, module string) {

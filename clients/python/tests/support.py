@@ -54,6 +54,13 @@ class Gate:
         self.path = DIR / f"gate-{uuid.uuid4().hex}"
         self.wait = f"until test -e {self.path}; do sleep 0.05; done"
 
+    def delay_stop(self, then="true"):
+        """Returns a command that prints "started", waits for SIGTERM and only then for the gate.
+
+        A cancellation returns before its signal arrives, and a task that exits with 0 in between has succeeded.
+        """
+        return f"trap '{self.wait}; {then}; exit' TERM; echo started; while true; do sleep 0.05; done"
+
     def open(self):
         self.path.touch()
 

@@ -103,16 +103,16 @@ class ReattachTest(unittest.TestCase):
 
     def test_retry_waits_for_a_run_that_is_stopping_and_starts_a_new_one(self):
         gate = Gate()
-        job = batch(f"trap '' TERM; echo started; {gate.wait}", stop={"grace": "5m"})
+        job = batch(f'test -n "$QUICK" && exit; {gate.delay_stop()}', stop={"grace": "5m"})
         old = self.start_and_crash(job)
         await_line(job, old.id, "started")
         Execution(client, job, FIRST, mock.Mock()).cancel()
-        run = execute(job, RETRY, when("Waiting for run", lambda _: gate.open()))
+        run = execute(job, RETRY, when("Waiting for run", lambda _: gate.open()), QUICK=1)
         self.assertEqual([(r.id, r.state) for r in client.runs(job)], [(run.id, "succeeded"), (old.id, "cancelled")])
 
     def test_try_that_timed_out_waits_for_its_run_and_copies_the_last_lines(self):
         gate, messages = Gate(), []
-        job = batch(f"trap '' TERM; echo started; {gate.wait}; echo cleaned", stop={"grace": "5m"})
+        job = batch(gate.delay_stop(then="echo cleaned"), stop={"grace": "5m"})
 
         def log(text, *args):
             messages.append(text % args)
