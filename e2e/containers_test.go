@@ -38,6 +38,7 @@ var containerTests = []containerTest{
 	{"LinksOutOfTheImage", testtier.All, linksOutOfTheImage},
 	{"LinkOfAnEarlierRun", testtier.All, linkOfAnEarlierRun},
 	{"VolumesOfTheImage", testtier.Test, volumesOfTheImage},
+	{"MountedArtifacts", testtier.Test, mountedArtifacts},
 	{"RenameInAVolume", testtier.All, renameInAVolume},
 	{"PersistentVolumes", testtier.Test, persistentVolumes},
 	{"IsolationOfAllProcesses", testtier.Test, isolationOfAllProcesses},
@@ -83,6 +84,7 @@ func TestContainers_OfMesos(t *testing.T) {
 		t.Cleanup(func() { require.NoError(t, agent.CNI.Release()) })
 	}
 	runContainerTests(t, agent, containerTest{"Guests", testtier.All, guestsShareTheIsolation},
+		containerTest{"ArtifactsOfGuests", testtier.All, guestsSeeMountedArtifacts},
 		containerTest{"GroupsOfGuests", testtier.All, groupsOfGuests},
 		containerTest{"VolumesOfGuests", testtier.All, guestsSharePersistentVolumes})
 }

@@ -13,7 +13,7 @@ import (
 
 // TestDocs_Guides saves the named files of each guide, and compares the output of its commands with the page.
 func TestDocs_Guides(t *testing.T) {
-	for _, guide := range []string{"logs", "crons", "batch", "placement"} {
+	for _, guide := range []string{"logs", "crons", "batch", "placement", "artifacts"} {
 		t.Run(guide, func(t *testing.T) {
 			w := startRacks(t)
 			w.team = "shop"

@@ -29,6 +29,11 @@ type containerSetup struct {
 	certificates string      // CA bundle added to the image; "" if the image has its own
 	address      string      // in a bridge network; "" in other networks
 
+	// For an overlay with artifacts, a thread has a mount namespace in which the cache is not hidden.
+	cacheThread    *process.Thread
+	cacheThreadErr error  // why there is none
+	cacheInThread  string // the path of the cache there
+
 	guestCgroups atomic.Bool // guests need agent.Container.OwnCgroups
 }
 
@@ -101,9 +106,17 @@ func (s *containerSetup) protect(c Config, sandbox string, spec *api.Spec) error
 		return nil
 	}
 	mount := filepath.Join(sandbox, cacheMount)
+	inMount := strings.TrimPrefix(c.ContainerCacheDir, mount)
+	if len(spec.Artifacts) > 0 {
+		s.cacheThread, s.cacheThreadErr = process.NewThread(func() error {
+			path, err := rootfs.KeepMount(mount)
+			s.cacheInThread = path + inMount
+			return err
+		})
+	}
 	path, file, err := rootfs.Hide(mount)
 	if err == nil {
-		s.cache, s.cacheDir = file, path+strings.TrimPrefix(c.ContainerCacheDir, mount)
+		s.cache, s.cacheDir = file, path+inMount
 	}
 	return err
 }

@@ -38,11 +38,12 @@ type Executor struct {
 // Run runs the tasks that the agent launches. It returns nil once the agent has acknowledged the last update and no
 // other task arrives, or if there is nothing to run. When ctx is done, Run stops the task as it does on SHUTDOWN.
 func Run(ctx context.Context, c Config) error {
+	background, cancel := context.WithCancel(context.Background())
 	x := &Executor{
 		config:     c,
 		session:    agent.NewSession(c.Agent),
 		children:   process.NewChildren(),
-		shared:     newShared(c.Lifetime),
+		shared:     newShared(background, c.Lifetime),
 		cancelExit: func() {},
 	}
 	x.execs = execserver.New(x.children)
@@ -62,7 +63,6 @@ func Run(ctx context.Context, c Config) error {
 		log.Printf("remove the secrets of killed executors: %v", err)
 	}
 	var wg sync.WaitGroup
-	background, cancel := context.WithCancel(context.Background())
 	reaperDone, sessionDone := make(chan error, 1), make(chan error, 1)
 	wg.Go(func() { reaperDone <- x.children.Run(background) })
 	wg.Go(func() { sessionDone <- x.session.Run(background) })
@@ -72,7 +72,7 @@ func Run(ctx context.Context, c Config) error {
 	cancel()
 	wg.Wait()
 	x.container.layers.close(x.container.cacheDir)
-	x.sweep.Wait()
+	x.background.Wait()
 	return err
 }
 

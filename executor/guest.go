@@ -202,7 +202,8 @@ func (t *task) setUpGuest(c *process.Command, image *api.ImageConfig) (removeSec
 
 // mountShared gives a guest the task's sandbox, volumes, host name and name resolution.
 func (t *task) mountShared() error {
-	if err := t.mountVolumes(sandboxVolume); err != nil {
+	err := t.withSandbox(sandboxVolume, func(sandbox string) error { return t.mountVolumes(sandboxVolume, sandbox) })
+	if err != nil {
 		return err
 	}
 	if err := unix.Unmount(sandboxVolume, unix.MNT_DETACH); err != nil {

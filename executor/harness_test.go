@@ -86,6 +86,7 @@ type option struct {
 	hold    bool   // do not launch the task
 	plain   bool   // use the release build even with the race detector
 	program string // another executor binary
+	parent  string // of the sandbox
 	agent   func(*fakeAgent)
 
 	inSandbox bool // place the binary in the sandbox, as Mesos does
@@ -105,6 +106,10 @@ func definition(command string) *api.Definition {
 // start starts an executor as an agent does, and launches the task.
 func start(t testing.TB, d *api.Definition, options ...option) *run {
 	r := &run{t: t, sandbox: publicTempDir(t), done: make(chan struct{}), stderr: &lockedBuffer{}}
+	if i := slices.IndexFunc(options, func(o option) bool { return o.parent != "" }); i >= 0 {
+		r.sandbox = filepath.Join(options[i].parent, filepath.Base(r.sandbox))
+		require.NoError(t, os.Mkdir(r.sandbox, 0o755))
+	}
 	r.agent = newFakeAgent(t)
 	r.agent.sandbox = r.sandbox
 	data, err := json.Marshal(d)

@@ -14,8 +14,8 @@ func TestImage_WithoutAnOverlayEndsTheContainer(t *testing.T) {
 	d := &api.Definition{Image: &api.ImageConfig{}, Linger: api.Duration(time.Minute)}
 	run := &task{definition: d, shared: &shared{container: new(containerSetup), retireAt: time.Now().Add(time.Hour)}}
 	require.False(t, run.mayLinger())
-	run.hasOverlay = true
+	run.hasLayer = true
 	require.True(t, run.mayLinger())
-	run.hasOverlay, d.Spec.Isolation = false, api.IsolationShared
+	run.hasLayer, d.Spec.Isolation = false, api.IsolationShared
 	require.True(t, run.mayLinger())
 }

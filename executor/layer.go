@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -138,9 +139,7 @@ func (s *shared) startSweep(cache *artifact.Cache) {
 		return
 	}
 	s.hasSwept = true
-	s.sweep.Go(func() {
-		if err := sweepLayers(cache.Dir()); err != nil {
-			log.Printf("remove the layers of killed executors: %v", err)
-		}
+	s.inBackground("remove the layers of killed executors", func(context.Context) error {
+		return sweepLayers(cache.Dir())
 	})
 }

@@ -35,6 +35,9 @@ func removeProgram(sandbox string) error {
 // exited.
 func (t *task) releaseFiles() {
 	t.removeArtifacts()
+	if err := os.RemoveAll(t.overlayWork); err != nil {
+		log.Printf("remove the overlay's work directory: %v", err)
+	}
 	if t.pexRoot != nil {
 		if err := t.pexRoot.Close(); err != nil {
 			log.Printf("PEX_ROOT: %v", err)
@@ -43,15 +46,4 @@ func (t *task) releaseFiles() {
 	if t.root != nil {
 		t.root.Close()
 	}
-}
-
-// removeArtifacts removes the artifacts from the sandbox. It is idempotent.
-func (t *task) removeArtifacts() {
-	if t.manifest == nil {
-		return
-	}
-	if err := t.manifest.Remove(); err != nil {
-		log.Printf("remove artifacts: %v", err)
-	}
-	t.manifest = nil
 }

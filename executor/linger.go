@@ -2,11 +2,11 @@ package executor
 
 import (
 	"context"
+	"log"
 	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/executor/artifact"
 	"github.com/perigee-sched/perigee/executor/execserver"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/retry"
@@ -19,7 +19,6 @@ import (
 type shared struct {
 	retireAt    time.Time            // when the executor stops accepting tasks
 	idleTimer   *time.Timer          // releases memory after idleReleaseDelay
-	verified    artifact.Verified    // artifacts that need not be verified again
 	execs       *execserver.Server   // runs the commands of `perigee exec`
 	pinErr      error                // why this program is not at pinnedProgram
 	spare       *process.Thread      // has an unused overlay for the next run; may be nil
@@ -27,16 +26,27 @@ type shared struct {
 	container   *containerSetup      // for tasks in a container image
 	limit       *process.MemoryLimit // nil if the container has no memory cgroup
 	hasSwept    bool                 // startSweep has been called with a cache
-	sweep       sync.WaitGroup       // waits for sweepLayers
+
+	background sync.WaitGroup  // see inBackground
+	isExiting  context.Context // done when the executor has run its last task
 }
 
-func newShared(lifetime time.Duration) *shared {
+func newShared(isExiting context.Context, lifetime time.Duration) *shared {
 	return &shared{
 		retireAt:  time.Now().Add(lifetime),
 		idleTimer: newReleaseTimer(releaseMemory),
-		verified:  artifact.Verified{},
+		isExiting: isExiting,
 		container: new(containerSetup),
 	}
+}
+
+// inBackground runs f beside the executor's tasks. The executor waits for it before it exits.
+func (s *shared) inBackground(what string, f func(isExiting context.Context) error) {
+	s.background.Go(func() {
+		if err := f(s.isExiting); err != nil {
+			log.Printf("%s: %v", what, err)
+		}
+	})
 }
 
 // wantsToLinger reports whether the executor should wait for another task. Agents measure a sandbox as a whole for a
@@ -48,7 +58,7 @@ func (t *task) wantsToLinger() bool {
 // mayLinger reports whether the ended task has left the container fit for another.
 func (t *task) mayLinger() bool {
 	shares := t.definition.Image == nil || t.definition.Spec.Isolation == api.IsolationShared
-	return t.wantsToLinger() && (t.hasOverlay || shares && !t.hasDisplacedFiles()) && !t.leavesMemory() &&
+	return t.wantsToLinger() && (t.hasLayer || shares && !t.hasDisplacedFiles()) && !t.leavesMemory() &&
 		!t.leavesNetworkState()
 }
 

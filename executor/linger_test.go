@@ -3,7 +3,6 @@ package executor_test
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -241,7 +240,7 @@ func TestLinger_LaunchDuringCleanup(t *testing.T) {
 	require.Equal(t, "logs\ntmp\n", r.file("task-2/logs/stdout"))
 }
 
-func TestLinger_ArtifactsAreVerifiedOnce(t *testing.T) {
+func TestLinger_ArtifactsAreFetchedOnce(t *testing.T) {
 	t.Parallel()
 	testenv.RequireMounts(t)
 	script := []byte("#!/bin/sh\necho $PERIGEE_TASK; echo exit 1 > app\n")
@@ -258,9 +257,6 @@ func TestLinger_ArtifactsAreVerifiedOnce(t *testing.T) {
 		}
 		require.Equal(t, "TASK_FINISHED", r.awaitEnd(task).State)
 		require.Equal(t, task+"\n", r.file(task+"/logs/stdout"), "not what the run before made of it")
-		if task == "task-2" {
-			require.NoError(t, os.Remove(filepath.Join(cache, digest(script))))
-		}
 	}
 	r.shutdown()
 	require.EqualValues(t, 1, s.requests.Load())

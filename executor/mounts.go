@@ -51,7 +51,8 @@ func (t *task) sandboxMounts() (all []sandboxMount) {
 }
 
 // makeScratchVolumes creates the task's scratch volumes, and mounts a /tmp unless the image has files there.
-func (t *task) makeScratchVolumes() error {
+// sandbox is as for mountVolumes.
+func (t *task) makeScratchVolumes(sandbox string) error {
 	for _, s := range t.sandboxMounts() {
 		if s.persistent {
 			continue
@@ -72,35 +73,29 @@ func (t *task) makeScratchVolumes() error {
 		return nil
 	}
 	t.scratchPaths = append(t.scratchPaths, "/tmp")
-	return errors.Join(tmpDir.Apply(t.root, "tmp"), rootfs.BindOver("/tmp", t.config.Agent.Sandbox+"/tmp"))
+	return errors.Join(tmpDir.Apply(t.root, "tmp"), rootfs.BindOver("/tmp", sandbox+"/tmp"))
 }
 
 // tmpDir does not depend on the image: where that has no /tmp, Mesos creates one for root only.
 var tmpDir = rootfs.Dir{Mode: os.ModeSticky | 0o777}
 
 // mountVolumes mounts the task's /dev/shm, volumes and sandbox in the calling thread's image. source is where the
-// container's sandbox is found there.
-func (t *task) mountVolumes(source string) error {
+// container's sandbox is found there, and sandbox is where the task's is.
+func (t *task) mountVolumes(source, sandbox string) error {
 	if !t.hasAgentsSharedMemory() {
 		if err := rootfs.MountSharedMemory(uint64(t.definition.Spec.ShmSize)); err != nil {
 			return err
 		}
 	}
-	var mounts []sandboxMount
-	sandbox := sandboxMount{path: t.sandbox()}
-	if t.hasFolder {
-		sandbox.dir = t.id
-	}
-	if t.definition.Image != nil {
-		mounts = append(t.sandboxMounts(), sandbox) // last, since it may cover source
-	} else {
-		mounts = append(mounts, sandbox)
+	if t.definition.Image == nil {
+		err := rootfs.BindOver(t.sandbox(), sandbox)
 		for _, v := range t.volumes { // where the links in the sandbox lead
 			dir := api.VolumeDir(v.Name)
-			mounts = append(mounts, sandboxMount{path: filepath.Join(sandbox.path, dir), dir: dir})
+			err = errors.Join(err, rootfs.BindOver(filepath.Join(t.sandbox(), dir), filepath.Join(source, dir)))
 		}
+		return err
 	}
-	for _, s := range mounts {
+	for _, s := range t.sandboxMounts() {
 		err := rootfs.BindOver(s.path, filepath.Join(source, s.dir), s.submounts...)
 		if err == nil && s.readOnly {
 			err = rootfs.Protect(s.path)
@@ -109,7 +104,7 @@ func (t *task) mountVolumes(source string) error {
 			return err
 		}
 	}
-	return nil
+	return rootfs.BindOver(t.sandbox(), sandbox) // last, since it may cover source
 }
 
 // mountImageVolumes makes each VOLUME of the calling thread's image a mount point, as it is in Docker.

@@ -41,8 +41,8 @@ func (t *task) openNamespaces() (err error) {
 	if t.spare == nil && t.container.layers != nil && t.wantsOverlay() {
 		t.prepareOverlay()
 	}
-	t.thread, t.hasOverlay, t.spare = t.spare, t.spare != nil, nil
-	if !t.hasOverlay {
+	t.thread, t.hasLayer, t.spare = t.spare, t.spare != nil, nil
+	if !t.hasLayer {
 		t.thread, err = newNamespaces(nil)
 		if err != nil {
 			return err
@@ -54,10 +54,12 @@ func (t *task) openNamespaces() (err error) {
 				return fmt.Errorf("set the hostname: %w", err)
 			}
 		}
-		if err := t.makeScratchVolumes(); err != nil {
-			return err
-		}
-		return t.mountVolumes(t.containerSandbox())
+		return t.withSandbox(t.containerSandbox(), func(sandbox string) error {
+			if err := t.makeScratchVolumes(sandbox); err != nil {
+				return err
+			}
+			return t.mountVolumes(t.containerSandbox(), sandbox)
+		})
 	})
 }
 
@@ -94,7 +96,7 @@ func logNoOverlay(err error) {
 
 // closeNamespaces frees the namespaces of a task that has ended, and prepares those of the next run.
 func (t *task) closeNamespaces() {
-	if t.hasOverlay { // the last update goes first, since the executor has one processor
+	if t.hasLayer { // the last update goes first, since the executor has one processor
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 		defer cancel()
 		_ = t.session.WaitAcked(ctx)
@@ -105,7 +107,7 @@ func (t *task) closeNamespaces() {
 	if t.thread != nil {
 		t.thread.Close()
 	}
-	if !t.hasOverlay {
+	if !t.hasLayer {
 		return
 	}
 	if err := os.RemoveAll(t.container.layers.layer()); err != nil { // the next run then has no overlay, and is last

@@ -51,7 +51,7 @@ func (t *task) openSandbox(ctx context.Context) error {
 	}
 	switch {
 	case t.isConfined():
-		return errors.Join(t.shareFolder(), t.openNamespaces())
+		return t.shareFolder()
 	case t.definition.Image != nil:
 		return t.checkScratchVolumes()
 	}

@@ -2,8 +2,10 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log"
 	"os"
 
@@ -50,7 +52,15 @@ func (t *task) fetchSecrets(ctx context.Context) (err error) {
 		t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
 	}
 	log.SetOutput(maskingWriter{t.secrets, os.Stderr})
-	err = t.thread.Do(func() error {
+	return nil
+}
+
+// writeSecrets writes the task's secret files, in its mount namespace.
+func (t *task) writeSecrets() error {
+	if t.secrets == nil {
+		return nil
+	}
+	err := t.thread.Do(func() error {
 		access, err := t.secretsAccess(t.user, t.isConfined())
 		if err == nil {
 			t.secretsDir, _, err = t.secrets.WriteFiles(access)
@@ -60,7 +70,12 @@ func (t *task) fetchSecrets(ctx context.Context) (err error) {
 	if err != nil || t.secretsDir == "" {
 		return err
 	}
-	return t.root.Symlink(t.secretsDir, secretsLink)
+	err = t.root.Symlink(t.secretsDir, secretsLink)
+	if errors.Is(err, fs.ErrExist) {
+		return errors.New("an artifact has created " + secretsLink + " in the sandbox, which is reserved for the " +
+			"task's secret files: give the artifact a name in a directory")
+	}
+	return err
 }
 
 // secretsAccess returns who may read the secret files in the calling thread's image. With an error, it still has the

@@ -66,8 +66,8 @@ type task struct {
 	siblings sync.Map // execserver.Sibling by the name of a running sidecar, or "" for the main process
 
 	isolation    process.Isolation
-	thread       *process.Thread   // in the task's namespaces; nil unless it is confined
-	hasOverlay   bool              // its changes to the image go to a layerStore
+	thread       *process.Thread   // in the task's namespaces; nil unless it is confined or has an overlay
+	hasLayer     bool              // its changes to the image go to a layerStore
 	sharedInit   *process.Process  // see startSharedInit
 	initSignals  *os.File          // numbers of the signals that sharedInit gets
 	nameFiles    map[string][]byte // see rootfs.ReadNameFiles
@@ -83,9 +83,14 @@ type task struct {
 	cache       *artifact.Cache    // may be nil
 	programCopy sync.WaitGroup     // waits for cacheProgram
 	program     string             // path of the agent's copy of this program, or ""
-	manifest    *artifact.Manifest // nil without artifacts
+	manifest    *artifact.Manifest // nil unless artifacts are copied
+	trees       artifact.Layers    // of its artifacts, while it needs them
+	overlay     *artifactOverlay   // nil unless artifacts are mounted
+	overlayWork string             // see rootfs.SandboxOverlay; "" if there is none
 	pexRoot     *pexroot.Root      // nil unless the task uses a shared PEX_ROOT
 	startedAt   time.Time          // start of the main process
+
+	artifactReport *api.ArtifactReport // set by provision; nil without artifacts
 }
 
 // outcome is how a task ended.
@@ -218,6 +223,14 @@ func (t *task) provision(ctx context.Context) error {
 	if err := t.fetch(ctx); err != nil {
 		return err
 	}
+	if t.isConfined() {
+		if err := t.openNamespaces(); err != nil {
+			return err
+		}
+	}
+	if err := t.writeSecrets(); err != nil {
+		return err
+	}
 	return errors.Join(t.thread.Do(t.finishFiles), t.isolate())
 }
 
@@ -232,38 +245,6 @@ func (t *task) finishFiles() error {
 	}
 	mountImageVolumes(t.definition.Image)
 	return errors.Join(t.protectRoot(), rootfs.ShareMounts())
-}
-
-// fetch opens the cache and PEX_ROOT, and fetches the task's artifacts into the sandbox.
-func (t *task) fetch(ctx context.Context) error {
-	spec := &t.definition.Spec
-	cache := t.openCache()
-	if cache != nil && (!t.user.IsCurrent() || t.definition.Image != nil) && t.definition.Linger > 0 {
-		cache.Verified = t.verified
-	}
-	t.openPEXRoot(cache)
-	t.cache = cache
-	t.startSweep(cache)
-	if len(spec.Artifacts) == 0 {
-		return nil
-	}
-	var err error
-	t.manifest, err = artifact.NewManifest(t.root)
-	if err != nil {
-		return err
-	}
-	f := artifact.Fetcher{
-		Cache: cache, IdleTimeout: t.config.FetchIdle, Timeout: t.config.FetchTotal, Logins: t.secrets.Logins(),
-		Dirs: t.config.ArtifactDirs,
-	}
-	for _, a := range spec.Artifacts {
-		start := time.Now()
-		if err := f.Fetch(ctx, a, artifact.Sandbox{Root: t.root, Owner: t.user, Manifest: t.manifest}); err != nil {
-			return err
-		}
-		log.Printf("fetched %s in %s", a.FileName(), time.Since(start).Round(time.Millisecond))
-	}
-	return nil
 }
 
 // runSetup runs the setup commands. It returns nil if all succeeded.

@@ -2,6 +2,8 @@ package artifact
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -26,16 +28,19 @@ import (
 //	DIGEST.user-N marks that the user with this ID has fetched it from its source
 //	DIGEST.lock   locked with flock(2): shared for use, exclusive for changes
 //
-// Files are verified on every use. So tasks never get an artifact that is incomplete after a crash or
-// was modified. A digest is no proof that a user may read an artifact, so each user gets it from the cache only
-// after fetching it once.
+// Files are verified on every use. So tasks never get an artifact that is incomplete after a crash or was modified. A
+// digest is no proof that a user may read an artifact, so each user gets it from the cache only after fetching it once.
+//
+// For trees, see treesDir.
 type Cache struct {
 	dir  string
 	size int64
-	// Verified, if not nil, remembers artifacts that this process has verified, so that it does not
-	// verify them again.
-	Verified Verified
 }
+
+const (
+	partSuffix = ".part"
+	lockSuffix = ".lock"
+)
 
 // cacheError is an error of the cache itself. The artifact can still be fetched without the cache.
 type cacheError struct{ err error }
@@ -87,7 +92,7 @@ func (c *Cache) Place(
 	if err := c.fill(ctx, e, file, fetch); err != nil {
 		return err
 	}
-	if err := c.evict(); err != nil {
+	if err := c.Evict(); err != nil {
 		log.Printf("artifact cache: %v", err)
 	}
 	return nil
@@ -95,19 +100,12 @@ func (c *Cache) Place(
 
 // copyCached copies the artifact from the cache, and reports whether the cache had it.
 func (c *Cache) copyCached(ctx context.Context, e entry, file *os.File) (bool, error) {
-	if found, err := c.Verified.copy(e, file); found || err != nil {
-		return found, err
-	}
 	lock, err := c.lock(ctx, e.digest, syscall.LOCK_SH)
 	if err != nil {
 		return false, err
 	}
 	defer lock.Close()
-	found, err := c.copyVerified(e, file)
-	if found && err == nil {
-		err = c.Verified.add(c, e)
-	}
-	return found, err
+	return c.copyVerified(e, file)
 }
 
 // copyVerified copies the cached file if it exists, has the right checksum, and the user has fetched it before.
@@ -133,11 +131,20 @@ func (c *Cache) copyVerified(e entry, file *os.File) (bool, error) {
 		log.Printf("artifact cache: %s was modified; downloading it again", e.digest)
 		return false, nil
 	}
-	now := time.Now()
-	if err := os.Chtimes(cached.Name(), now, now); err != nil {
-		log.Printf("artifact cache: %v", err) // affects only the order of eviction
-	}
+	touch(cached.Name())
 	return true, nil
+}
+
+// touch sets a file's modification time to now.
+func touch(name string) {
+	now := time.Now()
+	if err := os.Chtimes(name, now, now); err != nil {
+		log.Printf("artifact cache: %v", err) // affects only when it is evicted or checked
+	}
+}
+
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 // cloneHashed copies a file and returns the SHA-256 of the copy. On XFS and Btrfs, the copy shares the
@@ -146,14 +153,14 @@ func cloneHashed(dst, src *os.File) (string, error) {
 	if err := rewind(dst); err != nil {
 		return "", fmt.Errorf("write: %w", err)
 	}
-	var actual string
-	err := unix.IoctlFileClone(int(dst.Fd()), int(src.Fd()))
-	if err == nil {
-		actual, _, err = copyHashed(io.Discard, dst)
+	hash := sha256.New()
+	var err error
+	if unix.IoctlFileClone(int(dst.Fd()), int(src.Fd())) == nil {
+		_, err = io.Copy(hash, dst)
 	} else {
-		actual, _, err = copyHashed(dst, src)
+		_, err = io.Copy(io.MultiWriter(hash, dst), src)
 	}
-	return actual, err
+	return hex.EncodeToString(hash.Sum(nil)), err
 }
 
 // fill fetches the artifact into the cache and copies it from there, under an exclusive lock.
@@ -168,14 +175,14 @@ func (c *Cache) fill(ctx context.Context, e entry, file *os.File, fetch func(con
 		return err
 	}
 	name := filepath.Join(c.dir, e.digest)
-	partial, err := os.OpenFile(name+".part", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	partial, err := os.OpenFile(name+partSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return &cacheError{err}
 	}
 	defer partial.Close()
 	if err := fetch(ctx, partial); err != nil {
 		err = errors.Join(err, os.Remove(partial.Name()))
-		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		if isDiskFull(err) {
 			return &cacheError{err}
 		}
 		return err
@@ -200,10 +207,10 @@ func (c *Cache) fill(ctx context.Context, e entry, file *os.File, fetch func(con
 // when the task is killed.
 const lockPollInterval = 20 * time.Millisecond
 
-// lock locks a digest until the returned file is closed.
-func (c *Cache) lock(ctx context.Context, digest string, how int) (*os.File, error) {
+// lock locks a file or a tree until the returned file is closed.
+func (c *Cache) lock(ctx context.Context, name string, how int) (*os.File, error) {
 	for {
-		lock, err := c.tryLock(digest, how)
+		lock, err := c.tryLock(name, how)
 		if lock != nil || err != nil {
 			return lock, err
 		}
@@ -214,8 +221,8 @@ func (c *Cache) lock(ctx context.Context, digest string, how int) (*os.File, err
 }
 
 // tryLock returns nil if another process holds the lock.
-func (c *Cache) tryLock(digest string, how int) (*os.File, error) {
-	lock, err := lockfile.Try(filepath.Join(c.dir, digest+".lock"), how)
+func (c *Cache) tryLock(name string, how int) (*os.File, error) {
+	lock, err := lockfile.Try(filepath.Join(c.dir, name+lockSuffix), how)
 	if err != nil {
 		return nil, &cacheError{err}
 	}

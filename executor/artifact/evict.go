@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,25 +14,26 @@ import (
 	"time"
 )
 
-// cachedFile describes a cached artifact, complete or partial.
-type cachedFile struct {
-	digest   string
+// cached describes a file or a tree in the cache, complete or partial.
+type cached struct {
+	name     string // relative to the cache, without a suffix
 	size     int64
 	lastUsed time.Time
+	isBroken bool // it is incomplete, unless an executor is creating it
 }
 
-// evict removes the least recently used artifacts until the rest fits. It skips artifacts whose locks
-// are held, because they are in use or being fetched.
-func (c *Cache) evict() error {
+// Evict removes the least recently used artifacts until the rest fits, and what killed executors have left. It skips
+// artifacts whose locks are held, because they are in use or being fetched.
+func (c *Cache) Evict() error {
 	entries, total, err := c.list()
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if total <= c.size {
+		if total <= c.size && !e.isBroken {
 			return nil
 		}
-		removed, err := c.remove(e.digest)
+		removed, err := c.remove(e.name)
 		if err != nil {
 			return err
 		}
@@ -42,57 +44,73 @@ func (c *Cache) evict() error {
 	return nil
 }
 
-// list returns the cached artifacts, least recently used first, and their total size.
-func (c *Cache) list() ([]cachedFile, int64, error) {
-	files, err := os.ReadDir(c.dir)
-	if err != nil {
-		return nil, 0, fmt.Errorf("list: %w", err)
-	}
-	byDigest, total := map[string]cachedFile{}, int64(0)
-	for _, f := range files {
-		digest, rest, _ := strings.Cut(f.Name(), ".")
-		info, err := f.Info()
-		if err != nil || rest == "lock" || strings.HasPrefix(rest, "user-") || len(digest) != 64 ||
-			!info.Mode().IsRegular() {
-			continue // removed meanwhile, or not an artifact
+// list returns the cached artifacts in the order of eviction, and their total size.
+func (c *Cache) list() (entries []cached, total int64, err error) {
+	for _, dir := range []string{".", treesDir} {
+		files, err := os.ReadDir(filepath.Join(c.dir, dir))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, 0, fmt.Errorf("list: %w", err)
 		}
-		e := byDigest[digest]
-		e.digest = digest
-		e.size += info.Size()
-		if info.ModTime().After(e.lastUsed) {
-			e.lastUsed = info.ModTime()
+		for _, f := range files {
+			key, isPart := strings.CutSuffix(f.Name(), partSuffix)
+			info, err := f.Info()
+			if err != nil || len(key) < 64 || strings.Contains(key, ".") {
+				continue // removed meanwhile, or not an artifact
+			}
+			e := cached{name: path.Join(dir, key), size: info.Size(), lastUsed: info.ModTime(), isBroken: isPart}
+			if dir == treesDir && !isPart {
+				tree, err := readTreeInfo(filepath.Join(c.dir, e.name))
+				e.size, e.isBroken = tree.Bytes, err != nil
+				if lock, err := os.Stat(filepath.Join(c.dir, e.name+lockSuffix)); err == nil {
+					e.lastUsed = lock.ModTime()
+				}
+			}
+			if e.isBroken {
+				e.lastUsed = time.Time{}
+			}
+			entries, total = append(entries, e), total+e.size
 		}
-		byDigest[digest] = e
-		total += info.Size()
 	}
-	entries := make([]cachedFile, 0, len(byDigest))
-	for _, e := range byDigest {
-		entries = append(entries, e)
-	}
-	slices.SortFunc(entries, func(a, b cachedFile) int {
-		return cmp.Or(a.lastUsed.Compare(b.lastUsed), strings.Compare(a.digest, b.digest))
+	slices.SortFunc(entries, func(a, b cached) int {
+		return cmp.Or(a.lastUsed.Compare(b.lastUsed), strings.Compare(a.name, b.name))
 	})
 	return entries, total, nil
 }
 
 // remove removes an artifact unless it is in use.
-func (c *Cache) remove(digest string) (bool, error) {
-	lock, err := c.tryLock(digest, syscall.LOCK_EX)
+func (c *Cache) remove(name string) (bool, error) {
+	lock, err := c.tryLock(name, syscall.LOCK_EX)
 	if lock == nil || err != nil {
 		return false, err
 	}
 	defer lock.Close()
-	markers, err := filepath.Glob(filepath.Join(c.dir, digest+".user-*"))
-	if err != nil {
-		return false, err
+	name = filepath.Join(c.dir, name)
+	markers, err := filepath.Glob(name + ".user-*")
+	for _, marker := range markers {
+		err = errors.Join(err, os.Remove(marker))
 	}
-	name := filepath.Join(c.dir, digest)
-	var errs []error
-	for _, file := range append(markers, name, name+".part", name+".lock") {
-		err := os.Remove(file)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err)
+	return true, errors.Join(err, removeEntry(name), os.Remove(lock.Name()))
+}
+
+// removeEntry removes a locked file or tree. A tree first loses its name, on disk too, so that no crash or power cut
+// leaves half of it in use.
+func removeEntry(name string) error {
+	if err := os.RemoveAll(name + partSuffix); err != nil {
+		return err
+	}
+	if err := os.Rename(name, name+partSuffix); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if isSynced(name + partSuffix) {
+		parent, err := os.Open(filepath.Dir(name))
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(parent.Sync(), parent.Close()); err != nil {
+			return err
 		}
 	}
-	return true, errors.Join(errs...)
+	return os.RemoveAll(name + partSuffix)
 }

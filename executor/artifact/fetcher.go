@@ -20,8 +20,9 @@ import (
 	"github.com/perigee-sched/perigee/executor/process"
 )
 
-// Fetcher fetches artifacts. Its fields must not change after the first use.
+// Fetcher fetches the artifacts of one task. Its errors name the artifact, and are shown to the job's owner.
 type Fetcher struct {
+	Owner       process.User  // the task's user
 	Cache       *Cache        // may be nil
 	IdleTimeout time.Duration // timeout of a download without progress
 	Timeout     time.Duration // timeout for one artifact
@@ -30,98 +31,199 @@ type Fetcher struct {
 	// Dirs are directories in which file:// artifacts need no permissions of the parent directories. The task's user
 	// still needs those of everything inside.
 	Dirs []string
-}
 
-// Sandbox is the destination of artifacts and their owner.
-type Sandbox struct {
-	Root     *os.Root
-	Owner    process.User
-	Manifest *Manifest // records placed files; may be nil
+	// Downloaded is set once an artifact was read from its source.
+	Downloaded bool
 }
 
 // MaxSize bounds the size of an artifact and of an archive's unpacked content, in bytes.
 const MaxSize = 64 << 30
 
-// Fetch places an artifact in the sandbox. Its errors name the artifact and are shown to the job's
-// owner.
+// request is a validated artifact.
+type request struct {
+	source
+	name   string      // in the sandbox; an archive is unpacked beside it
+	format string      // of an archive; "" for a file that is not unpacked
+	mode   fs.FileMode // of such a file
+}
+
+// Fetch writes an artifact to the sandbox. A cached file is verified again.
 func (f *Fetcher) Fetch(ctx context.Context, a api.Artifact, sandbox Sandbox) error {
+	return f.do(ctx, a, func(ctx context.Context, r *request) error {
+		w, err := sandbox.newWriter()
+		if err != nil {
+			return err
+		}
+		defer w.close()
+		write := func(file *os.File) error { return f.writeVerified(ctx, r, file) }
+		if r.format != "" {
+			return w.unpackFile(ctx, r, write)
+		}
+		if err := sandbox.checkUnused(r.name); err != nil {
+			return err
+		}
+		return w.writeFile(r.name, r.mode, time.Time{}, write)
+	})
+}
+
+// Tree returns an artifact's tree in the cache, which it creates if necessary. The caller must close it. Tree returns
+// nil if the artifact cannot be cached.
+func (f *Fetcher) Tree(ctx context.Context, a api.Artifact) (tree *Tree, err error) {
+	if f.Cache == nil || a.SHA256 == "" {
+		return nil, nil
+	}
+	err = f.do(ctx, a, func(ctx context.Context, r *request) error {
+		tree, err = f.Cache.openTree(ctx, r.treeKey(), func(dir string) error { return r.stream(ctx, dir) })
+		if errors.As(err, new(*cacheError)) {
+			log.Printf("downloading without the cache: %v", err)
+			f.Cache = nil
+			return nil
+		} else if err == nil {
+			tree.file = r.fileName()
+		}
+		return err
+	})
+	return tree, err
+}
+
+// PrivateTree creates an artifact's tree outside of the cache, in the new directory dir.
+func (f *Fetcher) PrivateTree(ctx context.Context, a api.Artifact, dir string) (*Tree, error) {
+	tree := &Tree{Dir: dir}
+	return tree, f.do(ctx, a, func(ctx context.Context, r *request) error {
+		tree.file = r.fileName()
+		return r.stream(ctx, dir)
+	})
+}
+
+// do validates an artifact, and calls fetch with the timeout.
+func (f *Fetcher) do(ctx context.Context, a api.Artifact, fetch func(context.Context, *request) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, f.Timeout, fmt.Errorf("not fetched within %s", f.Timeout))
 	defer cancel()
 	uri, err := url.Parse(a.URI)
 	if err != nil {
 		return fmt.Errorf("artifact %q is not a URI", secret.MaskText(a.URI))
 	}
-	if err := f.fetch(ctx, a, uri, sandbox); err != nil {
-		if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
-			err = cause
-		}
-		return fmt.Errorf("artifact %s: %w", secret.MaskURL(a.URI), err)
+	r, err := f.newRequest(a, uri)
+	if err == nil {
+		err = fetch(ctx, r)
+		f.Downloaded = f.Downloaded || r.wasOpened
 	}
-	return nil
+	if err == nil {
+		return nil
+	}
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
+		err = cause
+	}
+	return Blame(a, err)
 }
 
-func (f *Fetcher) fetch(ctx context.Context, a api.Artifact, uri *url.URL, sandbox Sandbox) error {
-	name, err := fileName(a, uri)
-	if err != nil {
-		return err
-	}
-	format, err := archiveFormat(a, name, uri)
-	if err != nil {
-		return err
-	}
-	target := name
-	if format != "" {
-		target = path.Join(path.Dir(name), ".perigee-"+path.Base(name))
-	}
-	if err := sandbox.mkdirAll(path.Dir(target)); err != nil {
-		return err
-	}
-	file, err := sandbox.Root.OpenFile(target, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s already exists in the sandbox: two artifacts have this name, or it is reserved", name)
-	}
-	if err != nil {
-		return fmt.Errorf("create %s in the sandbox: %w", name, err)
-	}
-	defer file.Close()
-	if err := f.writeVerified(ctx, a, uri, file, sandbox); err != nil {
-		return errors.Join(err, sandbox.Root.Remove(target))
-	}
-	if format != "" {
-		return errors.Join(sandbox.unpack(ctx, format, file, path.Dir(name)), sandbox.Root.Remove(target))
-	}
-	mode := fs.FileMode(0o755)
+// Blame adds the artifact to an error.
+func Blame(a api.Artifact, err error) error {
+	return fmt.Errorf("artifact %s: %w", secret.MaskURL(a.URI), err)
+}
+
+func (f *Fetcher) newRequest(a api.Artifact, uri *url.URL) (r *request, err error) {
+	want := strings.ToLower(a.SHA256)
+	r = &request{mode: 0o755, source: source{
+		uri: uri, owner: f.Owner, idle: f.IdleTimeout, want: want, login: f.Logins[uri.Host], dirs: f.Dirs,
+	}}
 	if a.Executable != nil && !*a.Executable {
-		mode = 0o644
+		r.mode = 0o644
 	}
-	if err := file.Chmod(mode); err != nil {
-		return fmt.Errorf("make executable: %w", err)
+	r.name, err = fileName(a, uri)
+	if err != nil {
+		return nil, err
 	}
-	return sandbox.finalize(target)
+	r.format, err = archiveFormat(a, r.name, uri)
+	if err != nil {
+		return nil, err
+	}
+	if b, err := hex.DecodeString(want); want != "" && (err != nil || len(b) != 32) {
+		return nil, fmt.Errorf("sha256 %q is not 64 hexadecimal digits", a.SHA256)
+	}
+	if want == "" && uri.Scheme != "file" {
+		return nil, errors.New("sha256 is missing: it is optional only for file://")
+	}
+	return r, nil
+}
+
+// fileName returns the name of the artifact's only file, or "" for an archive.
+func (r *request) fileName() string {
+	if r.format != "" {
+		return ""
+	}
+	return r.name
 }
 
 // writeVerified writes the verified artifact to file.
-func (f *Fetcher) writeVerified(
-	ctx context.Context, a api.Artifact, uri *url.URL, file *os.File, sandbox Sandbox,
-) error {
-	want := strings.ToLower(a.SHA256)
-	if b, err := hex.DecodeString(want); want != "" && (err != nil || len(b) != 32) {
-		return fmt.Errorf("sha256 %q is not 64 hexadecimal digits", a.SHA256)
-	}
-	if want == "" && uri.Scheme != "file" {
-		return errors.New("sha256 is missing: it is optional only for file://")
-	}
-	source := &source{uri: uri, owner: sandbox.Owner, idle: f.IdleTimeout, want: want, login: f.Logins[uri.Host],
-		dirs: f.Dirs}
-	if want != "" && f.Cache != nil {
-		err := f.Cache.Place(ctx, want, sandbox.Owner.UID, file, source.copyTo)
-		var cacheErr *cacheError
-		if !errors.As(err, &cacheErr) {
+func (f *Fetcher) writeVerified(ctx context.Context, r *request, file *os.File) error {
+	if r.want != "" && f.Cache != nil {
+		err := f.Cache.Place(ctx, r.want, r.owner.UID, file, r.copyTo)
+		if !errors.As(err, new(*cacheError)) {
 			return err
 		}
 		log.Printf("downloading without the cache: %v", err)
 	}
-	return source.copyTo(ctx, file)
+	return r.copyTo(ctx, file)
+}
+
+// stream unpacks the artifact into dir while it downloads. Until stream has succeeded, dir has unverified files, so
+// no task may have access to it.
+func (r *request) stream(ctx context.Context, dir string) error {
+	return r.read(ctx, func(body io.Reader) error {
+		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil { // a retry starts again
+			return err
+		}
+		root, err := os.OpenRoot(dir)
+		if err != nil {
+			return err
+		}
+		defer root.Close()
+		w, err := Sandbox{Root: root, Owner: r.owner}.newWriter()
+		if err != nil {
+			return err
+		}
+		defer w.close()
+		write := func(file *os.File) error {
+			_, err := w.copy(file, body)
+			return err
+		}
+		switch r.format {
+		case "":
+			return w.writeFile(r.name, r.mode, time.Time{}, write)
+		case ".zip": // its index is at the end
+			return w.unpackFile(ctx, r, write)
+		}
+		return w.unpack(ctx, r.format, body, path.Dir(r.name))
+	})
+}
+
+// unpackFile unpacks an archive from a temporary file, which write fills.
+func (w *writer) unpackFile(ctx context.Context, r *request, write func(*os.File) error) error {
+	file, err := createUnlinked(w.Root, ".perigee-archive")
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := write(file); err != nil {
+		return err
+	}
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	return w.unpack(ctx, r.format, file, path.Dir(r.name))
+}
+
+// createUnlinked returns a temporary file that has no name, and so is gone even if the executor is killed.
+func createUnlinked(dir *os.Root, name string) (*os.File, error) {
+	file, err := dir.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := dir.Remove(name); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
 }
 
 // fileName returns the artifact's name in the sandbox.
@@ -161,37 +263,6 @@ func archiveFormat(a api.Artifact, name string, uri *url.URL) (string, error) {
 		return "", fmt.Errorf("cannot unpack %s: its name must end in .tar, .tar.gz, .tgz or .zip", name)
 	}
 	return "", nil
-}
-
-// mkdirAll creates a directory and its parents. New directories belong to the owner.
-func (s Sandbox) mkdirAll(name string) error {
-	if name == "." {
-		return nil
-	}
-	info, err := s.Root.Lstat(name)
-	if err == nil {
-		if !info.IsDir() {
-			return fmt.Errorf("%s is not a directory", name)
-		}
-		return nil
-	}
-	if err := s.mkdirAll(path.Dir(name)); err != nil {
-		return err
-	}
-	if err := s.Root.Mkdir(name, 0o755); err != nil {
-		return fmt.Errorf("make a directory in the sandbox: %w", err)
-	}
-	return s.finalize(name)
-}
-
-// finalize makes s.Owner the owner of a complete file, link or directory, and records it in the manifest.
-func (s Sandbox) finalize(name string) error {
-	if !s.Owner.IsCurrent() {
-		if err := s.Root.Lchown(name, int(s.Owner.UID), int(s.Owner.GID)); err != nil {
-			return fmt.Errorf("give to user %s: %w", s.Owner.Name, err)
-		}
-	}
-	return s.Manifest.add(name)
 }
 
 // rewind truncates file. It skips empty files, because ext4 syncs truncated files to disk when they are

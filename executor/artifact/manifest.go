@@ -8,8 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"sync"
 	"syscall"
-	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Manifest records the files that were placed in a sandbox, so that Remove can delete them after the task:
@@ -18,6 +20,9 @@ import (
 type Manifest struct {
 	root *os.Root
 	list *os.File
+
+	mu     sync.Mutex
+	buffer *bufio.Writer // of list
 }
 
 // fingerprint identifies the state of a file, to detect later changes.
@@ -29,39 +34,25 @@ type fingerprint struct {
 
 // NewManifest returns an empty manifest for a sandbox.
 func NewManifest(root *os.Root) (*Manifest, error) {
-	const name = ".perigee-placed"
-	list, err := root.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	list, err := createUnlinked(root, ".perigee-placed")
 	if err != nil {
 		return nil, fmt.Errorf("create artifact manifest: %w", err)
 	}
-	if err := root.Remove(name); err != nil {
-		return nil, errors.Join(fmt.Errorf("create artifact manifest: %w", err), list.Close())
-	}
-	return &Manifest{root, list}, nil
+	return &Manifest{root: root, list: list, buffer: bufio.NewWriter(list)}, nil
 }
 
-// add records a complete file or link.
-func (m *Manifest) add(name string) error {
+// add records a complete file or link. dir is its open directory.
+func (m *Manifest) add(dir int, name string) error {
 	if m == nil {
 		return nil
 	}
-	info, err := m.root.Lstat(name)
-	if err != nil || info.IsDir() {
+	var stat unix.Stat_t
+	if err := unix.Fstatat(dir, path.Base(name), &stat, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return err
 	}
-	// Kernels update modification times in steps of a few milliseconds. Move the time back by a second,
-	// so that it changes as soon as the task writes to the file.
-	if mtime := info.ModTime(); info.Mode().IsRegular() && time.Since(mtime) < time.Second {
-		mtime = mtime.Add(-time.Second)
-		if err := m.root.Chtimes(name, mtime, mtime); err != nil {
-			return err
-		}
-		if info, err = m.root.Lstat(name); err != nil {
-			return err
-		}
-	}
-	e := fingerprintOf(info)
-	_, err = fmt.Fprintf(m.list, "%d %d %d %q\n", e.inode, e.size, e.modified, name)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, err := fmt.Fprintf(m.buffer, "%d %d %d %q\n", stat.Ino, stat.Size, stat.Mtim.Nano(), name)
 	return err
 }
 
@@ -77,10 +68,10 @@ func fingerprintOf(info fs.FileInfo) fingerprint {
 // It then closes the list.
 func (m *Manifest) Remove() error {
 	defer m.list.Close()
+	errs := []error{m.buffer.Flush()}
 	if _, err := m.list.Seek(0, io.SeekStart); err != nil {
 		return fmt.Errorf("read artifact manifest: %w", err)
 	}
-	var errs []error
 	for in := bufio.NewReader(m.list); ; {
 		var e fingerprint
 		var name string

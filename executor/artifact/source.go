@@ -1,11 +1,13 @@
 package artifact
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"io/fs"
 	"net"
@@ -42,6 +44,8 @@ type source struct {
 	want  string        // SHA-256 in hexadecimal; "" accepts any
 	login string        // for the host of uri, see Fetcher
 	dirs  []string      // see Fetcher
+
+	wasOpened bool
 }
 
 // maxAttempts is how often a download is tried if the server is unreachable or fails. minRetryDelay is the first delay;
@@ -58,11 +62,20 @@ func (t transientError) Unwrap() error { return t.error }
 
 // copyTo writes the artifact to file.
 func (s *source) copyTo(ctx context.Context, file *os.File) error {
-	for attempt := 1; ; attempt++ {
+	return s.read(ctx, func(body io.Reader) error {
 		if err := rewind(file); err != nil {
 			return fmt.Errorf("write: %w", err)
 		}
-		err := s.copyOnce(ctx, file)
+		_, err := io.Copy(file, body)
+		return err
+	})
+}
+
+// read calls consume with the artifact's content, and again for each retry. It succeeds only if the checksum is right.
+func (s *source) read(ctx context.Context, consume func(io.Reader) error) error {
+	s.wasOpened = true
+	for attempt := 1; ; attempt++ {
+		err := s.readOnce(ctx, consume)
 		if !errors.As(err, new(transientError)) || ctx.Err() != nil {
 			return err
 		}
@@ -75,7 +88,7 @@ func (s *source) copyTo(ctx context.Context, file *os.File) error {
 	}
 }
 
-func (s *source) copyOnce(ctx context.Context, file *os.File) error {
+func (s *source) readOnce(ctx context.Context, consume func(io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	body, err := s.open(ctx, cancel)
@@ -83,17 +96,40 @@ func (s *source) copyOnce(ctx context.Context, file *os.File) error {
 		return err
 	}
 	defer body.Close()
-	actual, n, err := copyHashed(file, io.LimitReader(body, MaxSize+1))
-	if err != nil {
+	verified := newReadAhead(&verifier{ctx: ctx, body: body, hash: sha256.New(), want: s.want})
+	defer func() { cancel(nil); verified.close() }()
+	if err = consume(verified); isDiskFull(err) {
 		return err
 	}
-	if n > MaxSize {
-		return fmt.Errorf("it is larger than %s", formatSize(MaxSize))
+	// An archive may end before its file does. And if it is invalid, a wrong checksum is the better explanation.
+	_, readErr := io.Copy(io.Discard, verified)
+	return cmp.Or(readErr, err)
+}
+
+// verifier returns an error instead of io.EOF unless it has read the expected content.
+type verifier struct {
+	ctx  context.Context
+	body io.Reader
+	hash hash.Hash
+	want string
+	size int64
+}
+
+func (v *verifier) Read(p []byte) (int, error) {
+	n, err := v.body.Read(p)
+	v.hash.Write(p[:n])
+	v.size += int64(n)
+	switch {
+	case v.size > MaxSize:
+		err = fmt.Errorf("it is larger than %s", formatSize(MaxSize))
+	case err == nil:
+		err = context.Cause(v.ctx)
+	case err == io.EOF && v.want != "":
+		if actual := hex.EncodeToString(v.hash.Sum(nil)); actual != v.want {
+			err = &ChecksumError{Expected: v.want, Actual: actual, Size: v.size}
+		}
 	}
-	if s.want != "" && actual != s.want {
-		return &ChecksumError{Expected: s.want, Actual: actual, Size: n}
-	}
-	return nil
+	return n, err
 }
 
 func (s *source) open(ctx context.Context, cancel context.CancelCauseFunc) (io.ReadCloser, error) {
@@ -201,7 +237,7 @@ func (w *idleTimeoutBody) Read(p []byte) (int, error) {
 	n, err := w.body.Read(p)
 	w.timer.Stop() // writing to disk may be slow
 	w.read.Add(int64(n))
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && err != io.EOF {
 		err = w.classify(err)
 	}
 	return n, err
@@ -214,28 +250,6 @@ func (w *idleTimeoutBody) Close() error {
 
 func (w *idleTimeoutBody) stallError() error {
 	return fmt.Errorf("the server stalled: it sent nothing for %s, after %s", w.idle, formatSize(w.read.Load()))
-}
-
-// copyHashed copies data and returns its SHA-256 in hexadecimal, and its size.
-func copyHashed(dst io.Writer, src io.Reader) (string, int64, error) {
-	hash := sha256.New()
-	// Not io.Copy: it would let the file read directly and bypass the hash.
-	buf := make([]byte, 64<<10)
-	var n int64
-	for {
-		r, err := src.Read(buf)
-		hash.Write(buf[:r])
-		n += int64(r)
-		if _, err := dst.Write(buf[:r]); err != nil {
-			return "", n, fmt.Errorf("write: %w", err)
-		}
-		if errors.Is(err, io.EOF) {
-			return hex.EncodeToString(hash.Sum(nil)), n, nil
-		}
-		if err != nil {
-			return "", n, err
-		}
-	}
 }
 
 // formatSize formats a number of bytes for display.

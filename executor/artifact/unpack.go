@@ -19,20 +19,26 @@ import (
 // maxEntries bounds the number of entries per archive.
 const maxEntries = 1 << 20
 
-// unpacker writes an archive's entries below a directory of the sandbox. os.Root prevents writes
-// anywhere else, and additional checks reject archives with paths or links outside the sandbox.
+// maxPath bounds the length of an entry's path. With the directory of the sandbox or the cache, it fits Linux's limit.
+const maxPath = 3500
+
+// unpacker writes an archive's entries below a directory of the sandbox. It rejects archives with paths or links
+// outside the sandbox.
 type unpacker struct {
-	Sandbox
+	*writer
 	dir       string
 	remaining int64 // remaining size limit in bytes
 	entries   int
 	links     []string // checked at the end
 }
 
-// unpack unpacks file into dir.
-func (s Sandbox) unpack(ctx context.Context, format string, file *os.File, dir string) error {
-	u := &unpacker{Sandbox: s, dir: dir, remaining: MaxSize}
-	err := u.unpack(ctx, format, file)
+// unpack unpacks an archive into dir. For a zip file, r must be an *os.File.
+func (w *writer) unpack(ctx context.Context, format string, r io.Reader, dir string) error {
+	u := &unpacker{writer: w, dir: dir, remaining: MaxSize}
+	_, err := w.enter(dir)
+	if err == nil {
+		err = u.unpackEntries(ctx, format, r)
+	}
 	if err == nil {
 		err = u.checkLinks()
 	}
@@ -42,22 +48,20 @@ func (s Sandbox) unpack(ctx context.Context, format string, file *os.File, dir s
 	return nil
 }
 
-func (u *unpacker) unpack(ctx context.Context, format string, file *os.File) error {
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
+func (u *unpacker) unpackEntries(ctx context.Context, format string, r io.Reader) error {
 	switch format {
 	case ".zip":
-		return u.unpackZip(ctx, file)
+		return u.unpackZip(ctx, r.(*os.File))
 	case ".tar":
-		return u.unpackTar(ctx, file)
+		return u.unpackTar(ctx, r)
 	}
-	z, err := gzip.NewReader(file)
+	z, err := gzip.NewReader(r)
 	if err != nil {
 		return err
 	}
-	defer z.Close()
-	return u.unpackTar(ctx, z)
+	decompressed := newReadAhead(z)
+	defer decompressed.close()
+	return u.unpackTar(ctx, decompressed)
 }
 
 func (u *unpacker) unpackTar(ctx context.Context, r io.Reader) error {
@@ -157,78 +161,32 @@ func (u *unpacker) entryPath(name string) (string, error) {
 		return "", errors.New("its path is outside the sandbox")
 	}
 	full := path.Join(u.dir, clean)
+	if len(full) > maxPath {
+		return "", fmt.Errorf("its path is longer than %d bytes", maxPath)
+	}
 	if isReserved(full) {
 		return "", errors.New("this name is reserved")
 	}
 	return full, nil
 }
 
-func (u *unpacker) writeDir(name string, mode fs.FileMode) error {
-	if err := u.mkdirAll(name); err != nil || name == "." {
-		return err
-	}
-	// The owner must have access, and so must later entries.
-	return u.Root.Chmod(name, mode|0o700)
-}
-
-// preparePath removes an existing file before an entry is written. The parent directories must not be links:
-// otherwise later entries could end up in unexpected places.
-func (u *unpacker) preparePath(name string) error {
-	for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
-		if info, err := u.Root.Lstat(dir); err == nil && !info.IsDir() {
-			return fmt.Errorf("%s is not a directory", dir)
-		}
-	}
-	if err := u.mkdirAll(path.Dir(name)); err != nil {
-		return err
-	}
-	if err := u.Root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
 func (u *unpacker) writeFile(name string, mode fs.FileMode, modified time.Time, r io.Reader) error {
-	if err := u.preparePath(name); err != nil {
-		return err
-	}
-	f, err := u.Root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	n, err := io.Copy(f, io.LimitReader(r, u.remaining+1))
-	if err != nil {
-		return err
-	}
-	u.remaining -= n
-	if u.remaining < 0 {
-		return fmt.Errorf("the archive is larger than %s", formatSize(MaxSize))
-	}
-	if err := f.Chmod(mode | 0o400); err != nil {
-		return err
-	}
-	if !modified.IsZero() {
-		// Python compares these times to find outdated bytecode.
-		if err := u.Root.Chtimes(name, modified, modified); err != nil {
-			return err
+	return u.writer.writeFile(name, mode, modified, func(file *os.File) error {
+		n, err := u.copy(file, io.LimitReader(r, u.remaining+1))
+		u.remaining -= n
+		if u.remaining < 0 {
+			return fmt.Errorf("the archive is larger than %s", formatSize(MaxSize))
 		}
-	}
-	return u.finalize(name)
+		return err
+	})
 }
 
 func (u *unpacker) writeSymlink(name, target string) error {
 	if path.IsAbs(target) || !filepath.IsLocal(path.Join(path.Dir(name), target)) {
 		return fmt.Errorf("it links to %s, which is outside the sandbox", target)
 	}
-	if err := u.preparePath(name); err != nil {
-		return err
-	}
-	if err := u.Root.Symlink(target, name); err != nil {
-		return err
-	}
 	u.links = append(u.links, name)
-	return u.finalize(name)
+	return u.writer.writeSymlink(name, target)
 }
 
 func (u *unpacker) writeHardLink(name, target string) error {
@@ -237,7 +195,7 @@ func (u *unpacker) writeHardLink(name, target string) error {
 		return fmt.Errorf("it links to %s: %w", target, err)
 	}
 	info, err := u.Root.Lstat(from)
-	if err != nil {
+	if err != nil || from == name { // tar stores a file that it was given twice like this
 		return err
 	}
 	if info.Mode().Type() == fs.ModeSymlink { // a relative target may resolve differently from the new location
@@ -247,13 +205,7 @@ func (u *unpacker) writeHardLink(name, target string) error {
 		}
 		return u.writeSymlink(name, to)
 	}
-	if err := u.preparePath(name); err != nil {
-		return err
-	}
-	if err := u.Root.Link(from, name); err != nil {
-		return err
-	}
-	return u.Manifest.add(name)
+	return u.writer.writeHardLink(name, from)
 }
 
 // checkLinks resolves all links, because a link may lead outside through other links.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,6 +23,15 @@ func newSandbox(t testing.TB) (Sandbox, string) {
 	require.NoError(t, err)
 	t.Cleanup(func() { root.Close() })
 	return Sandbox{Root: root, Owner: process.CurrentUser()}, dir
+}
+
+func (s Sandbox) unpack(ctx context.Context, format string, file *os.File, dir string) error {
+	w, err := s.newWriter()
+	if err != nil {
+		return err
+	}
+	defer w.close()
+	return w.unpack(ctx, format, file, dir)
 }
 
 // archive returns a tar file. The content of a regular file is its own name.
@@ -46,7 +56,7 @@ func fileOf(t testing.TB, b []byte) *os.File {
 	f, err := os.CreateTemp(t.TempDir(), "")
 	require.NoError(t, err)
 	t.Cleanup(func() { f.Close() })
-	_, err = f.Write(b)
+	_, err = f.WriteAt(b, 0)
 	require.NoError(t, err)
 	return f
 }
@@ -86,6 +96,7 @@ func TestUnpack_NothingLeavesTheSandbox(t *testing.T) {
 		"device": {[]tar.Header{{Name: "null", Typeflag: tar.TypeChar, Devmajor: 1, Devminor: 3}},
 			`entries of type '3' are not allowed`},
 		"reserved":         {[]tar.Header{regular("./stdout")}, "this name is reserved"},
+		"long path":        {[]tar.Header{regular(strings.Repeat("d/", maxPath/2) + "f")}, "longer than 3500 bytes"},
 		"file as a folder": {[]tar.Header{regular("f"), regular("f/g")}, "f is not a directory"},
 	} {
 		t.Run(name, func(t *testing.T) {

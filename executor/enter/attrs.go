@@ -25,13 +25,16 @@ type procAttrs struct {
 	Rlimits      []process.Rlimit
 	Confined     bool
 	Beside       int      // the process whose namespaces the wrapper must join, or 0
+	Mounts       int      // without Beside, the thread whose mount namespace it must join, or 0
 	network      *os.File // the task's network namespace; nil if it is the executor's
 }
 
 func attrsOf(c process.Command) procAttrs {
 	a := procAttrs{Dir: c.Dir, Env: c.Env, User: c.User, Capabilities: c.Capabilities, Rlimits: c.Rlimits}
-	if c.Container != nil {
+	if c.IsConfined() {
 		a.Confined, a.Beside = true, c.Beside.Pid
+	} else if c.Container != nil {
+		a.Mounts = c.Container.ID
 	}
 	return a
 }

@@ -69,6 +69,11 @@ func run(verb, task string, command []string) (status int, err error) {
 	if attrs.Beside != 0 {
 		return runInContainer(attrs, task, command)
 	}
+	if attrs.Mounts != 0 {
+		if err := process.JoinNamespaces(attrs.Mounts, "mnt"); err != nil {
+			return 0, fmt.Errorf("enter the sandbox of task %s: %w", task, err)
+		}
+	}
 	s, err := newSession(attrs)
 	if err != nil {
 		return 0, err

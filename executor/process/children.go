@@ -120,7 +120,7 @@ func (c *Children) Start(command Command) (*Process, error) {
 		name: command.Name, done: make(chan struct{}),
 		stopSignal: command.StopSignal, inImage: command.InImage, isShellLine: command.IsShellLine,
 	}
-	if command.PID1 && command.Container != nil {
+	if command.PID1 && command.IsConfined() {
 		p.tracer = &tracer{p: p, children: c, held: make(chan struct{})}
 	}
 	err := errors.New("the executor is ending")

@@ -28,7 +28,7 @@ type Command struct {
 	Terminal bool
 	// Limit is the memory limit that it shares with the task's other processes, nil for none.
 	Limit *MemoryLimit
-	// Container is a thread in an image, or nil. A process there is confined to Capabilities, and has a /proc of its own.
+	// Container is a thread in the task's mount namespace, or nil if that is the executor's. See IsConfined.
 	Container *Thread
 	// Beside is the process whose PID namespace it joins in a Container, nil for the executor's. With PID1, it gets a
 	// new namespace inside that one.
@@ -48,11 +48,18 @@ type Isolation struct {
 	Network      *Network // nil for the executor's
 }
 
+// IsConfined reports whether the process is limited to Capabilities, and has a /proc of its own.
+func (command Command) IsConfined() bool { return command.Container != nil && command.InImage }
+
 // fork starts the command in its container. Run blocks meanwhile, so the process cannot be reaped before Run has
 // registered it.
 func (command Command) fork(null *os.File) (pid int, err error) {
-	if command.Container == nil {
-		return forkExec(command, null)
+	if !command.IsConfined() {
+		err = command.Container.Do(func() error {
+			pid, err = forkExec(command, null)
+			return err
+		})
+		return pid, err
 	}
 	namespace, err := openPIDNamespace(command.Beside)
 	if err != nil {
@@ -117,7 +124,7 @@ func (command Command) attributes(null *os.File) (*ChildAttr, error) {
 	if command.Extra != nil {
 		files = append(files, command.Extra.Fd())
 	}
-	confined := command.Container != nil
+	confined := command.IsConfined()
 	attr := &ChildAttr{Rlimits: command.Rlimits, Confined: confined, Capabilities: command.Capabilities}
 	if confined {
 		attr.JoinsPID, attr.newPID = command.Beside != nil, command.PID1
@@ -139,7 +146,7 @@ func (command Command) attributes(null *os.File) (*ChildAttr, error) {
 // share gives a stream to the command's user. Root in an image often switches to another user, so its pipes are open
 // to all. They have no name outside the /proc directories of their processes, which others cannot enter.
 func (command Command) share(stream *os.File) error {
-	if command.Container != nil && command.User.UID == 0 {
+	if command.IsConfined() && command.User.UID == 0 {
 		if info, err := stream.Stat(); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
 			return stream.Chmod(0o666)
 		}

@@ -11,8 +11,10 @@ import (
 )
 
 // Unshare gives the calling thread, which must be locked, mount, IPC and UTS namespaces of its own.
-func Unshare() error {
-	err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS)
+func Unshare() error { return unshare(unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS) }
+
+func unshare(flags int) error {
+	err := unix.Unshare(flags)
 	if err == nil {
 		err = unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, "")
 	}
@@ -31,7 +33,7 @@ func ShareMounts() error { return unix.Mount("", "/", "", unix.MS_REC|unix.MS_SH
 //
 // Docker's seccomp filter denies pivot_root. A mount on top of the namespace's root is as tight: no path leads below it.
 func MountOverlay(layer string) error {
-	points, err := outermostMounts()
+	points, err := outermostMounts("")
 	if err = errors.Join(err, enterNewLayer(layer)); err != nil {
 		return err
 	}
@@ -64,12 +66,15 @@ func enterNewLayer(layer string) error {
 	return errors.Join(os.Mkdir("work", 0o700), os.Mkdir("upper", 0o700), copyAccess("upper", &root))
 }
 
-// outermostMounts returns the mount points in the image itself, except for nameFiles, which each task replaces.
-func outermostMounts() ([]string, error) {
+// outermostMounts returns the mount points in a directory itself, or for "" in the image. It omits nameFiles, which
+// each task replaces.
+func outermostMounts(dir string) ([]string, error) {
 	mounts, err := readMounts()
 	var all, outermost []string
 	for _, m := range mounts {
-		all = append(all, m.point)
+		if strings.HasPrefix(m.point, dir+"/") {
+			all = append(all, m.point)
+		}
 	}
 	slices.Sort(all)
 	for _, point := range all {

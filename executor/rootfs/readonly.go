@@ -47,11 +47,15 @@ func remount(point string, readOnly uintptr) error {
 	var stat unix.Statfs_t
 	err := unix.Statfs(point, &stat)
 	if err == nil {
-		kept := uintptr(stat.Flags) & (unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC) // the same bits as ST_*
-		err = unix.Mount("", point, "", unix.MS_REMOUNT|unix.MS_BIND|kept|readOnly, "")
+		err = unix.Mount("", point, "", unix.MS_REMOUNT|unix.MS_BIND|restrictions(&stat)|readOnly, "")
 	}
 	if err != nil {
 		return fmt.Errorf("remount %s: %w", point, err)
 	}
 	return nil
+}
+
+// restrictions returns the flags that give another mount the restrictions of a file system.
+func restrictions(stat *unix.Statfs_t) uintptr {
+	return uintptr(stat.Flags) & (unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC) // the same bits as ST_*
 }

@@ -1,0 +1,119 @@
+package e2e
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
+)
+
+// mountedArtifact serves an archive with lib/file, and a file big of some bytes. It returns a job's line for it.
+func mountedArtifact(w *world, size int) string {
+	testenv.RequireMounts(w)
+	w.createCache()
+	var archive bytes.Buffer
+	writer := tar.NewWriter(&archive)
+	require.NoError(w, writer.AddFS(fstest.MapFS{
+		"lib/file": {Data: []byte("original\n"), Mode: 0o644}, "big": {Data: make([]byte, size), Mode: 0o644},
+	}))
+	require.NoError(w, writer.Close())
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(archive.Bytes())
+	}))
+	w.Cleanup(server.Close)
+	return fmt.Sprintf("artifacts: [{uri: %s/app.tar, sha256: \"%x\", copy: false}]\n", server.URL,
+		sha256.Sum256(archive.Bytes()))
+}
+
+// createCache runs a task without an image. Only then do Mesos's containers get a cache that is in an unusual place.
+func (w *world) createCache() {
+	w.must("deploy", w.file("first", "job: JOB\nkind: batch\ncommand: 'true'\nresources: {cpus: 0.05, memory: 32MiB}"))
+	w.must("run", w.job("first"), "--wait")
+}
+
+func mountedArtifacts(w *containerWorld) {
+	job := w.deployApp(w.push(api.KindBatch, w.tools("/bin/mv", "/usr/bin/stat", "/bin/grep"), nil) +
+		mountedArtifact(w.world, 1) + `
+user: "1234"
+read_only_root: true
+volumes: [{path: /scratch}]
+command: |
+  set -e; stat -fc %T .; cat lib/file; echo changed > lib/file; mv lib moved; cat moved/file
+  test ! -e tmp/both; echo same > /tmp/both; cat tmp/both; echo scratch > /scratch/file
+  ! grep -E 'perigee-(cache|overlay|sandbox-)| /dev .* ext4 ' /proc/self/mountinfo
+`)
+	for _, task := range runsOfOneContainer(w.world, job) {
+		require.Equal(w, "overlayfs\noriginal\nchanged\nsame\n", w.must("logs", task.ID))
+	}
+}
+
+func guestsSeeMountedArtifacts(w *containerWorld) {
+	guest := w.registry.PushWithLinks("guest:1", w.tools(), nil)
+	job := w.deployApp(w.push(api.KindBatch, w.tools("/usr/bin/stat"), nil) + mountedArtifact(w.world, 1) + `
+command: stat -fc %T .; cat lib/file
+sidecars: [{name: first, on_exit: next, command: echo guest >> lib/file, image: ` + guest + "}]\n")
+	require.Equal(w, "overlayfs\noriginal\nguest\n", w.must("run", job, "--logs"))
+}
+
+func TestArtifact_OverlayIsSeenByExecAndChecks(t *testing.T) {
+	withAndWithoutImage(t, begin, execSeesTheOverlay)
+}
+
+func TestArtifact_OverlayIsSeenByExecThroughTheAgent(t *testing.T) {
+	testtier.Require(t, testtier.All) // the scheduler waits 20 s for the executor
+	withAndWithoutImage(t, beginWithoutPublicURL, execSeesTheOverlay)
+}
+
+func execSeesTheOverlay(w *world, imageLine string) {
+	job := w.job("app")
+	w.must("deploy", w.file("app", imageLine+mountedArtifact(w, 1)+
+		strings.Replace(sleeperJob, "after: 100ms", "command: {command: test -s lib/file}", 1)))
+	require.Equal(w, "original\n", w.must("exec", job+"/0", "--", "sh", "-c", `read line < lib/file; echo $line`))
+	task, err := w.Task(w.ctx, w.tasks(job)[0].ID)
+	require.NoError(w, err)
+	require.DirExists(w, filepath.Join(task.Sandbox, "logs"))
+	require.NoDirExists(w, filepath.Join(task.Sandbox, "lib"), "nothing is copied")
+}
+
+func TestArtifact_OverlayKeepsDiskLimitsAndGarbageCollection(t *testing.T) {
+	requireRealMesos(t)
+	t.Parallel()
+	c := startCluster(t, "overlay", mesostest.Options{Agents: []mesostest.AgentOptions{{Flags: []string{
+		"--isolation=posix/cpu,posix/mem,disk/du", "--enforce_container_disk_quota=true",
+		"--container_disk_watch_interval=200ms", "--gc_delay=2secs"}}}})
+	s, err := c.startScheduler(t.Context(), "overlay")
+	require.NoError(t, err)
+	w := newWorld(t, s.url)
+	job := w.job("app")
+	w.must("deploy", w.file("app", mountedArtifact(w, 30<<20)+
+		strings.Replace(sleeperJob, "32MiB", "128MiB, disk: 20MiB", 1)+"restart: {min: 1h}\n"))
+	agent := c.real.Agent("127.0.0.1")
+	w.await(job, "the agent has measured the sandbox", func() bool { return diskUsed(w, agent) > 0 })
+	task, err := w.Task(w.ctx, w.tasks(job)[0].ID)
+	require.NoError(t, err)
+	require.Equal(t, "running", task.State, "the artifact does not count")
+
+	w.startCommand("exec", job+"/0", "--", "sh", "-c", "rm -r lib; echo >> big; exec sleep 1000")
+	require.Contains(t, w.awaitFailure(job).Message, "exceeded its disk limit", "a changed file does")
+	w.await(job, "Mesos has removed the killed executor's directory", func() bool {
+		_, err := os.Stat(filepath.Dir(task.Sandbox))
+		return os.IsNotExist(err)
+	})
+	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	require.NoError(t, err)
+	require.NotContains(t, string(mounts), task.ID)
+}

@@ -1,0 +1,163 @@
+package artifact
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Layers are the trees below a sandbox in an overlay, in the order of the job's artifacts. Later ones are on top.
+type Layers []*Tree
+
+// Conflict returns a path at which an overlay would show something else than copies in the sandbox would, or "".
+// It looks only into directories that two of them have.
+func (l Layers) Conflict(sandbox string) string {
+	for i, tree := range l {
+		if name := conflict(sandbox, tree.Dir, ".", false); name != "" {
+			return name
+		}
+		for _, earlier := range l[:i] {
+			a, b := earlier, tree
+			if a.Entries > b.Entries {
+				a, b = b, a
+			}
+			if name := conflict(a.Dir, b.Dir, ".", tree.file == ""); name != "" {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// conflict returns a path below dir that both a and b have, unless it is a directory in both or may be replaced.
+func conflict(a, b, dir string, replacesFiles bool) string {
+	entries, err := os.ReadDir(filepath.Join(a, dir))
+	if err != nil {
+		return dir
+	}
+	for _, e := range entries {
+		name := path.Join(dir, e.Name())
+		switch other, err := os.Lstat(filepath.Join(b, name)); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil || e.IsDir() != other.IsDir() || !e.IsDir() && !replacesFiles:
+			return name
+		case e.IsDir():
+			if name := conflict(a, b, name, replacesFiles); name != "" {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// isPerigees reports whether a directory in the sandbox is a volume, or is otherwise not the task's.
+func isPerigees(name string) bool { return strings.HasPrefix(name, ".perigee-") }
+
+// CopyUpRenamed makes the directories that the task has renamed complete in the upper layer, where an overlay has only
+// noted their origin. merged is the overlay.
+func CopyUpRenamed(upper, merged *os.Root) error {
+	return fs.WalkDir(upper.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || !e.IsDir() {
+			return err
+		}
+		if isPerigees(name) {
+			return fs.SkipDir
+		}
+		dir, err := upper.Open(name)
+		if err != nil {
+			return err
+		}
+		defer dir.Close()
+		if _, err := unix.Fgetxattr(int(dir.Fd()), "trusted.overlay.redirect", nil); err != nil {
+			return nil
+		}
+		err = fs.WalkDir(merged.FS(), name, func(name string, _ fs.DirEntry, err error) error {
+			return errors.Join(err, merged.Lchown(name, -1, -1))
+		})
+		if err != nil {
+			return err
+		}
+		return fs.SkipDir
+	})
+}
+
+// Tidy leaves only the task's own files in the upper layer. It removes the overlay's marks for deleted files, and what
+// the overlay has copied there although the task has not changed its content.
+func (l Layers) Tidy(upper *os.Root) error {
+	_, err := l.tidy(upper, ".")
+	return err
+}
+
+// tidy returns the number of entries that are left in dir. l has only the layers that have dir.
+func (l Layers) tidy(upper *os.Root, dir string) (left int, err error) {
+	file, err := upper.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return 0, err
+	}
+	entries, err := file.ReadDir(-1)
+	file.Close()
+	for _, e := range entries {
+		name := path.Join(dir, e.Name())
+		below := slices.DeleteFunc(slices.Clone(l), func(t *Tree) bool {
+			info, err := os.Lstat(filepath.Join(t.Dir, name))
+			return err != nil || info.Mode().Type() != e.Type()
+		})
+		isLeftover := false
+		switch {
+		case isPerigees(name):
+		case e.Type()&fs.ModeCharDevice != 0: // a whiteout
+			isLeftover = true
+		case e.IsDir():
+			n, dirErr := below.tidy(upper, name)
+			isLeftover, err = n == 0 && dirErr == nil && len(below) > 0, errors.Join(err, dirErr)
+		case len(below) > 0:
+			isLeftover = isUnchanged(upper, name, filepath.Join(below[len(below)-1].Dir, name))
+		}
+		if isLeftover {
+			err = errors.Join(err, upper.Remove(name))
+		} else {
+			left++
+		}
+	}
+	return left, err
+}
+
+// isUnchanged reports whether a file or link in the upper layer equals its original.
+func isUnchanged(upper *os.Root, name, original string) bool {
+	now, err := upper.Lstat(name)
+	before, beforeErr := os.Lstat(original)
+	if err != nil || beforeErr != nil || now.Size() != before.Size() || !now.ModTime().Equal(before.ModTime()) {
+		return false
+	}
+	if !now.Mode().IsRegular() {
+		target, err := upper.Readlink(name)
+		want, _ := os.Readlink(original)
+		return err == nil && target == want
+	}
+	a, err := upper.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer a.Close()
+	b, err := os.Open(original)
+	if err != nil {
+		return false
+	}
+	defer b.Close()
+	size := min(now.Size()+1, chunkSize)
+	for x, y := make([]byte, size), make([]byte, size); ; { // archives often give all files the same time
+		n, err := io.ReadFull(a, x)
+		m, _ := io.ReadFull(b, y)
+		if isEqual := bytes.Equal(x[:n], y[:m]); !isEqual || err != nil {
+			return isEqual && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF))
+		}
+	}
+}

@@ -1,0 +1,198 @@
+package artifact
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/executor/process"
+)
+
+// Sandbox is the destination of artifacts and their owner.
+type Sandbox struct {
+	Root     *os.Root
+	Owner    process.User
+	Manifest *Manifest // records placed files; may be nil
+}
+
+// writer creates files in a sandbox, and follows no links. It keeps the directories of the last file open: os.Root
+// would open each of them again for every system call.
+type writer struct {
+	Sandbox
+	top    *os.File
+	dirs   []openDir // from the sandbox down
+	chowns bool
+	buffer []byte
+}
+
+type openDir struct {
+	prefix string // "" or a path with a trailing slash
+	fd     int
+}
+
+func (s Sandbox) newWriter() (*writer, error) {
+	top, err := s.Root.Open(".")
+	if err != nil {
+		return nil, err
+	}
+	return &writer{Sandbox: s, top: top, dirs: []openDir{{"", int(top.Fd())}}, chowns: !s.Owner.IsCurrent()}, nil
+}
+
+func (w *writer) close() {
+	w.leaveDirs("")
+	w.top.Close()
+}
+
+// leaveDirs closes the directories that do not lead to prefix, and returns the deepest of the rest.
+func (w *writer) leaveDirs(prefix string) openDir {
+	for {
+		last := w.dirs[len(w.dirs)-1]
+		if strings.HasPrefix(prefix, last.prefix) {
+			return last
+		}
+		unix.Close(last.fd)
+		w.dirs = w.dirs[:len(w.dirs)-1]
+	}
+}
+
+// enter returns a descriptor of a directory, which is valid until the next call. It creates missing directories.
+func (w *writer) enter(name string) (int, error) {
+	prefix := name + "/"
+	if name == "." {
+		prefix = ""
+	}
+	dir := w.leaveDirs(prefix)
+	for dir.prefix != prefix {
+		base, _, _ := strings.Cut(prefix[len(dir.prefix):], "/")
+		err := unix.Mkdirat(dir.fd, base, 0o755)
+		fd, isNew := 0, err == nil
+		if isNew || errors.Is(err, unix.EEXIST) {
+			fd, err = unix.Openat(dir.fd, base, unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		}
+		if errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) {
+			return 0, fmt.Errorf("%s is not a directory", dir.prefix+base)
+		} else if err != nil {
+			return 0, fmt.Errorf("make the directory %s: %w", dir.prefix+base, err)
+		}
+		dir = openDir{dir.prefix + base + "/", fd}
+		w.dirs = append(w.dirs, dir)
+		if isNew {
+			if err := w.chown(fd, ""); err != nil {
+				return 0, err
+			}
+		}
+	}
+	return dir.fd, nil
+}
+
+// chown gives the owner a file in a directory, or with an empty name, the open file itself.
+func (w *writer) chown(fd int, name string) error {
+	if !w.chowns {
+		return nil
+	}
+	err := unix.Fchownat(fd, name, int(w.Owner.UID), int(w.Owner.GID), unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW)
+	if err != nil {
+		return fmt.Errorf("give to user %s: %w", w.Owner.Name, err)
+	}
+	return nil
+}
+
+func (w *writer) writeDir(name string, mode fs.FileMode) error {
+	fd, err := w.enter(name)
+	if err != nil || name == "." {
+		return err
+	}
+	return unix.Fchmod(fd, uint32(mode|0o700)) // the owner must have access, and so must later entries
+}
+
+// replace calls create for a name in its directory. It removes any file or empty directory that is in the way.
+func (w *writer) replace(name string, create func(dir int, base string) error) (dir int, err error) {
+	dir, err = w.enter(path.Dir(name))
+	if err != nil {
+		return 0, err
+	}
+	base := path.Base(name)
+	if err := create(dir, base); !errors.Is(err, unix.EEXIST) {
+		return dir, err
+	}
+	if err = unix.Unlinkat(dir, base, 0); errors.Is(err, unix.EISDIR) {
+		err = unix.Unlinkat(dir, base, unix.AT_REMOVEDIR)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return dir, create(dir, base)
+}
+
+// writeFile creates a file, whose content fill writes. modified may be zero.
+func (w *writer) writeFile(name string, mode fs.FileMode, modified time.Time, fill func(*os.File) error) error {
+	var fd int
+	dir, err := w.replace(name, func(dir int, base string) (err error) {
+		fd, err = unix.Openat(dir, base, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	file := os.NewFile(uintptr(fd), name)
+	defer file.Close()
+	if err := fill(file); err != nil {
+		return errors.Join(err, unix.Unlinkat(dir, path.Base(name), 0))
+	}
+	if err := errors.Join(file.Chmod(mode|0o400), w.chown(fd, ""), setModified(dir, name, modified)); err != nil {
+		return err
+	}
+	return w.Manifest.add(dir, name)
+}
+
+// setModified sets a file's modification time, which Python compares to find outdated bytecode. Kernels update that
+// time in steps of a few milliseconds. So it is moved out of the present, to change as soon as the task writes.
+func setModified(dir int, name string, modified time.Time) error {
+	if modified.IsZero() || time.Since(modified).Abs() < time.Second {
+		modified = time.Now().Add(-time.Second)
+	}
+	at := unix.Timespec{Sec: modified.Unix(), Nsec: int64(modified.Nanosecond())}
+	return unix.UtimesNanoAt(dir, path.Base(name), []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
+}
+
+// copy is io.Copy with one buffer for all files.
+func (w *writer) copy(file *os.File, r io.Reader) (int64, error) {
+	if w.buffer == nil {
+		w.buffer = make([]byte, chunkSize)
+	}
+	return io.CopyBuffer(struct{ io.Writer }{file}, r, w.buffer)
+}
+
+func (w *writer) writeSymlink(name, target string) error {
+	dir, err := w.replace(name, func(dir int, base string) error { return unix.Symlinkat(target, dir, base) })
+	if err == nil {
+		err = w.chown(dir, path.Base(name))
+	}
+	if err != nil {
+		return err
+	}
+	return w.Manifest.add(dir, name)
+}
+
+func (w *writer) writeHardLink(name, target string) error {
+	dir, err := w.replace(name, func(int, string) error { return w.Root.Link(target, name) })
+	if err != nil {
+		return err
+	}
+	return w.Manifest.add(dir, name)
+}
+
+// checkUnused returns an error if the sandbox has a file with the name. Only archives may replace files.
+func (s Sandbox) checkUnused(name string) error {
+	if _, err := s.Root.Lstat(name); err == nil {
+		return fmt.Errorf("%s already exists in the sandbox: two artifacts have this name, or it is reserved", name)
+	}
+	return nil
+}
