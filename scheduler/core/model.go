@@ -88,6 +88,8 @@ type class struct {
 	graph        *flow.Graph  // of a workflow; see class.tasksGraph
 	volumes      []api.Volume // the persistent ones
 	rollsSecrets bool         // new versions of its secrets are deployed
+
+	artifactReason string // of the last task, which the next ones share
 }
 
 // slot is an instance of a service.

@@ -19,6 +19,8 @@ type Ready struct {
 	// Finished has the last versions of records that ended and are deleted in this step,
 	// for histories.
 	Finished []Record
+	// Started has the tasks that have completed their startup in this step, for metrics.
+	Started []*record.Task
 	// Step is the number of this step, which Histories refers to.
 	Step uint64
 	Wake int64 // Unix ms; 0: only with inputs

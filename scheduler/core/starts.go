@@ -30,6 +30,12 @@ func (c *census) saveStartTime(agent string, perStart int64) {
 	}
 	rec = proto.CloneOf(rec)
 	rec.StartTurn = perStart
+	c.save(rec)
+}
+
+// save replaces the record of a known agent.
+func (c *census) save(rec *record.Agent) {
+	agent := rec.Id
 	c.known[agent] = rec
 	c.write(record.AgentKey(agent), func() Record {
 		if current := c.known[agent]; current != nil {

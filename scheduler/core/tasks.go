@@ -91,6 +91,11 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	rec := ts.editTask(t)
 	if t.launched() {
 		ts.running--
+		if state == taskFailed || state == taskLost {
+			ts.placer.ForgetCached(t)
+		} else if rec.RunningAt != 0 {
+			ts.placer.RememberCached(t)
+		}
 		ts.placer.Vacate(t)
 		ts.removeStopping(t)
 	} else {
@@ -180,7 +185,7 @@ func (ts *tasks) maybeMarkReady(t *task) {
 	rec = ts.editTask(t)
 	rec.Ready, rec.Proven = true, false
 	if rec.ReadyAt == 0 {
-		rec.ReadyAt = ts.now
+		rec.ReadyAt, ts.ready.Started = ts.now, append(ts.ready.Started, rec)
 	}
 	ts.emitTask(t, "task.ready", "", "")
 	ts.touch(t.job)

@@ -113,6 +113,7 @@ func (m *master) recordUpdate(t *task, u *Update) {
 		if r.Processes != nil {
 			m.recordProcesses(t, *r.Processes)
 		}
+		m.recordStartup(t, r)
 		if r.Exited {
 			rec.ExitCode = int32(r.ExitCode)
 		}
@@ -189,7 +190,9 @@ func (m *master) transitionByUpdate(t *task, to record.TaskState, u *Update) {
 	rec := m.editTask(t)
 	if to == taskRunning && rec.RunningAt == 0 {
 		rec.RunningAt = m.now
+		m.placer.RememberCached(t)
 		if t.run != nil {
+			m.ready.Started = append(m.ready.Started, rec)
 			m.runs.markStarted(t.run)
 		}
 	}

@@ -30,7 +30,7 @@ func registerMetrics(
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})}
 	all = append(all, engineMetrics(e)...)
 	all = append(all, flowMetrics(e)...)
-	all = append(all, volumeMetrics(e.View))
+	all = append(all, volumeMetrics(e.View), startupMetrics(e))
 	all = append(all, journalMetrics(e, j)...)
 	if measured, ok := l.(interface {
 		Skew() (time.Duration, bool)

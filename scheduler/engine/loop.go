@@ -154,6 +154,7 @@ func (l *leadership) step(ctx context.Context, w *writer, in stepInputs) error {
 		return f
 	}
 	l.e.Stats.recordStep(in.size(), time.Since(start))
+	l.e.Stats.recordStarted(ready.Started)
 	l.wake, l.instant = ready.Wake, ready.Instant
 	if ready.Empty() {
 		return nil

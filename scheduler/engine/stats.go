@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Stats counts the engine's activity, for metrics. Counters only grow.
@@ -22,6 +23,7 @@ type Stats struct {
 	OnAppend   func(time.Duration) // called with each append's duration
 	OnBatched  func(steps int)     // called with the number of steps in each append
 	OnEvent    func(typ string)    // called with each durable event's type
+	OnStarted  func(*record.Task)  // called with each task that has completed its startup
 }
 
 // UnknownOutcomes returns how often the outcome of an append had to be queried.
@@ -47,6 +49,14 @@ func (s *Stats) recordEvents(events []Published) {
 	if s.OnEvent != nil {
 		for _, p := range events {
 			s.OnEvent(p.Event.Type)
+		}
+	}
+}
+
+func (s *Stats) recordStarted(tasks []*record.Task) {
+	if s.OnStarted != nil {
+		for _, t := range tasks {
+			s.OnStarted(t)
 		}
 	}
 }

@@ -24,6 +24,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// ArtifactMethod is how an executor gives artifacts to a task; see api.ArtifactMethod.
+type ArtifactMethod int32
+
+const (
+	ArtifactMethod_ARTIFACT_METHOD_UNSPECIFIED ArtifactMethod = 0
+	ArtifactMethod_ARTIFACT_METHOD_OVERLAY     ArtifactMethod = 1
+	ArtifactMethod_ARTIFACT_METHOD_REFLINK     ArtifactMethod = 2
+	ArtifactMethod_ARTIFACT_METHOD_COPY        ArtifactMethod = 3
+)
+
+// Enum value maps for ArtifactMethod.
+var (
+	ArtifactMethod_name = map[int32]string{
+		0: "ARTIFACT_METHOD_UNSPECIFIED",
+		1: "ARTIFACT_METHOD_OVERLAY",
+		2: "ARTIFACT_METHOD_REFLINK",
+		3: "ARTIFACT_METHOD_COPY",
+	}
+	ArtifactMethod_value = map[string]int32{
+		"ARTIFACT_METHOD_UNSPECIFIED": 0,
+		"ARTIFACT_METHOD_OVERLAY":     1,
+		"ARTIFACT_METHOD_REFLINK":     2,
+		"ARTIFACT_METHOD_COPY":        3,
+	}
+)
+
+func (x ArtifactMethod) Enum() *ArtifactMethod {
+	p := new(ArtifactMethod)
+	*p = x
+	return p
+}
+
+func (x ArtifactMethod) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ArtifactMethod) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_agent_proto_enumTypes[0].Descriptor()
+}
+
+func (ArtifactMethod) Type() protoreflect.EnumType {
+	return &file_scheduler_record_agent_proto_enumTypes[0]
+}
+
+func (x ArtifactMethod) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ArtifactMethod.Descriptor instead.
+func (ArtifactMethod) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{0}
+}
+
 // Agent is an agent that has joined and has not been lost: key "agent/ID".
 type Agent struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -32,9 +85,11 @@ type Agent struct {
 	JoinedAt  int64                  `protobuf:"varint,3,opt,name=joined_at,proto3" json:"joined_at,omitempty"`   // when the leader first saw it
 	StartTurn int64                  `protobuf:"varint,4,opt,name=start_turn,proto3" json:"start_turn,omitempty"` // how long each start of an executor occupies the agent, in µs; 0 if unknown
 	// Names and values in turn. A new leader needs them for the rules about tasks on agents that it has not heard from.
-	Attributes    []string `protobuf:"bytes,5,rep,name=attributes,proto3" json:"attributes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Attributes     []string       `protobuf:"bytes,5,rep,name=attributes,proto3" json:"attributes,omitempty"`
+	ArtifactMethod ArtifactMethod `protobuf:"varint,6,opt,name=artifact_method,proto3,enum=perigee.record.v1.ArtifactMethod" json:"artifact_method,omitempty"` // of the last task whose own spec allowed an overlay
+	NoOverlay      string         `protobuf:"bytes,7,opt,name=no_overlay,proto3" json:"no_overlay,omitempty"`                                                  // why that is not the overlay
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Agent) Reset() {
@@ -100,6 +155,20 @@ func (x *Agent) GetAttributes() []string {
 		return x.Attributes
 	}
 	return nil
+}
+
+func (x *Agent) GetArtifactMethod() ArtifactMethod {
+	if x != nil {
+		return x.ArtifactMethod
+	}
+	return ArtifactMethod_ARTIFACT_METHOD_UNSPECIFIED
+}
+
+func (x *Agent) GetNoOverlay() string {
+	if x != nil {
+		return x.NoOverlay
+	}
+	return ""
 }
 
 // Hold keeps new tasks off a machine, even if its agent gets a new ID: key "hold/HOST".
@@ -360,7 +429,7 @@ var File_scheduler_record_agent_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x1cscheduler/record/agent.proto\x12\x11perigee.record.v1\"\x89\x01\n" +
+	"\x1cscheduler/record/agent.proto\x12\x11perigee.record.v1\"\xf6\x01\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1c\n" +
@@ -370,7 +439,11 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"start_turn\x12\x1e\n" +
 	"\n" +
 	"attributes\x18\x05 \x03(\tR\n" +
-	"attributes\"\xc6\x03\n" +
+	"attributes\x12K\n" +
+	"\x0fartifact_method\x18\x06 \x01(\x0e2!.perigee.record.v1.ArtifactMethodR\x0fartifact_method\x12\x1e\n" +
+	"\n" +
+	"no_overlay\x18\a \x01(\tR\n" +
+	"no_overlay\"\xc6\x03\n" +
 	"\x04Hold\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x14\n" +
 	"\x05agent\x18\t \x01(\tR\x05agent\x12\x14\n" +
@@ -397,7 +470,12 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\bAreaHold\x12\x12\n" +
 	"\x04area\x18\x01 \x01(\tR\x04area\x12+\n" +
 	"\x04hold\x18\x02 \x01(\v2\x17.perigee.record.v1.HoldR\x04hold\x12\x16\n" +
-	"\x06except\x18\x03 \x03(\tR\x06exceptB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x06except\x18\x03 \x03(\tR\x06except*\x85\x01\n" +
+	"\x0eArtifactMethod\x12\x1f\n" +
+	"\x1bARTIFACT_METHOD_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x17ARTIFACT_METHOD_OVERLAY\x10\x01\x12\x1b\n" +
+	"\x17ARTIFACT_METHOD_REFLINK\x10\x02\x12\x18\n" +
+	"\x14ARTIFACT_METHOD_COPY\x10\x03B3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_agent_proto_rawDescOnce sync.Once
@@ -411,19 +489,22 @@ func file_scheduler_record_agent_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_agent_proto_rawDescData
 }
 
+var file_scheduler_record_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_scheduler_record_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_scheduler_record_agent_proto_goTypes = []any{
-	(*Agent)(nil),    // 0: perigee.record.v1.Agent
-	(*Hold)(nil),     // 1: perigee.record.v1.Hold
-	(*AreaHold)(nil), // 2: perigee.record.v1.AreaHold
+	(ArtifactMethod)(0), // 0: perigee.record.v1.ArtifactMethod
+	(*Agent)(nil),       // 1: perigee.record.v1.Agent
+	(*Hold)(nil),        // 2: perigee.record.v1.Hold
+	(*AreaHold)(nil),    // 3: perigee.record.v1.AreaHold
 }
 var file_scheduler_record_agent_proto_depIdxs = []int32{
-	1, // 0: perigee.record.v1.AreaHold.hold:type_name -> perigee.record.v1.Hold
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	0, // 0: perigee.record.v1.Agent.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	2, // 1: perigee.record.v1.AreaHold.hold:type_name -> perigee.record.v1.Hold
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_agent_proto_init() }
@@ -436,13 +517,14 @@ func file_scheduler_record_agent_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_agent_proto_rawDesc), len(file_scheduler_record_agent_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_scheduler_record_agent_proto_goTypes,
 		DependencyIndexes: file_scheduler_record_agent_proto_depIdxs,
+		EnumInfos:         file_scheduler_record_agent_proto_enumTypes,
 		MessageInfos:      file_scheduler_record_agent_proto_msgTypes,
 	}.Build()
 	File_scheduler_record_agent_proto = out.File

@@ -26,6 +26,9 @@ func (t *Task) Copy() *Task {
 		CheckFailures: t.CheckFailures, ReadyFailures: t.ReadyFailures,
 		Cpus: t.Cpus, Memory: t.Memory, Disk: t.Disk, Gpus: t.Gpus, Sized: t.Sized,
 		UsedMemory: t.UsedMemory, UsedCpu: t.UsedCpu,
+		StartupStage: t.StartupStage, ContainerMillis: t.ContainerMillis, SecretsMillis: t.SecretsMillis,
+		FetchMillis: t.FetchMillis, SetupMillis: t.SetupMillis, ArtifactMethod: t.ArtifactMethod,
+		ArtifactReason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached,
 	}
 	c.unknownFields = t.unknownFields
 	return c

@@ -516,6 +516,62 @@ func (TaskState) EnumDescriptor() ([]byte, []int) {
 	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
+// StartupStage is the part of its startup that a task's executor has last reported.
+type StartupStage int32
+
+const (
+	StartupStage_STARTUP_STAGE_UNSPECIFIED StartupStage = 0 // none yet, or the executor is of an earlier version
+	StartupStage_STARTUP_STAGE_SECRETS     StartupStage = 1
+	StartupStage_STARTUP_STAGE_FETCH       StartupStage = 2
+	StartupStage_STARTUP_STAGE_SETUP       StartupStage = 3
+	StartupStage_STARTUP_STAGE_DONE        StartupStage = 4 // the main process has started
+)
+
+// Enum value maps for StartupStage.
+var (
+	StartupStage_name = map[int32]string{
+		0: "STARTUP_STAGE_UNSPECIFIED",
+		1: "STARTUP_STAGE_SECRETS",
+		2: "STARTUP_STAGE_FETCH",
+		3: "STARTUP_STAGE_SETUP",
+		4: "STARTUP_STAGE_DONE",
+	}
+	StartupStage_value = map[string]int32{
+		"STARTUP_STAGE_UNSPECIFIED": 0,
+		"STARTUP_STAGE_SECRETS":     1,
+		"STARTUP_STAGE_FETCH":       2,
+		"STARTUP_STAGE_SETUP":       3,
+		"STARTUP_STAGE_DONE":        4,
+	}
+)
+
+func (x StartupStage) Enum() *StartupStage {
+	p := new(StartupStage)
+	*p = x
+	return p
+}
+
+func (x StartupStage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StartupStage) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_record_proto_enumTypes[8].Descriptor()
+}
+
+func (StartupStage) Type() protoreflect.EnumType {
+	return &file_scheduler_record_record_proto_enumTypes[8]
+}
+
+func (x StartupStage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StartupStage.Descriptor instead.
+func (StartupStage) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+}
+
 // Entry is the unit of durability: the changes of one step, or of a few steps written together. Replaying
 // it needs no logic.
 type Entry struct {
@@ -3522,6 +3578,8 @@ type Task struct {
 	Docker          bool                   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                     // launched with the Docker containerizer
 	ServesExec      bool                   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`           // its executor runs the commands of `perigee exec`; without this, only one in Docker does
 	ChecksReadiness bool                   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"` // launched with a readiness check
+	Cached          bool                   `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                     // none of its artifacts had to be downloaded
+	AgentLimited    bool                   `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`       // artifact_reason lies with the agent, and not with the task
 	Sized           bool                   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                       // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
 	Check           string                 `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                        // error of the last health check
 	ReadyCheck      string                 `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`            // error of the last readiness check
@@ -3550,12 +3608,20 @@ type Task struct {
 	Pin        string            `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`                  // for an instance of a per-agent service: the only agent that it may run on
 	// The agent that holds capacity for it while it is pending, or that keeps a place for its replacement once it has
 	// been stopped first.
-	Keeps         string `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
-	Outputs       uint32 `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`       // number of files that it uploaded; the store has their list
-	NoOutputs     uint32 `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"` // number of files that it could not upload
-	Processes     string `protobuf:"bytes,51,opt,name=processes,proto3" json:"processes,omitempty"`    // JSON of the api.Process of each sidecar and hook, as last reported
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Keeps     string `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
+	Outputs   uint32 `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`       // number of files that it uploaded; the store has their list
+	NoOutputs uint32 `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"` // number of files that it could not upload
+	Processes string `protobuf:"bytes,51,opt,name=processes,proto3" json:"processes,omitempty"`    // JSON of the api.Process of each sidecar and hook, as last reported
+	// Its startup, as its executor has reported it; see AppendStartup. A nested message would cost an allocation.
+	StartupStage    StartupStage   `protobuf:"varint,79,opt,name=startup_stage,proto3,enum=perigee.record.v1.StartupStage" json:"startup_stage,omitempty"`
+	ContainerMillis uint32         `protobuf:"varint,80,opt,name=container_millis,proto3" json:"container_millis,omitempty"` // from the launch to the first report; only valid without running_at
+	SecretsMillis   uint32         `protobuf:"varint,81,opt,name=secrets_millis,proto3" json:"secrets_millis,omitempty"`
+	FetchMillis     uint32         `protobuf:"varint,82,opt,name=fetch_millis,proto3" json:"fetch_millis,omitempty"`
+	SetupMillis     uint32         `protobuf:"varint,83,opt,name=setup_millis,proto3" json:"setup_millis,omitempty"`
+	ArtifactMethod  ArtifactMethod `protobuf:"varint,84,opt,name=artifact_method,proto3,enum=perigee.record.v1.ArtifactMethod" json:"artifact_method,omitempty"`
+	ArtifactReason  string         `protobuf:"bytes,85,opt,name=artifact_reason,proto3" json:"artifact_reason,omitempty"` // why the method is not the overlay
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Task) Reset() {
@@ -3833,6 +3899,20 @@ func (x *Task) GetChecksReadiness() bool {
 	return false
 }
 
+func (x *Task) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
+}
+
+func (x *Task) GetAgentLimited() bool {
+	if x != nil {
+		return x.AgentLimited
+	}
+	return false
+}
+
 func (x *Task) GetSized() bool {
 	if x != nil {
 		return x.Sized
@@ -4032,6 +4112,55 @@ func (x *Task) GetNoOutputs() uint32 {
 func (x *Task) GetProcesses() string {
 	if x != nil {
 		return x.Processes
+	}
+	return ""
+}
+
+func (x *Task) GetStartupStage() StartupStage {
+	if x != nil {
+		return x.StartupStage
+	}
+	return StartupStage_STARTUP_STAGE_UNSPECIFIED
+}
+
+func (x *Task) GetContainerMillis() uint32 {
+	if x != nil {
+		return x.ContainerMillis
+	}
+	return 0
+}
+
+func (x *Task) GetSecretsMillis() uint32 {
+	if x != nil {
+		return x.SecretsMillis
+	}
+	return 0
+}
+
+func (x *Task) GetFetchMillis() uint32 {
+	if x != nil {
+		return x.FetchMillis
+	}
+	return 0
+}
+
+func (x *Task) GetSetupMillis() uint32 {
+	if x != nil {
+		return x.SetupMillis
+	}
+	return 0
+}
+
+func (x *Task) GetArtifactMethod() ArtifactMethod {
+	if x != nil {
+		return x.ArtifactMethod
+	}
+	return ArtifactMethod_ARTIFACT_METHOD_UNSPECIFIED
+}
+
+func (x *Task) GetArtifactReason() string {
+	if x != nil {
+		return x.ArtifactReason
 	}
 	return ""
 }
@@ -4524,7 +4653,7 @@ var File_scheduler_record_record_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1escheduler/record/results.proto\x1a\x1cscheduler/record/state.proto\"\xcb\x02\n" +
+	"\x1dscheduler/record/record.proto\x12\x11perigee.record.v1\x1a\x1cscheduler/record/agent.proto\x1a\x1escheduler/record/results.proto\x1a\x1cscheduler/record/state.proto\"\xcb\x02\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1c\n" +
@@ -4884,7 +5013,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xee\x0e\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\x86\x12\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -4929,7 +5058,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06proven\x18/ \x01(\bR\x06proven\x12\x16\n" +
 	"\x06docker\x18@ \x01(\bR\x06docker\x12 \n" +
 	"\vserves_exec\x18B \x01(\bR\vserves_exec\x12*\n" +
-	"\x10checks_readiness\x18I \x01(\bR\x10checks_readiness\x12\x14\n" +
+	"\x10checks_readiness\x18I \x01(\bR\x10checks_readiness\x12\x16\n" +
+	"\x06cached\x18M \x01(\bR\x06cached\x12$\n" +
+	"\ragent_limited\x18N \x01(\bR\ragent_limited\x12\x14\n" +
 	"\x05sized\x18L \x01(\bR\x05sized\x12\x14\n" +
 	"\x05check\x18- \x01(\tR\x05check\x12 \n" +
 	"\vready_check\x18F \x01(\tR\vready_check\x12&\n" +
@@ -4960,7 +5091,14 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"no_outputs\x182 \x01(\rR\n" +
 	"no_outputs\x12\x1c\n" +
-	"\tprocesses\x183 \x01(\tR\tprocesses\x1a;\n" +
+	"\tprocesses\x183 \x01(\tR\tprocesses\x12E\n" +
+	"\rstartup_stage\x18O \x01(\x0e2\x1f.perigee.record.v1.StartupStageR\rstartup_stage\x12*\n" +
+	"\x10container_millis\x18P \x01(\rR\x10container_millis\x12&\n" +
+	"\x0esecrets_millis\x18Q \x01(\rR\x0esecrets_millis\x12\"\n" +
+	"\ffetch_millis\x18R \x01(\rR\ffetch_millis\x12\"\n" +
+	"\fsetup_millis\x18S \x01(\rR\fsetup_millis\x12K\n" +
+	"\x0fartifact_method\x18T \x01(\x0e2!.perigee.record.v1.ArtifactMethodR\x0fartifact_method\x12(\n" +
+	"\x0fartifact_reason\x18U \x01(\tR\x0fartifact_reason\x1a;\n" +
 	"\rPlacedOnEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x1b\x10\x1cJ\x04\b$\x10%\"?\n" +
@@ -5072,7 +5210,13 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x11TASK_STATE_FAILED\x10\t\x12\x15\n" +
 	"\x11TASK_STATE_KILLED\x10\n" +
 	"\x12\x13\n" +
-	"\x0fTASK_STATE_LOST\x10\vB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x0fTASK_STATE_LOST\x10\v*\x92\x01\n" +
+	"\fStartupStage\x12\x1d\n" +
+	"\x19STARTUP_STAGE_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15STARTUP_STAGE_SECRETS\x10\x01\x12\x17\n" +
+	"\x13STARTUP_STAGE_FETCH\x10\x02\x12\x17\n" +
+	"\x13STARTUP_STAGE_SETUP\x10\x03\x12\x16\n" +
+	"\x12STARTUP_STAGE_DONE\x10\x04B3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_record_proto_rawDescOnce sync.Once
@@ -5086,7 +5230,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_record_proto_rawDescData
 }
 
-var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
 var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
@@ -5097,101 +5241,105 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(RunState)(0),           // 5: perigee.record.v1.RunState
 	(OutcomeState)(0),       // 6: perigee.record.v1.OutcomeState
 	(TaskState)(0),          // 7: perigee.record.v1.TaskState
-	(*Entry)(nil),           // 8: perigee.record.v1.Entry
-	(*Put)(nil),             // 9: perigee.record.v1.Put
-	(*Cluster)(nil),         // 10: perigee.record.v1.Cluster
-	(*Leader)(nil),          // 11: perigee.record.v1.Leader
-	(*Job)(nil),             // 12: perigee.record.v1.Job
-	(*Autoscaling)(nil),     // 13: perigee.record.v1.Autoscaling
-	(*PastSchedule)(nil),    // 14: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 15: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 16: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 17: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 18: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 19: perigee.record.v1.Rollout
-	(*Group)(nil),           // 20: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 21: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 22: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 23: perigee.record.v1.Run
-	(*RunResources)(nil),    // 24: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 25: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 26: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 27: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 28: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 29: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 30: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 31: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 32: perigee.record.v1.Estimate
-	(*Task)(nil),            // 33: perigee.record.v1.Task
-	(*Timeline)(nil),        // 34: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 35: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 36: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 37: perigee.record.v1.Event
-	(*Audit)(nil),           // 38: perigee.record.v1.Audit
-	nil,                     // 39: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 40: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 41: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 42: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 43: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 44: perigee.record.v1.Group.LinksEntry
-	nil,                     // 45: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 46: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 47: perigee.record.v1.Run.EnvEntry
-	nil,                     // 48: perigee.record.v1.Task.PlacedOnEntry
-	(*Restored)(nil),        // 49: perigee.record.v1.Restored
-	(*Results)(nil),         // 50: perigee.record.v1.Results
+	(StartupStage)(0),       // 8: perigee.record.v1.StartupStage
+	(*Entry)(nil),           // 9: perigee.record.v1.Entry
+	(*Put)(nil),             // 10: perigee.record.v1.Put
+	(*Cluster)(nil),         // 11: perigee.record.v1.Cluster
+	(*Leader)(nil),          // 12: perigee.record.v1.Leader
+	(*Job)(nil),             // 13: perigee.record.v1.Job
+	(*Autoscaling)(nil),     // 14: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 15: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 16: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 17: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 18: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 19: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 20: perigee.record.v1.Rollout
+	(*Group)(nil),           // 21: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 22: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 23: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 24: perigee.record.v1.Run
+	(*RunResources)(nil),    // 25: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 26: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 27: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 28: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 29: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 30: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 31: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 32: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 33: perigee.record.v1.Estimate
+	(*Task)(nil),            // 34: perigee.record.v1.Task
+	(*Timeline)(nil),        // 35: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 36: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 37: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 38: perigee.record.v1.Event
+	(*Audit)(nil),           // 39: perigee.record.v1.Audit
+	nil,                     // 40: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 41: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 42: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 43: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 44: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 45: perigee.record.v1.Group.LinksEntry
+	nil,                     // 46: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 47: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 48: perigee.record.v1.Run.EnvEntry
+	nil,                     // 49: perigee.record.v1.Task.PlacedOnEntry
+	(*Restored)(nil),        // 50: perigee.record.v1.Restored
+	(*Results)(nil),         // 51: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 52: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
-	9,  // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
-	9,  // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	49, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	16, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	15, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	14, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	50, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	13, // 7: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	10, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
+	10, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
+	50, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	17, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	16, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	15, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	51, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	14, // 7: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
 	0,  // 8: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
 	1,  // 9: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
 	2,  // 10: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
 	3,  // 11: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	39, // 12: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	40, // 13: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	41, // 14: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	18, // 15: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	40, // 12: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	41, // 13: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	42, // 14: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	19, // 15: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
 	5,  // 16: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
 	4,  // 17: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	42, // 18: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	43, // 18: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
 	2,  // 19: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	43, // 20: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	44, // 20: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
 	2,  // 21: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	21, // 22: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	44, // 23: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	45, // 24: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	22, // 22: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	45, // 23: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	46, // 24: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
 	5,  // 25: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	46, // 26: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	47, // 27: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	24, // 28: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	29, // 29: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	30, // 30: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	25, // 31: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	26, // 32: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	47, // 26: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	48, // 27: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	25, // 28: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	30, // 29: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	31, // 30: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	26, // 31: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	27, // 32: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
 	6,  // 33: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	27, // 34: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	28, // 35: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	28, // 34: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	29, // 35: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
 	5,  // 36: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	31, // 37: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	32, // 37: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
 	7,  // 38: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	48, // 39: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	35, // 40: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 41: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	38, // 42: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	24, // 43: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	22, // 44: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	49, // 39: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	8,  // 40: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	52, // 41: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	36, // 42: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 43: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	39, // 44: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	25, // 45: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	23, // 46: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -5199,6 +5347,7 @@ func file_scheduler_record_record_proto_init() {
 	if File_scheduler_record_record_proto != nil {
 		return
 	}
+	file_scheduler_record_agent_proto_init()
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
 	file_scheduler_record_record_proto_msgTypes[11].OneofWrappers = []any{}
@@ -5208,7 +5357,7 @@ func file_scheduler_record_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
-			NumEnums:      8,
+			NumEnums:      9,
 			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -85,6 +85,7 @@ type agent struct {
 	allIndex     int // index in Placer.all
 	fresh        bool
 
+	cached     int8 // how many of a class's downloads it has; 0 outside preferCached
 	hasGPUs    bool // has GPUs
 	offersGPUs bool // has GPUs and an offer
 

@@ -36,6 +36,11 @@ func BenchmarkPassWishes(b *testing.B) {
 	}
 }
 
+// BenchmarkPassCached is BenchmarkPass with a fifth of the services having an artifact, which many agents have.
+func BenchmarkPassCached(b *testing.B) {
+	benchmarkPass(b, 10_000, []string{`{"artifacts":[{"uri":"https://example.com/app.pex","sha256":"abc"}]}`})
+}
+
 // benchmarkPass places tasks of services, of which some have the given fields: one in five gets the
 // next of them.
 func benchmarkPass(b *testing.B, agents int, fields []string) {
@@ -91,6 +96,7 @@ func benchmarkPass(b *testing.B, agents int, fields []string) {
 			}
 		}
 		p.AddOffers(offers)
+		p.cachedOn["abc"] = p.all[len(p.all)-maxCachedOn:]
 		runtime.GC()
 		b.StartTimer()
 		p.Pass(func(t Task, at Place) {

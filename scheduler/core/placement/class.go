@@ -40,6 +40,7 @@ type Class struct {
 	fixedPorts   []fixedPort
 	checkedPorts []uint32 // see checkedPortsOf
 	runtime      Runtime
+	downloads    []string // see downloadsOf
 	isService    bool     // services prefer hosts without other instances
 	spread       []string // attributes to spread tasks over
 	levels       []string // spread without the host
@@ -97,7 +98,7 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 	cl := &Class{Job: spec.Job, Deploy: deploy, siblings: siblings,
 		family:   &family{constraints: req.constraints, prefers: req.prefers},
 		requests: NeedsOf(spec), need: NeedsOf(spec).Plus(overhead), maxRequests: AmountsOf(spec.LargestNeeds()),
-		ports: len(spec.Ports), isService: spec.Kind == api.KindService, runtime: runtime,
+		ports: len(spec.Ports), isService: spec.Kind == api.KindService, runtime: runtime, downloads: req.downloads,
 		spread: spec.SpreadOver(), fixedPorts: fixedPortsOf(spec), shares: req.shares, isSlow: req.isSlow()}
 	cl.setVolumes(spec)
 	cl.timings.timeout = spec.Timeout.Millis()

@@ -74,6 +74,9 @@ type Placer struct {
 	examples []Attributes // by the number of the set
 	cursor   int          // where the next search starts
 	retryAt  int64        // see RetryAt
+	// cachedOn has the agents that are known to have an image or an artifact, oldest first; see downloadsOf. Those that
+	// were forgotten since have no offers.
+	cachedOn map[string][]*agent
 	// held has the reasons for users' holds on machines, by host name.
 	held map[string]string
 	// drains has the machines that are being drained, by host name.
@@ -107,6 +110,7 @@ func New(savedAgent func(id string) *record.Agent) *Placer {
 		drains: map[string]DrainStage{}, strays: map[string]map[string]int64{},
 		reservations: map[string][]*ReservedInstance{}, retired: map[string]bool{},
 		kept:             map[string][]*keptPlace{},
+		cachedOn:         map[string][]*agent{},
 		siblingsByJob:    map[string]*Siblings{},
 		portReservations: portReservations{kept: map[string][]keptPort{}, quarantined: map[string][]quarantinedPort{}},
 		queue:            queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}}}
@@ -362,6 +366,9 @@ func (p *Placer) Occupy(t Task) {
 		a.starts.inFlight++
 		cl.starting++
 		state.starting = true
+	}
+	if rec.RunningAt != 0 {
+		p.RememberCached(t)
 	}
 	a.addResident(t)
 	a.holdPorts(rec)

@@ -17,11 +17,12 @@ type Requirements struct {
 	constraints, prefers conditions
 	shares               shares
 	templateAttributes   []string
+	downloads            []string
 }
 
 // ParseRequirements parses a valid spec with defaults.
 func ParseRequirements(spec *api.Spec) (*Requirements, error) {
-	r := &Requirements{spec: spec, templateAttributes: spec.TemplateAttributes()}
+	r := &Requirements{spec: spec, templateAttributes: spec.TemplateAttributes(), downloads: downloadsOf(spec)}
 	shares := slices.Sorted(maps.Keys(spec.MinShare))
 	var errs [3]error
 	r.constraints, errs[0] = parseConditions(spec.Constraints)

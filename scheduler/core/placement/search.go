@@ -36,8 +36,9 @@ func (p *Placer) find(cl *Class, avoid string) *agent {
 	if s.avoidsGPUs {
 		s.layout, s.tiered = p.layoutOf(cl), true
 	}
+	seeds := cl.maySeed()
 	switch {
-	case cl.maySeed():
+	case seeds:
 		s.best = s.emptiestAgent()
 	case cl.blocked:
 		s.tiered = false
@@ -64,6 +65,9 @@ func (p *Placer) find(cl *Class, avoid string) *agent {
 	}
 	if s.best == nil {
 		return s.avoided
+	}
+	if len(cl.downloads) > 0 && !seeds {
+		s.preferCached()
 	}
 	return s.best
 }

@@ -1,0 +1,52 @@
+package core
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// maxArtifactReason limits the reason why a task has no overlay, in bytes.
+const maxArtifactReason = 512
+
+// recordStartup records what an executor has measured of its task's startup; see record.Task.AppendStartup.
+func (m *master) recordStartup(t *task, r *api.Report) {
+	if r.Startup == nil || t.rec.StartupStage == record.StartupStage_STARTUP_STAGE_DONE {
+		return
+	}
+	rec, times := m.editTask(t), r.Startup
+	if rec.StartupStage == record.StartupStage_STARTUP_STAGE_UNSPECIFIED {
+		measured := int64(times.Secrets) + int64(times.Fetch) + int64(times.Setup)
+		rec.ContainerMillis = uint32(max(m.now-rec.LaunchedAt-measured, 0))
+	}
+	rec.StartupStage = record.StartupStageOf(times)
+	rec.SecretsMillis, rec.FetchMillis, rec.SetupMillis = times.Secrets, times.Fetch, times.Setup
+	if r.Artifacts != nil && rec.ArtifactMethod == record.ArtifactMethod_ARTIFACT_METHOD_UNSPECIFIED {
+		m.recordArtifacts(t, r.Artifacts)
+	}
+}
+
+// recordArtifacts records how a task got its artifacts, and what that shows about its agent.
+func (m *master) recordArtifacts(t *task, a *api.ArtifactReport) {
+	if t.class.artifactReason != a.Reason {
+		t.class.artifactReason = clip(redactedText(a.Reason), maxArtifactReason)
+	}
+	rec := m.editTask(t)
+	rec.ArtifactMethod, rec.ArtifactReason = record.ArtifactMethodOf(a.Method), t.class.artifactReason
+	rec.AgentLimited, rec.Cached = a.AgentLimited, a.Cached
+	if rec.HasOverlay() || rec.AgentLimited && rec.ArtifactMethod.API() != "" {
+		m.census.saveArtifactMethod(rec)
+	}
+}
+
+// saveArtifactMethod saves the method of a task as that of its agent.
+func (c *census) saveArtifactMethod(t *record.Task) {
+	rec := c.known[t.Agent]
+	if rec == nil || rec.ArtifactMethod == t.ArtifactMethod && rec.NoOverlay == t.ArtifactReason {
+		return
+	}
+	rec = proto.CloneOf(rec)
+	rec.ArtifactMethod, rec.NoOverlay = t.ArtifactMethod, t.ArtifactReason
+	c.save(rec)
+}
