@@ -77,6 +77,7 @@ var checks = []struct {
 	{"journal", (*doctor).checkJournal},
 	{"schedulers", (*doctor).checkSchedulers},
 	{"quarantine", (*doctor).checkQuarantines},
+	{"artifacts", (*doctor).checkArtifacts},
 	{"history", (*doctor).checkHistory},
 	{"sign-in", (*doctor).checkSignIn},
 	{"mirror", (*doctor).checkMirror},
@@ -117,6 +118,7 @@ type doctor struct {
 	token            string               // for that scheduler; may be empty
 	url              string               // of the API
 	members          []lease.Member       // live schedulers
+	records          *journalRecords      // see readJournal
 	reachedMasters   []mesos.Master       // masters that responded
 	driver           *mesos.Driver        // nil without a reachable master
 	leader           string               // the leading master

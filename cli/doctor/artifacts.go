@@ -1,0 +1,58 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+const (
+	overlayAdvice = "for starts that take the same time at any size, run executors as root (mesos.user), with a " +
+		"cache (executor.cache_dir), on Linux with overlayfs, and keep the agents' --work_dir on ext4 or XFS; " +
+		"the next task with large artifacts updates this finding"
+	unknownMethod = "an agent's first task with large artifacts shows it"
+)
+
+// checkArtifacts reports how agents give artifacts to tasks, as their executors have last reported. Only a real start
+// shows whether an executor can mount an overlay.
+func (d *doctor) checkArtifacts(ctx context.Context) (findings []Finding) {
+	if slices.Contains(d.failedChecks, "journal") {
+		return nil
+	}
+	agents, err := listRecords(ctx, d, d.readJournal(ctx).agents, "/v1/agents")
+	if err != nil {
+		return []Finding{passed("not checked (%v): `perigee agent show` says how an agent provides artifacts", err)}
+	}
+	agents = slices.DeleteFunc(agents, func(a api.Agent) bool { return a.Gone })
+	if len(agents) == 0 {
+		return []Finding{passed("the agents' method is not known yet: %s", unknownMethod)}
+	}
+	type group struct {
+		method api.ArtifactMethod
+		reason string
+	}
+	hosts := map[group][]string{}
+	for _, a := range agents {
+		g := group{a.ArtifactMethod, a.NoOverlay}
+		hosts[g] = append(hosts[g], a.Host)
+	}
+	for _, g := range slices.SortedFunc(maps.Keys(hosts), func(a, b group) int {
+		return cmp.Or(cmp.Compare(a.method, b.method), cmp.Compare(a.reason, b.reason))
+	}) {
+		n, names := len(hosts[g]), few(hosts[g])
+		switch g.method {
+		case "":
+			findings = append(findings,
+				passed("the method of %d of %d agents is not known yet (%s): %s", n, len(agents), unknownMethod, names))
+		case api.ArtifactsOverlay:
+			findings = append(findings, passed("%d of %d agents use the overlay: %s", n, len(agents), names))
+		default:
+			findings = append(findings, warning(overlayAdvice, "%d of %d agents use %s instead of the overlay (%s): %s",
+				n, len(agents), g.method, g.reason, names))
+		}
+	}
+	return findings
+}
