@@ -162,6 +162,10 @@ func printAgent(o *output, g *api.Agent, tasks []api.Task) {
 	for _, lack := range g.Lacks {
 		facts.addField("limited", "it "+lack)
 	}
+	if !g.Gone {
+		facts.addField("artifacts", joinNonEmpty("; no overlay: ",
+			cmp.Or(string(g.ArtifactMethod), "not known until a task with large artifacts has started here"), g.NoOverlay))
+	}
 	facts.addField("state", describeHold(o, g))
 	for _, h := range g.HeldFor {
 		facts.addField("claimed", cmp.Or(h.Job, "another job")+" holds "+h.Holds)

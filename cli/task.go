@@ -109,4 +109,21 @@ func printTask(o *output, t *api.Task, used []api.ProcessUsage) {
 		history.add(o.clock(m.At), after, o.state(m.State), joinNonEmpty(" ", m.Message, reason))
 	}
 	history.print()
+	printStartup(o, t)
+}
+
+func printStartup(o *output, t *api.Task) {
+	if len(t.Startup) == 0 { // from an older scheduler
+		return
+	}
+	o.println()
+	printList(o, t.Startup, "", []string{"STARTUP", "TOOK", "DETAIL"}, func(p api.StartupPart) []string {
+		took := p.Duration.String()
+		if p.Unfinished && t.EndedAt == nil {
+			took += " so far"
+		} else if p.Unfinished {
+			took += ", until it ended"
+		}
+		return []string{p.Name, took, p.Detail}
+	})
 }

@@ -30,6 +30,9 @@ func (t *task) reportStatus(s agent.Status, r api.Report) {
 	s.Task, s.Message = t.id, t.secrets.Mask(s.Message)
 	r.Check, r.ReadyCheck = t.secrets.Mask(r.Check), t.secrets.Mask(r.ReadyCheck)
 	log.Printf("%s %s", s.State, s.Message)
+	if r.Phase == api.PhaseRun {
+		t.startup.finish()
+	}
 	if !t.holdLocked(s, r) {
 		t.sendLocked(s, r)
 	}
@@ -92,6 +95,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 		s.State = agent.Starting
 	}
 	r.Coalesced = t.held.take()
+	t.startup.addTo(&r, s.Message)
 	if r.Phase == api.PhaseRun {
 		r.Check = cmp.Or(r.Check, t.portProblem)
 	}

@@ -50,6 +50,7 @@ type task struct {
 	unlisted    bool         // it reports TASK_STARTING for TASK_RUNNING; see package listing
 	held        heldUpdates
 	portProblem string // see reportPortProblem
+	startup     startup
 
 	done chan struct{} // closed after cleaning up
 
@@ -128,6 +129,7 @@ func (t *task) run() {
 	t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
 	o := t.runPhases(t.ctx)
 	clean := t.tearDown()
+	t.execs.CloseFiles()
 	spaces := t.lastVolumeSpaces()
 	t.closeVolumes()
 	r := api.Report{
@@ -166,6 +168,7 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	if err := t.openSandbox(ctx); err != nil {
 		return t.errorOutcome(ctx, err)
 	}
+	t.beginPart(api.StartupSecrets)
 	if err := t.fetchSecrets(ctx); err != nil { // may wait, which does not count toward the task's timeout
 		return t.errorOutcome(ctx, err)
 	}
@@ -175,9 +178,12 @@ func (t *task) runPhases(ctx context.Context) outcome {
 		ctx, cancel = context.WithTimeoutCause(ctx, limit, timeoutErr)
 		defer cancel()
 	}
+	t.beginPart(api.StartupFetch)
 	if err := t.provision(ctx); err != nil {
 		return t.errorOutcome(ctx, err)
 	}
+	t.serveFiles()
+	t.beginPart(api.StartupSetup)
 	var err error
 	t.logs, err = t.openLogs(api.MainProcess)
 	if err != nil {

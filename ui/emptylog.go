@@ -105,7 +105,11 @@ func (v *visit) noOutputReason(t api.Task) string {
 	}
 	ctx, cancel := context.WithTimeout(v.ctx(), explainLogTimeout)
 	defer cancel()
-	_, err := v.Files(ctx, t.ID, "")
+	dir := ""
+	if t.Artifacts != nil && t.EndedAt == nil {
+		dir = ".logs" // the agent serves it, also while the executor serves the rest
+	}
+	_, err := v.Files(ctx, t.ID, dir)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Sprintf("The agent %s is not responding, so the logs of its tasks cannot be read.", t.Host)

@@ -109,6 +109,7 @@ func (v *visit) tail(ctx context.Context, task, stream string) (lines []string, 
 type filePage struct {
 	Task, Path, Up string
 	Files          []api.File
+	Incomplete     string // why Files lacks some
 	Text           string
 	Shown, Size    int64
 }
@@ -177,11 +178,11 @@ func (s *Server) addTaskPages() {
 		if p.Path != "" {
 			p.Up = strings.Trim(path.Dir(p.Path), "./")
 		}
-		var err error
-		p.Files, err = v.Files(v.ctx(), p.Task, p.Path)
+		list, err := v.AvailableFiles(v.ctx(), p.Task, p.Path)
 		if err != nil {
 			return "", nil, err
 		}
+		p.Files, p.Incomplete = list.Items, list.Incomplete
 		return "Files of " + p.Task, p, nil
 	})
 	s.addPage(taskRoute+"/file", "file", func(v *visit) (string, any, error) {

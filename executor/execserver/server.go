@@ -1,4 +1,4 @@
-// Package execserver runs the commands of `perigee exec`.
+// Package execserver runs the commands of `perigee exec`, and serves files to the sandbox browser.
 //
 // It starts the wrapper of package enter, and relays its input, output and exit status to a scheduler (see package
 // execstream). The wrapper gives the command the task's user, environment and limits.
@@ -26,9 +26,13 @@ type Server struct {
 	ctx      context.Context // of all connections
 	cancel   context.CancelFunc
 	sessions sync.WaitGroup
+	// Connections for files are mostly idle, so they get no grace period.
+	filesCtx    context.Context
+	cancelFiles context.CancelFunc
 
 	mu      sync.Mutex
 	current *target         // nil before the first task
+	files   *browser        // nil before the first task with an overlay
 	tickets map[string]bool // of the sessions, since schedulers repeat invitations
 
 	hadSession             atomic.Bool
@@ -40,6 +44,7 @@ func New(children *process.Children) *Server {
 	s := &Server{children: children, tickets: map[string]bool{}}
 	s.firstBegan, s.firstEnded = make(chan struct{}), make(chan struct{})
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.filesCtx, s.cancelFiles = context.WithCancel(s.ctx)
 	return s
 }
 
@@ -51,10 +56,33 @@ func (s *Server) Open(t Task) (stop func()) {
 	return s.current.stop
 }
 
+// OpenFiles serves the files of a task, instead of the previous one's.
+func (s *Server) OpenFiles(box Sandbox) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.files = &browser{Sandbox: box}
+}
+
+// CloseFiles refers further requests for files to the agent. The caller may then close Sandbox.Root.
+func (s *Server) CloseFiles() {
+	s.mu.Lock()
+	files := s.files
+	s.mu.Unlock()
+	if files != nil {
+		files.stop()
+	}
+}
+
 // HandleMessage begins the session that a framework message invites to. It does not block.
 func (s *Server) HandleMessage(data []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if b := s.files; b != nil {
+		if invitation, err := execstream.Verify(data, b.Key); err == nil && invitation.Files {
+			s.begin(invitation, func() error { return connect(s.filesCtx, invitation, b.Key, b.CA, b.serve) })
+			return
+		}
+	}
 	t := s.current
 	if t == nil {
 		return
@@ -64,31 +92,45 @@ func (s *Server) HandleMessage(data []byte) {
 		log.Printf("ignoring a framework message: %v", err)
 		return
 	}
-	if s.tickets[invitation.Ticket] {
+	if !invitation.Files {
+		run := func(conn *execstream.Conn) error { return s.runCommand(conn, t) }
+		s.begin(invitation, func() error { return connect(s.ctx, invitation, t.Key, t.CA, run) })
+	}
+}
+
+// begin runs the session of an invitation, unless it already runs. The caller holds mu.
+func (s *Server) begin(i execstream.Invitation, session func() error) {
+	if s.tickets[i.Ticket] {
 		return
 	}
-	s.tickets[invitation.Ticket] = true
+	s.tickets[i.Ticket] = true
 	s.sessions.Go(func() {
-		if err := s.connect(t, invitation); err != nil {
+		if err := session(); err != nil && i.Files {
+			log.Printf("sandbox browser: %v", err)
+		} else if err != nil {
 			log.Printf("`perigee exec`: %v", err)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.tickets, invitation.Ticket)
+		delete(s.tickets, i.Ticket)
 	})
 }
 
 // connect connects to the inviting scheduler, and serves the session.
-func (s *Server) connect(t *target, i execstream.Invitation) error {
-	client := leader.NewClient(t.CA)
+func connect(ctx context.Context, i execstream.Invitation, key, ca string, serve func(*execstream.Conn) error) error {
+	client := leader.NewClient(ca)
 	defer client.CloseIdleConnections()
-	socket, err := leader.Dial(s.ctx, client, i.Scheduler, execstream.Path,
-		http.Header{execstream.HeaderProof: {i.Proof(t.Key)}})
+	socket, err := leader.Dial(ctx, client, i.Scheduler, execstream.Path,
+		http.Header{execstream.HeaderProof: {i.Proof(key)}})
 	if err != nil {
 		return err
 	}
-	conn := execstream.NewConn(s.ctx, socket)
+	conn := execstream.NewConn(ctx, socket)
 	defer conn.Close()
+	return serve(conn)
+}
+
+func (s *Server) runCommand(conn *execstream.Conn, t *target) error {
 	if s.hadSession.CompareAndSwap(false, true) {
 		close(s.firstBegan)
 		defer close(s.firstEnded)
@@ -101,6 +143,7 @@ func (s *Server) FirstSession() (began, ended <-chan struct{}) { return s.firstB
 
 // Close ends all sessions. HandleMessage must not be called any more.
 func (s *Server) Close() {
+	s.cancelFiles()
 	defer s.cancel()
 	defer time.AfterFunc(closeGracePeriod, s.cancel).Stop()
 	s.sessions.Wait()

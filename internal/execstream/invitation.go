@@ -6,6 +6,8 @@
 //  2. The executor opens a WebSocket to the scheduler that has the client, and presents the invitation's proof.
 //  3. That scheduler sends Start. Input and output follow, until the executor sends Exit, Refused or TaskEnded.
 //
+// An invitation for files begins a session of the sandbox browser instead, which can run no command: see Browse.
+//
 // The scheduler closes the connection. If it does so early, the executor kills the command. Executors outlive upgrades
 // of schedulers, so both sides ignore unknown kinds of messages.
 package execstream
@@ -29,8 +31,9 @@ const (
 // Invitation asks a task's executor to connect to a scheduler.
 type Invitation struct {
 	Task      string `json:"task"`
-	Scheduler string `json:"scheduler"` // its URL
-	Ticket    string `json:"ticket"`    // random, and valid for one connection
+	Scheduler string `json:"scheduler"`       // its URL
+	Ticket    string `json:"ticket"`          // random, and valid for one connection
+	Files     bool   `json:"files,omitempty"` // the session reads files, instead of running a command
 }
 
 // frameworkMessage has a signature because agents do not authenticate the senders of framework messages.
@@ -41,7 +44,7 @@ type frameworkMessage struct {
 
 // Sign returns the data of the framework message. key is the task's api.Definition.ExecKey.
 func (i Invitation) Sign(key string) []byte {
-	data, _ := json.Marshal(frameworkMessage{i, i.mac(key, "invitation")}) // only strings
+	data, _ := json.Marshal(frameworkMessage{i, i.mac(key, "invitation")}) // cannot fail for these types
 	return data
 }
 
@@ -61,6 +64,9 @@ func Verify(data []byte, key string) (Invitation, error) {
 func (i Invitation) Proof(key string) string { return i.mac(key, "proof") }
 
 func (i Invitation) mac(key, purpose string) string {
+	if i.Files {
+		purpose += " for files"
+	}
 	h := hmac.New(sha256.New, []byte(key))
 	for _, part := range []string{purpose, i.Task, i.Scheduler, i.Ticket} {
 		fmt.Fprintf(h, "%d:%s", len(part), part)

@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/tasks/taskexec"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
 
@@ -20,6 +21,7 @@ type common struct {
 	streams  *openStreams
 	ctx      context.Context // ends when the server stops, and all streams with it
 	pulls    *pulls
+	browser  *taskexec.Browser
 	resolver *resolve.Resolver
 
 	// beforeLogs caches a func() string by task, since live pages read the same failed deploys many times.

@@ -122,7 +122,7 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 		Agent: r.Agent, Host: r.Host, CreatedAt: millis(r.CreatedAt),
 		LaunchedAt: record.OptionalTime(r.LaunchedAt), RunningAt: record.OptionalTime(r.RunningAt),
 		ReadyAt: record.OptionalTime(r.ReadyAt), EndedAt: record.OptionalTime(r.EndedAt), Sandbox: r.SandboxDir(),
-		Outputs: int(r.Outputs), NoOutputs: int(r.NoOutputs),
+		Outputs: int(r.Outputs), NoOutputs: int(r.NoOutputs), Artifacts: r.Artifacts(),
 	}
 	if r.Run == "" {
 		n := int(r.Instance)
@@ -230,6 +230,7 @@ func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {
 	}
 	if rec := v.Agent(a.ID); rec != nil {
 		out.JoinedAt = record.OptionalTime(rec.JoinedAt)
+		out.ArtifactMethod, out.NoOverlay = rec.ArtifactMethod.API(), rec.NoOverlay
 	}
 	return out
 }

@@ -26,16 +26,19 @@ import (
 // invitationsPath is where a standby asks the leader to invite an executor.
 const invitationsPath = schedulerPath + "/exec-invitations"
 
-// inviter asks executors to connect for a command, and accepts their connections.
+// inviter asks executors to connect for a command or for files, and accepts their connections.
 type inviter struct {
 	*peers
 	executors *taskexec.Executors
 }
 
-func newInviter(p *peers) *inviter {
+func newInviter(p *peers) *inviter { return &inviter{p, p.browser.Executors} }
+
+// newBrowser returns the server's browser. Commands share its Executors, since all executors connect to one route.
+func newBrowser(p *peers) *taskexec.Browser {
 	s := &inviter{peers: p}
 	s.executors = &taskexec.Executors{URL: p.Scheduler.Status().Address, Invite: s.invite}
-	return s
+	return &taskexec.Browser{Executors: s.executors, Context: p.ctx, WaitForEnd: p.waitForEnd}
 }
 
 // invite sends an invitation, through the leader if this scheduler is a standby.
@@ -75,6 +78,9 @@ func (s *inviter) forwardInvitation(ctx context.Context, leader string, i execst
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	query := url.Values{"task": {i.Task}, "scheduler": {i.Scheduler}, "ticket": {i.Ticket}}
+	if i.Files {
+		query.Set("files", "true")
+	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, leader+invitationsPath+"?"+query.Encode(), nil)
 	if err != nil {
 		return err
@@ -96,8 +102,12 @@ func (s *inviter) forwardInvitation(ctx context.Context, leader string, i execst
 // receiveInvitation sends a standby's invitation.
 func (s *inviter) receiveInvitation(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	i := execstream.Invitation{Task: query.Get("task"), Scheduler: query.Get("scheduler"), Ticket: query.Get("ticket")}
-	err := cmp.Or(s.checkEnabled(), s.checkMember(i.Scheduler))
+	i := execstream.Invitation{Task: query.Get("task"), Scheduler: query.Get("scheduler"), Ticket: query.Get("ticket"),
+		Files: query.Has("files")}
+	err := s.checkMember(i.Scheduler)
+	if !i.Files {
+		err = cmp.Or(s.checkEnabled(), err)
+	}
 	if err == nil {
 		err = s.sendInvitation(i)
 	}

@@ -48,14 +48,18 @@ func testExec_LeaderChecksInvitations(t *testing.T) {
 	for _, c := range []struct {
 		scheduler string
 		noExec    bool
+		files     bool
 		want      string
 	}{
-		{memberURL, false, "not connected to Mesos"},
-		{memberURL, true, "access.exec is false"},
-		{"http://other.example", false, "is not a scheduler of this cluster"},
+		{memberURL, false, false, "not connected to Mesos"},
+		{memberURL, true, false, "access.exec is false"},
+		{memberURL, true, true, "not connected to Mesos"},
+		{"http://other.example", false, true, "is not a scheduler of this cluster"},
+		{"http://other.example", false, false, "is not a scheduler of this cluster"},
 	} {
 		url, standby := startInviter(t, c.noExec)
-		err := standby.forwardInvitation(t.Context(), url, execstream.Invitation{Task: "t", Scheduler: c.scheduler})
+		err := standby.forwardInvitation(t.Context(), url,
+			execstream.Invitation{Task: "t", Scheduler: c.scheduler, Files: c.files})
 		require.ErrorContains(t, err, c.want)
 	}
 }

@@ -183,13 +183,11 @@ func killCause(ctx context.Context, err error) error {
 // waitForTaskEnd waits until the task has ended, and returns that as an error. Its container may stay for the next run
 // of the job.
 func (x *execution) waitForTaskEnd(ctx context.Context) error {
-	for v := x.Scheduler.View(); ctx.Err() == nil; _ = nextView(ctx, x.Scheduler, &v, minPollInterval) {
-		if t := v.Task(x.task.Id); t == nil || t.State.Terminal() {
-			return newProblem(http.StatusConflict, "task %s has ended, and the command with it",
-				x.task.Id).withKind("conflict")
-		}
+	x.waitForEnd(ctx, x.task.Id)
+	if ctx.Err() != nil {
+		return nil
 	}
-	return nil
+	return newProblem(http.StatusConflict, "task %s has ended, and the command with it", x.task.Id).withKind("conflict")
 }
 
 // sendState sends the command's state as a text message.

@@ -15,16 +15,26 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/tasks/tasklog"
 )
 
-func (s fileHandlers) listFiles(ctx context.Context, in *SandboxPath) (*opResponse[api.Page[api.File]], error) {
-	box, file, err := s.findSandbox(ctx, in)
+type listFilesInput struct {
+	SandboxPath
+	Source string `query:"source" enum:"agent" doc:"Do not ask the task's executor. If its artifacts are mounted, the list lacks their files, and incomplete says so"`
+}
+
+func (s fileHandlers) listFiles(ctx context.Context, in *listFilesInput) (*opResponse[api.FileList], error) {
+	box, file, err := s.findSandbox(ctx, &in.SandboxPath)
 	if err != nil {
 		return nil, err
+	}
+	var list api.FileList
+	if overlay, ok := box.(*tasklog.Overlay); ok && overlay.Executor != nil && in.Source == "agent" {
+		overlay.Executor, list.Incomplete = nil, "the agent does not see the files of the task's artifacts"
 	}
 	files, err := box.List(ctx, file)
 	if err != nil {
 		return nil, err
 	}
-	return singlePage(files), nil
+	list.Items = append([]api.File{}, files...)
+	return reply(list), nil
 }
 
 type readFileInput struct {
@@ -79,21 +89,21 @@ func (s fileHandlers) downloadFile(ctx context.Context, in *SandboxPath) (*huma.
 	if err != nil {
 		return nil, err
 	}
-	resp, err := box.Download(ctx, file)
+	body, size, err := box.Download(ctx, file)
 	if err != nil {
 		return nil, err
 	}
 	return stream(func(ctx context.Context, w *responseWriter) {
 		ctx, cancel := s.credentialContext(ctx)
 		defer cancel()
-		defer context.AfterFunc(ctx, func() { resp.Body.Close() })()
-		defer resp.Body.Close()
+		defer context.AfterFunc(ctx, func() { body.Close() })()
+		defer body.Close()
 		setBinaryHeaders(w)
 		// Mesos does not quote names.
 		w.Header().Set("Content-Disposition",
 			mime.FormatMediaType("attachment", map[string]string{"filename": path.Base(file)}))
-		if length := resp.Header.Get("Content-Length"); length != "" {
-			w.Header().Set("Content-Length", length)
+		if size >= 0 {
+			w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 		}
 		if w.head { // closing the agent's response aborts the download
 			w.WriteHeader(http.StatusOK)
@@ -101,7 +111,7 @@ func (s fileHandlers) downloadFile(ctx context.Context, in *SandboxPath) (*huma.
 		}
 		buffer := make([]byte, 64<<10)
 		for {
-			n, err := resp.Body.Read(buffer)
+			n, err := body.Read(buffer)
 			extendDeadline(w)
 			if _, err := w.Write(buffer[:n]); err != nil {
 				return
@@ -137,7 +147,7 @@ func (s fileHandlers) followFile(ctx context.Context, in *readFileInput) (*huma.
 		}
 	}
 	if t.State.Terminal() { // a missing file will never appear
-		box, err := s.sandboxOf(v, t)
+		box, err := s.browse(v, t)
 		if err != nil {
 			return nil, err
 		}

@@ -107,6 +107,9 @@ func (f *outputStream) run(ctx context.Context) bool {
 
 // files returns the files of the task. If its agent disappears, the rest of its log may come from elsewhere.
 func (f *outputStream) files(v *engine.View, done bool) (_ tasklog.Files, err error) {
+	if _, isFile := f.source.(*fileSource); isFile && !done {
+		return f.s.browse(v, f.task)
+	}
 	if !done {
 		return f.s.sandboxOf(v, f.task)
 	}

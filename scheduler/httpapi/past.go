@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -38,6 +39,7 @@ func (s *common) pastTask(ctx context.Context, p TaskPath) (*opResponse[api.Task
 		}
 	}
 	t.Timeline, t.Archived = timeline(callerOf(ctx), r), v.Task(r.Id) == nil
+	t.Startup = startupOf(r, time.Now())
 	return reply(t), nil
 }
 

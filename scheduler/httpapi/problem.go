@@ -259,6 +259,7 @@ var fileProblems = map[tasklog.ErrorKind]struct {
 	tasklog.Rotating:       {http.StatusServiceUnavailable, "agent", 1},
 	tasklog.BadAgent:       {http.StatusBadGateway, "agent", 0},
 	tasklog.Unreachable:    {http.StatusBadGateway, "agent", 5},
+	tasklog.NoExecutor:     {http.StatusBadGateway, "agent", 5},
 	tasklog.Timeout:        {http.StatusGatewayTimeout, "agent", 5},
 }
 

@@ -251,7 +251,9 @@ func (r routes) tasks() {
 	handle(r, operation{id: "list-files", route: "GET " + taskPath + "/files",
 		summary: "List a directory of a task's sandbox",
 		description: "The files of an ended task can be read for as long as its agent keeps them. Paths are " +
-			"relative to the sandbox, and cannot leave it.",
+			"relative to the sandbox, and cannot leave it. While a task's artifacts are mounted as an overlay, only " +
+			"its executor sees them: if that cannot be reached, the status is 502, and `source=agent` lists the " +
+			"other files.",
 		perm: sandbox(ofPastTask), extraStatuses: []int{http.StatusConflict, http.StatusBadGateway}},
 		files.listFiles)
 	handle(r, operation{id: "read-file", route: "GET " + taskPath + "/files/content",

@@ -7,6 +7,8 @@ import (
 	"net/http"
 
 	"github.com/perigee-sched/perigee/api/access"
+	"github.com/perigee-sched/perigee/internal/execstream"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasks/outputs"
@@ -27,7 +29,7 @@ type SandboxPath struct {
 }
 
 // findSandbox returns the sandbox of a task and the requested path in it.
-func (s fileHandlers) findSandbox(ctx context.Context, in *SandboxPath) (*tasklog.Sandbox, string, error) {
+func (s fileHandlers) findSandbox(ctx context.Context, in *SandboxPath) (sandboxFiles, string, error) {
 	file, err := tasklog.CleanPath(in.Path)
 	if err != nil {
 		return nil, "", err
@@ -36,11 +38,50 @@ func (s fileHandlers) findSandbox(ctx context.Context, in *SandboxPath) (*tasklo
 	if err != nil {
 		return nil, "", err
 	}
-	box, err := s.sandboxOf(v, t)
+	box, err := s.browse(v, t)
 	return box, file, err
 }
 
-// sandboxOf returns the sandbox of a task.
+// sandboxFiles is a sandbox as the browser shows it.
+type sandboxFiles interface {
+	tasklog.Files
+	Size(ctx context.Context, file string) (int64, error)
+	Download(ctx context.Context, file string) (body io.ReadCloser, size int64, err error)
+}
+
+// browse returns the sandbox of a task, which has the files of its artifacts until it ends.
+func (s fileHandlers) browse(v *engine.View, t *record.Task) (sandboxFiles, error) {
+	box, err := s.sandboxOf(v, t)
+	if err != nil || !t.HasOverlay() {
+		return box, err
+	}
+	overlay := &tasklog.Overlay{Sandbox: box}
+	if t.State.Terminal() {
+		return overlay, nil
+	}
+	overlay.Executor = func(ctx context.Context, r execstream.FileRequest) (*execstream.FileResponse, error) {
+		resp, err := s.browser.Browse(ctx, t, core.ExecKey(v.Cluster(), t.Id), r)
+		if err != nil && hasEnded(s.Scheduler.View(), t.Id) {
+			return &execstream.FileResponse{FileResult: execstream.FileResult{Failure: execstream.AskAgent}}, nil
+		}
+		return resp, err
+	}
+	return overlay, nil
+}
+
+func hasEnded(v *engine.View, task string) bool {
+	t := v.Task(task)
+	return t == nil || t.State.Terminal()
+}
+
+// waitForEnd returns when a task has ended, or ctx has.
+func (s *common) waitForEnd(ctx context.Context, task string) {
+	for v := s.Scheduler.View(); ctx.Err() == nil && !hasEnded(v, task); {
+		_ = nextView(ctx, s.Scheduler, &v, minPollInterval)
+	}
+}
+
+// sandboxOf returns the sandbox of a task as its agent sees it.
 func (s fileHandlers) sandboxOf(v *engine.View, t *record.Task) (*tasklog.Sandbox, error) {
 	framework := ""
 	if c := v.Cluster(); c != nil {

@@ -96,6 +96,7 @@ func New(o Options) (*Server, error) {
 	}
 	shared.resolver = shared.newResolver()
 	others := &peers{shared, peerTransport(o.PeerTLS)}
+	shared.browser = newBrowser(others)
 	s := &Server{cancel: cancel,
 		relay: &relay{&admission{authenticator: &authenticator{peers: others, uses: &tokenUses{peers: others}},
 			operations: operations{}, limits: newLimits(o.Limits),

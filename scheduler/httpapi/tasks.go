@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -110,7 +111,7 @@ func (s taskHandlers) getTask(ctx context.Context, v *engine.View, in *taskInput
 		return nil, in.notFound()
 	}
 	t := s.apiTask(ctx, v, r)
-	t.Timeline = timeline(callerOf(ctx), r)
+	t.Timeline, t.Startup = timeline(callerOf(ctx), r), startupOf(r, time.Now())
 	return reply(t), nil
 }
 

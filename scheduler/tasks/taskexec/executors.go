@@ -43,7 +43,7 @@ func (e *Executors) Start(ctx context.Context, t *record.Task, key string, c Com
 	if t.SandboxDir() == "" { // it names the executor
 		return nil, newError(NotRunning, "task %s does not run yet", t.Id)
 	}
-	socket, err := e.awaitExecutor(ctx, t, key)
+	socket, err := e.awaitExecutor(ctx, t, key, false)
 	if err != nil {
 		return nil, err
 	}
@@ -58,11 +58,17 @@ func (e *Executors) Start(ctx context.Context, t *record.Task, key string, c Com
 	return newProcess(s, c)
 }
 
-// awaitExecutor invites a task's executor until it connects.
-func (e *Executors) awaitExecutor(ctx context.Context, t *record.Task, key string) (*websocket.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+// awaitExecutor invites a task's executor until it connects, for a command or for files.
+func (e *Executors) awaitExecutor(
+	ctx context.Context, t *record.Task, key string, files bool,
+) (*websocket.Conn, error) {
+	timeout := connectTimeout
+	if files {
+		timeout = browseTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	invitation := execstream.Invitation{Task: t.Id, Scheduler: e.URL, Ticket: rand.Text()}
+	invitation := execstream.Invitation{Task: t.Id, Scheduler: e.URL, Ticket: rand.Text(), Files: files}
 	r := &rendezvous{make(chan *websocket.Conn), ctx.Done()}
 	e.put(invitation.Proof(key), r)
 	defer e.take(invitation.Proof(key))
@@ -78,7 +84,7 @@ func (e *Executors) awaitExecutor(ctx context.Context, t *record.Task, key strin
 			return socket, nil
 		case <-time.After(inviteInterval):
 		case <-ctx.Done():
-			err := e.timeoutError(t, inviteErr)
+			err := e.timeoutError(t, timeout, inviteErr)
 			err.unanswered = true
 			return nil, err
 		}
@@ -86,13 +92,13 @@ func (e *Executors) awaitExecutor(ctx context.Context, t *record.Task, key strin
 }
 
 // timeoutError explains why an executor has not connected. inviteErr is nil if any invitation was sent.
-func (e *Executors) timeoutError(t *record.Task, inviteErr error) *Error {
+func (e *Executors) timeoutError(t *record.Task, timeout time.Duration, inviteErr error) *Error {
 	if inviteErr != nil {
 		return newError(Unreachable, "cannot send a message to the executor of task %s: %v", t.Id, inviteErr)
 	}
 	return newError(Timeout, "the executor of task %s did not connect within %s: check that agent %s is up, and that "+
 		"its containers can reach %s (api.public_url); the file stderr in the executor's sandbox lists "+
-		"failed attempts", t.Id, connectTimeout, t.Host, e.URL)
+		"failed attempts", t.Id, timeout, t.Host, e.URL)
 }
 
 // Accept calls upgrade, and passes the connection to the command that waits for this proof. It returns false if there

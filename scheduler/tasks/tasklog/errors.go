@@ -21,6 +21,7 @@ const (
 	BadAgent                            // the agent's response is invalid or unexpected
 	Unreachable                         // there is no connection to the agent
 	Timeout                             // the agent did not respond in time
+	NoExecutor                          // only the task's executor has the answer, and it cannot be reached
 )
 
 // Error is returned for user errors and for problems with agents.
@@ -39,9 +40,11 @@ func newError(kind ErrorKind, format string, args ...any) *Error {
 }
 
 // isMissing reports whether err means that a file does not exist.
-func isMissing(err error) bool {
+func isMissing(err error) bool { return hasKind(err, NotFound) }
+
+func hasKind(err error, kind ErrorKind) bool {
 	var e *Error
-	return errors.As(err, &e) && e.Kind == NotFound
+	return errors.As(err, &e) && e.Kind == kind
 }
 
 // ignoreMissing returns nil if err means that a file does not exist.

@@ -1,8 +1,8 @@
 // Package tasklog reads the logs and files of tasks from their sandboxes on Mesos agents.
 //
 // Start with Log, which reads the lines of one task, or JobLog, which merges those of many tasks in the order in
-// which they were written. File follows any other file, and Sandbox lists and downloads files. Readers can continue
-// where they were interrupted, even if files were rotated meanwhile.
+// which they were written. File follows any other file, and Sandbox and Overlay list and download files. Readers can
+// continue where they were interrupted, even if files were rotated meanwhile.
 //
 // Authorization and client connections belong to package httpapi.
 package tasklog
@@ -183,9 +183,13 @@ func (b *Sandbox) statusError(status int, file, text string) error {
 	return newError(BadAgent, "agent %s responded with %d: %s", b.host, status, text)
 }
 
-// Download returns the agent's response with the whole file. The caller must close its body.
-func (b *Sandbox) Download(ctx context.Context, file string) (*http.Response, error) {
-	return b.get(ctx, "download", file, nil)
+// Download returns a whole file, which the caller must close, and its size, or -1 if that is unknown.
+func (b *Sandbox) Download(ctx context.Context, file string) (body io.ReadCloser, size int64, err error) {
+	resp, err := b.get(ctx, "download", file, nil)
+	if err != nil {
+		return nil, 0, err
+	}
+	return resp.Body, resp.ContentLength, nil
 }
 
 // agentFile is a file as reported by an agent.
