@@ -43,6 +43,8 @@ const runTimeout = 3 * time.Minute
 type result struct {
 	took   time.Duration   // until the last task had ended
 	starts []time.Duration // from the request for each task until it was known to run
+
+	requestedAt map[string]time.Time // by run; only for Perigee
 }
 
 // quantile returns a quantile of the starts, in ms.
@@ -59,6 +61,7 @@ type contestant struct {
 	cluster      *mesostest.Cluster
 	schedulerPID int
 	run          func(n int, every time.Duration) result
+	scheduler    *perigeeScheduler // nil for the bare framework
 }
 
 // startContestants starts the bare framework, this version of Perigee, and the other builds. They end with the
@@ -66,12 +69,12 @@ type contestant struct {
 func startContestants(b *testing.B, perigee string, bare func(*mesos.TaskInfo)) (all []*contestant, stop func()) {
 	agents := make([]mesostest.AgentOptions, 3)
 	cluster, stopMesos := startMesos(b, agents...)
-	all = []*contestant{{b, "bare", cluster, os.Getpid(), startBare(b, cluster.Master(), bare).run}}
+	all = []*contestant{{b, "bare", cluster, os.Getpid(), startBare(b, cluster.Master(), bare).run, nil}}
 	stops := []func(){stopMesos}
 	add := func(name, program string) {
 		cluster, stopMesos := startMesos(b, agents...)
 		s := startScheduler(b, program, cluster.Master())
-		all = append(all, &contestant{b, name, cluster, s.pid, s.deployShort().run})
+		all = append(all, &contestant{b, name, cluster, s.pid, s.deployShort().run, s})
 		stops = append(stops, s.stop, stopMesos)
 	}
 	add("perigee", perigee)

@@ -17,6 +17,8 @@ var frameworkCounters = map[string]string{
 	"calls/accept": "calls: ACCEPT", "calls/revive": "calls: REVIVE", "calls/decline": "calls: DECLINE",
 }
 
+const containersStarted = "containers started"
+
 // costs returns what a contestant has used so far, by name.
 func (c *contestant) costs() map[string]float64 {
 	costs := c.cpuCosts()
@@ -29,7 +31,7 @@ func (c *contestant) costs() map[string]float64 {
 	for _, a := range c.cluster.Agents {
 		sandboxes, err := filepath.Glob(filepath.Join(a.WorkDir(), "slaves/*/frameworks/*/executors/*/runs/*-*"))
 		require.NoError(c, err)
-		costs["containers started"] += float64(len(sandboxes))
+		costs[containersStarted] += float64(len(sandboxes))
 	}
 	return costs
 }

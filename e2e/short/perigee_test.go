@@ -115,7 +115,8 @@ func (j batchJob) run(n int, every time.Duration) result {
 	}
 	r := result{took: time.Since(began)}
 	require.Len(j, running, n, "runs with the event task.running")
-	for run, at := range <-requestedAt {
+	r.requestedAt = <-requestedAt
+	for run, at := range r.requestedAt {
 		r.starts = append(r.starts, running[run].Sub(at))
 	}
 	return r

@@ -1,10 +1,17 @@
 package short
 
 import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
 )
 
@@ -18,6 +25,7 @@ func BenchmarkBurst(b *testing.B) {
 		for range 3 {
 			warm.measure(all, 300, 0)
 		}
+		all[1].requireCleanStarts()
 		stop()
 	}
 	first.print("first burst", rate)
@@ -27,6 +35,21 @@ func BenchmarkBurst(b *testing.B) {
 		b.ReportMetric(100*warm.median(name, rate)/warm.median("bare", rate), name+"-warm-%")
 	}
 	b.ReportMetric(0, "ns/op")
+}
+
+// requireCleanStarts checks that in a job like the measured one, a run finds neither the files nor the processes of
+// the previous run in its container, and cannot signal the executor.
+func (c *contestant) requireCleanStarts() {
+	const runs = 10
+	pids := filepath.Join(publicTempDir(c.B), "pids")
+	require.NoError(c, errors.Join(os.WriteFile(pids, nil, 0o600), os.Chmod(pids, 0o666)))
+	job := c.scheduler.deployBatch("clean", api.Spec{Command: fmt.Sprintf(`test ! -e left && ! ls .. && ! kill -0 $PPID &&
+		for pid in $(cat %[1]s); do ! kill -0 $pid || exit; done && { touch left; sleep 60 & echo $! >>%[1]s; }`, pids)})
+	before := c.costs()[containersStarted]
+	for range runs {
+		job.run(1, 0)
+	}
+	require.Less(c, c.costs()[containersStarted]-before, float64(runs), "no container was reused")
 }
 
 // BenchmarkPaced submits 5 runs a second to warm executors.
