@@ -51,7 +51,8 @@ func (t *task) mountArtifacts(ctx context.Context, f *artifact.Fetcher, r *api.A
 		mountErr = t.mountOverlay(o)
 	}
 	if mountErr != nil {
-		r.Method, r.Reason, r.AgentLimited = api.ArtifactsCopy, mountErr.Error(), true
+		r.Method, r.Reason = api.ArtifactsCopy, strings.ReplaceAll(mountErr.Error(), o.Work, "beside the sandbox")
+		r.AgentLimited = !errors.Is(mountErr, rootfs.ErrNoClone) && !errors.Is(mountErr, rootfs.ErrTooManyLayers)
 	}
 	return nil
 }
@@ -134,6 +135,7 @@ func (t *task) unmountArtifacts() (err error) {
 	if len(t.definition.Spec.Outputs) > 0 { // what the task has moved is its own
 		err = artifact.CopyUpRenamed(o.upper, t.root)
 	}
+	t.execs.CloseFiles()
 	t.root.Close()
 	t.root = o.upper
 	if t.isConfined() {

@@ -218,6 +218,20 @@ func TestOverlay_ReasonsToCopy(t *testing.T) {
 	}
 }
 
+func TestOverlay_TooManyArtifactsAreCopied(t *testing.T) {
+	t.Parallel()
+	testenv.RequireMounts(t)
+	d, a := asNobodyWith(definition("ls n* | wc -l")), writeArtifact(t, 1)
+	for i := range 300 {
+		a.Name = fmt.Sprint("n", i)
+		d.Spec.Artifacts = append(d.Spec.Artifacts, a)
+	}
+	r := start(t, d)
+	require.Equal(t, "300\n", r.output())
+	require.Equal(t, "the job has too many artifacts for an overlay", r.artifacts().Reason)
+	require.False(t, r.artifacts().AgentLimited)
+}
+
 func TestOverlay_FallsBackToCopiesOnAnUnfitFileSystem(t *testing.T) {
 	t.Parallel()
 	a, _ := largeArchive(t, map[string]string{"file": "there"})

@@ -129,7 +129,6 @@ func (t *task) run() {
 	t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
 	o := t.runPhases(t.ctx)
 	clean := t.tearDown()
-	t.execs.CloseFiles()
 	spaces := t.lastVolumeSpaces()
 	t.closeVolumes()
 	r := api.Report{

@@ -15,6 +15,12 @@ import (
 // agent appear there, but not the other way around.
 func UnshareMounts() error { return unshare(unix.CLONE_NEWNS) }
 
+// These errors depend on the task: others may get an overlay on the same agent.
+var (
+	ErrNoClone       = errors.New("an overlay in an image needs Linux 5.2 and Docker 20.10")
+	ErrTooManyLayers = errors.New("the job has too many artifacts for an overlay")
+)
+
 // SandboxOverlay is an overlay that shows further files in a sandbox, which is its upper layer.
 type SandboxOverlay struct {
 	Sandbox string
@@ -53,7 +59,7 @@ func (o SandboxOverlay) Mount(lower []string) (err error) {
 	}
 	options := fmt.Sprintf("upperdir=%s,workdir=%s,lowerdir=%s,redirect_dir=on", paths[0], paths[1], layers)
 	if len(options) > 4000 { // Linux would cut them off
-		return fmt.Errorf("an overlay cannot have %d artifacts", len(lower))
+		return ErrTooManyLayers
 	}
 	var stat unix.Statfs_t
 	if err := unix.Statfs(o.Sandbox, &stat); err != nil {
@@ -127,7 +133,7 @@ func copyProjectID(dir, like string) error {
 func CloneMount(path string) (*os.File, error) {
 	fd, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("pass an overlay to an image, which needs Linux 5.2 and Docker 20.10: %w", err)
+		return nil, fmt.Errorf("%w: %w", ErrNoClone, err)
 	}
 	return os.NewFile(uintptr(fd), path), nil
 }
