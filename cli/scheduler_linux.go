@@ -43,6 +43,7 @@ func runSchedulerCommand(a *app) *cobra.Command {
 			if newFramework {
 				o.Abandon = func(x restore.Abandoned) error { return confirmAbandon(a, s.Cluster, x, yes) }
 			}
+			defer daemon.TuneGC(o.Log)()
 			return explainRemoved(daemon.Run(cmd.Context(), o))
 		},
 	}

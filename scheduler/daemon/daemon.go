@@ -365,8 +365,7 @@ func (p *process) run(ctx context.Context) error {
 	components := []Component{
 		{"gates", p.gates.Run}, {"balancers", p.balancers.Run}, {"engine", p.engine.Run}, {"readiness", p.notifyReady},
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
-		{"attention", p.api.RunAttentionEvents}, {"listing", p.runLister}, {"gc", tuneGC},
-		{"autoscaler", p.autoscaler.Run},
+		{"attention", p.api.RunAttentionEvents}, {"listing", p.runLister}, {"autoscaler", p.autoscaler.Run},
 		{"past usage", p.recorder.Run},
 	}
 	if p.firehose != nil {

@@ -2,41 +2,147 @@ package daemon
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
+	"strings"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/memcg"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
-// By default, Go lets the heap grow to twice its live size between collections. Nearly all of a large scheduler's heap
-// is long-lived, so it trades some CPU time for much memory by collecting sooner.
+// Each collection marks the whole state, so the collector's share of the CPU time falls with the garbage that may
+// accumulate between two. A scheduler therefore spends spare memory on garbage, and saves only near its limit.
 const (
-	defaultGCPercent = 100
-	minGCPercent     = 25
-	maxGarbage       = 512 << 20 // bytes, unless that is less than minGCPercent
-	gcTuneInterval   = 500 * time.Millisecond
+	// Between these values of GOGC, garbage may take a quarter of the memory.
+	minGCPercent, maxGCPercent = 100, 400
+	// The margin for the kernel, for child processes, and for growth between two adjustments is this much, plus
+	// 1/marginDivisor of the memory.
+	minMargin, marginDivisor = 32 << 20, 32
+	// GOMEMLIMIT always leaves room for this much garbage, or for 1/garbageDivisor of the live heap. With less, the
+	// collector would run continuously, and a leader that barely responds is worse than one that is killed.
+	minGarbage, garbageDivisor = 32 << 20, 6
+
+	gcTuneInterval = 500 * time.Millisecond
 )
 
-// gcPercent returns the GOGC for a live heap of some bytes.
-func gcPercent(live uint64) int {
-	return int(min(max(100*maxGarbage/max(live, 1), minGCPercent), defaultGCPercent))
+// memoryUsage describes the memory of a process, in bytes.
+type memoryUsage struct {
+	live     uint64 // heap objects that the last collection found reachable
+	overhead uint64 // the rest of what GOMEMLIMIT counts, except garbage and free pages
+	offHeap  uint64 // resident, but not counted by GOMEMLIMIT: SQLite's caches and the program's code
 }
 
-// tuneGC adapts GOGC to the live heap until ctx ends, unless the operator has configured the collector.
-func tuneGC(ctx context.Context) error {
-	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
-		<-ctx.Done()
-		return nil
+// gcSettings are values for GOGC and GOMEMLIMIT.
+type gcSettings struct {
+	percent int
+	limit   uint64
+	exceeds bool // the live heap has forced limit above the available memory
+}
+
+// gcSettingsFor returns the settings for a process that may use some bytes in all.
+func gcSettingsFor(available uint64, u memoryUsage) gcSettings {
+	fitting := available - min(available, minMargin+available/marginDivisor+u.offHeap)
+	needed := u.overhead + u.live + max(u.live/garbageDivisor, minGarbage)
+	percent := min(max(100*(available/4)/max(u.live, 1), minGCPercent), maxGCPercent)
+	return gcSettings{percent: int(percent), limit: max(fitting, needed), exceeds: needed > fitting}
+}
+
+// TuneGC keeps GOGC and GOMEMLIMIT in line with the available memory and the live heap until stop is called, unless the
+// operator has set either. They apply to the whole process, so Run leaves this to its caller.
+func TuneGC(log *slog.Logger) (stop func()) {
+	if percent, limit := os.Getenv("GOGC"), os.Getenv("GOMEMLIMIT"); percent != "" || limit != "" {
+		log.Info("the environment configures the garbage collector", "GOGC", percent, "GOMEMLIMIT", limit)
+		return func() {}
 	}
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	for current := defaultGCPercent; retry.Sleep(ctx, gcTuneInterval) == nil; {
-		metrics.Read(live)
-		if percent := gcPercent(live[0].Value.Uint64()); percent != current {
-			debug.SetGCPercent(percent)
-			current = percent
+	_, cgroup, _ := memcg.Current() // without one, only the machine limits the memory
+	machine, err := readKiB("/proc/meminfo", "MemTotal:")
+	if err != nil {
+		log.Warn("cannot find out how much memory there is; set GOMEMLIMIT", "error", err)
+		return func() {}
+	}
+	tuner := gcTuner{log: log}
+	tuner.adjust(availableMemory(cgroup, machine))
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for retry.Sleep(ctx, gcTuneInterval) == nil {
+			tuner.adjust(availableMemory(cgroup, machine))
+		}
+	}()
+	return func() { cancel(); <-done }
+}
+
+// availableMemory returns how many bytes the process may use, and what limits them. It leaves a quarter of a machine to
+// other programs, such as ZooKeeper.
+func availableMemory(cgroup string, machine uint64) (bytes uint64, source string) {
+	if cgroup != "" {
+		if limit := memcg.EffectiveLimit(cgroup); limit < machine {
+			return limit, "cgroup"
 		}
 	}
-	return nil
+	return machine / 4 * 3, "machine"
+}
+
+// readKiB returns the bytes in a line of a file in /proc, such as "MemTotal: 1024 kB".
+func readKiB(path, label string) (bytes uint64, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(text), label)
+	if _, err := fmt.Sscan(rest, &bytes); err != nil {
+		return 0, fmt.Errorf("read %s in %s: %w", label, path, err)
+	}
+	return bytes << 10, nil
+}
+
+// gcTuner applies settings, and logs what an operator should know of them.
+type gcTuner struct {
+	log       *slog.Logger
+	available uint64    // as last logged
+	warnedAt  time.Time // about the lack of memory
+}
+
+const memoryWarningInterval = 10 * time.Minute
+
+func (t *gcTuner) adjust(available uint64, source string) {
+	usage := readMemoryUsage()
+	s := gcSettingsFor(available, usage)
+	debug.SetGCPercent(s.percent)
+	debug.SetMemoryLimit(int64(s.limit))
+	if available != t.available {
+		t.available = available
+		t.log.Info("derived GOMEMLIMIT from the available memory",
+			"available", wholeMiB(available), "source", source, "GOMEMLIMIT", wholeMiB(s.limit))
+	}
+	if s.exceeds && time.Since(t.warnedAt) >= memoryWarningInterval {
+		t.warnedAt = time.Now()
+		t.log.Warn("the scheduler is running out of memory; give all schedulers more",
+			"available", wholeMiB(available), "source", source, "needed", wholeMiB(s.limit+usage.offHeap))
+	}
+}
+
+func wholeMiB(bytes uint64) string { return (api.Bytes(bytes>>20) * api.MiB).String() }
+
+func readMemoryUsage() memoryUsage {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+	}
+	metrics.Read(samples)
+	value := func(i int) uint64 { return samples[i].Value.Uint64() }
+	counted := value(1) - value(2)
+	resident, _ := readKiB("/proc/self/status", "VmRSS:") // without it, only the margin is left for SQLite
+	return memoryUsage{
+		live: value(0), overhead: counted - value(3) - value(4), offHeap: resident - min(resident, counted),
+	}
 }

@@ -1,14 +1,93 @@
 package daemon
 
 import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestGCPercent(t *testing.T) {
+const mib = 1 << 20
+
+func TestGCSettings(t *testing.T) {
 	t.Parallel()
-	for liveMiB, want := range map[uint64]int{0: 100, 512: 100, 1024: 50, 2048: 25, 20_000: 25} {
-		require.Equal(t, want, gcPercent(liveMiB<<20), "%d MiB", liveMiB)
+	for name, c := range map[string]struct {
+		available, live uint64
+		want            gcSettings
+	}{
+		"a small state":        {3072, 60, gcSettings{percent: 400, limit: 2744 * mib}},
+		"a quarter is garbage": {3072, 384, gcSettings{percent: 200, limit: 2744 * mib}},
+		"a million tasks":      {3072, 2100, gcSettings{percent: 100, limit: 2744 * mib}},
+		"too large a state":    {3072, 2400, gcSettings{percent: 100, limit: 2900 * mib, exceeds: true}},
+		"less than the margin": {16, 6, gcSettings{percent: 100, limit: 138 * mib, exceeds: true}},
+	} {
+		usage := memoryUsage{live: c.live * mib, overhead: 100 * mib, offHeap: 200 * mib}
+		require.Equal(t, c.want, gcSettingsFor(c.available*mib, usage), name)
+	}
+}
+
+func TestAvailableMemory(t *testing.T) {
+	t.Parallel()
+	cgroup := t.TempDir()
+	stat := filepath.Join(cgroup, "memory.stat")
+	require.NoError(t, os.WriteFile(stat, []byte("hierarchical_memory_limit 900"), 0o644))
+	for _, c := range []struct {
+		cgroup        string
+		machine, want uint64
+		source        string
+	}{{cgroup, 1000, 900, "cgroup"}, {cgroup, 800, 600, "machine"}, {"", 1000, 750, "machine"}} {
+		available, source := availableMemory(c.cgroup, c.machine)
+		require.Equal(t, c.want, available)
+		require.Equal(t, c.source, source)
+	}
+}
+
+// restoreGC undoes a test's changes of the collector. Such a test must not be parallel.
+func restoreGC(t *testing.T) {
+	percent, limit := debug.SetGCPercent(100), debug.SetMemoryLimit(-1)
+	t.Cleanup(func() {
+		debug.SetGCPercent(percent)
+		debug.SetMemoryLimit(limit)
+	})
+}
+
+var garbage []byte
+
+func TestGCTuner_DoesNotThrashAboveTheLimit(t *testing.T) {
+	restoreGC(t)
+	var log bytes.Buffer
+	tuner, state := gcTuner{log: slog.New(slog.NewTextHandler(&log, nil))}, make([]byte, 128*mib)
+	runtime.GC()
+	tuner.adjust(64*mib, "cgroup")
+	tuner.adjust(64*mib, "cgroup")
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range 4096 {
+		garbage = make([]byte, 64<<10)
+	}
+	runtime.ReadMemStats(&after)
+	runtime.KeepAlive(state)
+
+	require.InDelta(t, 20, after.NumGC-before.NumGC, 17, "collections for 256 MiB of garbage")
+	require.Equal(t, 1, strings.Count(log.String(), "available=64MiB source=cgroup GOMEMLIMIT="), log.String())
+	require.Equal(t, 1, strings.Count(log.String(), "running out of memory"), log.String())
+}
+
+func TestTuneGC_LeavesTheOperatorsSettings(t *testing.T) {
+	restoreGC(t)
+	const untouched = 1 << 50
+	for _, c := range []struct{ percent, limit string }{{"50", ""}, {"", "1GiB"}, {"", ""}} {
+		t.Setenv("GOGC", c.percent)
+		t.Setenv("GOMEMLIMIT", c.limit)
+		debug.SetMemoryLimit(untouched)
+		TuneGC(slog.New(slog.DiscardHandler))()
+		require.Equal(t, c.percent+c.limit != "", debug.SetMemoryLimit(-1) == untouched, c)
 	}
 }

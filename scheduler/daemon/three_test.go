@@ -2,6 +2,7 @@ package daemon_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -29,6 +30,10 @@ var zooKeeper zktest.Shared
 const executorPath = "testdata/executor"
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if flag.Lookup("test.bench").Value.String() != "" {
+		daemon.TuneGC(slog.New(slog.DiscardHandler)) // as perigee scheduler does; it ends with the process
+	}
 	code := m.Run()
 	zooKeeper.Close()
 	os.Exit(code)
