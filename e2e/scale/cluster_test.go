@@ -90,9 +90,9 @@ func newCluster(t testing.TB, perigee string, agents int, inZooKeeper bool) *clu
 // the CPU first.
 const schedulerNiceness, mesosNiceness = "8", "13"
 
-func (c *cluster) start(name, niceness, path string, args ...string) *program.Process {
+func (c *cluster) start(name, niceness string, command ...string) *program.Process {
 	c.Helper()
-	p, err := program.Start(c.dir, name, "nice", append([]string{"-n", niceness, path}, args...)...)
+	p, err := program.Start(c.dir, name, "nice", append([]string{"-n", niceness}, command...)...)
 	require.NoError(c, err)
 	c.Cleanup(func() { require.NoError(c, p.End(context.Background(), syscall.SIGKILL)) })
 	return p

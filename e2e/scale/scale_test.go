@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"strconv"
@@ -19,7 +20,13 @@ import (
 var (
 	sizes    = flag.String("scale.tasks", "1000,10000,100000", "numbers of tasks; 1000000 needs 16 GiB of memory")
 	profiles = flag.String("scale.profiles", "", "directory for CPU and heap profiles of the leader")
+	agents   = flag.Int("scale.agents", 0, "number of agents; by default, one for 100 tasks")
+	memory   api.Bytes
 )
+
+func init() {
+	flag.TextVar(&memory, "scale.memory", memory, "memory limit of each scheduler, such as 3GiB; needs root")
+}
 
 const (
 	instances     = 200
@@ -32,7 +39,8 @@ const (
 //
 //   - start-s, start-cpu-us/task: the time until all instances are ready, and the scheduler's CPU time for that
 //   - load-s: from the start of the next scheduler until it is ready
-//   - handover-s, handover-launch-s: from the step-down until the next leader has accepted a run, and has launched it
+//   - handover-s, handover-subscribe-s, handover-launch-s: from the step-down until the next leader has accepted a run,
+//     has subscribed to Mesos, and has launched the run
 //   - reconcile-s: from then until Mesos has reported each task
 //   - steady-s: from then until the usage of each task is measured, which completes the leader's memory
 //   - PHASE-write-*-ms, PHASE-scrape-max-ms: the latency of small writes and of /metrics meanwhile
@@ -74,13 +82,14 @@ func measure(b *testing.B, perigee string, tasks int, inZooKeeper bool) {
 		s.requireNoLoss()
 	}
 
-	c := newCluster(b, perigee, tasks/tasksPerAgent, inZooKeeper)
+	agents := cmp.Or(*agents, tasks/tasksPerAgent)
+	c := newCluster(b, perigee, agents, inZooKeeper)
 	var flags []string
 	if inZooKeeper {
 		flags = []string{"--new-cluster"}
 	}
 	first := c.startScheduler("first", flags...)
-	first.prepare(tasks / tasksPerAgent)
+	first.prepare(agents)
 	phase(first, "start", func() { first.startServices(tasks) })
 	report(first.metrics()["perigee_journal_snapshot_bytes"]/(1<<20), "snapshot-MiB")
 	peak := first.peakMiB()
@@ -89,8 +98,9 @@ func measure(b *testing.B, perigee string, tasks int, inZooKeeper bool) {
 	var next *scheduler
 	if inZooKeeper {
 		report(seconds(func() { next = c.startScheduler("next") }), "load-s")
-		accepted, launched := first.handOver(next)
+		accepted, subscribed, launched := first.handOver(next)
 		report(accepted.Seconds(), "handover-s")
+		report(subscribed.Seconds(), "handover-subscribe-s")
 		report(launched.Seconds(), "handover-launch-s")
 	} else {
 		require.NoError(b, first.process.End(b.Context(), syscall.SIGTERM))
@@ -163,8 +173,8 @@ func (s *scheduler) startServices(tasks int) {
 	require.Equal(s, tasks, s.summary().Tasks.Ready)
 }
 
-// handOver makes a standby the leader, and returns how long it took to accept a run, and to launch it.
-func (s *scheduler) handOver(next *scheduler) (accepted, launched time.Duration) {
+// handOver makes a standby the leader, and returns how long it took to accept a run, to subscribe, and to launch it.
+func (s *scheduler) handOver(next *scheduler) (accepted, subscribed, launched time.Duration) {
 	s.await("the standby stands for election", 100*time.Millisecond, func() bool {
 		status, err := next.api.Scheduler(s.Context())
 		require.NoError(s, err)
@@ -176,6 +186,9 @@ func (s *scheduler) handOver(next *scheduler) (accepted, launched time.Duration)
 	written, err := next.api.StartRuns(s.Context(), probeJob, make([]api.NewRun, 1), client.WriteOptions{})
 	require.NoError(s, err)
 	accepted = time.Since(start)
+	_, err = next.process.Stderr.Await(s.Context(), "subscribed to mesos")
+	require.NoError(s, err)
+	subscribed = time.Since(start)
 	s.await("the run is launched", 10*time.Millisecond, func() bool {
 		run, err := next.api.Run(s.Context(), probeJob, written.Runs[0])
 		require.NoError(s, err)
@@ -183,5 +196,5 @@ func (s *scheduler) handOver(next *scheduler) (accepted, launched time.Duration)
 		require.NoError(s, err)
 		return task.Agent != ""
 	})
-	return accepted, time.Since(start)
+	return accepted, subscribed, time.Since(start)
 }

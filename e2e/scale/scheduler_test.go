@@ -29,11 +29,15 @@ type scheduler struct {
 func (c *cluster) startScheduler(name string, flags ...string) *scheduler {
 	c.Helper()
 	s := &scheduler{cluster: c}
-	s.process = c.start(name, schedulerNiceness, c.perigee, append([]string{
-		"scheduler", "--config", os.DevNull, "--mesos-master", c.master, "--api-listen", "127.0.0.1:0",
+	command := append([]string{
+		c.perigee, "scheduler", "--config", os.DevNull, "--mesos-master", c.master, "--api-listen", "127.0.0.1:0",
 		"--journal-url", c.journal, "--history-url", "sqlite://" + filepath.Join(c.dir, name+".db"),
 		"--limits-requests", "0",
-	}, flags...)...)
+	}, flags...)
+	if memory > 0 {
+		command = c.limitMemory(memory, command)
+	}
+	s.process = c.start(name, schedulerNiceness, command...)
 	s.url = c.awaitOutput(s.process, "answers at ")
 	var err error
 	s.api, err = client.New(s.url)
