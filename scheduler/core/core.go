@@ -36,6 +36,7 @@ func (c *Core) Step(now int64, inputs []Input) Ready {
 	c.trace.cluster(Applying)
 	c.volumes.armTimer()
 	c.offers.adjustOffers()
+	c.master.maybeListEarly()
 	c.finish()
 	return c.ready
 }

@@ -22,7 +22,35 @@ func (m *master) handleConnecting() {
 	m.writeLeader(leader)
 	m.handleDisconnected("a new subscription starts")
 	m.offers.suppressed = !m.offers.hasDemand()
-	m.call(Subscribe{FrameworkID: m.cluster.FrameworkId, Suppressed: m.offers.suppressed})
+	listAfter := m.firstListDelay()
+	m.mesos.listDeferred = listAfter > 0
+	m.call(Subscribe{FrameworkID: m.cluster.FrameworkId, Suppressed: m.offers.suppressed, ListAfter: listAfter})
+}
+
+// From manyAgents on, a new leader lists the agents a millisecond later for each agentsPerMilli.
+const manyAgents, agentsPerMilli = 1000, 5
+
+// firstListDelay returns how long launches go ahead of the list of agents, in ms. Most need only offers. But the master
+// does nothing else while it lists agents, and the driver then queries each of them for its flags.
+func (m *master) firstListDelay() int64 {
+	if agents := len(m.census.known); agents >= manyAgents && !m.mesos.listed {
+		return int64(agents / agentsPerMilli)
+	}
+	return 0
+}
+
+// maybeListEarly ends that delay for tasks with images, which wait for the flags of an agent.
+func (m *master) maybeListEarly() {
+	if !m.mesos.listDeferred || m.mesos.listed || !m.mesos.subscribed {
+		return
+	}
+	for first := range m.placer.Lanes {
+		if first.(*task).class.spec.NeedsImages() {
+			m.mesos.listDeferred = false
+			m.call(ListAgents{})
+			return
+		}
+	}
 }
 
 // handleSubscribed resends pending kills and starts a reconciliation round.

@@ -279,5 +279,6 @@ type subscription struct {
 	windows      windows
 	stalls       stalls
 	offerTimeout int64 // see Agents.OfferTimeout
+	listDeferred bool  // see firstListDelay
 	kills        killQueue
 }

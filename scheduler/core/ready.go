@@ -50,6 +50,8 @@ type Call interface{ isCall() }
 type Subscribe struct {
 	FrameworkID string
 	Suppressed  bool
+	// ListAfter is how long after SUBSCRIBED to list the agents, in ms, unless ListAgents comes first.
+	ListAfter int64
 }
 
 // Accept launches tasks on one agent, using all of Offers. Mesos may re-offer the rest immediately.

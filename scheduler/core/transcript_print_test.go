@@ -51,6 +51,8 @@ func thousandths(n int64) string { return strconv.FormatFloat(float64(n)/1000, '
 
 func (w *world) printCall(call Call) {
 	switch call := call.(type) {
+	case Subscribe:
+		w.printf("SUBSCRIBE FrameworkID:%s Suppressed:%t", call.FrameworkID, call.Suppressed)
 	case Accept:
 		w.printf("ACCEPT %s of %s", strings.Join(call.Offers, " "), call.Agent)
 		for _, l := range call.Launches {

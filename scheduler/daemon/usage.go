@@ -24,7 +24,7 @@ import (
 
 func (p *process) openUsage(registry *prometheus.Registry, agents http.RoundTripper) error {
 	p.usage = usage.New(usage.Options{
-		Interval: p.Config.Mesos.UsageInterval.Std(), IsLeader: p.leads, Transport: agents,
+		Interval: p.Config.Mesos.UsageInterval.Std(), IsLeader: p.leadsSettled, Transport: agents,
 		Log: p.Log.With("part", "usage"), OnMeasurement: p.recorder.AddMeasurement,
 		Agents: func() []*usage.Agent {
 			known := map[string]*usage.Agent{}
@@ -66,6 +66,20 @@ func (p *process) openUsage(registry *prometheus.Registry, agents http.RoundTrip
 	return nil
 }
 
+// settlePerTask is how long a new leader waits for each task before it measures and records usage. Both begin with a
+// pass over all tasks, which would compete with its first launches.
+const settlePerTask = 3 * time.Microsecond
+
+// leadsSettled reports whether this scheduler leads, and that wait is over.
+func (p *process) leadsSettled() bool {
+	if !p.leads() {
+		return false
+	}
+	v := p.engine.View()
+	led := time.Duration(p.recorder.Archive.Now()-v.Leader().GetElectedAt()) * time.Millisecond
+	return led.Abs() >= (time.Duration(v.NumTasks()) * settlePerTask).Truncate(time.Second) // the clock may be set back
+}
+
 const (
 	// usageSizeDivisor gives past usage a quarter of history.size at most.
 	usageSizeDivisor = 4
@@ -83,7 +97,7 @@ func (p *process) newRecorder() *usage.Recorder {
 		Archive: &rollup.Archive{
 			Store: new(rollup.Memory), MaxBytes: maxUsageInMemory, Now: func() int64 { return now().UnixMilli() },
 		},
-		Interval: p.Config.Mesos.UsageInterval.Std(), IsLeader: p.leads, Log: p.Log.With("part", "usage"),
+		Interval: p.Config.Mesos.UsageInterval.Std(), IsLeader: p.leadsSettled, Log: p.Log.With("part", "usage"),
 		Peers: func() []rollup.Source { return p.api.UsagePeers() },
 		Tasks: func() iter.Seq[*record.Task] {
 			v := p.engine.View()

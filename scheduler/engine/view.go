@@ -55,9 +55,9 @@ const scatteredDegree = 12
 func newView() *View {
 	return &View{
 		records: new(btree.Map[string, record.Message]),
-		tasks:   new(btree.Map[string, taskItem]),
+		tasks:   btree.NewMap[string, taskItem](scatteredDegree),
 		// Changed only before it is published.
-		byJob:    btree.NewBTreeGOptions(lessByJob, btree.Options{NoLocks: true}),
+		byJob:    btree.NewBTreeGOptions(lessByJob, btree.Options{NoLocks: true, Degree: scatteredDegree}),
 		byAgent:  btree.NewBTreeGOptions(lessByAgent, btree.Options{NoLocks: true, Degree: scatteredDegree}),
 		memos:    btree.NewMap[string, *atomic.Value](scatteredDegree),
 		Observed: new(core.Observed),
@@ -334,6 +334,9 @@ func (v *View) Task(id string) *record.Task {
 	t, _ := v.tasks.Get(id)
 	return t.task
 }
+
+// NumTasks returns the number of tasks: live ones, and ended ones that are still kept.
+func (v *View) NumTasks() int { return v.tasks.Len() }
 
 // Jobs yields the jobs with keys from the given one on, in order.
 func (v *View) Jobs(from string, yield func(*record.Job) bool) {

@@ -26,10 +26,10 @@ const (
 // pollAgents lists the master's agents on request and periodically, until ctx ends. Failures are logged, and
 // retried with increasing delay. Scheduling needs offers, not this list. It is for totals, for users, and
 // to find out which agents joined or were lost.
-func (s *session) pollAgents(ctx context.Context) error {
+func (s *session) pollAgents(ctx context.Context, firstAfter time.Duration) error {
 	o := &s.driver.o
 	ctx = withRequestTimeout(ctx, o.StallTimeout) // a retry would only queue up behind the abandoned request
-	timer := time.NewTimer(o.MaxAgentsInterval)
+	timer := time.NewTimer(firstAfter)
 	defer timer.Stop()
 	presence := agentPresence{}
 	for failures := 0; ; {
@@ -39,6 +39,7 @@ func (s *session) pollAgents(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		s.hasListed.Store(true)
 		start := time.Now()
 		s.driver.outbox.put(core.ListingAgents{})
 		agents, queries, err := s.listAgents(ctx)

@@ -176,3 +176,32 @@ func TestAgents_AreListedOnRequest(t *testing.T) {
 		require.Equal(t, []string{"REVIVE"}, summaries(m.received()))
 	})
 }
+
+func TestAgents_FirstListWaitsUnlessRequested(t *testing.T) {
+	t.Parallel()
+	for _, isRequested := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var c cluster
+			m := c.start(t, "m1:5050")
+			b := c.run(t, testOptions(), &harness{manual: true})
+			listsAfter := func(d time.Duration) int {
+				time.Sleep(d)
+				synctest.Wait()
+				m.mu.Lock()
+				defer m.mu.Unlock()
+				return m.listed
+			}
+			synctest.Wait()
+			b.Perform([]core.Call{core.Subscribe{FrameworkID: "f", ListAfter: 2000}})
+			synctest.Wait()
+			m.send(offerEvent("o1", "a1"))
+			require.Zero(t, listsAfter(1900*time.Millisecond))
+			require.Len(t, only[core.Offers](b.got()), 1)
+			if isRequested {
+				b.Perform([]core.Call{core.ListAgents{}})
+				require.Equal(t, 1, listsAfter(0))
+			}
+			require.Equal(t, 1, listsAfter(100*time.Millisecond))
+		})
+	}
+}

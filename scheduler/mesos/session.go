@@ -39,6 +39,7 @@ type session struct {
 	// a row immediately.
 	heartbeats    int
 	seenAgents    map[string]bool           // agents for which GET_AGENTS was requested
+	hasListed     atomic.Bool               // the first GET_AGENTS has begun
 	operatedAt    atomic.Pointer[time.Time] // see watchOperations
 	flagQueries   chan []flagsQuery         // capacity 1, for queryFlagsLoop
 	startFailures chan core.Update          // for readStartErrors
@@ -100,12 +101,11 @@ func (d *Driver) serve(
 	d.stats.subscribed.Store(true)
 	d.log.Info("subscribed to mesos", "master", master, "framework", framework, "heartbeat", heartbeat)
 	d.queue.open(lanes)
-	signal(s.driver.agentsDue)
 
 	g, inner := errgroup.WithContext(ctx)
 	defer context.AfterFunc(inner, func() { conn.Close() })()
 	g.Go(func() error { return s.readEvents(inner, records) })
-	g.Go(func() error { return s.pollAgents(inner) })
+	g.Go(func() error { return s.pollAgents(inner, time.Duration(sub.ListAfter)*time.Millisecond) })
 	g.Go(func() error { return s.queryFlagsLoop(inner) })
 	g.Go(func() error { return s.readStartErrors(inner) })
 	g.Go(func() error { return s.reportOverdue(inner, lanes) })

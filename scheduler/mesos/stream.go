@@ -114,7 +114,9 @@ func (s *session) handleOffers(e *scheduler.Event_Offers) core.Offers {
 		agent := out.Offers[i].Agent
 		if changed := s.driver.maintenance.put(agent, out.Offers[i].Maintenance, ""); changed || !s.seenAgents[agent] {
 			s.seenAgents[agent] = true
-			signal(s.driver.agentsDue)
+			if s.hasListed.Load() { // else the first list will have it
+				signal(s.driver.agentsDue)
+			}
 		}
 	}
 	return out
