@@ -39,15 +39,17 @@ func (l *launcher) describe(launch *core.Launch, task *mesos.TaskInfo, docker *m
 	name, suffix := discoveryName(spec.Job), ""
 	labels, _ := publicLabels(spec, l.mayRoute)
 	labels[jobLabel] = spec.Job
+	dockerLabels := labels
 	if slices.ContainsFunc(slices.Collect(maps.Keys(labels)), isTraefikLabel) {
 		suffix = "_" + strings.ReplaceAll(name, ".", "-")
+		dockerLabels = qualifyTraefikNames(labels, spec.Ports, suffix)
+		labels, _ = forMesosProvider(labels, spec)
+		labels = qualifyTraefikNames(labels, spec.Ports, suffix)
 	}
 	if docker != nil {
-		docker.Parameters = slices.Concat(docker.Parameters,
-			labelParameters(qualifyTraefikNames(labels, spec.Ports, suffix)))
+		docker.Parameters = slices.Concat(docker.Parameters, labelParameters(dockerLabels))
 	}
-	labels, _ = forMesosProvider(labels, spec)
-	task.Labels = mesosLabels(qualifyTraefikNames(labels, spec.Ports, suffix))
+	task.Labels = mesosLabels(labels)
 	ports := new(mesos.Ports)
 	for i, port := range spec.Ports {
 		number := launch.Ports[i]

@@ -2,6 +2,7 @@ package mesos
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -147,7 +148,7 @@ func (l *lane) write(ctx context.Context, conn net.Conn) error {
 
 // read reads responses. It fails if calls are in flight and none arrives for StallTimeout.
 func (l *lane) read(conn net.Conn) error {
-	r := bufio.NewReaderSize(conn, 16<<10)
+	r := responseReader{Reader: bufio.NewReaderSize(conn, 16<<10)}
 	for {
 		if _, err := r.Peek(1); err != nil {
 			var timeout net.Error
@@ -159,7 +160,7 @@ func (l *lane) read(conn net.Conn) error {
 			}
 			return disconnectf("read from the master: %v", err)
 		}
-		status, text, err := readResponse(r)
+		status, text, err := r.next()
 		if err != nil {
 			return disconnectf("read from the master: %v", err)
 		}
@@ -219,14 +220,35 @@ func (l *lane) peek() *call {
 
 var post = &http.Request{Method: http.MethodPost}
 
-// readResponse reads the response to a call: its status and, unless 202, its text.
-func readResponse(r *bufio.Reader) (status int, text string, err error) {
-	resp, err := http.ReadResponse(r, post)
+// responseReader reads the responses to calls. Nearly all are a 202 without a body, and differ only in their date, so
+// it parses one of these only if it differs from the one before.
+type responseReader struct {
+	*bufio.Reader
+	accepted []byte // the last such response, or empty
+}
+
+// next reads a response: its status and, unless 202, its text.
+func (r *responseReader) next() (status int, text string, err error) {
+	buffered, _ := r.Peek(r.Buffered())
+	if len(r.accepted) > 0 && bytes.HasPrefix(buffered, r.accepted) {
+		_, err := r.Discard(len(r.accepted))
+		return http.StatusAccepted, "", err
+	}
+	const headEnd = "\r\n\r\n"
+	var head []byte
+	if i := bytes.Index(buffered, []byte(headEnd)); i >= 0 {
+		head = append(r.accepted[:0], buffered[:i+len(headEnd)]...)
+	}
+	r.accepted = nil
+	resp, err := http.ReadResponse(r.Reader, post)
 	if err != nil {
 		return 0, "", err
 	}
 	defer resp.Body.Close()
 	if resp.ContentLength == 0 {
+		if resp.StatusCode == http.StatusAccepted && len(head) == len(buffered)-r.Buffered() {
+			r.accepted = head
+		}
 		return resp.StatusCode, "", nil
 	}
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))

@@ -30,6 +30,7 @@ func (j *Journal) Append(ctx context.Context, group []*record.Entry) error {
 	if err != nil {
 		return err
 	}
+	first := b.entries[0]
 	err = j.write(b)
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -37,6 +38,7 @@ func (j *Journal) Append(ctx context.Context, group []*record.Entry) error {
 	switch {
 	case err == nil:
 		j.markCommitted(group[len(group)-1].GetIndex())
+		j.spare = first
 	case errors.Is(err, journal.ErrFenced):
 		return err
 	default:
@@ -67,7 +69,8 @@ func (j *Journal) prepareBatch(ctx context.Context, group []*record.Entry) (*bat
 	}
 	b := &batch{first: group[0].GetIndex()}
 	for _, e := range group {
-		encoded, err := encodeEntry(e)
+		encoded, err := encodeEntry(j.spare, e)
+		j.spare = nil
 		if err != nil {
 			return nil, err
 		}

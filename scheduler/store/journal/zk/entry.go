@@ -2,6 +2,7 @@ package zk
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,12 +13,13 @@ import (
 // An entry's znode holds the CRC-32C of the encoded entry (4 bytes, little endian), and then the entry.
 const entryHeaderBytes = 4
 
-func encodeEntry(e *record.Entry) ([]byte, error) {
+// encodeEntry encodes an entry. It overwrites buf, if that is large enough.
+func encodeEntry(buf []byte, e *record.Entry) ([]byte, error) {
 	size := proto.Size(e)
 	if err := journal.CheckSize(e.GetIndex(), size); err != nil {
 		return nil, err
 	}
-	b := make([]byte, entryHeaderBytes, entryHeaderBytes+size)
+	b := slices.Grow(buf[:0], entryHeaderBytes+size)[:entryHeaderBytes]
 	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, e)
 	if err != nil {
 		return nil, journal.Rejected("encode entry %d: %v", e.GetIndex(), err)

@@ -69,6 +69,7 @@ type Journal struct {
 	snapshot     snapshotRef // the newest; zero if there is none
 	damaged      map[string]bool
 	size         logSize
+	spare        []byte // an entry that is durable, and so can be overwritten by the next
 
 	// pending is the encoded group whose outcome is unknown, without the entries that are known to be
 	// durable.

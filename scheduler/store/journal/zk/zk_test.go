@@ -114,7 +114,7 @@ func writePartial(t testing.TB, c *zookeeper.Client, entries []*record.Entry) er
 		return err
 	}
 	for _, e := range entries {
-		b, err := encodeEntry(e)
+		b, err := encodeEntry(nil, e)
 		if err != nil {
 			return err
 		}
