@@ -35,7 +35,7 @@ const (
 	unitsPerCheck   = 8   // admitting a job or a task of a workflow
 )
 
-// scanBudget limits the scans of all agents that one check for preemption or one Observe starts; see Placer.Visits.
+// scanBudget limits the scans of all agents that one check for preemption starts; see Placer.Visits.
 const scanBudget = 200_000
 
 // timerBudget limits a step's work on timers, in units: enough to change about 200 tasks.

@@ -19,8 +19,8 @@ type explanation struct {
 	step    uint64 // 0 if it took no scan of the agents, and so is not worth keeping
 }
 
-// refreshExplanations explains the pending classes, the most outdated first, as far as scanBudget allows. It reports
-// whether some are left.
+// refreshExplanations explains the pending classes, the most outdated first, as far as explainBudget allows. It
+// reports whether some are left.
 func (c *Core) refreshExplanations() (partial bool) {
 	type turn struct {
 		class *placement.Class
@@ -43,7 +43,7 @@ func (c *Core) refreshExplanations() (partial bool) {
 	}
 	c.explanations = all
 	slices.SortStableFunc(outdated, func(a, b turn) int { return cmp.Compare(a.step, b.step) })
-	limit := c.placer.Visits + scanBudget
+	limit := c.placer.Visits + c.explainBudget()
 	for _, next := range outdated {
 		cl, visits := next.class, c.placer.Visits
 		if visits >= limit {
@@ -60,6 +60,10 @@ func (c *Core) refreshExplanations() (partial bool) {
 	}
 	return false
 }
+
+// explainBudget returns the visits of one Observe. Requests wait for it, so it is no larger than it takes to explain
+// some classes each time.
+func (c *Core) explainBudget() int { return min(max(scanBudget/5, 20*c.placer.Size()), scanBudget) }
 
 // visitsPerExplanation is the cost of an explanation apart from its scan.
 const visitsPerExplanation = 200

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
@@ -78,13 +79,14 @@ func (l *leadership) gather(w *writer, events []core.Input, first *waiter) stepI
 			b.waiting = append(b.waiting, next)
 		} else {
 			requests, cost = append(requests, next), cost+max(next.cost, 1)
+			l.cheapAt = time.Now()
 		}
 	}
 	for cost := 0; cost < stepBudget && b.isDue(w) && !b.waiting[0].isolated; {
 		next := b.take()
 		requests, cost = append(requests, next), cost+next.cost
 	}
-	for len(events) < eventsPerStep && len(l.inbox.events) > 0 && !w.hasFullAppend() {
+	for len(events) < eventsPerStep && len(l.inbox.events) > 0 && !l.hasFullAppend(w) {
 		events = append(events, <-l.inbox.events...)
 	}
 	return stepInputs{events, requests}

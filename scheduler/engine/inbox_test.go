@@ -12,7 +12,14 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
-func TestRequest_OvertakesAFloodOfUpdates(t *testing.T) {
+func TestRequest_OvertakesAFloodOfUpdates(t *testing.T) { overtakeUpdates(t, 0, 512) }
+
+func TestRequest_WaitsForLargerAppendsAfterAQuietSecond(t *testing.T) {
+	overtakeUpdates(t, time.Second, 2048)
+}
+
+// overtakeUpdates checks how many status updates are ahead of a request that comes some time after another.
+func overtakeUpdates(t *testing.T, after time.Duration, wantAhead int) {
 	inBubble(t, func(w *world) {
 		w.start()
 		w.subscribe()
@@ -26,6 +33,8 @@ func TestRequest_OvertakesAFloodOfUpdates(t *testing.T) {
 			updates = append(updates, update(task, "a1", core.MesosRunning))
 		}
 		require.Len(w, updates, 3000)
+		w.do(batch(w, "etl/prod/earlier"))
+		w.advance(after)
 		before := w.engine.View().Index
 
 		w.journal.close()
@@ -37,7 +46,7 @@ func TestRequest_OvertakesAFloodOfUpdates(t *testing.T) {
 		require.NoError(w, small.err)
 		events := w.engine.Recent(before)
 		isSmall := func(e engine.Published) bool { return e.Event.Job == "etl/prod/load" }
-		require.InDelta(w, 512, slices.IndexFunc(events, isSmall), 400, "two appends at most are ahead of it")
+		require.InDelta(w, wantAhead, slices.IndexFunc(events, isSmall), 400, "two appends at most are ahead of it")
 		require.Len(w, slices.DeleteFunc(slices.Clone(events), isSmall), 3000)
 	})
 }

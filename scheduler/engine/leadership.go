@@ -35,11 +35,12 @@ type leadership struct {
 
 	began    time.Time // when the current load began
 	core     *core.Core
-	clock    *clock  // of the core
-	wake     int64   // requested by the last step, like instant
-	instant  int64   // the next cron instant
-	behind   int64   // ms, as last delivered to the core
-	backlog  backlog // requests that wait for their turn
+	clock    *clock    // of the core
+	wake     int64     // requested by the last step, like instant
+	instant  int64     // the next cron instant
+	behind   int64     // ms, as last delivered to the core
+	backlog  backlog   // requests that wait for their turn
+	cheapAt  time.Time // when a step last took a cheap request
 	watchdog watchdog
 	position journal.Position // owned by the writer once it runs
 	steps    stepIndex        // which steps are in which entries

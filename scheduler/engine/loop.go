@@ -48,7 +48,11 @@ func (l *leadership) loop(ctx context.Context, w *writer, next stepInputs) error
 			}
 			w.observe(observed)
 			bySize := time.Duration(len(observed.Agents)) * observeIntervalPerAgent
-			observeAt = now.Add(max(observeInterval, bySize, 20*time.Since(now)))
+			interval := observeInterval
+			if observed.Partial {
+				interval = partialObserveInterval
+			}
+			observeAt = now.Add(max(interval, bySize, 20*time.Since(now)))
 			dirty = observed.Partial
 		}
 		sleep := l.idleTime(dirty, observeAt)
@@ -68,7 +72,7 @@ func (l *leadership) loop(ctx context.Context, w *writer, next stepInputs) error
 func (l *leadership) awaitInputs(ctx context.Context, w *writer, wake <-chan time.Time) (stepInputs, error) {
 	for {
 		events, timer, taken := l.inbox.events, wake, w.taken
-		full := w.hasFullAppend()
+		full := l.hasFullAppend(w)
 		if full {
 			events, timer = nil, nil
 		} else if len(l.backlog.waiting) == 0 {
@@ -81,7 +85,7 @@ func (l *leadership) awaitInputs(ctx context.Context, w *writer, wake <-chan tim
 			return l.gather(w, chunk, nil), nil
 		case <-timer:
 		case <-taken:
-			if full && w.hasFullAppend() {
+			if full && l.hasFullAppend(w) {
 				continue // the signal is from an earlier append
 			}
 		case <-ctx.Done():
@@ -91,10 +95,26 @@ func (l *leadership) awaitInputs(ctx context.Context, w *writer, wake <-chan tim
 	}
 }
 
+const (
+	// fullAppend is the number of writes that take about as long to encode and publish as a cheap request should wait.
+	fullAppend = 256
+	// bulkAppend replaces it once there has been no cheap request for bulkAfter. Each append takes a round trip to the
+	// storage, so small ones limit the throughput.
+	bulkAppend = 1024
+	bulkAfter  = time.Second
+)
+
+// hasFullAppend reports whether enough writes wait for the next append.
+func (l *leadership) hasFullAppend(w *writer) bool {
+	writes := w.queuedWrites()
+	return writes >= bulkAppend || writes >= fullAppend && time.Since(l.cheapAt) < bulkAfter
+}
+
 // observeInterval is the shortest interval between two updates of View.Observed, the state that is not
 // durable. Each copies all agents, so it grows to a second for 10,000.
 const (
 	observeInterval         = 200 * time.Millisecond
+	partialObserveInterval  = 50 * time.Millisecond // while explanations are missing
 	observeIntervalPerAgent = 100 * time.Microsecond
 )
 
@@ -134,7 +154,7 @@ func (l *leadership) step(ctx context.Context, w *writer, in stepInputs) error {
 	if by := l.clock.takeLeap(); by > 0 {
 		events = append(events, core.ClockJumped{By: by.Milliseconds()})
 	}
-	if w.isCongested() || l.e.opts.History != nil && l.e.opts.History.Behind() {
+	if w.queuedWrites() >= congestedWrites || l.e.opts.History != nil && l.e.opts.History.Behind() {
 		events = append(events, core.Congested{})
 	}
 	var waiters []*waiter

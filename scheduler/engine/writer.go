@@ -103,20 +103,11 @@ func (w *writer) queuedCost() int {
 // congestedWrites is the number of queued writes from which core holds back large work: about one step of it.
 const congestedWrites = 250
 
-// isCongested reports whether many writes wait for the next append.
-func (w *writer) isCongested() bool {
+// queuedWrites returns the number of writes that wait for the next append.
+func (w *writer) queuedWrites() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.writes >= congestedWrites
-}
-
-// fullAppend is the number of writes that take about as long to encode and publish as a request should wait.
-const fullAppend = 256
-
-func (w *writer) hasFullAppend() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.writes >= fullAppend
+	return w.writes
 }
 
 // putBack returns effects that were taken but not written to the front of the queue.
