@@ -31,8 +31,9 @@ var pragmas = []string{
 }
 
 const (
-	// writerPragmas set a large cache and infrequent checkpoints.
-	writerPragmas = "cache_size(-65536),wal_autocheckpoint(8000),journal_size_limit(67108864)"
+	// writerPragmas set a large cache, and a checkpoint every 8 MiB. Larger ones would write less in all, but a journal
+	// on the same disk waits until one is synced.
+	writerPragmas = "cache_size(-65536),wal_autocheckpoint(2000),journal_size_limit(67108864)"
 	readerPragmas = "cache_size(-16384),query_only(1)"
 	maxReadConns  = 4
 )
