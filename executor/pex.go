@@ -1,8 +1,7 @@
 package executor
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
+	"cmp"
 	"fmt"
 	"log"
 	"maps"
@@ -46,18 +45,13 @@ func (t *task) acquirePEXRoot(cache string) (*pexroot.Root, error) {
 	return store.Acquire(t.user, t.pexKey())
 }
 
-// pexKey returns the key of the task's PEX_ROOT. Tasks with the same artifacts share one, so that the
-// files of an old version can be removed once nothing runs it.
+// pexKey returns the key of the task's PEX_ROOT. A task can change the code in it, so only tasks of one job with the
+// same artifacts share one. That separates teams and stages. It also covers signatures, which are required by job
+// name: all tasks that have used the PEX_ROOT of such a job belong to it, and had the artifacts that were verified.
 func (t *task) pexKey() string {
-	hash := sha256.New()
+	key := fmt.Sprintf("%q\n", t.definition.Job)
 	for _, a := range t.definition.Spec.Artifacts {
-		fmt.Fprintf(hash, "%q %q\n", a.SHA256, a.Name)
-		if a.SHA256 == "" {
-			fmt.Fprintf(hash, "%q\n", a.URI)
-		}
+		key += fmt.Sprintf("%q %q\n", cmp.Or(a.SHA256, a.URI), a.FileName())
 	}
-	if len(t.definition.Spec.Artifacts) == 0 {
-		fmt.Fprintf(hash, "%q\n", t.definition.Job)
-	}
-	return hex.EncodeToString(hash.Sum(nil))[:32]
+	return key
 }

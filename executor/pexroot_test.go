@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 )
 
 // unpackedPEX builds a PEX that must be unpacked to run and contains additional data. It prints the
@@ -49,7 +50,7 @@ func (r *run) startOf() (began time.Time, file string) {
 	return time.Unix(0, ns), words[1]
 }
 
-func TestPEX_IsUnpackedOnceForAllTasksOfAUser(t *testing.T) {
+func TestPEX_IsUnpackedOnceForAllTasksOfAJob(t *testing.T) {
 	t.Parallel()
 	app := unpackedPEX(t, 20, 1000)
 	cache := filepath.Join(publicTempDir(t), "cache")
@@ -79,6 +80,29 @@ func TestPEX_IsUnpackedOnceForAllTasksOfAUser(t *testing.T) {
 	d.Spec.Env = map[string]string{"PEX_ROOT": filepath.Join(r.sandbox, "mine")}
 	_, own := start(t, d, env).startOf()
 	require.True(t, strings.HasPrefix(own, d.Spec.Env["PEX_ROOT"]), own)
+}
+
+func TestPEX_RootIsHiddenFromOtherJobsOfTheSameUser(t *testing.T) {
+	t.Parallel()
+	testenv.RequireMounts(t) // and so root, which can switch users
+	env := option{env: []string{"PERIGEE_CACHE=" + filepath.Join(publicTempDir(t), "cache")}}
+	app := api.Artifact{URI: serve(t, content([]byte("app"))).URL + "/app", SHA256: digest([]byte("app"))}
+	// run returns what a task finds in its PEX_ROOT, and what it can read above it.
+	run := func(job string) string {
+		d := withArtifact(`cd "$PEX_ROOT" || exit; ls . .. ../.. 2>/dev/null | grep -v : | grep .; `+
+			`cat ../../secret 2>/dev/null; touch planted; test -f ../../secret`, app)
+		d.Job, d.Spec.Job, d.Spec.User = job, job, "nobody"
+		r := start(t, d, env)
+		require.Equal(t, 0, r.exit())
+		r.await("FINISHED")
+		return r.file("logs/stdout")
+	}
+	// signatures.required can name any of these without the others.
+	jobs := []string{"shop/prod/api", "blog/prod/api", "shop/devel/api", "shop/prod/admin"}
+	for _, job := range jobs {
+		require.Empty(t, run(job), job)
+	}
+	require.Equal(t, "planted\n", run(jobs[0]))
 }
 
 // BenchmarkExecutor_StartOfPEX reports the time from the agent's LAUNCH to the first line of a program

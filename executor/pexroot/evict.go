@@ -16,8 +16,8 @@ import (
 	"github.com/perigee-sched/perigee/internal/lockfile"
 )
 
-// sizeTTL is how long a measured size is valid. Walking a PEX_ROOT takes about 10 ms, and it hardly
-// grows after its first use.
+// sizeTTL is how long a measured size is valid. A PEX_ROOT can have tens of thousands of files, and it hardly grows
+// after its first use.
 const sizeTTL = time.Hour
 
 // Close releases the PEX_ROOT. It removes an unused one, and otherwise evicts others if the store is too
@@ -32,15 +32,36 @@ func (r *Root) Close() error {
 	if info, err := os.Stat(r.dir + ".size"); err == nil && time.Since(info.ModTime()) < sizeTTL {
 		return nil
 	}
-	size, err := diskUsage(r.dir)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(r.dir+".size", strconv.AppendInt(nil, size, 10), 0o600); err != nil {
+	// Tasks that end together need not all measure it. The first time, there is no such file.
+	_ = os.Chtimes(r.dir+".size", time.Time{}, time.Now())
+	if _, err := measure(r.dir); err != nil {
 		return err
 	}
 	r.lock.Close() // allows evict to remove this one, too
 	return r.store.evict()
+}
+
+// measure records and returns the size of a PEX_ROOT.
+func measure(dir string) (int64, error) {
+	size, err := diskUsage(dir)
+	if err != nil {
+		return 0, err
+	}
+	return size, os.WriteFile(dir+".size", strconv.AppendInt(nil, size, 10), 0o600)
+}
+
+// recordedSize returns the last known size of a PEX_ROOT. It measures one whose tasks have never closed it, because
+// they still run or their executors were killed.
+func recordedSize(dir string) (int64, error) {
+	text, err := os.ReadFile(dir + ".size")
+	if err == nil {
+		return strconv.ParseInt(string(text), 10, 64)
+	}
+	size, err := measure(dir)
+	if err != nil {
+		return 0, err
+	}
+	return size, os.Chtimes(dir+".size", time.Time{}, time.Now().Add(-sizeTTL)) // it may be half unpacked
 }
 
 // diskUsage returns the disk usage of a directory. os.Root ensures that it does not follow links of the
@@ -94,20 +115,19 @@ func (s *Store) evict() error {
 }
 
 func (s *Store) list() (entries []entry, total int64, err error) {
-	sizes, err := filepath.Glob(filepath.Join(s.dir, "*", "*.size"))
+	locks, err := filepath.Glob(filepath.Join(s.dir, "*", "*.lock"))
 	if err != nil {
 		return nil, 0, fmt.Errorf("list %s: %w", s.dir, err)
 	}
-	for _, name := range sizes {
-		e := entry{dir: strings.TrimSuffix(name, ".size")}
-		text, err1 := os.ReadFile(name)
-		lock, err2 := os.Stat(e.dir + ".lock")
-		if err1 != nil || err2 != nil {
+	for _, name := range locks {
+		e := entry{dir: strings.TrimSuffix(name, ".lock")}
+		lock, err := os.Stat(name)
+		if err != nil {
 			continue // being removed
 		}
-		e.size, err = strconv.ParseInt(string(text), 10, 64)
+		e.size, err = recordedSize(e.dir)
 		if err != nil {
-			continue // being written
+			continue // being created, measured or removed
 		}
 		e.lastUsed = lock.ModTime()
 		entries, total = append(entries, e), total+e.size

@@ -18,7 +18,8 @@ import (
 type Store struct {
 	dir         string
 	size        int64
-	traversable bool // other users can reach the directory
+	secret      []byte // see dirName
+	traversable bool   // other users can reach the directory
 }
 
 // Root is a PEX_ROOT in use.
@@ -45,10 +46,14 @@ func Open(dir string, size int64) (*Store, error) {
 	if err := ensureOwnedDir(dir, os.Getuid(), os.Getgid(), 0o711); err != nil {
 		return nil, err
 	}
-	return &Store{dir: dir, size: size, traversable: traversable}, nil
+	secret, err := loadSecret(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &Store{dir: dir, size: size, secret: secret, traversable: traversable}, nil
 }
 
-// Acquire returns the PEX_ROOT of a user for a key, which must be a valid file name. It is not evicted before Close.
+// Acquire returns the PEX_ROOT of a user for a key. It is not evicted before Close.
 // Acquire returns nil if another process is removing it.
 func (s *Store) Acquire(user process.User, key string) (*Root, error) {
 	if !s.traversable && !user.IsCurrent() {
@@ -58,7 +63,7 @@ func (s *Store) Acquire(user process.User, key string) (*Root, error) {
 	if err := ensureOwnedDir(userDir, os.Getuid(), os.Getgid(), 0o711); err != nil {
 		return nil, err
 	}
-	r := &Root{store: s, dir: filepath.Join(userDir, key)}
+	r := &Root{store: s, dir: filepath.Join(userDir, s.dirName(key))}
 	var err error
 	r.lock, err = lockfile.Try(r.dir+".lock", syscall.LOCK_SH)
 	if r.lock == nil || err != nil {

@@ -123,12 +123,11 @@ func TestStore_StaysWithinItsSize(t *testing.T) {
 			require.NoError(t, os.Chtimes(r.Dir()+".lock", at, at))
 		}
 	}
-	used := filepath.Join(s.dir, "*", "used")
 	last := use(t, s, "last")
-	fill(t, last, 800<<10)
+	fill(t, last, 500<<10)
 	require.NoError(t, last.Close())
 	for name, there := range map[string]bool{"old": false, "newer": false, "used": true, "last": true} {
-		found, err := filepath.Glob(filepath.Join(filepath.Dir(used), name))
+		found, err := filepath.Glob(filepath.Join(s.dir, "*", s.dirName(name)))
 		require.NoError(t, err)
 		require.Equal(t, there, len(found) == 1, name)
 	}
@@ -145,4 +144,52 @@ func TestStore_RemovesEmptyRoots(t *testing.T) {
 	files, err := os.ReadDir(filepath.Dir(one.Dir()))
 	require.NoError(t, err)
 	require.Empty(t, files)
+}
+
+func TestStore_NamesDependOnItsSecret(t *testing.T) {
+	t.Parallel()
+	nameIn := func(dir string) string {
+		s, err := Open(dir, 1<<20)
+		require.NoError(t, err)
+		return filepath.Base(use(t, s, "key").Dir())
+	}
+	dir := storeDir(t)
+	require.Equal(t, nameIn(dir), nameIn(dir))
+	require.NotEqual(t, nameIn(dir), nameIn(storeDir(t)))
+
+	require.NoError(t, os.Truncate(filepath.Join(dir, "secret"), 0))
+	_, err := Open(dir, 1<<20)
+	require.ErrorContains(t, err, "secret is damaged: remove it")
+}
+
+func TestStore_MeasuresARootOnceAnHour(t *testing.T) {
+	t.Parallel()
+	s, err := Open(storeDir(t), 1<<20)
+	require.NoError(t, err)
+	var dir string
+	for _, size := range []int{10, 2 << 20} {
+		r := use(t, s, "a")
+		fill(t, r, size)
+		require.NoError(t, r.Close())
+		dir = r.Dir()
+	}
+	require.DirExists(t, dir, "its growth has not been noticed")
+	require.NoError(t, os.Chtimes(dir+".size", time.Time{}, time.Now().Add(-sizeTTL)))
+	require.NoError(t, use(t, s, "a").Close())
+	require.NoDirExists(t, dir)
+}
+
+func TestStore_EvictsRootsOfKilledExecutors(t *testing.T) {
+	t.Parallel()
+	s, err := Open(storeDir(t), 1<<20)
+	require.NoError(t, err)
+	orphan := use(t, s, "orphan")
+	fill(t, orphan, 800<<10)
+	require.NoError(t, orphan.lock.Close())
+	require.NoError(t, os.Chtimes(orphan.lock.Name(), time.Time{}, time.Now().Add(-time.Hour)))
+	r := use(t, s, "next")
+	fill(t, r, 800<<10)
+	require.NoError(t, r.Close())
+	require.NoDirExists(t, orphan.Dir())
+	require.DirExists(t, r.Dir())
 }
