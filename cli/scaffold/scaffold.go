@@ -57,6 +57,7 @@ type draft struct {
 	Before         string // the command of update.before
 	Setup          []string
 	HasPipPrograms bool
+	IsSlowPEX      bool // it runs pex's bootstrap code at every start
 	Volumes        []volume
 }
 

@@ -1,7 +1,9 @@
 package scaffold
 
 import (
+	"archive/zip"
 	"encoding/pem"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -110,6 +112,20 @@ func TestWrite_FailsWithoutChanges(t *testing.T) {
 	text, err := os.ReadFile("a.tar.gz")
 	require.NoError(t, err)
 	require.Equal(t, "mine", string(text))
+}
+
+func TestWrite_SaysHowAPEXStartsFaster(t *testing.T) {
+	for _, isVenv := range []bool{false, true} {
+		var pex strings.Builder
+		archive := zip.NewWriter(&pex)
+		info, err := archive.Create("PEX-INFO")
+		require.NoError(t, err)
+		fmt.Fprintf(info, `{"entry_point": "app:main", "venv": %t}`, isVenv)
+		require.NoError(t, archive.Close())
+		enter(t, map[string]string{"app.pex": pex.String()})
+		_, text, _ := write(t, Options{Source: "app.pex"})
+		require.Equal(t, !isVenv, strings.Contains(text, "--venv --sh-boot"), text)
+	}
 }
 
 func TestWrite_Image(t *testing.T) {
