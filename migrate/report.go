@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/internal/english"
 )
 
 // headings are the report's section headings, by urgency.
@@ -23,10 +25,10 @@ func renderReport(from string, jobs []*Job) (text string, unresolved int) {
 			unresolved++
 		}
 	}
-	fmt.Fprintf(&b, "# Jobs from %s\n\n%d jobs. %d need attention; the others can be deployed as they are: "+
+	fmt.Fprintf(&b, "# Jobs from %s\n\n%s. %s attention; the others can be deployed as they are: "+
 		"`perigee validate *.yaml` checks the files, and "+
 		"`perigee plan FILE` shows what a deploy would do. The [last table](#files) lists these fields for each file.\n",
-		from, len(jobs), unresolved)
+		from, english.Count(len(jobs), "job"), english.Plural(unresolved, "needs", "need"))
 	for _, u := range []Urgency{Missing, Decide, Prepare, Changed, Ignored} {
 		order, jobsByNote := groupNotes(jobs, func(n Note) bool { return n.Urgency == u })
 		if len(order) == 0 {

@@ -95,10 +95,13 @@ func Write(dir, from string, jobs []*Job) (unresolved int, err error) {
 		j.File = uniqueFileName(j, files)
 		files[j.File] = config.RenderTree(trees[i])
 	}
-	if err := os.MkdirAll(filepath.Join(dir, filepath.Dir(templateFile)), 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return 0, err
 	}
 	for name, text := range files {
+		if err := os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o755); err != nil {
+			return 0, err
+		}
 		if err := os.WriteFile(filepath.Join(dir, name), placeholder.ReplaceAll([]byte(text), []byte("$${$1}")),
 			0o644); err != nil {
 			return 0, err

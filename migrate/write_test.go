@@ -72,3 +72,16 @@ resources:
   memory: 1MiB
 `, string(text))
 }
+
+func TestWrite_OneJob(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "jobs")
+	_, err := Write(dir, "the old one", []*Job{{Spec: &api.Spec{
+		Job: "a/b/c", Kind: api.KindBatch, Command: "true", Resources: api.Resources{CPUs: 1, Memory: api.MiB},
+	}}})
+	require.NoError(t, err)
+	require.NoDirExists(t, filepath.Join(dir, "templates"))
+	report, err := os.ReadFile(filepath.Join(dir, reportFile))
+	require.NoError(t, err)
+	require.Contains(t, string(report), "1 job. 0 need attention")
+}
