@@ -111,7 +111,7 @@ func failureReason(rec *record.Run, t *task) string {
 	if rec.Failures == 1 {
 		return message
 	}
-	return fmt.Sprintf("failed after %d attempts: %s", rec.Attempts, message)
+	return fmt.Sprintf("gave up after %d attempts: %s", rec.Attempts, message)
 }
 
 func (rn *runs) endRun(r *run, state record.RunState, reason string) {

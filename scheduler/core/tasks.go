@@ -23,7 +23,7 @@ func (ts *tasks) newTask(cl *class, r *run, rec *record.Task) *task {
 	message := ""
 	if wait := rec.NotBefore - ts.now; wait > 0 {
 		reason := "crash loop backoff"
-		if t.delaysRetries() {
+		if r != nil {
 			reason = "retry backoff"
 		}
 		message = "waits " + formatMillis(wait) + ": " + cmp.Or(rec.Message, reason)

@@ -166,8 +166,11 @@ func summary(r api.PendingReason, fit int) string {
 
 // filterLabel returns how a summary refers to the filter with a name.
 func filterLabel(name string) string {
-	if f := filter(slices.Index(filterNames[:], name)); f.isCapacity() || f == byPorts {
+	switch f := filter(slices.Index(filterNames[:], name)); {
+	case f.isCapacity() || f == byPorts:
 		return "insufficient " + name
+	case f == byLimit:
+		return "placement limit reached"
 	}
 	return name
 }

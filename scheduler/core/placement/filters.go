@@ -8,7 +8,7 @@ import (
 // filter is a reason why a task cannot run on an agent. An explanation checks the filters in this order and shows the
 // first one that rejects the agent:
 //
-//	fits on none of 40 agents: limit on 38 (at most 1 per host); insufficient cpus on 2 (…)
+//	fits on none of 40 agents: placement limit reached on 38 (at most 1 per host); insufficient cpus on 2 (…)
 //
 // To add a placement rule, add its name here and an entry to rules.
 type filter uint8
