@@ -13,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/internal/auditfield"
 )
 
 func auditNoun(a *app) *cobra.Command {
@@ -108,13 +109,12 @@ func auditFields(text json.RawMessage) map[string]string {
 	out := make(map[string]string, len(all))
 	for name, value := range all {
 		s := plain.Line(fmt.Sprint(value))
-		switch {
-		case name == "digest" && len(s) > 12:
-			s = s[:12] + "…"
-		case s == "" || strings.ContainsAny(s, " ,"):
+		if s == "" || strings.ContainsAny(s, " ,") {
 			s = fmt.Sprintf("%q", s)
 		}
-		out[plain.Line(name)] = s
+		if label := auditfield.Label(name); label != "" {
+			out[plain.Line(label)] = s
+		}
 	}
 	return out
 }

@@ -29,7 +29,7 @@ func TestAudit_TextOutput(t *testing.T) {
 	}
 	require.NoError(t, printAudit(o, []api.AuditEntry{
 		expectEntry(api.AuditEntry{Job: "web/prod/site"}, "scale-job", `{"instances":2,"digest":"bddbd59eeabb2b0c"}`,
-			`{"instances":3,"digest":"0123456789abcdef","scale_until":"2026-11-21T04:00:00Z"}`),
+			`{"instances":3,"digest":"0123456789abcdef","in_progress":4,"step":1,"scale_until":"2026-11-21T04:00:00Z"}`),
 		expectEntry(api.AuditEntry{Job: "web/prod/site"}, "pause-job", `{"paused":false,"pause_reason":""}`,
 			`{"paused":true,"pause_reason":"night \u001b[2J shift"}`),
 		expectEntry(api.AuditEntry{Job: "web/prod/site", Task: "yqly-000001"}, "kill-task", `{"state":"running"}`,
@@ -44,8 +44,8 @@ func TestAudit_TextOutput(t *testing.T) {
 	}))
 	require.Equal(t,
 		`TIME      WHO                      FROM      OPERATION           OF                         CHANGED
-03:11:39  CI (435namd367) for ann  10.0.0.7  scale-job           web/prod/site              digest bddbd59eeabb… -> 0123456789ab…, instances 2 -> 3, scale_until 2026-11-21T04:00:00Z
-03:11:39  CI (435namd367) for ann  10.0.0.7  pause-job           web/prod/site              pause_reason "" -> "night  shift", paused false -> true
+03:11:39  CI (435namd367) for ann  10.0.0.7  scale-job           web/prod/site              deploy in progress 4, instances 2 -> 3, scale until 2026-11-21T04:00:00Z
+03:11:39  CI (435namd367) for ann  10.0.0.7  pause-job           web/prod/site              pause reason "" -> "night  shift", paused false -> true
 03:11:39  CI (435namd367) for ann  10.0.0.7  kill-task           web/prod/site yqly-000001  state running -> killing
 03:11:39  CI (435namd367) for ann  10.0.0.7  cancel-run          ci/prod/build/r1           state active -> cancelled
 03:11:39  CI (435namd367) for ann  10.0.0.7  create-token        435namd367 of web          new: role deployer

@@ -24,6 +24,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/internal/build"
 )
 
@@ -178,7 +179,8 @@ func (a *app) confirmIn(cluster string, yes bool, question string) error {
 	}
 	question = "Cluster " + cluster + ": " + question
 	if !isTerminal(a.In) || !isTerminal(a.Err) {
-		return usageErrorf("%s Pass --yes: there is no terminal to confirm on", question)
+		fmt.Fprintln(a.Err, plain.Output(question))
+		return usageErrorf("there is no terminal to confirm on, so nothing was changed. Pass --yes to confirm")
 	}
 	fmt.Fprintf(a.Err, "%s [y/N] ", question)
 	var response string

@@ -226,7 +226,7 @@ func TestDeploy_Rejected(t *testing.T) {
 		code     int
 		wantText string
 	}{
-		{[]string{"deploy", one, "--stage", "prod"}, codeUsage, "Deploy web/prod/hello? Pass --yes"},
+		{[]string{"deploy", one, "--stage", "prod"}, codeUsage, "Deploy web/prod/hello?\n"},
 		{[]string{"deploy", one, "--stage", "none"}, codeInvalid, "none"},
 		{[]string{"deploy", one, "--stage", "devel", "--link", "build"}, codeUsage, "NAME=URL"},
 		{[]string{"deploy", one, "--stage", "devel", "--link", "a=http://x", "--link", "a=http://y"},
@@ -436,6 +436,23 @@ func TestSteer(t *testing.T) {
 	code, _, errs := r.run("rollback", "web/devel/hello")
 	require.Equal(t, codeUsage, code)
 	require.Contains(t, errs, "Undo deploy 4 of web/devel/hello")
+}
+
+func TestRollback_NamesItsTarget(t *testing.T) {
+	t.Parallel()
+	code, _, errs := newFakeAPI(t, map[string]any{
+		"GET " + helloPath:                api.Job{Job: "web/devel/hello", Deploy: 4, RollbackTo: 2},
+		"GET " + helloPath + "/deploys/2": api.Deploy{Number: 2, State: api.DeploySucceeded, Message: "build 41"},
+	}).run("rollback", "web/devel/hello")
+	require.Equal(t, codeUsage, code)
+	require.Regexp(t, `back from deploy 4 to deploy 2 \(build 41, succeeded .*\)\?\n.*nothing was changed`, errs)
+}
+
+func TestBounce_DoesNotNameTheStrategy(t *testing.T) {
+	t.Parallel()
+	d := &api.Deploy{Job: "web/devel/hello", Number: 4, From: 3, Kind: api.DeployOfBounce, Instances: 2,
+		Rollout: &api.Rollout{Strategy: "rolling", Steps: 1}}
+	require.Equal(t, "deploy 4 of web/devel/hello (a bounce): 2 instances", new(deployLog).startLine(d))
 }
 
 // TestDeploys_Lists checks the table with and without the additional columns of --wide.

@@ -66,7 +66,7 @@ func (l *deployLog) observe(d *api.Deploy) []progressLine {
 func (l *deployLog) startLine(d *api.Deploy) string {
 	line := fmt.Sprintf("deploy %d of %s%s", d.Number, d.Job, kindSuffix(d))
 	if r := d.Rollout; r != nil {
-		if d.From != 0 {
+		if followsStrategy(d) {
 			line += fmt.Sprintf(": %s, %s", r.Strategy, english.Count(d.Instances, "instance"))
 		} else {
 			line += ": " + english.Count(d.Instances, "instance")

@@ -157,7 +157,7 @@ func (v *drainView) deadlineSuffix(h *api.AgentHold) string {
 	if h.Deadline == nil || len(h.Leaving) == 0 || !h.Deadline.After(v.now()) {
 		return ""
 	}
-	return ", stopped in " + shortDuration(h.Deadline.Sub(v.now()))
+	return ", to be stopped in " + shortDuration(h.Deadline.Sub(v.now()))
 }
 
 // jobLines lists the jobs with remaining tasks, most tasks first, and what one of their tasks waits for.

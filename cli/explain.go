@@ -246,11 +246,11 @@ func printExplanation(o *output, e *explanation) {
 		case n > 0:
 			return fmt.Sprintf("could not start%s: retrying in %s", timesInARow(n), delay)
 		case e.LastEnd[targetName(t)].State == "lost":
-			return fmt.Sprintf("restarts in %s, as attempt %d", delay, t.Attempt)
+			return fmt.Sprintf("was lost: it restarts in %s", delay)
 		case t.Run != "":
 			return fmt.Sprintf("failed: retrying in %s, as attempt %d", delay, t.Attempt)
 		}
-		return fmt.Sprintf("is in crash loop backoff: it restarts in %s, as attempt %d", delay, t.Attempt)
+		return fmt.Sprintf("is in crash loop backoff: it restarts in %s", delay)
 	})
 	explainTasks(o, e, e.NotReady, "are not ready", func(t *api.Task) string {
 		return "is not ready: " + notReadyReason(o, j, t)

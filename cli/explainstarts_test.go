@@ -44,7 +44,7 @@ func TestExplain_FailedStarts(t *testing.T) {
 		"instance": {api.KindService, []api.Task{lost, ran, lost, lost, restart},
 			`/0 could not start the last 2 times: .*\n.* lost: ` + reason},
 		"instance, once":    {api.KindService, []api.Task{lost, restart}, `/0 could not start: retrying in `},
-		"instance that ran": {api.KindService, []api.Task{lost, ran, restart}, `/0 restarts in \w+, as attempt 5`},
+		"instance that ran": {api.KindService, []api.Task{lost, ran, restart}, `/0 was lost: it restarts in \w+\.`},
 	} {
 		code, out, errs := newFakeAPI(t, map[string]any{
 			"GET " + path:            api.Job{Job: job, Kind: c.kind, State: "running"},

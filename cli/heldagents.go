@@ -27,7 +27,7 @@ func describeHold(o *output, g *api.Agent) string {
 	case h.State != api.AgentFrozen:
 		parts = append(parts, english.Count(len(h.Leaving), "task")+" left"+prefixed(", ", h.Blocked))
 		if h.Deadline != nil && h.Deadline.After(o.now()) {
-			parts = append(parts, "stopped in "+shortDuration(h.Deadline.Sub(o.now())))
+			parts = append(parts, "to be stopped in "+shortDuration(h.Deadline.Sub(o.now())))
 		}
 	}
 	if h.Until != nil {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -61,8 +62,7 @@ Exit status: 0 once the instances are back, otherwise that of a deploy.`,
 	return c
 }
 
-// confirmRollback asks for confirmation, and names the deploy that the job would return to, if that is known in
-// advance.
+// confirmRollback asks for confirmation, and names the deploy that the job would return to.
 func confirmRollback(ctx context.Context, a *app, c *client.Client, job string, r api.RollbackRequest, yes bool) error {
 	if yes {
 		return nil
@@ -71,24 +71,24 @@ func confirmRollback(ctx context.Context, a *app, c *client.Client, job string, 
 	if err != nil {
 		return err
 	}
-	question := fmt.Sprintf("Roll %s back?", job)
-	switch d := j.LatestDeploy; {
-	case r.To == 0 && d != nil && !d.State.Over():
-		question = fmt.Sprintf("Undo deploy %d of %s (%s), which is in progress?",
-			d.Number, job, joinNonEmpty(", ", authorAndMessage(d), "began "+a.ago(d.CreatedAt)+" ago"))
-	case r.To != 0:
-		to, err := c.Deploy(ctx, job, r.To)
+	target := ""
+	if number := cmp.Or(r.To, j.RollbackTo); number != 0 {
+		to, err := c.Deploy(ctx, job, number)
 		if err != nil {
 			return err
 		}
-		question = fmt.Sprintf("Roll %s back to deploy %d (%s)?", job, r.To,
+		target = fmt.Sprintf(" to deploy %d (%s)", number,
 			joinNonEmpty(", ", authorAndMessage(to), outcomePhrase(string(to.State))+" "+a.ago(to.CreatedAt)+" ago"))
-	case d != nil && j.Deploy != 0 && d.Number != j.Deploy:
-		question = fmt.Sprintf("Deploy %d %s, so %s is already on deploy %d. Roll it back further?",
-			d.Number, outcomePhrase(string(d.State)), job, j.Deploy)
-	case d != nil && d.From != 0:
-		question = fmt.Sprintf("Roll %s back from deploy %d (%s)?", job, d.Number,
-			joinNonEmpty(", ", authorAndMessage(d), outcomePhrase(string(d.State))+" "+a.ago(d.CreatedAt)+" ago"))
+	}
+	question := fmt.Sprintf("Roll %s back from deploy %d%s?", job, j.Deploy, target)
+	switch d := j.LatestDeploy; {
+	case r.To != 0 || d == nil:
+	case !d.State.Over():
+		question = fmt.Sprintf("Undo deploy %d of %s (%s), which is in progress%s?", d.Number, job,
+			joinNonEmpty(", ", authorAndMessage(d), "began "+a.ago(d.CreatedAt)+" ago"), prefixed(", and return", target))
+	case j.Deploy != 0 && d.Number != j.Deploy:
+		question = fmt.Sprintf("Deploy %d %s, so %s is already on deploy %d. Roll it back further%s?",
+			d.Number, outcomePhrase(string(d.State)), job, j.Deploy, target)
 	}
 	return a.confirm(false, question)
 }

@@ -78,7 +78,7 @@ func (v *rolloutView) frame(width, height int) []string {
 func (v *rolloutView) header() []string {
 	d := v.deploy
 	line := fmt.Sprintf("%s  deploy %d%s, %s", v.paint(bold, d.Job), d.Number, kindSuffix(d), v.state(string(d.State)))
-	if r := d.Rollout; r != nil && r.Phase != api.PhaseReturning && d.From != 0 {
+	if r := d.Rollout; r != nil && r.Phase != api.PhaseReturning && followsStrategy(d) {
 		line += ", " + string(r.Strategy)
 	}
 	line += ", " + preciseDuration(v.now().Sub(d.CreatedAt))
@@ -88,6 +88,10 @@ func (v *rolloutView) header() []string {
 	}
 	return lines
 }
+
+// followsStrategy reports whether a deploy replaces instances as the job's strategy says. The first deploy replaces
+// none, and a bounce has its own steps.
+func followsStrategy(d *api.Deploy) bool { return d.From != 0 && d.Kind != api.DeployOfBounce }
 
 // kindSuffix returns the kind of a deploy in parentheses, or "" for an ordinary deploy of a new spec.
 func kindSuffix(d *api.Deploy) string {

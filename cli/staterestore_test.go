@@ -40,7 +40,7 @@ func TestStateRestore_Offline(t *testing.T) {
 	r, file, dir, args := setUpRestore(t)
 	code, _, errs := r.run(append(args, "--offline")...)
 	require.Equal(t, codeUsage, code)
-	require.Contains(t, errs, "Restore it? Pass --yes: there is no terminal to confirm on")
+	require.Regexp(t, `Restore it\?\n.*there is no terminal to confirm on, so nothing was changed. Pass --yes`, errs)
 	require.Contains(t, errs, "2027-03-01 02:03:04 UTC of cluster north, incarnation abcd, entry 42")
 	require.Contains(t, errs, "warning: Mesos was not queried")
 	require.NoDirExists(t, dir, "nothing is made before it is agreed to")

@@ -297,9 +297,21 @@ func liveTaskNote(o *output, t *api.Task) string {
 	case processProblem(t) != "":
 		return processProblem(t)
 	case t.Attempt > 1:
-		return fmt.Sprintf("attempt %d", t.Attempt)
+		return attemptPhrase(t)
 	}
 	return ""
+}
+
+// attemptPhrase says how many tasks came before t. For an instance, every deploy adds one, so "attempt 10" would look
+// like a number of crashes.
+func attemptPhrase(t *api.Task) string {
+	switch {
+	case t.Run != "":
+		return fmt.Sprintf("attempt %d", t.Attempt)
+	case t.Attempt <= 1:
+		return "first task"
+	}
+	return "replaced " + english.Count(int(t.Attempt)-1, "time") + ", counting deploys"
 }
 
 // endReason returns the reason why a task ended.

@@ -66,7 +66,7 @@ func taskCommand(a *app) *cobra.Command {
 func printTask(o *output, t *api.Task, used []api.ProcessUsage) {
 	o.printf("%s  %s\n", o.paint(bold, t.ID), o.state(t.State))
 	facts := o.table()
-	facts.addField("runs", fmt.Sprintf("%s, deploy %d, attempt %d", targetName(t), t.Deploy, t.Attempt))
+	facts.addField("runs", fmt.Sprintf("%s, deploy %d, %s", targetName(t), t.Deploy, attemptPhrase(t)))
 	facts.addField("host", t.Host)
 	facts.addField("containerizer", string(t.Containerizer))
 	facts.addField("ports", formatPairs(t.Ports))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/internal/auditfield"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/filediff"
 )
@@ -224,15 +225,15 @@ func formatAuditChange(before, after json.RawMessage) string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		old, now := formatAuditValue(oldFields[name]), formatAuditValue(newFields[name])
-		switch {
-		case old == now:
+		switch label := auditfield.Label(name); {
+		case old == now || label == "":
 		case old == "":
-			all = append(all, name+" "+now)
+			all = append(all, label+" "+now)
 		default:
-			all = append(all, name+" "+old+" → "+cmp.Or(now, "none"))
+			all = append(all, label+" "+old+" → "+cmp.Or(now, "none"))
 		}
 	}
-	return strings.ReplaceAll(strings.Join(all, ", "), "_", " ")
+	return strings.Join(all, ", ")
 }
 
 func formatAuditValue(value any) string {
