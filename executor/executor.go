@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"path/filepath"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -71,6 +72,9 @@ func Run(ctx context.Context, c Config) error {
 	x.execs.Close()
 	cancel()
 	wg.Wait()
+	if x.taskDone == nil { // otherwise the task still uses it
+		x.pex.close()
+	}
 	x.container.layers.close(x.container.cacheDir)
 	x.background.Wait()
 	return err
@@ -184,6 +188,9 @@ func (x *Executor) launch(l agent.Launch) {
 	case x.exiting: // Mesos reports the task as lost when the executor exits
 		log.Printf("ignoring LAUNCH of %s: the executor is ending", l.Task)
 		return
+	}
+	if prev != nil {
+		debug.SetGCPercent(busyGCPercent)
 	}
 	log.Printf("task %s", l.Task)
 	t := newTask(l.Task, x)

@@ -76,7 +76,7 @@ func (t *task) imageEnvironment(image *api.ImageConfig, home, certificates strin
 		env["HOSTNAME"] = name
 	}
 	maps.Copy(env, t.config.Environment)
-	if t.pexRoot != nil {
+	if t.pex.root != nil {
 		delete(env, "PEX_ROOT") // a directory of the agent
 	}
 	maps.Copy(env, image.Env)

@@ -31,17 +31,12 @@ func removeProgram(sandbox string) error {
 	return os.Remove(name)
 }
 
-// releaseFiles removes the task's artifacts and closes its PEX_ROOT and sandbox. The task's processes have already
+// releaseFiles removes the task's artifacts and closes its sandbox. The task's processes have already
 // exited.
 func (t *task) releaseFiles() {
 	t.removeArtifacts()
 	if err := os.RemoveAll(t.overlayWork); err != nil {
 		log.Printf("remove the overlay's work directory: %v", err)
-	}
-	if t.pexRoot != nil {
-		if err := t.pexRoot.Close(); err != nil {
-			log.Printf("PEX_ROOT: %v", err)
-		}
 	}
 	if t.root != nil {
 		t.root.Close()

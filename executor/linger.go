@@ -26,6 +26,7 @@ type shared struct {
 	container   *containerSetup      // for tasks in a container image
 	limit       *process.MemoryLimit // nil if the container has no memory cgroup
 	hasSwept    bool                 // startSweep has been called with a cache
+	pex         sharedPEXRoot
 
 	background sync.WaitGroup  // see inBackground
 	isExiting  context.Context // done when the executor has run its last task

@@ -18,9 +18,7 @@ import (
 
 // Main runs the tasks that the Mesos agent in its environment launches, and returns the exit status.
 func Main() int {
-	// Executors mostly idle beside their tasks, and an agent may have hundreds of them. So a small heap
-	// is worth more frequent garbage collection.
-	debug.SetGCPercent(25)
+	debug.SetGCPercent(idleGCPercent)
 	runtime.GOMAXPROCS(1)
 	log.SetFlags(log.LstdFlags | log.Lmicroseconds | log.LUTC | log.Lmsgprefix)
 	if enter.IsInvocation(os.Args[1:]) {

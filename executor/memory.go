@@ -14,6 +14,9 @@ import (
 )
 
 const (
+	// idleGCPercent trades frequent garbage collection for a small heap, since executors mostly idle beside their tasks,
+	// and an agent may have hundreds of them. busyGCPercent applies while one run follows another.
+	idleGCPercent, busyGCPercent = 25, 100
 	// idleReleaseDelay is how long after a burst of work the executor releases memory. By then its status updates are
 	// usually acknowledged, and a short run is over.
 	idleReleaseDelay = time.Second
@@ -59,6 +62,7 @@ func releaseGarbage() {
 // releaseMemory releases memory that was needed only to start, fetch and report: free pages of the heap, and pages of
 // the program's file. Pages still in use are reloaded from the page cache.
 func releaseMemory() {
+	debug.SetGCPercent(idleGCPercent)
 	debug.FreeOSMemory()
 	allocatedAtRelease.Store(totalAllocated())
 	if err := dropProgramPages(); err != nil {

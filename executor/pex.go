@@ -12,6 +12,24 @@ import (
 	"github.com/perigee-sched/perigee/executor/pexroot"
 )
 
+// sharedPEXRoot is the PEX_ROOT of an executor's tasks. It stays open between them, so that no run waits for its
+// creation, its measurement or the eviction of others.
+type sharedPEXRoot struct {
+	root *pexroot.Root // nil if there is none
+	uid  uint32
+	key  string
+}
+
+func (p *sharedPEXRoot) close() {
+	if p.root == nil {
+		return
+	}
+	if err := p.root.Close(); err != nil {
+		log.Printf("PEX_ROOT: %v", err)
+	}
+	p.root = nil
+}
+
 // openPEXRoot sets PEX_ROOT to a directory that outlives the task, unless the job has its own. Without
 // PEX_ROOT, PEX files unpack into HOME at every start. Tasks in images cannot see the cache.
 func (t *task) openPEXRoot(cache *artifact.Cache) {
@@ -20,19 +38,22 @@ func (t *task) openPEXRoot(cache *artifact.Cache) {
 	if setGlobally || setByJob || cache == nil || t.definition.Image != nil {
 		return
 	}
-	root, err := t.acquirePEXRoot(cache.Dir())
-	if err != nil {
-		log.Printf("unpacking PEX files into the sandbox: %v", err)
+	if key := t.pexKey(); t.pex.root == nil || t.pex.key != key || t.pex.uid != t.user.UID {
+		t.pex.close()
+		root, err := t.acquirePEXRoot(cache.Dir(), key)
+		if err != nil {
+			log.Printf("unpacking PEX files into the sandbox: %v", err)
+		}
+		if root == nil {
+			return
+		}
+		t.pex = sharedPEXRoot{root, t.user.UID, key}
 	}
-	if root == nil {
-		return
-	}
-	t.pexRoot = root
 	t.config.Environment = maps.Clone(t.config.Environment)
-	t.config.Environment["PEX_ROOT"] = root.Dir()
+	t.config.Environment["PEX_ROOT"] = t.pex.root.Dir()
 }
 
-func (t *task) acquirePEXRoot(cache string) (*pexroot.Root, error) {
+func (t *task) acquirePEXRoot(cache, key string) (*pexroot.Root, error) {
 	if !t.user.IsCurrent() { // the user must be able to traverse the cache, but not to list it
 		if err := os.Chmod(cache, 0o711); err != nil {
 			return nil, err
@@ -42,7 +63,7 @@ func (t *task) acquirePEXRoot(cache string) (*pexroot.Root, error) {
 	if err != nil {
 		return nil, err
 	}
-	return store.Acquire(t.user, t.pexKey())
+	return store.Acquire(t.user, key)
 }
 
 // pexKey returns the key of the task's PEX_ROOT. A task can change the code in it, so only tasks of one job with the

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/executor/artifact"
+	"github.com/perigee-sched/perigee/internal/lockfile"
 )
 
 // maxCachedPrograms is how many versions of this program an agent caches: enough for a scheduler upgrade, plus one
@@ -46,6 +47,17 @@ func ensureCachedProgram(cache *artifact.Cache, digest string) (string, error) {
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
+	}
+	lock, err := os.Open(filepath.Dir(path)) // an agent's first executors start together, and one copy is enough
+	if err != nil {
+		return "", err
+	}
+	defer lockfile.Release(lock)
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return "", fmt.Errorf("lock %s: %w", lock.Name(), err)
+	}
+	if err := checkExecutable(path); !errors.Is(err, fs.ErrNotExist) {
+		return path, err
 	}
 	if err := copyProgram(path, digest); err != nil {
 		return "", err

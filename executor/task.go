@@ -14,7 +14,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
 	"github.com/perigee-sched/perigee/executor/artifact"
-	"github.com/perigee-sched/perigee/executor/pexroot"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/rootfs"
 	"github.com/perigee-sched/perigee/executor/secrets"
@@ -88,7 +87,6 @@ type task struct {
 	trees       artifact.Layers    // of its artifacts, while it needs them
 	overlay     *artifactOverlay   // nil unless artifacts are mounted
 	overlayWork string             // see rootfs.SandboxOverlay; "" if there is none
-	pexRoot     *pexroot.Root      // nil unless the task uses a shared PEX_ROOT
 	startedAt   time.Time          // start of the main process
 
 	artifactReport *api.ArtifactReport // set by provision; nil without artifacts
