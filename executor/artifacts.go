@@ -29,7 +29,7 @@ func (t *task) fetch(ctx context.Context) error {
 	if len(t.definition.Spec.Artifacts) == 0 {
 		return nil
 	}
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(min(runtime.NumCPU(), artifact.Parallelism)))
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(artifact.Parallelism))
 	start := time.Now()
 	f := &artifact.Fetcher{
 		Owner: t.user, Cache: t.cache, IdleTimeout: t.config.FetchIdle, Timeout: t.config.FetchTotal,
@@ -84,8 +84,8 @@ func (t *task) openTrees(ctx context.Context, f *artifact.Fetcher) error {
 			continue
 		}
 		t.trees[i] = tree
-		if sync := tree.Syncer(); sync != nil {
-			t.inBackground("sync the artifact cache", sync)
+		if finish := tree.Finisher(); finish != nil {
+			t.inBackground("sync the artifact cache", finish)
 		}
 		if tree.IsNew() {
 			t.startEviction()

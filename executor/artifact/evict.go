@@ -60,7 +60,7 @@ func (c *Cache) list() (entries []cached, total int64, err error) {
 			e := cached{name: path.Join(dir, key), size: info.Size(), lastUsed: info.ModTime(), isBroken: isPart}
 			if dir == treesDir && !isPart {
 				tree, err := readTreeInfo(filepath.Join(c.dir, e.name))
-				e.size, e.isBroken = tree.Bytes, err != nil
+				e.size, e.isBroken = tree.diskUsage(), err != nil
 				if lock, err := os.Stat(filepath.Join(c.dir, e.name+lockSuffix)); err == nil {
 					e.lastUsed = lock.ModTime()
 				}

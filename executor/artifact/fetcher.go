@@ -73,7 +73,9 @@ func (f *Fetcher) Tree(ctx context.Context, a api.Artifact) (tree *Tree, err err
 		return nil, nil
 	}
 	err = f.do(ctx, a, func(ctx context.Context, r *request) error {
-		tree, err = f.Cache.openTree(ctx, r.treeKey(), func(dir string) error { return r.stream(ctx, dir) })
+		tree, err = f.Cache.openTree(ctx, r.treeKey(), func(dir string) (treeSize, error) {
+			return r.stream(ctx, dir)
+		})
 		if errors.As(err, new(*cacheError)) {
 			log.Printf("downloading without the cache: %v", err)
 			f.Cache = nil
@@ -89,9 +91,10 @@ func (f *Fetcher) Tree(ctx context.Context, a api.Artifact) (tree *Tree, err err
 // PrivateTree creates an artifact's tree outside of the cache, in the new directory dir.
 func (f *Fetcher) PrivateTree(ctx context.Context, a api.Artifact, dir string) (*Tree, error) {
 	tree := &Tree{Dir: dir}
-	return tree, f.do(ctx, a, func(ctx context.Context, r *request) error {
+	return tree, f.do(ctx, a, func(ctx context.Context, r *request) (err error) {
 		tree.file = r.fileName()
-		return r.stream(ctx, dir)
+		tree.treeSize, err = r.stream(ctx, dir)
+		return err
 	})
 }
 
@@ -169,8 +172,8 @@ func (f *Fetcher) writeVerified(ctx context.Context, r *request, file *os.File) 
 
 // stream unpacks the artifact into dir while it downloads. Until stream has succeeded, dir has unverified files, so
 // no task may have access to it.
-func (r *request) stream(ctx context.Context, dir string) error {
-	return r.read(ctx, func(body io.Reader) error {
+func (r *request) stream(ctx context.Context, dir string) (size treeSize, err error) {
+	err = r.read(ctx, func(body io.Reader) error {
 		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil { // a retry starts again
 			return err
 		}
@@ -190,12 +193,16 @@ func (r *request) stream(ctx context.Context, dir string) error {
 		}
 		switch r.format {
 		case "":
-			return w.writeFile(r.name, r.mode, time.Time{}, write)
+			err = w.writeFile(r.name, r.mode, time.Time{}, write)
 		case ".zip": // its index is at the end
-			return w.unpackFile(ctx, r, write)
+			err = w.unpackFile(ctx, r, write)
+		default:
+			err = w.unpack(ctx, r.format, body, path.Dir(r.name))
 		}
-		return w.unpack(ctx, r.format, body, path.Dir(r.name))
+		size = w.size
+		return err
 	})
+	return size, err
 }
 
 // unpackFile unpacks an archive from a temporary file, which write fills.
@@ -211,6 +218,7 @@ func (w *writer) unpackFile(ctx context.Context, r *request, write func(*os.File
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
+	w.size = treeSize{} // the archive does not stay
 	return w.unpack(ctx, r.format, file, path.Dir(r.name))
 }
 

@@ -6,18 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/fnv"
-	"io/fs"
 	"log"
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
-	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/internal/lockfile"
 	"github.com/perigee-sched/perigee/internal/retry"
@@ -26,7 +20,8 @@ import (
 // The cache has a tree for each combination of an artifact, a user, and its place in the sandbox:
 //
 //	trees/KEY/files   what the artifact adds to a sandbox
-//	trees/KEY/info    a treeInfo; its modification time is the last check for damage
+//	trees/KEY/info    a treeInfo
+//	trees/KEY/stamp   a hash of the files' names, sizes and times; its modification time is the last check for damage
 //	trees/KEY/synced  marks that the files have reached the disk
 //	trees/KEY.part    a tree that is being created or removed
 //	trees/KEY.lock    as for a file; its modification time is the last use
@@ -44,12 +39,18 @@ type Tree struct {
 }
 
 type treeInfo struct {
-	Bytes   int64  `json:"bytes"`   // on disk
-	Entries int    `json:"entries"` // files, links and directories
-	Stamp   uint64 `json:"stamp"`   // a hash of their names, sizes and times
-	Boot    string `json:"boot"`    // the boot ID of the kernel that has written them
+	treeSize
+	Boot    string `json:"boot"`    // the boot ID of the kernel that has written the files
 	Created int64  `json:"created"` // Unix time
 }
+
+type treeSize struct {
+	Bytes   int64 `json:"bytes"`   // in files
+	Entries int   `json:"entries"` // files, links and directories
+}
+
+// diskUsage estimates how much space a tree takes. On average, an entry leaves half a block unused.
+func (s treeSize) diskUsage() int64 { return s.Bytes + int64(s.Entries)*2048 }
 
 // treeKey returns the name of the artifact's tree. As with files, each user must fetch it once.
 func (r *request) treeKey() string {
@@ -61,9 +62,12 @@ func (r *request) treeKey() string {
 	return fmt.Sprintf("%s-%d-%d-%x", r.want, r.owner.UID, r.owner.GID, hash[:12])
 }
 
-// openTree returns the tree with a key. If several executors need it at the same time, the first one calls fill with a
-// new directory, and the others wait. Errors of the cache itself are of type *cacheError.
-func (c *Cache) openTree(ctx context.Context, key string, fill func(dir string) error) (*Tree, error) {
+// fillFunc creates a directory with the files of a tree.
+type fillFunc func(dir string) (treeSize, error)
+
+// openTree returns the tree with a key. If several executors need it at the same time, the first one calls fill, and the
+// others wait. Errors of the cache itself are of type *cacheError.
+func (c *Cache) openTree(ctx context.Context, key string, fill fillFunc) (*Tree, error) {
 	if err := os.MkdirAll(filepath.Join(c.dir, treesDir), 0o700); err != nil {
 		return nil, &cacheError{err}
 	}
@@ -106,7 +110,7 @@ func (c *Cache) openTree(ctx context.Context, key string, fill func(dir string) 
 }
 
 // create fills the tree under its exclusive lock, which it then shares. The tree appears as a whole.
-func (t *Tree) create(isDamaged bool, fill func(dir string) error) (err error) {
+func (t *Tree) create(isDamaged bool, fill fillFunc) (err error) {
 	dir := filepath.Dir(t.Dir)
 	if isDamaged || t.check() != nil { // another executor may have been first
 		t.isNew = true
@@ -127,55 +131,28 @@ func (t *Tree) create(isDamaged bool, fill func(dir string) error) (err error) {
 	return nil
 }
 
-func (t *Tree) fillPart(part string, fill func(dir string) error) (err error) {
-	files := filepath.Join(part, "files")
-	if err := fill(files); isDiskFull(err) {
+func (t *Tree) fillPart(part string, fill fillFunc) (err error) {
+	t.treeSize, err = fill(filepath.Join(part, "files"))
+	if isDiskFull(err) {
 		return &cacheError{err}
 	} else if err != nil {
 		return err
-	}
-	t.treeInfo, err = measure(files)
-	if err != nil {
-		return &cacheError{err}
 	}
 	t.Boot, t.Created = bootID(), time.Now().Unix()
 	text, _ := json.Marshal(t.treeInfo) // cannot fail
 	if err := os.WriteFile(filepath.Join(part, "info"), text, 0o600); err != nil {
 		return &cacheError{err}
 	}
-	return nil
-}
-
-// Tasks cannot change a tree, but an operator or a cleaner of old files can. Looking for that takes a system call for
-// each entry. So it happens at every use up to maxCheckedEntries, and otherwise once in checkInterval.
-const (
-	maxCheckedEntries = 256
-	checkInterval     = 24 * time.Hour
-)
-
-// check reads the tree's info, and returns an error if its files may be damaged.
-func (t *Tree) check() (err error) {
-	dir := filepath.Dir(t.Dir)
-	t.treeInfo, err = readTreeInfo(dir)
-	if err != nil {
-		return err
-	}
-	if (t.Boot == "" || t.Boot != bootID()) && !isSynced(dir) {
-		return errors.New("the machine has restarted before it was synced")
-	}
-	name := filepath.Join(dir, "info")
-	checked, err := os.Stat(name)
-	_, dirErr := os.Stat(t.Dir)
-	if err = errors.Join(err, dirErr); err != nil {
-		return err
-	}
-	if t.Entries > maxCheckedEntries && time.Since(checked.ModTime()).Abs() < checkInterval {
+	if t.Entries > maxCheckedEntries { // Finisher does it, so that the task need not wait
 		return nil
 	}
-	if now, err := measure(t.Dir); err != nil || now.Stamp != t.Stamp {
-		return errors.Join(errors.New("its files were modified"), err)
+	root, err := os.OpenRoot(part)
+	if err == nil {
+		err = errors.Join(writeStamp(root), root.Close())
 	}
-	touch(name)
+	if err != nil {
+		return &cacheError{err}
+	}
 	return nil
 }
 
@@ -185,94 +162,6 @@ func readTreeInfo(dir string) (info treeInfo, err error) {
 		err = json.Unmarshal(text, &info)
 	}
 	return info, err
-}
-
-// measure returns the size and the stamp of the files in a directory.
-func measure(dir string) (info treeInfo, err error) {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return info, err
-	}
-	defer root.Close()
-	hash := fnv.New64a()
-	err = walk(root, ".", func(dir string, fd int, entries []string) (subdirs []string, err error) {
-		for _, name := range entries {
-			var stat unix.Stat_t
-			if err := unix.Fstatat(fd, name, &stat, unix.AT_SYMLINK_NOFOLLOW); err != nil {
-				return nil, err
-			}
-			hash.Reset()
-			fmt.Fprint(hash, dir, "/", name, stat.Size, stat.Mode, stat.Mtim.Nano())
-			info.Stamp += hash.Sum64() // in any order
-			info.Bytes += max(stat.Blocks*512, stat.Size)
-			info.Entries++
-			if stat.Mode&unix.S_IFMT == unix.S_IFDIR {
-				subdirs = append(subdirs, name)
-			}
-		}
-		return subdirs, nil
-	})
-	return info, err
-}
-
-// walk calls visit with a directory's descriptor and the names in it. It walks the subdirectories that visit returns.
-func walk(root *os.Root, dir string, visit func(dir string, fd int, entries []string) ([]string, error)) error {
-	file, err := root.Open(dir)
-	if err != nil {
-		return err
-	}
-	var subdirs []string
-	entries, err := file.Readdirnames(-1)
-	if err == nil {
-		subdirs, err = visit(dir, int(file.Fd()), entries)
-	}
-	file.Close()
-	for i := 0; err == nil && i < len(subdirs); i++ {
-		err = walk(root, path.Join(dir, subdirs[i]), visit)
-	}
-	return err
-}
-
-// bootID returns "" if it is unknown.
-var bootID = sync.OnceValue(func() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return strings.TrimSpace(string(id))
-})
-
-func isSynced(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, "synced"))
-	return err == nil
-}
-
-// writebackDelay is how long Linux takes by default until it has written changed files.
-const writebackDelay = 40 * time.Second
-
-// Syncer returns a function that makes the tree last beyond a restart of the machine, or nil if that is unnecessary.
-// So that syncing slows down no start, it waits for the kernel's own writeback. If ctx is done by then, it leaves the
-// work to a later user of the tree.
-func (t *Tree) Syncer() func(ctx context.Context) error {
-	isOverdue := time.Since(time.Unix(t.Created, 0)) > 2*writebackDelay
-	if t.lock == nil || !t.isNew && (!isOverdue || isSynced(filepath.Dir(t.Dir))) {
-		return nil
-	}
-	dir, err := os.Open(filepath.Dir(t.Dir)) // its name may belong to another tree by then
-	return func(ctx context.Context) error {
-		if err != nil {
-			return err
-		}
-		defer dir.Close()
-		if !isOverdue && retry.Sleep(ctx, writebackDelay) != nil {
-			return nil
-		}
-		if err := unix.Syncfs(int(dir.Fd())); err != nil {
-			return err
-		}
-		err := unix.Mknodat(int(dir.Fd()), "synced", unix.S_IFREG|0o600, 0)
-		if errors.Is(err, fs.ErrExist) || errors.Is(err, fs.ErrNotExist) { // synced or evicted meanwhile
-			return nil
-		}
-		return err
-	}
 }
 
 // IsNew reports whether the tree was just added to the cache.

@@ -101,7 +101,7 @@ func TestTree_LeastRecentlyUsedIsEvicted(t *testing.T) {
 	first.Close()
 	second.Close()
 	require.NoError(t, os.Chtimes(second.lock.Name(), time.Time{}, time.Now().Add(-time.Hour)))
-	c.size = first.Bytes
+	c.size = first.diskUsage()
 	require.NoError(t, c.Evict())
 	require.DirExists(t, first.Dir)
 	require.NoDirExists(t, second.Dir)
@@ -141,9 +141,9 @@ func TestTree_OutlastsARestartOnlyIfSynced(t *testing.T) {
 	require.EqualValues(t, 2, s.requests.Load())
 
 	tree.Created -= 3600
-	require.NoError(t, tree.Syncer()(context.Background()))
+	require.NoError(t, tree.Finisher()(context.Background()))
 	restart(tree)
-	require.Nil(t, mustTree(t, c, s).Syncer())
+	require.Nil(t, mustTree(t, c, s).Finisher())
 	require.EqualValues(t, 2, s.requests.Load())
 }
 
@@ -152,9 +152,14 @@ func TestTree_DamageIsRepaired(t *testing.T) {
 	for _, files := range []int{1, maxCheckedEntries} {
 		c, s := newCache(t, 1<<30), serveArchive(t, manyFiles(files)...)
 		inUse := mustTree(t, c, s)
+		exiting, exit := context.WithCancel(context.Background())
+		exit()
+		require.NoError(t, inUse.Finisher()(exiting))
+		require.NoError(t, os.Chtimes(inUse.Dir+"/../stamp", time.Time{}, time.Now().Add(-checkInterval)))
+		require.False(t, mustTree(t, c, s).IsNew(), "it has passed a check")
 		require.NoError(t, os.WriteFile(inUse.Dir+"/dir0/file0", []byte("dir0/wrong"), 0o644))
 		if files > 1 {
-			require.NoError(t, os.Chtimes(inUse.Dir+"/../info", time.Time{}, time.Now().Add(-checkInterval)))
+			require.NoError(t, os.Chtimes(inUse.Dir+"/../stamp", time.Time{}, time.Now().Add(-checkInterval)))
 		}
 		for range 2 {
 			text, err := os.ReadFile(mustTree(t, c, s).Dir + "/dir0/file0")

@@ -9,6 +9,7 @@ import (
 	"path"
 	"strings"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -30,6 +31,7 @@ type writer struct {
 	dirs   []openDir // from the sandbox down
 	chowns bool
 	buffer []byte
+	size   treeSize // of what it has written
 }
 
 type openDir struct {
@@ -84,6 +86,7 @@ func (w *writer) enter(name string) (int, error) {
 		dir = openDir{dir.prefix + base + "/", fd}
 		w.dirs = append(w.dirs, dir)
 		if isNew {
+			w.size.Entries++
 			if err := w.chown(fd, ""); err != nil {
 				return 0, err
 			}
@@ -118,6 +121,7 @@ func (w *writer) replace(name string, create func(dir int, base string) error) (
 	if err != nil {
 		return 0, err
 	}
+	w.size.Entries++
 	base := path.Base(name)
 	if err := create(dir, base); !errors.Is(err, unix.EEXIST) {
 		return dir, err
@@ -146,7 +150,7 @@ func (w *writer) writeFile(name string, mode fs.FileMode, modified time.Time, fi
 	if err := fill(file); err != nil {
 		return errors.Join(err, unix.Unlinkat(dir, path.Base(name), 0))
 	}
-	if err := errors.Join(file.Chmod(mode|0o400), w.chown(fd, ""), setModified(dir, name, modified)); err != nil {
+	if err := errors.Join(file.Chmod(mode|0o400), w.chown(fd, ""), setModified(fd, modified)); err != nil {
 		return err
 	}
 	return w.Manifest.add(dir, name)
@@ -154,12 +158,17 @@ func (w *writer) writeFile(name string, mode fs.FileMode, modified time.Time, fi
 
 // setModified sets a file's modification time, which Python compares to find outdated bytecode. Kernels update that
 // time in steps of a few milliseconds. So it is moved out of the present, to change as soon as the task writes.
-func setModified(dir int, name string, modified time.Time) error {
+func setModified(fd int, modified time.Time) error {
 	if modified.IsZero() || time.Since(modified).Abs() < time.Second {
 		modified = time.Now().Add(-time.Second)
 	}
 	at := unix.Timespec{Sec: modified.Unix(), Nsec: int64(modified.Nanosecond())}
-	return unix.UtimesNanoAt(dir, path.Base(name), []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
+	times := [2]unix.Timespec{at, at}
+	_, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(fd), 0, uintptr(unsafe.Pointer(&times)), 0, 0, 0)
+	if errno != 0 {
+		return os.NewSyscallError("futimens", errno)
+	}
+	return nil
 }
 
 // copy is io.Copy with one buffer for all files.
@@ -167,7 +176,9 @@ func (w *writer) copy(file *os.File, r io.Reader) (int64, error) {
 	if w.buffer == nil {
 		w.buffer = make([]byte, chunkSize)
 	}
-	return io.CopyBuffer(struct{ io.Writer }{file}, r, w.buffer)
+	n, err := io.CopyBuffer(struct{ io.Writer }{file}, r, w.buffer)
+	w.size.Bytes += n
+	return n, err
 }
 
 func (w *writer) writeSymlink(name, target string) error {
