@@ -23,13 +23,18 @@ import (
 
 // mountedArtifact serves an archive with lib/file, and a file big of some bytes. It returns a job's line for it.
 func mountedArtifact(w *world, size int) string {
+	return mountedArchive(w, fstest.MapFS{
+		"lib/file": {Data: []byte("original\n"), Mode: 0o644}, "big": {Data: make([]byte, size), Mode: 0o644},
+	})
+}
+
+// mountedArchive serves an archive, and returns a job's line for it.
+func mountedArchive(w *world, files fstest.MapFS) string {
 	testenv.RequireMounts(w)
 	w.createCache()
 	var archive bytes.Buffer
 	writer := tar.NewWriter(&archive)
-	require.NoError(w, writer.AddFS(fstest.MapFS{
-		"lib/file": {Data: []byte("original\n"), Mode: 0o644}, "big": {Data: make([]byte, size), Mode: 0o644},
-	}))
+	require.NoError(w, writer.AddFS(files))
 	require.NoError(w, writer.Close())
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write(archive.Bytes())

@@ -26,7 +26,6 @@ func (t *task) reportStatus(s agent.Status, r api.Report) {
 	r.Lingers = r.Lingers && !t.stopping
 	t.lingers = r.Lingers
 	r.Sandbox, r.Program = t.config.Agent.Directory, t.program
-	r.Artifacts = t.artifactReport
 	s.Task, s.Message = t.id, t.secrets.Mask(s.Message)
 	r.Check, r.ReadyCheck = t.secrets.Mask(r.Check), t.secrets.Mask(r.ReadyCheck)
 	log.Printf("%s %s", s.State, s.Message)

@@ -10,9 +10,8 @@ import (
 )
 
 const (
-	overlayAdvice = "for starts that take the same time at any size, run executors as root (mesos.user), with a " +
-		"cache (executor.cache_dir), on Linux with overlayfs, and keep the agents' --work_dir on ext4 or XFS; " +
-		"the next task with large artifacts updates this finding"
+	overlayAdvice = "run executors as root (mesos.user), with room in executor.cache_dir, and with --work_dir on a " +
+		"local file system; see docs/reference/executor.md#artifacts. The next task with large artifacts updates this"
 	unknownMethod = "an agent's first task with large artifacts shows it"
 )
 
