@@ -29,7 +29,7 @@ func (d *recordReader) next() ([]byte, error) {
 	d.buf = d.buf[:0]
 	for len(d.buf) < n {
 		// Allocate as data arrives, without trusting the announced length.
-		chunk := min(n-len(d.buf), 256<<10)
+		chunk := min(n-len(d.buf), max(len(d.buf), 256<<10))
 		start := len(d.buf)
 		d.buf = append(d.buf, make([]byte, chunk)...)
 		if _, err := io.ReadFull(d.r, d.buf[start:]); err != nil {

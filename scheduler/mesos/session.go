@@ -34,6 +34,7 @@ type session struct {
 	region string // of the masters, "" if they have none
 
 	launcher *launcher
+	decoder  eventDecoder
 	head     string // of each request, up to the value of Content-Length
 	// heartbeats counts the heartbeats. The second one proves that the subscription is stable; a master may end many in
 	// a row immediately.

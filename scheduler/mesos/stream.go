@@ -40,8 +40,8 @@ func (s *session) nextEvent(records *recordReader) (*scheduler.Event, error) {
 		case err != nil:
 			return nil, disconnectf("read events: %v", err)
 		}
-		e := new(scheduler.Event)
-		if err := e.Unmarshal(record); err != nil {
+		e, err := s.decoder.decode(record)
+		if err != nil {
 			s.driver.stats.malformed.Add(1)
 			s.driver.log.Error("malformed event from mesos", "error", err, "bytes", len(record))
 			continue
