@@ -25,7 +25,7 @@ const (
 	minMargin, marginDivisor = 32 << 20, 32
 	// GOMEMLIMIT always leaves room for this much garbage, or for 1/garbageDivisor of the live heap. With less, the
 	// collector would run continuously, and a leader that barely responds is worse than one that is killed.
-	minGarbage, garbageDivisor = 32 << 20, 6
+	minGarbage, garbageDivisor = 32 << 20, 8
 
 	gcTuneInterval = 500 * time.Millisecond
 )
@@ -41,15 +41,16 @@ type memoryUsage struct {
 type gcSettings struct {
 	percent int
 	limit   uint64
-	exceeds bool // the live heap has forced limit above the available memory
+	lacking uint64 // by how much the live heap has forced limit up
 }
 
 // gcSettingsFor returns the settings for a process that may use some bytes in all.
 func gcSettingsFor(available uint64, u memoryUsage) gcSettings {
-	fitting := available - min(available, minMargin+available/marginDivisor+u.offHeap)
-	needed := u.overhead + u.live + max(u.live/garbageDivisor, minGarbage)
+	reserved := minMargin + available/marginDivisor + u.offHeap
+	needed := reserved + u.overhead + u.live + max(u.live/garbageDivisor, minGarbage)
+	total := max(available, needed)
 	percent := min(max(100*(available/4)/max(u.live, 1), minGCPercent), maxGCPercent)
-	return gcSettings{percent: int(percent), limit: max(fitting, needed), exceeds: needed > fitting}
+	return gcSettings{percent: int(percent), limit: total - reserved, lacking: total - available}
 }
 
 // TuneGC keeps GOGC and GOMEMLIMIT in line with the available memory and the live heap until stop is called, unless the
@@ -112,8 +113,7 @@ type gcTuner struct {
 const memoryWarningInterval = 10 * time.Minute
 
 func (t *gcTuner) adjust(available uint64, source string) {
-	usage := readMemoryUsage()
-	s := gcSettingsFor(available, usage)
+	s := gcSettingsFor(available, readMemoryUsage())
 	debug.SetGCPercent(s.percent)
 	debug.SetMemoryLimit(int64(s.limit))
 	if available != t.available {
@@ -121,14 +121,14 @@ func (t *gcTuner) adjust(available uint64, source string) {
 		t.log.Info("derived GOMEMLIMIT from the available memory",
 			"available", wholeMiB(available), "source", source, "GOMEMLIMIT", wholeMiB(s.limit))
 	}
-	if s.exceeds && time.Since(t.warnedAt) >= memoryWarningInterval {
+	if s.lacking > 0 && time.Since(t.warnedAt) >= memoryWarningInterval {
 		t.warnedAt = time.Now()
 		t.log.Warn("the scheduler is running out of memory; give all schedulers more",
-			"available", wholeMiB(available), "source", source, "needed", wholeMiB(s.limit+usage.offHeap))
+			"available", wholeMiB(available), "source", source, "needed", wholeMiB(available+s.lacking))
 	}
 }
 
-func wholeMiB(bytes uint64) string { return (api.Bytes(bytes>>20) * api.MiB).String() }
+func wholeMiB(bytes uint64) string { return (api.Bytes((bytes+1<<20-1)>>20) * api.MiB).String() }
 
 func readMemoryUsage() memoryUsage {
 	samples := []metrics.Sample{

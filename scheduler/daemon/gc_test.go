@@ -24,8 +24,8 @@ func TestGCSettings(t *testing.T) {
 		"a small state":        {3072, 60, gcSettings{percent: 400, limit: 2744 * mib}},
 		"a quarter is garbage": {3072, 384, gcSettings{percent: 200, limit: 2744 * mib}},
 		"a million tasks":      {3072, 2100, gcSettings{percent: 100, limit: 2744 * mib}},
-		"too large a state":    {3072, 2400, gcSettings{percent: 100, limit: 2900 * mib, exceeds: true}},
-		"less than the margin": {16, 6, gcSettings{percent: 100, limit: 138 * mib, exceeds: true}},
+		"too large a state":    {3072, 2400, gcSettings{percent: 100, limit: 2800 * mib, lacking: 56 * mib}},
+		"less than the margin": {32, 8, gcSettings{percent: 100, limit: 140 * mib, lacking: 341 * mib}},
 	} {
 		usage := memoryUsage{live: c.live * mib, overhead: 100 * mib, offHeap: 200 * mib}
 		require.Equal(t, c.want, gcSettingsFor(c.available*mib, usage), name)
