@@ -44,7 +44,8 @@ const (
 //   - reconcile-s: from then until Mesos has reported each task
 //   - steady-s: from then until the usage of each task is measured, which completes the leader's memory
 //   - PHASE-write-*-ms, PHASE-scrape-max-ms: the latency of small writes and of /metrics meanwhile
-//   - peak-MiB: the highest resident memory of either scheduler
+//   - peak-MiB: the highest resident memory of either scheduler, which spends what -scale.memory leaves on garbage
+//   - live-heap-MiB: the next leader's heap at the end, without garbage
 func BenchmarkScale(b *testing.B) {
 	perigee, err := program.Perigee("../..", b.TempDir())
 	require.NoError(b, err)
@@ -121,6 +122,7 @@ func measure(b *testing.B, perigee string, tasks int, inZooKeeper bool) {
 		peak = first.peakMiB()
 	}
 	report(max(peak, next.peakMiB()), "peak-MiB")
+	report(next.liveHeapMiB(), "live-heap-MiB")
 }
 
 func seconds(run func()) float64 {

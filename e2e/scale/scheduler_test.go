@@ -93,6 +93,14 @@ func (s *scheduler) peakMiB() float64 {
 	return kib / 1024
 }
 
+// liveHeapMiB returns the size of the heap after a collection, which a heap profile causes.
+func (s *scheduler) liveHeapMiB() float64 {
+	s.Helper()
+	_, err := s.get(s.Context(), "/v1/profiles/heap")
+	require.NoError(s, err)
+	return s.metrics()["go_memstats_heap_alloc_bytes"] / (1 << 20)
+}
+
 // requireNoLoss fails if the scheduler had to reconnect or has lost a task.
 func (s *scheduler) requireNoLoss() {
 	s.Helper()
