@@ -13,10 +13,11 @@ var executorIDsPath = []protowire.Number{3, 1, 6}
 type eventDecoder struct{ buf []byte }
 
 func (d *eventDecoder) decode(record []byte) (*scheduler.Event, error) {
-	var err error
-	if d.buf, err = appendWithout(d.buf[:0], record, executorIDsPath); err != nil {
+	filtered, err := appendWithout(d.buf[:0], record, executorIDsPath)
+	if err != nil {
 		return nil, err
 	}
+	d.buf = filtered
 	e := new(scheduler.Event)
 	return e, e.Unmarshal(d.buf)
 }
