@@ -33,7 +33,7 @@ func (t *task) fetch(ctx context.Context) error {
 	start := time.Now()
 	f := &artifact.Fetcher{
 		Owner: t.user, Cache: t.cache, IdleTimeout: t.config.FetchIdle, Timeout: t.config.FetchTotal,
-		Logins: t.secrets.Logins(), Dirs: t.config.ArtifactDirs,
+		Team: api.JobKey(t.definition.Job).Team(), Logins: t.secrets.Logins(), Dirs: t.config.ArtifactDirs,
 	}
 	if err := t.openTrees(ctx, f); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
 
 	"github.com/perigee-sched/perigee/api"
@@ -196,6 +197,21 @@ func TestFetch_TwentyExecutorsDownloadOnce(t *testing.T) {
 	}
 	wait.Wait()
 	require.EqualValues(t, 1, s.requests.Load())
+}
+
+// A team may lack the login with which another has downloaded an artifact.
+func TestFetch_EachTeamDownloadsForItself(t *testing.T) {
+	t.Parallel()
+	testenv.RequireMounts(t)
+	for _, user := range []string{"root", "nobody"} {
+		s, cache := serve(t, content(nil)), withCache(publicTempDir(t))
+		for _, job := range []string{"web/devel/a", "other/devel/a", "web/prod/b"} {
+			d := withArtifact("true", api.Artifact{URI: s.URL + "/x", SHA256: digest(nil)})
+			d.Job, d.Spec.User = job, user
+			start(t, d, cache).output()
+		}
+		require.EqualValues(t, 2, s.requests.Load())
+	}
 }
 
 func TestFetch_AlteredCacheIsNeverUsed(t *testing.T) {

@@ -25,11 +25,13 @@ func (t *task) uploadOutputs() {
 		}
 		return
 	}
-	if len(spec.Outputs) > 0 {
-		t.removeArtifacts() // artifacts are not outputs
-	}
 	up := upload.Upload{Upload: *u, Task: t.id, Patterns: spec.Outputs, Sandbox: t.root, Owner: t.user,
-		LogDir: logSegmentDir, FindLeader: t.findLeader, CA: t.definition.CA}
+		LogDir: logSegmentDir, FindLeader: t.findLeader, CA: t.definition.CA, SandboxPath: t.sandbox()}
+	if t.overlay != nil { // only the overlay has the files in the directories that the task has renamed
+		up.IsArtifact = func(name string) bool { return t.trees.IsUnchanged(t.overlay.upper, t.root, name) }
+	} else if len(spec.Outputs) > 0 {
+		t.removeArtifacts()
+	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	start, done := time.Now(), make(chan struct{})

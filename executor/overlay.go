@@ -132,14 +132,11 @@ func (t *task) withSandbox(source string, mount func(sandbox string) error) erro
 // bears the cost of that.
 func (t *task) unmountArtifacts() (err error) {
 	o := t.overlay
-	if len(t.definition.Spec.Outputs) > 0 { // what the task has moved is its own
-		err = artifact.CopyUpRenamed(o.upper, t.root)
-	}
 	t.execs.CloseFiles()
 	t.root.Close()
 	t.root = o.upper
 	if t.isConfined() {
-		err = errors.Join(err, o.thread.Do(o.Unmount))
+		err = o.thread.Do(o.Unmount)
 	}
 	return errors.Join(err, t.trees.Tidy(o.upper))
 }

@@ -99,7 +99,7 @@ func TestOverlay_IsNeitherOnTheAgentNorLeftByAKilledExecutor(t *testing.T) {
 
 func TestOverlay_MovedFilesAreOutputs(t *testing.T) {
 	t.Parallel()
-	bothMethods(t, func(t *testing.T, setCopy *bool, _ api.ArtifactMethod) {
+	bothMethods(t, func(t *testing.T, setCopy *bool, want api.ArtifactMethod) {
 		a, _ := largeArchive(t, map[string]string{"dist/sub/a": "a", "dist/b": "b", "out/same": "c", "out/mode": "d"})
 		a.Copy = setCopy
 		store := newFakeStore(t, nil)
@@ -109,7 +109,41 @@ func TestOverlay_MovedFilesAreOutputs(t *testing.T) {
 		files := store.index(t).Files
 		require.Len(t, files, 1)
 		require.Equal(t, "out/dist/sub/a", files[0].Path)
-		require.Equal(t, "a", r.file("out/dist/sub/a"))
+		require.Equal(t, want == api.ArtifactsCopy, r.file("out/dist/sub/a") == "a", "only copies take disk space")
+	})
+}
+
+// Reproducible archives give all files the same time.
+func TestOverlay_ChangesWithTheSameSizeAndTimeAreOutputs(t *testing.T) {
+	t.Parallel()
+	bothMethods(t, func(t *testing.T, setCopy *bool, _ api.ArtifactMethod) {
+		a, _ := largeArchive(t, map[string]string{"result": "1", "new": "2", "old/f": "1", "next/f": "2"})
+		a.Copy = setCopy
+		store := newFakeStore(t, nil)
+		d := withOutputs(definition("rm -r old; mv next old; cp -p new result"), "result", "new", "old/*")
+		r := start(t, asNobodyWith(d, a), withSchedulers(store.URL))
+		r.output()
+		files := store.index(t).Files
+		require.Len(t, files, 2)
+		require.Equal(t, "old/f result", files[0].Path+" "+files[1].Path)
+		require.Equal(t, "2", r.file("result"))
+	})
+}
+
+func TestOverlay_HardLinksStayLinked(t *testing.T) {
+	t.Parallel()
+	bothMethods(t, func(t *testing.T, setCopy *bool, want api.ArtifactMethod) {
+		testenv.RequireMounts(t)
+		dir := publicTempDir(t)
+		pack := exec.Command("sh", "-ec", "echo one > a; ln a b; seq 100 | xargs touch; tar -cf .app.tar *")
+		pack.Dir = dir
+		require.NoError(t, pack.Run())
+		archive, err := os.ReadFile(dir + "/.app.tar")
+		require.NoError(t, err)
+		a := api.Artifact{URI: "file://" + dir + "/.app.tar", SHA256: digest(archive), Copy: setCopy}
+		r := start(t, asNobodyWith(definition("echo two >> a; cat b"), a))
+		require.Equal(t, "one\ntwo\n", r.output())
+		require.Equal(t, want, r.artifacts().Method)
 	})
 }
 

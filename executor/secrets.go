@@ -73,7 +73,7 @@ func (t *task) writeSecrets() error {
 	err = t.root.Symlink(t.secretsDir, secretsLink)
 	if errors.Is(err, fs.ErrExist) {
 		return errors.New("an artifact has created " + secretsLink + " in the sandbox, which is reserved for the " +
-			"task's secret files: give the artifact a name in a directory")
+			"task's secret files: rename it in the artifact")
 	}
 	return err
 }

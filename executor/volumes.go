@@ -97,8 +97,7 @@ func (t *task) exposeVolumes() (err error) {
 			err = os.Symlink(filepath.Join(sandbox, api.VolumeDataDir(v.Name)), v.path)
 		}
 		if errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("volume %s: an artifact has created %s in the sandbox: choose another path, "+
-				"or give the artifact a name in a directory", v.Name, filepath.Base(v.path))
+			return fmt.Errorf("volume %s: an artifact has created %s in the sandbox: choose another path", v.Name, filepath.Base(v.path))
 		} else if err != nil {
 			return fmt.Errorf("volume %s: %w", v.Name, err)
 		}

@@ -25,11 +25,12 @@ import (
 //
 //	DIGEST        the artifact; its modification time is its last use
 //	DIGEST.part   an incomplete download
-//	DIGEST.user-N marks that the user with this ID has fetched it from its source
+//	DIGEST.user-* marks that a reader has fetched it from its source
 //	DIGEST.lock   locked with flock(2): shared for use, exclusive for changes
 //
 // Files are verified on every use. So tasks never get an artifact that is incomplete after a crash or was modified. A
-// digest is no proof that a user may read an artifact, so each user gets it from the cache only after fetching it once.
+// digest is no proof that somebody may read an artifact. So each reader, which is a user together with a team and its
+// logins, gets it from the cache only after fetching it once.
 //
 // For trees, see treesDir.
 type Cache struct {
@@ -69,22 +70,22 @@ func OpenCache(dir string, size int64) (*Cache, error) {
 // Dir returns the cache's directory.
 func (c *Cache) Dir() string { return c.dir }
 
-// entry identifies an artifact for one user.
+// entry identifies an artifact for one reader.
 type entry struct {
 	digest string
-	user   uint32 // UID
+	reader string
 }
 
-// markerName returns the name of the file that records that the user has fetched the artifact.
-func (e entry) markerName() string { return fmt.Sprintf("%s.user-%d", e.digest, e.user) }
+// markerName returns the name of the file that records that the reader has fetched the artifact.
+func (e entry) markerName() string { return e.digest + ".user-" + e.reader }
 
-// Place writes the artifact with the digest to file, for a user. If several executors need it at the same time, the
+// Place writes the artifact with the digest to file. If several executors need it at the same time, the
 // first one fetches it and the others wait. Place returns errors of fetch unchanged. Errors of the cache
 // itself are of type *cacheError.
 func (c *Cache) Place(
-	ctx context.Context, digest string, user uint32, file *os.File, fetch func(context.Context, *os.File) error,
+	ctx context.Context, digest, reader string, file *os.File, fetch func(context.Context, *os.File) error,
 ) error {
-	e := entry{digest, user}
+	e := entry{digest, reader}
 	found, err := c.copyCached(ctx, e, file)
 	if found || err != nil {
 		return err
@@ -108,7 +109,7 @@ func (c *Cache) copyCached(ctx context.Context, e entry, file *os.File) (bool, e
 	return c.copyVerified(e, file)
 }
 
-// copyVerified copies the cached file if it exists, has the right checksum, and the user has fetched it before.
+// copyVerified copies the cached file if it exists, has the right checksum, and the reader has fetched it before.
 func (c *Cache) copyVerified(e entry, file *os.File) (bool, error) {
 	if _, err := os.Lstat(filepath.Join(c.dir, e.markerName())); errors.Is(err, fs.ErrNotExist) {
 		return false, nil

@@ -22,7 +22,7 @@ func digestOf(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-const ann, bob = 1001, 1002 // users
+const ann, bob = "1001-web", "1002-web" // readers
 
 func newCache(t testing.TB, size int64) *Cache {
 	c, err := OpenCache(filepath.Join(t.TempDir(), "cache"), size)

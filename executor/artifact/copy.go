@@ -2,6 +2,7 @@ package artifact
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -76,11 +77,14 @@ func (c *treeCopy) copyDir(ctx context.Context, w *writer, dir string, work chan
 		return err
 	}
 	for batch := range slices.Chunk(slices.DeleteFunc(slices.Clone(entries), fs.DirEntry.IsDir), copyBatch) {
-		copyFiles := func(w *writer) (err error) {
-			for i := 0; err == nil && i < len(batch); i++ {
-				err = c.copyFile(w, path.Join(dir, batch[i].Name()), batch[i].Type())
+		copyFiles := func(w *writer) error {
+			for _, e := range batch {
+				name := path.Join(dir, e.Name())
+				if err := c.copyFile(w, name, e.Type()); err != nil {
+					return fmt.Errorf("%s: %w", name, err)
+				}
 			}
-			return err
+			return nil
 		}
 		select {
 		case work <- copyFiles:
@@ -133,7 +137,8 @@ func (c *treeCopy) copyFile(w *writer, name string, kind fs.FileMode) error {
 		c.linked[stat.Ino] = name
 	}
 	return w.writeFile(name, info.Mode().Perm(), info.ModTime(), func(dst *os.File) error {
-		if !c.noReflink.Load() && unix.IoctlFileClone(int(dst.Fd()), int(src.Fd())) == nil {
+		w.reflinks = !c.noReflink.Load() && unix.IoctlFileClone(int(dst.Fd()), int(src.Fd())) == nil
+		if w.reflinks {
 			return nil
 		}
 		c.noReflink.Store(true)

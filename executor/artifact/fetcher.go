@@ -23,6 +23,7 @@ import (
 // Fetcher fetches the artifacts of one task. Its errors name the artifact, and are shown to the job's owner.
 type Fetcher struct {
 	Owner       process.User  // the task's user
+	Team        string        // of its job
 	Cache       *Cache        // may be nil
 	IdleTimeout time.Duration // timeout of a download without progress
 	Timeout     time.Duration // timeout for one artifact
@@ -42,6 +43,7 @@ const MaxSize = 64 << 30
 // request is a validated artifact.
 type request struct {
 	source
+	reader string      // see Cache
 	name   string      // in the sandbox; an archive is unpacked beside it
 	format string      // of an archive; "" for a file that is not unpacked
 	mode   fs.FileMode // of such a file
@@ -130,6 +132,7 @@ func (f *Fetcher) newRequest(a api.Artifact, uri *url.URL) (r *request, err erro
 	r = &request{mode: 0o755, source: source{
 		uri: uri, owner: f.Owner, idle: f.IdleTimeout, want: want, login: f.Logins[uri.Host], dirs: f.Dirs,
 	}}
+	r.reader = fmt.Sprint(f.Owner.UID, "-", url.PathEscape(f.Team))
 	if a.Executable != nil && !*a.Executable {
 		r.mode = 0o644
 	}
@@ -161,7 +164,7 @@ func (r *request) fileName() string {
 // writeVerified writes the verified artifact to file.
 func (f *Fetcher) writeVerified(ctx context.Context, r *request, file *os.File) error {
 	if r.want != "" && f.Cache != nil {
-		err := f.Cache.Place(ctx, r.want, r.owner.UID, file, r.copyTo)
+		err := f.Cache.Place(ctx, r.want, r.reader, file, r.copyTo)
 		if !errors.As(err, new(*cacheError)) {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -61,32 +62,25 @@ func conflict(a, b, dir string, replacesFiles bool) string {
 // isPerigees reports whether a directory in the sandbox is a volume, or is otherwise not the task's.
 func isPerigees(name string) bool { return strings.HasPrefix(name, ".perigee-") }
 
-// CopyUpRenamed makes the directories that the task has renamed complete in the upper layer, where an overlay has only
-// noted their origin. merged is the overlay.
-func CopyUpRenamed(upper, merged *os.Root) error {
-	return fs.WalkDir(upper.FS(), ".", func(name string, e fs.DirEntry, err error) error {
-		if err != nil || !e.IsDir() {
-			return err
-		}
-		if isPerigees(name) {
-			return fs.SkipDir
-		}
-		dir, err := upper.Open(name)
+// IsUnchanged reports whether a file or link in the overlay merged is what an artifact has at that path.
+func (l Layers) IsUnchanged(upper, merged *os.Root, name string) bool {
+	for _, tree := range slices.Backward(l) {
+		before, err := os.Lstat(filepath.Join(tree.Dir, name))
 		if err != nil {
-			return err
+			continue
 		}
-		defer dir.Close()
-		if _, err := unix.Fgetxattr(int(dir.Fd()), "trusted.overlay.redirect", nil); err != nil {
-			return nil
+		// A file that was not copied up keeps its inode, of which an overlay may use the high bits. But it may have
+		// been changed through another hard link.
+		_, notCopied := upper.Lstat(name)
+		now, err := merged.Lstat(name)
+		inode := func(info fs.FileInfo) uint32 { return uint32(info.Sys().(*syscall.Stat_t).Ino) }
+		if err == nil && notCopied != nil && inode(now) == inode(before) && now.ModTime().Equal(before.ModTime()) &&
+			before.Sys().(*syscall.Stat_t).Nlink == 1 {
+			return true
 		}
-		err = fs.WalkDir(merged.FS(), name, func(name string, _ fs.DirEntry, err error) error {
-			return errors.Join(err, merged.Lchown(name, -1, -1))
-		})
-		if err != nil {
-			return err
-		}
-		return fs.SkipDir
-	})
+		return isUnchanged(merged, name, tree)
+	}
+	return false
 }
 
 // Tidy leaves only the task's own files in the upper layer. It removes the overlay's marks for deleted files, and what
@@ -119,7 +113,7 @@ func (l Layers) tidy(upper *os.Root, dir string) (left int, err error) {
 			n, dirErr := below.tidy(upper, name)
 			isLeftover, err = n == 0 && dirErr == nil && len(below) > 0, errors.Join(err, dirErr)
 		case len(below) > 0:
-			isLeftover = isUnchanged(upper, name, filepath.Join(below[len(below)-1].Dir, name))
+			isLeftover = isUnchanged(upper, name, below[len(below)-1])
 		}
 		if isLeftover {
 			err = errors.Join(err, upper.Remove(name))
@@ -130,24 +124,25 @@ func (l Layers) tidy(upper *os.Root, dir string) (left int, err error) {
 	return left, err
 }
 
-// isUnchanged reports whether a file or link in the upper layer equals its original.
-func isUnchanged(upper *os.Root, name, original string) bool {
-	now, err := upper.Lstat(name)
+// isUnchanged reports whether a file or link in a directory equals its original.
+func isUnchanged(dir *os.Root, name string, tree *Tree) bool {
+	original := filepath.Join(tree.Dir, name)
+	now, err := dir.Lstat(name)
 	before, beforeErr := os.Lstat(original)
 	if err != nil || beforeErr != nil || now.Size() != before.Size() || !now.ModTime().Equal(before.ModTime()) {
 		return false
 	}
 	if !now.Mode().IsRegular() {
-		target, err := upper.Readlink(name)
+		target, err := dir.Readlink(name)
 		want, _ := os.Readlink(original)
 		return err == nil && target == want
 	}
-	a, err := upper.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	a, err := dir.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return false
 	}
 	defer a.Close()
-	b, err := os.Open(original)
+	b, err := os.OpenInRoot(tree.Dir, name) // its links may lead anywhere
 	if err != nil {
 		return false
 	}

@@ -4,8 +4,8 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
-	"io/fs"
 	"os"
 	"path"
 	"sync"
@@ -30,7 +30,11 @@ type fingerprint struct {
 	inode    uint64
 	size     int64
 	modified int64 // nanoseconds since 1970
+	changed  int64 // the same, but a task cannot set it
+	sum      int64 // CRC-32 of the content; -1 if it is unknown
 }
+
+const manifestLine = "%d %d %d %d %d %q\n"
 
 // NewManifest returns an empty manifest for a sandbox.
 func NewManifest(root *os.Root) (*Manifest, error) {
@@ -41,8 +45,8 @@ func NewManifest(root *os.Root) (*Manifest, error) {
 	return &Manifest{root: root, list: list, buffer: bufio.NewWriter(list)}, nil
 }
 
-// add records a complete file or link. dir is its open directory.
-func (m *Manifest) add(dir int, name string) error {
+// add records a complete file or link. dir is its open directory. It reads the file, unless that is a reflink.
+func (m *Manifest) add(dir int, name string, isReflink bool) error {
 	if m == nil {
 		return nil
 	}
@@ -50,18 +54,60 @@ func (m *Manifest) add(dir int, name string) error {
 	if err := unix.Fstatat(dir, path.Base(name), &stat, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return err
 	}
+	sum := int64(-1)
+	if stat.Mode&unix.S_IFMT == unix.S_IFREG && !isReflink {
+		sum = checksum(unix.Openat(dir, path.Base(name), unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0))
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, err := fmt.Fprintf(m.buffer, "%d %d %d %q\n", stat.Ino, stat.Size, stat.Mtim.Nano(), name)
+	_, err := fmt.Fprintf(m.buffer, manifestLine, stat.Ino, stat.Size, stat.Mtim.Nano(), stat.Ctim.Nano(), sum, name)
 	return err
 }
 
-func fingerprintOf(info fs.FileInfo) fingerprint {
-	e := fingerprint{size: info.Size(), modified: info.ModTime().UnixNano()}
-	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		e.inode = stat.Ino
+var checksumBuffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
+
+// checksum reads and closes a file. It returns -1 after any error.
+func checksum(fd int, err error) int64 {
+	if err != nil {
+		return -1
 	}
-	return e
+	defer unix.Close(fd)
+	buffer := checksumBuffers.Get().(*[chunkSize]byte)
+	defer checksumBuffers.Put(buffer)
+	for sum := uint32(0); ; {
+		switch n, err := unix.Read(fd, buffer[:]); {
+		case err != nil:
+			return -1
+		case n == 0:
+			return int64(sum)
+		default:
+			sum = crc32.Update(sum, crc32.IEEETable, buffer[:n])
+		}
+	}
+}
+
+// isUnchanged reports whether a file has the content with which it was placed. Size and time are no proof of that,
+// since archives often give all files the same time.
+func (m *Manifest) isUnchanged(name string, e fingerprint) bool {
+	info, err := m.root.Lstat(name)
+	if err != nil {
+		return false
+	}
+	stat := info.Sys().(*syscall.Stat_t)
+	switch {
+	case stat.Ino != e.inode || stat.Size != e.size || stat.Mtim.Nano() != e.modified:
+		return false
+	case stat.Ctim.Nano() == e.changed:
+		return true
+	case e.sum < 0 || !info.Mode().IsRegular():
+		return false
+	}
+	file, err := m.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	return checksum(unix.FcntlInt(file.Fd(), unix.F_DUPFD_CLOEXEC, 0)) == e.sum
 }
 
 // Remove deletes all files that are unchanged since they were placed, and directories that become empty.
@@ -75,13 +121,14 @@ func (m *Manifest) Remove() error {
 	for in := bufio.NewReader(m.list); ; {
 		var e fingerprint
 		var name string
-		if _, err := fmt.Fscanf(in, "%d %d %d %q\n", &e.inode, &e.size, &e.modified, &name); err != nil {
+		_, err := fmt.Fscanf(in, manifestLine, &e.inode, &e.size, &e.modified, &e.changed, &e.sum, &name)
+		if err != nil {
 			if !errors.Is(err, io.EOF) {
 				errs = append(errs, fmt.Errorf("read artifact manifest: %w", err))
 			}
 			return errors.Join(errs...)
 		}
-		if info, err := m.root.Lstat(name); err != nil || fingerprintOf(info) != e {
+		if !m.isUnchanged(name, e) {
 			continue // moved, replaced or modified by the task
 		}
 		if err := m.root.Remove(name); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
-// The cache has a tree for each combination of an artifact, a user, and its place in the sandbox:
+// The cache has a tree for each combination of an artifact, a reader, and its place in the sandbox:
 //
 //	trees/KEY/files   what the artifact adds to a sandbox
 //	trees/KEY/info    a treeInfo
@@ -52,13 +52,13 @@ type treeSize struct {
 // diskUsage estimates how much space a tree takes. On average, an entry leaves half a block unused.
 func (s treeSize) diskUsage() int64 { return s.Bytes + int64(s.Entries)*2048 }
 
-// treeKey returns the name of the artifact's tree. As with files, each user must fetch it once.
+// treeKey returns the name of the artifact's tree. As with files, each reader must fetch it once.
 func (r *request) treeKey() string {
 	place := fmt.Sprintf("%q %o", r.name, r.mode)
 	if r.format != "" {
 		place = fmt.Sprintf("%q %s", path.Dir(r.name), r.format)
 	}
-	hash := sha256.Sum256([]byte(place))
+	hash := sha256.Sum256([]byte(r.reader + " " + place))
 	return fmt.Sprintf("%s-%d-%d-%x", r.want, r.owner.UID, r.owner.GID, hash[:12])
 }
 

@@ -22,14 +22,14 @@ const maxEntries = 1 << 20
 // maxPath bounds the length of an entry's path. With the directory of the sandbox or the cache, it fits Linux's limit.
 const maxPath = 3500
 
-// unpacker writes an archive's entries below a directory of the sandbox. It rejects archives with paths or links
-// outside the sandbox.
+// unpacker writes an archive's entries below a directory of the sandbox. It rejects paths outside the sandbox, and
+// writes nothing through a link. So symbolic links may lead anywhere, as those of a virtual environment must: the task
+// could create them as well.
 type unpacker struct {
 	*writer
 	dir       string
 	remaining int64 // remaining size limit in bytes
 	entries   int
-	links     []string // checked at the end
 }
 
 // unpack unpacks an archive into dir. For a zip file, r must be an *os.File.
@@ -38,9 +38,6 @@ func (w *writer) unpack(ctx context.Context, format string, r io.Reader, dir str
 	_, err := w.enter(dir)
 	if err == nil {
 		err = u.unpackEntries(ctx, format, r)
-	}
-	if err == nil {
-		err = u.checkLinks()
 	}
 	if err != nil {
 		return fmt.Errorf("unpack: %w", err)
@@ -181,39 +178,13 @@ func (u *unpacker) writeFile(name string, mode fs.FileMode, modified time.Time, 
 	})
 }
 
-func (u *unpacker) writeSymlink(name, target string) error {
-	if path.IsAbs(target) || !filepath.IsLocal(path.Join(path.Dir(name), target)) {
-		return fmt.Errorf("it links to %s, which is outside the sandbox", target)
-	}
-	u.links = append(u.links, name)
-	return u.writer.writeSymlink(name, target)
-}
-
 func (u *unpacker) writeHardLink(name, target string) error {
 	from, err := u.entryPath(target)
 	if err != nil {
 		return fmt.Errorf("it links to %s: %w", target, err)
 	}
-	info, err := u.Root.Lstat(from)
-	if err != nil || from == name { // tar stores a file that it was given twice like this
-		return err
-	}
-	if info.Mode().Type() == fs.ModeSymlink { // a relative target may resolve differently from the new location
-		to, err := u.Root.Readlink(from)
-		if err != nil {
-			return err
-		}
-		return u.writeSymlink(name, to)
+	if from == name { // tar stores a file that it was given twice like this
+		return nil
 	}
 	return u.writer.writeHardLink(name, from)
-}
-
-// checkLinks resolves all links, because a link may lead outside through other links.
-func (u *unpacker) checkLinks() error {
-	for _, name := range u.links {
-		if _, err := u.Root.Stat(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("link %s: %w", name, err)
-		}
-	}
-	return nil
 }

@@ -83,16 +83,13 @@ func TestUnpack_NothingLeavesTheSandbox(t *testing.T) {
 		entries []tar.Header
 		message string
 	}{
-		"parent":         {[]tar.Header{regular("../evil")}, "../evil: its path is outside the sandbox"},
-		"parent inside":  {[]tar.Header{regular("a/../../evil")}, "its path is outside the sandbox"},
-		"absolute":       {[]tar.Header{regular("/evil")}, "its path is outside the sandbox"},
-		"absolute link":  {[]tar.Header{link("l", "/etc")}, "it links to /etc, which is outside the sandbox"},
-		"link up":        {[]tar.Header{link("l", "..")}, "it links to .., which is outside the sandbox"},
-		"through a link": {[]tar.Header{link("l", "."), regular("l/evil")}, "l is not a directory"},
-		"links in a row": {[]tar.Header{folder("d"), link("d/up", ".."), link("l", "d/up/..")}, "link l: "},
-		"hard link to a link": {[]tar.Header{regular("a/x"), link("a/b/l", "../../x"), hard("out", "a/b/l")},
-			"it links to ../../x, which is outside the sandbox"},
-		"hard link": {[]tar.Header{hard("h", "../../etc/passwd")}, "its path is outside the sandbox"},
+		"parent":                   {[]tar.Header{regular("../evil")}, "../evil: its path is outside the sandbox"},
+		"parent inside":            {[]tar.Header{regular("a/../../evil")}, "its path is outside the sandbox"},
+		"absolute":                 {[]tar.Header{regular("/evil")}, "its path is outside the sandbox"},
+		"through a link":           {[]tar.Header{link("l", "."), regular("l/evil")}, "l is not a directory"},
+		"through a link up":        {[]tar.Header{link("l", ".."), regular("l/evil")}, "l is not a directory"},
+		"hard link through a link": {[]tar.Header{link("l", "/etc"), hard("h", "l/passwd")}, "path escapes"},
+		"hard link":                {[]tar.Header{hard("h", "../../etc/passwd")}, "its path is outside the sandbox"},
 		"device": {[]tar.Header{{Name: "null", Typeflag: tar.TypeChar, Devmajor: 1, Devminor: 3}},
 			`entries of type '3' are not allowed`},
 		"reserved":         {[]tar.Header{regular("./stdout")}, "this name is reserved"},
@@ -117,7 +114,7 @@ func TestUnpack_AllowedEntries(t *testing.T) {
 	setuid := regular("bin/su")
 	setuid.Mode = 0o4755
 	f := archive(t, folder("./"), folder("closed"), setuid, link("bin/alias", "su"), link("bin/later", "../lib/x"),
-		hard("copy", "bin/su"),
+		hard("copy", "bin/su"), link("bin/python", "/usr/bin/python3"),
 		regular("twice"), regular("twice"), tar.Header{
 			Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{"comment": "git"},
 		})
@@ -129,6 +126,9 @@ func TestUnpack_AllowedEntries(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, string(b))
 	}
+	target, err := os.Readlink(filepath.Join(dir, "bin/python"))
+	require.NoError(t, err)
+	require.Equal(t, "/usr/bin/python3", target)
 	info, err := os.Stat(filepath.Join(dir, "bin/su"))
 	require.NoError(t, err)
 	require.Equal(t, fs.FileMode(0o755), info.Mode(), "never setuid")
@@ -155,8 +155,8 @@ func TestUnpack_Zip(t *testing.T) {
 	require.Equal(t, "body", string(b))
 	err = s.unpack(context.Background(), ".zip", pack("../evil", 0o644, ""), ".")
 	require.ErrorContains(t, err, "outside the sandbox")
-	err = s.unpack(context.Background(), ".zip", pack("l", fs.ModeSymlink|0o777, "../../etc"), ".")
-	require.ErrorContains(t, err, "outside the sandbox")
+	require.NoError(t, s.unpack(context.Background(), ".zip", pack("l", fs.ModeSymlink|0o777, ".."), "."))
+	require.ErrorContains(t, s.unpack(context.Background(), ".zip", pack("l/evil", 0o644, ""), "."), "not a directory")
 	require.Error(t, s.unpack(context.Background(), ".zip", fileOf(t, []byte("no zip")), "."))
 	require.Error(t, s.unpack(context.Background(), ".tgz", fileOf(t, []byte("no gzip")), "."))
 }

@@ -27,11 +27,12 @@ type Sandbox struct {
 // would open each of them again for every system call.
 type writer struct {
 	Sandbox
-	top    *os.File
-	dirs   []openDir // from the sandbox down
-	chowns bool
-	buffer []byte
-	size   treeSize // of what it has written
+	top      *os.File
+	dirs     []openDir // from the sandbox down
+	chowns   bool
+	buffer   []byte
+	reflinks bool     // its last file shares the blocks of the original
+	size     treeSize // of what it has written
 }
 
 type openDir struct {
@@ -153,7 +154,7 @@ func (w *writer) writeFile(name string, mode fs.FileMode, modified time.Time, fi
 	if err := errors.Join(file.Chmod(mode|0o400), w.chown(fd, ""), setModified(fd, modified)); err != nil {
 		return err
 	}
-	return w.Manifest.add(dir, name)
+	return w.Manifest.add(dir, name, w.reflinks)
 }
 
 // setModified sets a file's modification time, which Python compares to find outdated bytecode. Kernels update that
@@ -189,7 +190,7 @@ func (w *writer) writeSymlink(name, target string) error {
 	if err != nil {
 		return err
 	}
-	return w.Manifest.add(dir, name)
+	return w.Manifest.add(dir, name, w.reflinks)
 }
 
 func (w *writer) writeHardLink(name, target string) error {
@@ -197,7 +198,7 @@ func (w *writer) writeHardLink(name, target string) error {
 	if err != nil {
 		return err
 	}
-	return w.Manifest.add(dir, name)
+	return w.Manifest.add(dir, name, w.reflinks)
 }
 
 // checkUnused returns an error if the sandbox has a file with the name. Only archives may replace files.

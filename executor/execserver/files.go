@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/executor/rootfs"
 	"github.com/perigee-sched/perigee/internal/execstream"
 )
 
@@ -71,7 +72,10 @@ func (b *browser) serve(conn *execstream.Conn) error {
 		case err == nil:
 		case errors.As(err, &known):
 			result.Failure = execstream.Failure(known)
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ENAMETOOLONG):
+		case errors.Is(err, rootfs.ErrOutside):
+			result.Failure = execstream.Outside
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ENAMETOOLONG),
+			errors.Is(err, syscall.ELOOP):
 			result.Failure = execstream.NotFound
 		default:
 			result.Failure, result.Message = execstream.Failed, err.Error()
@@ -86,7 +90,7 @@ func (b *browser) serve(conn *execstream.Conn) error {
 func (b *browser) respond(conn *execstream.Conn, request execstream.FileRequest, result *execstream.FileResult) error {
 	var f *os.File
 	err := b.use(func() (err error) {
-		result.Resolved, err = b.resolve(string(request.Path))
+		result.Resolved, err = rootfs.ResolveInSandbox(b.Root, b.Path, string(request.Path))
 		if err == nil {
 			f, err = b.open(result.Resolved)
 		}
@@ -115,41 +119,6 @@ func (b *browser) respond(conn *execstream.Conn, request execstream.FileRequest,
 		return err
 	}
 	return conn.Send(execstream.Content, data[:n])
-}
-
-// maxLinks is how many links Linux follows in one path.
-const maxLinks = 40
-
-// resolve returns a path without links. Root alone would refuse all absolute links. It still confines the result, if the
-// task changes a link meanwhile.
-func (b *browser) resolve(name string) (string, error) {
-	resolved := "."
-	for links := 0; name != ""; {
-		var first string
-		first, name, _ = strings.Cut(name, "/")
-		next := path.Join(resolved, first)
-		if next == ".." {
-			return "", failure(execstream.Outside)
-		}
-		target, err := b.Root.Readlink(next)
-		switch {
-		case errors.Is(err, syscall.EINVAL): // not a link
-			resolved = next
-			continue
-		case err != nil:
-			return "", err
-		case links == maxLinks:
-			return "", failure(execstream.NotFound)
-		case path.IsAbs(target):
-			inside, ok := strings.CutPrefix(target+"/", b.Path+"/")
-			if !ok {
-				return "", failure(execstream.Outside)
-			}
-			resolved, target = ".", inside
-		}
-		name, links = target+"/"+name, links+1
-	}
-	return resolved, nil
 }
 
 // open opens a directory or a regular file. It leaves other mounts to the agent, which decides what it shows of them:
@@ -235,7 +204,7 @@ func (b *browser) stat(name string) (fs.FileInfo, error) {
 	if err != nil || info.Mode().Type() != fs.ModeSymlink {
 		return info, err
 	}
-	resolved, err := b.resolve(name)
+	resolved, err := rootfs.ResolveInSandbox(b.Root, b.Path, name)
 	if err != nil {
 		return info, nil
 	}

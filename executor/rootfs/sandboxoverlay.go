@@ -65,9 +65,13 @@ func (o SandboxOverlay) Mount(lower []string) (err error) {
 	if err := unix.Statfs(o.Sandbox, &stat); err != nil {
 		return err
 	}
-	// With metacopy, the agent would serve files that lack their content. For volatile, see MountOverlay.
-	for _, more := range []string{",index=off,metacopy=off,xino=auto,volatile", ",index=off,metacopy=off", ""} {
-		if err = unix.Mount("overlay", o.Merged(), "overlay", restrictions(&stat), options+more); err != unix.EINVAL {
+	// With index, hard links stay linked when the task writes to one. With metacopy, the agent would serve files that
+	// lack their content. For volatile, see MountOverlay.
+	for _, more := range []string{
+		",index=on,metacopy=off,xino=auto,volatile", ",index=on,metacopy=off", ",index=off,metacopy=off", "",
+	} {
+		err = unix.Mount("overlay", o.Merged(), "overlay", restrictions(&stat), options+more)
+		if !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.EBUSY) {
 			break
 		}
 	}

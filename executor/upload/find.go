@@ -1,16 +1,17 @@
 package upload
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/executor/rootfs"
 )
 
 // findOutputs returns the files that match the patterns, and whether there were more than can be uploaded.
@@ -49,6 +50,8 @@ func (u *Upload) findOutputs() (found []*file, truncated bool) {
 		case isDir && !descend:
 			return fs.SkipDir
 		case !matches && err == nil && !isLinkInPattern(globs, name, entry): // an unreadable directory may hide matches
+			return nil
+		case !isDir && u.IsArtifact != nil && u.IsArtifact(name):
 			return nil
 		case len(found) == api.MaxOutputs:
 			truncated = true
@@ -110,21 +113,13 @@ func isLinkInPattern(globs api.OutputGlobs, name string, entry fs.DirEntry) bool
 	})
 }
 
-// resolve returns the target of a symbolic link that ends inside the sandbox, because os.Root rejects all absolute
-// links. It returns any other name unchanged. Callers still open the result through the root.
+// resolve returns the target of a symbolic link that ends inside the sandbox, and any other name unchanged.
 func (u *Upload) resolve(name string) string {
 	if _, err := u.Sandbox.Readlink(name); err != nil {
 		return name
 	}
-	root, err := filepath.EvalSymlinks(u.Sandbox.Name())
-	if err != nil {
-		return name
-	}
-	target, err := filepath.EvalSymlinks(filepath.Join(root, name))
-	if relative, ok := strings.CutPrefix(target, root+"/"); err == nil && ok {
-		return relative
-	}
-	return name
+	target, _ := rootfs.ResolveInSandbox(u.Sandbox, u.SandboxPath, name) // opening name says what is wrong
+	return cmp.Or(target, name)
 }
 
 // findLogs returns the task's log files, including their timestamp files.

@@ -25,7 +25,8 @@ func uploadOf(t *testing.T, sizes map[string]api.Bytes) *Upload {
 	root, err := os.OpenRoot(dir)
 	require.NoError(t, err)
 	t.Cleanup(func() { root.Close() })
-	return &Upload{Upload: api.Upload{Size: api.MaxOutputSize + 10}, Patterns: []string{"*"}, Sandbox: root}
+	return &Upload{Upload: api.Upload{Size: api.MaxOutputSize + 10}, Patterns: []string{"*"}, Sandbox: root,
+		SandboxPath: root.Name()}
 }
 
 func TestFind_LimitsSizes(t *testing.T) {

@@ -36,6 +36,9 @@ type Upload struct {
 	LogDir     string       // relative to Sandbox
 	FindLeader leader.Resolver
 	CA         string // of schedulers, see leader.NewClient
+
+	SandboxPath string                 // for the task
+	IsArtifact  func(name string) bool // excludes files from the outputs; may be nil
 }
 
 const (
