@@ -27,8 +27,10 @@ func (c *Core) Step(now int64, inputs []Input) Ready {
 	c.volumes.releaseSurplus()
 	c.oneOffs.startVerifications()
 	c.trace.cluster(Placing)
-	c.offers.place()
-	c.preemption.maybePreempt()
+	if !c.ready.Reload { // else only the next Core has the tasks of a job that leaves its quarantine, and their rules
+		c.offers.place()
+		c.preemption.maybePreempt()
+	}
 	c.reconcileDirty()
 	for c.balancers.syncChanged() {
 		c.reconcileDirty()
