@@ -41,6 +41,7 @@ type service struct {
 	busy       atomic.Bool
 	spec       *api.Autoscale // of the last evaluation
 	window     policy.Window
+	instances  int // the most that the last evaluation has found or wanted
 	hadProblem bool
 	limitedAt  time.Time
 	reportedAt time.Time
@@ -99,10 +100,12 @@ func isDeploying(v *engine.View, r *record.Job) bool {
 	return d != nil && !d.State.Terminal()
 }
 
-// decide applies the policy, unless a user has paused or scaled the service.
+// decide applies the policy, unless a user has paused or scaled the service. The stabilization window starts over if a
+// user has added instances or changed the settings.
 func (s *service) decide(r *record.Job, in policy.Input) policy.Decision {
 	last := s.latest.Load()
-	if last == nil || in.Now.Sub(last.At) > gapIntervals*s.Interval+queryTimeout || !reflect.DeepEqual(in.Spec, s.spec) {
+	hasGap := last == nil || in.Now.Sub(last.At) > gapIntervals*s.Interval+queryTimeout
+	if hasGap || in.Instances > s.instances || !reflect.DeepEqual(in.Spec, s.spec) {
 		s.window, s.spec = nil, in.Spec
 	}
 	var d policy.Decision
@@ -115,6 +118,7 @@ func (s *service) decide(r *record.Job, in policy.Input) policy.Decision {
 		d.Reason += fmt.Sprintf("; without the manual scale, it would have %d", d.Instances)
 		d.Instances, d.OverMax = in.Instances, ""
 	}
+	s.instances = max(in.Instances, d.Instances)
 	if d.Problem != "" {
 		s.Incomplete.Add(1)
 	}
