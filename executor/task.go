@@ -126,7 +126,6 @@ func newTask(id string, x *Executor) *task {
 func (t *task) run() {
 	t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
 	o := t.runPhases(t.ctx)
-	t.execs.CloseFiles() // before an upload of outputs unmounts the overlay
 	clean := t.tearDown()
 	spaces := t.lastVolumeSpaces()
 	t.closeVolumes()

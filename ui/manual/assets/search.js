@@ -19,6 +19,7 @@ const synonyms = [
   [/\b(stateful ?set|pvc)s?\b/g, "persistent volume"],
   [/\b(hpa|keda|horizontal ?pod ?autoscaler)\b/g, "autoscale"],
   [/\bcronjobs?\b/g, "cron"],
+  [/\bvirtualenvs?\b/g, "virtual environment"],
   [/\binit ?containers?\b/g, "setup"],
   [/\breplicas?\b/g, "instances"],
   [/\bnode ?selectors?\b/g, "constraints"],
