@@ -31,6 +31,8 @@ func BenchmarkBurst(b *testing.B) {
 	first.print("first burst", rate)
 	warm.print("warm burst", rate)
 	for name := range warm {
+		require.Less(b, warm.median(name, "per run, "+containersStarted), 0.05,
+			"%s was not warm: its executors have expired during the turns of the others", name)
 		b.ReportMetric(100*first.median(name, rate)/warm.median("bare", rate), name+"-first-%")
 		b.ReportMetric(100*warm.median(name, rate)/warm.median("bare", rate), name+"-warm-%")
 	}
