@@ -192,7 +192,21 @@ func (t *task) closeTrees() {
 	}
 }
 
-// removeArtifacts leaves only the task's own files in the sandbox. Its processes have exited. It is idempotent.
+// unchangedArtifacts returns a function that reports whether a file in t.root is as an artifact has it.
+func (t *task) unchangedArtifacts() func(name string) bool {
+	if t.overlay != nil {
+		return func(name string) bool { return t.trees.IsUnchanged(t.overlay.upper, t.root, name) }
+	} else if t.manifest == nil {
+		return nil
+	}
+	isUnchanged, err := t.manifest.Unchanged()
+	if err != nil {
+		log.Printf("some artifacts may count as outputs: %v", err)
+	}
+	return isUnchanged
+}
+
+// removeArtifacts leaves only the task's own files in the sandbox. Its processes have exited.
 func (t *task) removeArtifacts() {
 	var err error
 	if t.overlay != nil {
@@ -203,6 +217,5 @@ func (t *task) removeArtifacts() {
 	if err != nil {
 		log.Printf("remove artifacts: %v", err)
 	}
-	t.overlay, t.manifest = nil, nil
 	t.closeTrees()
 }

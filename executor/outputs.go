@@ -27,10 +27,8 @@ func (t *task) uploadOutputs() {
 	}
 	up := upload.Upload{Upload: *u, Task: t.id, Patterns: spec.Outputs, Sandbox: t.root, Owner: t.user,
 		LogDir: logSegmentDir, FindLeader: t.findLeader, CA: t.definition.CA, SandboxPath: t.sandbox()}
-	if t.overlay != nil { // only the overlay has the files in the directories that the task has renamed
-		up.IsArtifact = func(name string) bool { return t.trees.IsUnchanged(t.overlay.upper, t.root, name) }
-	} else if len(spec.Outputs) > 0 {
-		t.removeArtifacts()
+	if len(spec.Outputs) > 0 {
+		up.IsArtifact = t.unchangedArtifacts()
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)

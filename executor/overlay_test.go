@@ -130,17 +130,37 @@ func TestOverlay_ChangesWithTheSameSizeAndTimeAreOutputs(t *testing.T) {
 	})
 }
 
+// packed returns an archive of the files that a script creates, which is too large to be copied.
+func packed(t *testing.T, script string, setCopy *bool) api.Artifact {
+	testenv.RequireMounts(t)
+	dir := publicTempDir(t)
+	pack := exec.Command("sh", "-ec", script+"; seq 100 | xargs touch; tar -cf .app.tar *")
+	pack.Dir = dir
+	require.NoError(t, pack.Run())
+	archive, err := os.ReadFile(dir + "/.app.tar")
+	require.NoError(t, err)
+	return api.Artifact{URI: "file://" + dir + "/.app.tar", SHA256: digest(archive), Copy: setCopy}
+}
+
+func TestOverlay_OutputsFollowLinks(t *testing.T) {
+	t.Parallel()
+	bothMethods(t, func(t *testing.T, setCopy *bool, _ api.ArtifactMethod) {
+		a := packed(t, "mkdir dir; echo x > same; ln -s dir/new report; ln -s same alias; ln -s dir current", setCopy)
+		store := newFakeStore(t, nil)
+		d := withOutputs(definition("echo new > report; ln -s same own"), "report", "alias", "own", "current/new")
+		start(t, asNobodyWith(d, a), withSchedulers(store.URL)).output()
+		var got []string
+		for _, f := range store.index(t).Files {
+			got = append(got, fmt.Sprint(f.Path, " ", f.Size, " ", f.Error))
+		}
+		require.Equal(t, []string{"current 0 it is a link to a directory", "own 2 ", "report 4 "}, got)
+	})
+}
+
 func TestOverlay_HardLinksStayLinked(t *testing.T) {
 	t.Parallel()
 	bothMethods(t, func(t *testing.T, setCopy *bool, want api.ArtifactMethod) {
-		testenv.RequireMounts(t)
-		dir := publicTempDir(t)
-		pack := exec.Command("sh", "-ec", "echo one > a; ln a b; seq 100 | xargs touch; tar -cf .app.tar *")
-		pack.Dir = dir
-		require.NoError(t, pack.Run())
-		archive, err := os.ReadFile(dir + "/.app.tar")
-		require.NoError(t, err)
-		a := api.Artifact{URI: "file://" + dir + "/.app.tar", SHA256: digest(archive), Copy: setCopy}
+		a := packed(t, "echo one > a; ln a b", setCopy)
 		r := start(t, asNobodyWith(definition("echo two >> a; cat b"), a))
 		require.Equal(t, "one\ntwo\n", r.output())
 		require.Equal(t, want, r.artifacts().Method)

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"hash/maphash"
 	"io"
+	"math"
 	"os"
 	"path"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -110,33 +113,45 @@ func (m *Manifest) isUnchanged(name string, e fingerprint) bool {
 	return checksum(unix.FcntlInt(file.Fd(), unix.F_DUPFD_CLOEXEC, 0)) == e.sum
 }
 
-// Remove deletes all files that are unchanged since they were placed, and directories that become empty.
-// It then closes the list.
-func (m *Manifest) Remove() error {
-	defer m.list.Close()
-	errs := []error{m.buffer.Flush()}
-	if _, err := m.list.Seek(0, io.SeekStart); err != nil {
-		return fmt.Errorf("read artifact manifest: %w", err)
-	}
-	for in := bufio.NewReader(m.list); ; {
+// eachUnchanged calls f for the files that the task has not moved, replaced or modified.
+func (m *Manifest) eachUnchanged(f func(name string)) error {
+	flushErr := m.buffer.Flush()
+	for in := bufio.NewReader(io.NewSectionReader(m.list, 0, math.MaxInt64)); ; {
 		var e fingerprint
 		var name string
 		_, err := fmt.Fscanf(in, manifestLine, &e.inode, &e.size, &e.modified, &e.changed, &e.sum, &name)
-		if err != nil {
-			if !errors.Is(err, io.EOF) {
-				errs = append(errs, fmt.Errorf("read artifact manifest: %w", err))
-			}
-			return errors.Join(errs...)
+		if errors.Is(err, io.EOF) {
+			return flushErr
+		} else if err != nil {
+			return fmt.Errorf("read artifact manifest: %w", errors.Join(flushErr, err))
 		}
-		if !m.isUnchanged(name, e) {
-			continue // moved, replaced or modified by the task
+		if m.isUnchanged(name, e) {
+			f(name)
 		}
-		if err := m.root.Remove(name); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		m.removeEmptyDirs(path.Dir(name))
 	}
+}
+
+// Unchanged returns a function that reports whether a file is as it was placed. It keeps only hashes of their names.
+func (m *Manifest) Unchanged() (func(name string) bool, error) {
+	var hashes []uint64
+	seed := maphash.MakeSeed()
+	err := m.eachUnchanged(func(name string) { hashes = append(hashes, maphash.String(seed, name)) })
+	slices.Sort(hashes)
+	return func(name string) bool {
+		_, found := slices.BinarySearch(hashes, maphash.String(seed, name))
+		return found
+	}, err
+}
+
+// Remove deletes all files that are unchanged since they were placed, and directories that become empty.
+// It then closes the list.
+func (m *Manifest) Remove() (err error) {
+	defer m.list.Close()
+	readErr := m.eachUnchanged(func(name string) {
+		err = errors.Join(err, m.root.Remove(name))
+		m.removeEmptyDirs(path.Dir(name))
+	})
+	return errors.Join(readErr, err)
 }
 
 func (m *Manifest) removeEmptyDirs(dir string) {

@@ -22,6 +22,8 @@ const maxEntries = 1 << 20
 // maxPath bounds the length of an entry's path. With the directory of the sandbox or the cache, it fits Linux's limit.
 const maxPath = 3500
 
+var errSpecialFile = errors.New("it is a device, a pipe or a socket: remove it from the archive")
+
 // unpacker writes an archive's entries below a directory of the sandbox. It rejects paths outside the sandbox, and
 // writes nothing through a link. So symbolic links may lead anywhere, as those of a virtual environment must: the task
 // could create them as well.
@@ -97,7 +99,7 @@ func (u *unpacker) writeTarEntry(h *tar.Header, r io.Reader) error {
 	case tar.TypeLink:
 		return u.writeHardLink(name, h.Linkname)
 	}
-	return fmt.Errorf("entries of type %q are not allowed", h.Typeflag)
+	return errSpecialFile
 }
 
 func (u *unpacker) unpackZip(ctx context.Context, file *os.File) error {
@@ -144,7 +146,7 @@ func (u *unpacker) writeZipEntry(f *zip.File) error {
 		}
 		return u.writeSymlink(name, string(target))
 	}
-	return fmt.Errorf("entries of type %s are not allowed", mode.Type())
+	return errSpecialFile
 }
 
 // entryPath validates an entry's name, counts the entry, and returns its path in the sandbox.

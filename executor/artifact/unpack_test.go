@@ -91,7 +91,7 @@ func TestUnpack_NothingLeavesTheSandbox(t *testing.T) {
 		"hard link through a link": {[]tar.Header{link("l", "/etc"), hard("h", "l/passwd")}, "path escapes"},
 		"hard link":                {[]tar.Header{hard("h", "../../etc/passwd")}, "its path is outside the sandbox"},
 		"device": {[]tar.Header{{Name: "null", Typeflag: tar.TypeChar, Devmajor: 1, Devminor: 3}},
-			`entries of type '3' are not allowed`},
+			"null: it is a device"},
 		"reserved":         {[]tar.Header{regular("./stdout")}, "this name is reserved"},
 		"long path":        {[]tar.Header{regular(strings.Repeat("d/", maxPath/2) + "f")}, "longer than 3500 bytes"},
 		"file as a folder": {[]tar.Header{regular("f"), regular("f/g")}, "f is not a directory"},

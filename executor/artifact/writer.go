@@ -80,7 +80,7 @@ func (w *writer) enter(name string) (int, error) {
 			fd, err = unix.Openat(dir.fd, base, unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 		}
 		if errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) {
-			return 0, fmt.Errorf("%s is not a directory", dir.prefix+base)
+			return 0, fmt.Errorf("%s is not a directory, but a file or a link", dir.prefix+base)
 		} else if err != nil {
 			return 0, fmt.Errorf("make the directory %s: %w", dir.prefix+base, err)
 		}

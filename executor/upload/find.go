@@ -51,7 +51,7 @@ func (u *Upload) findOutputs() (found []*file, truncated bool) {
 			return fs.SkipDir
 		case !matches && err == nil && !isLinkInPattern(globs, name, entry): // an unreadable directory may hide matches
 			return nil
-		case !isDir && u.IsArtifact != nil && u.IsArtifact(name):
+		case !isDir && u.isArtifact(globs, name, entry):
 			return nil
 		case len(found) == api.MaxOutputs:
 			truncated = true
@@ -103,6 +103,22 @@ func (u *Upload) matches(globs api.OutputGlobs, name string) (matches, descend b
 		})
 	}
 	return globs.Match(name)
+}
+
+// isArtifact reports whether a file is no output because it came from an artifact. An artifact's link counts if it
+// leads to a file that the task has written.
+func (u *Upload) isArtifact(globs api.OutputGlobs, name string, entry fs.DirEntry) bool {
+	if u.IsArtifact == nil || !u.IsArtifact(name) {
+		return false
+	}
+	if entry.Type() != fs.ModeSymlink {
+		return true
+	}
+	target := u.resolve(name)
+	if info, err := u.Sandbox.Stat(target); err == nil && info.Mode().IsRegular() {
+		return u.IsArtifact(target)
+	}
+	return !isLinkInPattern(globs, name, entry)
 }
 
 // isLinkInPattern reports whether a pattern names a symbolic link as one of its directories. Such links are not
