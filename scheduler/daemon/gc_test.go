@@ -57,8 +57,6 @@ func restoreGC(t *testing.T) {
 	})
 }
 
-var garbage []byte
-
 func TestGCTuner_DoesNotThrashAboveTheLimit(t *testing.T) {
 	restoreGC(t)
 	var log bytes.Buffer
@@ -67,15 +65,12 @@ func TestGCTuner_DoesNotThrashAboveTheLimit(t *testing.T) {
 	tuner.adjust(64*mib, "cgroup")
 	tuner.adjust(64*mib, "cgroup")
 
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	for range 4096 {
-		garbage = make([]byte, 64<<10)
-	}
-	runtime.ReadMemStats(&after)
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	live := readMemoryUsage().live
 	runtime.KeepAlive(state)
 
-	require.InDelta(t, 20, after.NumGC-before.NumGC, 17, "collections for 256 MiB of garbage")
+	require.InDelta(t, live+minGarbage, stats.NextGC, minGarbage/2, "the heap may grow before the next collection")
 	require.Equal(t, 1, strings.Count(log.String(), "available=64MiB source=cgroup GOMEMLIMIT="), log.String())
 	require.Equal(t, 1, strings.Count(log.String(), "running out of memory"), log.String())
 }
