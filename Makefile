@@ -105,10 +105,10 @@ site:
 	@rm -rf build/site
 	CGO_ENABLED=0 $(GO) run -trimpath ./packaging/site build/site
 
-## bench: the figures of docs/performance.md
+## bench: the figures of docs/performance.md; MESOS and PEX are as for scripts/bench
 bench:
 	@scripts/deps test
-	CGO_ENABLED=0 $(GO) test -trimpath -run '^$$' -bench . -benchmem -timeout 30m ./...
+	scripts/bench "$(MESOS)" "$(PEX)"
 
 ## sim: the simulation at length; ARGS go to its test
 sim:
