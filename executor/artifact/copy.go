@@ -3,6 +3,7 @@ package artifact
 import (
 	"context"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -136,13 +137,13 @@ func (c *treeCopy) copyFile(w *writer, name string, kind fs.FileMode) error {
 		}
 		c.linked[stat.Ino] = name
 	}
-	return w.writeFile(name, info.Mode().Perm(), info.ModTime(), func(dst *os.File) error {
-		w.reflinks = !c.noReflink.Load() && unix.IoctlFileClone(int(dst.Fd()), int(src.Fd())) == nil
+	return w.writeFile(name, info.Mode().Perm(), info.ModTime(), func(dst rawFile) error {
+		w.reflinks = !c.noReflink.Load() && unix.IoctlFileClone(int(dst), int(src.Fd())) == nil
 		if w.reflinks {
 			return nil
 		}
 		c.noReflink.Store(true)
-		_, err := dst.ReadFrom(src)
+		_, err := w.copy(dst, struct{ io.Reader }{src})
 		return err
 	})
 }

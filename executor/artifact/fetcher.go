@@ -64,7 +64,7 @@ func (f *Fetcher) Fetch(ctx context.Context, a api.Artifact, sandbox Sandbox) er
 		if err := sandbox.checkUnused(r.name); err != nil {
 			return err
 		}
-		return w.writeFile(r.name, r.mode, time.Time{}, write)
+		return w.writeFile(r.name, r.mode, time.Time{}, func(file rawFile) error { return file.asFile(write) })
 	})
 }
 
@@ -196,7 +196,7 @@ func (r *request) stream(ctx context.Context, dir string) (size treeSize, err er
 		}
 		switch r.format {
 		case "":
-			err = w.writeFile(r.name, r.mode, time.Time{}, write)
+			err = w.writeFile(r.name, r.mode, time.Time{}, func(file rawFile) error { return file.asFile(write) })
 		case ".zip": // its index is at the end
 			err = w.unpackFile(ctx, r, write)
 		default:

@@ -170,7 +170,7 @@ func (u *unpacker) entryPath(name string) (string, error) {
 }
 
 func (u *unpacker) writeFile(name string, mode fs.FileMode, modified time.Time, r io.Reader) error {
-	return u.writer.writeFile(name, mode, modified, func(file *os.File) error {
+	return u.writer.writeFile(name, mode, modified, func(file rawFile) error {
 		n, err := u.copy(file, io.LimitReader(r, u.remaining+1))
 		u.remaining -= n
 		if u.remaining < 0 {

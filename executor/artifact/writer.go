@@ -31,6 +31,7 @@ type writer struct {
 	dirs     []openDir // from the sandbox down
 	chowns   bool
 	buffer   []byte
+	unmasked uint32   // permissions that the umask is known to allow
 	reflinks bool     // its last file shares the blocks of the original
 	size     treeSize // of what it has written
 }
@@ -136,25 +137,62 @@ func (w *writer) replace(name string, create func(dir int, base string) error) (
 	return dir, create(dir, base)
 }
 
+// rawFile is a file descriptor. An os.File for each of many small files would slow down unpacking by a tenth.
+type rawFile int
+
+func (f rawFile) Write(p []byte) (n int, err error) {
+	for n < len(p) {
+		written, err := unix.Write(int(f), p[n:])
+		if err != nil && !errors.Is(err, unix.EINTR) {
+			return n, os.NewSyscallError("write", err)
+		}
+		n += max(written, 0)
+	}
+	return n, nil
+}
+
+// asFile calls use with the file as an os.File.
+func (f rawFile) asFile(use func(*os.File) error) error {
+	fd, err := unix.FcntlInt(uintptr(f), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	file := os.NewFile(uintptr(fd), "the artifact")
+	defer file.Close()
+	return use(file)
+}
+
 // writeFile creates a file, whose content fill writes. modified may be zero.
-func (w *writer) writeFile(name string, mode fs.FileMode, modified time.Time, fill func(*os.File) error) error {
-	var fd int
+func (w *writer) writeFile(name string, mode fs.FileMode, modified time.Time, fill func(rawFile) error) error {
+	fd, perm := 0, uint32(mode|0o400)
 	dir, err := w.replace(name, func(dir int, base string) (err error) {
-		fd, err = unix.Openat(dir, base, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
+		fd, err = unix.Openat(dir, base, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, perm)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	file := os.NewFile(uintptr(fd), name)
-	defer file.Close()
-	if err := fill(file); err != nil {
+	defer unix.Close(fd)
+	if err := fill(rawFile(fd)); err != nil {
 		return errors.Join(err, unix.Unlinkat(dir, path.Base(name), 0))
 	}
-	if err := errors.Join(file.Chmod(mode|0o400), w.chown(fd, ""), setModified(fd, modified)); err != nil {
+	if err := errors.Join(w.undoUmask(fd, perm), w.chown(fd, ""), setModified(fd, modified)); err != nil {
 		return err
 	}
 	return w.Manifest.add(dir, name, w.reflinks)
+}
+
+// undoUmask gives a new file the permissions with which it was created.
+func (w *writer) undoUmask(fd int, perm uint32) error {
+	if perm&^w.unmasked == 0 {
+		return nil
+	}
+	var stat unix.Stat_t
+	if err := unix.Fstat(fd, &stat); err != nil {
+		return err
+	}
+	w.unmasked |= stat.Mode & 0o777
+	return unix.Fchmod(fd, perm)
 }
 
 // setModified sets a file's modification time, which Python compares to find outdated bytecode. Kernels update that
@@ -173,7 +211,7 @@ func setModified(fd int, modified time.Time) error {
 }
 
 // copy is io.Copy with one buffer for all files.
-func (w *writer) copy(file *os.File, r io.Reader) (int64, error) {
+func (w *writer) copy(file io.Writer, r io.Reader) (int64, error) {
 	if w.buffer == nil {
 		w.buffer = make([]byte, chunkSize)
 	}
