@@ -147,7 +147,7 @@ var runEvents = kindTable{
 		},
 		{name: "failed", doc: "The run has failed and has no retries left.", always: "task attempt",
 			example: func(d *EventData) {
-				d.State, d.Attempt, d.Reason = "failed", 3, "failed after 3 attempts: exited with status 1 after 2s"
+				d.State, d.Attempt, d.Reason = "failed", 3, "gave up after 3 attempts: exited with status 1 after 2s"
 			}},
 		{
 			name:    "cancelled",
