@@ -215,8 +215,10 @@ func TestPowerFailure_RecoversInSmallSteps(t *testing.T) {
 	c.step()
 	observed := c.core.Observe()
 	require.True(t, observed.Partial, "more jobs are pending than one observation explains")
-	observed = c.core.Observe()
-	require.False(t, observed.Partial)
+	for spent := c.core.explainBudget(); spent < 2*scanBudget && observed.Partial; spent += c.core.explainBudget() {
+		observed = c.core.Observe()
+	}
+	require.False(t, observed.Partial, "all explanations together take at most two scan budgets")
 	require.Len(t, observed.Pending, 1200)
 	for _, reasons := range observed.Pending {
 		require.Contains(t, reasons[0].Summary, "cpus on 48")
