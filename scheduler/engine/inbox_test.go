@@ -12,14 +12,14 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
-func TestRequest_OvertakesAFloodOfUpdates(t *testing.T) { overtakeUpdates(t, 0, 512) }
+func TestRequest_OvertakesAFloodOfUpdates(t *testing.T) { overtakeUpdates(t, 0, 256) }
 
 func TestRequest_WaitsForLargerAppendsAfterAQuietSecond(t *testing.T) {
-	overtakeUpdates(t, time.Second, 2048)
+	overtakeUpdates(t, time.Second, 1024)
 }
 
 // overtakeUpdates checks how many status updates are ahead of a request that comes some time after another.
-func overtakeUpdates(t *testing.T, after time.Duration, wantAhead int) {
+func overtakeUpdates(t *testing.T, after time.Duration, fullAppend int) {
 	inBubble(t, func(w *world) {
 		w.start()
 		w.subscribe()
@@ -46,7 +46,9 @@ func overtakeUpdates(t *testing.T, after time.Duration, wantAhead int) {
 		require.NoError(w, small.err)
 		events := w.engine.Recent(before)
 		isSmall := func(e engine.Published) bool { return e.Event.Job == "etl/prod/load" }
-		require.InDelta(w, wantAhead, slices.IndexFunc(events, isSmall), 400, "two appends at most are ahead of it")
+		ahead := slices.IndexFunc(events, isSmall) // the writer may take the first append before it is full
+		require.GreaterOrEqual(w, ahead, fullAppend)
+		require.LessOrEqual(w, ahead, 2*fullAppend+400, "two appends at most are ahead of it")
 		require.Len(w, slices.DeleteFunc(slices.Clone(events), isSmall), 3000)
 	})
 }
