@@ -49,5 +49,5 @@ func resources(a placement.Amounts) api.Resources {
 
 // fromMilliMiB converts thousandths of a MiB, rounded to whole KiB.
 func fromMilliMiB(thousandths int64) api.Bytes {
-	return (api.Bytes(thousandths)*api.MiB/1000 + api.KiB/2) / api.KiB * api.KiB
+	return (placement.BytesOf(thousandths) + api.KiB/2) / api.KiB * api.KiB
 }

@@ -17,8 +17,8 @@ func age(s *State, at int64) api.Duration {
 func resources(a placement.Amounts) api.Resources {
 	return api.Resources{
 		CPUs:   float64(a.CPUs) / 1000,
-		Memory: api.Bytes(a.Memory) * api.MiB / 1000,
-		Disk:   api.Bytes(a.Disk) * api.MiB / 1000,
+		Memory: placement.BytesOf(a.Memory),
+		Disk:   placement.BytesOf(a.Disk),
 		GPUs:   int(a.GPUs / 1000),
 	}
 }
