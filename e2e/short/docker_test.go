@@ -1,9 +1,12 @@
 package short
 
 import (
+	"errors"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -43,6 +46,10 @@ func BenchmarkDocker(b *testing.B) {
 		bare.run(1, 0)
 		bare.awaitOffer() // for the next request
 	}
+	onAgent := filepath.Join(publicTempDir(b), "busybox") // the machine may have none
+	busybox, err := os.ReadFile(program.Busybox(b)["/bin/busybox"])
+	require.NoError(b, errors.Join(err, os.WriteFile(onAgent, busybox, 0o755)))
+	plain := strings.Replace(clock.command, "/bin/busybox", onAgent, 1)
 	for b.Loop() {
 		clock.compare(map[string]func(){
 			"new-bare":    runBare,
@@ -50,7 +57,7 @@ func BenchmarkDocker(b *testing.B) {
 		}, func() { awaitNoContainers(b, engine) })
 		clock.compare(map[string]func(){
 			"warm-docker":   deploy("docker", api.Spec{Image: image}),
-			"warm-no-image": deploy("plain", api.Spec{Command: clock.command}),
+			"warm-no-image": deploy("plain", api.Spec{Command: plain}),
 		}, func() {})
 	}
 	b.ReportMetric(0, "ns/op")
