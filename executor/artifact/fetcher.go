@@ -44,7 +44,7 @@ const MaxSize = 64 << 30
 type request struct {
 	source
 	reader string      // see Cache
-	name   string      // in the sandbox; an archive is unpacked beside it
+	name   string      // in the sandbox; an archive is unpacked into the same directory
 	format string      // of an archive; "" for a file that is not unpacked
 	mode   fs.FileMode // of such a file
 }

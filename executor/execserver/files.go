@@ -3,14 +3,12 @@ package execserver
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"os/user"
 	"path"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -140,8 +138,8 @@ func (b *browser) open(name string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	want, topErr := mountOf(top)
-	got, err := mountOf(f)
+	want, topErr := rootfs.MountID(top)
+	got, err := rootfs.MountID(f)
 	err = errors.Join(topErr, err)
 	if err == nil && got != want {
 		err = failure(execstream.AskAgent)
@@ -151,18 +149,6 @@ func (b *browser) open(name string) (*os.File, error) {
 		return nil, err
 	}
 	return f, nil
-}
-
-// mountOf returns the ID of an open file's mount. Device numbers would not do: bind mounts share them, and the files of
-// an overlay may differ in theirs.
-func mountOf(f *os.File) (string, error) {
-	text, err := os.ReadFile(fmt.Sprint("/proc/self/fdinfo/", f.Fd()))
-	_, rest, found := strings.Cut(string(text), "mnt_id:")
-	if !found {
-		return "", fmt.Errorf("find the mount of %s in /proc: %v", f.Name(), err)
-	}
-	id, _, _ := strings.Cut(rest, "\n")
-	return id, nil
 }
 
 // list sends the entries of a directory in batches, which limits the executor's memory.

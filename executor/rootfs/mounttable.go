@@ -43,6 +43,11 @@ func mountID(path string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
+	return MountID(f)
+}
+
+// MountID returns the ID of an open file's mount.
+func MountID(f *os.File) (string, error) {
 	info, err := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", f.Fd()))
 	if err != nil {
 		return "", err
