@@ -31,7 +31,6 @@ func mountedArtifact(w *world, size int) string {
 // mountedArchive serves an archive, and returns a job's line for it.
 func mountedArchive(w *world, files fstest.MapFS) string {
 	testenv.RequireMounts(w)
-	w.createCache()
 	var archive bytes.Buffer
 	writer := tar.NewWriter(&archive)
 	require.NoError(w, writer.AddFS(files))
@@ -42,12 +41,6 @@ func mountedArchive(w *world, files fstest.MapFS) string {
 	w.Cleanup(server.Close)
 	return fmt.Sprintf("artifacts: [{uri: %s/app.tar, sha256: \"%x\", copy: false}]\n", server.URL,
 		sha256.Sum256(archive.Bytes()))
-}
-
-// createCache runs a task without an image. Only then do Mesos's containers get a cache that is in an unusual place.
-func (w *world) createCache() {
-	w.must("deploy", w.file("first", "job: JOB\nkind: batch\ncommand: 'true'\nresources: {cpus: 0.05, memory: 32MiB}"))
-	w.must("run", w.job("first"), "--wait")
 }
 
 func mountedArtifacts(w *containerWorld) {
@@ -64,6 +57,18 @@ command: |
 	for _, task := range runsOfOneContainer(w.world, job) {
 		require.Equal(w, "overlayfs\noriginal\nchanged\nsame\n", w.must("logs", task.ID))
 	}
+}
+
+// The agent has no cache yet, the cache's parent is missing, and an absolute link leads to it.
+func firstTaskCreatesTheCache(w *containerWorld) {
+	disk, link := w.TempDir(), filepath.Join(w.TempDir(), "link")
+	require.NoError(w, os.Symlink(disk, link))
+	w.world = w.withScheduler(w.cluster.ownScheduler(w.T, "linked", "--executor-cache-dir", link+"/new/cache").url)
+	w.Cleanup(w.removeAll)
+	job := w.deployApp(w.push(api.KindBatch, w.tools("/usr/bin/stat", "/bin/grep"), nil) + mountedArtifact(w.world, 1) +
+		"command: stat -fc %T .; ! grep perigee-cache /proc/self/mountinfo\n")
+	require.Equal(w, "overlayfs\n", w.must("run", job, "--logs"))
+	require.DirExists(w, disk+"/new/cache/trees")
 }
 
 func guestsSeeMountedArtifacts(w *containerWorld) {

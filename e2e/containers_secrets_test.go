@@ -23,17 +23,7 @@ func (w *containerWorld) storeKey() {
 	resp.Body.Close()
 }
 
-// createCache runs a task without an image. Mesos's own containerizer can mount the tests' cache only once it exists.
-func (w *containerWorld) createCache() {
-	if w.agent.Docker == nil {
-		const text = "job: JOB\nkind: batch\ncommand: 'true'\nresources: {cpus: 0.05, memory: 16MiB}"
-		w.must("deploy", w.file("plain", text))
-		w.must("run", w.job("plain"), "--wait")
-	}
-}
-
 func secretFilesInSharedMemory(w *containerWorld) {
-	w.createCache()
 	w.storeKey()
 	job := w.deployApp(w.push(api.KindBatch, w.tools("/bin/rm"), nil) + `
 user: app
@@ -49,7 +39,6 @@ command: rm -rf /dev/shm/* && cat secrets/tls.key && echo
 }
 
 func secretsWrittenToTheImage(w *containerWorld) {
-	w.createCache()
 	job, conf := w.deployRenderer()
 	layers := filepath.Join(built.dir, "cache/layers")
 	orphan := filepath.Join(layers, program.UniqueName("killed"))
@@ -71,7 +60,7 @@ func anyMatches(pattern string) bool {
 	return len(matches) > 0
 }
 
-// Docker mounts a cache in memory, which the executor rejects. Mesos's own containerizer does not mount it.
+// The executor keeps no layers in a cache that is in memory.
 func secretsWithoutACacheOnDisk(w *containerWorld) {
 	cache, err := os.MkdirTemp("/dev/shm", "perigee-cache-")
 	require.NoError(w, err)

@@ -85,6 +85,7 @@ func TestContainers_OfMesos(t *testing.T) {
 	}
 	runContainerTests(t, agent, containerTest{"Guests", testtier.All, guestsShareTheIsolation},
 		containerTest{"ArtifactsOfGuests", testtier.All, guestsSeeMountedArtifacts},
+		containerTest{"NewCache", testtier.Test, firstTaskCreatesTheCache},
 		containerTest{"GroupsOfGuests", testtier.All, groupsOfGuests},
 		containerTest{"VolumesOfGuests", testtier.All, guestsSharePersistentVolumes})
 }

@@ -117,9 +117,6 @@ func (t *task) chooseMethod() api.ArtifactReport {
 		r.Reason = "the task runs as root on the agent; set copy: false if only the task reads its sandbox"
 	case !hasChecksum:
 		r.Reason = "only artifacts with a sha256 are cached"
-	case t.isConfined() && t.config.ContainerCacheDir == "":
-		r.Reason = "images get executor.cache_dir only once a task without an image has run on the agent, " +
-			"unless it is directly in /var/cache or /var/lib"
 	case !slices.ContainsFunc(t.trees, func(tree *artifact.Tree) bool { return tree != nil }):
 		r.Reason, r.AgentLimited = "executor.cache_dir is full or unusable: see the executor's log", true
 	case !never && all.Bytes <= maxCopiedBytes && all.Entries <= maxCopiedEntries:

@@ -25,7 +25,7 @@ type Config struct {
 	// CacheDir is the directory of the artifact cache, which is limited to CacheSize bytes.
 	CacheDir  string
 	CacheSize int64
-	// ContainerCacheDir is the path of CacheDir in a container with an image, or "" if it is not mounted there.
+	// ContainerCacheDir is the path of CacheDir when a container with an image starts, or "" if it is not mounted.
 	ContainerCacheDir string
 	// ArtifactDirs is artifact.Fetcher.Dirs.
 	ArtifactDirs []string

@@ -65,13 +65,16 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition, wa
 	if os.Getuid() != 0 {
 		return nil
 	}
+	if err := c.narrowCacheMount(sandbox); err != nil {
+		return err
+	}
 	if wantsOverlay {
 		s.layers, err = newLayerStore(c, sandbox, d.Spec.HasCredentials())
 		if err != nil {
 			logNoOverlay(err)
 		}
 	}
-	if err := s.protect(c, sandbox, &d.Spec); err != nil {
+	if err := s.protect(c, &d.Spec); err != nil {
 		return err
 	}
 	if !c.InDocker {
@@ -96,7 +99,7 @@ func hideInheritedFiles() {
 }
 
 // protect puts the cgroups and the agent's cache out of the reach of tasks.
-func (s *containerSetup) protect(c Config, sandbox string, spec *api.Spec) error {
+func (s *containerSetup) protect(c Config, spec *api.Spec) (err error) {
 	if !spec.Privileged { // such a task may run containers itself
 		if err := rootfs.ProtectCgroups(process.TaskCgroup); err != nil {
 			return err
@@ -105,20 +108,32 @@ func (s *containerSetup) protect(c Config, sandbox string, spec *api.Spec) error
 	if c.ContainerCacheDir == "" {
 		return nil
 	}
-	mount := filepath.Join(sandbox, cacheMount)
-	inMount := strings.TrimPrefix(c.ContainerCacheDir, mount)
 	if len(spec.Artifacts) > 0 {
-		s.cacheThread, s.cacheThreadErr = process.NewThread(func() error {
-			path, err := rootfs.KeepMount(mount)
-			s.cacheInThread = path + inMount
+		s.cacheThread, s.cacheThreadErr = process.NewThread(func() (err error) {
+			s.cacheInThread, err = rootfs.KeepMount(c.ContainerCacheDir)
 			return err
 		})
 	}
-	path, file, err := rootfs.Hide(mount)
-	if err == nil {
-		s.cache, s.cacheDir = file, path+inMount
-	}
+	s.cacheDir, s.cache, err = rootfs.Hide(c.ContainerCacheDir)
 	return err
+}
+
+// narrowCacheMount leaves only the cache mounted. Until an agent has one, the scheduler mounts a directory above it.
+func (c *Config) narrowCacheMount(sandbox string) error {
+	mount := filepath.Join(sandbox, cacheMount)
+	inMount := strings.TrimPrefix(c.ContainerCacheDir, mount)
+	if inMount == "" {
+		return nil
+	}
+	cache, err := rootfs.MakeDirIn(mount, inMount)
+	if err != nil {
+		log.Printf("no artifact cache: %v", err)
+		c.ContainerCacheDir = ""
+		return rootfs.RemoveMount(mount)
+	}
+	defer cache.Close()
+	c.ContainerCacheDir = mount
+	return rootfs.ReplaceMount(mount, cache)
 }
 
 // addCertificates adds CA certificates if the image has none, also for the executor's own downloads.

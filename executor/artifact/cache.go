@@ -52,7 +52,7 @@ func (e *cacheError) Unwrap() error { return e.err }
 // OpenCache opens the cache in dir and creates it if necessary. Only the executor's user may have write
 // access. While the cache exceeds size bytes, the least recently used artifacts are removed.
 func OpenCache(dir string, size int64) (*Cache, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o711); err != nil { // users must reach their PEX_ROOT
 		return nil, fmt.Errorf("make artifact cache: %w", err)
 	}
 	info, err := os.Lstat(dir)

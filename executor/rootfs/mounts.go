@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/executor/process"
 )
 
 // stagingDir has temporary mount points and files. It is not part of the image, and only root can write there.
@@ -19,15 +21,55 @@ func Hide(mount string) (string, *os.File, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	if err := unix.Unmount(mount, unix.MNT_DETACH); err != nil {
-		dir.Close()
-		return "", nil, fmt.Errorf("hide %s from tasks: %w", mount, err)
-	}
-	if err := os.Remove(mount); err != nil { // the empty mount point
+	if err := RemoveMount(mount); err != nil {
 		dir.Close()
 		return "", nil, err
 	}
-	return fmt.Sprintf("/proc/self/fd/%d", dir.Fd()), dir, nil
+	return pathOf(dir), dir, nil
+}
+
+func pathOf(open *os.File) string { return fmt.Sprintf("/proc/self/fd/%d", open.Fd()) }
+
+// RemoveMount removes a mount from the container, with all mounts below it and its mount point.
+func RemoveMount(mount string) error {
+	err := unix.Mount("", mount, "", unix.MS_REC|unix.MS_PRIVATE, "") // the agent must keep its own
+	if err == nil {
+		err = unix.Unmount(mount, unix.MNT_DETACH)
+	}
+	if err != nil {
+		return fmt.Errorf("hide %s from tasks: %w", mount, err)
+	}
+	return os.Remove(mount)
+}
+
+// ReplaceMount replaces a mount with one of dir, which may be inside it.
+func ReplaceMount(mount string, dir *os.File) error {
+	remount, err := stageMount(pathOf(dir), mount)
+	if err != nil {
+		return fmt.Errorf("mount %s: %w", dir.Name(), err)
+	}
+	if err := RemoveMount(mount); err != nil {
+		return err
+	}
+	return remount()
+}
+
+// MakeDirIn opens the directory path below root, and creates it if necessary. Links on the way to it start from root,
+// so those of the agent do not lead into the image. The directory itself must not be a link.
+func MakeDirIn(root, path string) (dir *os.File, err error) {
+	err = process.OnOwnThread(func() (err error) {
+		if err = unix.Unshare(unix.CLONE_FS); err == nil {
+			err = unix.Chroot(root)
+		}
+		if err == nil {
+			err = os.MkdirAll(path, 0o711)
+		}
+		if err == nil {
+			dir, err = os.OpenFile(path, unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+		}
+		return err
+	})
+	return dir, err
 }
 
 // BindOver bind-mounts source over target, a directory of the image. It creates target if necessary.

@@ -51,7 +51,7 @@ func (o SandboxOverlay) Mount(lower []string) (err error) {
 			return err
 		}
 		defer file.Close()
-		paths = append(paths, fmt.Sprint("/proc/self/fd/", file.Fd()))
+		paths = append(paths, pathOf(file))
 	}
 	layers := paths[2]
 	for _, path := range paths[3:] {

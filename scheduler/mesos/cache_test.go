@@ -8,7 +8,7 @@ import (
 
 func TestCacheFor_MountsOnlyDirectoriesThatAgentsHave(t *testing.T) {
 	for cache, want := range map[string]string{
-		"/var/cache/perigee": "/var/cache", "/home/ann/dev/cache": "/home/ann/dev", "/data/cache": "",
+		"/var/cache/perigee": "/var/cache", "/home/ann/dev/cache": "/home/ann/dev", "/data/cache": "/",
 	} {
 		var d Driver
 		d.o.Framework.User = "root"

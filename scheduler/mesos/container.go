@@ -23,8 +23,9 @@ const (
 	containerCacheVariable = "PERIGEE_CACHE_AT"
 )
 
-// standardDirs exist on every Linux system. Mesos does not start a container whose volume is missing on the agent, so
-// an agent's first executor in an image mounts the cache's parent directory.
+// standardDirs exist on every Linux system. Mesos does not start a container whose volume is missing on the agent. So
+// an agent's first executor in an image gets the cache's parent directory if that is one of these, and otherwise the
+// root. It creates the cache there, and unmounts the rest.
 var standardDirs = []string{"/var/cache", "/var/lib", "/var/tmp", "/tmp", "/opt", "/srv", "/mnt", "/media"}
 
 // imageContainer returns the container and command of an executor in a task's image. Without an image, it returns nil
@@ -141,7 +142,7 @@ func (l *launcher) taskDefinition(launch *core.Launch) []byte {
 // image cannot use the cache: it must hide the mount before any job code runs, which requires root. program is the path
 // of the agent's cached executor.
 func (l *launcher) cacheFor(program string) (mountDir, cache string) {
-	if l.user != "root" {
+	if l.user != "root" || l.cache == "" {
 		return "", ""
 	}
 	if cache, _, ok := strings.Cut(program, "/program/"); ok {
@@ -150,7 +151,7 @@ func (l *launcher) cacheFor(program string) (mountDir, cache string) {
 	if dir := path.Dir(l.cache); dir == l.agentDir || slices.Contains(standardDirs, dir) {
 		return dir, l.cache
 	}
-	return "", ""
+	return "/", l.cache
 }
 
 // imageOf returns an image for Mesos, with the credentials for its registry.

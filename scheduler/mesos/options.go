@@ -113,7 +113,7 @@ type ExecutorOptions struct {
 	CPUs, Memory float64
 	// Environment has variables for the executor.
 	Environment map[string]string
-	// AgentDir, if not "", is a directory that exists on all agents. Executors in images can use a cache in it.
+	// AgentDir, if not "", is a directory that exists on all agents. See standardDirs.
 	AgentDir string
 }
 
