@@ -25,7 +25,7 @@ require (
 	github.com/google/uuid v1.6.0
 	github.com/gorilla/mux v1.8.1
 	github.com/jackc/pgx/v5 v5.12.0
-	github.com/klauspost/compress v1.20.5
+	github.com/klauspost/compress v1.21.0
 	github.com/mesos/mesos-go v0.0.11
 	github.com/miekg/dns v1.1.73
 	github.com/minio/minio-go/v7 v7.4.1

@@ -12,7 +12,7 @@ import (
 // Every executor pays for the globals of all packages that it links, at each start and for as long as it runs.
 func TestExecutor_AllocatesLittleBeforeMain(t *testing.T) {
 	t.Parallel()
-	const maxBytes = 100 << 10
+	const maxBytes = 120 << 10 // a third of it is the tables of the fast inflater
 	cmd := exec.Command(plain, "--help")
 	cmd.Env = []string{"GODEBUG=inittrace=1"}
 	out, _ := cmd.CombinedOutput()

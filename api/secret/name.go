@@ -1,7 +1,9 @@
 package secret
 
 import (
+	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
@@ -11,12 +13,12 @@ import (
 // is not if the name shows that the value only describes a secret: DB_PASSWORD_FILE, TOKEN_TTL.
 func IsSensitive(name string) bool {
 	words := splitWords(name)
-	if len(words) == 0 || metadataWords[words[len(words)-1]] {
+	if len(words) == 0 || isMetadata(words[len(words)-1]) {
 		return false
 	}
 	for i, word := range words {
-		if secretWords[word] || secretSuffix().MatchString(word) ||
-			keyWords[word] && i > 0 && keyQualifiers[words[i-1]] {
+		if isSecretWord(word) || secretSuffix().MatchString(word) ||
+			isKeyWord(word) && i > 0 && isKeyQualifier(words[i-1]) {
 			return true
 		}
 	}
@@ -26,24 +28,26 @@ func IsSensitive(name string) bool {
 var (
 	// secretSuffix matches words that end in one of these, such as PGPASSWORD.
 	secretSuffix = lazyregexp.New(`(password|passwd|passphrase|secret|token|apikey|credentials?)$`)
-	secretWords  = wordSet("password passwords passwd passwort pass pwd passphrase secret secrets token tokens " +
+	isSecretWord = wordSet("password passwords passwd passwort pass pwd passphrase secret secrets token tokens " +
 		"credential credentials creds apikey authkey privatekey secretkey")
-	keyWords = wordSet("key keys pem")
-	// keyQualifiers are the words that make a following "key" a secret, as in API_KEY.
-	keyQualifiers = wordSet("api private secret access auth encryption encrypt signing sign master session service " +
+	isKeyWord = wordSet("key keys pem")
+	// isKeyQualifier matches the words that make a following "key" a secret, as in API_KEY.
+	isKeyQualifier = wordSet("api private secret access auth encryption encrypt signing sign master session service " +
 		"account license shared ssh tls ssl hmac deploy")
-	// metadataWords are last words of names whose values describe a secret.
-	metadataWords = wordSet("file files path dir directory folder ttl timeout expiry expires expiration lifetime " +
+	// isMetadata matches last words of names whose values describe a secret.
+	isMetadata = wordSet("file files path dir directory folder ttl timeout expiry expires expiration lifetime " +
 		"length size min max count limit type kind format algorithm header name prefix url uri endpoint host port " +
 		"user username id ids enabled required policy rounds issuer audience version")
 )
 
-func wordSet(words string) map[string]bool {
-	all := map[string]bool{}
-	for word := range strings.FieldsSeq(words) {
-		all[word] = true
+// wordSet returns a function that reports whether a word is one of these. It builds its table on first use, like
+// package lazyregexp.
+func wordSet(words string) func(string) bool {
+	all := sync.OnceValue(func() []string { return slices.Sorted(strings.FieldsSeq(words)) })
+	return func(word string) bool {
+		_, found := slices.BinarySearch(all(), word)
+		return found
 	}
-	return all
 }
 
 // splitWords returns the words in a name, in lower case and without numbers: dbPassword2 and DBPassword have db and

@@ -24,17 +24,17 @@ func MaskValue(name, value string) string {
 	if value == "" {
 		return ""
 	}
-	if IsSensitive(name) || credentialHeaders[name] {
+	if IsSensitive(name) || isCredentialHeader(name) {
 		return Hidden
 	}
 	return MaskText(value)
 }
 
-var credentialHeaders = wordSet("Authorization authorization Proxy-Authorization Cookie cookie")
+var isCredentialHeader = wordSet("Authorization authorization Proxy-Authorization Cookie cookie")
 
 // IsMasked reports whether a result of MaskValue or MaskURL has Hidden in place of a secret.
 func IsMasked(name, value string) bool {
-	return value == Hidden && (IsSensitive(name) || credentialHeaders[name]) ||
+	return value == Hidden && (IsSensitive(name) || isCredentialHeader(name)) ||
 		strings.Contains(value, ":"+Hidden+"@") || strings.Contains(value, "="+Hidden)
 }
 

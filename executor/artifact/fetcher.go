@@ -190,22 +190,25 @@ func (r *request) stream(ctx context.Context, dir string) (size treeSize, err er
 			return err
 		}
 		defer w.close()
-		write := func(file *os.File) error {
-			_, err := w.copy(file, body)
-			return err
-		}
-		switch r.format {
-		case "":
-			err = w.writeFile(r.name, r.mode, time.Time{}, func(file rawFile) error { return file.asFile(write) })
-		case ".zip": // its index is at the end
-			err = w.unpackFile(ctx, r, write)
-		default:
-			err = w.unpack(ctx, r.format, body, path.Dir(r.name))
-		}
+		err = w.asOwner(func() error { return w.writeStream(ctx, r, body) })
 		size = w.size
 		return err
 	})
 	return size, err
+}
+
+func (w *writer) writeStream(ctx context.Context, r *request, body io.Reader) error {
+	write := func(file *os.File) error {
+		_, err := w.copy(file, body)
+		return err
+	}
+	switch r.format {
+	case "":
+		return w.writeFile(r.name, r.mode, time.Time{}, func(file rawFile) error { return file.asFile(write) })
+	case ".zip": // its index is at the end
+		return w.unpackFile(ctx, r, write)
+	}
+	return w.unpack(ctx, r.format, body, path.Dir(r.name))
 }
 
 // unpackFile unpacks an archive from a temporary file, which write fills.

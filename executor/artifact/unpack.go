@@ -3,7 +3,7 @@ package artifact
 import (
 	"archive/tar"
 	"archive/zip"
-	"compress/gzip"
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +14,9 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/klauspost/compress/flate"
+	"github.com/klauspost/compress/gzip"
 )
 
 // maxEntries bounds the number of entries per archive.
@@ -54,7 +57,7 @@ func (u *unpacker) unpackEntries(ctx context.Context, format string, r io.Reader
 	case ".tar":
 		return u.unpackTar(ctx, r)
 	}
-	z, err := gzip.NewReader(r)
+	z, err := gzip.NewReader(bufio.NewReaderSize(r, chunkSize))
 	if err != nil {
 		return err
 	}
@@ -111,6 +114,7 @@ func (u *unpacker) unpackZip(ctx context.Context, file *os.File) error {
 	if err != nil {
 		return err
 	}
+	z.RegisterDecompressor(zip.Deflate, reuseInflater())
 	for _, f := range z.File {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -120,6 +124,17 @@ func (u *unpacker) unpackZip(ctx context.Context, file *os.File) error {
 		}
 	}
 	return nil
+}
+
+// reuseInflater returns a decompressor for one entry at a time.
+func reuseInflater() zip.Decompressor {
+	input := bufio.NewReaderSize(nil, chunkSize)
+	inflater := flate.NewReader(input)
+	return func(r io.Reader) io.ReadCloser {
+		input.Reset(r)
+		_ = inflater.(flate.Resetter).Reset(input, nil) // cannot fail
+		return inflater
+	}
 }
 
 func (u *unpacker) writeZipEntry(f *zip.File) error {

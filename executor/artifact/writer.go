@@ -97,6 +97,17 @@ func (w *writer) enter(name string) (int, error) {
 	return dir.fd, nil
 }
 
+// asOwner gives the owner an empty sandbox, and calls write as that user. A chown of each file would take a tenth more
+// time.
+func (w *writer) asOwner(write func() error) error {
+	top := w.dirs[0].fd
+	if err := errors.Join(w.chown(top, ""), unix.Fchmod(top, 0o755)); err != nil { // it may have inherited setgid
+		return err
+	}
+	w.chowns = false
+	return w.Owner.Do(write)
+}
+
 // chown gives the owner a file in a directory, or with an empty name, the open file itself.
 func (w *writer) chown(fd int, name string) error {
 	if !w.chowns {

@@ -1,6 +1,9 @@
 package process
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Shell returns the arguments that run a line with /bin/sh.
 func Shell(line string) []string { return []string{"/bin/sh", "-c", Exec(line)} }
@@ -23,22 +26,14 @@ func isSimple(line string) bool {
 		return false
 	}
 	first := words[0]
-	return !strings.ContainsAny(first, "=$'\"\\*?[]!~:-") && !shellBuiltins[first]
+	return !strings.ContainsAny(first, "=$'\"\\*?[]!~:-") && !slices.Contains(shellBuiltins, first)
 }
 
 // shellBuiltins are shell keywords and builtins, including those that also exist as programs.
-var shellBuiltins = setOf(`
+var shellBuiltins = strings.Fields(`
 	case do done elif else esac fi for function if in select then time until while coproc
 	. break continue eval exec exit export readonly return set shift times trap unset
 	alias bg cd command false fc fg getopts hash jobs kill newgrp pwd read true type ulimit
 	umask unalias wait echo printf test local source let declare typeset builtin bind
 	caller compgen complete compopt dirs disown enable history logout mapfile popd pushd
 	readarray shopt suspend chdir`)
-
-func setOf(words string) map[string]bool {
-	set := map[string]bool{}
-	for _, w := range strings.Fields(words) {
-		set[w] = true
-	}
-	return set
-}

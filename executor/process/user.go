@@ -119,37 +119,46 @@ func (u User) OpenIn(dir *os.Root, path string) (*os.File, error) {
 	return u.open(path, func() (*os.File, error) { return dir.OpenFile(path, readFlags, 0) })
 }
 
-func (u User) open(path string, open func() (*os.File, error)) (*os.File, error) {
-	if u.IsCurrent() {
-		return openRegular(path, open)
-	}
-	var file *os.File
-	err := OnOwnThread(func() (err error) { // file system ids and groups belong to a thread
-		file, err = u.openOnThread(path, open)
+func (u User) open(path string, open func() (*os.File, error)) (file *os.File, err error) {
+	err = u.Do(func() (err error) {
+		file, err = openRegular(path, open)
 		return err
 	})
 	return file, err
 }
 
-func (u User) openOnThread(path string, open func() (*os.File, error)) (*os.File, error) {
+// Do calls f with the user's access to files. The files that f creates belong to the user.
+func (u User) Do(f func() error) error {
+	if u.IsCurrent() {
+		return f()
+	}
+	return OnOwnThread(func() error { // file system ids and groups belong to a thread
+		if err := u.setFileSystemIDs(); err != nil {
+			return err
+		}
+		return f()
+	})
+}
+
+func (u User) setFileSystemIDs() error {
 	groups := make([]int, len(u.Groups))
 	for i, g := range u.Groups {
 		groups[i] = int(g)
 	}
 	if err := unix.Setgroups(groups); err != nil {
-		return nil, fmt.Errorf("switch to the groups of %s: %w", u.Name, err)
+		return fmt.Errorf("switch to the groups of %s: %w", u.Name, err)
 	}
 	if _, err := unix.SetfsgidRetGid(int(u.GID)); err != nil {
-		return nil, fmt.Errorf("switch to the group of %s: %w", u.Name, err)
+		return fmt.Errorf("switch to the group of %s: %w", u.Name, err)
 	}
 	if _, err := unix.SetfsuidRetUid(int(u.UID)); err != nil {
-		return nil, fmt.Errorf("switch to user %s: %w", u.Name, err)
+		return fmt.Errorf("switch to user %s: %w", u.Name, err)
 	}
 	// setfsuid does not report errors, but a second call returns the current id.
 	if uid, _ := unix.SetfsuidRetUid(-1); uid != int(u.UID) {
-		return nil, fmt.Errorf("switch to user %s: permission denied", u.Name)
+		return fmt.Errorf("switch to user %s: permission denied", u.Name)
 	}
-	return openRegular(path, open)
+	return nil
 }
 
 // readFlags are the flags to open a regular file. Without O_NONBLOCK, opening a named pipe would block until it has a
