@@ -10,12 +10,11 @@ import (
 	"path"
 	"path/filepath"
 	"strconv"
-	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
@@ -35,7 +34,7 @@ func (t *Tree) check() (err error) {
 	if err = errors.Join(err, dirErr); err != nil {
 		return err
 	}
-	if (t.Boot == "" || t.Boot != bootID()) && !isSynced(dir) {
+	if (t.Boot == "" || t.Boot != process.BootID()) && !isSynced(dir) {
 		return errors.New("the machine has restarted before it was synced")
 	}
 	name, checked := filepath.Join(dir, "stamp"), time.Unix(t.Created, 0)
@@ -92,12 +91,6 @@ func stampOf(root *os.Root, dir string) (stamp uint64, err error) {
 	}
 	return stamp, err
 }
-
-// bootID returns "" if it is unknown.
-var bootID = sync.OnceValue(func() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return strings.TrimSpace(string(id))
-})
 
 func isSynced(dir string) bool {
 	_, err := os.Lstat(filepath.Join(dir, "synced"))

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/lockfile"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
@@ -138,7 +139,7 @@ func (t *Tree) fillPart(part string, fill fillFunc) (err error) {
 	} else if err != nil {
 		return err
 	}
-	t.Boot, t.Created = bootID(), time.Now().Unix()
+	t.Boot, t.Created = process.BootID(), time.Now().Unix()
 	text, _ := json.Marshal(t.treeInfo) // cannot fail
 	if err := os.WriteFile(filepath.Join(part, "info"), text, 0o600); err != nil {
 		return &cacheError{err}

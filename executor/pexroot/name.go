@@ -10,23 +10,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
+
+	"github.com/perigee-sched/perigee/executor/process"
 )
 
 const secretSize = 32
-
-// bootID changes with every boot. It is empty on systems without one.
-var bootID = sync.OnceValue(func() []byte {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return id
-})
 
 // dirName returns the name of a key's PEX_ROOT. It depends on the boot, because pex does not sync what it unpacks:
 // after a power cut, it would trust truncated files.
 func (s *Store) dirName(key string) string {
 	mac := hmac.New(sha256.New, s.secret)
-	mac.Write(bootID())
-	mac.Write([]byte(key))
+	mac.Write([]byte(process.BootID() + key))
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
