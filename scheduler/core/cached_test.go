@@ -25,6 +25,7 @@ func TestCached_TasksReturnToAnArtifactUntilOneFailsThere(t *testing.T) {
 	}
 	first := run("etl/prod/a", MesosFinished)
 	require.Equal(t, first, run("etl/prod/b", MesosFinished))
+	require.NotEqual(t, first, run("web/prod/b", MesosFinished), "another team has its own copies")
 	require.Equal(t, first, run("etl/prod/c", MesosFailed))
 	require.NotEqual(t, first, run("etl/prod/d", MesosFinished))
 }

@@ -19,7 +19,8 @@ const (
 	maxCached = 100_000
 )
 
-// downloadsOf identifies the images and artifacts of a spec by their digests, which all jobs share.
+// downloadsOf identifies the images and artifacts of a spec by their digests. All jobs share an agent's images, but
+// only those of one team and user its artifacts.
 func downloadsOf(spec *api.Spec) (keys []string) {
 	images := []string{spec.Image}
 	for _, guest := range spec.Guests() {
@@ -29,7 +30,9 @@ func downloadsOf(spec *api.Spec) (keys []string) {
 		keys = append(keys, image[strings.LastIndex(image, "@")+1:])
 	}
 	for _, a := range spec.Artifacts {
-		keys = append(keys, a.SHA256)
+		if a.SHA256 != "" {
+			keys = append(keys, api.JobKey(spec.Job).Team()+" "+spec.User+" "+a.SHA256)
+		}
 	}
 	var distinct []string
 	for _, key := range keys {

@@ -27,6 +27,7 @@ func TestCached_DecidesOnlyAmongEqualAgents(t *testing.T) {
 		"most downloads":          {spec: image + "," + artifact, isWarm: true},
 		"equal rack":              {spec: artifact + `,"spread":"rack"`, sibling: "a1", isWarm: true},
 		"another artifact":        {spec: `"artifacts":[{"uri":"https://example.com/app.pex","sha256":"123"}]`},
+		"another user":            {spec: artifact + `,"user":"www"`},
 		"constraint":              {spec: artifact + `,"constraints":["rack != r0"]`},
 		"preference":              {spec: artifact + `,"prefer":["rack = r1"]`},
 		"share":                   {spec: artifact + `,"instances":1,"min_share":{"rack = r1":"100%"}`},
