@@ -281,3 +281,17 @@ func TestFetch_ArchiveIsUnpacked(t *testing.T) {
 	require.Equal(t, "blue\n", r.file("logs/stdout"))
 	require.NoFileExists(t, filepath.Join(r.sandbox, "app.tar.gz"))
 }
+
+func TestFetch_LinkOutOfTheSandboxIsNamed(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"logs", "work"} {
+		var b bytes.Buffer
+		w := tar.NewWriter(&b)
+		require.NoError(t, w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeSymlink, Linkname: t.TempDir()}))
+		require.NoError(t, w.Close())
+		d := withArtifact("true", api.Artifact{URI: serve(t, content(b.Bytes())).URL + "/a.tar", SHA256: digest(b.Bytes())})
+		d.Spec.Workdir = "work/dir"
+		require.Regexp(t, name+`\S* leads out of the sandbox through a symbolic link: remove the link from the artifact$`,
+			start(t, d).await("FAILED").Message)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/process"
@@ -132,4 +133,15 @@ func (t *task) makeUserDir(dir string) error {
 		return fmt.Errorf("make %s in the sandbox: %w", dir, err)
 	}
 	return nil
+}
+
+// explainEscape returns an error's message, with the cause if os.Root has rejected a path. The job's own paths are
+// valid, so that is a link.
+func explainEscape(err error) string {
+	var at *fs.PathError
+	if !errors.As(err, &at) || at.Err.Error() != "path escapes from parent" {
+		return err.Error()
+	}
+	return strings.Replace(err.Error(), at.Error(),
+		at.Path+" leads out of the sandbox through a symbolic link: remove the link from the artifact", 1)
 }
