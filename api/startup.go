@@ -47,4 +47,6 @@ type ArtifactReport struct {
 	// True when the reason lies with the agent, such as its kernel or file system, and not with the task.
 	AgentLimited bool `json:"agent_limited,omitempty"`
 	Cached       bool `json:"cached,omitempty"` // true when nothing had to be downloaded
+	// True when a PEX file runs pex's bootstrap code at each start, because it was built without --venv or --sh-boot.
+	SlowPEX bool `json:"slow_pex,omitempty"`
 }

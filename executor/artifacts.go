@@ -49,7 +49,7 @@ func (t *task) fetch(ctx context.Context) error {
 			return err
 		}
 	}
-	r.Cached = !f.Downloaded
+	r.Cached, r.SlowPEX = !f.Downloaded, t.hasSlowPEX()
 	log.Printf("fetched the artifacts in %s: %s %s", time.Since(start).Round(time.Millisecond), r.Method, r.Reason)
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -3,11 +3,16 @@ package executor
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"log"
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/artifact"
 	"github.com/perigee-sched/perigee/executor/pexroot"
 )
@@ -75,4 +80,24 @@ func (t *task) pexKey() string {
 		key += fmt.Sprintf("%q %q\n", cmp.Or(a.SHA256, a.URI), a.FileName())
 	}
 	return key
+}
+
+// hasSlowPEX reports whether a PEX file among the artifacts would start sooner if it were built differently. Only the
+// script of --sh-boot enters an existing virtual environment without running pex's own code. It is not for the executor
+// to add that: the file is verified, and a virtual environment resolves imports and conflicts in another way.
+func (t *task) hasSlowPEX() bool {
+	return t.definition.Image == nil && slices.ContainsFunc(t.definition.Spec.Artifacts, func(a api.Artifact) bool {
+		if !strings.HasSuffix(a.FileName(), ".pex") {
+			return false
+		}
+		file, err := t.root.OpenFile(a.FileName(), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+		if err != nil {
+			return false
+		}
+		defer file.Close()
+		start, _ := io.ReadAll(io.LimitReader(file, 1<<10))
+		shebang, script, _ := strings.Cut(string(start), "\n")
+		return strings.HasPrefix(shebang, "#!") && strings.HasPrefix(script, "PK") || // the zip archive follows
+			strings.Contains(script, "\nVENV=\"\"\n")
+	})
 }

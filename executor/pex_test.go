@@ -60,6 +60,7 @@ func TestPEX_ServesAndIsHealthy(t *testing.T) {
 	}
 	r := start(t, d)
 	r.awaitHealth(true)
+	require.True(t, r.artifacts().SlowPEX)
 	resp, err := http.Get("http://" + address + "/healthz")
 	require.NoError(t, err)
 	defer resp.Body.Close()
@@ -70,4 +71,22 @@ func TestPEX_ServesAndIsHealthy(t *testing.T) {
 	r.agent.kill("task-1", -1)
 	require.Equal(t, 0, r.exit())
 	require.Equal(t, "STARTING/fetch RUNNING/run RUNNING/run healthy=true KILLING/stop KILLED/end", r.updates())
+}
+
+func TestPEX_OnlyOneThatCouldStartSoonerIsReported(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		start  string
+		isSlow bool
+	}{
+		"default.pex": {"#!/usr/bin/env python3\nPK\x03\x04", true},
+		"sh-boot.pex": {"#!/bin/sh\nset -eu\nVENV=\"\"\n", true},
+		"both.pex":    {"#!/bin/sh\nset -eu\nVENV=\"1\"\n", false},
+		"native.pex":  {"\x7fELF\nPK", false},
+		"zipapp.pyz":  {"#!/usr/bin/env python3\nPK\x03\x04", false},
+	} {
+		d, s := definition("true"), serve(t, content([]byte(c.start)))
+		d.Spec.Artifacts = []api.Artifact{{URI: s.URL + "/" + name, SHA256: digest([]byte(c.start))}}
+		require.Equal(t, c.isSlow, start(t, d).artifacts().SlowPEX, name)
+	}
 }

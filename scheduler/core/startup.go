@@ -34,7 +34,7 @@ func (m *master) recordArtifacts(t *task, a *api.ArtifactReport) {
 	}
 	rec := m.editTask(t)
 	rec.ArtifactMethod, rec.ArtifactReason = record.ArtifactMethodOf(a.Method), t.class.artifactReason
-	rec.AgentLimited, rec.Cached = a.AgentLimited, a.Cached
+	rec.AgentLimited, rec.Cached, rec.SlowPex = a.AgentLimited, a.Cached, a.SlowPEX
 	if rec.HasOverlay() || rec.AgentLimited && rec.ArtifactMethod.API() != "" {
 		m.census.saveArtifactMethod(rec)
 	}

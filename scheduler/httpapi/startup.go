@@ -51,5 +51,8 @@ func describeArtifacts(a *api.ArtifactReport) string {
 	if a.Reason != "" {
 		text += "; no overlay: " + a.Reason
 	}
+	if a.SlowPEX {
+		text += "; the PEX file would reach its main sooner if it were built with --venv --sh-boot"
+	}
 	return text
 }

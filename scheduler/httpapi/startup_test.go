@@ -47,7 +47,7 @@ func testStartup_FromWaitingToHistory(t *testing.T) {
 	w.report(task, core.MesosStarting, api.StartupTimes{Unfinished: api.StartupFetch}, nil)
 	bubble.Advance(6 * time.Second)
 	require.Equal(t, "waiting=0s container=3s fetch=6s+", w.startup(task))
-	artifacts := &api.ArtifactReport{Method: api.ArtifactsCopy, Reason: "they are small", Cached: true}
+	artifacts := &api.ArtifactReport{Method: api.ArtifactsCopy, Reason: "they are small", Cached: true, SlowPEX: true}
 	w.report(task, core.MesosStarting, api.StartupTimes{Secrets: 2000, Fetch: 4000, Unfinished: api.StartupSetup}, artifacts)
 
 	w.stop()
@@ -68,7 +68,8 @@ func testStartup_FromWaitingToHistory(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, got.Archived)
 	require.Equal(t, artifacts, got.Artifacts)
-	require.Equal(t, "copy, cached; no overlay: they are small", got.Startup[3].Detail)
+	require.Equal(t, "copy, cached; no overlay: they are small; "+
+		"the PEX file would reach its main sooner if it were built with --venv --sh-boot", got.Startup[3].Detail)
 	var sum time.Duration
 	for _, p := range got.Startup {
 		sum += p.Duration.Std()

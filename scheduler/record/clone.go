@@ -28,7 +28,7 @@ func (t *Task) Copy() *Task {
 		UsedMemory: t.UsedMemory, UsedCpu: t.UsedCpu,
 		StartupStage: t.StartupStage, ContainerMillis: t.ContainerMillis, SecretsMillis: t.SecretsMillis,
 		FetchMillis: t.FetchMillis, SetupMillis: t.SetupMillis, ArtifactMethod: t.ArtifactMethod,
-		ArtifactReason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached,
+		ArtifactReason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached, SlowPex: t.SlowPex,
 	}
 	c.unknownFields = t.unknownFields
 	return c

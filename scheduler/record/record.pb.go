@@ -3580,6 +3580,7 @@ type Task struct {
 	ChecksReadiness bool                   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"` // launched with a readiness check
 	Cached          bool                   `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                     // none of its artifacts had to be downloaded
 	AgentLimited    bool                   `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`       // artifact_reason lies with the agent, and not with the task
+	SlowPex         bool                   `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                 // a PEX file among its artifacts runs pex's bootstrap code at each start
 	Sized           bool                   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                       // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
 	Check           string                 `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                        // error of the last health check
 	ReadyCheck      string                 `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`            // error of the last readiness check
@@ -3909,6 +3910,13 @@ func (x *Task) GetCached() bool {
 func (x *Task) GetAgentLimited() bool {
 	if x != nil {
 		return x.AgentLimited
+	}
+	return false
+}
+
+func (x *Task) GetSlowPex() bool {
+	if x != nil {
+		return x.SlowPex
 	}
 	return false
 }
@@ -5013,7 +5021,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\x86\x12\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xa2\x12\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5060,7 +5068,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vserves_exec\x18B \x01(\bR\vserves_exec\x12*\n" +
 	"\x10checks_readiness\x18I \x01(\bR\x10checks_readiness\x12\x16\n" +
 	"\x06cached\x18M \x01(\bR\x06cached\x12$\n" +
-	"\ragent_limited\x18N \x01(\bR\ragent_limited\x12\x14\n" +
+	"\ragent_limited\x18N \x01(\bR\ragent_limited\x12\x1a\n" +
+	"\bslow_pex\x18V \x01(\bR\bslow_pex\x12\x14\n" +
 	"\x05sized\x18L \x01(\bR\x05sized\x12\x14\n" +
 	"\x05check\x18- \x01(\tR\x05check\x12 \n" +
 	"\vready_check\x18F \x01(\tR\vready_check\x12&\n" +

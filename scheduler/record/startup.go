@@ -47,6 +47,7 @@ func (t *Task) Artifacts() *api.ArtifactReport {
 	}
 	return &api.ArtifactReport{
 		Method: t.ArtifactMethod.API(), Reason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached,
+		SlowPEX: t.SlowPex,
 	}
 }
 
