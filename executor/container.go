@@ -50,6 +50,9 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition, wa
 	if err := verifyProgram(c.ProgramDigest); err != nil {
 		return err
 	}
+	if err := c.narrowCacheMount(sandbox); err != nil {
+		return err
+	}
 	hideInheritedFiles()
 	if c.InDocker {
 		if err := c.prepareDocker(sandbox, d); err != nil {
@@ -64,9 +67,6 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition, wa
 	}
 	if os.Getuid() != 0 {
 		return nil
-	}
-	if err := c.narrowCacheMount(sandbox); err != nil {
-		return err
 	}
 	if wantsOverlay {
 		s.layers, err = newLayerStore(c, sandbox, d.Spec.HasCredentials())
