@@ -64,7 +64,8 @@ new runs count instead of the old ones. Flags such as --memory give them other r
 func rerunGroup(
 	ctx context.Context, o *output, c *client.Client, job, group string, changes api.NewRun, wait bool,
 ) error {
-	started, err := c.RepeatFailuresWith(ctx, job, group, changes, client.WriteOptions{})
+	started, warnings, err := c.RepeatFailuresWith(ctx, job, group, changes, client.WriteOptions{})
+	o.warn(warnings...)
 	if err != nil {
 		return err
 	}

@@ -139,26 +139,14 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	}
 	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
 	defer cancel()
-	ids, err := startAll(ctx, a.output, c, job, runs)
+	ids, warnings, err := c.StartManyRunsWithWarnings(ctx, job, runs, client.WriteOptions{})
+	a.output.warn(warnings...)
 	if err != nil {
 		return locateRows(err, rows, len(ids))
 	}
 	err = newRunGroupWatch(a.output, c, job, run.Group).reportStarted(ctx, ids, f.wait)
 	return explainTimeout(err, ctx, "the runs of group %s have not finished after %s; they continue",
 		run.Group, f.timeout)
-}
-
-// startAll starts runs. If one request holds them all, it prints its warnings.
-func startAll(ctx context.Context, o *output, c *client.Client, job string, runs []api.NewRun) ([]string, error) {
-	if len(runs) > api.MaxRunsPerCall {
-		return c.StartManyRuns(ctx, job, runs, client.WriteOptions{})
-	}
-	written, err := c.StartRuns(ctx, job, runs, client.WriteOptions{})
-	if err != nil {
-		return nil, err
-	}
-	o.warn(written.Warnings...)
-	return written.Runs, nil
 }
 
 // runLocation matches the location of a run in a request.

@@ -61,27 +61,29 @@ func (c *Client) RepeatFailures(ctx context.Context, job, group string, o WriteO
 func (c *Client) RepeatFailuresOn(
 	ctx context.Context, job, group string, deploy uint32, o WriteOptions,
 ) ([]string, error) {
-	return c.RepeatFailuresWith(ctx, job, group, api.NewRun{Deploy: deploy}, o)
+	started, _, err := c.RepeatFailuresWith(ctx, job, group, api.NewRun{Deploy: deploy}, o)
+	return started, err
 }
 
-// RepeatFailuresWith is like RepeatFailures, but the fields that are set in changes replace those of the old runs.
+// RepeatFailuresWith is like RepeatFailures, but the fields that are set in changes replace those of the old runs. It
+// also returns the warnings.
 func (c *Client) RepeatFailuresWith(
 	ctx context.Context, job, group string, changes api.NewRun, o WriteOptions,
-) ([]string, error) {
+) (started, warnings []string, err error) {
 	failures, err := c.UnsuccessfulRuns(ctx, job, group)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	runs := RerunsOf(failures, changes)
 	key := sha256.New()
 	fmt.Fprintln(key, job)
 	if err := json.NewEncoder(key).Encode(runs); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if o.IdempotencyKey == "" {
 		o.IdempotencyKey = fmt.Sprintf("rerun-%.16x", key.Sum(nil))
 	}
-	return c.StartManyRuns(ctx, job, runs, o)
+	return c.StartManyRunsWithWarnings(ctx, job, runs, o)
 }
 
 // RerunsOf returns a rerun of each earlier run, with the fields that are set in changes.
@@ -120,6 +122,14 @@ func (c *Client) UnsuccessfulRuns(ctx context.Context, job, group string) ([]api
 func (c *Client) StartManyRuns(
 	ctx context.Context, job string, runs []api.NewRun, o WriteOptions,
 ) (started []string, err error) {
+	started, _, err = c.StartManyRunsWithWarnings(ctx, job, runs, o)
+	return started, err
+}
+
+// StartManyRunsWithWarnings is like StartManyRuns, and also returns each warning of the calls once.
+func (c *Client) StartManyRunsWithWarnings(
+	ctx context.Context, job string, runs []api.NewRun, o WriteOptions,
+) (started, warnings []string, err error) {
 	key := o.IdempotencyKey
 	for batch := range slices.Chunk(runs, api.MaxRunsPerCall) {
 		if key != "" && len(started) > 0 { // a key stands for one request
@@ -131,11 +141,21 @@ func (c *Client) StartManyRuns(
 			err = fmt.Errorf("%d of %d runs were started; the others were not: %w", len(started), len(runs), err)
 		}
 		if err != nil {
-			return started, err
+			return started, warnings, err
 		}
-		started = append(started, written.Runs...)
+		started, warnings = append(started, written.Runs...), appendNew(warnings, written.Warnings)
 	}
-	return started, nil
+	return started, warnings, nil
+}
+
+// appendNew appends the texts that all does not have yet.
+func appendNew(all, texts []string) []string {
+	for _, text := range texts {
+		if !slices.Contains(all, text) {
+			all = append(all, text)
+		}
+	}
+	return all
 }
 
 // PlanRuns returns the warnings or the error that starting runs would give, and starts none.
@@ -147,7 +167,7 @@ func (c *Client) PlanRuns(ctx context.Context, job string, runs []api.NewRun) (w
 			nameReruns(err, batch)
 			return nil, err
 		}
-		warnings = append(warnings, written.Warnings...)
+		warnings = appendNew(warnings, written.Warnings)
 	}
 	return warnings, nil
 }
