@@ -100,7 +100,7 @@ func (c *treeCopy) copyDir(ctx context.Context, w *writer, dir string, work chan
 		name := path.Join(dir, e.Name())
 		info, err := e.Info()
 		if err == nil {
-			err = w.writeDir(name, info.Mode().Perm())
+			err = w.writeDir(name, info.Mode())
 		}
 		if err == nil {
 			err = c.copyDir(ctx, w, name, work)

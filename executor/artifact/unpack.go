@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/flate"
-	"github.com/klauspost/compress/gzip"
 )
 
 // maxEntries bounds the number of entries per archive.
@@ -24,6 +23,9 @@ const maxEntries = 1 << 20
 
 // maxPath bounds the length of an entry's path. With the directory of the sandbox or the cache, it fits Linux's limit.
 const maxPath = 3500
+
+// The systems whose zip files have modes.
+const zipOfUnix, zipOfMacOS = 3, 19
 
 var errSpecialFile = errors.New("it is a device, a pipe or a socket: remove it from the archive")
 
@@ -50,20 +52,27 @@ func (w *writer) unpack(ctx context.Context, format string, r io.Reader, dir str
 	return nil
 }
 
+// unpackEntries recognizes compression by the content, as tar does.
 func (u *unpacker) unpackEntries(ctx context.Context, format string, r io.Reader) error {
-	switch format {
-	case ".zip":
+	if format == ".zip" {
 		return u.unpackZip(ctx, r.(*os.File))
-	case ".tar":
-		return u.unpackTar(ctx, r)
 	}
-	z, err := gzip.NewReader(bufio.NewReaderSize(r, chunkSize))
-	if err != nil {
+	input := bufio.NewReaderSize(r, len(gzipMagic)) // a larger buffer would copy the content once more
+	switch start, err := input.Peek(len(gzipMagic)); {
+	case errors.Is(err, io.EOF):
+		return errors.New("the archive is an empty file")
+	case err != nil:
+		return err
+	case string(start) != gzipMagic:
+		return u.unpackTar(ctx, input)
+	}
+	decompressed := newReadAhead(&gzipReader{input: bufio.NewReaderSize(input, chunkSize)})
+	defer decompressed.close()
+	if err := u.unpackTar(ctx, decompressed); err != nil {
 		return err
 	}
-	decompressed := newReadAhead(z)
-	defer decompressed.close()
-	return u.unpackTar(ctx, decompressed)
+	_, err := io.Copy(io.Discard, io.LimitReader(decompressed, u.remaining)) // gzip's checksum is at the end
+	return err
 }
 
 func (u *unpacker) unpackTar(ctx context.Context, r io.Reader) error {
@@ -91,12 +100,12 @@ func (u *unpacker) writeTarEntry(h *tar.Header, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	mode := fs.FileMode(h.Mode) & 0o777
+	mode := h.FileInfo().Mode()
 	switch h.Typeflag {
 	case tar.TypeDir:
 		return u.writeDir(name, mode)
 	case tar.TypeReg:
-		return u.writeFile(name, mode, h.ModTime, r)
+		return u.writeFile(name, mode.Perm(), h.ModTime, r)
 	case tar.TypeSymlink:
 		return u.writeSymlink(name, h.Linkname)
 	case tar.TypeLink:
@@ -143,8 +152,14 @@ func (u *unpacker) writeZipEntry(f *zip.File) error {
 		return err
 	}
 	mode := f.Mode()
+	if system := f.CreatorVersion >> 8; system != zipOfUnix && system != zipOfMacOS {
+		mode &^= 0o022 // it has no modes, and the default lets everybody write
+		if mode.IsDir() {
+			mode |= 0o755
+		}
+	}
 	if mode.IsDir() {
-		return u.writeDir(name, mode.Perm())
+		return u.writeDir(name, mode)
 	}
 	r, err := f.Open()
 	if err != nil {

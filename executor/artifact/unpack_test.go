@@ -4,10 +4,13 @@ import (
 	"archive/tar"
 	"archive/zip"
 	"bytes"
+	"compress/gzip"
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -132,6 +135,71 @@ func TestUnpack_AllowedEntries(t *testing.T) {
 	info, err := os.Stat(filepath.Join(dir, "bin/su"))
 	require.NoError(t, err)
 	require.Equal(t, fs.FileMode(0o755), info.Mode(), "never setuid")
+}
+
+func TestUnpack_GzipIsVerifiedToItsEnd(t *testing.T) {
+	t.Parallel()
+	plain, err := os.ReadFile(archive(t, regular("the-content")).Name())
+	require.NoError(t, err)
+	store := func(part []byte) []byte {
+		var b bytes.Buffer
+		z, _ := gzip.NewWriterLevel(&b, gzip.NoCompression)
+		_, err := z.Write(part)
+		require.NoError(t, errors.Join(err, z.Close()))
+		return b.Bytes()
+	}
+	whole := store(plain)
+	flipped := slices.Clone(whole)
+	flipped[bytes.LastIndex(flipped, []byte("the-content"))] ^= 1
+	for name, c := range map[string]struct {
+		content []byte
+		message string
+	}{
+		"whole":          {whole, ""},
+		"not compressed": {plain, ""},
+		"members":        {slices.Concat(store(plain[:515]), store(nil), store(plain[515:])), ""},
+		"padded":         {slices.Concat(whole, make([]byte, 3)), ""},
+		"flipped bit":    {flipped, "the compressed data is damaged: gzip: invalid checksum"},
+		"no checksum":    {whole[:len(whole)-8], "the compressed data is damaged: unexpected EOF"},
+		"half a header":  {slices.Concat(whole, whole[:5]), "the compressed data is damaged: unexpected EOF"},
+		"empty":          {nil, "the archive is an empty file"},
+	} {
+		for _, format := range []string{".tar", ".tgz"} {
+			s, _ := newSandbox(t)
+			err := s.unpack(t.Context(), format, fileOf(t, c.content), ".")
+			if c.message != "" {
+				require.ErrorContains(t, err, c.message, name)
+				continue
+			}
+			require.NoError(t, err, name)
+			text, err := s.Root.ReadFile("the-content")
+			require.NoError(t, err, name)
+			require.Equal(t, "the-content", string(text), name)
+		}
+	}
+}
+
+func TestUnpack_GivesNobodyMoreAccessThanTheArchive(t *testing.T) {
+	t.Parallel()
+	s, _ := newSandbox(t)
+	shared := folder("shared")
+	shared.Mode = 0o3777
+	require.NoError(t, s.unpack(t.Context(), ".tar", archive(t, shared), "."))
+	var b bytes.Buffer
+	z := zip.NewWriter(&b)
+	for _, name := range []string{"windows/", "windows/file"} {
+		_, err := z.Create(name) // without a mode
+		require.NoError(t, err)
+	}
+	require.NoError(t, z.Close())
+	require.NoError(t, s.unpack(t.Context(), ".zip", fileOf(t, b.Bytes()), "."))
+	for name, want := range map[string]fs.FileMode{
+		"shared": fs.ModeDir | fs.ModeSticky | 0o777, "windows": fs.ModeDir | 0o755, "windows/file": 0o644,
+	} {
+		info, err := s.Root.Stat(name)
+		require.NoError(t, err)
+		require.Equal(t, want, info.Mode(), name)
+	}
 }
 
 func TestUnpack_Zip(t *testing.T) {

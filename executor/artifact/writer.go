@@ -125,7 +125,11 @@ func (w *writer) writeDir(name string, mode fs.FileMode) error {
 	if err != nil || name == "." {
 		return err
 	}
-	return unix.Fchmod(fd, uint32(mode|0o700)) // the owner must have access, and so must later entries
+	bits := uint32(mode.Perm() | 0o700) // the owner must have access, and so must later entries
+	if mode&fs.ModeSticky != 0 {
+		bits |= unix.S_ISVTX
+	}
+	return unix.Fchmod(fd, bits)
 }
 
 // replace calls create for a name in its directory. It removes any file or empty directory that is in the way.
