@@ -87,7 +87,7 @@ func (t *task) pexKey() string {
 // to add that: the file is verified, and a virtual environment resolves imports and conflicts in another way.
 func (t *task) hasSlowPEX() bool {
 	return t.definition.Image == nil && slices.ContainsFunc(t.definition.Spec.Artifacts, func(a api.Artifact) bool {
-		if !strings.HasSuffix(a.FileName(), ".pex") {
+		if !strings.Contains(a.Name+a.URI, ".pex") {
 			return false
 		}
 		file, err := t.root.OpenFile(a.FileName(), os.O_RDONLY|syscall.O_NONBLOCK, 0)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -80,6 +81,18 @@ func TestPEX_IsUnpackedOnceForAllTasksOfAJob(t *testing.T) {
 	d.Spec.Env = map[string]string{"PEX_ROOT": filepath.Join(r.sandbox, "mine")}
 	_, own := start(t, d, env).startOf()
 	require.True(t, strings.HasPrefix(own, d.Spec.Env["PEX_ROOT"]), own)
+}
+
+func TestPEX_UnpacksIntoTheSandboxIfTheCacheIsNoexec(t *testing.T) {
+	t.Parallel()
+	testenv.RequireMounts(t)
+	cache := publicTempDir(t)
+	require.NoError(t, syscall.Mount("tmpfs", cache, "tmpfs", syscall.MS_NOEXEC, "mode=755"))
+	t.Cleanup(func() { require.NoError(t, syscall.Unmount(cache, syscall.MNT_DETACH)) })
+	r := start(t, asNobodyWith(definition("./app.pex"), unpackedPEX(t, 1, 1)), withCache(cache))
+	_, place := r.startOf()
+	require.True(t, strings.HasPrefix(place, r.sandbox), place)
+	require.Contains(t, r.stderr.String(), "mounted with noexec")
 }
 
 func TestPEX_RootIsHiddenFromOtherJobsOfTheSameUser(t *testing.T) {

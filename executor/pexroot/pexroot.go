@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/lockfile"
 )
@@ -38,6 +40,10 @@ func Open(dir string, size int64) (*Store, error) {
 		return nil, err
 	}
 	dir = filepath.Join(parent, filepath.Base(dir))
+	var stat unix.Statfs_t
+	if unix.Statfs(parent, &stat) == nil && stat.Flags&unix.ST_NOEXEC != 0 {
+		return nil, fmt.Errorf("%s is mounted with noexec, so native libraries would not load", parent)
+	}
 	traversable, err := checkParents(dir)
 	if err != nil {
 		return nil, err
