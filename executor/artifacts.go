@@ -23,7 +23,10 @@ const (
 
 // fetch opens the cache and PEX_ROOT, and gives the task its artifacts.
 func (t *task) fetch(ctx context.Context) error {
-	t.cache = t.openCache()
+	t.cache, t.cacheErr = t.openCache()
+	if t.cacheErr != nil {
+		log.Printf("no artifact cache: %v", t.cacheErr)
+	}
 	t.openPEXRoot(t.cache)
 	t.startSweep(t.cache)
 	if len(t.definition.Spec.Artifacts) == 0 {
@@ -117,6 +120,8 @@ func (t *task) chooseMethod() api.ArtifactReport {
 		r.Reason = "the task runs as root on the agent; set copy: false if only the task reads its sandbox"
 	case !hasChecksum:
 		r.Reason = "only artifacts with a sha256 are cached"
+	case t.cacheErr != nil:
+		r.Reason, r.AgentLimited = "executor.cache_dir is unusable: "+t.cacheErr.Error(), true
 	case !slices.ContainsFunc(t.trees, func(tree *artifact.Tree) bool { return tree != nil }):
 		r.Reason, r.AgentLimited = "executor.cache_dir is full or unusable: see the executor's log", true
 	case !never && all.Bytes <= maxCopiedBytes && all.Entries <= maxCopiedEntries:

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -92,9 +91,8 @@ func ReadConfig(getenv func(string) string, environ []string) (Config, error) {
 	return c, errors.Join(errs...)
 }
 
-// openCache opens the configured cache, or the first usable one of the default locations. It returns nil
-// if there is none; artifacts are then fetched for each task.
-func (c Config) openCache() *artifact.Cache {
+// openCache opens the configured cache, or the first usable one of the default locations.
+func (c Config) openCache() (*artifact.Cache, error) {
 	dirs := []string{c.CacheDir}
 	if c.CacheDir == "" {
 		dirs = []string{
@@ -106,10 +104,9 @@ func (c Config) openCache() *artifact.Cache {
 	for _, dir := range dirs {
 		cache, err := artifact.OpenCache(dir, c.CacheSize)
 		if err == nil {
-			return cache
+			return cache, nil
 		}
 		errs = append(errs, err)
 	}
-	log.Printf("no artifact cache: %v", errors.Join(errs...))
-	return nil
+	return nil, errors.Join(errs...)
 }

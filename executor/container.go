@@ -25,6 +25,7 @@ type containerSetup struct {
 
 	cache        *os.File    // the hidden mount with the agent's cache
 	cacheDir     string      // path of the cache for this process, "" without one
+	cacheErr     error       // why there is none, if it was to be mounted
 	layers       *layerStore // nil if runs get no overlay
 	certificates string      // CA bundle added to the image; "" if the image has its own
 	address      string      // in a bridge network; "" in other networks
@@ -50,7 +51,7 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition, wa
 	if err := verifyProgram(c.ProgramDigest); err != nil {
 		return err
 	}
-	if err := c.narrowCacheMount(sandbox); err != nil {
+	if err := s.narrowCacheMount(&c, sandbox); err != nil {
 		return err
 	}
 	hideInheritedFiles()
@@ -119,7 +120,7 @@ func (s *containerSetup) protect(c Config, spec *api.Spec) (err error) {
 }
 
 // narrowCacheMount leaves only the cache mounted. Until an agent has one, the scheduler mounts a directory above it.
-func (c *Config) narrowCacheMount(sandbox string) error {
+func (s *containerSetup) narrowCacheMount(c *Config, sandbox string) error {
 	mount := filepath.Join(sandbox, cacheMount)
 	inMount := strings.TrimPrefix(c.ContainerCacheDir, mount)
 	if inMount == "" {
@@ -127,8 +128,7 @@ func (c *Config) narrowCacheMount(sandbox string) error {
 	}
 	cache, err := rootfs.MakeDirIn(mount, inMount)
 	if err != nil {
-		log.Printf("no artifact cache: %v", err)
-		c.ContainerCacheDir = ""
+		s.cacheErr, c.ContainerCacheDir = err, ""
 		return rootfs.RemoveMount(mount)
 	}
 	defer cache.Close()

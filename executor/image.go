@@ -1,8 +1,9 @@
 package executor
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
-	"log"
 	"maps"
 	"os"
 	"strings"
@@ -16,20 +17,15 @@ import (
 // A task with a container image runs in the same container as its executor. The executor is root there, unless the
 // cluster runs everything as one user, and switches to the task's user as it does without an image.
 
-// openCache returns the agent's cache, nil if there is none.
-func (t *task) openCache() *artifact.Cache {
+// openCache returns the agent's cache. Without one, artifacts are fetched for each task.
+func (t *task) openCache() (*artifact.Cache, error) {
 	if t.definition.Image == nil {
 		return t.config.openCache()
 	}
 	if t.container.cacheDir == "" {
-		return nil
+		return nil, cmp.Or(t.container.cacheErr, errors.New("it is not mounted in the container"))
 	}
-	cache, err := artifact.OpenCache(t.container.cacheDir+"/.", t.config.CacheSize) // the path is a link
-	if err != nil {
-		log.Printf("no artifact cache: %v", err)
-		return nil
-	}
-	return cache
+	return artifact.OpenCache(t.container.cacheDir+"/.", t.config.CacheSize) // the path is a link
 }
 
 // hostPath returns the path of a cached file on the agent.

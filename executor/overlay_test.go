@@ -263,7 +263,8 @@ func TestOverlay_ReasonsToCopy(t *testing.T) {
 		{d: asNobodyWith(definition("true"), writeArtifact(t, 4<<20)), reason: "the artifacts are small"},
 		{d: asNobodyWith(definition("true"), writeArtifact(t, 4<<20+1))},
 		{d: asRoot(a), option: option{asNobody: true}, reason: "executors that run as root", agentLimited: true},
-		{d: asRoot(mounted), option: withCache("/dev/null/x"), reason: "executor.cache_dir", agentLimited: true},
+		{d: asRoot(mounted), option: withCache("/dev/null/x"), agentLimited: true,
+			reason: "executor.cache_dir is unusable: make artifact cache: mkdir /dev/null: not a directory"},
 	} {
 		got := start(t, test.d, test.option).artifacts()
 		require.Equal(t, test.reason == "", got.Method == api.ArtifactsOverlay, got.Reason)

@@ -81,6 +81,7 @@ type task struct {
 	removalFailed atomic.Bool    // a container could not be removed
 
 	cache       *artifact.Cache    // may be nil
+	cacheErr    error              // why it is
 	programCopy sync.WaitGroup     // waits for cacheProgram
 	program     string             // path of the agent's copy of this program, or ""
 	manifest    *artifact.Manifest // nil unless artifacts are copied

@@ -59,6 +59,9 @@ func OpenCache(dir string, size int64) (*Cache, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open artifact cache: %w", err)
 	}
+	if info.Mode().Type() == fs.ModeSymlink {
+		return nil, fmt.Errorf("%s is a symbolic link: name its target, or use a bind mount", dir)
+	}
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	if !ok || !info.IsDir() || int(stat.Uid) != os.Getuid() || info.Mode().Perm()&0o022 != 0 {
 		return nil, fmt.Errorf("artifact cache %s must be a directory of the executor's user, writable for nobody else",

@@ -172,7 +172,7 @@ func TestCache_RejectsInsecureDirectory(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "link")
 	require.NoError(t, os.Symlink(t.TempDir(), link))
 	_, err = OpenCache(link, 100)
-	require.Error(t, err)
+	require.ErrorContains(t, err, "is a symbolic link: name its target")
 }
 
 // BenchmarkCache_Warm measures the placement of a cached artifact.

@@ -3,6 +3,7 @@ package rootfs
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -61,9 +62,13 @@ func MakeDirIn(root, path string) (dir *os.File, err error) {
 		if err = unix.Unshare(unix.CLONE_FS); err == nil {
 			err = unix.Chroot(root)
 		}
-		if err == nil {
-			err = os.MkdirAll(path, 0o711)
+		if err != nil {
+			return err
 		}
+		if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSymlink {
+			return errors.New("it is a symbolic link: name its target, or use a bind mount")
+		}
+		err = os.MkdirAll(path, 0o711)
 		if err == nil {
 			dir, err = os.OpenFile(path, unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 		}

@@ -104,6 +104,9 @@ func withStartError(u core.Update, stderr string) core.Update {
 	for _, line := range lines {
 		if _, reason, ok := strings.Cut(line, "Error response from daemon: "); ok {
 			u.Message = "Docker cannot start the container: " + quoteEnd(reason)
+			if strings.Contains(reason, cacheMount) {
+				u.Message += "; correct executor.cache_dir, or that path on the agent"
+			}
 			return u
 		}
 	}

@@ -30,6 +30,9 @@ func TestWithStartError(t *testing.T) {
 		{missing, quoted + missing},
 		{"docker: Error response from daemon: port is in use.\nSee 'docker run --help'.\n",
 			"EXECUTOR_TERMINATED Docker cannot start the container: port is in use."},
+		{"docker: Error response from daemon: error mounting \"/c\" at \"/s/.perigee-cache\"\n",
+			`EXECUTOR_TERMINATED Docker cannot start the container: error mounting "/c" at "/s/.perigee-cache"` +
+				"; correct executor.cache_dir, or that path on the agent"},
 		{"1\n2\r\n\n3\n4\x1b\n", quoted + "2; 3; 4"},
 		{"get 'http://s/x?ticket=t' with PASSWORD=hunter2", quoted + "get 'http://s/x' with PASSWORD=***"},
 		{"start" + strings.Repeat("x", maxQuote), quoted + "…" + strings.Repeat("x", maxQuote)},
