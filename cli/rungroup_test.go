@@ -38,13 +38,13 @@ func TestRunGroup_StartingManyRunsPrintsEachWarningOnce(t *testing.T) {
 	rows := file(t, "n\n"+strings.Repeat("1\n", api.MaxRunsPerCall+1))
 	for _, args := range [][]string{{"run", "--each", rows}, {"rerun", "--group", "b"}} {
 		scheduler := newFakeAPI(t, map[string]any{
-			"POST " + helloPath + "/runs": &api.Written{Runs: []string{"new"}, Warnings: []string{"no agent is that large"}},
+			"POST " + helloPath + "/runs": &api.Written{Runs: []string{"new"}, Warnings: []string{"too large"}},
 			"GET " + helloPath + "/run-groups/events": []*api.RunGroup{{
 				Runs: api.RunCounts{Total: 1, Failed: 1}, Ended: []api.Run{{ID: "old", State: "failed"}}, EndedAt: &now,
 			}},
 		})
 		code, _, errs := scheduler.run(append(args, "web/devel/hello")...)
-		require.Equal(t, "warning: no agent is that large\n", errs, args[0])
+		require.Equal(t, "warning: too large\n", errs, args[0])
 		require.Zero(t, code)
 	}
 }

@@ -289,7 +289,8 @@ func TestFetch_LinkOutOfTheSandboxIsNamed(t *testing.T) {
 		w := tar.NewWriter(&b)
 		require.NoError(t, w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeSymlink, Linkname: t.TempDir()}))
 		require.NoError(t, w.Close())
-		d := withArtifact("true", api.Artifact{URI: serve(t, content(b.Bytes())).URL + "/a.tar", SHA256: digest(b.Bytes())})
+		s := serve(t, content(b.Bytes()))
+		d := withArtifact("true", api.Artifact{URI: s.URL + "/a.tar", SHA256: digest(b.Bytes())})
 		d.Spec.Workdir = "work/dir"
 		require.Regexp(t, name+`\S* leads out of the sandbox through a symbolic link: remove the link from the artifact$`,
 			start(t, d).await("FAILED").Message)

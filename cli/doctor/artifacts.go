@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	overlayAdvice = "run executors as root (mesos.user), with room in executor.cache_dir, and with --work_dir on a " +
+	overlayAdvice = "run executors as root (mesos.user), with a usable executor.cache_dir, and with --work_dir on a " +
 		"local file system; see docs/reference/executor.md#artifacts. The next task with large artifacts updates this"
 	unknownMethod = "an agent's first task with large artifacts shows it"
 )

@@ -12,8 +12,11 @@ import (
 
 const gzipMagic = "\x1f\x8b"
 
-// gzipReader decompresses all members of a gzip file. Unlike gzip.Reader, it ignores other data after them, such as
-// padding or a signature.
+// errNoMember means that something else follows a member: padding, a signature, or a member that is damaged.
+var errNoMember = errors.New("the compressed data is damaged: it ends before the archive does")
+
+// gzipReader decompresses all members of a gzip file. Unlike gzip.Reader, it tells other data after them from a member
+// that is cut off.
 type gzipReader struct {
 	input      *bufio.Reader
 	member     gzip.Reader
@@ -23,7 +26,7 @@ type gzipReader struct {
 func (g *gzipReader) Read(p []byte) (n int, err error) {
 	if !g.isInMember {
 		if start, err := g.input.Peek(len(gzipMagic)); string(start) != gzipMagic {
-			return 0, cmp.Or(err, io.EOF)
+			return 0, cmp.Or(err, errNoMember)
 		}
 		err = g.member.Reset(g.input)
 		g.member.Multistream(false)

@@ -133,7 +133,8 @@ func TestTree_OutlastsARestartOnlyIfSynced(t *testing.T) {
 		name := filepath.Join(tree.Dir, "../info")
 		text, err := os.ReadFile(name)
 		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(name, []byte(strings.Replace(string(text), process.BootID(), "earlier", 1)), 0o600))
+		earlier := strings.Replace(string(text), process.BootID(), "earlier", 1)
+		require.NoError(t, os.WriteFile(name, []byte(earlier), 0o600))
 		tree.Close()
 	}
 	restart(mustTree(t, c, s))

@@ -72,6 +72,9 @@ func (u *unpacker) unpackEntries(ctx context.Context, format string, r io.Reader
 		return err
 	}
 	_, err := io.Copy(io.Discard, io.LimitReader(decompressed, u.remaining)) // gzip's checksum is at the end
+	if errors.Is(err, errNoMember) {                                         // the archive was complete
+		return nil
+	}
 	return err
 }
 

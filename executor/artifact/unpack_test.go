@@ -162,6 +162,7 @@ func TestUnpack_GzipIsVerifiedToItsEnd(t *testing.T) {
 		"flipped bit":    {flipped, "the compressed data is damaged: gzip: invalid checksum"},
 		"no checksum":    {whole[:len(whole)-8], "the compressed data is damaged: unexpected EOF"},
 		"half a header":  {slices.Concat(whole, whole[:5]), "the compressed data is damaged: unexpected EOF"},
+		"damaged member": {slices.Concat(store(plain[:1024]), store(plain[1024:])[1:]), "ends before the archive does"},
 		"empty":          {nil, "the archive is an empty file"},
 	} {
 		for _, format := range []string{".tar", ".tgz"} {
