@@ -135,11 +135,14 @@ func (t *task) makeUserDir(dir string) error {
 	return nil
 }
 
-// explainEscape returns an error's message, with the cause if os.Root has rejected a path. The job's own paths are
-// valid, so that is a link.
-func explainEscape(err error) string {
+// explainEscape returns an error's message, with the cause if it is about a path that leads out of the sandbox. The
+// job's own paths are valid, so that is a link.
+func (t *task) explainEscape(err error) string {
 	var at *fs.PathError
-	if !errors.As(err, &at) || at.Err.Error() != "path escapes from parent" {
+	if t.root == nil || !errors.As(err, &at) || at.Err.Error() != "path escapes from parent" {
+		return err.Error()
+	}
+	if _, again := t.root.Stat(at.Path); !errors.Is(again, at.Err) { // the error is of another os.Root
 		return err.Error()
 	}
 	return strings.Replace(err.Error(), at.Error(),

@@ -214,7 +214,7 @@ func (t *task) errorOutcome(ctx context.Context, err error) outcome {
 	if errors.Is(cause, errStopped) {
 		return outcome{state: agent.Killed, message: "stopped before the main process was started"}
 	}
-	o := outcome{state: agent.Failed, message: explainEscape(err)}
+	o := outcome{state: agent.Failed, message: t.explainEscape(err)}
 	var abort *abortError
 	if errors.As(cause, &abort) {
 		o.logs = abort.logs
