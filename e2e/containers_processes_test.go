@@ -80,8 +80,10 @@ func filesOfEarlierRuns(w *containerWorld) {
 		require.Equal(w, "run\n", w.must("logs", task.ID))
 	}
 	w.must("deploy", w.file("shared", file+"isolation: shared"))
-	for i, task := range runsOfOneContainer(w.world, w.job("shared")) {
-		require.Contains(w, w.must("logs", task.ID), strings.Repeat("run\n", i+1))
+	seen := map[string]string{} // by container
+	for _, task := range runsOfOneContainer(w.world, w.job("shared")) {
+		seen[containerOf(&task)] += "run\n"
+		require.Equal(w, seen[containerOf(&task)], w.must("logs", task.ID))
 	}
 }
 
