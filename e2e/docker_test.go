@@ -68,14 +68,14 @@ func TestDocker_PrivateRegistry(t *testing.T) {
 	r, logins := registrytest.Start(t, registrytest.WithLogin), filepath.Join(t.TempDir(), "logins.json")
 	require.NoError(t, os.WriteFile(logins, fmt.Appendf(nil, `{"auths": {%q: {"username": %q, "password": %q}}}`,
 		r.Address, registrytest.User, registrytest.Password), 0o600))
-	cache := filepath.Join(built.dir, program.UniqueName("cache"))
+	cache := filepath.Join(built.dir, program.UniqueName("cache-to-lose"))
 	w, engine := beginWithEngine(t, mesostest.AgentOptions{}, "--images-logins", logins, "--executor-cache-dir", cache)
 	image := program.ImageWithCommands(t, "/bin/sh")
 	image.User, image.Command = "root", []string{"/bin/sh", "-c", "test -e /mnt/mesos/sandbox/.docker || echo gone"}
 	name, _ := r.Push("private:1", image)
 	require.Equal(t, "gone\n", w.runOutput("private", "isolation: fresh\nimage: "+name), "the task sees no login")
 
-	require.NoError(t, os.RemoveAll(cache))
+	require.NoError(t, os.Rename(cache, cache+".lost")) // the executor may still write to it
 	require.Equal(t, "gone\n", w.must("run", w.job("private"), "--logs"), "the agent downloads the executor again")
 
 	image.Env = []string{"WARM=1"}
