@@ -65,7 +65,7 @@ after:
 	w.await(job, "the usage of the sidecar is known", func() bool {
 		return regexp.MustCompile(`proxy +running +- +0\.\d+ +[0-9.]+\wiB`).MatchString(w.must("task", task.ID))
 	})
-	w.must("exec", job+"/0", "--", "sh", "-c", ": > stop")
+	w.createStopFile(job + "/0")
 	failed := w.awaitFailure(job)
 	require.Regexp(w,
 		`^exited with status 3 after \S+; hook upload: exited with status 4 after \S+; its last line on stderr: no bucket$`, failed.Message)

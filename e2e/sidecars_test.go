@@ -36,6 +36,14 @@ after:
   - {name: upload, command: 'echo no bucket >&2; exit 1'}
 `
 
+// createStopFile makes a main process exit that waits for that file. The task may end before the command does.
+func (w *world) createStopFile(instance string) {
+	w.Helper()
+	if r := w.cli("exec", instance, "--", "sh", "-c", ": > stop"); r.code != 0 {
+		require.Contains(w, r.errors, "and the command with it")
+	}
+}
+
 func sidecarsAndHooks(w *world) {
 	job := w.job("shop")
 	w.must("deploy", w.file("shop", withProxy))
@@ -59,7 +67,7 @@ func sidecarsAndHooks(w *world) {
 		require.Contains(w, string(text), shows)
 	}
 
-	w.must("exec", job+"/0", "--", "sh", "-c", ": > stop")
+	w.createStopFile(job + "/0")
 	failed := w.awaitFailure(job)
 	require.Regexp(w,
 		`^exited with status 3 after \S+; hook upload: exited with status 1 after \S+; its last line on stderr: no bucket$`, failed.Message)
