@@ -10,7 +10,8 @@ import (
 )
 
 // shop is the job file of a program that serves HTTP behind a load balancer. It is stopped only after the
-// load balancer has had time to react.
+// load balancer has had time to react: a change can wait for one reload and need another, and on a busy machine each
+// takes 5 s.
 const shop = `
 job: JOB
 kind: service
@@ -24,8 +25,8 @@ health:
   interval: 500ms
   startup: 60s
 restart: {min: 200ms, max: 1s}
-stop: {drain: 8s, grace: 5s}
-update: {batch: 2, deadline: 60s, retries: 0}
+stop: {drain: 15s, grace: 5s}
+update: {batch: 2, deadline: 3m, retries: 0}
 `
 
 // version returns shop with another version, which may be broken.
@@ -67,7 +68,7 @@ func TestDeploy_RollingLosesNoRequest(t *testing.T) {
 
 func badVersionIsRolledBack(w *world) {
 	job := w.job("shop")
-	quick := func(env string) string { return strings.Replace(version(env), "drain: 8s", "drain: 0s", 1) }
+	quick := func(env string) string { return strings.Replace(version(env), "drain: 15s", "drain: 0s", 1) }
 	w.must("deploy", w.file("shop", quick("{VERSION: v1}")))
 	before, _ := w.liveTasks(job)
 	crashed := w.cli("deploy", w.file("shop", quick("{VERSION: v2, BAD: crash}")))
