@@ -24,6 +24,9 @@ type MemoryStorage struct {
 	election leases.Election
 }
 
+// SetLag makes standbys see each write that much later than the leader.
+func (s *MemoryStorage) SetLag(d time.Duration) { s.journal.SetFollowDelay(d) }
+
 // UseStorage makes the scheduler ignore journal.url.
 func (o *Options) UseStorage(s *MemoryStorage) {
 	o.openStorage = func(address string, features []string) (journal.Journal, lease.Lease) {

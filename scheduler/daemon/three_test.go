@@ -70,6 +70,7 @@ func beginGroupWithTaskTime(t *testing.T, n int, tasks time.Duration) *scheduler
 	t.Helper()
 	bubble.Require(t)
 	s := &schedulerGroup{T: t, chroot: "/perigee", http: http.DefaultClient}
+	s.storage.SetLag(time.Microsecond) // a request that races with replication always wins, not just on a busy machine
 	if !bubble.IsActive() {
 		zooKeeper.Server(t)
 		s.chroot = zooKeeper.Chroot(t)

@@ -176,6 +176,9 @@ func (s *admission) recordRejection(r *http.Request, c *caller, p *problem) {
 		p.Status != http.StatusTooManyRequests {
 		return
 	}
+	if writerOf(r.Context()).discards(p.Status) {
+		return
+	}
 	s.metrics.countRejection(p.Status)
 	rejection := api.RefusedRequest{Status: p.Status, Operation: s.operations.lookup(r).id,
 		Path: r.URL.Path, From: c.from, Detail: p.Detail}

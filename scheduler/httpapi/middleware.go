@@ -22,6 +22,7 @@ func (s *common) baseMiddleware(next http.Handler) http.Handler {
 	origins := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		w := &responseWriter{ResponseWriter: rw, route: "unmatched", request: r, body: trackBody(r)}
+		w.startIndex = s.Scheduler.View().Index
 		began := time.Now()
 		defer func() { s.metrics.observe(r.Method, w, time.Since(began)) }()
 		defer s.recover(w, r)

@@ -23,9 +23,24 @@ type responseWriter struct {
 	stream  bool // lasts as long as its reader wants
 	head    bool // HEAD: streams write no body
 	body    *trackedBody
+
+	startIndex uint64                // of the state when the request arrived
+	isStale    func(status int) bool // nil unless serveRead can serve the request again
+	discarded  bool                  // the response is stale, and not sent
+}
+
+// discards reports whether the response, which has the given status, is discarded as stale.
+func (w *responseWriter) discards(status int) bool {
+	if isStale := w.isStale; isStale != nil && w.status == 0 {
+		w.isStale, w.discarded = nil, isStale(status)
+	}
+	return w.discarded
 }
 
 func (w *responseWriter) WriteHeader(status int) {
+	if w.discards(status) {
+		return
+	}
 	if w.status == 0 {
 		w.status = status
 		if status >= http.StatusBadRequest {
@@ -36,6 +51,9 @@ func (w *responseWriter) WriteHeader(status int) {
 }
 
 func (w *responseWriter) Write(b []byte) (int, error) {
+	if w.discarded {
+		return len(b), nil
+	}
 	if w.status == 0 {
 		w.status = http.StatusOK
 	}

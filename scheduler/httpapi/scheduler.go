@@ -19,10 +19,8 @@ type schedulerHandlers struct{ *peers }
 
 func (s schedulerHandlers) getScheduler(ctx context.Context, _ *struct{}) (*opResponse[api.Scheduler], error) {
 	out := reply(s.localStatus())
-	if b := &out.Body; b.Role == api.RoleStandby && b.Leader != "" && b.Leader != b.Address {
-		if leader, err := s.fetchPeerStatus(ctx, b.Leader); err == nil && leader.Role == api.RoleLeader {
-			b.Lag = lagOf(b, leader)
-		}
+	if leader := s.fetchLeaderStatus(ctx); leader != nil {
+		out.Body.Lag = lagOf(&out.Body, leader)
 	}
 	return out, nil
 }
@@ -162,8 +160,21 @@ func (s schedulerHandlers) stepDown(ctx context.Context, _ *struct{}) (*opRespon
 // peerStatusTimeout bounds a request for another scheduler's status.
 const peerStatusTimeout = time.Second
 
+// fetchLeaderStatus returns the status of the leader, or nil if no other scheduler responds as the leader.
+func (s *peers) fetchLeaderStatus(ctx context.Context) *api.Scheduler {
+	status := s.Scheduler.Status()
+	if status.Leads || status.Leader == "" || status.Leader == status.Address {
+		return nil
+	}
+	leader, err := s.fetchPeerStatus(ctx, status.Leader)
+	if err != nil || leader.Role != api.RoleLeader {
+		return nil
+	}
+	return leader
+}
+
 // fetchPeerStatus returns the status of another scheduler.
-func (s schedulerHandlers) fetchPeerStatus(ctx context.Context, address string) (*api.Scheduler, error) {
+func (s *peers) fetchPeerStatus(ctx context.Context, address string) (*api.Scheduler, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerStatusTimeout)
 	defer cancel()
 	out := new(api.Scheduler)

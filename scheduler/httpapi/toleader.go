@@ -30,9 +30,20 @@ func (s *relay) routeToLeader(next http.Handler) http.Handler {
 		case s.needsLeader(r):
 			s.forwardRead(w, r, next)
 		default:
-			next.ServeHTTP(rw, r)
+			s.serveRead(w, r, s.rerouted(next))
 		}
 	})
+}
+
+// rerouted forwards a read that has come to need the leader, because the standby has caught up with its object.
+func (s *relay) rerouted(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if s.needsLeader(r) {
+			s.forwardRead(writerOf(r.Context()), r, next)
+			return
+		}
+		next.ServeHTTP(w, r)
+	}
 }
 
 // needsLeader reports whether the response to a read needs observations that only the leader has.

@@ -2,9 +2,11 @@ package memory
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
@@ -34,6 +36,11 @@ func (j *Journal) Follow(ctx context.Context, apply journal.Applier) (err error)
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
+		}
+		if delay := time.Duration(j.storage.followDelay.Load()); delay > 0 {
+			if err := retry.Sleep(ctx, delay); err != nil {
+				return err
+			}
 		}
 	}
 }

@@ -7,6 +7,8 @@ package memory
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -31,6 +33,7 @@ type Storage struct {
 	snapshots   []*snapshot // newest first, at most two
 	outcome     func(group []*record.Entry) Outcome
 	unreachable bool
+	followDelay atomic.Int64  // a time.Duration
 	changed     chan struct{} // closed when entries are stored or unreachable changes
 }
 
@@ -51,6 +54,9 @@ func (s *Storage) Inject(outcome func(group []*record.Entry) Outcome) {
 	defer s.mu.Unlock()
 	s.outcome = outcome
 }
+
+// SetFollowDelay makes followers read new entries that much later.
+func (s *Storage) SetFollowDelay(d time.Duration) { s.followDelay.Store(int64(d)) }
 
 // SetUnreachable makes every use of the storage fail while unreachable is set. Append and Resolve return
 // ErrUnknown, and a running Follow fails.
