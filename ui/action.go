@@ -28,7 +28,8 @@ type action struct {
 	fields    func(*visit) ([]field, error)
 	// preview returns lines that describe the effect of submitting the form with its current values. It may be nil.
 	preview func(v *visit, form url.Values) ([]string, error)
-	// do returns a message for the next page, and the path of that page, or "" for the object's own.
+	// do returns a message for the next page, and the path of that page, or "" for the object's own. The
+	// API's warnings are appended to the message.
 	do func(v *visit, form url.Values) (note, next string, err error)
 }
 
@@ -149,7 +150,7 @@ func (h actionHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			note, next, err = h.a.do(v, r.PostForm)
 		}
 		if err == nil && !previewOnly {
-			v.setNote(w, note)
+			v.setNote(w, v.warnings.appendTo(note))
 			http.Redirect(w, r, cmp.Or(next, f.Back), http.StatusSeeOther)
 			return
 		}

@@ -23,7 +23,11 @@ func backfillAction() *action {
 			if err != nil {
 				return nil, err
 			}
-			return describeBackfill(plan), nil
+			lines := describeBackfill(plan)
+			for _, warning := range plan.Warnings {
+				lines = append(lines, "Warning: "+warning)
+			}
+			return lines, nil
 		},
 		do: func(v *visit, form url.Values) (string, string, error) {
 			result, err := requestBackfill(v, form, false)
@@ -90,7 +94,7 @@ func parseBound(form url.Values, name string, zone *time.Location) (time.Time, e
 	return time.Time{}, fmt.Errorf("%s must be a date and a time, such as 2026-01-31T00:00", name)
 }
 
-// describeBackfill returns a line with the dates that run, followed by omissions and warnings.
+// describeBackfill returns a line with the dates that run, followed by omissions.
 func describeBackfill(b *api.Backfilled) []string {
 	const maxDates = 12
 	lines := []string{"Nothing to run."}
@@ -114,9 +118,6 @@ func describeBackfill(b *api.Backfilled) []string {
 	if b.Unfinished > 0 {
 		lines = append(lines,
 			"Left out: "+english.Plural(b.Unfinished, "interval", "intervals")+" with an unfinished run.")
-	}
-	for _, warning := range b.Warnings {
-		lines = append(lines, "Warning: "+warning)
 	}
 	return lines
 }

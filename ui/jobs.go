@@ -371,6 +371,5 @@ func deployResult(d *api.WrittenDeploy, err error, note string) (string, string,
 	if err != nil {
 		return "", "", err
 	}
-	return strings.Join(append([]string{note}, d.Warnings...), " "), pathOf("ui/jobs", d.Deploy.Job, "deploys",
-		d.Deploy.Number), nil
+	return note, pathOf("ui/jobs", d.Deploy.Job, "deploys", d.Deploy.Number), nil
 }

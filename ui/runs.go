@@ -4,7 +4,6 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -146,8 +145,7 @@ func (s *Server) addRunPages() {
 				if err != nil {
 					return "", "", err
 				}
-				note := strings.Join(append([]string{"The run has started."}, w.Warnings...), " Warning: ")
-				return note, pathOf("ui/jobs", v.job(), "runs", w.Runs[0]), nil
+				return "The run has started.", pathOf("ui/jobs", v.job(), "runs", w.Runs[0]), nil
 			}})
 }
 

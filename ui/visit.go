@@ -26,15 +26,20 @@ type visit struct {
 	r       *http.Request
 	session *session
 	// key is the same for visitors with the same permissions.
-	key   string
-	specs map[string]*api.Spec // see cachedSpec
+	key      string
+	specs    map[string]*api.Spec // see cachedSpec
+	warnings warningCollector
 }
 
-// client returns an API client that uses a token.
-func (s *Server) client(r *http.Request, token string) *client.Client {
+// transport returns the transport for API requests on behalf of r.
+func (s *Server) transport(r *http.Request) http.RoundTripper {
+	return inprocess.Transport{API: s.API, Parent: r}
+}
+
+// newClient returns an API client that uses a token.
+func newClient(transport http.RoundTripper, token string) *client.Client {
 	c, err := client.New("http://perigee", client.WithToken(token), client.WithUserAgent("perigee-ui"),
-		client.WithPatience(0),
-		client.WithHTTPClient(&http.Client{Transport: inprocess.Transport{API: s.API, Parent: r}}))
+		client.WithPatience(0), client.WithHTTPClient(&http.Client{Transport: transport}))
 	if err != nil {
 		panic(err) // the address is a constant
 	}
@@ -49,7 +54,8 @@ func (s *Server) newVisit(r *http.Request) (*visit, error) {
 	if v.session != nil {
 		token = v.session.Token
 	}
-	v.Client = s.client(r, token)
+	v.warnings.next = s.transport(r)
+	v.Client = newClient(&v.warnings, token)
 	if v.session == nil && s.sessions.isUnreadable(r) {
 		return v, &api.Problem{
 			Status: http.StatusServiceUnavailable,

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -201,7 +200,6 @@ func markSucceededAction() *action {
 			if !w.Changed {
 				note = "Nothing changed: " + v.arg("task") + " had already succeeded in this run."
 			}
-			return strings.Join(append([]string{note}, w.Warnings...), " "), pathOf("ui/jobs",
-				v.job(), "runs", run), nil
+			return note, pathOf("ui/jobs", v.job(), "runs", run), nil
 		}}
 }
