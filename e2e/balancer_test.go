@@ -162,7 +162,7 @@ func TestBalancer(t *testing.T) {
 	w := newWorld(t, s.url)
 	job := w.job("shop")
 	file := func(env string) string {
-		text := strings.Replace(version(env), "drain: 15s", "drain: 100ms", 1) +
+		text := strings.Replace(version(env), shopDrain, "drain: 100ms", 1) +
 			"balancer: {groups: [test], path: /shop}\n"
 		return w.file("shop", text)
 	}

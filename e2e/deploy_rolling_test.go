@@ -9,6 +9,9 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
+// shopDrain is the part of shop that tests replace.
+const shopDrain = "drain: 15s"
+
 // shop is the job file of a program that serves HTTP behind a load balancer. It is stopped only after the
 // load balancer has had time to react: a change can wait for one reload and need another, and on a busy machine each
 // takes 5 s.
@@ -25,7 +28,7 @@ health:
   interval: 500ms
   startup: 60s
 restart: {min: 200ms, max: 1s}
-stop: {drain: 15s, grace: 5s}
+stop: {` + shopDrain + `, grace: 5s}
 update: {batch: 2, deadline: 3m, retries: 0}
 `
 
@@ -68,7 +71,7 @@ func TestDeploy_RollingLosesNoRequest(t *testing.T) {
 
 func badVersionIsRolledBack(w *world) {
 	job := w.job("shop")
-	quick := func(env string) string { return strings.Replace(version(env), "drain: 15s", "drain: 0s", 1) }
+	quick := func(env string) string { return strings.Replace(version(env), shopDrain, "drain: 0s", 1) }
 	w.must("deploy", w.file("shop", quick("{VERSION: v1}")))
 	before, _ := w.liveTasks(job)
 	crashed := w.cli("deploy", w.file("shop", quick("{VERSION: v2, BAD: crash}")))

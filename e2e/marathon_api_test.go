@@ -33,7 +33,7 @@ func TestMarathonAPI_TraefikLosesNoRequest(t *testing.T) {
 		"  traefik.http.services.shop.loadbalancer.server.port: index:"
 	// Traefik throttles its reloads, and on a slow machine it can lag behind any fixed drain. So the old tasks
 	// keep draining, and must stop getting requests meanwhile.
-	keepDraining := strings.NewReplacer("drain: 15s", "drain: 5m", "deadline: 3m", "deadline: 10m").Replace
+	keepDraining := strings.NewReplacer(shopDrain, "drain: 5m", "deadline: 3m", "deadline: 10m").Replace
 	w.must("deploy", w.file("shop", keepDraining(shop)+labels+"0\n"))
 	at := testport.Address(w)
 	w.startRouter(t.TempDir(), traefik, "--global.checkNewVersion=false", "--entryPoints.web.address="+at,

@@ -272,7 +272,7 @@ func TestMove_Singularity(t *testing.T) {
 	}
 	s.users = w.startLoad(b.front.URL)
 	s.users.awaitSome("old-2")
-	text := strings.NewReplacer("instances: 4", "instances: 1", "drain: 15s", "drain: 100ms").Replace(shop) +
+	text := strings.NewReplacer("instances: 4", "instances: 1", shopDrain, "drain: 100ms").Replace(shop) +
 		"balancer: {service: Shop, groups: [test], path: /shop}\n"
 	s.migrate("shop", text, func(ofPerigee int) {
 		if ofPerigee == 2 {

@@ -27,8 +27,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
-// Client is a client of one Perigee scheduler, or of their load balancer. Its reads reflect its own earlier writes. It
-// is safe for concurrent use.
+// Client is a client of one Perigee scheduler. It is safe for concurrent use.
 type Client struct {
 	base      *url.URL
 	http      *http.Client
@@ -42,8 +41,7 @@ type Client struct {
 	onCopying   func([]api.CopyProgress) bool // set by WithCopyProgress; may be nil
 	rewriteText func(string) string           // set by WithText; may be nil
 	// rootCAs are the trusted CAs, or nil for the system's.
-	rootCAs   *x509.CertPool
-	lastWrite *highestIndex
+	rootCAs *x509.CertPool
 }
 
 // Option configures a Client.
@@ -90,7 +88,7 @@ func New(base string, options ...Option) (*Client, error) {
 	transport.MaxIdleConnsPerHost = 16
 	c := &Client{
 		base: u, http: &http.Client{Transport: transport}, userAgent: "perigee-client", timeout: 3 * time.Second,
-		onLost: func(error) {}, lastWrite: new(highestIndex),
+		onLost: func(error) {},
 	}
 	for _, o := range options {
 		o(c)
@@ -179,9 +177,6 @@ func (c *Client) sendOnce(ctx context.Context, r request) (*http.Response, error
 	if r.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	if r.method == http.MethodGet {
-		c.lastWrite.addTo(req.Header)
-	}
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, cmp.Or(c.schemeMismatch(err), err)
@@ -189,9 +184,6 @@ func (c *Client) sendOnce(ctx context.Context, r request) (*http.Response, error
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
 		defer resp.Body.Close()
 		return nil, wrapRateLimit(resp, c.responseError(resp))
-	}
-	if r.method != http.MethodGet {
-		c.lastWrite.observe(resp.Header)
 	}
 	return resp, nil
 }
