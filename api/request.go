@@ -6,8 +6,8 @@ import "time"
 const (
 	// HeaderIndex in a response is the journal index that the response reflects, at least.
 	HeaderIndex = "X-Perigee-Index"
-	// HeaderLastWrite in a read is the HeaderIndex of the client's last write. A standby without it catches up first.
-	HeaderLastWrite = "X-Perigee-Last-Write"
+	// HeaderConsistent in a read, with any value, makes a standby catch up with the leader before it responds.
+	HeaderConsistent = "X-Perigee-Consistent"
 	// HeaderRole in a response is the role of the scheduler that sent it, RoleLeader or RoleStandby.
 	// HeaderLeader is the leader's address. It is absent if there is no leader or it is unknown.
 	HeaderRole   = "X-Perigee-Role"

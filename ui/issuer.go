@@ -128,7 +128,7 @@ func (s *Server) finishSignIn(w http.ResponseWriter, r *http.Request, response u
 	if err != nil {
 		return err
 	}
-	if _, err := newClient(s.transport(r), token).Caller(r.Context()); err != nil {
+	if _, err := newClient(s.transport(r), token, false).Caller(r.Context()); err != nil {
 		return err
 	}
 	return s.sessions.begin(w, token, refresh)

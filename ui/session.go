@@ -275,7 +275,7 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 	}
 	problem := ""
 	token := strings.TrimSpace(r.PostFormValue("token"))
-	if _, err := newClient(s.transport(r), token).Caller(r.Context()); token == "" {
+	if _, err := newClient(s.transport(r), token, false).Caller(r.Context()); token == "" {
 		problem = "Enter a token."
 	} else if hasStatus(err, http.StatusUnauthorized) {
 		problem = "The token is not valid, or no longer."

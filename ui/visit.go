@@ -37,9 +37,10 @@ func (s *Server) transport(r *http.Request) http.RoundTripper {
 }
 
 // newClient returns an API client that uses a token.
-func newClient(transport http.RoundTripper, token string) *client.Client {
+func newClient(transport http.RoundTripper, token string, allowStale bool) *client.Client {
 	c, err := client.New("http://perigee", client.WithToken(token), client.WithUserAgent("perigee-ui"),
-		client.WithPatience(0), client.WithHTTPClient(&http.Client{Transport: transport}))
+		client.WithPatience(0), client.WithStaleReads(allowStale),
+		client.WithHTTPClient(&http.Client{Transport: transport}))
 	if err != nil {
 		panic(err) // the address is a constant
 	}
@@ -55,7 +56,9 @@ func (s *Server) newVisit(r *http.Request) (*visit, error) {
 		token = v.session.Token
 	}
 	v.warnings.next = s.transport(r)
-	v.Client = newClient(&v.warnings, token)
+	// A page takes many reads, and updates itself. Only an action, and the page with its result, need the newest state.
+	showsResult := len(r.CookiesNamed(noteCookie)) > 0
+	v.Client = newClient(&v.warnings, token, r.Method == http.MethodGet && !showsResult)
 	if v.session == nil && s.sessions.isUnreadable(r) {
 		return v, &api.Problem{
 			Status: http.StatusServiceUnavailable,

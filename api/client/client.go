@@ -41,7 +41,8 @@ type Client struct {
 	onCopying   func([]api.CopyProgress) bool // set by WithCopyProgress; may be nil
 	rewriteText func(string) string           // set by WithText; may be nil
 	// rootCAs are the trusted CAs, or nil for the system's.
-	rootCAs *x509.CertPool
+	rootCAs    *x509.CertPool
+	allowStale bool
 }
 
 // Option configures a Client.
@@ -61,6 +62,10 @@ func WithHTTPClient(h *http.Client) Option { return func(c *Client) { c.http = h
 // scheduler. The default is 3 s, and 0 disables retries. A request that exceeds a rate limit is retried
 // for at least a minute, unless d is 0.
 func WithPatience(d time.Duration) Option { return func(c *Client) { c.timeout = d } }
+
+// WithStaleReads lets a standby respond without first catching up with the leader, which saves a round trip. A read may
+// then miss a write that has just completed.
+func WithStaleReads(allow bool) Option { return func(c *Client) { c.allowStale = allow } }
 
 // WithUserAgent sets the User-Agent. The default is perigee-client.
 func WithUserAgent(agent string) Option { return func(c *Client) { c.userAgent = agent } }
@@ -176,6 +181,9 @@ func (c *Client) sendOnce(ctx context.Context, r request) (*http.Response, error
 	}
 	if r.body != nil {
 		req.Header.Set("Content-Type", "application/json")
+	}
+	if r.method == http.MethodGet && !c.allowStale {
+		req.Header.Set(api.HeaderConsistent, "true")
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {

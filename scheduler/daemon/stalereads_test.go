@@ -1,7 +1,9 @@
 package daemon_test
 
 import (
+	"io"
 	"net/http"
+	"net/http/cookiejar"
 	"strings"
 	"testing"
 	"time"
@@ -14,8 +16,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/daemon"
 )
 
-// beginLaggingPair starts a leader and a standby with access control. Their clients have the first token, and the
-// standby's does not retry.
+// beginLaggingPair starts a leader and a standby with access control. Their clients have the first token, and
+// allow stale reads.
 func beginLaggingPair(t *testing.T, lag time.Duration) (leader, standby *process) {
 	const code = "a code of more than 20 letters"
 	s := beginGroup(t, 0)
@@ -25,13 +27,19 @@ func beginLaggingPair(t *testing.T, lag time.Duration) (leader, standby *process
 	first, err := s.all[1].InitToken(t.Context(), api.InitRequest{Code: code}, client.WriteOptions{})
 	require.NoError(t, err)
 	for _, p := range s.all {
-		p.Client, err = client.New(p.Base(), client.WithToken(first.Text), client.WithPatience(0))
-		require.NoError(t, err)
+		p.Client = p.staleClientWith(first.Text)
 	}
 	leader, standbys := s.leader(s.all...)
 	bubble.Wait()
 	s.storage.SetLag(lag)
 	return leader, standbys[0]
+}
+
+func (p *process) staleClientWith(token string) *client.Client {
+	p.Helper()
+	c, err := client.New(p.Base(), client.WithToken(token), client.WithStaleReads(true))
+	require.NoError(p, err)
+	return c
 }
 
 func (p *process) putBatchJob() {
@@ -59,7 +67,7 @@ func TestLaggingStandby_FindsWhatWasJustCreated(t *testing.T) {
 
 		token, err := leader.CreateToken(ctx, api.TokenRequest{Team: "etl", Role: "viewer"}, client.WriteOptions{})
 		require.NoError(t, err)
-		caller, err := standby.clientWith(token.Text).Caller(ctx)
+		caller, err := standby.staleClientWith(token.Text).Caller(ctx)
 		require.NoError(t, err)
 		require.Equal(t, "token "+token.ID, caller.Name)
 
@@ -75,7 +83,7 @@ func TestLaggingStandby_FindsWhatWasJustCreated(t *testing.T) {
 
 		token, err = leader.CreateToken(ctx, api.TokenRequest{Team: "etl", Role: "viewer"}, client.WriteOptions{})
 		require.NoError(t, err)
-		events, err := standby.clientWith(token.Text).Events(ctx, client.EventFilter{Type: "run.succeeded"})
+		events, err := standby.staleClientWith(token.Text).Events(ctx, client.EventFilter{Type: "run.succeeded"})
 		require.NoError(t, err)
 		defer events.Close()
 
@@ -85,56 +93,64 @@ func TestLaggingStandby_FindsWhatWasJustCreated(t *testing.T) {
 	})
 }
 
-// splitTransport is a load balancer that sends writes to one scheduler, and reads to another.
-type splitTransport struct{ writes, reads *process }
-
-func (s splitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	to := s.writes
-	if r.Method == http.MethodGet {
-		to = s.reads
-	}
-	r = r.Clone(r.Context())
-	r.URL.Host = strings.TrimPrefix(to.Base(), "http://")
-	r.Host = r.URL.Host
-	return http.DefaultTransport.RoundTrip(r)
-}
-
-func TestLaggingStandby_ClientReadsItsOwnWrites(t *testing.T) {
+func TestLaggingStandby_ConsistentReads(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		leader, standby := beginLaggingPair(t, 500*time.Millisecond)
 		ctx := t.Context()
 		leader.putBatchJob()
-		token, err := leader.CreateToken(ctx, api.TokenRequest{Team: "etl", Role: "admin"}, client.WriteOptions{})
+		token, err := leader.CreateToken(ctx, api.TokenRequest{Team: "etl", Role: "viewer"}, client.WriteOptions{})
 		require.NoError(t, err)
-		bubble.Advance(time.Second)
-		c, err := client.New(leader.Base(), client.WithToken(token.Text),
-			client.WithHTTPClient(&http.Client{Transport: splitTransport{leader, standby}}))
-		require.NoError(t, err)
+		consistent := standby.clientWith(token.Text)
+		isPaused := func(c *client.Client) bool {
+			job, err := c.Job(ctx, "etl/prod/load")
+			require.NoError(t, err)
+			return job.Paused
+		}
+		require.False(t, isPaused(consistent))
 
-		_, err = c.PauseJob(ctx, "etl/prod/load", "", client.WriteOptions{})
+		_, err = leader.PauseJob(ctx, "etl/prod/load", "", client.WriteOptions{})
 		require.NoError(t, err)
-		other, err := standby.Job(ctx, "etl/prod/load")
+		require.False(t, isPaused(standby.Client), "a stale read does not wait")
+		require.True(t, isPaused(consistent))
+
+		_, err = leader.RevokeToken(ctx, token.ID, client.WriteOptions{})
 		require.NoError(t, err)
-		require.False(t, other.Paused, "the standby is behind, and other clients do not wait")
-		own, err := c.Job(ctx, "etl/prod/load")
+		status, err := consistent.Scheduler(ctx)
 		require.NoError(t, err)
-		require.True(t, own.Paused)
+		require.Positive(t, *status.Lag, "the status shows the lag")
+		_, err = consistent.Job(ctx, "etl/prod/load")
+		require.Contains(t, requireStatus(t, http.StatusUnauthorized, err).Detail, "was revoked")
 	})
 }
 
-// After a restore, a client may have written an index that the cluster is far from.
-func TestLaggingStandby_IgnoresAWriteThatTheLeaderLacks(t *testing.T) {
+// The redirect after an action of the web interface reaches a standby.
+func TestLaggingStandby_ShowsTheResultOfAnAction(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		_, standby := beginLaggingPair(t, 500*time.Millisecond)
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, standby.Base()+"/healthz", nil)
+		s := beginGroup(t, 2)
+		leader, standbys := s.leader(s.all...)
+		leader.putBatchJob()
+		_, err := leader.PauseJob(t.Context(), "etl/prod/load", "a disk is full", client.WriteOptions{})
 		require.NoError(t, err)
-		r.Header.Set(api.HeaderLastWrite, "1000000")
-		began := time.Now()
-		resp, err := http.DefaultClient.Do(r)
+		s.storage.SetLag(500 * time.Millisecond)
+
+		jar, err := cookiejar.New(nil)
 		require.NoError(t, err)
-		require.NoError(t, resp.Body.Close())
-		require.Equal(t, http.StatusOK, resp.StatusCode)
-		require.Less(t, time.Since(began), 100*time.Millisecond, "it does not wait")
+		browser := &http.Client{Jar: jar, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
+			r.URL.Host = strings.TrimPrefix(standbys[0].Base(), "http://")
+			return nil
+		}}
+		const page = "/ui/jobs/etl/prod/load"
+		read := func(resp *http.Response, err error) string {
+			require.NoError(t, err)
+			defer resp.Body.Close()
+			text, err := io.ReadAll(resp.Body)
+			require.NoError(t, err)
+			return string(text)
+		}
+		require.Contains(t, read(browser.Get(standbys[0].Base()+page)), page+"/do/resume")
+		result := read(browser.PostForm(leader.Base()+page+"/do/resume", nil))
+		require.Contains(t, result, page+"/do/pause")
+		require.NotContains(t, result, page+"/do/resume")
 	})
 }
 
@@ -150,10 +166,10 @@ func TestLaggingStandby_StillRejects(t *testing.T) {
 
 		text := create().Text
 		forged := text[:len(text)-16] + strings.Repeat("0", 16)
-		_, err := standby.clientWith(forged).Caller(ctx)
+		_, err := standby.staleClientWith(forged).Caller(ctx)
 		require.Equal(t, "the token is not valid", requireStatus(t, http.StatusUnauthorized, err).Detail)
 
-		_, err = standby.clientWith(create().Text).Refusals(ctx)
+		_, err = standby.staleClientWith(create().Text).Refusals(ctx)
 		requireStatus(t, http.StatusForbidden, err)
 
 		create()

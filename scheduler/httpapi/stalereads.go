@@ -4,43 +4,50 @@ import (
 	"context"
 	"maps"
 	"net/http"
-	"strconv"
+	"strings"
+	"sync"
 
 	"github.com/perigee-sched/perigee/api"
 )
 
 // A standby's state is a moment behind the leader's, and a load balancer may send it the request that follows a write.
-// So it catches up with the leader's index, like a follower with Raft's ReadIndex, in two cases: the client has written
-// something newer, or the response would say that a token, role or object does not exist. Other reads cost no request
-// to the leader. If the leader cannot be reached, the standby's state is the newest there is.
+// So it catches up with the leader's index, like a follower with Raft's ReadIndex, in two cases: the client asks for a
+// consistent read, or the response would say that a token, role or object does not exist. Other reads cost no request
+// to the leader. If the leader cannot be reached, the standby responds from its own state, so that reads outlast a
+// failover.
 
 // serveRead serves a read at a standby.
 func (s *peers) serveRead(w *responseWriter, r *http.Request, next http.Handler) {
-	var leaderIndex uint64
-	isBehind := func() bool {
+	leaderIndex := sync.OnceValue(func() uint64 {
 		if leader := s.fetchLeaderStatus(r.Context()); leader != nil {
-			leaderIndex = leader.Index
+			return leader.Index
 		}
-		return leaderIndex > w.startIndex
-	}
-	written, _ := strconv.ParseUint(r.Header.Get(api.HeaderLastWrite), 10, 64)
-	if written > w.startIndex {
-		if !isBehind() { // the leader is down, or the cluster was restored from a backup
-			next.ServeHTTP(w, r)
-			return
-		}
-	} else if serveUnlessStale(w, r, next, isBehind) {
+		return 0
+	})
+	catchUp := sync.OnceValue(func() bool {
+		index := leaderIndex()
+		ctx, cancel := context.WithTimeout(r.Context(), maxIndexWait)
+		defer cancel()
+		_, err := s.Scheduler.WaitIndex(ctx, index)
+		return err == nil
+	})
+	isCurrent := isConsistentRead(r) && catchUp()
+	if !isCurrent && serveUnlessStale(w, r, next, func() bool { return leaderIndex() > w.startIndex }) {
 		return
 	}
-
-	waitCtx, cancel := context.WithTimeout(r.Context(), maxIndexWait)
-	defer cancel()
-	if _, err := s.Scheduler.WaitIndex(waitCtx, leaderIndex); err != nil {
+	if !catchUp() {
 		newProblem(http.StatusServiceUnavailable, "this scheduler is behind the leader: retry, or ask another one").
 			withKind("unavailable").retryAfter(1).write(w)
 		return
 	}
 	next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), authResultKey{}, nil))) // identify the caller again
+}
+
+// isConsistentRead reports whether a request asks for the newest state. Requests about the schedulers themselves never
+// do: they show the lag.
+func isConsistentRead(r *http.Request) bool {
+	return r.Header.Get(api.HeaderConsistent) != "" &&
+		strings.HasPrefix(r.URL.Path, "/v1/") && !strings.HasPrefix(r.URL.Path, schedulerPath)
 }
 
 // serveUnlessStale serves a request, and returns false if it has discarded a rejection that newer state may reverse.

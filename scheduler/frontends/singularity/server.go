@@ -136,6 +136,7 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request, serve func(*call
 	_, token, _ := strings.Cut(r.Header.Get("Authorization"), " ") // after Bearer or Token
 	c, err := client.New("http://perigee", client.WithToken(token), client.WithActor(r.URL.Query().Get("user")),
 		client.WithUserAgent("singularity"), client.WithPatience(0),
+		client.WithStaleReads(r.Method == http.MethodGet), // a list takes many reads
 		client.WithHTTPClient(&http.Client{Transport: inprocess.Transport{API: s.API, Parent: r}}))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
