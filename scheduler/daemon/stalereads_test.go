@@ -184,9 +184,20 @@ func TestLaggingStandby_StillRejects(t *testing.T) {
 
 func TestLaggingStandby_SaysThatItIsTooFarBehind(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		leader, standby := beginLaggingPair(t, 10*time.Second)
+		leader, standby := beginLaggingPair(t, 9*time.Second)
+		ctx := t.Context()
+		token, err := leader.CreateToken(ctx, api.TokenRequest{Team: "etl", Role: "viewer"}, client.WriteOptions{})
+		require.NoError(t, err)
+		consistent := standby.clientWith(token.Text)
+		_, err = consistent.Caller(ctx)
+		require.NoError(t, err, "below the limit")
+
+		leader.storage.SetLag(time.Minute)
+		bubble.Advance(10 * time.Second)
 		leader.putBatchJob()
-		_, err := standby.Job(t.Context(), "etl/prod/load")
+		_, err = standby.Job(ctx, "etl/prod/load")
 		require.Contains(t, requireStatus(t, http.StatusServiceUnavailable, err).Detail, "is behind the leader")
+		_, err = consistent.Caller(ctx)
+		requireStatus(t, http.StatusServiceUnavailable, err)
 	})
 }

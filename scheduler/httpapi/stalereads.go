@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 )
@@ -16,6 +17,9 @@ import (
 // to the leader. If the leader cannot be reached, the standby responds from its own state, so that reads outlast a
 // failover.
 
+// catchUpTimeout is how long a read waits for a standby to catch up with the leader.
+const catchUpTimeout = 10 * time.Second
+
 // serveRead serves a read at a standby.
 func (s *peers) serveRead(w *responseWriter, r *http.Request, next http.Handler) {
 	leaderIndex := sync.OnceValue(func() uint64 {
@@ -24,18 +28,12 @@ func (s *peers) serveRead(w *responseWriter, r *http.Request, next http.Handler)
 		}
 		return 0
 	})
-	catchUp := sync.OnceValue(func() bool {
-		index := leaderIndex()
-		ctx, cancel := context.WithTimeout(r.Context(), maxIndexWait)
-		defer cancel()
-		_, err := s.Scheduler.WaitIndex(ctx, index)
-		return err == nil
-	})
-	isCurrent := isConsistentRead(r) && catchUp()
-	if !isCurrent && serveUnlessStale(w, r, next, func() bool { return leaderIndex() > w.startIndex }) {
+	if !isConsistentRead(r) && serveUnlessStale(w, r, next, func() bool { return leaderIndex() > w.startIndex }) {
 		return
 	}
-	if !catchUp() {
+	ctx, cancel := context.WithTimeout(r.Context(), catchUpTimeout)
+	defer cancel()
+	if _, err := s.Scheduler.WaitIndex(ctx, leaderIndex()); err != nil {
 		newProblem(http.StatusServiceUnavailable, "this scheduler is behind the leader: retry, or ask another one").
 			withKind("unavailable").retryAfter(1).write(w)
 		return
