@@ -1,7 +1,6 @@
 package upload
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/executor/rootfs"
 )
 
 // findOutputs returns the files that match the patterns, and whether there were more than can be uploaded.
@@ -40,6 +38,7 @@ func (u *Upload) findOutputs() (found []*file, truncated bool) {
 		found = append(found, f)
 	}
 	globs := api.ExpandOutputs(u.Patterns)
+	var unsearched []string
 	err := fs.WalkDir(u.Sandbox.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if name == "." {
 			return err
@@ -50,6 +49,9 @@ func (u *Upload) findOutputs() (found []*file, truncated bool) {
 		case isDir && !descend:
 			return fs.SkipDir
 		case !matches && err == nil && !isLinkInPattern(globs, name, entry): // an unreadable directory may hide matches
+			if descend && len(unsearched) < maxUnsearchedLinks && u.hidesDirectory(globs, name, entry) {
+				unsearched = append(unsearched, name)
+			}
 			return nil
 		case !isDir && u.isArtifact(globs, name, entry):
 			return nil
@@ -72,10 +74,12 @@ func (u *Upload) findOutputs() (found []*file, truncated bool) {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			add(name, nil, "it is a link to a file that does not exist", true)
+		case isLinkInPattern(globs, name, entry) && u.leadsToDirectory(name):
+			add(name, nil, linkToDirectory, false)
 		case err != nil:
 			add(name, nil, reason(err), true)
 		case info.IsDir():
-			add(name, nil, "it is a link to a directory", true)
+			add(name, nil, linkToDirectory, true)
 		case !matches:
 		case !info.Mode().IsRegular():
 			add(name, nil, "it is not a regular file", true)
@@ -86,6 +90,11 @@ func (u *Upload) findOutputs() (found []*file, truncated bool) {
 	})
 	if err != nil {
 		add(".", nil, reason(err), false)
+	}
+	for _, name := range unsearched {
+		if len(found) < api.MaxOutputs {
+			add(name, nil, linkToDirectory, true)
+		}
 	}
 	return found, truncated
 }
@@ -119,23 +128,6 @@ func (u *Upload) isArtifact(globs api.OutputGlobs, name string, entry fs.DirEntr
 		return u.IsArtifact(target)
 	}
 	return !isLinkInPattern(globs, name, entry)
-}
-
-// isLinkInPattern reports whether a pattern names a symbolic link as one of its directories. Such links are not
-// followed, which the index has to say.
-func isLinkInPattern(globs api.OutputGlobs, name string, entry fs.DirEntry) bool {
-	return entry.Type() == fs.ModeSymlink && slices.ContainsFunc(globs, func(g api.OutputGlob) bool {
-		return !g.Exclude && strings.HasPrefix(g.Glob, name+"/")
-	})
-}
-
-// resolve returns the target of a symbolic link that ends inside the sandbox, and any other name unchanged.
-func (u *Upload) resolve(name string) string {
-	if _, err := u.Sandbox.Readlink(name); err != nil {
-		return name
-	}
-	target, _ := rootfs.ResolveInSandbox(u.Sandbox, u.SandboxPath, name) // opening name says what is wrong
-	return cmp.Or(target, name)
 }
 
 // findLogs returns the task's log files, including their timestamp files.

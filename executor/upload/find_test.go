@@ -87,3 +87,28 @@ func TestFind_AbsoluteLinks(t *testing.T) {
 	require.Equal(t, "it is a link to a directory", found[1].Error)
 	require.Contains(t, found[2].Error, "escapes")
 }
+
+func TestFind_ReportsLinksThatHideOutputs(t *testing.T) {
+	t.Parallel()
+	u := uploadOf(t, nil)
+	u.Owner = process.CurrentUser()
+	require.NoError(t, u.Sandbox.Mkdir("build-7", 0o700))
+	require.NoError(t, u.Sandbox.Symlink("build-7", "latest"))
+	require.NoError(t, u.Sandbox.Symlink(t.TempDir(), "volume"))
+	require.NoError(t, u.Sandbox.Symlink("/bin/sh", "python"))
+	for pattern, want := range map[string]struct {
+		link      string
+		inMessage bool
+	}{
+		"latest/*.xml": {"latest", true},
+		"volume/*.xml": {"volume", true},
+		"lat*/*.xml":   {"latest", false},
+		"**/test.xml":  {"volume", false}, // it searches build-7 itself
+	} {
+		u.Patterns = []string{pattern}
+		found, _ := u.findOutputs()
+		require.Len(t, found, 1, pattern)
+		require.Equal(t, want.link+": it is a link to a directory", found[0].Path+": "+found[0].Error, pattern)
+		require.Equal(t, want.inMessage, found[0].hasFailed(), pattern)
+	}
+}
