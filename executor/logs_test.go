@@ -50,3 +50,12 @@ func TestLogs_RetentionLimit(t *testing.T) {
 	}
 	require.Equal(t, []string{"stderr", "stdout", "stdout.1", "stdout.2"}, names)
 }
+
+func TestLogs_ExecutorSaysThatItDropsOutput(t *testing.T) {
+	t.Parallel()
+	d := definition("rm -r logs; seq 9000")
+	d.Spec.Logs = &api.Logs{Size: 10_000, Keep: 3}
+	r := start(t, d)
+	require.Equal(t, 0, r.exit())
+	require.Equal(t, 1, strings.Count(r.stderr.String(), "dropping the task's stdout"))
+}

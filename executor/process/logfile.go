@@ -124,15 +124,23 @@ func (f *logFile) append(b []byte) {
 	}
 	if err != nil {
 		f.dropped += int64(len(b) - n)
-		f.lastErr = err
+		f.fail(err)
 	}
+}
+
+// fail records why output is dropped. The log itself may never say so, so the first error goes to the executor's.
+func (f *logFile) fail(err error) {
+	if f.lastErr == nil {
+		log.Printf("dropping the task's %s until it can be written again: %v", f.name, err)
+	}
+	f.lastErr = err
 }
 
 // try calls do and records its error.
 func (f *logFile) try(do func() error) bool {
 	err := do()
 	if err != nil {
-		f.lastErr = err
+		f.fail(err)
 	}
 	return err == nil
 }
