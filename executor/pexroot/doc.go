@@ -7,6 +7,7 @@
 //	UID/NAME       the PEX_ROOT, which belongs to the user
 //	UID/NAME.lock  locked with flock(2) while in use; its modification time is the last use
 //	UID/NAME.size  disk usage in bytes
+//	UID/NAME.dirs  its inventory, to detect deletions
 //
 // Everything except the PEX_ROOT itself belongs to the executor's user. So users cannot plant code for another user's
 // tasks, or symlinks where root writes. Nor can they list the directories or read the secret, so a task cannot derive

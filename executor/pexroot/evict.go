@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/perigee-sched/perigee/executor/cachedir"
 	"github.com/perigee-sched/perigee/internal/lockfile"
 )
 
@@ -23,9 +24,9 @@ const sizeTTL = time.Hour
 // Close releases the PEX_ROOT. It removes an unused one, and otherwise evicts others if the store is too
 // large.
 func (r *Root) Close() error {
-	defer r.lock.Close()
+	defer r.unlock()
 	if entries, err := os.ReadDir(r.dir); err != nil || len(entries) == 0 {
-		r.lock.Close()
+		r.unlock()
 		_, removeErr := remove(r.dir)
 		return errors.Join(err, removeErr)
 	}
@@ -37,8 +38,8 @@ func (r *Root) Close() error {
 	if _, err := measure(r.dir); err != nil {
 		return err
 	}
-	r.lock.Close() // allows evict to remove this one, too
-	return r.store.evict()
+	r.unlock() // allows Evict to remove this one, too
+	return Evict(r.store.dir, r.store.size)
 }
 
 // measure records and returns the size of a PEX_ROOT.
@@ -47,21 +48,20 @@ func measure(dir string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return size, os.WriteFile(dir+".size", strconv.AppendInt(nil, size, 10), 0o600)
+	_ = os.WriteFile(dir+".size", strconv.AppendInt(nil, size, 10), 0o600) // eviction must work on a full disk
+	return size, nil
 }
 
 // recordedSize returns the last known size of a PEX_ROOT. It measures one whose tasks have never closed it, because
 // they still run or their executors were killed.
 func recordedSize(dir string) (int64, error) {
-	text, err := os.ReadFile(dir + ".size")
-	if err == nil {
-		return strconv.ParseInt(string(text), 10, 64)
+	text, _ := os.ReadFile(dir + ".size")
+	if size, err := strconv.ParseInt(string(text), 10, 64); err == nil {
+		return size, nil
 	}
 	size, err := measure(dir)
-	if err != nil {
-		return 0, err
-	}
-	return size, os.Chtimes(dir+".size", time.Time{}, time.Now().Add(-sizeTTL)) // it may be half unpacked
+	_ = os.Chtimes(dir+".size", time.Time{}, time.Now().Add(-sizeTTL)) // it may be half unpacked
+	return size, err
 }
 
 // diskUsage returns the disk usage of a directory. os.Root ensures that it does not follow links of the
@@ -94,15 +94,16 @@ type entry struct {
 	lastUsed time.Time
 }
 
-// evict removes the least recently used PEX_ROOTs until the rest fits. It skips those in use.
-func (s *Store) evict() error {
-	entries, total, err := s.list()
+// Evict removes the least recently used PEX_ROOTs of the store in dir, until the rest fits size bytes and the disk. It
+// skips those in use.
+func Evict(dir string, size int64) error {
+	entries, total, err := list(dir)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, e := range entries {
-		if total <= s.size {
+		if total <= size && !cachedir.MustYieldSpace(dir, e.lastUsed) {
 			break
 		}
 		removed, err := remove(e.dir)
@@ -114,22 +115,23 @@ func (s *Store) evict() error {
 	return errors.Join(errs...)
 }
 
-func (s *Store) list() (entries []entry, total int64, err error) {
-	locks, err := filepath.Glob(filepath.Join(s.dir, "*", "*.lock"))
+func list(store string) (entries []entry, total int64, err error) {
+	names, err := filepath.Glob(filepath.Join(store, "*", "*"))
 	if err != nil {
-		return nil, 0, fmt.Errorf("list %s: %w", s.dir, err)
+		return nil, 0, fmt.Errorf("list %s: %w", store, err)
 	}
-	for _, name := range locks {
-		e := entry{dir: strings.TrimSuffix(name, ".lock")}
-		lock, err := os.Stat(name)
+	for _, name := range names {
+		if strings.Contains(filepath.Base(name), ".") {
+			continue // not a PEX_ROOT
+		}
+		e := entry{dir: name}
+		e.size, err = recordedSize(e.dir)
 		if err != nil {
 			continue // being removed
 		}
-		e.size, err = recordedSize(e.dir)
-		if err != nil {
-			continue // being created, measured or removed
+		if lock, err := os.Stat(name + ".lock"); err == nil { // a cleaner deletes it if it is old
+			e.lastUsed = lock.ModTime()
 		}
-		e.lastUsed = lock.ModTime()
 		entries, total = append(entries, e), total+e.size
 	}
 	slices.SortFunc(entries, func(a, b entry) int {
@@ -145,10 +147,13 @@ func remove(dir string) (bool, error) {
 		return false, err
 	}
 	defer lock.Close()
+	if cachedir.IsLocked(dir) { // its users' lock file was deleted
+		return false, nil
+	}
 	if err := os.RemoveAll(dir); err != nil { // does not follow links
 		return false, err
 	}
-	for _, suffix := range []string{".size", ".lock"} {
+	for _, suffix := range []string{inventorySuffix, ".size", ".lock"} {
 		if err := os.Remove(dir + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return true, err
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/perigee-sched/perigee/executor/cachedir"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/lockfile"
 )
@@ -29,6 +31,9 @@ type Root struct {
 	store *Store
 	dir   string
 	lock  *os.File
+
+	files     cachedir.Dir // dir, locked
+	inventory cachedir.Inventory
 }
 
 // Open opens the store in dir and creates it if necessary. While all PEX_ROOTs together exceed size
@@ -59,7 +64,7 @@ func Open(dir string, size int64) (*Store, error) {
 	return &Store{dir: dir, size: size, secret: secret, traversable: traversable}, nil
 }
 
-// Acquire returns the PEX_ROOT of a user for a key. It is not evicted before Close.
+// Acquire returns a complete or empty PEX_ROOT of a user for a key. It is not evicted before Close.
 // Acquire returns nil if another process is removing it.
 func (s *Store) Acquire(user process.User, key string) (*Root, error) {
 	if !s.traversable && !user.IsCurrent() {
@@ -69,8 +74,25 @@ func (s *Store) Acquire(user process.User, key string) (*Root, error) {
 	if err := ensureOwnedDir(userDir, os.Getuid(), os.Getgid(), 0o711); err != nil {
 		return nil, err
 	}
-	r := &Root{store: s, dir: filepath.Join(userDir, s.dirName(key))}
-	var err error
+	for range maxDamagedRoots {
+		r, err := s.open(user, filepath.Join(userDir, s.dirName(key)))
+		if r == nil || r.loadInventory() {
+			return r, err
+		}
+		log.Printf("files were deleted from %s; unpacking PEX files again", r.dir)
+		r.unlock()
+		if removed, _ := remove(r.dir); !removed {
+			key += "+" // running tasks keep the damaged one
+		}
+	}
+	return nil, fmt.Errorf("%d PEX_ROOTs of this job are damaged, and still in use", maxDamagedRoots)
+}
+
+// maxDamagedRoots is how many PEX_ROOTs Acquire tries.
+const maxDamagedRoots = 16
+
+func (s *Store) open(user process.User, dir string) (r *Root, err error) {
+	r = &Root{store: s, dir: dir, files: cachedir.Dir{Ignore: isTransient}}
 	r.lock, err = lockfile.Try(r.dir+".lock", syscall.LOCK_SH)
 	if r.lock == nil || err != nil {
 		return nil, err
@@ -79,11 +101,19 @@ func (s *Store) Acquire(user process.User, key string) (*Root, error) {
 	if err = os.Chtimes(r.lock.Name(), now, now); err == nil {
 		err = ensureOwnedDir(r.dir, int(user.UID), int(user.GID), 0o700)
 	}
+	if err == nil {
+		r.files.File, err = cachedir.Lock(r.dir)
+	}
 	if err != nil {
 		r.lock.Close()
 		return nil, err
 	}
 	return r, nil
+}
+
+func (r *Root) unlock() {
+	_ = lockfile.Release(r.files.File) // nothing was written
+	_ = lockfile.Release(r.lock)
 }
 
 // Dir returns the value for PEX_ROOT.

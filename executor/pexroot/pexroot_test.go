@@ -185,7 +185,7 @@ func TestStore_EvictsRootsOfKilledExecutors(t *testing.T) {
 	require.NoError(t, err)
 	orphan := use(t, s, "orphan")
 	fill(t, orphan, 800<<10)
-	require.NoError(t, orphan.lock.Close())
+	orphan.unlock()
 	require.NoError(t, os.Chtimes(orphan.lock.Name(), time.Time{}, time.Now().Add(-time.Hour)))
 	r := use(t, s, "next")
 	fill(t, r, 800<<10)
