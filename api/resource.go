@@ -259,7 +259,7 @@ type Agent struct {
 	Containerizers []Containerizer `json:"containerizers,omitempty"`
 	// What the agent lacks for the other containerizer, or for container ports.
 	Lacks []string `json:"lacks,omitempty"`
-	// How the agent gives large artifacts to tasks: overlay, reflink or copy; absent until a task has shown it.
+	// How the agent provides artifacts with `copy: false`: overlay, reflink or copy; absent until a task has shown it.
 	ArtifactMethod ArtifactMethod `json:"artifact_method,omitempty"`
 	// Why the agent cannot mount artifacts as an overlay; absent when it can, or when that is not known.
 	NoOverlay string `json:"no_overlay,omitempty"`

@@ -216,9 +216,9 @@ type Artifact struct {
 	Unpack *bool `json:"unpack,omitempty"`
 	// Whether to make the file executable. By default it is, unless it is unpacked.
 	Executable *bool `json:"executable,omitempty"`
-	// Whether the task's artifacts are copied into its sandbox, instead of mounted from the agent's cache. Programs
-	// outside of the task see only copies. By default, they are copied if they are small, if the task runs as root
-	// without an image, or if it can reach Docker's socket. `true` on one artifact copies all of them.
+	// Whether the job's artifacts are copied into the sandbox, or mounted from the agent's cache, which is faster but
+	// restricts the sandbox. By default they are copied, unless they would take more than half of `resources.disk`.
+	// One artifact decides for all, and `true` wins.
 	Copy *bool `json:"copy,omitempty"`
 }
 

@@ -43,7 +43,7 @@ const (
 // ArtifactReport is how a task got its artifacts.
 type ArtifactReport struct {
 	Method ArtifactMethod `json:"method"`           // overlay, reflink or copy
-	Reason string         `json:"reason,omitempty"` // why the method is not the overlay, for people
+	Reason string         `json:"reason,omitempty"` // why the method is not the expected one, or is slow; for people
 	// True when the reason lies with the agent, such as its kernel or file system, and not with the task.
 	AgentLimited bool `json:"agent_limited,omitempty"`
 	Cached       bool `json:"cached,omitempty"` // true when nothing had to be downloaded

@@ -164,7 +164,7 @@ func printAgent(o *output, g *api.Agent, tasks []api.Task) {
 	}
 	if !g.Gone {
 		facts.addField("artifacts", joinNonEmpty("; no overlay: ",
-			cmp.Or(string(g.ArtifactMethod), "not known until a task with large artifacts has started here"), g.NoOverlay))
+			cmp.Or(string(g.ArtifactMethod), "not known until a task with copy: false has started here"), g.NoOverlay))
 	}
 	facts.addField("state", describeHold(o, g))
 	for _, h := range g.HeldFor {

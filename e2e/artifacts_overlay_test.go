@@ -52,6 +52,7 @@ volumes: [{path: /scratch}]
 command: |
   set -e; stat -fc %T .; cat lib/file; echo changed > lib/file; mv lib moved; cat moved/file
   test ! -e tmp/both; echo same > /tmp/both; cat tmp/both; echo scratch > /scratch/file
+  test "$(stat -fc %T logs)" != overlayfs; test -e logs/stdout
   ! grep -E 'perigee-(cache|overlay|sandbox-)| /dev .* ext4 ' /proc/self/mountinfo
 `)
 	for _, task := range runsOfOneContainer(w.world, job) {
@@ -109,7 +110,8 @@ func TestArtifact_OverlayKeepsDiskLimitsAndGarbageCollection(t *testing.T) {
 	require.NoError(t, err)
 	w := newWorld(t, s.url)
 	job := w.job("app")
-	w.must("deploy", w.file("app", mountedArtifact(w, 30<<20)+
+	largerThanTheDisk := strings.Replace(mountedArtifact(w, 30<<20), ", copy: false", "", 1)
+	w.must("deploy", w.file("app", largerThanTheDisk+
 		strings.Replace(sleeperJob, "32MiB", "128MiB, disk: 20MiB", 1)+"restart: {min: 1h}\n"))
 	agent := c.real.Agent("127.0.0.1")
 	w.await(job, "the agent has measured the sandbox", func() bool { return diskUsed(w, agent) > 0 })

@@ -2,23 +2,12 @@ package executor
 
 import (
 	"context"
-	"fmt"
 	"log"
 	"os"
-	"path/filepath"
-	"runtime"
-	"slices"
-	"syscall"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/artifact"
-)
-
-// Up to this total size, copying artifacts takes about as long as mounting them.
-const (
-	maxCopiedBytes   = 4 << 20
-	maxCopiedEntries = 64
 )
 
 // fetch opens the cache and PEX_ROOT, and gives the task its artifacts.
@@ -27,12 +16,19 @@ func (t *task) fetch(ctx context.Context) error {
 	if t.cacheErr != nil {
 		log.Printf("no artifact cache: %v", t.cacheErr)
 	}
-	t.openPEXRoot(t.cache)
 	t.startSweep(t.cache)
+	if err := t.provideArtifacts(ctx); err != nil {
+		return err
+	}
+	t.openPEXRoot()
+	return nil
+}
+
+func (t *task) provideArtifacts(ctx context.Context) error {
 	if len(t.definition.Spec.Artifacts) == 0 {
 		return nil
 	}
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(artifact.Parallelism))
+	defer useExtraProcessors()()
 	start := time.Now()
 	f := &artifact.Fetcher{
 		Owner: t.user, Cache: t.cache, IdleTimeout: t.config.FetchIdle, Timeout: t.config.FetchTotal,
@@ -52,20 +48,13 @@ func (t *task) fetch(ctx context.Context) error {
 			return err
 		}
 	}
-	r.Cached, r.SlowPEX = !f.Downloaded, t.hasSlowPEX()
+	r.Cached = f.Downloads == 0
+	r.SlowPEX = t.hasSlowPEX()
 	log.Printf("fetched the artifacts in %s: %s %s", time.Since(start).Round(time.Millisecond), r.Method, r.Reason)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.artifactReport = &r
 	return nil
-}
-
-// copySetting returns the job's explicit choice for all its artifacts.
-func (t *task) copySetting() (always, never bool) {
-	for _, a := range t.definition.Spec.Artifacts {
-		always, never = always || a.Copy != nil && *a.Copy, never || a.Copy != nil && !*a.Copy
-	}
-	return always, never && !always
 }
 
 // usesTrees reports whether the cache needs no verification at each start, because the task cannot write to it. Root
@@ -87,8 +76,8 @@ func (t *task) openTrees(ctx context.Context, f *artifact.Fetcher) error {
 			continue
 		}
 		t.trees[i] = tree
-		if finish := tree.Finisher(); finish != nil {
-			t.inBackground("sync the artifact cache", finish)
+		if tree.NeedsSync() {
+			t.inBackground("sync the artifact cache", tree.Sync)
 		}
 		if tree.IsNew() {
 			t.startEviction()
@@ -101,77 +90,35 @@ func (t *task) startEviction() {
 	t.inBackground("evict from the artifact cache", func(context.Context) error { return t.cache.Evict() })
 }
 
-// chooseMethod returns the overlay, unless there is a reason against it.
-func (t *task) chooseMethod() api.ArtifactReport {
-	var all artifact.Tree
-	for _, tree := range t.trees {
-		if tree != nil {
-			all.Bytes, all.Entries = all.Bytes+tree.Bytes, all.Entries+tree.Entries
-		}
-	}
-	hasChecksum := slices.ContainsFunc(t.definition.Spec.Artifacts, func(a api.Artifact) bool { return a.SHA256 != "" })
-	r := api.ArtifactReport{Method: api.ArtifactsCopy}
-	switch always, never := t.copySetting(); {
-	case always:
-		r.Reason = "the job sets copy: true"
-	case os.Getuid() != 0:
-		r.Reason, r.AgentLimited = "an overlay "+errNeedsRoot.Error(), true
-	case !t.usesTrees():
-		r.Reason = "the task runs as root on the agent; set copy: false if only the task reads its sandbox"
-	case !hasChecksum:
-		r.Reason = "only artifacts with a sha256 are cached"
-	case t.cacheErr != nil:
-		r.Reason, r.AgentLimited = "executor.cache_dir is unusable: "+t.cacheErr.Error(), true
-	case !slices.ContainsFunc(t.trees, func(tree *artifact.Tree) bool { return tree != nil }):
-		r.Reason, r.AgentLimited = "executor.cache_dir is full or unusable: see the executor's log", true
-	case !never && all.Bytes <= maxCopiedBytes && all.Entries <= maxCopiedEntries:
-		r.Reason = "the artifacts are small"
-	case !never && t.reachesDocker():
-		r.Reason = "the task can use Docker, which sees only copies; set copy: false if it mounts no artifacts there"
-	default:
-		r.Method = api.ArtifactsOverlay
-	}
-	return r
-}
-
-// dockerSocket is where Docker's clients look by default.
-const dockerSocket = "/var/run/docker.sock"
-
-// reachesDocker reports whether the task could ask the agent's Docker engine to mount its sandbox.
-func (t *task) reachesDocker() bool {
-	spec := &t.definition.Spec
-	if spec.Env["DOCKER_HOST"] != "" || t.config.Environment["DOCKER_HOST"] != "" ||
-		slices.ContainsFunc(spec.Volumes, func(v api.Volume) bool { return filepath.Base(v.Host) == "docker.sock" }) {
-		return true
-	}
-	info, err := os.Stat(dockerSocket) // in an image, a volume may have its directory
-	if err != nil {
-		return false
-	}
-	stat := info.Sys().(*syscall.Stat_t)
-	isInGroup := stat.Gid == t.user.GID || slices.Contains(t.user.Groups, stat.Gid)
-	return stat.Uid == t.user.UID || isInGroup && stat.Mode&0o020 != 0 || stat.Mode&0o002 != 0
-}
-
-// copyArtifacts writes the artifacts into the sandbox, and notes in r if they are reflinks.
+// copyArtifacts writes the artifacts into the sandbox, and notes in r if they are reflinks, or slow.
 func (t *task) copyArtifacts(ctx context.Context, f *artifact.Fetcher, r *api.ArtifactReport) (err error) {
 	defer t.closeTrees()
 	t.manifest, err = artifact.NewManifest(t.root)
 	if err != nil {
 		return err
 	}
-	sandbox, allReflinks := artifact.Sandbox{Root: t.root, Owner: t.user, Manifest: t.manifest}, true
+	sandbox := artifact.Sandbox{Root: t.root, Owner: t.user, Manifest: t.manifest}
+	allReflinks := true
+	var copyTime time.Duration
 	for i, a := range t.definition.Spec.Artifacts {
+		start, downloads := time.Now(), f.Downloads
 		isReflink := false
-		if t.trees[i] == nil {
+		if t.usesTrees() {
+			isReflink, err = f.Copy(ctx, a, t.trees[i], sandbox)
+		} else {
 			err = f.Fetch(ctx, a, sandbox)
-		} else if isReflink, err = t.trees[i].CopyTo(ctx, sandbox); err != nil {
-			err = artifact.Blame(a, fmt.Errorf("copy into the sandbox: %w", err))
 		}
 		if err != nil {
 			return err
 		}
 		allReflinks = allReflinks && isReflink
+		wasOnTheAgent := f.Downloads == downloads || a.SHA256 == ""
+		if wasOnTheAgent {
+			copyTime += time.Since(start)
+		}
+	}
+	if r.Reason == "" {
+		r.Reason = t.slowCopyAdvice(copyTime)
 	}
 	if allReflinks {
 		r.Method = api.ArtifactsReflink
@@ -206,18 +153,4 @@ func (t *task) unchangedArtifacts() func(name string) bool {
 		log.Printf("some artifacts may count as outputs: %v", err)
 	}
 	return isUnchanged
-}
-
-// removeArtifacts leaves only the task's own files in the sandbox. Its processes have exited.
-func (t *task) removeArtifacts() {
-	var err error
-	if t.overlay != nil {
-		err = t.unmountArtifacts()
-	} else if t.manifest != nil {
-		err = t.manifest.Remove()
-	}
-	if err != nil {
-		log.Printf("remove artifacts: %v", err)
-	}
-	t.closeTrees()
 }

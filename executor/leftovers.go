@@ -1,11 +1,13 @@
 package executor
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"log"
 	"os"
 	"path/filepath"
+	"sync"
 )
 
 // This file handles files that a task needs only while it runs, or that later tasks can reuse.
@@ -31,14 +33,35 @@ func removeProgram(sandbox string) error {
 	return os.Remove(name)
 }
 
-// releaseFiles removes the task's artifacts and closes its sandbox. The task's processes have already
-// exited.
+// releaseFiles leaves only the task's own files in its sandbox, and closes that. Its processes have exited.
 func (t *task) releaseFiles() {
-	t.removeArtifacts()
+	if t.overlay != nil {
+		if err := t.unmountArtifacts(); err != nil {
+			log.Printf("unmount artifacts: %v", err)
+		}
+	}
+	t.closeTrees()
 	if err := os.RemoveAll(t.overlayWork); err != nil {
 		log.Printf("remove the overlay's work directory: %v", err)
 	}
-	if t.root != nil {
+	if t.manifest != nil {
+		t.startRemovingCopies()
+	} else if t.root != nil {
 		t.root.Close()
 	}
+}
+
+// copyRemoval is locked while the copies of a task's artifacts are removed.
+var copyRemoval sync.Mutex
+
+// startRemovingCopies removes the task's artifacts, and closes its sandbox, while the next task starts. It first waits
+// for the previous removal, so that copies cannot pile up.
+func (t *task) startRemovingCopies() {
+	copyRemoval.Lock()
+	t.inBackground("remove artifacts", func(context.Context) error {
+		defer copyRemoval.Unlock()
+		defer useExtraProcessors()()
+		defer t.root.Close()
+		return t.manifest.Remove()
+	})
 }

@@ -227,7 +227,8 @@ func TestLinger_LaunchDuringCleanup(t *testing.T) {
 	s := serve(t, content(archive))
 	first := batch("task-1", "true")
 	first.Spec.Artifacts = []api.Artifact{{URI: s.URL + "/lib.tar.gz", SHA256: digest(archive)}}
-	second := batch("task-2", "ls ../task-1")
+	second := batch("task-2", "ls lib | wc -l")
+	second.Spec.Artifacts = first.Spec.Artifacts
 	r := start(t, first, option{agent: func(a *fakeAgent) {
 		a.react = func(s status) {
 			if s.Task.Value == "task-1" && s.report.Phase == api.PhaseEnd {
@@ -237,7 +238,9 @@ func TestLinger_LaunchDuringCleanup(t *testing.T) {
 	}})
 	require.Equal(t, "TASK_FINISHED", r.awaitEnd("task-2").State)
 	r.shutdown()
-	require.Equal(t, "logs\ntmp\n", r.file("task-2/logs/stdout"))
+	require.Equal(t, "1000\n", r.file("task-2/logs/stdout"))
+	require.NoDirExists(t, r.sandbox+"/task-1/lib")
+	require.NoDirExists(t, r.sandbox+"/task-2/lib")
 }
 
 func TestLinger_ArtifactsAreFetchedOnce(t *testing.T) {

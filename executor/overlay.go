@@ -14,9 +14,10 @@ import (
 	"github.com/perigee-sched/perigee/executor/rootfs"
 )
 
-// Large artifacts are the lower layers of an overlay, and the sandbox is the upper one. The overlay exists only in
+// Mounted artifacts are the lower layers of an overlay, and the sandbox is the upper one. The overlay exists only in
 // mount namespaces of the executor and the task, so it ends with them, however they end. The agent sees the upper
-// layer, which is what the task has written. While the overlay is mounted, the executor also writes through it.
+// layer, which is what the task has written. An overlay misses changes to its layers, and operators rotate and delete
+// logs from the agent. So logDirs bypass it.
 
 // artifactOverlay is a mounted overlay with a task's artifacts.
 type artifactOverlay struct {
@@ -32,6 +33,7 @@ func (t *task) mountArtifacts(ctx context.Context, f *artifact.Fetcher, r *api.A
 	sandbox := t.config.Agent.Sandbox
 	o := &artifactOverlay{upper: t.root, SandboxOverlay: rootfs.SandboxOverlay{
 		Sandbox: sandbox, Work: filepath.Join(filepath.Dir(sandbox), ".perigee-overlay-"+filepath.Base(sandbox)),
+		Bypass: logDirs, Volatile: t.definition.Spec.Kind != api.KindService,
 	}}
 	t.overlayWork = o.Work
 	mountErr := o.Prepare()
@@ -44,8 +46,8 @@ func (t *task) mountArtifacts(ctx context.Context, f *artifact.Fetcher, r *api.A
 		}
 	}
 	if mountErr == nil {
-		if name := t.trees.Conflict(sandbox); name != "" {
-			r.Method, r.Reason = api.ArtifactsCopy, "an artifact replaces "+name
+		if err := t.checkLayers(); err != nil {
+			r.Method, r.Reason = api.ArtifactsCopy, err.Error()
 			return nil
 		}
 		mountErr = t.mountOverlay(o)
@@ -53,14 +55,49 @@ func (t *task) mountArtifacts(ctx context.Context, f *artifact.Fetcher, r *api.A
 	if mountErr != nil {
 		r.Method, r.Reason = api.ArtifactsCopy, strings.ReplaceAll(mountErr.Error(), o.Work, "beside the sandbox")
 		r.AgentLimited = !errors.Is(mountErr, rootfs.ErrNoClone) && !errors.Is(mountErr, rootfs.ErrTooManyLayers)
+		return nil
+	}
+	return t.copyHiddenDirs(ctx)
+}
+
+// checkLayers returns an error unless an overlay will show the same files as copies would.
+func (t *task) checkLayers() error {
+	err := t.checkTrees(func(tree *artifact.Tree) error {
+		if !tree.IsNew() { // the cache has checked it
+			return nil
+		}
+		return tree.Check()
+	})
+	if err != nil {
+		return err
+	}
+	if name := t.trees.Conflict(t.config.Agent.Sandbox); name != "" {
+		return errors.New("an artifact replaces " + name)
 	}
 	return nil
 }
 
+// copyHiddenDirs copies the artifacts' directories whose files or modes the sandbox's own would hide.
+func (t *task) copyHiddenDirs(ctx context.Context) error {
+	for _, dir := range []string{"logs", "tmp"} {
+		if err := t.trees.CopyDir(ctx, artifact.Sandbox{Root: t.root, Owner: t.user}, dir); err != nil {
+			return fmt.Errorf("copy the artifacts' directory %s: %w", dir, err)
+		}
+	}
+	return nil
+}
+
+// rootOnAgent returns the sandbox as the agent sees it.
+func (t *task) rootOnAgent() *os.Root {
+	if t.overlay != nil {
+		return t.overlay.upper
+	}
+	return t.root
+}
+
 func (t *task) mountOverlay(o *artifactOverlay) (err error) {
 	var lower []string
-	for _, tree := range t.trees {
-		dir := tree.Dir
+	for _, dir := range t.trees.Dirs() {
 		if inCache, ok := strings.CutPrefix(dir, t.container.cacheDir); ok && t.isConfined() {
 			dir = t.container.cacheInThread + inCache
 		}
@@ -104,8 +141,8 @@ func (t *task) mountOverlay(o *artifactOverlay) (err error) {
 	return err
 }
 
-// withSandbox calls mount with the path of the task's sandbox in the calling thread's image. source is where the
-// container's sandbox is found there.
+// withSandbox calls mount with the path of the task's sandbox in the calling thread's image, to bind it to
+// t.sandbox(). source is where the container's sandbox is found there.
 func (t *task) withSandbox(source string, mount func(sandbox string) error) error {
 	if t.overlay == nil && t.hasFolder {
 		return mount(filepath.Join(source, t.id))
@@ -125,7 +162,13 @@ func (t *task) withSandbox(source string, mount func(sandbox string) error) erro
 	if err != nil {
 		return err
 	}
-	return errors.Join(mount(path), detach())
+	if err := mount(path); err != nil {
+		return errors.Join(err, detach())
+	}
+	for _, dir := range t.overlay.Bypass {
+		err = errors.Join(err, rootfs.BindOver(filepath.Join(t.sandbox(), dir), filepath.Join(path, dir)))
+	}
+	return errors.Join(err, detach())
 }
 
 // unmountArtifacts makes t.root the upper layer again. The overlay itself ends with the task's thread, which then

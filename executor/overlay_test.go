@@ -16,7 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
-// largeArchive serves an archive that is too large to be copied, with some more files.
+// largeArchive serves an archive with copy: false, which has 100 files and some more.
 func largeArchive(t *testing.T, files map[string]string) (api.Artifact, *fileServer) {
 	testenv.RequireMounts(t)
 	all := map[string]string{}
@@ -26,7 +26,7 @@ func largeArchive(t *testing.T, files map[string]string) (api.Artifact, *fileSer
 	maps.Copy(all, files)
 	archive := tarball(t, all)
 	s := serve(t, content(archive))
-	return api.Artifact{URI: s.URL + "/app.tar.gz", SHA256: digest(archive)}, s
+	return api.Artifact{URI: s.URL + "/app.tar.gz", SHA256: digest(archive), Copy: ptr(false)}, s
 }
 
 // asNobodyWith gives a task artifacts, and an ordinary user.
@@ -46,8 +46,8 @@ func (r *run) artifacts() api.ArtifactReport {
 
 // bothMethods runs a test with an overlay and with copies, which must not differ for the task.
 func bothMethods(t *testing.T, test func(t *testing.T, setCopy *bool, want api.ArtifactMethod)) {
-	t.Run("overlay", func(t *testing.T) { t.Parallel(); test(t, nil, api.ArtifactsOverlay) })
-	t.Run("copy", func(t *testing.T) { t.Parallel(); test(t, ptr(true), api.ArtifactsCopy) })
+	t.Run("overlay", func(t *testing.T) { t.Parallel(); test(t, ptr(false), api.ArtifactsOverlay) })
+	t.Run("copy", func(t *testing.T) { t.Parallel(); test(t, nil, api.ArtifactsCopy) })
 }
 
 func TestOverlay_EachTaskChangesOnlyItsOwnFiles(t *testing.T) {
@@ -130,11 +130,11 @@ func TestOverlay_ChangesWithTheSameSizeAndTimeAreOutputs(t *testing.T) {
 	})
 }
 
-// packed returns an archive of the files that a script creates, which is too large to be copied.
+// packed returns an archive of the files that a script creates.
 func packed(t *testing.T, script string, setCopy *bool) api.Artifact {
 	testenv.RequireMounts(t)
 	dir := publicTempDir(t)
-	pack := exec.Command("sh", "-ec", script+"; seq 100 | xargs touch; tar -cf .app.tar *")
+	pack := exec.Command("sh", "-ec", script+"; tar -cf .app.tar *")
 	pack.Dir = dir
 	require.NoError(t, pack.Run())
 	archive, err := os.ReadFile(dir + "/.app.tar")
@@ -175,7 +175,7 @@ func TestOverlay_LaterArtifactsWin(t *testing.T) {
 		require.NoError(t, os.WriteFile(uncached, first, 0o644))
 		second, _ := largeArchive(t, map[string]string{"d/b": "2", "d/c": "2", "tmp/t": "2"})
 		third, _ := largeArchive(t, map[string]string{"d/c": "3", "conf": "3"})
-		third.Copy = setCopy
+		second.Copy, third.Copy = nil, setCopy
 		d := asNobodyWith(definition("cat d/* tmp/t conf"), api.Artifact{URI: "file://" + uncached}, second, third)
 		d.Spec.Files = map[string]api.ConfigFile{"conf": {Content: "4"}}
 		r := start(t, d)
@@ -229,54 +229,48 @@ func TestOverlay_WritesReachVolumes(t *testing.T) {
 func TestOverlay_RunsInOneContainerStartClean(t *testing.T) {
 	t.Parallel()
 	a, s := largeArchive(t, map[string]string{"file": "clean\n"})
-	const command = `cat file; echo dirty > file; grep -c "$(dirname $PWD)" /proc/self/mountinfo`
+	const command = `cat file; echo dirty > file; grep -c "$(dirname $PWD)/task-1" /proc/self/mountinfo || :`
 	r := start(t, asNobodyWith(batch("task-1", command), a))
 	require.Equal(t, "TASK_FINISHED", r.awaitEnd("task-1").State)
 	r.launchNext(asNobodyWith(batch("task-2", command), a))
 	require.Equal(t, "TASK_FINISHED", r.awaitEnd("task-2").State)
 	r.shutdown()
-	require.Equal(t, "clean\n1\n", r.file("task-2/logs/stdout"), "it has no mount of the first")
+	require.Equal(t, "clean\n0\n", r.file("task-2/logs/stdout"), "it has no mount of the first")
 	require.EqualValues(t, 1, s.requests.Load())
 }
 
-func TestOverlay_ReasonsToCopy(t *testing.T) {
+func TestOverlay_SameArchiveTwice(t *testing.T) {
+	t.Parallel()
+	a, _ := largeArchive(t, map[string]string{"file": "a"})
+	b, _ := largeArchive(t, map[string]string{"file": "b"})
+	r := start(t, asNobodyWith(definition("cat file"), a, b, a))
+	require.Equal(t, "a", r.output())
+	require.Equal(t, api.ArtifactsOverlay, r.artifacts().Method, r.artifacts().Reason)
+}
+
+func TestOverlay_ArchiveMayHaveTheSandboxsDirectories(t *testing.T) {
+	t.Parallel()
+	bothMethods(t, func(t *testing.T, setCopy *bool, want api.ArtifactMethod) {
+		a := packed(t, "mkdir -m 777 logs tmp; echo kept > logs/.keep", setCopy)
+		r := start(t, asNobodyWith(definition("stat -c %a logs tmp; cat logs/.keep"), a))
+		require.Equal(t, "777\n777\nkept\n", r.output())
+		require.Equal(t, want, r.artifacts().Method)
+	})
+}
+
+func TestOverlay_FsyncOfAServiceIsReal(t *testing.T) {
 	t.Parallel()
 	a, _ := largeArchive(t, nil)
-	mounted := a
-	mounted.Copy = ptr(false)
-	asRoot := func(a api.Artifact) *api.Definition { return withArtifact("true", a) }
-	withDocker := func(a api.Artifact) *api.Definition {
-		d := asNobodyWith(definition("true"), a)
-		d.Spec.Env = map[string]string{"DOCKER_HOST": "unix:///nowhere"}
-		return d
-	}
-	for _, test := range []struct {
-		d            *api.Definition
-		option       option
-		reason       string // "" for an overlay
-		agentLimited bool
-	}{
-		{d: asRoot(a), reason: "the task runs as root"},
-		{d: asRoot(mounted)},
-		{d: withDocker(a), reason: "the task can use Docker"},
-		{d: withDocker(mounted)},
-		{d: asNobodyWith(definition("true"), writeArtifact(t, 4<<20)), reason: "the artifacts are small"},
-		{d: asNobodyWith(definition("true"), writeArtifact(t, 4<<20+1))},
-		{d: asRoot(a), option: option{asNobody: true}, reason: "executors that run as root", agentLimited: true},
-		{d: asRoot(mounted), option: withCache("/dev/null/x"), agentLimited: true,
-			reason: "executor.cache_dir is unusable: make artifact cache: mkdir /dev/null: not a directory"},
-	} {
-		got := start(t, test.d, test.option).artifacts()
-		require.Equal(t, test.reason == "", got.Method == api.ArtifactsOverlay, got.Reason)
-		require.Contains(t, got.Reason, test.reason)
-		require.Equal(t, test.agentLimited, got.AgentLimited, got.Reason)
-	}
+	mount := start(t, asNobodyWith(definition(`grep " $PWD " /proc/self/mountinfo`), a)).output()
+	require.Contains(t, mount, "overlay")
+	require.NotContains(t, mount, "volatile")
 }
 
 func TestOverlay_TooManyArtifactsAreCopied(t *testing.T) {
 	t.Parallel()
 	testenv.RequireMounts(t)
 	d, a := asNobodyWith(definition("ls n* | wc -l")), writeArtifact(t, 1)
+	a.Copy = ptr(false)
 	for i := range 300 {
 		a.Name = fmt.Sprint("n", i)
 		d.Spec.Artifacts = append(d.Spec.Artifacts, a)
@@ -307,24 +301,40 @@ func TestOverlay_OnXFS(t *testing.T) {
 	t.Parallel()
 	a, _ := largeArchive(t, map[string]string{"file": "old\n"})
 	image, disk := filepath.Join(t.TempDir(), "image"), publicTempDir(t)
-	must := func(program string, args ...string) string {
-		out, err := exec.Command(testenv.Program(t, program), args...).CombinedOutput()
-		require.NoError(t, err, "%s", out)
-		return string(out)
-	}
-	must("mkfs.xfs", "-d", "file,size=320m,name="+image, "-m", "reflink=1")
-	must("mount", "-o", "loop", image, disk)
+	mustRun(t, "mkfs.xfs", "-d", "file,size=320m,name="+image, "-m", "reflink=1")
+	mustRun(t, "mount", "-o", "loop", image, disk)
 	t.Cleanup(func() { require.NoError(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
 	project := 0
-	settings := map[api.ArtifactMethod]*bool{api.ArtifactsOverlay: nil, api.ArtifactsReflink: ptr(true)}
+	settings := map[api.ArtifactMethod]*bool{api.ArtifactsOverlay: ptr(false), api.ArtifactsReflink: nil}
 	for want, setCopy := range settings {
 		a.Copy, project = setCopy, project+1
-		d := asNobodyWith(definition("echo new >> file; cat file"), a)
+		d := asNobodyWith(definition("echo new >> file; cat file; chmod +x padding/0"), a)
 		r := start(t, d, withCache(disk+"/cache"), option{parent: disk, agent: func(agent *fakeAgent) {
-			must("xfs_io", "-c", fmt.Sprint("chproj ", project), "-c", "chattr +P", agent.sandbox)
+			mustRun(t, "xfs_io", "-c", fmt.Sprint("chproj ", project), "-c", "chattr +P", agent.sandbox)
 		}})
 		require.Equal(t, "old\nnew\n", r.output())
 		require.Equal(t, want, r.artifacts().Method, r.artifacts().Reason)
-		require.Equal(t, fmt.Sprintln("projid =", project), must("xfs_io", "-c", "lsproj", r.sandbox+"/file"))
+		require.Equal(t, []string{"file"}, remainingFiles(t, r.sandbox))
+		require.Equal(t, fmt.Sprintln("projid =", project), mustRun(t, "xfs_io", "-c", "lsproj", r.sandbox+"/file"))
 	}
+}
+
+func TestOverlay_FallsBackToCopiesWithoutFileTypes(t *testing.T) {
+	testtier.Require(t, testtier.All) // needs a loop device
+	t.Parallel()
+	a, _ := largeArchive(t, nil)
+	image, disk := filepath.Join(t.TempDir(), "image"), publicTempDir(t)
+	mustRun(t, "mkfs.ext4", "-O", "^filetype", image, "32m")
+	mustRun(t, "mount", "-o", "loop", image, disk)
+	t.Cleanup(func() { require.NoError(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
+	r := start(t, asNobodyWith(definition("rm -r padding && echo removed"), a), option{parent: disk})
+	require.Equal(t, "removed\n", r.output())
+	require.Contains(t, r.artifacts().Reason, "d_type")
+}
+
+func mustRun(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	out, err := exec.Command(testenv.Program(t, program), args...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return string(out)
 }

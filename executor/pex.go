@@ -7,13 +7,12 @@ import (
 	"log"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/executor/artifact"
+	"github.com/perigee-sched/perigee/executor/cachedir"
 	"github.com/perigee-sched/perigee/executor/pexroot"
 )
 
@@ -35,17 +34,33 @@ func (p *sharedPEXRoot) close() {
 	p.root = nil
 }
 
+func (p *sharedPEXRoot) hasLostFiles() bool { return p.root != nil && p.root.HasLostFiles() }
+
+func (p *sharedPEXRoot) markAccessed() {
+	if p.root != nil {
+		p.root.MarkAccessed()
+	}
+}
+
 // openPEXRoot sets PEX_ROOT to a directory that outlives the task, unless the job has its own. Without
 // PEX_ROOT, PEX files unpack into HOME at every start. Tasks in images cannot see the cache.
-func (t *task) openPEXRoot(cache *artifact.Cache) {
+func (t *task) openPEXRoot() {
 	_, setGlobally := t.config.Environment["PEX_ROOT"]
 	_, setByJob := t.definition.Spec.Env["PEX_ROOT"]
-	if setGlobally || setByJob || cache == nil || t.definition.Image != nil {
+	if setGlobally || setByJob || t.cache == nil || t.definition.Image != nil {
 		return
 	}
-	if key := t.pexKey(); t.pex.root == nil || t.pex.key != key || t.pex.uid != t.user.UID {
+	if t.onlySandboxHasRoom() {
+		log.Print("unpacking PEX files into the sandbox: the cache's disk is almost full")
 		t.pex.close()
-		root, err := t.acquirePEXRoot(cache.Dir(), key)
+		t.startEviction()
+		return
+	}
+	key := t.pexKey()
+	isOpen := t.pex.root != nil && t.pex.key == key && t.pex.uid == t.user.UID
+	if !isOpen || !t.pex.root.IsUsable() {
+		t.pex.close()
+		root, err := t.acquirePEXRoot(key)
 		if err != nil {
 			log.Printf("unpacking PEX files into the sandbox: %v", err)
 		}
@@ -58,13 +73,32 @@ func (t *task) openPEXRoot(cache *artifact.Cache) {
 	t.config.Environment["PEX_ROOT"] = t.pex.root.Dir()
 }
 
-func (t *task) acquirePEXRoot(cache, key string) (*pexroot.Root, error) {
+// An unpacked PEX file is assumed to take pexExpansion times its size, plus pexOverhead bytes.
+const (
+	pexExpansion = 6
+	pexOverhead  = 16 << 20
+)
+
+// onlySandboxHasRoom reports whether PEX files might not fit on the cache's disk, but would on the sandbox's.
+func (t *task) onlySandboxHasRoom() bool {
+	needed := int64(pexOverhead)
+	for _, a := range t.definition.Spec.Artifacts {
+		if info, err := t.root.Lstat(a.FileName()); err == nil && isNamedPEX(a) {
+			needed += info.Size() * pexExpansion
+		}
+	}
+	return !cachedir.HasRoom(t.cache.Dir(), needed) && cachedir.HasRoom(t.config.Agent.Sandbox, needed)
+}
+
+func isNamedPEX(a api.Artifact) bool { return strings.Contains(a.Name+a.URI, ".pex") }
+
+func (t *task) acquirePEXRoot(key string) (*pexroot.Root, error) {
 	if !t.user.IsCurrent() { // the user must be able to traverse the cache, but not to list it
-		if err := os.Chmod(cache, 0o711); err != nil {
+		if err := os.Chmod(t.cache.Dir(), 0o711); err != nil {
 			return nil, err
 		}
 	}
-	store, err := pexroot.Open(filepath.Join(cache, "pex"), t.config.CacheSize)
+	store, err := pexroot.Open(t.cache.PEXDir(), t.config.CacheSize)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +121,7 @@ func (t *task) pexKey() string {
 // to add that: the file is verified, and a virtual environment resolves imports and conflicts in another way.
 func (t *task) hasSlowPEX() bool {
 	return t.definition.Image == nil && slices.ContainsFunc(t.definition.Spec.Artifacts, func(a api.Artifact) bool {
-		if !strings.Contains(a.Name+a.URI, ".pex") {
+		if !isNamedPEX(a) {
 			return false
 		}
 		file, err := t.root.OpenFile(a.FileName(), os.O_RDONLY|syscall.O_NONBLOCK, 0)

@@ -97,11 +97,14 @@ func (t *task) chooseUser(ctx context.Context) (process.User, error) {
 // logSegmentDir holds the log files under names that do not change on rotation. Schedulers read the logs there.
 const logSegmentDir = ".logs"
 
+// logDirs are the directories of the sandbox in which the executor writes logs.
+var logDirs = []string{"logs", logSegmentDir}
+
 // openLogs opens the logs of a process. The main process logs directly to the documented directories, and the others to
 // subdirectories.
 func (t *task) openLogs(name string) (*process.Logs, error) {
 	var dirs [2]*os.Root
-	for i, dir := range []string{"logs", logSegmentDir} {
+	for i, dir := range logDirs {
 		if name != api.MainProcess {
 			dir += "/" + name
 			if err := t.makeUserDir(dir); err != nil {
@@ -109,7 +112,7 @@ func (t *task) openLogs(name string) (*process.Logs, error) {
 			}
 		}
 		var err error
-		if dirs[i], err = t.root.OpenRoot(dir); err != nil {
+		if dirs[i], err = t.rootOnAgent().OpenRoot(dir); err != nil {
 			return nil, fmt.Errorf("open the logs: %w", err)
 		}
 	}

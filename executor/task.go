@@ -187,7 +187,7 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
-	o := t.runLimited(ctx)
+	o := t.runWatchingCache(ctx)
 	_ = t.killRemaining() // tearDown retries
 	t.collectValues(&o)
 	if o.state == agent.Failed {

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	overlayAdvice = "run executors as root (mesos.user), with a usable executor.cache_dir, and with --work_dir on a " +
-		"local file system; see docs/reference/executor.md#artifacts. The next task with large artifacts updates this"
-	unknownMethod = "an agent's first task with large artifacts shows it"
+	overlayAdvice = "run executors as root (mesos.user) on Linux 4.19, with a usable executor.cache_dir, and with " +
+		"--work_dir on a local file system; see docs/reference/executor.md#artifacts. " +
+		"The next task with copy: false updates this"
+	unknownMethod = "an agent's first task with copy: false shows it"
 )
 
 // checkArtifacts reports how agents give artifacts to tasks, as their executors have last reported. Only a real start

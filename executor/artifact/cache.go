@@ -26,6 +26,7 @@ import (
 //	DIGEST        the artifact; its modification time is its last use
 //	DIGEST.part   an incomplete download
 //	DIGEST.user-* marks that a reader has fetched it from its source
+//	DIGEST.full   marks that it did not fit on the disk
 //	DIGEST.lock   locked with flock(2): shared for use, exclusive for changes
 //
 // Files are verified on every use. So tasks never get an artifact that is incomplete after a crash or was modified. A
@@ -48,6 +49,15 @@ type cacheError struct{ err error }
 
 func (e *cacheError) Error() string { return "artifact cache: " + e.err.Error() }
 func (e *cacheError) Unwrap() error { return e.err }
+
+// blameCache marks the error of a download as the cache's if a full disk or a deletion can explain it. If the artifact
+// is at fault after all, the download without the cache fails in the same way.
+func blameCache(err error) error {
+	if isDiskFull(err) || errors.Is(err, syscall.ENOENT) {
+		return &cacheError{err}
+	}
+	return err
+}
 
 // OpenCache opens the cache in dir and creates it if necessary. Only the executor's user may have write
 // access. While the cache exceeds size bytes, the least recently used artifacts are removed.
@@ -72,6 +82,9 @@ func OpenCache(dir string, size int64) (*Cache, error) {
 
 // Dir returns the cache's directory.
 func (c *Cache) Dir() string { return c.dir }
+
+// PEXDir returns the directory for package pexroot.
+func (c *Cache) PEXDir() string { return filepath.Join(c.dir, "pex") }
 
 // entry identifies an artifact for one reader.
 type entry struct {
@@ -104,7 +117,7 @@ func (c *Cache) Place(
 
 // copyCached copies the artifact from the cache, and reports whether the cache had it.
 func (c *Cache) copyCached(ctx context.Context, e entry, file *os.File) (bool, error) {
-	lock, err := c.lock(ctx, e.digest, syscall.LOCK_SH)
+	lock, err := c.lock(ctx, e.digest+lockSuffix, syscall.LOCK_SH)
 	if err != nil {
 		return false, err
 	}
@@ -147,8 +160,9 @@ func touch(name string) {
 	}
 }
 
-func isDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
 }
 
 // cloneHashed copies a file and returns the SHA-256 of the copy. On XFS and Btrfs, the copy shares the
@@ -169,7 +183,7 @@ func cloneHashed(dst, src *os.File) (string, error) {
 
 // fill fetches the artifact into the cache and copies it from there, under an exclusive lock.
 func (c *Cache) fill(ctx context.Context, e entry, file *os.File, fetch func(context.Context, *os.File) error) error {
-	lock, err := c.lock(ctx, e.digest, syscall.LOCK_EX)
+	lock, err := c.lock(ctx, e.digest+lockSuffix, syscall.LOCK_EX)
 	if err != nil {
 		return err
 	}
@@ -178,6 +192,10 @@ func (c *Cache) fill(ctx context.Context, e entry, file *os.File, fetch func(con
 	if found, err := c.copyVerified(e, file); found || err != nil {
 		return err
 	}
+	return c.withRoom(e.digest, func() error { return c.add(ctx, e, file, fetch) })
+}
+
+func (c *Cache) add(ctx context.Context, e entry, file *os.File, fetch func(context.Context, *os.File) error) error {
 	name := filepath.Join(c.dir, e.digest)
 	partial, err := os.OpenFile(name+partSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -185,11 +203,7 @@ func (c *Cache) fill(ctx context.Context, e entry, file *os.File, fetch func(con
 	}
 	defer partial.Close()
 	if err := fetch(ctx, partial); err != nil {
-		err = errors.Join(err, os.Remove(partial.Name()))
-		if isDiskFull(err) {
-			return &cacheError{err}
-		}
-		return err
+		return blameCache(errors.Join(err, os.Remove(partial.Name())))
 	}
 	if err := os.Rename(partial.Name(), name); err != nil {
 		return &cacheError{err}
@@ -211,7 +225,7 @@ func (c *Cache) fill(ctx context.Context, e entry, file *os.File, fetch func(con
 // when the task is killed.
 const lockPollInterval = 20 * time.Millisecond
 
-// lock locks a file or a tree until the returned file is closed.
+// lock locks a lock file of the cache until the returned file is closed.
 func (c *Cache) lock(ctx context.Context, name string, how int) (*os.File, error) {
 	for {
 		lock, err := c.tryLock(name, how)
@@ -226,7 +240,7 @@ func (c *Cache) lock(ctx context.Context, name string, how int) (*os.File, error
 
 // tryLock returns nil if another process holds the lock.
 func (c *Cache) tryLock(name string, how int) (*os.File, error) {
-	lock, err := lockfile.Try(filepath.Join(c.dir, name+lockSuffix), how)
+	lock, err := lockfile.Try(filepath.Join(c.dir, name), how)
 	if err != nil {
 		return nil, &cacheError{err}
 	}

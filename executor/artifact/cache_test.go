@@ -102,7 +102,7 @@ func TestCache_DoesNotEvictFilesInUse(t *testing.T) {
 	t.Parallel()
 	c := newCache(t, 10)
 	body := bytes.Repeat([]byte("a"), 100)
-	lock, err := c.lock(context.Background(), digestOf(body), syscall.LOCK_SH)
+	lock, err := c.lock(context.Background(), digestOf(body)+lockSuffix, syscall.LOCK_SH)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(c.dir, digestOf(body)), body, 0o600))
 	require.NoError(t, c.Evict())
@@ -154,7 +154,7 @@ func TestCache_FailedFetchLeavesNothing(t *testing.T) {
 func TestCache_WaitingEndsWithTheContext(t *testing.T) {
 	t.Parallel()
 	c := newCache(t, 100)
-	lock, err := c.lock(context.Background(), digestOf(nil), syscall.LOCK_EX)
+	lock, err := c.lock(context.Background(), digestOf(nil)+lockSuffix, syscall.LOCK_EX)
 	require.NoError(t, err)
 	defer lock.Close()
 	ctx, cancel := context.WithCancelCause(context.Background())

@@ -2,6 +2,7 @@ package artifact
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -11,84 +12,102 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/executor/cachedir"
 )
 
 // Parallelism is how many processors fetching an artifact can use.
 const Parallelism = 4
 
-// copyBatch is how many files of a directory one goroutine copies at a time.
-const copyBatch = 64
+const (
+	// copyBatch is how many files of a directory one goroutine copies at a time.
+	copyBatch = 64
+	// maxQueuedBatches is how far the creation of directories may be ahead of their files.
+	maxQueuedBatches = 64
+	// sectorSize is the unit of a file's Blocks.
+	sectorSize = 512
+)
 
-// treeCopy is the state of CopyTo.
+// treeCopy is a copy of a tree in progress.
 type treeCopy struct {
-	from      string
+	from      *Tree
+	batches   chan fileBatch
+	stamp     atomic.Uint64 // of the originals that it has copied
 	noReflink atomic.Bool
-	mu        sync.Mutex
-	linked    map[uint64]string // the first copy of each file that has hard links, by inode
+
+	mu     sync.Mutex
+	linked map[uint64]string // the first copy of each file that has hard links, by inode
 }
 
-// CopyTo copies the tree into a sandbox, in parallel. It reports whether the files share their blocks with the tree,
-// as they can on XFS and Btrfs.
-func (t *Tree) CopyTo(ctx context.Context, sandbox Sandbox) (isReflink bool, err error) {
-	if t.file != "" {
+// fileBatch is some files and links of one directory.
+type fileBatch struct {
+	dir   string
+	files []fs.DirEntry
+}
+
+// copyTo copies the tree into a sandbox, and returns ErrDamaged unless the copy is complete. It reports whether the
+// files share their blocks with the tree, as they can on XFS and Btrfs. After an error, the artifact can be written
+// to the same sandbox again.
+func (t *Tree) copyTo(ctx context.Context, sandbox Sandbox) (isReflink bool, err error) {
+	isOneFile := t.file != ""
+	if isOneFile {
 		if err := sandbox.checkUnused(t.file); err != nil {
 			return false, err
 		}
 	}
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	c := &treeCopy{from: t.Dir, linked: map[uint64]string{}}
-	work := make(chan func(*writer) error)
-	var workers sync.WaitGroup
-	for range min(Parallelism, t.Entries/copyBatch+1) {
-		w, err := sandbox.newWriter()
-		if err != nil {
-			fail(err)
-			break
-		}
-		workers.Go(func() {
-			defer w.close()
-			for f := range work {
-				if err := f(w); err != nil {
-					fail(err)
-				}
-			}
-		})
+	sandbox.Manifest.addOriginal(t)
+	c := &treeCopy{from: t}
+	err = c.run(ctx, sandbox, ".")
+	err = t.checkStamp(c.stamp.Load(), err)
+	if err != nil && isOneFile {
+		_ = sandbox.Root.Remove(t.file) // it may not exist
 	}
-	if w, err := sandbox.newWriter(); err != nil {
-		fail(err)
-	} else {
-		defer w.close()
-		if err := c.copyDir(ctx, w, ".", work); err != nil {
-			fail(err)
-		}
-	}
-	close(work)
-	workers.Wait()
-	return !c.noReflink.Load(), context.Cause(ctx)
+	return !c.noReflink.Load(), err
 }
 
-// copyDir creates the subdirectories of dir, and leaves its files to the workers.
-func (c *treeCopy) copyDir(ctx context.Context, w *writer, dir string, work chan<- func(*writer) error) error {
-	entries, err := os.ReadDir(filepath.Join(c.from, dir))
-	if err != nil {
+// run copies a directory of the tree, in parallel.
+func (c *treeCopy) run(ctx context.Context, sandbox Sandbox, dir string) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	c.batches = make(chan fileBatch, maxQueuedBatches)
+	c.linked = map[uint64]string{}
+	withWriter := func(write func(*writer) error) {
+		w, err := sandbox.newWriter()
+		if err == nil {
+			defer w.close()
+			err = write(w)
+		}
+		if err != nil {
+			fail(err)
+		}
+	}
+	var workers sync.WaitGroup
+	for range min(Parallelism, c.from.Entries/copyBatch+1) {
+		workers.Go(func() { withWriter(func(w *writer) error { return c.copyBatches(ctx, w) }) })
+	}
+	withWriter(func(w *writer) error { return c.copyDir(ctx, w, dir) })
+	close(c.batches)
+	workers.Wait()
+	return context.Cause(ctx)
+}
+
+// copyDir creates a directory with its subdirectories, and leaves its files to the workers.
+func (c *treeCopy) copyDir(ctx context.Context, w *writer, dir string) error {
+	original := filepath.Join(c.from.Dir, dir)
+	info, statErr := os.Lstat(original)
+	entries, readErr := os.ReadDir(original)
+	if err := errors.Join(statErr, readErr); err != nil {
 		return err
 	}
-	for batch := range slices.Chunk(slices.DeleteFunc(slices.Clone(entries), fs.DirEntry.IsDir), copyBatch) {
-		copyFiles := func(w *writer) error {
-			for _, e := range batch {
-				name := path.Join(dir, e.Name())
-				if err := c.copyFile(w, name, e.Type()); err != nil {
-					return fmt.Errorf("%s: %w", name, err)
-				}
-			}
-			return nil
-		}
+	if err := w.writeDir(dir, info.Mode()); err != nil {
+		return err
+	}
+	for files := range slices.Chunk(slices.DeleteFunc(slices.Clone(entries), fs.DirEntry.IsDir), copyBatch) {
 		select {
-		case work <- copyFiles:
+		case c.batches <- fileBatch{dir, files}:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -98,38 +117,76 @@ func (c *treeCopy) copyDir(ctx context.Context, w *writer, dir string, work chan
 			continue
 		}
 		name := path.Join(dir, e.Name())
-		info, err := e.Info()
-		if err == nil {
-			err = w.writeDir(name, info.Mode())
-		}
-		if err == nil {
-			err = c.copyDir(ctx, w, name, work)
-		}
-		if err != nil {
+		c.stamp.Add(stampOfDir(name))
+		if err := c.copyDir(ctx, w, name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *treeCopy) copyFile(w *writer, name string, kind fs.FileMode) error {
-	if kind == fs.ModeSymlink {
-		target, err := os.Readlink(filepath.Join(c.from, name))
-		if err != nil {
+func (c *treeCopy) copyBatches(ctx context.Context, w *writer) error {
+	for batch := range c.batches {
+		if err := c.copyBatch(ctx, w, batch); err != nil {
 			return err
 		}
-		return w.writeSymlink(name, target)
 	}
-	src, err := os.Open(filepath.Join(c.from, name))
+	return nil
+}
+
+func (c *treeCopy) copyBatch(ctx context.Context, w *writer, batch fileBatch) error {
+	dir, err := cachedir.OpenAt(unix.AT_FDCWD, filepath.Join(c.from.Dir, batch.dir))
 	if err != nil {
 		return err
 	}
-	defer src.Close()
-	info, err := src.Stat()
+	defer dir.Close()
+	for _, e := range batch.files {
+		name := path.Join(batch.dir, e.Name())
+		if e.Type() == fs.ModeSymlink {
+			err = c.copySymlink(w, int(dir.Fd()), name)
+		} else {
+			err = c.copyFile(ctx, w, int(dir.Fd()), name)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (c *treeCopy) copySymlink(w *writer, dir int, name string) error {
+	var stat unix.Stat_t
+	if err := unix.Fstatat(dir, path.Base(name), &stat, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return err
+	}
+	c.stamp.Add(stampOf(name, &stat))
+	target, err := os.Readlink(filepath.Join(c.from.Dir, name))
 	if err != nil {
 		return err
 	}
-	if stat := info.Sys().(*syscall.Stat_t); stat.Nlink > 1 {
+	return w.writeSymlink(name, target)
+}
+
+func (c *treeCopy) copyFile(ctx context.Context, w *writer, dir int, name string) error {
+	src, err := unix.Openat(dir, path.Base(name), unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(src)
+	var stat unix.Stat_t
+	if err := unix.Fstat(src, &stat); err != nil {
+		return err
+	}
+	if err := c.writeCopy(ctx, w, name, rawFile(src), &stat); err != nil {
+		return err
+	}
+	err = unix.Fstat(src, &stat) // it may have been modified meanwhile
+	c.stamp.Add(stampOf(name, &stat))
+	return err
+}
+
+func (c *treeCopy) writeCopy(ctx context.Context, w *writer, name string, src rawFile, stat *unix.Stat_t) error {
+	if stat.Nlink > 1 {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if first, ok := c.linked[stat.Ino]; ok {
@@ -137,13 +194,27 @@ func (c *treeCopy) copyFile(w *writer, name string, kind fs.FileMode) error {
 		}
 		c.linked[stat.Ino] = name
 	}
-	return w.writeFile(name, info.Mode().Perm(), info.ModTime(), func(dst rawFile) error {
-		w.reflinks = !c.noReflink.Load() && unix.IoctlFileClone(int(dst), int(src.Fd())) == nil
-		if w.reflinks {
+	return w.writeFile(name, fs.FileMode(stat.Mode).Perm(), time.Unix(stat.Mtim.Unix()), func(dst rawFile) error {
+		w.clones = !c.noReflink.Load() && unix.IoctlFileClone(int(dst), int(src)) == nil
+		if w.clones {
 			return nil
 		}
 		c.noReflink.Store(true)
-		_, err := w.copy(dst, struct{ io.Reader }{src})
+		isSparse := stat.Blocks*sectorSize < stat.Size
+		_, err := w.copyContent(dst, io.LimitReader(cancelableReader{ctx, src}, stat.Size), isSparse)
 		return err
 	})
+}
+
+// cancelableReader lets a task be stopped while a large file is copied.
+type cancelableReader struct {
+	ctx context.Context
+	io.Reader
+}
+
+func (r cancelableReader) Read(p []byte) (int, error) {
+	if r.ctx.Err() != nil {
+		return 0, context.Cause(r.ctx)
+	}
+	return r.Reader.Read(p)
 }

@@ -1,145 +1,93 @@
 package artifact
 
 import (
-	"context"
+	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/fnv"
-	"io/fs"
+	"log"
 	"os"
-	"path"
-	"path/filepath"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/perigee-sched/perigee/executor/process"
-	"github.com/perigee-sched/perigee/internal/retry"
+	"github.com/perigee-sched/perigee/executor/cachedir"
 )
 
-// Tasks cannot change a tree, but a power cut, an operator or a cleaner of old files can. Looking for changed files
-// takes a system call for each entry. So it happens at every use up to maxCheckedEntries, and otherwise once in
-// checkInterval.
+// ErrDamaged means that a tree is no longer as it was written. Tasks cannot change it, but operators and cleaners can.
+var ErrDamaged = errors.New("its files in the agent's cache were deleted or modified")
+
+// A full check finds any changed name, size, mode or time, with a system call for each entry. Every copy includes one.
+// Otherwise, a tree above maxFullyChecked entries gets one if its directories have changed, or after inventoryTTL.
 const (
-	maxCheckedEntries = 256
-	checkInterval     = 24 * time.Hour
+	maxFullyChecked = 256
+	inventoryTTL    = 24 * time.Hour
 )
 
-// check reads the tree's info, and returns an error if its files may be damaged.
-func (t *Tree) check() (err error) {
-	dir := filepath.Dir(t.Dir)
-	t.treeInfo, err = readTreeInfo(dir)
-	_, dirErr := os.Stat(t.Dir)
-	if err = errors.Join(err, dirErr); err != nil {
-		return err
+// stampOf returns a hash of an entry's metadata. The hashes of a tree are added up, so their order does not matter.
+func stampOf(name string, stat *unix.Stat_t) uint64 {
+	hash := fnv.New64a()
+	hash.Write([]byte(name))
+	if stat.Mode&unix.S_IFMT != unix.S_IFDIR { // a directory's metadata changes during unpacking
+		for _, n := range []int64{stat.Size, int64(stat.Mode), stat.Mtim.Nano()} {
+			hash.Write(binary.BigEndian.AppendUint64(make([]byte, 0, 8), uint64(n)))
+		}
 	}
-	if (t.Boot == "" || t.Boot != process.BootID()) && !isSynced(dir) {
-		return errors.New("the machine has restarted before it was synced")
+	return hash.Sum64()
+}
+
+func stampOfDir(name string) uint64 { return stampOf(name, &unix.Stat_t{Mode: unix.S_IFDIR}) }
+
+// loadInventory reads the result of the last full check, unless that is too old.
+func (t *Tree) loadInventory() {
+	info, err := os.Stat(t.path(inventoryFile))
+	if err == nil && time.Since(info.ModTime()).Abs() < inventoryTTL {
+		t.inventory, _ = os.ReadFile(t.path(inventoryFile)) // without it, the check is a full one
 	}
-	name, checked := filepath.Join(dir, "stamp"), time.Unix(t.Created, 0)
-	if info, err := os.Stat(name); err == nil {
-		checked = info.ModTime()
-	}
-	if t.Entries > maxCheckedEntries && time.Since(checked).Abs() < checkInterval {
+}
+
+// Check returns ErrDamaged if the tree has lost files. Later tasks then download the artifact again.
+func (t *Tree) Check() error {
+	if difference, err := t.files.Compare(t.inventory); err == nil && difference == cachedir.Unchanged {
 		return nil
 	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
+	return t.CheckFully()
+}
+
+// CheckFully is like Check, but also finds modified files. It marks all files as accessed.
+func (t *Tree) CheckFully() error {
+	if !t.isCached() {
+		return nil
+	}
+	var stamp uint64
+	inventory, err := t.files.Scan(func(e cachedir.Entry) {
+		stamp += stampOf(e.Name, &e.Stat)
+		e.MarkAccessed()
+	})
+	if err := t.checkStamp(stamp, err); err != nil {
 		return err
 	}
-	defer root.Close()
-	want, wantErr := os.ReadFile(name)
-	now, err := stampOf(root, "files")
-	if err = errors.Join(wantErr, err); err != nil {
-		return err
+	if t.Entries > maxFullyChecked {
+		t.inventory = inventory
+		if err := inventory.Save(t.path(inventoryFile)); err != nil {
+			log.Printf("artifact cache: %v", err) // the next check is a full one again
+		}
 	}
-	if strconv.FormatUint(now, 16) != string(want) {
-		return errors.New("its files were modified")
-	}
-	touch(name)
 	return nil
 }
 
-func writeStamp(tree *os.Root) error {
-	stamp, err := stampOf(tree, "files")
-	if err != nil {
-		return err
+// checkStamp evaluates a pass over all entries, which has ended with err.
+func (t *Tree) checkStamp(stamp uint64, err error) error {
+	hasChanged := err == nil && stamp != t.Stamp
+	if hasChanged || cachedir.IsGone(err) {
+		t.discard()
+		return ErrDamaged
 	}
-	return tree.WriteFile("stamp", []byte(strconv.FormatUint(stamp, 16)), 0o600)
+	return err
 }
 
-// stampOf returns a hash of the names, sizes, modes and times below a directory.
-func stampOf(root *os.Root, dir string) (stamp uint64, err error) {
-	file, err := root.Open(dir)
-	if err != nil {
-		return 0, err
+// discard keeps later tasks from using the tree, and makes it the first to be evicted.
+func (t *Tree) discard() {
+	if t.isCached() {
+		_ = os.Remove(t.path(infoFile)) // otherwise, they find the damage themselves
 	}
-	defer file.Close()
-	names, err := file.Readdirnames(-1)
-	for i := 0; err == nil && i < len(names); i++ {
-		var stat unix.Stat_t
-		var below uint64
-		name := path.Join(dir, names[i])
-		err = unix.Fstatat(int(file.Fd()), names[i], &stat, unix.AT_SYMLINK_NOFOLLOW)
-		if err == nil && stat.Mode&unix.S_IFMT == unix.S_IFDIR {
-			below, err = stampOf(root, name)
-		}
-		hash := fnv.New64a()
-		fmt.Fprint(hash, name, stat.Size, stat.Mode, stat.Mtim.Nano())
-		stamp += hash.Sum64() + below // in any order
-	}
-	return stamp, err
-}
-
-func isSynced(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, "synced"))
-	return err == nil
-}
-
-const (
-	// stampDelay leaves the processors to a task that is starting.
-	stampDelay = 2 * time.Second
-	// writebackDelay is how long Linux takes by default until it has written changed files.
-	writebackDelay = 40 * time.Second
-)
-
-// Finisher returns a function that does what no start should wait for, or nil if that is done. It stamps the tree, and
-// syncs it, so that it lasts beyond a restart of the machine. It first waits for the kernel's own writeback. If ctx is
-// done by then, it leaves syncing to a later user of the tree.
-func (t *Tree) Finisher() func(ctx context.Context) error {
-	isOverdue := time.Since(time.Unix(t.Created, 0)) > 2*writebackDelay
-	if !t.isNew && (!isOverdue || isSynced(filepath.Dir(t.Dir))) {
-		return nil
-	}
-	root, err := os.OpenRoot(filepath.Dir(t.Dir)) // its name may belong to another tree by then
-	return func(ctx context.Context) error {
-		if err == nil {
-			err = errors.Join(finish(ctx, root, isOverdue), root.Close())
-		}
-		if errors.Is(err, fs.ErrNotExist) { // evicted meanwhile
-			return nil
-		}
-		return err
-	}
-}
-
-func finish(ctx context.Context, tree *os.Root, isOverdue bool) error {
-	if _, err := tree.Lstat("stamp"); err != nil {
-		retry.Sleep(ctx, stampDelay)
-		if err := writeStamp(tree); err != nil {
-			return err
-		}
-	}
-	if !isOverdue && retry.Sleep(ctx, writebackDelay) != nil {
-		return nil
-	}
-	dir, err := tree.Open(".")
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(unix.Syncfs(int(dir.Fd())), dir.Close()); err != nil {
-		return err
-	}
-	return tree.WriteFile("synced", nil, 0o600)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/executor/cachedir"
 	"github.com/perigee-sched/perigee/executor/process"
 )
 
@@ -33,8 +34,8 @@ type Fetcher struct {
 	// still needs those of everything inside.
 	Dirs []string
 
-	// Downloaded is set once an artifact was read from its source.
-	Downloaded bool
+	// Downloads counts the artifacts that were read from their source.
+	Downloads int
 }
 
 // MaxSize bounds the size of an artifact and of an archive's unpacked content, in bytes.
@@ -51,13 +52,39 @@ type request struct {
 
 // Fetch writes an artifact to the sandbox. A cached file is verified again.
 func (f *Fetcher) Fetch(ctx context.Context, a api.Artifact, sandbox Sandbox) error {
+	return f.fetchThrough(ctx, f.Cache, a, sandbox)
+}
+
+// Copy writes an artifact to the sandbox from its tree, or from its source if the tree is nil or damaged. It reports
+// whether the files are reflinks.
+func (f *Fetcher) Copy(ctx context.Context, a api.Artifact, tree *Tree, sandbox Sandbox) (isReflink bool, err error) {
+	if tree == nil {
+		return false, f.fetchThrough(ctx, nil, a, sandbox)
+	}
+	isReflink, err = tree.copyTo(ctx, sandbox)
+	if isDiskFull(err) && !cachedir.HasRoom(f.Cache.dir, tree.MaxDiskUsage()) { // they may share a disk
+		f.Cache.makeRoom()
+		isReflink, err = tree.copyTo(ctx, sandbox)
+	}
+	if errors.Is(err, ErrDamaged) {
+		log.Printf("downloading without the cache: %v", Blame(a, err))
+		return false, f.fetchThrough(ctx, nil, a, sandbox)
+	}
+	if err != nil {
+		return false, Blame(a, fmt.Errorf("copy into the sandbox: %w", err))
+	}
+	return isReflink, nil
+}
+
+// fetchThrough is Fetch with a cache, which may be nil.
+func (f *Fetcher) fetchThrough(ctx context.Context, cache *Cache, a api.Artifact, sandbox Sandbox) error {
 	return f.do(ctx, a, func(ctx context.Context, r *request) error {
 		w, err := sandbox.newWriter()
 		if err != nil {
 			return err
 		}
 		defer w.close()
-		write := func(file *os.File) error { return f.writeVerified(ctx, r, file) }
+		write := func(file *os.File) error { return r.writeVerified(ctx, cache, file) }
 		if r.format != "" {
 			return w.unpackFile(ctx, r, write)
 		}
@@ -75,12 +102,11 @@ func (f *Fetcher) Tree(ctx context.Context, a api.Artifact) (tree *Tree, err err
 		return nil, nil
 	}
 	err = f.do(ctx, a, func(ctx context.Context, r *request) error {
-		tree, err = f.Cache.openTree(ctx, r.treeKey(), func(dir string) (treeSize, error) {
+		tree, err = f.Cache.openTree(ctx, r.treeKey(), func(dir string) (treeSummary, error) {
 			return r.stream(ctx, dir)
 		})
 		if errors.As(err, new(*cacheError)) {
 			log.Printf("downloading without the cache: %v", err)
-			f.Cache = nil
 			return nil
 		} else if err == nil {
 			tree.file = r.fileName()
@@ -95,7 +121,7 @@ func (f *Fetcher) PrivateTree(ctx context.Context, a api.Artifact, dir string) (
 	tree := &Tree{Dir: dir}
 	return tree, f.do(ctx, a, func(ctx context.Context, r *request) (err error) {
 		tree.file = r.fileName()
-		tree.treeSize, err = r.stream(ctx, dir)
+		tree.treeSummary, err = r.stream(ctx, dir)
 		return err
 	})
 }
@@ -111,7 +137,9 @@ func (f *Fetcher) do(ctx context.Context, a api.Artifact, fetch func(context.Con
 	r, err := f.newRequest(a, uri)
 	if err == nil {
 		err = fetch(ctx, r)
-		f.Downloaded = f.Downloaded || r.wasOpened
+		if r.wasOpened {
+			f.Downloads++
+		}
 	}
 	if err == nil {
 		return nil
@@ -162,9 +190,9 @@ func (r *request) fileName() string {
 }
 
 // writeVerified writes the verified artifact to file.
-func (f *Fetcher) writeVerified(ctx context.Context, r *request, file *os.File) error {
-	if r.want != "" && f.Cache != nil {
-		err := f.Cache.Place(ctx, r.want, r.reader, file, r.copyTo)
+func (r *request) writeVerified(ctx context.Context, cache *Cache, file *os.File) error {
+	if r.want != "" && cache != nil {
+		err := cache.Place(ctx, r.want, r.reader, file, r.copyTo)
 		if !errors.As(err, new(*cacheError)) {
 			return err
 		}
@@ -175,7 +203,7 @@ func (f *Fetcher) writeVerified(ctx context.Context, r *request, file *os.File) 
 
 // stream unpacks the artifact into dir while it downloads. Until stream has succeeded, dir has unverified files, so
 // no task may have access to it.
-func (r *request) stream(ctx context.Context, dir string) (size treeSize, err error) {
+func (r *request) stream(ctx context.Context, dir string) (summary treeSummary, err error) {
 	err = r.read(ctx, func(body io.Reader) error {
 		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil { // a retry starts again
 			return err
@@ -191,10 +219,10 @@ func (r *request) stream(ctx context.Context, dir string) (size treeSize, err er
 		}
 		defer w.close()
 		err = w.asOwner(func() error { return w.writeStream(ctx, r, body) })
-		size = w.size
+		summary = w.written
 		return err
 	})
-	return size, err
+	return summary, err
 }
 
 func (w *writer) writeStream(ctx context.Context, r *request, body io.Reader) error {
@@ -224,7 +252,7 @@ func (w *writer) unpackFile(ctx context.Context, r *request, write func(*os.File
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	w.size = treeSize{} // the archive does not stay
+	w.written = treeSummary{} // the archive does not stay
 	return w.unpack(ctx, r.format, file, path.Dir(r.name))
 }
 

@@ -2,6 +2,7 @@ package artifact
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -57,6 +58,29 @@ func conflict(a, b, dir string, replacesFiles bool) string {
 		}
 	}
 	return ""
+}
+
+// Dirs returns the directories from the bottom up. An overlay rejects duplicates, so it keeps only the topmost.
+func (l Layers) Dirs() (dirs []string) {
+	for i, tree := range l {
+		if !slices.ContainsFunc(l[i+1:], func(above *Tree) bool { return above.Dir == tree.Dir }) {
+			dirs = append(dirs, tree.Dir)
+		}
+	}
+	return dirs
+}
+
+// CopyDir copies one directory, with its mode, from the layers that have it.
+func (l Layers) CopyDir(ctx context.Context, sandbox Sandbox, dir string) error {
+	for _, tree := range l {
+		if !exists(filepath.Join(tree.Dir, dir)) {
+			continue
+		}
+		if err := (&treeCopy{from: tree}).run(ctx, sandbox, dir); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isPerigees reports whether a directory in the sandbox is a volume, or is otherwise not the task's.

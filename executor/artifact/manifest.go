@@ -2,17 +2,17 @@ package artifact
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"hash/maphash"
 	"io"
 	"math"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -21,23 +21,13 @@ import (
 // unlike the task's own files, they can be fetched again. The list is in an unlinked file to save
 // memory, since an archive may have a million entries.
 type Manifest struct {
-	root *os.Root
-	list *os.File
+	root      *os.Root
+	list      *os.File
+	originals []*Tree // closed, so the cache may have evicted them
 
-	mu     sync.Mutex
-	buffer *bufio.Writer // of list
+	mu      sync.Mutex
+	pending []byte // the end of the list, while the disk is too full for it
 }
-
-// fingerprint identifies the state of a file, to detect later changes.
-type fingerprint struct {
-	inode    uint64
-	size     int64
-	modified int64 // nanoseconds since 1970
-	changed  int64 // the same, but a task cannot set it
-	sum      int64 // CRC-32 of the content; -1 if it is unknown
-}
-
-const manifestLine = "%d %d %d %d %d %q\n"
 
 // NewManifest returns an empty manifest for a sandbox.
 func NewManifest(root *os.Root) (*Manifest, error) {
@@ -45,88 +35,68 @@ func NewManifest(root *os.Root) (*Manifest, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create artifact manifest: %w", err)
 	}
-	return &Manifest{root: root, list: list, buffer: bufio.NewWriter(list)}, nil
+	return &Manifest{root: root, list: list}, nil
 }
 
-// add records a complete file or link. dir is its open directory. It reads the file, unless that is a reflink.
-func (m *Manifest) add(dir int, name string, isReflink bool) error {
-	if m == nil {
-		return nil
-	}
-	var stat unix.Stat_t
-	if err := unix.Fstatat(dir, path.Base(name), &stat, unix.AT_SYMLINK_NOFOLLOW); err != nil {
-		return err
-	}
-	sum := int64(-1)
-	if stat.Mode&unix.S_IFMT == unix.S_IFREG && !isReflink {
-		sum = checksum(unix.Openat(dir, path.Base(name), unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0))
-	}
+// add appends encoded fingerprints.
+func (m *Manifest) add(fingerprints []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, err := fmt.Fprintf(m.buffer, manifestLine, stat.Ino, stat.Size, stat.Mtim.Nano(), stat.Ctim.Nano(), sum, name)
-	return err
+	if len(m.pending) == 0 {
+		written, _ := m.list.Write(fingerprints)
+		fingerprints = fingerprints[written:]
+	}
+	m.pending = append(m.pending, fingerprints...)
 }
 
-var checksumBuffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
-
-// checksum reads and closes a file. It returns -1 after any error.
-func checksum(fd int, err error) int64 {
-	if err != nil {
-		return -1
-	}
-	defer unix.Close(fd)
-	buffer := checksumBuffers.Get().(*[chunkSize]byte)
-	defer checksumBuffers.Put(buffer)
-	for sum := uint32(0); ; {
-		switch n, err := unix.Read(fd, buffer[:]); {
-		case err != nil:
-			return -1
-		case n == 0:
-			return int64(sum)
-		default:
-			sum = crc32.Update(sum, crc32.IEEETable, buffer[:n])
-		}
+// addOriginal records a tree from which files are copied. m may be nil.
+func (m *Manifest) addOriginal(tree *Tree) {
+	if m != nil {
+		m.originals = append(m.originals, tree)
 	}
 }
 
-// isUnchanged reports whether a file has the content with which it was placed. Size and time are no proof of that,
-// since archives often give all files the same time.
-func (m *Manifest) isUnchanged(name string, e fingerprint) bool {
-	info, err := m.root.Lstat(name)
-	if err != nil {
+// isUnchanged reports whether a file in the open directory dir has the content with which it was placed. Size and time
+// are no proof of that, since archives often give all files the same time.
+func (m *Manifest) isUnchanged(dir int, name string, f fingerprint) bool {
+	var stat unix.Stat_t
+	switch err := unix.Fstatat(dir, path.Base(name), &stat, unix.AT_SYMLINK_NOFOLLOW); {
+	case err != nil || stat.Ino != f.Inode || stat.Size != f.Size || stat.Mtim.Nano() != f.Modified:
 		return false
-	}
-	stat := info.Sys().(*syscall.Stat_t)
-	switch {
-	case stat.Ino != e.inode || stat.Size != e.size || stat.Mtim.Nano() != e.modified:
-		return false
-	case stat.Ctim.Nano() == e.changed:
+	case stat.Ctim.Nano() == f.Changed:
 		return true
-	case e.sum < 0 || !info.Mode().IsRegular():
+	case stat.Mode&unix.S_IFMT != unix.S_IFREG:
 		return false
+	case f.HasCRC:
+		return readSum(dir, path.Base(name)) == contentSum{crc: f.CRC, isKnown: true}
 	}
-	file, err := m.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return false
+	for _, tree := range slices.Backward(m.originals) { // it is a reflink
+		if exists(filepath.Join(tree.Dir, name)) {
+			return isUnchanged(m.root, name, tree)
+		}
 	}
-	defer file.Close()
-	return checksum(unix.FcntlInt(file.Fd(), unix.F_DUPFD_CLOEXEC, 0)) == e.sum
+	return false
 }
 
-// eachUnchanged calls f for the files that the task has not moved, replaced or modified.
-func (m *Manifest) eachUnchanged(f func(name string)) error {
-	flushErr := m.buffer.Flush()
-	for in := bufio.NewReader(io.NewSectionReader(m.list, 0, math.MaxInt64)); ; {
-		var e fingerprint
-		var name string
-		_, err := fmt.Fscanf(in, manifestLine, &e.inode, &e.size, &e.modified, &e.changed, &e.sum, &name)
+// eachUnchanged calls visit for the files that the task has not moved, replaced or modified, with their open directory.
+func (m *Manifest) eachUnchanged(visit func(dir int, name string)) error {
+	list := bufio.NewReader(io.MultiReader(io.NewSectionReader(m.list, 0, math.MaxInt64), bytes.NewReader(m.pending)))
+	var dir *os.File // nil if the task has removed it
+	defer func() { dir.Close() }()
+	for dirName := ""; ; {
+		name, f, err := readFingerprint(list)
 		if errors.Is(err, io.EOF) {
-			return flushErr
+			return nil
 		} else if err != nil {
-			return fmt.Errorf("read artifact manifest: %w", errors.Join(flushErr, err))
+			return fmt.Errorf("read artifact manifest: %w", err)
 		}
-		if m.isUnchanged(name, e) {
-			f(name)
+		if path.Dir(name) != dirName {
+			dirName = path.Dir(name)
+			dir.Close()
+			dir, _ = m.root.OpenFile(dirName, os.O_RDONLY|unix.O_DIRECTORY, 0)
+		}
+		if dir != nil && m.isUnchanged(int(dir.Fd()), name, f) {
+			visit(int(dir.Fd()), name)
 		}
 	}
 }
@@ -135,7 +105,7 @@ func (m *Manifest) eachUnchanged(f func(name string)) error {
 func (m *Manifest) Unchanged() (func(name string) bool, error) {
 	var hashes []uint64
 	seed := maphash.MakeSeed()
-	err := m.eachUnchanged(func(name string) { hashes = append(hashes, maphash.String(seed, name)) })
+	err := m.eachUnchanged(func(_ int, name string) { hashes = append(hashes, maphash.String(seed, name)) })
 	slices.Sort(hashes)
 	return func(name string) bool {
 		_, found := slices.BinarySearch(hashes, maphash.String(seed, name))
@@ -145,13 +115,21 @@ func (m *Manifest) Unchanged() (func(name string) bool, error) {
 
 // Remove deletes all files that are unchanged since they were placed, and directories that become empty.
 // It then closes the list.
-func (m *Manifest) Remove() (err error) {
+func (m *Manifest) Remove() error {
 	defer m.list.Close()
-	readErr := m.eachUnchanged(func(name string) {
-		err = errors.Join(err, m.root.Remove(name))
-		m.removeEmptyDirs(path.Dir(name))
+	var firstErr error
+	lastDir := "."
+	readErr := m.eachUnchanged(func(dir int, name string) {
+		if path.Dir(name) != lastDir {
+			m.removeEmptyDirs(lastDir)
+			lastDir = path.Dir(name)
+		}
+		if err := unix.Unlinkat(dir, path.Base(name), 0); err != nil && firstErr == nil {
+			firstErr = fmt.Errorf("%s: %w", name, err)
+		}
 	})
-	return errors.Join(readErr, err)
+	m.removeEmptyDirs(lastDir)
+	return errors.Join(readErr, firstErr)
 }
 
 func (m *Manifest) removeEmptyDirs(dir string) {

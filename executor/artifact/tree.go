@@ -2,6 +2,7 @@ package artifact
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -13,152 +14,207 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/perigee-sched/perigee/executor/cachedir"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/lockfile"
-	"github.com/perigee-sched/perigee/internal/retry"
 )
 
-// The cache has a tree for each combination of an artifact, a reader, and its place in the sandbox:
+// The cache has a key for each combination of an artifact, a reader, and its place in the sandbox:
 //
-//	trees/KEY/files   what the artifact adds to a sandbox
-//	trees/KEY/info    a treeInfo
-//	trees/KEY/stamp   a hash of the files' names, sizes and times; its modification time is the last check for damage
-//	trees/KEY/synced  marks that the files have reached the disk
-//	trees/KEY.part    a tree that is being created or removed
-//	trees/KEY.lock    as for a file; its modification time is the last use
+//	trees/KEY.current       the ID of the key's newest tree; locked while that is downloaded
+//	trees/KEY.full          as for a file
+//	trees/KEY-ID.lock       has a shared lock while the tree is in use; its modification time is the last use
+//	trees/KEY-ID/files      what the artifact adds to a sandbox
+//	trees/KEY-ID/info       a treeInfo; missing while the tree is incomplete, and once it is known to be damaged
+//	trees/KEY-ID/inventory  of files; its modification time is the last full check for damage
+//	trees/KEY-ID/synced     marks that the files have reached the disk
+//	trees/KEY-ID.part       a tree that is being removed
+//
+// No ID is used twice. So whatever is deleted, a download neither waits for the users of an earlier tree, nor writes
+// into it. Executors of 102349f9 have trees without an ID, with the same lock and sizes, so each version can evict
+// the other's.
 //
 // The files belong to the user, since an overlay shows their owner. But only root can enter trees.
-const treesDir = "trees"
+const (
+	treesDir      = "trees"
+	currentSuffix = ".current"
+	filesDir      = "files"
+	infoFile      = "info"
+	inventoryFile = "inventory"
+	syncedFile    = "synced"
+)
 
 // Tree is a directory with a verified, unpacked artifact. The cache does not evict it before Close.
 type Tree struct {
 	Dir string
 	treeInfo
-	file  string   // the name of its only file, unless it is an archive
-	lock  *os.File // nil outside of the cache
+	file  string // the name of its only file, unless it is an archive
 	isNew bool
+
+	// Only a tree in the cache has these.
+	files         cachedir.Dir       // Dir, which stays reachable if it is renamed
+	inventory     cachedir.Inventory // from the last full check; may be empty
+	lock, dirLock *os.File
 }
 
 type treeInfo struct {
-	treeSize
+	treeSummary
 	Boot    string `json:"boot"`    // the boot ID of the kernel that has written the files
 	Created int64  `json:"created"` // Unix time
 }
 
-type treeSize struct {
-	Bytes   int64 `json:"bytes"`   // in files
-	Entries int   `json:"entries"` // files, links and directories
+// treeSummary describes a tree as it was written.
+type treeSummary struct {
+	Bytes   int64  `json:"bytes"`   // in files
+	Entries int    `json:"entries"` // files, links and directories
+	Stamp   uint64 `json:"stamp"`   // the sum of stampOf over the entries
 }
 
-// diskUsage estimates how much space a tree takes. On average, an entry leaves half a block unused.
-func (s treeSize) diskUsage() int64 { return s.Bytes + int64(s.Entries)*2048 }
+// blockSize is that of ext4 and XFS by default.
+const blockSize = 4096
 
-// treeKey returns the name of the artifact's tree. As with files, each reader must fetch it once.
+// diskUsage estimates how much space a tree takes. On average, an entry leaves half a block unused.
+func (s treeSummary) diskUsage() int64 { return s.Bytes + int64(s.Entries)*blockSize/2 }
+
+// MaxDiskUsage returns how many bytes a copy takes at most.
+func (s treeSummary) MaxDiskUsage() int64 { return s.Bytes + int64(s.Entries)*blockSize }
+
+// treeKey returns the key of the artifact's tree. As with files, each reader must fetch it once.
 func (r *request) treeKey() string {
 	place := fmt.Sprintf("%q %o", r.name, r.mode)
 	if r.format != "" {
 		place = fmt.Sprintf("%q %s", path.Dir(r.name), r.format)
 	}
 	hash := sha256.Sum256([]byte(r.reader + " " + place))
-	return fmt.Sprintf("%s-%d-%d-%x", r.want, r.owner.UID, r.owner.GID, hash[:12])
+	return fmt.Sprintf("%s/%s-%d-%d-%x", treesDir, r.want, r.owner.UID, r.owner.GID, hash[:12])
 }
 
 // fillFunc creates a directory with the files of a tree.
-type fillFunc func(dir string) (treeSize, error)
+type fillFunc func(dir string) (treeSummary, error)
 
 // openTree returns the tree with a key. If several executors need it at the same time, the first one calls fill, and the
 // others wait. Errors of the cache itself are of type *cacheError.
 func (c *Cache) openTree(ctx context.Context, key string, fill fillFunc) (*Tree, error) {
+	if tree := c.findTree(key); tree != nil {
+		return tree, nil
+	}
 	if err := os.MkdirAll(filepath.Join(c.dir, treesDir), 0o700); err != nil {
 		return nil, &cacheError{err}
 	}
-	for name := path.Join(treesDir, key); ; {
-		lock, err := c.lock(ctx, name, syscall.LOCK_SH)
-		if err != nil {
-			return nil, err
-		}
-		dir := filepath.Join(c.dir, name)
-		tree := &Tree{Dir: filepath.Join(dir, "files"), lock: lock}
-		_, missing := os.Lstat(dir)
-		if missing == nil {
-			err = tree.check()
-			if err == nil {
-				touch(lock.Name())
-				return tree, nil
-			}
-			log.Printf("artifact cache: %s: %v; downloading it again", name, err)
-		}
-		tree.Close()
-		tree.lock, err = c.tryLock(name, syscall.LOCK_EX)
-		switch {
-		case err != nil:
-			return nil, err
-		case tree.lock == nil && missing == nil: // running tasks keep the damaged one
-			name += "+"
-		case tree.lock == nil:
-			retry.Sleep(ctx, lockPollInterval)
-			if ctx.Err() != nil {
-				return nil, context.Cause(ctx)
-			}
-		default:
-			if err := tree.create(missing == nil, fill); err != nil {
-				tree.Close()
-				return nil, err
-			}
-			return tree, nil
-		}
+	current, err := c.lock(ctx, key+currentSuffix, syscall.LOCK_EX)
+	if err != nil {
+		return nil, err
 	}
-}
-
-// create fills the tree under its exclusive lock, which it then shares. The tree appears as a whole.
-func (t *Tree) create(isDamaged bool, fill fillFunc) (err error) {
-	dir := filepath.Dir(t.Dir)
-	if isDamaged || t.check() != nil { // another executor may have been first
-		t.isNew = true
-		if err := errors.Join(removeEntry(dir), os.Mkdir(dir+partSuffix, 0o700)); err != nil {
-			return &cacheError{err}
-		}
-		if err := t.fillPart(dir+partSuffix, fill); err != nil {
-			return errors.Join(err, removeEntry(dir), os.Remove(t.lock.Name()))
-		}
-		if err := os.Rename(dir+partSuffix, dir); err != nil {
-			return &cacheError{err}
-		}
+	defer lockfile.Release(current)
+	tree := c.findTree(key) // another executor may have been first
+	if tree != nil {
+		return tree, nil
 	}
-	touch(t.lock.Name())
-	if err := syscall.Flock(int(t.lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); err != nil {
-		return &cacheError{err}
-	}
-	return nil
-}
-
-func (t *Tree) fillPart(part string, fill fillFunc) (err error) {
-	t.treeSize, err = fill(filepath.Join(part, "files"))
-	if isDiskFull(err) {
-		return &cacheError{err}
-	} else if err != nil {
+	err = c.withRoom(key, func() (err error) {
+		tree, err = c.createTree(ctx, key, fill)
 		return err
+	})
+	if err != nil {
+		_ = os.Remove(current.Name()) // or Evict does
 	}
-	t.Boot, t.Created = process.BootID(), time.Now().Unix()
-	text, _ := json.Marshal(t.treeInfo) // cannot fail
-	if err := os.WriteFile(filepath.Join(part, "info"), text, 0o600); err != nil {
-		return &cacheError{err}
-	}
-	if t.Entries > maxCheckedEntries { // Finisher does it, so that the task need not wait
+	return tree, err
+}
+
+// currentTree returns the name of a key's newest tree, if that is complete.
+func (c *Cache) currentTree(key string) (name string, ok bool) {
+	id, err := os.ReadFile(filepath.Join(c.dir, key+currentSuffix))
+	name = key + "-" + string(id)
+	return name, err == nil && exists(filepath.Join(c.dir, name, infoFile))
+}
+
+// findTree returns a key's newest tree, or nil if it is missing or unusable. It never waits.
+func (c *Cache) findTree(key string) *Tree {
+	name, ok := c.currentTree(key)
+	if !ok {
 		return nil
 	}
-	root, err := os.OpenRoot(part)
-	if err == nil {
-		err = errors.Join(writeStamp(root), root.Close())
+	lock, _ := c.tryLock(name+lockSuffix, syscall.LOCK_SH) // createTree reports errors
+	if lock == nil {
+		return nil
 	}
+	tree := &Tree{Dir: filepath.Join(c.dir, name, filesDir), lock: lock}
+	if err := tree.load(); err != nil {
+		log.Printf("artifact cache: %s: %v; downloading it again", name, err)
+		tree.Close()
+		return nil
+	}
+	touch(lock.Name())
+	touch(filepath.Join(c.dir, key+currentSuffix))
+	return tree
+}
+
+// load opens an existing tree, and checks it for damage.
+func (t *Tree) load() (err error) {
+	if t.dirLock, err = cachedir.Lock(t.path(".")); err != nil {
+		return err
+	}
+	if t.treeInfo, err = readTreeInfo(t.path(".")); err != nil {
+		return err
+	}
+	if t.files.File, err = os.Open(t.Dir); err != nil {
+		return err
+	}
+	isOfThisBoot := t.Boot != "" && t.Boot == process.BootID()
+	if !isOfThisBoot && !exists(t.path(syncedFile)) {
+		t.discard()
+		return errors.New("the machine has restarted before it was synced")
+	}
+	t.loadInventory()
+	return t.Check()
+}
+
+// createTree adds a tree to the cache. The caller has locked the key.
+func (c *Cache) createTree(ctx context.Context, key string, fill fillFunc) (*Tree, error) {
+	id := rand.Text()
+	if err := os.WriteFile(filepath.Join(c.dir, key+currentSuffix), []byte(id), 0o600); err != nil {
+		return nil, &cacheError{err}
+	}
+	name := key + "-" + id
+	lock, err := c.lock(ctx, name+lockSuffix, syscall.LOCK_SH)
 	if err != nil {
+		return nil, err
+	}
+	tree := &Tree{Dir: filepath.Join(c.dir, name, filesDir), lock: lock, isNew: true}
+	if err := tree.create(fill); err != nil {
+		tree.Close()
+		_, _ = c.remove(name) // or Evict does
+		return nil, err
+	}
+	return tree, nil
+}
+
+func (t *Tree) create(fill fillFunc) (err error) {
+	if err := os.Mkdir(t.path("."), 0o700); err != nil {
+		return &cacheError{err}
+	}
+	if t.dirLock, err = cachedir.Lock(t.path(".")); err != nil {
+		return &cacheError{err}
+	}
+	if t.treeSummary, err = fill(t.Dir); err != nil {
+		return blameCache(err)
+	}
+	if t.files.File, err = os.Open(t.Dir); err != nil {
+		return &cacheError{err}
+	}
+	t.Boot = process.BootID()
+	t.Created = time.Now().Unix()
+	text, _ := json.Marshal(t.treeInfo) // cannot fail
+	if err := os.WriteFile(t.path(infoFile), text, 0o600); err != nil {
 		return &cacheError{err}
 	}
 	return nil
 }
 
+// path returns the path of a file beside a cached tree's Dir.
+func (t *Tree) path(name string) string { return filepath.Join(filepath.Dir(t.Dir), name) }
+
 func readTreeInfo(dir string) (info treeInfo, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, "info"))
+	text, err := os.ReadFile(filepath.Join(dir, infoFile))
 	if err == nil {
 		err = json.Unmarshal(text, &info)
 	}
@@ -168,9 +224,13 @@ func readTreeInfo(dir string) (info treeInfo, err error) {
 // IsNew reports whether the tree was just added to the cache.
 func (t *Tree) IsNew() bool { return t.isNew }
 
+func (t *Tree) isCached() bool { return t.lock != nil }
+
 // Close lets the cache evict the tree.
 func (t *Tree) Close() {
-	if t.lock != nil {
-		_ = lockfile.Release(t.lock) // nothing was written
+	for _, file := range []*os.File{t.files.File, t.dirLock, t.lock} {
+		if file != nil {
+			_ = lockfile.Release(file) // nothing was written
+		}
 	}
 }

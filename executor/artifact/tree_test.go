@@ -32,6 +32,10 @@ type served struct {
 func serveArchive(t *testing.T, entries ...tar.Header) *served {
 	body, err := os.ReadFile(archive(t, entries...).Name())
 	require.NoError(t, err)
+	return serveFile(t, "a.tar", body)
+}
+
+func serveFile(t *testing.T, name string, body []byte) *served {
 	s := &served{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		s.requests.Add(1)
@@ -43,7 +47,7 @@ func serveArchive(t *testing.T, entries ...tar.Header) *served {
 		}
 	}))
 	t.Cleanup(server.Close)
-	s.URI, s.SHA256 = server.URL+"/a.tar", digestOf(body)
+	s.URI, s.SHA256 = server.URL+"/"+name, digestOf(body)
 	return s
 }
 
@@ -54,9 +58,12 @@ func manyFiles(n int) (entries []tar.Header) {
 	return entries
 }
 
+func fetcherOf(c *Cache) *Fetcher {
+	return &Fetcher{Owner: process.CurrentUser(), Cache: c, IdleTimeout: time.Minute, Timeout: time.Minute}
+}
+
 func treeOf(c *Cache, a api.Artifact) (*Tree, error) {
-	f := Fetcher{Owner: process.CurrentUser(), Cache: c, IdleTimeout: time.Minute, Timeout: time.Minute}
-	return f.Tree(context.Background(), a)
+	return fetcherOf(c).Tree(context.Background(), a)
 }
 
 func mustTree(t *testing.T, c *Cache, s *served) *Tree {
@@ -142,34 +149,10 @@ func TestTree_OutlastsARestartOnlyIfSynced(t *testing.T) {
 	require.EqualValues(t, 2, s.requests.Load())
 
 	tree.Created -= 3600
-	require.NoError(t, tree.Finisher()(context.Background()))
+	require.NoError(t, tree.Sync(context.Background()))
 	restart(tree)
-	require.Nil(t, mustTree(t, c, s).Finisher())
+	require.False(t, mustTree(t, c, s).NeedsSync())
 	require.EqualValues(t, 2, s.requests.Load())
-}
-
-func TestTree_DamageIsRepaired(t *testing.T) {
-	t.Parallel()
-	for _, files := range []int{1, maxCheckedEntries} {
-		c, s := newCache(t, 1<<30), serveArchive(t, manyFiles(files)...)
-		inUse := mustTree(t, c, s)
-		exiting, exit := context.WithCancel(context.Background())
-		exit()
-		require.NoError(t, inUse.Finisher()(exiting))
-		require.NoError(t, os.Chtimes(inUse.Dir+"/../stamp", time.Time{}, time.Now().Add(-checkInterval)))
-		require.False(t, mustTree(t, c, s).IsNew(), "it has passed a check")
-		require.NoError(t, os.WriteFile(inUse.Dir+"/dir0/file0", []byte("dir0/wrong"), 0o644))
-		if files > 1 {
-			require.NoError(t, os.Chtimes(inUse.Dir+"/../stamp", time.Time{}, time.Now().Add(-checkInterval)))
-		}
-		for range 2 {
-			text, err := os.ReadFile(mustTree(t, c, s).Dir + "/dir0/file0")
-			require.NoError(t, err)
-			require.Equal(t, "dir0/file0", string(text))
-		}
-		require.EqualValues(t, 2, s.requests.Load())
-		require.FileExists(t, inUse.Dir+"/dir0/file0", "a running task keeps its files")
-	}
 }
 
 func TestTree_PartOfAKilledExecutorIsRemoved(t *testing.T) {
@@ -187,20 +170,23 @@ func TestTree_CopyEqualsTheArchive(t *testing.T) {
 	entries := append(manyFiles(300), closed, link("l", "dir0/file0"), hard("dir1/h", "dir0/file0"))
 	tree := mustTree(t, newCache(t, 1<<30), serveArchive(t, entries...))
 	sandbox, dir := newSandbox(t)
-	_, err := tree.CopyTo(context.Background(), sandbox)
+	_, err := tree.copyTo(context.Background(), sandbox)
 	require.NoError(t, err)
-	describe := func(dir string) (lines []string) {
-		require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
-			info, _ := e.Info()
-			text, _ := os.ReadFile(filepath.Join(dir, name))
-			lines = append(lines, fmt.Sprint(name, info.Mode(), string(text)))
-			return err
-		}))
-		return lines
-	}
-	require.Len(t, describe(dir), 307)
-	require.Equal(t, describe(tree.Dir), describe(dir))
+	require.Len(t, describe(t, dir), 307)
+	require.Equal(t, describe(t, tree.Dir), describe(t, dir))
 	a, _ := os.Stat(dir + "/dir0/file0")
 	b, _ := os.Stat(dir + "/dir1/h")
 	require.True(t, os.SameFile(a, b))
+}
+
+// describe returns the names, modes and contents below a directory.
+func describe(t *testing.T, dir string) (lines []string) {
+	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		require.NoError(t, err)
+		info, err := e.Info()
+		text, _ := os.ReadFile(filepath.Join(dir, name))
+		lines = append(lines, fmt.Sprint(name, info.Mode(), string(text)))
+		return err
+	}))
+	return lines
 }

@@ -107,14 +107,19 @@ func (u *unpacker) writeTarEntry(h *tar.Header, r io.Reader) error {
 	switch h.Typeflag {
 	case tar.TypeDir:
 		return u.writeDir(name, mode)
-	case tar.TypeReg:
-		return u.writeFile(name, mode.Perm(), h.ModTime, r)
+	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
+		return u.writeFile(archivedFile{name: name, mode: mode, modified: h.ModTime, isSparse: isSparse(h)}, r)
 	case tar.TypeSymlink:
 		return u.writeSymlink(name, h.Linkname)
 	case tar.TypeLink:
 		return u.writeHardLink(name, h.Linkname)
 	}
 	return errSpecialFile
+}
+
+// isSparse reports whether tar -S has stored a file with holes, in any of its formats.
+func isSparse(h *tar.Header) bool {
+	return h.Typeflag == tar.TypeGNUSparse || h.PAXRecords["GNU.sparse.size"]+h.PAXRecords["GNU.sparse.realsize"] != ""
 }
 
 func (u *unpacker) unpackZip(ctx context.Context, file *os.File) error {
@@ -171,7 +176,7 @@ func (u *unpacker) writeZipEntry(f *zip.File) error {
 	defer r.Close()
 	switch mode.Type() {
 	case 0:
-		return u.writeFile(name, mode.Perm(), f.Modified, r)
+		return u.writeFile(archivedFile{name: name, mode: mode, modified: f.Modified}, r)
 	case fs.ModeSymlink:
 		target, err := io.ReadAll(io.LimitReader(r, 4<<10))
 		if err != nil {
@@ -202,9 +207,17 @@ func (u *unpacker) entryPath(name string) (string, error) {
 	return full, nil
 }
 
-func (u *unpacker) writeFile(name string, mode fs.FileMode, modified time.Time, r io.Reader) error {
-	return u.writer.writeFile(name, mode, modified, func(file rawFile) error {
-		n, err := u.copy(file, io.LimitReader(r, u.remaining+1))
+// archivedFile is a regular file in an archive.
+type archivedFile struct {
+	name     string
+	mode     fs.FileMode
+	modified time.Time
+	isSparse bool
+}
+
+func (u *unpacker) writeFile(f archivedFile, r io.Reader) error {
+	return u.writer.writeFile(f.name, f.mode.Perm(), f.modified, func(file rawFile) error {
+		n, err := u.copyContent(file, io.LimitReader(r, u.remaining+1), f.isSparse)
 		u.remaining -= n
 		if u.remaining < 0 {
 			return fmt.Errorf("the archive is larger than %s", formatSize(MaxSize))

@@ -31,9 +31,11 @@ type writer struct {
 	dirs     []openDir // from the sandbox down
 	chowns   bool
 	buffer   []byte
-	unmasked uint32   // permissions that the umask is known to allow
-	reflinks bool     // its last file shares the blocks of the original
-	size     treeSize // of what it has written
+	unmasked uint32 // permissions that the umask is known to allow
+	written  treeSummary
+	clones   bool       // its files are reflinks, which are not worth reading for a sum
+	sum      contentSum // of the file that copyContent is writing
+	placed   []byte     // fingerprints that it has yet to add to the manifest
 }
 
 type openDir struct {
@@ -50,6 +52,7 @@ func (s Sandbox) newWriter() (*writer, error) {
 }
 
 func (w *writer) close() {
+	w.flushManifest()
 	w.leaveDirs("")
 	w.top.Close()
 }
@@ -88,7 +91,8 @@ func (w *writer) enter(name string) (int, error) {
 		dir = openDir{dir.prefix + base + "/", fd}
 		w.dirs = append(w.dirs, dir)
 		if isNew {
-			w.size.Entries++
+			w.written.Entries++
+			w.written.Stamp += stampOfDir(strings.TrimSuffix(dir.prefix, "/"))
 			if err := w.chown(fd, ""); err != nil {
 				return 0, err
 			}
@@ -138,11 +142,16 @@ func (w *writer) replace(name string, create func(dir int, base string) error) (
 	if err != nil {
 		return 0, err
 	}
-	w.size.Entries++
+	w.written.Entries++
 	base := path.Base(name)
 	if err := create(dir, base); !errors.Is(err, unix.EEXIST) {
 		return dir, err
 	}
+	var replaced unix.Stat_t
+	if err := unix.Fstatat(dir, base, &replaced, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return 0, err
+	}
+	w.written.Stamp -= stampOf(name, &replaced)
 	if err = unix.Unlinkat(dir, base, 0); errors.Is(err, unix.EISDIR) {
 		err = unix.Unlinkat(dir, base, unix.AT_REMOVEDIR)
 	}
@@ -150,31 +159,6 @@ func (w *writer) replace(name string, create func(dir int, base string) error) (
 		return 0, err
 	}
 	return dir, create(dir, base)
-}
-
-// rawFile is a file descriptor. An os.File for each of many small files would slow down unpacking by a tenth.
-type rawFile int
-
-func (f rawFile) Write(p []byte) (n int, err error) {
-	for n < len(p) {
-		written, err := unix.Write(int(f), p[n:])
-		if err != nil && !errors.Is(err, unix.EINTR) {
-			return n, os.NewSyscallError("write", err)
-		}
-		n += max(written, 0)
-	}
-	return n, nil
-}
-
-// asFile calls use with the file as an os.File.
-func (f rawFile) asFile(use func(*os.File) error) error {
-	fd, err := unix.FcntlInt(uintptr(f), unix.F_DUPFD_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	file := os.NewFile(uintptr(fd), "the artifact")
-	defer file.Close()
-	return use(file)
 }
 
 // writeFile creates a file, whose content fill writes. modified may be zero.
@@ -194,7 +178,7 @@ func (w *writer) writeFile(name string, mode fs.FileMode, modified time.Time, fi
 	if err := errors.Join(w.undoUmask(fd, perm), w.chown(fd, ""), setModified(fd, modified)); err != nil {
 		return err
 	}
-	return w.Manifest.add(dir, name, w.reflinks)
+	return w.record(dir, name)
 }
 
 // undoUmask gives a new file the permissions with which it was created.
@@ -217,7 +201,7 @@ func setModified(fd int, modified time.Time) error {
 		modified = time.Now().Add(-time.Second)
 	}
 	at := unix.Timespec{Sec: modified.Unix(), Nsec: int64(modified.Nanosecond())}
-	times := [2]unix.Timespec{at, at}
+	times := [2]unix.Timespec{{Nsec: unix.UTIME_OMIT}, at} // an old access time would attract cleaners
 	_, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(fd), 0, uintptr(unsafe.Pointer(&times)), 0, 0, 0)
 	if errno != 0 {
 		return os.NewSyscallError("futimens", errno)
@@ -231,8 +215,52 @@ func (w *writer) copy(file io.Writer, r io.Reader) (int64, error) {
 		w.buffer = make([]byte, chunkSize)
 	}
 	n, err := io.CopyBuffer(struct{ io.Writer }{file}, r, w.buffer)
-	w.size.Bytes += n
+	w.written.Bytes += n
 	return n, err
+}
+
+// copyContent fills a new file.
+func (w *writer) copyContent(file rawFile, r io.Reader, isSparse bool) (int64, error) {
+	if w.Manifest != nil {
+		r = io.TeeReader(r, &w.sum)
+	}
+	if !isSparse {
+		return w.copy(file, r)
+	}
+	sparse := &sparseFile{file: file}
+	n, err := w.copy(sparse, r)
+	w.written.Bytes -= sparse.holes
+	return n, err
+}
+
+// record adds a complete file or link to the summary and the manifest. dir is its open directory.
+func (w *writer) record(dir int, name string) error {
+	var stat unix.Stat_t
+	if err := unix.Fstatat(dir, path.Base(name), &stat, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return err
+	}
+	w.written.Stamp += stampOf(name, &stat)
+	sum := w.sum
+	w.sum = contentSum{}
+	if w.Manifest == nil {
+		return nil
+	}
+	if !sum.isKnown && !w.clones && stat.Mode&unix.S_IFMT == unix.S_IFREG {
+		sum = readSum(dir, path.Base(name))
+	}
+	w.placed = appendFingerprint(w.placed, name, &stat, sum)
+	if len(w.placed) >= chunkSize {
+		w.flushManifest()
+	}
+	return nil
+}
+
+// flushManifest adds many files at once, so that those of one directory stay together among parallel writers.
+func (w *writer) flushManifest() {
+	if len(w.placed) > 0 {
+		w.Manifest.add(w.placed)
+		w.placed = w.placed[:0]
+	}
 }
 
 func (w *writer) writeSymlink(name, target string) error {
@@ -243,7 +271,7 @@ func (w *writer) writeSymlink(name, target string) error {
 	if err != nil {
 		return err
 	}
-	return w.Manifest.add(dir, name, w.reflinks)
+	return w.record(dir, name)
 }
 
 func (w *writer) writeHardLink(name, target string) error {
@@ -251,7 +279,7 @@ func (w *writer) writeHardLink(name, target string) error {
 	if err != nil {
 		return err
 	}
-	return w.Manifest.add(dir, name, w.reflinks)
+	return w.record(dir, name)
 }
 
 // checkUnused returns an error if the sandbox has a file with the name. Only archives may replace files.

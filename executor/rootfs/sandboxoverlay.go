@@ -24,7 +24,10 @@ var (
 // SandboxOverlay is an overlay that shows further files in a sandbox, which is its upper layer.
 type SandboxOverlay struct {
 	Sandbox string
-	Work    string // a directory for root only, on the sandbox's mount but outside of it
+	Work    string   // a directory for root only, on the sandbox's mount but outside of it
+	Bypass  []string // directories of the sandbox that are mounted directly, on top of the overlay
+	// Volatile turns fsync off, so that unmounting need not sync the sandboxes' whole disk.
+	Volatile bool
 }
 
 // Merged returns the path at which Mount mounts the overlay.
@@ -33,6 +36,9 @@ func (o SandboxOverlay) Merged() string { return filepath.Join(o.Work, "merged")
 // Prepare creates the work directory.
 func (o SandboxOverlay) Prepare() error {
 	if err := os.Mkdir(o.Work, 0o700); err != nil {
+		return err
+	}
+	if err := CheckOverlaySupport(o.Work); err != nil {
 		return err
 	}
 	// Without these attributes, Linux would only log that directories cannot be renamed.
@@ -57,7 +63,9 @@ func (o SandboxOverlay) Mount(lower []string) (err error) {
 	for _, path := range paths[3:] {
 		layers = path + ":" + layers
 	}
-	options := fmt.Sprintf("upperdir=%s,workdir=%s,lowerdir=%s,redirect_dir=on", paths[0], paths[1], layers)
+	// With metacopy, the agent would serve files that lack their content.
+	options := fmt.Sprintf("upperdir=%s,workdir=%s,lowerdir=%s,redirect_dir=on,metacopy=off,xino=auto",
+		paths[0], paths[1], layers)
 	if len(options) > 4000 { // Linux would cut them off
 		return ErrTooManyLayers
 	}
@@ -65,11 +73,11 @@ func (o SandboxOverlay) Mount(lower []string) (err error) {
 	if err := unix.Statfs(o.Sandbox, &stat); err != nil {
 		return err
 	}
-	// With index, hard links stay linked when the task writes to one. With metacopy, the agent would serve files that
-	// lack their content. For volatile, see MountOverlay.
-	for _, more := range []string{
-		",index=on,metacopy=off,xino=auto,volatile", ",index=on,metacopy=off", ",index=off,metacopy=off", "",
-	} {
+	variants := []string{",index=on", ",index=off"} // with index, hard links stay linked when the task writes to one
+	if o.Volatile {
+		variants = append([]string{",index=on,volatile"}, variants...) // needs Linux 5.10
+	}
+	for _, more := range variants {
 		err = unix.Mount("overlay", o.Merged(), "overlay", restrictions(&stat), options+more)
 		if !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.EBUSY) {
 			break
@@ -79,7 +87,13 @@ func (o SandboxOverlay) Mount(lower []string) (err error) {
 		err = errors.Join(unix.EROFS, o.Unmount())
 	}
 	if err != nil {
-		return fmt.Errorf("mount an overlay, which needs Linux 4.10 and sandboxes on a local file system: %w", err)
+		return fmt.Errorf("mount an overlay, which needs sandboxes on a local file system: %w", err)
+	}
+	for _, dir := range o.Bypass {
+		err := unix.Mount(filepath.Join(o.Sandbox, dir), filepath.Join(o.Merged(), dir), "", unix.MS_BIND, "")
+		if err != nil {
+			return errors.Join(fmt.Errorf("mount %s on an overlay: %w", dir, err), o.Unmount())
+		}
 	}
 	return nil
 }
@@ -110,7 +124,11 @@ func (o SandboxOverlay) Cover() error {
 // copyProjectID puts a new directory into the same XFS project as another. Mesos's isolator disk/xfs gives each sandbox
 // its own, and an overlay could not move files between two projects.
 func copyProjectID(dir, like string) error {
-	const get, set, inherit = 0x801c581f, 0x401c5820, 0x200 // FS_IOC_FSGETXATTR and others of linux/fs.h
+	const ( // from linux/fs.h
+		get     = 0x801c581f // FS_IOC_FSGETXATTR
+		set     = 0x401c5820 // FS_IOC_FSSETXATTR
+		inherit = 0x200      // FS_XFLAG_PROJINHERIT
+	)
 	type fsxattr struct {
 		flags, _, _, project uint32
 		_                    [12]byte
@@ -133,9 +151,9 @@ func copyProjectID(dir, like string) error {
 	return ioctl(dir, set, &fsxattr{flags: inherit, project: attr.project})
 }
 
-// CloneMount returns a copy of the mount at path, which AttachMount can add to another namespace.
+// CloneMount returns a copy of the mounts at path, which AttachMount can add to another namespace.
 func CloneMount(path string) (*os.File, error) {
-	fd, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	fd, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoClone, err)
 	}

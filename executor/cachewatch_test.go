@@ -1,0 +1,119 @@
+package executor_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
+)
+
+const countFiles = "cat padding/* | wc -c"
+
+func TestCleanedCache_RunDoesNotSucceedWithMissingFiles(t *testing.T) {
+	t.Parallel()
+	bothMethods(t, func(t *testing.T, setCopy *bool, method api.ArtifactMethod) {
+		a, _ := largeArchive(t, nil)
+		a.Copy = setCopy
+		cache := publicTempDir(t)
+		r := start(t, asNobodyWith(definition(pause+"; "+countFiles), a), withCache(cache))
+		r.awaitPause()
+		mustRun(t, "find", cache, "-name", "7?", "-delete")
+		require.Equal(t, "100\n", start(t, asNobodyWith(definition(countFiles), a), withCache(cache)).output())
+		r.resume()
+		if method == api.ArtifactsCopy {
+			require.Equal(t, "100\n", r.output())
+		} else {
+			require.Contains(t, r.await("FAILED").Message, "app.tar.gz: its files in the agent's cache were deleted")
+		}
+	})
+}
+
+func TestCleanedCache_IsReportedForRunningServices(t *testing.T) {
+	t.Parallel()
+	a, _ := largeArchive(t, nil)
+	cache := publicTempDir(t)
+	mounted := start(t, asNobodyWith(definition(pause), a), withCache(cache))
+	a.Copy = nil
+	start(t, asNobodyWith(definition("touch $PEX_ROOT/module.py"), a), withCache(cache)).output()
+	pex := start(t, asNobodyWith(definition(pause), a), withCache(cache))
+	mounted.awaitPause()
+	pex.awaitPause()
+	mustRun(t, "find", cache, "-type", "f", "-delete")
+
+	require.Contains(t, mounted.await("FAILED").Message, "exclude executor.cache_dir from cleaners, or set copy: true")
+	const warning = "files were deleted from PEX_ROOT"
+	pex.eventually("a warning", func() bool { return strings.Contains(pex.file("logs/stderr"), warning) })
+	pex.resume()
+	require.Contains(t, pex.await("FINISHED").Message, warning)
+}
+
+func TestCleanedCache_PEXIsUnpackedAgain(t *testing.T) {
+	t.Parallel()
+	app, cache := unpackedPEX(t, 1, 1), publicTempDir(t)
+	start(t, withArtifact(pause, app), withCache(cache)).awaitPause() // keeps the first PEX_ROOT in use
+	for range 3 {
+		_, code := start(t, withArtifact("./app.pex", app), withCache(cache)).startOf()
+		require.True(t, strings.HasPrefix(code, cache), code)
+		mustRun(t, "find", cache, "-name", "app.py", "-delete")
+	}
+}
+
+func TestCleanedCache_WarmContainerGetsANewPEXRoot(t *testing.T) {
+	t.Parallel()
+	cache := filepath.Join(publicTempDir(t), "cache")
+	const command = "touch $PEX_ROOT/module.py"
+	r := start(t, batch("task-1", command), withCache(cache))
+	r.awaitEnd("task-1")
+	require.NoError(t, os.RemoveAll(cache))
+	r.launchNext(batch("task-2", command))
+	require.Equal(t, "TASK_FINISHED", r.awaitEnd("task-2").State)
+}
+
+func TestFullCache_PEXUnpacksIntoTheSandbox(t *testing.T) {
+	t.Parallel()
+	testenv.RequireMounts(t)
+	cache := publicTempDir(t)
+	require.NoError(t, syscall.Mount("tmpfs", cache, "tmpfs", 0, "mode=755,size=1m"))
+	t.Cleanup(func() { require.NoError(t, syscall.Unmount(cache, syscall.MNT_DETACH)) })
+	r := start(t, asNobodyWith(definition("./app.pex"), unpackedPEX(t, 2, 1<<20)), withCache(cache))
+	_, code := r.startOf()
+	require.True(t, strings.HasPrefix(code, r.sandbox), code)
+}
+
+// During an upgrade or a downgrade, executors of both versions share the cache.
+func TestCache_IsSharedWithExecutorsOf102349f9(t *testing.T) {
+	testtier.Require(t, testtier.All) // needs the Git history
+	t.Parallel()
+	a, _ := largeArchive(t, nil)
+	source := publicTempDir(t)
+	released := filepath.Join(source, "perigee-executor")
+	mustRun(t, "git", "-C", "..", "archive", "-o", source+"/source.tar", "102349f9")
+	mustRun(t, "tar", "-C", source, "-xf", source+"/source.tar")
+	require.NoError(t, program.Command(source, nil, "go", "build", "-trimpath", "-o", released, program.Executor))
+
+	for before, after := range map[string]string{released: binary, binary: released} {
+		cache := publicTempDir(t)
+		evict := func() {
+			evicting := option{program: after, env: []string{"PERIGEE_CACHE_SIZE=1"}}
+			require.Equal(t, "100\n", start(t, asNobodyWith(definition(countFiles), a), withCache(cache), evicting).output())
+		}
+		running := start(t, asNobodyWith(definition(pause+"; "+countFiles), a), withCache(cache), option{program: before})
+		running.awaitPause()
+		require.Equal(t, api.ArtifactsOverlay, running.artifacts().Method)
+		trees, _ := filepath.Glob(cache + "/trees/*/files")
+		require.Len(t, trees, 1)
+		evict()
+		running.resume()
+		require.Equal(t, "100\n", running.output())
+		evict()
+		require.NoDirExists(t, trees[0])
+	}
+}
