@@ -7,7 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// maxArtifactReason limits the reason why a task has no overlay, in bytes.
+// maxArtifactReason limits the reason for a task's method, in bytes.
 const maxArtifactReason = 512
 
 // recordStartup records what an executor has measured of its task's startup; see record.Task.AppendStartup.
@@ -43,10 +43,22 @@ func (m *master) recordArtifacts(t *task, a *api.ArtifactReport) {
 // saveArtifactMethod saves the method of a task as that of its agent.
 func (c *census) saveArtifactMethod(t *record.Task) {
 	rec := c.known[t.Agent]
-	if rec == nil || rec.ArtifactMethod == t.ArtifactMethod && rec.NoOverlay == t.ArtifactReason {
+	noOverlay := t.ArtifactReason
+	if t.HasOverlay() {
+		noOverlay = "" // the reason is the job's
+	}
+	if rec == nil || (rec.ArtifactMethod == t.ArtifactMethod && rec.NoOverlay == noOverlay) {
 		return
 	}
 	rec = proto.CloneOf(rec)
-	rec.ArtifactMethod, rec.NoOverlay = t.ArtifactMethod, t.ArtifactReason
+	rec.ArtifactMethod, rec.NoOverlay = t.ArtifactMethod, noOverlay
 	c.save(rec)
+}
+
+// copiesAdvice returns a message suffix for a task that has exceeded its disk limit.
+func copiesAdvice(t *task) string {
+	if len(t.class.spec.Artifacts) == 0 || t.rec.HasOverlay() {
+		return ""
+	}
+	return "; copies of artifacts count: raise resources.disk, or mount them with copy: false"
 }

@@ -301,7 +301,8 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	case u.Reason == reasonMemory:
 		message = fmt.Sprintf("ran out of memory: %s; Mesos says: %s", memoryAdvice(t), firstLine) + m.skippedCleanup(t)
 	case u.Reason == reasonDisk:
-		message = strings.TrimSuffix(cause.Description+"; "+firstLine, "; ") + diskAdvice(t) + m.skippedCleanup(t)
+		message = strings.TrimSuffix(cause.Description+"; "+firstLine, "; ") + diskAdvice(t) + copiesAdvice(t) +
+			m.skippedCleanup(t)
 	case to == taskKilled && rec.Docker && u.Source == SourceExecutor && u.Reason == "":
 		message = "stopped by the Docker engine or the agent; " + strings.TrimPrefix(u.Message, "stopped: ")
 	case cause.By == ByUnknown:

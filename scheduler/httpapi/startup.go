@@ -48,7 +48,9 @@ func describeArtifacts(a *api.ArtifactReport) string {
 	if a.Cached {
 		text = string(a.Method) + ", cached"
 	}
-	if a.Reason != "" {
+	if a.Reason != "" && a.Method == api.ArtifactsOverlay {
+		text += "; " + a.Reason
+	} else if a.Reason != "" {
 		text += "; no overlay: " + a.Reason
 	}
 	if a.SlowPEX {

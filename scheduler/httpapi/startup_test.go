@@ -89,6 +89,7 @@ func testStartup_ShowsTheMethodOfAnAgent(t *testing.T) {
 		{api.ArtifactReport{Method: api.ArtifactsCopy, Reason: "they are small"}, "/"},
 		{api.ArtifactReport{Method: api.ArtifactsReflink, Reason: "not root", AgentLimited: true}, "reflink/not root"},
 		{api.ArtifactReport{Method: api.ArtifactsOverlay}, "overlay/"},
+		{api.ArtifactReport{Method: api.ArtifactsOverlay, Reason: "its disk is small"}, "overlay/"},
 		{api.ArtifactReport{Method: api.ArtifactsCopy, Reason: "they are small"}, "overlay/"},
 	} {
 		job := fmt.Sprint("web/prod/hello", i)
@@ -98,4 +99,34 @@ func testStartup_ShowsTheMethodOfAnAgent(t *testing.T) {
 		agent := read[api.Agent](w, "/v1/agents/host-1")
 		require.Equal(t, c.want, string(agent.ArtifactMethod)+"/"+agent.NoOverlay)
 	}
+}
+
+func TestStartup_ArtifactsAndTheDiskLimit(t *testing.T) {
+	bubble.Run(t, testStartup_ArtifactsAndTheDiskLimit)
+}
+func testStartup_ArtifactsAndTheDiskLimit(t *testing.T) {
+	const job = "web/prod/hello"
+	const spec = `{"kind":"service","instances":2,"command":"./app","artifacts":[{"uri":"file:///app"%s}],
+		"resources":{"cpus":0.1,"memory":"64MiB","disk":"20MiB"}}`
+	w := begin(t)
+	warnings := func(setting string) string { return fmt.Sprint(w.plan(job, fmt.Sprintf(spec, setting)).Warnings) }
+	w.put(job, fmt.Sprintf(spec, ""))
+	tasks := w.awaitRunning(job, 2)
+	w.report(tasks[0].ID, core.MesosRunning, api.StartupTimes{}, &api.ArtifactReport{Method: api.ArtifactsCopy})
+	bubble.Advance(time.Second)
+	require.NotContains(t, warnings(""), "mounted artifacts")
+	w.report(tasks[1].ID, core.MesosRunning, api.StartupTimes{}, &api.ArtifactReport{Method: api.ArtifactsOverlay})
+	bubble.Advance(time.Second)
+	require.Contains(t, warnings(""), "mounted artifacts")
+	require.NotContains(t, warnings(`,"copy":false`), "mounted artifacts")
+
+	exceedDisk := func(id string) (message string) {
+		u := w.mesos.update(id, core.MesosFailed, nil)
+		u.Source, u.Reason = core.SourceAgent, "CONTAINER_LIMITATION_DISK"
+		w.deliver(u)
+		bubble.Advance(time.Second)
+		return read[api.Task](w, "/v1/tasks/"+id).Message
+	}
+	require.Contains(t, exceedDisk(tasks[0].ID), "exceeded its disk limit; copies of artifacts count")
+	require.Equal(t, "exceeded its disk limit", exceedDisk(tasks[1].ID))
 }

@@ -17,6 +17,7 @@ func (p *planner) warnf(format string, args ...any) {
 
 // addWarnings adds the warnings that a user should read before deploying the spec.
 func (p *planner) addWarnings() {
+	p.checkMountedArtifacts()
 	if p.Action == api.PlanNone {
 		return
 	}

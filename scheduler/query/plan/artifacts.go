@@ -1,0 +1,30 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// maxSampledTasks is how many of a job's tasks are searched for one with mounted artifacts.
+const maxSampledTasks = 100
+
+// checkMountedArtifacts warns if resources.disk decides whether a job's artifacts are mounted. Only executors know
+// their unpacked size, so it goes by the job's tasks.
+func (p *planner) checkMountedArtifacts() {
+	hasChosen := slices.ContainsFunc(p.spec.Artifacts, func(a api.Artifact) bool { return a.Copy != nil })
+	if hasChosen || len(p.spec.Artifacts) == 0 || p.spec.Needs().Disk == 0 {
+		return
+	}
+	isMounted, sampled := false, 0
+	p.state.JobTasks(p.Job, "", func(t *record.Task) bool {
+		isMounted = t.HasOverlay()
+		sampled++
+		return !isMounted && sampled < maxSampledTasks
+	})
+	if isMounted {
+		p.warnf("tasks of this job have mounted artifacts. New ones get copies, which count toward resources.disk, " +
+			"unless these would take more than half of it: choose with copy: true or copy: false")
+	}
+}
