@@ -26,14 +26,12 @@ import (
 // taskUser is an ordinary user. The executor runs as root.
 const taskUser = "nobody"
 
-// BenchmarkCachedArtifact times a whole run of `true`, from its request until it has succeeded, with artifacts of
-// three sizes that the agent has cached. The goal is that no size takes 50 ms longer than one byte.
+// BenchmarkCachedArtifact times a whole run of `true`, from its request until it has succeeded, with mounted
+// artifacts of three sizes that the agent has cached. The goal is that no size takes 50 ms longer than one byte.
 func BenchmarkCachedArtifact(b *testing.B) {
 	s := startWithOneAgent(b)
-	large := make([]byte, 300<<20)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
 	artifacts := map[string]api.Artifact{
-		"byte": serve(b, "byte", []byte{1}), "file": serve(b, "file", large),
+		"byte": serve(b, "byte", []byte{1}), "file": serve(b, "file", largeFile()),
 		"archive": serve(b, "app.tar.gz", compress(b, sourceArchive(b))),
 	}
 	for container, isolation := range map[string]api.Isolation{"warm": "", "fresh": api.IsolationFresh} {
@@ -41,6 +39,7 @@ func BenchmarkCachedArtifact(b *testing.B) {
 			s := s.in(b)
 			jobs, took := map[string]batchJob{}, samples{}
 			for name, a := range artifacts {
+				a.Copy = new(false)
 				jobs[name] = s.deployBatch(container+"-"+name,
 					api.Spec{Command: "true", User: taskUser, Isolation: isolation, Artifacts: []api.Artifact{a}})
 				jobs[name].run(1, 0) // fills the cache
@@ -62,8 +61,62 @@ func BenchmarkCachedArtifact(b *testing.B) {
 	}
 }
 
+// BenchmarkCopiedArtifact compares the time that copying a cached artifact adds to a run with that of `cp -a` in the same
+// file system. The goal is a ratio of 1.2. It also times a run that follows another at once, during its cleanup.
+func BenchmarkCopiedArtifact(b *testing.B) {
+	s := startWithOneAgent(b)
+	for _, test := range []struct {
+		name     string
+		artifact api.Artifact
+		save     string // a command that saves it from stdin
+	}{
+		{"file", serve(b, "file", largeFile()), "cat > file"},
+		{"archive", serve(b, "app.tar", sourceArchive(b)), "tar -x"},
+	} {
+		b.Run(test.name, func(b *testing.B) {
+			s, took, scratch := s.in(b), samples{}, publicTempDir(b)
+			shell := func(script string) time.Duration {
+				cmd := exec.Command("sh", "-ec", script)
+				cmd.Dir = scratch
+				began := time.Now()
+				output, err := cmd.CombinedOutput()
+				require.NoError(b, err, "%s", output)
+				return time.Since(began)
+			}
+			settle := func() {
+				time.Sleep(2 * time.Second) // for the executor's cleanup
+				syscall.Sync()
+			}
+			shell("mkdir original; cd original; curl -fsS " + test.artifact.URI + " | " + test.save)
+			spec := api.Spec{Command: "true", User: taskUser}
+			without := s.deployBatch("without", spec)
+			spec.Artifacts = []api.Artifact{test.artifact}
+			with := s.deployBatch(test.name, spec)
+			with.run(1, 0) // fills the cache
+			without.run(1, 0)
+			for b.Loop() {
+				settle()
+				took.add("without", without.run(1, 0).took)
+				took.add("cp", shell("cp -a original copy"))
+				shell("rm -r copy")
+				settle()
+				took.add("with", with.run(1, 0).took)
+				took.add("next", with.run(1, 0).took)
+			}
+			took.report(b)
+			b.ReportMetric((took.median("with")-took.median("without"))/took.median("cp"), "ratio")
+		})
+	}
+}
+
+func largeFile() []byte {
+	content := make([]byte, 300<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
+	return content
+}
+
 // BenchmarkColdArtifact compares the time that an archive adds to a run if the agent has not cached it, with that of
-// `curl | tar` into the same file system. The goal is a ratio of 1.2.
+// `curl | tar` into the same file system. The goal is a ratio of 1.2 if it is mounted.
 func BenchmarkColdArtifact(b *testing.B) {
 	s := startWithOneAgent(b)
 	plain := sourceArchive(b)
@@ -72,11 +125,13 @@ func BenchmarkColdArtifact(b *testing.B) {
 		name, tarFlags string
 		content        []byte
 		freeBytes      int // offset of 4 bytes that may have any value
+		copies         bool
 	}{
-		{"tar.gz", "-xz", compress(b, plain), 4}, // the time in gzip's header
-		{"tar", "-x", plain, 512},                // the content of the first file
+		{"tar.gz", "-xz", compress(b, plain), 4, false}, // the time in gzip's header
+		{"tar", "-x", plain, 512, false},                // the content of the first file
+		{"tar.gz", "-xz", compress(b, plain), 4, true},
 	} {
-		b.Run(format.name, func(b *testing.B) {
+		b.Run(fmt.Sprint(format.name, "/copy=", format.copies), func(b *testing.B) {
 			s, took := s.in(b), samples{}
 			spec := api.Spec{Command: "true", User: taskUser, Isolation: api.IsolationFresh}
 			without := s.deployBatch("without", spec)
@@ -84,6 +139,7 @@ func BenchmarkColdArtifact(b *testing.B) {
 			for b.Loop() {
 				binary.LittleEndian.PutUint32(format.content[format.freeBytes:], rand.Uint32())
 				a := serve(b, "app."+format.name, format.content)
+				a.Copy = &format.copies
 				spec.Artifacts = []api.Artifact{a}
 				with := s.deployBatch("with", spec)
 				dir, err := os.MkdirTemp(scratch, "")
