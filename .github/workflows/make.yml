@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-          fetch-depth: 0 # for the version, and to build the last release
+          fetch-depth: 0 # for the version, and to build and test the last releases
       - name: Trust the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Keep modules and the build cache
@@ -51,5 +51,5 @@ jobs:
         if: failure()
         with:
           name: events-${{ inputs.target }}
-          path: build/test/events.json
+          path: build/test/events*.json
           if-no-files-found: ignore

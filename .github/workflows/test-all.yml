@@ -11,4 +11,4 @@ permissions:
 jobs:
   all:
     uses: ./.github/workflows/make.yml
-    with: {target: test-all, timeout: 150}
+    with: {target: test-all, timeout: 240}

@@ -68,13 +68,16 @@ type report struct {
 
 	mu                        sync.Mutex
 	outputs                   map[string]map[string][]string // of running tests, by package and test
+	lastActions               map[string]string              // start, run, pass, fail or skip, by result.name
 	passed, skipped, excluded int
+	excused                   int // failures that were expected
 	packages                  []result
 	failures, unexpectedSkips []result
 }
 
 func newReport(out, log io.Writer, strict bool) *report {
-	return &report{out: out, log: log, strict: strict, outputs: map[string]map[string][]string{}}
+	return &report{out: out, log: log, strict: strict, outputs: map[string]map[string][]string{},
+		lastActions: map[string]string{}}
 }
 
 // read consumes the output of one `go test -json`.
@@ -104,7 +107,10 @@ func (r *report) add(e event) {
 		r.outputs[e.Package] = map[string][]string{}
 	}
 	running := r.outputs[e.Package]
+	name := result{dir: relative(e.Package), test: e.Test}.name()
 	switch e.Action {
+	case "start", "run":
+		r.lastActions[name] = e.Action
 	case "build-output":
 		fmt.Fprint(r.out, e.Output)
 	case "output":
@@ -114,6 +120,7 @@ func (r *report) add(e event) {
 			running[e.Test] = append(running[e.Test], e.Output)
 		}
 	case "pass", "fail", "skip":
+		r.lastActions[name] = e.Action
 		ended := result{relative(e.Package), e.Test, strings.Join(running[e.Test], ""), e.Elapsed}
 		delete(running, e.Test)
 		if e.Test != "" {
@@ -171,12 +178,16 @@ func (r *report) summarize(elapsed time.Duration) error {
 			}
 		}
 	}
-	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped, %d left to a higher tier, in %v\n",
-		r.passed, len(failed), skipped, r.excluded, elapsed.Round(time.Second))
+	fmt.Fprintf(r.out, "\n%d passed, ", r.passed)
+	if r.excused > 0 {
+		fmt.Fprintf(r.out, "%d failed as listed, ", r.excused)
+	}
+	fmt.Fprintf(r.out, "%d failed, %d skipped, %d left to a higher tier, in %v\n",
+		len(failed), skipped, r.excluded, elapsed.Round(time.Second))
 	if len(failed) > 0 {
 		return errFailed
 	}
-	if r.passed == 0 {
+	if r.passed+r.excused == 0 {
 		return errors.New("no test has run: check the packages, the flags and the tier")
 	}
 	return nil
