@@ -10,6 +10,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/query/sizing"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/tasks/usage"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
 )
 
@@ -44,10 +45,15 @@ func (s usageHandlers) getWaste(
 		if err != nil {
 			return nil, historyProblem(err)
 		}
-		for name, sums := range used {
+		for name := range times {
 			job := jobs[name]
 			job.NewRuns = newRuns[name]
-			switch w, isMeasured := job.Advise(sums, period); {
+			covered := addUnrecordedRuns(v, &job, used, period)
+			sums := used[name]
+			if sums == nil {
+				continue
+			}
+			switch w, isMeasured := job.Advise(sums, covered); {
 			case !isMeasured:
 				out.Unmeasured++
 			case w != nil:
@@ -70,4 +76,27 @@ func (s usageHandlers) getWaste(
 		out.Items, out.More = out.Items[:limit], true
 	}
 	return reply(out), nil
+}
+
+// addUnrecordedRuns adds the retained runs that ended before usage was first recorded, as after an upgrade. Without
+// them, a weekly cron would get no advice for weeks. It returns the period that the job's sums then cover.
+func addUnrecordedRuns(v *engine.View, job *sizing.Job, used rollup.Jobs, p rollup.Period) rollup.Period {
+	recordedSince := cmp.Or(p.Since, rollup.Forever)
+	if job.Spec.Kind == api.KindService || recordedSince <= max(p.From, job.Record.CreatedAt) {
+		return p
+	}
+	v.JobTasks(job.Record.Key, "", func(t *record.Task) bool {
+		isUnrecorded := t.EndedAt > p.From && t.EndedAt < recordedSince
+		if t.LaunchedAt == 0 || !isUnrecorded {
+			return true
+		}
+		sums := usage.OfEndedRun(t)
+		used.Of(t.Job).Add(sums)
+		if t.LaunchedAt >= job.DeployedAt {
+			job.NewRuns += sums.Runs
+		}
+		p.Since = min(cmp.Or(p.Since, rollup.Forever), t.LaunchedAt)
+		return true
+	})
+	return p
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
 )
 
 // runWithUsage runs a batch job for a second, and reports the given usage for the run.
@@ -95,4 +96,24 @@ func testWaste_IsProvisionalAfterADeploy(t *testing.T) {
 	require.Contains(t, adviceAfter(0).Note, "since its last deploy")
 	require.True(t, adviceAfter(19).Provisional)
 	require.False(t, adviceAfter(1).Provisional)
+}
+
+func TestWaste_OfRunsBeforeUsageWasRecorded(t *testing.T) {
+	bubble.Run(t, testWaste_OfRunsBeforeUsageWasRecorded)
+}
+func testWaste_OfRunsBeforeUsageWasRecorded(t *testing.T) {
+	const job = "ci/devel/greedy"
+	w := begin(t, func(w *world) {
+		w.options.PastUsage = &rollup.Archive{Store: new(rollup.Memory),
+			Now: func() int64 { return time.Now().UnixMilli() }}
+	})
+	w.put(job, `{"kind":"batch","command":"x","resources":{"cpus":2,"memory":"4GiB"}}`)
+	for range 3 {
+		w.runWithUsage(job, api.Consumption{CPUSeconds: 0.2, Memory: 400 * api.MiB})
+	}
+	waste, err := w.Waste(ctx, client.UsageFilter{})
+	require.NoError(t, err)
+	require.Len(t, waste.Items, 1)
+	require.Equal(t, 3, waste.Items[0].Tasks)
+	require.Equal(t, "resources: {cpus: 0.25, memory: 512MiB}", waste.Items[0].Line)
 }
