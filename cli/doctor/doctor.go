@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
@@ -89,6 +90,7 @@ var checks = []struct {
 	{"signatures", (*doctor).checkSignatureKeys},
 	{"git", (*doctor).checkRepositories},
 	{"users", (*doctor).checkUsers},
+	{"upgrade", (*doctor).checkUpgrade},
 	{"mail", (*doctor).checkMail},
 	{"firehose", (*doctor).checkFirehose},
 	{"announce", (*doctor).checkServerSets},
@@ -117,6 +119,7 @@ type doctor struct {
 	schedulerRunning bool                 // whether a scheduler runs here
 	token            string               // for that scheduler; may be empty
 	url              string               // of the API
+	specs            []*api.Spec          // of the jobs that checkUsers could read
 	members          []lease.Member       // live schedulers
 	records          *journalRecords      // see readJournal
 	reachedMasters   []mesos.Master       // masters that responded

@@ -1,0 +1,57 @@
+package doctor_test
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/devcluster"
+	"github.com/perigee-sched/perigee/internal/testsupport/testport"
+	"github.com/perigee-sched/perigee/scheduler/daemon"
+)
+
+func TestUpgrade_NamesTheAffectedJobs(t *testing.T) {
+	t.Parallel()
+	p := newInstallation(t, startMesos(t, devcluster.Options{}))
+	p.settings["API_LISTEN"] = testport.Address(t)
+	p.settings["MESOS_ROLE"] = "perigee"
+	settings, err := p.configuration()
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- daemon.Run(ctx, daemon.Options{Config: settings, Log: slog.New(slog.DiscardHandler)}) }()
+	defer func() { cancel(); require.NoError(t, <-ended) }()
+	c, err := client.New(p.settings["API_LISTEN"])
+	require.NoError(t, err)
+
+	env := map[string]string{"CC": "gcc"}
+	volumes := []api.Volume{{Name: "data", Path: "data", Size: api.MiB}}
+	for _, spec := range []api.Spec{
+		{Job: "a/devel/file", Env: env, Files: map[string]api.ConfigFile{"f": {Content: "$(CC)", Template: true}}},
+		{Job: "a/devel/variable", Env: env, EnvTemplates: map[string]string{"BUILD": "$(CC) -c"}},
+		{Job: "a/devel/unaffected", Env: env, EnvTemplates: map[string]string{"A": "$(LD) $(PERIGEE_INSTANCE)"},
+			Files: map[string]api.ConfigFile{"f": {Content: "$(CC)"}}},
+		{Job: "a/devel/db", Volumes: volumes},
+		{Job: "a/prod/db", Volumes: volumes, Labels: map[string]string{"tier": "back"}},
+	} {
+		spec.Kind, spec.Command, spec.Instances = api.KindService, "true", new(0)
+		spec.Resources = api.Resources{CPUs: 0.1, Memory: 16 * api.MiB}
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
+			_, err := c.PutJob(ctx, &spec, client.PutOptions{})
+			require.NoError(t, err)
+		}, time.Minute, 20*time.Millisecond)
+	}
+	report := p.report()
+	for _, end := range []string{
+		"from env or secrets: a/devel/file, a/devel/variable", "before its deadline: a/devel/db, a/prod/db",
+		"while they are stopped: a/devel/db", "the labels: a/prod/db", "Mesos-DNS .*: all services", "exec.*: all jobs",
+	} {
+		require.Regexp(t, "(?m)^ok upgrade: .*"+end+"$", report)
+	}
+}
