@@ -172,13 +172,16 @@ func (a *app) confirm(yes bool, question string) error {
 	return a.confirmIn(d.String(), yes, question)
 }
 
+// canAsk reports whether a person can see and answer a question.
+func (a *app) canAsk() bool { return isTerminal(a.In) && isTerminal(a.Err) }
+
 // confirmIn asks for confirmation on a terminal. Without one, it requires the flag --yes.
 func (a *app) confirmIn(cluster string, yes bool, question string) error {
 	if yes {
 		return nil
 	}
 	question = "Cluster " + cluster + ": " + question
-	if !isTerminal(a.In) || !isTerminal(a.Err) {
+	if !a.canAsk() {
 		fmt.Fprintln(a.Err, plain.Output(question))
 		return usageErrorf("there is no terminal to confirm on, so nothing was changed. Pass --yes to confirm")
 	}

@@ -62,9 +62,13 @@ func (a *app) connection() (*connection, error) {
 	case a.isTokenEmpty && d.context.IsSignedIn():
 		return nil, usageErrorf("--token is empty: give a token, or omit the flag to use your sign-in to %s", d)
 	default:
-		conn.http.Transport = &contexts.Transport{
-			Base: conn.http.Transport, Store: a.contextStore(), Context: *d.context,
+		shared, err := a.sharedToken(d.context)
+		if err != nil {
+			return nil, err
 		}
+		stored := *d.context
+		stored.Token = cmp.Or(shared, stored.Token)
+		conn.http.Transport = &contexts.Transport{Base: conn.http.Transport, Store: a.contextStore(), Context: stored}
 	}
 	if d.isOneOfSeveral && !a.isJSON() {
 		conn.http.Transport = beforeWrite{conn.http.Transport,

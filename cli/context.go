@@ -199,6 +199,9 @@ func contextRemoveCommand(a *app) *cobra.Command {
 				if f.Current == c.Name {
 					note = " No context is current now."
 				}
+				if err := a.removeSharedToken(c); err != nil {
+					return err
+				}
 				f.Remove(c.Name)
 				return nil
 			})
@@ -222,7 +225,7 @@ at the OpenID Connect issuer, if that supports revocation. A Perigee token stays
 			c, err := a.changeContext(cmd.Context(), args, func(f *contexts.File, c *contexts.Context) error {
 				c.User, c.Token, c.Session = "", "", nil
 				after = viewContext(c, f.Current)
-				return nil
+				return a.removeSharedToken(c)
 			})
 			if err != nil {
 				return err

@@ -115,9 +115,11 @@ func parseToken(text, source string) (string, error) {
 	return text, nil
 }
 
-// saveToken saves a token in the selected cluster's context, and returns the context's name. It replaces no
-// credentials. A new context does not become the current one, so later commands select the same cluster as before.
-func (a *app) saveToken(ctx context.Context, text string) (name string, err error) {
+// saveToken saves a token in the selected cluster's context, and describes where it is. It replaces no credentials. A
+// new context shares the token file, if that is free. It does not become the current one, so later commands select the
+// same cluster as before.
+func (a *app) saveToken(ctx context.Context, text string) (place string, err error) {
+	var name string
 	url, selected := a.selected.url, a.selected.context
 	ca, err := a.readCA()
 	if err != nil {
@@ -144,14 +146,25 @@ func (a *app) saveToken(ctx context.Context, text string) (name string, err erro
 			f.Contexts = append(f.Contexts, contexts.Context{Name: name, URL: url, CA: ca})
 		}
 		stored := f.Find(name)
-		if stored == nil || stored.URL != url || stored.IsSignedIn() {
+		isSelected := stored != nil && stored.URL == url
+		writesFile := isSelected && a.lacksTokenFile() && (selected == nil || stored.SharesTokenFile)
+		if !isSelected || stored.IsSignedIn() && !writesFile {
 			return fmt.Errorf("you have credentials for %s: `perigee login --with-token` replaces them", a.selected)
 		}
 		stored.Token = text
 		stored.AddURLs(others...)
+		stored.SharesTokenFile = writesFile
+		place = "context " + name
+		if writesFile {
+			place += ", and is in " + a.tokenFile()
+			return a.writeTokenFile(stored)
+		}
+		if selected == nil {
+			a.warn(a.tokenFile() + " keeps the token that it has")
+		}
 		return nil
 	})
-	return name, err
+	return place, err
 }
 
 func unusedContextName(f *contexts.File, wanted string) string {

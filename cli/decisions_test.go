@@ -14,7 +14,7 @@ func serviceIn(stage string) string {
 	return "job: web/" + stage + "/hello\nkind: service\ncommand: ./hello\nresources: {cpus: 0.1, memory: 16MiB}\n"
 }
 
-func TestDeploy_ConfirmsTheClustersProduction(t *testing.T) {
+func TestDeploy_ScriptsConfirmOnlyTheDefaultProductionStages(t *testing.T) {
 	t.Parallel()
 	live := []string{"live"}
 	for _, test := range []struct {
@@ -22,12 +22,15 @@ func TestDeploy_ConfirmsTheClustersProduction(t *testing.T) {
 		text   string
 		asks   bool
 	}{
-		{live, serviceIn("live"), true}, {live, serviceIn("prod"), false}, {nil, serviceIn("prod"), true},
-		{live, serviceIn("live") + "confirm: false", false}, {live, serviceIn("prod") + "confirm: true", true},
-		{live, "pool: web/db\nslots: 2", true}, {nil, "pool: web/db\nslots: 2", false},
+		{live, serviceIn("live"), false}, {live, serviceIn("prod"), false}, {nil, serviceIn("prod"), true},
+		{nil, serviceIn("prod") + "confirm: false", false}, {live, serviceIn("prod") + "confirm: true", true},
+		{live, "pool: web/db\nslots: 2", false}, {nil, "pool: web/db\nslots: 2", false},
+		{nil, "pool: web/all\nslots: 2", true}, {[]string{"live", "prod"}, serviceIn("prod"), true},
 	} {
 		r := newFakeAPI(t, map[string]any{"GET /v1/whoami": api.Caller{ProductionStages: test.stages},
-			"GET /v1/pools": api.Page[api.Pool]{Items: []api.Pool{{Name: "web/db", Slots: 1, Stages: &live}}}})
+			"GET /v1/pools": api.Page[api.Pool]{Items: []api.Pool{
+				{Name: "web/db", Slots: 1, Stages: &live}, {Name: "web/all", Slots: 1, Stages: &[]string{"prod"}},
+			}}})
 		_, _, errs := r.run("deploy", file(t, test.text))
 		require.Equal(t, test.asks, strings.Contains(errs, "--yes"), "%v: %s", test, errs)
 		require.Equal(t, test.asks, r.lastWrite() == "", test)

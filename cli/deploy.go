@@ -238,6 +238,11 @@ func confirmDeploy(
 	if err != nil {
 		return err
 	}
+	if !a.canAsk() { // released scripts pass --yes only for the default stages
+		production = slices.DeleteFunc(production, func(stage string) bool {
+			return !slices.Contains(api.DefaultProductionStages(), stage)
+		})
+	}
 	var toConfirm []string
 	for _, p := range pools {
 		if p.affects(production) {
@@ -252,7 +257,7 @@ func confirmDeploy(
 	if len(toConfirm) == 0 {
 		return nil
 	}
-	if isTerminal(a.In) && isTerminal(a.Err) {
+	if a.canAsk() {
 		plans, err := fetchPlans(ctx, c, m)
 		if err != nil {
 			return err

@@ -117,7 +117,8 @@ func (a *app) doctorToken(ctx context.Context, url string, transport http.RoundT
 	f, err := a.contextStore().Load()
 	if err == nil {
 		for _, name := range f.NamesFor(url) {
-			token = cmp.Or(token, f.Find(name).Token)
+			shared, _ := a.sharedToken(f.Find(name))
+			token = cmp.Or(token, shared, f.Find(name).Token)
 		}
 	}
 	saved, _ := a.loadFileToken(url, transport)

@@ -184,7 +184,7 @@ func activateCommand(a *app) *cobra.Command {
 // confirmMajority asks for confirmation on a terminal before most agents stop getting new tasks, since a
 // condition may select more agents than intended.
 func confirmMajority(a *app, cmd *cobra.Command, c *client.Client, f *holdFlags, r api.AgentsRequest) error {
-	if f.yes || !isTerminal(a.In) || !isTerminal(a.Err) {
+	if f.yes || !a.canAsk() {
 		return nil
 	}
 	agents, err := c.Agents(cmd.Context())

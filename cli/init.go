@@ -39,7 +39,7 @@ into NAME.tar.gz. Existing files are never overwritten.`,
 			}
 			docker := cmp.Or(getenv(a.Environ, "DOCKER_CONFIG"), filepath.Join(getenv(a.Environ, "HOME"), ".docker"))
 			o.DockerConfig = filepath.Join(docker, "config.json")
-			if isTerminal(a.In) && isTerminal(a.Err) {
+			if a.canAsk() {
 				o.AskCommand = func() string {
 					fmt.Fprint(a.Err, "Which command starts the program? A server gets its port as $PORT.\n> ")
 					line, _ := bufio.NewReader(a.In).ReadString('\n') // without an answer, nothing is written

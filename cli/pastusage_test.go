@@ -11,8 +11,8 @@ import (
 func TestUsage_OfAnUnknownTeamOrJobIsAnError(t *testing.T) {
 	t.Parallel()
 	r := newFakeAPI(t, map[string]any{"GET /v1/usage/totals": api.UsageTotals{},
-		"GET /v1/usage/waste": api.WasteReport{}, "GET /v1/quotas/web": api.Quota{Team: "web"}})
-	for _, command := range [][]string{{"usage"}, {"usage", "--csv"}, {"top", "--wasted"}} {
+		"GET /v1/quotas/web": api.Quota{Team: "web"}})
+	for _, command := range [][]string{{"usage"}, {"usage", "--csv"}} {
 		code, out, errs := r.run(append(command, "--team", "wbe")...)
 		require.NotZero(t, code)
 		require.Empty(t, out)
@@ -23,6 +23,18 @@ func TestUsage_OfAnUnknownTeamOrJobIsAnError(t *testing.T) {
 		require.Equal(t, codeNotFound, code)
 		code, _, errs = r.run(append(command, "web/prod/*")...)
 		require.Zero(t, code, errs)
+	}
+}
+
+func TestWasted_OfAnUnknownTeamOrJobIsEmptyWithAWarning(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{"GET /v1/usage/totals": api.UsageTotals{},
+		"GET /v1/usage/waste": api.WasteReport{}, "GET /v1/quotas/web": api.Quota{Team: "web"}})
+	for filter, warns := range map[string]bool{"--team=wbe": true, "web/prod/nope": true, "--team=web": false} {
+		code, out, errs := r.run("top", "--wasted", "-o", "json", filter)
+		require.Zero(t, code, errs)
+		require.Contains(t, out, `"items"`)
+		require.Equal(t, warns, errs != "", "%s: %s", filter, errs)
 	}
 }
 

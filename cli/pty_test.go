@@ -118,6 +118,22 @@ func TestTerminal_PromptsBeforeProduction(t *testing.T) {
 	}
 }
 
+func TestTerminal_PromptsBeforeTheClustersProduction(t *testing.T) {
+	t.Parallel()
+	live := []string{"live"}
+	p := openPTY(t)
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/whoami":                    api.Caller{ProductionStages: live},
+		"GET /v1/pools":                     api.Page[api.Pool]{Items: []api.Pool{{Name: "web/db", Slots: 1, Stages: &live}}},
+		"POST /v1/jobs/web/live/hello/plan": api.Plan{Job: "web/live/hello", Action: api.PlanDeploy},
+	})
+	code := p.run(r, "deploy", file(t, serviceIn("live")+"---\npool: web/db\nslots: 2"))
+	p.await("Deploy pool web/db, web/live/hello? [y/N]")
+	_, err := p.master.WriteString("\n")
+	require.NoError(t, err)
+	require.Equal(t, codeFailed, <-code, p.text())
+}
+
 // TestTerminal_LiveView checks that a real terminal shows the frame during the deploy and clears it
 // afterwards.
 func TestTerminal_LiveView(t *testing.T) {

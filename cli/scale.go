@@ -88,7 +88,7 @@ for an hour, or for the time in --for. With auto in place of the number, autosca
 // confirmScaleToZero asks before all instances of a production job stop. Released scripts pass no --yes, so it asks
 // only on a terminal.
 func (a *app) confirmScaleToZero(ctx context.Context, c *client.Client, name string) error {
-	if !isTerminal(a.In) || !isTerminal(a.Err) {
+	if !a.canAsk() {
 		return nil
 	}
 	job, err := c.Job(ctx, name)

@@ -69,6 +69,29 @@ func TestStoredToken_SavedInAContext(t *testing.T) {
 	}
 }
 
+func TestStoredToken_SaveWritesTheFileThatScriptsUse(t *testing.T) {
+	t.Parallel()
+	const save = "token init --save --code 1 --api @leader"
+	u, _ := newTokenUser(t)
+	path := filepath.Join(u.dir, "perigee", "token")
+	u.expect(save, 0, path)
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, "admin\n", string(text))
+	u.expect("token whoami --api @other", codeRejected, "token.urls")
+	u.expect(save, 0, "cannot be saved")
+	u.expect("token init --save --code 1 --api @proxy", 0, "keeps the token that it has")
+
+	require.NoError(t, os.WriteFile(path, []byte("replaced"), 0o600))
+	u.expect("token whoami --api @leader", codeRejected, "perigee login")
+	require.NoError(t, os.Remove(path))
+	u.expect("token whoami --context prod", 0, "ann at leader")
+	u.expect(save, 0, "is in "+path)
+
+	u.expect("context remove prod", 0, "is removed")
+	require.NoFileExists(t, path)
+}
+
 func TestStoredToken_FileIsPinnedToItsCluster(t *testing.T) {
 	t.Parallel()
 	u, stopLeader := newTokenUser(t)

@@ -55,14 +55,14 @@ as --code or PERIGEE_INIT_CODE, or type it at the prompt.`,
 
 func addSaveFlag(c *cobra.Command, save *bool) {
 	c.Flags().BoolVar(save, "save", false,
-		"save the token in this cluster's context, creating one if needed, instead of printing it")
+		"instead of printing the token, save it in the context, or else in a new one and ~/.config/perigee/token")
 }
 
 func readInitCode(a *app, code string) (string, error) {
 	if code == "" {
 		code = getenv(a.Environ, "PERIGEE_INIT_CODE")
 	}
-	if code == "" && isTerminal(a.In) && isTerminal(a.Err) {
+	if code == "" && a.canAsk() {
 		fmt.Fprint(a.Err, "Code from the leading scheduler's log: ")
 		fmt.Fscanln(a.In, &code) // empty input means no code
 	}
@@ -80,9 +80,9 @@ func deliverToken(ctx context.Context, a *app, created *api.WrittenToken, save b
 			created.ID)
 	}
 	if save {
-		name, err := a.saveToken(ctx, created.Text)
+		place, err := a.saveToken(ctx, created.Text)
 		if err == nil {
-			fmt.Fprintf(a.Err, "Token %s, %s, is in context %s.\n", created.ID, describeGrant(created.Token), name)
+			fmt.Fprintf(a.Err, "Token %s, %s, is in %s.\n", created.ID, describeGrant(created.Token), place)
 			return nil
 		}
 		fmt.Fprintf(a.Err, "%s it cannot be saved: %v\n", a.paint(yellow, "warning:"), err)

@@ -32,6 +32,10 @@ type fileToken struct {
 
 func (a *app) pinFile() string { return a.tokenFile() + ".urls" }
 
+func (a *app) writePinFile(urls []string) error {
+	return renameio.WriteFile(a.pinFile(), []byte(strings.Join(urls, "\n")+"\n"), 0o600)
+}
+
 // loadFileToken returns nil if the user has no token file.
 func (a *app) loadFileToken(url string, base http.RoundTripper) (*fileToken, error) {
 	text, err := a.readToken()
@@ -104,8 +108,7 @@ func (t *fileToken) pin(ctx context.Context) error {
 		return err
 	}
 	t.pinned = append([]string{t.url}, otherSchedulers(ctx, c)...)
-	err = renameio.WriteFile(t.app.pinFile(), []byte(strings.Join(t.pinned, "\n")+"\n"), 0o600)
-	if err != nil {
+	if err := t.app.writePinFile(t.pinned); err != nil {
 		t.app.warn(fmt.Sprintf("cannot pin the token to its cluster: %v: write %s into %s",
 			err, redactURL(t.url), t.app.pinFile()))
 	}

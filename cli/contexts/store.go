@@ -32,6 +32,8 @@ type Context struct {
 
 	// OtherURLs are further addresses of the cluster, such as its other schedulers.
 	OtherURLs []string `json:"other_urls,omitempty"`
+	// SharesTokenFile means that Token was also written to the user's token file, which takes precedence.
+	SharesTokenFile bool `json:"shares_token_file,omitempty"`
 }
 
 func (c Context) String() string { return c.Name + " (" + c.URL + ")" }

@@ -25,10 +25,30 @@ func (d *draft) findCommand() {
 	if d.useProcfile() || d.usePackageJSON() || d.useDjango() || d.useGoModule() {
 		return
 	}
-	main, ok := d.findEntryPoint()
+	if main, ok := d.findEntryPoint(); ok {
+		d.useEntryPoint(main)
+	}
+}
+
+// guessCommand sets a command if the files name none, and nobody can be asked.
+func (d *draft) guessCommand() {
+	programs := slices.DeleteFunc(slices.Clone(d.Files), func(f file) bool {
+		return strings.Contains(f.Name, "/") || !f.isProgram()
+	})
+	if len(programs) != 1 {
+		d.Command = "ls -R"
+		d.warnf("found no main program, so the job only lists its files: set its command in %s", d.File)
+		return
+	}
+	d.useEntryPoint(programs[0])
+	d.warnf("guessed that %s is the main program: check the command in %s", programs[0].Name, d.File)
+}
+
+func (f file) isProgram() bool { return f.IsExecutable || interpreters[path.Ext(f.Name)] != "" }
+
+func (d *draft) useEntryPoint(main file) {
 	interpreter, source := interpreters[path.Ext(main.Name)], d.read(main.Name)
 	switch {
-	case !ok:
 	case main.Name == "index.html":
 		// Serving the sandbox itself would publish the task's logs.
 		d.Prefix, d.Command = "www/", "python3 -u -m http.server --directory www $PORT_HTTP"
@@ -84,7 +104,7 @@ func (d *draft) findEntryPoint() (file, bool) {
 	programs := slices.DeleteFunc(slices.Clone(d.Files), func(f file) bool {
 		return strings.Contains(f.Name, "/") || matchesAny(documents, f.Name)
 	})
-	if len(programs) != 1 || !programs[0].IsExecutable && interpreters[path.Ext(programs[0].Name)] == "" {
+	if len(programs) != 1 || !programs[0].isProgram() {
 		return file{}, false
 	}
 	return programs[0], true

@@ -61,6 +61,8 @@ func (d *draft) describeDirectory(ctx context.Context, dir string, ask func() st
 	}
 	if d.Command == "" && ask != nil {
 		d.Command = ask()
+	} else if d.Command == "" {
+		d.guessCommand()
 	}
 	if d.Command == "" {
 		return fmt.Errorf("which command starts the program in %s? Pass it with --command, "+

@@ -29,7 +29,7 @@ type Options struct {
 	Source             string
 	Job, Kind, Command string
 	DockerConfig       string // path of the config.json with the user's registry logins
-	// AskCommand is called if the source does not say which command starts it. It may be nil.
+	// AskCommand is called if the source does not say which command starts it. If it is nil, Write guesses, and warns.
 	AskCommand func() string
 }
 

@@ -150,11 +150,21 @@ func TestWrite_Image(t *testing.T) {
 func TestWrite_AsksForAnUnknownCommand(t *testing.T) {
 	for _, other := range []string{"${y}", "404", "package.json", "Cargo.toml"} {
 		enter(t, map[string]string{other: "{}", "release.sh": ""})
-		_, err := Write(t.Context(), Options{Source: "."})
+		_, err := Write(t.Context(), Options{Source: ".", AskCommand: func() string { return "" }})
 		require.ErrorContains(t, err, "--command")
 		spec, _, _ := write(t, Options{Source: ".", AskCommand: func() string { return "./serve $PORT" }})
 		require.Equal(t, "./serve $PORT", spec.Command)
 		require.Equal(t, api.KindService, spec.Kind)
+	}
+}
+
+func TestWrite_GuessesIfItCannotAsk(t *testing.T) {
+	for other, command := range map[string]string{"settings.ini": "sh report.sh", "clean.sh": "ls -R"} {
+		enter(t, map[string]string{other: "", "report.sh": ""})
+		r, err := Write(t.Context(), Options{Source: "."})
+		require.NoError(t, err)
+		require.Equal(t, command, r.Command)
+		require.Contains(t, strings.Join(r.Warnings, "\n"), "command in "+r.File)
 	}
 }
 
