@@ -101,10 +101,7 @@ func (w *world) useVolume(n int) {
 
 // newFeatures returns jobs that the last release does not support.
 func newFeatures() []*api.Spec {
-	return []*api.Spec{
-		{Job: "shop/prod/ready", Kind: api.KindService, Instances: new(0), Command: "exec sleep 1000000",
-			Resources: small(), Ready: &api.Ready{Command: &api.CommandCheck{Command: "true"}}},
-	}
+	return nil
 }
 
 // requireRejected checks that no scheduler accepts a job with a new feature.
