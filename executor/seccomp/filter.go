@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/executor/kernel"
 )
 
 // An action is what the filter does with a call.
@@ -33,20 +35,21 @@ const (
 // Filter returns the filter for a process whose bounding set has capability n if bit n of capabilities is set. It also
 // covers 32-bit programs. On other architectures than amd64 and arm64 it is empty, which the kernel rejects.
 func Filter(capabilities uint64) []unix.SockFilter {
+	applied := rulesFor(capabilities, kernel.Running())
 	switch runtime.GOARCH {
 	case "amd64":
-		return compile(capabilities, amd64, i386)
+		return compile(applied, amd64, i386)
 	case "arm64":
-		return compile(capabilities, arm64, arm)
+		return compile(applied, arm64, arm)
 	}
 	return nil
 }
 
-func compile(capabilities uint64, abis ...abi) []unix.SockFilter {
+func compile(applied []rule, abis ...abi) []unix.SockFilter {
 	var p program
 	next := p.add(unix.BPF_RET, unix.SECCOMP_RET_KILL_PROCESS)
 	for _, a := range slices.Backward(abis) {
-		p.search(a.spans(capabilities), p.actions())
+		p.search(a.spans(applied), p.actions())
 		p.add(unix.BPF_ALU|unix.BPF_AND, ^a.ignored)
 		next = p.jump(unix.BPF_JEQ, a.audit, p.load(numberOffset), next)
 	}
@@ -62,13 +65,11 @@ type span struct {
 }
 
 // spans returns the actions for all numbers, in order.
-func (a abi) spans(capabilities uint64) (spans []span) {
+func (a abi) spans(applied []rule) (spans []span) {
 	restricted := map[int]action{}
-	for _, rule := range rules {
-		if rule.unless&capabilities == 0 {
-			for _, c := range rule.calls {
-				restricted[c[a.column]] = rule.action
-			}
+	for _, rule := range applied {
+		for _, c := range rule.calls {
+			restricted[c[a.column]] = rule.action
 		}
 	}
 	for _, known := range a.known {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/executor/kernel"
 )
 
 // A call with dryRun as its second argument never runs: if the filter allows it, it fails with allowed.
@@ -81,13 +83,25 @@ func TestTheKernelAppliesTheRules(t *testing.T) {
 	}
 }
 
+func TestPtraceNeedsLinux48OrItsCapability(t *testing.T) {
+	ptrace := func(capabilities uint64, major, minor int) unix.Errno {
+		applied := rulesFor(capabilities, kernel.Version{Major: major, Minor: minor})
+		return try(t, compile(applied, amd64, arm64), unix.SYS_PTRACE, 0)
+	}
+	require.Equal(t, unix.EPERM, ptrace(0, 3, 10))
+	require.Equal(t, unix.EPERM, ptrace(0, 4, 7))
+	require.Equal(t, allowed, ptrace(0, 4, 8))
+	require.Equal(t, allowed, ptrace(1<<unix.CAP_SYS_PTRACE, 4, 7))
+}
+
 func TestAllSetsOfCapabilitiesCompile(t *testing.T) {
 	var relevant uint64
 	for _, rule := range rules {
 		relevant |= rule.unless & -rule.unless
 	}
 	for set := relevant; set != 0; set = (set - 1) & relevant {
-		require.NotPanics(t, func() { compile(set, amd64, i386, arm64, arm) }, "capabilities %x", set)
+		applied := rulesFor(set, kernel.Version{}) // the oldest has the most
+		require.NotPanics(t, func() { compile(applied, amd64, i386, arm64, arm) }, "capabilities %x", set)
 	}
 }
 

@@ -1,6 +1,12 @@
 package seccomp
 
-import "golang.org/x/sys/unix"
+import (
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/executor/kernel"
+)
 
 // An abi is a numbering of system calls. Package unix has the numbers of the native one only.
 type abi struct {
@@ -26,12 +32,26 @@ type call [4]int
 
 const none = -1 // the ABI lacks the call
 
-// rules restrict known calls. All other known calls are allowed.
-var rules = []struct {
+type rule struct {
 	action action
 	unless uint64 // any of these capabilities lifts the rule
 	calls  []call
-}{
+}
+
+// rulesFor returns the rules that apply to a process.
+func rulesFor(capabilities uint64, linux kernel.Version) []rule {
+	all := slices.Clone(rules)
+	if linux.Before(4, 8) { // a tracer could change a call after the filter has allowed it
+		all = append(all, rule{deny, 1 << unix.CAP_SYS_PTRACE, []call{
+			{101, 26, 117, 26},      // ptrace
+			{521, none, none, none}, // ptrace of x32
+		}})
+	}
+	return slices.DeleteFunc(all, func(r rule) bool { return r.unless&capabilities != 0 })
+}
+
+// rules restrict known calls. All other known calls are allowed.
+var rules = []rule{
 	{checkFamily, 0, []call{{41, 359, 198, 281}}},                      // socket
 	{checkPersona, 0, []call{{135, 136, 92, 136}}},                     // personality
 	{checkFlags, 1 << unix.CAP_SYS_ADMIN, []call{{56, 120, 220, 120}}}, // clone
