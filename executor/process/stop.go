@@ -27,8 +27,8 @@ func (p *Process) StopSignal() syscall.Signal { return cmp.Or(p.stopSignal, sysc
 // In an image or with a Command.StopSignal, the signal is for the program alone, as in Docker: to its workers it may
 // mean something else, or be fatal. Otherwise, the whole group gets SIGTERM.
 //
-// In an image, workers that outlive a program that has handled the signal are killed, as they are after PID 1. In all
-// other cases they get SIGTERM, since the program may be a wrapper that has passed nothing on.
+// Workers that outlive the program get SIGTERM, since it may be a wrapper that has passed nothing on. In an image, they
+// are killed instead if the program has handled the signal and none of them would handle SIGTERM.
 func (p *Process) Stop(ctx context.Context) error {
 	if p.tracer != nil {
 		p.tracer.attach()
@@ -47,7 +47,8 @@ func (p *Process) Stop(ctx context.Context) error {
 		if !p.awaitExit(ctx, func() bool { return slices.ContainsFunc(recipients, p.isMember) }) {
 			return nil
 		}
-		if p.inImage && p.tracer == nil && (handled || p.Exit().OK()) {
+		hasShutDown := p.inImage && p.tracer == nil && (handled || p.Exit().OK())
+		if hasShutDown && !p.groupHandles(syscall.SIGTERM) {
 			forTheRest = syscall.SIGKILL
 		}
 	}
@@ -75,6 +76,18 @@ func (p *Process) awaitExit(ctx context.Context, othersRun func() bool) bool {
 		}
 	}
 	return true
+}
+
+// groupHandles reports whether another process in p's group would react to a signal with code of its own.
+func (p *Process) groupHandles(signal syscall.Signal) bool {
+	procs, _ := descendants() // without /proc, none is known
+	return slices.ContainsFunc(procs, func(m procStat) bool {
+		if !p.isMember(m.pid) {
+			return false
+		}
+		h := readSignalHandling(m.pid, signal)
+		return h.catches || h.mayAwait
+	})
 }
 
 // isMember reports whether another process is running in p's group.
