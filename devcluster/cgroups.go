@@ -17,9 +17,9 @@ import (
 	"github.com/perigee-sched/perigee/internal/memcg"
 )
 
-// Agents that run images have the isolators cgroups/cpu and cgroups/mem. If the machine has the memory controller, each
-// executor's container gets a real memory cgroup. All other cgroups are plain directories, which limit nothing. With
-// cgroups v2, as in clusterd, the processes are in an unlimited child of the container's cgroup, and may swap.
+// Agents that run images have the isolators cgroups/cpu, cgroups/cpuset and cgroups/mem. If the machine has the memory
+// controller, each executor's container gets a real memory cgroup. All other cgroups limit nothing. With cgroups v2, as
+// in clusterd, the processes are in an unlimited child of the container's cgroup, and may swap.
 
 const (
 	cgroupsMount = "/sys/fs/cgroup"
@@ -89,7 +89,7 @@ func (a *agentProcess) createCgroups(executor, user string) error {
 	if err := os.MkdirAll(a.stateDir(executor), 0o700); err != nil {
 		return err
 	}
-	for _, name := range []string{"cpu", "cpuacct", "freezer", "memory"} {
+	for _, name := range []string{"cpu", "cpuacct", "cpuset", "freezer", "memory"} {
 		if err := os.MkdirAll(filepath.Join(a.fakeCgroups(executor), name), 0o755); err != nil {
 			return err
 		}
@@ -138,7 +138,7 @@ func (a *agentProcess) allocatedMemory(executor string) uint64 {
 	return max(*resourceBytes(a.c.model.Allocated(a.name, executor), "mem"), 32<<20)
 }
 
-// cgroupMounts returns the mounts that show an executor's cgroups in an image. As in Mesos, they are writable.
+// cgroupMounts returns the mounts that show an executor's cgroups in an image. As in Mesos, its own are writable.
 func (a *agentProcess) cgroupMounts(executor string) []process.Mount {
 	dir := a.processCgroup(executor)
 	mounts := []process.Mount{{Source: a.fakeCgroups(executor), Target: cgroupsMount}}
@@ -149,6 +149,11 @@ func (a *agentProcess) cgroupMounts(executor string) []process.Mount {
 		return mounts
 	case HasCgroupsV2():
 		return []process.Mount{{Source: dir, Target: cgroupsMount}}
+	}
+	for _, name := range []string{"cpu", "cpuacct", "cpuset"} { // a JVM reads no limit unless these are real, too
+		if hierarchy := filepath.Join(cgroupsMount, name); isDir(hierarchy) {
+			mounts = append(mounts, process.Mount{Source: hierarchy, Target: hierarchy, ReadOnly: true})
+		}
 	}
 	return append(mounts, process.Mount{Source: dir, Target: cgroupsMount + "/memory"})
 }

@@ -23,7 +23,8 @@ func (a *agentProcess) flags() []mesos.Flag {
 	if a.options.Images {
 		providers := "docker"
 		out = append(out, mesos.Flag{Name: "image_providers", Value: &providers})
-		isolation = "filesystem/linux,docker/runtime,volume/host_path,volume/sandbox_path,cgroups/cpu,cgroups/mem"
+		isolation = "filesystem/linux,docker/runtime,volume/host_path,volume/sandbox_path," +
+			"cgroups/cpu,cgroups/cpuset,cgroups/mem"
 	}
 	containerizers := "mesos"
 	if a.options.Docker != nil {

@@ -39,6 +39,7 @@ options agent master="$zk" executor_reregistration_timeout=15secs
 
 # Limits. With cgroups v2, an agent without agent_subsystems aborts at its first container, and one with systemd
 # support does not start. Tasks survive a restart of the agent without that, since their cgroups are outside its unit.
+# With cgroups v1, add cgroups/cpuset, or a JVM in an image does not see its memory limit.
 options agent launcher=linux agent_subsystems=cpu,memory systemd_enable_support=false \
 	enforce_container_disk_quota=true \
 	isolation=cgroups/cpu,cgroups/mem,disk/du,filesystem/linux,namespaces/pid,docker/runtime

@@ -34,12 +34,27 @@ func (d *doctor) checkImages(ctx context.Context) []Finding {
 	if slices.ContainsFunc(agents, func(a mesos.ImageSupport) bool { return a.Docker.Run }) {
 		findings = append(findings, d.checkDockerEngines(ctx)...)
 	}
+	findings = append(findings, checkCpuset(agents)...)
 	hasBoth := func(a mesos.ImageSupport) bool { return a.Mesos.Bridge && a.Docker.Run }
 	if network := d.Config.Images.CNINetwork; network != "" && slices.ContainsFunc(agents, hasBoth) {
 		findings = append(findings, warning("make sure that those agents have the iptables rules of docs/users/networks.md",
 			"some agents run Docker, whose firewall rules cut off the CNI network %s by default", network))
 	}
 	return findings
+}
+
+func checkCpuset(agents []mesos.ImageSupport) []Finding {
+	var hosts []string
+	for _, a := range agents {
+		if a.Mesos.Run && a.LacksCpuset {
+			hosts = append(hosts, a.Host)
+		}
+	}
+	if hosts == nil {
+		return nil
+	}
+	return []Finding{warning("add cgroups/cpuset to their --isolation",
+		"with the mesos containerizer, a JVM in an image does not see its memory limit on %s", few(hosts))}
 }
 
 func (d *doctor) checkDockerEngines(ctx context.Context) (findings []Finding) {

@@ -100,7 +100,8 @@ func startMesos(t *testing.T, scenario string, engine *dockertest.Engine) cluste
 			"--registration_backoff_factor=100ms"}}
 	if agent.Images {
 		agent.Flags = append(agent.Flags,
-			"--isolation=filesystem/linux,docker/runtime,volume/host_path,volume/sandbox_path,cgroups/cpu,cgroups/mem")
+			"--isolation=filesystem/linux,docker/runtime,volume/host_path,volume/sandbox_path,"+
+				"cgroups/cpu,cgroups/cpuset,cgroups/mem")
 	}
 	opts := mesostest.Options{Dir: workDir(t), Agents: []mesostest.AgentOptions{agent},
 		AgentFlags: mesostest.SessionFlags(),

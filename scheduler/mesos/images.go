@@ -53,6 +53,7 @@ type agentFlags struct {
 	workDir             string
 	url, host           string
 	configuration       string
+	lacksCpuset         bool
 }
 
 func (s *flagCache) addressOf(agent string) (url, host string) {
@@ -142,6 +143,7 @@ func (s *flagCache) record(agent string, response agentFlags) bool {
 	case ok:
 		f.images, f.sandbox, f.registrationTimeout = response.images, response.sandbox, response.registrationTimeout
 		f.workDir, f.configuration = response.workDir, response.configuration
+		f.lacksCpuset = response.lacksCpuset
 	default:
 		f.failures++
 		f.retryAt = time.Now().Add(retry.Backoff{Min: minFlagsRetry, Max: maxFlagsRetry}.Delay(f.failures))
@@ -204,6 +206,7 @@ func readFlags(ctx context.Context, client *http.Client, q flagsQuery) (f agentF
 	}
 	f.images, f.workDir = imageSupport(values, q), values["work_dir"]
 	f.configuration = configurationOf(values, q.version)
+	f.lacksCpuset = lacksCpuset(values)
 	f.sandbox, f.registrationTimeout = values["sandbox_directory"], values["executor_registration_timeout"]
 	return f, nil
 }
@@ -216,6 +219,8 @@ type ImageSupport struct {
 	RegistrationTimeout string
 	// Configuration is equal for agents that run containers alike, as far as their flags show. It is "" if unknown.
 	Configuration string
+	// LacksCpuset means that a JVM in an image ignores the limits of Mesos's own containerizer.
+	LacksCpuset bool
 }
 
 // ImageSupport queries the image support of all active agents of a master.
@@ -235,7 +240,9 @@ func (d *Driver) ImageSupport(ctx context.Context, address string) ([]ImageSuppo
 	for i, a := range agents {
 		if a.Active {
 			f := d.agentFlags.agents[a.ID]
-			all = append(all, ImageSupport{a.Host, listed[i].Version, f.images, f.registrationTimeout, f.configuration})
+			all = append(all, ImageSupport{
+				a.Host, listed[i].Version, f.images, f.registrationTimeout, f.configuration, f.lacksCpuset,
+			})
 		}
 	}
 	return all, nil

@@ -43,6 +43,14 @@ func imageSupport(flags map[string]string, q flagsQuery) placement.Images {
 	return images
 }
 
+// lacksCpuset reports whether an agent limits memory with cgroups v1, but mounts no cpuset hierarchy in images. No flag
+// tells the version of cgroups, but v2 needs the cpu controller in --agent_subsystems.
+func lacksCpuset(flags map[string]string) bool {
+	has := func(isolator string) bool { return slices.Contains(strings.Split(flags["isolation"], ","), isolator) }
+	mayBeV2 := slices.Contains(strings.Split(flags["agent_subsystems"], ","), "cpu")
+	return has("cgroups/mem") && !has("cgroups/cpuset") && !has("cgroups/all") && !mayBeV2
+}
+
 // configurationOf returns a digest of an agent's version, and of the flags that decide how it runs containers.
 func configurationOf(flags map[string]string, version string) string {
 	values := []string{version}

@@ -88,8 +88,11 @@ func (c *Cluster) newAgent(n int, opts AgentOptions) (*Agent, error) {
 		a.setFlags("--attributes=" + opts.Attributes)
 	}
 	if opts.Images {
-		a.setFlags("--launcher=linux", "--image_providers=docker",
-			"--isolation=filesystem/linux,docker/runtime,volume/host_path,volume/sandbox_path,cgroups/cpu,cgroups/mem")
+		isolators := "filesystem/linux,docker/runtime,volume/host_path,volume/sandbox_path,cgroups/cpu,cgroups/mem"
+		if !isolation.IsV2() {
+			isolators += ",cgroups/cpuset"
+		}
+		a.setFlags("--launcher=linux", "--image_providers=docker", "--isolation="+isolators)
 	}
 	if file := c.opts.Credentials; file != "" {
 		a.setFlags("--http_credentials="+file, "--authenticate_http_readonly=true",
