@@ -9,12 +9,14 @@ import (
 	"github.com/perigee-sched/perigee/config"
 )
 
-// conflicts are the cases in which jobs behave differently than in release 38c3ddc9, while jobs of later releases may
-// rely on the difference.
-var conflicts = []struct {
+type conflict struct {
 	behavior string
 	affects  func(*api.Spec, *config.Server) bool
-}{
+}
+
+// conflicts are the cases in which jobs behave differently than in release 38c3ddc9, while jobs of later releases may
+// rely on the difference.
+var conflicts = []conflict{
 	{"templates fill in $(NAME) from env or secrets", func(s *api.Spec, _ *config.Server) bool {
 		return fillsOwnVariables(s)
 	}},
@@ -35,7 +37,7 @@ var conflicts = []struct {
 // written for a later release.
 func (d *doctor) checkUpgrade(context.Context) (found []Finding) {
 	const prefix = "unlike in release 38c3ddc9, "
-	for _, c := range conflicts {
+	for _, c := range slices.Concat(conflicts, imageConflicts) {
 		var jobs []string
 		for _, spec := range d.specs {
 			if c.affects(spec, d.Config) {
