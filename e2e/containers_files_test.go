@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,11 +16,10 @@ func filesAndReadOnlyRoot(w *containerWorld) {
 	maps.Copy(image.Files, map[string]string{"/available/default": "original\n", "/run/": "", "/data/seed": "seed\n"})
 	image.Volumes = []string{"/data", "/absent"}
 	links := map[string]string{"/enabled/default": "/available/default", "/var/run": "../run"}
-	job := w.deployApp(w.push(api.KindBatch, image, links) + `
+	text := w.push(api.KindBatch, image, links) + `
 read_only_root: true
 shm_size: 3MiB
 extra_hosts: {db.test: 127.0.0.5}
-volumes: [{path: /scratch}, {host: HOSTDIR, path: /data/host}]
 files:
   /enabled/default: {content: "$(PERIGEE_RUN)\n", template: true}
   /var/run/app/conf: "linked\n"
@@ -33,8 +33,11 @@ command: |
   echo $(($(stat -f -c %b*%S /dev/shm) >> 20))
   for path in / /enabled/default /etc/hosts /etc/hostname; do test ! -w $path || echo $path is writable; done
   for dir in . /tmp /dev/shm /scratch /data /data/host /absent; do echo changed >$dir/conf || exit; done
-`)
-	for _, task := range runsOfOneContainer(w.world, job) {
+`
+	tasks := runsOfOneContainer(w.world, w.deployApp(text+"volumes: [{path: /scratch}, {path: /data/host}]"))
+	job := w.deployApp(text + "volumes: [{path: /scratch}, {host: HOSTDIR, path: /data/host}]")
+	w.must("run", job, "--wait")
+	for _, task := range append(tasks, *w.lastTask(job)) {
 		require.Equal(w, task.Run+"\noriginal\nlinked\nscratch\nvolume\nseed\n# mine\nsandbox\n127.0.0.5\tdb.test\n3\n",
 			w.must("logs", task.ID))
 	}
@@ -103,7 +106,34 @@ command: |
   cd /data; : >sub/new; inode=$(stat -c %i sub/new); mv sub moved
   test $inode = $(stat -c %i moved/new) && cat moved/inner/f
 `
-	for _, setting := range []string{"", "isolation: fresh"} {
-		require.Equal(w, "kept\n", w.must("run", w.deployApp(text+setting), "--logs"), setting)
+	for _, file := range []string{text, text + "isolation: fresh", withDiskLimit(text)} {
+		require.Equal(w, "kept\n", w.must("run", w.deployApp(file), "--logs"), file)
 	}
+}
+
+func withDiskLimit(file string) string {
+	return strings.Replace(file, "memory:", "disk: 100MiB, memory:", 1)
+}
+
+func tmpInTheSandbox(w *containerWorld) {
+	text := w.push(api.KindBatch, w.tools(), nil) + "command: echo written >/tmp/f; cat tmp/f\n"
+	for _, file := range []string{text + "files: {tmp/conf: x}", text + "isolation: shared", withDiskLimit(text)} {
+		require.Equal(w, "written\n", w.must("run", w.deployApp(file), "--logs"), file)
+	}
+}
+
+func imageVolumesOfGuests(w *containerWorld) {
+	image := w.tools("/bin/mv", "/usr/bin/stat")
+	image.Files["/data/sub/f"] = "kept\n"
+	image.Volumes = []string{"/data", "/etc", "/mnt"}
+	job := w.deployApp(w.push(api.KindBatch, image, nil) + `
+command: echo main >file
+after:
+  - name: last
+    command: |
+      cat file; cd /data; inode=$(stat -c %i sub/f); mv sub moved
+      test $inode = $(stat -c %i moved/f) && test -s /etc/hosts && cat moved/f && echo .p* /mnt/perigee/*
+    image: ` + w.registry.PushWithLinks("guest:1", image, nil))
+	w.must("run", job, "--wait")
+	require.Equal(w, "main\nkept\n.p* /mnt/perigee/*\n", w.must("logs", w.lastTask(job).ID, "--process", "last"))
 }

@@ -51,11 +51,13 @@ func stopsOfPID1(w *containerWorld) {
 	image.Files["/worker"] = "trap 'trap \"\" TERM; sleep 0.1; echo finished; exit' TERM" + idle
 	image.Files["/raise"] = "trap 'trap - TERM; kill $$' TERM" + idle + "; echo survived" // like Node.js
 	image.Files["/parent"] = "trap 'echo finished; exit $1' USR1; (trap '' TERM; : >/up; sleep 1000) & wait"
+	image.Files["/launcher"] = "trap 'exit 0' USR1; sh /worker & wait"
 	head := w.push(api.KindService, image, nil) + "health: {command: [cat, /up]}\n"
 	const usr1 = "\nstop: {grace: 10m, signal: SIGUSR1}"
 	for _, c := range []struct{ name, settings, end, output string }{
 		{"orphan", "command: sh /parent 0" + usr1, "exited with status 0", "finished\n"},
 		{"orphan-in-shell", "command: sh /parent 3; echo next" + usr1, "killed by SIGTERM", "finished\n"},
+		{"graceful-orphan", "command: sh /launcher" + usr1, "exited with status 0", "finished\n"},
 		{"unhandled", "command: [sleep, '1000']\nfiles: {/up: x}", "killed by SIGTERM", ""},
 		{"raised", "command: [sh, /raise]", "killed by SIGTERM", ""},
 		{"compound", "command: sh /worker; echo next", "killed by SIGTERM", "finished\n"},
@@ -75,14 +77,16 @@ func stopsOfPID1(w *containerWorld) {
 }
 
 func filesOfEarlierRuns(w *containerWorld) {
-	file := w.push(api.KindBatch, w.tools(), nil) + "command: echo run >>/seen; cat /seen\n"
+	image := w.tools()
+	image.Volumes = []string{"/data"}
+	file := w.push(api.KindBatch, image, nil) + "command: for f in /seen /data/seen; do echo run >>$f; cat $f; done\n"
 	for _, task := range runsOfOneContainer(w.world, w.deployApp(file)) {
-		require.Equal(w, "run\n", w.must("logs", task.ID))
+		require.Equal(w, "run\nrun\n", w.must("logs", task.ID))
 	}
 	w.must("deploy", w.file("shared", file+"isolation: shared"))
 	seen := map[string]string{} // by container
 	for _, task := range runsOfOneContainer(w.world, w.job("shared")) {
-		seen[containerOf(&task)] += "run\n"
+		seen[containerOf(&task)] += "run\nrun\n"
 		require.Equal(w, seen[containerOf(&task)], w.must("logs", task.ID))
 	}
 }

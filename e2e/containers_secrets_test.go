@@ -40,19 +40,15 @@ command: rm -rf /dev/shm/* && cat secrets/tls.key && echo
 
 func secretsWrittenToTheImage(w *containerWorld) {
 	job, conf := w.deployRenderer()
-	layers := filepath.Join(built.dir, "cache/layers")
-	orphan := filepath.Join(layers, program.UniqueName("killed"))
+	orphan := filepath.Join(built.dir, "cache/layers", program.UniqueName("killed"))
 	require.NoError(w, os.MkdirAll(orphan, 0o700))
 	runsOfOneContainer(w.world, job)
 	w.await(job, "the layer of a killed executor is gone", func() bool { return !anyMatches(orphan) })
 	task := w.requireSecretIsNotServed(job)
-	copies, err := filepath.Glob(filepath.Join(layers, "*/run/upper", conf))
-	require.NoError(w, err)
-	require.Len(w, copies, 1)
+	written := filepath.Join(containerOf(task), "../../perigee-layer/run/upper", conf)
+	require.FileExists(w, written)
 	w.must("kill", task.ID)
-	w.await(job, "the executor has removed its directory", func() bool {
-		return !anyMatches(strings.TrimSuffix(copies[0], "/run/upper"+conf) + "*")
-	})
+	w.await(job, "the executor has removed the file", func() bool { return !anyMatches(written) })
 }
 
 func anyMatches(pattern string) bool {
@@ -60,29 +56,38 @@ func anyMatches(pattern string) bool {
 	return len(matches) > 0
 }
 
-// The executor keeps no layers in a cache that is in memory.
-func secretsWithoutACacheOnDisk(w *containerWorld) {
-	cache, err := os.MkdirTemp("/dev/shm", "perigee-cache-")
-	require.NoError(w, err)
-	w.Cleanup(func() { require.NoError(w, os.RemoveAll(cache)) })
+func runOutlivesTheCache(w *containerWorld) {
+	cache := filepath.Join(w.TempDir(), "cache")
 	s := w.cluster.ownScheduler(w.T, "cacheless", "--secrets-key", w.secretsKey, "--executor-cache-dir", cache)
 	w.world = w.withScheduler(s.url)
 	w.Cleanup(w.removeAll)
-	job, _ := w.deployRenderer()
-	w.must("run", job, "--wait")
-	first := w.lastTask(job)
-	require.NotEqual(w, containerOf(first), containerOf(w.requireSecretIsNotServed(job)))
-	require.NoDirExists(w, filepath.Join(cache, "layers"))
+	w.storeKey()
+	job := w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
+secrets: {KEY: tls#key}
+command: echo kept >/file; echo written; until test -e cleaned; do sleep 0.05; done; cat /file /fil*
+`)
+	w.must("run", job)
+	w.await(job, "the run has written its file", func() bool {
+		return strings.Contains(w.cliQuietly("logs", job), "written") && w.lastTask(job).Sandbox != ""
+	})
+	w.await(job, "the cache is removed", func() bool { return os.RemoveAll(cache) == nil })
+	require.NoError(w, os.WriteFile(filepath.Join(w.lastTask(job).Sandbox, "cleaned"), nil, 0o644))
+	w.await(job, "the run has ended", func() bool { return w.lastTask(job).EndedAt != nil })
+	require.Equal(w, "written\nkept\nkept\n", w.must("logs", w.lastTask(job).ID))
 }
 
 // deployRenderer deploys a job that writes a secret to a new file in its image, as entrypoints do.
 func (w *containerWorld) deployRenderer() (job, conf string) {
 	w.storeKey()
 	conf = "/" + program.UniqueName("conf")
-	return w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
+	image := w.tools()
+	image.Volumes = []string{"/data"}
+	return w.deployApp(w.push(api.KindBatch, image, nil) + `
 secrets: {KEY: tls#key}
 parameters: {seconds: {type: int, default: 0}}
-command: test ! -e ` + conf + ` && echo $KEY >` + conf + ` && echo rendered-$PARAM_SECONDS && exec sleep $PARAM_SECONDS
+command: |
+  echo $KEY >/data/conf && echo $KEY >/tmp/conf &&
+  test ! -e ` + conf + ` && echo $KEY >` + conf + ` && echo rendered-$PARAM_SECONDS && exec sleep $PARAM_SECONDS
 `), conf
 }
 

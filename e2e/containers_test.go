@@ -55,7 +55,11 @@ var containerTests = []containerTest{
 	{"MemoryOfALargerRun", testtier.All, memoryOfALargerRun},
 	{"SecretFiles", testtier.All, secretFilesInSharedMemory},
 	{"SecretsInTheImage", testtier.Test, secretsWrittenToTheImage},
-	{"SecretsWithoutACache", testtier.All, secretsWithoutACacheOnDisk},
+	{"RunOutlivesTheCache", testtier.All, runOutlivesTheCache},
+	{"TmpInTheSandbox", testtier.All, tmpInTheSandbox},
+	{"ReplacedHostDirectory", testtier.Test, replacedHostDirectory},
+	{"ImageWith32BitPrograms", testtier.All, imageWith32BitPrograms},
+	{"JVM", testtier.All, jvmSeesItsLimit},
 	{"NumericUserOnPort80", testtier.All, numericUserOnPort80},
 	{"ListensOnLoopback", testtier.All, listensOnLoopback},
 	{"SocketsOfEarlierRuns", testtier.All, socketsOfEarlierRuns},
@@ -85,6 +89,7 @@ func TestContainers_OfMesos(t *testing.T) {
 	}
 	runContainerTests(t, agent, containerTest{"Guests", testtier.All, guestsShareTheIsolation},
 		containerTest{"ArtifactsOfGuests", testtier.All, guestsSeeMountedArtifacts},
+		containerTest{"ImageVolumesOfGuests", testtier.All, imageVolumesOfGuests},
 		containerTest{"NewCache", testtier.Test, firstTaskCreatesTheCache},
 		containerTest{"GroupsOfGuests", testtier.All, groupsOfGuests},
 		containerTest{"VolumesOfGuests", testtier.All, guestsSharePersistentVolumes})

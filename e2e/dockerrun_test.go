@@ -38,12 +38,17 @@ func TestDockerRun(t *testing.T) {
 	if hasCNI() {
 		agent.CNI = agent.Docker.Network
 	}
-	key, hostDir := filepath.Join(t.TempDir(), "key"), t.TempDir()
+	key := filepath.Join(t.TempDir(), "key")
+	first, last := imageSeeds(t)
+	var hostDirs []string
+	for range last - first + 1 {
+		hostDirs = append(hostDirs, t.TempDir())
+	}
 	require.NoError(t, os.WriteFile(key, []byte(secrets.NewKey()), 0o600))
 	c := startCluster(t, team, mesostest.Options{Agents: []mesostest.AgentOptions{agent}})
 	c.schedulerIP = agent.ListenIP(1) // for secrets on a bridge
-	scheduler, err := c.startScheduler(t.Context(), team, "--secrets-key", key, "--images-volumes", hostDir,
-		"--images-cni-network", mesostest.CNINetwork,
+	scheduler, err := c.startScheduler(t.Context(), team, "--secrets-key", key,
+		"--images-volumes", strings.Join(hostDirs, ","), "--images-cni-network", mesostest.CNINetwork,
 		"--images-privileges", team+"="+strings.Join(dockerrun.Privileges, ","+team+"="))
 	require.NoError(t, err)
 	w, registry, base := newWorld(t, scheduler.url), registrytest.Start(t), dockerrun.BaseImage(t, "..")
@@ -52,10 +57,11 @@ func TestDockerRun(t *testing.T) {
 	require.NoError(t, err)
 	w.must("image", "warm", registry.PushBuilt("probe:base", base)) // Mesos can fail concurrent pulls of one layer
 
-	for seed, last := imageSeeds(t); seed <= last; seed++ {
+	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			o := oracleWorld{newWorld(t, scheduler.url), dockerrun.Generate(seed, hostDir), agent.Docker}
+			hostDir := hostDirs[seed-first]
+			o := oracleWorld{newWorld(t, scheduler.url), dockerrun.Generate(seed, hostDir), agent.Docker, hostDir}
 			o.Spec.Job = fmt.Sprint(team, "/test/seed-", seed)
 			o.Spec.Image = registry.PushBuilt(fmt.Sprint("probe:", seed), o.Scenario.Image(t, base))
 			want := o.runInDocker()
@@ -81,7 +87,16 @@ func imageSeeds(t *testing.T) (first, last uint64) {
 type oracleWorld struct {
 	*world
 	*dockerrun.Scenario
-	engine *dockertest.Engine
+	engine  *dockertest.Engine
+	hostDir string
+}
+
+// replaceHostDir puts an equal directory in the place of the host's, and marks the old one.
+func (w oracleWorld) replaceHostDir() {
+	old := filepath.Join(w.TempDir(), "old")
+	require.NoError(w, os.Rename(w.hostDir, old))
+	require.NoError(w, os.WriteFile(filepath.Join(old, "replaced"), nil, 0o644))
+	require.NoError(w, os.Rename(w.TempDir(), w.hostDir))
 }
 
 func (w oracleWorld) runInDocker() dockerrun.Observation {
@@ -126,6 +141,7 @@ func (w oracleWorld) compareWith(want dockerrun.Observation, containerizer api.C
 	for range 5 { // on a slow machine, a container may stop waiting for the second run
 		first, firstTask := w.runProbe(false)
 		compare("first", want.Start, first.Start)
+		w.replaceHostDir()
 		second, secondTask := w.runProbe(true)
 		compare("second", want.Start, second.Start)
 		compare("second", want.End, second.End)

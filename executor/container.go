@@ -26,9 +26,11 @@ type containerSetup struct {
 	cache        *os.File    // the hidden mount with the agent's cache
 	cacheDir     string      // path of the cache for this process, "" without one
 	cacheErr     error       // why there is none, if it was to be mounted
-	layers       *layerStore // nil if runs get no overlay
-	certificates string      // CA bundle added to the image; "" if the image has its own
-	address      string      // in a bridge network; "" in other networks
+	layers       *layerStore // nil unless the executor is root
+	hasOverlays  bool        // runs can get one
+	nameFiles    rootfs.NameFileVersions
+	certificates string // CA bundle added to the image; "" if the image has its own
+	address      string // in a bridge network; "" in other networks
 
 	// For an overlay with artifacts, a thread has a mount namespace in which the cache is not hidden.
 	cacheThread    *process.Thread
@@ -69,10 +71,15 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition, wa
 	if os.Getuid() != 0 {
 		return nil
 	}
+	s.layers, err = openLayerStore(sandbox)
+	if err != nil {
+		return err
+	}
 	if wantsOverlay {
-		s.layers, err = newLayerStore(c, sandbox, d.Spec.HasCredentials())
-		if err != nil {
+		if err := s.layers.checkOverlay(&d.Spec); err != nil {
 			logNoOverlay(err)
+		} else {
+			s.hasOverlays = true
 		}
 	}
 	if err := s.protect(c, &d.Spec); err != nil {
@@ -80,11 +87,7 @@ func (s *containerSetup) prepare(c Config, sandbox string, d *api.Definition, wa
 	}
 	if !c.InDocker {
 		rootfs.AddDockerDefaults(d.Image.Volumes)
-	}
-	if s.layers == nil {
-		if err := rootfs.CopyUpVolumes(d.Image.Volumes); err != nil {
-			return err
-		}
+		s.nameFiles = rootfs.StatNameFiles()
 	}
 	return s.addCertificates()
 }

@@ -50,7 +50,7 @@ func removeRegistryLogin(sandbox string) error {
 
 // prepareDocker does what depends on the image's settings, which arrive with the first task.
 func (c Config) prepareDocker(sandbox string, d *api.Definition) error {
-	hostVolumes := []string{sandbox, filepath.Join(sandbox, cacheMount)}
+	hostVolumes := []string{sandbox, filepath.Join(sandbox, cacheMount), filepath.Join(sandbox, layerMount)}
 	for _, v := range d.Spec.Volumes {
 		if v.Host != "" {
 			hostVolumes = append(hostVolumes, v.Path)

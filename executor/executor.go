@@ -44,7 +44,7 @@ func Run(ctx context.Context, c Config) error {
 		config:     c,
 		session:    agent.NewSession(c.Agent),
 		children:   process.NewChildren(),
-		shared:     newShared(background, c.Lifetime),
+		shared:     newShared(background),
 		cancelExit: func() {},
 	}
 	x.execs = execserver.New(x.children)
@@ -75,7 +75,9 @@ func Run(ctx context.Context, c Config) error {
 	if x.taskDone == nil { // otherwise the task still uses it
 		x.pex.close()
 	}
-	x.container.layers.close(x.container.cacheDir)
+	if err := x.container.layers.clear(); err != nil {
+		log.Print(err)
+	}
 	x.background.Wait()
 	return err
 }
@@ -227,7 +229,7 @@ func (x *Executor) launch(l agent.Launch) {
 		defer close(t.done) // loop waits for it
 		if prev != nil {
 			<-prev.done // the previous task may still be cleaning up
-			if t.rejectWrongLimit() {
+			if t.rejectUnfitContainer() {
 				return
 			}
 		}

@@ -68,7 +68,7 @@ func (t *task) writeFile(name string) error {
 }
 
 func (t *task) writeImageFile(name string, f rootfs.File) error {
-	path, err := rootfs.LocateFile(name, append([]string{"/"}, t.scratchPaths...))
+	path, err := t.locateImageFile(name)
 	if err != nil {
 		return err
 	}
@@ -93,11 +93,17 @@ func (t *task) writeImageFile(name string, f rootfs.File) error {
 
 // hasDisplacedFiles reports whether the task has left a link or a directory that would keep the next run's files from
 // their places in the image.
-func (t *task) hasDisplacedFiles() bool {
-	for name, before := range t.imageFiles {
-		if now, err := rootfs.LocateFile(name, []string{"/"}); err != nil || now != before {
-			return true
+func (t *task) hasDisplacedFiles() (displaced bool) {
+	err := t.thread.Do(func() error {
+		for name, before := range t.imageFiles {
+			now, err := t.locateImageFile(name)
+			displaced = displaced || err != nil || now != before
 		}
-	}
-	return false
+		return nil
+	})
+	return displaced || err != nil
+}
+
+func (t *task) locateImageFile(name string) (string, error) {
+	return rootfs.LocateFile(name, append([]string{"/"}, t.scratchPaths...))
 }

@@ -170,14 +170,15 @@ func (t *task) setUpGuest(c *process.Command, image *api.ImageConfig) (removeSec
 		}
 	}
 	rootfs.ShowMemoryLimit(t.memory)
-	err = errors.Join(rootfs.ProtectCgroups(process.TaskCgroup), rootfs.CopyUpVolumes(image.Volumes), t.mountShared())
-	if err != nil {
+	if _, err := t.mountImageVolumes(image, ""); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(rootfs.ProtectCgroups(process.TaskCgroup), t.mountShared()); err != nil {
 		return nil, err
 	}
 	if err := rootfs.MountDevices(); err != nil {
 		return nil, err
 	}
-	mountImageVolumes(image)
 	user, err := t.guestUser(image)
 	if err != nil {
 		return nil, err

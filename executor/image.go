@@ -100,6 +100,8 @@ func (t *task) imageAdvice(lastLine string) string {
 		return "; if the program switches to another user, make that the secret's owner"
 	case has("pid 1") && t.definition.Spec.Command != "":
 		return "; write command as a list to make the program PID 1"
+	case has("cross-device link") && len(t.scratchPaths) > 0:
+		return "; rename and link cannot enter or leave these mounts: " + strings.Join(t.scratchPaths, ", ")
 	case has("ping") && (has("not permitted") || has("are you root")):
 		return "; this ping needs NET_RAW in capabilities"
 	}

@@ -99,10 +99,8 @@ func (t *task) protectRoot() error {
 	if !t.definition.Spec.ReadOnlyRoot || t.definition.Image == nil {
 		return nil
 	}
-	for _, dir := range append([]string{"/tmp"}, t.definition.Image.Volumes...) {
-		if err := rootfs.KeepWritable(dir); err != nil {
-			return fmt.Errorf("read_only_root: keep %s writable: %w", dir, err)
-		}
+	if err := rootfs.KeepWritable("/tmp"); err != nil {
+		return fmt.Errorf("read_only_root: keep /tmp writable: %w", err)
 	}
 	if err := rootfs.MakeReadOnly(); err != nil {
 		return fmt.Errorf("read_only_root: %w", err)

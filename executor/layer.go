@@ -1,145 +1,108 @@
 package executor
 
 import (
-	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log"
 	"os"
 	"path/filepath"
-	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/perigee-sched/perigee/executor/artifact"
-	"github.com/perigee-sched/perigee/internal/lockfile"
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/executor/rootfs"
 )
 
-// A run that may share its container writes its changes to the image into an overlay's layer. That is best kept in the
-// Mesos sandbox, which is on the disk meant for tasks, and which Mesos removes. But the agent also serves it, and
-// entrypoints write secrets into configuration files. So the layer of a job with credentials is in the agent's cache:
-//
-//	layers/NAME       a directory for one executor, which mounts it at layerMount
-//	layers/NAME.lock  locked while that executor lives
-//
-// The container's own root is no alternative: it is usually an overlay, which cannot be the upper layer of another.
+// The upper layer of a run's overlay, and the copies of VOLUMEs, need a real file system: the container's own root is
+// usually an overlay. They belong in the agent's --work_dir, which is on the disk meant for tasks, and which Mesos
+// cleans. But the agent serves sandboxes, and entrypoints write secrets into configuration files. So for a job with
+// credentials or a VOLUME, the scheduler mounts the executor's directory, which is above its sandbox and not served.
 
 const (
-	// layerMount is below the sandbox. The agent is in another mount namespace, and sees an empty directory. A detached
-	// mount, like that of the cache, would not do for an overlay.
+	// layerMount is below the sandbox. If it is a mount, the agent sees an empty directory.
 	layerMount = ".perigee-layer"
-	layersDir  = "layers"
-	lockSuffix = ".lock"
+	// privateDir is the store's name in the executor's directory.
+	privateDir = "perigee-layer"
+	// ampleSpace is how many free bytes make the store as good as any larger disk.
+	ampleSpace = 10 << 30
 )
 
-// layerStore is the place for the layers of an executor's runs.
+// layerStore is the place for the changes of an executor's tasks to their image.
 type layerStore struct {
-	dir  string   // in the sandbox
-	name string   // below layersDir; "" unless dir is a mount of the cache
-	lock *os.File // set with name
+	dir       string // in the sandbox
+	isPrivate bool   // the agent does not serve it
 }
 
-// newLayerStore returns the place for layers, which is private if the agent must not serve them. It needs the cache
-// before that is hidden.
-func newLayerStore(c Config, sandbox string, private bool) (*layerStore, error) {
-	s := &layerStore{dir: filepath.Join(sandbox, layerMount)}
-	if err := os.Mkdir(s.dir, 0o700); err != nil {
+// openLayerStore leaves only the store mounted, if the scheduler has mounted the executor's directory.
+func openLayerStore(sandbox string) (*layerStore, error) {
+	dir := filepath.Join(sandbox, layerMount)
+	isMounted, err := rootfs.IsMountPoint(dir)
+	if err != nil {
 		return nil, err
 	}
-	if private {
-		if err := s.mountCache(c); err != nil {
-			return nil, fmt.Errorf("a job with secrets needs executor.cache_dir for that: %w", err)
-		}
+	if !isMounted {
+		return &layerStore{dir: dir}, os.MkdirAll(dir, 0o700)
 	}
-	return s, nil
+	private, err := rootfs.MakeDirIn(dir, "/"+privateDir)
+	if err != nil {
+		return nil, fmt.Errorf("create %s in the executor's directory: %w", privateDir, err)
+	}
+	defer private.Close()
+	return &layerStore{dir: dir, isPrivate: true}, rootfs.ReplaceMount(dir, private)
 }
 
-func (s *layerStore) mountCache(c Config) error {
-	if c.ContainerCacheDir == "" {
-		return errors.New("it is not mounted")
+// layer returns the directory for the overlay of the current or next run.
+func (s *layerStore) layer() string { return filepath.Join(s.dir, "run") }
+
+// volumes returns the directory for the copies of VOLUMEs.
+func (s *layerStore) volumes() string { return filepath.Join(s.dir, "volumes") }
+
+// checkOverlay returns an error if a job's runs would not behave on an overlay as they do in a new container.
+func (s *layerStore) checkOverlay(spec *api.Spec) error {
+	if spec.HasCredentials() && !s.isPrivate {
+		return errors.New("a job with secrets needs an absolute --work_dir without a colon for that")
 	}
-	cache, err := artifact.OpenCache(c.ContainerCacheDir, c.CacheSize)
-	if err != nil {
+	if rootfs.Has32BitPrograms() {
+		return errors.New("its 32-bit programs may fail on the inode numbers of an overlay")
+	}
+	return rootfs.CheckOverlaySupport(s.dir)
+}
+
+// checkSpace returns an error if the container's own file system is a better place for a task's files.
+func (s *layerStore) checkSpace() error {
+	var store, own unix.Statfs_t
+	if err := errors.Join(unix.Statfs(s.dir, &store), unix.Statfs("/", &own)); err != nil {
 		return err
 	}
-	var stat unix.Statfs_t
-	if unix.Statfs(cache.Dir(), &stat) == nil && stat.Type == unix.TMPFS_MAGIC {
-		return errors.New("it is a tmpfs, so files would count as the task's memory")
+	if store.Type == unix.TMPFS_MAGIC || store.Type == unix.RAMFS_MAGIC {
+		return errors.New("the agent's --work_dir is in memory, so files would count toward the task's limit")
 	}
-	parent := filepath.Join(cache.Dir(), layersDir)
-	if err := os.MkdirAll(parent, 0o700); err != nil {
-		return err
-	}
-	for s.lock == nil { // the sweep of another executor may lock it first, and remove it
-		s.name = rand.Text()
-		s.lock, err = lockfile.Try(filepath.Join(parent, s.name+lockSuffix), syscall.LOCK_EX)
-		if err != nil {
-			return err
-		}
-	}
-	dir := filepath.Join(parent, s.name)
-	if err = os.Mkdir(dir, 0o700); err == nil {
-		err = unix.Mount(dir, s.dir, "", unix.MS_BIND, "")
-	}
-	if err != nil {
-		return errors.Join(err, removeLayers(dir, s.lock))
+	free := func(stat *unix.Statfs_t) uint64 { return stat.Bavail * uint64(stat.Bsize) }
+	if free(&store) < min(free(&own)/2, ampleSpace) {
+		return errors.New("the agent's --work_dir has much less free space than the container")
 	}
 	return nil
 }
 
-// layer returns the directory for the current or next run.
-func (s *layerStore) layer() string { return filepath.Join(s.dir, "run") }
+// prepareVolumes creates and returns the directory for the copies of VOLUMEs. It returns "" if the store is unfit.
+func (s *layerStore) prepareVolumes(image *api.ImageConfig) string {
+	if len(image.Volumes) == 0 || !s.isPrivate {
+		return ""
+	}
+	if err := errors.Join(s.checkSpace(), os.MkdirAll(s.volumes(), 0o700)); err != nil {
+		log.Printf("the image's VOLUMEs stay in the container's file system: %v", err)
+		return ""
+	}
+	return s.volumes()
+}
 
-// hide removes the mount from the calling thread's namespace. An overlay keeps its own reference.
-func (s *layerStore) hide() error {
-	if s.lock == nil {
+// clear removes all changes. s may be nil.
+func (s *layerStore) clear() error {
+	if s == nil {
 		return nil
 	}
-	return unix.Unmount(s.dir, unix.MNT_DETACH)
-}
-
-// close removes the executor's directory from the cache. s may be nil.
-func (s *layerStore) close(cache string) {
-	if s == nil || s.lock == nil {
-		return
+	if err := errors.Join(os.RemoveAll(s.layer()), os.RemoveAll(s.volumes())); err != nil {
+		return fmt.Errorf("remove the changes to the image: %w", err)
 	}
-	if err := removeLayers(filepath.Join(cache, layersDir, s.name), s.lock); err != nil {
-		log.Printf("remove the changes to the image: %v", err)
-	}
-}
-
-// removeLayers removes an executor's directory, and releases its lock.
-func removeLayers(dir string, lock *os.File) error {
-	return errors.Join(os.RemoveAll(dir), os.Remove(dir+lockSuffix), lock.Close())
-}
-
-// sweepLayers removes the directories of executors that were killed, or lost power.
-func sweepLayers(cache string) error {
-	entries, err := os.ReadDir(filepath.Join(cache, layersDir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	for _, e := range entries {
-		dir := filepath.Join(cache, layersDir, strings.TrimSuffix(e.Name(), lockSuffix))
-		lock, lockErr := lockfile.Try(dir+lockSuffix, syscall.LOCK_EX)
-		if lock != nil {
-			lockErr = removeLayers(dir, lock)
-		}
-		err = errors.Join(err, lockErr)
-	}
-	return err
-}
-
-// startSweep runs sweepLayers once for each executor, beside its task.
-func (s *shared) startSweep(cache *artifact.Cache) {
-	if cache == nil || s.hasSwept {
-		return
-	}
-	s.hasSwept = true
-	s.inBackground("remove the layers of killed executors", func(context.Context) error {
-		return sweepLayers(cache.Dir())
-	})
+	return nil
 }

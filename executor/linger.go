@@ -1,12 +1,14 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"log"
 	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/executor/agent"
 	"github.com/perigee-sched/perigee/executor/execserver"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/retry"
@@ -17,7 +19,7 @@ import (
 
 // shared is the state that all tasks of an executor share.
 type shared struct {
-	retireAt    time.Time            // when the executor stops accepting tasks
+	createdAt   time.Time            // start of the executor
 	idleTimer   *time.Timer          // releases memory after idleReleaseDelay
 	execs       *execserver.Server   // runs the commands of `perigee exec`
 	pinErr      error                // why this program is not at pinnedProgram
@@ -32,9 +34,9 @@ type shared struct {
 	isExiting  context.Context // done when the executor has run its last task
 }
 
-func newShared(isExiting context.Context, lifetime time.Duration) *shared {
+func newShared(isExiting context.Context) *shared {
 	return &shared{
-		retireAt:  time.Now().Add(lifetime),
+		createdAt: time.Now(),
 		idleTimer: newReleaseTimer(releaseMemory),
 		isExiting: isExiting,
 		container: new(containerSetup),
@@ -53,7 +55,33 @@ func (s *shared) inBackground(what string, f func(isExiting context.Context) err
 // wantsToLinger reports whether the executor should wait for another task. Agents measure a sandbox as a whole for a
 // disk limit, and remove no files of a running executor.
 func (t *task) wantsToLinger() bool {
-	return t.definition.Linger > 0 && t.definition.Spec.Needs().Disk == 0 && time.Now().Before(t.retireAt)
+	return t.definition.Linger > 0 && t.definition.Spec.Needs().Disk == 0 && time.Since(t.createdAt) < t.lifetime()
+}
+
+// dockerLifetime bounds the age of a run's /etc/hosts and /etc/resolv.conf. Docker copies the agent's when it creates a
+// container, so the executor cannot see them change.
+const dockerLifetime = time.Minute
+
+// lifetime returns for how long the executor accepts tasks.
+func (t *task) lifetime() time.Duration {
+	if t.config.InDocker && t.definition.Spec.Isolation != api.IsolationShared {
+		return min(t.config.Lifetime, dockerLifetime)
+	}
+	return t.config.Lifetime
+}
+
+// rejectUnfitContainer ends a task before it starts if the container of an earlier task differs from a new one, and
+// reports whether it did. The scheduler then uses a new container.
+func (t *task) rejectUnfitContainer() bool {
+	err := cmp.Or(t.container.err, t.container.nameFiles.CheckUnchanged())
+	if err == nil && t.limit != nil {
+		err = t.limit.Check(t.memory)
+	}
+	if err != nil {
+		t.reportStatus(agent.Status{State: agent.Failed, Reason: agent.ReasonResize, Message: err.Error()},
+			api.Report{Phase: api.PhaseEnd})
+	}
+	return err != nil
 }
 
 // mayLinger reports whether the ended task has left the container fit for another.

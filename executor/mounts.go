@@ -50,9 +50,8 @@ func (t *task) sandboxMounts() (all []sandboxMount) {
 	return all
 }
 
-// makeScratchVolumes creates the task's scratch volumes, and mounts a /tmp unless the image has files there.
-// sandbox is as for mountVolumes.
-func (t *task) makeScratchVolumes(sandbox string) error {
+// makeScratchVolumes creates the task's scratch volumes.
+func (t *task) makeScratchVolumes() error {
 	for _, s := range t.sandboxMounts() {
 		if s.persistent {
 			continue
@@ -69,15 +68,8 @@ func (t *task) makeScratchVolumes(sandbox string) error {
 			return fmt.Errorf("make scratch space for %s: %w", s.path, err)
 		}
 	}
-	if entries, _ := os.ReadDir("/tmp"); len(entries) > 0 || hasVolume(&t.definition.Spec, "/tmp") {
-		return nil
-	}
-	t.scratchPaths = append(t.scratchPaths, "/tmp")
-	return errors.Join(tmpDir.Apply(t.root, "tmp"), rootfs.BindOver("/tmp", sandbox+"/tmp"))
+	return nil
 }
-
-// tmpDir does not depend on the image: where that has no /tmp, Mesos creates one for root only.
-var tmpDir = rootfs.Dir{Mode: os.ModeSticky | 0o777}
 
 // mountVolumes mounts the task's /dev/shm, volumes and sandbox in the calling thread's image. source is where the
 // container's sandbox is found there, and sandbox is where the task's is.
@@ -105,15 +97,6 @@ func (t *task) mountVolumes(source, sandbox string) error {
 		}
 	}
 	return rootfs.BindOver(t.sandbox(), sandbox) // last, since it may cover source
-}
-
-// mountImageVolumes makes each VOLUME of the calling thread's image a mount point, as it is in Docker.
-func mountImageVolumes(image *api.ImageConfig) {
-	for _, dir := range image.Volumes {
-		if err := rootfs.KeepWritable(dir); err != nil {
-			log.Printf("the VOLUME %s is not a mount point: %v", dir, err)
-		}
-	}
 }
 
 // hasAgentsSharedMemory reports whether /dev/shm is a directory of the agent.

@@ -38,7 +38,7 @@ func (t *task) sandbox() string {
 func (t *task) openNamespaces() (err error) {
 	spec := &t.definition.Spec
 	t.nameFiles = rootfs.ReadNameFiles()
-	if t.spare == nil && t.container.layers != nil && t.wantsOverlay() {
+	if t.spare == nil && t.container.hasOverlays && t.wantsOverlay() {
 		t.prepareOverlay()
 	}
 	t.thread, t.hasLayer, t.spare = t.spare, t.spare != nil, nil
@@ -48,14 +48,19 @@ func (t *task) openNamespaces() (err error) {
 			return err
 		}
 	}
-	return t.thread.Do(func() error {
+	store := t.container.layers.prepareVolumes(t.definition.Image)
+	return t.thread.Do(func() (err error) {
 		if spec.Hostname != "" {
 			if err := unix.Sethostname([]byte(spec.Hostname)); err != nil {
 				return fmt.Errorf("set the hostname: %w", err)
 			}
 		}
+		t.scratchPaths, err = t.mountImageVolumes(t.definition.Image, store)
+		if err != nil {
+			return err
+		}
 		return t.withSandbox(t.containerSandbox(), func(sandbox string) error {
-			if err := t.makeScratchVolumes(sandbox); err != nil {
+			if err := errors.Join(t.makeScratchVolumes(), t.provideTmp(sandbox)); err != nil {
 				return err
 			}
 			return t.mountVolumes(t.containerSandbox(), sandbox)
@@ -73,7 +78,7 @@ func newNamespaces(layers *layerStore) (*process.Thread, error) {
 	return process.NewThread(func() error {
 		err := rootfs.Unshare()
 		if err == nil && layers != nil {
-			err = errors.Join(rootfs.MountOverlay(layers.layer()), layers.hide())
+			err = rootfs.MountOverlay(layers.layer())
 		}
 		if err != nil {
 			return err
@@ -83,8 +88,10 @@ func newNamespaces(layers *layerStore) (*process.Thread, error) {
 }
 
 func (t *task) prepareOverlay() {
-	var err error
-	t.spare, err = newNamespaces(t.container.layers)
+	err := t.container.layers.checkSpace()
+	if err == nil {
+		t.spare, err = newNamespaces(t.container.layers)
+	}
 	if err != nil {
 		logNoOverlay(err)
 	}
@@ -110,9 +117,8 @@ func (t *task) closeNamespaces() {
 	if !t.hasLayer {
 		return
 	}
-	if err := os.RemoveAll(t.container.layers.layer()); err != nil { // the next run then has no overlay, and is last
-		log.Printf("remove the changes to the image: %v", err)
-	} else if t.isLingering() {
+	t.container.err = t.container.layers.clear()
+	if t.container.err == nil && t.isLingering() {
 		t.prepareOverlay()
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/memcg"
@@ -56,20 +55,6 @@ func (t *task) limitMemory() (*memcg.OOMListener, error) {
 		log.Print(err) // the limit still applies
 	}
 	return oom, nil
-}
-
-// rejectWrongLimit ends a task before it starts if the container of an earlier task cannot give it its memory limit,
-// and reports whether it did. The scheduler then uses a new container.
-func (t *task) rejectWrongLimit() bool {
-	if t.limit == nil {
-		return false
-	}
-	err := t.limit.Check(t.memory)
-	if err != nil {
-		t.reportStatus(agent.Status{State: agent.Failed, Reason: agent.ReasonResize, Message: err.Error()},
-			api.Report{Phase: api.PhaseEnd})
-	}
-	return err != nil
 }
 
 // adjustLimit recomputes the memory limit after a guest's container is launched, because the Mesos processes of that

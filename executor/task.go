@@ -71,7 +71,7 @@ type task struct {
 	sharedInit   *process.Process  // see startSharedInit
 	initSignals  *os.File          // numbers of the signals that sharedInit gets
 	nameFiles    map[string][]byte // see rootfs.ReadNameFiles
-	scratchPaths []string          // where directories of the sandbox are mounted in the image
+	scratchPaths []string          // where scratch volumes and VOLUMEs are mounted in the image
 	imageFiles   map[string]string // resolved paths of the job's files in the image, by name
 
 	volumes    []persistentVolume
@@ -247,7 +247,6 @@ func (t *task) finishFiles() error {
 	if err != nil || !t.isConfined() {
 		return err
 	}
-	mountImageVolumes(t.definition.Image)
 	return errors.Join(t.protectRoot(), rootfs.ShareMounts())
 }
 

@@ -47,7 +47,7 @@ var differences = []difference{
 	},
 	{
 		"files",
-		"A task also has a [sandbox](#sandbox), Perigee's variables, a writable `/tmp` and " +
+		"A task also has a [sandbox](#sandbox), Perigee's variables, a writable [`/tmp`](#containers) and " +
 			"CA certificates. Without `WORKDIR`, a job with a `command`, secret files or files in the sandbox starts " +
 			"there, unless it sets `workdir: image`. New volumes are empty; they and new directories belong to the " +
 			"task's user. The mount table differs: with `mesos` or `shm_size`, `/dev/shm` allows execution",
@@ -154,6 +154,8 @@ func allowsAdditions(m mismatch) bool {
 		return m.Spec.Secrets["key"].File && m.here != absent
 	case m.is("file /tmp"):
 		return m.here == "dtrwxrwxrwx 0:0 writable"
+	case m.is("rename from /tmp", "link into /tmp"):
+		return m.docker == absent && (m.Spec.ReadOnlyRoot || m.here == "<nil>")
 	case m.is("file /tmp/kept"):
 		return m.Spec.ReadOnlyRoot && strings.Replace(m.here, " writable", "", 1) == m.docker
 	}
@@ -189,12 +191,14 @@ func allowsMounts(m mismatch) bool {
 		return strings.Replace(m.here, " nosuid", "", 1) == m.docker
 	case m.is("mount /proc/*") && m.docker == "[rw nosuid]": // masked by the agent's /dev/null, with its flags
 		return m.here != absent
+	case m.adds("mount /tmp"):
+		return m.Spec.ReadOnlyRoot
 	case m.is("mount /dev/shm"):
 		return m.here == "[rw nosuid nodev]" && (m.usesMesos() || m.Spec.ShmSize != 0)
 	case m.is("mount /sys/fs/cgroup"):
 		return m.here == "[ro nosuid nodev noexec]"
 	}
-	return m.adds("mount /tmp", "mount "+sandbox, "mount /proc/key-users", "mount /dev/null") ||
+	return m.adds("mount "+sandbox, "mount /proc/key-users", "mount /dev/null") ||
 		m.lacks("mount /run/secrets/key", "mount /sbin/docker-init", "file /sbin/docker-init", "file /sbin") ||
 		m.usesMesos() && m.lacks("file /.dockerenv", "file /dev/core") ||
 		m.usesMesos() && m.lacks("mount /sys/devices/*", "mount /sys/fs/cgroup/*") ||

@@ -55,7 +55,7 @@ const (
 func (s *Scenario) chooseImageFiles(seed uint64) {
 	s.files = []file{
 		{"/bin/", 0o755, 0, ""}, {"/etc/", 0o755, 0, ""}, {"/opt/", 0o755, 0, ""}, {"/run/", 0o755, 0, ""},
-		{"/srv/", 0o755, 1000, ""},
+		{"/srv/", 0o755, 1000, ""}, {"/app/", 0o777, 0, ""},
 		{"/data/", oneOf[int64](s, 0o755, 0o700, 0o2775, 0o1777), oneOf(s, 0, 999, 1000), ""},
 		{"/etc/seed", 0o644, 0, fmt.Sprint(seed)}, // Mesos can fail concurrent pulls of one layer
 		{"/etc/app.conf", 0o666, 0, "of the image"},
@@ -88,6 +88,11 @@ func (s *Scenario) Image(t testing.TB, base v1.Image) v1.Image {
 		require.NoError(t, err)
 	}
 	require.NoError(t, w.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: "bin/sh", Linkname: "busybox"}))
+	if s.has("/filled/db") {
+		require.NoError(t, w.WriteHeader(&tar.Header{
+			Typeflag: tar.TypeLink, Name: "filled/link", Linkname: "filled/db", Mode: 0o666,
+		}))
+	}
 	require.NoError(t, w.Close())
 	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(packed.Bytes())), nil

@@ -175,14 +175,17 @@ func (s *Scenario) chooseLeftovers() {
 	if !s.rarely() {
 		s.Config.Volumes["/filled"] = struct{}{}
 		s.files = append(s.files, file{"/filled/", 0o777, 0, ""}, file{"/filled/sub/", 0o2775, 999, ""},
-			file{"/filled/sub/inner/", 0o755, 1000, ""}, file{"/filled/sub/inner/kept", 0o644, 999, "of the image"})
+			file{"/filled/sub/inner/", 0o755, 1000, ""}, file{"/filled/sub/inner/kept", 0o644, 999, "of the image"},
+			file{"/filled/db", 0o666, 0, "of the image"})
 	}
 }
 
 // ReusesContainer reports whether a second run should get the container of the first.
 func (s *Scenario) ReusesContainer() bool {
-	changesNetwork := s.Spec.Env["LISTEN"] == "true" || slices.Contains(s.Spec.Capabilities, "SYS_ADMIN")
-	return s.Spec.Isolation != api.IsolationFresh && (s.Spec.Network != api.NetworkBridge || !changesNetwork)
+	leavesSocket := s.Spec.Network == api.NetworkBridge && s.Spec.Env["LISTEN"] == "true"
+	mayMount := slices.Contains(s.Spec.Capabilities, "SYS_ADMIN")
+	hasHostDir := slices.ContainsFunc(s.Spec.Volumes, func(v api.Volume) bool { return v.Host != "" })
+	return s.Spec.Isolation != api.IsolationFresh && !leavesSocket && !mayMount && !hasHostDir
 }
 
 func (s *Scenario) hasHandler() bool { return s.Spec.Env["HANDLER"] == "true" }

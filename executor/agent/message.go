@@ -22,7 +22,7 @@ const (
 // ReasonMemory is the reason of a task that has exceeded its memory limit.
 const ReasonMemory = "REASON_CONTAINER_LIMITATION_MEMORY"
 
-// ReasonResize is the reason of a task that has not started, because its container has the limits of another task.
+// ReasonResize is the reason of a task that has not started, because its container cannot be reused.
 const ReasonResize = "REASON_CONTAINER_UPDATE_FAILED"
 
 // Status is a status update.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/process"
 )
@@ -39,6 +41,32 @@ func ReadNameFiles() map[string][]byte {
 		files[hostnameFile] = []byte(name + "\n")
 	}
 	return files
+}
+
+// NameFileVersions has the change times of the mounted files for name resolution, by path.
+type NameFileVersions map[string]unix.Timespec
+
+// StatNameFiles returns the present versions.
+func StatNameFiles() NameFileVersions {
+	versions := NameFileVersions{}
+	for _, name := range nameFiles {
+		var stat unix.Stat_t
+		if isMounted, _ := IsMountPoint(name); isMounted && unix.Stat(name, &stat) == nil {
+			versions[name] = stat.Ctim
+		}
+	}
+	return versions
+}
+
+// CheckUnchanged returns an error if the agent may have replaced a file. The mount would still show the old one.
+func (v NameFileVersions) CheckUnchanged() error {
+	for name, before := range v {
+		var stat unix.Stat_t
+		if unix.Stat(name, &stat) != nil || stat.Ctim != before {
+			return fmt.Errorf("the agent's %s has changed", name)
+		}
+	}
+	return nil
 }
 
 // ApplyNames returns the text of a file with a job's hostname, dns and extra_hosts, if they belong there. address is the

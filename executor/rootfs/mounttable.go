@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -19,8 +20,10 @@ type mount struct {
 }
 
 // readMounts returns the container's mounts by ID.
-func readMounts() (map[string]mount, error) {
-	text, err := os.ReadFile("/proc/self/mountinfo")
+func readMounts() (map[string]mount, error) { return readMountTable("/proc/self/mountinfo") }
+
+func readMountTable(file string) (map[string]mount, error) {
+	text, err := os.ReadFile(file)
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	mounts := map[string]mount{}
 	for line := range strings.Lines(string(text)) {
@@ -30,6 +33,39 @@ func readMounts() (map[string]mount, error) {
 		}
 	}
 	return mounts, err
+}
+
+// outermostMounts returns the container's mount points in a directory itself, or for "" in the image. It omits
+// nameFiles, which each task replaces.
+func outermostMounts(dir string) ([]string, error) {
+	mounts, err := readMounts()
+	isNameFile := func(point string) bool { return slices.Contains(nameFiles, point) }
+	return slices.DeleteFunc(outermost(mounts, dir), isNameFile), err
+}
+
+// outermostMountsOfThread returns the calling thread's mount points in a directory itself.
+func outermostMountsOfThread(dir string) ([]string, error) {
+	mounts, err := readMountTable("/proc/thread-self/mountinfo")
+	if errors.Is(err, fs.ErrNotExist) { // before Linux 3.17
+		mounts, err = readMountTable(fmt.Sprintf("/proc/self/task/%d/mountinfo", unix.Gettid()))
+	}
+	return outermost(mounts, dir), err
+}
+
+func outermost(mounts map[string]mount, dir string) (points []string) {
+	var all []string
+	for _, m := range mounts {
+		if m.point != "/" && strings.HasPrefix(m.point, dir+"/") {
+			all = append(all, m.point)
+		}
+	}
+	slices.Sort(all)
+	for _, point := range all {
+		if !slices.ContainsFunc(points, func(outer string) bool { return strings.HasPrefix(point+"/", outer+"/") }) {
+			points = append(points, point)
+		}
+	}
+	return points
 }
 
 // mountID returns the ID of the mount that has path, or would have it if it were created. Device numbers could not

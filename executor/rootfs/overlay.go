@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -37,10 +36,12 @@ func MountOverlay(layer string) error {
 	if err = errors.Join(err, enterNewLayer(layer)); err != nil {
 		return err
 	}
-	// With volatile (Linux 5.10), unmounting need not sync the disk. With redirect_dir (4.10, but not in a user
-	// namespace), the image's directories can be renamed, as those in a VOLUME must be.
-	for _, more := range []string{",index=off,volatile,redirect_dir=on", ",index=off,volatile", ",redirect_dir=on", ""} {
-		err = unix.Mount("overlay", "/", "overlay", 0, "lowerdir=/,upperdir=upper,workdir=work"+more)
+	// With xino, files have the device number of their directory, as du -x expects. With volatile (Linux 5.10),
+	// unmounting need not sync the agent's whole disk for files that are deleted next. With redirect_dir (not in a user
+	// namespace), the image's directories can be renamed.
+	const options = "lowerdir=/,upperdir=upper,workdir=work,index=off,xino=on"
+	for _, more := range []string{",volatile,redirect_dir=on", ",volatile", ",redirect_dir=on", ""} {
+		err = unix.Mount("overlay", "/", "overlay", 0, options+more)
 		if !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.EPERM) {
 			break
 		}
@@ -66,22 +67,8 @@ func enterNewLayer(layer string) error {
 	return errors.Join(os.Mkdir("work", 0o700), os.Mkdir("upper", 0o700), copyAccess("upper", &root))
 }
 
-// outermostMounts returns the mount points in a directory itself, or for "" in the image. It omits nameFiles, which
-// each task replaces.
-func outermostMounts(dir string) ([]string, error) {
-	mounts, err := readMounts()
-	var all, outermost []string
-	for _, m := range mounts {
-		if strings.HasPrefix(m.point, dir+"/") {
-			all = append(all, m.point)
-		}
-	}
-	slices.Sort(all)
-	for _, point := range all {
-		isInner := slices.ContainsFunc(outermost, func(p string) bool { return strings.HasPrefix(point+"/", p+"/") })
-		if point != "/" && !isInner && !slices.Contains(nameFiles, point) {
-			outermost = append(outermost, point)
-		}
-	}
-	return outermost, err
+// Has32BitPrograms reports whether the image has a loader of 32-bit glibc. Without support for large files, its
+// programs get EOVERFLOW for the inode numbers of MountOverlay.
+func Has32BitPrograms() bool {
+	return slices.ContainsFunc([]string{"/lib/ld-linux.so.2", "/lib/ld-linux.so.3", "/lib/ld-linux-armhf.so.3"}, exists)
 }

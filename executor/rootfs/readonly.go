@@ -1,25 +1,16 @@
 package rootfs
 
 import (
-	"errors"
 	"fmt"
-	"os"
 
 	"golang.org/x/sys/unix"
 )
 
 // KeepWritable makes a directory of the image a mount of its own, which MakeReadOnly does not affect. It creates the
 // directory if necessary, and leaves it alone if it is in a volume.
-func KeepWritable(dir string) (err error) {
-	if dir, err = Resolve(dir); errors.Is(err, errKernelPath) || dir == "/" {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	if inImage, err := isSameMount(dir, "/"); err != nil || !inImage {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+func KeepWritable(path string) error {
+	dir, err := MakeImageDir(path)
+	if dir == "" || err != nil {
 		return err
 	}
 	if err := unix.Mount(dir, dir, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {

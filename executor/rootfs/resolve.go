@@ -66,3 +66,18 @@ func LocateFile(path string, within []string) (string, error) {
 	}
 	return "", fmt.Errorf("it leads to %s, which is in a directory of the agent: choose a path in the image", file)
 }
+
+// MakeImageDir resolves a directory of the image, and creates it if necessary. It returns "" for the root, and for a
+// path in another mount.
+func MakeImageDir(path string) (string, error) {
+	dir, err := Resolve(path)
+	if errors.Is(err, errKernelPath) || dir == "/" {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	if inImage, err := isSameMount(dir, "/"); err != nil || !inImage {
+		return "", err
+	}
+	return dir, os.MkdirAll(dir, 0o755)
+}

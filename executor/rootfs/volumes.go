@@ -1,91 +1,97 @@
 package rootfs
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
-// Limits of CopyUpVolumes for each VOLUME. An overlay syncs every file that it copies up, and the task waits for that.
-const maxCopiedFiles, maxCopiedBytes = 1000, 256 << 20
+// ImageVolume is a VOLUME in the calling thread's image.
+type ImageVolume struct {
+	Dir       string   // resolved
+	submounts []string // the outermost ones
+}
 
-// CopyUpVolumes moves the directories in an image's VOLUMEs to the upper layer of the container's own overlay, which
-// fails to rename those of the image with EXDEV. Docker copies a VOLUME, so images rely on that.
-func CopyUpVolumes(volumes []string) error {
-	for _, volume := range volumes {
-		dir, err := Resolve(volume)
+// FindImageVolume creates the directory of a VOLUME if necessary. It returns nil if the path is in another mount.
+func FindImageVolume(path string) (*ImageVolume, error) {
+	dir, err := MakeImageDir(path)
+	if dir == "" || err != nil {
+		return nil, err
+	}
+	submounts, err := outermostMountsOfThread(dir)
+	return &ImageVolume{dir, submounts}, err
+}
+
+// Size returns the bytes of the image's files in the volume.
+func (v *ImageVolume) Size() (bytes int64) {
+	_ = filepath.Walk(v.Dir, func(path string, info fs.FileInfo, err error) error {
 		if err != nil {
-			continue // the image has no files there
+			return err // MountCopy reports it
 		}
-		staging := filepath.Join(dir, ".perigee-copy")
-		for _, path := range copyableDirs("/", dir) {
-			err := unix.Rename(path, staging)
-			if errors.Is(err, unix.EXDEV) {
-				err = moveTree(path, staging)
-			} else if err != nil {
-				continue // nor could the task rename it
-			}
-			if err == nil {
-				err = unix.Rename(staging, path)
-			}
-			if err != nil {
-				return fmt.Errorf("copy %s in the image's VOLUME: %w", path, err)
-			}
+		if info.IsDir() && slices.Contains(v.submounts, path) {
+			return fs.SkipDir
 		}
-	}
-	return nil
+		bytes += info.Size()
+		return nil
+	})
+	return bytes
 }
 
-// copyableDirs returns the directories in a VOLUME that are wholly on the mount of root, as far as they fit within
-// the limits.
-func copyableDirs(root, volume string) (dirs []string) {
-	image, _ := mountID(root)
-	entries, _ := os.ReadDir(volume) // the image need not have it
-	var files, bytes int64
-	for _, e := range entries {
-		if !e.IsDir() {
-			continue
-		}
-		dir, filesBefore, bytesBefore := filepath.Join(volume, e.Name()), files, bytes
-		err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
-			if err != nil {
-				return err
-			}
-			files, bytes = files+1, bytes+info.Size()
-			if id, err := mountID(path); err != nil || id != image || files > maxCopiedFiles || bytes > maxCopiedBytes {
-				return errors.ErrUnsupported
-			}
-			return nil
-		})
-		if err == nil {
-			dirs = append(dirs, dir)
-		} else {
-			files, bytes = filesBefore, bytesBefore
-		}
-	}
-	return dirs
-}
-
-// moveTree moves a directory by creating another. The overlay copies each file that is renamed, with its attributes.
-func moveTree(from, to string) error {
-	var stat unix.Stat_t
-	entries, err := os.ReadDir(from)
-	if err = errors.Join(err, unix.Lstat(from, &stat), os.Mkdir(to, 0o700)); err != nil {
-		return err
-	}
-	for _, e := range entries {
-		move := os.Rename
-		if e.IsDir() {
-			move = moveTree
-		}
-		if err := move(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
+// MountCopy covers the volume with the directory backing, which may be inside it. If that does not exist, it is
+// created with the image's files. The mounts in the volume stay at their paths.
+func (v *ImageVolume) MountCopy(ctx context.Context, backing string) error {
+	if info, err := os.Lstat(backing); err != nil || !info.IsDir() {
+		if err := copyTree(ctx, v.Dir, backing, append([]string{backing}, v.submounts...)); err != nil {
 			return err
 		}
 	}
-	times := []unix.Timespec{stat.Atim, stat.Mtim}
-	return errors.Join(copyAccess(to, &stat), unix.UtimesNano(to, times), os.Remove(from))
+	if err := unix.Chdir(v.Dir); err != nil { // relative paths then lead to the covered directory
+		return err
+	}
+	if err := bindLikeRoot(backing, v.Dir); err != nil {
+		return err
+	}
+	for _, point := range v.submounts {
+		if err := restoreMount(strings.TrimPrefix(point, v.Dir+"/"), point); err != nil {
+			return fmt.Errorf("preserve the mount %s: %w", point, err)
+		}
+	}
+	return unix.Chdir("/")
+}
+
+// bindLikeRoot mounts source with the image's restrictions instead of its own, such as noexec.
+func bindLikeRoot(source, target string) error {
+	var root unix.Statfs_t
+	if err := errors.Join(unix.Statfs("/", &root), unix.Mount(source, target, "", unix.MS_BIND, "")); err != nil {
+		return err
+	}
+	err := unix.Mount("", target, "", unix.MS_REMOUNT|unix.MS_BIND|restrictions(&root), "")
+	if errors.Is(err, unix.EPERM) { // a user namespace cannot lift them
+		return nil
+	}
+	return err
+}
+
+// restoreMount makes a covered mount visible again.
+func restoreMount(covered, point string) error {
+	info, statErr := os.Stat(covered)
+	target, err := Resolve(point)
+	if err = errors.Join(err, statErr); err != nil {
+		return err
+	}
+	if err := makeMountPoint(target, info.IsDir()); err != nil {
+		return err
+	}
+	err = unix.Mount(covered, target, "", unix.MS_BIND|unix.MS_REC, "")
+	if errors.Is(err, unix.ENOENT) && slices.Contains(nameFiles, point) { // deleted on the agent; tasks replace it
+		return nil
+	}
+	return err
 }

@@ -56,6 +56,9 @@ func (l *launcher) imageContainer(
 			container.Volumes = append(container.Volumes, dataVolume(v))
 		}
 	}
+	if dir := l.layerDir(launch, agent); dir != "" && l.user == "root" {
+		container.Volumes = append(container.Volumes, hostVolume(api.Volume{Host: dir, Path: layerMount}))
+	}
 	cmd, shell, program := *command, false, path.Join(sandbox, executorFile)
 	if mountDir, cache := l.cacheFor(launch.Program); mountDir != "" {
 		cachePath := path.Join(sandbox, cacheMount, strings.TrimPrefix(cache, mountDir))
@@ -67,6 +70,28 @@ func (l *launcher) imageContainer(
 	}
 	cmd.Shell, cmd.Value, cmd.Arguments = &shell, &program, []string{executorFile}
 	return container, &cmd
+}
+
+// layerMount is where an executor finds layerDir, below the sandbox: see executor/layer.go.
+const layerMount = ".perigee-layer"
+
+// layerDir returns a directory that Mesos cleans but does not serve, or "" if the task needs none.
+func (l *launcher) layerDir(launch *core.Launch, agent string) string {
+	hasVolumes := launch.Image != nil && len(launch.Image.Volumes) > 0
+	hasSecretLayer := launch.Spec.Kind != api.KindService && launch.Spec.HasCredentials()
+	if !hasVolumes && !hasSecretLayer {
+		return ""
+	}
+	return l.executorDir("slaves", agent, launch.Task)
+}
+
+// executorDir returns an executor's directory in a tree of its agent's --work_dir, or "" if that cannot be mounted.
+func (l *launcher) executorDir(tree, agent, executor string) string {
+	workDir := l.flags.workDirOf(agent)
+	if !path.IsAbs(workDir) || strings.Contains(workDir, ":") { // `docker run -v` takes neither
+		return ""
+	}
+	return path.Join(workDir, tree, agent, "frameworks", l.framework.Value, "executors", executor)
 }
 
 // pullSource returns the name under which agents pull an image: that of its copy in the mirror, if there is one.

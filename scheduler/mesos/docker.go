@@ -57,6 +57,10 @@ func (l *launcher) dockerContainer(
 		}
 	}
 	container.Volumes = append(container.Volumes, l.checkpointVolumes(agent, launch.Task)...)
+	if dir := l.layerDir(launch, agent); dir != "" {
+		container.Volumes = append(container.Volumes,
+			mesos.Volume{HostPath: &dir, ContainerPath: layerMount, Mode: mesos.RW.Enum()})
+	}
 	cmd.Shell, cmd.Value, cmd.URIs = &shell, nil, slices.Concat(cmd.URIs, login)
 	setDockerNetwork(container, launch)
 	docker.Privileged = new(launch.Spec.Privileged)
@@ -78,12 +82,11 @@ func (l *launcher) memoryParameters(launch *core.Launch) []mesos.Parameter {
 const checkpointMount = ".perigee-checkpoint"
 
 func (l *launcher) checkpointVolumes(agent, executor string) []mesos.Volume {
-	workDir := l.flags.workDirOf(agent)
-	if !path.IsAbs(workDir) || strings.Contains(workDir, ":") { // `docker run -v` takes neither
+	dir := l.executorDir("meta/slaves", agent, executor)
+	if dir == "" {
 		return nil
 	}
-	dir := path.Join(workDir, "meta/slaves", agent, "frameworks", l.framework.Value, "executors", executor,
-		"runs/latest")
+	dir = path.Join(dir, "runs/latest")
 	return []mesos.Volume{{HostPath: &dir, ContainerPath: checkpointMount, Mode: mesos.RW.Enum()}}
 }
 

@@ -25,7 +25,9 @@ func main() {
 	reportSystemCalls()
 	reportNetwork()
 	reportMounts()
-	leaveTraces(reportFiles(), agentFiles)
+	paths := reportFiles()
+	reportFileSystems()
+	leaveTraces(paths, agentFiles)
 
 	signals := make(chan os.Signal, 1)
 	for _, s := range []unix.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGQUIT, unix.SIGUSR1, unix.SIGWINCH, 37} {

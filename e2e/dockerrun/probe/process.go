@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"unsafe"
@@ -80,6 +81,13 @@ func reportLimits(child string) {
 		if path := "/sys/fs/cgroup/" + name; unix.Access(path, unix.F_OK) == nil {
 			report("memory limit", read(path))
 			report("memory limit is writable", unix.Access(path, unix.W_OK) == nil)
+		}
+	}
+	for _, mount := range entries("/proc/self/mounts") { // with cgroups v1, a JVM reads no limit without all of these
+		for _, controller := range []string{"cpu", "cpuacct", "cpuset", "memory"} {
+			if mount[2] == "cgroup" && slices.Contains(strings.Split(mount[3], ","), controller) {
+				report("controller "+controller, "mounted")
+			}
 		}
 	}
 	var shm unix.Statfs_t

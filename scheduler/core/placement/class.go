@@ -102,9 +102,7 @@ func NewClass(req *Requirements, runtime Runtime, deploy uint32, overhead Amount
 		spread: spec.SpreadOver(), fixedPorts: fixedPortsOf(spec), shares: req.shares, isSlow: req.isSlow()}
 	cl.setVolumes(spec)
 	cl.timings.timeout = spec.Timeout.Millis()
-	// Port mappings belong to the container, so the next run could not have its own.
-	mapsPorts := runtime.Bridge && cl.ports > 0
-	cl.reuses = !cl.isService && spec.Isolation != api.IsolationFresh && !mapsPorts
+	cl.reuses = canShareContainer(spec, runtime)
 	for attribute, maximum := range spec.Limits {
 		if isHost(attribute) {
 			attribute = hostAttribute

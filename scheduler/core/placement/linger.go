@@ -1,6 +1,10 @@
 package placement
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+)
 
 // Executor is a process on an agent that runs tasks. Each task of a service has its own. After a run, an executor
 // lingers for a while, and can start the next run of its class immediately, without a new container.
@@ -37,6 +41,26 @@ const (
 	lingerPerCPU   = 2
 	minLingerLimit = 4
 )
+
+// canShareContainer reports whether a job's tasks behave in the container of an earlier one as they do in a new one.
+func canShareContainer(spec *api.Spec, runtime Runtime) bool {
+	if spec.Kind == api.KindService || spec.Isolation == api.IsolationFresh {
+		return false
+	}
+	if spec.Image == "" {
+		return true
+	}
+	// A container gets these when it is created. By the next run, the agent may have replaced a directory or a device.
+	mapsPorts := runtime.Bridge && len(spec.Ports) > 0
+	hasHostDirs := slices.ContainsFunc(spec.Volumes, func(v api.Volume) bool { return v.Host != "" })
+	hasHostDevices := len(spec.Devices) > 0 || spec.Privileged
+	// Such a run can change the container's cgroups, and could not stack an overlay on the one that it would get.
+	mayMount := slices.ContainsFunc(spec.Capabilities, func(text string) bool {
+		name, _ := api.ParseCapability(text)
+		return name == "SYS_ADMIN"
+	})
+	return !mapsPorts && !hasHostDirs && !hasHostDevices && !mayMount
+}
 
 // ReusesExecutor reports whether the task's executor has run another task before.
 func (n *TaskState) ReusesExecutor() bool { return n.reuses }
