@@ -53,7 +53,9 @@ func TestJudgeRelease(t *testing.T) {
 		"listed but passes": {entry, nil, passed("TestA/b"), false},
 		"listed but absent": {entry, nil, passed("TestC"), false},
 		"no tests":          {"", nil, ran("", "pass", ""), false},
-		"another cause":     {strings.Replace(entry, "text for", "new", 1), nil, failed(assertion, ""), false},
+		"a new conflict": {strings.Replace(entry, "text for people", conflictCause, 1), nil,
+			failed(assertion, ""), false},
+		"another cause": {strings.Replace(entry, "text for", "new", 1), nil, failed(assertion, ""), false},
 	} {
 		path := filepath.Join(t.TempDir(), "list.yaml")
 		require.NoError(t, os.WriteFile(path, []byte(test.list), 0o600))
