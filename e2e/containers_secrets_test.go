@@ -64,16 +64,16 @@ func runOutlivesTheCache(w *containerWorld) {
 	w.storeKey()
 	job := w.deployApp(w.push(api.KindBatch, w.tools(), nil) + `
 secrets: {KEY: tls#key}
-command: echo kept >/file; echo written; until test -e cleaned; do sleep 0.05; done; cat /file /fil*
+command: echo kept >/file; echo step-1; until test -e cleaned; do sleep 0.05; done; cat /file /fil*
 `)
 	w.must("run", job)
 	w.await(job, "the run has written its file", func() bool {
-		return strings.Contains(w.cliQuietly("logs", job), "written") && w.lastTask(job).Sandbox != ""
+		return strings.Contains(w.cliQuietly("logs", job), "step-1") && w.lastTask(job).Sandbox != ""
 	})
 	w.await(job, "the cache is removed", func() bool { return os.RemoveAll(cache) == nil })
 	require.NoError(w, os.WriteFile(filepath.Join(w.lastTask(job).Sandbox, "cleaned"), nil, 0o644))
 	w.await(job, "the run has ended", func() bool { return w.lastTask(job).EndedAt != nil })
-	require.Equal(w, "written\nkept\nkept\n", w.must("logs", w.lastTask(job).ID))
+	require.Equal(w, "step-1\nkept\nkept\n", w.must("logs", w.lastTask(job).ID))
 }
 
 // deployRenderer deploys a job that writes a secret to a new file in its image, as entrypoints do.
