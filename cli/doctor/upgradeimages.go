@@ -17,6 +17,8 @@ var imageConflicts = []conflict{
 		anyProgram(func(s *api.Spec) bool {
 			return s.Image != "" && (s.Kind == api.KindService || s.Isolation == api.IsolationFresh)
 		})},
+	{"/tmp is part of the image, unless the job has files or outputs in the sandbox's tmp (also unlike in 102349f9)",
+		anyProgram(func(s *api.Spec) bool { return s.Image != "" && s.Needs().Disk == 0 && !s.ReadOnlyRoot })},
 }
 
 // anyProgram extends a condition to the tasks of a workflow.

@@ -22,7 +22,7 @@ func TestUpgrade_NamesJobsInImages(t *testing.T) {
 		report += f.Message + "\n"
 	}
 	require.Regexp(t, "VOLUME: a/b/shell, a/b/init, a/b/workdir\n.*PID 1.*: a/b/workdir\n.*WORKDIR.*: a/b/init\n"+
-		".*named after the task: a/b/shell\n", report)
+		".*named after the task: a/b/shell\n.*/tmp.*: a/b/shell, a/b/init, a/b/workdir\n", report)
 }
 
 func TestImages_NamesAgentsWithoutCpuset(t *testing.T) {
