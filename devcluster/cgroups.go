@@ -150,9 +150,10 @@ func (a *agentProcess) cgroupMounts(executor string) []process.Mount {
 	case HasCgroupsV2():
 		return []process.Mount{{Source: dir, Target: cgroupsMount}}
 	}
-	for _, name := range []string{"cpu", "cpuacct", "cpuset"} { // a JVM reads no limit unless these are real, too
+	// A JVM reads no limit unless these are mounted somewhere, too. They are the machine's, and so must not be writable.
+	for _, name := range []string{"cpu", "cpuacct", "cpuset"} {
 		if hierarchy := filepath.Join(cgroupsMount, name); isDir(hierarchy) {
-			mounts = append(mounts, process.Mount{Source: hierarchy, Target: hierarchy, ReadOnly: true})
+			mounts = append(mounts, process.Mount{Source: hierarchy, Target: hierarchy + "/machine", ReadOnly: true})
 		}
 	}
 	return append(mounts, process.Mount{Source: dir, Target: cgroupsMount + "/memory"})
