@@ -13,11 +13,12 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 )
 
-// pause is a shell command that waits until resume is called.
-const pause = "echo $$ > logs/paused; until test -e logs/resumed; do sleep 0.05; done"
+// pause is a shell command that waits until resume is called. It creates the file that it polls, since an overlay would
+// miss a new one.
+const pause = ": > logs/resumed; echo $$ > logs/paused; until test -s logs/resumed; do sleep 0.05; done"
 
 func (r *run) awaitPause() { r.pid("logs/paused") }
-func (r *run) resume()     { r.write("logs/resumed", "") }
+func (r *run) resume()     { r.write("logs/resumed", "yes") }
 
 func TestArtifacts_Method(t *testing.T) {
 	t.Parallel()
