@@ -150,13 +150,16 @@ func (c *Cache) findTree(key string) *Tree {
 
 // load opens an existing tree, and checks it for damage.
 func (t *Tree) load() (err error) {
-	if t.dirLock, err = cachedir.Lock(t.path(".")); err != nil {
+	t.dirLock, err = cachedir.Lock(t.path("."))
+	if err != nil {
 		return err
 	}
-	if t.treeInfo, err = readTreeInfo(t.path(".")); err != nil {
+	t.treeInfo, err = readTreeInfo(t.path("."))
+	if err != nil {
 		return err
 	}
-	if t.files.File, err = os.Open(t.Dir); err != nil {
+	t.files.File, err = os.Open(t.Dir)
+	if err != nil {
 		return err
 	}
 	isOfThisBoot := t.Boot != "" && t.Boot == process.BootID()
@@ -192,13 +195,16 @@ func (t *Tree) create(fill fillFunc) (err error) {
 	if err := os.Mkdir(t.path("."), 0o700); err != nil {
 		return &cacheError{err}
 	}
-	if t.dirLock, err = cachedir.Lock(t.path(".")); err != nil {
+	t.dirLock, err = cachedir.Lock(t.path("."))
+	if err != nil {
 		return &cacheError{err}
 	}
-	if t.treeSummary, err = fill(t.Dir); err != nil {
+	t.treeSummary, err = fill(t.Dir)
+	if err != nil {
 		return blameCache(err)
 	}
-	if t.files.File, err = os.Open(t.Dir); err != nil {
+	t.files.File, err = os.Open(t.Dir)
+	if err != nil {
 		return &cacheError{err}
 	}
 	t.Boot = process.BootID()
