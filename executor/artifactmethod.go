@@ -28,7 +28,7 @@ func (t *task) chooseMethod() api.ArtifactReport {
 		return t.overlayIfPossible()
 	case !always && t.copiesWouldTakeItsDisk():
 		return api.ArtifactReport{Method: api.ArtifactsOverlay,
-			Reason: "copies would take more than half of resources.disk; raise that, or set copy"}
+			Reason: "copies would take more than a quarter of resources.disk; raise that, or set copy"}
 	}
 	return api.ArtifactReport{Method: api.ArtifactsCopy}
 }
@@ -70,8 +70,10 @@ func (t *task) slowCopyAdvice(took time.Duration) string {
 }
 
 // copiesWouldTakeItsDisk is the only reason to mount artifacts unasked. 102349f9 mounted them by default, so a job's
-// resources.disk may leave no room for copies. What the task will write is unknown: it keeps at least half.
+// resources.disk may leave no room for copies. What the task will write is unknown, so copies may take only the
+// headroom that a limit usually has.
 func (t *task) copiesWouldTakeItsDisk() bool {
+	const maxCopiesPercent = 25
 	var all artifact.Tree
 	for _, tree := range t.trees {
 		if tree != nil {
@@ -80,7 +82,7 @@ func (t *task) copiesWouldTakeItsDisk() bool {
 		}
 	}
 	disk := int64(t.definition.Spec.Needs().Disk)
-	return disk > 0 && all.MaxDiskUsage() > disk/2 && !t.wasNeverMounted(&all)
+	return disk > 0 && all.MaxDiskUsage() > disk*maxCopiesPercent/100 && !t.wasNeverMounted(&all)
 }
 
 // wasNeverMounted reports whether 102349f9 copied such artifacts too. They then count toward the disk space already,

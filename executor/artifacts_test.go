@@ -40,13 +40,13 @@ func TestArtifacts_Method(t *testing.T) {
 		"on request":      {copy: ptr(false), isSmall: true, want: mounted},
 		"root on request": {copy: ptr(false), asRoot: true, want: mounted},
 
-		"roomy disk":           {disk: 11 * api.MiB, want: copied},
-		"tight disk":           {disk: 10 * api.MiB, want: mounted, reason: "more than half of resources.disk"},
-		"tight disk and copy":  {disk: 10 * api.MiB, copy: ptr(true), want: copied},
-		"tight disk and root":  {disk: 10 * api.MiB, asRoot: true, want: copied},
+		"roomy disk":           {disk: 21 * api.MiB, want: copied},
+		"tight disk":           {disk: 20 * api.MiB, want: mounted, reason: "more than a quarter of resources.disk"},
+		"tight disk and copy":  {disk: 20 * api.MiB, copy: ptr(true), want: copied},
+		"tight disk and root":  {disk: 20 * api.MiB, asRoot: true, want: copied},
 		"tight disk and small": {disk: 5 * api.MiB, isSmall: true, want: copied},
 		"tight disk and Docker": {
-			disk: 10 * api.MiB, env: map[string]string{"DOCKER_HOST": "unix:///nowhere"}, want: copied,
+			disk: 20 * api.MiB, env: map[string]string{"DOCKER_HOST": "unix:///nowhere"}, want: copied,
 		},
 
 		"executor is not root": {copy: ptr(false), option: option{asNobody: true},

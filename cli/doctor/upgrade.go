@@ -17,6 +17,8 @@ type conflict struct {
 // conflicts are the cases in which jobs behave differently than in release 38c3ddc9, while jobs of later releases may
 // rely on the difference.
 var conflicts = []conflict{
+	{"artifacts above a quarter of resources.disk are mounted; " +
+		"unlike in 102349f9, smaller ones count toward it; set copy to choose", diskDecidesArtifacts},
 	{"templates fill in $(NAME) from env or secrets", func(s *api.Spec, _ *config.Server) bool {
 		return fillsOwnVariables(s)
 	}},
@@ -55,6 +57,12 @@ func (d *doctor) checkUpgrade(context.Context) (found []Finding) {
 		found = append(found, passed(prefix+"only access.exec blocks exec, not the ACLs and flags of agents: all jobs"))
 	}
 	return found
+}
+
+func diskDecidesArtifacts(s *api.Spec, _ *config.Server) bool {
+	isCached := slices.ContainsFunc(s.Artifacts, func(a api.Artifact) bool { return a.SHA256 != "" })
+	hasChosen := slices.ContainsFunc(s.Artifacts, func(a api.Artifact) bool { return a.Copy != nil })
+	return isCached && !hasChosen && s.Needs().Disk > 0
 }
 
 func isProduction(s *api.Spec, c *config.Server) bool {

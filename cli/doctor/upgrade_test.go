@@ -3,6 +3,7 @@ package doctor_test
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ func TestUpgrade_NamesTheAffectedJobs(t *testing.T) {
 	c, err := client.New(p.settings["API_LISTEN"])
 	require.NoError(t, err)
 
+	digest := strings.Repeat("a", 64)
 	env := map[string]string{"CC": "gcc"}
 	volumes := []api.Volume{{Name: "data", Path: "data", Size: api.MiB}}
 	for _, spec := range []api.Spec{
@@ -37,11 +39,13 @@ func TestUpgrade_NamesTheAffectedJobs(t *testing.T) {
 		{Job: "a/devel/variable", Env: env, EnvTemplates: map[string]string{"BUILD": "$(CC) -c"}},
 		{Job: "a/devel/unaffected", Env: env, EnvTemplates: map[string]string{"A": "$(LD) $(PERIGEE_INSTANCE)"},
 			Files: map[string]api.ConfigFile{"f": {Content: "$(CC)"}}},
+		{Job: "a/devel/sized", Artifacts: []api.Artifact{{URI: "file:///app", SHA256: digest}}},
+		{Job: "a/devel/chosen", Artifacts: []api.Artifact{{URI: "file:///app", SHA256: digest, Copy: new(true)}}},
 		{Job: "a/devel/db", Volumes: volumes},
 		{Job: "a/prod/db", Volumes: volumes, Labels: map[string]string{"tier": "back"}},
 	} {
 		spec.Kind, spec.Command, spec.Instances = api.KindService, "true", new(0)
-		spec.Resources = api.Resources{CPUs: 0.1, Memory: 16 * api.MiB}
+		spec.Resources = api.Resources{CPUs: 0.1, Memory: 16 * api.MiB, Disk: api.GiB}
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			_, err := c.PutJob(ctx, &spec, client.PutOptions{})
 			require.NoError(t, err)
@@ -51,6 +55,7 @@ func TestUpgrade_NamesTheAffectedJobs(t *testing.T) {
 	for _, end := range []string{
 		"from env or secrets: a/devel/file, a/devel/variable", "before its deadline: a/devel/db, a/prod/db",
 		"while they are stopped: a/devel/db", "the labels: a/prod/db", "Mesos-DNS .*: all services", "exec.*: all jobs",
+		"set copy to choose: a/devel/sized",
 	} {
 		require.Regexp(t, "(?m)^ok upgrade: .*"+end+"$", report)
 	}

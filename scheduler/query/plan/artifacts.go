@@ -25,6 +25,6 @@ func (p *planner) checkMountedArtifacts() {
 	})
 	if isMounted {
 		p.warnf("tasks of this job have mounted artifacts. New ones get copies, which count toward resources.disk, " +
-			"unless these would take more than half of it: choose with copy: true or copy: false")
+			"unless these would take more than a quarter of it: choose with copy: true or copy: false")
 	}
 }
