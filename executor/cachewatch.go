@@ -19,6 +19,9 @@ const (
 	cacheCheckInterval = 20 * time.Second
 	// A full check also marks the files as accessed, for cleaners.
 	fullCacheCheckInterval = time.Hour
+	// Only a file that a check has seen can be missed later. So PEX_ROOT is checked more often while pex may unpack.
+	unpackingCheckInterval = time.Second
+	unpackingTime          = time.Minute
 )
 
 const (
@@ -35,7 +38,11 @@ func (t *task) runWatchingCache(ctx context.Context) outcome {
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
-	watcher.Go(func() { fail(t.watchCache(ctx)) })
+	if t.overlay != nil {
+		watcher.Go(func() { fail(t.watchTrees(ctx)) })
+	}
+	hasWarned := false
+	watcher.Go(func() { hasWarned = t.watchPEXRoot(ctx) })
 	o := t.runLimited(ctx)
 	fail(nil)
 	watcher.Wait()
@@ -47,32 +54,59 @@ func (t *task) runWatchingCache(ctx context.Context) outcome {
 		o.state = agent.Failed
 		o.message += ", but " + damageMessage(err)
 	}
-	if t.pex.hasLostFiles() {
+	if t.pex.root != nil && t.pex.root.HasLostFiles() {
 		o.message += "; " + pexRootDamaged
+		if !hasWarned && o.state == agent.Finished { // a failure's message quotes the task's own last line
+			t.warnOfPEXRoot()
+		}
 	}
 	return o
 }
 
-// watchCache returns an *abortError once a mounted artifact is damaged, or nil when ctx is done.
-func (t *task) watchCache(ctx context.Context) error {
+// watchTrees returns an *abortError once a mounted artifact is damaged, or nil when ctx is done.
+func (t *task) watchTrees(ctx context.Context) error {
 	var lastFullCheck time.Time
-	hasWarned := false
 	for retry.Sleep(ctx, cacheCheckInterval) == nil {
 		check := (*artifact.Tree).Check
 		if time.Since(lastFullCheck) > fullCacheCheckInterval {
 			lastFullCheck = time.Now()
 			check = (*artifact.Tree).CheckFully
-			t.pex.markAccessed()
 		}
 		if err := t.checkTrees(check); err != nil {
 			return &abortError{message: damageMessage(err)}
 		}
-		if !hasWarned && t.pex.hasLostFiles() {
-			hasWarned = true
-			fmt.Fprintf(t.logs.Stderr(), "\n[perigee-executor: %s]\n", pexRootDamaged)
-		}
 	}
 	return nil
+}
+
+// watchPEXRoot warns and returns true once PEX_ROOT has lost files, or returns false when ctx is done.
+func (t *task) watchPEXRoot(ctx context.Context) bool {
+	if t.pex.root == nil {
+		return false
+	}
+	start, isUnpacking := time.Now(), t.pex.root.WasEmpty()
+	var lastMarked time.Time
+	for {
+		interval := cacheCheckInterval
+		if isUnpacking && time.Since(start) < unpackingTime {
+			interval = unpackingCheckInterval
+		}
+		if retry.Sleep(ctx, interval) != nil {
+			return false
+		}
+		if t.pex.root.HasLostFiles() {
+			t.warnOfPEXRoot()
+			return true
+		}
+		if time.Since(lastMarked) > fullCacheCheckInterval {
+			lastMarked = time.Now()
+			t.pex.root.MarkAccessed()
+		}
+	}
+}
+
+func (t *task) warnOfPEXRoot() {
+	fmt.Fprintf(t.logs.Stderr(), "\n[perigee-executor: %s]\n", pexRootDamaged)
 }
 
 // checkTrees returns an error if one of the task's open trees is certainly damaged.

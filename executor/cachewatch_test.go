@@ -2,6 +2,7 @@ package executor_test
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -64,6 +65,21 @@ func TestCleanedCache_PEXIsUnpackedAgain(t *testing.T) {
 		require.True(t, strings.HasPrefix(code, cache), code)
 		mustRun(t, "find", cache, "-name", "app.py", "-delete")
 	}
+}
+
+func TestCleanedCache_WhileTheUnpackingTaskRuns(t *testing.T) {
+	t.Parallel()
+	app, cache := writeArtifact(t, 1), publicTempDir(t)
+	r := start(t, withArtifact("mkdir -p unpacked/a unpacked/b; mv unpacked $PEX_ROOT; "+pause, app), withCache(cache))
+	r.awaitPause()
+	r.eventually("the executor has seen the files", func() bool {
+		return exec.Command("grep", "-rq", "--include=*.dirs", "unpacked/b", cache).Run() == nil
+	})
+	mustRun(t, "find", cache, "-name", "b", "-delete")
+	r.resume()
+	r.output()
+	require.Equal(t, 1, strings.Count(r.file("logs/stderr"), "files were deleted from PEX_ROOT"))
+	require.Empty(t, start(t, withArtifact(`ls "$PEX_ROOT"`, app), withCache(cache)).output())
 }
 
 func TestCleanedCache_WarmContainerGetsANewPEXRoot(t *testing.T) {

@@ -34,14 +34,6 @@ func (p *sharedPEXRoot) close() {
 	p.root = nil
 }
 
-func (p *sharedPEXRoot) hasLostFiles() bool { return p.root != nil && p.root.HasLostFiles() }
-
-func (p *sharedPEXRoot) markAccessed() {
-	if p.root != nil {
-		p.root.MarkAccessed()
-	}
-}
-
 // openPEXRoot sets PEX_ROOT to a directory that outlives the task, unless the job has its own. Without
 // PEX_ROOT, PEX files unpack into HOME at every start. Tasks in images cannot see the cache.
 func (t *task) openPEXRoot() {

@@ -41,7 +41,7 @@ func (c *Cache) withRoom(name string, add func() error) error {
 
 func (c *Cache) makeRoom() {
 	log.Print("artifact cache: the disk is full; evicting everything that no task uses")
-	if err := c.EvictUnused(); err != nil {
+	if err := c.evictUnused(); err != nil {
 		log.Printf("artifact cache: %v", err)
 	}
 }

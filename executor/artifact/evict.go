@@ -35,8 +35,8 @@ func (c *Cache) Evict() error {
 	return errors.Join(c.shrinkTo(c.size), pexroot.Evict(c.PEXDir(), c.size))
 }
 
-// EvictUnused removes all artifacts and PEX_ROOTs that no task uses.
-func (c *Cache) EvictUnused() error {
+// evictUnused removes all artifacts and PEX_ROOTs that no task uses.
+func (c *Cache) evictUnused() error {
 	return errors.Join(c.shrinkTo(0), pexroot.Evict(c.PEXDir(), 0))
 }
 

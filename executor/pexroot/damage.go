@@ -44,6 +44,9 @@ func (r *Root) saveInventory(inventory cachedir.Inventory) {
 	}
 }
 
+// WasEmpty reports whether the last check found no files.
+func (r *Root) WasEmpty() bool { return r.inventory.IsEmpty() }
+
 // IsUsable reports whether another task can use the PEX_ROOT.
 func (r *Root) IsUsable() bool {
 	locked, lockedErr := r.files.File.Stat()
@@ -60,7 +63,7 @@ func (r *Root) HasLostFiles() bool {
 	if err != nil {
 		log.Printf("check PEX_ROOT: %v", err)
 	}
-	return err == nil && difference == cachedir.Incomplete && !r.inventory.IsEmpty()
+	return err == nil && difference == cachedir.Incomplete && !r.WasEmpty()
 }
 
 // updateInventory adds new files to the inventory, unless others were deleted meanwhile.
