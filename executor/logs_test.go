@@ -59,3 +59,12 @@ func TestLogs_ExecutorSaysThatItDropsOutput(t *testing.T) {
 	require.Equal(t, 0, r.exit())
 	require.Equal(t, 1, strings.Count(r.stderr.String(), "dropping the task's stdout"))
 }
+
+func TestLogs_ContinueUnderTheirNameAfterLogrotate(t *testing.T) {
+	t.Parallel()
+	for _, rotate := range []string{"rm stdout", "mv stdout stdout.1; touch stdout"} {
+		r := start(t, definition("cd logs; echo before; until test -s stdout; do sleep 0.01; done; "+rotate+"; echo after"))
+		require.Equal(t, "after\n", r.output(), rotate)
+		require.Equal(t, "before\nafter\n", r.file(".logs/stdout.0")+r.file(".logs/stdout.7"), "as schedulers read it")
+	}
+}

@@ -17,10 +17,11 @@ import (
 // full disk neither blocks nor fails a task. A later line in the log reports how much is missing.
 type logFile struct {
 	LogOptions
-	name    string
-	file    io.WriteCloser // nil after a failed rotation
-	offset  int64          // position of file in the whole log
-	written int64          // bytes written to file
+	name     string
+	file     io.WriteCloser // nil after a failed rotation
+	identity fs.FileInfo    // of file
+	offset   int64          // position of file in the whole log
+	written  int64          // bytes written to file
 	// lineEnded means that file ends with a newline.
 	lineEnded bool
 	segments  *logSegments // nil if files cannot be linked
@@ -60,12 +61,15 @@ func (f *logFile) create() error {
 	if err != nil {
 		return err
 	}
-	if !f.Owner.IsCurrent() {
-		if err := file.Chown(int(f.Owner.UID), int(f.Owner.GID)); err != nil {
-			file.Close()
-			return err
-		}
+	identity, err := file.Stat()
+	if err == nil && !f.Owner.IsCurrent() {
+		err = file.Chown(int(f.Owner.UID), int(f.Owner.GID))
 	}
+	if err != nil {
+		file.Close()
+		return err
+	}
+	f.identity = identity
 	f.offset += f.written
 	f.file, f.written, f.lineEnded = file, 0, false
 	if f.segments != nil {
@@ -81,6 +85,12 @@ func (f *logFile) create() error {
 // write appends b. It rotates the file at the end of a line if possible.
 func (f *logFile) write(b []byte) {
 	f.updateTail(b)
+	if len(b) > 0 && f.file != nil && f.wasMovedAway() {
+		old := f.file
+		if f.create() == nil { // otherwise, schedulers can still read the old one
+			old.Close()
+		}
+	}
 	for len(b) > 0 {
 		if f.file == nil && !f.try(f.create) {
 			f.dropped += int64(len(b))
@@ -100,6 +110,16 @@ func (f *logFile) write(b []byte) {
 		b = b[len(head):]
 		f.try(f.rotate)
 	}
+}
+
+// wasMovedAway reports whether another program has deleted or rotated the file. logrotate leaves an empty one in its
+// place.
+func (f *logFile) wasMovedAway() bool {
+	now, err := f.Dir.Lstat(f.name)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return now.Size() == 0 && !os.SameFile(now, f.identity)
 }
 
 func (f *logFile) updateTail(b []byte) {
