@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -119,6 +120,8 @@ func testStartup_ArtifactsAndTheDiskLimit(t *testing.T) {
 	bubble.Advance(time.Second)
 	require.Contains(t, warnings(""), "mounted artifacts")
 	require.NotContains(t, warnings(`,"copy":false`), "mounted artifacts")
+	withoutDisk := strings.Replace(fmt.Sprintf(spec, ""), `,"disk":"20MiB"`, "", 1)
+	require.Contains(t, fmt.Sprint(w.plan(job, withoutDisk).Warnings), "Their replacements get copies")
 
 	exceedDisk := func(id string) (message string) {
 		u := w.mesos.update(id, core.MesosFailed, nil)
