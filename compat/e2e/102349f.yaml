@@ -1,1 +1,39 @@
 # The end-to-end tests of release 102349f that must fail with this version: see "Tests of releases" in CONTRIBUTING.md.
+
+- endless: e2e TestContainers_OfMesos/FilesAndReadOnlyRoot
+  cause: wrong result
+  reason: It waits until a container with a host directory is reused, which gave runs a replaced directory.
+- endless: e2e TestContainers_OfDocker/FilesAndReadOnlyRoot
+  cause: wrong result
+  reason: It waits until a container with a host directory is reused, which gave runs a replaced directory.
+
+- &host-directory
+  test: e2e TestDockerRun/2
+  at: dockerrun_test.go:137
+  error: no run got a warm container
+  logs: ["dockerrun_test.go:115"]
+  cause: wrong result
+  reason: The seed's job has a host directory or may mount, so a reused container gave other results than a new one.
+- {<<: *host-directory, test: e2e TestDockerRun/4}
+- {<<: *host-directory, test: e2e TestDockerRun/5}
+- {<<: *host-directory, test: e2e TestDockerRun/11}
+- {<<: *host-directory, test: e2e TestDockerRun/13}
+- {<<: *host-directory, test: e2e TestDockerRun/14}
+- {<<: *host-directory, test: e2e TestDockerRun/18}
+- {<<: *host-directory, test: e2e TestDockerRun/19}
+
+- &layer-in-cache
+  test: e2e TestContainers_OfMesos/SecretsInTheImage
+  at: containers_secrets_test.go:51
+  error: should have 1 item(s), but has 0
+  cause: wrong result
+  reason: It looks for a run's files in the cache, where a cleaner deleted them and a full disk failed the run.
+- {<<: *layer-in-cache, test: e2e TestContainers_OfDocker/SecretsInTheImage}
+
+- &unusable-cache
+  test: e2e TestContainers_OfMesos/SecretsWithoutACache
+  at: containers_secrets_test.go:74
+  error: Should not be
+  cause: wrong result
+  reason: It expects a new container if the cache cannot hold these files, which are no longer kept there.
+- {<<: *unusable-cache, test: e2e TestContainers_OfDocker/SecretsWithoutACache}

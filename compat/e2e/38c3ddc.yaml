@@ -157,3 +157,10 @@
   error: Should not be zero
   cause: conflict with 102349f9
   reason: The test requires that /dev/perigee-executor cannot be replaced, and that of 102349f9 that it is absent.
+
+- endless: e2e TestContainers_OfMesos/FilesAndReadOnlyRoot
+  cause: wrong result
+  reason: It waits until a container with a host directory is reused, which gave runs a replaced directory.
+- endless: e2e TestContainers_OfDocker/FilesAndReadOnlyRoot
+  cause: wrong result
+  reason: It waits until a container with a host directory is reused, which gave runs a replaced directory.

@@ -31,6 +31,11 @@ type expectedFailure struct {
 	Error  string // a part of its message
 	Cause  string // one of allowedCauses
 	Reason string
+	// Logs is set for a test that fails with Errorf, whose output looks like that of Logf. It has the FILE:LINE of each
+	// Logf. All other messages must match At and Error.
+	Logs []string
+	// Endless replaces Test, At and Error for a test that would retry until its timeout. scripts/test-released skips it.
+	Endless string
 }
 
 func readExpectedFailures(path string) ([]expectedFailure, error) {
@@ -43,7 +48,8 @@ func readExpectedFailures(path string) ([]expectedFailure, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	for i, e := range list {
-		if slices.Contains([]string{e.Test, e.At, e.Error, e.Reason}, "") {
+		namesFailure := e.Endless != "" || !slices.Contains([]string{e.Test, e.At, e.Error}, "")
+		if !namesFailure || e.Reason == "" {
 			return nil, fmt.Errorf("%s: entry %d needs test, at, error and reason", path, i+1)
 		}
 		isConflict := e.Cause == conflictCause && filepath.Base(path) == conflictList
@@ -57,6 +63,22 @@ func readExpectedFailures(path string) ([]expectedFailure, error) {
 
 func (e expectedFailure) matches(assertion string) bool {
 	return strings.Contains(assertion, "/"+e.At+"\n") && strings.Contains(assertion, e.Error)
+}
+
+// testMessage matches the first line of a message of Logf or Errorf.
+var testMessage = regexp.MustCompile(`(?m)^ +(\w+\.go:\d+): (.*)`)
+
+func (e expectedFailure) matchesMessages(output string) bool {
+	found := false
+	for _, m := range testMessage.FindAllStringSubmatch(output, -1) {
+		at, message := m[1], m[2]
+		if at == e.At && strings.Contains(message, e.Error) {
+			found = true
+		} else if !slices.Contains(e.Logs, at) {
+			return false
+		}
+	}
+	return found
 }
 
 // failedAssertion matches a report of testify, whose further lines are indented with spaces and a tab.
@@ -74,7 +96,14 @@ func judgeRelease(path string, flags []string, events io.Reader, out io.Writer) 
 	if err := r.read(events); err != nil {
 		return err
 	}
-	stale := r.staleEntries(expected, !slices.ContainsFunc(flags, selectsTests.MatchString))
+	expected = slices.DeleteFunc(expected, func(e expectedFailure) bool {
+		if e.Endless != "" {
+			fmt.Fprintf(out, "Not run, since it would fail at its timeout: %s (%s)\n", e.Endless, e.Cause)
+		}
+		return e.Endless != ""
+	})
+	ranAllTests := !slices.ContainsFunc(flags, selectsTests.MatchString)
+	stale := r.staleEntries(expected, ranAllTests)
 	r.excuse(expected)
 	r.failures = append(r.failures, stale...)
 	err = r.summarize(time.Since(start))
@@ -130,6 +159,9 @@ func (r *report) excuse(expected []expectedFailure) {
 
 // failedOnlyAt reports whether the test's failed assertions are those of the entries, in their order.
 func (r result) failedOnlyAt(entries []expectedFailure) bool {
+	if len(entries[0].Logs) > 0 {
+		return entries[0].matchesMessages(r.output) && !r.hasOwnFailure()
+	}
 	assertions := failedAssertion.FindAllString(r.output, -1)
 	return slices.EqualFunc(entries, assertions, expectedFailure.matches) && !abnormalEnd.MatchString(r.output)
 }

@@ -26,7 +26,9 @@ func TestJudgeRelease(t *testing.T) {
 	const (
 		entry     = `- {test: e2e TestA/b, at: "a_test.go:7", error: WHAT, cause: text for people, reason: renamed}`
 		assertion = "        \tError Trace:\t/e2e/a_test.go:7\n        \tError:      \tno WHAT\n"
+		errorf    = "    a_test.go:5: begins\n    a_test.go:7: no WHAT\n"
 	)
+	withLogs := strings.Replace(entry, "}", `, logs: ["a_test.go:5"]}`, 1)
 	ran := func(test, action, output string) []event {
 		return []event{{Action: "run", Test: test}, {Action: "output", Test: test, Output: output},
 			{Action: action, Test: test}}
@@ -43,6 +45,9 @@ func TestJudgeRelease(t *testing.T) {
 	}{
 		"listed":            {entry, nil, failed(assertion, ""), true},
 		"not selected":      {entry, []string{"-run", "TestC"}, passed("TestC"), true},
+		"Errorf":            {withLogs, nil, failed(errorf, ""), true},
+		"another Errorf":    {withLogs, nil, failed(errorf+"    a_test.go:9: no WHAT\n", ""), false},
+		"endless":           {"- {endless: e2e TestA, cause: wrong result, reason: waits}", nil, passed("TestC"), true},
 		"not listed":        {"", nil, failed(assertion, ""), false},
 		"another line":      {entry, nil, failed(strings.Replace(assertion, ":7", ":70", 1), ""), false},
 		"another message":   {entry, nil, failed(strings.Replace(assertion, "WHAT", "time", 1), ""), false},
