@@ -130,3 +130,11 @@ func TestArtifacts_SparseFilesStaySparse(t *testing.T) {
 		require.Equal(t, "41943040\nrow\n1\tdb\n", start(t, d).output(), format)
 	}
 }
+
+func TestArtifacts_LargeFileIsCopiedExactly(t *testing.T) {
+	t.Parallel()
+	a := packed(t, "seq 2000000 > numbers", nil)
+	r := start(t, asNobodyWith(definition("seq 2000000 | cmp - numbers && chmod +x numbers && echo same"), a))
+	require.Equal(t, "same\n", r.output())
+	require.Empty(t, remainingFiles(t, r.sandbox), "its content is unchanged")
+}

@@ -86,6 +86,8 @@ func BenchmarkCopiedArtifact(b *testing.B) {
 			settle := func() {
 				time.Sleep(2 * time.Second) // for the executor's cleanup
 				syscall.Sync()
+				// A virtual machine returns idle memory to its host, and getting it back takes longer than the copy.
+				shell("head -c 600M /dev/zero > memory; rm memory")
 			}
 			shell("mkdir original; cd original; curl -fsS " + test.artifact.URI + " | " + test.save)
 			spec := api.Spec{Command: "true", User: taskUser}

@@ -1,6 +1,7 @@
 package artifact
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ const (
 	copyBatch = 64
 	// maxQueuedBatches is how far the creation of directories may be ahead of their files.
 	maxQueuedBatches = 64
+	// sendfileChunk is how many bytes of a large file are copied between checks for cancellation.
+	sendfileChunk = 4 << 20
 	// sectorSize is the unit of a file's Blocks.
 	sectorSize = 512
 )
@@ -201,9 +204,36 @@ func (c *treeCopy) writeCopy(ctx context.Context, w *writer, name string, src ra
 		}
 		c.noReflink.Store(true)
 		isSparse := stat.Blocks*sectorSize < stat.Size
+		if stat.Size > sendfileChunk && !isSparse {
+			if err := w.copyInKernel(ctx, dst, src); !errors.Is(err, errors.ErrUnsupported) {
+				return err
+			}
+		}
 		_, err := w.copyContent(dst, io.LimitReader(cancelableReader{ctx, src}, stat.Size), isSparse)
 		return err
 	})
+}
+
+// copyInKernel copies a large file without a buffer, while another goroutine reads it for its sum. It returns
+// errors.ErrUnsupported, with both files unchanged, if their file systems cannot do that.
+func (w *writer) copyInKernel(ctx context.Context, dst, src rawFile) error {
+	var offset int64 // leaves src's own to the reader
+	sent, err := unix.Sendfile(int(dst), int(src), &offset, sendfileChunk)
+	if err != nil { // the ordinary copy reports any other cause
+		return errors.ErrUnsupported
+	}
+	summed := make(chan error)
+	go func() {
+		_, err := w.copy(&w.sum, cancelableReader{ctx, src})
+		summed <- err
+	}()
+	for sent != 0 && err == nil {
+		sent, err = unix.Sendfile(int(dst), int(src), &offset, sendfileChunk)
+		if err == nil || errors.Is(err, unix.EINTR) {
+			err = context.Cause(ctx)
+		}
+	}
+	return cmp.Or(err, <-summed)
 }
 
 // cancelableReader lets a task be stopped while a large file is copied.

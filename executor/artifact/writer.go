@@ -34,7 +34,7 @@ type writer struct {
 	unmasked uint32 // permissions that the umask is known to allow
 	written  treeSummary
 	clones   bool       // its files are reflinks, which are not worth reading for a sum
-	sum      contentSum // of the file that copyContent is writing
+	sum      contentSum // of the file that it is writing
 	placed   []byte     // fingerprints that it has yet to add to the manifest
 }
 
