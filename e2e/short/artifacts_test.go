@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -107,6 +108,8 @@ func BenchmarkCopiedArtifact(b *testing.B) {
 			}
 			took.report(b)
 			b.ReportMetric((took.median("with")-took.median("without"))/took.median("cp"), "ratio")
+			fastest := func(name string) float64 { return slices.Min(took[name]).Seconds() }
+			b.ReportMetric((fastest("with")-fastest("without"))/fastest("cp"), "fastest-ratio")
 		})
 	}
 }

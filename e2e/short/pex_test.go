@@ -30,8 +30,10 @@ func BenchmarkPEX(b *testing.B) {
 	for _, name := range pexes {
 		content, err := os.ReadFile(filepath.Join(*pexDir, name+".pex"))
 		require.NoError(b, err)
+		pex := serve(b, "app.pex", content)
+		pex.Copy = new(false)
 		jobs[name] = s.deployBatch(name,
-			api.Spec{Command: "./app.pex", User: taskUser, Artifacts: []api.Artifact{serve(b, "app.pex", content)}})
+			api.Spec{Command: "./app.pex", User: taskUser, Artifacts: []api.Artifact{pex}})
 	}
 	for name, job := range jobs {
 		b.Logf("first start of %s: %v", name, job.timeToMain())

@@ -29,6 +29,8 @@ func TestReadme_QuotesTheMeasuredFigures(t *testing.T) {
 		`([\d.]+) seconds after a crash`:            `\| ([\d.]+) s \| .Takeover/expiry`,
 		`starts (\d+) ms after`:                     `submission to running \| p50 (\d+) ms`,
 		`burst finishes (\d+) runs`:                 `\| (\d+)/s \| \d+% of its rate`,
+		`files takes ([\d.]+) seconds`:              `20,000 files \| [\d.]+ s and ([\d.]+) s`,
+		`or (\d+) ms with`:                          `copy: false. \| \d+ ms and (\d+) ms`,
 		`(\d+)% of the rate`:                        `(\d+)% of its rate`,
 	} {
 		require.Equal(t, figure(measured, row), figure(quoted, sentence), sentence)
