@@ -46,7 +46,7 @@ func (t *task) runWatchingCache(ctx context.Context) outcome {
 	o := t.runLimited(ctx)
 	fail(nil)
 	watcher.Wait()
-	wasAborted := errors.As(context.Cause(ctx), new(*abortError))
+	wasAborted := o.state == agent.Failed && errors.As(context.Cause(ctx), new(*abortError))
 	if o.state == agent.Killed || wasAborted {
 		return o
 	}
