@@ -3,7 +3,6 @@ package fault
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"net/http"
@@ -38,7 +37,6 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
 	http.DefaultClient.Timeout = timeout
-	_ = flag.Set("test.parallel", "8") // the tests mostly wait; the command line overrides this
 	dir, err := os.MkdirTemp("", "perigee-fault-")
 	if err == nil {
 		err = os.Chmod(dir, 0o755)

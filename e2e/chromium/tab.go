@@ -1,0 +1,142 @@
+// Package chromium drives a headless Chromium for the end-to-end tests.
+package chromium
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/e2e"
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
+)
+
+var Screenshot = flag.String("screenshot", "", "write the selected test's picture for the docs to this file")
+
+// Tab is a tab in Chromium.
+type Tab struct {
+	*testing.T
+	Ctx context.Context
+	url string
+}
+
+// chromium is shared by all tests, because starting it takes seconds of CPU time.
+var chromium struct {
+	once sync.Once
+	ctx  context.Context
+	err  error
+}
+
+func startChromium(path string) {
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU,
+		chromedp.IgnoreCertErrors, chromedp.WindowSize(1280, 900), chromedp.ExecPath(path))
+	ctx, _ := chromedp.NewExecAllocator(context.Background(), options...)
+	chromium.ctx, _ = chromedp.NewContext(ctx)
+	chromium.err = chromedp.Do(chromium.ctx)
+}
+
+// Close ends Chromium, if a test has started it.
+func Close() error {
+	if chromium.ctx == nil || chromium.err != nil {
+		return nil
+	}
+	return chromedp.Cancel(chromium.ctx)
+}
+
+// NewTab opens a tab as a new visitor. It accepts certificates of unknown CAs for url.
+func NewTab(t *testing.T, url string) *Tab {
+	t.Helper()
+	path := testenv.Program(t, "chromium")
+	chromium.once.Do(func() { startChromium(path) })
+	require.NoError(t, chromium.err)
+	ctx, cancel := chromedp.NewContext(chromium.ctx, chromedp.WithNewBrowserContext())
+	t.Cleanup(cancel)
+	b := &Tab{T: t, Ctx: ctx, url: url}
+	// A deadline on ctx would close the tab later.
+	defer time.AfterFunc(e2e.Timeout, cancel).Stop()
+	require.NoError(t, chromedp.Do(ctx, chromedp.EmulateViewport(1280, 900))) // opens the tab for all steps
+	return b
+}
+
+func (b *Tab) Do(desc string, steps ...chromedp.Action[chromedp.Void]) {
+	b.Helper()
+	ctx, cancel := context.WithTimeout(b.Ctx, e2e.Timeout)
+	defer cancel()
+	if err := chromedp.Do(ctx, steps...); err != nil {
+		require.NoError(b, err, "%s; the page says:\n%s", desc, b.Text())
+	}
+}
+
+func (b *Tab) Open(path string) { b.Helper(); b.Do("open "+path, chromedp.Navigate(b.url+path)) }
+
+func (b *Tab) Text() string {
+	ctx, cancel := context.WithTimeout(b.Ctx, 10*time.Second)
+	defer cancel()
+	text, _ := chromedp.Run(ctx, chromedp.Evaluate[string]("document.body.innerText"))
+	return text
+}
+
+// AwaitText waits until the page, or one that it redirects to, shows a text.
+func (b *Tab) AwaitText(text string) {
+	b.Helper()
+	look := time.NewTicker(100 * time.Millisecond)
+	defer look.Stop()
+	for late := time.After(e2e.Timeout); !strings.Contains(b.Text(), text); {
+		select {
+		case <-look.C:
+		case <-late:
+			require.Fail(b, "the page does not show it", "%q is not in\n%s", text, b.Text())
+		}
+	}
+}
+
+// Click clicks the link or button with a text.
+func (b *Tab) Click(text string) {
+	b.Helper()
+	at := fmt.Sprintf(`//*[self::a or self::button][normalize-space()=%q]`, text)
+	b.Do("click "+text, chromedp.Click(at))
+}
+
+func (b *Tab) Fill(name, value string) {
+	b.Helper()
+	at := fmt.Sprintf(`dialog [name=%q], main [name=%q]`, name, name)
+	b.Do("fill "+name, chromedp.SetValue(at, value))
+}
+
+func (b *Tab) SaveScreenshot(path string) {
+	b.Helper()
+	png, err := chromedp.Run(b.Ctx, chromedp.CaptureScreenshot())
+	require.NoError(b, err)
+	require.NoError(b, os.WriteFile(path, png, 0o644))
+}
+
+// Count returns how many elements match a selector.
+func (b *Tab) Count(selector string) int {
+	b.Helper()
+	n, err := chromedp.Run(b.Ctx,
+		chromedp.Evaluate[int]("document.querySelectorAll('"+strings.ReplaceAll(selector, "'", `\'`)+"').length"))
+	require.NoError(b, err)
+	return n
+}
+
+// Value evaluates an expression in the page.
+func Value[T any](b *Tab, js string) T {
+	b.Helper()
+	v, err := chromedp.Run(b.Ctx, chromedp.Evaluate[T](js))
+	require.NoError(b, err, "%s", js)
+	return v
+}
+
+// AwaitTrue waits until an expression is true.
+func (b *Tab) AwaitTrue(js string) {
+	b.Helper()
+	require.Eventually(b, func() bool { return Value[bool](b, "!!("+js+")") }, e2e.Timeout, 50*time.Millisecond,
+		"%s; the page says:\n%s", js, b.Text())
+}

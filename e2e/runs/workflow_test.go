@@ -1,0 +1,130 @@
+package runs
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/e2e"
+)
+
+const daily = `
+job: JOB
+kind: workflow
+schedule: {cron: "0 0 1 1 *"}
+defaults: {resources: {cpus: 0.1, memory: 32MiB}}
+tasks:
+  list: {command: 'seq -f "files=parts/2026-01-01/file-%g.csv" 1000 > "$PERIGEE_VALUES"; echo listed'}
+  count: {parameters: {all: {from: list.files}}, command: 'echo "n=$(echo "$PARAM_ALL" | grep -o csv | wc -l)" > "$PERIGEE_VALUES"'}
+  check: {parameters: {n: {from: count.n}}, command: 'test $PARAM_N = WANTED'}
+`
+
+// People repair a run on the next morning, when it has long left the live state, and after more deploys. Before that,
+// the run is still there, but its first tasks are not.
+func TestWorkflows_OutliveTheLiveState(t *testing.T) {
+	t.Parallel()
+	require.NoError(t, e2e.Shared.Open())
+	s := e2e.Shared.OwnScheduler(t, "forgetful", "--finished-keep", "2")
+	w := e2e.NewWorld(t, s.URL)
+	job := w.JobName("daily")
+	deploy := func(wanted int) {
+		path := filepath.Join(t.TempDir(), "daily.yaml")
+		require.NoError(t,
+			os.WriteFile(path, []byte(strings.NewReplacer("JOB", job, "WANTED", strconv.Itoa(wanted)).Replace(daily)),
+				0o644))
+		w.Must("deploy", path)
+	}
+	// run starts a run for a year, and waits for its end.
+	run := func(year int) string {
+		made, err := w.Backfill(w.Ctx, job, api.Backfill{From: time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC),
+			To: time.Date(year+1, 1, 1, 0, 0, 0, 0, time.UTC)}, client.WriteOptions{})
+		require.NoError(t, err)
+		w.Await(job, "the run ends, and history has its tasks", func() bool {
+			r, err := w.WorkflowRun(w.Ctx, job, made.Runs[0])
+			return err == nil && r.EndedAt != nil && len(r.Tasks) > 0
+		})
+		return made.Runs[0]
+	}
+
+	deploy(0)
+	failed := run(2020)
+	require.Regexp(t, `list +succeeded.*\ncount +succeeded.*\ncheck +failed`, w.Must("workflow", "show", job))
+	require.Regexp(t, failed+` .* check +list count +-\n`, w.Must("workflow", "rerun", job+"/"+failed, "--plan"))
+
+	require.Contains(t, w.Must("workflow", "mark", job+"/"+failed, "count"), "count had succeeded already")
+
+	for wanted := 988; wanted <= 1000; wanted++ {
+		deploy(wanted)
+	}
+	run(2021)
+	run(2022)
+	require.Regexp(t,
+		`run +failed +succeeded +succeeded\nlist +succeeded +succeeded +succeeded\n.*\ncheck +failed +succeeded +succeeded\n`, w.Must("workflow", "runs", job))
+	require.Contains(t, w.Must("runs", job, "--state", "failed"),
+		"`perigee history run list --job "+job+"` lists earlier ones")
+	require.Contains(t, w.Must("status", job), failed)
+	require.Equal(t, "listed\n", w.Must("logs", job+"--list"))
+	require.Equal(t, "listed\n", w.Must("logs", job+"/2020-01-01/list"))
+	var paged []string
+	for r, err := range client.All(func(cursor string) (*api.Page[api.WorkflowRun], error) {
+		return w.WorkflowRuns(w.Ctx, job, cursor, 1)
+	}) {
+		require.NoError(t, err)
+		paged = append(paged, fmt.Sprint(r.Interval.Start.Year(), r.Archived))
+	}
+	require.Equal(t, []string{"2022 false", "2021 true", "2020 true"}, paged)
+
+	require.Contains(t, w.Must("run", "show", job+"/"+failed), "check failed", "from history")
+	require.Contains(t, w.Must("workflow", "rerun", job, "--from", "2020-01-01", "--plan"), failed)
+	require.Contains(t, w.Must("workflow", "rerun", job, "--since", "30d", "--plan"), "No run of")
+	require.Regexp(t, `SKIPS\n`+failed+` +2020-01-01 00:00 UTC +\S+ +check +list count +-\n$`,
+		w.Must("workflow", "rerun", job, "--since", "2020-01-01"))
+	w.Await(job, "the new run succeeds", func() bool {
+		return strings.Contains(w.Must("workflow", "show", job), "state       succeeded")
+	})
+	require.Contains(t, w.Must("workflow", "rerun", job, "--since", "2020-01-01"), "No run of")
+
+	require.Regexp(t, `(?s)Started 2 runs.*succeeded.*succeeded`,
+		w.Must("workflow", "backfill", job, "--from", "2023-01-01", "--to", "2025-01-01", "--wait"))
+	require.Regexp(t, `was continued by run \S+, which has succeeded`,
+		w.CLI("workflow", "rerun", job+"/"+failed).Stderr, "also from history")
+}
+
+// A workflow has no tasks in Mesos, but users query it, and not its task jobs.
+func TestWorkflows_ExplainWhyTheyAreBlocked(t *testing.T) {
+	w := e2e.Begin(t)
+	job, path := w.JobName("stuck"), filepath.Join(t.TempDir(), "stuck.yaml")
+	require.NoError(t, os.WriteFile(path, []byte("job: "+job+`
+kind: workflow
+defaults: {resources: {cpus: 0.1, memory: 32MiB}}
+tasks:
+  nowhere: {command: "true", constraints: ["rack = r9"]}
+  flaky: {command: "echo no database >&2; exit 3", retries: 5, restart: {min: 1h}}
+  last: {needs: [nowhere, flaky], command: "true"}
+`), 0o644))
+	w.Must("deploy", path)
+	require.Equal(t, "idle", w.GetJob(job).State)
+	w.Must("run", job)
+	var output string
+	w.Await(job, "both tasks wait", func() bool {
+		output = w.Must("explain", job)
+		return strings.Contains(output, "flaky running: attempt 2 starts at") &&
+			strings.Contains(output, "nowhere running: waits for an agent: fits on none") &&
+			// Each is read at a different time.
+			strings.Contains(output, "--nowhere is waiting.\n1 task of deploy 1 is pending: fits on none")
+	})
+	require.Contains(t, output, job+" is running.\n")
+	require.Regexp(t, `--flaky/\S+ failed: retrying in (1h|5\dm).*, as attempt 2.\n.*no database`, output)
+	require.Regexp(t, `stuck +workflow +running +1 run active`, w.Must("jobs", job))
+	w.Must("cancel", job+"/"+regexp.MustCompile(`Run (\S+) is active`).FindStringSubmatch(output)[1])
+	w.Await(job, "it is idle", func() bool { return w.GetJob(job).State == "idle" })
+}

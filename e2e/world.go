@@ -1,0 +1,111 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
+)
+
+// Timeout is the timeout for anything that tests wait for. It only ends a test that hangs, so it is far above what a
+// slow machine needs.
+const Timeout = 4 * time.Minute
+
+// World is a test's view of a scheduler, with the test's own jobs.
+type World struct {
+	*testing.T
+	*client.Client
+	Ctx     context.Context
+	URL     string
+	Team    string
+	Witness *witness
+	Kind    Kind
+	Cluster *Cluster // for more schedulers
+}
+
+// Begin returns the world of a test that shares the scheduler with others. The test's jobs are removed
+// when it ends.
+func Begin(t *testing.T) *World {
+	t.Helper()
+	return Shared.Begin(t)
+}
+
+func (c *Cluster) Begin(t *testing.T) *World {
+	t.Helper()
+	t.Parallel()
+	require.NoError(t, c.Open())
+	w := NewWorld(t, c.scheduler.URL)
+	w.Cluster = c
+	t.Cleanup(w.RemoveAll)
+	return w
+}
+
+// NewWorld returns the world of a scheduler.
+func NewWorld(t *testing.T, url string) *World {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*Timeout)
+	t.Cleanup(cancel)
+	c, err := client.New(url, client.WithActor("tester"), client.WithPatience(time.Minute))
+	require.NoError(t, err)
+	name := strings.ToLower(strings.NewReplacer("/", "-", "_", "-").Replace(t.Name()))
+	return &World{
+		T:       t,
+		Client:  c,
+		Ctx:     ctx,
+		URL:     url,
+		Team:    program.UniqueName(name[max(0, len(name)-58):]),
+		Witness: newWitness(t),
+		Kind:    PEXFile{},
+		Cluster: &Shared,
+	}
+}
+
+// WithScheduler returns the same test's world of another scheduler.
+func (w *World) WithScheduler(url string) *World {
+	w.Helper()
+	other := NewWorld(w.T, url)
+	other.Kind, other.Cluster = w.Kind, w.Cluster
+	return other
+}
+
+func (w *World) RemoveAll() {
+	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
+	defer cancel()
+	page, err := w.Jobs(ctx, client.JobFilter{Team: w.Team, Workflow: "none"})
+	if err != nil {
+		w.Logf("list the jobs that are left: %v", err)
+		return
+	}
+	for _, j := range page.Items {
+		if _, err := w.RemoveJob(ctx, j.Job, client.WriteOptions{}); err != nil {
+			w.Logf("remove %s: %v", j.Job, err)
+		}
+	}
+}
+
+// JobName returns the full name of one of the test's jobs.
+func (w *World) JobName(name string) string { return w.Team + "/test/" + name }
+
+// JobFile writes a job file for the test's kind of tasks, and replaces JOB, WITNESS and SHA256 in it.
+func (w *World) JobFile(name, text string) string {
+	w.Helper()
+	text = strings.NewReplacer("job: JOB", "job: "+w.JobName(name), "WITNESS",
+		w.Witness.url).Replace(w.Kind.Complete(text))
+	if strings.Contains(text, "SHA256") {
+		text = strings.ReplaceAll(text, "SHA256", PEXSum(w.T))
+	}
+	if strings.Contains(text, "python3") {
+		testenv.Program(w, testenv.Python)
+	}
+	path := filepath.Join(w.TempDir(), name+".yaml")
+	require.NoError(w, os.WriteFile(path, []byte(text), 0o644))
+	return path
+}
