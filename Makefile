@@ -22,7 +22,7 @@ ifeq ($(shell command -v $(GO) 2>/dev/null),)
 $(error Go is missing: install go$(shell sed -n 's/^go //p' go.mod) or later from https://go.dev/dl/ and put it in PATH)
 endif
 
-.PHONY: dev demo-deploy check test test-all test-released test-cgroups-v2 test-mesos test-vm lint faults build client release site bench sim oracle hunt clean
+.PHONY: dev demo-deploy check test test-integration test-all test-released test-cgroups-v2 test-mesos test-vm lint faults build client release site bench sim oracle hunt clean
 
 ## dev: a Mesos cluster, a scheduler and three example jobs on this machine
 dev:
@@ -31,74 +31,76 @@ dev:
 
 ## demo-deploy: a rolling deploy under load, and a bad version that is rolled back
 demo-deploy:
-	@scripts/deps demo
+	@scripts/deps haproxy
 	@$(MAKE) --no-print-directory build
 	@exec scripts/demo-deploy
 
 # The tiers of tests. ARGS go to go test: with ARGS=-count=1, no result comes from the cache.
 check: export PERIGEE_TEST_TIER = check
 test: export PERIGEE_TEST_TIER = test
+test-integration: export PERIGEE_TEST_TIER = integration
 test-all test-released test-cgroups-v2 test-mesos test-vm: export PERIGEE_TEST_TIER = all
 
-## check: lint, and the tests that start no server; needs only Go
+## check: the tests that start no server, and lint of Go; needs only Go
 check:
-	@scripts/lint
 	@scripts/test $(ARGS)
 
-## test: that, with the race detector, and end-to-end and fault tests; CI runs this. SHARD selects a part of it
+## test: that, with ZooKeeper, the executor, the race detector and the smoke tests; needs no root
 test:
-	@scripts/deps $@
-	@$(if $(filter-out plain,$(SHARD)),:,scripts/lint)
+	@scripts/test $(ARGS)
+
+## test-integration: the rest of what CI runs. ARGS may begin with directories; SHARD selects a part of it
+test-integration:
 	@PERIGEE_TEST_SHARD=$(SHARD) scripts/test $(ARGS)
 
-## test-all: that, and packages, other platforms, repeated scenario tables and long simulations
+## test-all: both, and packages, other platforms, repeated scenario tables and long simulations
 test-all:
-	@scripts/deps $@
-	@scripts/lint
 	@scripts/test -timeout=90m $(ARGS)
 	@$(MAKE) --no-print-directory test-released test-cgroups-v2 sim ARGS=
 
 ## test-released: the end-to-end tests of the last two releases on today's programs; ARGS go to scripts/test-released
 test-released:
-	@scripts/deps test
+	@scripts/deps integration
 	@scripts/test-released $(ARGS)
 
 ## test-cgroups-v2: the tests of limits, OOM kills, usage and Docker, on a kernel with cgroups v2 and swap
 test-cgroups-v2: build
-	@scripts/deps test
+	@scripts/deps integration
 	PERIGEE_TEST_PROGRAMS='$(abspath $(BIN))' CGO_ENABLED=0 $(GO) test -trimpath -vet=off -count 1 -timeout 60m -p 1 -parallel 2 \
-		-exec "'$(CURDIR)/scripts/cgroups-v2' '$(CURDIR)/scripts/netns'" ./executor ./e2e \
+		-exec "'$(CURDIR)/scripts/cgroups-v2' '$(CURDIR)/scripts/netns'" ./executor ./e2e/containers ./e2e/tasks ./e2e/browser \
 		-run 'TestOOM|Cgroups|TestUsage|TestDocker_Choice|TestDockerRun|TestContainers/Memory' $(ARGS)
 
 ## test-vm: the package and the scripts of vagrant/ in a virtual machine, with the Mesos in the directory MESOS
 test-vm:
 	@test -d '$(MESOS)' || { echo 'Say where clusterd is installed, such as: make test-vm MESOS=/usr' >&2; exit 2; }
-	@scripts/deps test
+	@scripts/deps integration
 	PERIGEE_TEST_MESOS_DIR='$(abspath $(MESOS))' CGO_ENABLED=0 $(GO) test -trimpath -count 1 -timeout 2h -v ./e2e/vm
 
 ## test-mesos: end-to-end, fault and conformance tests on the Mesos that is installed in the directory MESOS
 test-mesos:
-	@scripts/deps test
+	@scripts/deps integration
 	@scripts/test-mesos '$(MESOS)'
 
-## lint: the checks of all code that test begins with
+## lint: the checks of all code that test and test-integration end with
 lint:
-	@scripts/deps lint
-	@scripts/lint
+	@scripts/lint go
+	@scripts/lint others
 
 ## faults: of the tests, those of the whole under faults, reported as they happen
 faults:
-	@scripts/deps test
+	@scripts/deps e2e/fault
 	CGO_ENABLED=0 $(GO) test -trimpath -timeout 30m -count 1 -v ./e2e/fault
 
 ## build: bin/perigee and bin/perigee-executor
 build: client
 	@echo 'Building $(BIN)/perigee-executor'
+	@scripts/compile -tags nethttpomithttp2 ./executor/cmd/perigee-executor
 	@CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 -ldflags '-s -w' -o $(BIN)/perigee-executor ./executor/cmd/perigee-executor
 
 ## client: bin/perigee alone; with GOOS=darwin, the command line for macOS
 client:
 	@mkdir -p $(BIN) && echo 'Building $(BIN)/perigee'
+	@scripts/compile .
 	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/perigee .
 
 ## release: packages, archives, container images, SBOMs and checksums for PLATFORMS, in build/release
@@ -112,7 +114,7 @@ site:
 
 ## bench: the figures of docs/performance.md; MESOS and PEX are as for scripts/bench
 bench:
-	@scripts/deps test
+	@scripts/deps integration
 	scripts/bench "$(MESOS)" "$(PEX)"
 
 ## sim: the simulation at length; ARGS go to its test

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
 
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
@@ -120,14 +121,11 @@ func TestStateRestore_Rejections(t *testing.T) {
 // to which the restore can be repeated.
 func TestStateRestore_FullDisk(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("a full disk is a small tmpfs here, and only root may mount one")
-	}
+	testenv.RequireMounts(t)
 	r, file, _, args := setUpRestore(t)
 	disk := t.TempDir()
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=256k", "tmpfs", disk).CombinedOutput(); err != nil {
-		t.Skipf("a full disk is a small tmpfs here, which cannot be mounted: %s", out)
-	}
+	mounted, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=256k", "tmpfs", disk).CombinedOutput()
+	require.NoError(t, err, "%s", mounted)
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(disk, 0)) })
 	dir := filepath.Join(disk, "journal")
 	args = append(args[:len(args):len(args)], "--journal", "file://"+dir, "--offline", "--yes")
@@ -138,7 +136,7 @@ func TestStateRestore_FullDisk(t *testing.T) {
 	require.Equal(t, codeFailed, code)
 	require.Contains(t, errs, "no space left on device")
 	require.Contains(t, errs, "the restore is not finished, and no scheduler starts with this journal: repeat it")
-	_, err := filejournal.Open(dir, filejournal.Options{})
+	_, err = filejournal.Open(dir, filejournal.Options{})
 	require.ErrorAs(t, err, new(*journal.UnfinishedError))
 	code, _, errs = r.run("state", "backup", "--journal", "file://"+dir, "--config", os.DevNull,
 		filepath.Join(t.TempDir(), "b"))

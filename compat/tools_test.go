@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 // breakingAPIChanges returns the breaking changes in the current OpenAPI description since the release.
@@ -43,6 +45,7 @@ var building sync.Mutex
 // runTool runs a tool from tools/go.mod and returns the lines of its output.
 func runTool(t *testing.T, name string, args ...string) []string {
 	t.Helper()
+	testtier.Require(t, testtier.Integration) // the tools take minutes to compile
 	run := func(program string, args ...string) []string {
 		cmd := exec.Command(program, args...)
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath") // like scripts/lint, to share its cache

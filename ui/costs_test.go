@@ -174,7 +174,7 @@ var sampledOperations = []string{"put-job", "start-runs", "create-webhook", "cre
 // Every operation and every form takes the worst bodies of the size that it allows. Nothing else uses
 // the scheduler, because the test measures its whole process.
 func TestCosts_AreBoundedByTheSizeOfTheRequest(t *testing.T) {
-	testtier.Require(t, testtier.Test)
+	testtier.Require(t, testtier.Integration)
 	exhaustive := testtier.Current() == testtier.All
 	at := startSchedulerProcess(t)
 	var description struct {

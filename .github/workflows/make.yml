@@ -35,10 +35,10 @@ jobs:
           key: ${{ inputs.target }}/${{ hashFiles('**/go.sum') }}/${{ github.sha }}
           restore-keys: ${{ inputs.target }}/${{ hashFiles('**/go.sum') }}/
       - name: Install bzip2, which unpacks micromamba
-        if: inputs.target != 'check'
+        if: inputs.target != 'test'
         run: apt-get update -qq && apt-get install -y -qq bzip2
       - uses: mamba-org/setup-micromamba@v2
-        if: inputs.target != 'check'
+        if: inputs.target != 'test'
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none

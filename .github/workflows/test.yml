@@ -18,7 +18,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [check, test SHARD=e2e, test SHARD=fault, test SHARD=race, test SHARD=plain]
+        target:
+          - test
+          - test-integration SHARD=e2e
+          - test-integration SHARD=fault
+          - test-integration SHARD=race
+          - test-integration SHARD=plain
     uses: ./.github/workflows/make.yml
     with:
       target: ${{ matrix.target }}

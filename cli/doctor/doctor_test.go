@@ -27,6 +27,7 @@ import (
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/internal/testsupport/registrytest"
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
 	"github.com/perigee-sched/perigee/internal/testsupport/tlstest"
 	"github.com/perigee-sched/perigee/scheduler/daemon"
@@ -239,9 +240,7 @@ func TestRun(t *testing.T) {
 		"a small disk": {false, func(p *installation) { p.settings["HISTORY_SIZE"] = "1000000GiB" },
 			`warning history: the history may take 1000000GiB \(history.size\), and the disk of .* has room for \d+.* → lower history.size`},
 		"executors' user": {true, func(p *installation) {
-			if os.Geteuid() != 0 {
-				p.Skip("only agents that run as root start anything as another user")
-			}
+			testenv.RequireMounts(p) // only agents that run as root start anything as another user
 			p.settings["MESOS_USER"] = "nobody-knows"
 		},
 			`failed agents: 2 of 2 agents cannot run anything as user nobody-knows \(mesos.user\): .* → set mesos.user to root`},

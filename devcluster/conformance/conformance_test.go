@@ -49,7 +49,7 @@ func TestMain(m *testing.M) {
 
 // TestConformance compares a cluster with the recorded transcripts: devcluster, or real Mesos if the tests run on it.
 func TestConformance(t *testing.T) {
-	testtier.Require(t, testtier.Test)
+	testtier.Require(t, testtier.Integration)
 	require.True(t, mesostest.Enabled() || !*update, "transcripts are recorded only from real Mesos: set %s",
 		mesostest.Variable)
 	program := filepath.Join(t.TempDir(), "conformance")

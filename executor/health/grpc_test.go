@@ -16,7 +16,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
-	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 func callGRPC(t *testing.T, address string, g api.GRPCCheck) error {
@@ -28,7 +27,6 @@ func callGRPC(t *testing.T, address string, g api.GRPCCheck) error {
 
 // etcd serves the health protocol with grpc-go.
 func TestGRPC_RealServer(t *testing.T) {
-	testtier.Require(t, testtier.Test)
 	t.Parallel()
 	plain, secure, peer := testport.Address(t), testport.Address(t), "http://"+testport.Address(t)
 	etcd := exec.CommandContext(t.Context(), testenv.File(t, "/usr/bin/etcd"), "--data-dir", t.TempDir(), "--auto-tls",

@@ -20,7 +20,7 @@ import (
 // python returns a Python that can run files of Aurora.
 func python(t *testing.T) string {
 	t.Helper()
-	testtier.Require(t, testtier.Test)
+	testtier.Require(t, testtier.Integration)
 	if out, err := exec.Command("python3", "-c", "import pystachio").CombinedOutput(); err != nil {
 		t.Skipf("python3 cannot run Aurora's files: install pystachio, or name its directory in PYTHONPATH (%v: %s)",
 			err, out)

@@ -154,9 +154,8 @@ func testHistory_LastSuccessOfCrons(t *testing.T) {
 func TestHistory_FullDisk(t *testing.T) { bubble.Run(t, testHistory_FullDisk) }
 func testHistory_FullDisk(t *testing.T) {
 	disk := t.TempDir()
-	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=16m"); err != nil {
-		t.Skipf("a small file system cannot be mounted here (that needs root): %v", err)
-	}
+	testenv.RequireMounts(t)
+	require.NoError(t, unix.Mount("tmpfs", disk, "tmpfs", 0, "size=16m"))
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(disk, unix.MNT_DETACH)) })
 	s := beginGroup(t, 0)
 	p := s.start(withHistory("sqlite://" + filepath.Join(disk, "history.db")))

@@ -52,12 +52,12 @@ func (r *releasedState) onDisk(*testing.T) storageOption {
 // inServers returns a journal in ZooKeeper, and a history in PostgreSQL.
 func (r *releasedState) inServers(t *testing.T) storageOption {
 	t.Helper()
-	zookeeper, err := zktest.Start(filepath.Join(r.dir, "zookeeper"), zktest.Options{})
-	require.NoError(t, err)
-	t.Cleanup(zookeeper.Close)
 	postgres, err := pgtest.Start()
-	require.NoError(t, err)
+	testenv.Require(t, err)
 	t.Cleanup(postgres.Close)
+	zookeeper, err := zktest.Start(filepath.Join(r.dir, "zookeeper"), zktest.Options{})
+	testenv.Require(t, err)
+	t.Cleanup(zookeeper.Close)
 	address, err := postgres.Database()
 	require.NoError(t, err)
 	output, err := testenv.Command("psql", "--no-psqlrc", "--quiet", "--set", "ON_ERROR_STOP=1",

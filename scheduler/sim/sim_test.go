@@ -42,8 +42,8 @@ const (
 // defaultSeeds is enough to generate every field, operation and pair of features.
 const defaultSeeds = 120
 
-// checkSeeds is the number of seeds in the tier Check.
-const checkSeeds = 20
+// quickSeeds is the number of seeds below the tier Integration.
+const quickSeeds = 20
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400) // simulations allocate much, and keep little
@@ -72,8 +72,8 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	n := *seeds
-	if testtier.Current() == testtier.Check {
-		n = min(n, checkSeeds)
+	if testtier.Current() < testtier.Integration {
+		n = min(n, quickSeeds)
 	}
 	coverage := play(t, n, *agents, *steps)
 	if n >= defaultSeeds {

@@ -21,7 +21,6 @@ import (
 
 	"github.com/perigee-sched/perigee/internal/testsupport/isolation"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
-	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 // timeout limits each wait for the engine.
@@ -41,6 +40,9 @@ type Engine struct {
 
 // Check returns why no engine can run here, or nil.
 func Check() error {
+	if err := testenv.CheckServer("docker"); err != nil {
+		return err
+	}
 	if err := testenv.CheckMounts(); err != nil {
 		return err
 	}
@@ -53,7 +55,6 @@ func Check() error {
 // New starts an engine that ends with the test. It skips the test if Check fails.
 func New(t testing.TB) *Engine {
 	t.Helper()
-	testtier.Require(t, testtier.Test)
 	if err := Check(); err != nil {
 		t.Skip(err)
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
-	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 const (
@@ -41,7 +40,6 @@ type Server struct {
 // Start starts a server that ends with the test, with more variables. It skips the test if there is no MinIO.
 func Start(t testing.TB, env ...string) *Server {
 	t.Helper()
-	testtier.Require(t, testtier.Test)
 	s, err := Run(t.TempDir(), env...)
 	testenv.Require(t, err)
 	t.Cleanup(s.Close)

@@ -16,8 +16,13 @@ func Unpacked(path string) string { return filepath.Join(debianRoot, path) }
 // InstalledPath is the inverse of Unpacked. It returns the machine's own paths unchanged.
 func InstalledPath(path string) string { return strings.TrimPrefix(path, debianRoot) }
 
-// FindFile returns the last file of a Debian package that matches a pattern. The error wraps ErrMissing.
-func FindFile(pattern string) (string, error) { return findFile(pattern, debianRoot, "/") }
+// FindFile returns the last file of a Debian package that matches a pattern. The error is as for LookPath.
+func FindFile(pattern string) (string, error) {
+	if err := CheckServer(pattern); err != nil {
+		return "", err
+	}
+	return findFile(pattern, debianRoot, "/")
+}
 
 func findFile(pattern, unpacked string, more ...string) (string, error) {
 	for _, root := range append([]string{unpacked, unpacked + "/usr"}, more...) { // Debian 13 has moved /bin below /usr

@@ -28,8 +28,11 @@ var (
 )
 
 // LookPath returns the path of a program, which may be a script that sets up its environment. The error wraps
-// ErrMissing.
+// ErrMissing, or is that of CheckServer.
 func LookPath(name string) (string, error) {
+	if err := CheckServer(filepath.Base(name)); err != nil {
+		return "", err
+	}
 	for _, candidate := range []string{filepath.Join(binDir, name), name, filepath.Join("/usr/sbin", name)} {
 		if path, err := exec.LookPath(candidate); err == nil {
 			return path, nil

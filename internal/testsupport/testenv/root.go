@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"sync"
 	"testing"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 // CheckMounts returns an error unless this process may create namespaces and mount file systems. Root may not in an
@@ -17,9 +19,10 @@ var CheckMounts = sync.OnceValue(func() error {
 	return nil
 })
 
-// RequireMounts skips the test if CheckMounts fails.
+// RequireMounts skips the test if CheckMounts fails, or if the tier needs no root.
 func RequireMounts(t testing.TB) {
 	t.Helper()
+	testtier.Require(t, testtier.Integration)
 	if err := CheckMounts(); err != nil {
 		t.Skip(err)
 	}

@@ -119,7 +119,7 @@ func judgeRelease(path string, flags []string, events io.Reader, out io.Writer) 
 // unfinished returns the tests and packages that have started, but have no result, as after a crash or a timeout.
 func (r *report) unfinished() (names []string) {
 	for name, action := range r.lastActions {
-		if action == "start" || action == "run" {
+		if !slices.Contains([]string{"pass", "fail", "skip"}, action) {
 			names = append(names, name)
 		}
 	}

@@ -1,5 +1,5 @@
-// Testrun runs the tests of a tier with `go test`, and reports on them. It decides which packages run, how they are
-// compiled and how many run at a time. scripts/test prepares its environment.
+// Testrun runs the stages of a tier, and reports on them. It decides what is downloaded, which packages run, how they
+// are compiled and how many run at a time. It never retries a test. scripts/test prepares its environment.
 //
 //	testrun [PACKAGE...] [GO TEST FLAG...]
 //
@@ -16,17 +16,18 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
-// eventLog gets the events of `go test -json`, which have the output and the duration of every test.
-const eventLog = "build/test/events.json"
+// logDir gets a file for each tier with the events of `go test -json`: the output and the duration of every test.
+const logDir = "build/test"
+
+// shardVariable names the only part of a tier to run, so that several machines can share the work.
+const shardVariable = "PERIGEE_TEST_SHARD"
 
 var selectsTests = regexp.MustCompile(`^--?(test\.)?(run|skip)\b`)
 
@@ -51,60 +52,48 @@ func run(args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	groups := groupPackages(packages, testtier.Current())
-	if testtier.Current() == testtier.Test && !slices.ContainsFunc(flags, selectsTests.MatchString) {
-		groups = separateBulkTests(groups)
-	}
+	s := selection{tier: testtier.Current(), packages: packages, wholeTier: len(patterns) == 0,
+		someTests: slices.ContainsFunc(flags, selectsTests.MatchString)}
+	checks := s.checks()
 	if shard := os.Getenv(shardVariable); shard != "" {
-		groups = slices.DeleteFunc(groups, func(g *group) bool { return g.name != shard })
-		if len(groups) == 0 {
+		checks = slices.DeleteFunc(checks, func(s *stage) bool { return s.shard != shard })
+		if len(checks) == 0 {
 			return fmt.Errorf("shard %q has no tests: choose e2e, fault, race or plain", shard)
 		}
 	}
-	for _, g := range groups {
-		if err := g.compile(); err != nil {
-			return err
-		}
-	}
-	if err := os.MkdirAll(filepath.Dir(eventLog), 0o755); err != nil {
+	if err := os.MkdirAll(logDir, 0o755); err != nil {
 		return err
 	}
-	log, err := os.Create(eventLog)
+	log, err := os.Create(filepath.Join(logDir, "events-"+s.tier.String()+".json"))
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+	return runStages(s.withSetup(checks), flags, &console{out: out}, log)
+}
 
+// runStages runs stages one after the other. Only a failed setup ends the run early.
+func runStages(stages []*stage, flags []string, out *console, log io.Writer) error {
 	r := newReport(out, log, os.Getenv("CI") == "true")
-	if len(patterns) == 0 && testtier.Current() > testtier.Check {
-		for _, check := range skippedChecks() {
+	start := time.Now()
+	for i, s := range stages {
+		stageStart, earlierFailures := time.Now(), len(r.failures)
+		status := r.status
+		if s.script != nil {
+			status = func() string { return "still running" }
+		}
+		title := fmt.Sprintf("%d/%d %s", i+1, len(stages), s.title)
+		err := out.showProgress(title, func() error { return s.run(flags, r) }, status)
+		r.stages = append(r.stages, result{dir: s.title, seconds: time.Since(stageStart).Seconds()})
+		for _, check := range skippedChecks(s) {
 			r.endTest("skip", check)
 		}
-	}
-	start := time.Now()
-	errs := make([]error, len(groups))
-	var running sync.WaitGroup
-	for i, g := range groups {
-		if g.nice {
-			running.Go(func() { errs[i] = g.test(flags, r) })
+		if err != nil && len(r.failures) == earlierFailures {
+			r.endTest("fail", result{dir: s.title, output: fmt.Sprintf("%v: see the output of stage %d\n", err, i+1)})
+		}
+		if err != nil && s.isSetup {
+			break
 		}
 	}
-	// Each of the others can use a processor. More at a time only starve each other, and poll for longer.
-	turns := make(chan struct{}, runtime.GOMAXPROCS(0))
-	for i, g := range groups {
-		if !g.nice && !g.online {
-			turns <- struct{}{}
-			running.Go(func() { errs[i] = g.test(flags, r); <-turns })
-		}
-	}
-	running.Wait()
-	for i, g := range groups {
-		if g.online {
-			errs[i] = g.test(flags, r)
-		}
-	}
-	if err := r.summarize(time.Since(start)); err != nil {
-		return err
-	}
-	return errors.Join(errs...)
+	return r.summarize(time.Since(start))
 }

@@ -6,8 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -17,25 +15,37 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
-// enterRepository changes to a new repository with this one's scripts. sources maps directories to their test code.
+// enterRepository changes to a new repository whose scripts for setup and lint only print their arguments.
+// sources maps directories to their test code.
 func enterRepository(t *testing.T, sources map[string]string) {
 	t.Helper()
 	scripts, err := filepath.Abs("../../../scripts")
 	require.NoError(t, err)
-	// So that go test runs these tests again when the scripts change.
-	for _, name := range []string{"netns", "test-exec", "cache-links"} {
-		require.FileExists(t, filepath.Join(scripts, name))
-	}
 	t.Chdir(t.TempDir())
+	require.NoError(t, os.Mkdir("scripts", 0o755))
+	for _, name := range []string{"netns", "test-exec", "cache-links"} {
+		require.FileExists(t, filepath.Join(scripts, name)) // so that go test runs these tests again when it changes
+		require.NoError(t, os.Symlink(filepath.Join(scripts, name), "scripts/"+name))
+	}
+	for _, name := range []string{"download-modules", "deps", "build-test-programs", "lint"} {
+		writeScript(t, name, `echo "$0" "$@"`)
+	}
 	t.Setenv(testtier.Variable, "check")
 	t.Setenv("CI", "true")
-	require.NoError(t, os.Symlink(scripts, "scripts"))
 	require.NoError(t, os.WriteFile("go.mod", []byte("module "+module+"\ngo 1.26\n"), 0o644))
 	for dir, source := range sources {
 		require.NoError(t, os.MkdirAll(dir, 0o755))
 		require.NoError(t,
 			os.WriteFile(filepath.Join(dir, "a_test.go"), []byte("package a\nimport \"testing\"\n"+source), 0o644))
+		if strings.HasPrefix(dir, "e2e/") {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, testenv.ServersFile), nil, 0o644))
+		}
 	}
+}
+
+func writeScript(t *testing.T, name, command string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile("scripts/"+name, []byte("#!/bin/sh\n"+command), 0o755))
 }
 
 func runTests(args ...string) (string, error) {
@@ -119,7 +129,7 @@ func TestRun_CachesResultsUntilAnInputChanges(t *testing.T) {
 
 func TestRun_IsolatesTheNetworkWhereItCan(t *testing.T) {
 	_, noIP := testenv.LookPath("ip")
-	excluded := cmp.Or(testtier.Excludes(testtier.Test), noIP)
+	excluded := cmp.Or(testtier.Excludes(testtier.Integration), noIP)
 	const link = "/proc/self/ns/net"
 	outer, err := os.Readlink(link)
 	require.NoError(t, err)
@@ -146,56 +156,74 @@ func TestRun_IsolatesTheNetworkWhereItCan(t *testing.T) {
 	})
 }
 
-func TestGroupPackages(t *testing.T) {
-	packages := []testPackage{
-		{"api", false}, {"cli", true}, {"e2e", true}, {"packaging", true}, {"scheduler/daemon", true},
-		{"scheduler/sim", true},
-	}
-	for tier, want := range map[testtier.Tier]string{
-		testtier.Check: "[./scheduler/sim ./api ./cli] race=false; ",
-		testtier.Test: "[./e2e] race=false; [./scheduler/daemon ./cli] race=true; " +
-			"[./scheduler/sim ./api] race=false; ",
-		testtier.All: "[./e2e] race=false; [./scheduler/daemon ./scheduler/sim ./api ./cli] race=true; " +
-			"[./packaging] race=false; ",
-	} {
-		got := ""
-		for _, g := range groupPackages(packages, tier) {
-			got += fmt.Sprintf("%v race=%v; ", g.dirs, g.race)
-		}
-		require.Equal(t, want, got, tier)
-	}
+func TestRun_ContinuesAfterAFailure_AndNeverRetries(t *testing.T) {
+	enterRepository(t, map[string]string{
+		"api": `import "os"
+			func TestFailsOnce(t *testing.T) { if os.Mkdir("ran", 0o755) == nil { t.Fail() } }`,
+		"e2e/smoke": `func TestPasses(t *testing.T) {}`,
+	})
+	t.Setenv(testtier.Variable, "test")
+	output, err := runTests()
+	require.ErrorIs(t, err, errFailed)
+	require.Regexp(t, `(?s)==> 2/6 Download of servers\nscripts/deps test\n.*==> 3/6 Unit.*\nFAIL\t\S+/api.*`+
+		`==> 5/6 End-to-end tests\nok .*==> 6/6 Lint of Go\nscripts/lint go\n.*\n1 passed, 1 failed`, output)
+}
+
+func TestRun_FailsIfAScriptFails(t *testing.T) {
+	enterRepository(t, map[string]string{"a": `func TestPasses(t *testing.T) {}`})
+	writeScript(t, "lint", "exit 1")
+	output, err := runTests()
+	require.ErrorIs(t, err, errFailed)
+	require.Contains(t, output, "\nFailed:\n  Lint of Go\n      exit status 1: see the output of stage 3\n")
+
+	writeScript(t, "download-modules", "exit 1")
+	output, err = runTests()
+	require.ErrorIs(t, err, errFailed)
+	require.Contains(t, output, "\n0 passed, 1 failed")
+}
+
+func TestRun_DownloadsOnlyForTheNamedDirectory(t *testing.T) {
+	const passes = `func TestPasses(t *testing.T) {}`
+	enterRepository(t, map[string]string{"e2e/runs": passes, "e2e/browser": passes})
+	t.Setenv(testtier.Variable, "integration")
+	output, err := runTests("./e2e/runs")
+	require.NoError(t, err, output)
+	require.Contains(t, output, "\nscripts/deps e2e/runs\n")
+	require.NotContains(t, output, "scripts/lint")
+	require.Contains(t, output, "\n1 passed, 0 failed")
+}
+
+func TestRun_SmokeTestsCannotLeaveTheirTier(t *testing.T) {
+	enterRepository(t, map[string]string{
+		"e2e/smoke": fmt.Sprintf(`func TestA(t *testing.T) { t.Skip(%q) }`, testtier.ErrExcluded),
+	})
+	t.Setenv(testtier.Variable, "test")
+	_, err := runTests()
+	require.ErrorIs(t, err, errFailed)
 }
 
 func TestPrintSkips_NamesTheCommandThatRunsThem(t *testing.T) {
+	t.Setenv(testtier.Variable, "integration")
 	const output = "    a_test.go:3: starting\n    a_test.go:4: vault is not installed\n--- SKIP: TestA (0.00s)\n"
 	skips := []result{{dir: "b", test: "TestB", output: output}, {dir: "a", test: "TestA", output: output}}
 	for m, command := range map[machine]string{
-		{apt: true, micromamba: true}:                `sudo env PATH="\$PATH" make test`,
-		{apt: true}:                                  `curl .*mamba.* && sudo .* make test`,
-		{root: true, mounts: true, apt: true}:        `curl .*mamba.* && make test`,
-		{root: true, apt: true, micromamba: true}:    `docker run .*--privileged .* make test'`,
-		{root: true, mounts: true, micromamba: true}: `docker run .*bookworm .* make test'`,
+		{apt: true, micromamba: true}:                `sudo env PATH="\$PATH" make test-integration`,
+		{apt: true}:                                  `curl .*mamba.* && sudo .* make test-integration`,
+		{root: true, mounts: true, apt: true}:        `curl .*mamba.* && make test-integration`,
+		{root: true, apt: true, micromamba: true}:    `docker run .*--privileged .* make test-integration'`,
+		{root: true, mounts: true, micromamba: true}: `docker run .*bookworm .* make test-integration'`,
 	} {
 		var summary strings.Builder
 		printSkips(&summary, skips, m)
 		require.Regexp(t, ":\n  vault is not installed: a TestA and 1 more\nTo run them:\n  "+command+"\n$",
 			summary.String(), "%+v", m)
 	}
-}
-
-func TestWorkflow_RunsEveryShard(t *testing.T) {
-	workflow, err := os.ReadFile("../../../.github/workflows/test.yml")
-	require.NoError(t, err)
-	packages, err := listPackages([]string{module + "/..."})
-	require.NoError(t, err)
-	for _, g := range groupPackages(packages, testtier.Test) {
-		require.Contains(t, string(workflow), "test SHARD="+g.name)
-	}
+	require.Regexp(t, `^sudo apt-get install python3 .* && make test$`, machine{apt: true}.fullRun(testtier.Test))
 }
 
 func TestRun_RunsOneShard(t *testing.T) {
 	enterRepository(t, map[string]string{
-		"e2e": `func TestPasses(t *testing.T) {}`, "api": `func TestFails(t *testing.T) { t.Fail() }`,
+		"e2e/runs": `func TestPasses(t *testing.T) {}`, "api": `func TestFails(t *testing.T) { t.Fail() }`,
 	})
 	t.Setenv(testtier.Variable, "test")
 	t.Setenv(shardVariable, "e2e")
@@ -204,22 +232,6 @@ func TestRun_RunsOneShard(t *testing.T) {
 	t.Setenv(shardVariable, "typo")
 	_, err = runTests("./...")
 	require.ErrorContains(t, err, `shard "typo" has no tests`)
-}
-
-func TestBulk_NamesOnlyItsOwnTests(t *testing.T) {
-	packages, err := listPackages([]string{module + "/..."})
-	require.NoError(t, err)
-	declaration := regexp.MustCompile(`\nfunc ` + strings.Trim(bulkPattern(), "^$") + `\(`)
-	for _, p := range packages {
-		files, err := filepath.Glob(filepath.Join("../../..", p.dir, "*_test.go"))
-		require.NoError(t, err)
-		hasBulkTest := slices.ContainsFunc(files, func(file string) bool {
-			source, err := os.ReadFile(file)
-			require.NoError(t, err)
-			return declaration.Match(source)
-		})
-		require.Equal(t, bulk[p.dir] != "", hasBulkTest, p.dir)
-	}
 }
 
 func TestRun_LinksAgainOnlyAfterAChange(t *testing.T) {

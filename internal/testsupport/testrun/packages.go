@@ -9,14 +9,18 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 )
 
 const module = "github.com/perigee-sched/perigee"
 
 // testPackage is a package that has tests.
 type testPackage struct {
-	dir        string // relative to the repository
-	concurrent bool   // its code or its tests use goroutines, channels or locks
+	dir           string // relative to the repository
+	concurrent    bool   // its code or its tests use goroutines, channels or locks
+	endToEnd      bool   // it lists its servers, and watches other processes, in which the race detector finds nothing
+	dependsOnTier bool   // a higher tier may have more of its tests
 }
 
 // concurrency matches go statements, and the types and functions that only concurrent code uses. Each expression begins
@@ -31,25 +35,30 @@ func listPackages(patterns []string) ([]testPackage, error) {
 	if len(patterns) == 0 {
 		patterns = []string{"./..."}
 	}
-	output, err := goCommand(append([]string{"list", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles"},
-		patterns...)...).Output()
+	const fields = "ImportPath,ForTest,Dir,Deps,GoFiles,TestGoFiles,XTestGoFiles"
+	output, err := goCommand(append([]string{"list", "-test", "-json=" + fields}, patterns...)...).Output()
 	if err != nil {
 		return nil, fmt.Errorf("list packages: %w", err)
 	}
 	var packages []testPackage
+	dependencies := map[string][]string{} // of test binaries, by directory
 	for decoder := json.NewDecoder(bytes.NewReader(output)); decoder.More(); {
 		var listed struct {
-			ImportPath, Dir                    string
-			GoFiles, TestGoFiles, XTestGoFiles []string
+			ImportPath, ForTest, Dir                 string
+			Deps, GoFiles, TestGoFiles, XTestGoFiles []string
 		}
 		if err := decoder.Decode(&listed); err != nil {
 			return nil, fmt.Errorf("list packages: %w", err)
 		}
+		if tested, isBinary := strings.CutSuffix(listed.ImportPath, ".test"); isBinary {
+			dependencies[relative(tested)] = listed.Deps
+		}
 		tests := slices.Concat(listed.TestGoFiles, listed.XTestGoFiles)
-		if len(tests) == 0 {
+		if len(tests) == 0 || listed.ForTest != "" {
 			continue
 		}
-		p := testPackage{dir: relative(listed.ImportPath)}
+		_, err := os.Stat(filepath.Join(listed.Dir, testenv.ServersFile))
+		p := testPackage{dir: relative(listed.ImportPath), endToEnd: err == nil}
 		for _, name := range slices.Concat(listed.GoFiles, tests) {
 			source, err := os.ReadFile(filepath.Join(listed.Dir, name))
 			if err != nil {
@@ -61,6 +70,9 @@ func listPackages(patterns []string) ([]testPackage, error) {
 			}
 		}
 		packages = append(packages, p)
+	}
+	for i, p := range packages {
+		packages[i].dependsOnTier = slices.Contains(dependencies[p.dir], module+"/internal/testsupport/testtier")
 	}
 	return packages, nil
 }

@@ -61,17 +61,17 @@ func (r result) outputWithCause() string {
 	return r.output[:end] + "\n" + strings.Join(r.cause(), "\n") + "\n" + r.output[end:]
 }
 
-// report collects the events of concurrent `go test` commands. It prints a line for each package as it ends.
+// report collects the events of `go test` commands. It prints a line for each package as it ends.
 type report struct {
 	out, log io.Writer
 	strict   bool // unexpected skips fail the run
 
 	mu                        sync.Mutex
 	outputs                   map[string]map[string][]string // of running tests, by package and test
-	lastActions               map[string]string              // start, run, pass, fail or skip, by result.name
+	lastActions               map[string]string              // start, run, pause, cont, pass, fail or skip, by result.name
 	passed, skipped, excluded int
 	excused                   int // failures that were expected
-	packages                  []result
+	stages, packages          []result
 	failures, unexpectedSkips []result
 }
 
@@ -109,7 +109,7 @@ func (r *report) add(e event) {
 	running := r.outputs[e.Package]
 	name := result{dir: relative(e.Package), test: e.Test}.name()
 	switch e.Action {
-	case "start", "run":
+	case "start", "run", "pause", "cont":
 		r.lastActions[name] = e.Action
 	case "build-output":
 		fmt.Fprint(r.out, e.Output)
@@ -144,7 +144,7 @@ func (r *report) endTest(action string, test result) {
 		r.passed++
 	case action == "fail":
 		r.failures = append(r.failures, test)
-	case strings.Contains(test.output, testtier.ErrExcluded.Error()):
+	case strings.Contains(test.output, testtier.ErrExcluded.Error()) && test.dir != smoke: // CI runs it only once
 		r.excluded++
 	default:
 		r.skipped++
@@ -154,10 +154,33 @@ func (r *report) endTest(action string, test result) {
 	}
 }
 
+// status says how far the tests have come, and names one that is running.
+func (r *report) status() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var running []string
+	for name, action := range r.lastActions {
+		if action == "run" || action == "cont" {
+			running = append(running, name)
+		}
+	}
+	counts := fmt.Sprintf("%d passed, %d failed", r.passed, len(r.failedTests()))
+	if len(running) == 0 {
+		return counts + "; compiling"
+	}
+	return counts + "; running " + slices.Max(running) // a subtest sorts after its parent
+}
+
 // summarize prints the end of the report. It returns errFailed if the run has failed.
 func (r *report) summarize(elapsed time.Duration) error {
 	for _, f := range r.failures {
 		fmt.Fprintf(r.out, "\n=== Output of %s\n%s", f.name(), f.outputWithCause())
+	}
+	if len(r.stages) > 0 {
+		fmt.Fprintln(r.out, "\nStages:")
+	}
+	for _, s := range r.stages {
+		fmt.Fprintf(r.out, "%7.1fs  %s\n", s.seconds, s.dir)
 	}
 	slices.SortStableFunc(r.packages, func(a, b result) int { return cmp.Compare(b.seconds, a.seconds) })
 	fmt.Fprintln(r.out, "\nSlowest packages:")

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 // allowedSkip lets the tests of a package skip in CI with a certain message. Without dir, it applies to all packages.
@@ -22,7 +23,8 @@ type allowedSkip struct {
 var allowedSkips = []allowedSkip{
 	{"", "needs real Mesos", "`make test-mesos` runs these, and neither Debian nor CI has a Mesos"},
 	{"devcluster/conformance", "needs the memory controller of cgroups v1", "its transcript is of that version"},
-	{"e2e", "a privileged container needs all capabilities", "some virtual machines withhold one even from root"},
+	{"e2e/containers", "a privileged container needs all capabilities",
+		"some virtual machines withhold one even from root"},
 	{"migrate/aurora", "install pystachio", "neither Debian nor conda-forge packages pystachio"},
 	{"scheduler/store/history", "is a process of another test",
 		"it is the child process of TestSchedulerKilledWhileItWrites"},
@@ -39,12 +41,12 @@ func isAllowed(skipped result) bool {
 	})
 }
 
-// skippedChecks returns the checks other than tests that this machine cannot run.
-func skippedChecks() (skipped []result) {
-	if !hasCCompiler() {
+// skippedChecks returns the checks of a stage, other than tests, that this machine cannot run.
+func skippedChecks(s *stage) (skipped []result) {
+	if s.race && !hasCCompiler() {
 		skipped = append(skipped, result{dir: "the race detector", output: "gcc " + testenv.ErrMissing.Error()})
 	}
-	for _, linter := range []string{"tsc", "actionlint", "ruff", "mypy"} {
+	for _, linter := range s.programs {
 		if _, err := testenv.LookPath(linter); err != nil {
 			skipped = append(skipped, result{dir: "scripts/lint", output: err.Error()})
 		}
@@ -80,7 +82,7 @@ func printSkips(out io.Writer, skips []result, m machine) {
 		}
 		fmt.Fprintf(out, "  %s: %s\n", reason, tests)
 	}
-	fmt.Fprintf(out, "To run them:\n  %s\n", m.fullRun())
+	fmt.Fprintf(out, "To run them:\n  %s\n", m.fullRun(testtier.Current()))
 }
 
 // machine has the properties that decide which tests can run.
@@ -96,21 +98,29 @@ func thisMachine() machine {
 	return machine{os.Geteuid() == 0, testenv.CheckMounts() == nil, has("apt-get"), has("micromamba")}
 }
 
-// fullRun returns a shell command that runs the tests without skips.
-func (m machine) fullRun() string {
-	// The installer in micromamba's manual. Without a terminal it asks nothing, and installs in ~/.local/bin.
-	const install = `curl -fsSL https://micro.mamba.pm/install.sh | INIT_YES=no CONDA_FORGE_YES=no bash && ` +
-		`export PATH="$PATH:$HOME/.local/bin" && `
-	if !m.apt || m.root && !m.mounts {
-		return `docker run --rm --init --privileged -v /tmp -v "$PWD:/src" -w /src golang:1.26-bookworm ` +
-			`bash -c '` + install + `make test'`
+// fullRun returns a shell command that runs the tests of a tier without skips.
+func (m machine) fullRun(tier testtier.Tier) string {
+	command, setup := "make test", ""
+	needsRootAndConda := tier >= testtier.Integration
+	if needsRootAndConda {
+		// The installer in micromamba's manual. Without a terminal it asks nothing, and installs in ~/.local/bin.
+		setup = `curl -fsSL https://micro.mamba.pm/install.sh | INIT_YES=no CONDA_FORGE_YES=no bash && ` +
+			`export PATH="$PATH:$HOME/.local/bin" && `
+		command += "-" + tier.String()
 	}
-	command := "make test"
+	isConfined := m.root && !m.mounts
+	if !m.apt || needsRootAndConda && isConfined {
+		return `docker run --rm --init --privileged -v /tmp -v "$PWD:/src" -w /src golang:1.26-bookworm ` +
+			`bash -c '` + setup + command + `'`
+	}
+	if !needsRootAndConda {
+		return "sudo apt-get install python3 gcc libc6-dev git openssh-client bzip2 xz-utils && " + command
+	}
 	if !m.root {
 		command = `sudo env PATH="$PATH" ` + command
 	}
 	if !m.micromamba {
-		command = install + command
+		command = setup + command
 	}
 	return command
 }

@@ -1,5 +1,5 @@
 // Package testtier tells tests which tier is running, so that they can leave work to a higher one. Each tier includes
-// the lower ones. The Makefile selects the tier through the environment; a plain `go test` runs the tier Test.
+// the lower ones. The Makefile selects the tier through the environment; a plain `go test` runs the tier Integration.
 package testtier
 
 import (
@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Variable is the environment variable that selects the tier: check, test or all.
+// Variable is the environment variable that selects the tier: check, test, integration or all.
 const Variable = "PERIGEE_TEST_TIER"
 
 // Tier is a set of tests.
@@ -18,13 +18,15 @@ type Tier int
 const (
 	// Check has the tests that need only Go and start no server program.
 	Check Tier = iota
-	// Test adds those that need Debian packages, and the end-to-end and fault tests.
+	// Test adds those that need ZooKeeper, HAProxy or common tools, and the smoke tests. None needs root.
 	Test
+	// Integration adds the other servers, the tests that need root, and the other end-to-end and fault tests.
+	Integration
 	// All adds packaging, other platforms and repeated scenario tables.
 	All
 )
 
-var names = [...]string{Check: "check", Test: "test", All: "all"}
+var names = [...]string{Check: "check", Test: "test", Integration: "integration", All: "all"}
 
 func (t Tier) String() string { return names[t] }
 
@@ -35,14 +37,14 @@ var ErrExcluded = errors.New("left to a higher tier")
 func Current() Tier {
 	name := os.Getenv(Variable)
 	if name == "" {
-		return Test
+		return Integration
 	}
 	for tier := range names {
 		if names[tier] == name {
 			return Tier(tier)
 		}
 	}
-	panic(fmt.Sprintf("%s is %q: set it to check, test or all", Variable, name))
+	panic(fmt.Sprintf("%s is %q: set it to check, test, integration or all", Variable, name))
 }
 
 // Excludes returns an error that wraps ErrExcluded if the running tier is lower than the given one.

@@ -21,7 +21,6 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
-	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 	"github.com/perigee-sched/perigee/internal/vaultapi"
 )
 
@@ -45,7 +44,6 @@ type Server struct {
 // Start starts a server that ends with the test. It skips the test if there is no Vault.
 func Start(t testing.TB, flags ...string) *Server {
 	t.Helper()
-	testtier.Require(t, testtier.Test)
 	ports := testport.ClaimFor(t, 2) // the second is for other servers of its cluster
 	s := &Server{URL: "http://" + ports.Address(), t: t, flags: flags, log: filepath.Join(t.TempDir(), "log")}
 	s.Restart()

@@ -14,7 +14,7 @@ var operations = []string{"PutJob", "PutGroup", "PlanJobs", "RollBack", "RemoveJ
 
 // TestHunt runs the first seeds. `make hunt` runs more, and also counts basic blocks.
 func TestHunt(t *testing.T) {
-	testtier.Require(t, testtier.Test)
+	testtier.Require(t, testtier.Integration)
 	report, err := Run(Options{First: 1, Seeds: 12})
 	require.NoError(t, err)
 	t.Log(report)

@@ -18,7 +18,7 @@ import (
 
 const (
 	defaultSeeds = 500
-	checkSeeds   = 100 // in the tier Check
+	quickSeeds   = 100 // below the tier Integration
 )
 
 // rareSeeds reach the rules that the default seeds miss. A change of the generator may need others.
@@ -57,8 +57,8 @@ func TestSeeds(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is tiny, so collections would take much of the time
 	c, reached, failures := newCluster(), map[rule]bool{}, 0
 	count := *seeds
-	if testtier.Current() == testtier.Check {
-		count = min(count, checkSeeds)
+	if testtier.Current() < testtier.Integration {
+		count = min(count, quickSeeds)
 	}
 	for n := uint64(0); n < count && failures < *maxFailures; n++ {
 		if err := play(c, *firstSeed+n, reached, (*scenario).playRandomly); err != nil {

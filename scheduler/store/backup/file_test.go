@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 )
 
 func save(path string, h Header, records map[string][]byte) error {
@@ -61,13 +63,10 @@ func TestSave_DoesNotOverwriteOtherFiles(t *testing.T) {
 // A full disk leaves no file that could be mistaken for a backup.
 func TestSave_FullDisk(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("a full disk is a small tmpfs here, and only root may mount one")
-	}
+	testenv.RequireMounts(t)
 	dir := t.TempDir()
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", dir).CombinedOutput(); err != nil {
-		t.Skipf("a full disk is a small tmpfs here, which cannot be mounted: %s", out)
-	}
+	mounted, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", dir).CombinedOutput()
+	require.NoError(t, err, "%s", mounted)
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(dir, 0)) })
 	path := filepath.Join(dir, "b")
 	h, records := sample(1)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
@@ -18,9 +19,8 @@ import (
 func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	mount := t.TempDir()
-	if err := unix.Mount("tmpfs", mount, "tmpfs", 0, "size="+size); err != nil {
-		t.Skipf("a small file system cannot be mounted here (that needs root): %v", err)
-	}
+	testenv.RequireMounts(t)
+	require.NoError(t, unix.Mount("tmpfs", mount, "tmpfs", 0, "size="+size))
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(mount, unix.MNT_DETACH)) })
 	return mount
 }

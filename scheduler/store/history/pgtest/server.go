@@ -27,7 +27,6 @@ import (
 
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
-	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 // Server is a PostgreSQL server. Only Database and URL are safe for concurrent use.
@@ -43,9 +42,6 @@ type Server struct {
 
 // Start creates a server and waits until it accepts connections.
 func Start() (*Server, error) {
-	if err := testtier.Excludes(testtier.Test); err != nil {
-		return nil, err
-	}
 	initdb, err := testenv.FindFile("/usr/lib/postgresql/*/bin/initdb")
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 )
@@ -17,9 +18,8 @@ import (
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	mount := t.TempDir()
-	if err := unix.Mount("tmpfs", mount, "tmpfs", 0, "size=1m"); err != nil {
-		t.Skipf("a small file system cannot be mounted here (that needs root): %v", err)
-	}
+	testenv.RequireMounts(t)
+	require.NoError(t, unix.Mount("tmpfs", mount, "tmpfs", 0, "size=1m"))
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(mount, unix.MNT_DETACH)) })
 	filler := filepath.Join(mount, "filler")
 	require.NoError(t, os.WriteFile(filler, make([]byte, 500<<10), 0o600))
@@ -62,9 +62,8 @@ func TestFullDisk(t *testing.T) {
 func TestFullDiskThenCrash(t *testing.T) {
 	t.Parallel()
 	mount := t.TempDir()
-	if err := unix.Mount("tmpfs", mount, "tmpfs", 0, "size=1m"); err != nil {
-		t.Skipf("a small file system cannot be mounted here (that needs root): %v", err)
-	}
+	testenv.RequireMounts(t)
+	require.NoError(t, unix.Mount("tmpfs", mount, "tmpfs", 0, "size=1m"))
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(mount, unix.MNT_DETACH)) })
 	dir := filepath.Join(mount, "journal")
 	j, at := lead(t, dir, Options{})

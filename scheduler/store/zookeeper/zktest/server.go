@@ -25,7 +25,6 @@ import (
 
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/internal/testsupport/testport"
-	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
 // classPath returns the jars of a server. The manifest of zookeeper.jar lists them only at their installed paths.
@@ -95,9 +94,6 @@ func Start(dir string, o Options) (*Server, error) {
 
 // StartEnsemble starts an ensemble of n servers and waits until it serves clients.
 func StartEnsemble(dir string, n int, o Options) ([]*Server, error) {
-	if err := testtier.Excludes(testtier.Test); err != nil {
-		return nil, err
-	}
 	if _, err := classPath(); err != nil {
 		return nil, err
 	}
