@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"os/exec"
-	"regexp"
 	"syscall"
 	"testing"
 	"time"
@@ -48,16 +47,10 @@ func (w *World) CLI(args ...string) Result {
 	return Result{c.ProcessState.ExitCode(), out.String(), errs.String()}
 }
 
-// RegistryTimeout matches errors that a slow machine causes, and that ask for a retry.
-var RegistryTimeout = regexp.MustCompile(`(its registry|the mirror \S+) did not respond in`)
-
 // Must runs a command that must succeed, and returns its output.
 func (w *World) Must(args ...string) string {
 	w.Helper()
 	r := w.CLI(args...)
-	for r.Code != 0 && RegistryTimeout.MatchString(r.Stdout+r.Stderr) {
-		r = w.CLI(args...)
-	}
 	require.Zero(w, r.Code, "perigee %v: %s%s", args, r.Stdout, r.Stderr)
 	return r.Stdout
 }

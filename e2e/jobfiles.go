@@ -5,11 +5,10 @@ import (
 )
 
 // ShopDrain is the part of shop that tests replace.
-const ShopDrain = "drain: 15s"
+const ShopDrain = "drain: 8s"
 
 // Shop is the job file of a program that serves HTTP behind a load balancer. It is stopped only after the
-// load balancer has had time to react: a change can wait for one reload and need another, and on a busy machine each
-// takes 5 s.
+// load balancer has had time to react: a change can wait for one reload and need another.
 const Shop = `
 job: JOB
 kind: service
@@ -24,7 +23,7 @@ health:
   startup: 60s
 restart: {min: 200ms, max: 1s}
 stop: {` + ShopDrain + `, grace: 5s}
-update: {batch: 2, deadline: 3m, retries: 0}
+update: {batch: 2, deadline: 60s, retries: 0}
 `
 
 // ShopVersion returns shop with another version, which may be broken.

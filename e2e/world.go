@@ -13,11 +13,12 @@ import (
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
-// Timeout is the timeout for anything that tests wait for. It only ends a test that hangs, so it is far above what a
-// slow machine needs.
-const Timeout = 4 * time.Minute
+// Timeout is the timeout for anything that tests wait for. The tier All has larger scenarios, and also runs on real
+// Mesos and on an emulated kernel.
+var Timeout = testtier.Size(75*time.Second, 4*time.Minute)
 
 // World is a test's view of a scheduler, with the test's own jobs.
 type World struct {
@@ -53,7 +54,7 @@ func NewWorld(t *testing.T, url string) *World {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*Timeout)
 	t.Cleanup(cancel)
-	c, err := client.New(url, client.WithActor("tester"), client.WithPatience(time.Minute))
+	c, err := client.New(url, client.WithActor("tester"), client.WithPatience(20*time.Second))
 	require.NoError(t, err)
 	name := strings.ToLower(strings.NewReplacer("/", "-", "_", "-").Replace(t.Name()))
 	return &World{

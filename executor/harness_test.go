@@ -21,6 +21,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
+
 	// Go test repeats old results unless it knows what the binary is built from.
 	_ "github.com/perigee-sched/perigee/executor"
 )
@@ -67,9 +69,8 @@ func publicTempDir(t testing.TB) string {
 	return dir
 }
 
-// testTimeout is the timeout for expected events. It only ends a test that hangs, so it is far above what a busy
-// machine needs.
-const testTimeout = 5 * time.Minute
+// testTimeout is the timeout for expected events. The tier All also runs on an emulated kernel.
+var testTimeout = testtier.Size(75*time.Second, 5*time.Minute)
 
 // run is an executor under test with its agent.
 type run struct {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -25,13 +24,8 @@ import (
 
 var update = flag.Bool("update", false, "record the transcripts from the Mesos in "+mesostest.Variable)
 
-const (
-	// maxParallel is the number of concurrent scenarios, each with its own cluster. Most of the time, they wait for
-	// Mesos's timers.
-	maxParallel = 6
-	// scenarioTimeout is far above the half minute of the slowest scenario.
-	scenarioTimeout = 5 * time.Minute
-)
+// scenarioTimeout is far above the half minute of the slowest scenario.
+const scenarioTimeout = 3 * time.Minute
 
 // imageScenarios need an agent that runs images.
 var imageScenarios = []string{"volume", "image-pull", "image-executor", "image-terminal", "memory", "persistent-mount"}
@@ -58,27 +52,15 @@ func TestConformance(t *testing.T) {
 	output, err := build.CombinedOutput()
 	require.NoError(t, err, string(output))
 
-	// Not t.Parallel, which allows only as many subtests as there are CPUs.
-	var running sync.WaitGroup
-	var alone sync.RWMutex
-	slots := make(chan struct{}, maxParallel)
 	for _, s := range scenarios {
-		slots <- struct{}{}
-		running.Go(func() {
-			defer func() { <-slots }()
-			t.Run(s.name, func(t *testing.T) {
-				skipUnsupported(t, s.name)
-				output, err := runScenario(t, alone.RLocker(), program, s.name)
-				if err != nil { // scenarios measure Mesos's timers, which the load of the others can upset
-					t.Logf("retrying alone after:\n%s", output)
-					output, err = runScenario(t, &alone, program, s.name)
-				}
-				require.NoError(t, err, output)
-				require.Contains(t, output, "1 passed, 0 failed", "the scenario must not be skipped")
-			})
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			skipUnsupported(t, s.name)
+			output, err := runScenario(t, program, s.name)
+			require.NoError(t, err, output)
+			require.Contains(t, output, "1 passed, 0 failed", "the scenario must not be skipped")
 		})
 	}
-	running.Wait()
 }
 
 func skipUnsupported(t *testing.T, name string) {
@@ -93,10 +75,8 @@ func skipUnsupported(t *testing.T, name string) {
 	}
 }
 
-// runScenario runs a scenario on a new cluster while holding lock, and returns the program's output.
-func runScenario(t *testing.T, lock sync.Locker, program, name string) (string, error) {
-	lock.Lock()
-	defer lock.Unlock()
+// runScenario runs a scenario on a new cluster, and returns the program's output.
+func runScenario(t *testing.T, program, name string) (string, error) {
 	golden := filepath.Join("golden", name+".txt")
 	if _, err := os.ReadFile(golden); !*update { // read here, so that Go's test cache notices a change
 		require.NoError(t, err)

@@ -130,28 +130,22 @@ func (w oracleWorld) compareWith(want dockerrun.Observation, containerizer api.C
 	require.NoError(w, err)
 	w.Logf("%s", scenario)
 	_, err = w.PutJob(w.Ctx, &w.Spec, client.PutOptions{})
-	for err != nil && e2e.RegistryTimeout.MatchString(err.Error()) {
-		_, err = w.PutJob(w.Ctx, &w.Spec, client.PutOptions{})
-	}
 	require.NoError(w, err)
 	compare := func(run string, want, got dockerrun.Facts) {
 		for _, difference := range w.Compare(want, got) {
 			w.Errorf("%s, %s run: %s", containerizer, run, difference)
 		}
 	}
-	for range 5 { // on a slow machine, a container may stop waiting for the second run
-		first, firstTask := w.runProbe(false)
-		compare("first", want.Start, first.Start)
-		w.replaceHostDir()
-		second, secondTask := w.runProbe(true)
-		compare("second", want.Start, second.Start)
-		compare("second", want.End, second.End)
-		isWarm := strings.Contains(secondTask.Sandbox, "/executors/"+firstTask.ID+"/")
-		if isWarm || !w.ReusesContainer() {
-			return
-		}
+	first, firstTask := w.runProbe(false)
+	compare("first", want.Start, first.Start)
+	w.replaceHostDir()
+	second, secondTask := w.runProbe(true)
+	compare("second", want.Start, second.Start)
+	compare("second", want.End, second.End)
+	isWarm := strings.Contains(secondTask.Sandbox, "/executors/"+firstTask.ID+"/")
+	if w.ReusesContainer() {
+		require.True(w, isWarm, "%s: the second run got no warm container", containerizer)
 	}
-	w.Errorf("%s: no run got a warm container", containerizer)
 }
 
 func (w oracleWorld) runProbe(stop bool) (dockerrun.Observation, *api.Task) {

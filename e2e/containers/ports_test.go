@@ -75,7 +75,7 @@ func nginxOnPort80(w *e2e.World) {
 ports: {http: 80}
 health: {http: {port: http, path: /}, interval: 500ms}
 files: {/etc/nginx/conf.d/default.conf: {from: nginx.conf}}
-stop: {drain: 15s}
+stop: {drain: 8s}
 resources: {cpus: 0.1, memory: 128MiB}
 `)
 	configure := func(version string) {

@@ -16,11 +16,12 @@ import (
 
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper/zktest"
 )
 
-// timeout bounds operations that are normally quick, so that only a hang reaches it.
-const timeout = 3 * time.Minute
+// timeout bounds operations that are normally quick, so that only a hang reaches it. The tier All also runs on real Mesos.
+var timeout = testtier.Size(time.Minute, 3*time.Minute)
 
 // built has the files built once for all tests.
 var built struct {

@@ -31,7 +31,7 @@ resources: {cpus: 0.02, memory: 16MiB, disk: 16MiB}
 spread: host
 ready: {after: 0s}
 restart: {min: 5m, max: 5m}
-update: {strategy: canary, steps: [{name: half, instances: 50%, manual: true}], batch: 1, retries: 0, deadline: 1h}
+update: {strategy: canary, steps: [{name: half, instances: 50%, manual: true}], batch: 1, retries: 0, deadline: 2m}
 `
 	patientRun = `
 job: JOB

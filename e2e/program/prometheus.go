@@ -17,7 +17,7 @@ import (
 // Prometheus runs Prometheus with the prometheus.yml in a directory until the test ends, and returns its URL.
 func Prometheus(t testing.TB, dir string) string {
 	t.Helper()
-	const timeout = 4 * time.Minute
+	const timeout = time.Minute
 	address := testport.Address(t)
 	p, err := StartWith(dir, "prometheus",
 		exec.Command(testenv.Program(t, "prometheus"), "--config.file="+filepath.Join(dir, "prometheus.yml"),

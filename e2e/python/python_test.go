@@ -25,8 +25,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper/zktest"
 )
 
-// timeout bounds each step, so that only a hang reaches it.
-const timeout = 20 * time.Minute
+// timeout bounds each step, so that only a hang reaches it. In the tier All, one step runs Airflow.
+var timeout = testtier.Size(3*time.Minute, 20*time.Minute)
 
 func TestClient(t *testing.T) {
 	c := startCluster(t)

@@ -34,7 +34,7 @@ func TestMarathonAPI_TraefikLosesNoRequest(t *testing.T) {
 		"  traefik.http.services.shop.loadbalancer.server.port: index:"
 	// Traefik throttles its reloads, and on a slow machine it can lag behind any fixed drain. So the old tasks
 	// keep draining, and must stop getting requests meanwhile.
-	keepDraining := strings.NewReplacer(e2e.ShopDrain, "drain: 5m", "deadline: 3m", "deadline: 10m").Replace
+	keepDraining := strings.NewReplacer(e2e.ShopDrain, "drain: 5m", "deadline: 60s", "deadline: 10m").Replace
 	w.Must("deploy", w.JobFile("shop", keepDraining(e2e.Shop)+labels+"0\n"))
 	at := testport.Address(w)
 	startRouter(w, t.TempDir(), traefik, "--global.checkNewVersion=false", "--entryPoints.web.address="+at,

@@ -108,7 +108,7 @@ func Run(dir string, env ...string) (*Server, error) {
 
 // await waits until the server is ready.
 func (s *Server) await() error {
-	for timeout := time.After(5 * time.Minute); ; {
+	for timeout := time.After(time.Minute); ; {
 		resp, err := http.Get(s.URL + "/minio/health/cluster")
 		if err == nil {
 			resp.Body.Close()

@@ -65,7 +65,7 @@ func Require(t testing.TB, tier Tier) {
 
 // Size returns the amount of work for a bulk test: full in the tier All, and otherwise reduced, which must still exceed
 // the limits that the test is about.
-func Size(reduced, full int) int {
+func Size[T ~int | ~int64](reduced, full T) T {
 	if Current() == All {
 		return full
 	}

@@ -86,7 +86,7 @@ func (s *Server) Restart() {
 // await waits until the server has its engines, and has printed its unseal key.
 func (s *Server) await() {
 	s.t.Helper()
-	for timeout := time.After(5 * time.Minute); ; {
+	for timeout := time.After(time.Minute); ; {
 		_, err := s.client().Do(s.t.Context(), http.MethodGet, "sys/mounts/secret", nil)
 		if err == nil && s.unsealKey() != "" {
 			return

@@ -327,7 +327,7 @@ func (l *logBuffer) String() string {
 	return l.text.String()
 }
 
-const timeout = 3 * time.Minute
+const timeout = time.Minute
 
 func connect(t testing.TB, address string) *reader.Reader {
 	t.Helper()

@@ -145,19 +145,19 @@ func TestReportsLostQuorum(t *testing.T) {
 				require.Error(t, err)
 				return strings.Contains(err.Error(), servers[0].Address+want) &&
 					strings.Contains(err.Error(), servers[1].Address+": connection refused")
-			}, 5*time.Minute, 50*time.Millisecond)
+			}, time.Minute, 50*time.Millisecond)
 			require.Eventually(t, func() bool { // a busy server may take a while to report it
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 				defer cancel()
 				_, err := zookeeper.Connect(ctx, o)
 				require.Error(t, err)
 				return strings.Contains(err.Error(), servers[0].Address+want)
-			}, 5*time.Minute, 50*time.Millisecond)
+			}, time.Minute, 50*time.Millisecond)
 			require.NoError(t, servers[1].Restart())
 			require.Eventually(t, func() bool {
 				_, err := s.Create("one", nil, 0)
 				return err == nil || err == zk.ErrNodeExists
-			}, 5*time.Minute, 50*time.Millisecond)
+			}, time.Minute, 50*time.Millisecond)
 		})
 	}
 }
@@ -179,7 +179,7 @@ func TestEnsemble(t *testing.T) {
 		require.Eventually(t, func() bool {
 			_, err := s.Create(name, nil, 0)
 			return err == nil || err == zk.ErrNodeExists
-		}, 5*time.Minute, 10*time.Millisecond, name)
+		}, time.Minute, 10*time.Millisecond, name)
 	}
 	write("one")
 	leader := servers[0]

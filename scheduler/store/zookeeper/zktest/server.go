@@ -137,7 +137,7 @@ func StartEnsemble(dir string, n int, o Options) ([]*Server, error) {
 		err = errors.Join(err, servers[i].writeConfig(i+1, ports[i].First, peers, o), servers[i].Restart())
 	}
 	for _, s := range servers {
-		err = errors.Join(err, s.WaitServing(5*time.Minute))
+		err = errors.Join(err, s.WaitServing(time.Minute))
 	}
 	if err != nil {
 		for _, s := range servers {
