@@ -24,6 +24,7 @@ var Shared Cluster
 // SharedDocker is like shared, but its agents run images only with Docker.
 var SharedDocker = Cluster{withDocker: true}
 
+// Cluster is Mesos or devcluster, with the schedulers that tests have started on it.
 type Cluster struct {
 	withDocker bool
 	Engine     *dockertest.Engine // started by open, with withDocker
@@ -45,6 +46,7 @@ type Cluster struct {
 	processes []*program.Process // devcluster and schedulers
 }
 
+// Open starts a shared cluster and its scheduler, unless they run already.
 func (c *Cluster) Open() error {
 	c.once.Do(func() {
 		if c.withDocker {

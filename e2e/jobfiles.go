@@ -4,7 +4,7 @@ import (
 	"strings"
 )
 
-// ShopDrain is the part of shop that tests replace.
+// ShopDrain is the part of Shop that tests replace.
 const ShopDrain = "drain: 8s"
 
 // Shop is the job file of a program that serves HTTP behind a load balancer. It is stopped only after the
@@ -26,7 +26,7 @@ stop: {` + ShopDrain + `, grace: 5s}
 update: {batch: 2, deadline: 60s, retries: 0}
 `
 
-// ShopVersion returns shop with another version, which may be broken.
+// ShopVersion returns Shop with another version, which may be broken.
 func ShopVersion(env string) string { return strings.Replace(Shop, "{VERSION: v1}", env, 1) }
 
 // sleeper is the job file of a cheap service, so that tests can replace many instances many times.
@@ -54,6 +54,7 @@ const (
 	FastUpdate = "{batch: 100%, deadline: 60s}"
 )
 
+// SleeperJob is the job file of one instance that does nothing.
 const SleeperJob = `
 job: JOB
 kind: service
@@ -73,6 +74,7 @@ health: {command: {command: test -e ready}}
 resources: {cpus: 0.05, memory: 32MiB}
 `
 
+// Batch is the job file of runs that wait at a gate of the witness.
 const Batch = `
 job: JOB
 kind: batch
@@ -114,4 +116,5 @@ restart: {min: 200ms, max: 1s}
 stop: {grace: 5s}
 `
 
+// SmallBatch is the beginning of a job file, without a command.
 const SmallBatch = "job: JOB\nkind: batch\nresources: {cpus: 0.05, memory: 64MiB}\n"

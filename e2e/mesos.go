@@ -182,6 +182,7 @@ func (c *Cluster) Operate(call, response any) error {
 	return json.Unmarshal(text, response)
 }
 
+// ClusterOf starts a cluster with these agents for one test.
 func ClusterOf(t *testing.T, agents ...mesostest.AgentOptions) *Cluster {
 	t.Helper()
 	return StartCluster(t, "volumes", mesostest.Options{Agents: agents})

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Page is docs/users/deploys.md. Tests run its commands with the files shown on the page.
+// Page is a page of the manual. Tests run its commands with the files shown on the page.
 type Page struct {
 	*World
 	Text string // with the test's own job
@@ -55,9 +55,10 @@ func (p *Page) RequireOnPage(out string, parts ...string) {
 	}
 }
 
+// NamedFile matches a YAML block that begins with its name, and ShownCommand a command in a transcript.
 var (
-	NamedFile = regexp.MustCompile("(?s)```yaml\n# (\\S+)\n(.*?)```")
-	Command   = regexp.MustCompile(`(?m)^\$ (perigee .*)$`)
+	NamedFile    = regexp.MustCompile("(?s)```yaml\n# (\\S+)\n(.*?)```")
+	ShownCommand = regexp.MustCompile(`(?m)^\$ (perigee .*)$`)
 )
 
 // GuideFile returns a job file of docs/users/workflows.md.

@@ -27,6 +27,7 @@ func RequireDocker(t *testing.T) {
 	}
 }
 
+// RequireMemoryLimits skips a test if agents cannot limit memory.
 func RequireMemoryLimits(t *testing.T) {
 	RequireImages(t)
 	if !devcluster.LimitsMemory() {
@@ -41,6 +42,7 @@ func (w *World) RequireStore() {
 	require.NotNil(w, w.Cluster.Store, "MinIO has not started")
 }
 
+// RequireRealMesos skips a test on devcluster.
 func RequireRealMesos(t *testing.T) {
 	t.Helper()
 	if !mesostest.Enabled() {

@@ -39,6 +39,7 @@ func Begin(t *testing.T) *World {
 	return Shared.Begin(t)
 }
 
+// Begin is like the function Begin, on this cluster.
 func (c *Cluster) Begin(t *testing.T) *World {
 	t.Helper()
 	t.Parallel()
@@ -77,6 +78,7 @@ func (w *World) WithScheduler(url string) *World {
 	return other
 }
 
+// RemoveAll removes the test's jobs.
 func (w *World) RemoveAll() {
 	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()

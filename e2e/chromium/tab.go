@@ -65,6 +65,7 @@ func NewTab(t *testing.T, url string) *Tab {
 	return b
 }
 
+// Do runs steps. A failure shows desc and the page's text.
 func (b *Tab) Do(desc string, steps ...chromedp.Action[chromedp.Void]) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Ctx, e2e.Timeout)

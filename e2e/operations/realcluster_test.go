@@ -135,7 +135,7 @@ func TestQuickstart_OnARealCluster(t *testing.T) {
 	for _, f := range e2e.NamedFile.FindAllStringSubmatch(string(text), -1) {
 		files[f[1]] = f[2]
 	}
-	for _, m := range e2e.Command.FindAllStringSubmatch(string(text), -1) {
+	for _, m := range e2e.ShownCommand.FindAllStringSubmatch(string(text), -1) {
 		commands = append(commands, m[1])
 	}
 	require.Len(t, files, 2)
