@@ -48,6 +48,11 @@ func run(args []string, out io.Writer) error {
 	if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }); i >= 0 {
 		patterns, flags = args[:i], args[i:]
 	}
+	progress := &console{out: out}
+	download := func() error { return runScript(progress, "scripts/download-modules") }
+	if err := progress.showProgress("Download of Go modules", download, stillRunning); err != nil {
+		return fmt.Errorf("download Go modules: %w", err)
+	}
 	packages, err := listPackages(patterns)
 	if err != nil {
 		return err
@@ -69,7 +74,7 @@ func run(args []string, out io.Writer) error {
 		return err
 	}
 	defer log.Close()
-	return runStages(s.withSetup(checks), flags, &console{out: out}, log)
+	return runStages(s.withSetup(checks), flags, progress, log)
 }
 
 // runStages runs stages one after the other. Only a failed setup ends the run early.
@@ -80,7 +85,7 @@ func runStages(stages []*stage, flags []string, out *console, log io.Writer) err
 		stageStart, earlierFailures := time.Now(), len(r.failures)
 		status := r.status
 		if s.script != nil {
-			status = func() string { return "still running" }
+			status = stillRunning
 		}
 		title := fmt.Sprintf("%d/%d %s", i+1, len(stages), s.title)
 		err := out.showProgress(title, func() error { return s.run(flags, r) }, status)

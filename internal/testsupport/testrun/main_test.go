@@ -165,8 +165,8 @@ func TestRun_ContinuesAfterAFailure_AndNeverRetries(t *testing.T) {
 	t.Setenv(testtier.Variable, "test")
 	output, err := runTests()
 	require.ErrorIs(t, err, errFailed)
-	require.Regexp(t, `(?s)==> 2/6 Download of servers\nscripts/deps test\n.*==> 3/6 Unit.*\nFAIL\t\S+/api.*`+
-		`==> 5/6 End-to-end tests\nok .*==> 6/6 Lint of Go\nscripts/lint go\n.*\n1 passed, 1 failed`, output)
+	require.Regexp(t, `(?s)==> 1/5 Download of servers\nscripts/deps test\n.*==> 2/5 Unit.*\nFAIL\t\S+/api.*`+
+		`==> 4/5 End-to-end tests\nok .*==> 5/5 Lint of Go\nscripts/lint go\n.*\n1 passed, 1 failed`, output)
 }
 
 func TestRun_FailsIfAScriptFails(t *testing.T) {
@@ -174,9 +174,10 @@ func TestRun_FailsIfAScriptFails(t *testing.T) {
 	writeScript(t, "lint", "exit 1")
 	output, err := runTests()
 	require.ErrorIs(t, err, errFailed)
-	require.Contains(t, output, "\nFailed:\n  Lint of Go\n      exit status 1: see the output of stage 3\n")
+	require.Contains(t, output, "\nFailed:\n  Lint of Go\n      exit status 1: see the output of stage 2\n")
 
-	writeScript(t, "download-modules", "exit 1")
+	t.Setenv(testtier.Variable, "test")
+	writeScript(t, "deps", "exit 1")
 	output, err = runTests()
 	require.ErrorIs(t, err, errFailed)
 	require.Contains(t, output, "\n0 passed, 1 failed")

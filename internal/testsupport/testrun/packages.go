@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -30,7 +31,8 @@ var concurrency = []*regexp.Regexp{
 	regexp.MustCompile(`chan\b`), regexp.MustCompile(`sync\.(RW)?Mutex\b`), regexp.MustCompile(`atomic\.[A-Z]`),
 }
 
-// listPackages returns the packages with tests that match the patterns, or all of them without patterns.
+// listPackages returns the packages with tests that match the patterns, or all of them without patterns. Those with
+// few dependencies come first, so that their results arrive while the others still compile.
 func listPackages(patterns []string) ([]testPackage, error) {
 	if len(patterns) == 0 {
 		patterns = []string{"./..."}
@@ -74,6 +76,9 @@ func listPackages(patterns []string) ([]testPackage, error) {
 	for i, p := range packages {
 		packages[i].dependsOnTier = slices.Contains(dependencies[p.dir], module+"/internal/testsupport/testtier")
 	}
+	slices.SortStableFunc(packages, func(a, b testPackage) int {
+		return cmp.Compare(len(dependencies[a.dir]), len(dependencies[b.dir]))
+	})
 	return packages, nil
 }
 

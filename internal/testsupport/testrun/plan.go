@@ -104,6 +104,9 @@ func (s selection) tests() []*stage {
 			unit.add(p)
 		}
 	}
+	// These take long, so the largest packages start first: none of them should run alone at the end.
+	slices.Reverse(servers.dirs)
+	slices.Reverse(race.dirs)
 	stages := []*stage{unit, bulkOnly, servers, endToEnd, race, faults, packaging}
 	return slices.DeleteFunc(stages, func(s *stage) bool { return len(s.dirs) == 0 })
 }
@@ -149,8 +152,7 @@ func hasRaceDetector(p testPackage, tier testtier.Tier) bool {
 }
 
 // withSetup returns the stages with those that download and build what they need.
-func (s selection) withSetup(checks []*stage) []*stage {
-	stages := []*stage{setup("Download of Go modules", "scripts/download-modules")}
+func (s selection) withSetup(checks []*stage) (stages []*stage) {
 	if wanted := s.downloads(); len(wanted) > 0 {
 		stages = append(stages, setup("Download of servers", append([]string{"scripts/deps"}, wanted...)...))
 	}

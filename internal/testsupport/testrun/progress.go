@@ -46,3 +46,6 @@ func (c *console) showProgress(title string, work func() error, status func() st
 		}
 	}
 }
+
+// stillRunning is the status of work whose progress is unknown.
+func stillRunning() string { return "still running" }

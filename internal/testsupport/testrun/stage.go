@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -51,9 +52,7 @@ func (s *stage) parallelism(cpus int) (packages, tests int) {
 // run runs the stage. flags go to `go test`.
 func (s *stage) run(flags []string, r *report) error {
 	if s.script != nil {
-		cmd := exec.Command(s.script[0], s.script[1:]...)
-		cmd.Stdout, cmd.Stderr = r.out, r.out
-		return cmd.Run()
+		return runScript(r.out, s.script...)
 	}
 	if s.endToEnd {
 		// Their timeouts do not allow for a compiler beside them.
@@ -62,6 +61,12 @@ func (s *stage) run(flags []string, r *report) error {
 		}
 	}
 	return s.test(flags, r)
+}
+
+func runScript(out io.Writer, script ...string) error {
+	cmd := exec.Command(script[0], script[1:]...)
+	cmd.Stdout, cmd.Stderr = out, out
+	return cmd.Run()
 }
 
 // hasCCompiler reports whether a C program can be linked, which the race detector needs.
