@@ -14,7 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-// fakeAPI returns canned responses and records the requests. End-to-end tests cover the real responses.
+// fakeAPI returns canned responses and records the requests. Tests that need the real responses use world.
 type fakeAPI struct {
 	*testing.T
 	url       string

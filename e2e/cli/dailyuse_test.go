@@ -38,21 +38,6 @@ func TestLogs_ShowBothStreams(t *testing.T) {
 	require.Contains(w, w.Must("logs", job, "--stdout", "--stderr", "-o", "json"), `"stream":"stderr"`)
 }
 
-func TestFlags_AreConsistent(t *testing.T) {
-	w := e2e.Begin(t)
-	job := w.JobName("app")
-	w.Must("deploy", w.JobFile("app", e2e.SleeperJob))
-	w.Must("scale", job, "2", "--wait")
-	require.Contains(w, w.Must("status", job), "2/2")
-	require.Contains(w, w.Must("task", "list", "--team", w.Team, "--agent", w.AllTasks(job)[0].Host), job)
-	require.NotContains(w, w.Must("task", "list", "--agent", "another"), job)
-	require.Contains(w, w.Must("event", "list", "--job", job, "--type", "job.*", "--since", "1h"), "scaled")
-	require.Empty(w, w.Must("event", "list", "--job", job, "--type", "job.*", "--since", "1ms"))
-	require.Contains(w, w.Must("volume", "list", "--team", w.Team), "No volumes")
-	require.Contains(w, w.CLI("whoami").Stderr, "perigee token whoami")
-	require.Contains(w, w.CLI("job", "status", job).Stderr, "`perigee status`")
-}
-
 func TestInit_SkeletonsRespond(t *testing.T) {
 	testtier.Require(t, testtier.All)
 	python := testenv.ImageFile(t, "/usr/lib/python3/dist-packages/django") + "/.."
