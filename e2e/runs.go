@@ -39,8 +39,8 @@ func RunsOfOneContainer(w *World, job string) []api.Task {
 	}
 }
 
-// AwaitRequested waits until the newest run that a user has requested meets a condition.
-func (w *World) AwaitRequested(job, desc string, cond func(api.Run) bool) *api.WorkflowRun {
+// awaitRequested waits until the newest run that a user has requested meets a condition.
+func (w *World) awaitRequested(job, desc string, cond func(api.Run) bool) *api.WorkflowRun {
 	w.Helper()
 	var newest api.Run
 	w.Await(job, desc, func() bool {
@@ -60,5 +60,5 @@ func (w *World) AwaitRequested(job, desc string, cond func(api.Run) bool) *api.W
 
 func (w *World) FinishedRun(job string) *api.WorkflowRun {
 	w.Helper()
-	return w.AwaitRequested(job, "the run ends", func(r api.Run) bool { return r.EndedAt != nil })
+	return w.awaitRequested(job, "the run ends", func(r api.Run) bool { return r.EndedAt != nil })
 }

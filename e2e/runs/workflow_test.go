@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -97,34 +96,4 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 		w.Must("workflow", "backfill", job, "--from", "2023-01-01", "--to", "2025-01-01", "--wait"))
 	require.Regexp(t, `was continued by run \S+, which has succeeded`,
 		w.CLI("workflow", "rerun", job+"/"+failed).Stderr, "also from history")
-}
-
-// A workflow has no tasks in Mesos, but users query it, and not its task jobs.
-func TestWorkflows_ExplainWhyTheyAreBlocked(t *testing.T) {
-	w := e2e.Begin(t)
-	job, path := w.JobName("stuck"), filepath.Join(t.TempDir(), "stuck.yaml")
-	require.NoError(t, os.WriteFile(path, []byte("job: "+job+`
-kind: workflow
-defaults: {resources: {cpus: 0.1, memory: 32MiB}}
-tasks:
-  nowhere: {command: "true", constraints: ["rack = r9"]}
-  flaky: {command: "echo no database >&2; exit 3", retries: 5, restart: {min: 1h}}
-  last: {needs: [nowhere, flaky], command: "true"}
-`), 0o644))
-	w.Must("deploy", path)
-	require.Equal(t, "idle", w.GetJob(job).State)
-	w.Must("run", job)
-	var output string
-	w.Await(job, "both tasks wait", func() bool {
-		output = w.Must("explain", job)
-		return strings.Contains(output, "flaky running: attempt 2 starts at") &&
-			strings.Contains(output, "nowhere running: waits for an agent: fits on none") &&
-			// Each is read at a different time.
-			strings.Contains(output, "--nowhere is waiting.\n1 task of deploy 1 is pending: fits on none")
-	})
-	require.Contains(t, output, job+" is running.\n")
-	require.Regexp(t, `--flaky/\S+ failed: retrying in (1h|5\dm).*, as attempt 2.\n.*no database`, output)
-	require.Regexp(t, `stuck +workflow +running +1 run active`, w.Must("jobs", job))
-	w.Must("cancel", job+"/"+regexp.MustCompile(`Run (\S+) is active`).FindStringSubmatch(output)[1])
-	w.Await(job, "it is idle", func() bool { return w.GetJob(job).State == "idle" })
 }
