@@ -1,10 +1,14 @@
 package services
 
 import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,6 +31,20 @@ http.server.ThreadingHTTPServer(("", int(sys.argv[2])), Handler).serve_forever()
 
 var namedYAMLBlock = regexp.MustCompile("(?s)```yaml\n# ([a-z-]+\\.yaml)\n(.*?)```")
 
+// startGate starts a gate that responds with wait and then with go, and returns its URL.
+func startGate(t *testing.T) string {
+	var asked atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		answer := api.GateAnswer{Decision: api.GateGo}
+		if !asked.Swap(true) {
+			answer = api.GateAnswer{Decision: api.GateWait, Reason: "not enough requests yet"}
+		}
+		_ = json.NewEncoder(w).Encode(answer)
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
 func openPage(t *testing.T) *e2e.Page {
 	t.Helper()
 	testenv.Program(t, testenv.Python)
@@ -40,7 +58,7 @@ func openPage(t *testing.T) *e2e.Page {
 	require.NoError(t, os.WriteFile(program, []byte(checkout), 0o644))
 	p := &e2e.Page{World: w, Job: w.Team + "/prod/checkout", Dir: dir}
 	p.Text = strings.NewReplacer("payments/", w.Team+"/", "/srv/checkout.py", program, "http://127.0.0.1:7499/checkout",
-		startGates(w).url+"/go").Replace(string(doc))
+		startGate(t)).Replace(string(doc))
 	for _, file := range namedYAMLBlock.FindAllStringSubmatch(p.Text, -1) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file[1]), []byte(file[2]), 0o644))
 	}

@@ -311,6 +311,21 @@ func testDeploy_CanaryPromotionAndGate(t *testing.T) {
 	w.awaitDeployEnd(shop, 2, api.DeploySucceeded)
 }
 
+func TestDeploy_RollsBackIfTheGateSaysStop(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		gate := bubble.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(rw, `{"decision": "stop", "reason": "latency has doubled"}`)
+		}))
+		t.Cleanup(gate.Close)
+		w := begin(t)
+		w.deploy(shop, site(""))
+		w.awaitDeployEnd(shop, 1, api.DeploySucceeded)
+		w.deploy(shop, site(`"command": "./new", "update": {"strategy": "canary",
+			"steps": [{"instances": 1, "checks": {"gate": {"url": "`+gate.URL+`"}}}]}`))
+		require.Contains(t, w.awaitDeployEnd(shop, 2, api.DeployRolledBack).Reason, "stop: latency has doubled")
+	})
+}
+
 func TestDeploy_BlueGreenSwitchesAtomicallyAndRollsBack(t *testing.T) {
 	bubble.Run(t, testDeploy_BlueGreenSwitchesAtomicallyAndRollsBack)
 }

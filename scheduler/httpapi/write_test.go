@@ -176,6 +176,13 @@ func testIfMatch_RejectsStaleWrite(t *testing.T) {
 	both.Wait()
 	require.ElementsMatch(t, []int{http.StatusOK, http.StatusPreconditionFailed}, statuses[:])
 
+	seen := read[api.Job](w, "/v1/jobs/web/prod/hello").Revision
+	_, err := w.ScaleJob(ctx, "web/prod/hello", 1, client.WriteOptions{IfMatch: &seen})
+	require.NoError(t, err)
+	_, err = w.ScaleJob(ctx, "web/prod/hello", 5, client.WriteOptions{IfMatch: &seen})
+	require.ErrorContains(t, err, "has changed in the meantime")
+	require.Equal(t, 1, read[api.Job](w, "/v1/jobs/web/prod/hello").Instances)
+
 	w.do("PUT", "/v1/jobs/web/prod/hello", service, "If-None-Match: *").problem(http.StatusPreconditionFailed)
 	w.do("PUT", "/v1/jobs/web/prod/new", service, `If-Match: "1"`).problem(http.StatusPreconditionFailed)
 	w.do("DELETE", "/v1/jobs/web/prod/hello", "", "If-Match: soon").problem(http.StatusUnprocessableEntity)
