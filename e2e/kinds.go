@@ -74,8 +74,8 @@ func RunScenarios(t *testing.T, k Kind, scenarios ...Scenario) {
 	}
 }
 
-// PEXSum returns the SHA-256 of the tests' program.
-func PEXSum(t *testing.T) string {
+// pexSum returns the SHA-256 of the tests' program.
+func pexSum(t *testing.T) string {
 	t.Helper()
 	testenv.Program(t, testenv.Python)
 	content, err := os.ReadFile(Built.pex)

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -26,7 +25,6 @@ type witness struct {
 	reports []taskReport
 	gates   map[string]chan struct{}
 	changed chan struct{}
-	stall   chan struct{}
 }
 
 // taskReport is a task's report to the witness.
@@ -37,12 +35,11 @@ type taskReport struct {
 
 func newWitness(t *testing.T) *witness {
 	t.Helper()
-	w := &witness{t: t, gates: map[string]chan struct{}{}, changed: make(chan struct{}), stall: make(chan struct{})}
+	w := &witness{t: t, gates: map[string]chan struct{}{}, changed: make(chan struct{})}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/note", w.serveReport)
 	mux.HandleFunc("/gate", w.serveGate)
 	mux.HandleFunc("/app.pex", func(rw http.ResponseWriter, r *http.Request) { http.ServeFile(rw, r, Built.pex) })
-	mux.HandleFunc("/stall.pex", w.serveStall)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	w.url = "http://" + l.Addr().String()
@@ -50,7 +47,6 @@ func newWitness(t *testing.T) *witness {
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	t.Cleanup(func() {
-		close(w.stall)
 		server.Close()
 		<-served
 	})
@@ -109,17 +105,6 @@ func (w *witness) Open(name string) { close(w.gate(name)) }
 func (w *witness) serveGate(rw http.ResponseWriter, r *http.Request) {
 	select {
 	case <-w.gate(r.FormValue("name")):
-	case <-r.Context().Done():
-	}
-}
-
-// serveStall starts a response and never finishes it.
-func (w *witness) serveStall(rw http.ResponseWriter, r *http.Request) {
-	rw.Header().Set("Content-Length", strconv.Itoa(1<<20))
-	io.WriteString(rw, "PK")
-	rw.(http.Flusher).Flush()
-	select {
-	case <-w.stall:
 	case <-r.Context().Done():
 	}
 }

@@ -103,7 +103,7 @@ func (w *World) JobFile(name, text string) string {
 	text = strings.NewReplacer("job: JOB", "job: "+w.JobName(name), "WITNESS",
 		w.Witness.url).Replace(w.Kind.Complete(text))
 	if strings.Contains(text, "SHA256") {
-		text = strings.ReplaceAll(text, "SHA256", PEXSum(w.T))
+		text = strings.ReplaceAll(text, "SHA256", pexSum(w.T))
 	}
 	if strings.Contains(text, "python3") {
 		testenv.Program(w, testenv.Python)
