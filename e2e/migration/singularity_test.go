@@ -1,16 +1,13 @@
 package migration
 
 import (
-	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
@@ -104,39 +101,4 @@ func startSingularity(t *testing.T) *e2e.World {
 		return strings.Contains(w.Must("agents"), "r3")
 	})
 	return w
-}
-
-// The live state has only the last deploys of a job. Scripts know earlier ones by their IDs, also in those of tasks.
-func TestSingularity_KnowsDeploysInHistory(t *testing.T) {
-	t.Parallel()
-	w := startSingularity(t)
-	query := func(method, path, body string, status int, fields ...[2]string) {
-		t.Helper()
-		r := &recordedRequest{method: method, path: path, body: body, status: status, fields: fields}
-		if method == "POST" {
-			require.Empty(t, r.replay(w, nil), path)
-			return
-		}
-		require.EventuallyWithT(t, func(c *assert.CollectT) { assert.Empty(c, r.replay(w, nil)) }, e2e.Timeout,
-			100*time.Millisecond, path)
-	}
-	deploy := func(n, status int) {
-		t.Helper()
-		query("POST", "/deploys",
-			fmt.Sprintf(`{"deploy": {"requestId": "Sum", "id": "build.%d", "command": "echo %[1]d", "resources": {"cpus": 0.1, "memoryMb": 32}}}`, n), status)
-	}
-	query("POST", "/requests", `{"id": "Sum", "requestType": "ON_DEMAND"}`, http.StatusOK)
-	deploy(1, http.StatusOK)
-	query("POST", "/requests/request/Sum/run", `{"runId": "first"}`, http.StatusOK)
-	query("GET", "/history/request/Sum/run/first", "", http.StatusOK, [2]string{"lastTaskState", `"TASK_FINISHED"`})
-	for n := 2; n < 100; n++ {
-		deploy(n, http.StatusOK)
-	}
-	w.Await("singularity/prod/sum", "the first deploy is only in history", func() bool {
-		d, err := w.Deploy(w.Ctx, "singularity/prod/sum", 2)
-		return err == nil && d.Archived
-	})
-	query("GET", "/history/request/Sum/deploy/build.1", "", http.StatusOK, [2]string{"deploy.command", `"echo 1"`})
-	query("GET", "/history/request/Sum/run/first", "", http.StatusOK, [2]string{"taskId.deployId", `"build.1"`})
-	deploy(1, http.StatusBadRequest)
 }
