@@ -22,6 +22,7 @@ func TestExample_CI(t *testing.T) {
 	testenv.Program(t, "git")
 	testenv.Program(t, "curl")
 	w := e2e.Begin(t)
+	w.RequireStore()
 	const job = "ci/devel/test"
 	repository := filepath.Join(t.TempDir(), "repository")
 	store, err := os.MkdirTemp("", "perigee-ci-") // tasks of any user read it
