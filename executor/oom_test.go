@@ -73,7 +73,7 @@ func TestOOM_IsDetectedFromTheContainersCounter(t *testing.T) {
 		// The executor has found its counter by now. It leaves the cgroup, because it cannot be required to survive
 		// there: if the first victim's memory is freed late, the kernel kills whatever is left, regardless of scores.
 		// Only oom_score_adj -1000 exempts a process, and that needs CAP_SYS_RESOURCE, which this executor lacks, like
-		// one in Docker. e2e/memory_test.go checks that it survives wherever it can nest a cgroup.
+		// one in Docker. e2e/containers checks that it survives wherever it can nest a cgroup.
 		r.await("RUNNING")
 		require.NoError(t, os.WriteFile(parent+"/cgroup.procs", []byte(strconv.Itoa(r.cmd.Process.Pid)), 0))
 		r.write("go", "")

@@ -1,4 +1,4 @@
-// Package services tests deploys, autoscaling, and deploys from build systems and repositories.
+// Package services tests the guide to deploys, build systems and autoscaling.
 package services
 
 import (
