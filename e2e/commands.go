@@ -16,7 +16,7 @@ import (
 
 // BoundedCommand prepares a command that is killed when its test ends or runs out of time.
 func BoundedCommand(t testing.TB, name string, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), TestTimeout)
 	t.Cleanup(cancel)
 	c := exec.CommandContext(ctx, name, args...)
 	c.WaitDelay = 5 * time.Second // its children may hold its pipes open

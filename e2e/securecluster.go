@@ -44,7 +44,7 @@ type SecureScheduler struct {
 // schedulers with more flags. The first one leads.
 func StartSecureCluster(t *testing.T, n int, flags ...string) *SecureCluster {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), TestTimeout)
 	t.Cleanup(cancel)
 	dir, err := os.MkdirTemp(Built.Dir, "guarded")
 	require.NoError(t, err)

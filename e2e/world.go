@@ -20,6 +20,9 @@ import (
 // Mesos and on an emulated kernel.
 var Timeout = testtier.Size(75*time.Second, 4*time.Minute)
 
+// TestTimeout limits a whole test, including the time that its parallel subtests wait for their turn.
+var TestTimeout = testtier.Size(8*time.Minute, 16*time.Minute)
+
 // World is a test's view of a scheduler, with the test's own jobs.
 type World struct {
 	*testing.T
@@ -53,7 +56,7 @@ func (c *Cluster) Begin(t *testing.T) *World {
 // NewWorld returns the world of a scheduler.
 func NewWorld(t *testing.T, url string) *World {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), TestTimeout)
 	t.Cleanup(cancel)
 	c, err := client.New(url, client.WithActor("tester"), client.WithPatience(20*time.Second))
 	require.NoError(t, err)

@@ -42,7 +42,7 @@ func TestInit_RunsOnDev(t *testing.T) {
 	dev, err := program.Start(e2e.Built.Dir, filepath.Base(l.Home), e2e.Built.Perigee, "dev", "--no-examples",
 		"--dir", filepath.Join(l.Home, "dev"), "--api-listen", "127.0.0.1:0", "--first-port", devPorts(t))
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*e2e.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), e2e.TestTimeout)
 	defer cancel()
 	defer dev.End(ctx, syscall.SIGINT)
 	line, err := dev.Stdout.Await(ctx, "API ")

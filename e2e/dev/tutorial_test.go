@@ -34,7 +34,7 @@ func TestTutorial(t *testing.T) {
 	text, err := os.ReadFile("../../docs/tutorial.md")
 	require.NoError(t, err)
 	steps := e2e.TutorialStep.FindAllStringSubmatch(string(text), -1)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*e2e.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), e2e.TestTimeout)
 	defer cancel()
 
 	dir := filepath.Join(e2e.Built.Dir, program.UniqueName("tutorial"))

@@ -19,11 +19,11 @@ import (
 // that only the next version knows survive rewrites and compactions by this one, and tasks are not
 // affected.
 func TestUpgrade(t *testing.T) {
-	t.Parallel()
 	servers := sharedZooKeeper(t)
 	begun := time.Now()
 	next := nextVersion(t)
 	t.Logf("%v to build the next version", time.Since(begun).Round(time.Millisecond))
+	t.Parallel() // only now: the timeouts of the other tests do not allow for a compiler beside them
 	w := newWorld(t, servers, shared.Chroot(t))
 	before, pids := w.liveTasks(web)
 

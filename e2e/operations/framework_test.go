@@ -18,7 +18,7 @@ import (
 func TestScheduler_NewFramework(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, e2e.Shared.Open())
-	ctx, cancel := context.WithTimeout(context.Background(), 2*e2e.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), e2e.TestTimeout)
 	defer cancel()
 	s, err := e2e.Shared.StartScheduler(ctx, "removed")
 	require.NoError(t, err)

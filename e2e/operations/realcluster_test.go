@@ -51,7 +51,7 @@ func startRealCluster(t *testing.T) *realCluster {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can run agents and a scheduler as different users")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*e2e.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), e2e.TestTimeout)
 	t.Cleanup(cancel)
 	dir, err := os.MkdirTemp(e2e.Built.Dir, "real")
 	require.NoError(t, err)

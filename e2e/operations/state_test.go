@@ -95,7 +95,7 @@ func runningTasks(w *e2e.World, framework string) map[string]string {
 // and the backup is restored over the newer state.
 func restoreIn(t *testing.T, name string, journal []string) {
 	require.NoError(t, e2e.Shared.Open())
-	ctx, cancel := context.WithTimeout(context.Background(), 2*e2e.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), e2e.TestTimeout)
 	defer cancel()
 	more := journal
 	if journal != nil {

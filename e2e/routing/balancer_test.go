@@ -156,7 +156,7 @@ func TestBalancer(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, e2e.Shared.Open())
 	b := startBalancer(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 2*e2e.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), e2e.TestTimeout)
 	defer cancel()
 	s := e2e.Shared.OwnScheduler(t, "balanced", "--balancer-url", b.api.URL+"/request?authkey=key")
 	w := e2e.NewWorld(t, s.URL)

@@ -26,7 +26,7 @@ func TestDocs_Migrate(t *testing.T) {
 	b := startBalancer(t)
 	const ofSingularity = "agent1.example.com:31000"
 	b.upstreams = []string{ofSingularity}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*e2e.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), e2e.TestTimeout)
 	defer cancel()
 	s := e2e.Shared.OwnScheduler(t, "migrated", "--balancer-url", b.api.URL+"/request?authkey=key")
 	w := e2e.NewWorld(t, s.URL)

@@ -65,7 +65,7 @@ func TestLeader_KilledDuringADeploy(t *testing.T) {
 func TestScheduler_KilledWhileRunsAreAtWork(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, e2e.Shared.Open())
-	ctx, cancel := context.WithTimeout(context.Background(), 2*e2e.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), e2e.TestTimeout)
 	defer cancel()
 	s := e2e.Shared.OwnScheduler(t, "killed")
 	w := e2e.NewWorld(t, s.URL)

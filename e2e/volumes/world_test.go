@@ -2,7 +2,6 @@ package volumes
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -32,9 +31,7 @@ func beginVolumes(t *testing.T, c *e2e.Cluster, flags ...string) *volumeWorld {
 	s, err := c.StartScheduler(t.Context(), "volumes", append(flags, "--dns-listen", nameserver)...)
 	require.NoError(t, err)
 	w := &volumeWorld{e2e.NewWorld(t, s.URL), s, nameserver}
-	ctx, cancel := context.WithTimeout(context.Background(), 4*e2e.Timeout)
-	t.Cleanup(cancel)
-	w.Ctx, w.Cluster, w.Team = ctx, c, "shop"
+	w.Cluster, w.Team = c, "shop"
 	return w
 }
 
