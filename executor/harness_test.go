@@ -49,8 +49,9 @@ func buildAndRun(m *testing.M) int {
 	binary = plain
 	if raceEnabled {
 		binary = filepath.Join(dir, "perigee-executor-race")
-		if err := program.Command("..", nil, "go", "build", "-trimpath", "-race", "-o", binary,
-			program.Executor); err != nil {
+		// With the flags of testrun, to share its build cache.
+		if err := program.Command("..", nil, "go", "build", "-trimpath", "-race", "-gcflags=all=-dwarf=false",
+			"-o", binary, program.Executor); err != nil {
 			panic(err)
 		}
 	}

@@ -195,8 +195,9 @@ func TestRun_DownloadsOnlyForTheNamedDirectory(t *testing.T) {
 }
 
 func TestRun_SmokeTestsCannotLeaveTheirTier(t *testing.T) {
+	t.Setenv(testtier.Variable, "test")
 	enterRepository(t, map[string]string{
-		"e2e/smoke": fmt.Sprintf(`func TestA(t *testing.T) { t.Skip(%q) }`, testtier.ErrExcluded),
+		"e2e/smoke": fmt.Sprintf(`func TestA(t *testing.T) { t.Skip(%q) }`, testtier.Excludes(testtier.Integration)),
 	})
 	t.Setenv(testtier.Variable, "test")
 	_, err := runTests()

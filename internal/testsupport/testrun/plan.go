@@ -8,8 +8,10 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
-// smoke has the end-to-end tests of the tier Test.
-const smoke = "e2e/smoke"
+const (
+	smoke       = "e2e/smoke" // has the end-to-end tests of the tier Test
+	conformance = "devcluster/conformance"
+)
 
 var (
 	// alwaysRace packages get the race detector in the tier Test. The tier Integration adds all that use goroutines.
@@ -21,11 +23,13 @@ var (
 	startServers = []string{"devcluster", "executor", "scheduler/daemon", "scheduler/store/journal/zk",
 		"scheduler/store/lease/zk"}
 
-	// measureTime are the packages whose tests depend on the timers of leases and of Mesos, so each runs alone.
-	measureTime = []string{"e2e/fault", "devcluster/conformance"}
+	// completeInTest packages can see the tier, but have nothing for the tier Integration, which therefore omits them.
+	// The report checks this: see dropsOutOfCI.
+	completeInTest = []string{smoke, "scheduler/core", "scheduler/engine", "scheduler/events/webhook"}
 
-	// sequential packages only look concurrent: their tests spread independent work over processors.
-	sequential = []string{".", "scheduler/sim"}
+	// sequential packages only look concurrent: their tests spread independent work over processors, watch other
+	// processes, or are benchmarks.
+	sequential = []string{".", "compat", "e2e/scale", "e2e/short", "scheduler/sim"}
 
 	// bulk tests push large inputs through code that smaller tests also run. The race detector makes them ten times as
 	// slow, so only the tier All uses it for them.
@@ -73,9 +77,10 @@ func (s selection) tests() []*stage {
 		bulkOnly  = &stage{title: "Bulk tests", shard: "plain", filter: []string{"-run", bulkPattern()}}
 		race      = &stage{title: "Race detector", shard: "race", race: true}
 		servers   = &stage{title: "Executor, scheduler and ZooKeeper", shard: "plain"}
-		endToEnd  = &stage{title: "End-to-end tests", shard: "e2e", endToEnd: true}
-		faults    = &stage{title: "Faults and conformance", shard: "fault", endToEnd: true, oneByOne: true}
-		packaging = &stage{title: "Packages", shard: "packaging", endToEnd: true, online: true}
+		endToEnd  = &stage{title: "End-to-end tests", shard: "e2e", testsPerCPU: 2} // they mostly wait
+		faults    = &stage{title: "Faults", shard: "fault", testsPerCPU: 1}
+		mesos     = &stage{title: "Conformance to Mesos", shard: "fault", testsPerCPU: 2}
+		packaging = &stage{title: "Packages", shard: "packaging", testsPerCPU: 1, online: true}
 	)
 	separatesBulk := s.tier != testtier.All && !s.someTests
 	if separatesBulk {
@@ -89,7 +94,9 @@ func (s selection) tests() []*stage {
 		switch {
 		case p.dir == "packaging":
 			packaging.add(p)
-		case slices.Contains(measureTime, p.dir):
+		case p.dir == conformance:
+			mesos.add(p)
+		case p.dir == "e2e/fault":
 			faults.add(p)
 		case p.endToEnd:
 			endToEnd.add(p)
@@ -106,8 +113,9 @@ func (s selection) tests() []*stage {
 	}
 	// These take long, so the largest packages start first: none of them should run alone at the end.
 	slices.Reverse(servers.dirs)
+	slices.Reverse(endToEnd.dirs)
 	slices.Reverse(race.dirs)
-	stages := []*stage{unit, bulkOnly, servers, endToEnd, race, faults, packaging}
+	stages := []*stage{unit, bulkOnly, servers, endToEnd, race, mesos, faults, packaging}
 	return slices.DeleteFunc(stages, func(s *stage) bool { return len(s.dirs) == 0 })
 }
 
@@ -118,7 +126,7 @@ func (s selection) includes(p testPackage) bool {
 	if s.tier != testtier.Integration || first > testtier.Test {
 		return first <= s.tier
 	}
-	if p.dir == smoke {
+	if slices.Contains(completeInTest, p.dir) {
 		return false
 	}
 	addsRaceDetector := hasRaceDetector(p, testtier.Integration) && !hasRaceDetector(p, testtier.Test)
@@ -132,7 +140,7 @@ func firstTier(p testPackage) testtier.Tier {
 		return testtier.All
 	case p.dir == smoke, slices.Contains(startServers, p.dir):
 		return testtier.Test
-	case p.endToEnd, slices.Contains(measureTime, p.dir):
+	case p.endToEnd, p.dir == conformance:
 		return testtier.Integration
 	}
 	return testtier.Check
@@ -158,7 +166,7 @@ func (s selection) withSetup(checks []*stage) (stages []*stage) {
 	}
 	hasPrograms := false
 	for _, check := range checks {
-		if !hasPrograms && (check.endToEnd || slices.Contains(check.dirs, "./executor")) {
+		if !hasPrograms && (check.isEndToEnd() || slices.Contains(check.dirs, "./executor")) {
 			stages = append(stages, setup("Build of the programs", "scripts/build-test-programs"))
 			hasPrograms = true
 		}

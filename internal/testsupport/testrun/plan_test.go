@@ -44,13 +44,13 @@ func TestChecks_OfEachTier(t *testing.T) {
 			"Bulk tests [./cli]",
 			"End-to-end tests [./e2e/runs]",
 			"Race detector [./executor ./cli]",
-			"Faults and conformance [./e2e/fault]",
+			"Faults [./e2e/fault]",
 			"Lint of JavaScript, Python and workflows []",
 		},
 		testtier.All: {
-			"End-to-end tests [./e2e/runs ./e2e/smoke]",
+			"End-to-end tests [./e2e/smoke ./e2e/runs]",
 			"Race detector [./scheduler/sim ./scheduler/mesos ./executor ./cli ./api]",
-			"Faults and conformance [./e2e/fault]",
+			"Faults [./e2e/fault]",
 			"Packages [./packaging]",
 			"Lint of Go []",
 			"Lint of JavaScript, Python and workflows []",
@@ -73,7 +73,7 @@ func TestCI_RunsEveryPackage(t *testing.T) {
 		inCI := wholeTier(testtier.Test, nil).includes(p) || wholeTier(testtier.Integration, nil).includes(p)
 		require.Equal(t, p.dir != "packaging", inCI, p.dir)
 	}
-	require.Subset(t, dirs, slices.Concat(alwaysRace, startServers, measureTime, []string{smoke}))
+	require.Subset(t, dirs, slices.Concat(alwaysRace, startServers, completeInTest, []string{conformance}))
 	require.Contains(t, packages, testPackage{dir: "scheduler/sim/hunt", dependsOnTier: true})
 }
 
@@ -83,10 +83,10 @@ func TestParallelism_FollowsTheProcessors(t *testing.T) {
 		cpus, packages, tests int
 	}{
 		{stage{}, 2, 2, 2},
-		{stage{endToEnd: true, dirs: make([]string, 1)}, 1, 1, 2},
-		{stage{endToEnd: true, dirs: make([]string, 1)}, 2, 1, 4},
-		{stage{endToEnd: true, dirs: make([]string, 12)}, 2, 2, 2},
-		{stage{endToEnd: true, dirs: make([]string, 2), oneByOne: true}, 8, 1, 16},
+		{stage{testsPerCPU: 2, dirs: make([]string, 1)}, 1, 1, 2},
+		{stage{testsPerCPU: 2, dirs: make([]string, 1)}, 2, 1, 4},
+		{stage{testsPerCPU: 2, dirs: make([]string, 12)}, 2, 2, 2},
+		{stage{testsPerCPU: 1, dirs: make([]string, 1)}, 8, 1, 8},
 	} {
 		packages, tests := c.stage.parallelism(c.cpus)
 		require.Equal(t, []int{c.packages, c.tests}, []int{packages, tests}, "%+v", c)

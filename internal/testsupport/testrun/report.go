@@ -144,7 +144,7 @@ func (r *report) endTest(action string, test result) {
 		r.passed++
 	case action == "fail":
 		r.failures = append(r.failures, test)
-	case strings.Contains(test.output, testtier.ErrExcluded.Error()) && test.dir != smoke: // CI runs it only once
+	case strings.Contains(test.output, testtier.ErrExcluded.Error()) && !dropsOutOfCI(test):
 		r.excluded++
 	default:
 		r.skipped++

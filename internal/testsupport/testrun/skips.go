@@ -41,6 +41,12 @@ func isAllowed(skipped result) bool {
 	})
 }
 
+// dropsOutOfCI reports whether a test is left to the tier Integration, although that omits its package.
+func dropsOutOfCI(skipped result) bool {
+	isForIntegration := strings.Contains(skipped.output, testtier.Variable+"="+testtier.Integration.String())
+	return isForIntegration && slices.Contains(completeInTest, skipped.dir)
+}
+
 // skippedChecks returns the checks of a stage, other than tests, that this machine cannot run.
 func skippedChecks(s *stage) (skipped []result) {
 	if s.race && !hasCCompiler() {

@@ -14,9 +14,6 @@ import (
 	"sync"
 )
 
-// endToEndPerCPU is the number of concurrent end-to-end tests for each processor: they wait most of their time.
-const endToEndPerCPU = 2
-
 // stage is a step of a run: a script, or one invocation of `go test`. Stages run one after the other.
 type stage struct {
 	title string
@@ -30,23 +27,23 @@ type stage struct {
 	filter   []string // flags that select tests
 	race     bool
 	prebuilt bool // scripts/build-test-programs has run
-	endToEnd bool // tests the programs, which get the runtime settings of production
-	oneByOne bool // its packages do not run concurrently
 	online   bool // needs the machine's network
+
+	testsPerCPU int // concurrent end-to-end tests; 0 for other stages
 }
+
+// isEndToEnd reports whether the stage tests the programs, which get the runtime settings of production.
+func (s *stage) isEndToEnd() bool { return s.testsPerCPU > 0 }
 
 func (s *stage) add(p testPackage) { s.dirs = append(s.dirs, "./"+p.dir) }
 
 // parallelism returns the number of concurrent packages, and of concurrent tests in each.
 func (s *stage) parallelism(cpus int) (packages, tests int) {
-	if !s.endToEnd {
+	if !s.isEndToEnd() {
 		return cpus, cpus
 	}
 	packages = min(cpus, len(s.dirs))
-	if s.oneByOne {
-		packages = 1
-	}
-	return packages, endToEndPerCPU * cpus / packages
+	return packages, s.testsPerCPU * cpus / packages
 }
 
 // run runs the stage. flags go to `go test`.
@@ -54,7 +51,7 @@ func (s *stage) run(flags []string, r *report) error {
 	if s.script != nil {
 		return runScript(r.out, s.script...)
 	}
-	if s.endToEnd {
+	if s.isEndToEnd() {
 		// Their timeouts do not allow for a compiler beside them.
 		if err := s.command("list", append([]string{"-export", "-test"}, s.dirs...)...).Run(); err != nil {
 			return fmt.Errorf("compile tests: %w", err)
@@ -89,7 +86,10 @@ func (s *stage) command(verb string, args ...string) *exec.Cmd {
 	if s.race && hasCCompiler() {
 		// SQLite is C that was translated to Go: the race detector finds none of our races in it, and makes it five
 		// times as slow. Only this package: others hold copies of generic code, which would go unwatched everywhere.
-		build, cgo = append(build, "-race", "-gcflags=modernc.org/sqlite/lib=-race=false"), "CGO_ENABLED=1"
+		// Debug information costs compile time, and stack traces do not need it.
+		build = append(build, "-race", "-gcflags=all=-dwarf=false",
+			"-gcflags=modernc.org/sqlite/lib=-dwarf=false -race=false")
+		cgo = "CGO_ENABLED=1"
 	}
 	cmd := goCommand(slices.Concat(build, args)...)
 	cmd.Env = append(os.Environ(), cgo, shardVariable+"=")
@@ -118,7 +118,7 @@ func (s *stage) test(flags []string, r *report) error {
 	if s.prebuilt { // see e2e/program
 		cmd.Env = append(cmd.Env, "PERIGEE_TEST_PROGRAMS="+root+"/build/test/programs")
 	}
-	if !s.endToEnd {
+	if !s.isEndToEnd() {
 		cmd.Env = append(cmd.Env, "GOGC=400") // trades memory for CPU time, also in the compiler
 	}
 	events, err := cmd.StdoutPipe()
