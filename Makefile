@@ -47,7 +47,7 @@ check:
 
 ## test: that, with ZooKeeper, the executor, the race detector and the smoke tests; needs no root
 test:
-	@scripts/test $(ARGS)
+	@PERIGEE_TEST_SHARD=$(SHARD) scripts/test $(ARGS)
 
 ## test-integration: the rest of what CI runs. ARGS may begin with directories; SHARD selects a part of it
 test-integration:

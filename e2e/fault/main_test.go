@@ -20,7 +20,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper/zktest"
 )
 
-// timeout bounds operations that are normally quick, so that only a hang reaches it. The tier All also runs on real Mesos.
+// timeout bounds operations that are normally quick, so that only a hang reaches it. The tier All also runs on real
+// Mesos.
 var timeout = testtier.Size(time.Minute, 3*time.Minute)
 
 // built has the files built once for all tests.

@@ -1,7 +1,9 @@
 package testenv
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,9 +12,10 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
 )
 
+const depsScript = "../../../scripts/deps"
+
 func TestServers_AreThoseThatEachTierDownloads(t *testing.T) {
-	const script = "../../../scripts/deps"
-	require.FileExists(t, script) // makes it an input of the cached result
+	require.FileExists(t, depsScript) // makes it an input of the cached result
 	for _, tier := range []testtier.Tier{testtier.Test, testtier.Integration} {
 		want := []string{"iproute2"} // for scripts/netns
 		for _, s := range servers {
@@ -21,7 +24,7 @@ func TestServers_AreThoseThatEachTierDownloads(t *testing.T) {
 			}
 		}
 		t.Setenv(testtier.Variable, tier.String())
-		listed, err := exec.Command(script, "--list", tier.String()).Output()
+		listed, err := exec.Command(depsScript, "--list", tier.String()).Output()
 		require.NoError(t, err)
 		require.ElementsMatch(t, want, strings.Fields(string(listed)), tier)
 	}
@@ -46,4 +49,14 @@ func TestServers_MustBeDeclared(t *testing.T) {
 	require.NoError(t, CheckServer("/usr/sbin/nginx"))
 	_, err := LookPath("promtool")
 	require.EqualError(t, err, "the test uses promtool: add prometheus to the servers.txt of its directory")
+}
+
+func TestDeps_FailsIfTheDownloadFails(t *testing.T) {
+	bin := t.TempDir()
+	require.NoError(t, os.Symlink("/bin/false", filepath.Join(bin, "apt-get")))
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	output, err := exec.Command(depsScript, "zookeeper").CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(output), "Cannot get zookeeper from your apt sources")
 }

@@ -63,7 +63,8 @@ func run(args []string, out io.Writer) error {
 	if shard := os.Getenv(shardVariable); shard != "" {
 		checks = slices.DeleteFunc(checks, func(s *stage) bool { return s.shard != shard })
 		if len(checks) == 0 {
-			return fmt.Errorf("shard %q has no tests: choose e2e, fault, race or plain", shard)
+			return fmt.Errorf("shard %q has no tests in tier %s: make test-integration has e2e, fault, race and plain",
+				shard, s.tier)
 		}
 	}
 	if err := os.MkdirAll(logDir, 0o755); err != nil {
@@ -80,6 +81,7 @@ func run(args []string, out io.Writer) error {
 // runStages runs stages one after the other. Only a failed setup ends the run early.
 func runStages(stages []*stage, flags []string, out *console, log io.Writer) error {
 	r := newReport(out, log, os.Getenv("CI") == "true")
+	r.verbose = slices.Contains(flags, "-v")
 	start := time.Now()
 	for i, s := range stages {
 		stageStart, earlierFailures := time.Now(), len(r.failures)

@@ -88,6 +88,9 @@ func TestRun_ShowsTheOutputOfFailures(t *testing.T) {
 	require.Contains(t, output, "last words")
 	require.NotContains(t, output, "noise")
 	require.Contains(t, output, "\n1 passed, 2 failed, 0 skipped")
+
+	output, _ = runTests("./fails", "-v")
+	require.Contains(t, output, "noise\n--- PASS: TestPasses")
 }
 
 func TestRun_EndsWithTheCauseOfEachFailure(t *testing.T) {

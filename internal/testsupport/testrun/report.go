@@ -65,10 +65,11 @@ func (r result) outputWithCause() string {
 type report struct {
 	out, log io.Writer
 	strict   bool // unexpected skips fail the run
+	verbose  bool // the output of each test is printed when it ends
 
 	mu                        sync.Mutex
 	outputs                   map[string]map[string][]string // of running tests, by package and test
-	lastActions               map[string]string              // start, run, pause, cont, pass, fail or skip, by result.name
+	lastActions               map[string]string              // such as run or pass, by result.name
 	passed, skipped, excluded int
 	excused                   int // failures that were expected
 	stages, packages          []result
@@ -124,6 +125,9 @@ func (r *report) add(e event) {
 		ended := result{relative(e.Package), e.Test, strings.Join(running[e.Test], ""), e.Elapsed}
 		delete(running, e.Test)
 		if e.Test != "" {
+			if r.verbose {
+				fmt.Fprint(r.out, ended.output)
+			}
 			r.endTest(e.Action, ended)
 			return
 		}

@@ -100,7 +100,8 @@ func (s *stage) command(verb string, args ...string) *exec.Cmd {
 func (s *stage) test(flags []string, r *report) error {
 	packages, tests := s.parallelism(runtime.GOMAXPROCS(0))
 	// scripts/lint runs vet.
-	args := []string{"-json", "-vet=off", "-timeout=30m", "-p", strconv.Itoa(packages), "-parallel", strconv.Itoa(tests)}
+	args := []string{"-json", "-vet=off", "-timeout=30m",
+		"-p", strconv.Itoa(packages), "-parallel", strconv.Itoa(tests)}
 	if s.race {
 		// The race detector crashes if two processors run timers of one synctest bubble: go.dev/issue/78156. It finds
 		// races by missing synchronization, so it does not need several.
