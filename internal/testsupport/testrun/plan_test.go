@@ -83,6 +83,7 @@ func TestParallelism_FollowsTheProcessors(t *testing.T) {
 		cpus, packages, tests int
 	}{
 		{stage{}, 2, 2, 2},
+		{stage{race: true}, 2, 3, 2},
 		{stage{testsPerCPU: 2, dirs: make([]string, 1)}, 1, 1, 2},
 		{stage{testsPerCPU: 2, dirs: make([]string, 1)}, 2, 1, 4},
 		{stage{testsPerCPU: 2, dirs: make([]string, 12)}, 2, 2, 2},

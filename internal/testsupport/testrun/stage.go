@@ -39,6 +39,9 @@ func (s *stage) add(p testPackage) { s.dirs = append(s.dirs, "./"+p.dir) }
 
 // parallelism returns the number of concurrent packages, and of concurrent tests in each.
 func (s *stage) parallelism(cpus int) (packages, tests int) {
+	if s.race { // each package gets one processor, and leaves it idle while its tests wait for servers
+		return cpus + 1, cpus
+	}
 	if !s.isEndToEnd() {
 		return cpus, cpus
 	}
