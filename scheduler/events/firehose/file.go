@@ -6,11 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -154,34 +151,52 @@ func lastLineEnd(file io.ReaderAt, size int64) (int64, error) {
 // events-20060102T150405.000Z.jsonl, so names sort by age and keep their extension.
 func (f *File) rotate() error {
 	f.Close()
-	ext := filepath.Ext(f.Path)
-	stem := strings.TrimSuffix(f.Path, ext)
-	for now := time.Now().UTC(); ; now = now.Add(time.Millisecond) {
-		to := stem + now.Format("-20060102T150405.000Z") + ext
-		if _, err := os.Lstat(to); errors.Is(err, fs.ErrNotExist) {
-			if err := os.Rename(f.Path, to); err != nil {
-				return err
-			}
-			break
-		}
+	times, err := f.rotationTimes()
+	if err != nil {
+		return err
+	}
+	at := time.Now().UTC().Truncate(time.Millisecond)
+	if n := len(times); n > 0 && !at.After(times[n-1]) { // in the same millisecond, or the clock has gone back
+		at = times[n-1].Add(time.Millisecond)
+	}
+	if err := os.Rename(f.Path, f.rotatedPath(at)); err != nil {
+		return err
 	}
 	if f.Keep == 0 {
 		return nil
 	}
-	dir := filepath.Dir(f.Path)
-	entries, err := os.ReadDir(dir) // sorted
-	if err != nil {
-		return err
-	}
-	rotated := regexp.MustCompile(`^` + regexp.QuoteMeta(filepath.Base(stem)) + `-\d{8}T\d{6}\.\d{3}Z` +
-		regexp.QuoteMeta(ext) + `$`)
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !rotated.MatchString(e.Name()) })
-	for _, e := range entries[:max(0, len(entries)-f.Keep)] {
-		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
+	times = append(times, at)
+	for _, old := range times[:max(0, len(times)-f.Keep)] {
+		if err := os.Remove(f.rotatedPath(old)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// rotationLayout is the time in the name of a rotated file.
+const rotationLayout = "-20060102T150405.000Z"
+
+func (f *File) rotatedPath(at time.Time) string {
+	ext := filepath.Ext(f.Path)
+	return strings.TrimSuffix(f.Path, ext) + at.Format(rotationLayout) + ext
+}
+
+// rotationTimes returns the times in the names of the rotated files, oldest first.
+func (f *File) rotationTimes() (times []time.Time, err error) {
+	entries, err := os.ReadDir(filepath.Dir(f.Path)) // sorted
+	if err != nil {
+		return nil, err
+	}
+	ext := filepath.Ext(f.Path)
+	stem := strings.TrimSuffix(filepath.Base(f.Path), ext)
+	for _, e := range entries {
+		at, err := time.Parse(rotationLayout, strings.TrimSuffix(strings.TrimPrefix(e.Name(), stem), ext))
+		if err == nil && e.Name() == filepath.Base(f.rotatedPath(at)) {
+			times = append(times, at)
+		}
+	}
+	return times, nil
 }
 
 // syncDir makes the names in a directory durable.

@@ -128,3 +128,15 @@ func TestFile_SurvivesAFullDisk(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 	require.Equal(t, eventIDs(0, 20), readFiles(t, path))
 }
+
+func TestFile_KeepsTheNewestAfterTheClockGoesBack(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	f := &firehose.File{Path: filepath.Join(dir, "events.jsonl"), Size: 1000, Keep: 1}
+	defer f.Close()
+	write(t, f, 0, 10)
+	require.NoError(t, os.Rename(f.Path, filepath.Join(dir, "events-29990101T000000.000Z.jsonl")))
+	write(t, f, 10, 20)
+	write(t, f, 20, 30)
+	require.Equal(t, eventIDs(10, 20), readFiles(t, filepath.Join(dir, "events-*.jsonl")))
+}
