@@ -23,7 +23,7 @@ func TestUpgrade(t *testing.T) {
 	begun := time.Now()
 	next := nextVersion(t)
 	t.Logf("%v to build the next version", time.Since(begun).Round(time.Millisecond))
-	t.Parallel() // only now: the timeouts of the other tests do not allow for a compiler beside them
+	t.Parallel() // after the build, which could make concurrent tests time out
 	w := newWorld(t, servers, shared.Chroot(t))
 	before, pids := w.liveTasks(web)
 

@@ -55,7 +55,7 @@ func (s *stage) run(flags []string, r *report) error {
 		return runScript(r.out, s.script...)
 	}
 	if s.isEndToEnd() {
-		// Their timeouts do not allow for a compiler beside them.
+		// Compile first: a concurrent build could make these tests time out.
 		if err := s.command("list", append([]string{"-export", "-test"}, s.dirs...)...).Run(); err != nil {
 			return fmt.Errorf("compile tests: %w", err)
 		}
