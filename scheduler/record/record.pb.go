@@ -3603,16 +3603,18 @@ type Task struct {
 	Memory     uint32            `protobuf:"varint,61,opt,name=memory,proto3" json:"memory,omitempty"`           // requested memory, in MiB; 0 in records of earlier versions
 	Disk       uint32            `protobuf:"varint,74,opt,name=disk,proto3" json:"disk,omitempty"`               // requested disk space, in MiB; 0 in records of earlier versions
 	Gpus       uint32            `protobuf:"varint,75,opt,name=gpus,proto3" json:"gpus,omitempty"`               // requested GPUs; 0 in records of earlier versions
+	Successor  uint32            `protobuf:"varint,87,opt,name=successor,proto3" json:"successor,omitempty"`     // the generation that the reconciler stopped it for; 0 if it ended otherwise
 	UsedMemory uint32            `protobuf:"varint,62,opt,name=used_memory,proto3" json:"used_memory,omitempty"` // peak usage, in KiB; 0 until it has ended, or if its executor did not report it
 	UsedCpu    uint64            `protobuf:"varint,63,opt,name=used_cpu,proto3" json:"used_cpu,omitempty"`       // CPU time, ms
 	Home       string            `protobuf:"bytes,48,opt,name=home,proto3" json:"home,omitempty"`                // agent that has the task's container image, because an earlier attempt ran there
 	Pin        string            `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`                  // for an instance of a per-agent service: the only agent that it may run on
 	// The agent that holds capacity for it while it is pending, or that keeps a place for its replacement once it has
 	// been stopped first.
-	Keeps     string `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
-	Outputs   uint32 `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`       // number of files that it uploaded; the store has their list
-	NoOutputs uint32 `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"` // number of files that it could not upload
-	Processes string `protobuf:"bytes,51,opt,name=processes,proto3" json:"processes,omitempty"`    // JSON of the api.Process of each sidecar and hook, as last reported
+	Keeps       string `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
+	ReplaceWait string `protobuf:"bytes,88,opt,name=replace_wait,proto3" json:"replace_wait,omitempty"` // why it keeps running despite replace; "" if its replacement exists, and has yet to be ready
+	Outputs     uint32 `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`          // number of files that it uploaded; the store has their list
+	NoOutputs   uint32 `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`    // number of files that it could not upload
+	Processes   string `protobuf:"bytes,51,opt,name=processes,proto3" json:"processes,omitempty"`       // JSON of the api.Process of each sidecar and hook, as last reported
 	// Its startup, as its executor has reported it; see AppendStartup. A nested message would cost an allocation.
 	StartupStage    StartupStage   `protobuf:"varint,79,opt,name=startup_stage,proto3,enum=perigee.record.v1.StartupStage" json:"startup_stage,omitempty"`
 	ContainerMillis uint32         `protobuf:"varint,80,opt,name=container_millis,proto3" json:"container_millis,omitempty"` // from the launch to the first report; only valid without running_at
@@ -4068,6 +4070,13 @@ func (x *Task) GetGpus() uint32 {
 	return 0
 }
 
+func (x *Task) GetSuccessor() uint32 {
+	if x != nil {
+		return x.Successor
+	}
+	return 0
+}
+
 func (x *Task) GetUsedMemory() uint32 {
 	if x != nil {
 		return x.UsedMemory
@@ -4099,6 +4108,13 @@ func (x *Task) GetPin() string {
 func (x *Task) GetKeeps() string {
 	if x != nil {
 		return x.Keeps
+	}
+	return ""
+}
+
+func (x *Task) GetReplaceWait() string {
+	if x != nil {
+		return x.ReplaceWait
 	}
 	return ""
 }
@@ -5021,7 +5037,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xa2\x12\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xe4\x12\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5090,12 +5106,14 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x04cpus\x18< \x01(\rR\x04cpus\x12\x16\n" +
 	"\x06memory\x18= \x01(\rR\x06memory\x12\x12\n" +
 	"\x04disk\x18J \x01(\rR\x04disk\x12\x12\n" +
-	"\x04gpus\x18K \x01(\rR\x04gpus\x12 \n" +
+	"\x04gpus\x18K \x01(\rR\x04gpus\x12\x1c\n" +
+	"\tsuccessor\x18W \x01(\rR\tsuccessor\x12 \n" +
 	"\vused_memory\x18> \x01(\rR\vused_memory\x12\x1a\n" +
 	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12\x12\n" +
 	"\x04home\x180 \x01(\tR\x04home\x12\x10\n" +
 	"\x03pin\x18A \x01(\tR\x03pin\x12\x14\n" +
-	"\x05keeps\x18C \x01(\tR\x05keeps\x12\x18\n" +
+	"\x05keeps\x18C \x01(\tR\x05keeps\x12\"\n" +
+	"\freplace_wait\x18X \x01(\tR\freplace_wait\x12\x18\n" +
 	"\aoutputs\x181 \x01(\rR\aoutputs\x12\x1e\n" +
 	"\n" +
 	"no_outputs\x182 \x01(\rR\n" +
