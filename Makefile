@@ -22,7 +22,7 @@ ifeq ($(shell command -v $(GO) 2>/dev/null),)
 $(error Go is missing: install go$(shell sed -n 's/^go //p' go.mod) or later from https://go.dev/dl/ and put it in PATH)
 endif
 
-.PHONY: dev demo-deploy check test test-integration test-all test-released test-cgroups-v2 test-mesos test-vm lint faults build client release site bench sim oracle hunt clean
+.PHONY: dev demo-deploy check test test-integration test-all test-released test-cgroups-v2 test-mesos test-vm lint faults build client release site bench sim oracle hunt guarantees clean
 
 ## dev: a Mesos cluster, a scheduler and three example jobs on this machine
 dev:
@@ -120,7 +120,12 @@ bench:
 ## sim: the simulation at length; ARGS go to its test
 sim:
 	CGO_ENABLED=0 $(GO) test -trimpath -timeout 60m -count 1 -v -run 'TestSeeds|TestLarge' ./scheduler/sim -sim.seeds 10000 -sim.large 20 $(ARGS)
-	@$(MAKE) --no-print-directory oracle hunt ARGS=
+	@$(MAKE) --no-print-directory oracle hunt guarantees ARGS=
+
+## guarantees: every phase of a deploy against every three disturbances; SHARD=1/8 selects a part, ARGS go to its test
+guarantees:
+	CGO_ENABLED=0 $(GO) test -trimpath -timeout 4h -count 1 -v -run TestSequences ./scheduler/sim/guarantees \
+		-guarantees.depth 3 -guarantees.interrupt=false -guarantees.shard $(or $(SHARD),1/1) $(ARGS)
 
 ## oracle: workflows against a model of their rules, on 10,000 seeds; ARGS go to its test
 oracle:

@@ -11,6 +11,7 @@ import (
 const (
 	smoke       = "e2e/smoke" // has the end-to-end tests of the tier Test
 	conformance = "devcluster/conformance"
+	guarantees  = "scheduler/sim/guarantees" // would take an hour with the race detector, and tests no concurrent code
 )
 
 var (
@@ -147,6 +148,9 @@ func firstTier(p testPackage) testtier.Tier {
 }
 
 func hasRaceDetector(p testPackage, tier testtier.Tier) bool {
+	if p.dir == guarantees {
+		return false
+	}
 	switch tier {
 	case testtier.Check:
 		return false

@@ -1,0 +1,91 @@
+package guarantees
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// isFree reports whether another task of the service could start on an agent, once those that are stopping have ended.
+func (w *world) isFree(a *agent) bool {
+	room := 1
+	if w.hasLargeAgents() {
+		room = 3
+	}
+	return a.isUsable() && count(w.tasks, func(t *task) bool { return t.Host == a.host && !t.isStopping() }) < room
+}
+
+// hasCapacity reports whether another task of an instance could start.
+func (w *world) hasCapacity(instance uint32) bool {
+	if home := w.instances[instance].home; w.service.isPinned() && home != nil {
+		return w.isFree(home)
+	}
+	return slices.ContainsFunc(w.agents, func(a *agent) bool { return w.isFree(a) && !w.isReserved(a) })
+}
+
+// isReserved reports whether an agent belongs to an instance that cannot move.
+func (w *world) isReserved(a *agent) bool {
+	for i := range w.wanted {
+		if w.service.isPinned() && w.instances[i].home == a {
+			return true
+		}
+	}
+	return false
+}
+
+// minAvailable returns how many instances must keep serving.
+func (w *world) minAvailable() int {
+	if w.service.minAvailable > 0 {
+		return w.service.minAvailable
+	}
+	return w.size() - w.maxUnavailable()
+}
+
+// isStarved reports whether an instance has had no capacity since the latest deploy began.
+func (w *world) isStarved(instance uint32) bool {
+	hasRun := w.instances[instance].placedAt.UnixMilli() > w.latest().CreatedAt
+	return !hasRun && !w.hasTask(instance, (*task).isRunning)
+}
+
+func (w *world) autoscaleMin() int { return *must(api.ParseSpec(w.latest().Spec)).Autoscale.Min }
+
+func (w *world) starvedInstances() (n int) {
+	if w.rollout == nil {
+		return 0
+	}
+	for i := range w.wanted {
+		if w.isStarved(i) {
+			n++
+		}
+	}
+	return n
+}
+
+// agentsToDeploy returns how many agents a deploy of n instances needs.
+func (w *world) agentsToDeploy(n int) int {
+	switch {
+	case w.service.isPerAgent:
+		return n
+	case w.phase.isBlueGreen:
+		return 2 * n
+	case w.maxUnavailable() == 0, w.minAvailable() >= w.size():
+		return n + 1
+	}
+	return n
+}
+
+// deployFits reports whether the cluster has the capacity to finish a deploy or rollback.
+func (w *world) deployFits() bool {
+	for i := range w.wanted {
+		if home := w.instances[i].home; w.service.isPinned() && home != nil && !home.isUsable() {
+			return false
+		}
+	}
+	usable := count(w.agents, (*agent).isUsable)
+	if usable >= w.agentsToDeploy(w.size()) {
+		return true
+	}
+	isDraining := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.isDrained })
+	awaited := max(w.size()-w.starvedInstances(), w.file.instances)
+	return w.service.isAutoscaled && !isDraining && usable >= w.agentsToDeploy(awaited)
+}

@@ -1,0 +1,165 @@
+package guarantees
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/perigee-sched/perigee/devcluster/model"
+)
+
+// An instance needs one CPU. Every agent also has room for executors and for update.before.
+var (
+	roomForOne   = must(model.ParseResources("cpus:1.5;mem:4096;disk:10000;ports:[31000-31099]"))
+	roomForThree = must(model.ParseResources("cpus:3.5;mem:4096;disk:10000;ports:[31000-31099]"))
+)
+
+// cluster is Mesos with its machines.
+type cluster struct {
+	mesos     *model.Model
+	agents    []*agent
+	processes []*process // whose containers exist
+	uuids     uint64
+}
+
+type agent struct {
+	host      string
+	records   map[string][]byte
+	isLost    bool
+	isDrained bool
+	isTaken   bool // by a production job, which preempts the service
+}
+
+func (a *agent) isUsable() bool { return !a.isLost && !a.isDrained && !a.isTaken }
+
+func (c *cluster) newUUID() (id [16]byte) {
+	c.uuids++
+	binary.BigEndian.PutUint64(id[8:], c.uuids)
+	id[6] = 0x40 // version 4
+	id[8] = 0x80 // variant 1
+	return id
+}
+
+func (c *cluster) agent(host string) *agent {
+	return c.agents[slices.IndexFunc(c.agents, func(a *agent) bool { return a.host == host })]
+}
+
+func (w *world) startCluster() {
+	w.mesos = model.New(model.Options{UUID: w.newUUID, Hostname: "master", IP: "10.0.0.1", Port: 5050,
+		AllocationInterval: 200 * time.Millisecond, AgentPingTimeout: time.Second, MaxAgentPingTimeouts: 2,
+		HeartbeatInterval: 24 * time.Hour})
+	w.mesos.StartMaster(w.now, nil)
+	for range w.initialAgents() {
+		w.addAgent()
+	}
+}
+
+func (s setting) initialAgents() int {
+	const spareAgents = 3
+	n := initialInstances
+	if s.phase.isBlueGreen {
+		n *= 2
+	}
+	if s.isRoomy && !s.service.isPerAgent {
+		n += spareAgents
+	}
+	return n
+}
+
+func (w *world) addAgent() {
+	a := &agent{host: fmt.Sprint("host", len(w.agents)), records: map[string][]byte{}}
+	w.agents = append(w.agents, a)
+	spec := model.AgentSpec{Name: a.host, Hostname: a.host, IP: fmt.Sprint("10.0.1.", len(w.agents)), Port: 5051,
+		Resources: roomForOne, Durable: w.service.isPinned()} // other agents return as new ones
+	if w.hasLargeAgents() {
+		spec.Resources = roomForThree
+	}
+	w.mesos.AddAgent(spec)
+	w.mesos.StartAgent(w.now, a.host, nil)
+}
+
+func (w *world) powerOff(a *agent) {
+	a.isLost = true
+	w.mesos.StopAgent(w.now, a.host)
+	for _, p := range slices.Clone(w.processes) {
+		if p.agent != a {
+			continue
+		}
+		if p.isMigration {
+			w.mayFail[p.version] = true
+		}
+		p.destroy()
+	}
+}
+
+func (w *world) powerOn(a *agent) {
+	const unknownStatus = -1
+	a.isLost = false
+	w.mesos.StartAgent(w.now, a.host, maps.Clone(a.records))
+	for _, container := range w.mesos.Containers(a.host) {
+		w.mesos.ContainerExited(w.now, a.host, container, unknownStatus)
+	}
+}
+
+func (w *world) performEffects() {
+	for effects := w.mesos.Effects(); len(effects) > 0; effects = w.mesos.Effects() {
+		for _, e := range effects {
+			w.perform(e)
+		}
+	}
+}
+
+func (w *world) perform(effect model.Effect) {
+	switch e := effect.(type) {
+	case model.SchedulerEvent:
+		w.receive(e)
+	case model.LaunchContainer:
+		w.launchContainer(e)
+	case model.ExecutorEvent:
+		if p := w.processIn(e.Container); p != nil {
+			p.handle(e.Event)
+		}
+	case model.DestroyContainer:
+		if p := w.processIn(e.Container); p != nil {
+			p.destroy()
+		} else {
+			w.mesos.ContainerExited(w.now, e.Agent, e.Container, 0)
+		}
+	case model.Store:
+		w.store(e)
+	}
+}
+
+func (c *cluster) store(e model.Store) {
+	if e.Agent == "" { // the master never restarts
+		return
+	}
+	if records := c.agent(e.Agent).records; e.Value == nil {
+		delete(records, e.Key)
+	} else {
+		records[e.Key] = e.Value
+	}
+}
+
+func (c *cluster) processIn(container string) *process {
+	return find(c.processes, func(p *process) bool { return p.container == container })
+}
+
+// find returns the first match, or nil.
+func find[T any](all []*T, matches func(*T) bool) *T {
+	if i := slices.IndexFunc(all, matches); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+func count[T any](all []T, matches func(T) bool) (n int) {
+	for _, v := range all {
+		if matches(v) {
+			n++
+		}
+	}
+	return n
+}

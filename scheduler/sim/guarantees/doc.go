@@ -1,0 +1,18 @@
+// Package guarantees checks docs/users/guarantees.md by enumeration. It has only test code.
+//
+// A sequence holds a service of three instances in a phase of a deploy, and disturbs it up to three times. It then
+// repairs the cluster, and releases the phase or deploys a healthy version. The real core runs against the model of
+// Mesos, in fake time. Safety is checked after each step of core. Progress is checked whenever the service has come to
+// rest, long before a deadline could end a stall.
+//
+// The checks (safety_test.go, progress_test.go) use only what users see: endpoints, upstreams, processes, and the states
+// in the API. Change them only together with that page, exempt no phase or strategy, and never copy from core: a shared
+// mistake would go unnoticed.
+//
+// A sequence is named PHASE/SERVICE/CLUSTER/DISTURBANCES. A disturbance after a comma waits until the service is at
+// rest, and one after a plus sign interrupts the handling of the previous one. This prints a trace:
+//
+//	go test ./scheduler/sim/guarantees -v -run Replay -guarantees.replay rolling/ordinary/full/drain-old+cancel
+//
+// Lost messages, faults of the journal and failovers of the Mesos master are left to package sim.
+package guarantees

@@ -1,0 +1,110 @@
+package guarantees
+
+import (
+	"slices"
+	"time"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+)
+
+// finish removes every obstacle, and checks that the service ends up complete, on one version.
+func (w *world) finish() {
+	w.tracef("THE ENDING")
+	w.repairCluster()
+	w.release()
+	if w.needsFix() {
+		w.deployNext(false)
+		w.repairCluster()
+	}
+	w.settle()
+	if hasOverride(w) {
+		awaitExpiry(w)
+		w.settle()
+	}
+	w.passHolds()
+	w.repairCluster() // a deploy may have grown the service after its update.before
+	w.await(w.unfinished)
+	if !w.skipsUntil.IsZero() {
+		w.checkReadinessApplies()
+	}
+	w.traceState()
+}
+
+// repairCluster returns all agents to the service, and adds those that it lacks for a deploy.
+func (w *world) repairCluster() {
+	needed := w.agentsToDeploy(max(w.size(), w.file.instances))
+	if len(w.agents) >= needed && count(w.agents, (*agent).isUsable) == len(w.agents) {
+		return
+	}
+	for _, a := range w.agents {
+		if a.isTaken {
+			w.request(core.RemoveJob{Job: preemptorKey(a)})
+			a.isTaken = false
+		}
+		if a.isLost {
+			w.powerOn(a)
+		}
+		if a.isDrained {
+			a.isDrained = false
+			w.request(core.ReleaseAgents{Hosts: []string{a.host}})
+		}
+	}
+	for len(w.agents) < needed {
+		w.addAgent()
+	}
+	w.run(quietTime / 2) // agents recover before they register
+	w.listAgents()
+	w.settle()
+}
+
+func (w *world) release() {
+	w.isReleased = true
+	w.unstick()
+	for _, p := range slices.Clone(w.processes) {
+		if p.isMigration {
+			p.migrate()
+		}
+	}
+	if w.rollout.GetPaused() && !w.needsFix() {
+		w.steer(core.SteerResume)
+	}
+}
+
+// needsFix reports whether only another deploy can bring all instances to a healthy version.
+func (w *world) needsFix() bool { return !w.isHealthy(w.target()) || w.latest().State == failed }
+
+// passHolds promotes a canary, or waits for the end of a bake or of the old set.
+func (w *world) passHolds() {
+	if w.rollout.GetPhase() == atPromotion {
+		w.steer(core.SteerPromote)
+	}
+	if phase := w.rollout.GetPhase(); phase == baking || phase == keeping {
+		w.run(holdTime)
+	}
+}
+
+func (w *world) unfinished() *violation {
+	if v := w.stall(); v != nil {
+		return v
+	}
+	isFinal := func(t *task) bool { return t.serves && t.version == w.lastSuccessful() }
+	switch {
+	case w.rollout != nil || !w.latest().State.Terminal():
+		return &violation{4, "in the end, a deploy is unfinished"}
+	case w.service.isPerAgent && w.size() != len(w.agents):
+		return &violation{1, "in the end, an agent has no instance"}
+	case w.instancesWith(isFinal) != w.size():
+		return &violation{6, "in the end, an instance does not serve the last successful version"}
+	case len(w.processes) != w.size():
+		return &violation{5, "in the end, there are more processes than instances"}
+	}
+	return nil
+}
+
+func (w *world) checkReadinessApplies() {
+	failReadinessOfVersion(w, oldTask(w))
+	w.run(time.Second)
+	if firstEndpoint(w) != nil {
+		w.fail(violation{7, "skip-health outlasts its time"})
+	}
+}

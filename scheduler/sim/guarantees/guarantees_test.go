@@ -1,0 +1,92 @@
+package guarantees
+
+import (
+	"bytes"
+	"cmp"
+	"flag"
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
+)
+
+var (
+	maxDepth = flag.Int("guarantees.depth", 0, "disturbances in a sequence; by default 1 or 2, by tier")
+	shard    = flag.String("guarantees.shard", "1/1", "K/N plays the Kth of N parts of the sequences")
+	only     = flag.String("guarantees.only", "", "regular expression for PHASE/SERVICE/CLUSTER/FIRST-DISTURBANCE")
+
+	interrupt = flag.Bool("guarantees.interrupt", true, "also let each disturbance interrupt the previous one")
+	gap       = flag.Duration("guarantees.gap", 500*time.Millisecond, "time until such an interruption")
+
+	examples = flag.Int("guarantees.examples", 5, "sequences to name for each class of violation")
+	replay   = flag.String("guarantees.replay", "", "the sequence that TestReplay traces")
+)
+
+func TestSequences(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is tiny, so collections would take much of the time
+	depth := cmp.Or(*maxDepth, defaultDepth())
+	selects := selection(t)
+	all := &results{played: make([]int, depth+1), failures: map[violation][]sequence{}}
+	var workers errgroup.Group
+	workers.SetLimit(runtime.GOMAXPROCS(0))
+	for _, setting := range settings() {
+		workers.Go(func() error {
+			search{newWorld(setting, nil), depth, selects, all.record}.begin()
+			return nil
+		})
+	}
+	require.NoError(t, workers.Wait())
+	all.report(t)
+}
+
+// selection applies the flags. Shards divide the sequences by their setting and first disturbance.
+func selection(t *testing.T) func(sequence) bool {
+	var k, n uint32
+	_, err := fmt.Sscanf(*shard, "%d/%d", &k, &n)
+	require.True(t, err == nil && k >= 1 && k <= n, "-guarantees.shard must be like 1/8")
+	pattern, err := regexp.Compile(*only)
+	require.NoError(t, err)
+	return func(s sequence) bool {
+		if len(s.moves) > 1 {
+			return *interrupt || !s.moves[len(s.moves)-1].interrupts
+		}
+		return pattern.MatchString(s.String()) && crc32.ChecksumIEEE([]byte(s.String()))%n == k-1
+	}
+}
+
+func TestSnapshot_ChangesNoTrace(t *testing.T) {
+	const settingsApart, sequencesApart = 13, 10
+	isSampled := func(s sequence) bool { return crc32.ChecksumIEEE([]byte(s.String()))%sequencesApart == 0 }
+	for some := range slices.Chunk(settings(), settingsApart) {
+		var rewound bytes.Buffer // the world reaches it, so it is rewound too
+		search{newWorld(some[0], &rewound), 2, isSampled, func(s sequence, _ outcome) {
+			var fresh bytes.Buffer
+			s.play(&fresh)
+			require.Equal(t, fresh.String(), rewound.String(), s.String())
+		}}.begin()
+	}
+}
+
+func TestReplay(t *testing.T) {
+	s, err := parseSequence(cmp.Or(*replay, "steady/ordinary/roomy/crash-old+failover,replace"))
+	require.NoError(t, err)
+	if v := s.play(t.Output()).violation; v != nil {
+		t.Errorf("guarantee %d: %s", v.guarantee, v.message)
+	}
+}
+
+func defaultDepth() int {
+	if testtier.Current() >= testtier.Integration {
+		return 2
+	}
+	return 1
+}

@@ -1,0 +1,152 @@
+package guarantees
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"time"
+
+	mesosapi "github.com/mesos/mesos-go/api/v1/lib"
+	"github.com/mesos/mesos-go/api/v1/lib/executor"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/devcluster/model"
+)
+
+const (
+	startTime = 2 * time.Second // until the first result of the readiness check
+	stopTime  = time.Second
+)
+
+var (
+	runningReport = must(json.Marshal(api.Report{Phase: api.PhaseRun}))
+	unreadyReport = must(json.Marshal(api.Report{Phase: api.PhaseRun, ReadyFailures: 3, ReadyCheck: "503"}))
+	exitReport    = must(json.Marshal(api.Report{Phase: api.PhaseEnd, Exited: true}))
+	crashReport   = must(json.Marshal(api.Report{Phase: api.PhaseEnd, Exited: true, ExitCode: 1}))
+)
+
+// process is an executor with its task.
+type process struct {
+	w         *world
+	agent     *agent
+	container string
+	executor  *mesosapi.ExecutorInfo
+	id        mesosapi.TaskID
+
+	task        *task // nil unless it belongs to the service
+	version     version
+	isMigration bool // it runs update.before
+	isChecked   bool // its definition has the readiness check
+
+	hasStarted bool
+	isStuck    bool // unready until the phase is released
+	outages    int  // brief readiness failures in progress
+	isStopping bool
+	hasEnded   bool
+}
+
+func (p *process) isRunning() bool { return p != nil && !p.isStopping && !p.hasEnded }
+
+func (p *process) passesCheck() bool {
+	return p.isRunning() && p.hasStarted && !p.isStuck && p.outages == 0
+}
+
+func (w *world) launchContainer(e model.LaunchContainer) {
+	const pid = 100
+	w.processes = append(w.processes,
+		&process{w: w, agent: w.agent(e.Agent), container: e.Container, executor: e.Executor})
+	w.mesos.ContainerStarted(w.now, e.Agent, e.Container, pid)
+	w.mesos.ExecutorSubscribe(w.now, e.Agent, &executor.Call{Type: executor.Call_SUBSCRIBE,
+		ExecutorID: e.Executor.ExecutorID, FrameworkID: *e.Executor.FrameworkID, Subscribe: &executor.Call_Subscribe{}})
+}
+
+func (p *process) handle(e *executor.Event) {
+	switch e.Type {
+	case executor.Event_LAUNCH:
+		p.launch(&e.Launch.Task)
+	case executor.Event_KILL, executor.Event_SHUTDOWN:
+		p.stop()
+	}
+}
+
+func (p *process) launch(info *mesosapi.TaskInfo) {
+	p.id = info.TaskID
+	p.version = versionIn(info.Data)
+	p.isChecked = bytes.Contains(info.Data, []byte(readinessPath))
+	p.task = p.w.task(p.id.Value)
+	p.isMigration = p.task == nil && p.version != noVersion
+	if p.task != nil {
+		p.isStuck = p.w.stuck.affects(p.task)
+		p.w.observeProcess(p)
+	}
+	p.update(mesosapi.TASK_RUNNING, runningReport, nil)
+	p.w.after(startTime, p.finishStart)
+}
+
+func (p *process) finishStart() {
+	p.hasStarted = true
+	switch {
+	case p.isMigration:
+		p.migrate()
+	case p.task != nil && p.w.crashing.affects(p.task):
+		p.crash()
+	default:
+		p.reportReadiness()
+	}
+}
+
+func (p *process) migrate() {
+	if p.version != secondVersion { // all later migrations are meant to fail
+		p.crash()
+	} else if p.w.isReleased {
+		p.end(mesosapi.TASK_FINISHED, exitReport)
+	}
+}
+
+func (p *process) reportReadiness() {
+	if !p.isRunning() || !p.hasStarted || !p.isChecked {
+		return
+	}
+	if p.passesCheck() {
+		p.update(mesosapi.TASK_RUNNING, runningReport, new(true))
+	} else {
+		p.update(mesosapi.TASK_RUNNING, unreadyReport, new(false))
+	}
+}
+
+func (p *process) stop() {
+	if !p.isRunning() {
+		return
+	}
+	p.w.checkSignal(p)
+	p.isStopping = true
+	p.w.after(stopTime, func() { p.end(mesosapi.TASK_KILLED, exitReport) })
+}
+
+func (p *process) crash() { p.end(mesosapi.TASK_FAILED, crashReport) }
+
+func (p *process) end(state mesosapi.TaskState, report []byte) {
+	if !p.hasEnded {
+		p.update(state, report, nil)
+		p.destroy()
+	}
+}
+
+func (p *process) destroy() {
+	w := p.w
+	p.hasEnded = true
+	w.processes = slices.DeleteFunc(w.processes, func(other *process) bool { return other == p })
+	if !p.agent.isLost {
+		w.mesos.ContainerExited(w.now, p.agent.host, p.container, 0)
+	}
+}
+
+func (p *process) update(state mesosapi.TaskState, report []byte, healthy *bool) {
+	uuid := p.w.newUUID()
+	status := mesosapi.TaskStatus{TaskID: p.id, State: &state, Source: mesosapi.SOURCE_EXECUTOR.Enum(), UUID: uuid[:],
+		ExecutorID: &p.executor.ExecutorID, Timestamp: new(float64(p.w.now.UnixMilli()) / 1000), Healthy: healthy,
+		Data: report}
+	p.w.mesos.ExecutorCall(p.w.now, p.agent.host, &executor.Call{Type: executor.Call_UPDATE,
+		ExecutorID: p.executor.ExecutorID, FrameworkID: *p.executor.FrameworkID,
+		Update: &executor.Call_Update{Status: status}})
+}

@@ -1,0 +1,203 @@
+package guarantees
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// quietTime is how long no task must change for the service to be at rest. It exceeds outageTime.
+	quietTime = 12 * time.Second
+	// progressTimeout is how long a service at rest may owe something that the guarantees promise at once.
+	progressTimeout = 45 * time.Second
+)
+
+// settle lets the service come to rest, and checks that Perigee has done all that it can.
+func (w *world) settle() {
+	w.await(w.stall)
+	if w.scale != nil && !w.now.Before(w.scale.until) {
+		w.scale = nil
+	}
+	w.traceState()
+}
+
+// await runs until the service is at rest and the check passes.
+func (w *world) await(check func() *violation) {
+	began := w.now
+	w.changedAt = began
+	for w.since(began) < deadline/2 {
+		w.run(quietTime / 2)
+		if w.since(w.changedAt) < quietTime {
+			continue
+		}
+		v := check()
+		if v == nil {
+			return
+		}
+		if w.since(w.changedAt) > w.timeoutFor(v) {
+			w.fail(*v)
+		}
+	}
+	w.fail(violation{1, "tasks start and stop without end"})
+}
+
+func (w *world) timeoutFor(v *violation) time.Duration {
+	isBroken := func(t *task) bool { return t.failsCheck() && w.deploys[t.Deploy-1].State == succeeded }
+	if v.guarantee == 4 && slices.ContainsFunc(w.tasks, isBroken) {
+		return deadline/4 + progressTimeout
+	}
+	if slices.ContainsFunc(w.tasks, func(t *task) bool { return t.failsCheck() && w.isWorthKeeping(t) }) {
+		return unreadyGrace + progressTimeout
+	}
+	return progressTimeout
+}
+
+// stall returns something that Perigee has yet to do, or nil.
+func (w *world) stall() *violation {
+	v := w.overdueScale()
+	for i := range w.wanted {
+		v = cmp.Or(v, w.missingTask(i), w.missingInNewSet(i))
+	}
+	for _, t := range w.tasks {
+		if t.isRunning() {
+			v = cmp.Or(v, w.wrongReadiness(t), w.stalledMove(t), w.leftover(t))
+		}
+	}
+	return cmp.Or(v, w.stalledDeploy(), w.wrongUpstreams())
+}
+
+// isTrying reports whether only a task's own defect keeps it from being ready.
+func (w *world) isTrying(t *task) bool { return t.failsCheck() || w.crashing.affects(t) }
+
+func (w *world) missingTask(i uint32) *violation {
+	if w.isServed(i) || !w.hasCapacity(i) {
+		return nil
+	}
+	in := w.instances[i]
+	isAdded := in.lastServed == noVersion || w.phase.isBlueGreen && in.home == nil
+	if w.awaitsItsStep(i) {
+		return nil
+	}
+	hasRightTask := w.hasTask(i, func(t *task) bool {
+		takesOver := t.version == w.target() && (in.madeWay || isAdded || w.stopsFirst())
+		keepsVolumes := w.service.hasVolumes && t.version == in.lastLaunched
+		return w.isTrying(t) && (t.version == in.lastServed || takesOver || keepsVolumes)
+	})
+	if hasRightTask {
+		return nil
+	}
+	if isAdded {
+		return &violation{1, "an added instance gets no task of the version that should serve it"}
+	}
+	return &violation{1, "an instance has no task of the version that should serve it"}
+}
+
+// awaitsItsStep reports whether an instance was added by the deploy in progress, whose progress is checked separately.
+func (w *world) awaitsItsStep(i uint32) bool { return w.instances[i].isAddedByDeploy && isDeploying(w) }
+
+func (w *world) missingInNewSet(i uint32) *violation {
+	if !w.phase.isBlueGreen || w.rollout.GetPhase() != moving || !w.hasCapacity(i) {
+		return nil
+	}
+	if w.hasTask(i, func(t *task) bool { return t.version == w.target() && t.isRunning() }) {
+		return nil
+	}
+	return &violation{1, "the new set of a blue-green deploy lacks a task"}
+}
+
+func (w *world) wrongReadiness(t *task) *violation {
+	switch {
+	case w.crashing.affects(t), w.awaitsItsStep(t.Instance):
+		return nil
+	case w.skipsHealth() && !t.Ready && !t.Proven:
+		return &violation{7, "a task is unready during skip-health"}
+	case !w.skipsHealth() && t.serves && t.failsCheck():
+		return &violation{7, "a task that fails its check serves without skip-health"}
+	case t.process.passesCheck() && t.version == w.instances[t.Instance].lastServed && !w.isServed(t.Instance):
+		return &violation{1, "a ready task of the right version gets no traffic"}
+	}
+	return nil
+}
+
+func (w *world) stalledMove(t *task) *violation {
+	switch {
+	case t.process.agent.isDrained && w.canMove(t):
+		return &violation{3, "a drain does not move a task"}
+	case t.mustRestart && w.canMove(t):
+		return &violation{3, "a restart does not replace a task"}
+	}
+	return nil
+}
+
+func (w *world) canMove(t *task) bool {
+	a := t.process.agent
+	othersServing := w.instancesWith(func(o *task) bool { return o.serves && o != t })
+	isSpare := !t.hasServed || w.service.isPerAgent || othersServing >= w.minAvailable()
+	if w.service.isPinned() && a.isDrained {
+		isLast := !slices.ContainsFunc(w.processes, func(p *process) bool { return p.agent == a && p.task == nil })
+		return isSpare && isLast
+	}
+	if w.stopsFirst() {
+		return isSpare && (a.isUsable() || w.hasCapacity(t.Instance))
+	}
+	hasReplacement := w.hasTask(t.Instance, func(o *task) bool { return o != t && o.version == t.version && w.isTrying(o) })
+	return w.hasCapacity(t.Instance) && !hasReplacement
+}
+
+func (w *world) leftover(t *task) *violation {
+	isKept := w.rollout.GetPhase() == keeping && t.version == w.deploys[w.rollout.Back-1].version
+	switch {
+	case !w.wants(t.Instance):
+		return &violation{1, "a task outlives its instance"}
+	case w.isAbandoned(t) && !isKept:
+		return &violation{5, "a task of an abandoned version keeps running"}
+	case t.serves && w.hasTask(t.Instance, func(o *task) bool { return o != t && o.serves }):
+		return &violation{1, "two tasks keep serving one instance"}
+	}
+	return nil
+}
+
+func (w *world) isHealthy(v version) bool {
+	return v != w.stuck.version && v != w.crashing.version && !w.isTooLarge(v)
+}
+
+func (w *world) stalledDeploy() *violation {
+	if w.rollout.GetPaused() || !w.isHealthy(w.target()) || !w.deployFits() {
+		return nil
+	}
+	if w.latest().State == rollingBack {
+		return &violation{5, "a rollback to a healthy version stalls"}
+	}
+	isHeld := w.latest().version == secondVersion && w.rollout != nil && w.rollout.Phase != moving
+	if isDeploying(w) && !isHeld {
+		return &violation{4, "a deploy of a healthy version stalls"}
+	}
+	return nil
+}
+
+func (w *world) wrongUpstreams() *violation {
+	if !w.service.isBalanced {
+		return nil
+	}
+	isMissing := func(t *task) bool { return t.serves && !w.upstreams[t.Id] }
+	if slices.ContainsFunc(w.tasks, isMissing) {
+		return &violation{1, "the load balancer lacks an endpoint"}
+	}
+	if len(w.upstreams) > count(w.tasks, (*task).isServing) {
+		return &violation{5, "the load balancer keeps an upstream that is no endpoint"}
+	}
+	return nil
+}
+
+func (w *world) overdueScale() *violation {
+	if w.scale == nil || w.now.Before(w.scale.until) {
+		return nil
+	}
+	// An autoscaled service keeps its size until the autoscaler decides.
+	isReverted := w.service.isAutoscaled || w.size() == w.scale.from || w.size() == w.file.instances
+	if isReverted && w.job.TimedScale() == nil {
+		return nil
+	}
+	return &violation{7, "scale --for outlasts its time"}
+}

@@ -1,0 +1,124 @@
+package guarantees
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"runtime/debug"
+	"slices"
+	"strings"
+)
+
+type sequence struct {
+	setting
+	moves []move
+}
+
+// move is a disturbance with its timing.
+type move struct {
+	*disturbance
+	interrupts bool // it comes while the previous one is being handled
+}
+
+// settings returns all settings that a spec can express.
+func settings() (all []setting) {
+	for _, p := range phases {
+		for _, s := range services {
+			if !p.isBlueGreen || !s.stopsFirst {
+				all = append(all, setting{p, s, true}, setting{p, s, false})
+			}
+		}
+	}
+	return all
+}
+
+func (s sequence) then(m move) sequence { return sequence{s.setting, append(slices.Clip(s.moves), m)} }
+
+func (s setting) String() string {
+	size := "full"
+	if s.isRoomy {
+		size = "roomy"
+	}
+	return s.phase.name + "/" + s.service.name + "/" + size + "/"
+}
+
+func (s sequence) String() string {
+	name := s.setting.String()
+	for i, m := range s.moves {
+		if m.interrupts {
+			name += "+"
+		} else if i > 0 {
+			name += ","
+		}
+		name += m.name
+	}
+	return name
+}
+
+func parseSequence(name string) (sequence, error) {
+	for _, setting := range settings() {
+		moves, ok := strings.CutPrefix(name, setting.String())
+		if !ok {
+			continue
+		}
+		s := sequence{setting: setting}
+		for _, match := range regexp.MustCompile("([+,]?)([^+,]+)").FindAllStringSubmatch(moves, -1) {
+			d := find(disturbances, func(d *disturbance) bool { return d.name == match[2] })
+			if d == nil {
+				return s, fmt.Errorf("there is no disturbance %q", match[2])
+			}
+			s = s.then(move{d, match[1] == "+"})
+		}
+		return s, nil
+	}
+	return sequence{}, fmt.Errorf("%q does not begin with a known PHASE/SERVICE/CLUSTER/", name)
+}
+
+type outcome struct {
+	violation *violation
+	isRefused bool
+}
+
+// try runs a part of a sequence. After a violation or refusal, the world must be rewound or discarded.
+func (w *world) try(part func()) (o outcome) {
+	defer func() {
+		switch cause := recover().(type) {
+		case nil:
+		case refusal:
+			o.isRefused = true
+		case violation:
+			o.violation = &cause
+		default:
+			w.tracef("%s", debug.Stack())
+			o.violation = &violation{0, fmt.Sprint("panic: ", cause)}
+		}
+	}()
+	part()
+	return outcome{}
+}
+
+// play runs a sequence from an empty cluster.
+func (s sequence) play(trace io.Writer) outcome {
+	w := newWorld(s.setting, trace)
+	return w.try(func() {
+		w.enterPhase()
+		for _, m := range s.moves {
+			if !m.interrupts {
+				w.settle()
+			}
+			w.disturb(m)
+		}
+		w.settle()
+		w.finish()
+	})
+}
+
+func (w *world) disturb(m move) {
+	w.sequence = w.then(m)
+	w.tracef("DISTURBANCE %s", m.name)
+	if !m.applies(w) {
+		w.fail(violation{0, "a disturbance does not apply"})
+	}
+	m.apply(w)
+	w.run(*gap)
+}

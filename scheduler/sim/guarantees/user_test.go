@@ -1,0 +1,102 @@
+package guarantees
+
+import (
+	"time"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+)
+
+// user has what the service's owner has done, and therefore expects.
+type user struct {
+	file       jobFile // as last deployed
+	stuck      defect  // tasks that start, but do not become ready
+	crashing   defect  // tasks that exit when they have started
+	isReleased bool    // the gate and the phase's update.before let the deploy pass
+
+	mayFail   map[version]bool // versions that have given their deploy a reason to fail
+	crashes   map[defect]int
+	isScaling bool // a scale is being requested
+	isUndoing bool // a cancellation or rollback is being requested
+
+	hasEditedCount bool
+	scale          *temporaryScale
+	skipsUntil     time.Time // the end of the last skip-health
+}
+
+type temporaryScale struct {
+	from, to int
+	until    time.Time
+}
+
+// refusal ends a sequence whose last disturbance Perigee has rejected, as the value of a panic.
+type refusal struct{}
+
+func (w *world) skipsHealth() bool { return w.now.Before(w.skipsUntil) }
+
+func (w *world) submit(op core.Op) core.Reply {
+	w.deliver()
+	w.tracef("request %T", op)
+	w.send(core.Request{ID: 1, Actor: "ann", Op: op})
+	reply := w.step()[0]
+	if reply.Err != nil {
+		w.tracef("  refused: %s %v", reply.Err.Detail, reply.Err.Fields)
+	}
+	return reply
+}
+
+// request submits an operation that Perigee must accept.
+func (w *world) request(op core.Op) core.Result {
+	reply := w.submit(op)
+	if reply.Err != nil {
+		w.fail(violation{0, "a valid request is refused: " + reply.Err.Detail})
+	}
+	return reply.Result
+}
+
+// attempt submits an operation that Perigee may refuse.
+func (w *world) attempt(op core.Op) core.Result {
+	reply := w.submit(op)
+	if reply.Err != nil {
+		panic(refusal{})
+	}
+	return reply.Result
+}
+
+func (w *world) deployFile() core.Result {
+	return w.request(core.PutJob{Job: w.parse(w.file), Supersede: true})
+}
+
+func (w *world) deployNext(hasMigration bool) {
+	w.file.version++
+	w.file.hasMigration = hasMigration
+	w.deployFile()
+}
+
+func (w *world) steer(action core.Steer) {
+	w.request(core.SteerDeploy{Job: serviceKey, Action: action})
+}
+
+func (w *world) undo(op core.Op) core.Result {
+	if w.hasEditedCount { // undoing that changes instances, too
+		w.scale = nil
+	}
+	w.isUndoing = true
+	defer func() { w.isUndoing = false }()
+	return w.attempt(op)
+}
+
+// scaleTo acts as the user, or as the autoscaler if the service has one.
+func (w *world) scaleTo(n int) {
+	if w.service.isAutoscaled {
+		w.resize(core.Autoscale{Job: serviceKey, Revision: w.job.Revision, From: w.size(), To: n, Reason: "load"})
+		return
+	}
+	w.scale = nil
+	w.resize(core.ScaleJob{Job: serviceKey, Instances: n})
+}
+
+func (w *world) resize(op core.Op) {
+	w.isScaling = true
+	w.attempt(op)
+	w.isScaling = false
+}
