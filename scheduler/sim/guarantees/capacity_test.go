@@ -12,7 +12,7 @@ func (w *world) isFree(a *agent) bool {
 	if w.hasLargeAgents() {
 		room = 3
 	}
-	return a.isUsable() && count(w.tasks, func(t *task) bool { return t.Host == a.host && !t.isStopping() }) < room
+	return a.isUsable() && count(w.tasks, func(t *task) bool { return t.Host == a.host && t.isPlaced() }) < room
 }
 
 // hasCapacity reports whether another task of an instance could start.
@@ -21,6 +21,12 @@ func (w *world) hasCapacity(instance uint32) bool {
 		return w.isFree(home)
 	}
 	return slices.ContainsFunc(w.agents, func(a *agent) bool { return w.isFree(a) && !w.isReserved(a) })
+}
+
+// hasSpareCapacity is like hasCapacity, but leaves an agent to another instance that waits for the end of its backoff.
+func (w *world) hasSpareCapacity(instance uint32) bool {
+	waiting := count(w.tasks, func(t *task) bool { return t.Instance != instance && t.Host == "" && w.crashing.affects(t) })
+	return w.hasCapacity(instance) && (w.service.isPinned() || count(w.agents, w.isFree) > waiting)
 }
 
 // isReserved reports whether an agent belongs to an instance that cannot move.
@@ -43,11 +49,14 @@ func (w *world) minAvailable() int {
 
 // isStarved reports whether an instance has had no capacity since the latest deploy began.
 func (w *world) isStarved(instance uint32) bool {
-	hasRun := w.instances[instance].placedAt.UnixMilli() > w.latest().CreatedAt
+	hasRun := w.instances[instance].placedAt.UnixMilli() >= w.latest().CreatedAt
 	return !hasRun && !w.hasTask(instance, (*task).isRunning)
 }
 
-func (w *world) autoscaleMin() int { return *must(api.ParseSpec(w.latest().Spec)).Autoscale.Min }
+// isOptional reports whether an instance is above autoscale.min.
+func (w *world) isOptional(instance uint32) bool {
+	return w.service.isAutoscaled && int(instance) >= *must(api.ParseSpec(w.latest().Spec)).Autoscale.Min
+}
 
 func (w *world) starvedInstances() (n int) {
 	if w.rollout == nil {
@@ -86,6 +95,11 @@ func (w *world) deployFits() bool {
 		return true
 	}
 	isDraining := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.isDrained })
-	awaited := max(w.size()-w.starvedInstances(), w.file.instances)
-	return w.service.isAutoscaled && !isDraining && usable >= w.agentsToDeploy(awaited)
+	awaited := w.size()
+	for i := range w.wanted {
+		if w.isStarved(i) && w.isOptional(i) {
+			awaited--
+		}
+	}
+	return !isDraining && usable >= w.agentsToDeploy(awaited)
 }

@@ -28,7 +28,7 @@ var disturbances = []*disturbance{
 	onTask("drain-unready", unreadyTask, drain),
 	onTask("restart", firstEndpoint, restart),
 	onTask("lose-agent", firstEndpoint, cutPower),
-	onTask("preempt", firstEndpoint, preempt),
+	onTask("preempt", preemptibleTask, preempt),
 	onTask("unready", firstEndpoint, failReadiness),
 	onTask("unready-all-old", oldTask, failReadinessOfVersion),
 	{"scale-up", always, scaleUp},
@@ -93,6 +93,10 @@ func otherTask(w *world, matches func(*task) bool) *task {
 
 func firstEndpoint(w *world) *task {
 	return find(w.tasks, func(t *task) bool { return t.isRunning() && t.serves })
+}
+
+func preemptibleTask(w *world) *task {
+	return find(w.tasks, func(t *task) bool { return t.isRunning() && t.serves && t.process.agent.isUsable() })
 }
 
 func crash(w *world, t *task) {

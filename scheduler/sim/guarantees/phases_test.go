@@ -41,7 +41,7 @@ var phases = []*phase{
 		update: canary(fields{"bake": holdTime.String(), "checks": fields{"healthy": true}})},
 	{name: "canary-gate", shows: atGate, script: script(deploySecond), update: canary(fields{
 		"checks": fields{"gate": fields{"url": "http://gate.example/", "interval": "30s", "deadline": "1h"}}})},
-	{name: "rollback", shows: returning, script: script(deployStuck, cancelIntoStuck)},
+	{name: "rollback", shows: returning, script: script(deployLastStuck, cancelIntoStuck)},
 	{name: "failure-paused", shows: moving, update: fields{"on_failure": "pause"}, script: script(deployCrashing)},
 	{name: "failure-stopped", shows: noRollout, update: fields{"on_failure": "stop"}, script: script(deployCrashing)},
 	{name: "too-large", shows: moving, isTooLarge: true, script: script(deploySecond)},
@@ -79,6 +79,11 @@ func deployStuck(w *world) {
 	deploySecond(w)
 }
 
+func deployLastStuck(w *world) {
+	w.stuck = defect{secondVersion, initialInstances - 1}
+	deploySecond(w)
+}
+
 func deployAllStuck(w *world) {
 	w.stuck = defect{secondVersion, allInstances}
 	deploySecond(w)
@@ -99,7 +104,7 @@ func deployCrashing(w *world) {
 func pauseDeploy(w *world) { w.steer(core.SteerPause) }
 
 func cancelIntoStuck(w *world) {
-	w.stuck = defect{firstVersion, 0}
+	w.stuck = defect{firstVersion, 1}
 	w.undo(core.SteerDeploy{Job: serviceKey, Action: core.SteerCancel})
 }
 

@@ -43,7 +43,7 @@ func (w *world) await(check func() *violation) {
 }
 
 func (w *world) timeoutFor(v *violation) time.Duration {
-	isBroken := func(t *task) bool { return t.failsCheck() && w.deploys[t.Deploy-1].State == succeeded }
+	isBroken := func(t *task) bool { return t.hasServed && t.failsCheck() && w.deploys[t.Deploy-1].State == succeeded }
 	if v.guarantee == 4 && slices.ContainsFunc(w.tasks, isBroken) {
 		return deadline/4 + progressTimeout
 	}
@@ -71,7 +71,7 @@ func (w *world) stall() *violation {
 func (w *world) isTrying(t *task) bool { return t.failsCheck() || w.crashing.affects(t) }
 
 func (w *world) missingTask(i uint32) *violation {
-	if w.isServed(i) || !w.hasCapacity(i) {
+	if w.isServed(i) || !w.hasSpareCapacity(i) {
 		return nil
 	}
 	in := w.instances[i]
@@ -97,7 +97,7 @@ func (w *world) missingTask(i uint32) *violation {
 func (w *world) awaitsItsStep(i uint32) bool { return w.instances[i].isAddedByDeploy && isDeploying(w) }
 
 func (w *world) missingInNewSet(i uint32) *violation {
-	if !w.phase.isBlueGreen || w.rollout.GetPhase() != moving || !w.hasCapacity(i) {
+	if !w.phase.isBlueGreen || w.rollout.GetPhase() != moving || !w.hasSpareCapacity(i) {
 		return nil
 	}
 	if w.hasTask(i, func(t *task) bool { return t.version == w.target() && t.isRunning() }) {
@@ -139,10 +139,10 @@ func (w *world) canMove(t *task) bool {
 		return isSpare && isLast
 	}
 	if w.stopsFirst() {
-		return isSpare && (a.isUsable() || w.hasCapacity(t.Instance))
+		return isSpare && (a.isUsable() || w.hasSpareCapacity(t.Instance))
 	}
 	hasReplacement := w.hasTask(t.Instance, func(o *task) bool { return o != t && o.version == t.version && w.isTrying(o) })
-	return w.hasCapacity(t.Instance) && !hasReplacement
+	return w.hasSpareCapacity(t.Instance) && !hasReplacement
 }
 
 func (w *world) leftover(t *task) *violation {

@@ -166,13 +166,16 @@ func (w *world) checkVerdict(d *deploy) {
 
 // runsEverywhere reports whether all instances that a deploy must wait for run a version, as far as Perigee can know.
 func (w *world) runsEverywhere(v version) bool {
+	runs := func(t *task) bool {
+		isJustPreempted := t.wasServing && t.process.agent.isTaken
+		return t.version == v && t.ReadyAt != 0 && (t.isPlaced() || isJustPreempted)
+	}
 	for i := range w.wanted {
-		if w.hasTask(i, func(t *task) bool { return t.version == v && t.ReadyAt != 0 && t.isPlaced() }) {
+		if w.hasTask(i, runs) {
 			continue
 		}
-		isOptional := w.service.isAutoscaled && int(i) >= w.autoscaleMin()
 		isStarved := !w.isServed(i) && (!w.hasCapacity(i) || w.isStarved(i))
-		if !isOptional || !isStarved {
+		if !w.isOptional(i) || !isStarved {
 			return false
 		}
 	}

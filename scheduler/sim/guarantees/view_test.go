@@ -17,6 +17,8 @@ const (
 	failed      = record.DeployState_DEPLOY_STATE_FAILED
 	superseded  = record.DeployState_DEPLOY_STATE_SUPERSEDED
 	rollingBack = record.DeployState_DEPLOY_STATE_ROLLING_BACK
+	rolledBack  = record.DeployState_DEPLOY_STATE_ROLLED_BACK
+	cancelled   = record.DeployState_DEPLOY_STATE_CANCELLED
 
 	maxInstances = 10
 )
@@ -128,7 +130,8 @@ func (v *view) lastSuccessful() version {
 // target returns the version that instances are moving to, or have moved to.
 func (w *world) target() version {
 	for _, d := range slices.Backward(w.deploys) {
-		if d.AwaitsBefore() {
+		isUndone := d.State == rollingBack || d.State == rolledBack || d.State == cancelled
+		if d.AwaitsBefore() && !isUndone {
 			continue
 		}
 		if d.State == inProgress || w.isStoppedByFailure(d) {
