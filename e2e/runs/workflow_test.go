@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -50,6 +51,13 @@ func TestWorkflows_OutliveTheLiveState(t *testing.T) {
 		w.Await(job, "the run ends, and history has its tasks", func() bool {
 			r, err := w.WorkflowRun(w.Ctx, job, made.Runs[0])
 			return err == nil && r.EndedAt != nil && len(r.Tasks) > 0
+		})
+		// With so few records kept, a run can leave the live state before history has it.
+		w.Await(job, "history has the run", func() bool {
+			page, err := w.PastRuns(w.Ctx, api.HistoryFilter{Job: job})
+			return err == nil && slices.ContainsFunc(page.Items, func(r api.Run) bool {
+				return r.ID == made.Runs[0] && r.EndedAt != nil
+			})
 		})
 		return made.Runs[0]
 	}
