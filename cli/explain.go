@@ -153,7 +153,7 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 			} else {
 				e.unplaced = append(e.unplaced, t)
 			}
-		case t.Instance != nil && !t.Ready, t.Instance == nil && t.State != "running":
+		case t.Instance != nil && !t.Ready && !isReadyStandby(e.Job, &t), t.Instance == nil && t.State != "running":
 			e.NotReady = append(e.NotReady, t)
 		case processProblem(&t) != "":
 			e.Troubled = append(e.Troubled, t)
@@ -173,6 +173,16 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 		return e, e.explainWorkflow(ctx, c)
 	}
 	return e, nil
+}
+
+// isReadyStandby reports whether only a blue-green deploy keeps a task out of the endpoints.
+func isReadyStandby(j *api.Job, t *api.Task) bool {
+	d := j.LatestDeploy
+	if d == nil || d.Rollout == nil || d.Rollout.Strategy != api.StrategyBlueGreen {
+		return false
+	}
+	passesChecks := t.CheckFailure() == "" && (t.Healthy == nil || *t.Healthy)
+	return t.State == "running" && t.Stopping == "" && t.ReadyAt != nil && passesChecks
 }
 
 func printExplanation(o *output, e *explanation) {

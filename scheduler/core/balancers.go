@@ -77,7 +77,7 @@ func serves(t *task) bool {
 	if r := j.rollout; r != nil && r.switching && r.rec.Phase != phaseRollingBack {
 		return t.class.gen == r.deploy.class.gen
 	}
-	return t.rec.Deploy != j.rec.Withheld && (j.rec.ServingOnly == 0 || j.rec.ServingOnly == t.rec.Deploy)
+	return !t.isStandby()
 }
 
 // awaitsRoute reports whether a healthy task must wait until requests can reach it.

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -169,7 +170,7 @@ func (ds *deploys) finishBefore(r *rollout) {
 		return
 	}
 	ds.emitDeploy(j, d, "deploy.progressed", "update.before succeeded")
-	ds.rollouts.endRollout(r)
+	ds.rollouts.endRollout(r, "")
 	rec := proto.CloneOf(r.rec)
 	ds.applyInstances(j, rec, d.rec.Author)
 	ds.makeTarget(j, d, rec)
@@ -200,7 +201,7 @@ func (ro *rollouts) checkBeforeDeadline(r *rollout) {
 		verb, formatMillis(limit), steps.DescribeTask(run.job.rec, t.rec, detail)))
 }
 
-// failBefore ends a deploy that has touched no instance, so there is nothing for update.on_failure to decide.
+// failBefore ends a deploy that has touched no instance, unless it has to roll back those of an earlier one.
 func (ro *rollouts) failBefore(r *rollout, cause string) {
 	j, back := r.job, r.fallback()
 	cause += ro.interruptionNote(r)
@@ -208,16 +209,22 @@ func (ro *rollouts) failBefore(r *rollout, cause string) {
 		ro.failAndPause(r, cause)
 		return
 	}
-	// Instances must not restart on a canary that was superseded, and never promoted.
-	if from := j.target(); from.rec.State == deploySuperseded && r.rollsBackOnFailure() &&
-		!j.isPerAgent() && !back.class.spec.PerAgent && !from.class.isStateful() {
-		ro.editJob(j).Deploy = back.rec.Number
+	// Nothing else would end a canary or a rollback that this deploy has superseded.
+	if r.rollsBackOnFailure() && j.followsSuperseded(r.deploy) && (j.target() != back || j.runsOtherGens()) {
+		ro.beginRollback(r, deployFailed, cause)
+		return
 	}
 	cause += "; no instance was touched"
 	if j.runsOtherGens() {
 		cause += ": " + j.describeMix(int(j.rec.Instances))
 	}
 	ro.endDeploy(j, r.deploy, deployFailed, cause)
+}
+
+// followsSuperseded reports whether d has replaced an unfinished deploy.
+func (j *job) followsSuperseded(d *deploy) bool {
+	i := slices.Index(j.deploys, d)
+	return i > 0 && j.deploys[i-1].rec.State == deploySuperseded
 }
 
 // cancelBefore stops the run that a rollout waits for, if there is one.
@@ -234,23 +241,5 @@ func (ro *rollouts) cancelBefore(r *rollout, reason string) {
 		}
 		ro.runs.cancelRun(run, reason)
 		ro.editDeploy(r.deploy).Before.Task = task
-	}
-}
-
-// keepInstances keeps n instances on what they run during update.before. Those that a pause has stopped wait for the
-// new spec.
-func (ro *rollouts) keepInstances(r *rollout, n int) {
-	if r.rec.FromPause {
-		return
-	}
-	j := r.job
-	for i := range n {
-		instance := j.rec.InstanceAt(i)
-		switch phase := j.summaryOf(instance).phase; {
-		case phase == slotEmpty && j.target().rec.State == deploySuperseded:
-			ro.keepOld(r, j.slot(instance), instance)
-		case phase == slotEmpty, phase == slotChanging:
-			ro.services.maintainInstance(j, j.slot(instance), instance)
-		}
 	}
 }

@@ -126,11 +126,12 @@ func TestBefore_FailureAfterASupersededCanary(t *testing.T) {
 	require.Contains(t, w.play("deploy "+migrating+" promote"), "cannot be skipped")
 	w.play("end "+migration+" FINISHED", "settle "+migrating,
 		"put "+specWithBefore(3, 2, "")+" supersede", "end "+migration+" FAILED")
-	require.Contains(t, w.deploy(3).Reason, "instance 0 runs deploy 2, instance 1 runs deploy 1")
-	w.do("put " + specWithBefore(1, 2, ""))
-	w.succeed(4)
+	w.play("settle " + migrating)
+	require.Equal(t, deployFailed, w.deploy(3).State)
+	require.Contains(t, w.deploy(3).Reason, "the instances are back on deploy 1")
+	require.Len(t, w.live(migrating), 2)
 	for _, task := range w.live(migrating) {
-		require.EqualValues(t, 4, task.Deploy)
+		require.EqualValues(t, 1, task.Deploy)
 	}
 }
 

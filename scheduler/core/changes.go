@@ -59,16 +59,8 @@ func (s *state) setInstancesBecause(j *job, instances uint32, actor, reason stri
 	s.editJob(j).Instances = instances
 	s.touch(j)
 	if before != instances {
-		j.markResized()
 		s.emit(&record.Event{Type: "job.scaled", Job: j.rec.Key, Actor: actor, Reason: reason,
 			Message: fmt.Sprintf("from %d to %d instances", before, instances)})
-	}
-}
-
-// markResized tells the job's rollout, if any, that instances came or went.
-func (j *job) markResized() {
-	if j.rollout != nil {
-		j.rollout.resized = true
 	}
 }
 

@@ -57,7 +57,7 @@ func TestRollback_DoesNotWaitForUntouchedUnreadyInstance(t *testing.T) {
 
 func TestRollback_InProgress(t *testing.T) {
 	w := newUnreadyWorld(t, "abcd-000001")
-	w.play(putChecked(2, commandCheck), "rollback "+checkedJob)
+	w.play(putChecked(2, commandCheck+`,"update":{"stop_first":true}`), "rollback "+checkedJob)
 	require.Contains(t, w.play("deploy "+checkedJob+" cancel"), "is already rolling back to deploy 1")
 	require.Contains(t, w.play("rollback "+checkedJob), `"deploy":2`)
 }

@@ -114,3 +114,5 @@ func (cl *class) launchedTasks(yield func(t *record.Task, stays bool) bool) {
 		}
 	}
 }
+
+func (cl *class) isBlueGreen() bool { return cl.spec.Update.Strategy == api.StrategyBlueGreen }

@@ -70,12 +70,16 @@ func (c *storageCluster) requireKept(job string, op Op) {
 	require.Equal(c.t, before, ids())
 }
 
-func TestStopFirst_ARestartAfterAFailedDeployChecksThatSpec(t *testing.T) {
+func TestStopFirst_ARestartAfterAFailedDeployStaysOnItsSpec(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.must(c.service(frontend, 1, stopsFirst))
 	c.must(c.service(frontend, 500, `"update":{"stop_first":true,"deadline":"1m","on_failure":"stop"}`))
 	c.run(60)
-	c.requireKept(frontend, RestartInstance{Job: frontend})
+	old := c.ready(frontend)[0]
+	c.must(RestartInstance{Job: frontend})
+	require.Len(t, c.ready(frontend), 1)
+	require.NotEqual(t, old.Id, c.ready(frontend)[0].Id)
+	require.Equal(t, old.Deploy, c.ready(frontend)[0].Deploy)
 }
 
 func TestStopFirst_DoesNotCountOnVictimsInProduction(t *testing.T) {

@@ -95,7 +95,7 @@ func (RestartInstance) cost() int { return 1 }
 
 func (op RestartInstance) subject(rq *requests) subject {
 	if j := rq.jobByKey[op.Job]; j != nil && j.rec.HasInstance(op.Instance) {
-		if t := j.slot(op.Instance).newest(); t != nil {
+		if t := j.slot(op.Instance).toRestart(); t != nil {
 			return rq.taskSubject(t.rec.Id)
 		}
 	}

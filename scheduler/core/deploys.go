@@ -108,9 +108,6 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 	if created {
 		create(&ds.ledger, &j.entry, record.JobKey(j.rec.Key))
 	} else {
-		if r := j.inProgress(); r != nil && !r.rec.IsBefore() && p.Spec.Before() != nil {
-			ds.rollouts.stopUnproven(r, "was superseded") // they would take over during update.before
-		}
 		ds.supersede(j, fmt.Sprintf("superseded by deploy %d", j.nextDeploy()))
 		ds.runs.decideCron(j) // by the old schedule
 	}
@@ -213,23 +210,13 @@ func (ds *deploys) supersede(j *job, reason string) {
 	switch {
 	case r == nil:
 	case r.rec.Phase == phaseKeeping:
-		ds.stopOldSet(r, reason)
+		ds.rollouts.endRollout(r, reason)
 	default:
 		if from := j.deploy(r.deploy.rec.From); r.rec.AwaitsResume && from != nil {
 			ds.editJob(j).Deploy = from.rec.Number // the last one that ran
 		}
 		ds.rollouts.endDeploy(j, r.deploy, deploySuperseded, reason+ds.interruptionNote(r))
 	}
-}
-
-// stopOldSet stops the old set of a blue-green deploy early.
-func (ds *deploys) stopOldSet(r *rollout, reason string) {
-	for _, s := range r.job.slots {
-		for t := s.onOtherGen(r.deploy.class.gen); t != nil; t = s.onOtherGen(r.deploy.class.gen) {
-			ds.tasks.stop(t, reason)
-		}
-	}
-	ds.rollouts.endRollout(r)
 }
 
 // addDeploy adds the deploy of a new class, without making it the job's current one.
@@ -307,7 +294,7 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 	if err := rejectUnprepared(to); err != nil {
 		return Result{}, err
 	}
-	if to.rec.Digest == j.target().rec.Digest && j.rollout == nil {
+	if to.rec.Digest == j.target().rec.Digest && j.rollout == nil && !j.isMixed() {
 		return unchanged(j), nil
 	}
 	if err := ds.admission.checkStored(admit.Request{Action: admit.Rollback}, j, to, op.Resolved); err != nil {
@@ -375,7 +362,7 @@ func (ds *deploys) rollbackTarget(j *job, op RollBack) (to *deploy, undo bool, e
 	for _, d := range j.deploys {
 		records, kept = append(records, d.rec), append(kept, strconv.FormatUint(uint64(d.rec.Number), 10))
 	}
-	number, undo := j.rec.RollbackTarget(op.To, rollout, slices.Values(records))
+	number, undo := j.rec.RollbackTarget(op.To, rollout, slices.Values(records), j.liveInstances)
 	if to = j.deploy(number); to != nil || undo {
 		return to, undo, nil
 	}
@@ -406,7 +393,7 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 	result := ds.redeploy(j, j.target(), record.DeployKind_DEPLOY_KIND_BOUNCE, op.Notes, actor,
 		&record.Rollout{AllAtOnce: !op.Incremental, OneByOne: op.Incremental})
 	if r, n := j.rollout, int(j.rec.Instances); r != nil && r.policy.StopFirst && !op.Incremental && n > 1 {
-		if _, unavailable := r.policy.MoveLimits(n, n); unavailable >= n {
+		if _, unavailable := r.policy.MoveLimits(n, n, 0); unavailable >= n {
 			result.Warnings = append(result.Warnings, "all instances stop at once, because of update.stop_first: "+
 				"an incremental bounce, or availability, keeps some serving")
 		}
@@ -433,7 +420,7 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 	if j.rec.Paused {
 		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
 	}
-	t := j.slot(op.Instance).newest()
+	t := j.slot(op.Instance).toRestart()
 	if t == nil {
 		return Result{}, conflict("instance %d of %s has no task to restart now", op.Instance, j.rec.Key)
 	}

@@ -54,12 +54,7 @@ func (h *holds) cancelMoves(m *hostHold) {
 		if t.run != nil || !t.live() || !t.rec.Replace || !t.isEstablished() || t.isPinned() {
 			continue
 		}
-		next := t.job.slot(t.rec.Instance).newest()
-		switch {
-		case next == t:
-		case next != nil && next.rec.State == taskPending && next.class.gen == t.class.gen:
-			h.tasks.stop(next, "not moved: the machine is active again")
-		default:
+		if next := t.job.slot(t.rec.Instance).onGen(t.class.gen); next != t && next.launched() {
 			continue
 		}
 		h.services.cancelReplace(t)

@@ -87,18 +87,6 @@ func (j *job) inProgress() *rollout {
 	return nil
 }
 
-// lastClass returns the class of the instance's last task, or def if that class has generation except or
-// its deploy is no longer kept.
-func (j *job) lastClass(s *slot, except uint32, fallback *class) *class {
-	if s.last == nil || s.last.class == nil || s.last.class.gen == except {
-		return fallback
-	}
-	if d := j.deploy(s.last.rec.Deploy); d == nil || d.gone {
-		return fallback
-	}
-	return s.last.class
-}
-
 // deployFor returns the deploy that a requested run starts with. i is the run's index in
 // the request.
 func (j *job) deployFor(n NewRun, i int) (*deploy, *Error) {
@@ -137,6 +125,17 @@ func (j *job) runsOtherGens() bool {
 		}
 	}
 	return false
+}
+
+// liveInstances yields the records of the live tasks of a service.
+func (j *job) liveInstances(yield func(*record.Task) bool) {
+	for _, s := range j.slots {
+		for _, t := range s.live {
+			if !yield(t.rec) {
+				return
+			}
+		}
+	}
 }
 
 // stableBefore returns the deploy that instances return to if d fails, 0 if there is
@@ -195,22 +194,24 @@ func (j *job) runningDeploy(instance int) uint32 {
 }
 
 // spareInstances returns how many more instances of a service may stop serving. Every instance that does not
-// serve counts against the limit, whatever the reason. They are counted once per reconciliation;
-// tasks.stop then updates the count.
+// serve counts against the limit, whatever the reason.
 func (j *job) spareInstances() int {
-	if j.spareKnown {
-		return j.spare
-	}
 	n := int(j.rec.Instances)
-	j.spareKnown, j.spare = true, n-j.target().class.spec.Keeps(n)
+	spare := n - j.target().class.spec.Keeps(n)
 	for i := range n {
 		instance := j.rec.InstanceAt(i)
-		if _, isSteady := j.steadyOn(instance); !isSteady && j.slot(instance).serving() == nil {
-			j.spare--
+		if _, isSteady := j.steadyOn(instance); isSteady && !j.hasStandby() {
+			continue
+		}
+		if j.slot(instance).serving() == nil {
+			spare--
 		}
 	}
-	return j.spare
+	return spare
 }
+
+// hasStandby reports whether a blue-green deploy keeps one of two sets out of the endpoints.
+func (j *job) hasStandby() bool { return j.rec.Withheld != 0 || j.rec.ServingOnly != 0 }
 
 // isQuiescent reports whether each instance of a spread service has exactly one task, which
 // serves, and nothing is in progress.

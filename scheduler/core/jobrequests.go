@@ -92,7 +92,7 @@ func (op KillTask) apply(rq *requests) (Result, *Error) {
 	}
 	changed := !t.stopping()
 	if t.run == nil && !t.rec.Ready { // this cancels a restart whose new task does not come up
-		if old := t.job.slot(t.rec.Instance).replaced(); old != nil && old != t {
+		if old := t.job.slot(t.rec.Instance).replacedBy(t); old != nil {
 			rq.services.cancelReplace(old)
 		}
 	}

@@ -50,7 +50,7 @@ func (js *jobs) removeIfDone(j *job) {
 	delete(js.jobByKey, j.rec.Key)
 	js.placer.ReservePorts(j.rec.Key, nil)
 	if r := j.rollout; r != nil { // the old set of a blue-green deploy was kept
-		js.rollouts.endRollout(r)
+		js.rollouts.endRollout(r, j.stopReason())
 	}
 	js.offers.dismissOthers(j, nil)
 	for _, d := range j.deploys {

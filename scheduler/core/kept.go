@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
@@ -17,6 +18,31 @@ func (sv *services) keepPlace(old *task, agent string) {
 	sv.placer.Keep(old.job.siblings, sv.placesOf(old))
 }
 
+// keepPlaceOfCrashed keeps the place of a task that has served and failed during a deploy. On a full cluster, a pending
+// task of the deploy would take it during the backoff, and might never serve.
+func (sv *services) keepPlaceOfCrashed(t *task) {
+	if t.hasCrashedInDeploy() && !slices.Contains(t.job.displaced, t) {
+		t.job.displaced = append(t.job.displaced, t)
+	}
+}
+
+func (t *task) hasCrashedInDeploy() bool {
+	hasCrashed := t.rec.ReadyAt != 0 && !t.stopping() && (t.rec.State == taskFailed || t.rec.State == taskFinished)
+	return hasCrashed && t.job.rollout != nil && t.class != nil && !t.isStandby() && !t.isPinned()
+}
+
+// placeOfCrashed returns the place that is kept for the pending restart of a crashed task, if there is one.
+func (s *slot) placeOfCrashed(old *task) []placement.Kept {
+	if !old.hasCrashedInDeploy() || s.lastOn(old.class.gen) != old || s.serving() != nil {
+		return nil
+	}
+	restart := s.onGen(old.class.gen)
+	if restart == nil || restart.launched() {
+		return nil
+	}
+	return []placement.Kept{{Agent: old.rec.Agent, Instance: old.rec.Instance, Class: restart.class.placing, Awaited: true}}
+}
+
 // loadKept finds the places that an earlier leader has kept for a service.
 func (sv *services) loadKept(j *job) {
 	j.displaced = []*task{}
@@ -25,7 +51,7 @@ func (sv *services) loadKept(j *job) {
 			continue
 		}
 		for _, t := range slices.Concat(s.ended, s.live) {
-			if t.rec.Keeps != "" && t.rec.LaunchedAt != 0 {
+			if (t.rec.Keeps != "" && t.rec.LaunchedAt != 0) || t.hasCrashedInDeploy() {
 				j.displaced = append(j.displaced, t)
 			}
 		}
@@ -50,6 +76,9 @@ func (sv *services) updateKept(j *job) {
 // and one for its rollback.
 func (sv *services) placesOf(old *task) (places []placement.Kept) {
 	j, s := old.job, old.job.slot(old.rec.Instance)
+	if !old.stopping() {
+		return s.placeOfCrashed(old)
+	}
 	// An earlier task may have a later time, if a clock was set back.
 	isRecovered := func(t *task) bool { return t.rec.Id > old.rec.Id && t.rec.ReadyAt > old.rec.StopAt }
 	if j.rec.Paused || j.rec.Removing || !j.rec.HasInstance(old.rec.Instance) || old.class == nil ||
@@ -64,7 +93,10 @@ func (sv *services) placesOf(old *task) (places []placement.Kept) {
 		sv.touchAt(j, expiry)
 	}
 	next, isLaunched := j.target().class, false
-	if t := s.newest(); t != nil {
+	if old.wasRestarted() {
+		next = cmp.Or(j.classOf(old.class.version()), next)
+	}
+	if t := cmp.Or(s.onGen(next.gen), s.newest()); t != nil && t.isStandby() == old.isStandby() {
 		next, isLaunched = t.class, t.launched()
 	}
 	for _, agent := range slices.Compact([]string{old.rec.Keeps, old.rec.Agent}) {

@@ -23,15 +23,12 @@ type job struct {
 	touchAt        int64 // when a timer will reconcile it, Unix ms
 	live           int   // number of live tasks
 
-	team    string
-	stage   string
-	deploys []*deploy // retained deploys, by number
-	slots   []*slot   // of a service, by instance number
-	spare   int       // see spareInstances
-	// spareKnown is true while spare is up to date.
-	spareKnown bool
-	stopWait   string  // see services.stopFirst
-	displaced  []*task // stopped tasks whose places are kept; nil until loadKept
+	team       string
+	stage      string
+	deploys    []*deploy // retained deploys, by number
+	slots      []*slot   // of a service, by instance number
+	stopWait   string    // see services.applyWait
+	displaced  []*task   // stopped tasks whose places are kept; nil until loadKept
 	absent     absentCount
 	summaries  []slotSummary // by instance
 	spareSlots []slot        // allocated, but not yet in slots
@@ -99,6 +96,8 @@ type slot struct {
 	ended    []*task // finished tasks that are kept
 	agent    string  // of a per-agent service: the ID of its agent, "" if it has none
 	attempts uint32  // attempt number of the latest task
+	// unreadyAt is when this leader last saw one of its tasks stop being ready, Unix ms.
+	unreadyAt int64
 }
 
 // task is one attempt at an instance or a run. rec is durable; each leader rebuilds the other fields.
@@ -127,6 +126,7 @@ type task struct {
 	retentionState
 	listedMissing      bool          // is in state.missing
 	draining           bool          // its machine is being drained
+	foundNoRoom        bool          // while it was pending; see services.isUnplaced
 	killQueued         bool          // its KILL waits for room in the window
 	killUrgent         bool          // a user waits for this one task, so its next KILL ignores the window
 	mayHaveRun         bool          // see markUnreported
@@ -172,7 +172,6 @@ type rollout struct {
 	policy *steps.Policy
 
 	switching bool // blue-green: requests should go to the new set
-	resized   bool // instances came or went since it last advanced
 
 	gateQueriedAt int64 // when the gate was last queried, Unix ms
 	gatePending   bool  // the gate has not responded yet

@@ -40,7 +40,7 @@ func (ro *rollouts) pauseRollout(j *job) {
 		ro.endPausedRollback(r)
 	case r.rec.Phase == phaseKeeping:
 		ro.emitDeploy(j, r.deploy, "deploy.old_set_stopped", "the job is paused")
-		ro.endRollout(r)
+		ro.endRollout(r, j.stopReason())
 	}
 }
 

@@ -182,6 +182,5 @@ func (pr *preemption) mayPreempt(t placement.Task, others []placement.Task) bool
 			return false // one instance at a time
 		}
 	}
-	v.job.spareKnown = false
 	return v.spareForStop() > pr.absentInstances(v.job)
 }

@@ -1,70 +1,70 @@
 package core
 
-import (
-	"fmt"
-	"slices"
-)
+import "github.com/perigee-sched/perigee/scheduler/core/reconcile"
 
-// reconcileService moves a service toward its desired state as far as it may now. It runs after every change and is
-// stateless: a deploy's progress is in its rollout.
+// reconcileService moves a service toward its desired state as far as it may now, and then checks the progress of its
+// deploy. It runs after every change and is stateless: that progress is in the rollout.
 func (ro *rollouts) reconcileService(j *job) {
-	j.spareKnown = false
 	ro.services.updateKept(j)
 	defer ro.services.updateKept(j)
-	wanted := int(j.rec.Instances)
-	if j.rec.Paused || j.rec.Removing {
-		wanted = 0
+	if r := j.rollout; r != nil && r.awaitsSwitchBack() {
+		ro.resumeSwitchBack(r)
 	}
-	for i := len(j.slots) - 1; i >= int(j.rec.InstanceAt(wanted)); i-- { // the highest first
-		if phase := j.summaryOf(uint32(i)).phase; phase != slotEmpty && phase != slotStopping {
-			ro.stopUnwanted(j, j.slots[i])
-		}
+	p := ro.phaseOf(j)
+	ro.services.converge(j, &p)
+	ro.checkProgress(j, p.instances)
+	ro.services.recordStopWait(j)
+	ro.services.checkRecovered(j, p.instances)
+}
+
+// phaseOf returns what a service should run now.
+func (ro *rollouts) phaseOf(j *job) phase {
+	n := int(j.rec.Instances)
+	switch r := j.rollout; {
+	case j.rec.Paused || j.rec.Removing:
+		return phase{}
+	case j.target().rec.AwaitsBefore():
+		return phase{instances: n, isFrozen: true}
+	case r == nil:
+		return phase{instances: n}
+	case r.rec.IsBefore(): // instances that a pause has stopped wait for the new spec
+		return phase{instances: n, isFrozen: r.rec.FromPause}
+	case ro.lacksAgents(j) != "":
+		return phase{instances: n, isFrozen: true}
+	case r.awaitsSwitchBack():
+		return phase{instances: n, serving: r.deploy.class, standby: r.fallback().class, standbySize: r.oldSetSize()}
+	case r.rec.Phase == phaseRollingBack:
+		return ro.rollbackPhase(r, n)
+	case r.rec.Phase == phaseKeeping:
+		return phase{instances: n, serving: r.deploy.class, standby: r.fallback().class}
+	case r.isBlueGreen():
+		return phase{instances: n, standby: r.deploy.class, standbySize: n}
+	case ro.checkHeld(r) != "":
+		return phase{instances: n, next: r.deploy.class, rest: reconcile.Paused}
+	default:
+		step := r.step(n)
+		return phase{instances: n, next: r.deploy.class, end: step.Target(), rest: reconcile.Later,
+			batch: step.Target() - step.Before(), toleratesFailures: r.toleratesFailures(n)}
 	}
-	for _, instance := range j.rec.Vacant {
-		ro.stopUnwanted(j, j.slot(instance))
+}
+
+// checkProgress moves the deploy of a service with n instances to its next step or phase, if it is ready for that.
+func (ro *rollouts) checkProgress(j *job, n int) {
+	if j.rec.Paused || j.rec.Removing || j.target().rec.AwaitsBefore() || j.beforeRollout() != nil {
+		return
 	}
 	switch r := j.rollout; {
-	case j.rec.Paused || j.rec.Removing, j.target().rec.AwaitsBefore():
 	case r == nil:
 		ro.services.rebalanceSoon(j)
-		for i := range wanted {
-			instance := j.rec.InstanceAt(i)
-			if phase := j.summaryOf(instance).phase; phase == slotEmpty || phase == slotChanging {
-				ro.services.maintainInstance(j, j.slot(instance), instance)
-			}
-		}
-	case r.rec.IsBefore():
-		ro.keepInstances(r, wanted)
 	case ro.lacksAgents(j) != "":
 		ro.awaitAgents(r)
+	case r.awaitsSwitchBack():
+		ro.checkOldSet(r, n)
 	case r.rec.Phase == phaseRollingBack:
-		ro.advanceRollback(r, wanted)
+		ro.checkRollback(r, n)
 	case r.rec.Phase == phaseKeeping:
-		ro.keepOldSet(r, wanted)
+		ro.checkKeep(r)
 	default:
-		ro.advance(r, wanted)
+		ro.checkStep(r, n)
 	}
-	ro.services.recordStopWait(j)
-	ro.services.checkRecovered(j, wanted)
-}
-
-// stopUnwanted stops the tasks of a slot that should have none.
-func (ro *rollouts) stopUnwanted(j *job, s *slot) {
-	for _, t := range slices.Clone(s.live) {
-		if !t.stopping() && !j.outlastsInstance(t) && ro.takeInstanceChange(j) {
-			ro.tasks.stop(t, j.stopReason())
-		}
-	}
-}
-
-func (j *job) stopReason() string {
-	switch {
-	case j.rec.Removing:
-		return "the job is removed"
-	case j.rec.Paused:
-		return "the job is paused"
-	case j.isPerAgent():
-		return "the job is per-agent, and its agent has left, does not match, or has another instance"
-	}
-	return fmt.Sprintf("scaled down to %d", j.rec.Instances)
 }

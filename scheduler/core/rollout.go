@@ -25,20 +25,6 @@ func (r *rollout) fallback() *deploy {
 // step returns the current deploy step, for a service with n instances.
 func (r *rollout) step(n int) steps.Step { return r.policy.Step(r.rec.Step, n) }
 
-// moveBudget limits the instances that a deploy may still move in this reconciliation.
-type moveBudget struct {
-	*rollout
-	gen         uint32
-	surge       int // tasks that may still start beside old ones
-	unavailable int // instances that may still stop serving
-	// freeing means that an old task is about to stop because its replacement was launched. That frees resources, so no
-	// other task has to stop for capacity.
-	freeing bool
-	// repairs is how many broken instances of later steps keep a task from stopping, once isStuck.
-	repairs int
-	isStuck bool
-}
-
 func (r *rollout) isOutOfRetries(instance uint32) bool {
 	return r.policy.IsOutOfRetries(r.rec, instance)
 }

@@ -107,7 +107,7 @@ func (j *job) awaitsReturn(instance uint32) bool {
 func (ro *rollouts) blockedInstances(r *rollout, step steps.Step) (blocked []uint32) {
 	for i := range step.Target() {
 		instance := r.job.rec.InstanceAt(i)
-		if s := r.job.slot(instance); s.blockedByAgent() != nil && !ro.isStable(r, s, instance) {
+		if s := r.job.slot(instance); s.blockedByAgent() != nil && !ro.isStable(r, instance) {
 			blocked = append(blocked, instance)
 		}
 	}
@@ -142,6 +142,8 @@ func (ro *rollouts) describeBlocked(j *job, instances []uint32) string {
 	return validText(english.ListFunc(instances, maxNamedHosts, func(instance uint32) string {
 		s := j.slot(instance)
 		switch t := s.blockedByAgent(); {
+		case s.agent == "":
+			return fmt.Sprintf("there is no capacity for instance %d", instance)
 		case t == nil:
 			return fmt.Sprintf("instance %d is not ready", instance)
 		case t.launched():
@@ -171,17 +173,43 @@ func (ro *rollouts) coverageNote(r *rollout) string {
 	return "skipped, which is tolerated: " + ro.describeBlocked(j, missing)
 }
 
-// isLeftBehind reports whether a rollback no longer waits for an instance whose agent is unreachable, or full. It does
-// wait for those that it has stopped itself, or it could stop all instances for a spec that fits nowhere.
-func (ro *rollouts) isLeftBehind(r *rollout, s *slot) bool {
+// isLeftBehind reports whether a rollback no longer waits for an instance without capacity or a reachable agent. It
+// waits for those that it has stopped itself, or it could stop all instances for a spec that fits nowhere.
+func (sv *services) isLeftBehind(r *rollout, s *slot) bool {
+	if s.agent == "" {
+		return s.onOtherGen(r.fallback().class.gen) == nil && sv.isUnplaced(r, s)
+	}
 	t := s.blockedByAgent()
-	if t == nil || s.serving() != nil || !ro.mesos.subscribed ||
+	if t == nil || s.serving() != nil || !sv.mesos.subscribed ||
 		!t.launched() && s.wasTakenDown(r.rec.StepAt) {
 		return false
 	}
-	due := ro.awaitsProgressSince(r.job, max(r.rec.StepAt, t.rec.CreatedAt)) + rollbackAgentWait
-	if due > ro.now {
-		ro.touchAt(r.job, due)
+	due := sv.awaitsProgressSince(r.job, max(r.rec.StepAt, t.rec.CreatedAt)) + rollbackAgentWait
+	if due > sv.now {
+		sv.touchAt(r.job, due)
 	}
-	return due <= ro.now
+	return due <= sv.now
+}
+
+// isExempt reports whether the per-agent instance at a position may be down without holding up an update. Such
+// instances do not stand in for each other, so only those count that the update has reached.
+func (sv *services) isExempt(r *rollout, p *phase, position int) bool {
+	instance := r.job.rec.InstanceAt(position)
+	s := r.job.slot(instance)
+	if p.isRollback {
+		return sv.isLeftBehind(r, s)
+	}
+	if r.isOutOfRetries(instance) { // if that fails the deploy, it must not stop another instance first
+		return p.toleratesFailures
+	}
+	return position >= p.end && s.countActive() < 2 && !r.job.awaitsReturn(instance)
+}
+
+// toleratesFailures reports whether the instances that a deploy has given up on are within update.failures.
+func (r *rollout) toleratesFailures(n int) bool {
+	if len(r.rec.Failures) == 0 {
+		return true
+	}
+	failed, example := r.countFailed(n)
+	return example == nil || failed <= r.policy.Failures.AtMost(n)
 }

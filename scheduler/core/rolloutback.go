@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -28,10 +29,8 @@ func (ro *rollouts) failDeploy(r *rollout, cause string) {
 	case r.rollsBackOnFailure():
 		ro.beginRollback(r, deployRolledBack, cause)
 	case r.policy.OnFailure == api.FailureRollsBack && !r.rec.AllAtOnce && !r.rec.OneByOne:
-		ro.stopUnproven(r, "failed")
 		ro.endDeploy(j, d, deployFailed, cause+"; "+noRollbackReason(d))
 	default:
-		ro.stopUnproven(r, "failed")
 		ro.endDeploy(j, d, deployFailed, cause+"; "+j.describeMix(int(j.rec.Instances)))
 	}
 }
@@ -46,18 +45,6 @@ func (ro *rollouts) failAndPause(r *rollout, cause string) {
 	ro.endDeploy(j, d, deployFailed, cause+"; the job is paused again")
 	ro.suspend(j, fmt.Sprintf("deploy %d failed", d.rec.Number), 0)
 	ro.emit(&record.Event{Type: "job.paused", Job: j.rec.Key, Reason: j.rec.PauseReason, Actor: "perigee"})
-}
-
-// stopUnproven stops a deploy's tasks that run next to an established old task, if they are not ready or the deploy is
-// blue-green.
-func (ro *rollouts) stopUnproven(r *rollout, outcome string) {
-	gen := r.deploy.class.gen
-	for _, s := range r.job.slots {
-		t, old := s.onGen(gen), s.onOtherGen(gen)
-		if t != nil && old != nil && old.isEstablished() && (!t.rec.Ready || r.isBlueGreen()) {
-			ro.tasks.stop(t, fmt.Sprintf("deploy %d %s", r.deploy.rec.Number, outcome))
-		}
-	}
 }
 
 // beginRollback starts rolling a deploy's instances back to the previous deploy. When they are back, the deploy ends
@@ -95,48 +82,37 @@ func (ro *rollouts) restoreInstanceCount(r *rollout) {
 	}
 }
 
-// advanceRollback rolls instances back to the previous deploy, highest first, in batches as large as the deploy's
-// largest. An updated instance that is serving keeps running until its old spec serves again.
-func (ro *rollouts) advanceRollback(r *rollout, n int) {
-	if r.awaitsSwitchBack() {
-		ro.awaitOldSet(r, n)
-		return
+// rollbackPhase returns instances to the previous deploy, highest first, in batches as large as the deploy's largest.
+func (ro *rollouts) rollbackPhase(r *rollout, n int) phase {
+	p := phase{instances: n, next: r.fallback().class, first: n, end: n, rest: reconcile.Later, isRollback: true,
+		batch: r.policy.RollbackBatch(r.rec, n)}
+	for unfinished := 0; p.first > 0 && unfinished < p.batch; {
+		p.first--
+		instance := r.job.rec.InstanceAt(p.first)
+		if !r.isBack(instance) && !ro.services.isLeftBehind(r, r.job.slot(instance)) {
+			unfinished++
+		}
 	}
+	return p
+}
+
+// isBack reports whether a rollback has nothing more to do for an instance.
+func (r *rollout) isBack(instance uint32) bool {
+	return r.job.isReadyOn(instance, r.fallback().class.gen) || r.isUntouchedAndUnready(r.job.slot(instance))
+}
+
+// checkRollback records the progress of a rollback, and ends it once all instances are back.
+func (ro *rollouts) checkRollback(r *rollout, n int) {
 	prev := r.fallback()
-	size := r.policy.RollbackBatch(r.rec, n)
-	m := &moveBudget{rollout: r, gen: prev.class.gen}
-	m.surge, m.unavailable = r.policy.MoveLimits(n, size)
-	for i := range n {
-		instance := r.job.rec.InstanceAt(i)
-		if _, isSteady := r.job.steadyOn(instance); isSteady {
-			continue
-		}
-		s := r.job.slot(instance)
-		if ro.isLeftBehind(r, s) {
-			continue
-		}
-		if s.countActive() > 1 && s.onOtherGen(m.gen) != nil && s.onOtherGen(m.gen).rec.Ready {
-			m.surge--
-		}
-		if s.serving() == nil {
-			m.unavailable--
-		}
-		m.freeing = m.freeing || s.isFreeing()
-	}
 	stable := 0
 	var behind []uint32
 	for i := n - 1; i >= 0; i-- {
 		instance := r.job.rec.InstanceAt(i)
-		if gen, isSteady := r.job.steadyOn(instance); isSteady && gen == m.gen {
+		if r.isBack(instance) {
 			stable++
-			continue
-		}
-		s := r.job.slot(instance)
-		ro.rollBackInstance(m, s, instance, n-1-i-stable < size)
-		if s.ready(m.gen) != nil || r.isUntouchedAndUnready(s) {
+		} else if ro.services.isLeftBehind(r, r.job.slot(instance)) {
 			stable++
-		} else if ro.isLeftBehind(r, s) {
-			stable, behind = stable+1, append(behind, instance)
+			behind = append(behind, instance)
 		}
 	}
 	if stable > int(r.rec.MaxStable) {
@@ -167,37 +143,6 @@ func (r *rollout) isUntouchedAndUnready(s *slot) bool {
 		(t.rec.IsUnready() || t.rec.ReadyCheck != "")
 }
 
-// rollBackInstance rolls back one instance. If inBatch is true, the instance may leave the new spec now, even if it is
-// serving.
-func (ro *rollouts) rollBackInstance(m *moveBudget, s *slot, instance uint32, inBatch bool) {
-	prev := m.fallback().class
-	old, t := s.onGen(m.gen), s.onOtherGen(m.gen)
-	reason := fmt.Sprintf("rolling back to deploy %d", m.rec.Back)
-	switch {
-	case old == nil && t == nil:
-		if len(s.live) == 0 {
-			ro.services.startInstance(prev, s, instance)
-		}
-	case t == nil:
-	case old != nil && (old.rec.Ready || !t.rec.Ready):
-		ro.tasks.stop(t, reason)
-	case old != nil: // t serves until the old spec is ready
-		ro.makeRoom(m, old, t, reason)
-	case !t.rec.Ready:
-		ro.tasks.stop(t, reason)
-		if len(s.live) == 0 {
-			ro.services.startInstance(prev, s, instance)
-		}
-	case s.countActive() > 1: // the failed deploy was replacing a task of yet another one
-		if older := s.live[0]; !older.rec.Ready {
-			t = older
-		}
-		ro.tasks.stop(t, reason)
-	case inBatch:
-		ro.replaceServing(m, t, prev, reason)
-	}
-}
-
 // checkRollbackDeadline fails a rollback that has made no progress by its deadline.
 func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 	if !ro.mesos.subscribed {
@@ -205,6 +150,9 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 	}
 	if due := r.policy.FailsAt(r.rec, steps.Step{}, ro.deadlineStart(r)); due > ro.now {
 		ro.touchAt(r.job, due)
+		return
+	}
+	if ro.awaitsDrain(r) {
 		return
 	}
 	wait := r.job.stopWait

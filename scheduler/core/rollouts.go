@@ -27,9 +27,13 @@ func (ro *rollouts) beginRollout(j *job, d *deploy, rec *record.Rollout) {
 	ro.touch(j)
 }
 
-// endRollout deletes a rollout: the deploy no longer moves anything.
-func (ro *rollouts) endRollout(r *rollout) {
+// endRollout deletes a rollout: the deploy no longer moves anything. A blue-green set without traffic stops, with a
+// reason.
+func (ro *rollouts) endRollout(r *rollout, reason string) {
 	j := r.job
+	if j.hasStandby() {
+		ro.services.dropStandby(j, reason)
+	}
 	ro.editRollout(r)
 	r.gone = true
 	j.rollout = nil
@@ -92,7 +96,11 @@ func (ro *rollouts) endDeploy(j *job, d *deploy, state record.DeployState, reaso
 			ro.abandonSwitchBack(r)
 		}
 		ro.cancelBefore(r, reason)
-		ro.endRollout(r)
+		stopReason := abandonedReason(d, state)
+		if j.rec.ServingOnly != 0 {
+			stopReason = r.takeoverReason()
+		}
+		ro.endRollout(r, stopReason)
 	}
 	ro.setDeployState(j, d, state, reason)
 	ro.retention.pruneDeploys(j)
@@ -111,9 +119,8 @@ func (ro *rollouts) describeProgress(r *rollout) string {
 		return fmt.Sprintf("it is rolling back to deploy %d", r.rec.Back)
 	}
 	n, gen := 0, r.deploy.class.gen
-	for i, s := range r.job.slots {
-		if summary := r.job.summaryOf(uint32(i)); summary == (slotSummary{slotSteady, gen}) ||
-			summary.phase == slotChanging && s.ready(gen) != nil {
+	for i := range r.job.slots {
+		if r.job.isReadyOn(uint32(i), gen) {
 			n++
 		}
 	}

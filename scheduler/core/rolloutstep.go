@@ -2,12 +2,32 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
-	"github.com/perigee-sched/perigee/scheduler/record"
 )
+
+// checkStep records the progress of the current deploy step, and acts on it.
+func (ro *rollouts) checkStep(r *rollout, n int) {
+	step := r.step(n)
+	stable := 0
+	for i := range step.Target() {
+		if ro.isStable(r, r.job.rec.InstanceAt(i)) {
+			stable++
+		}
+	}
+	isHeld := ro.checkHeld(r) != ""
+	if ro.enforceFailureLimits(r, n) {
+		return
+	}
+	ro.reopenStep(r, stable, step.Target())
+	ro.recordProgress(r, stable, step.Target())
+	if !isHeld {
+		ro.evaluateStep(r, n, step)
+	}
+}
 
 // evaluateStep starts the next deploy step if the current one is complete, and fails the deploy if it takes too long.
 func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
@@ -40,6 +60,9 @@ func (ro *rollouts) checkProgressDeadline(r *rollout, step steps.Step) {
 		ro.touchAt(r.job, due)
 		return
 	}
+	if ro.awaitsDrain(r) {
+		return
+	}
 	if blocked := ro.blockedInstances(r, step); len(blocked) > 0 {
 		ro.skipOrFail(r, blocked)
 		return
@@ -51,6 +74,24 @@ func (ro *rollouts) checkProgressDeadline(r *rollout, step steps.Step) {
 	}
 	ro.failDeploy(r, fmt.Sprintf("no instance became ready within %s: %s",
 		r.policy.Deadline, ro.notReadyReason(r, step.Target())))
+}
+
+// awaitsDrain restarts the deadline of a deploy or rollback that may be waiting for an instance that a drain has
+// evicted, and reports whether it did. A new task that runs and is not ready gets no such excuse.
+func (ro *rollouts) awaitsDrain(r *rollout) bool {
+	j, set := r.job, ro.storage.byJob[r.job.rec.Key]
+	isEvicted := func(v *volume) bool { return v.rec.Evicted && ro.placer.IsDraining(v.rec.Host) }
+	isFailing := func(s *slot) bool {
+		t := s.onGen(j.target().class.gen)
+		return t != nil && t.launched() && !t.rec.Ready
+	}
+	if set == nil || !slices.ContainsFunc(set.all, isEvicted) || slices.ContainsFunc(j.slots, isFailing) {
+		return false
+	}
+	rec := ro.editRollout(r)
+	rec.ProgressAt, rec.FirstStableAt = ro.now, 0
+	ro.touch(j)
+	return true
 }
 
 // resendTime is the time after a subscription, in ms, by which Mesos has resent all earlier updates.
@@ -203,25 +244,21 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 				instance, lastFailure(r, instance))
 		}
 	}
-	if note := ro.coverageNote(r); note != "" {
-		reason = strings.TrimPrefix(reason+"; "+note, "; ")
+	for _, note := range []string{ro.coverageNote(r), ro.capacityNote(r, n)} {
+		if note != "" {
+			reason = strings.TrimPrefix(reason+"; "+note, "; ")
+		}
 	}
 	ro.editJob(j).Stable = d.rec.Number
+	if r.isBlueGreen() {
+		j.rec.Withheld, j.rec.ServingOnly = 0, d.rec.Number
+	}
 	if !r.isBlueGreen() || *r.policy.Keep == 0 {
-		if r.isBlueGreen() { // an old task that restarts later than the new one would replace it
-			for i := range n {
-				if s := j.slot(uint32(i)); s.ready(d.class.gen) != nil {
-					ro.stopOthers(s, d)
-				}
-			}
-		}
 		ro.endDeploy(j, d, deploySucceeded, reason)
 		return
 	}
 	rec := ro.editRollout(r)
 	rec.KeepUntil = ro.now + r.policy.Keep.Millis()
-	ro.editJob(j).Withheld = 0
-	j.rec.ServingOnly = d.rec.Number
 	ro.setPhase(r, phaseKeeping)
 	ro.emitDeploy(j, d, "deploy.switched",
 		fmt.Sprintf("the endpoints point to deploy %d; deploy %d keeps running for %s",
@@ -230,42 +267,41 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 	ro.touch(j)
 }
 
-// stopOthers stops an instance's tasks of other generations than d's.
-func (ro *rollouts) stopOthers(s *slot, d *deploy) {
-	for t := s.onOtherGen(d.class.gen); t != nil; t = s.onOtherGen(d.class.gen) {
-		ro.tasks.stop(t, fmt.Sprintf("deploy %d has taken over", d.rec.Number))
+// capacityNote describes the instances that a deploy has not waited for, for lack of capacity; "" if there are none.
+func (ro *rollouts) capacityNote(r *rollout, n int) string {
+	missing := 0
+	for i := range n {
+		if ro.isBeyondCapacity(r, r.job.rec.InstanceAt(i)) {
+			missing++
+		}
 	}
+	if missing == 0 {
+		return ""
+	}
+	return fmt.Sprintf("there is no capacity for %d of the %d instances that autoscaling wants", missing, n)
 }
 
-// keepOldSet keeps both sets of a blue-green deploy running, and stops the old one when
-// its time is over.
-func (ro *rollouts) keepOldSet(r *rollout, n int) {
-	gen := r.deploy.class.gen
-	expired := ro.now >= r.rec.KeepUntil
-	for i := range n {
-		s := r.job.slot(uint32(i))
-		if !s.hasLive(gen) && len(s.live) < 2 {
-			ro.services.startInstance(r.deploy.class, s, uint32(i))
-		}
-		if expired {
-			ro.stopOthers(s, r.deploy)
-		}
-	}
-	if !expired {
+// checkKeep ends a blue-green deploy's rollout, and with it the old set, when its time is over.
+func (ro *rollouts) checkKeep(r *rollout) {
+	if ro.now < r.rec.KeepUntil {
 		ro.touchAt(r.job, r.rec.KeepUntil)
 		return
 	}
+	ro.endRollout(r, r.takeoverReason())
 	ro.emitDeploy(r.job, r.deploy, "deploy.old_set_stopped", "")
-	ro.endRollout(r)
 	ro.retention.pruneDeploys(r.job)
 	ro.touch(r.job)
+}
+
+func (r *rollout) takeoverReason() string {
+	return fmt.Sprintf("deploy %d has taken over", r.deploy.rec.Number)
 }
 
 // notReadyReason describes what the first instance that does not serve is waiting for.
 func (ro *rollouts) notReadyReason(r *rollout, n int) string {
 	for i := range n {
-		if instance := r.job.rec.InstanceAt(i); !ro.isStable(r, r.job.slot(instance), instance) {
-			return ro.describeInstance(r, r.deploy.class.gen, instance, r.job.stopWait, ro.offers.explainTask)
+		if instance := r.job.rec.InstanceAt(i); !ro.isStable(r, instance) {
+			return ro.services.describeInstance(r, r.deploy.class.gen, instance, r.job.stopWait, ro.offers.explainTask)
 		}
 	}
 	return "the service has no instances"
@@ -276,51 +312,41 @@ func (ro *rollouts) describeUnready(r *rollout, gen uint32, n int, explain func(
 	for i := range n {
 		instance := r.job.rec.InstanceAt(i)
 		if s := r.job.slot(instance); s.onGen(gen) != nil && s.ready(gen) == nil {
-			return ro.describeInstance(r, gen, instance, "", explain)
+			return ro.services.describeInstance(r, gen, instance, "", explain)
 		}
 	}
 	return ""
 }
 
-// describeInstance describes what keeps an instance from serving on a generation. explain says why a task is pending.
-func (ro *rollouts) describeInstance(
-	r *rollout, gen, instance uint32, stopWait string, explain func(*task) string,
-) string {
-	s := r.job.slot(instance)
-	inst := steps.Instance{
-		Number:     int(instance),
-		Others:     len(s.live) > 0,
-		StopWait:   stopWait,
-		StopsFirst: r.policy.StopFirst,
-		Pending:    func(rec *record.Task) string { return explain(ro.taskByID[rec.Id]) },
+// reopenStep restarts a deploy step that was stable until instances came or went, or were stopped or lost. That is no
+// failure of the deploy.
+func (ro *rollouts) reopenStep(r *rollout, stable, target int) {
+	if stable >= target || r.rec.StableAt == 0 {
+		return
 	}
-	if t := s.onGen(gen); t != nil {
-		inst.Task, inst.Balancer = t.rec, balancerOf(t) != nil && t.upstream != upstreamAdded
-		if r.job.upstreams != nil {
-			inst.Rejection = r.job.upstreams.rec.Rejection()
+	for i := range target {
+		if instance := r.job.rec.InstanceAt(i); !ro.isStable(r, instance) && r.hasFaltered(instance) {
+			return
 		}
 	}
-	if inst.Others {
-		inst.Old = s.live[0].rec
-	}
-	if t := s.lastOn(gen); t != nil {
-		inst.Ended = t.rec
-	}
-	return inst.WaitReason()
+	rec := ro.editRollout(r)
+	rec.FirstStableAt, rec.GateAt = 0, 0
+	rec.ProgressAt, rec.MaxStable = ro.now, uint32(stable)
+	ro.setPhase(r, phaseMoving)
 }
 
-// unexplained gives no reason for a pending task. It is for texts that every reconciliation builds and records.
-func unexplained(*task) string { return "" }
-
-// reopenStep restarts a deploy step that was stable until instances came or went. That is no failure of the deploy.
-func (ro *rollouts) reopenStep(r *rollout, stable, target int) {
-	resized := r.resized
-	r.resized = false
-	if resized && stable < target && r.rec.StableAt != 0 {
-		rec := ro.editRollout(r)
-		rec.FirstStableAt, rec.GateAt, rec.ProgressAt, rec.MaxStable = 0, 0, ro.now, uint32(stable)
-		ro.setPhase(r, phaseMoving)
+// hasFaltered reports whether the deploy's task of an instance has stopped being ready by its own fault.
+func (r *rollout) hasFaltered(instance uint32) bool {
+	t := r.job.slot(instance).latest(func(t *task) bool {
+		return t.class.gen == r.deploy.class.gen && t.rec.ReadyAt != 0
+	})
+	if t == nil || t.stopping() || t.rec.Infrastructure || t.rec.Proven {
+		return false
 	}
+	if t.rec.State == taskKilling { // by its executor, or else by an operator of Mesos
+		return !t.passesChecks()
+	}
+	return t.rec.State == taskRunning || t.rec.State == taskFailed || t.rec.State == taskFinished
 }
 
 // recordProgress records a new maximum of stable instances in this deploy step, and when all of them became stable.
@@ -344,7 +370,18 @@ func (ro *rollouts) recordProgress(r *rollout, stable, target int) {
 	}
 }
 
-// isStable reports whether the deploy step no longer waits for an instance: it serves, or its failures are tolerated.
-func (ro *rollouts) isStable(r *rollout, s *slot, instance uint32) bool {
-	return s.ready(r.deploy.class.gen) != nil || r.isOutOfRetries(instance)
+// isStable reports whether the deploy step no longer waits for an instance: it is ready, or excused.
+func (ro *rollouts) isStable(r *rollout, instance uint32) bool {
+	return r.job.isReadyOn(instance, r.deploy.class.gen) || r.isOutOfRetries(instance) ||
+		ro.isBeyondCapacity(r, instance)
+}
+
+// isBeyondCapacity reports whether only autoscaling wants an instance, and the cluster has had no room for it.
+func (ro *rollouts) isBeyondCapacity(r *rollout, instance uint32) bool {
+	autoscale := r.deploy.class.spec.Autoscale
+	if autoscale == nil || int(instance) < max(autoscale.MinInstances(), 1) {
+		return false
+	}
+	s := r.job.slot(instance)
+	return s.onGen(r.deploy.class.gen) != nil && ro.services.isUnplaced(r, s)
 }

@@ -60,25 +60,19 @@ func (ro *rollouts) trySwitchBack(r *rollout) bool {
 	return true
 }
 
-// awaitOldSet keeps both sets running until the old one can serve, or the rollback's deadline passes.
-func (ro *rollouts) awaitOldSet(r *rollout, n int) {
-	j, next, prev := r.job, r.deploy.class, r.fallback().class
+// resumeSwitchBack continues a rollback that has waited for its old set, if that can serve now.
+func (ro *rollouts) resumeSwitchBack(r *rollout) {
 	if ro.trySwitchBack(r) {
 		rec := ro.editRollout(r)
 		rec.StepAt, rec.ProgressAt, rec.MaxStable = ro.now, ro.now, 0
 		ro.editDeploy(r.deploy).Reason = rec.Cause
-		ro.touch(j) // the number of instances may have changed
-		return
+		ro.touch(r.job) // the number of instances may have changed
 	}
-	for i := range n {
-		s := j.slot(uint32(i))
-		if !s.hasLive(next.gen) && len(s.live) < 2 {
-			ro.services.startInstance(next, s, uint32(i))
-		}
-		if !s.hasLive(prev.gen) && len(s.live) < 2 && i < r.oldSetSize() {
-			ro.services.startInstance(prev, s, uint32(i))
-		}
-	}
+}
+
+// checkOldSet records the progress of an old set that cannot serve yet, until the rollback's deadline.
+func (ro *rollouts) checkOldSet(r *rollout, n int) {
+	j, prev := r.job, r.fallback().class
 	ready, needed := r.countOldSet()
 	if ready > int(r.rec.MaxStable) {
 		rec := ro.editRollout(r)
@@ -98,7 +92,4 @@ func (ro *rollouts) abandonSwitchBack(r *rollout) {
 	}
 	rec := ro.editJob(r.job)
 	rec.Deploy, rec.Stable = r.deploy.rec.Number, r.deploy.rec.Number
-	for _, s := range r.job.slots {
-		ro.stopOthers(s, r.deploy)
-	}
 }

@@ -222,7 +222,6 @@ func (rs *rosters) forgetFailures(j *job, members []bool) {
 		if member || !j.rec.HasInstance(instance) {
 			continue
 		}
-		j.markResized()
 		if r.rec.Failures[instance] > 0 || r.rec.Skipped[instance] {
 			rec := rs.editRollout(r)
 			delete(rec.Failures, instance)
@@ -245,7 +244,6 @@ func (rs *rosters) save(j *job, members []bool) {
 	if n := uint32(len(members) - len(vacant)); n != j.rec.Instances || !slices.Equal(vacant, j.rec.Vacant) {
 		rs.setInstances(j, n, byPerigee)
 		j.rec.Vacant = vacant
-		j.markResized()
 	}
 }
 

@@ -1,114 +1,117 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// maintainInstance reconciles an instance that no deploy moves: a running task stays on its spec, and a new one uses
-// the job's current spec.
-func (sv *services) maintainInstance(j *job, s *slot, instance uint32) {
-	if len(s.live) == 0 {
-		sv.startInstance(j.target().class, s, instance)
+// converge runs the reconciler for a phase of a service, and applies its actions.
+func (sv *services) converge(j *job, p *phase) {
+	service := sv.takeSnapshot(j, p)
+	if len(service.Instances) == 0 {
 		return
 	}
-	if t := s.newest(); t != nil && t.class.isStateful() && !t.launched() && s.countActive() > 1 && s.replaced() == nil {
-		sv.tasks.stop(t, "its deploy has ended") // nothing would stop the old task for it
-	}
-	sv.replaceMarked(s, instance)
-	sv.stopReplaced(s)
-}
-
-// restartReason returns the reason why a task is replaced outside a deploy.
-func (sv *services) restartReason(t *task) string {
-	if t.draining && !t.isPinned() {
-		return "its machine is " + sv.placer.HoldReason(t.rec.Host)
-	}
-	return "restarted"
-}
-
-// replaceMarked starts a new task next to one that is marked for replacement. The old task stops first if the job is
-// stop-first, if the task does not serve, or if there is no capacity for both. It reports whether it stopped a serving
-// task.
-func (sv *services) replaceMarked(s *slot, instance uint32) (stoppedServing bool) {
-	t := s.newest()
-	switch {
-	case t == nil:
-	case !t.rec.Replace:
-		old := s.replaced()
-		switch {
-		case old == nil, !old.isEstablished(), !sv.needsCapacityOf(t, old):
-		case old.rec.Moves:
-			sv.cancelReplace(old)
-			sv.tasks.stop(t, "not moved: there is no capacity while the old task runs")
-		default:
-			return sv.stopMarked(old, t.class, sv.restartReason(old)+"; its new task does not fit while this one runs")
+	for action := range reconcile.Reconcile(service, sv) {
+		switch a := action.(type) {
+		case reconcile.Start:
+			sv.applyStart(j, a)
+		case reconcile.Stop:
+			if a.Cause != reconcile.Surplus || sv.takeInstanceChange(j) {
+				sv.applyStop(a, sv.describeStop(a))
+			}
+		case reconcile.Wait:
+			sv.applyWait(a)
 		}
-	case s.agent != "" && t.rec.Ready: // only a deploy may run two on one agent, and no other stands in for it
-		return sv.stopFirst(t, t.successorClass(), 1, "restarted")
-	case s.agent != "":
-		sv.tasks.stop(t, "restarted")
-	case t.draining && t.rec.State == taskUnreachable && (t.class.spec.Update.StopFirst || t.class.replaceAfter < 0):
-		// It may still be running, and no other task may run beside it. It is given up when its job allows.
-	case t.class.spec.Update.StopFirst && t.awaitsReplacement():
-		return sv.stopMarked(t, t.successorClass(), sv.restartReason(t))
-	case !t.awaitsReplacement() && (!t.draining || t.isPinned()):
-		sv.tasks.stop(t, sv.restartReason(t))
-		if len(s.live) == 0 {
-			sv.startInstance(t.class, s, instance)
+	}
+}
+
+// dropStandby ends the goal of the blue-green set that has no traffic. That cannot wait for the next reconciliation:
+// only the rollout keeps this set out of the endpoints.
+func (sv *services) dropStandby(j *job, reason string) {
+	var standby reconcile.Service
+	for i, s := range j.slots {
+		in := reconcile.Instance{Number: uint32(i)}
+		for _, t := range s.live {
+			if t.isStandby() {
+				in.Tasks = append(in.Tasks, sv.observe(t))
+			}
 		}
-	case !t.awaitsReplacement() && t.rec.State != taskUnreachable: // it may yet serve here
-		sv.stopFirst(t, t.successorClass(), 1, sv.restartReason(t))
-	case len(s.live) == 1:
-		sv.startInstance(t.class, s, instance)
-		sv.scheduleCapacityCheck(t.class)
+		standby.Instances = append(standby.Instances, in)
 	}
-	return false
-}
-
-// awaitsReplacement reports whether a marked task is worth keeping for now. An unready one is if it only has to move.
-func (t *task) awaitsReplacement() bool {
-	return t.rec.Ready || t.rec.IsUnready() && (t.rec.Moves || t.draining && !t.isPinned())
-}
-
-// stopMarked stops an established task first if its job can spare it, and reports whether it stopped a serving one.
-func (sv *services) stopMarked(t *task, next *class, reason string) bool {
-	wasServing := t.rec.Ready
-	return sv.stopFirst(t, next, t.spareForStop(), reason) && wasServing
-}
-
-// successorClass returns the class on which an instance restarts once a task has ended. After a failed deploy, that
-// is not the task's own.
-func (t *task) successorClass() *class {
-	if t.job.rollout == nil {
-		return t.job.target().class
+	for action := range reconcile.Reconcile(standby, sv) {
+		sv.applyStop(action.(reconcile.Stop), reason) // an empty goal has no other actions
 	}
-	return t.class
+}
+
+func (sv *services) applyStart(j *job, start reconcile.Start) {
+	cl, s := j.classOf(start.Version), j.slot(start.Instance)
+	if s.newest() != nil {
+		sv.scheduleCapacityCheck(cl)
+	}
+	sv.startInstance(cl, s, start.Instance)
+}
+
+func (sv *services) applyStop(stop reconcile.Stop, reason string) {
+	t := sv.taskByID[stop.Task]
+	sv.editTask(t).Successor = uint32(stop.Successor)
+	sv.tasks.stop(t, reason)
+	if stop.Agent != "" {
+		sv.keepPlace(t, stop.Agent)
+	}
+	if stop.Cause == reconcile.MoveCancelled {
+		sv.cancelReplace(sv.taskByID[stop.Other])
+	}
+	// The deploy waits for this instance again, which is not its fault.
+	isSetback := stop.Cause == reconcile.Marked && t.draining && t.class.gen == t.job.target().class.gen
+	if r := t.job.inProgress(); r != nil && isSetback && !r.rec.IsBefore() {
+		sv.editRollout(r).ProgressAt = sv.now
+	}
+}
+
+// applyWait records why a marked task stays, and notes the first refused stop for Job.stop_wait.
+func (sv *services) applyWait(wait reconcile.Wait) {
+	t := sv.taskByID[wait.Task]
+	j, text := t.job, validText(cmp.Or(wait.Obstacle, string(wait.Reason)))
+	switch wait.Reason {
+	case reconcile.ForReplacement:
+		text = "" // the state of the replacement says more
+	case reconcile.ForVerdict:
+		return // the last reason stands
+	case reconcile.ForAvailability:
+		if j.stopWait == "" {
+			j.stopWait = describeRefusal(t, text) + sv.unavailableNote(j)
+		}
+		if sv.placer.HasAbsentAgents() {
+			sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent returns
+		}
+	case reconcile.ForPlacement:
+		j.stopWait = cmp.Or(j.stopWait, describeRefusal(t, text))
+	}
+	if wait.IsForMark && t.rec.ReplaceWait != text {
+		sv.editTask(t).ReplaceWait = text
+	}
+}
+
+func describeRefusal(t *task, obstacle string) string {
+	return fmt.Sprintf("instance %d keeps its old task: %s", t.rec.Instance, obstacle)
+}
+
+// recordStopWait records what applyWait has noted since the last call.
+func (sv *services) recordStopWait(j *job) {
+	if j.rec.StopWait != j.stopWait {
+		sv.editJob(j).StopWait = j.stopWait
+	}
+	j.stopWait = ""
 }
 
 // cancelReplace removes a task's mark for replacement.
 func (sv *services) cancelReplace(t *task) {
 	rec := sv.editTask(t)
 	rec.Replace, rec.Moves = false, false
-}
-
-// stopReplaced stops the other tasks of an instance once the newest one serves.
-func (sv *services) stopReplaced(s *slot) {
-	t := s.newest()
-	if t == nil || !t.rec.Ready {
-		return
-	}
-	for _, old := range slices.Clone(s.live) {
-		if old != t {
-			reason := fmt.Sprintf("replaced by %s of deploy %d", t.rec.Id, t.rec.Deploy)
-			if old.draining {
-				reason += "; " + sv.restartReason(old)
-			}
-			sv.tasks.stop(old, reason)
-		}
-	}
+	rec.ReplaceWait = ""
 }
 
 // startInstance creates the next task of an instance, unless that has to wait for a later step.
@@ -127,6 +130,7 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)
 		rec.Avoid, rec.Home = last.agentToAvoid(), last.homeAgent()
 		sv.checkCrashLoop(cl.job, rec, last)
+		sv.keepPlaceOfCrashed(last)
 	}
 	sv.tasks.newTask(cl, nil, rec)
 }

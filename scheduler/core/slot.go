@@ -1,6 +1,9 @@
 package core
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 func (s *slot) add(t *task) {
 	s.live = append(s.live, t)
@@ -42,18 +45,15 @@ func (s *slot) onOtherGen(gen uint32) *task {
 	return s.find(func(t *task) bool { return t.class.gen != gen })
 }
 
-// hasLive reports whether a task of a generation is live, even if it is stopping.
-func (s *slot) hasLive(gen uint32) bool {
-	return slices.ContainsFunc(s.live, func(t *task) bool { return t.class.gen == gen })
-}
-
 // ready returns a task of a generation that serves.
 func (s *slot) ready(gen uint32) *task {
 	return s.find(func(t *task) bool { return t.class.gen == gen && t.rec.Ready })
 }
 
-// serving returns any task that serves.
-func (s *slot) serving() *task { return s.find(func(t *task) bool { return t.rec.Ready }) }
+// serving returns a task that is in the endpoints, or nil.
+func (s *slot) serving() *task {
+	return s.find(func(t *task) bool { return t.rec.Ready && !t.isStandby() })
+}
 
 func (s *slot) find(match func(*task) bool) *task {
 	for i := len(s.live) - 1; i >= 0; i-- {
@@ -77,19 +77,17 @@ func (s *slot) lastOn(gen uint32) *task {
 	return nil
 }
 
-// replaced returns the task that is marked for replacement, if its replacement exists
-// already.
-func (s *slot) replaced() *task {
-	if len(s.live) < 2 {
-		return nil
-	}
-	return s.find(func(t *task) bool { return t.rec.Replace })
+// replacedBy returns the marked task that t is to replace, or nil.
+func (s *slot) replacedBy(t *task) *task {
+	return s.find(func(old *task) bool { return old != t && old.rec.Replace && old.class.gen == t.class.gen })
 }
 
-// isFreeing reports whether the old one of two launched tasks is about to stop, because the
-// new one takes over.
-func (s *slot) isFreeing() bool {
-	return len(s.live) > 1 && s.serving() != nil && s.newest().launched()
+// toRestart returns the task that a restart of the instance refers to: the newest of the version that serves it.
+func (s *slot) toRestart() *task {
+	if t := s.find(func(t *task) bool { return t.isEstablished() && !t.isStandby() }); t != nil {
+		return s.onGen(t.class.gen)
+	}
+	return cmp.Or(s.find(func(t *task) bool { return !t.isStandby() }), s.newest())
 }
 
 // countActive counts the live tasks that are not stopping.

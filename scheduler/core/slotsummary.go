@@ -12,10 +12,10 @@ type slotPhase uint8
 const (
 	slotUnknown  slotPhase = iota // not cached
 	slotEmpty                     // no live task
-	slotStarting                  // its only task should stay, but does not serve
+	slotStarting                  // its only task should stay, and has yet to serve
 	slotSteady                    // its only task should stay, and serves
 	slotStopping                  // its only task is being stopped
-	slotChanging                  // several tasks, or one that is marked for replacement
+	slotChanging                  // several tasks, or one that is marked for replacement, unready or unreachable
 )
 
 func (s *slot) summarize() slotSummary {
@@ -29,6 +29,8 @@ func (s *slot) summarize() slotSummary {
 		return slotSummary{slotStopping, t.class.gen}
 	case t.rec.Ready:
 		return slotSummary{slotSteady, t.class.gen}
+	case t.rec.ReadyAt != 0, t.rec.State == taskUnreachable:
+		return slotSummary{phase: slotChanging}
 	default:
 		return slotSummary{slotStarting, t.class.gen}
 	}
@@ -46,6 +48,15 @@ func (j *job) summaryOf(instance uint32) slotSummary {
 func (j *job) steadyOn(instance uint32) (gen uint32, isSteady bool) {
 	summary := j.summaryOf(instance)
 	return summary.gen, summary.phase == slotSteady
+}
+
+// isReadyOn reports whether an instance has a ready task of a generation.
+func (j *job) isReadyOn(instance, gen uint32) bool {
+	summary := j.summaryOf(instance)
+	if summary.phase == slotChanging {
+		return j.slots[instance].ready(gen) != nil
+	}
+	return summary == slotSummary{slotSteady, gen}
 }
 
 // placedInstances counts the instances with a launched task.

@@ -1,9 +1,8 @@
 package core
 
 import (
-	"fmt"
-
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 )
 
 // A task stops before its replacement serves if its job says so, or if the new one does not fit next to it. Otherwise a
@@ -13,49 +12,37 @@ import (
 // their way.
 const capacityWait = 5_000
 
-// stopFirst stops a task for one of the class next, unless placement.CheckStop forbids that. spare is how many more
-// instances may be unavailable. It reports whether it did, and otherwise notes why not.
-func (sv *services) stopFirst(old *task, next *class, spare int, reason string) bool {
+// CheckStop implements reconcile.Placement. Unless it allows the stop, it schedules another reconciliation.
+func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Verdict {
+	old := sv.taskByID[id]
 	j, instance := old.job, old.rec.Instance
-	s := j.slot(instance)
-	stop := placement.Stop{Task: old.rec, Class: old.Class(), Spare: spare, Next: next.placing, Pin: s.agent,
-		Priority: sv.priority(j, int32(next.spec.Priority)), IsQueued: s.countActive() > 1}
-	if spare > 0 && !sv.hasScanBudget(j) {
-		return false
+	if !sv.hasScanBudget(j) {
+		return reconcile.Verdict{IsDeferred: true}
 	}
-	if spare > 0 && s.agent == "" && old.rec.Ready && !sv.placer.IsAbsent(old.rec.Agent) {
-		stop.Spare -= sv.absentInstances(j)
-	}
+	s, next := j.slot(instance), j.classOf(version)
+	replacement := s.onGen(next.gen)
+	stop := placement.Stop{Task: old.rec, Class: old.Class(), Spare: 1, Next: next.placing, Pin: s.agent,
+		Priority: sv.priority(j, int32(next.spec.Priority)), IsQueued: replacement != nil && replacement != old}
 	if next.isStateful() {
 		stop.Demand = sv.placer.Reserver.Compare(next.placing, instance)
 		if !stop.Demand.IsMet && stop.Demand.Wait == "" && len(s.live) == 1 {
-			sv.startInstance(next, s, instance) // it reserves what it lacks, and then waits for old
 			sv.touchAt(j, sv.now)
-			return false
+			return reconcile.Verdict{NeedsReservation: true}
 		}
 	}
 	if !sv.mesos.subscribed || sv.inRestoreGrace() {
 		stop.Demand.Wait = sv.offers.explain(next, next.placing).Summary
 	}
 	agent, obstacle := sv.placer.CheckStop(stop)
-	if obstacle == "" && sv.awaitFreshList(old) {
-		sv.touchAt(j, sv.now+listPoll)
-		return false
-	}
-	if obstacle == "" {
-		sv.tasks.stop(old, reason)
-		if agent != "" {
-			sv.keepPlace(old, agent)
-		}
-		return true
-	}
-	if j.stopWait == "" {
-		j.stopWait = validText(fmt.Sprintf("instance %d keeps its old task: %s", instance, obstacle))
-	}
-	if spare > 0 {
+	if obstacle != "" {
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when resources become free, or an agent returns
+		return reconcile.Verdict{Obstacle: obstacle}
 	}
-	return false
+	if sv.awaitFreshList(old) {
+		sv.touchAt(j, sv.now+listPoll)
+		return reconcile.Verdict{IsDeferred: true}
+	}
+	return reconcile.Verdict{Agent: agent}
 }
 
 // hasScanBudget reports whether this step may check another stop, which can take a scan of all agents. If not, it
@@ -75,16 +62,9 @@ func (sv *services) hasScanBudget(j *job) bool {
 	return false
 }
 
-// recordStopWait records what stopFirst has noted since the last call.
-func (sv *services) recordStopWait(j *job) {
-	if j.rec.StopWait != j.stopWait {
-		sv.editJob(j).StopWait = j.stopWait
-	}
-	j.stopWait = ""
-}
-
-// needsCapacityOf reports whether the pending task t cannot be placed while old runs.
-func (sv *services) needsCapacityOf(t, old *task) bool {
+// NeedsRoom implements reconcile.Placement.
+func (sv *services) NeedsRoom(pendingID, oldID string) bool {
+	t, old := sv.taskByID[pendingID], sv.taskByID[oldID]
 	if t.rec.State != taskPending || old.stopping() || old.rec.State == taskUnreachable || !sv.mesos.subscribed ||
 		sv.inRestoreGrace() {
 		return false
@@ -97,8 +77,13 @@ func (sv *services) needsCapacityOf(t, old *task) bool {
 		return false // a failing task must not displace one that serves
 	}
 	if t.rec.Pin != "" {
-		return sv.pinnedNeedsCapacityOf(t, old)
+		return sv.pinnedNeedsRoom(t, old)
 	}
+	return sv.fitsNowhere(t)
+}
+
+// fitsNowhere reports whether a pending task has waited long enough to show that no agent has room for it.
+func (sv *services) fitsNowhere(t *task) bool {
 	since, limited := sv.awaitsCapacitySince(t, 0), sv.placer.LimitedEverywhere(t.Class())
 	if due := since + capacityWait; due > sv.now && !limited {
 		sv.touchAt(t.job, due)
@@ -108,15 +93,15 @@ func (sv *services) needsCapacityOf(t, old *task) bool {
 	return limited || sv.placer.FitsNowhere(t.Class(), sv.now-since)
 }
 
-// pinnedNeedsCapacityOf is needsCapacityOf for a task that has only one agent to choose from.
-func (sv *services) pinnedNeedsCapacityOf(t, old *task) bool {
+// pinnedNeedsRoom is NeedsRoom for a task that has only one agent to choose from.
+func (sv *services) pinnedNeedsRoom(t, old *task) bool {
 	waited := sv.now - sv.awaitsCapacitySince(t, 0)
 	sv.touchAt(t.job, sv.now+capacityWait)
 	return t.Queued() && t.rec.Pin == old.rec.Agent && (waited >= capacityWait || t.Class().NeedsPortOf(old)) &&
 		sv.placer.LacksRoom(t, waited)
 }
 
-// scheduleCapacityCheck schedules a call of needsCapacityOf for a task that was just created beside
+// scheduleCapacityCheck schedules a call of NeedsRoom for a task that was just created beside
 // another.
 func (sv *services) scheduleCapacityCheck(cl *class) {
 	if cl.placing.HasLimits() {

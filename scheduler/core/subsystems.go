@@ -184,6 +184,8 @@ type services struct {
 	tasks  *tasks
 	offers *offers
 
+	snapshot snapshot
+
 	scanStep  uint64 // the last one that checked a stop
 	scanLimit int    // of Placer.Visits for such checks in that step
 }

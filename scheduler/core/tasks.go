@@ -64,7 +64,8 @@ func (ts *tasks) stop(t *task, reason string) {
 		return
 	}
 	rec := ts.editTask(t)
-	rec.StopAt, rec.StopReason, rec.Replace = ts.now, reason, false
+	rec.StopAt, rec.StopReason = ts.now, reason
+	rec.Replace, rec.ReplaceWait = false, ""
 	if !t.launched() {
 		ts.end(t, taskKilled, reason, "")
 		return
@@ -72,7 +73,6 @@ func (ts *tasks) stop(t *task, reason string) {
 	rec.KillAt = ts.now
 	if rec.Ready {
 		rec.KillAt += t.class.spec.Stop.Drain.Millis()
-		t.job.spare--
 	}
 	if t.upstream != upstreamUnknown { // until the load balancer confirms that it is out
 		if b := balancerOf(t); b != nil {
@@ -200,6 +200,7 @@ func (ts *tasks) markUnready(t *task) {
 	t.announced = false
 	if t.rec.Ready {
 		ts.editTask(t).Ready = false
+		t.job.slot(t.rec.Instance).unreadyAt = ts.now
 		ts.emitTask(t, "task.unready", t.rec.ReadyCheck, "")
 		ts.touch(t.job)
 	}

@@ -65,7 +65,7 @@ func TestVolumes_ASpecThatFitsNowhereBlocksNoOther(t *testing.T) {
 	for _, v := range c.volumes() {
 		c.must(AbandonVolume{ID: v.Id})
 	}
-	c.requireVolumes("0 data orphaned 10GiB", "1 data orphaned 10GiB", secondInUse)
+	c.requireVolumes("0 data orphaned 10GiB", "1 data orphaned 10GiB", firstInUse, secondInUse)
 }
 
 func TestVolumes_ARestoreFindsTheNewerOneAfterAClockWasAhead(t *testing.T) {

@@ -155,7 +155,6 @@ func (vs *volumes) reattachObstacle(j *job, all []*volume) string {
 	if vs.placer.IsDraining(rec.Host) {
 		d.Wait = vs.describeDrained(all[0])
 	}
-	j.spareKnown = false
 	spare := j.spareInstances() - vs.absentInstances(j)
 	return vs.placer.StopObstacle(placement.Stop{
 		Task: t.rec, Class: t.Class(), Spare: spare, Next: cl.placing, Priority: t.rec.Priority, Demand: d})

@@ -56,3 +56,10 @@ func (v *View) filterInstances(r *record.Job, match func(*record.Task) bool) (al
 func isRunning(t *record.Task) bool {
 	return t.State == record.TaskState_TASK_STATE_RUNNING && t.StopAt == 0 && !t.Withdrawn
 }
+
+// RollbackTarget is record.Job.RollbackTarget for a job of the view.
+func (v *View) RollbackTarget(r *record.Job, requested uint32) (to uint32, undo bool) {
+	deploys := func(yield func(*record.Deploy) bool) { v.Deploys(r.Key, yield) }
+	tasks := func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) }
+	return r.RollbackTarget(requested, v.Rollout(r.Key), deploys, tasks)
+}

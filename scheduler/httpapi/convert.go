@@ -39,9 +39,7 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 	unconfirmed := v.Observed.Unconfirmed(r.Key, func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
 	j.Tasks.Unconfirmed = len(unconfirmed)
 	if withSpec {
-		j.RollbackTo, _ = r.RollbackTarget(0, v.Rollout(r.Key), func(yield func(*record.Deploy) bool) {
-			v.Deploys(r.Key, yield)
-		})
+		j.RollbackTo, _ = v.RollbackTarget(r, 0)
 		j.Unconfirmed, j.Pending = unconfirmed, withHolders(callerOf(ctx), v, r.Key, j.Pending)
 	}
 	if p := s.specs.Get(current); p != nil {

@@ -100,21 +100,12 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 		return fmt.Sprintf("cannot move, since its volume is here, and %s: `perigee kill %s` stops it now, and "+
 			"`perigee volume abandon %s` moves it without its data", when, t.Name(), volume.Id)
 	}
-	var next *record.Task // its replacement
-	serving := 0
-	v.JobTasks(t.Job, "", func(o *record.Task) bool {
-		if o.Run == "" && o.Instance == t.Instance && o.Id > t.Id && !o.State.Terminal() && o.StopAt == 0 {
-			next = o
-		}
-		if o.Ready {
-			serving++
-		}
-		return true
-	})
+	next := replacementOf(v, t)
 	switch {
+	case t.ReplaceWait != "" && next == nil:
+		return "keeps running: " + t.ReplaceWait
 	case next == nil:
-		return fmt.Sprintf("stops once its job can spare it, and another agent has capacity: %d of %d instances serve",
-			serving, v.Job(t.Job).GetInstances())
+		return "is about to be replaced"
 	case next.State == record.TaskState_TASK_STATE_PENDING:
 		if p := pendingOf(v, next); p != nil && !p.Fits {
 			return "its replacement " + p.Summary
@@ -126,4 +117,17 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 		return "its replacement starts on " + next.Host
 	}
 	return "its replacement serves"
+}
+
+// replacementOf returns the newer task of t's instance and generation that is meant to stay, or nil.
+func replacementOf(v *engine.View, t *record.Task) (next *record.Task) {
+	gens := newGenerations(v, t.Job)
+	v.JobTasks(t.Job, "", func(o *record.Task) bool {
+		isNewer := o.Run == "" && o.Instance == t.Instance && o.Attempt > t.Attempt
+		if isNewer && !o.State.Terminal() && o.StopAt == 0 && gens.get(o.Deploy) == gens.get(t.Deploy) {
+			next = o
+		}
+		return true
+	})
+	return next
 }

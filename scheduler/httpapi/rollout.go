@@ -111,21 +111,34 @@ func (s *slot) add(t *record.Task, gen uint32, g *liveRollout) {
 	}
 	s.ready = s.ready || gen == g.gen && isProven(t)
 	s.rollbackReady = s.rollbackReady || g.rollbackGen != 0 && gen == g.rollbackGen && isProven(t)
-	if s.newest != nil && !isPreferred(t, s.newest) {
-		s.old = t
-		return
+	other := t
+	if s.newest == nil || s.prefers(t, gen, g.wantedGen()) {
+		other = s.newest
+		s.newest, s.gen = t, gen
 	}
-	s.old = s.newest
-	s.newest, s.gen = t, gen
+	if !s.old.GetReady() {
+		s.old = other
+	}
 }
 
-// isPreferred reports whether a should be preferred to b, because only a is meant to stay, or because a came
-// later.
-func isPreferred(a, b *record.Task) bool {
-	if (a.StopAt == 0) != (b.StopAt == 0) {
-		return a.StopAt == 0
+// prefers reports whether t, of the generation gen, shows the instance's progress better than s.newest: only t is meant
+// to stay, only t is of the wanted generation, or t came later.
+func (s *slot) prefers(t *record.Task, gen, wanted uint32) bool {
+	if (t.StopAt == 0) != (s.newest.StopAt == 0) {
+		return t.StopAt == 0
 	}
-	return a.Attempt > b.Attempt
+	if (gen == wanted) != (s.gen == wanted) {
+		return gen == wanted
+	}
+	return t.Attempt > s.newest.Attempt
+}
+
+// wantedGen returns the generation that instances move to.
+func (g *liveRollout) wantedGen() uint32 {
+	if g.isRollingBack() {
+		return g.rollbackGen
+	}
+	return g.gen
 }
 
 func (g *liveRollout) isRollingBack() bool {
@@ -242,10 +255,7 @@ func (g *liveRollout) describeUnstable(limit int) string {
 }
 
 func (g *liveRollout) slotWaitReason(i int) string {
-	s, wanted := &g.slots[i], g.gen
-	if g.isRollingBack() {
-		wanted = g.rollbackGen
-	}
+	s, wanted := &g.slots[i], g.wantedGen()
 	number := int(g.job.InstanceAt(i))
 	instance := steps.Instance{Number: number, Others: s.newest != nil, Pending: func(t *record.Task) string {
 		if p := pendingOf(g.v, t); p != nil {

@@ -36,8 +36,21 @@ func TestRollbackTarget(t *testing.T) {
 		"past a rollout":                 {current: 6, requested: 1, rollout: &record.Rollout{Back: 4}, want: 1},
 		"a rollout with nothing to undo": {current: 1, rollout: &record.Rollout{}, undo: true},
 	} {
-		to, undo := (&record.Job{Deploy: tt.current}).RollbackTarget(tt.requested, tt.rollout, deploys)
+		to, undo := (&record.Job{Deploy: tt.current}).RollbackTarget(tt.requested, tt.rollout, deploys, noTasks)
 		require.Equal(t, tt.want, to, name)
 		require.Equal(t, tt.undo, undo, name)
 	}
+}
+
+func noTasks(func(*record.Task) bool) {}
+
+func TestRollbackTarget_FinishesAFailedRollback(t *testing.T) {
+	deploys := slices.Values([]*record.Deploy{
+		{Number: 1, Digest: "old", State: record.DeployState_DEPLOY_STATE_SUCCEEDED},
+		{Number: 2, Digest: "good", State: record.DeployState_DEPLOY_STATE_SUCCEEDED},
+		{Number: 3, Digest: "bad", State: record.DeployState_DEPLOY_STATE_FAILED},
+	})
+	canary := &record.Task{Deploy: 3, State: record.TaskState_TASK_STATE_RUNNING}
+	to, _ := (&record.Job{Deploy: 2}).RollbackTarget(0, nil, deploys, slices.Values([]*record.Task{canary}))
+	require.EqualValues(t, 2, to)
 }

@@ -319,17 +319,25 @@ func (c *checks) isSurging(list []*record.Task, target uint32) bool {
 	return wanted > 1 && moved
 }
 
-// checkReplacement checks that an instance has two live tasks only while one replaces the other: they belong to
-// different deploys, or a user requested the replacement.
+// checkReplacement checks that an instance has several live tasks only while one replaces another. It keeps tasks of
+// at most two generations, and has a second one of a generation only after a restart or drain of the first.
 func (c *checks) checkReplacement(list []*record.Task) {
-	a, b := list[0], list[1]
-	requested := c.tasks.replaceRequested
-	switch {
-	case len(list) > 2:
-		c.fail("at most one live task: instance %d of %s has %s, %s and %s", a.Instance, a.Job, a.Id, b.Id, list[2].Id)
-	case a.Deploy == b.Deploy && !requested[a.Id] && !requested[b.Id]:
-		c.fail("at most one live task: instance %d of %s has %s and %s, both of deploy %d",
-			a.Instance, a.Job, a.Id, b.Id, a.Deploy)
+	byGeneration, kept := map[uint32][]*record.Task{}, map[uint32]bool{}
+	for _, t := range list {
+		gen := c.w.journal.generationOf(t.Job, t.Deploy)
+		same := byGeneration[gen]
+		isRequested := len(same) == 1 && (c.tasks.replaceRequested[same[0].Id] || c.tasks.replaceRequested[t.Id])
+		if len(same) > 0 && !isRequested {
+			c.fail("at most one live task: instance %d of %s has %s and %s, both of generation %d",
+				t.Instance, t.Job, same[0].Id, t.Id, gen)
+		}
+		byGeneration[gen] = append(same, t)
+		if t.StopAt == 0 {
+			kept[gen] = true
+		}
+	}
+	if len(kept) > 2 {
+		c.fail("at most two versions: instance %d of %s keeps %d", list[0].Instance, list[0].Job, len(kept))
 	}
 }
 

@@ -24,7 +24,7 @@ func (d *decision) checkStops() {
 				continue
 			}
 			cause := d.causeOf(m)
-			d.c.tasks.stops[taskStop{m.Id, m.StopAt}], d.c.tasks.instancesAtStop[m.Id] = cause, d.instancesAtStop(m)
+			d.c.tasks.stops[taskStop{m.Id, m.StopAt}] = cause
 			if cause.isVoluntary() {
 				d.checkVoluntaryStop(m, cause)
 			}
@@ -36,20 +36,9 @@ func (d *decision) checkStops() {
 	}
 }
 
-// instancesAtStop returns how many instances the job of a task had when this step stopped the task.
-func (d *decision) instancesAtStop(t *record.Task) uint32 {
-	first := slices.IndexFunc(d.Events, func(e *record.Event) bool {
-		return e.Task == t.Id && e.Type == "task.stopping" || e.Job == t.Job && e.Type == "job.scaled"
-	})
-	if before, ok := d.previous[record.JobKey(t.Job)].(*record.Job); ok && first >= 0 && d.Events[first].Task == t.Id {
-		return before.GetInstances()
-	}
-	return d.job(t.Job).GetInstances()
-}
-
 func (d *decision) checkVoluntaryStop(t *record.Task, cause stopCause) {
 	l, j := d.layout(), d.job(t.Job)
-	spec, target := l.specOf(t), l.targetOf(j)
+	target := l.targetOf(j)
 	isDeployed := d.rollout(t.Job) != nil || d.previous[record.RolloutKey(t.Job)] != nil
 	if d.drainOf(t.Host) != nil {
 		d.c.w.cover("instance leaves a drained machine")
@@ -74,9 +63,15 @@ func (d *decision) checkVoluntaryStop(t *record.Task, cause stopCause) {
 	}
 	d.displaced[slotOf(t)] = t
 	d.c.w.cover("task stops before its replacement starts")
-	obstacle := d.replacementObstacle(t, target)
-	if obstacle != "" && cause == stopForRestart && (isDeployed || len(d.live.slots[slotOf(t)]) > 1) {
-		obstacle = d.replacementObstacle(t, spec) // it may stay on its spec
+	d.checkReplaceable(t, cause)
+}
+
+// checkReplaceable checks that the replacement of a stopped task could start.
+func (d *decision) checkReplaceable(t *record.Task, cause stopCause) {
+	l := d.layout()
+	obstacle := d.replacementObstacle(t, l.targetOf(d.job(t.Job)))
+	if obstacle != "" && cause == stopForRestart {
+		obstacle = d.replacementObstacle(t, l.specOf(t)) // it stays on its spec
 	}
 	if before, _ := d.previous[record.JobKey(t.Job)].(*record.Job); obstacle != "" && before != nil {
 		obstacle = d.replacementObstacle(t, l.targetOf(before)) // the step may have changed the target after the stop

@@ -36,10 +36,10 @@ type taskChecks struct {
 
 	stops        map[taskStop]stopCause
 	stoppedFirst map[slot]*record.Task // until the instance is ready again
-	// instancesAtStop has, by task, how many instances its job had when the task was stopped.
-	instancesAtStop map[string]uint32
-	hasRunOn        map[jobHost]bool
-	lastUpdate      map[string]string // by task: uuid of the last update from its executor or agent
+	// preemptedFrom has how many instances the job of each victim had in the step that preempted it.
+	preemptedFrom map[string]uint32
+	hasRunOn      map[jobHost]bool
+	lastUpdate    map[string]string // by task: uuid of the last update from its executor or agent
 
 	// Executors in start order. Some of them may have exited.
 	executors map[string]*executorProcess // by task
@@ -55,7 +55,7 @@ func newTaskChecks() taskChecks {
 	return taskChecks{started: map[string]bool{}, replaceRequested: map[string]bool{}, accepted: map[string]bool{},
 		updates: map[string]core.MesosState{}, killed: map[string]int{}, lastUpdate: map[string]string{},
 		executors: map[string]*executorProcess{}, bySlot: map[slot][]*executorProcess{},
-		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{}, instancesAtStop: map[string]uint32{},
+		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{},
 		stops: map[taskStop]stopCause{}, stoppedFirst: map[slot]*record.Task{}}
 }
 

@@ -55,12 +55,20 @@ func (d *decision) checkReadiness(t *record.Task) {
 	case !before.IsUnready():
 	case t.Ready:
 		d.c.w.cover("unready instance serves again")
-	case t.StopAt != 0 && t.State == taskRunning && d.causeOf(t) == stopWithoutGap && d.isUnprompted(t):
-		served, keeps := d.servedInstances(j), d.layout().targetOf(j).Keeps(int(j.Instances))
-		if served < keeps {
-			d.c.fail("an unready task stops no sooner than a ready one: without %s, %d instances of %s serve, "+
-				"and %d should (%s)", t.Id, served, t.Job, keeps, t.StopReason)
-		}
+	case t.StopAt != 0 && t.State == taskRunning && d.causeOf(t) == stopWithoutGap:
+		d.checkUnreadyStop(t, j)
+	}
+}
+
+// checkUnreadyStop checks the stop of an unready task that no user, deadline or preemption has forced.
+func (d *decision) checkUnreadyStop(t *record.Task, j *record.Job) {
+	served, keeps := d.servedInstances(j), d.layout().targetOf(j).Keeps(int(j.Instances))
+	if served < keeps && d.isUnprompted(t) {
+		d.c.fail("an unready task stops no sooner than a ready one: without %s, %d instances of %s serve, "+
+			"and %d should (%s)", t.Id, served, t.Job, keeps, t.StopReason)
+	}
+	if cause := d.voluntaryCauseOf(t); d.isOnlyTask(t) && cause != stopForEviction {
+		d.checkReplaceable(t, cause)
 	}
 }
 

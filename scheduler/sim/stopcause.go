@@ -54,7 +54,14 @@ func (d *decision) causeOf(t *record.Task) stopCause {
 		return stopAtDeadline
 	case !d.leavesGap(t):
 		return stopWithoutGap
-	case drain != nil && d.isEvicted(t):
+	}
+	return d.voluntaryCauseOf(t)
+}
+
+func (d *decision) voluntaryCauseOf(t *record.Task) stopCause {
+	isAbout := func(e *record.Event) bool { return e.Task == t.Id }
+	switch {
+	case d.drainOf(t.Host) != nil && d.isEvicted(t):
 		return stopForEviction
 	case d.taskBefore(t).Replace, d.hasEvent("task.restart_asked", isAbout):
 		return stopForRestart
@@ -75,8 +82,12 @@ func (d *decision) isEvicted(t *record.Task) bool {
 
 // leavesGap reports whether the step stops the only serving task of an instance that is still wanted.
 func (d *decision) leavesGap(t *record.Task) bool {
-	before := d.taskBefore(t)
-	if t.Run != "" || !before.GetReady() || !wasServing(t) || d.wasUnwanted(t) {
+	return t.Run == "" && d.taskBefore(t).GetReady() && wasServing(t) && d.isOnlyTask(t)
+}
+
+// isOnlyTask reports whether a task's instance is still wanted, and no other task serves it.
+func (d *decision) isOnlyTask(t *record.Task) bool {
+	if d.wasUnwanted(t) {
 		return false
 	}
 	j, _ := d.previous[record.JobKey(t.Job)].(*record.Job)

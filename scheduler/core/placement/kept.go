@@ -95,7 +95,8 @@ func (cl *Class) useKept(a *agent, instance uint32, isLaunched bool) {
 	}
 }
 
-// keeperOn returns a place that keeps a class off an agent, or nil. Its own job's places count only for another stop.
+// keeperOn returns a place that keeps a class off an agent, or nil. Its own job's places count only for another stop,
+// and against the tasks of its other deploys.
 func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 	p := a.placer
 	hasPlace := cl.awaitedOn(a) != nil // but production may have counted on it too
@@ -106,12 +107,15 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 	clashes := false
 	for _, place := range p.kept[a.id] {
 		k, isOwn := place.Kept, place.Class.siblings == cl.siblings
+		isForOtherDeploy := k.Class != cl.origin() && !hasPlace && cl.binding == nil
+		bindsOwnJob := k.Awaited && (p.checksStop || isForOtherDeploy)
 		switch {
-		case isOwn && !(p.checksStop && k.Awaited), (cl.Production || hasPlace) && !k.Class.Production:
+		case isOwn && !bindsOwnJob, (cl.Production || hasPlace) && !k.Class.Production:
 			continue
 		case isOwn:
 			k.Rollback = nil
-		case k.Stopping && !p.checksStop:
+		}
+		if k.Stopping && !p.checksStop {
 			k.Occupant = nil
 		}
 		keeper, sum = place, sum.Plus(k.need())

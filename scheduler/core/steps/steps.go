@@ -102,14 +102,15 @@ func (p *Policy) All(n int) []Step {
 	return all
 }
 
-// MoveLimits returns the limits of a step that moves size of n instances: how many extra tasks
-// there may be, and how many instances may be unavailable.
-func (p *Policy) MoveLimits(n, size int) (surge, unavailable int) {
-	surge, unavailable = p.SurgeOf(n, size), p.UnavailableOf(n, size)
+// MoveLimits returns the limits of a step that moves size of n instances: how many extra tasks there may be, and how
+// many instances may be unavailable. The unplaced ones among the n, which have had no capacity, count only against an
+// explicit availability.
+func (p *Policy) MoveLimits(n, size, unplaced int) (surge, unavailable int) {
+	unavailable = p.UnavailableOf(n-unplaced, size) + unplaced
 	if p.spec.Availability != nil {
 		unavailable = min(unavailable, n-p.spec.Keeps(n))
 	}
-	return surge, unavailable
+	return p.SurgeOf(n, size), unavailable
 }
 
 // IsBlueGreen reports whether the deploy starts a whole set beside the old one.

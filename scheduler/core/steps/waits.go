@@ -86,7 +86,8 @@ type Instance struct {
 // WaitReason describes what an instance that does not serve yet is waiting for.
 func (i Instance) WaitReason() string {
 	t := i.Task
-	if i.Old.GetReady() && i.StopWait != "" && (t == nil || i.StopsFirst) {
+	keepsOld := i.Old != nil && i.Old.StopAt == 0
+	if keepsOld && i.StopWait != "" && (t == nil || i.StopsFirst) {
 		return i.StopWait
 	}
 	if old := i.Old; t == nil && old.GetStopAt() != 0 &&

@@ -10,75 +10,36 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// wave is a group of tasks that are placed together. The old tasks of their instances end before or after
-// that.
+// wave is the tasks that wait for placement together.
 type wave struct {
 	first, last int // instances; both are -1 for a run
-	stopFirst   bool
-	// maxStopFirst is how many instances at a time may stop their old task first, if there is no capacity for both
-	// tasks.
-	maxStopFirst int
+	size        int
+	placed      int
 }
 
-func (w wave) size() int { return w.last - w.first + 1 }
-
-// waves returns the groups of tasks that the plan has to place, in order.
-func (p *planner) waves() []wave {
+// startsTasks reports whether the plan has anything to place.
+func (p *planner) startsTasks() bool {
 	switch {
 	case p.Action == api.PlanNone || p.isPaused():
-		return nil
+		return false
 	case p.spec.Kind != api.KindService:
-		if p.Action == api.PlanInPlace {
-			return nil
-		}
-		return []wave{{first: -1, last: -1}}
-	case p.Action != api.PlanDeploy:
-		return scaleUpWave(p.currentInstances(), p.desiredInstances())
+		return p.Action != api.PlanInPlace
+	case p.keepsTasks():
+		return p.desiredInstances() > p.currentInstances()
 	}
-	n, moved := p.desiredInstances(), 0
-	var list []wave
-	policy := p.policy()
-	for _, step := range policy.All(n) {
-		target, replaced := step.Target(), min(step.Target(), p.currentInstances())
-		limit, maxStopFirst := policy.MoveLimits(n, target-moved)
-		if policy.StopFirst {
-			limit, maxStopFirst = maxStopFirst, 0
-		}
-		for moved < replaced {
-			w := wave{
-				first:        moved,
-				last:         min(moved+max(limit, 1), replaced) - 1,
-				stopFirst:    policy.StopFirst,
-				maxStopFirst: maxStopFirst,
-			}
-			list = append(list, w)
-			moved = w.last + 1
-		}
-		list = append(list, scaleUpWave(moved, target)...)
-		moved = max(moved, target)
-	}
-	return list
-}
-
-// scaleUpWave returns a wave of the instances that have no task yet.
-func scaleUpWave(before, wanted int) []wave {
-	if wanted <= before {
-		return nil
-	}
-	return []wave{{first: before, last: wanted - 1}}
+	return p.desiredInstances() > 0
 }
 
 // simulatePlacement places the new tasks on the resources that are free now, wave by wave. Replaced tasks free capacity
 // for the next wave.
 func (p *planner) simulatePlacement() {
-	waves := p.waves()
 	p.Fit = api.PlanFit{Fits: true, Agents: len(p.observed.Agents), Summary: "nothing has to be placed"}
 	f, err := p.newTrial()
 	if err != nil { // a constraint of a newer version
 		p.Fit.Fits, p.Fit.Summary = false, err.Error()
 		return
 	}
-	if p.spec.IsStateful() && len(waves) > 0 {
+	if p.spec.IsStateful() && p.startsTasks() {
 		p.simulateReservations(f)
 		return
 	}
@@ -91,13 +52,9 @@ func (p *planner) simulatePlacement() {
 			t.vacate(i) // stops immediately
 		}
 	}
-	for _, w := range waves {
-		placed := t.place(w)
-		p.Fit.Needs = max(p.Fit.Needs, w.size())
-		if placed < w.size() {
-			p.reportNoFit(f, w, placed)
-			return
-		}
+	if stuck := t.placeAll(); stuck != nil {
+		p.reportNoFit(f, *stuck)
+		return
 	}
 	p.Fit.Room = p.Fit.Needs
 	switch {
@@ -128,15 +85,15 @@ func (p *planner) newTrial() (*placement.Trial, error) {
 }
 
 // reportNoFit records that not all tasks of a wave could be placed.
-func (p *planner) reportNoFit(f *placement.Trial, w wave, placed int) {
+func (p *planner) reportNoFit(f *placement.Trial, w wave) {
 	held := ""
 	if !p.observed.Subscribed {
 		held = core.NotConnected
 	}
 	reason := f.Explain(held)
-	p.Fit.Fits, p.Fit.Needs, p.Fit.Room, p.Fit.Refused = false, w.size(), placed, reason.Refused
+	p.Fit.Fits, p.Fit.Needs, p.Fit.Room, p.Fit.Refused = false, w.size, w.placed, reason.Refused
 	p.Fit.StopFirst = nil
-	p.Fit.Summary = fmt.Sprintf("%d of %d tasks that start together can be placed", placed, w.size())
+	p.Fit.Summary = fmt.Sprintf("%d of %d tasks that start together can be placed", w.placed, w.size)
 	switch {
 	case w.first < 0:
 		p.Fit.Summary = "a run cannot be placed now"
@@ -171,67 +128,43 @@ type trial struct {
 	isBlocked bool // some task could not stop
 }
 
-// place places a wave, and returns how many of its tasks were placed.
-func (t *trial) place(w wave) (placed int) {
-	yielded := 0
-	for i := w.first; i <= w.last; i++ {
-		if w.stopFirst {
-			t.stopFirst(i, "")
+// placeAll places the tasks of the plan. It returns the wave that does not fit, or nil.
+func (t *trial) placeAll() *wave {
+	n := t.desiredInstances()
+	switch {
+	case !t.startsTasks():
+		return nil
+	case t.spec.Kind != api.KindService:
+		t.Fit.Needs = 1
+		if !t.Place() {
+			return &wave{first: -1, last: -1, size: 1}
+		}
+		return nil
+	case t.keepsTasks():
+		return t.newBatchTrial(n, n).run(t.currentInstances(), n)
+	}
+	for _, step := range t.policy().All(n) {
+		if stuck := t.newBatchTrial(n, step.Target()-step.Before()).run(step.Before(), step.Target()); stuck != nil {
+			return stuck
 		}
 	}
-	var overlapping []int // old tasks that run until their new ones serve
-	stopReplaced := func() {
-		for _, i := range overlapping {
-			t.vacate(i)
-		}
-		overlapping, yielded = nil, 0
-	}
-	for i := w.first; i <= w.last; i++ {
-		ok := t.Place()
-		// It can wait for the earlier replacements.
-		if !ok && w.maxStopFirst > 0 && (len(overlapping) > 0 || yielded == w.maxStopFirst) {
-			stopReplaced()
-			ok = t.Place()
-		}
-		switch {
-		case ok:
-			overlapping = append(overlapping, i)
-		case w.maxStopFirst > 0 && t.vacate(i) && t.Place():
-			yielded++
-			t.Fit.StopFirst = append(t.Fit.StopFirst, i)
-		default:
-			return placed
-		}
-		placed++
-	}
-	stopReplaced()
-	return placed
+	return nil
 }
 
-// stopFirst ends the tasks of an instance, and warns about the first one that the scheduler would not stop.
-func (t *trial) stopFirst(instance int, pin string) {
-	if !t.isBlocked && instance >= 0 && instance < len(t.slots) && len(t.slots[instance].tasks) > 0 {
-		old := t.slots[instance].tasks[0]
-		if obstacle := t.StopObstacle(old, t.specOf(old), pin); obstacle != "" && old.Ready {
-			t.isBlocked = true
-			t.warnf("with the resources that are free now, instance %d would keep its old task: %s", instance, obstacle)
-		}
+// tasksOf returns the launched tasks of an instance.
+func (t *trial) tasksOf(instance int) []*record.Task {
+	if instance >= len(t.slots) {
+		return nil
 	}
-	t.vacate(instance)
+	return t.slots[instance].tasks
 }
 
-// vacate ends the tasks of an instance, and reports whether there were any.
-func (t *trial) vacate(instance int) bool {
-	if instance < 0 || instance >= len(t.slots) {
-		return false
-	}
-	s := &t.slots[instance]
-	had := len(s.tasks) > 0
-	for _, task := range s.tasks {
+// vacate ends the tasks of an instance that has a slot.
+func (t *trial) vacate(instance int) {
+	for _, task := range t.slots[instance].tasks {
 		t.Vacate(task, t.keepsTasks(), t.specOf(task))
 	}
-	s.tasks = nil
-	return had
+	t.slots[instance].tasks = nil
 }
 
 // keepsTasks reports whether the existing tasks continue.

@@ -79,17 +79,15 @@ func (p *planner) batchAssignments(all []assignment) {
 func (t *trial) placeAssignments(all []assignment) {
 	const maxNamed = 3
 	var problems []string
-	update := t.spec.Update
 	for _, a := range all {
-		if update.StopFirst {
-			t.stopFirst(a.instance, a.agent)
+		b := t.newBatchTrial(len(all), 1)
+		b.pin = a.agent
+		instance := a.instance
+		if instance < 0 {
+			instance = len(t.slots) // has no tasks
 		}
-		problem := t.PlaceOn(a.agent)
-		if t.vacate(a.instance) && problem != "" && update.UnavailableOf(len(all), 1) > 0 {
-			problem, t.Fit.StopFirst = t.PlaceOn(a.agent), append(t.Fit.StopFirst, a.instance)
-		}
-		if problem != "" {
-			problems = append(problems, problem)
+		if b.run(instance, instance+1) != nil {
+			problems = append(problems, t.PlaceOn(a.agent))
 		}
 	}
 	t.Fit.Needs, t.Fit.Room = len(all), len(all)-len(problems)

@@ -104,7 +104,7 @@ func (p *planner) simulateReservations(f *placement.Trial) {
 		}
 		wait, ok := f.PlaceReservation(uint32(i))
 		if !ok {
-			p.reportNoFit(f, wave{first: i, last: i}, 0)
+			p.reportNoFit(f, wave{first: i, last: i, size: 1})
 			return
 		}
 		if wait != "" && firstWait == "" {

@@ -26,8 +26,7 @@ func (r *Resolver) Rollback(
 	if job == nil {
 		return nil, nil // core reports the error
 	}
-	deploys := func(yield func(*record.Deploy) bool) { v.Deploys(op.Job, yield) }
-	number, undoes := job.RollbackTarget(op.To, rollout, deploys)
+	number, undoes := v.RollbackTarget(job, op.To)
 	target := v.Deploy(op.Job, number)
 	if target == nil {
 		return nil, nil // core reports the error

@@ -1,0 +1,188 @@
+package core
+
+import (
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+)
+
+// phase is what a service should run in the current phase of its deploy, or without one. It is only data: package
+// reconcile derives all starts and stops from it.
+type phase struct {
+	// instances is how many are wanted. The others stop.
+	instances int
+	// isFrozen means that the wanted instances stay as they are, because it is not known yet what they should run.
+	isFrozen bool
+
+	// next is the class that instances are updated to, or nil. It is the turn of the positions from first to end-1, and
+	// the others have the turn rest.
+	next       *class
+	first, end int
+	rest       reconcile.Turn
+	batch      int // size that the limits of the update refer to
+	isRollback bool
+	// toleratesFailures means that the deploy goes on without the instances that it has given up on.
+	toleratesFailures bool
+
+	// serving is the class that has all traffic after the switch of a blue-green deploy, or nil.
+	serving *class
+	// standby is the class of the set without traffic, or nil. Positions below standbySize restart on it.
+	standby     *class
+	standbySize int
+}
+
+func (p *phase) turnOf(position int) reconcile.Turn {
+	if p.first <= position && position < p.end {
+		return reconcile.Now
+	}
+	return p.rest
+}
+
+// version returns the version of a class, which may be nil.
+func (cl *class) version() reconcile.Version {
+	if cl == nil {
+		return reconcile.None
+	}
+	return reconcile.Version(cl.gen)
+}
+
+// goalOf returns the versions that the instance at a position should run.
+func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
+	s := j.slot(j.rec.InstanceAt(position))
+	if p.next == nil && p.standby == nil {
+		return j.steadyGoal(s)
+	}
+	goal := reconcile.Goal{Standby: p.standby.version(), StandbyExpires: position >= p.standbySize}
+	if p.next != nil {
+		goal.Next, goal.Turn = p.next.version(), p.turnOf(position)
+	}
+	switch incumbent := s.incumbent(); {
+	case p.serving != nil:
+		goal.Current = p.serving.version()
+	case incumbent != nil:
+		goal.Current = incumbent.class.version()
+		if p.isRollback && s.onGen(p.next.gen) != nil { // its rollback has begun
+			goal.Turn = reconcile.Now
+		}
+	case p.next != nil && s.hasMovedTo(p.next, j.rollout.policy.StopFirst):
+		goal.Turn = reconcile.Now
+	case p.isRollback:
+		goal.Current = j.rollout.interruptedByRollback(s)
+		if goal.Current == reconcile.None || s.onGen(p.next.gen) != nil {
+			goal.Turn = reconcile.Now
+		}
+	case goal.Turn == reconcile.Now:
+		goal.Current = j.rollout.interruptedByDeploy(s)
+	default:
+		goal.Current = sv.untilItsTurn(j, s, position).version()
+	}
+	return goal
+}
+
+// steadyGoal returns the goal of an instance that no deploy updates. A task stays on its version, and a new one gets
+// the job's, unless that has not succeeded.
+func (j *job) steadyGoal(s *slot) reconcile.Goal {
+	target := j.target()
+	isGivenUp := target.rec.State == deployFailed || target.rec.State == deploySuperseded
+	goal := reconcile.Goal{Current: target.class.version()}
+	if !isGivenUp && !target.class.isStateful() { // with volumes, it would wait for a stop that never comes
+		goal.Next = goal.Current
+	}
+	switch incumbent, other := s.incumbent(), s.onOtherGen(target.class.gen); {
+	case incumbent != nil:
+		goal.Current = incumbent.class.version()
+	case target.rec.State == deploySuperseded:
+		goal.Current = j.restingClass(s, target, nil).version()
+	case other != nil:
+		goal.Current = other.class.version()
+	case s.newest() != nil: // of the target
+	case s.last != nil && s.last.wasRestarted() && j.classOf(s.last.class.version()) != nil:
+		goal.Current = s.last.class.version()
+	case isGivenUp && !s.hasMovedTo(target.class, target.class.spec.Update.StopFirst):
+		if served := j.lastServed(s, target.class); served != nil {
+			goal.Current = served.version()
+		}
+	}
+	return goal
+}
+
+// untilItsTurn returns the class that an instance without an established task runs until a deploy reaches it. It
+// returns nil if the instance has to wait for that.
+func (sv *services) untilItsTurn(j *job, s *slot, position int) *class {
+	r := j.rollout
+	if s.agent == "" && r.adds(position) && s.onOtherGen(r.deploy.class.gen) == nil {
+		return nil
+	}
+	old := j.restingClass(s, j.deploy(r.deploy.rec.From), r.deploy.class)
+	if s.agent == "" || s.onGen(old.gen) != nil {
+		return old
+	}
+	isEligible := sv.placer.Eligibility(old.placing, s.agent) >= placement.Retained
+	isNewAgent := s.last == nil && !old.spec.PerAgent
+	if !isEligible || isNewAgent || old.isStateful() {
+		return nil
+	}
+	return old
+}
+
+// adds reports whether the deploy itself has added the instance at a position, and not a scale.
+func (r *rollout) adds(position int) bool {
+	isBeyondOld := r.rec.InstancesChanged && position >= int(r.rec.InstancesBefore)
+	return isBeyondOld && position < r.deploy.class.spec.InitialInstances()
+}
+
+// interruptedByDeploy returns the old version of an instance whose turn it is, if its task has ended before the
+// deploy stopped it. It restarts, since the new version may never become ready.
+func (r *rollout) interruptedByDeploy(s *slot) reconcile.Version {
+	old := r.job.lastServed(s, r.deploy.class)
+	wasPaused := r.rec.FromPause || r.rec.Resumed
+	if old == nil || wasPaused || !r.job.canRestartOn(old) {
+		return reconcile.None
+	}
+	hasServed, hasRunInDeploy := false, false
+	for t := range s.history() {
+		if t.class.gen == old.gen {
+			hasServed = hasServed || t.rec.ReadyAt != 0
+			hasRunInDeploy = hasRunInDeploy || t.live() || t.rec.EndedAt >= r.deploy.rec.CreatedAt
+		}
+	}
+	if !hasServed || !hasRunInDeploy {
+		return reconcile.None
+	}
+	return old.version()
+}
+
+// interruptedByRollback returns the version that is being rolled back if an instance restarts on it: its task was
+// only moved, or served beside a replacement that is not ready. After any other end, the instance rolls back.
+func (r *rollout) interruptedByRollback(s *slot) reconcile.Version {
+	back := r.fallback().class
+	served := s.latest(func(t *task) bool { return t.rec.ReadyAt != 0 })
+	if served == nil || r.job.rec.Withheld != 0 || !r.job.canRestartOn(served.class) {
+		return reconcile.None
+	}
+	ranBeside := func(t *task) bool {
+		return t.class.gen == back.gen && t.rec.LaunchedAt >= r.rec.StepAt && t.rec.LaunchedAt < served.leftAt()
+	}
+	wasMoved := served.wasRestarted() && served.rec.StopAt > r.rec.StepAt
+	if !wasMoved && s.latest(ranBeside) == nil {
+		return reconcile.None
+	}
+	return served.class.version()
+}
+
+// canRestartOn reports whether the job's instances can still get tasks of an earlier class.
+func (j *job) canRestartOn(cl *class) bool {
+	return j.classOf(cl.version()) != nil && cl.spec.PerAgent == j.isPerAgent()
+}
+
+// classOf returns the class for new tasks of a version, or nil if its deploys are no longer kept.
+func (j *job) classOf(v reconcile.Version) *class {
+	if target := j.target().class; target.version() == v {
+		return target
+	}
+	for i := len(j.deploys) - 1; i >= 0; i-- {
+		if d := j.deploys[i]; d.class.version() == v && !d.rec.AwaitsBefore() {
+			return d.class
+		}
+	}
+	return nil
+}

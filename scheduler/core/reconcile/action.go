@@ -1,0 +1,91 @@
+package reconcile
+
+// Action is a Start, a Stop or a Wait.
+type Action interface{ isAction() }
+
+// Start creates a task.
+type Start struct {
+	Instance uint32
+	Version  Version
+}
+
+// Stop stops a task.
+type Stop struct {
+	Task  string
+	Cause Cause
+	// Successor is the version that the instance runs in the task's place, or None.
+	Successor Version
+	// Other is the task that the cause refers to, or "".
+	Other string
+	// Agent is where the successor has room, or "". The caller keeps that place for it.
+	Agent string
+}
+
+// Wait says why a task that should be replaced keeps running.
+type Wait struct {
+	Task   string
+	Reason Reason
+	// Obstacle is placement's explanation, for the reason ForPlacement.
+	Obstacle string
+	// IsForMark means that its mark waits, and not its update. A task can have one Wait of each kind.
+	IsForMark bool
+}
+
+func (Start) isAction() {}
+func (Stop) isAction()  {}
+func (Wait) isAction()  {}
+
+// Cause is why a task stops.
+type Cause string
+
+// After these stops, a wanted instance is no less available than before.
+const (
+	Surplus       Cause = "surplus"        // the instance should have no task
+	Obsolete      Cause = "obsolete"       // the instance should not run this version
+	Replaced      Cause = "replaced"       // Other is ready in its place
+	Redundant     Cause = "redundant"      // it is a replacement that is not needed any more
+	Postponed     Cause = "postponed"      // it is pending, and the version that has served restarts first
+	MoveCancelled Cause = "move cancelled" // it has no room beside Other, whose mark the caller removes
+)
+
+// These stops come before the replacement is ready.
+const (
+	Update          Cause = "update"
+	UpdateNeedsRoom Cause = "update needs room" // the new task does not fit beside it
+	Marked          Cause = "marked"
+	MarkedNeedsRoom Cause = "marked, needs room"
+)
+
+func (c Cause) isUpdate() bool { return c == Update || c == UpdateNeedsRoom }
+
+// Reason is what a task waits for. It completes the sentence "The task keeps running: …".
+type Reason string
+
+// The reasons.
+const (
+	ForReplacement  Reason = "its replacement is not ready"
+	ForSurge        Reason = "update.surge allows no further task"
+	ForAvailability Reason = "too few instances are ready to stop it, given update.max_unavailable and availability"
+	ForPlacement    Reason = "its replacement could not start"
+	ForVerdict      Reason = "placement has yet to check its replacement"
+	ForTermination  Reason = "an earlier task of its instance is still stopping"
+	ForAgent        Reason = "it may still be running, and its job allows no second task"
+)
+
+// Placement answers the questions that depend on the cluster. Tasks are given by their IDs.
+type Placement interface {
+	// NeedsRoom reports whether a pending task cannot be placed while old runs.
+	NeedsRoom(pending, old string) bool
+	// CheckStop says whether a task of a version could start once old has stopped.
+	CheckStop(old string, next Version) Verdict
+}
+
+// Verdict is the result of Placement.CheckStop. The stop may go ahead if no field but Agent is set.
+type Verdict struct {
+	Agent    string // that has room; "" if the instance needs no place kept
+	Obstacle string // why the task could not start
+	// IsDeferred means that placement cannot tell yet.
+	IsDeferred bool
+	// NeedsReservation means that the new task has to be created first, to reserve resources beside its volumes.
+	NeedsReservation bool
+}

@@ -1,0 +1,49 @@
+package reconcile
+
+import "slices"
+
+// replaceMarked takes the next step in replacing a marked task with one of its own version.
+func (r *reconciler) replaceMarked(in *instance, t *Task) {
+	if replacement := in.newest(t.Version); replacement != t {
+		r.awaitReplacement(in, t, replacement)
+		return
+	}
+	switch {
+	case t.Mark == Restart && !t.isEstablished():
+		r.stop(in, t, Stop{Cause: Marked, Successor: t.Version})
+	case t.State == Unreachable && (t.StopsFirst || t.IsExclusive):
+		r.wait(t, Marked, ForAgent)
+	case t.State == Starting, r.service.PerAgent: // no other instance is missed more because of this stop
+		r.stopIfReplaceable(in, t, Marked)
+	case t.StopsFirst:
+		r.disrupt(in, t, Marked)
+	case in.isStopping(t.Version):
+		r.wait(t, Marked, ForTermination)
+	default:
+		r.wait(t, Marked, ForReplacement)
+		r.start(in, t.Version)
+	}
+}
+
+// awaitReplacement keeps a marked task until its replacement is ready, unless waiting cannot help.
+func (r *reconciler) awaitReplacement(in *instance, t, replacement *Task) {
+	isQueued := replacement.State == Pending && replacement.ID != ""
+	needsRoom := isQueued && r.placement.NeedsRoom(replacement.ID, t.ID)
+	// Whatever keeps this instance unready may do the same to its replacement.
+	isNoBetter := t.State == Unready && replacement.State == Starting
+	switch {
+	case needsRoom && t.Mark == Rebalance:
+		r.stop(in, replacement, Stop{Cause: MoveCancelled, Other: t.ID})
+	case needsRoom:
+		r.disrupt(in, t, MarkedNeedsRoom)
+	case isNoBetter && r.budget.allowsStop(in, t, Marked):
+		r.stop(in, t, Stop{Cause: Marked, Successor: t.Version})
+	default:
+		r.wait(t, Marked, ForReplacement)
+	}
+}
+
+// isStopping reports whether a launched task of a version has yet to end.
+func (in *instance) isStopping(v Version) bool {
+	return slices.ContainsFunc(in.Tasks, func(t Task) bool { return t.Version == v && t.IsStopping && t.State != Pending })
+}

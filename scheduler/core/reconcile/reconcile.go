@@ -1,0 +1,141 @@
+// Package reconcile decides which tasks of a service start and stop. It compares the goal of each instance with its
+// live tasks, and knows nothing of deploy phases, clocks or agents. See DESIGN.md.
+package reconcile
+
+import (
+	"iter"
+	"slices"
+)
+
+// Reconcile returns the actions that bring a service closer to its goals. It does not modify s.
+//
+// The sequence is lazy. Apply each action before taking the next, so that p does not promise one place to two stops.
+func Reconcile(s Service, p Placement) iter.Seq[Action] {
+	return func(yield func(Action) bool) {
+		r := reconciler{service: s, placement: p, yield: yield}
+		r.run(copyInstances(s.Instances))
+	}
+}
+
+// reconciler is the state of one call of Reconcile.
+type reconciler struct {
+	service   Service
+	placement Placement
+	budget    budget
+	// isUpdateBlocked means that the budget has refused a stop for an update.
+	isUpdateBlocked bool
+
+	yield  func(Action) bool
+	isDone bool // the caller wants no more actions
+}
+
+func (r *reconciler) run(instances []instance) {
+	for i := range instances {
+		r.stopUnwanted(&instances[i])
+	}
+	r.budget = newBudget(r.service, instances)
+	// Marked instances get the budget first, so that a drain does not queue behind a deploy.
+	for _, marked := range []bool{true, false} {
+		for i := range instances {
+			if instances[i].wasMarked == marked {
+				r.converge(&instances[i])
+			}
+		}
+	}
+	if r.isUpdateBlocked {
+		r.repair(instances)
+	}
+}
+
+// converge starts what an instance lacks, and replaces its outdated and marked tasks.
+func (r *reconciler) converge(in *instance) {
+	r.ensureTask(in, in.Current)
+	if !in.StandbyExpires {
+		r.ensureTask(in, in.Standby)
+	}
+	if in.isOutdated() && in.Turn == Now {
+		r.update(in)
+	}
+	for i := range in.Tasks {
+		if t := &in.Tasks[i]; t.Mark != Unmarked && !t.IsStopping {
+			r.replaceMarked(in, t)
+		}
+	}
+}
+
+// stopUnwanted stops the tasks that an instance's goal has no use for. None of them is the last one that serves it.
+func (r *reconciler) stopUnwanted(in *instance) {
+	if in.ready(in.Next) != nil {
+		in.Current = in.Next
+	}
+	for i := range in.Tasks {
+		t := &in.Tasks[i]
+		if t.IsStopping {
+			continue
+		}
+		switch replacement := in.readyReplacement(i); {
+		case in.Goal == Goal{}:
+			r.stop(in, t, Stop{Cause: Surplus})
+		case replacement != nil:
+			r.stop(in, t, Stop{Cause: Replaced, Successor: replacement.Version, Other: replacement.ID})
+		case !in.wants(t.Version):
+			r.stop(in, t, Stop{Cause: Obsolete, Successor: in.upcoming()})
+		case in.isDuplicate(i):
+			r.stop(in, t, Stop{Cause: Redundant})
+		case r.blocksRestart(in, t):
+			r.stop(in, t, Stop{Cause: Postponed})
+		}
+	}
+}
+
+// blocksRestart reports whether t waits for the stop of a task that has ended by itself. That one restarts, since
+// nothing has shown that t can start.
+func (r *reconciler) blocksRestart(in *instance, t *Task) bool {
+	lacksCurrent := in.Current != None && in.newest(in.Current) == nil
+	return r.service.StopFirst && lacksCurrent && t.Version == in.Next && t.State == Pending
+}
+
+// ensureTask starts a task of a version if the instance has none.
+func (r *reconciler) ensureTask(in *instance, v Version) {
+	if v != None && in.newest(v) == nil && !r.awaitsTermination(in, v) {
+		r.start(in, v)
+	}
+}
+
+// awaitsTermination reports whether a stopping task has to end before one of a version starts.
+func (r *reconciler) awaitsTermination(in *instance, v Version) bool {
+	return slices.ContainsFunc(in.Tasks, func(t Task) bool {
+		if !t.IsStopping || t.State == Pending { // a pending task ends at once
+			return false
+		}
+		if t.Version == v || t.StopsFirst || r.service.StopFirst {
+			return true
+		}
+		isOtherSet := in.Standby != None && in.wants(t.Version)
+		mayNeverEnd := t.State == Unreachable && !r.service.PerAgent
+		return !isOtherSet && !mayNeverEnd
+	})
+}
+
+func (r *reconciler) start(in *instance, v Version) {
+	in.Tasks = append(in.Tasks, Task{Version: v, State: Pending})
+	r.emit(Start{Instance: in.Number, Version: v})
+}
+
+func (r *reconciler) stop(in *instance, t *Task, stop Stop) {
+	t.IsStopping = true
+	r.budget.recount(in)
+	stop.Task = t.ID
+	r.emit(stop)
+}
+
+// wait says why a task does not stop for a cause yet.
+func (r *reconciler) wait(t *Task, cause Cause, reason Reason) {
+	r.emit(Wait{Task: t.ID, Reason: reason, IsForMark: !cause.isUpdate()})
+}
+
+func (r *reconciler) emit(a Action) {
+	if !r.isDone {
+		r.isDone = !r.yield(a)
+	}
+}

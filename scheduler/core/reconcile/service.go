@@ -1,0 +1,118 @@
+package reconcile
+
+// Version identifies a spec. Tasks of one version are interchangeable.
+type Version uint32
+
+// None is the absence of a version.
+const None Version = 0
+
+// Service is the desired and the observed state of a service.
+type Service struct {
+	// Instances are in the order in which they are updated. An instance that needs nothing may be left out.
+	Instances []Instance
+	// Omitted counts the instances that are left out, and may not be available.
+	Omitted Omitted
+	Limits  Limits
+	// StopFirst means that an update stops an instance's old task before it starts the new one.
+	StopFirst bool
+	// PerAgent means that each instance is bound to an agent, and that none stands in for another.
+	PerAgent bool
+}
+
+// Omitted counts instances that Service.Instances lacks.
+type Omitted struct {
+	// Updating ones have left their old version, and are not ready on the new one.
+	Updating int
+	// Restarting ones are not ready for any other reason.
+	Restarting int
+	// Disconnected ones seem ready, but the master has lost their agents. This includes any in Service.Instances.
+	Disconnected int
+}
+
+// Limits bound the disruption of a service. All count instances.
+type Limits struct {
+	// Surge is how many may run two versions because of an update.
+	Surge int
+	// UpdateUnavailable is how many may be unavailable after a stop for an update.
+	UpdateUnavailable int
+	// Unavailable is how many may be unavailable after any other stop.
+	Unavailable int
+}
+
+// Instance is one instance of a service, with its live tasks, oldest first.
+type Instance struct {
+	Number uint32
+	Goal
+	Tasks []Task
+	// IsExempt means that it does not use up the limits while it is unavailable.
+	IsExempt bool
+}
+
+// Goal says which versions an instance should run. The zero Goal wants no task.
+type Goal struct {
+	// Current serves the instance until a task of Next is ready. It is None if there is nothing to preserve.
+	Current Version
+	// Next is the version that the instance is updated to, in its Turn.
+	Next Version
+	Turn Turn
+	// Standby runs beside the others and gets no traffic, as in a blue-green deploy.
+	Standby Version
+	// StandbyExpires means that a standby task is not restarted if it ends.
+	StandbyExpires bool
+}
+
+// Turn says when an instance is updated. A task of Goal.Next that exists already takes over in any case.
+type Turn uint8
+
+// The turns.
+const (
+	Paused Turn = iota
+	Later       // in a later batch, or sooner if it is broken and blocks the current one
+	Now
+)
+
+// Task is a live task.
+type Task struct {
+	ID      string
+	Version Version
+	State   State
+	Mark    Mark
+
+	IsStopping bool
+	// IsBroken means that it is not ready, and unlikely to become so by itself.
+	IsBroken bool
+	// IsDisconnected means that it counts in Omitted.Disconnected.
+	IsDisconnected bool
+	// StopsFirst means that its spec allows no second task beside it.
+	StopsFirst bool
+	// IsExclusive means that it must not be replaced while it may still be running.
+	IsExclusive bool
+}
+
+// State is the observed state of a task.
+type State uint8
+
+// The states.
+const (
+	Pending  State = iota // not launched
+	Starting              // launched, and has not been ready
+	Ready
+	Unready // has been ready, and fails its readiness check
+	Unreachable
+)
+
+// Mark is a request to replace a task with one of its own version.
+type Mark uint8
+
+// The marks.
+const (
+	Unmarked Mark = iota
+	Restart
+	Drain
+	Rebalance // optional: it is cancelled if there is no capacity for both tasks
+)
+
+func (t *Task) isEstablished() bool { return t.State == Ready || t.State == Unready }
+
+// isExpendable reports whether stopping the task loses nothing.
+func (t *Task) isExpendable() bool { return t.IsBroken && !t.isEstablished() }

@@ -1,0 +1,85 @@
+package reconcile
+
+import "slices"
+
+// update takes the next step from an instance's current version to its next one.
+func (r *reconciler) update(in *instance) {
+	if in.Current == None {
+		r.ensureTask(in, in.Next)
+		return
+	}
+	old := in.incumbent()
+	if old == nil || old.ID == "" { // it is about to restart
+		return
+	}
+	switch next := in.newest(in.Next); {
+	case next != nil:
+		r.makeRoom(in, old, next)
+	case r.service.StopFirst, old.isExpendable():
+		r.stopForUpdate(in, old, Update)
+	case r.budget.surging >= r.service.Limits.Surge:
+		r.wait(old, Update, ForSurge)
+	case r.awaitsTermination(in, in.Next):
+		r.wait(old, Update, ForTermination)
+	default:
+		r.budget.surging++
+		r.wait(old, Update, ForReplacement)
+		r.start(in, in.Next)
+	}
+}
+
+// makeRoom stops the old task of an instance if the next one cannot start beside it.
+func (r *reconciler) makeRoom(in *instance, old, next *Task) {
+	switch {
+	case next.State != Pending || r.budget.isFreeing || !r.placement.NeedsRoom(next.ID, old.ID):
+		r.wait(old, Update, ForReplacement)
+	case r.service.StopFirst:
+		r.stopForUpdate(in, old, Update)
+	default:
+		r.stopForUpdate(in, old, UpdateNeedsRoom)
+	}
+}
+
+// stopForUpdate gives up the current version of an instance before the next one is ready, if that is allowed.
+func (r *reconciler) stopForUpdate(in *instance, old *Task, cause Cause) {
+	isWorthKeeping := !old.isExpendable() && old.State != Unreachable
+	if isWorthKeeping && old.State == Pending { // placement can check the stop only once it is launched
+		r.wait(old, Update, ForVerdict)
+		return
+	}
+	if isWorthKeeping && !r.disrupt(in, old, cause) {
+		return
+	}
+	for t := in.newest(in.Current); t != nil; t = in.newest(in.Current) {
+		r.stop(in, t, Stop{Cause: cause, Successor: in.Next})
+	}
+	in.Current = None
+	r.ensureTask(in, in.Next)
+}
+
+// repair updates broken instances ahead of their turn, if nothing else can give the budget back.
+func (r *reconciler) repair(instances []instance) {
+	isUpdating := func(in instance) bool { return in.Turn == Now && in.counted == down }
+	mayRecover := r.service.Omitted.Updating > 0 || slices.ContainsFunc(instances, isUpdating)
+	limit := r.service.Limits.UpdateUnavailable
+	if mayRecover || limit <= 0 || r.service.PerAgent {
+		return
+	}
+	needed := r.budget.below(available) - limit + 1
+	for i := 0; i < len(instances) && needed > 0; i++ {
+		in := &instances[i]
+		if in.Turn != Later || !in.isOutdated() {
+			continue
+		}
+		switch old := in.incumbent(); {
+		case in.Current == None:
+			r.ensureTask(in, in.Next)
+			needed--
+		case old != nil && old.IsBroken:
+			r.stopForUpdate(in, old, Update)
+			if in.Current == None {
+				needed--
+			}
+		}
+	}
+}

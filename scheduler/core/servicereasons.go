@@ -1,0 +1,148 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// describeStop words the cause of a stop for users.
+func (sv *services) describeStop(stop reconcile.Stop) string {
+	t := sv.taskByID[stop.Task]
+	j := t.job
+	switch stop.Cause {
+	case reconcile.Surplus:
+		return j.stopReason()
+	case reconcile.Replaced:
+		return sv.replacedReason(t, sv.taskByID[stop.Other])
+	case reconcile.Obsolete:
+		return t.obsoleteReason(stop.Successor)
+	case reconcile.Redundant:
+		return "not moved: the machine is active again"
+	case reconcile.Postponed:
+		return "postponed: the old task of its instance restarts first"
+	case reconcile.MoveCancelled:
+		return "not moved: there is no capacity while the old task runs"
+	case reconcile.Update:
+		return j.updateReason()
+	case reconcile.UpdateNeedsRoom:
+		return j.updateReason() + ", whose task does not fit while this one runs"
+	case reconcile.MarkedNeedsRoom:
+		return sv.restartReason(t) + "; its new task does not fit while this one runs"
+	case reconcile.Marked:
+		return sv.restartReason(t)
+	}
+	panic("core: no such cause: " + stop.Cause)
+}
+
+func (j *job) stopReason() string {
+	switch {
+	case j.rec.Removing:
+		return "the job is removed"
+	case j.rec.Paused:
+		return "the job is paused"
+	case j.isPerAgent():
+		return "the job is per-agent, and its agent has left, does not match, or has another instance"
+	}
+	return fmt.Sprintf("scaled down to %d", j.rec.Instances)
+}
+
+func (j *job) isRollingBack() bool {
+	return j.rollout != nil && j.rollout.rec.Phase == phaseRollingBack
+}
+
+func (j *job) updateReason() string {
+	if j.isRollingBack() {
+		return fmt.Sprintf("rolling back to deploy %d", j.rec.Deploy)
+	}
+	return fmt.Sprintf("replaced by deploy %d", j.rec.Deploy)
+}
+
+func (sv *services) replacedReason(old, next *task) string {
+	if old.job.isRollingBack() && old.class.gen != next.class.gen {
+		return old.job.updateReason()
+	}
+	reason := fmt.Sprintf("replaced by %s of deploy %d", next.rec.Id, next.rec.Deploy)
+	if old.draining {
+		reason += "; " + sv.restartReason(old)
+	}
+	return reason
+}
+
+func (t *task) obsoleteReason(successor reconcile.Version) string {
+	if t.job.isRollingBack() || successor == t.job.target().class.version() {
+		return t.job.updateReason()
+	}
+	return abandonedReason(t.class.deploy, t.class.deploy.rec.State)
+}
+
+// abandonedReason returns the reason for stopping a task of a deploy that has ended in a state.
+func abandonedReason(d *deploy, state record.DeployState) string {
+	switch state {
+	case deployFailed:
+		return fmt.Sprintf("deploy %d failed", d.rec.Number)
+	case deploySuperseded:
+		return fmt.Sprintf("deploy %d was superseded", d.rec.Number)
+	}
+	return fmt.Sprintf("its instance is no longer moving to deploy %d", d.rec.Number)
+}
+
+// restartReason returns the reason why a task is replaced outside a deploy.
+func (sv *services) restartReason(t *task) string {
+	if t.draining && !t.isPinned() {
+		return "its machine is " + sv.placer.HoldReason(t.rec.Host)
+	}
+	return "restarted"
+}
+
+// unavailableNote returns a message suffix about the first instance that does not serve, unless it is just starting.
+func (sv *services) unavailableNote(j *job) string {
+	r := j.rollout
+	if r == nil {
+		return ""
+	}
+	for i := range int(j.rec.Instances) {
+		instance := j.rec.InstanceAt(i)
+		if _, isSteady := j.steadyOn(instance); isSteady {
+			continue
+		}
+		s := j.slot(instance)
+		if t := s.newest(); t != nil && s.serving() == nil && (!t.launched() || t.isCrashLooping() ||
+			t.rec.State == taskUnreachable || t.rec.CheckFailure() != "") {
+			return validText("; " + sv.describeInstance(r, t.class.gen, instance, "", unexplained))
+		}
+	}
+	return ""
+}
+
+// describeInstance describes what keeps an instance from serving on a generation. explain says why a task is pending.
+func (sv *services) describeInstance(
+	r *rollout, gen, instance uint32, stopWait string, explain func(*task) string,
+) string {
+	s := r.job.slot(instance)
+	inst := steps.Instance{
+		Number:     int(instance),
+		Others:     len(s.live) > 0,
+		StopWait:   stopWait,
+		StopsFirst: r.policy.StopFirst,
+		Pending:    func(rec *record.Task) string { return explain(sv.taskByID[rec.Id]) },
+	}
+	if t := s.onGen(gen); t != nil {
+		inst.Task, inst.Balancer = t.rec, balancerOf(t) != nil && t.upstream != upstreamAdded
+		if r.job.upstreams != nil {
+			inst.Rejection = r.job.upstreams.rec.Rejection()
+		}
+	}
+	if inst.Others {
+		inst.Old = s.live[0].rec
+	}
+	if t := s.lastOn(gen); t != nil {
+		inst.Ended = t.rec
+	}
+	return inst.WaitReason()
+}
+
+// unexplained gives no reason for a pending task. It is for texts that every reconciliation builds and records.
+func unexplained(*task) string { return "" }

@@ -1,0 +1,262 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+)
+
+const (
+	// brokenAfter is how long a task may be pending or starting before a deploy counts it as broken, as a fraction of
+	// the deadline.
+	brokenAfter = 4
+	// briefUnreadiness is how long a task that has served may be unready before it counts as broken, in ms.
+	briefUnreadiness = 60_000
+	// maxPacedInstances limits the empty or surplus instances in a snapshot. It is more than a step's pace allows.
+	maxPacedInstances = 2 * maxInstanceChanges
+)
+
+// snapshot builds the reconciler's input for a service. Its buffers are reused.
+type snapshot struct {
+	reconcile.Service
+	tasks []reconcile.Task
+	paced int // how many more empty or surplus instances it takes
+}
+
+// takeSnapshot returns the goals and tasks of the instances that may need something. It is valid until the next call.
+func (sv *services) takeSnapshot(j *job, p *phase) reconcile.Service {
+	snap := &sv.snapshot
+	snap.Service = reconcile.Service{Instances: snap.Instances[:0], PerAgent: j.roster != nil}
+	snap.tasks = snap.tasks[:0]
+	snap.paced = maxPacedInstances
+	pauseEnd := sv.pauseEnd(j.pace.pause)
+	if pauseEnd != 0 {
+		snap.paced = 0
+	}
+	for i := len(j.slots) - 1; i >= int(j.rec.InstanceAt(p.instances)); i-- { // the highest first
+		sv.addSurplus(j, uint32(i))
+	}
+	for _, instance := range j.rec.Vacant {
+		if instance < j.rec.InstanceAt(p.instances) {
+			sv.addSurplus(j, instance)
+		}
+	}
+	if !p.isFrozen {
+		sv.addWanted(j, p)
+	}
+	if snap.paced < 0 {
+		sv.touchAt(j, max(pauseEnd, sv.now+minPause))
+	}
+	return snap.Service
+}
+
+// takePaced reports whether the snapshot has room for another instance whose change is paced.
+func (snap *snapshot) takePaced() bool {
+	snap.paced--
+	return snap.paced >= 0
+}
+
+// addSurplus adds a slot that should have no task.
+func (sv *services) addSurplus(j *job, instance uint32) {
+	if phase := j.summaryOf(instance).phase; phase == slotEmpty || phase == slotStopping {
+		return
+	}
+	isSurplus := func(t *task) bool { return !j.outlastsInstance(t) }
+	if s := j.slot(instance); s.find(isSurplus) != nil && sv.snapshot.takePaced() {
+		sv.addInstance(reconcile.Instance{Number: instance}, s, isSurplus)
+	}
+}
+
+func (sv *services) addWanted(j *job, p *phase) {
+	snap := &sv.snapshot
+	isSettled := j.settledTest(p)
+	var unplaced []int // indexes into snap.Instances
+	for i := range p.instances {
+		position := i
+		if p.isRollback {
+			position = p.instances - 1 - i
+		}
+		instance := j.rec.InstanceAt(position)
+		summary := j.summaryOf(instance)
+		switch isOmitted := isSettled.holds(summary, position); {
+		case isOmitted && summary.phase == slotSteady:
+		case isOmitted:
+			snap.Omitted.Restarting++
+		case summary.phase == slotEmpty && j.startsAllAtOnce(p) && !snap.takePaced():
+			snap.Omitted.Updating++
+		default:
+			s := j.slot(instance)
+			if p.next != nil && sv.isUnplaced(j.rollout, s) {
+				unplaced = append(unplaced, len(snap.Instances))
+			}
+			in := reconcile.Instance{Number: instance, Goal: sv.goalOf(j, p, position)}
+			in.IsExempt = s.agent != "" && p.next != nil && sv.isExempt(j.rollout, p, position)
+			sv.addInstance(in, s, nil)
+		}
+	}
+	if len(snap.Instances) > 0 {
+		snap.postpone(unplaced)
+		snap.Limits = j.limits(p, len(unplaced))
+		snap.StopFirst = p.next != nil && (j.rollout.policy.StopFirst || p.next.isStateful())
+		snap.Omitted.Disconnected = sv.absentInstances(j)
+	}
+}
+
+// startsAllAtOnce reports whether all empty instances start, and no update depends on the state of the others.
+func (j *job) startsAllAtOnce(p *phase) bool {
+	if p.next == nil {
+		return p.standby == nil
+	}
+	return j.rollout.deploy.rec.From == 0
+}
+
+// settledTest finds the instances that need nothing in a phase, from their summaries alone.
+type settledTest struct {
+	*phase
+	hasStandby    bool
+	startingStays bool
+}
+
+func (j *job) settledTest(p *phase) settledTest {
+	return settledTest{p, j.hasStandby(), j.startsAllAtOnce(p) && j.target().rec.State != deploySuperseded}
+}
+
+func (t settledTest) holds(s slotSummary, position int) bool {
+	switch {
+	case t.hasStandby:
+		return false
+	case s.phase == slotSteady:
+		return t.next == nil || s.gen == t.next.gen || t.turnOf(position) != reconcile.Now
+	}
+	return t.startingStays && (s.phase == slotStarting || s.phase == slotStopping)
+}
+
+// postpone makes unplaced instances wait for the rest of their batch. Their new tasks would take the places that the
+// others free for themselves.
+func (snap *snapshot) postpone(unplaced []int) {
+	hasPlaceToFree := func(in reconcile.Instance) bool {
+		isOld := func(t reconcile.Task) bool { return t.Version != in.Next && t.State != reconcile.Pending }
+		return in.Turn == reconcile.Now && slices.ContainsFunc(in.Tasks, isOld)
+	}
+	if len(unplaced) == 0 || !slices.ContainsFunc(snap.Instances, hasPlaceToFree) {
+		return
+	}
+	for _, i := range unplaced {
+		if in := &snap.Instances[i]; in.Turn == reconcile.Now {
+			in.Turn, in.Current = reconcile.Later, in.Tasks[0].Version
+		}
+	}
+}
+
+// limits returns the limits of a phase. Unplaced instances count only against an explicit availability.
+func (j *job) limits(p *phase, unplaced int) reconcile.Limits {
+	n := p.instances
+	limits := reconcile.Limits{Unavailable: n - j.target().class.spec.Keeps(n)}
+	if p.next != nil {
+		limits.Surge, limits.UpdateUnavailable = j.rollout.policy.MoveLimits(n, p.batch, unplaced)
+	}
+	return limits
+}
+
+// addInstance adds an instance with the live tasks of its slot that pass a filter, which may be nil.
+func (sv *services) addInstance(in reconcile.Instance, s *slot, filter func(*task) bool) {
+	snap := &sv.snapshot
+	first := len(snap.tasks)
+	for _, t := range s.live {
+		if filter == nil || filter(t) {
+			snap.tasks = append(snap.tasks, sv.observe(t))
+		}
+	}
+	in.Tasks = snap.tasks[first:]
+	snap.Instances = append(snap.Instances, in)
+}
+
+func (sv *services) observe(t *task) reconcile.Task {
+	return reconcile.Task{
+		ID:             t.rec.Id,
+		Version:        t.class.version(),
+		State:          t.observedState(),
+		Mark:           t.mark(),
+		IsStopping:     t.stopping(),
+		IsBroken:       sv.isBroken(t),
+		IsDisconnected: sv.placer.HasAbsentAgents() && sv.placer.IsAbsent(t.rec.Agent),
+		StopsFirst:     t.class.spec.Update.StopFirst,
+		IsExclusive:    t.class.replaceAfter < 0,
+	}
+}
+
+func (t *task) observedState() reconcile.State {
+	switch {
+	case t.rec.Ready:
+		return reconcile.Ready
+	case t.rec.State == taskPending:
+		return reconcile.Pending
+	case t.rec.State == taskUnreachable:
+		return reconcile.Unreachable
+	case t.rec.IsUnready(), t.rec.Proven && t.rec.ReadyAt != 0:
+		return reconcile.Unready
+	}
+	return reconcile.Starting
+}
+
+func (t *task) mark() reconcile.Mark {
+	switch {
+	case !t.rec.Replace:
+		return reconcile.Unmarked
+	case t.draining && !t.isPinned():
+		return reconcile.Drain
+	case t.rec.Moves:
+		return reconcile.Rebalance
+	}
+	return reconcile.Restart
+}
+
+// isBroken reports whether a task that is not ready has had its time to recover. If not, it sets a timer.
+func (sv *services) isBroken(t *task) bool {
+	j := t.job
+	isAwaited := t.rec.Replace || (j.rollout != nil && t.class.gen != j.target().class.gen)
+	if !isAwaited || t.rec.Ready || t.stopping() || t.rec.State == taskUnreachable {
+		return false
+	}
+	patience := j.target().class.spec.Update.Deadline.Millis() / brokenAfter
+	due := t.rec.CreatedAt + patience
+	switch s := j.slot(t.rec.Instance); {
+	case t.observedState() == reconcile.Unready:
+		due = max(s.unreadyAt, sv.mesos.since) + min(briefUnreadiness, patience)
+	case t.isCrashLooping(), t.foundNoRoom && !t.launched(), s.isLeftover(t):
+		return true
+	}
+	if due > sv.now {
+		sv.touchAt(j, due)
+	}
+	return due <= sv.now
+}
+
+// isLeftover reports whether an earlier deploy or rollback has taken an instance down for t's version, which has not
+// served it since.
+func (s *slot) isLeftover(t *task) bool {
+	r := t.job.rollout
+	if r == nil || t.rec.CreatedAt > r.deploy.rec.CreatedAt {
+		return false
+	}
+	served := s.latest(func(t *task) bool { return t.rec.ReadyAt != 0 })
+	if served == nil {
+		return t.class.deploy.rec.State != deploySucceeded
+	}
+	return served.class.gen != t.class.gen
+}
+
+// isUnplaced reports whether an instance has had no capacity since a deploy began.
+func (sv *services) isUnplaced(r *rollout, s *slot) bool {
+	t := s.newest()
+	hasRunInDeploy := func(t *task) bool {
+		return t.rec.LaunchedAt != 0 && (t.live() || t.rec.EndedAt >= r.deploy.rec.CreatedAt)
+	}
+	if t == nil || t.launched() || t.isPinned() || s.latest(hasRunInDeploy) != nil {
+		return false
+	}
+	if !t.foundNoRoom && t.Queued() && sv.mesos.subscribed && !sv.inRestoreGrace() && sv.hasScanBudget(t.job) {
+		t.foundNoRoom = sv.fitsNowhere(t)
+	}
+	return t.foundNoRoom
+}
