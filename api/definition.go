@@ -43,6 +43,8 @@ type Definition struct {
 	// CA has the CA certificates of the schedulers, as PEM; "" means the system roots. It is only set if the executor
 	// needs to call a scheduler.
 	CA string `json:"ca,omitempty"`
+	// SkipHealth is set if the task starts while its job ignores health checks.
+	SkipHealth HealthSkip `json:"skip_health,omitzero"`
 	// Volumes has the task's persistent volumes, in the order of the spec.
 	Volumes []AttachedVolume `json:"volumes,omitempty"`
 	// NeedsVolumes makes an executor without persistent volumes reject the definition, rather than run the task on
@@ -162,6 +164,8 @@ type Report struct {
 	// ReadyFailures and ReadyCheck are the same for the readiness check.
 	ReadyFailures int    `json:"ready_failures,omitempty"`
 	ReadyCheck    string `json:"ready_check,omitempty"`
+	// SkipHealthUntil confirms the last HealthSkip that the executor has received.
+	SkipHealthUntil int64 `json:"skip_health_until,omitempty"`
 	// ExitCode of the main process, or 128+signal if a signal ended it. Only valid with Exited.
 	ExitCode int  `json:"exit_code,omitempty"`
 	Exited   bool `json:"exited,omitempty"`

@@ -60,7 +60,7 @@ type Written struct {
 	Runs     []string `json:"runs,omitempty"`
 	Task     string   `json:"task,omitempty"`     // ID of the task that was changed
 	Warnings []string `json:"warnings,omitempty"` // settings that were accepted but may be mistakes
-	// Why a build must fail although no deploy began: the job has this spec from a failed deploy, and is not ready.
+	// Why a build must fail although no deploy began: the job has this spec, but its deploy or scaling has failed.
 	Failures []string `json:"failures,omitzero"`
 }
 
@@ -77,8 +77,10 @@ type WrittenDeploy struct {
 	Began    bool     `json:"-"`
 	Revision uint64   `json:"revision,omitempty"` // revision of the job after the write, for If-Match
 	Warnings []string `json:"warnings,omitempty"` // settings that were accepted but may be mistakes
-	// Why a build must fail although no deploy began: the job has this spec from a failed deploy, and is not ready.
+	// Why a build must fail although no deploy began: the job has this spec, but its deploy or scaling has failed.
 	Failures []string `json:"failures,omitzero"`
+	// The job's `scaling`, if the spec needed no deploy. While it is in progress, poll the job for the outcome.
+	Scaling *Scaling `json:"scaling,omitempty"`
 }
 
 // WrittenGroup is the response to a write of a deploy group: the group afterwards.

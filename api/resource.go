@@ -31,6 +31,8 @@ type Job struct {
 	PerAgent bool `json:"per_agent,omitempty"`
 	// State of the autoscaler; absent unless the service has `autoscale`.
 	Autoscaling *Autoscaling `json:"autoscaling,omitempty"`
+	// Outcome of the last spec that a service got without a deploy. The next deploy removes it, once it has ended.
+	Scaling *Scaling `json:"scaling,omitempty"`
 	// True when the job is paused: it starts no tasks until it is resumed.
 	Paused bool `json:"paused,omitempty"`
 	// why the job is paused, in the words of the user who paused it
@@ -59,6 +61,14 @@ type Job struct {
 	StopWait string `json:"stop_wait,omitempty"`
 	// Tasks whose agents are not connected to the Mesos master; only in responses about a single job.
 	Unconfirmed []UnconfirmedTask `json:"unconfirmed,omitempty"`
+}
+
+// Scaling is the outcome of a spec that needs no deploy, because at most its number of instances is new.
+type Scaling struct {
+	// `in_progress` until the instances are ready, then `succeeded`. It is `failed` if they crash-loop or miss
+	// `update.deadline`, until they recover. Nothing is rolled back.
+	State  DeployState `json:"state"`
+	Reason string      `json:"reason,omitempty"` // why it failed
 }
 
 // UnconfirmedTask is a task whose agent is not connected to the Mesos master. It keeps its last known state

@@ -72,7 +72,8 @@ rolled back. Pools that the file declares are set with it. A directory stands fo
 files in it and below.
 
 If only the number of instances differs, the service is scaled without a deploy. The command
-still waits for the instances, and fails if they crash-loop or miss update.deadline.
+still waits for the instances, and fails if they crash-loop or miss update.deadline. So does
+repeating it, until they are ready.
 
 A deploy of a paused job starts when you resume the job; this command does not wait for it.
 
@@ -190,7 +191,8 @@ func (d *submission) deployJob(ctx context.Context) error {
 	if len(w.Failures) > 0 {
 		return reportUnchanged(ctx, o, c, w)
 	}
-	if w.Changed && !w.Began && w.State.Over() {
+	isScaling := w.Scaling != nil && w.Scaling.State == api.DeployInProgress
+	if (w.Changed || isScaling) && !w.Began && w.State.Over() {
 		return d.followScaled(ctx, w)
 	}
 	return followStarted(ctx, o, c, w, f.wait)

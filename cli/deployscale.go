@@ -17,11 +17,14 @@ func (d *submission) followScaled(ctx context.Context, w *api.WrittenDeploy) err
 	o, wait := d.output, d.flags.wait
 	message := "Only the number of instances differs: JOB is scaled to " + english.Count(w.Instances, "instance") +
 		", without a deploy"
-	if d.flags.resume {
+	if !w.Changed {
+		message = "JOB already has this spec"
+	} else if d.flags.resume {
 		message = "JOB already has this spec, and is resumed without a deploy"
 	}
 	if wait.detached() || d.manifest.Jobs[0].Spec.Kind != api.KindService {
-		return printDeployResult(o, w, message+". `perigee status JOB` shows the progress.", "")
+		message += ". `perigee status JOB` shows the progress."
+		return printDeployResult(o, w, message, message)
 	}
 	o.warn(w.Warnings...)
 	watch := scaleWatch{
@@ -56,8 +59,8 @@ func scaledMembers(ctx context.Context, c *client.Client, g *api.DeployGroup) ([
 	return scaled, nil
 }
 
-// awaitScaledMembers waits for the instances of the services that a group has scaled. The scheduler does not, so their
-// failure rolls nothing back.
+// awaitScaledMembers waits until the services that a group has scaled have no surplus tasks. An older scheduler has not
+// waited for their new instances either.
 func awaitScaledMembers(
 	ctx context.Context, o *output, c *client.Client, g *api.DeployGroup, timeout time.Duration,
 ) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
-// scaleWatch follows a service that was scaled. Scaling starts no deploy, so the scheduler reports no outcome for it.
+// scaleWatch follows a service that was scaled. The scheduler decides the outcome of a spec; see api.Scaling.
 type scaleWatch struct {
 	*output
 	client    *client.Client
@@ -69,35 +69,79 @@ func (w *scaleWatch) observe(ctx context.Context, job *api.Job) (done bool, err 
 	if len(job.Pending) > 0 {
 		pending = fmt.Sprintf("; %d pending: %s", job.Pending[0].Tasks, job.Pending[0].Summary)
 	}
+	if stalled >= waitReportDelay || w.isOverdue(job) {
+		progress += pending
+	}
 	switch {
 	case job.Instances != n:
 		return true, w.errorf(codeSuperseded, "was scaled to %d in the meantime", job.Instances)
+	case w.asDeploy && job.Scaling != nil:
+		done, err = w.followScaling(ctx, job)
+	default:
+		done, err = w.judge(ctx, job, progress)
+	}
+	if !done {
+		w.printProgress(progress)
+	}
+	return done, err
+}
+
+// followScaling returns the scheduler's verdict.
+func (w *scaleWatch) followScaling(ctx context.Context, job *api.Job) (done bool, err error) {
+	if job.Scaling.State == api.DeployFailed {
+		return true, w.errorf(codeDeployFailed, "is scaled, but %s%s", job.Scaling.Reason, w.failureLog(ctx, job))
+	}
+	return job.Scaling.State == api.DeploySucceeded && w.checkSurplus(job), nil
+}
+
+// checkSurplus reports whether a successful deploy has waited long enough for surplus tasks to stop.
+func (w *scaleWatch) checkSurplus(job *api.Job) bool {
+	switch {
+	case job.Paused && job.Tasks.Ready < w.instances:
+		w.warn(fmt.Sprintf("%s is paused: its instances start after `perigee resume %[1]s`", w.job))
+	case placedTasks(job.Tasks) <= w.instances:
+		return true
+	case w.isOverdue(job):
+		w.warn(fmt.Sprintf("%s is ready, but its surplus tasks have not stopped yet", w.job))
+	default:
+		return false
+	}
+	return true
+}
+
+// judge decides where the scheduler does not: for `perigee scale --wait`, and if it is of an older version.
+func (w *scaleWatch) judge(ctx context.Context, job *api.Job, progress string) (done bool, err error) {
+	n, ready := w.instances, job.Tasks.Ready
+	switch {
 	case ready == n && placedTasks(job.Tasks) == n:
 		return true, nil
 	case lacksBefore(job):
 		return true, w.errorf(codeDeployFailed,
 			"is scaled, but no instance starts until update.before has succeeded: deploy it again")
-	case job.Paused && ready < n && w.asDeploy:
-		w.warn(fmt.Sprintf("%s is paused: its instances start after `perigee resume %[1]s`", w.job))
-		return true, nil
+	case w.asDeploy && (job.Paused || ready >= n):
+		return w.checkSurplus(job), nil
 	case job.Paused && ready < n:
 		return true, w.errorf(codeFailed, "is scaled, but paused")
 	case job.Tasks.Failing > 0 && ready < n:
-		log := failedTaskLog(ctx, w.client, &api.Deploy{Job: w.job, Number: job.Deploy})
 		return true, w.errorf(codeDeployFailed, "is scaled, but %s crash-looping: %s%s",
-			english.Plural(job.Tasks.Failing, "instance is", "instances are"), progress,
-			prefixed("\n", strings.Join(log, "\n")))
-	case w.asDeploy && stalled >= updateDeadline(job) && ready < n:
-		return true, w.errorf(codeDeployFailed, "is scaled, but no instance became ready within %s: %s%s",
-			api.Duration(updateDeadline(job)), progress, pending)
-	case w.asDeploy && stalled >= updateDeadline(job):
-		w.warn(fmt.Sprintf("%s is ready, but its surplus tasks have not stopped yet", w.job))
-		return true, nil
-	case stalled >= waitReportDelay:
-		progress += pending
+			english.Plural(job.Tasks.Failing, "instance is", "instances are"), progress, w.failureLog(ctx, job))
+	case w.asDeploy && w.isOverdue(job):
+		return true, w.errorf(codeDeployFailed, "is scaled, but no instance became ready within %s: %s",
+			api.Duration(updateDeadline(job)), progress)
 	}
-	w.printProgress(progress)
 	return false, nil
+}
+
+func (w *scaleWatch) isOverdue(job *api.Job) bool {
+	return w.now().Sub(w.progressedAt) >= updateDeadline(job)
+}
+
+// failureLog returns a message suffix with the output of the last failed task, if instances are crash-looping.
+func (w *scaleWatch) failureLog(ctx context.Context, job *api.Job) string {
+	if job.Tasks.Failing == 0 {
+		return ""
+	}
+	return prefixed("\n", strings.Join(failedTaskLog(ctx, w.client, &api.Deploy{Job: w.job, Number: job.Deploy}), "\n"))
 }
 
 // updateDeadline returns how long a deploy of a service may go without progress.

@@ -38,10 +38,9 @@ func skipHealthCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "skip-health JOB --for TIME", Short: "Ignore a service's health checks for a time",
 		Args: cobra.ExactArgs(1),
-		Long: `Ignores the health checks of a service for a time. Running instances count as ready. Tasks
-that start meanwhile never get a health check. Tasks that already run keep theirs: if it
-fails too often in a row, the executor ends the task, once, and the next task has no
-check. --off ends this early.`,
+		Long: `Ignores the health checks of a service for a time. Running instances count as ready, and a
+failing check restarts none. Tasks keep checking, and the results apply again afterwards.
+--off ends this early.`,
 		Example: "  perigee skip-health web/prod/checkout --for 30m\n" +
 			"  perigee skip-health web/prod/checkout --off",
 		ValidArgsFunction: completeJobs(a, api.KindService),

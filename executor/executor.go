@@ -165,7 +165,8 @@ func (x *Executor) handle(e agent.Event) (done bool) {
 	case agent.Kill:
 		x.kill(e)
 	case agent.Message:
-		if x.task == nil || !x.task.handleListing(e.Data) {
+		isHandled := x.task != nil && (x.task.handleListing(e.Data) || x.task.handleHealthSkip(e.Data))
+		if !isHandled {
 			x.execs.HandleMessage(e.Data)
 		}
 	case agent.Shutdown:
@@ -220,6 +221,7 @@ func (x *Executor) launch(l agent.Launch) {
 			d.Image = nil // only guests have images
 		}
 		t.definition, t.budget, t.unlisted = d, newStopBudget(d.Spec.Stop.Grace.Std()), data.Unlisted
+		t.healthSkip = newHealthSkip(d.SkipHealth)
 		t.processes = newProcessTable(&d.Spec, t.reportProcesses)
 	}
 	if prev != nil || d.Linger > 0 || t.isConfined() {

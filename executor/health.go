@@ -32,7 +32,7 @@ func (c *mainCheck) allowsServing() bool { return c.checker == nil || c.last.Hea
 
 func (t *task) newMainChecks(template process.Command) (c *mainChecks, err error) {
 	c, spec := &mainChecks{t: t}, &t.definition.Spec
-	o := health.Options{Host: t.container.address, Command: template}
+	o := health.Options{Host: t.container.address, Command: template, IsSkipped: t.isHealthSkipped}
 	if o.Host == "" { // in a bridge network, only the address that gets traffic counts
 		o.Dial = t.dial
 	}

@@ -94,6 +94,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 		s.State = agent.Starting
 	}
 	r.Coalesced = t.held.take()
+	r.SkipHealthUntil = t.healthSkip.until
 	t.startup.addTo(&r, s.Message)
 	if r.Phase == api.PhaseRun {
 		r.Check = cmp.Or(r.Check, t.portProblem)

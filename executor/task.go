@@ -47,6 +47,7 @@ type task struct {
 	lastReport  api.Report   // the report in lastStatus
 	lingers     bool         // the last update announced that the executor waits for another task
 	unlisted    bool         // it reports TASK_STARTING for TASK_RUNNING; see package listing
+	healthSkip  healthSkip
 	held        heldUpdates
 	portProblem string // see reportPortProblem
 	startup     startup

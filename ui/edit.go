@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -51,6 +52,9 @@ func (v *visit) specText() (string, error) {
 	case api.KindService:
 		if !spec.PerAgent && spec.Autoscale == nil {
 			spec.Instances = &j.Instances // the job may have been scaled since the deploy
+		}
+		if slices.ContainsFunc(j.Timed, func(t api.TimedAction) bool { return t.Action == api.TimedScale }) {
+			spec.Instances = nil // the number would make a temporary scale permanent
 		}
 	case api.KindWorkflow: // hide the fields that a spec encodes even if they are empty
 		shown = struct {

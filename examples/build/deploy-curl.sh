@@ -23,6 +23,9 @@ send() { curl -sS ${PERIGEE_CA:+--cacert "$PERIGEE_CA"} -o "$answer" -H @"$token
 # field NAME prints the first field of that name in the last response, if there is one.
 field() { { grep -o "\"$1\": *\"\?[^\",}]*" "$answer" || true; } | head -n 1 | sed 's/^[^:]*: *"\{0,1\}//'; }
 
+# scaling prints the state of the job's scaling in the last response, if there is one.
+scaling() { tr -d ' \n' <"$answer" | sed -n 's/.*"scaling":{"state":"\([a-z_]*\)".*/\1/p'; }
+
 # The idempotency key makes retries safe: the request is executed only once. It has the job, since
 # a build may deploy several.
 code=$(send -w '%{http_code}' -X POST "$deploys" -H 'Content-Type: application/json' -H "Idempotency-Key: $BUILD_TAG-$job" \
@@ -37,6 +40,18 @@ case $code in
 esac
 number=$(field number)
 echo "deploy $number of $job, for $BUILD_TAG"
+
+# A spec that changes at most the number of instances starts no deploy. The job has its outcome.
+if [ "$(field state)" = succeeded ] && [ -n "$(scaling)" ]; then
+	while [ "$(scaling)" = in_progress ]; do
+		sleep 2
+		send -f "${deploys%/deploys}"
+	done
+	state=$(scaling)
+	echo "scaling of $job: ${state:-superseded}"
+	[ "$state" = succeeded ]
+	exit
+fi
 
 # The response arrives when the deploy ends, when it pauses after a failure
 # (update.on_failure: pause), or after five minutes.

@@ -35,6 +35,7 @@ type Checker struct {
 	children   *process.Children
 	command    process.Command
 	afterCheck func()
+	isSkipped  func() bool
 	response   *bufio.Reader // reused by HTTP checks, which never overlap
 }
 
@@ -52,6 +53,8 @@ type Options struct {
 	Command process.Command
 	// AfterCheck, if not nil, is called between checks.
 	AfterCheck func()
+	// IsSkipped, if not nil, sets Result.Skipped.
+	IsSkipped func() bool
 }
 
 // NewChecker returns a Checker, or an error if the job's health check is invalid.
@@ -66,6 +69,7 @@ func NewChecker(o Options) (*Checker, error) {
 		children:   o.Children,
 		command:    o.Command,
 		afterCheck: o.AfterCheck,
+		isSkipped:  o.IsSkipped,
 	}
 	if c.dial == nil {
 		c.dial = Dial
@@ -126,6 +130,7 @@ func (c *Checker) checkOnce(ctx context.Context) Result {
 		fmt.Errorf("no response within %s", api.Duration(c.timeout)))
 	defer cancel()
 	r := c.check(ctx)
+	r.Skipped = c.isSkipped != nil && c.isSkipped()
 	if r.Err != nil {
 		r.Err = errors.New(excerpt(r.Err.Error(), maxErrorLen))
 	}

@@ -29,6 +29,8 @@ type Verdict struct {
 type Result struct {
 	Err   error // nil for a success
 	Fatal bool  // the job lists this failure as one that fails the task immediately
+	// Skipped means that a failure counts and is reported, but does not end the task.
+	Skipped bool
 }
 
 // Evaluator evaluates the check results of a task.
@@ -126,16 +128,19 @@ func (e *Evaluator) observeFailure(elapsed time.Duration, r Result) (reason stri
 		reason = fmt.Sprintf("unhealthy: %d checks in a row failed, last: %v", e.failureStreak, r.Err)
 	}
 	e.healthy = e.healthy && reason == "" && e.failureStreak < e.failureThreshold
+	if r.Skipped {
+		return ""
+	}
 	return reason
 }
 
 // NextDelay returns the delay after a check that ended at the given time after the task's start. The delay
 // never extends beyond the end of startup.
 func (e *Evaluator) NextDelay(elapsed time.Duration) time.Duration {
-	if e.started {
+	if e.started || elapsed >= e.startup {
 		return e.interval
 	}
 	delay := min(e.startupDelay, e.interval)
 	e.startupDelay = 2 * delay
-	return min(delay, max(e.startup-elapsed, 0))
+	return min(delay, e.startup-elapsed)
 }

@@ -138,7 +138,9 @@ func (s *state) applyAutoscale(j *job) {
 	case a == nil && j.rec.Autoscaling != nil:
 		s.setInstancesBecause(j, uint32(n), byPerigee, "autoscaling has ended")
 		j.rec.Autoscaling = nil
-		s.dropTimed(j, timedScale)
+		if timed := j.rec.TimedScale(); timed != nil {
+			timed.Instances = max(timed.Instances, uint32(j.target().class.spec.InitialInstances()))
+		}
 	case n != int(j.rec.Instances):
 		s.setAutoscaled(j, n, fmt.Sprintf("autoscale.min is %d, and autoscale.max is %d", a.MinInstances(), a.Max))
 	}

@@ -43,9 +43,12 @@ func (r *run) awaitingRollout() *rollout {
 	return nil
 }
 
-// instancesAfter returns how many instances the service will have after update.before.
+// instancesAfter returns how many instances the service will have after update.before, at most.
 func (r *rollout) instancesAfter() int {
 	if n := r.rec.InstancesAfter; n != nil {
+		if r.job.keepsTimedScaleIn(r.rec) {
+			return int(max(*n, r.job.rec.Instances))
+		}
 		return int(*n)
 	}
 	if a := r.deploy.class.spec.Autoscale; a != nil {

@@ -17,6 +17,9 @@ func (m *master) recordChecks(t *task, u *Update) {
 		rec.Check, rec.CheckFailures = redactedText(r.Check), uint32(max(r.Failures, 0))
 		rec.ReadyCheck, rec.ReadyFailures = redactedText(r.ReadyCheck), uint32(max(r.ReadyFailures, 0))
 	}
+	if u.Report != nil && u.Source == SourceExecutor {
+		m.editTask(t).SkipHealthUntil = u.Report.SkipHealthUntil
+	}
 	if u.Report != nil && u.Healthy != nil && u.Source == SourceExecutor {
 		m.editTask(t).Successes = uint32(max(u.Report.Successes, 0))
 	}

@@ -65,21 +65,12 @@ func (cl *class) tasksGraph() *flow.Graph {
 	return cl.graph
 }
 
-// specOf returns the spec that a task starts with, as JSON. It has no checks while
-// the job skips them, and the variables that a run was started with.
+// specOf returns the spec that a task starts with, as JSON. It has the variables that a run was started with.
 func (cl *class) specOf(t *task) json.RawMessage {
-	skips, env := t.job.rec.SkipHealth && cl.spec.HasChecks(), t.env()
-	if !skips && len(env) == 0 {
-		return cl.encodedSpec()
+	if env := t.env(); len(env) > 0 {
+		return encodeSpec(new(withEnv(*cl.spec, env)))
 	}
-	spec := *cl.spec
-	if skips {
-		spec.Health, spec.Ready = nil, spec.Ready.WithCheck(nil)
-	}
-	if len(env) > 0 {
-		spec = withEnv(spec, env)
-	}
-	return encodeSpec(&spec)
+	return cl.encodedSpec()
 }
 
 // encodedSpec returns the spec as JSON. Many classes never launch a task, so it is encoded on first use.

@@ -165,6 +165,8 @@ func (c *Core) fireTimers() {
 			c.tasks.kill(t.task)
 		case timerReady:
 			c.tasks.maybeMarkReady(t.task)
+		case timerHealthSkip:
+			c.tasks.syncHealthSkip(t.task)
 		case timerUnreachable:
 			c.tasks.expireUnreachable(t.task)
 		case timerConfirm:
@@ -261,6 +263,8 @@ func (c *Core) reconcileDirty() {
 				if c.rosters.prepare(j) {
 					c.rollouts.reconcileService(j)
 				}
+				c.jobs.evaluateScaling(j)
+				c.tasks.restartUnchecked(j)
 				c.deploys.rollSecrets(j)
 				c.balancers.queueSync(j)
 			case api.KindWorkflow:

@@ -31,6 +31,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	}
 	replaced := j.beforeRollout()
 	interrupts := replaced != nil && ds.interruptionNote(replaced) != ""
+	scaleWarnings := ds.timedScaleWarnings(op.Job)
 	result := ds.putUnit(units[0], units[1:], op, actor)
 	if result.Began {
 		j = ds.jobByKey[op.Job.Key()]
@@ -41,6 +42,9 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 		if cl.spec.Autoscale != nil && j.rec.Instances == 0 && j.rollout != nil && !j.rec.Paused {
 			result.Warnings = append(result.Warnings, steps.UntestedWarning(j.rec.Key))
 		}
+	}
+	if result.Changed {
+		result.Warnings = append(result.Warnings, scaleWarnings...)
 	}
 	if interrupts && j.rollout != replaced {
 		result.Warnings = append(result.Warnings,
@@ -128,6 +132,7 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 			d.class.gen = d.rec.Generation
 		}
 		old, rollout.Resumed = j.target().class.spec, op.Resume && j.rec.Paused
+		rollout.ScaleBefore = j.snapshotScale()
 		if instances != nil {
 			rollout.InstancesAfter = new(uint32(*instances))
 		}
@@ -143,16 +148,6 @@ func (ds *deploys) putUnit(p preparedUnit, tasks []preparedUnit, op PutJob, acto
 	return result
 }
 
-// applyInstances scales a job to the number of instances in its new spec, if that has one.
-func (ds *deploys) applyInstances(j *job, rec *record.Rollout, actor string) {
-	rec.InstancesBefore = j.rec.Instances
-	if rec.InstancesAfter != nil {
-		ds.setInstances(j, *rec.InstancesAfter, actor)
-		ds.dropTimed(j, timedScale)
-	}
-	rec.InstancesChanged, rec.InstancesAfter = rec.InstancesBefore != j.rec.Instances, nil
-}
-
 // busyError returns the error for a second deploy while one is in progress.
 func (ds *deploys) busyError(j *job) *Error {
 	r := j.inProgress()
@@ -162,12 +157,8 @@ func (ds *deploys) busyError(j *job) *Error {
 // putUnchanged handles a spec that needs no deploy. It may still scale or resume the job.
 func (ds *deploys) putUnchanged(j *job, instances *int, resume bool, actor string) Result {
 	result := unchanged(j)
-	switch r := j.beforeRollout(); {
-	case instances == nil:
-	case r != nil && *instances != r.instancesAfter():
-		ds.editRollout(r).InstancesAfter, result = new(uint32(*instances)), ds.bumpRevision(j)
-	case r == nil && uint32(*instances) != j.rec.Instances:
-		result = ds.jobs.setScale(j, ScaleJob{Instances: *instances}, actor)
+	if instances != nil {
+		result = ds.putInstances(j, uint32(*instances), actor)
 	}
 	if resume && j.rec.Paused {
 		if !result.Changed {
@@ -178,6 +169,7 @@ func (ds *deploys) putUnchanged(j *job, instances *int, resume bool, actor strin
 		}
 		ds.jobs.setResumed(j, actor)
 	}
+	ds.jobs.beginScaling(j, result.Changed)
 	return result
 }
 
@@ -186,13 +178,6 @@ func (ds *deploys) putUnchanged(j *job, instances *int, resume bool, actor strin
 func equalExceptInstances(stored, u *admit.Unit) bool {
 	return bytes.Equal(stored.Canonical, u.Canonical) ||
 		equalExcept(*stored.Full, *u.Full, func(s *api.Spec) { s.Instances = nil })
-}
-
-// isInPlaceChange reports whether a spec differs from that of a deploy only in fields that do not
-// affect its tasks.
-func isInPlaceChange(d *deploy, u *admit.Unit) bool {
-	return u.Spec.Kind == api.KindService && d.rec.State == deploySucceeded &&
-		equalExcept(*d.class.unit.Full, *u.Full, (*api.Spec).ClearInPlace)
 }
 
 // equalExcept compares specs after mask has cleared the fields to ignore.
@@ -230,6 +215,9 @@ func (ds *deploys) addDeploy(cl *class, notes Notes, actor string) *deploy {
 		d.rec.From = 0 // no instance has ever run
 	}
 	ds.editJob(j).LastDeploy = d.rec.Number
+	if j.rec.Scaling.GetState().Terminal() {
+		j.rec.Scaling = nil
+	}
 	j.deploys = append(j.deploys, d)
 	create(&ds.ledger, &d.entry, record.KeyOf(d.rec))
 	return d
@@ -259,7 +247,7 @@ func (ds *deploys) makeTarget(j *job, d *deploy, rec *record.Rollout) {
 	case spec.Kind != api.KindService:
 		ds.succeedImmediately(j, d, "")
 	case d.rec.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE:
-		ds.succeedImmediately(j, d, "changed in place: no task is replaced")
+		ds.deployInPlace(j, d, rec)
 	case j.rec.Paused:
 		ds.rollouts.awaitResume(j, d, rec)
 	default:
@@ -322,7 +310,7 @@ func (ds *deploys) redeploy(
 	ds.addDeploy(ds.newClass(j, d, source.class.unit), notes, actor)
 	d.rec.Kind, d.rec.Of = kind, source.rec.Number
 	ds.restoreTaskJobs(j, d, source, notes, actor)
-	rec.InstancesBefore = j.rec.Instances
+	rec.InstancesBefore, rec.ScaleBefore = j.rec.Instances, j.snapshotScale()
 	ds.startDeploy(j, d, rec)
 	result := ds.bumpRevision(j)
 	result.Began = true

@@ -53,8 +53,7 @@ func commandLine(command []string) string {
 // because task IDs have no spaces.
 func ExecKey(c *record.Cluster, task string) string { return TaskKey(c, "exec "+task) }
 
-// MessageExecutor sends a framework message to an executor. Mesos may drop it silently. Core never makes this call,
-// because a message changes no state.
+// MessageExecutor sends a framework message to an executor. Mesos may drop it silently.
 type MessageExecutor struct {
 	Agent, Executor string
 	Data            []byte

@@ -51,6 +51,7 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	result, stays, units := Result{Group: rec.Id, Changed: true, Created: true}, gs.deploys.newStayCheck(), 0
 	for _, job := range op.Jobs {
 		result.Warnings = append(result.Warnings, stays.plannedWarnings(job)...)
+		result.Warnings = append(result.Warnings, gs.timedScaleWarnings(job)...)
 		units += 1 + len(job.Tasks())
 		rec.Members = append(rec.Members, memberOf(job))
 	}
@@ -180,7 +181,27 @@ func (gs *groups) advanceGroup(g *deployGroup) {
 			return
 		}
 	}
-	gs.endGroup(g, deploySucceeded, strings.TrimPrefix(paused, "; "))
+	if gs.checkScalings(g) {
+		gs.endGroup(g, deploySucceeded, strings.TrimPrefix(paused, "; "))
+	}
+}
+
+// checkScalings reports whether the members that needed no deploy run their instances, and fails the group if one
+// cannot. They come last, and roll nothing back, since a later member may be what repairs them.
+func (gs *groups) checkScalings(g *deployGroup) (haveSucceeded bool) {
+	haveSucceeded = true
+	for _, m := range g.rec.Members {
+		j := gs.jobByKey[m.Job]
+		if m.Deploy != 0 || j == nil || !j.isScaling() {
+			continue
+		}
+		if scaling := j.rec.Scaling; scaling.State == deployFailed {
+			gs.endGroup(g, deployFailed, fmt.Sprintf("%s is not ready: %s; no job is rolled back", m.Job, scaling.Reason))
+			return false
+		}
+		haveSucceeded = false
+	}
+	return haveSucceeded
 }
 
 // describeOutcome returns a verb phrase for a deploy's final state, such as "was rolled back".
@@ -224,7 +245,9 @@ func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 	}
 	before := gs.jobByKey[m.Job]
 	stable, instances, running := uint32(0), uint32(0), uint32(0)
+	var scale *record.ScaleSnapshot
 	if before != nil {
+		scale = before.snapshotScale()
 		stable, instances, running = before.rec.Stable, before.rec.Instances, before.requested().rec.Number
 	}
 	result, putErr := gs.deploys.putJob(PutJob{Job: job, Supersede: g.rec.Replace,
@@ -235,6 +258,10 @@ func (gs *groups) beginMember(g *deployGroup, i int) *Error {
 	m = gs.editGroup(g).Members[i]
 	m.Began, m.Changed, m.Spec, m.Image, m.Signatures, m.CheckedTasks, m.Back, m.InstancesBefore = true, result.Changed,
 		nil, nil, nil, nil, stable, instances
+	if scale != nil {
+		scale.PermanentScales = before.rec.PermanentScales // the group's own scale does not prevent its rollback
+		m.ScaleBefore = scale
+	}
 	if j := gs.jobByKey[m.Job]; result.Changed && (before == nil || result.Deploy != running) {
 		m.Deploy = result.Deploy
 		gs.editDeploy(j.requested()).Group = g.rec.Id
@@ -306,7 +333,7 @@ func (gs *groups) rollBackMember(g *deployGroup, i int) (wait bool) {
 	case m.Deploy != 0 && j.requested().rec.Number != m.Deploy:
 		rec.Reason = fmt.Sprintf("is left unchanged: deploy %d came later", j.requested().rec.Number)
 	case m.Deploy == 0:
-		gs.restoreInstances(j, m.InstancesBefore, g.rec.Actor)
+		gs.restoreScale(j, m.InstancesBefore, m.ScaleBefore, g.rec.Actor)
 	case m.Back == 0:
 		gs.removeMember(j)
 	default:
@@ -345,9 +372,10 @@ func (gs *groups) redeployMember(g *deployGroup, rec *record.GroupMember, j *job
 	gs.deploys.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK,
 		Notes{Author: g.rec.Author, Message: "deploy group " + g.rec.Id + " is rolled back"}, g.rec.Actor,
 		&record.Rollout{})
-	gs.restoreInstances(j, rec.InstancesBefore, g.rec.Actor)
+	gs.restoreScale(j, rec.InstancesBefore, rec.ScaleBefore, g.rec.Actor)
 	if j.rollout != nil {
-		gs.editRollout(j.rollout).InstancesChanged = false
+		r := gs.editRollout(j.rollout)
+		r.InstancesChanged, r.ScaleBefore = false, nil
 	}
 	rec.Changed, rec.Rollback = true, j.rec.Deploy
 	gs.editDeploy(j.target()).Group = g.rec.Id

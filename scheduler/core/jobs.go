@@ -128,8 +128,13 @@ func (js *jobs) scaleJob(j *job, op ScaleJob, actor string) (Result, *Error) {
 	if err := js.admitInstances(j, admit.Request{Action: admit.Scale, Instances: &op.Instances}); err != nil {
 		return Result{}, err
 	}
-	if r := j.beforeRollout(); r != nil {
-		js.editRollout(r).InstancesAfter = nil // the later request wins
+	if isTemporary := op.Until != 0 || j.autoscale() != nil; isTemporary {
+		js.editJob(j).TimedScales++
+	} else {
+		js.editJob(j).PermanentScales++
+		if r := j.beforeRollout(); r != nil {
+			js.editRollout(r).InstancesAfter = nil // the later request wins
+		}
 	}
 	if j.autoscale() != nil {
 		return js.overrideAutoscale(j, op, actor), nil
@@ -168,24 +173,4 @@ func (js *jobs) setScale(j *job, op ScaleJob, actor string) Result {
 	}
 	result.Warnings = append(warnings, js.placer.Warnings(j.target().class.placing)...)
 	return result
-}
-
-// setTimed schedules the reversal of a temporary change. If one of the same kind is in effect, its original value
-// remains the one to restore.
-func (js *jobs) setTimed(j *job, t *record.Timed) {
-	rec := js.editJob(j)
-	for _, old := range rec.Timed {
-		if old.Action == t.Action {
-			t.Instances = old.Instances
-		}
-	}
-	js.dropTimed(j, t.Action)
-	rec.Timed = append(rec.Timed, t)
-	js.scheduleRevert(j)
-}
-
-func (js *jobs) scheduleRevert(j *job) {
-	for _, t := range j.rec.Timed {
-		js.timers.add(timer{at: t.Until, kind: timerTimed, job: j})
-	}
 }

@@ -17,8 +17,8 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	rec.Agent, rec.Host, rec.AgentUrl = place.Agent, place.Host, place.URL
 	rec.LaunchedAt, rec.NotBefore = o.now, 0
 	rec.Ports, rec.PlacedOn, rec.Docker = place.Ports, place.Attributes, place.Docker
-	rec.Unchecked = t.job.rec.SkipHealth && cl.spec.HasChecks() // see specOf
-	rec.ChecksReadiness = cl.spec.Ready.HasCheck() && !rec.Unchecked
+	skip := o.healthSkipOf(t)
+	rec.ChecksReadiness, rec.SkipHealthUntil = cl.spec.Ready.HasCheck(), skip.Until
 	// handleAccepted sets a timer to query it, so this round need not.
 	t.updateRound = o.mesos.round
 	o.running++
@@ -35,7 +35,7 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	key, execKey := o.keyForSecrets(t), ExecKey(o.cluster, rec.Id)
 	rec.ServesExec = execKey != ""
 	volumes := o.attachVolumes(t)
-	def := o.definitions.encode(t, volumes, o.uploadConfig(t), key, execKey, o.cfg.CA)
+	def := o.definitions.encode(t, skip, volumes, o.uploadConfig(t), key, execKey, o.cfg.CA)
 	if len(def) > largeDefinition {
 		o.large.add(rec.Id, len(def), o.now)
 	}
@@ -186,7 +186,7 @@ type definitionFields struct {
 
 // encode returns a task's api.Definition for its executor, as JSON.
 func (e *definitionEncoder) encode(
-	t *task, volumes []api.AttachedVolume, upload *api.Upload, key, execKey, ca string,
+	t *task, skip api.HealthSkip, volumes []api.AttachedVolume, upload *api.Upload, key, execKey, ca string,
 ) []byte {
 	d := &e.fields
 	*d = definitionFields{
@@ -194,6 +194,7 @@ func (e *definitionEncoder) encode(
 		Definition: api.Definition{
 			Task: t.rec.Id, Job: t.rec.Job, Deploy: t.rec.Deploy, Instance: t.rec.Instance, Run: t.rec.Run,
 			Attempt: t.rec.Attempt, Host: t.rec.Host, Upload: upload, ExecKey: execKey, Volumes: volumes,
+			SkipHealth: skip,
 		},
 	}
 	if upload != nil || key != "" || execKey != "" {

@@ -60,6 +60,7 @@ type job struct {
 	reserved  placement.Charge // a service's reservation in its budget
 
 	throttling throttling
+	allChecked bool // restartUnchecked has nothing left to do
 }
 
 // deploy is a deploy of a job, with its parsed spec.

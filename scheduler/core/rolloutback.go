@@ -71,14 +71,17 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 	ro.setDeployState(j, d, deployRollingBack, cause)
 	if j.rec.Paused {
 		ro.endPausedRollback(r)
+	} else if r.hasReplacedNothing() {
+		ro.endDeploy(j, d, outcome, cause+"; no task was replaced")
 	}
 	ro.touch(j)
 }
 
 // restoreInstanceCount restores the number of instances if the deploy, or the autoscaling that it began, changed it.
 func (ro *rollouts) restoreInstanceCount(r *rollout) {
-	if r.rec.InstancesChanged || r.job.rec.Autoscaling != nil {
-		ro.restoreInstances(r.job, r.rec.InstancesBefore, "perigee")
+	wasOverridden := r.rec.ScaleBefore.GetTimedScale() != nil && !r.rec.IsBefore()
+	if r.rec.InstancesChanged || wasOverridden || r.job.rec.Autoscaling != nil {
+		ro.restoreScale(r.job, r.rec.InstancesBefore, r.rec.ScaleBefore, "perigee")
 	}
 }
 

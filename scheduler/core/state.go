@@ -39,11 +39,11 @@ func (s *state) touchAt(j *job, at int64) {
 	s.timers.add(timer{at: j.touchAt, kind: timerTouch, job: j})
 }
 
-// touchRollouts touches all jobs with a rollout, whose deadlines count from now on. It uses timers, which have a
-// budget in each step.
+// touchRollouts touches all jobs with a rollout or scaling, whose deadlines count from now on. It uses timers, which
+// have a budget in each step.
 func (s *state) touchRollouts() {
 	for _, key := range slices.Sorted(maps.Keys(s.jobByKey)) {
-		if j := s.jobByKey[key]; j.rollout != nil {
+		if j := s.jobByKey[key]; j.rollout != nil || j.isScaling() {
 			s.timers.add(timer{at: s.now, kind: timerTouch, job: j})
 		}
 	}
@@ -126,6 +126,16 @@ func (s *state) editGroup(g *deployGroup) *record.Group {
 func (s *state) touchGroup(d *deploy) {
 	if g := s.deployGroups.byID[d.rec.Group]; d.rec.Group != "" && g != nil && d.rec.State.Terminal() {
 		s.deployGroups.dirty = append(s.deployGroups.dirty, g)
+	}
+}
+
+// touchGroupsOf marks the groups in progress that have a job as a member to be advanced.
+func (s *state) touchGroupsOf(j *job) {
+	isJob := func(m *record.GroupMember) bool { return m.Job == j.rec.Key }
+	for _, id := range sortedKeys(s.deployGroups.byID) {
+		if g := s.deployGroups.byID[id]; g.rec.State == deployInProgress && slices.ContainsFunc(g.rec.Members, isJob) {
+			s.deployGroups.dirty = append(s.deployGroups.dirty, g)
+		}
 	}
 }
 

@@ -124,6 +124,8 @@ type tasks struct {
 
 	stopping []*task // live and launched tasks that are being stopped
 	toResend []*task // those whose KILL this subscription has yet to repeat
+
+	healthSkipRetries map[*task]healthSkipRetry
 }
 
 // stops suspends kinds of work in the whole cluster.

@@ -55,43 +55,22 @@ func TimedActionName(t *record.Timed) string {
 	return "unknown"
 }
 
-// skipHealth ignores a service's health checks for a while: its instances are ready once
-// they run, and new tasks have no health check.
-func (js *jobs) skipHealth(j *job, op SkipHealth, actor string) (Result, *Error) {
-	if j.kind() != api.KindService {
-		return Result{}, conflict("%s is a %s job: health checks matter only for services", j.rec.Key, j.kind())
-	}
-	if op.Until == 0 {
-		if !j.rec.SkipHealth {
-			return unchanged(j), nil
-		}
-		result := js.bumpRevision(j)
-		js.dropTimed(j, timedSkipHealth)
-		js.endSkipHealth(j)
-		js.emit(&record.Event{Type: "job.health_checked", Job: j.rec.Key, Actor: actor})
-		return result, nil
-	}
-	result := js.bumpRevision(j)
-	js.editJob(j).SkipHealth = true
-	js.setTimed(j, &record.Timed{Action: timedSkipHealth, Until: op.Until, By: actor})
-	js.emit(&record.Event{Type: "job.health_skipped", Job: j.rec.Key, Actor: actor})
-	for _, s := range j.slots {
-		for _, t := range s.live {
-			js.tasks.maybeMarkReady(t)
+// setTimed schedules the reversal of a temporary change. If one of the same kind is in effect, its original value
+// remains the one to restore.
+func (s *state) setTimed(j *job, t *record.Timed) {
+	rec := s.editJob(j)
+	for _, old := range rec.Timed {
+		if old.Action == t.Action {
+			t.Instances = old.Instances
 		}
 	}
-	return result, nil
+	s.dropTimed(j, t.Action)
+	rec.Timed = append(rec.Timed, t)
+	s.scheduleRevert(j)
 }
 
-// endSkipHealth applies health checks again, so unhealthy tasks stop serving.
-func (js *jobs) endSkipHealth(j *job) {
-	js.editJob(j).SkipHealth = false
-	for _, s := range j.slots {
-		for _, t := range s.live {
-			if (t.rec.HasHealth || t.rec.ChecksReadiness) && !t.passesChecks() {
-				js.tasks.markUnready(t)
-			}
-		}
+func (s *state) scheduleRevert(j *job) {
+	for _, t := range j.rec.Timed {
+		s.timers.add(timer{at: t.Until, kind: timerTimed, job: j})
 	}
-	js.touch(j)
 }

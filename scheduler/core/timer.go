@@ -13,6 +13,7 @@ const (
 	timerReady                        // task: it may be ready now
 	timerUnreachable                  // task: it may have been unreachable for too long
 	timerConfirm                      // task: query it if there was no update since its launch
+	timerHealthSkip                   // task: its executor may not have confirmed a change of skip-health
 	timerTouch                        // job: reconcile it
 	timerTimed                        // job: revert temporary changes that have expired
 	timerOffers                       // return offers, or send a call about them

@@ -71,6 +71,9 @@ func (w *world) printCall(call Call) {
 		}
 	case Decline:
 		w.printf("DECLINE %s for %gs", strings.Join(call.Offers, " "), call.RefuseSeconds)
+	case MessageExecutor:
+		text, _, _ := strings.Cut(string(call.Data), `,"skip_health_signature"`)
+		w.printf("MESSAGE %s %s}", call.Executor, text)
 	case Acknowledge:
 		w.printf("ACKNOWLEDGE %s %s", call.Task, call.UUID)
 	case Reconcile:

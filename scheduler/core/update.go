@@ -97,6 +97,7 @@ func (m *master) handleUpdate(u *Update) {
 		m.transitionByUpdate(t, to, u)
 	}
 	m.tasks.maybeMarkReady(t)
+	m.tasks.syncHealthSkip(t)
 }
 
 // recordUpdate stores everything in an update except the state. An update with no changes, like most reconciliation

@@ -79,6 +79,24 @@ func testRepositories_WaitForAGroupThatHasYetToReachAJob(t *testing.T) {
 	require.Contains(t, got.Problems[0], "which has shop/prod/b, is in progress")
 }
 
+func TestRepositories_ReportInstancesThatDoNotStart(t *testing.T) {
+	bubble.Run(t, testRepositories_ReportInstancesThatDoNotStart)
+}
+func testRepositories_ReportInstancesThatDoNotStart(t *testing.T) {
+	s, r := beginGroupWithTaskTime(t, 0, 0), gittest.New(t)
+	file := serviceFile("shop/prod/a", "1") + "constraints: ['rack = none']\nupdate: {deadline: 10s}\n"
+	r.Commit("Begin", map[string]string{"a.yaml": file + "instances: 0\n"})
+	p := s.start(withRepositories(t, "shop: {url: '"+r.URL()+"', every: 24h, teams: [shop]}\n"))
+	p.eventually("it is deployed", func() bool { return p.checkRepository("shop").Sync[api.SyncSynced] == 1 })
+	r.Commit("Scale", map[string]string{"a.yaml": file + "instances: 1\n"})
+	require.Equal(t, map[api.SyncState]int{api.SyncDeploying: 1}, p.checkRepository("shop").Sync)
+	p.eventually("the scaling fails", func() bool {
+		job, err := p.Job(t.Context(), "shop/prod/a")
+		return err == nil && job.Scaling.State == api.DeployFailed
+	})
+	require.Contains(t, p.checkRepository("shop").Trouble(), "no instance became ready within 10s")
+}
+
 func TestRepositories_ScalingByHandIsDrift(t *testing.T) {
 	bubble.Run(t, testRepositories_ScalingByHandIsDrift)
 }

@@ -84,8 +84,13 @@ func testCommandLine_WaitsIfOnlyInstancesDiffer(t *testing.T) {
 	})
 	errs := <-ended
 	require.Equal(t, 10, code, errs)
-	require.Contains(t, errs, "1 instance is crash-looping: 2 of 3 instances ready")
+	require.Contains(t, errs, "1 of 3 instances keep failing")
 	require.Contains(t, errs, "no such shard")
+	for _, retry := range []string{file("a", 3), file("a", 3) + file("b", 2)} {
+		code, _, errs = w.runCLI(retry, "deploy", "-")
+		require.Equal(t, 10, code, errs)
+		require.Contains(t, errs, "1 of 3 instances keep failing")
+	}
 	require.Contains(t, deploy(file("a", 2)), "2 of 2 ready.")
 }
 

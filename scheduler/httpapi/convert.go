@@ -31,7 +31,7 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 		Deploy: r.Deploy, State: facts.state, Paused: r.Paused, PauseReason: r.PauseReason,
 		Tasks:   facts.currentCounts(v, r),
 		LastRun: second(r.LastRunAt), Workflow: r.Workflow, Pending: s.jobPendingReasons(ctx, v, r.Key),
-		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait,
+		Timed: timedActionsOf(r), SkipHealth: r.SkipHealth, StopWait: r.StopWait, Scaling: scalingOf(r),
 		DetailedState: jobStatus(r, facts), Production: s.isProduction(r.Key),
 		ActiveRuns: facts.active, WaitingRuns: facts.waiting,
 		LastResult: lastResult(r), Attention: callerOf(ctx).redactAttention(s.attentionOf(v, r, facts)),

@@ -79,7 +79,10 @@ func (s *common) groupOf(v *engine.View, g *record.Group) api.DeployGroup {
 	}
 	var unchanged []string
 	for i, m := range g.Members {
-		if j := v.Job(m.Job); m.Began && m.Deploy == 0 && v.Deploy(m.Job, j.GetDeploy()).GetCreatedAt() <= g.CreatedAt {
+		j := v.Job(m.Job)
+		hasLaterDeploy := v.Deploy(m.Job, j.GetDeploy()).GetCreatedAt() > g.CreatedAt
+		hasLaterScaling := g.EndedAt != 0 && j.GetScaling().GetProgressAt() > g.EndedAt
+		if m.Began && m.Deploy == 0 && !hasLaterDeploy && !hasLaterScaling {
 			unchanged = append(unchanged, m.Job)
 		}
 		e := api.DeployGroupEntry{Job: m.Job, Deploy: m.Deploy, Rollback: m.Rollback, Reason: m.Reason}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -38,24 +39,46 @@ func (s *common) isProduction(job string) bool {
 	return slices.Contains(s.Production, api.JobKey(job).Stage())
 }
 
-// deployFailures returns api.Job.DeployFailure for the jobs that have one. The list is never nil, so that clients can
-// tell it from the response of an older scheduler.
+// deployFailures describes the jobs whose deploy or scaling has failed, and that have not recovered. The list is never
+// nil, so that clients can tell it from the response of an older scheduler.
 func (s *common) deployFailures(v *engine.View, jobs ...string) []string {
 	all := []string{}
 	for _, key := range jobs {
 		r := v.Job(key)
-		if v.Deploy(key, r.GetLastDeploy()).GetState() != record.DeployState_DEPLOY_STATE_FAILED {
-			continue
-		}
-		f := s.factsOf(v, r)
-		d := s.apiDeploy(v, f.latest, r, f.tasks)
-		j := api.Job{Job: key, Deploy: r.Deploy, LatestDeploy: &d, Paused: r.Paused, Instances: d.Instances,
-			Tasks: f.tasks.Counts}
-		if failure := j.DeployFailure(); failure != "" {
+		if failure := cmp.Or(s.deployFailure(v, r), scalingFailure(r)); failure != "" {
 			all = append(all, failure)
 		}
 	}
 	return all
+}
+
+// deployFailure is api.Job.DeployFailure for a record, which may be nil.
+func (s *common) deployFailure(v *engine.View, r *record.Job) string {
+	if v.Deploy(r.GetKey(), r.GetLastDeploy()).GetState() != record.DeployState_DEPLOY_STATE_FAILED {
+		return ""
+	}
+	f := s.factsOf(v, r)
+	d := s.apiDeploy(v, f.latest, r, f.tasks)
+	j := api.Job{Job: r.Key, Deploy: r.Deploy, LatestDeploy: &d, Paused: r.Paused, Instances: d.Instances,
+		Tasks: f.tasks.Counts}
+	return j.DeployFailure()
+}
+
+func scalingFailure(r *record.Job) string {
+	repeatsDeploy := r.GetScaling().GetDeploy() != 0 // which reports its own outcome
+	if repeatsDeploy || r.GetScaling().GetState() != record.DeployState_DEPLOY_STATE_FAILED {
+		return ""
+	}
+	return fmt.Sprintf("%s has this spec, but %s\n`perigee explain %[1]s` says why", r.Key, r.Scaling.Reason)
+}
+
+// scalingOf returns nil if the job has no scaling, or is nil.
+func scalingOf(r *record.Job) *api.Scaling {
+	rec := r.GetScaling()
+	if rec == nil {
+		return nil
+	}
+	return &api.Scaling{State: api.DeployState(enumName(deployStates, int32(rec.State))), Reason: rec.Reason}
 }
 
 // runState returns the state of a live run, and its reason. Core keeps the runs beyond max_running active, so that they

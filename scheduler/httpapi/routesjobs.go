@@ -51,8 +51,8 @@ func (r routes) jobs() {
 		perm:    deployer(ofJob)}, jobs.resumeAutoscaling)
 	handle(r, operation{id: "skip-health", route: "POST " + jobPath + "/skip-health",
 		summary: "Ignore a service's health checks for a time",
-		description: "Until then, an instance is ready as soon as it runs. Tasks that start meanwhile never get a " +
-			"health or readiness check. An older task is still stopped if its health check fails too often.",
+		description: "Until then, an instance is ready as soon as it runs. Old and new tasks keep running " +
+			"their checks, but a failure neither withdraws nor stops them.",
 		perm: deployer(ofJob)}, jobs.skipHealth)
 	handle(r, operation{id: "heed-health", route: "DELETE " + jobPath + "/skip-health",
 		summary: "Stop ignoring a service's health checks",
@@ -95,8 +95,9 @@ func (r routes) deploys() {
 			"because the spec equals the current one (`changed` is false) or only the number of instances " +
 			"differs; 409 if another deploy is in progress and `replace` is false. The problem has that deploy " +
 			"in `deploy`.\n\n" +
-			"A build should fail if the response lists `failures`: the job has this spec from a failed deploy, " +
-			"and is not ready. The deploy of a paused service waits until the job is resumed, and then starts " +
+			"A build should fail if the response lists `failures`: the job has this spec, and is not ready. " +
+			"If `scaling` is in progress, poll the job until its `scaling` has succeeded or failed. " +
+			"The deploy of a paused service waits until the job is resumed, and then starts " +
 			"all instances at once. A request that is repeated with its idempotency key returns the same " +
 			"deploy in its current state.",
 		perm: deployer(ofJob), maxBody: maxDeployBody, extraStatuses: []int{http.StatusCreated}},

@@ -25,7 +25,10 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	if r, d := v.Job(result.Job), v.Deploy(result.Job, result.Deploy); r != nil && d != nil {
 		out.Body.Deploy = s.apiDeploy(v, d, r, s.factsOf(v, r).tasks)
 	}
-	if !result.Began && out.Body.State == api.DeployFailed {
+	if _, isSpec := op.(core.PutJob); isSpec && !result.Began {
+		out.Body.Scaling = scalingOf(v.Job(result.Job))
+	}
+	if out.Body.Scaling != nil || (!result.Began && out.Body.State == api.DeployFailed) {
 		out.Body.Failures = s.deployFailures(v, result.Job)
 	}
 	return out, nil

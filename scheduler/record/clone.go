@@ -21,7 +21,7 @@ func (t *Task) Copy() *Task {
 		Priority: t.Priority, Avoid: t.Avoid, Home: t.Home, PlacedOn: t.PlacedOn,
 		Replace: t.Replace, Moves: t.Moves, Docker: t.Docker, ServesExec: t.ServesExec, Pin: t.Pin, Keeps: t.Keeps,
 		Unchecked: t.Unchecked, SandboxRoot: t.SandboxRoot, Check: t.Check, Proven: t.Proven,
-		Outputs: t.Outputs, NoOutputs: t.NoOutputs, Processes: t.Processes,
+		Outputs: t.Outputs, NoOutputs: t.NoOutputs, Processes: t.Processes, SkipHealthUntil: t.SkipHealthUntil,
 		ChecksReadiness: t.ChecksReadiness, ReadyCheck: t.ReadyCheck,
 		CheckFailures: t.CheckFailures, ReadyFailures: t.ReadyFailures,
 		Cpus: t.Cpus, Memory: t.Memory, Disk: t.Disk, Gpus: t.Gpus, Sized: t.Sized,

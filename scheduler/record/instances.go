@@ -33,13 +33,3 @@ func (j *Job) HasInstance(instance uint32) bool {
 	_, ok := j.PositionOf(instance)
 	return ok
 }
-
-// TimedScale returns the temporary scale that is in effect, or nil. It overrides autoscaling.
-func (j *Job) TimedScale() *Timed {
-	for _, t := range j.Timed {
-		if t.Action == TimedAction_TIMED_ACTION_SCALE {
-			return t
-		}
-	}
-	return nil
-}

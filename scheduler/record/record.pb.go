@@ -969,12 +969,16 @@ type Job struct {
 	StopWait  string   `protobuf:"bytes,73,opt,name=stop_wait,proto3" json:"stop_wait,omitempty"` // why an instance keeps a task that should be replaced; "" if none does
 	Misplaced string   `protobuf:"bytes,74,opt,name=misplaced,proto3" json:"misplaced,omitempty"` // why an instance that cannot move is not where its spec wants it; "" if all are
 	// Set for the temporary job of a one-off task.
-	Volume        string       `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`            // ID
-	OneOff        string       `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"`          // api.OneOff
-	Attention     []string     `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`     // each api.AttentionReason that an event has raised, and none has resolved
-	Autoscaling   *Autoscaling `protobuf:"bytes,120,opt,name=autoscaling,proto3" json:"autoscaling,omitempty"` // set while the current deploy has autoscale
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Volume            string       `protobuf:"bytes,90,opt,name=volume,proto3" json:"volume,omitempty"`            // ID
+	OneOff            string       `protobuf:"bytes,91,opt,name=one_off,proto3" json:"one_off,omitempty"`          // api.OneOff
+	Attention         []string     `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`     // each api.AttentionReason that an event has raised, and none has resolved
+	Autoscaling       *Autoscaling `protobuf:"bytes,120,opt,name=autoscaling,proto3" json:"autoscaling,omitempty"` // set while the current deploy has autoscale
+	Scaling           *Scaling     `protobuf:"bytes,121,opt,name=scaling,proto3" json:"scaling,omitempty"`
+	DeclaredInstances *uint32      `protobuf:"varint,122,opt,name=declared_instances,proto3,oneof" json:"declared_instances,omitempty"` // in the last spec that was applied, with or without a deploy
+	PermanentScales   uint32       `protobuf:"varint,123,opt,name=permanent_scales,proto3" json:"permanent_scales,omitempty"`           // how many users have requested; see ScaleSnapshot
+	TimedScales       uint32       `protobuf:"varint,124,opt,name=timed_scales,proto3" json:"timed_scales,omitempty"`                   // likewise
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -1238,6 +1242,181 @@ func (x *Job) GetAutoscaling() *Autoscaling {
 	return nil
 }
 
+func (x *Job) GetScaling() *Scaling {
+	if x != nil {
+		return x.Scaling
+	}
+	return nil
+}
+
+func (x *Job) GetDeclaredInstances() uint32 {
+	if x != nil && x.DeclaredInstances != nil {
+		return *x.DeclaredInstances
+	}
+	return 0
+}
+
+func (x *Job) GetPermanentScales() uint32 {
+	if x != nil {
+		return x.PermanentScales
+	}
+	return 0
+}
+
+func (x *Job) GetTimedScales() uint32 {
+	if x != nil {
+		return x.TimedScales
+	}
+	return 0
+}
+
+// Scaling is the outcome of the last spec that a service got without a deploy. See api.Scaling.
+type Scaling struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         DeployState            `protobuf:"varint,1,opt,name=state,proto3,enum=perigee.record.v1.DeployState" json:"state,omitempty"` // in progress, succeeded or failed
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                                   // why it failed
+	MaxReady      uint32                 `protobuf:"varint,3,opt,name=max_ready,proto3" json:"max_ready,omitempty"`                            // the most instances that have been ready together
+	ProgressAt    int64                  `protobuf:"varint,4,opt,name=progress_at,proto3" json:"progress_at,omitempty"`                        // when it began, or max_ready last grew
+	Deploy        uint32                 `protobuf:"varint,5,opt,name=deploy,proto3" json:"deploy,omitempty"`                                  // a deploy of the same spec that was in progress, and has yet to succeed; 0: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Scaling) Reset() {
+	*x = Scaling{}
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Scaling) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Scaling) ProtoMessage() {}
+
+func (x *Scaling) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Scaling.ProtoReflect.Descriptor instead.
+func (*Scaling) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Scaling) GetState() DeployState {
+	if x != nil {
+		return x.State
+	}
+	return DeployState_DEPLOY_STATE_UNSPECIFIED
+}
+
+func (x *Scaling) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Scaling) GetMaxReady() uint32 {
+	if x != nil {
+		return x.MaxReady
+	}
+	return 0
+}
+
+func (x *Scaling) GetProgressAt() int64 {
+	if x != nil {
+		return x.ProgressAt
+	}
+	return 0
+}
+
+func (x *Scaling) GetDeploy() uint32 {
+	if x != nil {
+		return x.Deploy
+	}
+	return 0
+}
+
+// ScaleSnapshot has fields of a Job from before a deploy. A rollback restores them, and uses the counters to tell
+// whether a user has scaled the job since.
+type ScaleSnapshot struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	TimedScale        *Timed                 `protobuf:"bytes,1,opt,name=timed_scale,proto3" json:"timed_scale,omitempty"`
+	DeclaredInstances *uint32                `protobuf:"varint,2,opt,name=declared_instances,proto3,oneof" json:"declared_instances,omitempty"`
+	PermanentScales   uint32                 `protobuf:"varint,3,opt,name=permanent_scales,proto3" json:"permanent_scales,omitempty"`
+	TimedScales       uint32                 `protobuf:"varint,4,opt,name=timed_scales,proto3" json:"timed_scales,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ScaleSnapshot) Reset() {
+	*x = ScaleSnapshot{}
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScaleSnapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScaleSnapshot) ProtoMessage() {}
+
+func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScaleSnapshot.ProtoReflect.Descriptor instead.
+func (*ScaleSnapshot) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ScaleSnapshot) GetTimedScale() *Timed {
+	if x != nil {
+		return x.TimedScale
+	}
+	return nil
+}
+
+func (x *ScaleSnapshot) GetDeclaredInstances() uint32 {
+	if x != nil && x.DeclaredInstances != nil {
+		return *x.DeclaredInstances
+	}
+	return 0
+}
+
+func (x *ScaleSnapshot) GetPermanentScales() uint32 {
+	if x != nil {
+		return x.PermanentScales
+	}
+	return 0
+}
+
+func (x *ScaleSnapshot) GetTimedScales() uint32 {
+	if x != nil {
+		return x.TimedScales
+	}
+	return 0
+}
+
 // Autoscaling is what the autoscaler last reported about a service. See api.Autoscaling.
 type Autoscaling struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1252,7 +1431,7 @@ type Autoscaling struct {
 
 func (x *Autoscaling) Reset() {
 	*x = Autoscaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1264,7 +1443,7 @@ func (x *Autoscaling) String() string {
 func (*Autoscaling) ProtoMessage() {}
 
 func (x *Autoscaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1277,7 +1456,7 @@ func (x *Autoscaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autoscaling.ProtoReflect.Descriptor instead.
 func (*Autoscaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Autoscaling) GetScaledAt() int64 {
@@ -1327,7 +1506,7 @@ type PastSchedule struct {
 
 func (x *PastSchedule) Reset() {
 	*x = PastSchedule{}
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1518,7 @@ func (x *PastSchedule) String() string {
 func (*PastSchedule) ProtoMessage() {}
 
 func (x *PastSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1531,7 @@ func (x *PastSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSchedule.ProtoReflect.Descriptor instead.
 func (*PastSchedule) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PastSchedule) GetCron() string {
@@ -1391,7 +1570,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1582,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,7 +1595,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Cancellation) GetScope() CancelScope {
@@ -1474,7 +1653,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1665,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1678,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -1563,7 +1742,7 @@ type Deploy struct {
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1754,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1767,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Deploy) GetJob() string {
@@ -1758,7 +1937,7 @@ type BeforeRun struct {
 
 func (x *BeforeRun) Reset() {
 	*x = BeforeRun{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +1949,7 @@ func (x *BeforeRun) String() string {
 func (*BeforeRun) ProtoMessage() {}
 
 func (x *BeforeRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +1962,7 @@ func (x *BeforeRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
 func (*BeforeRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BeforeRun) GetState() RunState {
@@ -1858,13 +2037,14 @@ type Rollout struct {
 	Skipped        map[uint32]bool `protobuf:"bytes,34,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	VolumeWait     string          `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"`                // not read: see Job.stop_wait
 	InstancesAfter *uint32         `protobuf:"varint,36,opt,name=instances_after,proto3,oneof" json:"instances_after,omitempty"` // to scale to once update.before has succeeded
+	ScaleBefore    *ScaleSnapshot  `protobuf:"bytes,50,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1876,7 +2056,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1889,7 +2069,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Rollout) GetJob() string {
@@ -2158,6 +2338,13 @@ func (x *Rollout) GetInstancesAfter() uint32 {
 	return 0
 }
 
+func (x *Rollout) GetScaleBefore() *ScaleSnapshot {
+	if x != nil {
+		return x.ScaleBefore
+	}
+	return nil
+}
+
 // Group is a sequence of deploys of several jobs: key "group/ID".
 type Group struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2178,7 +2365,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2377,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2203,7 +2390,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Group) GetId() string {
@@ -2297,13 +2484,14 @@ type GroupMember struct {
 	Image           []byte                  `protobuf:"bytes,10,opt,name=image,proto3" json:"image,omitempty"`                                                                                                      // JSON of api.ImageConfig, until its deploy begins
 	Signatures      []byte                  `protobuf:"bytes,11,opt,name=signatures,proto3" json:"signatures,omitempty"`                                                                                            // JSON of a list of api.Signature, until then
 	CheckedTasks    map[string]*CheckedTask `protobuf:"bytes,12,rep,name=checked_tasks,json=parts,proto3" json:"checked_tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of a workflow, by task, until then
+	ScaleBefore     *ScaleSnapshot          `protobuf:"bytes,13,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2315,7 +2503,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2328,7 +2516,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -2415,6 +2603,13 @@ func (x *GroupMember) GetCheckedTasks() map[string]*CheckedTask {
 	return nil
 }
 
+func (x *GroupMember) GetScaleBefore() *ScaleSnapshot {
+	if x != nil {
+		return x.ScaleBefore
+	}
+	return nil
+}
+
 // CheckedTask holds the results of the image and signature checks of a workflow task before its deploy.
 type CheckedTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2426,7 +2621,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2438,7 +2633,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2451,7 +2646,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -2521,7 +2716,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2728,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2741,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Run) GetJob() string {
@@ -2863,7 +3058,7 @@ type RunResources struct {
 
 func (x *RunResources) Reset() {
 	*x = RunResources{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2875,7 +3070,7 @@ func (x *RunResources) String() string {
 func (*RunResources) ProtoMessage() {}
 
 func (x *RunResources) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2888,7 +3083,7 @@ func (x *RunResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
 func (*RunResources) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RunResources) GetCpus() uint32 {
@@ -2931,7 +3126,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2943,7 +3138,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2956,7 +3151,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -2986,7 +3181,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2998,7 +3193,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3011,7 +3206,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -3063,7 +3258,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3075,7 +3270,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3088,7 +3283,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -3179,7 +3374,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3191,7 +3386,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3204,7 +3399,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -3242,7 +3437,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3254,7 +3449,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3267,7 +3462,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Parent) GetJob() string {
@@ -3323,7 +3518,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3335,7 +3530,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3348,7 +3543,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -3419,7 +3614,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3431,7 +3626,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3444,7 +3639,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -3482,7 +3677,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3494,7 +3689,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3507,7 +3702,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Estimate) GetJob() string {
@@ -3565,28 +3760,29 @@ type Task struct {
 	ExitCode        int32                  `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
 	Successes       uint32                 `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
 	Priority        int32                  `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
-	Healthy         bool                   `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                   // its checks allow it to serve: Mesos's healthy field, as last reported
-	HasHealth       bool                   `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`             // a health report was received
-	Ready           bool                   `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                       // serves: has passed its readiness criteria since it started
-	Withdrawn       bool                   `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`               // removed from the job's endpoints before a KILL
-	Started         bool                   `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`                   // our executor has reported something
-	Infrastructure  bool                   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`     // ended by the cluster, so the failure does not count
-	Replace         bool                   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                   // to be replaced by a similar task that starts before this one stops
-	Unchecked       bool                   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`               // started while the job ignored health checks, so it has none
-	Moves           bool                   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                       // replace is for rebalancing its service, and requires capacity for both tasks
-	Proven          bool                   `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                     // can serve, but is ready only after being announced or confirmed by the load balancer
-	Docker          bool                   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                     // launched with the Docker containerizer
-	ServesExec      bool                   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`           // its executor runs the commands of `perigee exec`; without this, only one in Docker does
-	ChecksReadiness bool                   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"` // launched with a readiness check
-	Cached          bool                   `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                     // none of its artifacts had to be downloaded
-	AgentLimited    bool                   `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`       // artifact_reason lies with the agent, and not with the task
-	SlowPex         bool                   `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                 // a PEX file among its artifacts runs pex's bootstrap code at each start
-	Sized           bool                   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                       // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
-	Check           string                 `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                        // error of the last health check
-	ReadyCheck      string                 `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`            // error of the last readiness check
-	CheckFailures   uint32                 `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"`     // consecutive failed health checks, as last reported; only valid with check
-	ReadyFailures   uint32                 `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"`     // the same for ready_check
-	StopAt          int64                  `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`                   // when the decision to stop it was made; 0 while it should run
+	Healthy         bool                   `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                     // its checks allow it to serve: Mesos's healthy field, as last reported
+	HasHealth       bool                   `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`               // a health report was received
+	Ready           bool                   `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                         // serves: has passed its readiness criteria since it started
+	Withdrawn       bool                   `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                 // removed from the job's endpoints before a KILL
+	Started         bool                   `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`                     // our executor has reported something
+	Infrastructure  bool                   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`       // ended by the cluster, so the failure does not count
+	Replace         bool                   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                     // to be replaced by a similar task that starts before this one stops
+	Unchecked       bool                   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
+	SkipHealthUntil int64                  `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"` // of the api.HealthSkip that its executor has
+	Moves           bool                   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                         // replace is for rebalancing its service, and requires capacity for both tasks
+	Proven          bool                   `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                       // can serve, but is ready only after being announced or confirmed by the load balancer
+	Docker          bool                   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                       // launched with the Docker containerizer
+	ServesExec      bool                   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`             // its executor runs the commands of `perigee exec`; without this, only one in Docker does
+	ChecksReadiness bool                   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"`   // launched with a readiness check
+	Cached          bool                   `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                       // none of its artifacts had to be downloaded
+	AgentLimited    bool                   `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`         // artifact_reason lies with the agent, and not with the task
+	SlowPex         bool                   `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                   // a PEX file among its artifacts runs pex's bootstrap code at each start
+	Sized           bool                   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                         // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
+	Check           string                 `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                          // error of the last health check
+	ReadyCheck      string                 `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`              // error of the last readiness check
+	CheckFailures   uint32                 `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"`       // consecutive failed health checks, as last reported; only valid with check
+	ReadyFailures   uint32                 `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"`       // the same for ready_check
+	StopAt          int64                  `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`                     // when the decision to stop it was made; 0 while it should run
 	StopReason      string                 `protobuf:"bytes,24,opt,name=stop_reason,proto3" json:"stop_reason,omitempty"`
 	KillAt          int64                  `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`          // when the first KILL is due, after the drain delay
 	Message         string                 `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`           // of the last state change, or of the last check while unhealthy
@@ -3629,7 +3825,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3641,7 +3837,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3654,7 +3850,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Task) GetId() string {
@@ -3865,6 +4061,13 @@ func (x *Task) GetUnchecked() bool {
 		return x.Unchecked
 	}
 	return false
+}
+
+func (x *Task) GetSkipHealthUntil() int64 {
+	if x != nil {
+		return x.SkipHealthUntil
+	}
+	return 0
 }
 
 func (x *Task) GetMoves() bool {
@@ -4199,7 +4402,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4211,7 +4414,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4224,7 +4427,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -4246,7 +4449,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4258,7 +4461,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4271,7 +4474,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -4315,7 +4518,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4327,7 +4530,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4543,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -4398,7 +4601,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4410,7 +4613,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4423,7 +4626,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Event) GetType() string {
@@ -4596,7 +4799,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4608,7 +4811,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +4824,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Audit) GetOperation() string {
@@ -4712,7 +4915,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
-	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xf9\b\n" +
+	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xcb\n" +
+	"\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -4751,7 +4955,24 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06volume\x18Z \x01(\tR\x06volume\x12\x18\n" +
 	"\aone_off\x18[ \x01(\tR\aone_off\x12\x1c\n" +
 	"\tattention\x18n \x03(\tR\tattention\x12@\n" +
-	"\vautoscaling\x18x \x01(\v2\x1e.perigee.record.v1.AutoscalingR\vautoscaling\"\x9d\x01\n" +
+	"\vautoscaling\x18x \x01(\v2\x1e.perigee.record.v1.AutoscalingR\vautoscaling\x124\n" +
+	"\ascaling\x18y \x01(\v2\x1a.perigee.record.v1.ScalingR\ascaling\x123\n" +
+	"\x12declared_instances\x18z \x01(\rH\x00R\x12declared_instances\x88\x01\x01\x12*\n" +
+	"\x10permanent_scales\x18{ \x01(\rR\x10permanent_scales\x12\"\n" +
+	"\ftimed_scales\x18| \x01(\rR\ftimed_scalesB\x15\n" +
+	"\x13_declared_instances\"\xaf\x01\n" +
+	"\aScaling\x124\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
+	"\tmax_ready\x18\x03 \x01(\rR\tmax_ready\x12 \n" +
+	"\vprogress_at\x18\x04 \x01(\x03R\vprogress_at\x12\x16\n" +
+	"\x06deploy\x18\x05 \x01(\rR\x06deploy\"\xe7\x01\n" +
+	"\rScaleSnapshot\x12:\n" +
+	"\vtimed_scale\x18\x01 \x01(\v2\x18.perigee.record.v1.TimedR\vtimed_scale\x123\n" +
+	"\x12declared_instances\x18\x02 \x01(\rH\x00R\x12declared_instances\x88\x01\x01\x12*\n" +
+	"\x10permanent_scales\x18\x03 \x01(\rR\x10permanent_scales\x12\"\n" +
+	"\ftimed_scales\x18\x04 \x01(\rR\ftimed_scalesB\x15\n" +
+	"\x13_declared_instances\"\x9d\x01\n" +
 	"\vAutoscaling\x12\x1c\n" +
 	"\tscaled_at\x18\x01 \x01(\x03R\tscaled_at\x12\x1a\n" +
 	"\bdecision\x18\x02 \x01(\tR\bdecision\x12\x14\n" +
@@ -4818,7 +5039,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xd3\v\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x99\f\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -4866,7 +5087,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\rawaits_resume\x18! \x01(\bR\rawaits_resume\x12A\n" +
 	"\askipped\x18\" \x03(\v2'.perigee.record.v1.Rollout.SkippedEntryR\askipped\x12 \n" +
 	"\vvolume_wait\x18# \x01(\tR\vvolume_wait\x12-\n" +
-	"\x0finstances_after\x18$ \x01(\rH\x00R\x0finstances_after\x88\x01\x01\x1a;\n" +
+	"\x0finstances_after\x18$ \x01(\rH\x00R\x0finstances_after\x88\x01\x01\x12D\n" +
+	"\fscale_before\x182 \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a:\n" +
@@ -4892,7 +5114,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x04\n" +
 	"\vGroupMember\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04spec\x18\x02 \x01(\fR\x04spec\x12\x16\n" +
@@ -4908,7 +5130,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"signatures\x18\v \x01(\fR\n" +
 	"signatures\x12N\n" +
-	"\rchecked_tasks\x18\f \x03(\v20.perigee.record.v1.GroupMember.CheckedTasksEntryR\x05parts\x1a_\n" +
+	"\rchecked_tasks\x18\f \x03(\v20.perigee.record.v1.GroupMember.CheckedTasksEntryR\x05parts\x12D\n" +
+	"\fscale_before\x18\r \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x1a_\n" +
 	"\x11CheckedTasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
 	"\x05value\x18\x02 \x01(\v2\x1e.perigee.record.v1.CheckedTaskR\x05value:\x028\x01\"C\n" +
@@ -5037,7 +5260,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xe4\x12\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\x92\x13\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5077,7 +5300,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\astarted\x18\x1e \x01(\bR\astarted\x12&\n" +
 	"\x0einfrastructure\x18\x1f \x01(\bR\x0einfrastructure\x12\x18\n" +
 	"\areplace\x18* \x01(\bR\areplace\x12\x1c\n" +
-	"\tunchecked\x18, \x01(\bR\tunchecked\x12\x14\n" +
+	"\tunchecked\x18, \x01(\bR\tunchecked\x12,\n" +
+	"\x11skip_health_until\x18_ \x01(\x03R\x11skip_health_until\x12\x14\n" +
 	"\x05moves\x18. \x01(\bR\x05moves\x12\x16\n" +
 	"\x06proven\x18/ \x01(\bR\x06proven\x12\x16\n" +
 	"\x06docker\x18@ \x01(\bR\x06docker\x12 \n" +
@@ -5258,7 +5482,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -5274,99 +5498,106 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Cluster)(nil),         // 11: perigee.record.v1.Cluster
 	(*Leader)(nil),          // 12: perigee.record.v1.Leader
 	(*Job)(nil),             // 13: perigee.record.v1.Job
-	(*Autoscaling)(nil),     // 14: perigee.record.v1.Autoscaling
-	(*PastSchedule)(nil),    // 15: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 16: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 17: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 18: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 19: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 20: perigee.record.v1.Rollout
-	(*Group)(nil),           // 21: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 22: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 23: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 24: perigee.record.v1.Run
-	(*RunResources)(nil),    // 25: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 26: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 27: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 28: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 29: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 30: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 31: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 32: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 33: perigee.record.v1.Estimate
-	(*Task)(nil),            // 34: perigee.record.v1.Task
-	(*Timeline)(nil),        // 35: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 36: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 37: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 38: perigee.record.v1.Event
-	(*Audit)(nil),           // 39: perigee.record.v1.Audit
-	nil,                     // 40: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 41: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 42: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 43: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 44: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 45: perigee.record.v1.Group.LinksEntry
-	nil,                     // 46: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 47: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 48: perigee.record.v1.Run.EnvEntry
-	nil,                     // 49: perigee.record.v1.Task.PlacedOnEntry
-	(*Restored)(nil),        // 50: perigee.record.v1.Restored
-	(*Results)(nil),         // 51: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 52: perigee.record.v1.ArtifactMethod
+	(*Scaling)(nil),         // 14: perigee.record.v1.Scaling
+	(*ScaleSnapshot)(nil),   // 15: perigee.record.v1.ScaleSnapshot
+	(*Autoscaling)(nil),     // 16: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 17: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 18: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 19: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 20: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 21: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 22: perigee.record.v1.Rollout
+	(*Group)(nil),           // 23: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 24: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 25: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 26: perigee.record.v1.Run
+	(*RunResources)(nil),    // 27: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 28: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 29: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 30: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 31: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 32: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 33: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 34: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 35: perigee.record.v1.Estimate
+	(*Task)(nil),            // 36: perigee.record.v1.Task
+	(*Timeline)(nil),        // 37: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 38: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 39: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 40: perigee.record.v1.Event
+	(*Audit)(nil),           // 41: perigee.record.v1.Audit
+	nil,                     // 42: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 43: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 44: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 45: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 46: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 47: perigee.record.v1.Group.LinksEntry
+	nil,                     // 48: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 49: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 50: perigee.record.v1.Run.EnvEntry
+	nil,                     // 51: perigee.record.v1.Task.PlacedOnEntry
+	(*Restored)(nil),        // 52: perigee.record.v1.Restored
+	(*Results)(nil),         // 53: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 54: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	10, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	10, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	50, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	17, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	16, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	15, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	51, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	14, // 7: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	0,  // 8: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 9: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 10: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 11: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	40, // 12: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	41, // 13: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	42, // 14: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	19, // 15: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	5,  // 16: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 17: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	43, // 18: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	2,  // 19: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	44, // 20: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	2,  // 21: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	22, // 22: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	45, // 23: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	46, // 24: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	5,  // 25: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	47, // 26: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	48, // 27: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	25, // 28: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	30, // 29: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	31, // 30: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	26, // 31: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	27, // 32: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 33: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	28, // 34: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	29, // 35: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 36: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	32, // 37: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 38: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	49, // 39: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	8,  // 40: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	52, // 41: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	36, // 42: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 43: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	39, // 44: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	25, // 45: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	23, // 46: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	52, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	19, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	18, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	17, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	53, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	16, // 7: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	14, // 8: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	2,  // 9: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
+	19, // 10: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	0,  // 11: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 12: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 13: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 14: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	42, // 15: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	43, // 16: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	44, // 17: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	21, // 18: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	5,  // 19: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 20: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	45, // 21: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	2,  // 22: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	46, // 23: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	15, // 24: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	2,  // 25: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	24, // 26: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	47, // 27: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	48, // 28: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	15, // 29: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	5,  // 30: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	49, // 31: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	50, // 32: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	27, // 33: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	32, // 34: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	33, // 35: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	28, // 36: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	29, // 37: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 38: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	30, // 39: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	31, // 40: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 41: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	34, // 42: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 43: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	51, // 44: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	8,  // 45: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	54, // 46: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	38, // 47: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 48: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	41, // 49: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	27, // 50: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	25, // 51: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -5377,15 +5608,17 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_agent_proto_init()
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
-	file_scheduler_record_record_proto_msgTypes[11].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[16].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[4].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[6].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[13].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   41,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -131,7 +131,7 @@ func (c *checks) checkDeploys() {
 		dc.jobs[t.Job] = true
 	}
 	for _, d := range dc.ended {
-		if j := c.w.journal.job(d.Job); j != nil && !c.userChanged[j.Key] && c.specOf(d).Kind == api.KindService {
+		if j := c.w.journal.job(d.Job); j != nil && !c.mayHaveChangedSince(j, d) && c.specOf(d).Kind == api.KindService {
 			c.checkDeployEnded(j, d)
 		}
 	}
@@ -145,6 +145,13 @@ func (c *checks) checkDeploys() {
 	clear(dc.jobs)
 	clear(dc.before)
 	clear(dc.rollouts)
+}
+
+// mayHaveChangedSince reports whether the entry that ended a deploy has a user's change other than its own request.
+func (c *checks) mayHaveChangedSince(j *record.Job, d *record.Deploy) bool {
+	before := c.deploys.before[j.Key]
+	isOnlyChange := before != nil && d.Number > before.LastDeploy && j.Revision == before.Revision+1
+	return c.userChanged[j.Key] && !isOnlyChange
 }
 
 // checkSwitch checks that a blue-green deploy does not switch from a set that serves to one that does not.
@@ -200,15 +207,12 @@ func (c *checks) boundsFor(j *record.Job, n int) deployBounds {
 }
 
 // checkDeployEnded checks that after a successful deploy all instances serve on it, except for the tolerated failures,
-// and that a deploy that was rolled back no longer serves. A change in place waits for no instance, like scaling, but
-// none may serve on another generation.
+// and that a deploy that was rolled back no longer serves.
 func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 	if d.State == deploySucceeded && j.Deploy == d.Number {
 		var missing []uint32
 		for _, i := range instancesOf(j) {
-			s := slot{j.Key, i}
-			isAwaited := d.Kind != record.DeployKind_DEPLOY_KIND_IN_PLACE || c.servesOn(s, nil)
-			if isAwaited && !c.servesOn(s, d) && !c.stoppedSince(s, d) && !c.joinedSince(s, d) {
+			if s := (slot{j.Key, i}); !c.servesOn(s, d) && !c.stoppedSince(s, d) && !c.joinedSince(s, d) {
 				missing = append(missing, i)
 			}
 		}

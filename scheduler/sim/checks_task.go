@@ -143,9 +143,6 @@ func (c *checks) checkHealthyBeforeReady(t *record.Task) {
 		return
 	}
 	x := c.tasks.executors[t.Id]
-	if x != nil && x.def.Spec.Health == nil {
-		return // started while health checks were skipped
-	}
 	if x == nil || !x.wasHealthy {
 		c.fail("ready is what proved its health: %s is ready, and its executor never reported that it is healthy", t.Id)
 	}

@@ -36,7 +36,10 @@ type executorProcess struct {
 	taskEnded  bool
 	lingers    bool // its task has ended, and another one may follow
 
-	isHealthy, isReady bool // the results of its checks
+	isHealthy, isReady bool  // the results of its checks
+	skipUntil          int64 // of the last api.HealthSkip
+	skipEnd            time.Time
+	lastHealthy        *bool // of its last update
 
 	held []time.Time // when the task was starting, and then running, while those updates are held
 
@@ -122,6 +125,8 @@ func (x *executorProcess) handle(e *executor.Event) {
 		if x.taskEnded && !x.lingers && len(x.updates) == 0 {
 			x.after(1, func() { x.die(0) })
 		}
+	case executor.Event_MESSAGE:
+		x.handleMessage(e.Message.Data)
 	case executor.Event_KILL:
 		x.kill()
 	case executor.Event_SHUTDOWN:
@@ -179,6 +184,7 @@ func (x *executorProcess) startTask(t mesosapi.TaskInfo) {
 	if err := json.Unmarshal(t.Data, &x.def); err != nil {
 		panic(violation(fmt.Sprintf("definition of %s: %v", t.TaskID.Value, err)))
 	}
+	x.setHealthSkip(x.def.SkipHealth)
 	w.checks.checkTaskStarted(x)
 	x.reportStarting()
 	x.after(w.rng.IntN(3000), func() {
@@ -254,14 +260,14 @@ func (x *executorProcess) takeHeld() *api.Coalesced {
 func (x *executorProcess) runHealthChecks(b behaviour) {
 	w := x.a.w
 	if b.NeverHealthy {
-		x.after(int(x.def.Spec.Health.Startup.Millis()), func() { x.exit(1) }) // no success within its startup time
+		x.after(int(x.def.Spec.Health.Startup.Millis()), x.failUnhealthy) // no success within its startup time
 		return
 	}
 	x.after(w.rng.IntN(2000), func() { x.reportHealth(true) })
 	if b.TurnsUnhealthy {
 		x.after(20_000+w.rng.IntN(100_000), func() {
 			x.reportHealth(false)
-			x.after(2000, func() { x.exit(1) })
+			x.after(2000, x.failUnhealthy)
 		})
 	}
 	if b.Flaps {
@@ -326,6 +332,8 @@ func (x *executorProcess) update(state mesosapi.TaskState, message string, healt
 	source, timestamp := mesosapi.SOURCE_EXECUTOR, float64(w.now.UnixMilli())/1000
 	report := api.Report{Phase: api.PhaseRun, Sandbox: "/sandbox/" + x.container, Lingers: x.lingers}
 	report.Coalesced = x.takeHeld()
+	report.SkipHealthUntil = x.skipUntil
+	x.lastHealthy = healthy
 	if x.taskEnded {
 		report.Values = x.values
 	}

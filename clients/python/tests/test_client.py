@@ -48,6 +48,8 @@ class DeployTest(unittest.TestCase):
         client.deploy(good)
         gate.open()
         self.assertRaisesRegex(perigee.DeployFailed, "1 of 2 .* failing", client.deploy, {**good, "instances": 2})
+        with self.assertRaisesRegex(perigee.DeployFailed, "has this spec, but 1 of 2"):
+            client.deploy({**good, "instances": 2})
         cli("pause", good["job"])
 
     def test_rendered_job_file_is_a_spec(self):

@@ -139,13 +139,15 @@ func (c *checker) instancesOf(u *Unit) int {
 	if spec.PerAgent {
 		return c.agentsOf(u)
 	}
-	if spec.Instances != nil && c.Action&newSpec != 0 {
-		return *spec.Instances
-	}
+	hasNumber := spec.Instances != nil && c.Action&newSpec != 0
 	switch state, exists := c.cluster.Job(spec.Job); {
+	case hasNumber && state.Record.KeepsTimedScale(state.Spec, *spec.Instances):
+		return max(*spec.Instances, int(state.Record.Instances))
+	case hasNumber:
+		return *spec.Instances
 	case !exists:
 		return spec.InitialInstances()
-	case spec.Autoscale != nil && state.TimedScale:
+	case spec.Autoscale != nil && state.Record.TimedScale() != nil:
 		return max(state.Instances, spec.Autoscale.MinInstances())
 	case spec.Autoscale != nil:
 		return spec.Autoscale.Clamp(state.Instances)

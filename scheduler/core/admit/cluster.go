@@ -57,7 +57,7 @@ type JobState struct {
 	Workflow     string                  // that the job belongs to, or ""
 	Removing     bool
 	Paused       bool
-	TimedScale   bool // a temporary scale is in effect
+	Record       *record.Job // for its temporary scale
 	// Deploying is the number of the deploy that is moving instances, or 0.
 	Deploying uint32
 	// Registered is the service of the load balancer that has instances of the job, or "".

@@ -23,14 +23,18 @@ type Policy struct {
 }
 
 // PolicyOf returns the policy of a deploy. The spec must have its defaults. The policy follows it, except
-// in bounces and where nothing runs yet.
+// in bounces, in changes in place, and where nothing runs yet.
 func PolicyOf(spec *api.Spec, d *record.Deploy, rec *record.Rollout) *Policy {
-	return &Policy{Update: updateOf(spec, rec), spec: spec, first: d.From == 0}
+	return &Policy{Update: updateOf(spec, d, rec), spec: spec, first: d.From == 0}
 }
 
-func updateOf(spec *api.Spec, rec *record.Rollout) *api.Update {
+func updateOf(spec *api.Spec, d *record.Deploy, rec *record.Rollout) *api.Update {
 	u := *spec.Update
 	switch {
+	case d.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE && !rec.IsBefore(): // it only waits for missing instances
+		u.Batch, u.Pulse = api.Portions{"100%"}, 0
+		u.Strategy, u.Steps = api.StrategyRolling, nil
+		return &u
 	case rec.AllAtOnce:
 		u.Batch = api.Portions{"100%"}
 	case rec.OneByOne:
@@ -191,4 +195,9 @@ func (p *Policy) PulseUntil(rec *record.Rollout, since int64) int64 {
 		return 0
 	}
 	return max(since, rec.PulseAt) + p.Pulse.Millis()
+}
+
+// AllowsInPlace reports whether a deploy's tasks have proven themselves, so that the next deploy may keep them.
+func AllowsInPlace(d *record.Deploy) bool {
+	return d.State == record.DeployState_DEPLOY_STATE_SUCCEEDED || d.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE
 }

@@ -146,9 +146,17 @@ func (a attempt) syncState(v *engine.View, j *record.RepositoryJob) (api.SyncSta
 	}
 	matches := a.matches(j, current)
 	scaled := j.Instances != nil && *j.Instances != job.Instances
+	scaling := job.Scaling
+	if scaling.GetDeploy() != 0 {
+		scaling = nil // it only repeats the outcome of a deploy, which may have another spec
+	}
 	switch {
 	case matches && failureText[current.State] != "": // there was nothing to roll back to
 		return api.SyncFailed, describeFailure(current)
+	case matches && !scaled && scaling.GetState() == record.DeployState_DEPLOY_STATE_IN_PROGRESS:
+		return api.SyncDeploying, ""
+	case matches && !scaled && scaling.GetState() == record.DeployState_DEPLOY_STATE_FAILED:
+		return api.SyncFailed, scaling.Reason
 	case matches && !scaled:
 		return api.SyncSynced, ""
 	case failed && !a.precedes(j, current):

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
@@ -141,7 +142,8 @@ func (c *call) mergeRequest(j *api.Job, req *migrate.Request) (*api.Spec, error)
 		before.Schedule = spec.Schedule // an earlier release may have read the same text differently
 	}
 	spec.Instances, spec.PerAgent = after.Instances, after.PerAgent && !isPlaceholder(j)
-	if spec.Autoscale != nil && after.Instances != nil && *after.Instances == j.Instances {
+	isOverridden := slices.ContainsFunc(j.Timed, func(t api.TimedAction) bool { return t.Action == api.TimedScale })
+	if (spec.Autoscale != nil || isOverridden) && after.Instances != nil && *after.Instances == j.Instances {
 		spec.Instances = nil // the client repeats the current number
 	}
 	setIfChanged(&spec.Owners, before.Owners, after.Owners)

@@ -83,6 +83,8 @@ type planner struct {
 	old       *api.Spec   // spec of the current deploy, likewise; nil if there is none
 	slots     []slot      // of a service, by instance
 	mixed     bool        // some instances run another spec than the job's current one
+
+	endsTimedScale bool
 }
 
 // slot is an instance with its live, placed tasks.
@@ -113,6 +115,12 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 		if rollout.IsBefore() && rollout.InstancesAfter != nil {
 			wanted = int(*rollout.InstancesAfter)
 		}
+		p.Warnings = steps.TimedScaleWarnings(p.job, p.old, submitted)
+		p.endsTimedScale = len(p.Warnings) > 0
+		if submitted.Instances != nil && p.job.KeepsTimedScale(p.old, *submitted.Instances) {
+			wanted = int(p.job.Instances)
+			p.spec.Instances = new(wanted)
+		}
 		if submitted.Instances == nil && !submitted.PerAgent {
 			kept := &record.Job{Instances: uint32(wanted), Timed: p.job.Timed, Autoscaling: p.job.Autoscaling}
 			p.spec.Instances = new(steps.KeptInstances(kept, &p.spec))
@@ -141,11 +149,11 @@ func (p *planner) action(target *record.Deploy) api.PlanAction {
 	switch {
 	case p.old == nil || p.mixed:
 		return api.PlanDeploy
-	case len(p.Changes) == 0:
+	case len(p.Changes) == 0 && !p.endsTimedScale:
 		return api.PlanNone
 	case service && only("instances"):
 		return api.PlanScale
-	case service && !restarts && target.State == record.DeployState_DEPLOY_STATE_SUCCEEDED:
+	case service && !restarts && steps.AllowsInPlace(target):
 		return api.PlanInPlace
 	}
 	return api.PlanDeploy

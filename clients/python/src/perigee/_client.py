@@ -14,7 +14,19 @@ from ._codec import as_text
 from ._errors import DeployFailed, Error, Problem, RunFailed, Timeout, Unavailable
 from ._events import Events
 from ._logs import LogLine, LogReader
-from ._models import CancelRuns, Deploy, DeployRequest, Job, NewRun, Run, RunPage, RunResources, RunState, StartRuns
+from ._models import (
+    CancelRuns,
+    Deploy,
+    DeployRequest,
+    Job,
+    NewRun,
+    Run,
+    RunPage,
+    RunResources,
+    RunState,
+    Scaling,
+    StartRuns,
+)
 from ._transport import NEVER, Request, Transport, log
 
 T = TypeVar("T")
@@ -77,8 +89,8 @@ class Client:
         """Deploys a spec and, by default, waits as wait_for_deploy does.
 
         spec has the form that `perigee render FILE -o json` prints. If the job already has this spec, this returns its
-        current deploy. It does so too if only the number of instances differs, but first waits until that many are
-        ready and the others have stopped, and raises DeployFailed if instances keep failing.
+        current deploy. It does so too if only the number of instances differs. In both cases it first waits for the
+        instances, and raises DeployFailed if they keep failing or miss update.deadline.
 
         With supersede, a deploy in progress is replaced instead of causing a Problem.
         """
@@ -94,23 +106,31 @@ class Client:
             return deploy
         if has_begun or not deploy.finished:
             return self.wait_for_deploy(deploy.job, deploy.number, timeout=timeout)
-        return self._wait_for_instances(deploy, timeout) if deploy.changed else deploy
+        is_scaling = deploy.scaling is not None and deploy.scaling.state == "in_progress"
+        return self._wait_for_instances(deploy, timeout) if deploy.changed or is_scaling else deploy
 
     def _wait_for_instances(self, deploy: Deploy, timeout: float | None) -> Deploy:
-        """Waits for a service that was scaled, as `perigee scale --wait` does."""
+        """Waits for the outcome of a spec that needed no deploy, and for surplus tasks to stop."""
         name, wanted = deploy.job, deploy.instances
+
+        def is_decided(job: Job, scaling: Scaling) -> bool:
+            if scaling.state == "failed":
+                raise DeployFailed(deploy, f"{name} is scaled, but {scaling.reason}: `perigee explain {name}` says why")
+            return scaling.state == "succeeded" and job.tasks.placed <= job.instances
 
         def is_settled(job: Job) -> bool:
             if job.kind != "service" or job.tasks.ready == job.tasks.placed == job.instances == wanted:
-                return True
-            if job.instances != wanted:
+                return job.scaling is None or is_decided(job, job.scaling)
+            if deploy.changed and job.instances != wanted:
                 raise DeployFailed(deploy, f"{name} was scaled to {job.instances} meanwhile")
             if deploy.before and deploy.before.state != "succeeded":
                 raise DeployFailed(deploy, f"{name} is scaled, but no instance starts until update.before succeeds")
             if job.paused and job.tasks.ready < wanted:
                 log.warning("the new instances of %s start when the job is resumed", name)
                 return True
-            if job.tasks.failing and job.tasks.ready < wanted:
+            if job.scaling:
+                return is_decided(job, job.scaling)
+            if job.tasks.failing and job.tasks.ready < wanted:  # older schedulers report no outcome
                 count = f"{job.tasks.failing} of {wanted} instances keep failing"
                 raise DeployFailed(deploy, f"{name} is scaled, but {count}: `perigee explain {name}` says why")
             return False

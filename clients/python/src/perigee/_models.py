@@ -154,10 +154,19 @@ class DeployRequest:
 
 
 @dataclass(frozen=True)
+class Scaling:
+    """The outcome of a spec that needed no deploy."""
+
+    state: DeployState
+    reason: str = ""
+
+
+@dataclass(frozen=True)
 class WrittenDeploy(Deploy):
     changed: bool = False
     warnings: list[str] = field(default_factory=list)
     failures: Optional[list[str]] = None
+    scaling: Optional[Scaling] = None
 
 
 @dataclass(frozen=True)
@@ -180,6 +189,7 @@ class Job:
     instances: int
     tasks: Counts
     paused: bool = False
+    scaling: Optional[Scaling] = None
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,117 @@
+package core
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Specs and permanent scales set the base number of a service's instances. A temporary scale overrides it, and keeps it
+// in its record.Timed meanwhile.
+
+func (j *job) keepsTimedScale(instances uint32) bool {
+	return j.rec.KeepsTimedScale(j.target().class.spec, int(instances))
+}
+
+// keepsTimedScaleIn reports whether a temporary scale outlasts the number that a rollout is about to apply. One that
+// was requested during update.before is newer than the spec.
+func (j *job) keepsTimedScaleIn(rec *record.Rollout) bool {
+	isNewer := j.hasTimed(timedScale) && j.rec.TimedScales != rec.ScaleBefore.GetTimedScales()
+	return isNewer || j.keepsTimedScale(*rec.InstancesAfter)
+}
+
+// timedScaleWarnings warns if a spec that is about to be applied ends a temporary scale.
+func (s *state) timedScaleWarnings(admitted *admit.Job) []string {
+	j := s.jobByKey[admitted.Key()]
+	if j == nil {
+		return nil
+	}
+	return steps.TimedScaleWarnings(j.rec, j.target().class.spec, admitted.Root().Spec)
+}
+
+func (j *job) snapshotScale() *record.ScaleSnapshot {
+	return &record.ScaleSnapshot{
+		TimedScale: proto.CloneOf(j.rec.TimedScale()), DeclaredInstances: j.rec.DeclaredInstances,
+		PermanentScales: j.rec.PermanentScales, TimedScales: j.rec.TimedScales,
+	}
+}
+
+// applyInstances scales a job to the number of instances in its new spec, if that has one.
+func (ds *deploys) applyInstances(j *job, rec *record.Rollout, actor string) {
+	before := j.snapshotScale()
+	rec.InstancesBefore = j.rec.Instances
+	if n := rec.InstancesAfter; n != nil {
+		if j.keepsTimedScaleIn(rec) {
+			ds.editJob(j).TimedScale().Instances = *n
+		} else {
+			ds.setInstances(j, *n, actor)
+			ds.dropTimed(j, timedScale)
+		}
+	}
+	ds.editJob(j).DeclaredInstances = rec.InstancesAfter
+	rec.InstancesChanged = rec.InstancesBefore != j.rec.Instances
+	rec.ScaleBefore, rec.InstancesAfter = before, nil
+}
+
+// putInstances applies the number of instances of a spec that needs no deploy.
+func (ds *deploys) putInstances(j *job, n uint32, actor string) Result {
+	if r := j.beforeRollout(); r != nil {
+		return ds.putInstancesAfter(r, n)
+	}
+	result := unchanged(j)
+	switch {
+	case !j.keepsTimedScale(n):
+		result = ds.jobs.setScale(j, ScaleJob{Instances: int(n)}, actor)
+	case j.rec.TimedScale().Instances != n:
+		ds.editJob(j).TimedScale().Instances = n
+		result = ds.bumpRevision(j)
+	}
+	if result.Changed {
+		ds.editJob(j).DeclaredInstances = &n
+		j.rec.PermanentScales++
+	}
+	return result
+}
+
+// putInstancesAfter changes the number of instances that a service gets after update.before.
+func (ds *deploys) putInstancesAfter(r *rollout, n uint32) Result {
+	planned := uint32(r.instancesAfter())
+	if r.rec.InstancesAfter != nil {
+		planned = *r.rec.InstancesAfter
+	}
+	if n == planned {
+		return unchanged(r.job)
+	}
+	rec := ds.editRollout(r)
+	rec.InstancesAfter, rec.ScaleBefore = &n, r.job.snapshotScale()
+	return ds.bumpRevision(r.job)
+}
+
+// restoreScale undoes a deploy's change of the number of instances, but no scale that a user has requested since.
+// instances is the number before the deploy. before is nil if an earlier version began it.
+func (s *state) restoreScale(j *job, instances uint32, before *record.ScaleSnapshot, actor string) {
+	if before != nil {
+		s.editJob(j).DeclaredInstances = before.DeclaredInstances
+	}
+	staysAutoscaled := j.autoscale() != nil && j.rec.Autoscaling != nil
+	wasScaledSince := j.rec.PermanentScales != before.GetPermanentScales()
+	if j.isPerAgent() || staysAutoscaled || wasScaledSince {
+		return
+	}
+	base, earlier := instances, before.GetTimedScale()
+	if earlier != nil {
+		base = earlier.Instances
+	}
+	wasEndedByDeploy := earlier.GetUntil() > s.now && j.rec.TimedScales == before.GetTimedScales()
+	switch {
+	case j.hasTimed(timedScale):
+		s.editJob(j).TimedScale().Instances = base
+	case wasEndedByDeploy:
+		s.restoreInstances(j, instances, actor)
+		s.setTimed(j, proto.CloneOf(earlier))
+	default:
+		s.restoreInstances(j, base, actor)
+	}
+}

@@ -1,0 +1,132 @@
+package core
+
+import (
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Tasks keep running their checks while a job skips them. Core ignores the results, and tells executors not to end
+// their tasks. An executor also has the remaining time, so a skip ends even if no scheduler can reach it.
+
+// skipHealth ignores a service's health checks for a while: its instances are ready once they run.
+func (js *jobs) skipHealth(j *job, op SkipHealth, actor string) (Result, *Error) {
+	if j.kind() != api.KindService {
+		return Result{}, conflict("%s is a %s job: health checks matter only for services", j.rec.Key, j.kind())
+	}
+	if op.Until == 0 {
+		if !j.rec.SkipHealth {
+			return unchanged(j), nil
+		}
+		result := js.bumpRevision(j)
+		js.dropTimed(j, timedSkipHealth)
+		js.endSkipHealth(j)
+		js.emit(&record.Event{Type: "job.health_checked", Job: j.rec.Key, Actor: actor})
+		return result, nil
+	}
+	result := js.bumpRevision(j)
+	js.editJob(j).SkipHealth = true
+	js.setTimed(j, &record.Timed{Action: timedSkipHealth, Until: op.Until, By: actor})
+	js.emit(&record.Event{Type: "job.health_skipped", Job: j.rec.Key, Actor: actor})
+	for _, s := range j.slots {
+		for _, t := range s.live {
+			js.tasks.maybeMarkReady(t)
+			js.tasks.syncHealthSkip(t)
+		}
+	}
+	return result, nil
+}
+
+// endSkipHealth applies health checks again, so unhealthy tasks stop serving.
+func (js *jobs) endSkipHealth(j *job) {
+	js.editJob(j).SkipHealth = false
+	for _, s := range j.slots {
+		for _, t := range s.live {
+			js.tasks.syncHealthSkip(t)
+			if !t.passesChecks() {
+				js.tasks.markUnready(t)
+			}
+		}
+	}
+	js.touch(j)
+}
+
+// healthSkipOf returns the skip that a task's executor should have. A readiness check ends no task, so it needs none.
+func (s *state) healthSkipOf(t *task) api.HealthSkip {
+	until := t.job.rec.SkipHealthUntil()
+	if until <= s.now || t.class.spec.Health == nil || t.rec.Unchecked {
+		return api.HealthSkip{}
+	}
+	return api.HealthSkip{Until: until, For: api.Duration(time.Duration(until-s.now) * time.Millisecond)}
+}
+
+// Mesos may drop a message, so it is repeated with exponential backoff between these bounds, in ms. The executors of
+// earlier versions never confirm it.
+const (
+	minHealthSkipRetry = 1_000
+	maxHealthSkipRetry = 60_000
+)
+
+// healthSkipRetry is a message that an executor has yet to confirm.
+type healthSkipRetry struct {
+	until   int64 // of the api.HealthSkip
+	backoff int64
+	dueAt   int64
+}
+
+// syncHealthSkip sends a task's executor the job's skip, unless it has confirmed that, or a retry is not due yet. Each
+// status update calls it, so a new leader continues after reconciliation.
+func (ts *tasks) syncHealthSkip(t *task) {
+	skip := ts.healthSkipOf(t)
+	hasExecutor := t.rec.State == taskStarting || t.rec.State == taskRunning
+	if !hasExecutor || skip.Until == t.rec.SkipHealthUntil {
+		delete(ts.healthSkipRetries, t)
+		return
+	}
+	retry := ts.healthSkipRetries[t]
+	if retry.until != skip.Until {
+		retry = healthSkipRetry{until: skip.Until}
+	}
+	if retry.dueAt > ts.now {
+		return
+	}
+	retry.backoff = min(max(2*retry.backoff, minHealthSkipRetry), maxHealthSkipRetry)
+	retry.dueAt = ts.now + retry.backoff
+	if ts.healthSkipRetries == nil {
+		ts.healthSkipRetries = map[*task]healthSkipRetry{}
+	}
+	ts.healthSkipRetries[t] = retry
+	ts.timers.add(timer{at: retry.dueAt, kind: timerHealthSkip, task: t})
+	if ts.mesos.subscribed {
+		key := ""
+		if t.rec.ServesExec {
+			key = ExecKey(ts.cluster, t.rec.Id)
+		}
+		ts.call(MessageExecutor{Agent: t.rec.Agent, Executor: t.rec.Executor(), Data: skip.Sign(key)})
+	}
+}
+
+// restartUnchecked restores the checks of instances that an earlier version started without them. The checks may still
+// be broken, so it restarts one instance at a time, and only while the others serve.
+func (ts *tasks) restartUnchecked(j *job) {
+	if j.allChecked || j.rec.SkipHealth || j.rollout != nil {
+		return
+	}
+	var unchecked *task
+	isSettled := true
+	for _, s := range j.slots {
+		for _, t := range s.live {
+			if t.rec.Unchecked {
+				unchecked = t
+			}
+			isSettled = isSettled && t.rec.Ready && !t.rec.Replace
+		}
+	}
+	j.allChecked = unchecked == nil
+	if unchecked != nil && isSettled {
+		ts.editTask(unchecked).Replace = true
+		ts.emitTask(unchecked, "task.restart_asked", "it has no checks, and skip-health has ended", "")
+		ts.touch(j)
+	}
+}

@@ -1,0 +1,55 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+const checkedService = `put {"job":"web/prod/site","kind":"service","instances":2,` +
+	`"health":{"command":{"command":"true"}}}`
+
+func TestSkipHealth_IsRepeatedUntilConfirmed(t *testing.T) {
+	t.Parallel()
+	const id, message = "abcd-000001", "MESSAGE abcd-000001"
+	w := newWorld(t)
+	confirm := func(until int64) {
+		w.step(Update{Task: id, State: MesosRunning, Source: SourceExecutor,
+			Report: &api.Report{Phase: api.PhaseRun, SkipHealthUntil: until}})
+	}
+	w.play("lead", checkedService, "offer a1 cpus=64 mem=65536", "serve web/prod/site")
+	for _, duration := range []string{"1h", "2h"} {
+		until := w.now + w.millis(duration)
+		require.Contains(t, w.play("skip-health web/prod/site "+duration), message)
+		require.Contains(t, w.play("wait 1s"), message)
+		confirm(until)
+		require.NotContains(t, w.play("wait 5m"), message)
+	}
+	const end = message + ` {"skip_health":{"until":0,`
+	require.Contains(t, w.play("check-health web/prod/site"), end)
+	require.Contains(t, w.play("fail over", "update "+id+" RUNNING by=master silent"), end)
+	confirm(0)
+	require.NotContains(t, w.play("wait 5m"), message)
+}
+
+func TestSkipHealth_RestartsUncheckedTasksOneByOne(t *testing.T) {
+	t.Parallel()
+	const restart, offer = "task.restart_asked ", "offer a1 cpus=64 mem=65536"
+	w := newWorld(t)
+	w.play("lead", checkedService, "skip-health web/prod/site 10m", offer, "serve web/prod/site", "wait 1m")
+	for _, rec := range w.records {
+		if task, ok := rec.(*record.Task); ok {
+			task.Unchecked, task.SkipHealthUntil = true, 0
+		}
+	}
+	require.NotContains(t, w.play("fail over", "wait 8m"), restart)
+	out := w.play("wait 2m")
+	require.Contains(t, out, restart+"abcd-000002")
+	require.NotContains(t, out, restart+"abcd-000001")
+	require.NotContains(t, out, "task.unready")
+	require.Contains(t, w.play(offer, "serve web/prod/site", "wait 1m", "update abcd-000002 KILLED"),
+		restart+"abcd-000001")
+}
