@@ -213,7 +213,9 @@ func (ro *rollouts) failBefore(r *rollout, cause string) {
 		return
 	}
 	// Nothing else would end a canary or a rollback that this deploy has superseded.
-	if r.rollsBackOnFailure() && j.followsSuperseded(r.deploy) && (j.target() != back || j.runsOtherGens()) {
+	leavesCanary := j.target().rec.State == deploySuperseded && j.target() != back
+	leavesRollback := j.target() == back && j.followsSuperseded(r.deploy) && j.runsOtherGens()
+	if r.rollsBackOnFailure() && (leavesCanary || leavesRollback) {
 		ro.beginRollback(r, deployFailed, cause)
 		return
 	}

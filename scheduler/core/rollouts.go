@@ -97,7 +97,9 @@ func (ro *rollouts) endDeploy(j *job, d *deploy, state record.DeployState, reaso
 		}
 		ro.cancelBefore(r, reason)
 		stopReason := abandonedReason(d, state)
-		if j.rec.ServingOnly != 0 {
+		if j.rec.Paused || j.rec.Removing {
+			stopReason = j.stopReason()
+		} else if j.rec.ServingOnly != 0 {
 			stopReason = r.takeoverReason()
 		}
 		ro.endRollout(r, stopReason)

@@ -235,10 +235,6 @@ func (sv *services) isBroken(t *task) bool {
 // isLeftover reports whether an earlier deploy or rollback has taken an instance down for t's version, which has not
 // served it since.
 func (s *slot) isLeftover(t *task) bool {
-	r := t.job.rollout
-	if r == nil || t.rec.CreatedAt > r.deploy.rec.CreatedAt {
-		return false
-	}
 	served := s.latest(func(t *task) bool { return t.rec.ReadyAt != 0 })
 	if served == nil {
 		return t.class.deploy.rec.State != deploySucceeded

@@ -42,6 +42,11 @@ func (r *reconciler) makeRoom(in *instance, old, next *Task) {
 
 // stopForUpdate gives up the current version of an instance before the next one is ready, if that is allowed.
 func (r *reconciler) stopForUpdate(in *instance, old *Task, cause Cause) {
+	// A deploy may skip an agent that is away, whose task then has to be updated when it returns.
+	if old.State == Unreachable && !r.service.PerAgent {
+		r.wait(old, Update, ForAgent)
+		return
+	}
 	isWorthKeeping := !old.isExpendable() && old.State != Unreachable
 	if isWorthKeeping && old.State == Pending { // placement can check the stop only once it is launched
 		r.wait(old, Update, ForVerdict)
@@ -62,13 +67,13 @@ func (r *reconciler) repair(instances []instance) {
 	isUpdating := func(in instance) bool { return in.Turn == Now && in.counted == down }
 	mayRecover := r.service.Omitted.Updating > 0 || slices.ContainsFunc(instances, isUpdating)
 	limit := r.service.Limits.UpdateUnavailable
-	if mayRecover || limit <= 0 || r.service.PerAgent {
+	if mayRecover || limit <= 0 {
 		return
 	}
 	needed := r.budget.below(available) - limit + 1
 	for i := 0; i < len(instances) && needed > 0; i++ {
 		in := &instances[i]
-		if in.Turn != Later || !in.isOutdated() {
+		if in.Turn != Later || !in.isOutdated() || in.IsExempt {
 			continue
 		}
 		switch old := in.incumbent(); {

@@ -86,14 +86,15 @@ type Instance struct {
 // WaitReason describes what an instance that does not serve yet is waiting for.
 func (i Instance) WaitReason() string {
 	t := i.Task
-	keepsOld := i.Old != nil && i.Old.StopAt == 0
+	isStopping := i.Old.GetStopAt() != 0
+	isAway := i.Old.GetState() == record.TaskState_TASK_STATE_UNREACHABLE && (isStopping || i.StopsFirst)
+	if t == nil && (isAway || (isStopping && i.Old.Pin != "")) {
+		return fmt.Sprintf("instance %d is waiting for its old task on %s, which is %s",
+			i.Number, i.Old.Host, record.StateName(i.Old.State))
+	}
+	keepsOld := i.Old != nil && !isStopping
 	if keepsOld && i.StopWait != "" && (t == nil || i.StopsFirst) {
 		return i.StopWait
-	}
-	if old := i.Old; t == nil && old.GetStopAt() != 0 &&
-		(old.Pin != "" || old.State == record.TaskState_TASK_STATE_UNREACHABLE) {
-		return fmt.Sprintf("instance %d is waiting for its old task on %s, which is %s",
-			i.Number, old.Host, record.StateName(old.State))
 	}
 	if t == nil {
 		if t = i.Ended; t == nil || i.Others {

@@ -1,0 +1,113 @@
+package reconcile
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// example is a service with the actions that it needs.
+type example struct {
+	name string
+	// given has a line for each instance: its goal, a colon, and its tasks. A goal is the current version, and then the
+	// next one with its turn, or the standby. A task is an ID, a version, a state, and any flags.
+	given     []string
+	stopFirst bool
+	limits    *Limits
+	cluster   cluster
+	want      []string
+}
+
+// cluster is a Placement with fixed responses.
+type cluster int
+
+const (
+	roomy    cluster = iota
+	full             // a new task fits only in the place of an old one
+	tooSmall         // and not even there
+)
+
+func (c cluster) NeedsRoom(_, _ string) bool { return c != roomy }
+
+func (c cluster) CheckStop(string, Version) Verdict {
+	if c == tooSmall {
+		return Verdict{Obstacle: "insufficient cpus"}
+	}
+	return Verdict{}
+}
+
+var (
+	versions = map[string]Version{"v1": 1, "v2": 2, "v3": 3}
+	turns    = map[string]Turn{"now": Now, "later": Later, "paused": Paused}
+	states   = map[string]State{"pending": Pending, "starting": Starting, "ready": Ready, "unready": Unready}
+	marks    = map[string]Mark{"restart": Restart, "drain": Drain, "rebalance": Rebalance}
+	reasons  = map[Reason]string{ForReplacement: "replacement", ForSurge: "surge", ForAvailability: "availability",
+		ForPlacement: "placement"}
+)
+
+func lookUp[T any](t *testing.T, words map[string]T, word string) T {
+	require.Contains(t, words, word)
+	return words[word]
+}
+
+func (e example) service(t *testing.T) Service {
+	limits := cmp.Or(e.limits, &Limits{Surge: 1, UpdateUnavailable: 1, Unavailable: 1})
+	s := Service{Limits: *limits, StopFirst: e.stopFirst}
+	for i, line := range e.given {
+		goal, tasks, _ := strings.Cut(line, ":")
+		in := Instance{Number: uint32(i), Goal: parseGoal(t, goal)}
+		for text := range strings.FieldsFuncSeq(tasks, func(r rune) bool { return r == ',' }) {
+			task := parseTask(t, text)
+			task.StopsFirst = e.stopFirst
+			in.Tasks = append(in.Tasks, task)
+		}
+		s.Instances = append(s.Instances, in)
+	}
+	return s
+}
+
+func parseGoal(t *testing.T, text string) (g Goal) {
+	for word := range strings.FieldsSeq(text) {
+		switch role, version, hasRole := strings.Cut(word, "="); {
+		case !hasRole:
+			g.Current = lookUp(t, versions, word)
+		case role == "standby":
+			g.Standby = lookUp(t, versions, version)
+		default:
+			g.Next = lookUp(t, versions, version)
+			g.Turn = lookUp(t, turns, role)
+		}
+	}
+	return g
+}
+
+func parseTask(t *testing.T, text string) Task {
+	words := strings.Fields(text)
+	task := Task{ID: words[0], Version: lookUp(t, versions, words[1]), State: lookUp(t, states, words[2])}
+	for _, flag := range words[3:] {
+		switch flag {
+		case "stopping":
+			task.IsStopping = true
+		case "broken":
+			task.IsBroken = true
+		default:
+			task.Mark = lookUp(t, marks, flag)
+		}
+	}
+	return task
+}
+
+func format(action Action) string {
+	switch a := action.(type) {
+	case Start:
+		return fmt.Sprintf("start %d v%d", a.Instance, a.Version)
+	case Stop:
+		return fmt.Sprintf("stop %s: %s", a.Task, a.Cause)
+	case Wait:
+		return fmt.Sprintf("wait %s: %s", a.Task, cmp.Or(reasons[a.Reason], string(a.Reason)))
+	}
+	return fmt.Sprint(action)
+}
