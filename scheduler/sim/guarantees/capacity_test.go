@@ -25,8 +25,8 @@ func (w *world) hasCapacity(instance uint32) bool {
 
 // hasSpareCapacity is like hasCapacity, but leaves an agent to another instance that waits for the end of its backoff.
 func (w *world) hasSpareCapacity(instance uint32) bool {
-	waiting := count(w.tasks, func(t *task) bool { return t.Instance != instance && t.Host == "" && w.crashing.affects(t) })
-	return w.hasCapacity(instance) && (w.service.isPinned() || count(w.agents, w.isFree) > waiting)
+	isWaiting := func(t *task) bool { return t.Instance != instance && t.Host == "" && w.crashing.affects(t) }
+	return w.hasCapacity(instance) && (w.service.isPinned() || count(w.agents, w.isFree) > count(w.tasks, isWaiting))
 }
 
 // isReserved reports whether an agent belongs to an instance that cannot move.

@@ -88,7 +88,8 @@ func pairedTask(w *world) *task {
 func unreadyTask(w *world) *task { return otherTask(w, (*task).failsCheck) }
 
 func otherTask(w *world, matches func(*task) bool) *task {
-	return find(w.tasks, func(t *task) bool { return t.isRunning() && matches(t) && t != oldTask(w) && t != newTask(w) })
+	older, newer := oldTask(w), newTask(w)
+	return find(w.tasks, func(t *task) bool { return t.isRunning() && matches(t) && t != older && t != newer })
 }
 
 func firstEndpoint(w *world) *task {

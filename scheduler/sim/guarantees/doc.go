@@ -5,7 +5,7 @@
 // Mesos, in fake time. Safety is checked after each step of core. Progress is checked whenever the service has come to
 // rest, long before a deadline could end a stall.
 //
-// The checks (safety_test.go, progress_test.go) use only what users see: endpoints, upstreams, processes, and the states
+// The checks (safety_test.go, progress_test.go) use only what users see: endpoints, upstreams, processes, and states
 // in the API. Change them only together with that page, exempt no phase or strategy, and never copy from core: a shared
 // mistake would go unnoticed.
 //

@@ -21,8 +21,8 @@ import (
 const balancerTime = 600 * time.Millisecond
 
 var (
-	coreConfig = core.Config{Overhead: placement.Amounts{CPUs: 10, Memory: 32_000}, ReplaceAfter: 3000, PreemptAfter: 100,
-		Policy: admit.Policy{Balancer: true, DefaultUser: "nobody"}}
+	coreConfig = core.Config{Overhead: placement.Amounts{CPUs: 10, Memory: 32_000}, ReplaceAfter: 3000,
+		PreemptAfter: 100, Policy: admit.Policy{Balancer: true, DefaultUser: "nobody"}}
 	driverOptions = mesos.Options{
 		Executor: mesos.ExecutorOptions{URL: "http://scheduler/executor", SHA256: strings.Repeat("0", 64)}}
 )

@@ -33,6 +33,7 @@ type phase struct {
 
 var phases = []*phase{
 	{name: "steady", shows: noRollout},
+	{name: "degraded", shows: noRollout, script: script(stickLastInstance)},
 	{name: "before", shows: migrating, hasMigration: true, script: script(deploySecond)},
 	{name: "rolling", shows: moving, script: script(deployStuck)},
 	{name: "rolling-paused", shows: moving, script: script(deployStuck, pauseDeploy, (*world).unstick)},
@@ -49,7 +50,8 @@ var phases = []*phase{
 	{name: "bg-unswitched", shows: moving, isBlueGreen: true, script: script(deployStuck)},
 	{name: "bg-paused", shows: moving, isBlueGreen: true, script: script(deployStuck, pauseDeploy)},
 	{name: "bg-keep", shows: keeping, isBlueGreen: true, script: script(deploySecond)},
-	{name: "bg-switch-back", shows: returning, isBlueGreen: true, script: script(deploySecond, stickOldSet, switchBack)},
+	{name: "bg-switch-back", shows: returning, isBlueGreen: true,
+		script: script(deploySecond, stickOldSet, switchBack)},
 }
 
 func script(steps ...func(*world)) []func(*world) { return steps }
@@ -108,8 +110,12 @@ func cancelIntoStuck(w *world) {
 	w.undo(core.SteerDeploy{Job: serviceKey, Action: core.SteerCancel})
 }
 
-func stickOldSet(w *world) {
-	w.stuck = defect{firstVersion, allInstances}
+func stickOldSet(w *world)       { w.stick(defect{firstVersion, allInstances}) }
+func stickLastInstance(w *world) { w.stick(defect{firstVersion, initialInstances - 1}) }
+
+// stick also makes tasks unready that are already running.
+func (w *world) stick(d defect) {
+	w.stuck = d
 	for _, p := range w.processes {
 		p.isStuck = w.stuck.affects(p.task)
 		p.reportReadiness()

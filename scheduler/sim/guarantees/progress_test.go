@@ -141,8 +141,8 @@ func (w *world) canMove(t *task) bool {
 	if w.stopsFirst() {
 		return isSpare && (a.isUsable() || w.hasSpareCapacity(t.Instance))
 	}
-	hasReplacement := w.hasTask(t.Instance, func(o *task) bool { return o != t && o.version == t.version && w.isTrying(o) })
-	return w.hasSpareCapacity(t.Instance) && !hasReplacement
+	isReplacement := func(o *task) bool { return o != t && o.version == t.version && w.isTrying(o) }
+	return w.hasSpareCapacity(t.Instance) && !w.hasTask(t.Instance, isReplacement)
 }
 
 func (w *world) leftover(t *task) *violation {

@@ -183,7 +183,8 @@ func (w *world) runsEverywhere(v version) bool {
 }
 
 func (w *world) checkBake(previous *record.Rollout) {
-	hasBaked := previous.GetPhase() == baking && w.rollout.GetDeploy() == previous.Deploy && w.rollout.Step > previous.Step
+	wasBaking := previous.GetPhase() == baking && w.rollout.GetDeploy() == previous.Deploy
+	hasBaked := wasBaking && w.rollout.Step > previous.Step
 	if hasBaked && w.since(w.instances[w.job.InstanceAt(0)].servedSince) < holdTime {
 		w.fail(violation{4, "an interrupted bake does not start over"})
 	}

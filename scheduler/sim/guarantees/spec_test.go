@@ -137,7 +137,7 @@ func (s setting) update(f jobFile) fields {
 		update["surge"] = 1
 	}
 	if f.hasMigration {
-		update["before"] = fields{"command": fmt.Sprint("migrate ", versionPrefix, f.version), "resources": resources(0.1)}
+		update["before"] = fields{"command": fmt.Sprint(versionPrefix, f.version), "resources": resources(0.1)}
 	}
 	if f.version == secondVersion {
 		maps.Copy(update, s.phase.update)
