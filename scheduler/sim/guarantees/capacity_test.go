@@ -39,6 +39,12 @@ func (w *world) isReserved(a *agent) bool {
 	return false
 }
 
+// mayStopFirst reports whether a deploy may have had to wait for the availability.
+func (w *world) mayStopFirst() bool {
+	hasLostAgents := count(w.agents, (*agent).isUsable) < len(w.agents)
+	return w.stopsFirst() || !w.isRoomy || hasLostAgents
+}
+
 // minAvailable returns how many instances must keep serving.
 func (w *world) minAvailable() int {
 	if w.service.minAvailable > 0 {
@@ -50,7 +56,7 @@ func (w *world) minAvailable() int {
 // isStarved reports whether an instance has had no capacity since the latest deploy began.
 func (w *world) isStarved(instance uint32) bool {
 	hasRun := w.instances[instance].placedAt.UnixMilli() >= w.latest().CreatedAt
-	return !hasRun && !w.hasTask(instance, (*task).isRunning)
+	return !hasRun && !w.hasTask(instance, (*task).hadCapacity)
 }
 
 // isOptional reports whether an instance is above autoscale.min.

@@ -199,10 +199,11 @@ func deployFailingMigration(w *world) {
 func deployCount(w *world) {
 	n := max(w.size(), w.file.instances) + 1
 	w.file.instances = n
-	w.hasEditedCount = true
+	w.recounted = w.file.version
 	w.scale = nil
 	w.deployFile()
-	if isOver := w.latest().State == succeeded; isOver && !w.runsEverywhere(w.file.version) {
+	isOver := w.latest().State == succeeded && !w.awaitsScaling()
+	if isOver && !w.runsEverywhere(w.file.version) {
 		w.fail(violation{6, "a deploy that adds instances is over before they run"})
 	}
 }

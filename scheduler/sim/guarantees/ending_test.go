@@ -91,6 +91,8 @@ func (w *world) unfinished() *violation {
 	switch {
 	case w.rollout != nil || !w.latest().State.Terminal():
 		return &violation{4, "in the end, a deploy is unfinished"}
+	case w.awaitsScaling():
+		return &violation{6, "in the end, a change of the count has no verdict"}
 	case w.service.isPerAgent && w.size() != len(w.agents):
 		return &violation{1, "in the end, an agent has no instance"}
 	case w.instancesWith(isFinal) != w.size():

@@ -96,7 +96,7 @@ func (p *process) finishStart() {
 }
 
 func (p *process) migrate() {
-	if p.version != secondVersion { // all later migrations are meant to fail
+	if !p.w.phase.hasMigration || p.version != secondVersion { // only that of the phase succeeds
 		p.crash()
 	} else if p.w.isReleased {
 		p.end(mesosapi.TASK_FINISHED, exitReport)

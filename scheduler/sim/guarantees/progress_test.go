@@ -43,7 +43,11 @@ func (w *world) await(check func() *violation) {
 }
 
 func (w *world) timeoutFor(v *violation) time.Duration {
-	isBroken := func(t *task) bool { return t.hasServed && t.failsCheck() && w.deploys[t.Deploy-1].State == succeeded }
+	followsUnfinished := hasHistory(w) && w.deploys[len(w.deploys)-2].State == superseded
+	isBroken := func(t *task) bool {
+		isLeftOver := followsUnfinished && !t.hasServed && t.CreatedAt < w.latest().CreatedAt
+		return t.failsCheck() && !isLeftOver
+	}
 	if v.guarantee == 4 && slices.ContainsFunc(w.tasks, isBroken) {
 		return deadline/4 + progressTimeout
 	}
@@ -75,19 +79,23 @@ func (w *world) missingTask(i uint32) *violation {
 		return nil
 	}
 	in := w.instances[i]
-	isAdded := in.lastServed == noVersion || w.phase.isBlueGreen && in.home == nil
-	if w.awaitsItsStep(i) {
+	isVacated := in.madeWayFor != noVersion || in.isAdded || w.latest().beganPaused
+	awaitsMigration := w.latest().beganPaused && w.rollout.GetPhase() == migrating
+	isCrashLooping := w.crashes[defect{in.lastServed, int(i)}] > 1
+	if w.awaitsItsStep(i) || awaitsMigration {
 		return nil
 	}
 	hasRightTask := w.hasTask(i, func(t *task) bool {
-		takesOver := t.version == w.target() && (in.madeWay || isAdded || w.stopsFirst())
+		takesOver := t.version == w.target() && (isVacated || isCrashLooping || w.stopsFirst())
+		fallsBack := t.version == w.lastSuccessful() && isVacated
 		keepsVolumes := w.service.hasVolumes && t.version == in.lastLaunched
-		return w.isTrying(t) && (t.version == in.lastServed || takesOver || keepsVolumes)
+		hasNoAlternative := w.latest().beganPaused && w.isTooLarge(t.version)
+		return hasNoAlternative || w.isTrying(t) && (t.version == in.lastServed || takesOver || fallsBack || keepsVolumes)
 	})
 	if hasRightTask {
 		return nil
 	}
-	if isAdded {
+	if in.isAdded {
 		return &violation{1, "an added instance gets no task of the version that should serve it"}
 	}
 	return &violation{1, "an instance has no task of the version that should serve it"}
@@ -107,6 +115,8 @@ func (w *world) missingInNewSet(i uint32) *violation {
 }
 
 func (w *world) wrongReadiness(t *task) *violation {
+	isInNewSet := w.phase.isBlueGreen && w.deploys[t.Deploy-1].State == inProgress
+	shouldServe := t.version == w.instances[t.Instance].lastServed && !isInNewSet
 	switch {
 	case w.crashing.affects(t), w.awaitsItsStep(t.Instance):
 		return nil
@@ -114,7 +124,7 @@ func (w *world) wrongReadiness(t *task) *violation {
 		return &violation{7, "a task is unready during skip-health"}
 	case !w.skipsHealth() && t.serves && t.failsCheck():
 		return &violation{7, "a task that fails its check serves without skip-health"}
-	case t.process.passesCheck() && t.version == w.instances[t.Instance].lastServed && !w.isServed(t.Instance):
+	case t.process.passesCheck() && shouldServe && !w.isServed(t.Instance):
 		return &violation{1, "a ready task of the right version gets no traffic"}
 	}
 	return nil
@@ -133,7 +143,8 @@ func (w *world) stalledMove(t *task) *violation {
 func (w *world) canMove(t *task) bool {
 	a := t.process.agent
 	othersServing := w.instancesWith(func(o *task) bool { return o.serves && o != t })
-	isSpare := !t.hasServed || w.service.isPerAgent || othersServing >= w.minAvailable()
+	isUnproven := !t.hasServed && !w.service.hasVolumes
+	isSpare := isUnproven || w.service.isPerAgent || othersServing >= w.minAvailable()
 	if w.service.isPinned() && a.isDrained {
 		isLast := !slices.ContainsFunc(w.processes, func(p *process) bool { return p.agent == a && p.task == nil })
 		return isSpare && isLast

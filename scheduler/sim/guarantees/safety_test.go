@@ -43,12 +43,17 @@ func (w *world) checkTraffic(t *task) {
 	if w.isAbandoned(t) {
 		w.fail(violation{5, "an abandoned version gets new traffic"})
 	}
-	last := w.instances[t.Instance].lastServed
-	if t.version == last {
+	in := w.instances[t.Instance]
+	if t.version == in.lastServed {
 		return
 	}
-	if last == w.target() && t.version < last {
+	hasMoved := in.lastServed == w.target() && !in.isAdded && in.madeWayFor != t.version
+	if hasMoved && t.version < in.lastServed {
 		w.fail(violation{1, "an instance that has moved goes back to an earlier version"})
+	}
+	isNeededEarly := in.isAddedByDeploy && w.mayStopFirst()
+	if w.deploys[t.Deploy-1].beganPaused || isNeededEarly {
+		return
 	}
 	isCanary := w.phase.update["strategy"] == "canary" && t.version == secondVersion && !w.isReleased
 	isCanaryElsewhere := w.instancesWith(func(o *task) bool { return o.serves && o.version == t.version }) > 1
@@ -118,10 +123,11 @@ func (w *world) checkStop(t *task) {
 	if !isMoved && w.isTooLarge(w.target()) {
 		w.fail(violation{2, "a task is stopped for a version that fits nowhere"})
 	}
-	required := w.minAvailable()
-	if w.service.minAvailable == 0 {
-		required -= w.starvedInstances()
+	required := w.service.minAvailable
+	if required == 0 || !isMoved {
+		required = max(required, w.size()-w.maxUnavailable()-w.starvedInstances()-w.downInLaterSteps(t))
 	}
+	required -= w.instancesWith((*task).isJustPreempted) // which may have been decided after this stop
 	if t.wasServing && t.process.passesCheck() {
 		if w.instancesWith((*task).isServing) < required {
 			w.fail(violation{2, "a serving task is stopped below the availability"})
@@ -134,6 +140,25 @@ func (w *world) checkStop(t *task) {
 	if w.instancesWith(w.isWorthKeeping) < required {
 		w.fail(violation{2, "an unready task that has served is stopped below the availability"})
 	}
+}
+
+// downInLaterSteps counts the instances of a per-agent service that are down by themselves, and whose turn comes
+// after that of a task. A rollback goes in reverse.
+func (w *world) downInLaterSteps(t *task) (n int) {
+	if !w.service.isPerAgent || w.phase.isOneBatch {
+		return 0
+	}
+	for i := range w.wanted {
+		isLater := i > t.Instance
+		if w.latest().isUndone {
+			isLater = i < t.Instance
+		}
+		isDownForDeploy := w.instances[i].madeWayFor == w.target() || w.hasTask(i, w.isStoppedFirst)
+		if isLater && !w.isServed(i) && !isDownForDeploy {
+			n++
+		}
+	}
+	return n
 }
 
 // checkWithdrawal checks a task that leaves the endpoints, and keeps running.
@@ -164,11 +189,23 @@ func (w *world) checkVerdict(d *deploy) {
 	}
 }
 
+// checkScaling checks the verdict on a spec that needed no deploy.
+func (w *world) checkScaling() {
+	v := w.recounted
+	state := w.job.Scaling.GetState()
+	if state == succeeded && !w.runsEverywhere(v) {
+		w.fail(violation{6, "a change of the count succeeds although an instance does not run its spec"})
+	}
+	isWithdrawn := v != w.file.version || w.isUndoing || w.latest().isUndone
+	if state == failed && w.isHealthy(v) && !w.mayFail[v] && !isWithdrawn {
+		w.fail(violation{4, "a change of the count fails through no fault of its version"})
+	}
+}
+
 // runsEverywhere reports whether all instances that a deploy must wait for run a version, as far as Perigee can know.
 func (w *world) runsEverywhere(v version) bool {
 	runs := func(t *task) bool {
-		isJustPreempted := t.wasServing && t.process.agent.isTaken
-		return t.version == v && t.ReadyAt != 0 && (t.isPlaced() || isJustPreempted)
+		return t.version == v && t.ReadyAt != 0 && (t.isPlaced() || t.isJustPreempted())
 	}
 	for i := range w.wanted {
 		if w.hasTask(i, runs) {

@@ -18,9 +18,9 @@ type user struct {
 	isScaling bool // a scale is being requested
 	isUndoing bool // a cancellation or rollback is being requested
 
-	hasEditedCount bool
-	scale          *temporaryScale
-	skipsUntil     time.Time // the end of the last skip-health
+	recounted  version // of the last file in which only the count was edited
+	scale      *temporaryScale
+	skipsUntil time.Time // the end of the last skip-health
 }
 
 type temporaryScale struct {
@@ -77,7 +77,7 @@ func (w *world) steer(action core.Steer) {
 }
 
 func (w *world) undo(op core.Op) core.Result {
-	if w.hasEditedCount { // undoing that changes instances, too
+	if w.recounted != noVersion { // undoing that changes instances, too
 		w.scale = nil
 	}
 	w.isUndoing = true

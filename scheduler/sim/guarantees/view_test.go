@@ -42,6 +42,10 @@ type deploy struct {
 	*record.Deploy
 	version version
 	was     record.DeployState // before this step
+
+	hasSucceeded bool // even if it was rolled back or superseded later
+	isUndone     bool // its rollback has begun
+	beganPaused  bool // nothing ran, so it moves all instances at once
 }
 
 type task struct {
@@ -62,10 +66,11 @@ type instance struct {
 	lastLaunched version
 	placedAt     time.Time // when it was last seen with a process
 	home         *agent    // of its last process
-	madeWay      bool      // its task was stopped first, and none has served since
+	madeWayFor   version   // the target when its task was stopped first, until another one serves
 	servedSince  time.Time // zero while it has no endpoint
 
-	isAddedByDeploy bool // and has not served yet
+	isAdded         bool // and has not served since
+	isAddedByDeploy bool // likewise
 }
 
 func (t *task) isServing() bool  { return t.serves }
@@ -73,6 +78,15 @@ func (t *task) isStopping() bool { return t.StopAt != 0 }
 func (t *task) isPlaced() bool   { return t.Host != "" && !t.isStopping() && !t.State.Terminal() }
 func (t *task) isRunning() bool  { return t.process.isRunning() && !t.isStopping() }
 func (t *task) failsCheck() bool { return t.isRunning() && !t.process.passesCheck() }
+
+func (t *task) isJustPreempted() bool {
+	return t.wasServing && t.isStopping() && t.process.agent.isTaken
+}
+
+// hadCapacity reports whether a task had a place on an agent until this step.
+func (t *task) hadCapacity() bool {
+	return t.process != nil && !t.wasStopping && !t.process.agent.isLost
+}
 
 func (t *task) String() string {
 	s := fmt.Sprintf("instance %d v%d %s %s %s", t.Instance, t.version, t.Id, t.Host, record.StateName(t.State))
@@ -91,6 +105,9 @@ func (v *view) size() int       { return int(v.job.Instances) }
 func (v *view) latest() *deploy { return v.deploys[len(v.deploys)-1] }
 
 func (v *view) wants(instance uint32) bool { return !v.job.Paused && v.job.HasInstance(instance) }
+
+// awaitsScaling reports whether a spec that needed no deploy has yet to get its verdict.
+func (v *view) awaitsScaling() bool { return v.job.GetScaling().GetState() == inProgress }
 
 // wanted yields the instances that should run.
 func (v *view) wanted(yield func(uint32) bool) {
@@ -120,7 +137,7 @@ func (v *view) instancesWith(matches func(*task) bool) (n int) {
 
 func (v *view) lastSuccessful() version {
 	for _, d := range slices.Backward(v.deploys) {
-		if d.State == succeeded {
+		if d.State == succeeded || d.hasSucceeded && d.State == superseded {
 			return d.version
 		}
 	}
@@ -130,8 +147,7 @@ func (v *view) lastSuccessful() version {
 // target returns the version that instances are moving to, or have moved to.
 func (w *world) target() version {
 	for _, d := range slices.Backward(w.deploys) {
-		isUndone := d.State == rollingBack || d.State == rolledBack || d.State == cancelled
-		if d.AwaitsBefore() && !isUndone {
+		if d.AwaitsBefore() && !d.isUndone {
 			continue
 		}
 		if d.State == inProgress || w.isStoppedByFailure(d) {
@@ -151,7 +167,7 @@ func (w *world) observe(writes []core.Write) {
 	if len(writes) == 0 {
 		return
 	}
-	previous := w.rollout
+	previous, wasScaling := w.rollout, w.awaitsScaling()
 	w.rollout, _ = w.journal[rolloutKey].(*record.Rollout)
 	for _, write := range writes {
 		if j, ok := write.Record.(*record.Job); ok && j.Key == serviceKey {
@@ -176,6 +192,9 @@ func (w *world) observe(writes []core.Write) {
 	}
 	w.traceTasks(writes)
 	w.checkStep(previous)
+	if wasScaling {
+		w.checkScaling()
+	}
 	w.remember()
 }
 
@@ -183,15 +202,20 @@ func (w *world) observeJob(j *record.Job) {
 	for i := w.job.GetInstances(); i < j.Instances; i++ {
 		w.instances[i].isAddedByDeploy = !w.isScaling && !w.service.isPerAgent
 	}
+	if j.Scaling.GetState() != w.job.GetScaling().GetState() {
+		w.tracef("  scaling: %s %s", j.Scaling.GetState(), j.Scaling.GetReason())
+	}
 	w.job = j
 }
 
 func (w *world) observeDeploy(rec *record.Deploy) {
 	if int(rec.Number) > len(w.deploys) {
-		w.deploys = append(w.deploys, &deploy{version: versionIn(rec.Spec)})
+		w.deploys = append(w.deploys, &deploy{version: versionIn(rec.Spec), beganPaused: w.job.GetPaused()})
 	}
 	d := w.deploys[rec.Number-1]
 	d.Deploy = rec
+	d.hasSucceeded = d.hasSucceeded || d.State == succeeded
+	d.isUndone = d.isUndone || d.State == rollingBack || d.State == rolledBack || d.State == cancelled
 	w.tracef("  deploy %d of v%d: %s %s", d.Number, d.version, d.State, d.Reason)
 }
 
@@ -232,6 +256,12 @@ func (w *world) traceTasks(writes []core.Write) {
 // remember makes the step part of the past.
 func (w *world) remember() {
 	for _, d := range w.deploys {
+		isRolledBack := d.State != d.was && d.isUndone && d.State.Terminal() && d.State != superseded
+		if isRolledBack && w.job.Paused { // nothing serves, so the rollback reaches all instances at once
+			for i := range w.instances {
+				w.instances[i].lastServed = w.target()
+			}
+		}
 		d.was = d.State
 	}
 	for _, t := range w.tasks {
@@ -247,7 +277,10 @@ func (w *world) remember() {
 			in.servedSince = w.now
 		}
 		if !w.phase.isBlueGreen && !w.job.HasInstance(i) {
-			in.lastServed = noVersion
+			in.isAdded = true
+			if !w.service.isPerAgent { // whose instances return with their agents
+				in.lastServed = noVersion
+			}
 		}
 		if w.phase.isBlueGreen && endpoint != nil { // a set has the traffic as a whole
 			in.lastServed = endpoint.version
@@ -257,20 +290,21 @@ func (w *world) remember() {
 
 func (w *world) rememberTask(t *task) {
 	in := &w.instances[t.Instance]
-	if t.process != nil && !t.wasStopping && !t.process.agent.isLost {
+	if t.hadCapacity() {
 		in.placedAt = w.now
 	}
 	if t.serves && !t.wasServing {
 		t.hasServed = true
 		in.lastServed = t.version
-		in.madeWay = false
+		in.madeWayFor = noVersion
+		in.isAdded = false
 		in.isAddedByDeploy = false
 	}
 	if t.wasServing && !t.serves {
 		t.leftAt = w.now
 	}
 	if w.isStoppedFirst(t) {
-		in.madeWay = true
+		in.madeWayFor = w.target()
 	}
 	t.wasServing = t.serves
 	t.wasStopping = t.isStopping()
