@@ -418,7 +418,7 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 		message += ": " + op.Reason
 	}
 	switch {
-	case !t.launched() && t.rec.NotBefore <= ds.now, t.rec.Replace:
+	case !t.launched() && t.rec.NotBefore <= ds.now, t.rec.MustRestart:
 		result.Changed = false // it starts as soon as it may
 		return result, nil
 	case !t.launched():
@@ -426,7 +426,7 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 		rec.NotBefore, rec.QuickFailures = 0, 0
 		ds.offers.enqueue(t)
 	default:
-		ds.editTask(t).Replace = true
+		ds.markForRestart(t)
 		ds.touch(j)
 	}
 	ds.emitTask(t, "task.restart_asked", message, "")

@@ -54,11 +54,12 @@ func (h *holds) cancelMoves(m *hostHold) {
 		if t.run != nil || !t.live() || !t.rec.Replace || !t.isEstablished() || t.isPinned() {
 			continue
 		}
-		if next := t.job.slot(t.rec.Instance).onGen(t.class.gen); next != t && next.launched() {
+		h.touch(t.job)
+		next := t.job.slot(t.rec.Instance).onGen(t.class.gen)
+		if t.rec.MustRestart || (next != t && next.launched()) {
 			continue
 		}
 		h.services.cancelReplace(t)
-		h.touch(t.job)
 	}
 }
 

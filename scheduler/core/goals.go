@@ -95,7 +95,7 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	case other != nil:
 		goal.Current = other.class.version()
 	case s.newest() != nil: // of the target
-	case s.last != nil && s.last.wasRestarted() && j.classOf(s.last.class.version()) != nil:
+	case s.last != nil && s.last.wasRestarted() && j.canRestartOn(s.last.class) && !s.last.class.deploy.isUndone():
 		goal.Current = s.last.class.version()
 	case isGivenUp && !s.hasMovedTo(target.class, target.class.spec.Update.StopFirst):
 		if served := j.lastServed(s, target.class); served != nil {
@@ -160,13 +160,18 @@ func (r *rollout) interruptedByRollback(s *slot) reconcile.Version {
 		return reconcile.None
 	}
 	ranBeside := func(t *task) bool {
-		return t.class.gen == back.gen && t.rec.LaunchedAt >= r.rec.StepAt && t.rec.LaunchedAt < served.leftAt()
+		overlaps := t.rec.LaunchedAt < served.leftAt() && t.leftAt() > served.rec.ReadyAt
+		return t.class.gen == back.gen && t.rec.LaunchedAt != 0 && t.rec.ReadyAt == 0 && overlaps
 	}
 	wasMoved := served.wasRestarted() && served.rec.StopAt > r.rec.StepAt
 	if !wasMoved && s.latest(ranBeside) == nil {
 		return reconcile.None
 	}
 	return served.class.version()
+}
+
+func (d *deploy) isUndone() bool {
+	return d.rec.State == deployRolledBack || d.rec.State == deployCancelled
 }
 
 // canRestartOn reports whether the job's instances can still get tasks of an earlier class.

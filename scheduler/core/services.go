@@ -107,11 +107,18 @@ func (sv *services) recordStopWait(j *job) {
 	j.stopWait = ""
 }
 
+// markForRestart marks a task for a replacement that only a user can cancel.
+func (s *state) markForRestart(t *task) {
+	rec := s.editTask(t)
+	rec.Replace, rec.MustRestart = true, true
+	rec.Moves = false
+}
+
 // cancelReplace removes a task's mark for replacement.
 func (sv *services) cancelReplace(t *task) {
 	rec := sv.editTask(t)
 	rec.Replace, rec.Moves = false, false
-	rec.ReplaceWait = ""
+	rec.MustRestart, rec.ReplaceWait = false, ""
 }
 
 // startInstance creates the next task of an instance, unless that has to wait for a later step.

@@ -82,10 +82,13 @@ func (s *slot) replacedBy(t *task) *task {
 	return s.find(func(old *task) bool { return old != t && old.rec.Replace && old.class.gen == t.class.gen })
 }
 
-// toRestart returns the task that a restart of the instance refers to: the newest of the version that serves it.
+// toRestart returns the task that a restart of the instance refers to: the one that serves it, if any does.
 func (s *slot) toRestart() *task {
 	if t := s.find(func(t *task) bool { return t.isEstablished() && !t.isStandby() }); t != nil {
-		return s.onGen(t.class.gen)
+		if t.rec.MustRestart { // a second restart is for its replacement
+			return s.onGen(t.class.gen)
+		}
+		return t
 	}
 	return cmp.Or(s.find(func(t *task) bool { return !t.isStandby() }), s.newest())
 }

@@ -45,6 +45,16 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 	return reconcile.Verdict{Agent: agent}
 }
 
+// CanRun implements reconcile.Placement.
+func (sv *services) CanRun(id string, version reconcile.Version) bool {
+	j := sv.taskByID[id].job
+	canRun := sv.placer.FitsIdleAgent(j.classOf(version).placing)
+	if !canRun {
+		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent joins
+	}
+	return canRun
+}
+
 // hasScanBudget reports whether this step may check another stop, which can take a scan of all agents. If not, it
 // schedules the job again.
 func (sv *services) hasScanBudget(j *job) bool {
@@ -72,8 +82,7 @@ func (sv *services) NeedsRoom(pendingID, oldID string) bool {
 	if t.class.isStateful() && sv.placer.Reserver.AgentOf(t) != "" {
 		return true
 	}
-	if last := t.job.slot(t.rec.Instance).lastOn(t.class.gen); t.rec.QuickFailures > 0 && last != nil &&
-		!last.rec.Infrastructure {
+	if last := t.job.slot(t.rec.Instance).lastOn(t.class.gen); t.isCrashLooping() && last != nil && !last.rec.Infrastructure {
 		return false // a failing task must not displace one that serves
 	}
 	if t.rec.Pin != "" {

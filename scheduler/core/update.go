@@ -162,10 +162,10 @@ func (m *master) replaceExpiring(t *task, reason string) {
 	if t.run != nil && t.rec.State == taskRunning {
 		m.editTask(t).Message = reason
 	}
-	if t.run != nil || t.rec.Replace || t.stopping() {
+	if t.run != nil || t.rec.MustRestart || t.stopping() {
 		return
 	}
-	m.editTask(t).Replace = true
+	m.markForRestart(t)
 	m.emitTask(t, "task.restart_asked", reason, "")
 	m.touch(t.job)
 }

@@ -20,6 +20,7 @@ func (t *Task) Copy() *Task {
 		Sandbox: t.Sandbox, Timeline: slices.Clip(t.Timeline), Successes: t.Successes, Group: t.Group,
 		Priority: t.Priority, Avoid: t.Avoid, Home: t.Home, PlacedOn: t.PlacedOn,
 		Replace: t.Replace, Moves: t.Moves, Docker: t.Docker, ServesExec: t.ServesExec, Pin: t.Pin, Keeps: t.Keeps,
+		MustRestart: t.MustRestart,
 		Unchecked: t.Unchecked, SandboxRoot: t.SandboxRoot, Check: t.Check, Proven: t.Proven,
 		Outputs: t.Outputs, NoOutputs: t.NoOutputs, Processes: t.Processes, SkipHealthUntil: t.SkipHealthUntil,
 		ChecksReadiness: t.ChecksReadiness, ReadyCheck: t.ReadyCheck,

@@ -212,7 +212,8 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 	if d.State == deploySucceeded && j.Deploy == d.Number {
 		var missing []uint32
 		for _, i := range instancesOf(j) {
-			if s := (slot{j.Key, i}); !c.servesOn(s, d) && !c.stoppedSince(s, d) && !c.joinedSince(s, d) {
+			s := slot{j.Key, i}
+			if !c.servesOn(s, d) && !c.stoppedSince(s, d) && !c.joinedSince(s, d) && !c.isBeyondCapacity(s, d) {
 				missing = append(missing, i)
 			}
 		}
@@ -235,6 +236,16 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 				i, j.Key, d.Number)
 		}
 	}
+}
+
+// isBeyondCapacity reports whether an instance above autoscale.min has had no agent during a deploy that says so.
+func (c *checks) isBeyondCapacity(s slot, d *record.Deploy) bool {
+	autoscale := c.specOf(d).Autoscale
+	if autoscale == nil || int(s.instance) < max(autoscale.MinInstances(), 1) || d.Reason == "" {
+		return false
+	}
+	hadAgent := func(t *record.Task) bool { return t.LaunchedAt != 0 && t.LaunchedAt < d.EndedAt }
+	return !slices.ContainsFunc(c.w.journal.live.slots[s], hadAgent)
 }
 
 // checkUnavailable tracks the serving instances that were stopped for a deploy, until they serve again. Their number

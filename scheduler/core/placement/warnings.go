@@ -29,6 +29,12 @@ func (p *Placer) Warnings(cl *Class) []string {
 	return nil
 }
 
+// FitsIdleAgent reports whether some agent could run a class if it were idle. That is assumed while none is known.
+func (p *Placer) FitsIdleAgent(cl *Class) bool {
+	_, isEnough := p.agentTotals(cl, cl.need)
+	return isEnough
+}
+
 // FirstOversized returns the index of the first of some requests that no known agent of a class can meet, even when
 // idle, and what is missing. The index is -1 if there is none.
 func (p *Placer) FirstOversized(cl *Class, requests []Amounts) (index int, shortage string) {

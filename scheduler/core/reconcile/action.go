@@ -76,6 +76,8 @@ const (
 type Placement interface {
 	// NeedsRoom reports whether a pending task cannot be placed while old runs.
 	NeedsRoom(pending, old string) bool
+	// CanRun reports whether any agent could run a version of old's service, if it were idle.
+	CanRun(old string, next Version) bool
 	// CheckStop says whether a task of a version could start once old has stopped.
 	CheckStop(old string, next Version) Verdict
 }

@@ -32,6 +32,8 @@ const (
 
 func (c cluster) NeedsRoom(_, _ string) bool { return c != roomy }
 
+func (c cluster) CanRun(string, Version) bool { return c != tooSmall }
+
 func (c cluster) CheckStop(string, Version) Verdict {
 	if c == tooSmall {
 		return Verdict{Obstacle: "insufficient cpus"}

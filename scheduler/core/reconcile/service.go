@@ -52,7 +52,7 @@ type Instance struct {
 type Goal struct {
 	// Current serves the instance until a task of Next is ready. It is None if there is nothing to preserve.
 	Current Version
-	// Next is the version that the instance is updated to, in its Turn.
+	// Next is the version that the instance is updated to, in its Turn. A service has only one.
 	Next Version
 	Turn Turn
 	// Standby runs beside the others and gets no traffic, as in a blue-green deploy.
@@ -113,6 +113,3 @@ const (
 )
 
 func (t *Task) isEstablished() bool { return t.State == Ready || t.State == Unready }
-
-// isExpendable reports whether stopping the task loses nothing.
-func (t *Task) isExpendable() bool { return t.IsBroken && !t.isEstablished() }

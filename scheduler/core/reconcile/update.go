@@ -15,7 +15,7 @@ func (r *reconciler) update(in *instance) {
 	switch next := in.newest(in.Next); {
 	case next != nil:
 		r.makeRoom(in, old, next)
-	case r.service.StopFirst, old.isExpendable():
+	case r.service.StopFirst, r.isExpendable(in, old):
 		r.stopForUpdate(in, old, Update)
 	case r.budget.surging >= r.service.Limits.Surge:
 		r.wait(old, Update, ForSurge)
@@ -47,7 +47,7 @@ func (r *reconciler) stopForUpdate(in *instance, old *Task, cause Cause) {
 		r.wait(old, Update, ForAgent)
 		return
 	}
-	isWorthKeeping := !old.isExpendable() && old.State != Unreachable
+	isWorthKeeping := !r.isExpendable(in, old) && old.State != Unreachable
 	if isWorthKeeping && old.State == Pending { // placement can check the stop only once it is launched
 		r.wait(old, Update, ForVerdict)
 		return
@@ -60,6 +60,17 @@ func (r *reconciler) stopForUpdate(in *instance, old *Task, cause Cause) {
 	}
 	in.Current = None
 	r.ensureTask(in, in.Next)
+}
+
+// isExpendable reports whether an old task is less likely to serve than one of the next version.
+func (r *reconciler) isExpendable(in *instance, old *Task) bool {
+	if !old.IsBroken || old.isEstablished() {
+		return false
+	}
+	if r.canRunNext == nil {
+		r.canRunNext = new(r.placement.CanRun(old.ID, in.Next))
+	}
+	return *r.canRunNext
 }
 
 // repair updates broken instances ahead of their turn, if nothing else can give the budget back.

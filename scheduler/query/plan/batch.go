@@ -148,6 +148,9 @@ func (b *batchTrial) place() bool {
 // NeedsRoom implements reconcile.Placement.
 func (b *batchTrial) NeedsRoom(_, _ string) bool { return !b.hasFreed }
 
+// CanRun implements reconcile.Placement. It matters only for broken tasks, and a trial has none.
+func (*batchTrial) CanRun(string, reconcile.Version) bool { return true }
+
 // CheckStop implements reconcile.Placement. It warns of the first stop that the scheduler would refuse, but allows it,
 // so that the plan can say what the new task lacks.
 func (b *batchTrial) CheckStop(id string, _ reconcile.Version) reconcile.Verdict {
