@@ -56,8 +56,7 @@ func (w *world) checkTraffic(t *task) {
 		return
 	}
 	isCanary := w.phase.update["strategy"] == "canary" && t.version == secondVersion && !w.isReleased
-	isCanaryElsewhere := w.instancesWith(func(o *task) bool { return o.serves && o.version == t.version }) > 1
-	if isCanary && isCanaryElsewhere && t.Instance != w.job.InstanceAt(0) {
+	if isCanary && !in.hasBeenFirst {
 		w.fail(violation{1, "a canary serves an instance beyond its step"})
 	}
 }

@@ -71,6 +71,7 @@ type instance struct {
 
 	isAdded         bool // and has not served since
 	isAddedByDeploy bool // likewise
+	hasBeenFirst    bool // and thus the canary; in a per-agent service, that changes as agents leave
 }
 
 func (t *task) isServing() bool  { return t.serves }
@@ -93,6 +94,8 @@ func (t *task) String() string {
 	switch {
 	case t.isStopping():
 		return s + ", stopped: " + t.StopReason
+	case t.Host == "" && t.NotBefore != 0:
+		return fmt.Sprintf("%s, backs off until %.1fs", s, time.UnixMilli(t.NotBefore).Sub(epoch).Seconds())
 	case t.serves:
 		return s + ", serves"
 	case t.Ready:
@@ -256,7 +259,8 @@ func (w *world) traceTasks(writes []core.Write) {
 // remember makes the step part of the past.
 func (w *world) remember() {
 	for _, d := range w.deploys {
-		isRolledBack := d.State != d.was && d.isUndone && d.State.Terminal() && d.State != superseded
+		hasEnded := d.State != d.was && d.State.Terminal() && d.State != superseded
+		isRolledBack := hasEnded && (d.isUndone || d.AwaitsBefore()) && w.target() == w.lastSuccessful()
 		if isRolledBack && w.job.Paused { // nothing serves, so the rollback reaches all instances at once
 			for i := range w.instances {
 				w.instances[i].lastServed = w.target()
@@ -268,6 +272,7 @@ func (w *world) remember() {
 		w.rememberTask(t)
 	}
 	w.tasks = slices.DeleteFunc(w.tasks, func(t *task) bool { return t.State.Terminal() })
+	w.instances[w.job.InstanceAt(0)].hasBeenFirst = true
 	endpoint := find(w.tasks, (*task).isServing)
 	for i := range uint32(maxInstances) {
 		in := &w.instances[i]

@@ -35,6 +35,9 @@ type violation struct {
 func (w *world) fail(v violation) {
 	w.tracef("VIOLATION of guarantee %d: %s", v.guarantee, v.message)
 	w.traceState()
+	for _, reason := range w.core.Observe().Pending[serviceKey] {
+		w.tracef("  = pending: %s", reason.Summary)
+	}
 	panic(v)
 }
 
