@@ -235,7 +235,7 @@ func (sv *services) isBroken(t *task) bool {
 // isLeftover reports whether an earlier deploy or rollback has taken an instance down for t's version, which has not
 // served it since.
 func (s *slot) isLeftover(t *task) bool {
-	served := s.latest(func(t *task) bool { return t.rec.ReadyAt != 0 })
+	served := s.latest(func(old *task) bool { return old.rec.ReadyAt != 0 && old.rec.Attempt <= t.rec.Attempt })
 	if served == nil {
 		return t.class.deploy.rec.State != deploySucceeded
 	}

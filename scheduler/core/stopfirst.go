@@ -82,13 +82,27 @@ func (sv *services) NeedsRoom(pendingID, oldID string) bool {
 	if t.class.isStateful() && sv.placer.Reserver.AgentOf(t) != "" {
 		return true
 	}
-	if last := t.job.slot(t.rec.Instance).lastOn(t.class.gen); t.isCrashLooping() && last != nil && !last.rec.Infrastructure {
-		return false // a failing task must not displace one that serves
+	if t.isFailing() { // it must not displace one that serves
+		return false
 	}
 	if t.rec.Pin != "" {
 		return sv.pinnedNeedsRoom(t, old)
 	}
 	return sv.fitsNowhere(t)
+}
+
+// isFailing reports whether a pending task follows a crash, and is likely to crash too. One crash does not show that
+// if its spec is known to work.
+func (t *task) isFailing() bool {
+	j := t.job
+	last := j.slot(t.rec.Instance).lastOn(t.class.gen)
+	if t.rec.QuickFailures == 0 || last == nil || last.rec.Infrastructure {
+		return false
+	}
+	stable := j.deploy(j.rec.Stable)
+	isStable := stable != nil && stable.rec.Digest == t.class.deploy.rec.Digest
+	servesElsewhere := j.rollout != nil && j.rollout.rec.MaxStable > 0
+	return t.isCrashLooping() || !(isStable || servesElsewhere)
 }
 
 // fitsNowhere reports whether a pending task has waited long enough to show that no agent has room for it.
