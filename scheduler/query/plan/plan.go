@@ -110,14 +110,16 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 			p.old = &full
 		}
 	}
+	var current *api.Spec // with the number of instances of its file
+	if p.old != nil {
+		current = new(*p.old)
+	}
 	if p.spec.Kind == api.KindService {
 		wanted := int(p.job.Instances)
 		if rollout.IsBefore() && rollout.InstancesAfter != nil {
 			wanted = int(*rollout.InstancesAfter)
 		}
-		p.Warnings = steps.TimedScaleWarnings(p.job, p.old, submitted)
-		p.endsTimedScale = len(p.Warnings) > 0
-		if submitted.Instances != nil && p.job.KeepsTimedScale(p.old, *submitted.Instances) {
+		if submitted.Instances != nil && p.job.KeepsTimedScale(current, *submitted.Instances) {
 			wanted = int(p.job.Instances)
 			p.spec.Instances = new(wanted)
 		}
@@ -135,6 +137,10 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 		p.Fit.Summary = "not checked"
 	case p.old != nil:
 		p.Changes = append(api.Diff(*p.old, p.spec), more...)
+	}
+	if isRepeated := rollout.IsBefore() && len(p.Changes) == 0; !isRepeated {
+		p.Warnings = steps.TimedScaleWarnings(p.job, current, submitted)
+		p.endsTimedScale = len(p.Warnings) > 0
 	}
 	p.Action = p.action(target)
 }
