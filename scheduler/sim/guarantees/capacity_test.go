@@ -83,10 +83,23 @@ func (w *world) agentsToDeploy(n int) int {
 		return n
 	case w.phase.isBlueGreen:
 		return 2 * n
-	case w.maxUnavailable() == 0, w.minAvailable() >= w.size():
+	case w.maxUnavailable() == 0, w.minAvailable() >= w.size(), w.hasOnlyCrashed(w.target()) && !w.stopsFirst():
 		return n + 1
 	}
 	return n
+}
+
+func (w *world) hasOnlyCrashed(v version) bool {
+	isReady := func(t *task) bool { return t.version == v && t.Ready }
+	if v == w.lastSuccessful() || slices.ContainsFunc(w.tasks, isReady) {
+		return false
+	}
+	for at := range w.crashes {
+		if at.version == v {
+			return true
+		}
+	}
+	return false
 }
 
 // deployFits reports whether the cluster has the capacity to finish a deploy or rollback.

@@ -90,7 +90,8 @@ func (w *world) missingTask(i uint32) *violation {
 		fallsBack := t.version == w.lastSuccessful() && isVacated
 		keepsVolumes := w.service.hasVolumes && t.version == in.lastLaunched
 		hasNoAlternative := w.latest().beganPaused && w.isTooLarge(t.version)
-		return hasNoAlternative || w.isTrying(t) && (t.version == in.lastServed || takesOver || fallsBack || keepsVolumes)
+		isRightVersion := t.version == in.lastServed || takesOver || fallsBack || keepsVolumes
+		return hasNoAlternative || isRightVersion && w.isTrying(t)
 	})
 	if hasRightTask {
 		return nil
@@ -116,7 +117,8 @@ func (w *world) missingInNewSet(i uint32) *violation {
 
 func (w *world) wrongReadiness(t *task) *violation {
 	isInNewSet := w.phase.isBlueGreen && w.deploys[t.Deploy-1].State == inProgress
-	shouldServe := t.version == w.instances[t.Instance].lastServed && !isInNewSet
+	isKept := w.rollout.GetPhase() == keeping && t.Deploy < w.rollout.Deploy
+	shouldServe := t.version == w.instances[t.Instance].lastServed && !isInNewSet && !isKept
 	switch {
 	case w.crashing.affects(t), w.awaitsItsStep(t.Instance):
 		return nil
@@ -150,7 +152,9 @@ func (w *world) canMove(t *task) bool {
 		return isSpare && isLast
 	}
 	if w.stopsFirst() {
-		return isSpare && (a.isUsable() || w.hasSpareCapacity(t.Instance))
+		isContested := !w.service.isPinned() && w.instancesWith((*task).isPlaced) < w.size()
+		keepsItsPlace := a.isUsable() && !isContested
+		return isSpare && (keepsItsPlace || w.hasSpareCapacity(t.Instance))
 	}
 	isReplacement := func(o *task) bool { return o != t && o.version == t.version && w.isTrying(o) }
 	return w.hasSpareCapacity(t.Instance) && !w.hasTask(t.Instance, isReplacement)

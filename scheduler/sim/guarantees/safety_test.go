@@ -123,7 +123,8 @@ func (w *world) checkStop(t *task) {
 		w.fail(violation{2, "a task is stopped for a version that fits nowhere"})
 	}
 	required := w.service.minAvailable
-	if required == 0 || !isMoved {
+	isBatch := !isMoved && !w.phase.isBlueGreen // a switch of sets needs only the availability
+	if required == 0 || isBatch {
 		required = max(required, w.size()-w.maxUnavailable()-w.starvedInstances()-w.downInLaterSteps(t))
 	}
 	required -= w.instancesWith((*task).isJustPreempted) // which may have been decided after this stop
