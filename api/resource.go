@@ -66,7 +66,7 @@ type Job struct {
 // Scaling is the outcome of a spec that needs no deploy, because at most its number of instances is new.
 type Scaling struct {
 	// `in_progress` until the instances are ready, then `succeeded`. It is `failed` if they crash-loop or miss
-	// `update.deadline`, until they recover. Nothing is rolled back.
+	// `update.deadline`, until they recover. Nothing is rolled back. It is `superseded` if another spec comes first.
 	State  DeployState `json:"state"`
 	Reason string      `json:"reason,omitempty"` // why it failed
 }

@@ -91,6 +91,9 @@ func (w *scaleWatch) followScaling(ctx context.Context, job *api.Job) (done bool
 	if job.Scaling.State == api.DeployFailed {
 		return true, w.errorf(codeDeployFailed, "is scaled, but %s%s", job.Scaling.Reason, w.failureLog(ctx, job))
 	}
+	if job.Scaling.State == api.DeploySuperseded {
+		return true, w.errorf(codeSuperseded, "is scaled, but %s", job.Scaling.Reason)
+	}
 	return job.Scaling.State == api.DeploySucceeded && w.checkSurplus(job), nil
 }
 

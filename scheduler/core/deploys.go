@@ -218,6 +218,7 @@ func (ds *deploys) addDeploy(cl *class, notes Notes, actor string) *deploy {
 	if j.rec.Scaling.GetState().Terminal() {
 		j.rec.Scaling = nil
 	}
+	ds.supersedeScaling(j, d)
 	j.deploys = append(j.deploys, d)
 	create(&ds.ledger, &d.entry, record.KeyOf(d.rec))
 	return d

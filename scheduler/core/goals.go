@@ -156,7 +156,7 @@ func (r *rollout) interruptedByDeploy(s *slot) reconcile.Version {
 func (r *rollout) interruptedByRollback(s *slot) reconcile.Version {
 	back := r.fallback().class
 	served := s.latest(func(t *task) bool { return t.rec.ReadyAt != 0 })
-	if served == nil || r.job.rec.Withheld != 0 || !r.job.canRestartOn(served.class) {
+	if served == nil || served.class.isBlueGreen() || !r.job.canRestartOn(served.class) {
 		return reconcile.None
 	}
 	ranBeside := func(t *task) bool {

@@ -70,6 +70,25 @@ func (sv *services) updateKept(j *job) {
 		return places == nil
 	})
 	sv.placer.SetKept(j.siblings, all)
+	if j.rollout != nil && len(all) > 0 {
+		sv.preferDisplaced(j)
+	}
+}
+
+// preferDisplaced queues the new tasks of instances that have made way ahead of the deploy's others, which would take
+// their places.
+func (sv *services) preferDisplaced(j *job) {
+	var example *task
+	isDisplaced := map[placement.Task]bool{}
+	for _, old := range j.displaced {
+		if t := j.slot(old.rec.Instance).onGen(j.target().class.gen); t != nil && t.Queued() && !t.isPinned() {
+			example = t
+			isDisplaced[t] = true
+		}
+	}
+	if example != nil {
+		sv.placer.Prefer(example, func(t placement.Task) bool { return isDisplaced[t] })
+	}
 }
 
 // placesOf returns the places that are kept since a task was stopped. They expire after one deadline for the deploy

@@ -51,11 +51,16 @@ func (j *job) outlastsInstance(t *task) bool {
 
 // lacksAgents returns why a deploy cannot succeed although it waits for no instance, or "".
 func (ro *rollouts) lacksAgents(j *job) string {
-	switch {
-	case j.roster == nil:
-	case !ro.mesos.listed:
+	if j.roster == nil {
+		return ""
+	}
+	if !ro.mesos.listed {
 		return "the Mesos master has not listed its agents"
-	case j.rec.Instances == 0 && slices.ContainsFunc(j.slots, func(s *slot) bool { return s.serving() != nil }):
+	}
+	// It would reach all agents at once when they return, without having passed a step.
+	hasLostAgents := j.rollout.rec.InstancesBefore > 0 && !j.isRollingBack()
+	isServing := func(s *slot) bool { return s.serving() != nil }
+	if j.rec.Instances == 0 && (hasLostAgents || slices.ContainsFunc(j.slots, isServing)) {
 		return cmp.Or(j.rec.Uncovered, steps.NoAgents)
 	}
 	return ""

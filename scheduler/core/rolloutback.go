@@ -56,6 +56,7 @@ func (ro *rollouts) beginRollback(r *rollout, outcome record.DeployState, cause 
 		return
 	}
 	ro.cancelBefore(r, cause)
+	ro.supersedeScaling(j, r.fallback())
 	rec := ro.editRollout(r)
 	rec.Outcome, rec.Cause = outcome, cause
 	rec.Paused, rec.PauseReason = false, ""

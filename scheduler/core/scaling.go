@@ -75,7 +75,7 @@ func (js *jobs) beginScaling(j *job, hasChanged bool) {
 	if d := j.requested().rec; !d.State.Terminal() {
 		next.Deploy = d.Number
 	}
-	isRepeated := !hasChanged && next.Deploy == j.rec.Scaling.GetDeploy()
+	isRepeated := !hasChanged && next.Deploy == j.rec.Scaling.GetDeploy() && j.rec.Scaling.GetState() != deploySuperseded
 	if isRepeated && (j.isScaling() || j.rec.Paused || j.tallyInstances().isComplete()) {
 		return
 	}
@@ -84,7 +84,18 @@ func (js *jobs) beginScaling(j *job, hasChanged bool) {
 }
 
 // isScaling reports whether the job has a scaling that has yet to succeed. A failed one still can.
-func (j *job) isScaling() bool { return j.rec.Scaling != nil && j.rec.Scaling.State != deploySucceeded }
+func (j *job) isScaling() bool {
+	state := j.rec.Scaling.GetState()
+	return state == deployInProgress || state == deployFailed
+}
+
+// supersedeScaling ends a scaling for good, because the job moves to the spec of another deploy. One that depends on a
+// deploy ends with that.
+func (s *state) supersedeScaling(j *job, next *deploy) {
+	if j.isScaling() && j.rec.Scaling.Deploy == 0 && next.rec.Digest != j.target().rec.Digest {
+		s.endScaling(j, deploySuperseded, fmt.Sprintf("deploy %d has replaced its spec", next.rec.Number))
+	}
+}
 
 // evaluateScaling decides the outcome of a job's scaling, if it can.
 func (js *jobs) evaluateScaling(j *job) {
@@ -155,11 +166,11 @@ func (js *jobs) checkScalingDeadline(j *job, tally instanceTally) {
 	js.endScaling(j, deployFailed, validText(reason))
 }
 
-func (js *jobs) endScaling(j *job, state record.DeployState, reason string) {
+func (s *state) endScaling(j *job, state record.DeployState, reason string) {
 	if j.rec.Scaling.State == state {
 		return
 	}
-	rec := js.editJob(j).Scaling
+	rec := s.editJob(j).Scaling
 	rec.State, rec.Reason = state, reason
-	js.touchGroupsOf(j)
+	s.touchGroupsOf(j)
 }

@@ -125,7 +125,7 @@ func (ts *tasks) restartUnchecked(j *job) {
 	}
 	j.allChecked = unchecked == nil
 	if unchecked != nil && isSettled {
-		ts.editTask(unchecked).Replace = true
+		ts.markForRestart(unchecked)
 		ts.emitTask(unchecked, "task.restart_asked", "it has no checks, and skip-health has ended", "")
 		ts.touch(j)
 	}

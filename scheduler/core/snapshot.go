@@ -1,10 +1,6 @@
 package core
 
-import (
-	"slices"
-
-	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
-)
+import "github.com/perigee-sched/perigee/scheduler/core/reconcile"
 
 const (
 	// brokenAfter is how long a task may be pending or starting before a deploy counts it as broken, as a fraction of
@@ -70,7 +66,7 @@ func (sv *services) addSurplus(j *job, instance uint32) {
 func (sv *services) addWanted(j *job, p *phase) {
 	snap := &sv.snapshot
 	isSettled := j.settledTest(p)
-	var unplaced []int // indexes into snap.Instances
+	unplaced := 0
 	for i := range p.instances {
 		position := i
 		if p.isRollback {
@@ -87,7 +83,7 @@ func (sv *services) addWanted(j *job, p *phase) {
 		default:
 			s := j.slot(instance)
 			if p.next != nil && sv.isUnplaced(j.rollout, s) {
-				unplaced = append(unplaced, len(snap.Instances))
+				unplaced++
 			}
 			in := reconcile.Instance{Number: instance, Goal: sv.goalOf(j, p, position)}
 			in.IsExempt = s.agent != "" && p.next != nil && sv.isExempt(j.rollout, p, position)
@@ -95,8 +91,7 @@ func (sv *services) addWanted(j *job, p *phase) {
 		}
 	}
 	if len(snap.Instances) > 0 {
-		snap.postpone(unplaced)
-		snap.Limits = j.limits(p, len(unplaced))
+		snap.Limits = j.limits(p, unplaced)
 		snap.StopFirst = p.next != nil && (j.rollout.policy.StopFirst || p.next.isStateful())
 		snap.Omitted.Disconnected = sv.absentInstances(j)
 	}
@@ -129,23 +124,6 @@ func (t settledTest) holds(s slotSummary, position int) bool {
 		return t.next == nil || s.gen == t.next.gen || t.turnOf(position) != reconcile.Now
 	}
 	return t.startingStays && (s.phase == slotStarting || s.phase == slotStopping)
-}
-
-// postpone makes unplaced instances wait for the rest of their batch. Their new tasks would take the places that the
-// others free for themselves.
-func (snap *snapshot) postpone(unplaced []int) {
-	hasPlaceToFree := func(in reconcile.Instance) bool {
-		isOld := func(t reconcile.Task) bool { return t.Version != in.Next && t.State != reconcile.Pending }
-		return in.Turn == reconcile.Now && slices.ContainsFunc(in.Tasks, isOld)
-	}
-	if len(unplaced) == 0 || !slices.ContainsFunc(snap.Instances, hasPlaceToFree) {
-		return
-	}
-	for _, i := range unplaced {
-		if in := &snap.Instances[i]; in.Turn == reconcile.Now {
-			in.Turn, in.Current = reconcile.Later, in.Tasks[0].Version
-		}
-	}
 }
 
 // limits returns the limits of a phase. Unplaced instances count only against an explicit availability.

@@ -254,7 +254,11 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 		a.storage.listed, a.storage.setAside = known.Storage, known.Storage.setAside()
 		a.compareAllocated(known.AllocatedMemory, p.now)
 		p.setImages(a, known.Images)
+		wasBarred := a.barred != BarredNot
 		a.updateBarred()
+		if wasBarred && a.barred == BarredNot {
+			p.Recheck(a.id)
+		}
 		a.starts.initLimit(a.total.CPUs)
 		p.countGPUs(a)
 	}

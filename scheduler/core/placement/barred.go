@@ -81,8 +81,8 @@ func (p *Placer) Hold(host, reason string) {
 	for _, a := range p.agentsOn(host) {
 		a.held = reason
 		a.updateBarred()
-		if reason == "" && len(a.offers) > 0 {
-			p.markFresh(a)
+		if reason == "" {
+			p.Recheck(a.id)
 		}
 	}
 }

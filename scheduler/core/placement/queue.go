@@ -168,6 +168,20 @@ func (p *Placer) Dequeue(t Task) {
 	}
 }
 
+// Prefer moves the tasks that match to the front of a queued task's lane.
+func (p *Placer) Prefer(t Task, matches func(Task) bool) {
+	l := p.lanes[keyOf(t)]
+	var front, rest []Task
+	for _, queued := range l.tasks {
+		if matches(queued) {
+			front = append(front, queued)
+		} else {
+			rest = append(rest, queued)
+		}
+	}
+	l.tasks = append(front, rest...)
+}
+
 // Age returns the age of a queued task's lane, 0 if the task is not queued. KeepAge
 // applies it to the lane that the task is in later.
 func (p *Placer) Age(t Task) uint64 {

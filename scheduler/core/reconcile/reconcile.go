@@ -24,8 +24,8 @@ type reconciler struct {
 	budget    budget
 	// isUpdateBlocked means that the budget has refused a stop for an update.
 	isUpdateBlocked bool
-	// canRunNext caches Placement.CanRun, which may visit all agents.
-	canRunNext *bool
+	// nextFits caches Placement.CanRun, which may visit all agents.
+	nextFits *bool
 
 	yield  func(Action) bool
 	isDone bool // the caller wants no more actions

@@ -43,7 +43,7 @@ func (r *reconciler) makeRoom(in *instance, old, next *Task) {
 // stopForUpdate gives up the current version of an instance before the next one is ready, if that is allowed.
 func (r *reconciler) stopForUpdate(in *instance, old *Task, cause Cause) {
 	// A deploy may skip an agent that is away, whose task then has to be updated when it returns.
-	if old.State == Unreachable && !r.service.PerAgent {
+	if old.State == Unreachable && !(r.service.PerAgent && r.canRunNext(in, old)) {
 		r.wait(old, Update, ForAgent)
 		return
 	}
@@ -64,13 +64,14 @@ func (r *reconciler) stopForUpdate(in *instance, old *Task, cause Cause) {
 
 // isExpendable reports whether an old task is less likely to serve than one of the next version.
 func (r *reconciler) isExpendable(in *instance, old *Task) bool {
-	if !old.IsBroken || old.isEstablished() {
-		return false
+	return old.IsBroken && !old.isEstablished() && r.canRunNext(in, old)
+}
+
+func (r *reconciler) canRunNext(in *instance, old *Task) bool {
+	if r.nextFits == nil {
+		r.nextFits = new(r.placement.CanRun(old.ID, in.Next))
 	}
-	if r.canRunNext == nil {
-		r.canRunNext = new(r.placement.CanRun(old.ID, in.Next))
-	}
-	return *r.canRunNext
+	return *r.nextFits
 }
 
 // repair updates broken instances ahead of their turn, if nothing else can give the budget back.

@@ -114,7 +114,7 @@ class Client:
         name, wanted = deploy.job, deploy.instances
 
         def is_decided(job: Job, scaling: Scaling) -> bool:
-            if scaling.state == "failed":
+            if scaling.state in ("failed", "superseded"):
                 raise DeployFailed(deploy, f"{name} is scaled, but {scaling.reason}: `perigee explain {name}` says why")
             return scaling.state == "succeeded" and job.tasks.placed <= job.instances
 
