@@ -196,7 +196,8 @@ func (gs *groups) checkScalings(g *deployGroup) (haveSucceeded bool) {
 			continue
 		}
 		if scaling := j.rec.Scaling; scaling.State == deployFailed {
-			gs.endGroup(g, deployFailed, fmt.Sprintf("%s is not ready: %s; no job is rolled back", m.Job, scaling.Reason))
+			gs.endGroup(g, deployFailed,
+				fmt.Sprintf("%s is not ready: %s; no job is rolled back", m.Job, scaling.Reason))
 			return false
 		}
 		haveSucceeded = false

@@ -76,7 +76,8 @@ func TestTimedScale_AndDeploys(t *testing.T) {
 			c.seen = func(r Ready) {
 				for _, reply := range r.Replies {
 					require.Nil(t, reply.Err)
-					warns = warns || strings.Contains(strings.Join(reply.Result.Warnings, ""), "ends the temporary scale")
+					warnings := strings.Join(reply.Result.Warnings, "")
+					warns = warns || strings.Contains(warnings, "ends the temporary scale")
 				}
 			}
 			for action := range strings.SplitSeq(test.actions, ", ") {

@@ -131,7 +131,8 @@ func (c *checks) checkDeploys() {
 		dc.jobs[t.Job] = true
 	}
 	for _, d := range dc.ended {
-		if j := c.w.journal.job(d.Job); j != nil && !c.mayHaveChangedSince(j, d) && c.specOf(d).Kind == api.KindService {
+		j := c.w.journal.job(d.Job)
+		if j != nil && !c.mayHaveChangedSince(j, d) && c.specOf(d).Kind == api.KindService {
 			c.checkDeployEnded(j, d)
 		}
 	}
