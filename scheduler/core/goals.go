@@ -70,7 +70,7 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 		if goal.Current == reconcile.None || s.onGen(p.next.gen) != nil {
 			goal.Turn = reconcile.Now
 		}
-	case goal.Turn == reconcile.Now:
+	case goal.Turn == reconcile.Now && !j.rollout.isUnprovenFor(s):
 		goal.Current = j.rollout.interruptedByDeploy(s)
 	default:
 		goal.Current = sv.untilItsTurn(j, s, position).version()
@@ -130,12 +130,24 @@ func (r *rollout) adds(position int) bool {
 	return isBeyondOld && position < r.deploy.class.spec.InitialInstances()
 }
 
+// isUnprovenFor reports whether an instance has joined a deploy whose version is not ready anywhere yet. It starts on
+// the old version, or a scale would add nothing that serves.
+func (r *rollout) isUnprovenFor(s *slot) bool {
+	back, began := r.fallback(), r.deploy.rec.CreatedAt
+	if r.rec.MaxStable > 0 || back == nil || r.beganPaused() || !r.job.canRestartOn(back.class) {
+		return false
+	}
+	wasThereAtStart := func(t *task) bool { return t.rec.CreatedAt <= began && (t.live() || t.rec.EndedAt >= began) }
+	return s.latest(wasThereAtStart) == nil
+}
+
+func (r *rollout) beganPaused() bool { return r.rec.FromPause || r.rec.Resumed }
+
 // interruptedByDeploy returns the old version of an instance whose turn it is, if its task has ended before the
 // deploy stopped it. It restarts, since the new version may never become ready.
 func (r *rollout) interruptedByDeploy(s *slot) reconcile.Version {
 	old := r.job.lastServed(s, r.deploy.class)
-	wasPaused := r.rec.FromPause || r.rec.Resumed
-	if old == nil || wasPaused || !r.job.canRestartOn(old) {
+	if old == nil || r.beganPaused() || !r.job.canRestartOn(old) {
 		return reconcile.None
 	}
 	hasServed, hasRunInDeploy := false, false

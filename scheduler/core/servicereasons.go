@@ -80,11 +80,8 @@ func (t *task) obsoleteReason(successor reconcile.Version) string {
 
 // abandonedReason returns the reason for stopping a task of a deploy that has ended in a state.
 func abandonedReason(d *deploy, state record.DeployState) string {
-	switch state {
-	case deployFailed:
-		return fmt.Sprintf("deploy %d failed", d.rec.Number)
-	case deploySuperseded:
-		return fmt.Sprintf("deploy %d was superseded", d.rec.Number)
+	if state == deployFailed || state == deploySuperseded {
+		return fmt.Sprintf("deploy %d %s", d.rec.Number, describeOutcome(state))
 	}
 	return fmt.Sprintf("its instance is no longer moving to deploy %d", d.rec.Number)
 }

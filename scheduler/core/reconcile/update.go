@@ -83,20 +83,24 @@ func (r *reconciler) repair(instances []instance) {
 		return
 	}
 	needed := r.budget.below(available) - limit + 1
-	for i := 0; i < len(instances) && needed > 0; i++ {
-		in := &instances[i]
-		if in.Turn != Later || !in.isOutdated() || in.IsExempt {
-			continue
-		}
-		switch old := in.incumbent(); {
-		case in.Current == None:
-			r.ensureTask(in, in.Next)
-			needed--
-		case old != nil && old.IsBroken:
-			r.stopForUpdate(in, old, Update)
-			if in.Current == None {
+	// Instances that have no task yet go first: they give up nothing.
+	for _, isNew := range []bool{true, false} {
+		for i := 0; i < len(instances) && needed > 0; i++ {
+			in := &instances[i]
+			isCandidate := in.Turn == Later && in.isOutdated() && !in.IsExempt
+			if isCandidate && (in.Current == None) == isNew && r.updateEarly(in) {
 				needed--
 			}
 		}
 	}
+}
+
+// updateEarly begins the update of an instance that is new or broken, and reports whether it did.
+func (r *reconciler) updateEarly(in *instance) bool {
+	if in.Current == None {
+		r.ensureTask(in, in.Next)
+	} else if old := in.incumbent(); old != nil && old.IsBroken {
+		r.stopForUpdate(in, old, Update)
+	}
+	return in.Current == None
 }
