@@ -126,8 +126,9 @@ func (sv *services) untilItsTurn(j *job, s *slot, position int) *class {
 
 // adds reports whether the deploy itself has added the instance at a position, and not a scale.
 func (r *rollout) adds(position int) bool {
-	isBeyondOld := r.rec.InstancesChanged && position >= int(r.rec.InstancesBefore)
-	return isBeyondOld && position < r.deploy.class.spec.InitialInstances()
+	spec := r.deploy.class.spec
+	setsCount := r.rec.InstancesChanged || spec.Autoscale != nil
+	return setsCount && int(r.rec.InstancesBefore) <= position && position < spec.InitialInstances()
 }
 
 // isUnprovenFor reports whether an instance has joined a deploy whose version is not ready anywhere yet. It starts on

@@ -192,10 +192,10 @@ func (gs *groups) checkScalings(g *deployGroup) (haveSucceeded bool) {
 	haveSucceeded = true
 	for _, m := range g.rec.Members {
 		j := gs.jobByKey[m.Job]
-		if m.Deploy != 0 || j == nil || !j.isScaling() {
+		if m.Deploy != 0 || j == nil || j.rec.Scaling == nil || j.rec.Scaling.State == deploySucceeded {
 			continue
 		}
-		if scaling := j.rec.Scaling; scaling.State == deployFailed {
+		if scaling := j.rec.Scaling; scaling.State.Terminal() {
 			gs.endGroup(g, deployFailed,
 				fmt.Sprintf("%s is not ready: %s; no job is rolled back", m.Job, scaling.Reason))
 			return false
