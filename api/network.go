@@ -38,7 +38,7 @@ type PortMapping struct {
 	Container int `json:"container,omitempty" otherwise:"target,container_port,containerport"`
 	// Fixed port of the agent, which must be among the ports that the agent offers. By default, Perigee assigns one. A
 	// service keeps a fixed port during restarts and deploys, and in production during pauses. That outlasts a change
-	// of leader only with a persistent volume.
+	// of leader within the scheduler's finished.keep_for, and always with a persistent volume.
 	Host     int      `json:"host,omitempty" otherwise:"published,static,host_port,hostport"`
 	Protocol Protocol `json:"protocol,omitempty"` // which traffic is forwarded to the container; tcp by default
 }

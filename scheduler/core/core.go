@@ -276,7 +276,7 @@ func (c *Core) reconcileDirty() {
 				c.runs.startWaiting(j)
 				c.runs.checkLate(j)
 			}
-			c.placer.ReservePorts(j.rec.Key, j.portClass())
+			c.jobs.updatePorts(j, j.portClass())
 			c.jobs.removeIfDone(j)
 			c.quotas.updateReservation(j)
 		}

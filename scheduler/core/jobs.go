@@ -48,7 +48,7 @@ func (js *jobs) removeIfDone(j *job) {
 	js.editJob(j)
 	j.gone = true
 	delete(js.jobByKey, j.rec.Key)
-	js.placer.ReservePorts(j.rec.Key, nil)
+	js.updatePorts(j, nil)
 	if r := j.rollout; r != nil { // the old set of a blue-green deploy was kept
 		js.rollouts.endRollout(r, j.stopReason())
 	}

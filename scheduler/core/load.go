@@ -360,6 +360,7 @@ func (c *Core) resume() {
 	c.workflows.resume()
 	c.trace.cluster(Loading)
 	c.volumes.resume()
+	c.jobs.resumeKeptPorts()
 	c.holds.resume()
 	for _, rec := range c.state.stops {
 		c.stops.armTimer(rec)

@@ -64,3 +64,22 @@ func TestReservations_KeepAFixedPortInQuarantine(t *testing.T) {
 		})
 	}
 }
+
+func TestKeptPorts_OutlastAFailover(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"fixed port", "checked port"} {
+		t.Run(name, func(t *testing.T) {
+			c, port := parallelCluster(t, 1), rivalries[name][0]
+			c.must(c.service(database, 1, port, onFirst))
+			c.must(c.service(replica, 1, port, onFirst))
+			c.must(PauseJob{Job: database})
+			c.failOver()
+			c.run(20)
+			require.Empty(t, c.runningTasks(replica))
+			c.must(ResumeJob{Job: database})
+			require.Len(t, c.runningTasks(database), 1)
+			c.must(ScaleJob{Job: database})
+			require.Len(t, c.runningTasks(replica), 1)
+		})
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // resume puts the loaded reservations into placement, since their reconciliation may take several steps. Until then
@@ -18,7 +19,8 @@ func (vs *volumes) resume() {
 		for v, cl := range vs.residentsOf(set) {
 			vs.setResident(v, cl)
 			if j := vs.quarantined.jobs[set.key]; j != nil {
-				vs.placer.HoldQuarantinedPorts(set.key, vs.isProduction(newJob(j.rec)), v.rec.Agent, v.rec.Ports)
+				at := &record.Task{Job: set.key, Agent: v.rec.Agent, Host: v.rec.Host, Ports: v.rec.Ports}
+				vs.placer.PinPorts(at, vs.isProduction(newJob(j.rec)), nil)
 			}
 		}
 	}

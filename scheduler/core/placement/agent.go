@@ -105,7 +105,6 @@ type agent struct {
 
 	checkers  []checker
 	holders   map[uint32]string // see portHolders
-	keepers   map[uint32]*Class // see portReservations.kept
 	sandboxes string            // common prefix of its tasks' sandbox paths
 	lingering int               // executors waiting for another run
 	program   string            // path of its copy of the executor, "" while unknown
@@ -367,6 +366,14 @@ func (p *Placer) agent(id, host, url string) *agent {
 		a.url = url
 	}
 	return a
+}
+
+// agentOrStandIn returns the agent with an id or, if it is unknown, one without tasks on its machine.
+func (p *Placer) agentOrStandIn(id, host string) *agent {
+	if a := p.agents[id]; a != nil {
+		return a
+	}
+	return &agent{host: host, placer: p}
 }
 
 // forgetUnused drops an agent that the master does not have, once it has no tasks and no

@@ -52,17 +52,7 @@ func (p *Placer) Claim(set *Preemption) {
 // replacement of a victim would block the claimant again, even from another host of the rack.
 func (cl *Class) repellingClaim(a *agent) *claim {
 	for _, c := range a.placer.repellingClaims {
-		if !c.isActive() || cl.binding != nil {
-			continue
-		}
-		repels := func(x, y *Class) bool {
-			return slices.ContainsFunc(x.apart, func(r relation) bool {
-				here, ok := a.value(r.attribute)
-				there, _ := c.agent.value(r.attribute)
-				return ok && here == there && new(r.key(x.Job, true)).matches(y.Job)
-			})
-		}
-		if repels(cl, c.class) || repels(c.class, cl) {
+		if c.isActive() && cl.isApartFrom(c.class, a, c.agent) {
 			return c
 		}
 	}

@@ -174,11 +174,12 @@ func (cl *Class) HasLimits() bool { return len(cl.limits)+len(cl.fixedPorts) > 0
 // Siblings are the live, launched tasks of one job. Limits and spreading count them
 // together.
 type Siblings struct {
-	hosts    map[string]int
-	domains  domainCounts
-	kept     []*keptPlace
-	reserved []*ReservedInstance
-	layout   *layout // of a service, as of an earlier pass
+	hosts     map[string]int
+	domains   domainCounts
+	kept      []*keptPlace
+	keptPorts []portClaim
+	reserved  []*ReservedInstance
+	layout    *layout // of a service, as of an earlier pass
 
 	maxRunning int // see Placer.SetMaxRunning
 	cappedAt   int64

@@ -127,7 +127,7 @@ func (cl *Class) rulesReject(a *agent) filter {
 			return r.filter
 		}
 	}
-	if cl.repelled && cl.violatesApart(a) || cl.binding != nil && cl.repellerOn(a) != nil {
+	if (cl.repelled || cl.binding != nil) && cl.violatesApart(a) {
 		return byApart
 	}
 	if a.claim != nil && cl.isClaimedByOther(a) || len(a.placer.kept) > 0 && cl.keeperOn(a) != nil ||

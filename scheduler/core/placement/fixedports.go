@@ -62,31 +62,12 @@ func (c portCounts) has(port uint32) bool { return int(port) < len(c) && c[port]
 type portReservations struct {
 	byJob  map[string][]fixedPort
 	counts portCounts
-	// kept has the ports that the tasks of a service have left, by job. Until the service has all its instances again,
-	// no other job gets them as fixed ports. A new leader starts without any.
-	kept map[string][]keptPort
-	// quarantined has the ports of reservations whose jobs have no class, by agent ID.
-	quarantined map[string][]quarantinedPort
-}
-
-type quarantinedPort struct {
-	job        string
-	production bool
-	number     uint32
-}
-
-type keptPort struct {
-	agent  *agent
-	number uint32
 }
 
 // ReservePorts reserves the fixed ports of a job's current class, and releases its earlier ones. cl is nil if the job
 // was removed.
 func (p *Placer) ReservePorts(job string, cl *Class) {
 	r := &p.portReservations
-	if len(r.kept[job]) > 0 {
-		p.releaseKeptPorts(job, cl)
-	}
 	for _, f := range r.byJob[job] {
 		r.counts[f.number]--
 	}
@@ -103,69 +84,6 @@ func (p *Placer) ReservePorts(job string, cl *Class) {
 	}
 }
 
-// HoldQuarantinedPorts keeps the fixed ports of a quarantined job's reservation, which needs them after the release.
-func (p *Placer) HoldQuarantinedPorts(job string, production bool, agent string, ports []uint32) {
-	held := p.portReservations.quarantined
-	for _, port := range ports {
-		held[agent] = append(held[agent], quarantinedPort{job, production, port})
-	}
-}
-
-// quarantinedPorts returns the ports of an agent that quarantined jobs keep from a class. Other stages keep none from
-// production.
-func (cl *Class) quarantinedPorts(a *agent) (ports []quarantinedPort) {
-	for _, q := range a.placer.portReservations.quarantined[a.id] {
-		if q.production || !cl.Production {
-			ports = append(ports, q)
-		}
-	}
-	return ports
-}
-
-// vacatePorts releases the ports of a task that has ended, and keeps the named ones for its service.
-func (p *Placer) vacatePorts(a *agent, t *record.Task, cl *Class) {
-	if !cl.namesPorts() && (a.holders == nil || len(t.Ports) == 0) {
-		return
-	}
-	a.portHolders() // a new leader may not have needed it yet
-	a.releasePorts(t)
-	p.markFresh(a) // Mesos may have offered the ports before the update
-	for _, port := range cl.namedPorts() {
-		isClaimed := a.isPreempted() && a.claim.class.Job != cl.Job && a.claim.class.namesPort(port)
-		if cl.isService && !cl.isReserved() && !isClaimed && cl.keeperOf(a, port) == nil {
-			a.keepers[port] = cl
-			p.portReservations.kept[cl.Job] = append(p.portReservations.kept[cl.Job], keptPort{a, port})
-		}
-	}
-}
-
-// releaseKeptPorts releases the kept ports that a job no longer needs.
-func (p *Placer) releaseKeptPorts(job string, cl *Class) {
-	kept := p.portReservations.kept
-	kept[job] = slices.DeleteFunc(kept[job], func(k keptPort) bool {
-		if cl != nil && cl.siblings.live < cl.Wanted() && cl.namesPort(k.number) {
-			return false
-		}
-		if keeper := k.agent.keepers[k.number]; keeper != nil && keeper.Job == job {
-			delete(k.agent.keepers, k.number)
-		}
-		p.markFresh(k.agent)
-		p.WantsOffers = p.WantsOffers || p.Queued() > 0
-		return true
-	})
-	if len(kept[job]) == 0 {
-		delete(kept, job)
-	}
-}
-
-// keeperOf returns the service that keeps a port of an agent, or nil. Other stages keep none from production.
-func (cl *Class) keeperOf(a *agent, port uint32) *Class {
-	if keeper := a.keepers[port]; keeper != nil && (keeper.Production || !cl.Production) {
-		return keeper
-	}
-	return nil
-}
-
 // ownerOf returns the job that keeps a class from using a port of an agent, or "".
 func (cl *Class) ownerOf(a *agent, port uint32) string {
 	if job := cl.checkerOf(a, port); job != "" {
@@ -174,29 +92,7 @@ func (cl *Class) ownerOf(a *agent, port uint32) string {
 	if holder := a.portHolders()[port]; holder != "" && (holder != cl.Job || !cl.inherits(a, port)) {
 		return holder
 	}
-	for _, r := range a.reservations() {
-		switch {
-		case !slices.Contains(r.At.Ports, port), a.cleared != nil && r.yieldsTo(cl, a):
-		case cl.replaces(r, a):
-			return ""
-		default:
-			return r.At.Job
-		}
-	}
-	for _, q := range cl.quarantinedPorts(a) {
-		if q.number == port {
-			return q.job
-		}
-	}
-	if keeper := cl.keeperOf(a, port); keeper != nil && keeper.Job != cl.Job {
-		return keeper.Job
-	}
-	return ""
-}
-
-// replaces reports whether a reservation on an agent belongs to the instance that a class is being placed for.
-func (cl *Class) replaces(r *ReservedInstance, a *agent) bool {
-	return cl.binding != nil && r.isOf(cl.Job, cl.binding.Instance) || r == a.placer.stopping
+	return cl.claimantOf(a, port)
 }
 
 // inherits reports whether the task of its own job that has a port is the one that a bound class replaces.
@@ -210,7 +106,7 @@ func (cl *Class) inherits(a *agent, port uint32) bool {
 // portHolders returns the job that uses each port of an agent. Only clusters with fixed ports pay for this index.
 func (a *agent) portHolders() map[uint32]string {
 	if a.holders == nil {
-		a.holders, a.keepers = map[uint32]string{}, map[uint32]*Class{}
+		a.holders = map[uint32]string{}
 		for i := range a.residents {
 			a.holdPorts(a.residents[i].task.Record())
 		}

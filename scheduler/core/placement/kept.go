@@ -119,7 +119,8 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 			k.Occupant = nil
 		}
 		keeper, sum = place, sum.Plus(k.need())
-		clashes = clashes || k.Awaited && cl.clashesWith(k.Class) || k.Rollback != nil && cl.clashesWith(k.Rollback)
+		clashes = clashes || (k.Awaited && cl.clashesWith(k.Class, a)) ||
+			(k.Rollback != nil && cl.clashesWith(k.Rollback, a))
 	}
 	free := a.available()
 	if a.total != (Amounts{}) && !p.checksStop {
@@ -136,12 +137,9 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 }
 
 // clashesWith reports whether a new task of a class would keep another class off its agent, whatever is free.
-func (cl *Class) clashesWith(other *Class) bool {
-	repels := func(a, b *Class) bool {
-		return slices.ContainsFunc(a.apart, func(r relation) bool { return new(r.key(a.Job, true)).matches(b.Job) })
-	}
-	return (cl.binding == nil || other.Production && !cl.Production && !cl.binding.IsOneOff) &&
-		(cl.sharesPortWith(other) || repels(cl, other) || repels(other, cl))
+func (cl *Class) clashesWith(other *Class, a *agent) bool {
+	ownsPorts := cl.binding != nil && (cl.Production || !other.Production || cl.binding.IsOneOff)
+	return (!ownsPorts && cl.sharesPortWith(other)) || cl.isApartFrom(other, a, a)
 }
 
 // countAwaited adds n to the limits' counts of the tasks that a job's places wait for.

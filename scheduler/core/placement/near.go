@@ -163,37 +163,6 @@ func (cl *Class) nearTexts() string {
 	return strings.Join(texts, "; ")
 }
 
-// violatesApart reports whether a task must not run on an agent because of the tasks of another job.
-func (cl *Class) violatesApart(a *agent) bool {
-	for i := range cl.apart {
-		if cl.apart[i].index.excludes(cl, a) {
-			return true
-		}
-	}
-	for _, c := range cl.siblings.repelledBy {
-		if c.excludes(cl, a) {
-			return true
-		}
-	}
-	return false
-}
-
-func (cl *Class) apartTexts() string {
-	var texts []string
-	for _, r := range cl.apart {
-		if r.index != nil && !r.index.empty() {
-			texts = append(texts, fmt.Sprintf("must not be on the same %s as a task of %s", r.attribute, r.jobs))
-		}
-	}
-	for _, c := range cl.siblings.repelledBy {
-		if !c.empty() {
-			repeller := cl.nameOf(c.repeller)
-			texts = append(texts, fmt.Sprintf("%s keeps this job off each %s that it runs on", repeller, c.attribute))
-		}
-	}
-	return strings.Join(texts, "; ")
-}
-
 // retryOnAffinityChange retries a class that fits nowhere once the other jobs' tasks start or end somewhere.
 func (cl *Class) retryOnAffinityChange() {
 	for _, list := range [][]relation{cl.near, cl.apart} {

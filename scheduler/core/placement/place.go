@@ -56,6 +56,7 @@ type Placer struct {
 	recordedHolds    []Task                         // see resumeHolds
 	hasAbsent        bool                           // see HasAbsentAgents
 	retired          map[string]bool                // by host name
+	portClaims       map[string][]portClaim         // by host name
 	portReservations portReservations
 	// savedAgent returns what an earlier leader knew about an agent, or nil.
 	savedAgent func(id string) *record.Agent
@@ -109,11 +110,11 @@ func New(savedAgent func(id string) *record.Agent) *Placer {
 		agents: map[string]*agent{}, agentByOffer: map[string]*agent{}, sets: map[string]int{},
 		drains: map[string]DrainStage{}, strays: map[string]map[string]int64{},
 		reservations: map[string][]*ReservedInstance{}, retired: map[string]bool{},
-		kept:             map[string][]*keptPlace{},
-		cachedOn:         map[string][]*agent{},
-		siblingsByJob:    map[string]*Siblings{},
-		portReservations: portReservations{kept: map[string][]keptPort{}, quarantined: map[string][]quarantinedPort{}},
-		queue:            queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}}}
+		kept:          map[string][]*keptPlace{},
+		cachedOn:      map[string][]*agent{},
+		siblingsByJob: map[string]*Siblings{},
+		portClaims:    map[string][]portClaim{},
+		queue:         queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}}}
 }
 
 // Begin starts a step. now is in Unix ms.
@@ -383,7 +384,11 @@ func (p *Placer) Vacate(t Task) {
 	a := p.uncount(t)
 	cl.timings.observeEnd(t.Record(), p.now)
 	a.allocation.released += cl.need.Memory
-	p.vacatePorts(a, t.Record(), cl)
+	if cl.namesPorts() || (a.holders != nil && cl.ports > 0) {
+		a.releasePorts(t.Record())
+		p.markFresh(a) // Mesos may have offered the ports before the update
+		p.KeepPorts(t.Record(), cl)
+	}
 	cl.timings.singleUse = cl.timings.runTime == 0 // see AddLingering
 	if !a.active {
 		p.forgetUnused(a)

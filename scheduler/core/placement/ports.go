@@ -19,27 +19,19 @@ func (p *Placer) takePorts(a *agent, cl *Class) []uint32 {
 }
 
 // withheldPorts returns the unused ports of an agent that must not be assigned to a class, since they are the fixed
-// ports of instances that can run nowhere else. Those outside production cannot keep production out.
+// ports of instances that can run nowhere else.
 func (cl *Class) withheldPorts(a *agent) (ports []uint32) {
 	if cl.ports == len(cl.fixedPorts) {
 		return nil
 	}
-	withhold := func(port uint32) {
-		isUnused := rangeOf(a.ports, port) >= 0 || len(a.offers) == 0 && a.portHolders()[port] == ""
-		if isUnused && !cl.hasFixedPort(fixedPort{number: port}) && !slices.Contains(ports, port) {
-			ports = append(ports, port)
-		}
-	}
-	for _, r := range a.reservations() {
-		if r.At.Agent != a.id || cl.replaces(r, a) || cl.Production && !r.class.Production {
+	for _, c := range a.placer.portClaims[a.host] {
+		if !c.isPinned || c.at.Agent != a.id || !c.blocks(cl, a) {
 			continue
 		}
-		for _, port := range r.At.Ports {
-			withhold(port)
+		isUnused := rangeOf(a.ports, c.port) >= 0 || (len(a.offers) == 0 && a.portHolders()[c.port] == "")
+		if isUnused && !cl.hasFixedPort(fixedPort{number: c.port}) && !slices.Contains(ports, c.port) {
+			ports = append(ports, c.port)
 		}
-	}
-	for _, q := range cl.quarantinedPorts(a) {
-		withhold(q.number)
 	}
 	return ports
 }

@@ -43,6 +43,7 @@ func (p *Placer) ReplaceReservation(old, next *ReservedInstance) {
 		p.reservations[next.At.Host] = append(slices.Clip(p.reservations[next.At.Host]), next)
 		next.class.siblings.reserved = append(next.class.siblings.reserved, next)
 		p.countForRules(next.At, next.class, 1)
+		p.PinPorts(next.At, next.class.Production, next)
 	}
 	if old == nil {
 		return
@@ -54,6 +55,7 @@ func (p *Placer) ReplaceReservation(old, next *ReservedInstance) {
 	}
 	old.class.siblings.reserved = slices.DeleteFunc(old.class.siblings.reserved, isOld)
 	p.countForRules(old.At, old.class, -1)
+	p.dropPortClaims(host, func(c portClaim) bool { return c.reservation == old })
 	p.Recheck(old.At.Agent)
 }
 
@@ -94,10 +96,7 @@ func (p *Placer) AttributesOf(agent string, known map[string]string) map[string]
 
 // AppendReservablePorts appends the fixed ports of a class that a volume's instance holds already, or that are free.
 func (p *Placer) AppendReservablePorts(ports []uint32, cl *Class, v *record.Volume) []uint32 {
-	a := p.agents[v.Agent]
-	if a == nil { // so it has no tasks
-		a = &agent{host: v.Host, placer: p}
-	}
+	a := p.agentOrStandIn(v.Agent, v.Host)
 	for _, f := range cl.fixedPorts {
 		if slices.Contains(v.Ports, f.number) || !a.neverOffers(f.number) &&
 			cl.boundTo(nil, Demand{Instance: v.Instance}).ownerOf(a, f.number) == "" {
@@ -130,7 +129,7 @@ func (r *ReservedInstance) yieldsTo(cl *Class, a *agent) bool {
 // isRivalOf reports whether a reservation keeps a class off an agent.
 func (r *ReservedInstance) isRivalOf(cl *Class, a *agent) bool {
 	return slices.ContainsFunc(r.At.Ports, cl.namesPort) ||
-		!r.IsBare && (slices.ContainsFunc(r.class.checkedPorts, cl.namesPort) || cl.isApartFrom(r.class, a))
+		!r.IsBare && (slices.ContainsFunc(r.class.checkedPorts, cl.namesPort) || cl.isApartFrom(r.class, a, a))
 }
 
 // MustYield reports whether the reservations of a class on an agent have to give up their idle resources and ports.
