@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -41,6 +42,15 @@ func (r *run) awaitingRollout() *rollout {
 		return ro
 	}
 	return nil
+}
+
+// beforeSurge returns the share of the quota that a service lends to its task job j while a deploy waits for that. Like
+// the surge of a rollout, this at most doubles what the service uses.
+func (j *job) beforeSurge() placement.Charge {
+	if j.workflow.beforeRollout() == nil {
+		return placement.Charge{}
+	}
+	return j.workflow.reserved
 }
 
 // instancesAfter returns how many instances the service will have after update.before, at most.

@@ -54,6 +54,9 @@ func (s *state) newClass(j *job, d *deploy, u *admit.Unit) *class {
 	cl.setStorage(&s.storage)
 	cl.placing.Team, cl.placing.Production = j.team, s.isProduction(j)
 	cl.placing.Wanted = func() int { return int(j.rec.Instances) }
+	if j.rec.Workflow != "" {
+		cl.placing.Surge = j.beforeSurge
+	}
 	return cl
 }
 

@@ -42,9 +42,25 @@ func (h *holds) applyMaintenance(host string, w placement.Window) {
 	case m == nil && soon && h.hasFeature(featureHolds):
 		h.holdHosts(&record.Hold{Drain: true, Planned: true, By: byMesos, At: h.now, Until: w.Until,
 			Deadline: max(w.From+h.behind, h.now+minDrainTime),
-			Reason:   "maintenance is planned from " + time.UnixMilli(w.From).UTC().Format("2006-01-02 15:04 UTC")},
+			Reason:   maintenanceReason(w)},
 			[]string{host})
+	case m != nil && m.rec.Planned && (m.rec.Reason != maintenanceReason(w) || m.rec.Until != w.Until):
+		h.followMaintenance(m, w)
 	}
+}
+
+// followMaintenance moves the deadline and the end of a drain with its window.
+func (h *holds) followMaintenance(m *hostHold, w placement.Window) {
+	rec := h.edit(m)
+	notBefore := min(rec.Deadline, h.now+minDrainTime)
+	rec.Deadline = max(w.From+h.behind, notBefore)
+	rec.Until = w.Until
+	rec.Reason = maintenanceReason(w)
+	h.apply(m)
+}
+
+func maintenanceReason(w placement.Window) string {
+	return "maintenance is planned from " + time.UnixMilli(w.From).UTC().Format("2006-01-02 15:04 UTC")
 }
 
 // expiryOf returns when a hold expires, in step time; 0 means never.

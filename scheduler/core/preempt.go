@@ -143,29 +143,50 @@ func (pr *preemption) emitPreemption(t *task, typ, where string, others []string
 	e.Message = record.PreemptionMessage(e, func(name string) bool { return record.SameStage(name, t.rec.Job) })
 }
 
-// chooseVictims prefers tasks that their jobs can spare. If these do not suffice, it disregards the availability of
-// jobs outside production, or they could keep production out.
-func (pr *preemption) chooseVictims(t *task) *placement.Preemption {
-	insists, wasVetoed := false, false
-	mayEnd := func(victim placement.Task, others []placement.Task) bool {
-		if pr.mayPreempt(victim, others) {
-			return true
+// harm ranks the consequences of preempting a task.
+type harm uint8
+
+const (
+	harmless harm = iota
+	// harmsAvailability takes a service outside production below its availability. Else it could keep production out.
+	harmsAvailability
+	// harmsMigration interrupts update.before, which may leave it half done.
+	harmsMigration
+	harmForbidden
+)
+
+// chooseVictims returns the victims that do the least harm, or nil if none suffice.
+func (pr *preemption) chooseVictims(t *task) (set *placement.Preemption) {
+	for accepted := harmless; set == nil && accepted < harmForbidden; {
+		leastRefused := harmForbidden
+		mayEnd := func(victim placement.Task, others []placement.Task) bool {
+			h := pr.harmOf(victim.(*task), others)
+			if h > accepted {
+				leastRefused = min(leastRefused, h)
+			}
+			return h <= accepted
 		}
-		isBestEffort := victim.(*task).isEstablished() && !victim.Class().Production
-		wasVetoed = wasVetoed || isBestEffort
-		return isBestEffort && insists
-	}
-	search := func() *placement.Preemption {
 		if pr.placer.PinOf(t) != "" {
-			return pr.placer.PreemptPinned(t, mayEnd)
+			set = pr.placer.PreemptPinned(t, mayEnd)
+		} else {
+			set = pr.placer.Preempt(t.Class(), t.rec.Priority, mayEnd)
 		}
-		return pr.placer.Preempt(t.Class(), t.rec.Priority, mayEnd)
+		accepted = leastRefused
 	}
-	if set := search(); set != nil || !wasVetoed {
-		return set
+	return set
+}
+
+// harmOf returns the harm of preempting a task together with others.
+func (pr *preemption) harmOf(v *task, others []placement.Task) harm {
+	switch isSpare := pr.mayPreempt(v, others); {
+	case isSpare && v.run != nil && v.run.awaitingRollout() != nil:
+		return harmsMigration
+	case isSpare:
+		return harmless
+	case v.isEstablished() && !v.Class().Production:
+		return harmsAvailability
 	}
-	insists = true
-	return search()
+	return harmForbidden
 }
 
 // mayPreempt reports whether a task may be preempted together with others.

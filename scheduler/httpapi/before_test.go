@@ -41,16 +41,18 @@ func TestBefore_BeyondTheQuota(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		const job = "/v1/jobs/web/prod/site"
 		const spec = `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"},
-			"update":{"before":"./migrate","deadline":"10s"}}`
+			"update":{"before":{"command":"./migrate","resources":{"cpus":0.2,"memory":"64MiB"}},"deadline":"10s"}}`
 		w := begin(t)
 		w.features()
+		w.do("PUT", "/v1/jobs/web/prod/other",
+			`{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"}}`)
 		planWith := func(cpus string) string {
 			w.do("PUT", "/v1/quotas/web", `{"production":{"cpus":`+cpus+`}}`)
 			bubble.Advance(2 * time.Second)
 			return w.do("POST", job+"/plan", spec).body
 		}
-		require.NotContains(t, planWith("0.2"), "cannot start")
-		p := planWith("0.1")
+		require.NotContains(t, planWith("0.3"), "cannot start")
+		p := planWith("0.2")
 		require.Contains(t, p, "update.before cannot start: the quota of team web")
 		require.NotContains(t, p, `"fits":true`)
 

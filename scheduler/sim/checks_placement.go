@@ -113,7 +113,11 @@ func (d *decision) checkRunLimits(t *record.Task) {
 	if allowed == nil || allowed.Cpus == nil || l.specOf(t).IsStateful() {
 		return
 	}
-	used := int64(0)
+	lent := l.lentCPUs(t.Job)
+	if lent >= needsOf(l.specOf(t), t).CPUs-overhead.CPUs {
+		return
+	}
+	used := -lent
 	counts := func(job string) bool { return l.allowanceOf(job) == allowed && !l.isQuarantined(job) }
 	for _, j := range l.jobs() {
 		if spec := l.targetOf(j); spec.Kind == api.KindService && counts(j.Key) {
@@ -121,13 +125,26 @@ func (d *decision) checkRunLimits(t *record.Task) {
 		}
 	}
 	for _, r := range l.residents {
-		if r.task.GetRun() != "" && !l.specOf(r.task).IsStateful() && counts(r.job) {
+		isLater := r.task != nil && d.launchOrder(r.task) > d.launchOrder(t) // and is checked in its turn
+		if r.task.GetRun() != "" && !l.specOf(r.task).IsStateful() && counts(r.job) && !isLater {
 			used += r.needs.CPUs - overhead.CPUs
 		}
 	}
 	if used > *allowed.Cpus {
 		d.c.fail("quotas hold: with %s of %s, its team uses %d of %d mCPUs", t.Id, t.Job, used, *allowed.Cpus)
 	}
+}
+
+// lentCPUs returns the quota that a service lends to a job while it waits for that job's update.before.
+func (l *layout) lentCPUs(job string) int64 {
+	owner := l.job(job).Workflow
+	r := l.rollout(owner)
+	if !r.IsBefore() {
+		return 0
+	}
+	j, next := l.job(owner), l.c.specOf(l.deploy(owner, r.Deploy))
+	instances := max(j.Instances, j.TimedScale().GetInstances(), r.GetInstancesAfter())
+	return int64(instances) * max(placement.NeedsOf(l.targetOf(j).Spec).CPUs, placement.NeedsOf(next.Spec).CPUs)
 }
 
 // checkVolumePlaced checks that a new volume's agent suits one of the specs that it may be for.

@@ -39,6 +39,14 @@ func ChargeOf(spec *api.Spec) Charge { return Charge{NeedsOf(spec), int64(len(sp
 
 func (cl *Class) charge() Charge { return Charge{cl.requests, int64(cl.ports)} }
 
+// quotaNeed returns how much of its team's quota must be free for a run to start.
+func (cl *Class) quotaNeed() Charge {
+	if cl.Surge == nil {
+		return cl.charge()
+	}
+	return cl.charge().Above(cl.Surge())
+}
+
 // Plus, Minus, Times, Max and Above are those of Amounts.
 func (c Charge) Plus(d Charge) Charge  { return Charge{c.Amounts.Plus(d.Amounts), c.Ports + d.Ports} }
 func (c Charge) Minus(d Charge) Charge { return c.Plus(d.Times(-1)) }
@@ -134,7 +142,7 @@ func (cl *Class) OverBudgetReason() string {
 		return ""
 	}
 	b := cl.Budget
-	switch reason := b.Exceeds(b.Reserved.Plus(b.Running), cl.charge()); {
+	switch reason := b.Exceeds(b.Reserved.Plus(b.Running), cl.quotaNeed()); {
 	case reason != "" && b.hold.isActive() && b.hold.task.Class() == cl:
 		return reason + "; the quota is held for it as other runs finish"
 	case reason == "" && cl.overBudget():
@@ -150,7 +158,7 @@ func (cl *Class) overBudget() bool {
 	if b == nil || cl.isPrepaid() || b.Limit == Unlimited {
 		return false
 	}
-	return b.Affords(b.Reserved.Plus(b.Running).Plus(cl.heldQuota()), cl.charge()) == 0
+	return b.Affords(b.Reserved.Plus(b.Running).Plus(cl.heldQuota()), cl.quotaNeed()) == 0
 }
 
 // spend adds n launched runs of a class to its budget.

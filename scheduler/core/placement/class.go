@@ -25,6 +25,8 @@ type Class struct {
 	Production bool
 	// Wanted returns how many instances the service should have.
 	Wanted func() int
+	// Surge, if not nil, returns how much a run may take beyond its team's quota.
+	Surge func() Charge
 	// IsMountTaken reports whether a mount disk belongs to a volume. Only classes with volumes need it.
 	IsMountTaken func(host, root string) bool
 

@@ -25,7 +25,7 @@ func (b *Budget) Snapshot() Budget {
 	out := *b
 	out.hold = nil
 	if b.hold.isActive() {
-		out.Held = b.hold.task.Class().charge()
+		out.Held = b.hold.task.Class().quotaNeed()
 	}
 	return out
 }
@@ -42,7 +42,7 @@ func (cl *Class) heldQuota() Charge {
 		takes > 0 && h.placer.now+takes <= h.backfillUntil {
 		return Charge{}
 	}
-	return h.task.Class().charge()
+	return h.task.Class().quotaNeed()
 }
 
 // markQuotaOvertaken marks lanes that wait for a quota of which a later lane has just got a part.
@@ -95,7 +95,7 @@ func (p *Placer) HoldQuotas(visits int) (next int64) {
 // waste the quota.
 func (p *Placer) awaitsOnlyRuns(l *lane) bool {
 	cl := l.class
-	if cl.siblings.isCapped() || cl.Budget.Affords(cl.Budget.Reserved, cl.charge()) == 0 {
+	if cl.siblings.isCapped() || cl.Budget.Affords(cl.Budget.Reserved, cl.quotaNeed()) == 0 {
 		return false
 	}
 	cl.priority = l.priority
@@ -134,7 +134,7 @@ func (p *Placer) estimateQuotaHolds() {
 		used := b.Reserved
 		for _, r := range runs[b] {
 			used = used.Plus(r.class.charge())
-			if b.Affords(used, b.hold.task.Class().charge()) == 0 {
+			if b.Affords(used, b.hold.task.Class().quotaNeed()) == 0 {
 				b.hold.backfillUntil = r.expectedEnd(p.now)
 				break
 			}

@@ -52,7 +52,7 @@ func (p *planner) checkRunningBefore() {
 }
 
 // exceededQuota returns which limits of the team would keep update.before waiting, or "". While it runs, the service
-// reserves the larger of its old and new needs.
+// reserves the larger of its old and new needs, and lends as much to it.
 func (p *planner) exceededQuota(before *api.Spec) string {
 	team, stage, _ := api.JobKey(p.Job).Split()
 	var quota *record.Quota // the observation lags behind a quota that was just set
@@ -65,9 +65,11 @@ func (p *planner) exceededQuota(before *api.Spec) string {
 		return ""
 	}
 	b := p.observed.BudgetUnder(quota, slices.Contains(p.observed.Production, stage))
-	growth := placement.ChargeOf(&p.spec).Times(int64(p.desiredInstances()))
+	var current placement.Charge
 	if p.old != nil {
-		growth = growth.Above(placement.ChargeOf(p.old).Times(int64(p.job.Instances)))
+		current = placement.ChargeOf(p.old).Times(int64(p.job.Instances))
 	}
-	return b.Exceeds(b.Reserved.Plus(b.Running).Plus(growth), placement.ChargeOf(new(before.WithDefaults())))
+	share := placement.ChargeOf(&p.spec).Times(int64(p.desiredInstances())).Max(current)
+	used := b.Reserved.Plus(b.Running).Plus(share.Minus(current))
+	return b.Exceeds(used, placement.ChargeOf(new(before.WithDefaults())).Above(share))
 }
