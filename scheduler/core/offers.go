@@ -48,8 +48,34 @@ func (o *offers) enqueue(t *task) {
 	if t.class.isStateful() {
 		o.storage.touch(t.rec.Job)
 	}
+	o.placer.LimitPatience(t.Class(), t.patientUntil())
 	o.placer.Enqueue(t)
 }
+
+// patientUntil returns until when a service's task leaves a held agent to its run, or 0. Only an added instance does,
+// and not for so long that its deploy would fail.
+func (t *task) patientUntil() int64 {
+	if t.run != nil || t.rec.Pin != "" || t.isReplacement() {
+		return 0
+	}
+	return t.rec.CreatedAt + t.class.spec.Update.Deadline.Millis()/4
+}
+
+// isReplacement reports whether a pending task follows another of its instance, with no pause or scale-down in between.
+func (t *task) isReplacement() bool {
+	s := t.job.slot(t.rec.Instance)
+	if s.launchedOn() != "" {
+		return true
+	}
+	if s.last == nil {
+		return false
+	}
+	wasUnwanted := s.last.rec.StopAt != 0 && s.last.rec.EndedAt+unwantedAfter < t.rec.CreatedAt
+	return !wasUnwanted
+}
+
+// unwantedAfter is the longest that a wanted instance has no task, not even a pending one, in ms.
+const unwantedAfter = 5_000
 
 // enqueueJob queues the pending tasks of a job that was resumed.
 func (o *offers) enqueueJob(j *job) {

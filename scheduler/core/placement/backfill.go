@@ -46,8 +46,27 @@ func (r *resident) isTransient() bool { return !r.class.isService && !r.class.is
 
 // overrides reports whether a class goes ahead of a hold.
 func (cl *Class) overrides(c *claim) bool {
-	return cl.Production && !c.class.Production || cl.priority > c.priority ||
-		cl.priority == c.priority && cl.isService && !c.class.isService
+	if (cl.Production && !c.class.Production) || cl.priority > c.priority {
+		return true
+	}
+	return cl.priority == c.priority && cl.isService && !c.class.isService && !cl.isPatient(c.agent.placer)
+}
+
+// isPatient reports whether the next task of a service can wait for another agent than one that is held for a run.
+func (cl *Class) isPatient(p *Placer) bool {
+	return cl.queued > 0 && p.now < cl.patientUntil && cl.binding == nil && !p.checksStop
+}
+
+// LimitPatience sets until when a task that is about to be queued respects the holds of runs, in Unix ms. Its class
+// does so as long as all its queued tasks do.
+func (p *Placer) LimitPatience(cl *Class, until int64) {
+	if cl.queued == 0 {
+		cl.patientUntil = until
+	} else if until < cl.patientUntil {
+		cl.patientUntil = until
+		cl.blocked = false
+		p.WantsOffers = true // those of the held agents may have been declined
+	}
 }
 
 func (cl *Class) mayBackfill(c *claim) bool {
@@ -74,6 +93,9 @@ func (p *Placer) HoldCapacity(visits int) (next int64) {
 	holds, limit := p.renewHolds(), p.Visits+visits
 	var due []*lane
 	for _, l := range p.order {
+		if l.class.patientUntil <= p.now {
+			p.LimitPatience(l.class, 0)
+		}
 		if l.n == 0 || l.overtakenAt == 0 {
 			continue
 		}

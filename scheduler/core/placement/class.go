@@ -59,6 +59,7 @@ type Class struct {
 	leavesRegion bool      // may leave the masters' region
 	attributes   []string  // attributes that limits, spread, shares, near and apart use, except for host
 	queued       int       // tasks in the queue
+	patientUntil int64     // see Placer.LimitPatience
 	firstLane    *lane     // its oldest lane, unless that is empty
 	holders      int       // live tasks, if it is one of the family's sizes
 	isListed     bool      // it is in blockedSizes
