@@ -31,6 +31,10 @@ func (vs *volumes) DemandOf(queued placement.Task) placement.Demand {
 		d.Wait = vs.describeDrained(set.anchor(cl, instance))
 		return d
 	}
+	d.Wait = vs.newRuleObstacle(t, d)
+	if d.Wait != "" {
+		return d
+	}
 	busy, unconfirmed, isOffered, canGrow := t.predecessorWait(), "", true, false
 	for _, spec := range cl.volumes {
 		v := set.named(instance, spec.Name)
@@ -61,6 +65,26 @@ func (vs *volumes) DemandOf(queued placement.Task) placement.Demand {
 		d.IsMet, d.Wait = false, unconfirmed
 	}
 	return d
+}
+
+// newRuleObstacle describes a rule that a deploy adds, and that its task would break on its volumes, or returns "".
+// No stop has checked that for an instance that was paused or has crashed.
+func (vs *volumes) newRuleObstacle(t *task, d placement.Demand) string {
+	r := t.job.rollout
+	if r == nil || r.fallback() == nil || t.class.gen != r.deploy.class.gen || t.predecessorWait() != "" {
+		return ""
+	}
+	for _, v := range vs.storage.byJob[t.rec.Job].attached(t.rec.Instance) {
+		if v.resident == nil || v.rec.Agent != d.Agent || v.rec.Task == "" {
+			continue // a new volume was placed under the rules
+		}
+		old := r.fallback().class
+		if last := vs.taskByID[v.rec.Task]; last != nil && last.job == t.job && last.class != nil {
+			old = last.class
+		}
+		return vs.placer.NewRuleObstacle(old.placing, t.class.placing, v.resident, d)
+	}
+	return ""
 }
 
 // Compare implements placement.Reserver.

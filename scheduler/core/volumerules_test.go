@@ -210,3 +210,28 @@ func TestQuotas_SayThatAwaitedVolumesCount(t *testing.T) {
 	require.Contains(t, c.pendingReason(), used+"10GiB are promised to other instances, and this needs 10GiB"+orphans)
 	require.Regexp(t, used+"20GiB are promised.*"+orphans, c.try(c.service(replica, 1, withData)))
 }
+
+func TestReservations_APauseDoesNotBypassNewRules(t *testing.T) {
+	t.Parallel()
+	for reason, rule := range map[string]string{
+		"at most 1 per host":           onePerHost,
+		"must not be on the same host": `"apart":{"` + replica + `":"host"}`,
+		"must be on the same host":     `"near":{"` + frontend + `":"host"}`,
+	} {
+		t.Run(reason, func(t *testing.T) {
+			c := parallelCluster(t, 1)
+			c.must(c.service(replica, 1, onFirst))
+			c.must(c.service(database, 1, withData, onFirst, twoOfThem))
+			c.must(PauseJob{Job: database})
+			c.must(c.service(database, 1, withData, twoOfThem, rule, `"update":{"batch":"100%","deadline":"1m"}`))
+			c.must(ResumeJob{Job: database})
+			require.Empty(t, c.ready(database))
+			c.failOver()
+			c.run(120)
+			d := c.core.jobByKey[database].deploy(2).rec
+			require.Equal(t, deployRolledBack, d.State)
+			require.Contains(t, d.Reason, reason)
+			require.Len(t, c.ready(database), 2)
+		})
+	}
+}

@@ -67,6 +67,9 @@ func (f fit) obstacle(at site) string {
 		f.reservationOf(f.slot) == nil {
 		return cmp.Or(f.returnObstacle(at), f.portObstacle(at, true))
 	}
+	if own != nil && f.strict && f.rollout(f.slot.job) != nil { // the deploy may have added a rule
+		return cmp.Or(f.returnObstacle(at), f.nearObstacle(at), f.portObstacle(at, true))
+	}
 	if own != nil {
 		return cmp.Or(f.stageObstacle(at), f.portObstacle(at, f.strict))
 	}

@@ -2,7 +2,6 @@ package placement
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -153,8 +152,7 @@ func (p *Placer) otherAgentFor(s Stop) *agent {
 	return nil
 }
 
-// reservationObstacle returns why the replacement could not start on its reservation, or "". A rule that the old task
-// breaks too is no obstacle, or the job could never be deployed again.
+// reservationObstacle returns why the replacement could not start on its reservation, or "".
 func (p *Placer) reservationObstacle(s Stop) string {
 	d, a := s.Demand, p.agents[s.Demand.Agent]
 	d.IsMet = true // so that the ports count
@@ -162,13 +160,8 @@ func (p *Placer) reservationObstacle(s Stop) string {
 	if f, _ := cl.wouldReject(open); !f.hasRoom() {
 		return cl.explainBound(open, f)
 	}
-	if r := p.reservationOf(s.Task); r != nil && s.Class.isReserved() {
-		tolerated := p.brokenRules(s.Class, r)
-		for _, rule := range p.brokenRules(s.Next, r) {
-			if !slices.Contains(tolerated, rule) {
-				return s.Next.boundTo(a, d).explainBound(a, rule.filter)
-			}
-		}
+	if obstacle := p.NewRuleObstacle(s.Class, s.Next, p.reservationOf(s.Task), d); obstacle != "" {
+		return obstacle
 	}
 	if !s.Demand.IsMet {
 		return "Mesos has yet to confirm its reservation on " + a.host

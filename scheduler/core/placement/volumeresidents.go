@@ -160,6 +160,21 @@ func (p *Placer) brokenRules(cl *Class, r *ReservedInstance) (broken []*rule) {
 	return broken
 }
 
+// NewRuleObstacle describes a rule that the class next would break on a reservation, which may be nil, or returns "".
+// A rule that the class old breaks too is no obstacle, or the job could never be deployed again.
+func (p *Placer) NewRuleObstacle(old, next *Class, r *ReservedInstance, d Demand) string {
+	if r == nil || !old.isReserved() {
+		return ""
+	}
+	for _, rule := range p.brokenRules(next, r) {
+		if !slices.Contains(p.brokenRules(old, r), rule) {
+			a := p.agents[d.Agent]
+			return next.boundTo(a, d).explainBound(a, rule.filter)
+		}
+	}
+	return ""
+}
+
 // ReturnObstacle describes the constraint, limit or apart rule that an instance would break on the agent of a volume
 // that it has not been using, or returns "". Its own reservations do not count, nor do the tasks that it replaces.
 func (p *Placer) ReturnObstacle(cl *Class, v *record.Volume, replaced []*record.Task) string {

@@ -85,7 +85,7 @@ func (p *planner) simulateReservations(f *placement.Trial) {
 	}
 	for i := first; i < len(kept); i++ {
 		var old *record.Task
-		var oldSpec *api.Spec
+		oldSpec := p.old
 		if i < len(p.slots) && len(p.slots[i].tasks) > 0 {
 			old = p.slots[i].tasks[0]
 			oldSpec = p.specOf(old)
