@@ -439,6 +439,7 @@ func newCore(cfg Config) *Core {
 	c.quotas = quotas{state: s, records: map[string]*record.Quota{}}
 	c.volumes = volumes{state: s, offers: &c.offers, tasks: &c.tasks, quotas: &c.quotas}
 	s.placer.Reserver, s.placer.Preempts = &c.volumes, cfg.PreemptAfter > 0
+	s.placer.Headroom = placement.NeedsOf(OneOffSpec("")).Plus(cfg.Overhead)
 	s.placer.ProductionStages = s.cfg.Production
 	c.secrets = secrets{s}
 	c.identities = identities{state: s, grants: map[string]*record.JobGrants{}}

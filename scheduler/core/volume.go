@@ -36,6 +36,7 @@ type volume struct {
 	goal       volumeGoal                  // the most that its reservation keeps
 	awaited    volumeGoal                  // what pending tasks need
 	resident   *placement.ReservedInstance // nil unless it stands for its instance in placement
+	bare       placement.BareVolume        // zero unless placement leaves headroom for it
 	delivery   delivery
 	isStandby  bool   // only a rollback would use it, so it does not count for the placement rules
 	refusal    string // why it stays orphaned although its instance wants it
@@ -302,6 +303,7 @@ func (s *state) dropVolume(v *volume) {
 	delete(s.storage.byID, v.rec.Id)
 	s.placer.ReplaceReservation(v.resident, nil)
 	v.resident = nil
+	s.updateHeadroom(v)
 	s.touchBorrower(v)
 	s.storage.countMount(v.rec, -1)
 }

@@ -182,11 +182,46 @@ func TestRemoveVolume_SaysThatItsVerificationLacksRoom(t *testing.T) {
 	c := parallelCluster(t, 1)
 	c.must(c.service(toy, 1, withData, onFirst))
 	c.must(PauseJob{Job: toy})
-	c.must(c.service(replica, 15.99, onFirst))
-	require.Len(t, c.ready(replica), 1)
+	c.must(c.service(replica, 15, onFirst))
+	c.agent("a0").cpus = c.agent("a0").used // as if another framework had taken the rest
+	c.reoffer(c.agent("a0"))
 	c.submit(RemoveVolume{ID: c.volumes()[0].Id})
 	c.run(7)
 	require.Contains(t, c.volumes()[0].Trouble(), "more on a0, which lacks the capacity")
 	c.must(RemoveJob{Job: replica})
 	c.requireVolumes()
+}
+
+func TestRemoveVolume_OnAFullAgent(t *testing.T) {
+	t.Parallel()
+	for name, release := range map[string]Op{
+		"orphaned":  RemoveJob{Job: toy},
+		"paused":    PauseJob{Job: toy},
+		"preempted": RestartInstance{Job: toy},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := parallelCluster(t, 1)
+			c.must(c.service(toy, 1, onFirst, `"volumes":[`+dataVolume+","+mountVolume+`]`))
+			c.must(release)
+			c.must(c.service(replica, 15.95, onFirst))
+			c.run(70)
+			c.must(c.service(frontend, 0.01, onFirst, twoOfThem))
+			c.failOver()
+			c.try(PauseJob{Job: toy})
+			require.Len(t, c.ready(replica), 1)
+			for _, v := range slices.Backward(c.volumes()) {
+				c.must(RemoveVolume{ID: v.Id})
+			}
+			c.requireVolumes()
+			require.Len(t, c.ready(frontend), 2)
+		})
+	}
+}
+
+func TestVolumes_AnInstanceReturnsToAnAgentThatItFills(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(toy, 7.99, withData, onFirst, twoOfThem))
+	c.must(ScaleJob{Job: toy})
+	c.must(ScaleJob{Job: toy, Instances: 2})
+	require.Len(t, c.ready(toy), 2)
 }

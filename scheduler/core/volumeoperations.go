@@ -136,6 +136,7 @@ func (vs *volumes) adjust(v *volume) {
 		return
 	}
 	vs.room--
+	vs.updateHeadroom(v) // the released resources may be offered before the reconciliation
 	vs.storage.touch(v.rec.Job)
 }
 

@@ -79,7 +79,30 @@ func (vs *volumes) updateResident(v *volume, resident *class) {
 	vs.setResident(v, resident)
 }
 
+// updateHeadroom tells placement whether the verification of a volume would need unreserved resources.
+func (s *state) updateHeadroom(v *volume) {
+	rec := v.rec
+	exists := !v.gone && (rec.State == volumeReady || rec.State == volumeRemoving)
+	isBacked := v.isNeeded() && slices.ContainsFunc(v.set.attached(rec.Instance), (*volume).reservesCPUs)
+	var next placement.BareVolume
+	if exists && !isBacked {
+		next = placement.BareVolume{
+			ID: rec.Id, Agent: rec.Agent, Job: rec.Job, Instance: rec.Instance, IsAttached: rec.IsAttached(),
+		}
+	}
+	s.placer.ReplaceBareVolume(v.bare, next)
+	v.bare = next
+}
+
+func (v *volume) reservesCPUs() bool {
+	if v.isKnown {
+		return v.reserved.Spare.CPUs > 0
+	}
+	return v.rec.Cpus > 0
+}
+
 func (vs *volumes) setResident(v *volume, cl *class) {
+	vs.updateHeadroom(v)
 	v.isStandby = cl == nil && v.isNeeded() && vs.isOnlyForRollback(v)
 	var next *placement.ReservedInstance
 	if cl != nil {

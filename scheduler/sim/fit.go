@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -110,11 +111,26 @@ func (f fit) roomObstacle(at site, own []*record.Volume) string {
 	}
 	if f.strict {
 		free.ports -= len(f.reservedPorts(at))
+		free.Amounts = free.Minus(f.headroom(at))
 	}
 	if !covers(free.Max(f.offered), needs) || max(free.ports, 0) < len(f.spec.Ports) || max(free.mounts, 0) < mounts {
 		return "it has no room"
 	}
 	return ""
+}
+
+// headroom returns what must stay free to verify a volume that has only its disk, or may after a preemption.
+func (f fit) headroom(at site) placement.Amounts {
+	for _, r := range f.residents {
+		if r.volumes == nil || r.agentID != at.id || r == f.reservationOf(f.slot) {
+			continue
+		}
+		mayYield := isProduction(f.slot.job) && !isProduction(r.job)
+		if !r.isReservation() || r.needs.CPUs == 0 || mayYield {
+			return placement.NeedsOf(core.OneOffSpec(r.job)).Plus(overhead)
+		}
+	}
+	return placement.Amounts{}
 }
 
 // reservedPorts returns the unused fixed ports that the reservations of other instances hold on an agent.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -26,22 +25,6 @@ func execOn(v *record.Volume) core.Op {
 	spec := core.OneOffSpec(v.Job)
 	spec.Volumes = []api.Volume{{Name: v.Name, Path: v.Name, Size: api.MiB}}
 	return core.ExecVolume{ID: v.Id, Job: expand(spec), Command: []string{"ls"}}
-}
-
-// forceRemovals forces the removal of volumes that are reported as stuck, if their agents really have no room for the
-// verification. That would wait without a limit.
-func (u *users) forceRemovals() {
-	w := u.w
-	for _, v := range w.journal.volumes() {
-		if v.State != volumeRemoving || v.Problem == "" || v.Forced {
-			continue
-		}
-		free := w.checks.layoutOf(w.journal.state).roomOn(site{w.byHost[v.Host], v.Agent})
-		if !covers(free.Plus(placement.ReservedWith(v)), placement.NeedsOf(core.OneOffSpec(v.Job)).Plus(overhead)) {
-			w.checks.volumes.mayErase[v.Id] = true
-			u.submit(core.RemoveVolume{ID: v.Id, Force: true})
-		}
-	}
 }
 
 // oneOffBehaviour returns what a one-off task does. Some verifications find another disk.

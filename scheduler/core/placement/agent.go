@@ -173,7 +173,9 @@ type Status struct {
 	Unregistered  bool                // known only from its tasks
 	Retired       bool                // see Placer.SetRetired
 	Reservations  []*ReservedInstance // of its machine
-	Production    []string            // the stages that reservations yield to
+	BareVolumes   []BareVolume
+	Headroom      Amounts  // see Placer.Headroom
+	Production    []string // the stages that reservations yield to
 }
 
 // Claim means that the tasks of Job keep those of Others off all agents that have the same value of
@@ -220,7 +222,7 @@ func (p *Placer) Agents() []Status {
 			Claims: claims[a.host], MesosBarred: a.mesosBarred, Drain: p.drains[a.host], Unregistered: !a.registered,
 			Retired: p.retired[a.host], Reservations: a.reservations(), HeldFor: a.heldFor(),
 			Preemptible: p.Preempts && (a.nonProduction > 0 || a.yieldedTo(production) != Amounts{}),
-			Production:  p.ProductionStages})
+			Production:  p.ProductionStages, BareVolumes: p.bareVolumes[a.id], Headroom: p.Headroom})
 	}
 	return all
 }

@@ -297,5 +297,5 @@ func (p *Placer) reclaimable(cl *Class, a *agent) (sum Amounts) {
 			sum = sum.Plus(r.class.TaskNeed())
 		}
 	}
-	return sum
+	return sum.Above(cl.headroomAfterYield(a))
 }

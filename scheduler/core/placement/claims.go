@@ -89,8 +89,8 @@ func (cl *Class) isClaimedByOther(a *agent) bool {
 		c.isHold() && (cl.overrides(c) || cl.mayBackfill(c) || cl.awaitedOn(a) != nil):
 		return false
 	default:
-		return !a.free.Minus(cl.need).covers(c.need) || cl.ports > 0 && cl.portsOn(a) < cl.ports+c.ports ||
-			cl.sharesPortWith(c.class)
+		takesPorts := cl.ports > 0 && cl.portsOn(a) < cl.ports+c.ports
+		return !cl.usable(a, a.free).Minus(cl.need).covers(c.need) || takesPorts || cl.sharesPortWith(c.class)
 	}
 }
 

@@ -180,7 +180,7 @@ const hidden = 1
 
 // freeOn returns how much an agent has free of the resource that a filter checks.
 func (cl *Class) freeOn(a *agent, f filter) int64 {
-	free := a.available()
+	free := cl.usable(a, a.available()).Max(Amounts{})
 	switch f {
 	case byCPUs:
 		return free.CPUs

@@ -229,7 +229,7 @@ func (cl *Class) rejects(a *agent) filter {
 	if cl.missesPortInOffers(a) {
 		return byFixedPort
 	}
-	f, _ := cl.shortfall(a.free, cl.portsOn(a))
+	f, _ := cl.shortfall(cl.usable(a, a.free), cl.portsOn(a))
 	if f == fits && a.starts.full() {
 		return byStarts
 	}
@@ -274,7 +274,7 @@ func (cl *Class) wouldReject(a *agent) (f filter, short int64) {
 	case cl.missesPortInOffers(a):
 		return byFixedPort, 0
 	}
-	if f, short := cl.shortfall(free, cl.portsOn(a)); f != fits {
+	if f, short := cl.shortfall(cl.usable(a, free), cl.portsOn(a)); f != fits {
 		return f, short
 	}
 	switch {

@@ -126,6 +126,7 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 	if a.total != (Amounts{}) && !p.checksStop {
 		free = free.Min(a.unused()) // an occupant may have failed
 	}
+	free = cl.usable(a, free)
 	if keeper == nil ||
 		!clashes && free.Above(sum.Amounts).covers(cl.need) && max(cl.portsOn(a)-int(sum.Ports), 0) >= cl.ports {
 		return nil

@@ -27,6 +27,8 @@ type Placer struct {
 	ProductionFirst int
 	// Reserver is needed for tasks that run on reservations.
 	Reserver Reserver
+	// Headroom is what the verification of a BareVolume needs.
+	Headroom Amounts
 	// Preempts means that preemption is enabled.
 	Preempts bool
 	// ProductionStages lets a Trial tell whether its spec is in production.
@@ -57,6 +59,7 @@ type Placer struct {
 	hasAbsent        bool                           // see HasAbsentAgents
 	retired          map[string]bool                // by host name
 	portClaims       map[string][]portClaim         // by host name
+	bareVolumes      map[string][]BareVolume        // by agent
 	portReservations portReservations
 	// savedAgent returns what an earlier leader knew about an agent, or nil.
 	savedAgent func(id string) *record.Agent
@@ -114,6 +117,7 @@ func New(savedAgent func(id string) *record.Agent) *Placer {
 		cachedOn:      map[string][]*agent{},
 		siblingsByJob: map[string]*Siblings{},
 		portClaims:    map[string][]portClaim{},
+		bareVolumes:   map[string][]BareVolume{},
 		queue:         queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}}}
 }
 

@@ -39,8 +39,10 @@ func (cl *Class) withheldPorts(a *agent) (ports []uint32) {
 // portsOn returns how many of an agent's available ports a class may take.
 func (cl *Class) portsOn(a *agent) int { return max(a.availablePorts()-len(cl.withheldPorts(a)), 0) }
 
-// roomOn returns some amounts of an agent together with its ports for a class.
-func (cl *Class) roomOn(a *agent, free Amounts) Charge { return Charge{free, int64(cl.portsOn(a))} }
+// roomOn returns what a class may take of some amounts of an agent, and of its ports.
+func (cl *Class) roomOn(a *agent, free Amounts) Charge {
+	return Charge{cl.usable(a, free), int64(cl.portsOn(a))}
+}
 
 // assignPorts takes n ports in rotation, so that a freed port is not reused immediately. The fixed ports of jobs go
 // last, and the withheld ones never.

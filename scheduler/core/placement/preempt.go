@@ -135,7 +135,7 @@ func (p *Placer) Preempt(cl *Class, priority int32, mayEnd func(Task, []Task) bo
 // preemption returns the cheapest way to make room for a class on an agent with some free amounts, or nil.
 func (a *agent) preemption(cl *Class, free Charge, mayEnd func(Task, []Task) bool) *Preemption {
 	set, yielded := &Preemption{Agent: a.id, Host: a.host, class: cl}, a.yieldedTo(cl)
-	free.Amounts = free.Amounts.Plus(yielded)
+	free.Amounts = free.Amounts.Plus(yielded).Minus(cl.headroomAfterYield(a))
 	for _, r := range a.rivals() {
 		if !mayEnd(r.task, set.Tasks) {
 			return nil
@@ -191,7 +191,7 @@ func (p *Placer) preemptionCandidates(cl *Class, priority int32, limit int) (all
 		}
 		free := cl.roomOn(a, a.free)
 		if len(a.offers) == 0 {
-			free.Amounts = a.lastFree
+			free.Amounts = cl.usable(a, a.lastFree)
 		}
 		victims := 0
 		if room := free.Plus(Charge{Amounts: yielded}); !room.covers(cl.footprint()) {

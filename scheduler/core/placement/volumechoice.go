@@ -130,7 +130,8 @@ func (p *Placer) mayTakeSoon(cl *Class, a *agent) bool {
 	}
 	a = new(*p.reclaimed(cl, a))
 	a.barred, a.claim = BarredNot, nil
-	return cl.rulesReject(a) == fits && a.available().Max(a.unused()).Plus(p.reclaimable(cl, a)).covers(cl.need)
+	free := cl.usable(a, a.available().Max(a.unused()))
+	return cl.rulesReject(a) == fits && free.Plus(p.reclaimable(cl, a)).covers(cl.need)
 }
 
 // awaitsBetter reports whether a class waits for a better agent than a.

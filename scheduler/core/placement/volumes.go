@@ -32,6 +32,8 @@ type Demand struct {
 	IsMet bool
 	// IsOneOff means that the task only maintains the volumes, so neither a drain nor their region bars it.
 	IsOneOff bool
+	// Reattaches means that the instance is about to return to abandoned volumes.
+	Reattaches bool
 	// Wait is why no offer would help at present, or "".
 	Wait string
 
@@ -223,7 +225,7 @@ func (cl *Class) explainBound(a *agent, f filter) string {
 	case f == byHeld, f == byDeactivated, f == byRegion, f == byActive:
 		problem = "is " + cl.detail(f, 0)
 	case f.isCapacity():
-		problem = "lacks " + cl.need.Above(a.available()).String()
+		problem = "lacks " + cl.need.Above(cl.usable(a, a.available())).String()
 	case f == byPorts:
 		problem = fmt.Sprintf("offers %d ports, and the task needs %d", cl.portsOn(a), cl.ports)
 	case f == byOffer:

@@ -13,8 +13,11 @@ func ReservedWith(v *record.Volume) Amounts {
 	return Amounts{CPUs: v.Cpus, Memory: v.Memory, Disk: v.Disk, GPUs: v.Gpus}
 }
 
-// countReservations adds the reservations of other jobs on an agent.
+// countReservations adds the reservations of other jobs on an agent, and its bare volumes.
 func (t *Trial) countReservations(a *Status) {
+	if len(a.BareVolumes) > 0 {
+		t.placer.bareVolumes[a.ID], t.placer.Headroom = a.BareVolumes, a.Headroom
+	}
 	for _, r := range a.Reservations {
 		if r.At.Job != t.class.Job && r.At.Agent == a.ID {
 			other := t.classOf(r.At.Job)
