@@ -127,7 +127,7 @@ func (sv *services) untilItsTurn(j *job, s *slot, position int) *class {
 // adds reports whether the deploy itself has added the instance at a position, and not a scale.
 func (r *rollout) adds(position int) bool {
 	spec := r.deploy.class.spec
-	setsCount := r.rec.InstancesChanged || spec.Autoscale != nil
+	setsCount := (r.rec.InstancesChanged || spec.Autoscale != nil) && !r.job.hasTimed(timedScale)
 	return setsCount && int(r.rec.InstancesBefore) <= position && position < spec.InitialInstances()
 }
 

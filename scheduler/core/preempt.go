@@ -18,8 +18,14 @@ const (
 
 // maybePreempt frees capacity for production tasks that have waited long enough and fit nowhere.
 func (pr *preemption) maybePreempt() {
-	if pr.cfg.PreemptAfter <= 0 || !pr.mesos.subscribed || pr.inRestoreGrace() || pr.placer.Queued() == 0 ||
-		pr.now < pr.next {
+	if pr.cfg.PreemptAfter <= 0 || !pr.mesos.subscribed || pr.inRestoreGrace() || pr.placer.Queued() == 0 {
+		return
+	}
+	if pr.now < pr.next { // a task may have been queued since the last check, and no other step may follow
+		if pr.timerAt != pr.next {
+			pr.timerAt = pr.next
+			pr.timers.add(timer{at: pr.next, kind: timerPreempt})
+		}
 		return
 	}
 	pr.next = pr.now + preemptInterval

@@ -130,7 +130,9 @@ func (js *jobs) checkScalingDeploy(j *job) bool {
 		js.editJob(j).Scaling.Deploy = 0
 		return true
 	}
-	if d.rec.State.Terminal() {
+	if d.rec.State == deploySuperseded {
+		js.endScaling(j, deploySuperseded, describeDeployEnd(d.rec))
+	} else if d.rec.State.Terminal() {
 		js.endScaling(j, deployFailed, describeDeployEnd(d.rec))
 	}
 	return false

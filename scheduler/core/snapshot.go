@@ -82,10 +82,11 @@ func (sv *services) addWanted(j *job, p *phase) {
 			snap.Omitted.Updating++
 		default:
 			s := j.slot(instance)
+			in := reconcile.Instance{Number: instance, Goal: sv.goalOf(j, p, position)}
 			if p.next != nil && sv.isUnplaced(j.rollout, s) {
+				in.IsUnplaced = true
 				unplaced++
 			}
-			in := reconcile.Instance{Number: instance, Goal: sv.goalOf(j, p, position)}
 			in.IsExempt = s.agent != "" && p.next != nil && sv.isExempt(j.rollout, p, position)
 			sv.addInstance(in, s, nil)
 		}
@@ -226,7 +227,7 @@ func (sv *services) isUnplaced(r *rollout, s *slot) bool {
 	hasRunInDeploy := func(t *task) bool {
 		return t.rec.LaunchedAt != 0 && (t.live() || t.rec.EndedAt >= r.deploy.rec.CreatedAt)
 	}
-	if t == nil || t.launched() || t.isPinned() || s.latest(hasRunInDeploy) != nil {
+	if t == nil || t.launched() || s.agent != "" || sv.placer.PinOf(t) != "" || s.latest(hasRunInDeploy) != nil {
 		return false
 	}
 	if !t.foundNoRoom && t.Queued() && sv.mesos.subscribed && !sv.inRestoreGrace() && sv.hasScanBudget(t.job) {

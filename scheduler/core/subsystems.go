@@ -142,6 +142,7 @@ type preemption struct {
 	tasks    *tasks
 	next     int64 // earliest time of the next attempt, Unix ms
 	resumeAt int   // the lane at which the last attempt used up its budget
+	timerAt  int64 // the last value of next that a timer was set for
 }
 
 // runs starts and retries the runs of crons and batch jobs.

@@ -29,10 +29,12 @@ func (p *Placer) Warnings(cl *Class) []string {
 	return nil
 }
 
-// FitsIdleAgent reports whether some agent could run a class if it were idle. That is assumed while none is known.
+// FitsIdleAgent reports whether some agent could run a class if it were idle, and not held. That is assumed while the
+// size of none is known.
 func (p *Placer) FitsIdleAgent(cl *Class) bool {
-	_, isEnough := p.agentTotals(cl, cl.need)
-	return isEnough
+	isSized := func(a *agent) bool { return a.total != Amounts{} }
+	suffices := func(a *agent) bool { return a.total.covers(cl.need) && cl.meets(a) }
+	return !slices.ContainsFunc(p.all, isSized) || slices.ContainsFunc(p.all, suffices)
 }
 
 // FirstOversized returns the index of the first of some requests that no known agent of a class can meet, even when

@@ -46,6 +46,8 @@ type Instance struct {
 	Tasks []Task
 	// IsExempt means that it does not use up the limits while it is unavailable.
 	IsExempt bool
+	// IsUnplaced means that the cluster has had no room for it, so that waiting for it is pointless.
+	IsUnplaced bool
 }
 
 // Goal says which versions an instance should run. The zero Goal wants no task.

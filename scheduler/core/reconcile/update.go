@@ -76,7 +76,7 @@ func (r *reconciler) canRunNext(in *instance, old *Task) bool {
 
 // repair updates broken instances ahead of their turn, if nothing else can give the budget back.
 func (r *reconciler) repair(instances []instance) {
-	isUpdating := func(in instance) bool { return in.Turn == Now && in.counted == down }
+	isUpdating := func(in instance) bool { return in.Turn == Now && in.counted == down && !in.IsUnplaced }
 	mayRecover := r.service.Omitted.Updating > 0 || slices.ContainsFunc(instances, isUpdating)
 	limit := r.service.Limits.UpdateUnavailable
 	if mayRecover || limit <= 0 {

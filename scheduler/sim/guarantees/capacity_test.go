@@ -110,6 +110,9 @@ func (w *world) deployFits() bool {
 		}
 	}
 	usable := count(w.agents, (*agent).isUsable)
+	if usable == 0 {
+		return false
+	}
 	if usable >= w.agentsToDeploy(w.size()) {
 		return true
 	}

@@ -202,7 +202,7 @@ func deployCount(w *world) {
 	w.recounted = w.file.version
 	w.scale = nil
 	w.deployFile()
-	isOver := w.latest().State == succeeded && !w.awaitsScaling()
+	isOver := w.latest().State == succeeded && !w.awaitsScaling() && w.job.Scaling.GetState() != failed
 	if isOver && !w.runsEverywhere(w.file.version) {
 		w.fail(violation{6, "a deploy that adds instances is over before they run"})
 	}
