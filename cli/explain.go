@@ -64,7 +64,8 @@ type explanation struct {
 	// Containerizers counts the live tasks in images.
 	Containerizers map[api.Containerizer]int `json:"containerizers,omitempty"`
 
-	unplaced []api.Task // tasks that wait for an agent; Pending has the reasons
+	serving  map[string]bool // by the name of the instance
+	unplaced []api.Task      // tasks that wait for an agent; Pending has the reasons
 	// failedStarts counts the latest consecutive tasks that failed to start, by the name of the instance or run.
 	failedStarts map[string]int
 }
@@ -115,6 +116,7 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 		LastEnd:     map[string]api.Task{},
 
 		Containerizers: map[api.Containerizer]int{},
+		serving:        map[string]bool{},
 	}
 	var err error
 	e.Job, err = c.Job(ctx, name)
@@ -138,6 +140,9 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 	for _, t := range tasks {
 		if t.EndedAt == nil && t.Containerizer != "" {
 			e.Containerizers[t.Containerizer]++
+		}
+		if t.Ready {
+			e.serving[targetName(&t)] = true
 		}
 		switch {
 		case t.EndedAt != nil:
@@ -293,7 +298,11 @@ func explainTasks(o *output, e *explanation, tasks []api.Task, restPhrase string
 	tasks = e.replacementsFirst(tasks)
 	shown := min(len(tasks), maxTasksExplained)
 	for i := range tasks[:shown] {
-		o.printf("%s %s.\n", targetName(&tasks[i]), describe(&tasks[i]))
+		subject := targetName(&tasks[i])
+		if e.serving[subject] && !tasks[i].Ready {
+			subject = fmt.Sprintf("Beside the task that serves, deploy %d's task of %s", tasks[i].Deploy, subject)
+		}
+		o.printf("%s %s.\n", subject, describe(&tasks[i]))
 		printLastEnd(o, e, &tasks[i])
 	}
 	if more := len(tasks) - shown; more > 0 {

@@ -228,7 +228,7 @@ func (v *rolloutView) stepProgress() string {
 	case api.PhasePromotion:
 		return moved + v.paint(yellow, "waiting for promotion")
 	case api.PhaseKeeping:
-		return fmt.Sprintf("%d of %d ", r.Target, d.Instances) + v.paint(green, "serving") +
+		return fmt.Sprintf("%d of %d ", d.Updated, d.Instances) + v.paint(green, "serving") +
 			v.timeLeft("; the old set is kept for ", r.Until, " more")
 	case api.PhaseBefore, api.PhaseMoving, api.PhaseReturning:
 	}

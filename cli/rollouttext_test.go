@@ -106,6 +106,9 @@ func TestRollout_Descriptions(t *testing.T) {
 			t.Parallel()
 			d := activeDeploy()
 			r := test.rollout
+			if r.Phase == api.PhaseKeeping {
+				d.Updated = d.Instances
+			}
 			if r.Phase == "" {
 				r.Phase = api.PhaseMoving
 			}

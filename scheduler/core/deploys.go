@@ -39,7 +39,8 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing),
 			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy),
 			ds.newStayCheck().warnings(j, cl))
-		if cl.spec.Autoscale != nil && j.rec.Instances == 0 && j.rollout != nil && !j.rec.Paused {
+		growsByItself := cl.spec.Autoscale != nil || j.hasTimed(timedScale)
+		if growsByItself && j.rec.Instances == 0 && j.rollout != nil && !j.rec.Paused {
 			result.Warnings = append(result.Warnings, steps.UntestedWarning(j.rec.Key))
 		}
 	}

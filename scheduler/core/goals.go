@@ -1,6 +1,8 @@
 package core
 
 import (
+	"cmp"
+
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 )
@@ -55,22 +57,23 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 	if p.next != nil {
 		goal.Next, goal.Turn = p.next.version(), p.turnOf(position)
 	}
+	hasBegun := p.next != nil && s.onGen(p.next.gen) != nil
+	if p.isRollback && hasBegun {
+		goal.Turn = reconcile.Now
+	}
 	switch incumbent := s.incumbent(); {
 	case p.serving != nil:
 		goal.Current = p.serving.version()
 	case incumbent != nil:
 		goal.Current = incumbent.class.version()
-		if p.isRollback && s.onGen(p.next.gen) != nil { // its rollback has begun
-			goal.Turn = reconcile.Now
-		}
 	case p.next != nil && s.hasMovedTo(p.next, j.rollout.policy.StopFirst):
 		goal.Turn = reconcile.Now
 	case p.isRollback:
-		goal.Current = j.rollout.interruptedByRollback(s)
-		if goal.Current == reconcile.None || s.onGen(p.next.gen) != nil {
+		goal.Current = j.interruptedByRollback(s)
+		if goal.Current == reconcile.None {
 			goal.Turn = reconcile.Now
 		}
-	case goal.Turn == reconcile.Now && !j.rollout.isUnprovenFor(s):
+	case (goal.Turn == reconcile.Now || hasBegun) && !j.rollout.isUnprovenFor(s):
 		goal.Current = j.rollout.interruptedByDeploy(s)
 	default:
 		goal.Current = sv.untilItsTurn(j, s, position).version()
@@ -95,14 +98,22 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	case other != nil:
 		goal.Current = other.class.version()
 	case s.newest() != nil: // of the target
+		if j.hasFailedRollback() && !s.hasMovedTo(target.class, false) {
+			goal.Current = cmp.Or(j.interruptedByRollback(s), goal.Current)
+		}
 	case s.last != nil && s.last.wasRestarted() && j.canRestartOn(s.last.class) && !s.last.class.deploy.isUndone():
 		goal.Current = s.last.class.version()
 	case isGivenUp && !s.hasMovedTo(target.class, target.class.spec.Update.StopFirst):
-		if served := j.lastServed(s, target.class); served != nil {
-			goal.Current = served.version()
+		if old := j.restingClass(s, nil, target.class); j.canRestartOn(old) {
+			goal.Current = old.version()
 		}
 	}
 	return goal
+}
+
+// hasFailedRollback reports whether the last deploy may have ended halfway back to the job's target.
+func (j *job) hasFailedRollback() bool {
+	return j.latest().rec.State == deployFailed && j.latest() != j.target()
 }
 
 // untilItsTurn returns the class that an instance without an established task runs until a deploy reaches it. It
@@ -135,11 +146,13 @@ func (r *rollout) adds(position int) bool {
 // the old version, or a scale would add nothing that serves.
 func (r *rollout) isUnprovenFor(s *slot) bool {
 	back, began := r.fallback(), r.deploy.rec.CreatedAt
-	if r.rec.MaxStable > 0 || back == nil || r.beganPaused() || !r.job.canRestartOn(back.class) {
+	if r.rec.MaxStable > 0 || back == nil || r.beganPaused() || back.class.spec.PerAgent != r.job.isPerAgent() {
 		return false
 	}
 	wasThereAtStart := func(t *task) bool { return t.rec.CreatedAt <= began && (t.live() || t.rec.EndedAt >= began) }
-	return s.latest(wasThereAtStart) == nil
+	isOld := func(t *task) bool { return t.rec.CreatedAt > began && t.class.gen != r.deploy.class.gen }
+	beganOnNew := s.onGen(r.deploy.class.gen) != nil && s.latest(isOld) == nil
+	return s.latest(wasThereAtStart) == nil && !beganOnNew
 }
 
 func (r *rollout) beganPaused() bool { return r.rec.FromPause || r.rec.Resumed }
@@ -166,17 +179,17 @@ func (r *rollout) interruptedByDeploy(s *slot) reconcile.Version {
 
 // interruptedByRollback returns the version that is being rolled back if an instance restarts on it: its task was
 // only moved, or served beside a replacement that is not ready. After any other end, the instance rolls back.
-func (r *rollout) interruptedByRollback(s *slot) reconcile.Version {
-	back := r.fallback().class
+func (j *job) interruptedByRollback(s *slot) reconcile.Version {
+	back := j.target().class
 	served := s.latest(func(t *task) bool { return t.rec.ReadyAt != 0 })
-	if served == nil || served.class.isBlueGreen() || !r.job.canRestartOn(served.class) {
+	if served == nil || served.class.isBlueGreen() || served.class.deploy.isUndone() || !j.canRestartOn(served.class) {
 		return reconcile.None
 	}
 	ranBeside := func(t *task) bool {
 		overlaps := t.rec.LaunchedAt < served.leftAt() && t.leftAt() > served.rec.ReadyAt
 		return t.class.gen == back.gen && t.rec.LaunchedAt != 0 && t.rec.ReadyAt == 0 && overlaps
 	}
-	wasMoved := served.wasRestarted() && served.rec.StopAt > r.rec.StepAt
+	wasMoved := served.wasRestarted() && j.rollout != nil && served.rec.StopAt > j.rollout.rec.StepAt
 	if !wasMoved && s.latest(ranBeside) == nil {
 		return reconcile.None
 	}
@@ -189,7 +202,7 @@ func (d *deploy) isUndone() bool {
 
 // canRestartOn reports whether the job's instances can still get tasks of an earlier class.
 func (j *job) canRestartOn(cl *class) bool {
-	return j.classOf(cl.version()) != nil && cl.spec.PerAgent == j.isPerAgent()
+	return j.classOf(cl.version()) != nil && (cl.spec.PerAgent || !j.isPerAgent())
 }
 
 // classOf returns the class for new tasks of a version, or nil if its deploys are no longer kept.

@@ -34,3 +34,12 @@ func (ds *deploys) deployInPlace(j *job, d *deploy, rec *record.Rollout) {
 func (r *rollout) hasReplacedNothing() bool {
 	return r.deploy.class.gen == r.fallback().class.gen && !r.job.runsOtherGens()
 }
+
+// keepsUnready reports whether a change in place finds an instance that has served, and fails its readiness check. It
+// runs the spec, and a rollback would not repair it.
+func (r *rollout) keepsUnready(instance uint32) bool {
+	if r.deploy.rec.Kind != record.DeployKind_DEPLOY_KIND_IN_PLACE {
+		return false
+	}
+	return r.job.slot(instance).find(func(t *task) bool { return t.rec.IsUnready() }) != nil
+}

@@ -373,7 +373,7 @@ func (ro *rollouts) recordProgress(r *rollout, stable, target int) {
 // isStable reports whether the deploy step no longer waits for an instance: it is ready, or excused.
 func (ro *rollouts) isStable(r *rollout, instance uint32) bool {
 	return r.job.isReadyOn(instance, r.deploy.class.gen) || r.isOutOfRetries(instance) ||
-		ro.isBeyondCapacity(r, instance)
+		ro.isBeyondCapacity(r, instance) || r.keepsUnready(instance)
 }
 
 // isBeyondCapacity reports whether only autoscaling wants an instance, and the cluster has had no room for it.

@@ -23,6 +23,8 @@ func (sv *services) describeStop(stop reconcile.Stop) string {
 		return "not moved: the machine is active again"
 	case reconcile.Postponed:
 		return "postponed: the old task of its instance restarts first"
+	case reconcile.Yields:
+		return fmt.Sprintf("it gets no traffic, and task %s needs its capacity", stop.Other)
 	case reconcile.MoveCancelled:
 		return "not moved: there is no capacity while the old task runs"
 	case reconcile.Update:

@@ -114,7 +114,8 @@ type settledTest struct {
 }
 
 func (j *job) settledTest(p *phase) settledTest {
-	return settledTest{p, j.hasStandby(), j.startsAllAtOnce(p) && j.target().rec.State != deploySuperseded}
+	hasLeftovers := j.target().rec.State == deploySuperseded || j.hasFailedRollback()
+	return settledTest{phase: p, hasStandby: j.hasStandby(), startingStays: j.startsAllAtOnce(p) && !hasLeftovers}
 }
 
 func (t settledTest) holds(s slotSummary, position int) bool {

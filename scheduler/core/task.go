@@ -46,8 +46,4 @@ func (t *task) isPinned() bool { return t.job.isPerAgent() || t.class.isStateful
 // isCrashLooping reports whether several attempts before this one ended soon after their start.
 func (t *task) isCrashLooping() bool { return t.rec.QuickFailures > 1 }
 
-// isStandby reports whether a task is in the set of a blue-green deploy that is not in the endpoints.
-func (t *task) isStandby() bool {
-	j := t.job.rec
-	return t.rec.Deploy == j.Withheld || (j.ServingOnly != 0 && j.ServingOnly != t.rec.Deploy)
-}
+func (t *task) isStandby() bool { return t.job.rec.IsStandby(t.rec) }

@@ -18,7 +18,7 @@ func IsServing(r *record.Job, t *record.Task) bool { return IsProven(t) && deplo
 
 // deployMayServe reports whether a blue-green deploy allows the tasks of t's deploy to serve. r may be nil.
 func deployMayServe(r *record.Job, t *record.Task) bool {
-	return r == nil || t.Deploy != r.Withheld && (r.ServingOnly == 0 || t.Deploy == r.ServingOnly)
+	return r == nil || !r.IsStandby(t)
 }
 
 // Serving returns the tasks in a job's endpoints, by instance and id.

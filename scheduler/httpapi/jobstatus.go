@@ -69,7 +69,7 @@ func scalingFailure(r *record.Job) string {
 	if repeatsDeploy || r.GetScaling().GetState() != record.DeployState_DEPLOY_STATE_FAILED {
 		return ""
 	}
-	return fmt.Sprintf("%s has this spec, but %s\n`perigee explain %[1]s` says why", r.Key, r.Scaling.Reason)
+	return fmt.Sprintf("%s has this spec, but %s; `perigee explain %[1]s` says why", r.Key, r.Scaling.Reason)
 }
 
 // scalingOf returns nil if the job has no scaling, or is nil.

@@ -214,7 +214,10 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 		var missing []uint32
 		for _, i := range instancesOf(j) {
 			s := slot{j.Key, i}
-			if !c.servesOn(s, d) && !c.stoppedSince(s, d) && !c.joinedSince(s, d) && !c.isBeyondCapacity(s, d) {
+			keepsUnready := d.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE &&
+				slices.ContainsFunc(c.w.journal.live.slots[s], (*record.Task).IsUnready)
+			isExcused := keepsUnready || c.stoppedSince(s, d) || c.joinedSince(s, d) || c.isBeyondCapacity(s, d)
+			if !c.servesOn(s, d) && !isExcused {
 				missing = append(missing, i)
 			}
 		}

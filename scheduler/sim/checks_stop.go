@@ -184,6 +184,8 @@ func (d *decision) checkKeptPlaces() {
 			l, spec := d.layout(), d.layout().targetOf(d.job(at.job))
 			if tasks := d.live.slots[at]; len(tasks) > 0 && tasks[len(tasks)-1].StopAt == 0 {
 				spec = l.specOf(tasks[len(tasks)-1])
+			} else if d.c.wasStopped(old, stopForRestart) && d.deploy(old.Job, old.Deploy) != nil {
+				spec = l.specOf(old)
 			}
 			hasRoomWithout := func(other *record.Task) bool {
 				rest := l.without(func(t *record.Task) bool {

@@ -63,6 +63,8 @@ func (d *decision) voluntaryCauseOf(t *record.Task) stopCause {
 	switch {
 	case d.drainOf(t.Host) != nil && d.isEvicted(t):
 		return stopForEviction
+	case t.Successor != 0 && t.Successor != d.deploy(t.Job, t.Deploy).TaskGeneration():
+		return stopForDeploy
 	case d.taskBefore(t).Replace, d.hasEvent("task.restart_asked", isAbout):
 		return stopForRestart
 	}
@@ -90,8 +92,10 @@ func (d *decision) isOnlyTask(t *record.Task) bool {
 	if d.wasUnwanted(t) {
 		return false
 	}
-	j, _ := d.previous[record.JobKey(t.Job)].(*record.Job)
-	return d.wants(slotOf(t)) && !d.isServed(slotOf(t)) && inEndpoints(cmp.Or(j, d.job(t.Job)), t)
+	before, _ := d.previous[record.JobKey(t.Job)].(*record.Job)
+	after := d.job(t.Job)
+	getsTraffic := func(j *record.Job) bool { return j.HasInstance(t.Instance) && inEndpoints(j, t) }
+	return d.wants(slotOf(t)) && !d.isServed(slotOf(t)) && getsTraffic(cmp.Or(before, after)) && getsTraffic(after)
 }
 
 // wasUnwanted reports whether a request of the step has given up a task's instance. A later one may want it again.

@@ -84,11 +84,12 @@ func (b *budget) allowsStop(in *instance, t *Task, cause Cause) bool {
 	if cause.isUpdate() {
 		limit = b.limits.UpdateUnavailable
 	}
-	onlyMoves := !cause.isUpdate() && t.Mark != Restart
-	if level == recovering && onlyMoves { // a move repairs nothing, so it can wait for the others to recover
-		level = available
-	} else if level <= restarting || t.IsBroken {
+	isRestart := !cause.isUpdate() && t.Mark == Restart
+	if level == down || (isRestart && t.IsBroken) {
 		limit = max(limit, 1)
+	}
+	if level == recovering && !cause.isUpdate() && !isRestart { // a move repairs nothing, so it waits for the others
+		level = available
 	}
 	others := b.below(level)
 	if in.counted < level {

@@ -27,8 +27,7 @@ func (r *reconciler) replaceMarked(in *instance, t *Task) {
 
 // awaitReplacement keeps a marked task until its replacement is ready, unless waiting cannot help.
 func (r *reconciler) awaitReplacement(in *instance, t, replacement *Task) {
-	isQueued := replacement.State == Pending && replacement.ID != ""
-	needsRoom := isQueued && r.placement.NeedsRoom(replacement.ID, t.ID)
+	needsRoom := replacement.isQueued() && r.placement.NeedsRoom(replacement.ID, t.ID)
 	// Whatever keeps this instance unready may do the same to its replacement.
 	isNoBetter := t.State == Unready && replacement.State == Starting
 	switch {

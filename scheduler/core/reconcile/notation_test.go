@@ -38,7 +38,7 @@ func (c cluster) CheckStop(string, Version) Verdict {
 	if c == tooSmall {
 		return Verdict{Obstacle: "insufficient cpus"}
 	}
-	return Verdict{}
+	return Verdict{Agent: "a1"}
 }
 
 var (
@@ -76,7 +76,8 @@ func parseGoal(t *testing.T, text string) (g Goal) {
 		switch role, version, hasRole := strings.Cut(word, "="); {
 		case !hasRole:
 			g.Current = lookUp(t, versions, word)
-		case role == "standby":
+		case role == "standby", role == "kept":
+			g.StandbyExpires = role == "kept"
 			g.Standby = lookUp(t, versions, version)
 		default:
 			g.Next = lookUp(t, versions, version)

@@ -47,6 +47,7 @@ func (r *reconciler) run(instances []instance) {
 	if r.isUpdateBlocked {
 		r.repair(instances)
 	}
+	r.reclaimStandby(instances)
 }
 
 // converge starts what an instance lacks, and replaces its outdated and marked tasks.

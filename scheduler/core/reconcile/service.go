@@ -115,3 +115,6 @@ const (
 )
 
 func (t *Task) isEstablished() bool { return t.State == Ready || t.State == Unready }
+
+// isQueued reports whether the task was pending before this call. One that the call starts has no ID yet.
+func (t *Task) isQueued() bool { return t.State == Pending && t.ID != "" }

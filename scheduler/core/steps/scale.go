@@ -54,7 +54,7 @@ func KeptInstances(j *record.Job, spec *api.Spec) int {
 	return n
 }
 
-// UntestedWarning is for a deploy of an autoscaled service that has no instances.
+// UntestedWarning is for a deploy of a service that has no instances, until it autoscales or a temporary scale ends.
 func UntestedWarning(job string) string {
 	return "the service is scaled to 0, so its deploy succeeds at once, without an instance or a canary: " +
 		"to test a spec, run `perigee scale " + job + " 1 --for 10m` before you deploy it"

@@ -110,7 +110,10 @@ func (p *Policy) All(n int) []Step {
 // many instances may be unavailable. The unplaced ones among the n, which have had no capacity, count only against an
 // explicit availability.
 func (p *Policy) MoveLimits(n, size, unplaced int) (surge, unavailable int) {
-	unavailable = p.UnavailableOf(n-unplaced, size) + unplaced
+	unavailable = p.UnavailableOf(n, size)
+	if unplaced > 0 { // but they are no reason to stop the last instance that serves
+		unavailable = max(unavailable, min(p.UnavailableOf(n-unplaced, size)+unplaced, n-1))
+	}
 	if p.spec.Availability != nil {
 		unavailable = min(unavailable, n-p.spec.Keeps(n))
 	}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -50,6 +51,8 @@ func (p *planner) simulatePlacement() {
 		}
 		if i >= p.desiredInstances() {
 			t.vacate(i) // stops immediately
+		} else if !t.keepsTasks() {
+			t.vacateLeftovers(i)
 		}
 	}
 	if stuck := t.placeAll(); stuck != nil {
@@ -165,6 +168,20 @@ func (t *trial) vacate(instance int) {
 		t.Vacate(task, t.keepsTasks(), t.specOf(task))
 	}
 	t.slots[instance].tasks = nil
+}
+
+// vacateLeftovers ends the tasks of an instance that are stopping, or that a new deploy stops at once: a blue-green set
+// without traffic, and the unproven tasks of the deploy that it replaces.
+func (t *trial) vacateLeftovers(instance int) {
+	s := &t.slots[instance]
+	s.tasks = slices.DeleteFunc(s.tasks, func(task *record.Task) bool {
+		isUnproven := task.ReadyAt == 0 && t.generation(task.Deploy) != t.generation(t.job.Stable)
+		isLeftover := task.StopAt != 0 || isUnproven || t.job.IsStandby(task)
+		if isLeftover {
+			t.Vacate(task, false, t.specOf(task))
+		}
+		return isLeftover
+	})
 }
 
 // keepsTasks reports whether the existing tasks continue.

@@ -134,7 +134,7 @@ func (w *world) checkStop(t *task) {
 		}
 		return
 	}
-	if !t.wasServing && w.since(t.leftAt) >= unreadyGrace {
+	if t.mustRestart && !t.wasServing && w.since(t.leftAt) >= unreadyGrace {
 		required = min(required, w.size()-1)
 	}
 	if w.instancesWith(w.isWorthKeeping) < required {
