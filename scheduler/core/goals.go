@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
@@ -85,7 +86,7 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 // the job's, unless that has not succeeded.
 func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	target := j.target()
-	isGivenUp := target.rec.State == deployFailed || target.rec.State == deploySuperseded
+	isGivenUp := target.rec.State != deploySucceeded
 	goal := reconcile.Goal{Current: target.class.version()}
 	if !isGivenUp && !target.class.isStateful() { // with volumes, it would wait for a stop that never comes
 		goal.Next = goal.Current
@@ -98,10 +99,10 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	case other != nil:
 		goal.Current = other.class.version()
 	case s.newest() != nil: // of the target
-		if j.hasFailedRollback() && !s.hasMovedTo(target.class, false) {
+		if j.hasFailedRollback() && !s.hasMovedTo(target.class, target.class.spec.Update.StopFirst) {
 			goal.Current = cmp.Or(j.interruptedByRollback(s), goal.Current)
 		}
-	case s.last != nil && s.last.wasRestarted() && j.canRestartOn(s.last.class) && !s.last.class.deploy.isUndone():
+	case j.isRestartedSinceDeploy(s.last):
 		goal.Current = s.last.class.version()
 	case isGivenUp && !s.hasMovedTo(target.class, target.class.spec.Update.StopFirst):
 		if old := j.restingClass(s, nil, target.class); j.canRestartOn(old) {
@@ -111,9 +112,18 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	return goal
 }
 
+// isRestartedSinceDeploy reports whether a task, which may be nil, was stopped for another of its version, and no
+// deploy has ended since.
+func (j *job) isRestartedSinceDeploy(t *task) bool {
+	if t == nil || !t.wasRestarted() || !j.canRestartOn(t.class) {
+		return false
+	}
+	return !slices.ContainsFunc(j.deploys, func(d *deploy) bool { return d.rec.EndedAt >= t.rec.StopAt })
+}
+
 // hasFailedRollback reports whether the last deploy may have ended halfway back to the job's target.
 func (j *job) hasFailedRollback() bool {
-	return j.latest().rec.State == deployFailed && j.latest() != j.target()
+	return j.latest().rec.State == deployFailed && j.target().rec.State == deploySucceeded
 }
 
 // untilItsTurn returns the class that an instance without an established task runs until a deploy reaches it. It
@@ -150,9 +160,7 @@ func (r *rollout) isUnprovenFor(s *slot) bool {
 		return false
 	}
 	wasThereAtStart := func(t *task) bool { return t.rec.CreatedAt <= began && (t.live() || t.rec.EndedAt >= began) }
-	isOld := func(t *task) bool { return t.rec.CreatedAt > began && t.class.gen != r.deploy.class.gen }
-	beganOnNew := s.onGen(r.deploy.class.gen) != nil && s.latest(isOld) == nil
-	return s.latest(wasThereAtStart) == nil && !beganOnNew
+	return s.latest(wasThereAtStart) == nil
 }
 
 func (r *rollout) beganPaused() bool { return r.rec.FromPause || r.rec.Resumed }
@@ -181,8 +189,11 @@ func (r *rollout) interruptedByDeploy(s *slot) reconcile.Version {
 // only moved, or served beside a replacement that is not ready. After any other end, the instance rolls back.
 func (j *job) interruptedByRollback(s *slot) reconcile.Version {
 	back := j.target().class
-	served := s.latest(func(t *task) bool { return t.rec.ReadyAt != 0 })
-	if served == nil || served.class.isBlueGreen() || served.class.deploy.isUndone() || !j.canRestartOn(served.class) {
+	served := s.latest((*task).hasBeenReady)
+	if served == nil || !j.canRestartOn(served.class) {
+		return reconcile.None
+	}
+	if cl := served.class; cl.gen < back.gen || cl.isBlueGreen() || cl.deploy.isUndone() {
 		return reconcile.None
 	}
 	ranBeside := func(t *task) bool {

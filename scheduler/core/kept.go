@@ -40,7 +40,8 @@ func (s *slot) placeOfCrashed(old *task) []placement.Kept {
 	if restart == nil || restart.launched() {
 		return nil
 	}
-	return []placement.Kept{{Agent: old.rec.Agent, Instance: old.rec.Instance, Class: restart.class.placing, Awaited: true}}
+	return []placement.Kept{{Agent: old.rec.Agent, Instance: old.rec.Instance, Class: restart.class.placing,
+		Awaited: true, WithinJob: true}}
 }
 
 // loadKept finds the places that an earlier leader has kept for a service.
@@ -51,7 +52,10 @@ func (sv *services) loadKept(j *job) {
 			continue
 		}
 		for _, t := range slices.Concat(s.ended, s.live) {
-			if (t.rec.Keeps != "" && t.rec.LaunchedAt != 0) || t.hasCrashedInDeploy() {
+			// An earlier task may have a later time, if a clock was set back.
+			hasServedSince := func(next *task) bool { return next.rec.Id > t.rec.Id && next.rec.ReadyAt > t.rec.StopAt }
+			hasMadeWay := t.rec.Keeps != "" && t.rec.LaunchedAt != 0 && !slices.ContainsFunc(s.ended, hasServedSince)
+			if hasMadeWay || t.hasCrashedInDeploy() {
 				j.displaced = append(j.displaced, t)
 			}
 		}
@@ -98,10 +102,8 @@ func (sv *services) placesOf(old *task) (places []placement.Kept) {
 	if !old.stopping() {
 		return s.placeOfCrashed(old)
 	}
-	// An earlier task may have a later time, if a clock was set back.
-	isRecovered := func(t *task) bool { return t.rec.Id > old.rec.Id && t.rec.ReadyAt > old.rec.StopAt }
 	if j.rec.Paused || j.rec.Removing || !j.rec.HasInstance(old.rec.Instance) || old.class == nil ||
-		s.serving() != nil || slices.ContainsFunc(s.ended, isRecovered) {
+		s.serving() != nil {
 		return nil
 	}
 	if !old.live() {

@@ -207,7 +207,8 @@ func (sv *services) isExempt(r *rollout, p *phase, position int) bool {
 	if r.isOutOfRetries(instance) { // if that fails the deploy, it must not stop another instance first
 		return p.toleratesFailures
 	}
-	return position >= p.end && s.countActive() < 2 && !r.job.awaitsReturn(instance)
+	isReached := position < p.end || s.onGen(p.next.gen) != nil
+	return !isReached && !r.job.awaitsReturn(instance)
 }
 
 // toleratesFailures reports whether the instances that a deploy has given up on are within update.failures.

@@ -129,9 +129,10 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 	if !sv.takeInstanceChange(cl.job) {
 		return
 	}
+	isBetweenVersions := cl.job.rollout != nil || cl.job.hasFailedRollback()
 	rec := &record.Task{
 		Instance: instance, Attempt: s.attempts + 1, Priority: sv.priority(cl.job, int32(cl.spec.Priority)),
-		Pin: s.agent,
+		Pin: s.agent, Sole: isBetweenVersions && s.newest() == nil,
 	}
 	if last := s.lastOn(cl.gen); last != nil && s.onGen(cl.gen) == nil && last.rec.Pin == s.agent {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)

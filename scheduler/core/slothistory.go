@@ -46,13 +46,14 @@ func (s *slot) incumbent() *task {
 	})
 }
 
-// hasMovedTo reports whether an instance without an incumbent has given up its earlier version for next.
+// hasMovedTo reports whether an instance without an incumbent has given up its earlier version for next: a task of
+// next has served it or has been its only one, or the old task was stopped for one.
 func (s *slot) hasMovedTo(next *class, stopsFirst bool) bool {
-	hasTried, hasRestarted := false, false
+	hasTried, hasOld := false, false
 	for t := range s.history() {
 		switch {
 		case t.class.gen == next.gen:
-			if t.rec.ReadyAt != 0 || (stopsFirst && t.rec.LaunchedAt != 0) {
+			if t.rec.ReadyAt != 0 || t.rec.Sole || (stopsFirst && t.rec.LaunchedAt != 0) {
 				return true
 			}
 			hasTried = true
@@ -60,11 +61,11 @@ func (s *slot) hasMovedTo(next *class, stopsFirst bool) bool {
 			return true
 		case t.rec.ReadyAt != 0:
 			return false
-		case t.live() && !t.stopping():
-			hasRestarted = true
+		case !t.stopping():
+			hasOld = true
 		}
 	}
-	return hasTried && !hasRestarted
+	return hasTried && !hasOld
 }
 
 // lastServed returns the class, other than except, that an instance was last meant to serve on; nil if there is none.
@@ -113,3 +114,5 @@ func (t *task) wasRestarted() bool { return t.class != nil && t.rec.Successor ==
 
 // leftAt returns when a task stopped or ended, or the largest time if it has not.
 func (t *task) leftAt() int64 { return cmp.Or(t.rec.StopAt, t.rec.EndedAt, math.MaxInt64) }
+
+func (t *task) hasBeenReady() bool { return t.rec.ReadyAt != 0 }

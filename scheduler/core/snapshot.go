@@ -225,10 +225,15 @@ func (s *slot) isLeftover(t *task) bool {
 // isUnplaced reports whether an instance has had no capacity since a deploy began.
 func (sv *services) isUnplaced(r *rollout, s *slot) bool {
 	t := s.newest()
+	if t == nil || t.launched() || s.agent != "" || sv.placer.PinOf(t) != "" {
+		return false
+	}
 	hasRunInDeploy := func(t *task) bool {
 		return t.rec.LaunchedAt != 0 && (t.live() || t.rec.EndedAt >= r.deploy.rec.CreatedAt)
 	}
-	if t == nil || t.launched() || s.agent != "" || sv.placer.PinOf(t) != "" || s.latest(hasRunInDeploy) != nil {
+	served := s.latest((*task).hasBeenReady)
+	hasMadeWay := served != nil && served.rec.Successor != 0 && !served.class.isBlueGreen()
+	if hasMadeWay || s.latest(hasRunInDeploy) != nil {
 		return false
 	}
 	if !t.foundNoRoom && t.Queued() && sv.mesos.subscribed && !sv.inRestoreGrace() && sv.hasScanBudget(t.job) {

@@ -3768,6 +3768,7 @@ type Task struct {
 	Infrastructure  bool                   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`       // ended by the cluster, so the failure does not count
 	Replace         bool                   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                     // to be replaced by a similar task that starts before this one stops
 	MustRestart     bool                   `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`           // replace is not only for a drain or rebalance, so the end of one does not cancel it
+	Sole            bool                   `protobuf:"varint,100,opt,name=sole,proto3" json:"sole,omitempty"`                          // created during a deploy or rollback as the only task of its instance
 	Unchecked       bool                   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
 	SkipHealthUntil int64                  `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"` // of the api.HealthSkip that its executor has
 	Moves           bool                   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                         // replace is for rebalancing its service, and requires capacity for both tasks
@@ -4060,6 +4061,13 @@ func (x *Task) GetReplace() bool {
 func (x *Task) GetMustRestart() bool {
 	if x != nil {
 		return x.MustRestart
+	}
+	return false
+}
+
+func (x *Task) GetSole() bool {
+	if x != nil {
+		return x.Sole
 	}
 	return false
 }
@@ -5268,7 +5276,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xb6\x13\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xca\x13\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5308,7 +5316,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\astarted\x18\x1e \x01(\bR\astarted\x12&\n" +
 	"\x0einfrastructure\x18\x1f \x01(\bR\x0einfrastructure\x12\x18\n" +
 	"\areplace\x18* \x01(\bR\areplace\x12\"\n" +
-	"\fmust_restart\x18Y \x01(\bR\fmust_restart\x12\x1c\n" +
+	"\fmust_restart\x18Y \x01(\bR\fmust_restart\x12\x12\n" +
+	"\x04sole\x18d \x01(\bR\x04sole\x12\x1c\n" +
 	"\tunchecked\x18, \x01(\bR\tunchecked\x12,\n" +
 	"\x11skip_health_until\x18_ \x01(\x03R\x11skip_health_until\x12\x14\n" +
 	"\x05moves\x18. \x01(\bR\x05moves\x12\x16\n" +

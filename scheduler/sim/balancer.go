@@ -114,6 +114,9 @@ func (c *checks) checkRouted(t *record.Task) {
 		d.State.Terminal() && c.specOf(d).Update.Strategy == api.StrategyBlueGreen {
 		return // a set that never served remains when its deploy fails, and only then is added to the load balancer
 	}
+	if before := c.deploys.before[t.Job]; before != nil && !inEndpoints(before, t) {
+		return // it became ready without traffic, and the entry has then switched to its set
+	}
 	service, address := c.addressOf(t)
 	// Else it switches sets.
 	if j := c.w.journal.job(t.Job); address != "" && j != nil && inEndpoints(j, t) &&

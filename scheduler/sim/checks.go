@@ -192,11 +192,11 @@ func (c *checks) forgetJob(j *record.Job) {
 func (c *checks) entryWritten() {
 	c.checkInstantsRecorded()
 	c.checkBefore()
-	c.checkDeploys()
 	for _, t := range c.tasks.ready {
 		c.checkHealthyBeforeReady(t)
 		c.checkRouted(t)
 	}
+	c.checkDeploys()
 	c.checkLiveTasks()
 	c.checkAvailability()
 	c.checkDrained()

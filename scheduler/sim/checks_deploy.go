@@ -386,7 +386,8 @@ func (c *checks) servesOn(s slot, d *record.Deploy) bool {
 // stoppedSince reports whether the entry that ended a deploy also stopped one of its instances afterwards.
 func (c *checks) stoppedSince(s slot, d *record.Deploy) bool {
 	return slices.ContainsFunc(c.tasks.changed, func(t *record.Task) bool {
-		return slotOf(t) == s && t.Run == "" && t.Deploy == d.Number && t.ReadyAt != 0 && t.StopAt >= d.EndedAt
+		isOfDeploy := c.w.journal.generationOf(t.Job, t.Deploy) == d.TaskGeneration()
+		return slotOf(t) == s && t.Run == "" && isOfDeploy && t.ReadyAt != 0 && t.StopAt >= d.EndedAt
 	})
 }
 

@@ -144,6 +144,9 @@ func (l *layout) lentCPUs(job string) int64 {
 	}
 	j, next := l.job(owner), l.c.specOf(l.deploy(owner, r.Deploy))
 	instances := max(j.Instances, j.TimedScale().GetInstances(), r.GetInstancesAfter())
+	if next.Autoscale != nil {
+		instances = max(instances, uint32(next.Autoscale.MinInstances()))
+	}
 	return int64(instances) * max(placement.NeedsOf(l.targetOf(j).Spec).CPUs, placement.NeedsOf(next.Spec).CPUs)
 }
 

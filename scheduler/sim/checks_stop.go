@@ -114,7 +114,7 @@ func (d *decision) obstacleBeside(neighbor, stopped *record.Task, spec *parsedSp
 	f.residents = slices.DeleteFunc(f.residents, func(r *resident) bool {
 		return d.isNew(r) || r.slot == f.slot && !spec.IsStateful()
 	})
-	if spec.PerAgent {
+	if spec.PerAgent && l.targetOf(l.job(stopped.Job)).PerAgent {
 		f.pin = stopped.Pin
 	}
 	var reasons []string

@@ -140,6 +140,14 @@ func (c *checks) observeWipe(a *agent) {
 	maps.DeleteFunc(c.volumes.onDisk, func(_ string, v *diskVolume) bool { return v.agent == a })
 }
 
+// isOfRemovedJob reports whether old, which Mesos has reported as gone, has no record and none of next's volumes.
+func (c *checks) isOfRemovedJob(old, next *executorProcess) bool {
+	isShared := func(v api.Volume) bool {
+		return slices.ContainsFunc(next.def.Spec.Volumes, func(own api.Volume) bool { return own.Name == v.Name })
+	}
+	return c.w.journal.task(old.task.TaskID.Value) == nil && !slices.ContainsFunc(old.def.Spec.Volumes, isShared)
+}
+
 // checkWriter checks that a task that starts has its instance's data, and is its only writer.
 func (c *checks) checkWriter(x *executorProcess) {
 	vc, task := &c.volumes, x.task.TaskID.Value
@@ -166,7 +174,9 @@ func (c *checks) checkWriter(x *executorProcess) {
 	}
 	for _, a := range c.w.agents {
 		for _, id := range a.containerIDs() {
-			if o := a.executors[id]; o != x && o.def.Job == x.def.Job && o.def.Instance == x.def.Instance && isWriter(o) {
+			o := a.executors[id]
+			isSameInstance := o != x && o.def.Job == x.def.Job && o.def.Instance == x.def.Instance
+			if isSameInstance && isWriter(o) && !c.isOfRemovedJob(o, x) {
 				c.fail("never two writers: %s starts, and %s still runs", task, o.task.TaskID.Value)
 			}
 		}

@@ -121,8 +121,9 @@ func (c *checks) checkAvailability() {
 				serving++
 			}
 		}
-		for _, t := range c.tasks.replaced { // a preemption that disregards availability may have come later
-			if t.Job == key && !isProduction(key) && wasServing(t) && c.wasStopped(t, stopByPreemption) {
+		for _, t := range c.tasks.replaced { // a stop that disregards availability may have come later
+			isForced := c.wasStopped(t, stopAtDeadline) || (!isProduction(key) && c.wasStopped(t, stopByPreemption))
+			if t.Job == key && wasServing(t) && isForced {
 				serving++
 			}
 		}

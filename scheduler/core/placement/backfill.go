@@ -17,6 +17,8 @@ const (
 	holdInterval = 1_000  // how often holds are renewed, ms
 	// agentsPerHold limits the idle capacity: beyond one hold for so many agents, only a team without any gets one.
 	agentsPerHold = 25
+	// maxOverridden is how long a hold lasts, in ms, if only runs that override it keep its agent full.
+	maxOverridden = 10 * 60_000
 	// endsSoon is the longest wait for a run that counts as brief, in ms.
 	endsSoon = 60_000
 )
@@ -144,13 +146,24 @@ func (p *Placer) renewHolds() (holds []*claim) {
 		}
 		hasPreempted := !c.lane.pinned && p.Claims(cl) > 0
 		f := cl.rulesReject(a)
-		if hasPreempted || !cl.mayLaunch() || !a.active || f != fits && f != byClaim || !p.renewHold(c) {
+		if c.isFutile(p.now) {
+			c.lane.searchAt = p.now + holdAfter // the runs behind it get their turn
+			p.dropClaim(c)
+		} else if hasPreempted || !cl.mayLaunch() || !a.active || f != fits && f != byClaim || !p.renewHold(c) {
 			p.dropClaim(c)
 		} else if !c.lane.pinned {
 			holds = append(holds, c)
 		}
 	}
 	return holds
+}
+
+// isFutile reports whether a hold has outlasted the runs that it waited for, and others keep overriding it.
+func (c *claim) isFutile(now int64) bool {
+	isOlder := func(r resident) bool { return r.isTransient() && r.since <= c.since }
+	overrides := func(r resident) bool { return r.isTransient() && r.class.overrides(c) }
+	runs := c.agent.residents
+	return now >= c.since+maxOverridden && !slices.ContainsFunc(runs, isOlder) && slices.ContainsFunc(runs, overrides)
 }
 
 // renewHold updates a hold, and reports whether the services on its agent still leave enough.

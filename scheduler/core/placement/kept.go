@@ -20,6 +20,8 @@ type Kept struct {
 	Occupant *Class
 	// Stopping means that Mesos may offer the occupant's resources before it reports its end.
 	Stopping bool
+	// WithinJob means that it is kept only from the other deploys of its job.
+	WithinJob bool
 }
 
 // keptPlace is a Kept that is in effect.
@@ -75,7 +77,7 @@ func (p *Placer) SetKept(s *Siblings, places []Kept) {
 // awaitedOn returns the place that an agent keeps for the next task of a class, or nil.
 func (cl *Class) awaitedOn(a *agent) *keptPlace {
 	for _, k := range a.placer.kept[a.id] {
-		if k.Awaited && !k.isUsed && k.Class == cl.origin() && !a.placer.checksStop {
+		if k.Awaited && !k.WithinJob && !k.isUsed && k.Class == cl.origin() && !a.placer.checksStop {
 			return k
 		}
 	}
@@ -110,7 +112,7 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 		isForOtherDeploy := k.Class != cl.origin() && !hasPlace && cl.binding == nil
 		bindsOwnJob := k.Awaited && (p.checksStop || isForOtherDeploy)
 		switch {
-		case isOwn && !bindsOwnJob, (cl.Production || hasPlace) && !k.Class.Production:
+		case isOwn && !bindsOwnJob, !isOwn && k.WithinJob, (cl.Production || hasPlace) && !k.Class.Production:
 			continue
 		case isOwn:
 			k.Rollback = nil
