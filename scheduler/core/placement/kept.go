@@ -105,11 +105,12 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 	if len(p.kept[a.id]) == 0 || hasPlace && cl.Production {
 		return nil
 	}
+	isAwaited := slices.ContainsFunc(p.kept[a.id], func(k *keptPlace) bool { return k.Awaited && k.Class == cl.origin() })
 	var sum Charge
 	clashes := false
 	for _, place := range p.kept[a.id] {
 		k, isOwn := place.Kept, place.Class.siblings == cl.siblings
-		isForOtherDeploy := k.Class != cl.origin() && !hasPlace && cl.binding == nil
+		isForOtherDeploy := !isAwaited && cl.binding == nil
 		bindsOwnJob := k.Awaited && (p.checksStop || isForOtherDeploy)
 		switch {
 		case isOwn && !bindsOwnJob, !isOwn && k.WithinJob, (cl.Production || hasPlace) && !k.Class.Production:

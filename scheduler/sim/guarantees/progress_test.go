@@ -43,7 +43,7 @@ func (w *world) await(check func() *violation) {
 }
 
 func (w *world) timeoutFor(v *violation) time.Duration {
-	followsUnfinished := hasHistory(w) && w.deploys[len(w.deploys)-2].State == superseded
+	followsUnfinished := hasHistory(w) && w.deploys[len(w.deploys)-2].isUnfinishedMove()
 	isBroken := func(t *task) bool {
 		isLeftOver := followsUnfinished && !t.hasServed && t.CreatedAt < w.latest().CreatedAt
 		return t.failsCheck() && !isLeftOver

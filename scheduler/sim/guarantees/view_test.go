@@ -48,6 +48,11 @@ type deploy struct {
 	beganPaused  bool // nothing ran, so it moves all instances at once
 }
 
+// isUnfinishedMove reports whether a deploy that replaces tasks was superseded.
+func (d *deploy) isUnfinishedMove() bool {
+	return d.State == superseded && d.Kind != record.DeployKind_DEPLOY_KIND_IN_PLACE
+}
+
 type task struct {
 	*record.Task
 	version     version
