@@ -22,14 +22,7 @@ import (
 func TestLastRelease(t *testing.T) {
 	testtier.Require(t, testtier.All)
 	t.Parallel()
-	w := newStoppedWorld(t, sharedZooKeeper(t), shared.Chroot(t))
-	released := buildLastRelease(t)
-	for _, s := range w.schedulers {
-		s.binary = released
-		i := slices.Index(s.args, "--executor-url") // without it, each version serves its own executor
-		s.args = slices.Delete(s.args, i, i+2)
-	}
-	w.begin()
+	w, released := beginOnLastRelease(t)
 	before, checkProcesses := w.liveTasks(lone)
 	a, b, c := w.schedulers[0], w.schedulers[1], w.schedulers[2]
 
@@ -71,6 +64,19 @@ func TestLastRelease(t *testing.T) {
 	w.requireExecutor(lone, 1, released)
 	require.Len(t, w.effectsOf(web), 3*3, "each instance starts once per deploy")
 	t.Logf("%d acknowledged writes", len(w.responses.all()))
+}
+
+// beginOnLastRelease starts a world on the last release, and returns the path of its perigee too.
+func beginOnLastRelease(t *testing.T) (*world, string) {
+	w := newStoppedWorld(t, sharedZooKeeper(t), shared.Chroot(t))
+	released := buildLastRelease(t)
+	for _, s := range w.schedulers {
+		s.binary = released
+		i := slices.Index(s.args, "--executor-url") // without it, each version serves its own executor
+		s.args = slices.Delete(s.args, i, i+2)
+	}
+	w.begin()
+	return w, released
 }
 
 // buildLastRelease builds the commit that scripts/keep-release saved last, and returns the path of its perigee.

@@ -1,0 +1,227 @@
+package fault
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
+)
+
+// heldDeploy is the second deploy of a service with two instances, held in a phase.
+type heldDeploy struct {
+	name   string
+	update string // JSON fields
+	enter  func(*heldService)
+	leave  func(*heldService) // if it takes more than passing all checks
+	serves uint32             // the deploy that serves in the end
+}
+
+const blueGreen = `"strategy":"blue-green","keep":"1h"`
+
+func canaryStep(fields string) string {
+	return `"strategy":"canary","steps":[{"instances":1,` + fields + `}]`
+}
+
+func heldDeploys(gate string) []heldDeploy {
+	until := func(phase api.RolloutPhase) func(*heldService) {
+		return func(s *heldService) {
+			s.deploy(2)
+			s.awaitPhase(phase)
+		}
+	}
+	stuck, promote := (*heldService).deployStuck, (*heldService).promote
+	return []heldDeploy{
+		{"before", `"before":{"command":"until test -e $FLAGS/open; do sleep 1; done"}`, until(api.PhaseBefore), nil, 2},
+		{"rolling", `"batch":[1]`, stuck, nil, 2},
+		{"stop-first", `"batch":[1],"stop_first":true`, stuck, nil, 2},
+		{"paused", `"batch":[1]`, (*heldService).deployAndPause, (*heldService).resume, 2},
+		{"baking", canaryStep(`"bake":"1h","checks":{"healthy":true}`), until(api.PhaseBaking), promote, 2},
+		{"gate", canaryStep(`"checks":{"gate":{"url":"` + gate + `"}}`), until(api.PhaseGate), promote, 2},
+		{"promotion", canaryStep(`"manual":true`), until(api.PhasePromotion), promote, 2},
+		{"returning", `"batch":[1]`, (*heldService).rollBackIntoStuck, nil, 1},
+		{"unswitched", `"strategy":"blue-green","keep":"1s"`, stuck, nil, 2},
+		{"keeping", blueGreen, until(api.PhaseKeeping), (*heldService).rollBack, 1},
+		{"switching-back", blueGreen, (*heldService).switchBackToUnready, nil, 1},
+		{"replaced", `"batch":[1]`, (*heldService).replaceStuck, nil, 3},
+		{"replaced-set", `"strategy":"blue-green","keep":"1s"`, (*heldService).replaceStuck, nil, 3},
+	}
+}
+
+// TestLastRelease_DeploysFinishAfterAnUpgrade lets the last release begin a deploy for each phase.
+func TestLastRelease_DeploysFinishAfterAnUpgrade(t *testing.T) {
+	testtier.Require(t, testtier.All)
+	t.Parallel()
+	gate := httptest.NewServer(http.NotFoundHandler())
+	defer gate.Close()
+	w, _ := beginOnLastRelease(t)
+	w.stopWrites()
+	var services []*heldService
+	for _, held := range heldDeploys(gate.URL) {
+		s := &heldService{w: w, heldDeploy: held, job: "phases/prod/" + held.name,
+			flags: filepath.Join(effectsDir(), program.UniqueName("flags"))}
+		require.NoError(t, os.Mkdir(s.flags, 0o755))
+		s.deploy(1)
+		w.awaitDeployed(s.job, 1)
+		s.enter(s)
+		services = append(services, s)
+	}
+	before := map[string][]string{}
+	for _, s := range services {
+		before[s.job] = s.keptTasks()
+	}
+
+	w.rollTo(built.perigee, w.schedulers...)
+
+	for _, s := range services {
+		if isHeld := s.serves != 3; isHeld { // nothing holds a replacing deploy
+			require.Equal(t, before[s.job], s.keptTasks(), "the upgrade changes no task of %s", s.job)
+		}
+		s.setFlag("open")
+		if s.leave != nil {
+			s.leave(s)
+		}
+	}
+	for _, s := range services {
+		s.requireFinished()
+	}
+}
+
+// heldService has a readiness check that fails while the flag VERSION.INSTANCE is set, until the flag "open" is.
+type heldService struct {
+	heldDeploy
+	w     *world
+	job   string
+	flags string // directory
+}
+
+func (s *heldService) setFlag(name string) {
+	require.NoError(s.w, os.WriteFile(filepath.Join(s.flags, name), nil, 0o644))
+}
+
+func (s *heldService) must(_ any, err error) {
+	s.w.Helper()
+	require.NoError(s.w, err, s.job)
+}
+
+func (s *heldService) deploy(version int) {
+	update := s.update
+	if version == 1 {
+		update = ""
+	}
+	spec, err := api.DecodeSpec(fmt.Appendf(nil, `{"job":%q,"kind":"service","instances":2,
+		"command":"exec sleep 1000000","env":{"FLAGS":%q},"resources":{"cpus":0.01,"memory":"16MiB"},"update":{%s},
+		"ready":{"interval":"1s","command":{"command":"test -e $FLAGS/open || test ! -e $FLAGS/%d.$PERIGEE_INSTANCE"}}}`,
+		s.job, s.flags, update, version))
+	require.NoError(s.w, err)
+	s.must(s.w.leader().StartDeploy(s.w.Context(), &api.DeployRequest{Spec: *spec, Replace: true}, client.WriteOptions{}))
+}
+
+func (s *heldService) deployStuck() {
+	s.setFlag("2.1")
+	s.deploy(2)
+	s.awaitUnready(2, 1)
+}
+
+func (s *heldService) deployAndPause() {
+	s.deployStuck()
+	s.must(s.w.leader().PauseDeploy(s.w.Context(), s.job, 2, "", client.WriteOptions{}))
+}
+
+func (s *heldService) replaceStuck() {
+	s.deployStuck()
+	s.deploy(3)
+}
+
+func (s *heldService) rollBackIntoStuck() {
+	s.deployStuck()
+	s.setFlag("1.0")
+	s.rollBack()
+	s.awaitUnready(1, 0)
+}
+
+func (s *heldService) switchBackToUnready() {
+	s.deploy(2)
+	s.awaitPhase(api.PhaseKeeping)
+	for instance := range 2 {
+		s.setFlag(fmt.Sprint("1.", instance))
+		s.awaitUnready(1, instance)
+	}
+	s.rollBack()
+	s.awaitPhase(api.PhaseReturning)
+}
+
+func (s *heldService) resume() {
+	s.must(s.w.leader().ResumeDeploy(s.w.Context(), s.job, 2, "", client.WriteOptions{}))
+}
+
+func (s *heldService) promote() {
+	s.must(s.w.leader().PromoteDeploy(s.w.Context(), s.job, 2, false, client.WriteOptions{}))
+}
+
+func (s *heldService) rollBack() {
+	s.must(s.w.leader().Rollback(s.w.Context(), s.job, api.RollbackRequest{}, client.WriteOptions{}))
+}
+
+// tasks returns the live tasks that are not stopping.
+func (s *heldService) tasks() []api.Task {
+	page, err := s.w.leader().Tasks(s.w.Context(), client.TaskFilter{Job: s.job})
+	require.NoError(s.w, err)
+	return slices.DeleteFunc(page.Items, func(t api.Task) bool { return t.Stopping != "" })
+}
+
+func (s *heldService) keptTasks() (ids []string) {
+	for _, t := range s.tasks() {
+		ids = append(ids, t.ID)
+	}
+	return ids
+}
+
+func (s *heldService) awaitUnready(deploy uint32, instance int) {
+	const failuresUntilUnready = 3
+	isUnready := func(t api.Task) bool {
+		hasFailed := t.ReadyCheck != "" && (t.ReadyAt == nil || t.ReadyFailures >= failuresUntilUnready)
+		return t.Deploy == deploy && *t.Instance == instance && hasFailed
+	}
+	eventually(s.w.T, s.job+" has its unready task", func() error {
+		if tasks := s.tasks(); !slices.ContainsFunc(tasks, isUnready) {
+			return fmt.Errorf("none of %d tasks is", len(tasks))
+		}
+		return nil
+	})
+}
+
+func (s *heldService) awaitDeploy(number uint32, desc string, cond func(*api.Deploy) bool) {
+	eventually(s.w.T, s.job+" is "+desc, func() error {
+		d, err := s.w.leader().Deploy(s.w.Context(), s.job, number)
+		if err == nil && !cond(d) {
+			return fmt.Errorf("it is %s (%s): %+v", d.State, d.Reason, d.Rollout)
+		}
+		return err
+	})
+}
+
+func (s *heldService) awaitPhase(phase api.RolloutPhase) {
+	s.awaitDeploy(2, string(phase), func(d *api.Deploy) bool { return d.Rollout != nil && d.Rollout.Phase == phase })
+}
+
+func (s *heldService) requireFinished() {
+	last, state := s.serves, api.DeploySucceeded
+	if s.serves == 1 {
+		last, state = 2, api.DeployRolledBack
+	}
+	s.awaitDeploy(last, string(state), func(d *api.Deploy) bool { return d.State == state && d.Rollout == nil })
+	s.w.awaitReady(s.job, 2)
+	for _, t := range s.tasks() {
+		require.Equal(s.w, s.serves, t.Deploy, s.job)
+	}
+}
