@@ -53,11 +53,7 @@ func (d *decision) checkClaims() {
 }
 
 func (d *decision) checkVictims(preemptor *record.Task, victims []*record.Task) {
-	if d.c.tasks.preemptedFrom == nil {
-		d.c.tasks.preemptedFrom = map[string]uint32{}
-	}
 	for _, t := range victims {
-		d.c.tasks.preemptedFrom[t.Id] = d.job(t.Job).GetInstances()
 		if t.Run != "" {
 			d.c.w.cover("run preempted")
 		}

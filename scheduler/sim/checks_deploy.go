@@ -345,8 +345,8 @@ func (c *checks) checkReplacement(list []*record.Task) {
 	for _, t := range list {
 		gen := c.w.journal.generationOf(t.Job, t.Deploy)
 		same := byGeneration[gen]
-		isRequested := len(same) == 1 && (c.tasks.replaceRequested[same[0].Id] || c.tasks.replaceRequested[t.Id])
-		if len(same) > 0 && !isRequested {
+		stays := func(o *record.Task) bool { return !c.tasks.replaceRequested[o.Id] }
+		if stays(t) && slices.ContainsFunc(same, stays) {
 			c.fail("at most one live task: instance %d of %s has %s and %s, both of generation %d",
 				t.Instance, t.Job, same[0].Id, t.Id, gen)
 		}

@@ -25,6 +25,7 @@ func (d *decision) checkStops() {
 			}
 			cause := d.causeOf(m)
 			d.c.tasks.stops[taskStop{m.Id, m.StopAt}] = cause
+			d.c.tasks.instancesAfterStop[m.Id] = d.job(m.Job).GetInstances()
 			if cause.isVoluntary() {
 				d.checkVoluntaryStop(m, cause)
 			}
@@ -119,8 +120,9 @@ func (d *decision) obstacleBeside(neighbor, stopped *record.Task, spec *parsedSp
 	}
 	var reasons []string
 	for _, at := range d.sites() {
-		f.offered = d.offered(at.id)
+		f.offered, f.freedPorts = d.offered(at.id), 0
 		if at.id == stopped.Agent {
+			f.freedPorts = len(stopped.Ports)
 			f.offered = f.offered.Plus(needsOf(l.specOf(stopped), stopped))
 		}
 		obstacle := f.obstacle(at)

@@ -36,10 +36,10 @@ type taskChecks struct {
 
 	stops        map[taskStop]stopCause
 	stoppedFirst map[slot]*record.Task // until the instance is ready again
-	// preemptedFrom has how many instances the job of each victim had in the step that preempted it.
-	preemptedFrom map[string]uint32
-	hasRunOn      map[jobHost]bool
-	lastUpdate    map[string]string // by task: uuid of the last update from its executor or agent
+	// instancesAfterStop has, by task, how many instances its job had after the step that stopped it.
+	instancesAfterStop map[string]uint32
+	hasRunOn           map[jobHost]bool
+	lastUpdate         map[string]string // by task: uuid of the last update from its executor or agent
 
 	// Executors in start order. Some of them may have exited.
 	executors map[string]*executorProcess // by task
@@ -56,7 +56,8 @@ func newTaskChecks() taskChecks {
 		updates: map[string]core.MesosState{}, killed: map[string]int{}, lastUpdate: map[string]string{},
 		executors: map[string]*executorProcess{}, bySlot: map[slot][]*executorProcess{},
 		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{},
-		stops: map[taskStop]stopCause{}, stoppedFirst: map[slot]*record.Task{}}
+		instancesAfterStop: map[string]uint32{},
+		stops:              map[taskStop]stopCause{}, stoppedFirst: map[slot]*record.Task{}}
 }
 
 // resetEntry resets the lists of the current entry.

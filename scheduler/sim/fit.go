@@ -28,8 +28,9 @@ type fit struct {
 	pin    string
 	strict bool
 	// isOffered means that Mesos has offered its ports. It does so before it reports the end of the task that had them.
-	isOffered bool
-	offered   placement.Amounts // free for the same reason, whatever the records say
+	isOffered  bool
+	offered    placement.Amounts // free for the same reason, whatever the records say
+	freedPorts int               // by the task that it replaces, likewise
 }
 
 func (l *layout) fitOf(t *record.Task, strict bool) fit {
@@ -113,7 +114,8 @@ func (f fit) roomObstacle(at site, own []*record.Volume) string {
 		free.ports -= len(f.reservedPorts(at))
 		free.Amounts = free.Minus(f.headroom(at))
 	}
-	if !covers(free.Max(f.offered), needs) || max(free.ports, 0) < len(f.spec.Ports) || max(free.mounts, 0) < mounts {
+	lacksPorts := max(free.ports, f.freedPorts) < len(f.spec.Ports)
+	if !covers(free.Max(f.offered), needs) || lacksPorts || max(free.mounts, 0) < mounts {
 		return "it has no room"
 	}
 	return ""

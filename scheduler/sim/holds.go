@@ -108,8 +108,8 @@ func (c *checks) checkAvailability() {
 			continue
 		}
 		serving, n := 0, int(j.Instances)
-		if before, ok := c.tasks.preemptedFrom[moved[key]]; ok && c.spec(j).PerAgent {
-			n = min(n, int(before)) // an agent may have joined in a later step of the entry
+		if before, ok := c.tasks.instancesAfterStop[moved[key]]; ok {
+			n = min(n, int(before)) // the job may have grown in a later step of the entry
 		}
 		for _, i := range instancesOf(j) {
 			if c.serves(slot{key, i}) {

@@ -113,7 +113,8 @@ func volumesOf(s slot, all []*record.Volume) []*record.Volume {
 }
 
 // reservationMismatch checks that an unused volume keeps only its disk, and that an instance that runs its job's spec
-// has exactly the reservation for that.
+// has reserved no more than that needs. It has less only if its agent has missed an operation that the master had
+// applied; the next start repairs that.
 func (c *checks) reservationMismatch(v *record.Volume, all []*record.Volume) string {
 	j, s := c.w.journal.job(v.Job), slot{v.Job, v.Instance}
 	if j == nil || v.Abandoned || v.Orphaned != "" || v.Instance > 0 && !j.HasInstance(v.Instance) && len(j.Timed) == 0 {
@@ -130,7 +131,7 @@ func (c *checks) reservationMismatch(v *record.Volume, all []*record.Volume) str
 	for _, each := range volumesOf(s, all) {
 		sum = sum.Plus(placement.ReservedWith(each))
 	}
-	if need := needsOf(c.spec(j), nil); sum != need {
+	if need := needsOf(c.spec(j), nil); !covers(need, sum) {
 		return fmt.Sprintf("instance %d of %s has reserved %v, and needs %v", v.Instance, v.Job, sum, need)
 	}
 	return ""

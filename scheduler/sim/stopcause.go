@@ -60,10 +60,14 @@ func (d *decision) causeOf(t *record.Task) stopCause {
 
 func (d *decision) voluntaryCauseOf(t *record.Task) stopCause {
 	isAbout := func(e *record.Event) bool { return e.Task == t.Id }
+	isUpdated := func(o *record.Task) bool { // t, or the replacement that has just taken over from it
+		generation := d.deploy(t.Job, t.Deploy).TaskGeneration()
+		return o.StopAt == t.StopAt && o.Successor != 0 && o.Successor != generation
+	}
 	switch {
 	case d.drainOf(t.Host) != nil && d.isEvicted(t):
 		return stopForEviction
-	case t.Successor != 0 && t.Successor != d.deploy(t.Job, t.Deploy).TaskGeneration():
+	case slices.ContainsFunc(d.live.slots[slotOf(t)], isUpdated):
 		return stopForDeploy
 	case d.taskBefore(t).Replace, d.hasEvent("task.restart_asked", isAbout):
 		return stopForRestart
@@ -74,11 +78,15 @@ func (d *decision) voluntaryCauseOf(t *record.Task) stopCause {
 // isEvicted reports whether an instance on a draining machine goes with it. A per-agent one does after all other tasks.
 func (d *decision) isEvicted(t *record.Task) bool {
 	l := d.layout()
-	if !l.targetOf(l.job(t.Job)).PerAgent {
+	isPerAgent := func(job string) bool { // a deploy may have come later in the step
+		before, _ := d.previous[record.JobKey(job)].(*record.Job)
+		return l.targetOf(l.job(job)).PerAgent || (before != nil && l.targetOf(before).PerAgent)
+	}
+	if !isPerAgent(t.Job) {
 		return l.specOf(t).IsStateful() && t.Infrastructure
 	}
 	return !slices.ContainsFunc(l.residents, func(r *resident) bool {
-		return r.task.GetHost() == t.Host && !l.targetOf(l.job(r.job)).PerAgent && !d.isNew(r)
+		return r.task.GetHost() == t.Host && !isPerAgent(r.job) && !d.isNew(r)
 	})
 }
 

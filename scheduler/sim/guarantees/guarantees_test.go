@@ -76,6 +76,26 @@ func TestSnapshot_ChangesNoTrace(t *testing.T) {
 	}
 }
 
+// These triples each show a fault that no pair does, so they run in every tier.
+func TestSelectedTriples(t *testing.T) {
+	for _, name := range []string{
+		"bg-switch-back/ordinary/full/pause-job,deploy-count,replace-failing-before",
+		"canary-bake/balanced/full/cancel,scale-up,deploy-count",
+		"canary-bake/stop-first/full/crash-new,scale-up,deploy-count",
+		"canary-gate/stop-first/full/drain-new,crash-old,crash-new",
+		"degraded/autoscaled/full/replace-failing-before,scale-up,replace",
+		"degraded/balanced/full/preempt,scale-up,preempt",
+		"rollback/ordinary/roomy/rollback,replace-failing-before,pause-job",
+		"too-large/balanced/full/preempt,crash-old,scale-up",
+		"too-large/per-agent/roomy/drain-old,drain-old,drain-old",
+		"too-large/per-agent/roomy/lose-agent,drain-old,scale-up",
+	} {
+		s, err := parseSequence(name)
+		require.NoError(t, err)
+		require.Equal(t, outcome{}, s.play(nil), name)
+	}
+}
+
 func TestReplay(t *testing.T) {
 	s, err := parseSequence(cmp.Or(*replay, "steady/ordinary/roomy/crash-old+failover,replace"))
 	require.NoError(t, err)
