@@ -95,7 +95,9 @@ func (j *job) steadyGoal(s *slot) reconcile.Goal {
 	case incumbent != nil:
 		goal.Current = incumbent.class.version()
 	case target.rec.State == deploySuperseded:
-		goal.Current = j.restingClass(s, target, nil).version()
+		if old := j.restingClass(s, target, nil); j.canRestartOn(old) || s.onGen(old.gen) != nil {
+			goal.Current = old.version()
+		}
 	case other != nil:
 		goal.Current = other.class.version()
 	case s.newest() != nil: // of the target

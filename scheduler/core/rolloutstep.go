@@ -11,6 +11,9 @@ import (
 
 // checkStep records the progress of the current deploy step, and acts on it.
 func (ro *rollouts) checkStep(r *rollout, n int) {
+	if len(r.rec.Skipped) > r.policy.Failures.AtMost(n) { // agents have left, so a percentage tolerates fewer
+		ro.editRollout(r).Skipped = nil
+	}
 	step := r.step(n)
 	stable := 0
 	for i := range step.Target() {

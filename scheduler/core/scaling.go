@@ -75,7 +75,8 @@ func (js *jobs) beginScaling(j *job, hasChanged bool) {
 	if d := j.requested().rec; !d.State.Terminal() {
 		next.Deploy = d.Number
 	}
-	isRepeated := !hasChanged && next.Deploy == j.rec.Scaling.GetDeploy() && j.rec.Scaling.GetState() != deploySuperseded
+	last := j.rec.Scaling
+	isRepeated := !hasChanged && next.Deploy == last.GetDeploy() && last.GetState() != deploySuperseded
 	if isRepeated && (j.isScaling() || j.rec.Paused || j.tallyInstances().isComplete()) {
 		return
 	}

@@ -343,6 +343,10 @@ func (m *master) skippedCleanup(t *task) string {
 // ms.
 const reasonWait = 60_000
 
+// valuesWait is the same for an update with values, whose loss would change the result of a workflow. It exceeds the ten
+// minutes after which an agent resends an update at the latest.
+const valuesWait = 11 * 60_000
+
 // awaitsReason reports whether to ignore a terminal update that lacks the reason, the task's output values for its
 // workflow, or its earlier states. Mesos remembers such a task until the agent's own update is acknowledged, so that
 // one should follow with the details. If it does not arrive in time, the next incomplete update ends the task.
@@ -356,5 +360,9 @@ func (m *master) awaitsReason(t *task, to record.TaskState, u *Update) bool {
 	if t.endReportedAt == 0 {
 		t.endReportedAt = m.now
 	}
-	return m.now < m.afterStall(m.countsFrom(t.endReportedAt)+reasonWait)
+	wait := int64(reasonWait)
+	if lacksValues {
+		wait = valuesWait
+	}
+	return m.now < m.afterStall(m.countsFrom(t.endReportedAt)+wait)
 }

@@ -105,7 +105,8 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 	if len(p.kept[a.id]) == 0 || hasPlace && cl.Production {
 		return nil
 	}
-	isAwaited := slices.ContainsFunc(p.kept[a.id], func(k *keptPlace) bool { return k.Awaited && k.Class == cl.origin() })
+	awaitsClass := func(k *keptPlace) bool { return k.Awaited && k.Class == cl.origin() }
+	isAwaited := slices.ContainsFunc(p.kept[a.id], awaitsClass)
 	var sum Charge
 	clashes := false
 	for _, place := range p.kept[a.id] {

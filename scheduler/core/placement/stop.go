@@ -51,6 +51,10 @@ func (p *Placer) CheckStop(s Stop) (agentID, obstacle string) {
 	if f.hasRoom() && s.Next.losesNear(own, s.Task) {
 		f = byNear
 	}
+	knowsPorts := len(own.offers) > 0 || len(own.totalPorts) > 0
+	if f.hasRoom() && !knowsPorts && s.Next.ports > len(s.Task.Ports) {
+		return "", "its new task needs more ports, and Mesos has yet to list those of " + own.host
+	}
 	switch {
 	case f.hasRoom():
 		return own.id, ""

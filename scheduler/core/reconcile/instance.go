@@ -94,3 +94,10 @@ func (in *instance) isFreeing() bool {
 	}
 	return launched > 1
 }
+
+// isStopping reports whether a launched task of a version has yet to end.
+func (in *instance) isStopping(v Version) bool {
+	return slices.ContainsFunc(in.Tasks, func(t Task) bool {
+		return t.Version == v && t.IsStopping && t.State != Pending
+	})
+}

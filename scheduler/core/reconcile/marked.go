@@ -1,7 +1,5 @@
 package reconcile
 
-import "slices"
-
 // replaceMarked takes the next step in replacing a marked task with one of its own version.
 func (r *reconciler) replaceMarked(in *instance, t *Task) {
 	if replacement := in.newest(t.Version); replacement != t {
@@ -40,9 +38,4 @@ func (r *reconciler) awaitReplacement(in *instance, t, replacement *Task) {
 	default:
 		r.wait(t, Marked, ForReplacement)
 	}
-}
-
-// isStopping reports whether a launched task of a version has yet to end.
-func (in *instance) isStopping(v Version) bool {
-	return slices.ContainsFunc(in.Tasks, func(t Task) bool { return t.Version == v && t.IsStopping && t.State != Pending })
 }
