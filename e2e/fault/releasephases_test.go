@@ -123,7 +123,7 @@ func (s *heldService) deploy(version int) {
 		"ready":{"interval":"1s","command":{"command":"test -e $FLAGS/open || test ! -e $FLAGS/%d.$PERIGEE_INSTANCE"}}}`,
 		s.job, s.flags, update, version))
 	require.NoError(s.w, err)
-	request := &api.DeployRequest{Spec: *spec, Replace: true}
+	request := &api.DeployRequest{Spec: spec, Replace: true}
 	s.must(s.w.leader().StartDeploy(s.w.Context(), request, client.WriteOptions{}))
 }
 

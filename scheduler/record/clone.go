@@ -21,7 +21,7 @@ func (t *Task) Copy() *Task {
 		Priority: t.Priority, Avoid: t.Avoid, Home: t.Home, PlacedOn: t.PlacedOn,
 		Replace: t.Replace, Moves: t.Moves, Docker: t.Docker, ServesExec: t.ServesExec, Pin: t.Pin, Keeps: t.Keeps,
 		MustRestart: t.MustRestart,
-		Sole: t.Sole, Unchecked: t.Unchecked, SandboxRoot: t.SandboxRoot, Check: t.Check, Proven: t.Proven,
+		Sole:        t.Sole, Unchecked: t.Unchecked, SandboxRoot: t.SandboxRoot, Check: t.Check, Proven: t.Proven,
 		Outputs: t.Outputs, NoOutputs: t.NoOutputs, Processes: t.Processes, SkipHealthUntil: t.SkipHealthUntil,
 		ChecksReadiness: t.ChecksReadiness, ReadyCheck: t.ReadyCheck,
 		CheckFailures: t.CheckFailures, ReadyFailures: t.ReadyFailures,
