@@ -63,7 +63,7 @@ type Update struct {
 	Pulse Duration `json:"pulse,omitempty"`
 	// A command that runs once before a deploy touches any instance, as a run of the batch job `JOB--before`. It gets
 	// the new spec's image, artifacts, files, `setup`, environment and secrets, but no persistent volumes or fixed
-	// ports. It needs capacity and quota beside the instances, and must start within `deadline`. If it fails, so does
+	// ports. It needs capacity beside the instances, and must start within `deadline`. If it fails, so does
 	// the deploy, whatever `on_failure` is. Rollbacks, restarts, scaling and new versions of secrets do not repeat it.
 	Before *Before `json:"before,omitempty" otherwise:"pre_deploy,release_command,migrate"`
 }

@@ -240,7 +240,8 @@ func printExplanation(o *output, e *explanation) {
 	}
 	// A task that keeps failing may wait for an agent in between.
 	retrying := slices.DeleteFunc(slices.Clone(e.unplaced), func(t api.Task) bool {
-		return e.LastEnd[targetName(&t)].State != "failed"
+		last := e.LastEnd[targetName(&t)]
+		return last.State != "failed" || last.Deploy != t.Deploy
 	})
 	explainTasks(o, e, retrying, "are pending after a failure", func(*api.Task) string {
 		return "is pending after a failure"

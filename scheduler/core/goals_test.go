@@ -58,3 +58,12 @@ func TestMarkedTask_RecordsWhyItWaits(t *testing.T) {
 	w.play("restart "+checkedJob+"/0", "offer a1 cpus=0.1 mem=1", "wait 10s")
 	require.Contains(t, w.core.taskByID["abcd-000001"].rec.ReplaceWait, "too few instances are ready")
 }
+
+func TestSwitchBack_WithoutCapacitySaysWhatToDo(t *testing.T) {
+	w := newCheckedWorld(t)
+	blueGreen := `,"update":{"deadline":"1m","strategy":"blue-green","keep":"10m"}`
+	out := w.play(putChecked(2, commandCheck+blueGreen), roomyOffer, "update abcd-000003 RUNNING ready",
+		"update abcd-000004 RUNNING ready", "update abcd-000001 FAILED", "update abcd-000002 FAILED",
+		"rollback "+checkedJob, "wait 61s")
+	require.Contains(t, out, "deploy the old spec with `strategy: rolling` and --replace")
+}

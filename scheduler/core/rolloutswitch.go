@@ -81,7 +81,20 @@ func (ro *rollouts) checkOldSet(r *rollout, n int) {
 	j.stopWait = validText(strings.TrimSuffix(fmt.Sprintf(
 		"deploy %d keeps serving, since deploy %d has too few ready instances (%d, and it needs %d): %s",
 		r.deploy.rec.Number, r.rec.Back, ready, needed, ro.describeUnready(r, prev.gen, n, unexplained)), ": "))
+	if r.hasPendingOldTask() {
+		j.stopWait += "; if both sets do not fit, deploy the old spec with `strategy: rolling` and --replace"
+	}
 	ro.checkRollbackDeadline(r, n)
+}
+
+func (r *rollout) hasPendingOldTask() bool {
+	old := r.fallback().class
+	for position := range r.oldSetSize() {
+		if t := r.job.slot(r.job.rec.InstanceAt(position)).onGen(old.gen); t != nil && !t.launched() {
+			return true
+		}
+	}
+	return false
 }
 
 // abandonSwitchBack ends the wait for the old set. The job stays on the set that serves, unless it is paused.

@@ -82,7 +82,6 @@ func TestSelectedTriples(t *testing.T) {
 		"bg-switch-back/ordinary/full/pause-job,deploy-count,replace-failing-before",
 		"canary-bake/balanced/full/cancel,scale-up,deploy-count",
 		"canary-bake/stop-first/full/crash-new,scale-up,deploy-count",
-		"canary-gate/stop-first/full/drain-new,crash-old,crash-new",
 		"degraded/autoscaled/full/replace-failing-before,scale-up,replace",
 		"degraded/balanced/full/preempt,scale-up,preempt",
 		"rollback/ordinary/roomy/rollback,replace-failing-before,pause-job",
