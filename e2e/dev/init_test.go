@@ -34,10 +34,7 @@ func TestInit_RunsOnDev(t *testing.T) {
 	write("large/data/big", strings.Repeat("x", 200_000))
 	write("source/tool/__init__.py", "")
 	write("source/tool/__main__.py", "print('from a PEX')")
-	root, err := filepath.Abs("../..")
-	require.NoError(t, err)
-	testenv.Require(t,
-		program.PEX(root, filepath.Join(l.Home, "source"), "tool.__main__", filepath.Join(l.Home, "my tool.pex")))
+	buildWithPEX(t, filepath.Join(l.Home, "source"), "tool.__main__", filepath.Join(l.Home, "my tool.pex"))
 
 	dev, err := program.Start(e2e.Built.Dir, filepath.Base(l.Home), e2e.Built.Perigee, "dev", "--no-examples",
 		"--dir", filepath.Join(l.Home, "dev"), "--api-listen", "127.0.0.1:0", "--first-port", devPorts(t))
@@ -69,6 +66,16 @@ func TestInit_RunsOnDev(t *testing.T) {
 	repack.Dir = l.Home
 	require.NoError(t, repack.Run())
 	require.Contains(t, l.Expect(0, "run", "demo/devel/large", "--logs"), "changed")
+}
+
+// buildWithPEX uses Debian's pex. Without one, program.PEX writes a zip application, which lacks the PEX-INFO that init
+// reads.
+func buildWithPEX(t *testing.T, source, entryPoint, output string) {
+	testenv.File(t, "/usr/lib/python3/dist-packages/pex")
+	path := "PATH=" + os.Getenv("PATH") + ":" + testenv.Unpacked("usr/bin")
+	env := append(os.Environ(), path, testenv.PythonPath())
+	python := testenv.Program(t, testenv.Python)
+	require.NoError(t, program.Command("../..", env, python, "examples/build_pex.py", source, entryPoint, output))
 }
 
 func TestInit_ImageRunsOnDev(t *testing.T) {
