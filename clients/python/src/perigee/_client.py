@@ -26,6 +26,7 @@ from ._models import (
     RunState,
     Scaling,
     StartRuns,
+    WrittenDeploy,
 )
 from ._transport import NEVER, Request, Transport, log
 
@@ -109,7 +110,7 @@ class Client:
         is_scaling = deploy.scaling is not None and deploy.scaling.state == "in_progress"
         return self._wait_for_instances(deploy, timeout) if deploy.changed or is_scaling else deploy
 
-    def _wait_for_instances(self, deploy: Deploy, timeout: float | None) -> Deploy:
+    def _wait_for_instances(self, deploy: WrittenDeploy, timeout: float | None) -> Deploy:
         """Waits for the outcome of a spec that needed no deploy, and for surplus tasks to stop."""
         name, wanted = deploy.job, deploy.instances
 
