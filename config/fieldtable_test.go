@@ -181,7 +181,7 @@ func (f documentedField) typeName() string {
 	case reflect.TypeFor[api.Bytes]():
 		return "bytes"
 	case reflect.TypeFor[api.Portion]():
-		return "portion"
+		return "number or percentage"
 	case reflect.TypeFor[anyValue]():
 		return "any"
 	}
