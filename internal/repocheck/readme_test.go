@@ -31,6 +31,8 @@ func TestReadme_QuotesTheMeasuredFigures(t *testing.T) {
 		`burst finishes (\d+) runs`:                 `\| (\d+)/s \| \d+% of its rate`,
 		`files takes ([\d.]+) seconds`:              `20,000 files \| [\d.]+ s and ([\d.]+) s`,
 		`or (\d+) ms with`:                          `copy: false. \| \d+ ms and (\d+) ms`,
+		`new cluster, it finishes (\d+)`:            `on a new cluster \| (\d+)/s`,
+		`([\d,]+) if each submits one`:              `\| ([\d,]+)/s \| .RunsZooKeeper/1-a-call`,
 		`(\d+)% of the rate`:                        `(\d+)% of its rate`,
 	} {
 		require.Equal(t, figure(measured, row), figure(quoted, sentence), sentence)
