@@ -192,7 +192,8 @@ func (d *submission) deployJob(ctx context.Context) error {
 		return reportUnchanged(ctx, o, c, w)
 	}
 	isScaling := w.Scaling != nil && w.Scaling.State == api.DeployInProgress
-	if (w.Changed || isScaling) && !w.Began && w.State.Over() {
+	hasDeployToFollow := w.Began || !w.State.Over()
+	if (w.Changed || isScaling) && !hasDeployToFollow {
 		return d.followScaled(ctx, w)
 	}
 	return followStarted(ctx, o, c, w, f.wait)

@@ -29,9 +29,9 @@ func (sv *services) describeStop(stop reconcile.Stop) string {
 		return "not moved: there is no capacity while the old task runs"
 	case reconcile.Update:
 		return j.updateReason()
-	case reconcile.UpdateNeedsRoom:
+	case reconcile.UpdateNeedsCapacity:
 		return j.updateReason() + ", whose task does not fit while this one runs"
-	case reconcile.MarkedNeedsRoom:
+	case reconcile.MarkedNeedsCapacity:
 		return sv.restartReason(t) + "; its new task does not fit while this one runs"
 	case reconcile.Marked:
 		return sv.restartReason(t)

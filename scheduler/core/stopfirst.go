@@ -72,8 +72,8 @@ func (sv *services) hasScanBudget(j *job) bool {
 	return false
 }
 
-// NeedsRoom implements reconcile.Placement.
-func (sv *services) NeedsRoom(pendingID, oldID string) bool {
+// NeedsCapacity implements reconcile.Placement.
+func (sv *services) NeedsCapacity(pendingID, oldID string) bool {
 	t, old := sv.taskByID[pendingID], sv.taskByID[oldID]
 	if t.rec.State != taskPending || old.stopping() || old.rec.State == taskUnreachable || !sv.mesos.subscribed ||
 		sv.inRestoreGrace() {
@@ -86,7 +86,7 @@ func (sv *services) NeedsRoom(pendingID, oldID string) bool {
 		return false
 	}
 	if t.rec.Pin != "" {
-		return sv.pinnedNeedsRoom(t, old)
+		return sv.pinnedNeedsCapacity(t, old)
 	}
 	return sv.fitsNowhere(t)
 }
@@ -116,15 +116,15 @@ func (sv *services) fitsNowhere(t *task) bool {
 	return limited || sv.placer.FitsNowhere(t.Class(), sv.now-since)
 }
 
-// pinnedNeedsRoom is NeedsRoom for a task that has only one agent to choose from.
-func (sv *services) pinnedNeedsRoom(t, old *task) bool {
+// pinnedNeedsCapacity is NeedsCapacity for a task that has only one agent to choose from.
+func (sv *services) pinnedNeedsCapacity(t, old *task) bool {
 	waited := sv.now - sv.awaitsCapacitySince(t, 0)
 	sv.touchAt(t.job, sv.now+capacityWait)
 	return t.Queued() && t.rec.Pin == old.rec.Agent && (waited >= capacityWait || t.Class().NeedsPortOf(old)) &&
 		sv.placer.LacksRoom(t, waited)
 }
 
-// scheduleCapacityCheck schedules a call of NeedsRoom for a task that was just created beside
+// scheduleCapacityCheck schedules a call of NeedsCapacity for a task that was just created beside
 // another.
 func (sv *services) scheduleCapacityCheck(cl *class) {
 	if cl.placing.HasLimits() {

@@ -146,10 +146,12 @@ func (p *Placer) renewHolds() (holds []*claim) {
 		}
 		hasPreempted := !c.lane.pinned && p.Claims(cl) > 0
 		f := cl.rulesReject(a)
+		isSuitable := a.active && (f == fits || f == byClaim)
+		needsClaim := !hasPreempted && cl.mayLaunch()
 		if c.isFutile(p.now) {
 			c.lane.searchAt = p.now + holdAfter // the runs behind it get their turn
 			p.dropClaim(c)
-		} else if hasPreempted || !cl.mayLaunch() || !a.active || f != fits && f != byClaim || !p.renewHold(c) {
+		} else if !needsClaim || !isSuitable || !p.renewHold(c) {
 			p.dropClaim(c)
 		} else if !c.lane.pinned {
 			holds = append(holds, c)

@@ -35,8 +35,9 @@ func (cl *Class) leavesHeadroom(a *agent) bool {
 		if cl.binding == nil {
 			return true
 		}
-		isOwn := (v.IsAttached || cl.binding.Reattaches) && v.Job == cl.Job && v.Instance == cl.binding.Instance
-		return !isOwn && !cl.binding.IsOneOff
+		isOwn := v.Job == cl.Job && v.Instance == cl.binding.Instance
+		isUsed := isOwn && (v.IsAttached || cl.binding.Reattaches)
+		return !isUsed && !cl.binding.IsOneOff
 	})
 }
 

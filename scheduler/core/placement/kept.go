@@ -113,18 +113,22 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 		k, isOwn := place.Kept, place.Class.siblings == cl.siblings
 		isForOtherDeploy := !isAwaited && cl.binding == nil
 		bindsOwnJob := k.Awaited && (p.checksStop || isForOtherDeploy)
-		switch {
-		case isOwn && !bindsOwnJob, !isOwn && k.WithinJob, (cl.Production || hasPlace) && !k.Class.Production:
-			continue
-		case isOwn:
+		applies := !k.WithinJob
+		if isOwn {
+			applies = bindsOwnJob
 			k.Rollback = nil
+		}
+		isOutranked := (cl.Production || hasPlace) && !k.Class.Production
+		if !applies || isOutranked {
+			continue
 		}
 		if k.Stopping && !p.checksStop {
 			k.Occupant = nil
 		}
 		keeper, sum = place, sum.Plus(k.need())
-		clashes = clashes || (k.Awaited && cl.clashesWith(k.Class, a)) ||
-			(k.Rollback != nil && cl.clashesWith(k.Rollback, a))
+		blocksReplacement := k.Awaited && cl.clashesWith(k.Class, a)
+		blocksRollback := k.Rollback != nil && cl.clashesWith(k.Rollback, a)
+		clashes = clashes || blocksReplacement || blocksRollback
 	}
 	free := a.available()
 	if a.total != (Amounts{}) && !p.checksStop {
@@ -143,8 +147,10 @@ func (cl *Class) keeperOn(a *agent) (keeper *keptPlace) {
 
 // clashesWith reports whether a new task of a class would keep another class off its agent, whatever is free.
 func (cl *Class) clashesWith(other *Class, a *agent) bool {
-	ownsPorts := cl.binding != nil && (cl.Production || !other.Production || cl.binding.IsOneOff)
-	return (!ownsPorts && cl.sharesPortWith(other)) || cl.isApartFrom(other, a, a)
+	isOutranked := other.Production && !cl.Production
+	ownsPorts := cl.binding != nil && (!isOutranked || cl.binding.IsOneOff)
+	takesPort := !ownsPorts && cl.sharesPortWith(other)
+	return takesPort || cl.isApartFrom(other, a, a)
 }
 
 // countAwaited adds n to the limits' counts of the tasks that a job's places wait for.

@@ -17,7 +17,7 @@ type Stop struct {
 	Successor Version
 	// Other is the task that the cause refers to, or "".
 	Other string
-	// Agent is where the successor has room, or "". The caller keeps that place for it.
+	// Agent is where the successor has capacity, or "". The caller keeps that place for it.
 	Agent string
 }
 
@@ -45,19 +45,19 @@ const (
 	Replaced      Cause = "replaced"       // Other is ready in its place
 	Redundant     Cause = "redundant"      // it is a replacement that is not needed any more
 	Postponed     Cause = "postponed"      // it is pending, and the version that has served restarts first
-	Yields        Cause = "yields"         // it is on standby, and Other needs its room to serve
-	MoveCancelled Cause = "move cancelled" // it has no room beside Other, whose mark the caller removes
+	Yields        Cause = "yields"         // it is on standby, and Other needs its capacity to serve
+	MoveCancelled Cause = "move cancelled" // it has no capacity while Other runs; the caller unmarks Other
 )
 
 // These stops come before the replacement is ready.
 const (
-	Update          Cause = "update"
-	UpdateNeedsRoom Cause = "update needs room" // the new task does not fit beside it
-	Marked          Cause = "marked"
-	MarkedNeedsRoom Cause = "marked, needs room"
+	Update              Cause = "update"
+	UpdateNeedsCapacity Cause = "update needs capacity" // the new task does not fit while it runs
+	Marked              Cause = "marked"
+	MarkedNeedsCapacity Cause = "marked, needs capacity"
 )
 
-func (c Cause) isUpdate() bool { return c == Update || c == UpdateNeedsRoom }
+func (c Cause) isUpdate() bool { return c == Update || c == UpdateNeedsCapacity }
 
 // Reason is what a task waits for. It completes the sentence "The task keeps running: …".
 type Reason string
@@ -75,8 +75,8 @@ const (
 
 // Placement answers the questions that depend on the cluster. Tasks are given by their IDs.
 type Placement interface {
-	// NeedsRoom reports whether a pending task cannot be placed while old runs.
-	NeedsRoom(pending, old string) bool
+	// NeedsCapacity reports whether a pending task cannot be placed while old runs.
+	NeedsCapacity(pending, old string) bool
 	// CanRun reports whether any agent could run a version of old's service, if it were idle.
 	CanRun(old string, next Version) bool
 	// CheckStop says whether a task of a version could start once old has stopped.
@@ -85,10 +85,10 @@ type Placement interface {
 
 // Verdict is the result of Placement.CheckStop. The stop may go ahead if no field but Agent is set.
 type Verdict struct {
-	Agent    string // that has room; "" if the instance needs no place kept
+	Agent    string // that has capacity; "" if the instance needs no place kept
 	Obstacle string // why the task could not start
 	// IsDeferred means that placement cannot tell yet.
 	IsDeferred bool
-	// NeedsReservation means that the new task has to be created first, to reserve resources beside its volumes.
+	// NeedsReservation means that the new task has to be created first, to reserve resources with its volumes.
 	NeedsReservation bool
 }

@@ -38,7 +38,7 @@ type budget struct {
 	instances    [available + 1]int // by availability
 	disconnected int
 	surging      int
-	// isFreeing means that some instance is about to free resources, so that no update has to stop a task for room.
+	// isFreeing means that some instance is about to free resources, so that no update has to stop a task first.
 	isFreeing bool
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The notation is in notation_test.go. Unless an example says otherwise, all limits are 1, and the cluster has room.
+// The notation is in notation_test.go. Unless an example says otherwise, all limits are 1, and the cluster has capacity.
 var examples = []example{
 	{name: "a steady instance needs nothing",
 		given: []string{"v1: a v1 ready"}},
@@ -25,7 +25,7 @@ var examples = []example{
 	{name: "a ready task takes over, even in a paused deploy",
 		given: []string{"v1 paused=v2: a v1 ready, b v2 ready"},
 		want:  []string{"stop a: replaced"}},
-	{name: "a crashed task restarts beside its unready successor",
+	{name: "a crashed task restarts while its successor is unready",
 		given: []string{"v1 now=v2: b v2 starting"},
 		want:  []string{"start 0 v1"}},
 	{name: "the leftover of a replaced deploy stops, and frees the surge",
@@ -37,8 +37,8 @@ var examples = []example{
 
 	{name: "a full cluster makes an update stop first", cluster: full,
 		given: []string{"v1 now=v2: a v1 ready, b v2 pending"},
-		want:  []string{"stop a: update needs room"}},
-	{name: "unless another instance is about to free room", cluster: full,
+		want:  []string{"stop a: update needs capacity"}},
+	{name: "unless another instance is about to free capacity", cluster: full,
 		given: []string{"v1 now=v2: a v1 ready, b v2 pending", "v1 now=v2: c v1 ready, d v2 starting"},
 		want:  []string{"wait a: replacement", "wait c: replacement"}},
 	{name: "no task stops for a version that fits nowhere", cluster: tooSmall, stopFirst: true,
@@ -72,7 +72,7 @@ var examples = []example{
 	{name: "an outage of all instances does",
 		given: []string{"v1: a v1 unready drain, b v1 starting", "v1: c v1 unready"},
 		want:  []string{"wait a: replacement"}},
-	{name: "a rebalance gives up without room", cluster: full,
+	{name: "a rebalance gives up without capacity", cluster: full,
 		given: []string{"v1: a v1 ready rebalance, b v1 pending"},
 		want:  []string{"stop b: move cancelled"}},
 	{name: "a cancelled drain needs no replacement",
@@ -82,7 +82,7 @@ var examples = []example{
 	{name: "both sets of a blue-green deploy stay complete",
 		given: []string{"v1 standby=v2: a v2 ready", "v1 standby=v2:"},
 		want:  []string{"start 0 v1", "start 1 v1", "start 1 v2"}},
-	{name: "the kept set makes room for the one that serves, one task at a time", cluster: full,
+	{name: "the kept set frees capacity for the one that serves, one task at a time", cluster: full,
 		given: []string{"v2 kept=v1: a v1 ready, b v2 ready", "v2 kept=v1: c v1 ready, d v2 pending"},
 		want:  []string{"stop c: yields"}},
 	{name: "a standby task does not make its instance available", cluster: full,

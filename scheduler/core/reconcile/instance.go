@@ -76,7 +76,7 @@ func (in *instance) isDuplicate(i int) bool {
 	return find(in.Tasks[:i], stays) != nil
 }
 
-// isSurging reports whether the instance runs its next version beside the current one, which may be restarting.
+// isSurging reports whether the instance runs its next version in addition to the current one, which may be restarting.
 func (in *instance) isSurging() bool {
 	return in.isOutdated() && in.Current != None && in.newest(in.Next) != nil
 }

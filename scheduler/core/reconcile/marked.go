@@ -25,14 +25,14 @@ func (r *reconciler) replaceMarked(in *instance, t *Task) {
 
 // awaitReplacement keeps a marked task until its replacement is ready, unless waiting cannot help.
 func (r *reconciler) awaitReplacement(in *instance, t, replacement *Task) {
-	needsRoom := replacement.isQueued() && r.placement.NeedsRoom(replacement.ID, t.ID)
+	needsCapacity := replacement.isQueued() && r.placement.NeedsCapacity(replacement.ID, t.ID)
 	// Whatever keeps this instance unready may do the same to its replacement.
 	isNoBetter := t.State == Unready && replacement.State == Starting
 	switch {
-	case needsRoom && t.Mark == Rebalance:
+	case needsCapacity && t.Mark == Rebalance:
 		r.stop(in, replacement, Stop{Cause: MoveCancelled, Other: t.ID})
-	case needsRoom:
-		r.disrupt(in, t, MarkedNeedsRoom)
+	case needsCapacity:
+		r.disrupt(in, t, MarkedNeedsCapacity)
 	case isNoBetter && r.budget.allowsStop(in, t, Marked):
 		r.stop(in, t, Stop{Cause: Marked, Successor: t.Version})
 	default:

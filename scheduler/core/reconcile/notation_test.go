@@ -30,7 +30,7 @@ const (
 	tooSmall         // and not even there
 )
 
-func (c cluster) NeedsRoom(_, _ string) bool { return c != roomy }
+func (c cluster) NeedsCapacity(_, _ string) bool { return c != roomy }
 
 func (c cluster) CanRun(string, Version) bool { return c != tooSmall }
 

@@ -46,7 +46,7 @@ type Instance struct {
 	Tasks []Task
 	// IsExempt means that it does not use up the limits while it is unavailable.
 	IsExempt bool
-	// IsUnplaced means that the cluster has had no room for it, so that waiting for it is pointless.
+	// IsUnplaced means that the cluster has had no capacity for it, so that waiting for it is pointless.
 	IsUnplaced bool
 }
 
@@ -57,7 +57,7 @@ type Goal struct {
 	// Next is the version that the instance is updated to, in its Turn. A service has only one.
 	Next Version
 	Turn Turn
-	// Standby runs beside the others and gets no traffic, as in a blue-green deploy.
+	// Standby runs concurrently with the others and gets no traffic, as in a blue-green deploy.
 	Standby Version
 	// StandbyExpires means that a standby task is not restarted if it ends.
 	StandbyExpires bool
@@ -85,7 +85,7 @@ type Task struct {
 	IsBroken bool
 	// IsDisconnected means that it counts in Omitted.Disconnected.
 	IsDisconnected bool
-	// StopsFirst means that its spec allows no second task beside it.
+	// StopsFirst means that its spec allows no concurrent task of its instance.
 	StopsFirst bool
 	// IsExclusive means that it must not be replaced while it may still be running.
 	IsExclusive bool

@@ -1,6 +1,6 @@
 package reconcile
 
-// reclaimStandby stops one task that is kept only for a rollback, if a task that should serve has no room.
+// reclaimStandby stops one task that is kept only for a rollback, if a task that should serve has no capacity.
 func (r *reconciler) reclaimStandby(instances []instance) {
 	var pending, spare *Task
 	var owner *instance
@@ -19,7 +19,7 @@ func (r *reconciler) reclaimStandby(instances []instance) {
 			spare, owner = t, in
 		}
 	}
-	if pending == nil || spare == nil || !r.placement.NeedsRoom(pending.ID, spare.ID) {
+	if pending == nil || spare == nil || !r.placement.NeedsCapacity(pending.ID, spare.ID) {
 		return
 	}
 	if r.placement.CheckStop(spare.ID, pending.Version).Agent != "" {

@@ -14,7 +14,7 @@ func (r *reconciler) update(in *instance) {
 	}
 	switch next := in.newest(in.Next); {
 	case next != nil:
-		r.makeRoom(in, old, next)
+		r.freeCapacity(in, old, next)
 	case r.service.StopFirst, r.isExpendable(in, old):
 		r.stopForUpdate(in, old, Update)
 	case r.budget.surging >= r.service.Limits.Surge:
@@ -28,15 +28,15 @@ func (r *reconciler) update(in *instance) {
 	}
 }
 
-// makeRoom stops the old task of an instance if the next one cannot start beside it.
-func (r *reconciler) makeRoom(in *instance, old, next *Task) {
+// freeCapacity stops the old task of an instance if the next one cannot start while it runs.
+func (r *reconciler) freeCapacity(in *instance, old, next *Task) {
 	switch {
-	case next.State != Pending || r.budget.isFreeing || !r.placement.NeedsRoom(next.ID, old.ID):
+	case next.State != Pending || r.budget.isFreeing || !r.placement.NeedsCapacity(next.ID, old.ID):
 		r.wait(old, Update, ForReplacement)
 	case r.service.StopFirst:
 		r.stopForUpdate(in, old, Update)
 	default:
-		r.stopForUpdate(in, old, UpdateNeedsRoom)
+		r.stopForUpdate(in, old, UpdateNeedsCapacity)
 	}
 }
 

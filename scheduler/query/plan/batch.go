@@ -110,7 +110,7 @@ func (b *batchTrial) stopOld(in *reconcile.Instance, cause reconcile.Cause) {
 	b.vacate(int(in.Number))
 	in.Current = reconcile.None
 	in.Tasks = in.Tasks[1:]
-	if cause == reconcile.UpdateNeedsRoom {
+	if cause == reconcile.UpdateNeedsCapacity {
 		b.Fit.StopFirst = append(b.Fit.StopFirst, int(in.Number))
 	} else {
 		b.hasFreed = true
@@ -145,8 +145,8 @@ func (b *batchTrial) place() bool {
 	return b.Place()
 }
 
-// NeedsRoom implements reconcile.Placement.
-func (b *batchTrial) NeedsRoom(_, _ string) bool { return !b.hasFreed }
+// NeedsCapacity implements reconcile.Placement.
+func (b *batchTrial) NeedsCapacity(_, _ string) bool { return !b.hasFreed }
 
 // CanRun implements reconcile.Placement. It matters only for broken tasks, and a trial has none.
 func (*batchTrial) CanRun(string, reconcile.Version) bool { return true }
