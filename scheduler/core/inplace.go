@@ -43,3 +43,18 @@ func (r *rollout) keepsUnready(instance uint32) bool {
 	}
 	return r.job.slot(instance).find(func(t *task) bool { return t.rec.IsUnready() }) != nil
 }
+
+// unreadyNote describes the instances that a change in place has not waited for; "" if there are none.
+func (r *rollout) unreadyNote(n int) string {
+	var unready []uint32
+	for i := range n {
+		if instance := r.job.rec.InstanceAt(i); r.keepsUnready(instance) {
+			unready = append(unready, instance)
+		}
+	}
+	if len(unready) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d instances fail their readiness check, such as instance %d",
+		len(unready), n, unready[0])
+}

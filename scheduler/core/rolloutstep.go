@@ -247,7 +247,7 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 				instance, lastFailure(r, instance))
 		}
 	}
-	for _, note := range []string{ro.coverageNote(r), ro.capacityNote(r, n)} {
+	for _, note := range []string{ro.coverageNote(r), ro.capacityNote(r, n), r.unreadyNote(n)} {
 		if note != "" {
 			reason = strings.TrimPrefix(reason+"; "+note, "; ")
 		}

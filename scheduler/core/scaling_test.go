@@ -112,3 +112,30 @@ func TestInPlace_WaitsForAddedInstances(t *testing.T) {
 		require.Equal(t, first, c.ready(scaledJob)[0].Id)
 	}
 }
+
+func TestScaleDown_KeepsTheLastEndpointUntilTheRollback(t *testing.T) {
+	t.Parallel()
+	const stopFirst = `"update":{"stop_first":true,"retries":100}`
+	c := newScalingCluster(t, stopFirst)
+	c.fails = func(deploy uint32) bool { return deploy == 2 }
+	c.submit(c.file(2, stopFirst, `"env":{"VERSION":"2"}`))
+	c.pass(5000)
+	c.submit(ScaleJob{Job: scaledJob, Instances: 1})
+	require.Contains(t, c.jobRecord(scaledJob).StopWait, "it is the last endpoint")
+	for range 15 * 60 {
+		c.pass(1000)
+		require.Len(t, c.ready(scaledJob), 1)
+	}
+	require.Equal(t, deployRolledBack, c.latest().State)
+	require.Zero(t, c.ready(scaledJob)[0].Instance)
+}
+
+func TestInPlace_NamesUnreadyInstances(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.deployChecked(1, 2, `"owners":["ann"]`)
+	c.reportReady(1, false, 1)
+	c.must(c.put("service", frontend, 1, readyCheck, `"owners":["bob"]`, `"instances":2`))
+	d := c.core.jobByKey[frontend].latest().rec
+	require.Equal(t, deploySucceeded, d.State)
+	require.Equal(t, "1 of 2 instances fail their readiness check, such as instance 1", d.Reason)
+}

@@ -76,6 +76,7 @@ func (sv *services) addWanted(j *job, p *phase) {
 		summary := j.summaryOf(instance)
 		switch isOmitted := isSettled.holds(summary, position); {
 		case isOmitted && summary.phase == slotSteady:
+			snap.Omitted.Ready++
 		case isOmitted:
 			snap.Omitted.Restarting++
 		case summary.phase == slotEmpty && j.startsAllAtOnce(p) && !snap.takePaced():
@@ -94,8 +95,16 @@ func (sv *services) addWanted(j *job, p *phase) {
 	if len(snap.Instances) > 0 {
 		snap.Limits = j.limits(p, unplaced)
 		snap.StopFirst = p.next != nil && (j.rollout.policy.StopFirst || p.next.isStateful())
+		snap.KeepsLastEndpoint = j.keepsLastEndpoint(p)
 		snap.Omitted.Disconnected = sv.absentInstances(j)
 	}
+}
+
+// keepsLastEndpoint reports whether a surplus instance may stand in for those that an update has taken down. One that
+// is bound to an agent or to volumes cannot.
+func (j *job) keepsLastEndpoint(p *phase) bool {
+	isUpdating := p.next != nil && p.instances > 0 && !j.startsAllAtOnce(p) && !j.hasStandby()
+	return isUpdating && !j.isPerAgent() && !p.next.isStateful()
 }
 
 // startsAllAtOnce reports whether all empty instances start, and no update depends on the state of the others.

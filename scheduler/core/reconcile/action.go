@@ -70,6 +70,7 @@ const (
 	ForPlacement    Reason = "its replacement could not start"
 	ForVerdict      Reason = "placement has yet to check its replacement"
 	ForTermination  Reason = "an earlier task of its instance is still stopping"
+	ForEndpoint     Reason = "it is the last endpoint, and stops once one of the remaining instances is ready"
 	ForAgent        Reason = "it may still be running, and its job allows no second task"
 )
 

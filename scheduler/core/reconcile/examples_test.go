@@ -18,6 +18,12 @@ var examples = []example{
 	{name: "an instance without a goal stops",
 		given: []string{": a v1 ready, b v2 pending"},
 		want:  []string{"stop a: surplus", "stop b: surplus"}},
+	{name: "but not the last endpoint during an update",
+		given: []string{": a v1 ready", ": b v1 ready", "now=v2: c v2 starting"},
+		want:  []string{"stop a: surplus", "wait b: endpoint"}},
+	{name: "unless a wanted instance needs its capacity", cluster: full,
+		given: []string{": a v1 ready", "now=v2: b v2 pending"},
+		want:  []string{"stop a: surplus"}},
 
 	{name: "an update starts first, within the surge",
 		given: []string{"v1 now=v2: a v1 ready", "v1 now=v2: b v1 ready", "v1 later=v2: c v1 ready"},

@@ -47,7 +47,7 @@ var (
 	states   = map[string]State{"pending": Pending, "starting": Starting, "ready": Ready, "unready": Unready}
 	marks    = map[string]Mark{"restart": Restart, "drain": Drain, "rebalance": Rebalance}
 	reasons  = map[Reason]string{ForReplacement: "replacement", ForSurge: "surge", ForAvailability: "availability",
-		ForPlacement: "placement"}
+		ForPlacement: "placement", ForEndpoint: "endpoint"}
 )
 
 func lookUp[T any](t *testing.T, words map[string]T, word string) T {
@@ -66,6 +66,7 @@ func (e example) service(t *testing.T) Service {
 			task.StopsFirst = e.stopFirst
 			in.Tasks = append(in.Tasks, task)
 		}
+		s.KeepsLastEndpoint = s.KeepsLastEndpoint || in.Next != None
 		s.Instances = append(s.Instances, in)
 	}
 	return s

@@ -22,6 +22,8 @@ type reconciler struct {
 	service   Service
 	placement Placement
 	budget    budget
+	// lastEndpoint is the surplus task that keeps running, or nil.
+	lastEndpoint *Task
 	// isUpdateBlocked means that the budget has refused a stop for an update.
 	isUpdateBlocked bool
 	// nextFits caches Placement.CanRun, which may visit all agents.
@@ -32,6 +34,7 @@ type reconciler struct {
 }
 
 func (r *reconciler) run(instances []instance) {
+	r.lastEndpoint = r.findLastEndpoint(instances)
 	for i := range instances {
 		r.stopUnwanted(&instances[i])
 	}
@@ -77,6 +80,8 @@ func (r *reconciler) stopUnwanted(in *instance) {
 			continue
 		}
 		switch replacement := in.readyReplacement(i); {
+		case t == r.lastEndpoint:
+			r.wait(t, Update, ForEndpoint)
 		case in.Goal == Goal{}:
 			r.stop(in, t, Stop{Cause: Surplus})
 		case replacement != nil:

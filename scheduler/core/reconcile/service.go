@@ -10,17 +10,21 @@ const None Version = 0
 type Service struct {
 	// Instances are in the order in which they are updated. An instance that needs nothing may be left out.
 	Instances []Instance
-	// Omitted counts the instances that are left out, and may not be available.
+	// Omitted counts the instances that are left out.
 	Omitted Omitted
 	Limits  Limits
 	// StopFirst means that an update stops an instance's old task before it starts the new one.
 	StopFirst bool
 	// PerAgent means that each instance is bound to an agent, and that none stands in for another.
 	PerAgent bool
+	// KeepsLastEndpoint means that a surplus task keeps running while no wanted instance is available.
+	KeepsLastEndpoint bool
 }
 
 // Omitted counts instances that Service.Instances lacks.
 type Omitted struct {
+	// Ready ones serve.
+	Ready int
 	// Updating ones have left their old version, and are not ready on the new one.
 	Updating int
 	// Restarting ones are not ready for any other reason.

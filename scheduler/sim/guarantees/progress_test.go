@@ -163,6 +163,8 @@ func (w *world) canMove(t *task) bool {
 func (w *world) leftover(t *task) *violation {
 	isKept := w.rollout.GetPhase() == keeping && t.version == w.deploys[w.rollout.Back-1].version
 	switch {
+	case w.isLastEndpoint(t):
+		return nil
 	case !w.wants(t.Instance):
 		return &violation{1, "a task outlives its instance"}
 	case w.isAbandoned(t) && !isKept:
@@ -171,6 +173,12 @@ func (w *world) leftover(t *task) *violation {
 		return &violation{1, "two tasks keep serving one instance"}
 	}
 	return nil
+}
+
+// isLastEndpoint reports whether a surplus task is all that keeps a service up during a deploy or rollback.
+func (w *world) isLastEndpoint(t *task) bool {
+	isSurplus := !w.job.Paused && !w.wants(t.Instance)
+	return isSurplus && w.rollout != nil && t.serves && count(w.tasks, (*task).isServing) == 1
 }
 
 func (w *world) isHealthy(v version) bool {
