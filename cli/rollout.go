@@ -228,8 +228,11 @@ func (v *rolloutView) stepProgress() string {
 	case api.PhasePromotion:
 		return moved + v.paint(yellow, "waiting for promotion")
 	case api.PhaseKeeping:
-		return fmt.Sprintf("%d of %d ", d.Updated, d.Instances) + v.paint(green, "serving") +
-			v.timeLeft("; the old set is kept for ", r.Until, " more")
+		serving := fmt.Sprintf("%d of %d ", d.Updated, d.Instances) + v.paint(green, "serving")
+		if !r.Routine && r.Waits != "" {
+			return serving + "; " + v.paint(yellow, r.Waits)
+		}
+		return serving + v.timeLeft("; the old set is kept for ", r.Until, " more")
 	case api.PhaseBefore, api.PhaseMoving, api.PhaseReturning:
 	}
 	return "rolling out to " + strings.TrimSuffix(moved+v.counts(), ": ")

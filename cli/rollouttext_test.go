@@ -96,6 +96,11 @@ func TestRollout_Descriptions(t *testing.T) {
 				"▸ batch 1 of 2  2 of 2 serving; the old set is kept for 1m00s more",
 				"`perigee rollback web/devel/hello` switches back to the old set",
 			}},
+		{"has lost its old set", api.Rollout{Phase: api.PhaseKeeping, Target: 2, Waits: "only 0 of 2 are ready"},
+			[]string{
+				"▸ batch 1 of 2  2 of 2 serving; only 0 of 2 are ready",
+				"`perigee rollback web/devel/hello` switches back to the old set",
+			}},
 		{"returns", api.Rollout{Phase: api.PhaseReturning, Cause: "status 1", Deadline: in(time.Minute)},
 			[]string{
 				"↩ rolling back to deploy 3, 0 of 2 done: status 1",

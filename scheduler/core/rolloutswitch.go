@@ -3,6 +3,8 @@ package core
 import (
 	"fmt"
 	"strings"
+
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
 // The endpoints of a blue-green deploy switch only to a set that can serve, unless the other one serves no better.
@@ -32,25 +34,37 @@ func (r *rollout) awaitsSwitchBack() bool {
 	return r.rec.Phase == phaseRollingBack && r.job.rec.ServingOnly == r.deploy.rec.Number
 }
 
-// oldSetSize returns how many of the current instances remain after a rollback.
-func (r *rollout) oldSetSize() int {
-	if r.rec.InstancesChanged {
-		return int(min(r.job.rec.Instances, r.rec.InstancesBefore))
-	}
-	return int(r.job.rec.Instances)
-}
+func (r *rollout) oldSetSize() int { return steps.OldSetSize(r.job.rec, r.rec) }
 
 // countOldSet returns how many instances of the old set are ready, and how many it needs to get the endpoints back:
 // those that its availability requires and at least one, but no more than the new set has.
-func (r *rollout) countOldSet() (ready, needed int) {
+func (ro *rollouts) countOldSet(r *rollout) (ready, needed int) {
 	j, prev, size := r.job, r.fallback().class, r.oldSetSize()
-	return j.countReady(prev.gen, size),
-		min(max(prev.spec.Keeps(size), 1), size, j.countReady(r.deploy.class.gen, int(j.rec.Instances)))
+	serving := j.countReady(r.deploy.class.gen, int(j.rec.Instances))
+	if serving == 0 && r.awaitsSwitchBack() && ro.mayNewSetRecover(r) {
+		serving = 1
+	}
+	required := max(prev.spec.Keeps(size), 1)
+	return j.countReady(prev.gen, size), min(required, size, serving)
+}
+
+// mayNewSetRecover reports whether an instance of the set that has the endpoints is only restarting or briefly unready.
+func (ro *rollouts) mayNewSetRecover(r *rollout) bool {
+	if r.job.rec.Paused {
+		return false
+	}
+	for instance := range r.job.rec.Instances {
+		t := r.job.slot(instance).onGen(r.deploy.class.gen)
+		if t == nil || !ro.services.isBroken(t) {
+			return true
+		}
+	}
+	return false
 }
 
 // trySwitchBack points the endpoints to the old set if that can serve, and reports whether it did.
 func (ro *rollouts) trySwitchBack(r *rollout) bool {
-	if ready, needed := r.countOldSet(); ready < needed {
+	if ready, needed := ro.countOldSet(r); ready < needed {
 		return false
 	}
 	ro.restoreInstanceCount(r)
@@ -73,7 +87,7 @@ func (ro *rollouts) resumeSwitchBack(r *rollout) {
 // checkOldSet records the progress of an old set that cannot serve yet, until the rollback's deadline.
 func (ro *rollouts) checkOldSet(r *rollout, n int) {
 	j, prev := r.job, r.fallback().class
-	ready, needed := r.countOldSet()
+	ready, needed := ro.countOldSet(r)
 	if ready > int(r.rec.MaxStable) {
 		rec := ro.editRollout(r)
 		rec.MaxStable, rec.ProgressAt = uint32(ready), ro.now

@@ -107,6 +107,8 @@ func TestBlueGreen_AWaitingRollbackEndsWithAPause(t *testing.T) {
 func TestBlueGreen_RollbackDoesNotWaitIfNeitherSetServes(t *testing.T) {
 	c := withUnreadyOldSet(t)
 	c.reportReady(2, false)
+	require.Equal(t, deployRollingBack, c.core.jobByKey[frontend].latest().rec.State, "the outage may be brief")
+	c.run(16)
 	require.Equal(t, deployRolledBack, c.core.jobByKey[frontend].latest().rec.State)
 }
 

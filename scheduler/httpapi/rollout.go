@@ -216,13 +216,33 @@ func (g *liveRollout) waitReason() string {
 	case record.RolloutPhase_ROLLOUT_PHASE_PROMOTION:
 		return "to be promoted"
 	case record.RolloutPhase_ROLLOUT_PHASE_KEEPING:
+		if ready, size := g.countOldSet(); ready < size {
+			return fmt.Sprintf("only %d of %d instances of deploy %d are ready for a rollback",
+				ready, size, g.rec.Back)
+		}
 		return fmt.Sprintf("keeping the instances of deploy %d for a rollback", g.rec.Back)
 	}
 	return ""
 }
 
-// isRoutine reports whether the first instance that the deploy waits for is starting without a known obstacle.
+// countOldSet returns how many instances are ready on the old set of a blue-green deploy, and how many should be.
+func (g *liveRollout) countOldSet() (ready, size int) {
+	size = steps.OldSetSize(g.job, g.rec)
+	for _, s := range g.slots[:size] {
+		if s.rollbackReady {
+			ready++
+		}
+	}
+	return ready, size
+}
+
+// isRoutine reports whether the first instance that the deploy waits for is starting without a known obstacle, or the
+// old set that it keeps is complete.
 func (g *liveRollout) isRoutine() bool {
+	if g.rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING {
+		ready, size := g.countOldSet()
+		return ready == size
+	}
 	if g.rec.Phase != record.RolloutPhase_ROLLOUT_PHASE_MOVING && !g.isRollingBack() || g.job.StopWait != "" {
 		return false
 	}

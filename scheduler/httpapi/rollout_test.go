@@ -65,8 +65,8 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 		{"waits for somebody", promotion, false, nil, report{waits: "to be promoted", pulse: 5*minute + second}},
 		{"waits for somebody, no pulse came", promotion, false, func(r *record.Rollout) { r.PulseMissed = true },
 			report{held: api.HeldByPulse, waits: "no pulse for 5m"}},
-		{"keeps its old set", keeping, false, nil,
-			report{waits: "keeping the instances of deploy 1 for a rollback", until: 9 * minute}},
+		{"has lost its old set", keeping, false, nil,
+			report{waits: "only 0 of 1 instances of deploy 1 are ready for a rollback", until: 9 * minute}},
 		{"returns", returning, false, nil, report{
 			waits: "instance 0 has not been rolled out yet", deadline: 10*minute + second,
 		}},

@@ -62,6 +62,14 @@ func (p *Policy) HeldText(rec *record.Rollout, h api.Hold) string {
 	return "the job is paused"
 }
 
+// OldSetSize returns how many of a job's instances remain after the rollback of a blue-green deploy.
+func OldSetSize(job *record.Job, rec *record.Rollout) int {
+	if rec.InstancesChanged {
+		return int(min(job.Instances, rec.InstancesBefore))
+	}
+	return int(job.Instances)
+}
+
 // Instance is an instance of a service, as seen by the deploy that it should run.
 type Instance struct {
 	Number int
@@ -102,7 +110,9 @@ func (i Instance) WaitReason() string {
 		}
 	}
 	switch {
-	case t.State == record.TaskState_TASK_STATE_PENDING && t.QuickFailures > 0 && i.Ended != nil:
+	case t.State == record.TaskState_TASK_STATE_PENDING && t.QuickFailures == 1 && i.Ended != nil:
+		return fmt.Sprintf("instance %d is restarting: %s", i.Number, i.Ended.Message)
+	case t.State == record.TaskState_TASK_STATE_PENDING && t.QuickFailures > 1 && i.Ended != nil:
 		return fmt.Sprintf("instance %d is crash-looping: %s", i.Number, i.Ended.Message)
 	case t.State == record.TaskState_TASK_STATE_PENDING:
 		return strings.TrimSuffix(fmt.Sprintf("instance %d is pending: %s", i.Number, i.Pending(t)), ": ")

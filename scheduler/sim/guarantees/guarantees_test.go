@@ -80,6 +80,7 @@ func TestSnapshot_ChangesNoTrace(t *testing.T) {
 func TestSelectedTriples(t *testing.T) {
 	for _, name := range []string{
 		"bg-switch-back/ordinary/full/pause-job,deploy-count,replace-failing-before",
+		"bg-switch-back/ordinary/full/preempt,preempt,unready",
 		"canary-bake/balanced/full/cancel,scale-up,deploy-count",
 		"canary-bake/stop-first/full/crash-new,scale-up,deploy-count",
 		"degraded/autoscaled/full/replace-failing-before,scale-up,replace",
