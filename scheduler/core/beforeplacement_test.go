@@ -28,6 +28,7 @@ func TestBefore_BorrowsTheQuotaOfItsService(t *testing.T) {
 	c.must(SetQuota{Team: "shop", Production: &record.Allowance{Cpus: new(int64(3000))}})
 	c.must(c.service(greedy, 1, `"update":{"before":{"command":"migrate","resources":{"cpus":2,"memory":"1GiB"}}}`))
 	require.False(t, c.migrationOf(greedy).launched())
+	require.Contains(t, c.migrationOf(greedy).Class().OverBudgetReason(), "borrows from its service")
 
 	done := c.migrationOf(database).rec
 	c.end(c.agent(done.Agent), done.Id, MesosFinished)
@@ -82,6 +83,7 @@ func TestBefore_OutlastsADrainUntilItsDeadline(t *testing.T) {
 			require.Empty(t, running.rec.StopReason)
 			c.pass(2 * minute)
 			require.Contains(t, running.rec.StopReason, "the deadline has passed")
+			require.Contains(t, c.core.jobByKey[database].latest().rec.Reason, running.rec.StopReason)
 		})
 	}
 }
