@@ -32,16 +32,28 @@ func (t *task) hasCrashedInDeploy() bool {
 }
 
 // placeOfCrashed returns the place that is kept for the pending restart of a crashed task, if there is one.
-func (s *slot) placeOfCrashed(old *task) []placement.Kept {
+func (sv *services) placeOfCrashed(s *slot, old *task) []placement.Kept {
 	if !old.hasCrashedInDeploy() || s.lastOn(old.class.gen) != old || s.serving() != nil {
 		return nil
 	}
 	restart := s.onGen(old.class.gen)
-	if restart == nil || restart.launched() {
+	if restart == nil || restart.launched() || sv.isPlaceTaken(old) {
 		return nil
 	}
 	return []placement.Kept{{Agent: old.rec.Agent, Instance: old.rec.Instance, Class: restart.class.placing,
 		Awaited: true, WithinJob: true}}
+}
+
+// isPlaceTaken reports whether another instance has started on the agent and version of a task since that has ended.
+func (sv *services) isPlaceTaken(old *task) bool {
+	for resident := range sv.placer.Residents(old.rec.Agent) {
+		t := resident.(*task)
+		isAlike := t.job == old.job && t.class.gen == old.class.gen
+		if isAlike && t.rec.LaunchedAt >= old.rec.EndedAt {
+			return true
+		}
+	}
+	return false
 }
 
 // loadKept finds the places that an earlier leader has kept for a service.
@@ -100,7 +112,7 @@ func (sv *services) preferDisplaced(j *job) {
 func (sv *services) placesOf(old *task) (places []placement.Kept) {
 	j, s := old.job, old.job.slot(old.rec.Instance)
 	if !old.stopping() {
-		return s.placeOfCrashed(old)
+		return sv.placeOfCrashed(s, old)
 	}
 	if j.rec.Paused || j.rec.Removing || !j.rec.HasInstance(old.rec.Instance) || old.class == nil ||
 		s.serving() != nil {

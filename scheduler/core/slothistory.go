@@ -72,7 +72,7 @@ func (s *slot) hasMovedTo(next *class, stopsFirst bool) bool {
 func (j *job) lastServed(s *slot, except *class) *class {
 	stable := j.deploy(j.rec.Stable)
 	for t := range s.history() {
-		if t.class.version() == except.version() {
+		if t.class.version() == except.version() || s.wasCalledOff(t) {
 			continue
 		}
 		if stable != nil && (t.class.gen == stable.class.gen || t.rec.Successor == stable.class.gen) {
@@ -85,6 +85,15 @@ func (j *job) lastServed(s *slot, except *class) *class {
 		}
 	}
 	return nil
+}
+
+// wasCalledOff reports whether a task was stopped before it served, so that its instance stays on another version.
+func (s *slot) wasCalledOff(t *task) bool {
+	if t.hasBeenReady() || t.rec.Successor == 0 || t.wasRestarted() || t.class.isStateful() {
+		return false
+	}
+	served := s.latest((*task).hasBeenReady)
+	return served != nil && served.class.gen == t.rec.Successor
 }
 
 // mayOutlast reports whether instances stay on a class although it is not that of the stable deploy, which may be nil.

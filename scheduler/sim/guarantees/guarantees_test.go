@@ -79,6 +79,7 @@ func TestSnapshot_ChangesNoTrace(t *testing.T) {
 // These triples each show a fault that no pair does, so they run in every tier.
 func TestSelectedTriples(t *testing.T) {
 	for _, name := range []string{
+		"before/autoscaled/full/lose-agent,crash-old,replace",
 		"bg-switch-back/ordinary/full/pause-job,deploy-count,replace-failing-before",
 		"bg-switch-back/ordinary/full/preempt,preempt,unready",
 		"canary-bake/balanced/full/cancel,scale-up,deploy-count",
@@ -86,6 +87,7 @@ func TestSelectedTriples(t *testing.T) {
 		"degraded/autoscaled/full/replace-failing-before,scale-up,replace",
 		"degraded/balanced/full/preempt,scale-up,preempt",
 		"rollback/ordinary/roomy/rollback,replace-failing-before,pause-job",
+		"rollback/per-agent/roomy/preempt,replace,crash-new",
 		"too-large/balanced/full/preempt,crash-old,scale-up",
 		"too-large/per-agent/roomy/drain-old,drain-old,drain-old",
 		"too-large/per-agent/roomy/lose-agent,drain-old,scale-up",
