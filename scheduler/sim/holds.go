@@ -97,6 +97,8 @@ func (c *checks) checkAvailability() {
 			}
 		case j == nil, c.spec(j).PerAgent, !c.wasStopped(t, stopForEviction) && !c.wasStopped(t, stopForRestart):
 			continue
+		case t.Pin != "" && c.wasStopped(t, stopForEviction) && t.StopAt <= c.w.journal.rollout(t.Job).GetStepAt():
+			continue // its job was still per-agent
 		}
 		if wasServing(t) && !c.isRecovered(slotOf(t)) {
 			moved[t.Job] = t.Id

@@ -45,7 +45,8 @@ func (w *world) await(check func() *violation) {
 func (w *world) timeoutFor(v *violation) time.Duration {
 	followsUnfinished := hasHistory(w) && w.deploys[len(w.deploys)-2].isUnfinishedMove()
 	isBroken := func(t *task) bool {
-		isLeftOver := followsUnfinished && !t.hasServed && t.CreatedAt < w.latest().CreatedAt
+		predatesDeploys := !hasHistory(w) || t.CreatedAt < w.deploys[1].CreatedAt
+		isLeftOver := followsUnfinished && !predatesDeploys && !t.hasServed && t.CreatedAt < w.latest().CreatedAt
 		return t.failsCheck() && !isLeftOver
 	}
 	if v.guarantee == 4 && slices.ContainsFunc(w.tasks, isBroken) {
@@ -64,7 +65,7 @@ func (w *world) stall() *violation {
 		v = cmp.Or(v, w.missingTask(i), w.missingInNewSet(i))
 	}
 	for _, t := range w.tasks {
-		if t.isRunning() {
+		if t.isRunning() && !w.isLastEndpoint(t) {
 			v = cmp.Or(v, w.wrongReadiness(t), w.stalledMove(t), w.leftover(t))
 		}
 	}
@@ -163,8 +164,6 @@ func (w *world) canMove(t *task) bool {
 func (w *world) leftover(t *task) *violation {
 	isKept := w.rollout.GetPhase() == keeping && t.version == w.deploys[w.rollout.Back-1].version
 	switch {
-	case w.isLastEndpoint(t):
-		return nil
 	case !w.wants(t.Instance):
 		return &violation{1, "a task outlives its instance"}
 	case w.isAbandoned(t) && !isKept:
@@ -175,10 +174,12 @@ func (w *world) leftover(t *task) *violation {
 	return nil
 }
 
-// isLastEndpoint reports whether a surplus task is all that keeps a service up during a deploy or rollback.
+// isLastEndpoint reports whether a surplus task is all that keeps a service up between two versions.
 func (w *world) isLastEndpoint(t *task) bool {
 	isSurplus := !w.job.Paused && !w.wants(t.Instance)
-	return isSurplus && w.rollout != nil && t.serves && count(w.tasks, (*task).isServing) == 1
+	isBetweenVersions := w.rollout != nil || w.latest().State == failed
+	hasOther := slices.ContainsFunc(w.tasks, func(o *task) bool { return o != t && o.serves })
+	return isSurplus && isBetweenVersions && t.hasServed && !hasOther
 }
 
 func (w *world) isHealthy(v version) bool {
