@@ -41,25 +41,29 @@ func (r *rollout) oldSetSize() int { return steps.OldSetSize(r.job.rec, r.rec) }
 func (ro *rollouts) countOldSet(r *rollout) (ready, needed int) {
 	j, prev, size := r.job, r.fallback().class, r.oldSetSize()
 	serving := j.countReady(r.deploy.class.gen, int(j.rec.Instances))
-	if serving == 0 && r.awaitsSwitchBack() && ro.mayNewSetRecover(r) {
-		serving = 1
+	if r.awaitsSwitchBack() && !j.rec.Paused {
+		unready, restarting := ro.countRecovering(r)
+		serving = max(serving+unready, min(restarting, 1))
 	}
 	required := max(prev.spec.Keeps(size), 1)
 	return j.countReady(prev.gen, size), min(required, size, serving)
 }
 
-// mayNewSetRecover reports whether an instance of the set that has the endpoints is only restarting or briefly unready.
-func (ro *rollouts) mayNewSetRecover(r *rollout) bool {
-	if r.job.rec.Paused {
-		return false
-	}
+// countRecovering counts the instances of the set that has the endpoints which may soon serve again.
+func (ro *rollouts) countRecovering(r *rollout) (unready, restarting int) {
+	gen := r.deploy.class.gen
 	for instance := range r.job.rec.Instances {
-		t := r.job.slot(instance).onGen(r.deploy.class.gen)
-		if t == nil || !ro.services.isBroken(t) {
-			return true
+		switch t := r.job.slot(instance).onGen(gen); {
+		case t == nil:
+			restarting++
+		case r.job.isReadyOn(instance, gen), ro.services.isBroken(t):
+		case t.rec.IsUnready():
+			unready++
+		default:
+			restarting++
 		}
 	}
-	return false
+	return unready, restarting
 }
 
 // trySwitchBack points the endpoints to the old set if that can serve, and reports whether it did.

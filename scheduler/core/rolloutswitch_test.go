@@ -146,3 +146,11 @@ func TestStopFirst_NamesTheInstanceThatIsNotReady(t *testing.T) {
 	c.run(70)
 	require.Regexp(t, "made no progress.*"+cause, c.core.jobByKey[frontend].latest().rec.Reason)
 }
+
+func TestBlueGreen_BriefOutageDoesNotSwitchToAPartialSet(t *testing.T) {
+	c := withUnreadyOldSet(t)
+	c.reportReady(1, true, 0)
+	c.reportReady(2, false)
+	c.reportReady(2, true)
+	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
+}

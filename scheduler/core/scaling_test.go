@@ -121,7 +121,6 @@ func TestScaleDown_KeepsTheLastEndpointUntilTheRollback(t *testing.T) {
 	c.submit(c.file(2, stopFirst, `"env":{"VERSION":"2"}`))
 	c.pass(5000)
 	c.submit(ScaleJob{Job: scaledJob, Instances: 1})
-	require.Contains(t, c.jobRecord(scaledJob).StopWait, "it is the last endpoint")
 	for range 15 * 60 {
 		c.pass(1000)
 		require.Len(t, c.ready(scaledJob), 1)

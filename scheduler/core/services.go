@@ -87,7 +87,7 @@ func (sv *services) applyWait(wait reconcile.Wait) {
 		if sv.placer.HasAbsentAgents() {
 			sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent returns
 		}
-	case reconcile.ForPlacement, reconcile.ForEndpoint:
+	case reconcile.ForPlacement:
 		j.stopWait = cmp.Or(j.stopWait, describeRefusal(t, text))
 	}
 	if wait.IsForMark && t.rec.ReplaceWait != text {

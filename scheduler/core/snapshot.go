@@ -66,6 +66,11 @@ func (sv *services) addSurplus(j *job, instance uint32) {
 func (sv *services) addWanted(j *job, p *phase) {
 	snap := &sv.snapshot
 	isSettled := j.settledTest(p)
+	hasSurplus := len(snap.Instances) > 0
+	if hasSurplus && p.instances > 0 && j.keepsLastEndpoint() {
+		snap.KeepsLastEndpoint = true
+		isSettled.startingStays = false // a pending task may need its capacity
+	}
 	unplaced := 0
 	for i := range p.instances {
 		position := i
@@ -95,16 +100,15 @@ func (sv *services) addWanted(j *job, p *phase) {
 	if len(snap.Instances) > 0 {
 		snap.Limits = j.limits(p, unplaced)
 		snap.StopFirst = p.next != nil && (j.rollout.policy.StopFirst || p.next.isStateful())
-		snap.KeepsLastEndpoint = j.keepsLastEndpoint(p)
 		snap.Omitted.Disconnected = sv.absentInstances(j)
 	}
 }
 
 // keepsLastEndpoint reports whether a surplus instance may stand in for those that an update has taken down. One that
 // is bound to an agent or to volumes cannot.
-func (j *job) keepsLastEndpoint(p *phase) bool {
-	isUpdating := p.next != nil && p.instances > 0 && !j.startsAllAtOnce(p) && !j.hasStandby()
-	return isUpdating && !j.isPerAgent() && !p.next.isStateful()
+func (j *job) keepsLastEndpoint() bool {
+	isBetweenVersions := j.rollout != nil || j.latest().rec.State == deployFailed
+	return isBetweenVersions && !j.isPerAgent() && !j.target().class.isStateful()
 }
 
 // startsAllAtOnce reports whether all empty instances start, and no update depends on the state of the others.
@@ -168,6 +172,7 @@ func (sv *services) observe(t *task) reconcile.Task {
 		Mark:           t.mark(),
 		IsStopping:     t.stopping(),
 		IsBroken:       sv.isBroken(t),
+		IsWithheld:     t.isStandby(),
 		IsDisconnected: sv.placer.HasAbsentAgents() && sv.placer.IsAbsent(t.rec.Agent),
 		StopsFirst:     t.class.spec.Update.StopFirst,
 		IsExclusive:    t.class.replaceAfter < 0,

@@ -55,6 +55,9 @@ func (r *reconciler) run(instances []instance) {
 
 // converge starts what an instance lacks, and replaces its outdated and marked tasks.
 func (r *reconciler) converge(in *instance) {
+	if in.Goal == (Goal{}) {
+		return
+	}
 	r.ensureTask(in, in.Current)
 	if !in.StandbyExpires {
 		r.ensureTask(in, in.Standby)
@@ -81,7 +84,7 @@ func (r *reconciler) stopUnwanted(in *instance) {
 		}
 		switch replacement := in.readyReplacement(i); {
 		case t == r.lastEndpoint:
-			r.wait(t, Update, ForEndpoint)
+			r.emit(Wait{Task: t.ID, Reason: ForEndpoint, IsForMark: t.Mark != Unmarked})
 		case in.Goal == Goal{}:
 			r.stop(in, t, Stop{Cause: Surplus})
 		case replacement != nil:

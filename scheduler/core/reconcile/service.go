@@ -87,6 +87,8 @@ type Task struct {
 	IsStopping bool
 	// IsBroken means that it is not ready, and unlikely to become so by itself.
 	IsBroken bool
+	// IsWithheld means that it gets no traffic even if it is ready.
+	IsWithheld bool
 	// IsDisconnected means that it counts in Omitted.Disconnected.
 	IsDisconnected bool
 	// StopsFirst means that its spec allows no concurrent task of its instance.

@@ -8,18 +8,21 @@ func (r *reconciler) findLastEndpoint(instances []instance) *Task {
 	if !r.service.KeepsLastEndpoint || r.service.Omitted.Ready > 0 {
 		return nil
 	}
-	canStay := func(t *Task) bool { return t.State == Ready && t.Mark == Unmarked }
-	var endpoint, pending *Task
+	mayServe := func(t *Task) bool { return t.isEstablished() && !t.IsWithheld }
+	serves := func(t *Task) bool { return mayServe(t) && t.State == Ready }
+	var serving, unready, pending *Task
 	for i := range instances {
 		switch in := &instances[i]; {
 		case in.Goal == Goal{}:
-			endpoint = cmp.Or(find(in.Tasks, canStay), endpoint)
+			serving = cmp.Or(find(in.Tasks, serves), serving)
+			unready = cmp.Or(find(in.Tasks, mayServe), unready)
 		case in.availability() == available:
 			return nil
 		default:
 			pending = cmp.Or(pending, find(in.Tasks, (*Task).isQueued))
 		}
 	}
+	endpoint := cmp.Or(serving, unready)
 	if endpoint != nil && pending != nil && r.placement.NeedsCapacity(pending.ID, endpoint.ID) {
 		return nil
 	}

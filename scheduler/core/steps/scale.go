@@ -22,9 +22,13 @@ func ScaleWarnings(from, to int, isReady func(instance int) bool) []string {
 	if !stopsReady || kept == to {
 		return nil
 	}
-	return []string{fmt.Sprintf(
+	warning := fmt.Sprintf(
 		"scaling down leaves %d of %d instances ready: the highest instances stop, even if they are the ready ones",
-		kept, to)}
+		kept, to)
+	if kept == 0 {
+		warning += "; during a deploy, the last endpoint may stay until another instance is ready"
+	}
+	return []string{warning}
 }
 
 // TimedScaleWarnings warns if the next spec of a job ends its temporary scale. j may be nil.
