@@ -87,7 +87,7 @@ func (w *world) missingTask(i uint32) *violation {
 		return nil
 	}
 	hasRightTask := w.hasTask(i, func(t *task) bool {
-		takesOver := t.version == w.target() && (isVacated || isCrashLooping || w.stopsFirst())
+		takesOver := t.version == w.target() && (isVacated || isCrashLooping || t.wasStarved || w.stopsFirst())
 		fallsBack := t.version == w.lastSuccessful() && isVacated
 		keepsVolumes := w.service.hasVolumes && t.version == in.lastLaunched
 		hasNoAlternative := w.latest().beganPaused && w.isTooLarge(t.version)

@@ -58,6 +58,7 @@ type task struct {
 	version     version
 	process     *process // nil until it is launched
 	mustRestart bool
+	wasStarved  bool // when it was created, its instance had had no capacity since the deploy began
 
 	serves      bool // it is in the endpoints
 	wasServing  bool // before this step
@@ -230,7 +231,7 @@ func (w *world) observeDeploy(rec *record.Deploy) {
 func (w *world) observeTask(rec *record.Task) {
 	t := w.task(rec.Id)
 	if t == nil {
-		t = &task{Task: rec}
+		t = &task{Task: rec, wasStarved: w.isStarved(rec.Instance) && !w.hasCapacity(rec.Instance)}
 		w.tasks = append(w.tasks, t)
 		slices.SortStableFunc(w.tasks, func(a, b *task) int { return cmp.Compare(a.Instance, b.Instance) })
 	}
