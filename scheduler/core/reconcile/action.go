@@ -45,7 +45,7 @@ const (
 	Replaced      Cause = "replaced"       // Other is ready in its place
 	Redundant     Cause = "redundant"      // it is a replacement that is not needed any more
 	Postponed     Cause = "postponed"      // it is pending, and the version that has served restarts first
-	Yields        Cause = "yields"         // it is on standby, and Other needs its capacity to serve
+	Yields        Cause = "yields"         // it gets no traffic, and Other needs its capacity to serve
 	MoveCancelled Cause = "move cancelled" // it has no capacity while Other runs; the caller unmarks Other
 )
 

@@ -51,6 +51,7 @@ func (r *reconciler) run(instances []instance) {
 		r.repair(instances)
 	}
 	r.reclaimStandby(instances)
+	r.reclaimReplacement(instances)
 }
 
 // converge starts what an instance lacks, and replaces its outdated and marked tasks.

@@ -64,7 +64,8 @@ func (p *Policy) HeldText(rec *record.Rollout, h api.Hold) string {
 
 // OldSetSize returns how many of a job's instances remain after the rollback of a blue-green deploy.
 func OldSetSize(job *record.Job, rec *record.Rollout) int {
-	if rec.InstancesChanged {
+	wasScaledSince := job.PermanentScales != rec.ScaleBefore.GetPermanentScales() || job.TimedScale() != nil
+	if rec.InstancesChanged && !wasScaledSince {
 		return int(min(job.Instances, rec.InstancesBefore))
 	}
 	return int(job.Instances)
