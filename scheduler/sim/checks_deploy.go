@@ -329,6 +329,9 @@ func (c *checks) isSurging(list []*record.Task, target uint32) bool {
 		if c.tasks.replaceRequested[t.Id] {
 			return false
 		}
+		if t.Pin != "" && t.State == taskUnreachable { // no other task can be launched on its agent
+			return false
+		}
 		// A pending task with volumes only grows the reservation, and is launched after the old one has ended.
 		if t.StopAt == 0 && (t.State != taskPending || !c.specOf(c.w.journal.deploy(t.Job, t.Deploy)).IsStateful()) {
 			wanted++

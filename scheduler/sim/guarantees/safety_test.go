@@ -110,7 +110,8 @@ func (w *world) isStoppedFirst(t *task) bool {
 
 func (w *world) checkStop(t *task) {
 	isDrained := t.process.agent.isDrained
-	isMoved := isDrained || t.mustRestart
+	isReplacement := func(o *task) bool { return o.Deploy == t.Deploy && o.isPlaced() }
+	isMoved := isDrained || t.mustRestart || w.hasTask(t.Instance, isReplacement) // a move can outlast its drain
 	if w.service.isPerAgent && isMoved {
 		return
 	}
