@@ -100,10 +100,11 @@ func (r *reconciler) stopUnwanted(in *instance) {
 	}
 }
 
-// blocksRestart reports whether t waits for the stop of a task that has ended by itself. That one restarts, since
-// nothing has shown that t can start.
+// blocksRestart reports whether t waits for the stop of a task that has ended for another reason. That one restarts,
+// since nothing has shown that t can start.
 func (r *reconciler) blocksRestart(in *instance, t *Task) bool {
-	lacksCurrent := in.Current != None && in.newest(in.Current) == nil
+	runsCurrent := func(t *Task) bool { return t.Version == in.Current && t.State != Pending }
+	lacksCurrent := in.Current != None && in.isOutdated() && find(in.Tasks, runsCurrent) == nil
 	return r.service.StopFirst && lacksCurrent && t.Version == in.Next && t.State == Pending
 }
 
