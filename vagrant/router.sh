@@ -32,7 +32,15 @@ echo 'EXTRAOPTS="-S /run/haproxy-master.sock -f /etc/haproxy/hello.cfg"' >/etc/d
 		    use_backend %[str(web_devel_hello_http)]
 		backend schedulers
 		    option httpchk GET /readyz
+		    option allbackups
 	END
+	# Without ZooKeeper no scheduler is ready, but each still serves its last state.
+	for machine in $MACHINES; do
+		echo "    server $machine $machine:7300 check"
+		echo "    server $machine-backup $machine:7300 backup track alive/$machine"
+	done
+	echo "backend alive"
+	echo "    option httpchk GET /healthz"
 	for machine in $MACHINES; do
 		echo "    server $machine $machine:7300 check"
 	done
