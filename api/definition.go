@@ -169,6 +169,8 @@ type Report struct {
 	// ExitCode of the main process, or 128+signal if a signal ended it. Only valid with Exited.
 	ExitCode int  `json:"exit_code,omitempty"`
 	Exited   bool `json:"exited,omitempty"`
+	// Outcome is set from when the outcome of a run's task is known, in each update before the terminal one.
+	Outcome *ReportedOutcome `json:"outcome,omitempty"`
 	// Sandbox is the task's directory on its agent.
 	Sandbox string `json:"sandbox,omitempty"`
 	// Program is where the agent caches the executor, so that the next one starts without a download.
@@ -191,7 +193,7 @@ type Report struct {
 	// Outputs is the number of files uploaded when the task ended, and NoOutputs the number that failed to upload.
 	Outputs   int `json:"outputs,omitempty"`
 	NoOutputs int `json:"no_outputs,omitempty"`
-	// Values is set when the task ends: a JSON object of the strings that the task wrote to $PERIGEE_VALUES, by name.
+	// Values is set with Outcome and at the end: a JSON object of the strings in $PERIGEE_VALUES, by name.
 	Values string `json:"values,omitempty"`
 	// Used is set at the end, if any process was started.
 	Used *Consumption `json:"used,omitempty"`
@@ -201,6 +203,13 @@ type Report struct {
 	Startup *StartupTimes `json:"startup,omitempty"`
 	// Artifacts is set with Startup, once the task has its artifacts.
 	Artifacts *ArtifactReport `json:"artifacts,omitempty"`
+}
+
+// ReportedOutcome is how a task will end once its sidecars have stopped, and its hooks and uploads are done.
+type ReportedOutcome struct {
+	Succeeded bool   `json:"succeeded,omitempty"`
+	Message   string `json:"message"`
+	Reason    string `json:"reason,omitempty"` // Mesos's REASON_… without the prefix
 }
 
 // Coalesced has the states whose updates an executor has held, as milliseconds before the update that reports them. So

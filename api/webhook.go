@@ -144,7 +144,7 @@ type WebhookDeliveries struct {
 	Failed    uint64     `json:"failed"`         // how many attempts failed
 	// how many events were lost because they were no longer retained
 	Untold uint64 `json:"untold,omitempty"`
-	// where events were lost because they were no longer retained
+	// where events were lost because they were no longer retained, or the state was restored
 	Gaps        []WebhookGap `json:"gaps,omitempty"`
 	DeliveredAt *time.Time   `json:"delivered_at,omitempty"` // when the last event was delivered
 	// latest attempts of the current leader, newest first
@@ -163,7 +163,7 @@ type HeldJob struct {
 	Error    string    `json:"error"`    // error of the last attempt
 }
 
-// WebhookGap is a range of events that were lost because they were no longer retained.
+// WebhookGap is a range of events that were no longer retained, or that a restore may have discarded.
 type WebhookGap struct {
 	After   string    `json:"after"`   // ID of the last event before the gap
 	Through string    `json:"through"` // ID of the last lost event

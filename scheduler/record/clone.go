@@ -30,6 +30,7 @@ func (t *Task) Copy() *Task {
 		StartupStage: t.StartupStage, ContainerMillis: t.ContainerMillis, SecretsMillis: t.SecretsMillis,
 		FetchMillis: t.FetchMillis, SetupMillis: t.SetupMillis, ArtifactMethod: t.ArtifactMethod,
 		ArtifactReason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached, SlowPex: t.SlowPex,
+		Exited: t.Exited, Outcome: t.Outcome,
 	}
 	c.unknownFields = t.unknownFields
 	return c
@@ -60,6 +61,11 @@ func (s TaskState) Terminal() bool { return s >= TaskState_TASK_STATE_FINISHED }
 
 // Terminal reports whether a run in this state has ended.
 func (s RunState) Terminal() bool { return s >= RunState_RUN_STATE_SUCCEEDED }
+
+// ExitStatus returns the exit status of the main process, if it is known. Earlier versions did not set Exited.
+func (t *Task) ExitStatus() (status int32, isKnown bool) {
+	return t.ExitCode, t.Exited || t.ExitCode != 0 || t.State == TaskState_TASK_STATE_FINISHED
+}
 
 // Moments decodes a task's timeline, oldest first.
 func (t *Task) Moments() []*Moment {

@@ -3760,6 +3760,7 @@ type Task struct {
 	ExitCode        int32                  `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
 	Successes       uint32                 `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
 	Priority        int32                  `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
+	Exited          bool                   `protobuf:"varint,110,opt,name=exited,proto3" json:"exited,omitempty"`                      // exit_code is valid even if it is 0; see ExitStatus
 	Healthy         bool                   `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                     // its checks allow it to serve: Mesos's healthy field, as last reported
 	HasHealth       bool                   `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`               // a health report was received
 	Ready           bool                   `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                         // serves: has passed its readiness criteria since it started
@@ -3813,6 +3814,8 @@ type Task struct {
 	Outputs     uint32 `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`          // number of files that it uploaded; the store has their list
 	NoOutputs   uint32 `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`    // number of files that it could not upload
 	Processes   string `protobuf:"bytes,51,opt,name=processes,proto3" json:"processes,omitempty"`       // JSON of the api.Process of each sidecar and hook, as last reported
+	// How a run's task will end, as reported before its hooks and uploads. The executor's terminal update clears it.
+	Outcome *Moment `protobuf:"bytes,111,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// Its startup, as its executor has reported it; see AppendStartup. A nested message would cost an allocation.
 	StartupStage    StartupStage   `protobuf:"varint,79,opt,name=startup_stage,proto3,enum=perigee.record.v1.StartupStage" json:"startup_stage,omitempty"`
 	ContainerMillis uint32         `protobuf:"varint,80,opt,name=container_millis,proto3" json:"container_millis,omitempty"` // from the launch to the first report; only valid without running_at
@@ -4007,6 +4010,13 @@ func (x *Task) GetPriority() int32 {
 		return x.Priority
 	}
 	return 0
+}
+
+func (x *Task) GetExited() bool {
+	if x != nil {
+		return x.Exited
+	}
+	return false
 }
 
 func (x *Task) GetHealthy() bool {
@@ -4359,6 +4369,13 @@ func (x *Task) GetProcesses() string {
 	return ""
 }
 
+func (x *Task) GetOutcome() *Moment {
+	if x != nil {
+		return x.Outcome
+	}
+	return nil
+}
+
 func (x *Task) GetStartupStage() StartupStage {
 	if x != nil {
 		return x.StartupStage
@@ -4611,6 +4628,7 @@ type Event struct {
 	Workflow      string        `protobuf:"bytes,70,opt,name=workflow,proto3" json:"workflow,omitempty"`   // set if the run or deploy is part of a run or deploy of this workflow
 	Date          string        `protobuf:"bytes,71,opt,name=date,proto3" json:"date,omitempty"`           // of a workflow's run that has ended, for notifications
 	Resources     *RunResources `protobuf:"bytes,72,opt,name=resources,proto3" json:"resources,omitempty"` // of a run that has its own
+	Exited        bool          `protobuf:"varint,73,opt,name=exited,proto3" json:"exited,omitempty"`      // exit_code is valid even if it is 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4797,6 +4815,13 @@ func (x *Event) GetResources() *RunResources {
 		return x.Resources
 	}
 	return nil
+}
+
+func (x *Event) GetExited() bool {
+	if x != nil {
+		return x.Exited
+	}
+	return false
 }
 
 // Audit records who requested a write, how, and what it changed.
@@ -5276,7 +5301,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xca\x13\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\x97\x14\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5306,7 +5331,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0equick_failures\x18\v \x01(\rR\x0equick_failures\x12\x1c\n" +
 	"\texit_code\x18  \x01(\x05R\texit_code\x12\x1c\n" +
 	"\tsuccesses\x18% \x01(\rR\tsuccesses\x12\x1a\n" +
-	"\bpriority\x18' \x01(\x05R\bpriority\x12\x18\n" +
+	"\bpriority\x18' \x01(\x05R\bpriority\x12\x16\n" +
+	"\x06exited\x18n \x01(\bR\x06exited\x12\x18\n" +
 	"\ahealthy\x18\x14 \x01(\bR\ahealthy\x12\x1e\n" +
 	"\n" +
 	"has_health\x18\x15 \x01(\bR\n" +
@@ -5360,7 +5386,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"no_outputs\x182 \x01(\rR\n" +
 	"no_outputs\x12\x1c\n" +
-	"\tprocesses\x183 \x01(\tR\tprocesses\x12E\n" +
+	"\tprocesses\x183 \x01(\tR\tprocesses\x123\n" +
+	"\aoutcome\x18o \x01(\v2\x19.perigee.record.v1.MomentR\aoutcome\x12E\n" +
 	"\rstartup_stage\x18O \x01(\x0e2\x1f.perigee.record.v1.StartupStageR\rstartup_stage\x12*\n" +
 	"\x10container_millis\x18P \x01(\rR\x10container_millis\x12&\n" +
 	"\x0esecrets_millis\x18Q \x01(\rR\x0esecrets_millis\x12\"\n" +
@@ -5381,7 +5408,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fIdempotentReply\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\fR\x04body\"\xba\x04\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"\xd2\x04\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x10\n" +
@@ -5405,7 +5432,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05about\x18\x13 \x03(\tR\x05about\x12\x1a\n" +
 	"\bworkflow\x18F \x01(\tR\bworkflow\x12\x12\n" +
 	"\x04date\x18G \x01(\tR\x04date\x12=\n" +
-	"\tresources\x18H \x01(\v2\x1f.perigee.record.v1.RunResourcesR\tresources\"\xa3\x01\n" +
+	"\tresources\x18H \x01(\v2\x1f.perigee.record.v1.RunResourcesR\tresources\x12\x16\n" +
+	"\x06exited\x18I \x01(\bR\x06exited\"\xa3\x01\n" +
 	"\x05Audit\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x12\n" +
@@ -5604,18 +5632,19 @@ var file_scheduler_record_record_proto_depIdxs = []int32{
 	34, // 42: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
 	7,  // 43: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
 	51, // 44: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	8,  // 45: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	54, // 46: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	38, // 47: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 48: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	41, // 49: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	27, // 50: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	25, // 51: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	38, // 45: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	8,  // 46: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	54, // 47: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	38, // 48: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 49: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	41, // 50: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	27, // 51: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	25, // 52: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
