@@ -52,6 +52,8 @@ const (
 	AttentionUnlisted AttentionReason = "unlisted"
 	// a signal of an autoscaled service is missing, stale or invalid, so the service does not scale down
 	AttentionAutoscaleFailing AttentionReason = "autoscale_failing"
+	// a task waits for its secrets, does not renew its identity tokens, or has an outdated key or CA
+	AttentionCredentialsFailing AttentionReason = "credentials_failing"
 	// a sidecar is crash-looping, fails its health check, or has failed permanently
 	AttentionSidecarFailing AttentionReason = "sidecar_failing"
 	AttentionDeployFailed   AttentionReason = "deploy_failed" // the newest deploy failed

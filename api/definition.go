@@ -43,6 +43,8 @@ type Definition struct {
 	// CA has the CA certificates of the schedulers, as PEM; "" means the system roots. It is only set if the executor
 	// needs to call a scheduler.
 	CA string `json:"ca,omitempty"`
+	// ExtraCA is that of Trust.
+	ExtraCA string `json:"extra_ca,omitempty"`
 	// SkipHealth is set if the task starts while its job ignores health checks.
 	SkipHealth HealthSkip `json:"skip_health,omitzero"`
 	// Volumes has the task's persistent volumes, in the order of the spec.
@@ -166,6 +168,8 @@ type Report struct {
 	ReadyCheck    string `json:"ready_check,omitempty"`
 	// SkipHealthUntil confirms the last HealthSkip that the executor has received.
 	SkipHealthUntil int64 `json:"skip_health_until,omitempty"`
+	// TrustDigest is the digest of the executor's current Trust.
+	TrustDigest uint32 `json:"trust_digest,omitempty"`
 	// ExitCode of the main process, or 128+signal if a signal ended it. Only valid with Exited.
 	ExitCode int  `json:"exit_code,omitempty"`
 	Exited   bool `json:"exited,omitempty"`
@@ -211,6 +215,9 @@ type ReportedOutcome struct {
 	Message   string `json:"message"`
 	Reason    string `json:"reason,omitempty"` // Mesos's REASON_… without the prefix
 }
+
+// CredentialWaitPrefix begins the message of a starting task that cannot get its secrets or identity tokens yet.
+const CredentialWaitPrefix = "waits for its "
 
 // Coalesced has the states whose updates an executor has held, as milliseconds before the update that reports them. So
 // the agent's clock need not agree with the scheduler's.

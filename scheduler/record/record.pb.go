@@ -758,6 +758,7 @@ type Cluster struct {
 	Unsettled       bool                   `protobuf:"varint,6,opt,name=unsettled,proto3" json:"unsettled,omitempty"`         // restored, and the tasks in Mesos are not fully known yet: nothing is launched
 	Secret          []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                // random; schedulers authenticate each other with it and derive keys from it
 	AwaitsAgents    bool                   `protobuf:"varint,8,opt,name=awaits_agents,proto3" json:"awaits_agents,omitempty"` // some agents have not reregistered since the master failed over; the leader knows which
+	Trust           *Trust                 `protobuf:"bytes,9,opt,name=trust,proto3" json:"trust,omitempty"`                  // absent until a leader has recorded it
 	Attention       []string               `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`        // each api.AttentionReason that an event has raised, and none has resolved
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -847,6 +848,13 @@ func (x *Cluster) GetAwaitsAgents() bool {
 		return x.AwaitsAgents
 	}
 	return false
+}
+
+func (x *Cluster) GetTrust() *Trust {
+	if x != nil {
+		return x.Trust
+	}
+	return nil
 }
 
 func (x *Cluster) GetAttention() []string {
@@ -3781,6 +3789,8 @@ type Task struct {
 	AgentLimited    bool                   `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`         // artifact_reason lies with the agent, and not with the task
 	SlowPex         bool                   `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                   // a PEX file among its artifacts runs pex's bootstrap code at each start
 	Sized           bool                   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                         // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
+	TokensOverdue   bool                   `protobuf:"varint,120,opt,name=tokens_overdue,proto3" json:"tokens_overdue,omitempty"`      // its executor has stopped renewing its identity tokens
+	TrustDigest     uint32                 `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`         // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
 	Check           string                 `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                          // error of the last health check
 	ReadyCheck      string                 `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`              // error of the last readiness check
 	CheckFailures   uint32                 `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"`       // consecutive failed health checks, as last reported; only valid with check
@@ -4157,6 +4167,20 @@ func (x *Task) GetSized() bool {
 		return x.Sized
 	}
 	return false
+}
+
+func (x *Task) GetTokensOverdue() bool {
+	if x != nil {
+		return x.TokensOverdue
+	}
+	return false
+}
+
+func (x *Task) GetTrustDigest() uint32 {
+	if x != nil {
+		return x.TrustDigest
+	}
+	return 0
 }
 
 func (x *Task) GetCheck() string {
@@ -4936,7 +4960,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xce\x02\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xfe\x02\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\"\n" +
 	"\fframework_id\x18\x02 \x01(\tR\fframework_id\x12*\n" +
@@ -4947,7 +4971,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\brestores\x18\x05 \x03(\v2\x1b.perigee.record.v1.RestoredR\brestores\x12\x1c\n" +
 	"\tunsettled\x18\x06 \x01(\bR\tunsettled\x12\x16\n" +
 	"\x06secret\x18\a \x01(\fR\x06secret\x12$\n" +
-	"\rawaits_agents\x18\b \x01(\bR\rawaits_agents\x12\x1c\n" +
+	"\rawaits_agents\x18\b \x01(\bR\rawaits_agents\x12.\n" +
+	"\x05trust\x18\t \x01(\v2\x18.perigee.record.v1.TrustR\x05trust\x12\x1c\n" +
 	"\tattention\x18n \x03(\tR\tattention\"\xa0\x01\n" +
 	"\x06Leader\x12\x1c\n" +
 	"\tscheduler\x18\x01 \x01(\tR\tscheduler\x12\x18\n" +
@@ -5301,7 +5326,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\x97\x14\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xe3\x14\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5354,7 +5379,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06cached\x18M \x01(\bR\x06cached\x12$\n" +
 	"\ragent_limited\x18N \x01(\bR\ragent_limited\x12\x1a\n" +
 	"\bslow_pex\x18V \x01(\bR\bslow_pex\x12\x14\n" +
-	"\x05sized\x18L \x01(\bR\x05sized\x12\x14\n" +
+	"\x05sized\x18L \x01(\bR\x05sized\x12&\n" +
+	"\x0etokens_overdue\x18x \x01(\bR\x0etokens_overdue\x12\"\n" +
+	"\ftrust_digest\x18y \x01(\aR\ftrust_digest\x12\x14\n" +
 	"\x05check\x18- \x01(\tR\x05check\x12 \n" +
 	"\vready_check\x18F \x01(\tR\vready_check\x12&\n" +
 	"\x0echeck_failures\x18G \x01(\rR\x0echeck_failures\x12&\n" +
@@ -5583,68 +5610,70 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	nil,                     // 50: perigee.record.v1.Run.EnvEntry
 	nil,                     // 51: perigee.record.v1.Task.PlacedOnEntry
 	(*Restored)(nil),        // 52: perigee.record.v1.Restored
-	(*Results)(nil),         // 53: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 54: perigee.record.v1.ArtifactMethod
+	(*Trust)(nil),           // 53: perigee.record.v1.Trust
+	(*Results)(nil),         // 54: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 55: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	10, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	10, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
 	52, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	19, // 3: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	18, // 4: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	17, // 5: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	53, // 6: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	16, // 7: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	14, // 8: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	2,  // 9: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	19, // 10: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
-	0,  // 11: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 12: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 13: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 14: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	42, // 15: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	43, // 16: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	44, // 17: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	21, // 18: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	5,  // 19: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 20: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	45, // 21: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	2,  // 22: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	46, // 23: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	15, // 24: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	2,  // 25: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	24, // 26: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	47, // 27: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	48, // 28: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	15, // 29: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	5,  // 30: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	49, // 31: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	50, // 32: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	27, // 33: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	32, // 34: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	33, // 35: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	28, // 36: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	29, // 37: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 38: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	30, // 39: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	31, // 40: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 41: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	34, // 42: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 43: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	51, // 44: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	38, // 45: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	8,  // 46: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	54, // 47: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	38, // 48: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 49: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	41, // 50: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	27, // 51: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	25, // 52: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	53, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	19, // 4: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	18, // 5: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	17, // 6: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	54, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	16, // 8: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	14, // 9: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	2,  // 10: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
+	19, // 11: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	0,  // 12: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 13: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 14: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 15: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	42, // 16: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	43, // 17: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	44, // 18: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	21, // 19: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	5,  // 20: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 21: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	45, // 22: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	2,  // 23: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	46, // 24: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	15, // 25: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	2,  // 26: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	24, // 27: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	47, // 28: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	48, // 29: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	15, // 30: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	5,  // 31: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	49, // 32: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	50, // 33: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	27, // 34: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	32, // 35: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	33, // 36: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	28, // 37: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	29, // 38: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 39: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	30, // 40: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	31, // 41: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 42: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	34, // 43: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 44: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	51, // 45: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	38, // 46: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	8,  // 47: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	55, // 48: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	38, // 49: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 50: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	41, // 51: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	27, // 52: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	25, // 53: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }

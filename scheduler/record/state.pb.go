@@ -25,12 +25,15 @@ const (
 
 // Restored is a restore from a backup, which started a new incarnation.
 type Restored struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Incarnation   string                 `protobuf:"bytes,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // the incarnation that ended, as in the backup
-	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`            // of the backup, in that incarnation
-	MadeAt        int64                  `protobuf:"varint,3,opt,name=made_at,proto3" json:"made_at,omitempty"`        // when the backup was made
-	At            int64                  `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"` // who restored it
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation string                 `protobuf:"bytes,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // the incarnation that ended, as in the backup
+	Index       uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`            // of the backup, in that incarnation
+	MadeAt      int64                  `protobuf:"varint,3,opt,name=made_at,proto3" json:"made_at,omitempty"`        // when the backup was made
+	At          int64                  `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
+	By          string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"` // who restored it
+	// The cluster's secret in that incarnation, only for the keys of its tasks. A copy of the cluster lacks it, and so
+	// does a restore by an earlier version.
+	Secret        []byte `protobuf:"bytes,20,opt,name=secret,proto3" json:"secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -100,6 +103,74 @@ func (x *Restored) GetBy() string {
 	return ""
 }
 
+func (x *Restored) GetSecret() []byte {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
+// Trust describes the api.Trust that the leader gives to executors.
+type Trust struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        uint32                 `protobuf:"fixed32,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Fingerprints  []uint64               `protobuf:"fixed64,2,rep,packed,name=fingerprints,proto3" json:"fingerprints,omitempty"` // of the certificates in api.tls.ca
+	AddedAt       int64                  `protobuf:"varint,3,opt,name=added_at,proto3" json:"added_at,omitempty"`                 // when api.tls.ca last gained a certificate; 0 if no leader has seen that
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Trust) Reset() {
+	*x = Trust{}
+	mi := &file_scheduler_record_state_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trust) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trust) ProtoMessage() {}
+
+func (x *Trust) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_state_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trust.ProtoReflect.Descriptor instead.
+func (*Trust) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_state_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Trust) GetDigest() uint32 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+func (x *Trust) GetFingerprints() []uint64 {
+	if x != nil {
+		return x.Fingerprints
+	}
+	return nil
+}
+
+func (x *Trust) GetAddedAt() int64 {
+	if x != nil {
+		return x.AddedAt
+	}
+	return 0
+}
+
 // Quarantine isolates a job, a deploy group or a repository that made a leader fail: key
 // "quarantine/KIND/NAME". Under the key "suspect", it names what a slow step is working on; a leader that
 // finds that record quarantines it, since the step never ended.
@@ -117,7 +188,7 @@ type Quarantine struct {
 
 func (x *Quarantine) Reset() {
 	*x = Quarantine{}
-	mi := &file_scheduler_record_state_proto_msgTypes[1]
+	mi := &file_scheduler_record_state_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -129,7 +200,7 @@ func (x *Quarantine) String() string {
 func (*Quarantine) ProtoMessage() {}
 
 func (x *Quarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_state_proto_msgTypes[1]
+	mi := &file_scheduler_record_state_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -142,7 +213,7 @@ func (x *Quarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantine.ProtoReflect.Descriptor instead.
 func (*Quarantine) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_state_proto_rawDescGZIP(), []int{1}
+	return file_scheduler_record_state_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Quarantine) GetKind() string {
@@ -193,7 +264,7 @@ type DeferredUpdates struct {
 
 func (x *DeferredUpdates) Reset() {
 	*x = DeferredUpdates{}
-	mi := &file_scheduler_record_state_proto_msgTypes[2]
+	mi := &file_scheduler_record_state_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -205,7 +276,7 @@ func (x *DeferredUpdates) String() string {
 func (*DeferredUpdates) ProtoMessage() {}
 
 func (x *DeferredUpdates) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_state_proto_msgTypes[2]
+	mi := &file_scheduler_record_state_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -218,7 +289,7 @@ func (x *DeferredUpdates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeferredUpdates.ProtoReflect.Descriptor instead.
 func (*DeferredUpdates) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_state_proto_rawDescGZIP(), []int{2}
+	return file_scheduler_record_state_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *DeferredUpdates) GetTask() string {
@@ -246,13 +317,18 @@ var File_scheduler_record_state_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1cscheduler/record/state.proto\x12\x11perigee.record.v1\"|\n" +
+	"\x1cscheduler/record/state.proto\x12\x11perigee.record.v1\"\x94\x01\n" +
 	"\bRestored\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
 	"\amade_at\x18\x03 \x01(\x03R\amade_at\x12\x0e\n" +
 	"\x02at\x18\x04 \x01(\x03R\x02at\x12\x0e\n" +
-	"\x02by\x18\x05 \x01(\tR\x02by\"r\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\x12\x16\n" +
+	"\x06secret\x18\x14 \x01(\fR\x06secret\"_\n" +
+	"\x05Trust\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\aR\x06digest\x12\"\n" +
+	"\ffingerprints\x18\x02 \x03(\x06R\ffingerprints\x12\x1a\n" +
+	"\badded_at\x18\x03 \x01(\x03R\badded_at\"r\n" +
 	"\n" +
 	"Quarantine\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
@@ -277,11 +353,12 @@ func file_scheduler_record_state_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_state_proto_rawDescData
 }
 
-var file_scheduler_record_state_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_scheduler_record_state_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_scheduler_record_state_proto_goTypes = []any{
 	(*Restored)(nil),        // 0: perigee.record.v1.Restored
-	(*Quarantine)(nil),      // 1: perigee.record.v1.Quarantine
-	(*DeferredUpdates)(nil), // 2: perigee.record.v1.DeferredUpdates
+	(*Trust)(nil),           // 1: perigee.record.v1.Trust
+	(*Quarantine)(nil),      // 2: perigee.record.v1.Quarantine
+	(*DeferredUpdates)(nil), // 3: perigee.record.v1.DeferredUpdates
 }
 var file_scheduler_record_state_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -302,7 +379,7 @@ func file_scheduler_record_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_state_proto_rawDesc), len(file_scheduler_record_state_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
