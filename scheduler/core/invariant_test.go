@@ -65,6 +65,9 @@ func (w *world) checkDeploys(classes map[*class]taskCounts) {
 	for cl, n := range c.placer.Waiting() {
 		waiting[deployID{job: cl.Job, number: cl.Deploy}] += n
 	}
+	for cl, n := range c.placer.Overflow {
+		waiting[deployID{job: cl.Job, number: cl.Deploy}] += n
+	}
 	deploying := 0
 	for _, j := range c.jobByKey {
 		for _, d := range j.deploys {

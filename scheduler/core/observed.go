@@ -151,6 +151,11 @@ func (c *Core) addPendingReasons(o *Observed) {
 		reason.Tasks += reasons[i].Tasks
 		reasons[i] = reason
 	}
+	for cl, n := range c.placer.Overflow {
+		reasons := o.Pending[cl.Job]
+		i := slices.IndexFunc(reasons, func(r api.PendingReason) bool { return r.Deploy == cl.Deploy })
+		reasons[i].Tasks += n
+	}
 	for key, size := range chosen {
 		for i := range o.Pending[key.Job] {
 			if r := &o.Pending[key.Job][i]; r.Deploy == key.Number && r.Tasks > size.Tasks {

@@ -66,6 +66,8 @@ var expensiveRequests = []expensiveRequest{
 		t.startWith(heavyWork, program(object{"kind": "service", "instances": 10_000}))
 		return t.request("DELETE", heavyWork, nil)
 	}},
+	{"waiting-one-size", func(t *tenant) func() []byte { return t.queueSizes(1) }},
+	{"waiting-many-sizes", func(t *tenant) func() []byte { return t.queueSizes(waitingRuns) }},
 	{"runs-with-defaults", func(t *tenant) func() []byte {
 		t.startWith(heavyWork, withDefaults(31))
 		return t.request("POST", heavyWork+"/runs", runsOf(object{}))

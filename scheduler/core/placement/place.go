@@ -118,7 +118,8 @@ func New(savedAgent func(id string) *record.Agent) *Placer {
 		siblingsByJob: map[string]*Siblings{},
 		portClaims:    map[string][]portClaim{},
 		bareVolumes:   map[string][]BareVolume{},
-		queue:         queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{}}}
+		queue: queue{lanes: map[laneKey]*lane{}, shares: map[shareKey]*share{},
+			sizeGroups: map[sizeGroupKey]*sizeGroup{}}}
 }
 
 // Begin starts a step. now is in Unix ms.
@@ -190,7 +191,8 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		l.overtakenAt, l.quotaOvertakenAt, served = 0, 0, *l
 		return true
 	}
-	h := p.candidates(len(p.fresh) > 0, p.ProductionFirst > 0)
+	p.hasRefilled = false
+	h := p.candidates(p.fittingOverflow(), len(p.fresh) > 0, p.ProductionFirst > 0)
 	for len(h.first) > 0 && !p.Full {
 		if h.first[0].ahead && p.ProductionFirst <= 0 {
 			h.restoreOrder()
@@ -271,6 +273,9 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		}
 	}
 	p.deferLanes(h.drain(), place)
+	if p.hasRefilled { // with lanes that this pass may not have tried
+		p.retryAt = p.now + 1
+	}
 	if len(used) > 0 {
 		p.markOvertaken(&served)
 	}

@@ -45,6 +45,11 @@ type queue struct {
 	instances int  // queued tasks of services
 	coarse    bool // in this pass; see sizeOf
 	shares    map[shareKey]*share
+
+	sizeGroups    map[sizeGroupKey]*sizeGroup
+	overflowing   []*sizeGroup // those with an overflow
+	overflowLanes int
+	hasRefilled   bool // since the pass began
 }
 
 type laneKey struct {
@@ -67,6 +72,9 @@ type lane struct {
 	searchAt    int64 // when to look for an agent to hold, Unix ms
 	// quotaOvertakenAt is like overtakenAt, for a lane that waits for its team's quota.
 	quotaOvertakenAt int64
+
+	group     *sizeGroup // nil unless its deploy has several sizes
+	overflows bool
 }
 
 // share is the unit of fair sharing: the tasks of one job for one build.
@@ -116,8 +124,7 @@ func (p *Placer) Enqueue(t Task) {
 	t.Placement().seq = p.seq
 	if l == nil {
 		l = &lane{laneKey: key, seq: p.seq}
-		p.lanes[key] = l
-		p.order = append(p.order, l)
+		p.addLane(l)
 		p.WantsOffers = true
 		if key.class.queued == 0 {
 			key.class.firstLane = l
@@ -137,7 +144,7 @@ func (p *Placer) Enqueue(t Task) {
 	key.class.waiting++
 	key.class.queued++
 	l.tasks = append(l.tasks, t)
-	l.n++
+	l.count(1)
 	p.queued++
 	p.instances += boolDelta(false, key.class.isService)
 }
@@ -154,7 +161,7 @@ func (p *Placer) Dequeue(t Task) {
 	if key.pinned {
 		l.pins.remove(t)
 	}
-	l.n--
+	l.count(-1)
 	p.queued--
 	p.instances += boolDelta(key.class.isService, false)
 	key.class.waiting--
@@ -163,8 +170,7 @@ func (p *Placer) Dequeue(t Task) {
 		key.class.blocked = false // it is no longer checked against new offers
 	}
 	if l.n == 0 {
-		delete(p.lanes, key) // order drops it in the next pass
-		l.tasks = nil
+		p.removeLane(l)
 	}
 }
 
@@ -205,8 +211,8 @@ func (p *Placer) Queued() int { return p.queued }
 // QueuedInstances returns how many of them belong to services.
 func (p *Placer) QueuedInstances() int { return p.instances }
 
-// NumLanes returns the number of lanes with queued tasks. A pass takes time for each.
-func (p *Placer) NumLanes() int { return len(p.lanes) }
+// NumLanes returns the number of lanes in the order. A pass takes time for each.
+func (p *Placer) NumLanes() int { return len(p.lanes) - p.overflowLanes }
 
 // Waiting yields the classes with queued tasks, and how many. A class may come more than
 // once.

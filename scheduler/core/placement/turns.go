@@ -3,6 +3,7 @@ package placement
 import (
 	"container/heap"
 	"math/bits"
+	"slices"
 )
 
 // turns has the lanes that a pass has yet to try. Only the first lane of each share competes with those of other
@@ -55,24 +56,21 @@ func (q *queue) sizeOf(l *lane) int {
 
 // candidates returns the lanes to try in this pass: those that are not blocked, or all if
 // there are fresh offers.
-func (q *queue) candidates(fresh, productionFirst bool) *turns {
+func (q *queue) candidates(overflow []*lane, fresh, productionFirst bool) *turns {
 	t := &turns{first: make(laneHeap, 0, min(len(q.lanes), len(q.shares)))}
 	q.coarse = q.queued >= coarseQueue
-	kept := q.order[:0]
-	for _, l := range q.order {
-		if l.n == 0 {
-			continue
-		}
-		kept = append(kept, l)
-		if !l.class.blocked || fresh || l.pinned {
+	q.order = slices.DeleteFunc(q.order, func(l *lane) bool { return l.n == 0 })
+	for _, lanes := range [][]*lane{q.order, overflow} {
+		for _, l := range lanes {
+			if l.class.blocked && !fresh && !l.pinned {
+				continue
+			}
 			if len(l.share.behind) == 0 {
 				t.first = append(t.first, l)
 			}
 			l.wait()
 		}
 	}
-	clear(q.order[len(kept):])
-	q.order = kept
 	for i, l := range t.first {
 		l = heap.Pop(&l.share.behind).(*lane)
 		t.first[i], l.running, l.ahead = l, q.sizeOf(l), productionFirst && l.class.Production
