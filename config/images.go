@@ -17,7 +17,7 @@ type Images struct {
 	Volumes        string `yaml:"volumes" unset:"none, jobs get no directories of agents" help:"Directories of agents that jobs may have as volumes, separated by commas: PATH for all teams, TEAM=PATH for one. With :ro after the path, jobs may only read it. For example /var/lib/models:ro,shop=/srv/shop."`
 	Containerizers string `yaml:"containerizers" unset:"mesos,docker, and docker,mesos in a bridge network" help:"Containerizers that new deploys may use, the preferred one first, separated by commas: mesos, docker or both. A change applies at each job's next deploy."`
 	CNINetwork     string `yaml:"cni_network" unset:"none, only the Docker containerizer maps ports" help:"CNI network in which Mesos's own containerizer runs jobs with container ports. See docs/users/networks.md."`
-	Networks       string `yaml:"networks" unset:"none" help:"Networks that teams may join with network_name, separated by commas: TEAM=NAME for a Docker network, TEAM=cni:NAME for a CNI network. For example shop=backend,ml=cni:calico."`
+	Networks       string `yaml:"networks" unset:"none" help:"Networks that teams may join with network_name, separated by commas: TEAM=NAME for a Docker network, TEAM=cni:NAME for a CNI network. TEAM/STAGE allows only one stage. For example shop/prod=backend,ml=cni:calico."`
 	Privileges     string `yaml:"privileges" unset:"none" help:"Capabilities, devices and privileged containers that teams may use, as TEAM=PRIVILEGE, separated by commas. For example ops=NET_ADMIN,ml=/dev/fuse,ci=privileged."`
 	Mirror         string `yaml:"mirror" unset:"none, agents pull from the registries that jobs name" help:"Registry and path into which the scheduler copies each image at deploy time, such as registry.example.com/perigee. See docs/operators/mirror.md."`
 	MirrorLogin    string `yaml:"mirror_login" unset:"none, the scheduler pushes without a login" help:"File with the login that may push to the mirror, in the format of Docker's config.json. Agents never get it. The scheduler reloads it when it changes."`
@@ -83,9 +83,10 @@ func (i Images) PrivilegesByTeam() (map[string][]string, error) {
 	return byTeam, nil
 }
 
-// NetworkRule allows the jobs of a team to join a named network of one containerizer.
+// NetworkRule allows the jobs of a team or stage to join a named network of one containerizer.
 type NetworkRule struct {
-	Team, Name    string
+	Scope         string // TEAM or TEAM/STAGE
+	Name          string
 	Containerizer api.Containerizer
 }
 
@@ -93,11 +94,15 @@ type NetworkRule struct {
 func (i Images) NetworkRules() ([]NetworkRule, error) {
 	var rules []NetworkRule
 	for _, text := range strict.Split(i.Networks) {
-		team, name, ok := strings.Cut(text, "=")
-		if _, _, _, err := api.ParseJobKey(team + "/devel/name"); !ok || err != nil {
+		scope, name, ok := strings.Cut(text, "=")
+		example := scope + "/name"
+		if !strings.Contains(scope, "/") {
+			example = scope + "/devel/name"
+		}
+		if _, _, _, err := api.ParseJobKey(example); !ok || err != nil {
 			return nil, fmt.Errorf("%q does not begin with the name of a team: write it as shop=backend", text)
 		}
-		r := NetworkRule{team, name, api.ContainerizerDocker}
+		r := NetworkRule{scope, name, api.ContainerizerDocker}
 		if name, isCNI := strings.CutPrefix(name, "cni:"); isCNI {
 			r.Name, r.Containerizer = name, api.ContainerizerMesos
 		}

@@ -95,3 +95,17 @@ func TestBefore_NamesItsPausedJob(t *testing.T) {
 		require.Contains(t, read[api.Deploy](w, job+"/deploys/2?wait=1m").Reason, cause)
 	})
 }
+
+func TestBefore_MasksSecretsInItsLog(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t, withSecretKeys)
+		w.features()
+		w.setSecret("web/db", `{"fields":{"owner":"swordfish"}}`)
+		w.put("web/prod/site", `{"kind":"service","secrets":{"A":"db#owner"},"update":{"before":"m"},`+work+`}`)
+		task := w.awaitRunning("web/prod/site--before", 1)[0].ID
+		w.mesos.write(task, ".logs/stderr.0", "failed with swordfish\n")
+		w.end(task, 3)
+		d := read[api.Deploy](w, "/v1/jobs/web/prod/site/deploys/1?wait=1m")
+		require.Equal(t, "failed with ***\n", d.Before.Log)
+	})
+}

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasks/tasklog"
 )
@@ -51,14 +54,43 @@ func (s *common) tailOf(task string) string {
 	source := &jobTaskSource{s: files, in: &readJobLogInput{}, ended: map[string]tasklog.Files{}}
 	log := tasklog.JobLog{Tasks: source, Initial: []*record.Task{t}, Lines: beforeLogLines, Heartbeat: s.Heartbeat}
 	var text strings.Builder
+	stored := s.secretMasker(t)
 	log.Write(ctx, func(data []byte) bool {
 		for encoded := range bytes.Lines(data) {
 			var l api.JobLogLine
 			if json.Unmarshal(encoded, &l) == nil && l.Stream != "" {
-				text.WriteString(strings.ToValidUTF8(l.Line[:min(len(l.Line), beforeLogLineBytes)], "") + "\n")
+				line := secret.MaskText(stored.Replace(l.Line))
+				text.WriteString(strings.ToValidUTF8(line[:min(len(line), beforeLogLineBytes)], "") + "\n")
 			}
 		}
 		return true
 	})
 	return text.String()
+}
+
+const (
+	secretMask = "***"
+	// minMaskedLength is the length of the shortest secret that is masked. Shorter ones are part of many words.
+	minMaskedLength = 4
+)
+
+// secretMasker masks each line of a task's stored secrets, since build systems keep the output of a deploy.
+func (s *common) secretMasker(t *record.Task) *strings.Replacer {
+	v := s.Scheduler.View()
+	d := v.Deploy(t.Job, t.Deploy)
+	var lines, pairs []string
+	if spec := s.specs.Get(d); spec != nil {
+		uses, _ := core.SecretFinder(v.Secret).Resolve(&spec.Spec, d.Secrets)
+		for _, use := range uses {
+			value, _ := s.decryptSecret(v, use) // one that cannot be read cannot be masked
+			lines = slices.AppendSeq(lines, strings.Lines(string(value)))
+		}
+	}
+	slices.SortFunc(lines, func(a, b string) int { return len(b) - len(a) }) // one may begin with another
+	for _, line := range lines {
+		if line = strings.TrimSpace(line); len(line) >= minMaskedLength {
+			pairs = append(pairs, line, secretMask)
+		}
+	}
+	return strings.NewReplacer(pairs...)
 }

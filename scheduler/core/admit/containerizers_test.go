@@ -12,6 +12,7 @@ const mesos, docker = api.ContainerizerMesos, api.ContainerizerDocker
 
 var networks = Policy{Networks: []NetworkRule{
 	{"shop", "backend", docker}, {"shop", "overlay", mesos}, {"bank", "vault", docker},
+	{"shop/prod", "live", docker}, {"shop/devel", "lab", docker},
 }}
 
 func joining(network string) api.Spec { return api.Spec{Job: "shop/prod/a", NetworkName: network} }
@@ -20,6 +21,8 @@ func TestNetworks_NeedThePermissionOfTheTeam(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, messages(allowedNetwork, networks, joining("backend")))
 	require.Empty(t, messages(allowedNetwork, Policy{}, joining("")))
+	require.Empty(t, messages(allowedNetwork, networks, joining("live")))
+	require.Len(t, messages(allowedNetwork, networks, joining("lab")), 1)
 	rejected := messages(allowedNetwork, networks, joining("vault"))
 	require.Len(t, rejected, 1)
 	require.Contains(t, rejected[0], "an operator can add shop=vault to images.networks")

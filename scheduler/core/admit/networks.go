@@ -1,17 +1,22 @@
 package admit
 
-import "github.com/perigee-sched/perigee/api"
+import (
+	"strings"
 
-// NetworkRule allows the jobs of a team to join a named network of one containerizer.
+	"github.com/perigee-sched/perigee/api"
+)
+
+// NetworkRule allows the jobs of a team or stage to join a named network of one containerizer.
 type NetworkRule struct {
-	Team, Name    string
+	Scope         string // TEAM or TEAM/STAGE
+	Name          string
 	Containerizer api.Containerizer
 }
 
 // networkContainerizers returns the containerizers in which a job may join the network that it names.
 func (p *Policy) networkContainerizers(spec *api.Spec) (list []api.Containerizer) {
 	for _, r := range p.Networks {
-		if r.Name == spec.NetworkName && r.Team == api.JobKey(spec.Job).Team() {
+		if r.Name == spec.NetworkName && strings.HasPrefix(spec.Job, r.Scope+"/") {
 			list = append(list, r.Containerizer)
 		}
 	}

@@ -42,6 +42,7 @@ func (p *planner) addWarnings() {
 	}
 	p.checkAutoscale()
 	p.checkDeadline()
+	p.checkRoutes()
 	p.checkImageSettings()
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
 	p.checkCluster()
