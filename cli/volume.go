@@ -132,9 +132,12 @@ func execVolumeCommand(a *app) *cobra.Command {
 	var e api.VolumeExec
 	c := &cobra.Command{
 		Use: "exec VOLUME [-- COMMAND]", Short: "Run a shell or another command on a volume that no task uses",
-		Long: `Starts a task on the volume, with the image, artifacts, user and environment of its job, and
-runs a command in the volume's directory. Without a command, it runs sh. The instance waits
-until the command has ended.
+		Long: `Starts a task on the volume, with the image, artifacts, files, user and environment of its job,
+and runs a command in the volume's directory. Without a command, it runs sh. It gets no secrets
+or ports, and no templates that need them.
+
+The instance waits until the command has ended. If the cluster interrupts the command, the job
+is paused, since the data may be incomplete.
 
 Input, output, exit status, roles and the audit log are those of ` + "`perigee exec`.",
 		Example: "  perigee volume exec k3xq-000004 -- tar c . > data.tar\n" +

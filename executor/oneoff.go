@@ -2,11 +2,13 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
+	"github.com/perigee-sched/perigee/executor/execserver"
 	"github.com/perigee-sched/perigee/executor/volume"
 )
 
@@ -48,6 +50,9 @@ func (t *task) serveOneCommand(ctx context.Context) outcome {
 		case <-began:
 			began, timeout = nil, nil
 		case <-ended:
+			if err := t.execs.FirstError(); errors.Is(err, execserver.ErrConnectionLost) {
+				return outcome{state: agent.Failed, message: err.Error()}
+			}
 			return outcome{state: agent.Finished, message: "the command has ended"}
 		case <-timeout:
 			return outcome{state: agent.Finished, message: "no client sent a command"}

@@ -90,6 +90,21 @@ func TestVolumeExec_RepairsAnInstanceThatCrashLoops(t *testing.T) {
 	awaitOutput(w.World, "start 2.", "logs", job+"/0")
 }
 
+func TestVolumeExec_HasTheTemplatesOfItsJob(t *testing.T) {
+	t.Parallel()
+	w := beginVolumes(t, e2e.ClusterOf(t, e2e.Agents(1)...))
+	w.Must("deploy", w.JobFile("db", `kind: service
+resources: {cpus: 0.1, memory: 32MiB}
+command: exec sleep 1000
+ports: [sql]
+volumes: [{name: data, path: data, size: 8MiB}]
+env_templates: {DIR: $(PERIGEE_VOLUME_DATA), LISTEN: $(PORT)}
+files: {id: {content: $(PERIGEE_INSTANCE+1), template: true}}`))
+	w.Must("pause", w.JobName("db"))
+	require.Equal(t, "1 unset\n", w.Must("volume", "exec", w.onlyVolume().ID, "--", "sh", "-c",
+		`test "$DIR" -ef . && echo $(cat "$MESOS_SANDBOX/id") ${LISTEN-unset}`))
+}
+
 func TestVolumeExec_AfterTheJobIsRemoved(t *testing.T) {
 	forEachProvider(t, func(t *testing.T, p volumeProvider) {
 		agent, adapt := p.setUp(t)

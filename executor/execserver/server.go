@@ -35,6 +35,7 @@ type Server struct {
 	files   *browser        // nil before the first task with an overlay
 	tickets map[string]bool // of the sessions, since schedulers repeat invitations
 
+	firstErr               error
 	hadSession             atomic.Bool
 	firstBegan, firstEnded chan struct{}
 }
@@ -134,12 +135,17 @@ func (s *Server) runCommand(conn *execstream.Conn, t *target) error {
 	if s.hadSession.CompareAndSwap(false, true) {
 		close(s.firstBegan)
 		defer close(s.firstEnded)
+		s.firstErr = serve(conn, t)
+		return s.firstErr
 	}
 	return serve(conn, t)
 }
 
 // FirstSession returns channels that are closed when the server's first session has begun, and when it has ended.
 func (s *Server) FirstSession() (began, ended <-chan struct{}) { return s.firstBegan, s.firstEnded }
+
+// FirstError returns the error of the first session, which must have ended.
+func (s *Server) FirstError() error { return s.firstErr }
 
 // Close ends all sessions. HandleMessage must not be called any more.
 func (s *Server) Close() {

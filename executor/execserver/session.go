@@ -10,6 +10,9 @@ import (
 	"github.com/perigee-sched/perigee/internal/execstream"
 )
 
+// ErrConnectionLost means that a command was killed although its client had not left.
+var ErrConnectionLost = errors.New("the connection to the scheduler was lost, which killed the command")
+
 // serve runs the command that the scheduler sends.
 func serve(conn *execstream.Conn, t *target) error {
 	kind, payload, err := conn.Receive()
@@ -27,7 +30,11 @@ func serve(conn *execstream.Conn, t *target) error {
 	case err != nil:
 		return errors.Join(err, conn.Send(execstream.Refused, []byte(err.Error())))
 	}
-	(&session{conn: conn, command: c, input: make(chan []byte, execstream.Window)}).relay()
+	s := &session{conn: conn, command: c, input: make(chan []byte, execstream.Window)}
+	s.relay()
+	if c.wasHungUp && !s.isCancelled {
+		return ErrConnectionLost
+	}
 	return nil
 }
 
@@ -35,7 +42,8 @@ func serve(conn *execstream.Conn, t *target) error {
 type session struct {
 	conn *execstream.Conn
 	*command
-	input chan []byte
+	input       chan []byte
+	isCancelled bool
 }
 
 // relay returns when the command has ended and the scheduler has closed the connection. Closing it here, with input
@@ -81,6 +89,9 @@ func (s *session) receive() {
 			if json.Unmarshal(payload, &size) == nil {
 				s.resize(size)
 			}
+		case execstream.Cancel:
+			s.isCancelled = true
+			return
 		default: // from a newer scheduler
 		}
 	}

@@ -52,6 +52,7 @@ type command struct {
 	// Valid after done.
 	status    int
 	taskEnded bool // it was killed for that reason
+	wasHungUp bool // its connection ended first
 }
 
 // start starts a command, which is killed when hangup is closed or the task ends.
@@ -111,6 +112,7 @@ func (t *target) supervise(c *command, hangup <-chan struct{}, sibling Sibling) 
 	select {
 	case <-c.Done():
 	case <-hangup:
+		c.wasHungUp = true
 	case <-sibling.Done:
 	case <-t.ended:
 	}

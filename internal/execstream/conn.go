@@ -21,6 +21,7 @@ const (
 	Start  Kind = 'S' // a Command, as JSON
 	Stdin  Kind = '0' // up to MaxChunk bytes; none means EOF
 	Resize Kind = 'W' // an api.TerminalSize, as JSON
+	Cancel Kind = 'C' // the client has left; without it, the end of the connection is a failure
 )
 
 // Messages of executors.

@@ -54,6 +54,7 @@ func (p *Preloader) Load(records iter.Seq2[string, Record], tracer Tracer) (*Cor
 		}
 	}
 	c.trace.cluster(Loading)
+	c.oneOffs.resumeLoans()
 	l.linkEstimates()
 	c.webhooks.link()
 	l.linkReplies()

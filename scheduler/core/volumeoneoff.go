@@ -12,8 +12,8 @@ import (
 )
 
 // A one-off task is the only run of a temporary batch job, since the volume's own job may be gone. That job borrows the
-// volumes as its instance 0, so its task is queued, reserved for and launched like any other. The loan is not stored:
-// a new leader removes the job.
+// volumes as its instance 0, so its task is queued, reserved for and launched like any other. A new leader resumes the
+// loan for a command, and repeats a verification.
 
 // featureOneOffs means that a scheduler would not create new volumes for such a job.
 const featureOneOffs = "one-off-tasks"
@@ -158,11 +158,9 @@ func (o *oneOffs) start(purpose api.OneOff, v *volume, all []*volume, u *admit.U
 		panic(err) // the spec is our own, or has been expanded before
 	}
 	units, _ := o.deploys.prepare(admitted) // fails only for a schedule
-	j, set := units[0].job, o.storage.touch(spec.Job)
-	j.rec.OneOff, j.rec.Volume, set.byInstance[0] = string(purpose), v.rec.Id, all
-	for _, each := range all {
-		each.borrower = set
-	}
+	j := units[0].job
+	j.rec.OneOff, j.rec.Volume = string(purpose), v.rec.Id
+	o.storage.lend(all, spec.Job)
 	o.storage.touch(v.rec.Job)
 	o.storage.oneOffs[spec.Job] = j
 	actor := cmp.Or(o.actor, byPerigee)
@@ -170,6 +168,35 @@ func (o *oneOffs) start(purpose api.OneOff, v *volume, all []*volume, u *admit.U
 	parameters, _ := units[0].class.bind(&o.ledger, nil)
 	rec := &record.Run{Id: instantID(o.now/1000) + "-" + o.nextID(), RequestedBy: actor}
 	return o.deploys.runs.newRun(j, rec, parameters, runActive, "").task
+}
+
+func (st *storage) lend(all []*volume, job string) {
+	set := st.touch(job)
+	set.byInstance[0] = all
+	for _, v := range all {
+		v.borrower = set
+	}
+}
+
+// resumeLoans lends volumes again to the commands that an earlier leader has started.
+func (o *oneOffs) resumeLoans() {
+	for _, key := range sortedKeys(o.jobByKey) {
+		j := o.jobByKey[key]
+		v := o.storage.byID[j.rec.Volume]
+		if v == nil || j.oneOff() != api.OneOffExec || j.rec.Removing {
+			continue
+		}
+		var all []*volume
+		wanted := j.target().class.volumes
+		for _, spec := range wanted {
+			if each := v.siblingNamed(spec.Name); each != nil && each.borrower == nil {
+				all = insertByAge(all, each)
+			}
+		}
+		if len(all) == len(wanted) {
+			o.storage.lend(all, key)
+		}
+	}
 }
 
 // reconcile removes a temporary job once it has done its work or cannot, and then returns its volumes.
@@ -210,11 +237,24 @@ func (o *oneOffs) conclude(j *job) bool {
 		failure = cmp.Or(done.rec.Reason, "its task has failed")
 	}
 	if failure != "" && j.oneOff() == api.OneOffExec {
-		o.editVolume(v).ExecFailure = validText(failure)
+		o.failCommand(v, cmp.Or(done, j.runs.first), validText(failure))
 	} else if failure != "" {
 		o.failVerification(v, j, validText(failure))
 	}
 	return failure != "" || done != nil
+}
+
+// failCommand records why the run of a command, which may be nil, has failed. If the command may have changed part of
+// the data, it pauses the volume's job until a user has looked at that.
+func (o *oneOffs) failCommand(v *volume, r *run, failure string) {
+	owner := o.jobByKey[v.rec.Job]
+	mayBeHalfDone := r != nil && r.rec.StartedAt != 0
+	if mayBeHalfDone && owner != nil && !owner.rec.Removing && v.isNeeded() {
+		reason := "a command on volume " + v.rec.Id + " " + halfDone + ": check the data before you resume the job"
+		_, _ = o.deploys.jobs.pauseJob(owner, PauseJob{Reason: reason}, byPerigee) // it cannot fail
+		failure += "; the command may be half done, so " + v.rec.Job + " is paused"
+	}
+	o.editVolume(v).ExecFailure = failure
 }
 
 // interruption returns why a temporary job must not continue, or "".
@@ -222,7 +262,7 @@ func (o *oneOffs) interruption(j *job) string {
 	all := o.storage.byJob[j.rec.Key].attached(0)
 	switch {
 	case len(all) == 0:
-		return "it was stopped, since the leader has changed"
+		return "it was stopped, since one of its volumes is gone"
 	case j.rec.Revision > 1:
 		return "it was stopped, since its job was changed"
 	}

@@ -51,7 +51,7 @@ func TestExecVolume_GoesAheadOfAnInstanceThatFails(t *testing.T) {
 	require.Len(t, c.core.storage.byJob, 1)
 }
 
-func TestExecVolume_ReservesOnlyWhileItRuns_AndEndsWithItsLeader(t *testing.T) {
+func TestExecVolume_ReservesOnlyWhileItRuns_AndOutlastsItsLeader(t *testing.T) {
 	c := withDatabase(t, 1)
 	c.must(RemoveJob{Job: database})
 	c.seen = func(r Ready) {
@@ -65,8 +65,11 @@ func TestExecVolume_ReservesOnlyWhileItRuns_AndEndsWithItsLeader(t *testing.T) {
 	require.Contains(t, c.try(RemoveVolume{ID: c.volumes()[0].Id, Force: true}), "a command")
 	c.failOver()
 	c.run(20)
+	c.requireVolumes("0 data orphaned 10GiB 0.51 CPUs in use")
+	c.endOnFirst(MesosFinished)
+	c.run(20)
 	c.requireVolumes("0 data orphaned 10GiB")
-	require.Contains(t, c.volumes()[0].ExecFailure, "the leader has changed")
+	require.Empty(t, c.volumes()[0].ExecFailure)
 	require.Empty(t, c.core.jobByKey)
 }
 
@@ -224,4 +227,24 @@ func TestVolumes_AnInstanceReturnsToAnAgentThatItFills(t *testing.T) {
 	c.must(ScaleJob{Job: toy})
 	c.must(ScaleJob{Job: toy, Instances: 2})
 	require.Len(t, c.ready(toy), 2)
+}
+
+func TestExecVolume_AnInterruptionPausesTheJob(t *testing.T) {
+	for name, end := range map[string]MesosState{"failed": MesosFailed, "killed": MesosKilled} {
+		t.Run(name, func(t *testing.T) {
+			c := withDatabase(t, 1)
+			c.must(PauseJob{Job: database})
+			c.must(c.execOnFirst(1))
+			c.must(ResumeJob{Job: database})
+			c.failOver()
+			c.run(20)
+			require.Equal(t, api.OneOffExec, c.purposeOfFirst())
+			c.endOnFirst(end)
+			c.run(20)
+			require.Empty(t, c.ready(database))
+			require.Contains(t, c.jobRecord(database).PauseReason, "may be half done")
+			c.must(ResumeJob{Job: database})
+			require.Len(t, c.ready(database), 1)
+		})
+	}
 }

@@ -55,6 +55,8 @@ type execution struct {
 	task      *record.Task
 	spec      *api.Spec // of the task
 
+	hasStarted bool
+
 	conn *websocket.Conn
 	// connCtx bounds reads and writes. It lasts a little longer than the request's context, so that the client learns
 	// why the command ended.
@@ -115,19 +117,29 @@ func (x *execution) runInTask(ctx context.Context, allowed *permit) (int, error)
 		return 0, err
 	}
 	defer p.Close()
+	x.hasStarted = true
 	if err := x.sendState(api.ExecState{Started: true}); err != nil {
-		return 0, err
+		return 0, x.cancelOn(err, p)
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop(nil)
-	wg.Go(func() { stop(x.keepAlive(ctx, x.Heartbeat)) })
-	x.reader.Go(func() { stop(x.forwardInput(p)) })
+	wg.Go(func() { stop(x.cancelOn(x.keepAlive(ctx, x.Heartbeat), p)) })
+	x.reader.Go(func() { stop(x.cancelOn(x.forwardInput(p), p)) })
 	wg.Go(func() { stop(x.waitForTaskEnd(ctx)) })
 	if err := x.sendOutput(p); err != nil {
 		return 0, killCause(ctx, err)
 	}
 	return p.Wait(x.connCtx)
+}
+
+// cancelOn returns an error of the client's connection. If there is one, it first cancels a command on a volume, whose
+// job is paused after any other interruption.
+func (x *execution) cancelOn(clientErr error, p *taskexec.Process) error {
+	if clientErr != nil && x.volume != "" {
+		p.Cancel()
+	}
+	return clientErr
 }
 
 // start starts a command through the task's executor. The agent starts it if that executor is too old, or cannot reach
@@ -256,7 +268,7 @@ func (x *execution) sendOutput(p *taskexec.Process) error {
 			kind = api.ExecStderr
 		}
 		if err := x.conn.Write(x.connCtx, websocket.MessageBinary, append([]byte{kind}, out.Data...)); err != nil {
-			return err
+			return x.cancelOn(err, p)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -113,7 +115,39 @@ func (s execHandlers) oneOffSpec(v *engine.View, volume *record.Volume, e *api.V
 		spec.Volumes = append(spec.Volumes, api.Volume{Name: r.Name, Path: path, Size: placement.BytesOf(r.Size)})
 		return true
 	})
+	addTemplates(spec, own, volume)
 	return spec
+}
+
+// addTemplates gives a command on a volume the files and env_templates of its job, except those that need something
+// that it lacks, such as a secret, a port or the job's image.
+func addTemplates(spec, own *api.Spec, volume *record.Volume) {
+	ofInstance := strings.NewReplacer("$(PERIGEE_JOB)", volume.Job,
+		"$(PERIGEE_INSTANCE)", fmt.Sprint(volume.Instance), "$(PERIGEE_INSTANCE+1)", fmt.Sprint(volume.Instance+1))
+	secrets := map[string]string{}
+	for name := range own.Secrets {
+		secrets[name] = secretMask
+	}
+	files, variables := map[string]api.ConfigFile{}, map[string]string{}
+	for name, text := range own.EnvTemplates {
+		trial := *spec
+		trial.EnvTemplates = map[string]string{name: ofInstance.Replace(text)}
+		needsSecret := api.FillTemplate(text, secrets) != api.FillTemplate(text, nil)
+		if !needsSecret && len(trial.Validate()) == 0 {
+			maps.Copy(variables, trial.EnvTemplates)
+		}
+	}
+	for path, file := range own.Files {
+		if file.Template {
+			file.Content = ofInstance.Replace(file.Content)
+		}
+		trial := *spec
+		trial.Files = map[string]api.ConfigFile{path: file}
+		if spec.Image == own.Image && len(trial.Validate()) == 0 {
+			files[path] = file
+		}
+	}
+	spec.Files, spec.EnvTemplates = files, variables
 }
 
 func (s execHandlers) attachVolumeExec(ctx context.Context, in *VolumePath) (*huma.StreamResponse, error) {
@@ -131,7 +165,7 @@ func (x *execution) runOnVolume(ctx context.Context, allowed *permit) (status in
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout) // the client may be gone
 	defer cancel()
-	if err != nil {
+	if err != nil && !x.hasStarted {
 		// This fails on a standby. Then the task ends by itself, for lack of a command.
 		_, _, _ = x.Scheduler.Do(ctx, core.Request{Op: core.RemoveJob{Job: allowed.Job}})
 	}

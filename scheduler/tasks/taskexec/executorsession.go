@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/execstream"
@@ -84,3 +85,18 @@ func (s *executorSession) Resize(size api.TerminalSize) error {
 func (s *executorSession) Wait(context.Context) (int, error) { return s.status, nil }
 
 func (s *executorSession) Close() { s.conn.Close() }
+
+// cancelTimeout is how long an executor has to read a Cancel. Closing the connection sooner could discard it.
+const cancelTimeout = time.Second
+
+// Cancel tells the command's executor that the client has left, so that it does not report a lost connection.
+func (p *Process) Cancel() {
+	s, hasExecutor := p.session.(*executorSession)
+	if !hasExecutor {
+		return
+	}
+	defer time.AfterFunc(cancelTimeout, s.Close).Stop()
+	if s.conn.Send(execstream.Cancel, nil) == nil {
+		<-s.conn.Done()
+	}
+}
