@@ -111,6 +111,8 @@ func (t *task) warnOfPEXRoot() {
 
 // checkTrees returns an error if one of the task's open trees is certainly damaged.
 func (t *task) checkTrees(check func(*artifact.Tree) error) error {
+	t.treeCheck.Lock()
+	defer t.treeCheck.Unlock()
 	for i, tree := range t.trees {
 		if err := check(tree); errors.Is(err, artifact.ErrDamaged) {
 			return artifact.Blame(t.definition.Spec.Artifacts[i], err)

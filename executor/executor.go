@@ -222,7 +222,7 @@ func (x *Executor) launch(l agent.Launch) {
 		}
 		t.definition, t.budget, t.unlisted = d, newStopBudget(d.Spec.Stop.Grace.Std()), data.Unlisted
 		t.healthSkip = newHealthSkip(d.SkipHealth)
-		t.processes = newProcessTable(&d.Spec, t.reportProcesses)
+		t.processes = newProcessTable(&d.Spec, t.resendStatus)
 	}
 	if prev != nil || d.Linger > 0 || t.isConfined() {
 		t.useFolder()

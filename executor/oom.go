@@ -12,7 +12,8 @@ import (
 )
 
 // errOutOfMemory is why a task is stopped after an OOM event.
-var errOutOfMemory = &abortError{message: "ran out of memory; killed by the kernel's OOM killer"}
+var errOutOfMemory = &abortError{message: "ran out of memory; killed by the kernel's OOM killer",
+	reason: agent.ReasonMemory}
 
 // runLimited runs the task's processes under its memory limit. As in Mesos, the first OOM event fails the whole task,
 // whichever process the kernel kills.

@@ -25,6 +25,9 @@ func (t *task) runProcesses(ctx context.Context) (o outcome) {
 	sidecars, err := t.startSidecars(ctx, fail)
 	defer func() {
 		t.reportMainExit(&o)
+		if countLive(sidecars) > 0 {
+			t.reportBeforeSidecarsStop(o)
+		}
 		o.downSidecars = t.stopSidecars(sidecars)
 	}()
 	if err != nil {

@@ -37,8 +37,8 @@ func (t *task) reportStatus(s agent.Status, r api.Report) {
 	}
 }
 
-// reportProcesses resends the last update with the states of sidecars and hooks, if they have changed since.
-func (t *task) reportProcesses() {
+// resendStatus resends the last update, with the outcome and any new states of sidecars and hooks.
+func (t *task) resendStatus() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.terminal {
@@ -96,6 +96,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 	r.Coalesced = t.held.take()
 	r.SkipHealthUntil = t.healthSkip.until
 	t.startup.addTo(&r, s.Message)
+	t.outcome.addTo(&r)
 	if r.Phase == api.PhaseRun {
 		r.Check = cmp.Or(r.Check, t.portProblem)
 	}

@@ -51,6 +51,7 @@ type task struct {
 	held        heldUpdates
 	portProblem string // see reportPortProblem
 	startup     startup
+	outcome     *earlyOutcome // nil until it is known
 
 	done chan struct{} // closed after cleaning up
 
@@ -87,6 +88,7 @@ type task struct {
 	program     string             // path of the agent's copy of this program, or ""
 	manifest    *artifact.Manifest // nil unless artifacts are copied
 	trees       artifact.Layers    // of its artifacts, while it needs them
+	treeCheck   sync.Mutex         // serializes checkTrees
 	overlay     *artifactOverlay   // nil unless artifacts are mounted
 	overlayWork string             // see rootfs.SandboxOverlay; "" if there is none
 	startedAt   time.Time          // start of the main process
@@ -111,6 +113,7 @@ var errStopped = errors.New("stopped")
 // abortError is the reason why the executor aborted a task: it was unhealthy, it timed out, or a sidecar failed.
 type abortError struct {
 	message string
+	reason  string        // see outcome
 	logs    *process.Logs // see outcome
 }
 
@@ -136,9 +139,7 @@ func (t *task) run() {
 		LostVolume: t.lostVolume, Volumes: spaces,
 	}
 	r.KeepsLimit = r.Lingers && (t.limit == nil || t.limit.IsReadOnly())
-	if o.exit != nil {
-		r.Exited, r.ExitCode = true, o.exit.Code()
-	}
+	o.addExitTo(&r)
 	t.addUploadResult(&r, &o)
 	t.programCopy.Wait() // the last update includes its result
 	t.reportStatus(agent.Status{State: o.state, Message: o.message, Reason: o.reason}, r)
@@ -196,6 +197,7 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	}
 	_ = t.thread.Do(func() error { t.diagnoseVolumes(&o); return nil })
 	o.message = t.secrets.Mask(o.message + o.downSidecars)
+	t.reportBeforeHooks(o)
 	t.runHooks(&o)
 	t.reportLateValues(&o)
 	return o
@@ -328,13 +330,17 @@ func (t *task) watch(ctx context.Context, p *process.Process, start time.Time) o
 		return exitOutcome(p, start)
 	case <-ctx.Done():
 	}
-	message := t.stopProcess(p)
-	exit := p.Exit()
 	var abort *abortError
-	if errors.As(context.Cause(ctx), &abort) {
-		return outcome{state: agent.Failed, message: abort.message, exit: &exit, logs: abort.logs}
+	if !errors.As(context.Cause(ctx), &abort) {
+		// Even status 0 is no success: many programs exit with it on SIGTERM, with their work half done.
+		message := t.stopProcess(p)
+		return outcome{state: agent.Killed, message: message, exit: new(p.Exit())}
 	}
-	return outcome{state: agent.Killed, message: message, exit: &exit}
+	o := outcome{state: agent.Failed, message: abort.message, reason: abort.reason, logs: abort.logs}
+	t.reportIfSlow(o)
+	t.stopProcess(p)
+	o.exit = new(p.Exit())
+	return o
 }
 
 func exitOutcome(p *process.Process, start time.Time) outcome {

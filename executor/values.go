@@ -19,6 +19,7 @@ const valuesFile = "perigee-values"
 // collectValues reads the values that a successful run has written. If they cannot be read, it fails the run, because
 // downstream tasks depend on them.
 func (t *task) collectValues(o *outcome) {
+	t.values = ""
 	if t.definition.Run == "" || o.state != agent.Finished {
 		return
 	}

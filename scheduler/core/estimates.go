@@ -147,10 +147,9 @@ func (r *run) memoryNote() string {
 // isOutOfMemory reports whether a task failed because it needed more memory than it had. If the kernel kills the main
 // process before the agent ends the container, the executor only sees SIGKILL.
 func isOutOfMemory(rec *record.Task) bool {
-	const killed = 128 + 9
 	return rec.State == taskFailed &&
 		(rec.Reason == reasonMemory ||
-			rec.ExitCode == killed && rec.UsedMemory/1024 >= rec.Memory/10*9 && rec.Memory != 0)
+			rec.ExitCode == exitKilled && rec.UsedMemory/1024 >= rec.Memory/10*9 && rec.Memory != 0)
 }
 
 const (

@@ -31,10 +31,17 @@ func (s *state) setTaskState(t *task, to record.TaskState, message, reason strin
 }
 
 func (s *state) emitTask(t *task, typ, message, reason string) {
-	rec := t.rec
-	s.emit(&record.Event{Type: typ, Job: rec.Job, Task: rec.Id, Run: rec.Run, Deploy: rec.Deploy,
+	s.emit(taskEvent(t.rec, typ, message, reason))
+}
+
+func taskEvent(rec *record.Task, typ, message, reason string) *record.Event {
+	e := &record.Event{Type: typ, Job: rec.Job, Task: rec.Id, Run: rec.Run, Deploy: rec.Deploy,
 		Instance: rec.Instance, Attempt: rec.Attempt, Agent: rec.Agent, Host: rec.Host, Ports: rec.Ports,
-		State: record.StateName(rec.State), Reason: reason, Message: message, ExitCode: rec.ExitCode})
+		State: record.StateName(rec.State), Reason: reason, Message: message}
+	if rec.State.Terminal() {
+		e.Exited, e.ExitCode = rec.Exited, rec.ExitCode
+	}
+	return e
 }
 
 func (s *state) emitRunState(r *run) { s.emitRunEvent(r, "run."+record.StateName(r.rec.State)) }

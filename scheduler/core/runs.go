@@ -80,7 +80,7 @@ func (rn *runs) handleTaskEnd(t *task) {
 	isBefore := r.awaitingRollout() != nil
 	switch {
 	case t.rec.State == taskFinished:
-		rn.endRun(r, runSucceeded, r.memoryNote())
+		rn.endRun(r, runSucceeded, t.successNote())
 	case rec.Cancel:
 		rn.endRun(r, runCancelled, rec.Reason)
 	case t.wasInterrupted() && !(isBefore && t.mayHaveStarted()):

@@ -107,6 +107,9 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	case message == "" && state == taskKilled:
 		message = "killed, but not by Perigee"
 	}
+	if rec.Outcome != nil {
+		state, message, reason = ts.applyOutcome(t, state, message, reason)
+	}
 	rec.EndedAt, rec.Ready, rec.Proven, rec.Withdrawn, rec.UpdateUuid = ts.now, false, false, true, nil
 	ts.setTaskState(t, state, message, reason)
 	t.job.live--
@@ -130,8 +133,9 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 // ended soon after their start.
 func (ts *tasks) backoff(t *task) (notBefore int64, quick uint32) {
 	rec := t.rec
+	isFailedAttempt := t.run != nil && rec.State == taskFailed
 	switch {
-	case rec.StopAt != 0:
+	case t.stopping() && !isFailedAttempt:
 		return 0, 0 // a user's restart, or a deploy
 	case rec.State == taskLost && !rec.Infrastructure && rec.RunningAt > 0 && t.run == nil && t.replaceAt == 0 &&
 		ts.activeStop(api.WorkReplacements) != nil:

@@ -116,14 +116,12 @@ func (m *master) recordUpdate(t *task, u *Update) {
 		}
 		m.recordStartup(t, r)
 		if r.Exited {
-			rec.ExitCode = int32(r.ExitCode)
+			rec.Exited, rec.ExitCode = true, int32(r.ExitCode)
 		}
 		if r.Phase == api.PhaseEnd {
 			rec.Outputs, rec.NoOutputs = uint32(max(r.Outputs, 0)), uint32(max(r.NoOutputs, 0))
 		}
-		if values := reportedValues(r); values != nil && t.run != nil {
-			m.editRun(t.run).Values = values
-		}
+		m.recordOutcome(t, r)
 		if r.Used != nil {
 			rec.UsedMemory, rec.UsedCpu = uint32(min(r.Used.Memory/api.KiB, math.MaxUint32)),
 				uint64(max(r.Used.CPUSeconds, 0)*1000)
@@ -273,7 +271,7 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	case u.Reason == reasonResize && u.Source == SourceExecutor && !t.stopping():
 		to, message = taskLost, "could not reuse the container of an earlier run: "+firstLine
 		m.editTask(t).Started = false // the executor checks that first, so the next task continues the attempt
-	case t.stopping() && u.State != MesosError:
+	case t.stopping() && u.State != MesosError && !t.hasFailedByItself(u):
 		if to == taskFailed {
 			to = taskKilled // it stopped as requested, though not gracefully
 		}
@@ -351,7 +349,9 @@ const valuesWait = 11 * 60_000
 // workflow, or its earlier states. Mesos remembers such a task until the agent's own update is acknowledged, so that
 // one should follow with the details. If it does not arrive in time, the next incomplete update ends the task.
 func (m *master) awaitsReason(t *task, to record.TaskState, u *Update) bool {
-	lacksReason := (to == taskFailed || to == taskKilled) && !t.stopping() && Causes[u.Reason].By == ByUnknown
+	isUnexpected := (to == taskFailed || to == taskKilled) && !t.stopping()
+	mayPrecedeStop := to == taskFailed && t.run != nil
+	lacksReason := (isUnexpected || mayPrecedeStop) && Causes[u.Reason].By == ByUnknown
 	lacksValues := to == taskFinished && t.run != nil && t.run.rec.Parent != nil
 	lacksStates := t.mayHaveCoalesced() && (to == taskFinished || u.State == MesosFailed)
 	if len(u.UUID) > 0 || !lacksReason && !lacksValues && !lacksStates {

@@ -138,11 +138,8 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 	if r.StopAt > 0 {
 		t.Stopping = r.StopReason
 	}
-	// The record does not say whether the main process exited. If the task ended in another way, its code
-	// is 0.
-	if r.ExitCode != 0 || r.State == record.TaskState_TASK_STATE_FINISHED {
-		code := int(r.ExitCode)
-		t.ExitCode = &code
+	if status, isKnown := r.ExitStatus(); isKnown {
+		t.ExitCode = new(int(status))
 	}
 	if r.State == record.TaskState_TASK_STATE_PENDING {
 		t.NotBefore = record.OptionalTime(r.NotBefore)

@@ -30,7 +30,7 @@ func New(cluster, id string, e *record.Event) api.Event {
 			instance := e.Instance
 			data.Instance = &instance
 		}
-		if e.ExitCode != 0 || e.Type == "task.finished" {
+		if e.Exited || e.ExitCode != 0 || e.Type == "task.finished" { // earlier versions did not set Exited
 			code := e.ExitCode
 			data.ExitCode = &code
 		}
