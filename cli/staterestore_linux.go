@@ -155,7 +155,8 @@ func printOutlook(out io.Writer, p *restore.Plan, verbose bool) {
 		fmt.Fprintf(out, "immediately: %s %s%s\n", c.Job, c.Type, prefixed(": ", plain.Line(c.What)))
 	}
 	if o.Webhooks > 0 {
-		fmt.Fprintf(out, "%s would get the events of the new incarnation.\n", english.Count(o.Webhooks, "webhook"))
+		fmt.Fprintf(out, "%s would resume from the backup, and report a gap after it.\n",
+			english.Count(o.Webhooks, "webhook"))
 	}
 }
 

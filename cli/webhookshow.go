@@ -80,9 +80,7 @@ func lostEventWarnings(w *api.Webhook, d *api.WebhookDeliveries) (warnings []str
 		warnings = append(warnings, d.NotRead)
 	}
 	for _, g := range d.Gaps {
-		warnings = append(warnings,
-			fmt.Sprintf("events after %s, through %s, were no longer kept when it got to them, and were not sent",
-				g.After, g.Through))
+		warnings = append(warnings, describeWebhookGap(g))
 	}
 	if d.Untold > 0 {
 		warnings = append(warnings,
@@ -137,4 +135,13 @@ waiting events are retried immediately.`,
 			})
 		}),
 	}
+}
+
+func describeWebhookGap(g api.WebhookGap) string {
+	incarnation, _, _ := strings.Cut(g.After, "-")
+	if !strings.HasPrefix(g.Through, incarnation+"-") {
+		return fmt.Sprintf("the state was restored: any events between %s and the restore were lost or undone", g.After)
+	}
+	return fmt.Sprintf("events after %s, through %s, were no longer kept when it got to them, and were not sent",
+		g.After, g.Through)
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -177,6 +179,7 @@ func TestWebhooks_AfterARestore(t *testing.T) {
 	d, err := second.Deliveries(context.Background(), id)
 	require.NoError(t, err)
 	require.True(t, strings.HasPrefix(d.Newest, plan.Incarnation+"-"), d.Newest)
+	require.Len(t, d.Gaps, 1, "the new history lacks the old incarnation")
 	kept.mu.Lock()
 	defer kept.mu.Unlock()
 	require.Len(t, kept.receivedIDs, 8)
@@ -188,4 +191,50 @@ func TestWebhooks_AfterARestore(t *testing.T) {
 	lost.mu.Lock()
 	defer lost.mu.Unlock()
 	require.Len(t, lost.receivedIDs, 2, "the restored state does not know it")
+}
+
+// The events that waited at the time of a backup are delivered after its restore, also by a second leader. A run that
+// began after the backup is undone, so there is a gap.
+func TestWebhooks_KeepTheirBacklogAcrossARestore(t *testing.T) {
+	t.Parallel()
+	bubble.RealTime(t, "ZooKeeper")
+	s, ctx := beginGroup(t, 0), t.Context()
+	history := withHistory("sqlite://" + filepath.Join(t.TempDir(), "history.db"))
+	leader, _ := s.leader(s.start(history))
+	leader.batch()
+	c, tracker := consume(t), consume(t)
+	c.setDown(true)
+	id := leader.hook(c)
+	_, err := leader.CreateWebhook(ctx, api.WebhookRequest{Job: "etl/prod/*", Types: []string{"scheduler.restored"},
+		URL: tracker.URL}, client.WriteOptions{})
+	require.NoError(t, err)
+	runOnce := func() []string {
+		runs := leader.run(1)
+		leader.awaitSuccess(runs)
+		return runs
+	}
+	want := slices.Concat(runOnce(), runOnce(), runOnce())
+	s.eventually("a delivery was retried", func() bool { return c.attempts() > 1 })
+	state, header := leader.backUp(0)
+	runOnce()
+	require.NoError(t, leader.end())
+	o := restoreOptions(s, state, header)
+	o.Replace = true
+	plan, err := restore.Run(ctx, o)
+	require.NoError(t, err)
+
+	leader, _ = s.leader(s.start(history))
+	want = append(want, runOnce()...)
+	require.NoError(t, leader.end())
+	c.setDown(false)
+	leader, _ = s.leader(s.start(history))
+	s.eventually("the backlog came", func() bool { return c.received() >= len(want) })
+	s.eventually("the restore was announced", func() bool { return tracker.received() == 1 })
+	d, err := leader.Deliveries(ctx, id)
+	require.NoError(t, err)
+	require.Len(t, d.Gaps, 1)
+	require.Equal(t, plan.Incarnation+"-0-0", d.Gaps[0].Through)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	require.Equal(t, want, c.runs)
 }

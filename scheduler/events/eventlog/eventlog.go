@@ -38,10 +38,11 @@ type Backlog interface {
 type Reader struct {
 	Memory  Memory
 	Backlog Backlog // nil if the scheduler has no history
+	Lineage Lineage
 }
 
 // Read returns up to limit events after the cursor, oldest first. It does not wait for new events. At a gap, it returns
-// an *engine.GoneError: see [GapEnd].
+// an *engine.GoneError: see [Lineage.GapEnd].
 func (r Reader) Read(ctx context.Context, cursor engine.EventID, limit int) ([]engine.Published, error) {
 	events, err := r.Memory.After(cursor, limit)
 	if !IsGone(err) || r.Backlog == nil {
@@ -49,22 +50,22 @@ func (r Reader) Read(ctx context.Context, cursor engine.EventID, limit int) ([]e
 	}
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	return r.Backlog.Events(ctx, cursor, limit)
+	events, err = r.Backlog.Events(ctx, cursor, limit)
+	return r.Lineage.cutAtBackup(cursor, events, err)
 }
 
 // IsGone reports whether err means that the requested events are no longer retained.
 func IsGone(err error) bool { return errors.As(err, new(*engine.GoneError)) }
 
-// GapEnd returns the cursor that skips a gap. It returns false if that would not advance the cursor within its
-// incarnation, as when history lags behind a restore. The consumer then retries the read later.
-func GapEnd(cursor engine.EventID, gone *engine.GoneError) (engine.EventID, bool) {
-	end, err := engine.ParseEventID(gone.Oldest)
-	return end, err == nil && end.Incarnation == cursor.Incarnation && end.Compare(cursor) > 0
-}
-
 // AppendGap adds a gap that was detected at the given Unix time in milliseconds, and drops the oldest beyond the limit.
 // It does not modify gaps, which a stored record may share.
 func AppendGap(gaps []*record.WebhookGap, after, through engine.EventID, at int64) []*record.WebhookGap {
+	isSame := func(g *record.WebhookGap) bool {
+		return engine.IDAt(g.After) == after && engine.IDAt(g.Through) == through
+	}
+	if slices.ContainsFunc(gaps, isSame) {
+		return gaps // a new leader reads undelivered events again
+	}
 	retained := slices.Clone(gaps[max(0, len(gaps)-maxGaps+1):])
 	return append(retained, &record.WebhookGap{After: after.Position(), Through: through.Position(), At: at})
 }

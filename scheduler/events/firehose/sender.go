@@ -39,6 +39,7 @@ var backoff = retry.Backoff{Min: time.Second, Max: time.Minute}
 type sender struct {
 	*Runner
 	pos      engine.EventID // everything up to here was sent, rejected or lost
+	lineage  eventlog.Lineage
 	cursor   *record.WebhookCursor
 	dirty    bool // cursor has unsaved changes
 	savedAt  time.Time
@@ -49,6 +50,7 @@ type sender struct {
 func newSender(r *Runner, v *engine.View) *sender {
 	s := &sender{
 		Runner:   r,
+		lineage:  eventlog.LineageOf(v.Cluster()),
 		pos:      r.Engine.Newest(),
 		cursor:   &record.WebhookCursor{Id: record.KeyFirehose},
 		dirty:    true,
@@ -57,9 +59,8 @@ func newSender(r *Runner, v *engine.View) *sender {
 	if c := v.Firehose(); c != nil {
 		s.pos, s.cursor, s.dirty = engine.IDAt(c.Through), proto.CloneOf(c), false
 	}
-	if current := v.Cluster().Incarnation; s.pos.Incarnation != current {
-		r.Log.Info("the state was restored from a backup: sending all events since then")
-		s.pos, s.dirty = engine.EventID{Incarnation: current}, true
+	if !s.lineage.Has(s.pos.Incarnation) { // there is no position to resume from
+		s.pos, s.dirty = engine.EventID{Incarnation: s.lineage.Current}, true
 	}
 	s.cursor.Through = s.pos.Position()
 	return s
@@ -104,7 +105,7 @@ func (s *sender) next(ctx context.Context) ([]engine.Published, error) {
 		}
 	}
 	if eventlog.IsGone(err) {
-		return eventlog.Reader{Memory: s.Engine, Backlog: s.Backlog}.Read(ctx, s.pos, batchSize)
+		return eventlog.Reader{Memory: s.Engine, Backlog: s.Backlog, Lineage: s.lineage}.Read(ctx, s.pos, batchSize)
 	}
 	return nil, err
 }
@@ -112,12 +113,15 @@ func (s *sender) next(ctx context.Context) ([]engine.Published, error) {
 // skipGap advances past events that are no longer retained anywhere, and records the gap. It returns false if there is
 // no later event to continue from.
 func (s *sender) skipGap(gone *engine.GoneError) bool {
-	oldest, ok := eventlog.GapEnd(s.pos, gone)
+	oldest, ok := s.lineage.GapEnd(s.pos, gone)
 	if !ok {
 		s.Log.Warn("cannot read the next events; retrying", "after", s.pos.String(), "error", gone)
 		return false
 	}
-	if s.pos.Index > 0 { // else they were before the first event of a restored state
+	if oldest.Incarnation != s.pos.Incarnation {
+		s.Log.Warn("the events have a gap, because the state was restored", "after", s.pos.String())
+		s.cursor.Gaps = eventlog.AppendGap(s.cursor.Gaps, s.pos, oldest, time.Now().UnixMilli())
+	} else if s.pos.Index > 0 { // else they were before the first event of a restored state
 		lost := oldest.Index - s.pos.Index
 		s.Log.Error("events were lost: they were no longer kept when the firehose reached them",
 			"after", s.pos.String(), "through", oldest.String(), "entries", lost)
@@ -145,7 +149,7 @@ func (s *sender) send(ctx context.Context, published []engine.Published) {
 		if err == nil {
 			s.recordSuccess(events, rejected)
 			s.advance(last)
-			if s.Engine.Newest().Compare(last) <= 0 {
+			if s.lineage.Compare(s.Engine.Newest(), last) <= 0 {
 				s.Stats.oldest.Store(0)
 			}
 			return

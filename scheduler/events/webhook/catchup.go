@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/perigee-sched/perigee/scheduler/engine"
-	"github.com/perigee-sched/perigee/scheduler/events/eventlog"
 )
 
 // readKind is the kind of events that a subscription reads next.
@@ -78,13 +77,16 @@ func (dp *dispatcher) readLog(s *subscription, now int64) {
 
 // skipGap advances past events that are no longer retained anywhere.
 func (dp *dispatcher) skipGap(s *subscription, gone *engine.GoneError, now int64) {
-	oldest, ok := eventlog.GapEnd(s.through, gone)
+	oldest, ok := dp.policy.lineage.GapEnd(s.through, gone)
 	if !ok {
 		s.reader.problem, s.reader.retryAt = gone.Error(), now+readRetryDelay
 		return
 	}
-	dp.Log.Warn("webhook missed events that are no longer kept", "webhook", s.hook.Id, "after", s.through.String(),
-		"through", oldest.String())
+	message := "webhook missed events that are no longer kept"
+	if oldest.Incarnation != s.through.Incarnation {
+		message = "webhook has a gap, because the state was restored"
+	}
+	dp.Log.Warn(message, "webhook", s.hook.Id, "after", s.through.String(), "through", oldest.String())
 	s.recordGap(oldest, now)
 }
 

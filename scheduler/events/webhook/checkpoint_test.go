@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/events/eventlog"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -265,7 +266,8 @@ func TestSave_RetriesAfterConflict(t *testing.T) {
 // delivered if the history has them.
 func TestRestore_BeginsWithTheNewIncarnation(t *testing.T) {
 	t.Parallel()
-	p := &policy{retryFor: time.Hour, jitter: func() float64 { return 0.5 }, incarnation: "i2"}
+	p := &policy{retryFor: time.Hour, jitter: func() float64 { return 0.5 },
+		lineage: eventlog.Lineage{Current: "i2", Restores: []*record.Restored{{Incarnation: "i1", Index: 50}}}}
 	w := &record.Webhook{Id: "i1-00000a", Team: "web", Url: "http://consumer/"}
 	s := newSubscription(p, w)
 	old := engine.EventID{Incarnation: "i1", Index: 40, Ordinal: 2}

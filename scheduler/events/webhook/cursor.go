@@ -94,7 +94,7 @@ func mergeResults(a, b core.DeliveryProgress) core.DeliveryProgress {
 // cursor returns the position of a subscription. It omits untried events at the end, which the next
 // leader reads again. So the cursor of a dead or slow consumer is as small as that of one that keeps up.
 func (s *subscription) cursor() *record.WebhookCursor {
-	clock := &s.policy.clock
+	clock, lineage := &s.policy.clock, s.policy.lineage
 	c := &record.WebhookCursor{
 		Id: s.hook.Id, AtTail: s.atTail && len(s.reader.pending) == 0, FailingSince: clock.toWall(s.failingSince),
 		Failures: s.failures, LastError: s.err, Probes: s.probes,
@@ -109,51 +109,46 @@ func (s *subscription) cursor() *record.WebhookCursor {
 			case e.dead != nil:
 			case !s.isUntouched(e):
 				p := &record.PendingDelivery{
-					At: s.position(e.id), Attempts: e.attempts, FirstAt: clock.toWall(e.firstAttemptAt),
+					At: e.id.Position(), Attempts: e.attempts, FirstAt: clock.toWall(e.firstAttemptAt),
 				}
 				if i == 0 {
 					p.RetryAt = clock.toWall(q.retryAt)
 				}
 				c.Pending = append(c.Pending, p)
-			case first == nil || e.id.Compare(first.id) < 0:
+			case first == nil || lineage.Compare(e.id, first.id) < 0:
 				first = e
 			}
 		}
 	}
 	for _, p := range s.reader.pending {
 		c.Pending = append(c.Pending, &record.PendingDelivery{
-			At:       s.position(p.id),
+			At:       p.id.Position(),
 			Attempts: p.attempts,
 			FirstAt:  clock.toWall(p.firstAttemptAt),
 			RetryAt:  clock.toWall(p.retryAt),
 		})
 	}
 	slices.SortFunc(c.Pending, func(a, b *record.PendingDelivery) int {
-		return cmp.Or(-cmp.Compare(a.At.Incarnation, b.At.Incarnation), cmp.Compare(a.At.Index, b.At.Index),
-			cmp.Compare(a.At.Ordinal, b.At.Ordinal))
+		return lineage.Compare(engine.IDAt(a.At), engine.IDAt(b.At))
 	})
 	switch {
 	case first != nil:
 		c.AtTail, through = false, first.id.Before()
 	case c.AtTail:
-		through = engine.EventID{Incarnation: s.policy.incarnation}
+		through = engine.EventID{Incarnation: s.policy.lineage.Current}
 	}
 	c.Through = through.Position()
+	for _, p := range c.Pending {
+		if p.At.Incarnation == through.Incarnation {
+			p.At.Incarnation = "" // to save space
+		}
+	}
 	if s.retryAt > 0 && s.retryAt < farFuture {
 		c.RetryAt = clock.toWall(s.retryAt)
 	} else if s.failingSince > 0 && len(s.waiting) > 0 {
 		c.RetryAt = clock.toWall(s.waiting[0].retryAt)
 	}
 	return c
-}
-
-// position returns the position of a pending event. It omits the current incarnation, which most of them
-// have.
-func (s *subscription) position(id engine.EventID) *record.Position {
-	if id.Incarnation == s.policy.incarnation {
-		id.Incarnation = ""
-	}
-	return id.Position()
 }
 
 // sameCursor reports whether two cursors differ at most in their counts.
@@ -200,7 +195,7 @@ func (s *subscription) restore(c *record.WebhookCursor, through engine.EventID) 
 		s.reader.pending = append(s.reader.pending, pendingEvent{
 			id: id, attempts: p.Attempts, firstAttemptAt: clock.fromWall(p.FirstAt), retryAt: clock.fromWall(p.RetryAt),
 		})
-		if id.Incarnation == s.policy.incarnation {
+		if s.policy.lineage.Compare(s.touched, id) < 0 {
 			s.touched = id
 		}
 	}

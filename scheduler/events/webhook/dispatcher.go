@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/events/eventlog"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -59,15 +60,16 @@ type loopState struct {
 func newDispatcher(r *Runner, v *engine.View) (*dispatcher, error) {
 	dp := &dispatcher{Runner: r, subs: map[string]*subscription{},
 		policy: policy{
-			clock: newClock(r.Now), retryFor: r.RetryFor, jitter: r.Jitter, incarnation: v.Cluster().Incarnation,
+			clock: newClock(r.Now), retryFor: r.RetryFor, jitter: r.Jitter, lineage: eventlog.LineageOf(v.Cluster()),
 		},
 		events: make(chan batch), results: make(chan func(), 256), calls: make(chan func()),
 		leaving: make(chan struct{}), lost: make(chan struct{}), done: make(chan struct{})}
 	dp.leave = sync.OnceFunc(func() { close(dp.leaving) })
 	dp.abort = sync.OnceFunc(func() { close(dp.lost) })
 	dp.pos = r.Engine.Newest()
-	if dp.pos.Incarnation != dp.policy.incarnation {
-		return nil, fmt.Errorf("the newest event is %s, of another incarnation than %s", dp.pos, dp.policy.incarnation)
+	if dp.pos.Incarnation != dp.policy.lineage.Current {
+		return nil, fmt.Errorf("the newest event is %s, of another incarnation than %s",
+			dp.pos, dp.policy.lineage.Current)
 	}
 	// Subscriptions that were at the tail continue there together, if later events are still kept.
 	if tail := v.WebhookTail(); tail != nil {

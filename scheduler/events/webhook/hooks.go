@@ -22,10 +22,8 @@ func (dp *dispatcher) addSubscription(v *engine.View, w *record.Webhook) {
 		through = engine.IDAt(c.Through)
 	}
 	s.awaitsStart = c == nil
-	if through.Incarnation != dp.policy.incarnation {
-		// The state was restored from a backup. Deliver everything since then, and do not wait for the
-		// event that created the webhook: it will not come again.
-		through, s.awaitsStart = engine.EventID{Incarnation: dp.policy.incarnation}, false
+	if !dp.policy.lineage.Has(through.Incarnation) { // there is no position to resume from
+		through, s.awaitsStart = engine.EventID{Incarnation: dp.policy.lineage.Current}, false
 	}
 	if c != nil {
 		s.restore(c, through)

@@ -29,8 +29,15 @@ func newMatcher(w *record.Webhook) matcher {
 	return m
 }
 
+// restoredType tells a consumer that the tasks and runs that it tracks may never end. It concerns all jobs, so it goes
+// to every webhook that names it. Other consumers may not expect an event without a job.
+const restoredType = "scheduler.restored"
+
 // accepts reports whether the webhook receives an event.
 func (m *matcher) accepts(e *record.Event) bool {
+	if e.Type == restoredType && slices.Contains(m.types, newPattern(restoredType)) {
+		return true
+	}
 	if isTeamEvent(e) {
 		audience := record.AudienceOf(e)
 		addressed := m.team == "" && !audience.Excerpt ||

@@ -67,7 +67,7 @@ func (s *subscription) resume(p pendingEvent, event *record.Event) {
 // processed all of them.
 func (s *subscription) ingest(events []engine.Published, last engine.EventID) (all bool) {
 	for _, p := range events {
-		if p.ID.Compare(last) > 0 {
+		if s.policy.lineage.Compare(p.ID, last) > 0 {
 			return true
 		}
 		if s.awaitsStart {
@@ -139,5 +139,5 @@ func (r *Runner) fetchOne(ctx context.Context, id engine.EventID) (*record.Event
 }
 
 func (r *Runner) eventReader() eventlog.Reader {
-	return eventlog.Reader{Memory: r.Engine, Backlog: r.Backlog}
+	return eventlog.Reader{Memory: r.Engine, Backlog: r.Backlog, Lineage: eventlog.LineageOf(r.Engine.View().Cluster())}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/events/eventlog"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -25,11 +26,11 @@ const (
 
 // policy holds the settings and state that all subscriptions share.
 type policy struct {
-	clock       clock
-	retryFor    time.Duration  // after that, an event becomes a dead letter
-	jitter      func() float64 // returns 0 to 1
-	incarnation string         // of current events
-	heldBytes   int            // total bytes of the events held by all subscriptions
+	clock     clock
+	retryFor  time.Duration  // after that, an event becomes a dead letter
+	jitter    func() float64 // returns 0 to 1
+	lineage   eventlog.Lineage
+	heldBytes int // total bytes of the events held by all subscriptions
 }
 
 // maxHeldBytes bounds the events that all subscriptions hold. Beyond it, each may still hold minHeld
@@ -263,7 +264,7 @@ func (s *subscription) takeNext(now int64) *queue {
 
 // touch records that e was attempted or given up.
 func (s *subscription) touch(e *entry) {
-	if e.dead == nil && !s.isNotifier() && e.id.Incarnation == s.policy.incarnation && s.touched.Compare(e.id) < 0 {
+	if !s.isNotifier() && s.isUntouched(e) {
 		s.touched = e.id
 	}
 	s.saver.markDirty()
@@ -271,7 +272,7 @@ func (s *subscription) touch(e *entry) {
 
 // isUntouched reports whether neither an event nor any later one was tried or given up.
 func (s *subscription) isUntouched(e *entry) bool {
-	return e.dead == nil && e.id.Incarnation == s.policy.incarnation && s.touched.Compare(e.id) < 0
+	return e.dead == nil && s.policy.lineage.Compare(s.touched, e.id) < 0
 }
 
 // nextWake returns when takeNext may return another queue, or 0 if that requires another event.
