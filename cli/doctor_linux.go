@@ -42,7 +42,7 @@ scheduler, with your token, and removes them.
 
 Exits with 1 if a check failed. Warnings do not count.`,
 		Example: "  sudo -u perigee perigee doctor\n" +
-			"  sudo -u perigee perigee doctor --probe --probe-image registry.example.com/busybox:1\n" +
+			"  sudo --preserve-env=PERIGEE_TOKEN -u perigee perigee doctor --probe --probe-image busybox:1\n" +
 			"  perigee doctor --config /etc/perigee/perigee.yaml --no-agents -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, err := flags.options()

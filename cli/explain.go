@@ -81,7 +81,7 @@ func (e *explanation) hasProblems() bool {
 func jobProblems(j *api.Job) []string {
 	all := []string{coverageProblem(j), volumeProblem(j)}
 	for _, a := range j.Attention {
-		if a.Reason == api.AttentionMisplaced {
+		if a.Reason == api.AttentionMisplaced || a.Reason == api.AttentionCredentialsFailing {
 			all = append(all, "Its "+a.Message+".")
 		} else if a.Reason == api.AttentionUnlisted {
 			all = append(all, a.Message+".")

@@ -288,6 +288,8 @@ func liveTaskNote(o *output, t *api.Task) string {
 		return "stopping: " + t.Stopping + prefixed("; ", processProblem(t))
 	case t.NotBefore != nil && t.NotBefore.After(o.now()):
 		return "failed; restarts in " + shortDuration(t.NotBefore.Sub(o.now())+time.Second)
+	case t.State == "starting" && strings.HasPrefix(t.Message, api.CredentialWaitPrefix):
+		return t.Message
 	case t.CheckFailure() != "":
 		return t.CheckFailure()
 	case t.Healthy != nil && !*t.Healthy:

@@ -10,7 +10,7 @@ import (
 func (t *task) serveFiles() {
 	if t.artifactReport != nil && t.artifactReport.Method == api.ArtifactsOverlay {
 		t.execs.OpenFiles(execserver.Sandbox{
-			Key: t.definition.ExecKey, CA: t.definition.CA, Root: t.root, Path: t.sandbox(),
+			Key: t.definition.ExecKey, Trust: &t.trust, Root: t.root, Path: t.sandbox(),
 		})
 	}
 }

@@ -46,7 +46,7 @@ func (t *task) serveExec(main process.Command) (stop func()) {
 	}
 	t.siblings.Store("", execserver.Sibling{Command: main})
 	stopCommands := t.execs.Open(execserver.Task{
-		Key: t.definition.ExecKey, CA: t.definition.CA, Wrapper: wrapper, Err: t.pinErr, Find: t.findSibling,
+		Key: t.definition.ExecKey, Trust: &t.trust, Wrapper: wrapper, Err: t.pinErr, Find: t.findSibling,
 	})
 	stopListening := t.listenForAgent(main)
 	return func() { stopCommands(); stopListening(); t.siblings.Delete("") }

@@ -165,7 +165,8 @@ func (x *Executor) handle(e agent.Event) (done bool) {
 	case agent.Kill:
 		x.kill(e)
 	case agent.Message:
-		isHandled := x.task != nil && (x.task.handleListing(e.Data) || x.task.handleHealthSkip(e.Data))
+		isHandled := x.task != nil &&
+			(x.task.handleListing(e.Data) || x.task.handleHealthSkip(e.Data) || x.task.handleTrust(e.Data))
 		if !isHandled {
 			x.execs.HandleMessage(e.Data)
 		}
@@ -221,6 +222,7 @@ func (x *Executor) launch(l agent.Launch) {
 			d.Image = nil // only guests have images
 		}
 		t.definition, t.budget, t.unlisted = d, newStopBudget(d.Spec.Stop.Grace.Std()), data.Unlisted
+		t.trust.Set(api.Trust{CA: d.CA, ExtraCA: d.ExtraCA})
 		t.healthSkip = newHealthSkip(d.SkipHealth)
 		t.processes = newProcessTable(&d.Spec, t.resendStatus)
 	}

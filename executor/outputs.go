@@ -26,7 +26,7 @@ func (t *task) uploadOutputs() {
 		return
 	}
 	up := upload.Upload{Upload: *u, Task: t.id, Patterns: spec.Outputs, Sandbox: t.root, Owner: t.user,
-		LogDir: logSegmentDir, FindLeader: t.findLeader, CA: t.definition.CA, SandboxPath: t.sandbox()}
+		LogDir: logSegmentDir, FindLeader: t.findLeader, Trust: &t.trust, SandboxPath: t.sandbox()}
 	if len(spec.Outputs) > 0 {
 		up.IsArtifact = t.unchangedArtifacts()
 	}

@@ -95,6 +95,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 	}
 	r.Coalesced = t.held.take()
 	r.SkipHealthUntil = t.healthSkip.until
+	r.TrustDigest = t.trust.Get().Digest()
 	t.startup.addTo(&r, s.Message)
 	t.outcome.addTo(&r)
 	if r.Phase == api.PhaseRun {

@@ -23,7 +23,7 @@ const (
 )
 
 // fetchSecrets fetches the task's secrets before any job code runs. It waits while they are unavailable.
-func (t *task) fetchSecrets(ctx context.Context) (err error) {
+func (t *task) fetchSecrets(ctx context.Context) error {
 	d := t.definition
 	if !d.Spec.HasCredentials() && d.Key == "" {
 		return nil
@@ -37,17 +37,20 @@ func (t *task) fetchSecrets(ctx context.Context) (err error) {
 		}
 	}
 	waited := false
-	t.secrets, err = secrets.Get(ctx, secrets.Task{ID: t.id, Key: d.Key, Job: d.Job, Secrets: d.Spec.Secrets,
-		Identity: d.Spec.Identity, User: t.user, FindLeader: t.findLeader, CA: d.CA,
+	fetched, err := secrets.Get(ctx, secrets.Task{ID: t.id, Key: d.Key, Job: d.Job, Secrets: d.Spec.Secrets,
+		Identity: d.Spec.Identity, User: t.user, FindLeader: t.findLeader, Trust: &t.trust,
 		OnWait: func(subject, reason string) {
 			waited = true
-			t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "waits for its "+subject+": "+reason)
+			t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, api.CredentialWaitPrefix+subject+": "+reason)
 		},
 		OnExpiry: t.reportExpiry,
 	})
 	if err != nil {
 		return err
 	}
+	t.mu.Lock() // handleTrust may run meanwhile
+	t.secrets = fetched
+	t.mu.Unlock()
 	if waited {
 		t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, "")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
 	"github.com/perigee-sched/perigee/executor/artifact"
+	"github.com/perigee-sched/perigee/executor/leader"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/rootfs"
 	"github.com/perigee-sched/perigee/executor/secrets"
@@ -39,6 +40,7 @@ type task struct {
 	ctx    context.Context // done when the task must stop
 	cancel context.CancelCauseFunc
 	budget *stopBudget
+	trust  leader.Trust
 
 	mu          sync.Mutex
 	stopping    bool         // TASK_KILLING was reported

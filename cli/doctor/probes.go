@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/scheduler/tasks/taskexec"
 )
 
 // probe tries one feature. Its commands need no program but the shell.
@@ -144,10 +145,15 @@ func probeExec(ctx context.Context, j *probeJob) error {
 	command := api.Exec{
 		Command: []string{"/bin/sh", "-c", `read -r word; echo "$word $PERIGEE_TASK"`}, Reason: frameworkName,
 	}
+	start := time.Now()
 	status, err := j.client.Exec(ctx, task.ID, command,
 		client.ExecStreams{In: strings.NewReader("in\n"), Out: &out, Err: &out})
 	if err == nil && (status != 0 || out.String() != "in "+task.ID+"\n") {
 		return fmt.Errorf("the command printed %q, and exited with status %d", out.String(), status)
+	}
+	if err == nil && time.Since(start) >= taskexec.ConnectTimeout {
+		return fmt.Errorf("the executor did not connect to the scheduler within %s, so the agent ran the command; "+
+			"secrets, identity and outputs have no such fallback", taskexec.ConnectTimeout)
 	}
 	return err
 }

@@ -14,15 +14,17 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/executor/leader"
 	"github.com/perigee-sched/perigee/executor/rootfs"
 	"github.com/perigee-sched/perigee/internal/execstream"
 )
 
 // Sandbox describes how to serve the files of a task.
 type Sandbox struct {
-	Key, CA string   // ExecKey and CA of its definition
-	Root    *os.Root // as the task sees it
-	Path    string   // of Root for the task, to follow absolute links that stay inside
+	Key   string // ExecKey of its definition
+	Trust *leader.Trust
+	Root  *os.Root // as the task sees it
+	Path  string   // of Root for the task, to follow absolute links that stay inside
 }
 
 // browser serves a sandbox as an agent would.

@@ -80,7 +80,7 @@ func (s *Server) HandleMessage(data []byte) {
 	defer s.mu.Unlock()
 	if b := s.files; b != nil {
 		if invitation, err := execstream.Verify(data, b.Key); err == nil && invitation.Files {
-			s.begin(invitation, func() error { return connect(s.filesCtx, invitation, b.Key, b.CA, b.serve) })
+			s.begin(invitation, func() error { return connect(s.filesCtx, invitation, b.Key, b.Trust, b.serve) })
 			return
 		}
 	}
@@ -95,7 +95,7 @@ func (s *Server) HandleMessage(data []byte) {
 	}
 	if !invitation.Files {
 		run := func(conn *execstream.Conn) error { return s.runCommand(conn, t) }
-		s.begin(invitation, func() error { return connect(s.ctx, invitation, t.Key, t.CA, run) })
+		s.begin(invitation, func() error { return connect(s.ctx, invitation, t.Key, t.Trust, run) })
 	}
 }
 
@@ -118,8 +118,10 @@ func (s *Server) begin(i execstream.Invitation, session func() error) {
 }
 
 // connect connects to the inviting scheduler, and serves the session.
-func connect(ctx context.Context, i execstream.Invitation, key, ca string, serve func(*execstream.Conn) error) error {
-	client := leader.NewClient(ca)
+func connect(
+	ctx context.Context, i execstream.Invitation, key string, trust *leader.Trust, serve func(*execstream.Conn) error,
+) error {
+	client := leader.NewClient(trust)
 	defer client.CloseIdleConnections()
 	socket, err := leader.Dial(ctx, client, i.Scheduler, execstream.Path,
 		http.Header{execstream.HeaderProof: {i.Proof(key)}})

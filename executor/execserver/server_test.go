@@ -23,6 +23,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/execserver"
+	"github.com/perigee-sched/perigee/executor/leader"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/execstream"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -60,7 +61,7 @@ func begin(t *testing.T) *world {
 		return nil
 	}
 	w.task = execserver.Task{
-		Key: key, CA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: scheduler.Certificate().Raw})),
+		Key: key, Trust: trustOf(scheduler),
 		Wrapper: process.Command{
 			Args: []string{"/bin/sh", "-c", `printf "$0" >&2; eval "$1"`, api.EnteredTask},
 			Dir:  t.TempDir(), Env: os.Environ(), User: process.CurrentUser(),
@@ -239,4 +240,10 @@ func TestInvitationsNeedTheCurrentTasksKey(t *testing.T) {
 	}
 	w.server.Close()
 	require.Zero(t, w.requests.Load())
+}
+
+func trustOf(s *httptest.Server) *leader.Trust {
+	trust := new(leader.Trust)
+	trust.Set(api.Trust{CA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))})
+	return trust
 }

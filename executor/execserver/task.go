@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/perigee-sched/perigee/executor/enter"
+	"github.com/perigee-sched/perigee/executor/leader"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/internal/execstream"
 )
@@ -20,7 +21,8 @@ var errTaskEnded = errors.New("the task has ended")
 
 // Task describes how to run commands in a task.
 type Task struct {
-	Key, CA string          // ExecKey and CA of its definition
+	Key     string // ExecKey of its definition
+	Trust   *leader.Trust
 	Wrapper process.Command // a command's arguments are appended to its own
 	Err     error           // if not nil, why all commands are refused
 	// Find returns the running sidecar with this name, or the main process for "".

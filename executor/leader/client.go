@@ -5,8 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -41,17 +39,11 @@ const problemUnavailable = "urn:perigee:unavailable"
 // requestTimeout bounds one request.
 const requestTimeout = 15 * time.Second
 
-// NewClient returns a client for schedulers, whose CA certificates are those of the task's definition. Like agents that
-// download the executor, it uses no proxy.
-func NewClient(ca string) *http.Client {
-	t := &http.Transport{DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext}
-	if ca != "" {
-		t.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
-		t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(ca))
-	}
-	return &http.Client{
-		CheckRedirect: redirect.Never, Transport: t,
-	}
+// NewClient returns a client for schedulers, which follows changes of trust. Like agents that download the executor, it
+// uses no proxy.
+func NewClient(trust *Trust) *http.Client {
+	t := &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, DialTLSContext: trust.dialTLS}
+	return &http.Client{CheckRedirect: redirect.Never, Transport: t}
 }
 
 // Post sends request as JSON to the scheduler at url and decodes the response. All errors except a Rejection are

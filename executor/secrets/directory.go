@@ -68,9 +68,7 @@ func (s *Secrets) WriteFiles(access Access) (path string, remove func(), err err
 	}
 	s.dirs = append(s.dirs, d)
 	files := maps.Clone(s.values)
-	if id := s.task.Identity; id != nil && id.API && s.task.CA != "" {
-		files[api.IdentityCAFile] = []byte(s.task.CA) // not among the values, which are masked
-	}
+	maps.Copy(files, s.caFile())
 	if err := d.write(s.task.Secrets, files); err != nil {
 		return "", nil, err // Close removes the directory
 	}
@@ -82,6 +80,28 @@ func (s *Secrets) WriteFiles(access Access) (path string, remove func(), err err
 			_ = d.remove() // the container's end removes it, too
 		}
 	}, nil
+}
+
+// caFile returns the file that PERIGEE_CA names, if the task has one. It is not among the values, which are masked.
+func (s *Secrets) caFile() map[string][]byte {
+	ca := s.task.Trust.Get().CA
+	if id := s.task.Identity; id == nil || !id.API || ca == "" {
+		return nil
+	}
+	return map[string][]byte{api.IdentityCAFile: []byte(ca)}
+}
+
+// UpdateCAFile writes the file that PERIGEE_CA names again, after Task.Trust has changed.
+func (s *Secrets) UpdateCAFile() (err error) {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.dirs {
+		err = errors.Join(err, d.write(s.task.Secrets, s.caFile()))
+	}
+	return err
 }
 
 // newDirectory makes a directory. Without a name, it chooses a random one.

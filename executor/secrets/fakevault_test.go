@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -34,6 +35,8 @@ type fakeVault struct {
 	// fault may block. It returns the status with which a request fails, or 0.
 	fault func(path string, elapsed time.Duration) int
 
+	newCAAfter time.Duration // when Vault and the scheduler switch to another CA; 0 for never
+
 	manualRotations atomic.Int64
 
 	start    time.Time
@@ -50,7 +53,9 @@ type fakeLease struct {
 func (f *fakeVault) open(t *testing.T, specs map[string]api.Secret) (*Secrets, error) {
 	f.start, f.leases = time.Now(), map[string]*fakeLease{}
 	client := &http.Client{Transport: f}
-	s := &Secrets{schedulers: client, newVaultHTTP: func(string) (*http.Client, error) { return client, nil }}
+	s := &Secrets{schedulers: client, newVaultHTTP: func(ca string) (*http.Client, error) {
+		return &http.Client{Transport: verifyingTransport{f, ca}}, nil
+	}}
 	s.task = Task{Key: "key", Job: "shop/prod/api", Secrets: specs, OnWait: func(_, _ string) {},
 		FindLeader: func(context.Context, bool) (string, error) { return "http://scheduler.invalid", nil },
 		OnExpiry: func(reason string) {
@@ -126,7 +131,7 @@ func (f *fakeVault) respond(path string, r *http.Request) (int, any) {
 	switch {
 	case path == "executor/secrets":
 		return 200, api.TaskSecrets{
-			Vault: &api.VaultAccess{URL: "http://vault.invalid", Valid: api.Duration(time.Minute)}}
+			Vault: &api.VaultAccess{URL: "http://vault.invalid", CA: f.currentCA(), Valid: api.Duration(time.Minute)}}
 	case path == "sys/seal-status":
 		return 200, object{}
 	case path == "sys/wrapping/unwrap":
@@ -167,4 +172,24 @@ func (f *fakeVault) respond(path string, r *http.Request) (int, any) {
 			"rotation_period": 86400, "ttl": 86400}}
 	}
 	return 404, object{}
+}
+
+func (f *fakeVault) currentCA() string {
+	if f.newCAAfter > 0 && time.Since(f.start) >= f.newCAAfter {
+		return "new"
+	}
+	return "old"
+}
+
+// verifyingTransport trusts one CA.
+type verifyingTransport struct {
+	vault *fakeVault
+	ca    string
+}
+
+func (t verifyingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if t.ca != t.vault.currentCA() {
+		return nil, x509.UnknownAuthorityError{}
+	}
+	return t.vault.RoundTrip(r)
 }

@@ -80,7 +80,7 @@ func (id *identity) renewLoop(ctx context.Context) {
 }
 
 // renew retries until it has new tokens, even after the old ones have expired. If schedulers keep rejecting this
-// executor, as after a restore, it requests a new task while the tokens are still valid.
+// executor, as after a lost key, it requests a new task while the tokens are still valid.
 func (id *identity) renew(ctx context.Context) {
 	var err error
 	logged, reported := "", false

@@ -76,7 +76,7 @@ func (l *lease) renew(ctx context.Context, client *vaultapi.Client) (reason stri
 		case class == retry.Denied:
 			return fmt.Sprintf("Vault denied renewing %s: the role needs the default policy, or update on %s",
 				l.subject, vaultapi.RenewPath(l.id))
-		case class != retry.Transient || sent.After(l.expires):
+		case class != retry.Transient || isUnknownVaultCA(err) || sent.After(l.expires):
 			return fmt.Sprintf("%s could not be renewed: %v", l.subject, err)
 		}
 		log.Printf("renew %s: %v; retrying", l.subject, err)

@@ -155,7 +155,7 @@ func (v *session) rotate(old *credential) *credential {
 func (v *session) reread(src *source, findLeader bool) (*credential, error) {
 	if t := v.current.Load(); t != nil && !t.lease.isExpiring() {
 		c, err := v.read(v.ctx, t, src)
-		if !isPermanent(err) {
+		if !isPermanent(err) && !isUnknownVaultCA(err) {
 			return c, err
 		}
 	}

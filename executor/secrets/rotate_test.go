@@ -78,6 +78,7 @@ func TestVariableOutlivesCertificates(t *testing.T) {
 
 func TestFileIsAlwaysValid(t *testing.T) {
 	for name, f := range map[string]*fakeVault{
+		"a new CA":             {newCAAfter: 25 * time.Minute},
 		"max TTL of the lease": {accountMax: 47 * time.Minute},
 		"max TTL of the token": {tokenMax: 95 * time.Minute},
 		"batch tokens":         {batch: true},

@@ -38,7 +38,7 @@ type Task struct {
 	Identity   *api.Identity // may be nil
 	User       process.User  // must have read permission for files of the agent
 	FindLeader leader.Resolver
-	CA         string // of schedulers, see leader.NewClient
+	Trust      *leader.Trust
 	// OnWait is called with the reason why the task cannot start yet. subject is "secrets" or "identity".
 	OnWait func(subject, reason string)
 	// OnExpiry is called when the task should be replaced, because a variable or a token cannot be renewed.
@@ -90,7 +90,7 @@ const reportWaitAfter = 2 * time.Second
 
 // Get fetches a task's secrets. It retries until it has all of them or gets a permanent error. The caller must Close.
 func Get(ctx context.Context, t Task) (*Secrets, error) {
-	s := &Secrets{task: t, schedulers: leader.NewClient(t.CA), newVaultHTTP: vaultapi.NewClient}
+	s := &Secrets{task: t, schedulers: leader.NewClient(t.Trust), newVaultHTTP: vaultapi.NewClient}
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
@@ -194,7 +194,9 @@ func (s *Secrets) fetch(ctx context.Context, findLeader bool) error {
 func (s *Secrets) queryScheduler(ctx context.Context, findLeader, onlyVault bool) (resp api.TaskSecrets, err error) {
 	// A token that this agent cannot unwrap would stay in Vault until it expires.
 	if probe := s.vaultProbe.Load(); probe != nil {
-		if _, err := probe.Do(ctx, http.MethodGet, "sys/seal-status", nil); vaultapi.IsUnreachable(err) {
+		_, err := probe.Do(ctx, http.MethodGet, "sys/seal-status", nil)
+		needsNewCA := onlyVault && isUnknownVaultCA(err)
+		if vaultapi.IsUnreachable(err) && !needsNewCA {
 			return resp, err
 		}
 	}

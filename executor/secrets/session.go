@@ -2,6 +2,8 @@ package secrets
 
 import (
 	"context"
+	"crypto/x509"
+	"errors"
 	"log"
 	"maps"
 	"slices"
@@ -81,6 +83,13 @@ func (v *session) readAll(ctx context.Context, t *token, all sources) error {
 func (v *session) close() {
 	v.cancel()
 	v.workers.Wait()
+}
+
+// isUnknownVaultCA reports whether Vault's certificate is from a CA that a login did not come with. A new login has the
+// scheduler's current secrets.vault.ca.
+func isUnknownVaultCA(err error) bool {
+	var e *vaultapi.Error
+	return errors.As(err, &e) && errors.As(e.Cause, new(x509.UnknownAuthorityError))
 }
 
 // unwrap exchanges a scheduler's wrapping token for a token, and starts renewing that.

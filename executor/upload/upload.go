@@ -35,7 +35,7 @@ type Upload struct {
 	Owner      process.User // must have read permission
 	LogDir     string       // relative to Sandbox
 	FindLeader leader.Resolver
-	CA         string // of schedulers, see leader.NewClient
+	Trust      *leader.Trust
 
 	SandboxPath string                 // for the task
 	IsArtifact  func(name string) bool // excludes files from the outputs; may be nil
@@ -50,7 +50,7 @@ const (
 
 // Run uploads the logs, the outputs and then the index, which it returns. It returns soon after ctx is done.
 func (u *Upload) Run(ctx context.Context) *api.Outputs {
-	c := clients{schedulers: leader.NewClient(u.CA), store: &http.Client{
+	c := clients{schedulers: leader.NewClient(u.Trust), store: &http.Client{
 		CheckRedirect: redirect.Never,
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext,

@@ -57,3 +57,25 @@ func (s *state) resolveAttention(j *job) {
 		s.recordAttention(&s.editJob(j).Attention, AttentionChange{Attention: a, Resolved: true})
 	}
 }
+
+// ReportRenewals records which tasks have stopped or resumed renewing their identity tokens, so that standbys and later
+// leaders know it too. It comes from the scheduler itself.
+type ReportRenewals struct{ Changes []RenewalChange }
+
+// RenewalChange says whether a task's renewal of its identity tokens is overdue.
+type RenewalChange struct {
+	Task    string
+	Overdue bool
+}
+
+func (op ReportRenewals) cost() int              { return max(len(op.Changes), 1) }
+func (ReportRenewals) subject(*requests) subject { return subject{} }
+
+func (op ReportRenewals) apply(rq *requests) (Result, *Error) {
+	for _, c := range op.Changes {
+		if t := rq.taskByID[c.Task]; t != nil && t.live() {
+			rq.editTask(t).TokensOverdue = c.Overdue
+		}
+	}
+	return Result{}, nil
+}

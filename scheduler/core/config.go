@@ -32,8 +32,6 @@ type Config struct {
 	Priorities map[string]int32
 	// PreemptAfter is how long a production task waits, in ms, until it preempts others; never if 0.
 	PreemptAfter int64
-	// CA has the PEM certificates that executors trust when they call schedulers; "" means the system roots.
-	CA string
 	// Upload is the upload configuration for executors, without its key; nil if no output store is configured.
 	Upload *api.Upload
 	// WebhooksPerTeam and MaxWebhooks limit the webhooks of a team, and of all; 100 and

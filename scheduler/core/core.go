@@ -232,9 +232,11 @@ func (c *Core) beginLeading(e Elected) {
 		c.cluster = &record.Cluster{Incarnation: e.Incarnation, CreatedAt: c.now}
 	}
 	c.seq = c.cluster.SequenceThrough
-	if cluster := c.editCluster(); len(cluster.Secret) == 0 {
+	cluster := c.editCluster()
+	if len(cluster.Secret) == 0 {
 		cluster.Secret = e.Secret
 	}
+	c.setTrust(e.Trust, cluster)
 	if !e.Reloaded {
 		c.writeLeader(&record.Leader{Scheduler: e.Scheduler, Address: e.Address, Version: e.Version, ElectedAt: c.now})
 		c.emit(&record.Event{Type: "scheduler.elected", Object: e.Scheduler, Message: e.Address})

@@ -49,10 +49,6 @@ func commandLine(command []string) string {
 	return strings.Join(words, " ")
 }
 
-// ExecKey returns a task's api.Definition.ExecKey, "" if the cluster has no secret yet. It is no task's TaskKey,
-// because task IDs have no spaces.
-func ExecKey(c *record.Cluster, task string) string { return TaskKey(c, "exec "+task) }
-
 // MessageExecutor sends a framework message to an executor. Mesos may drop it silently.
 type MessageExecutor struct {
 	Agent, Executor string

@@ -17,6 +17,8 @@ type Elected struct {
 	Incarnation string
 	// Secret is random, used if the journal has none.
 	Secret []byte
+	// Trust is what tasks are launched with, until SetTrust.
+	Trust api.Trust
 	// Reloaded means that the leadership is not new: only its Core was replaced.
 	Reloaded bool
 }

@@ -35,7 +35,7 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	key, execKey := o.keyForSecrets(t), ExecKey(o.cluster, rec.Id)
 	rec.ServesExec = execKey != ""
 	volumes := o.attachVolumes(t)
-	def := o.definitions.encode(t, skip, volumes, o.uploadConfig(t), key, execKey, o.cfg.CA)
+	def := o.definitions.encode(t, skip, volumes, o.uploadConfig(t), key, execKey, o.trust)
 	if len(def) > largeDefinition {
 		o.large.add(rec.Id, len(def), o.now)
 	}
@@ -186,7 +186,8 @@ type definitionFields struct {
 
 // encode returns a task's api.Definition for its executor, as JSON.
 func (e *definitionEncoder) encode(
-	t *task, skip api.HealthSkip, volumes []api.AttachedVolume, upload *api.Upload, key, execKey, ca string,
+	t *task, skip api.HealthSkip, volumes []api.AttachedVolume, upload *api.Upload, key, execKey string,
+	trust api.Trust,
 ) []byte {
 	d := &e.fields
 	*d = definitionFields{
@@ -198,7 +199,7 @@ func (e *definitionEncoder) encode(
 		},
 	}
 	if upload != nil || key != "" || execKey != "" {
-		d.CA = ca
+		d.CA, d.ExtraCA = trust.CA, trust.ExtraCA
 	}
 	if len(t.class.spec.Files)+len(t.class.spec.EnvTemplates) > 0 {
 		d.Attributes = t.rec.PlacedOn

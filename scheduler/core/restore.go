@@ -20,6 +20,8 @@ type Restoration struct {
 	MadeAt int64
 	// NewFramework forgets the framework id, and with it the tasks that Mesos runs.
 	NewFramework bool
+	// Copy means that the backup's tasks stay with another cluster. NewFramework implies it.
+	Copy bool
 }
 
 // The new incarnation must not reuse numbers that the lost one may have used after the backup was made. IDs differ by
@@ -33,7 +35,7 @@ const (
 // BeginIncarnation returns the writes and events that start a new incarnation from the records of a backup. All other
 // records stay unchanged: the first leader reconciles them.
 func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write, []*record.Event, error) {
-	b := restoreWriter{restore: l}
+	b := restoreWriter{restore: l, oneOffs: map[string]bool{}}
 	var tasks []*record.Task
 	runs := map[string]*record.Run{}
 	for key, m := range records {
@@ -48,6 +50,7 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 			}
 		case *record.Job:
 			b.putJob(key, m)
+			b.oneOffs[m.Key] = m.OneOff != ""
 		case *record.Upstreams: // the lost incarnation may have changed them
 			next := proto.CloneOf(m)
 			next.Change, next.Replace, next.RetryAt = nil, true, 0
@@ -70,14 +73,13 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 		return nil, nil, fmt.Errorf("there is no record %q", record.KeyCluster)
 	}
 	b.putCluster()
+	made := time.UnixMilli(l.MadeAt).UTC().Format(time.RFC3339)
+	b.emit(&record.Event{Type: "scheduler.restored", Object: l.Incarnation,
+		Message: fmt.Sprintf("from a backup of %s, entry %d of incarnation %s", made, l.Index, b.before.Incarnation)})
 	for _, t := range tasks {
 		b.renameTask(t, runs)
 	}
-	made := time.UnixMilli(l.MadeAt).UTC().Format(time.RFC3339)
-	return b.writes, []*record.Event{{Type: "scheduler.restored", At: l.At, Actor: l.By, Object: l.Incarnation,
-			Message: fmt.Sprintf("from a backup of %s, entry %d of incarnation %s",
-				made, l.Index, b.before.Incarnation)}},
-		nil
+	return b.writes, b.events, nil
 }
 
 type restoreWriter struct {
@@ -85,7 +87,14 @@ type restoreWriter struct {
 	before  *record.Cluster
 	after   *record.Cluster
 	seq     uint64
+	oneOffs map[string]bool // by job; their tasks have no events
 	writes  []Write
+	events  []*record.Event
+}
+
+func (b *restoreWriter) emit(e *record.Event) {
+	e.At, e.Actor = b.restore.At, b.restore.By
+	b.events = append(b.events, e)
 }
 
 func (b *restoreWriter) put(key string, m Record) {
@@ -97,14 +106,19 @@ func (b *restoreWriter) put(key string, m Record) {
 func (b *restoreWriter) putCluster() {
 	b.after = proto.CloneOf(b.before)
 	b.after.Incarnation, b.after.Unsettled = b.restore.Incarnation, true
-	b.after.Secret = nil // a copy of a cluster must not share its secret: the first leader sets another
+	b.after.Secret = nil // the first leader sets another, for everything but the keys of earlier tasks
 	if b.restore.NewFramework {
 		b.after.FrameworkId = ""
 	}
 	b.seq = b.before.SequenceThrough + sequenceGap
 	b.after.Restores = append(b.after.Restores,
 		&record.Restored{Incarnation: b.before.Incarnation, Index: b.restore.Index,
-			MadeAt: b.restore.MadeAt, At: b.restore.At, By: b.restore.By})
+			MadeAt: b.restore.MadeAt, At: b.restore.At, By: b.restore.By, Secret: b.before.Secret})
+	if b.restore.Copy || b.restore.NewFramework {
+		for _, r := range b.after.Restores {
+			r.Secret = nil
+		}
+	}
 	b.after.SequenceThrough = b.seq
 	b.put(record.KeyCluster, b.after)
 }
@@ -126,6 +140,12 @@ func (b *restoreWriter) renameTask(t *record.Task, runs map[string]*record.Run) 
 	next.Id = TaskID(b.restore.Incarnation, b.seq)
 	b.put(record.TaskKey(t.Id), nil)
 	b.put(record.TaskKey(next.Id), next)
+	if !b.oneOffs[t.Job] {
+		ended := t.Copy()
+		ended.State = taskKilled
+		b.emit(taskEvent(ended, "task.killed", "replaced by task "+next.Id+" in a restore", ""))
+		b.emit(taskEvent(next, "task.pending", next.Message, ""))
+	}
 	key := record.RunKey(t.Job, t.Run)
 	if r := runs[key]; t.Run != "" && r != nil && r.Task == t.Id {
 		run := r.Copy()

@@ -14,6 +14,7 @@ import (
 type state struct {
 	ledger
 	cfg      Config
+	trust    api.Trust // for executors
 	leader   *record.Leader
 	features []string      // supported by every live scheduler
 	caller   *admit.Caller // of the request being executed

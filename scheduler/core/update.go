@@ -115,6 +115,7 @@ func (m *master) recordUpdate(t *task, u *Update) {
 			m.recordProcesses(t, *r.Processes)
 		}
 		m.recordStartup(t, r)
+		rec.TrustDigest = r.TrustDigest
 		if r.Exited {
 			rec.Exited, rec.ExitCode = true, int32(r.ExitCode)
 		}

@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,7 +21,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/build"
 	"github.com/perigee-sched/perigee/internal/network"
@@ -110,7 +108,8 @@ type process struct {
 	machine  string        // the architecture that it is for
 	mesos    mesos.Options // for connections to masters and agents
 	// certificate of the API; nil for plain HTTP
-	certificate  *reloader[*tls.Certificate]
+	certificate  *reloader[*apiCertificate]
+	authorities  *reloader[authorities] // nil without api.tls.ca
 	journal      journal.Journal
 	lease        lease.Lease
 	storage      *storage.Storage
@@ -295,14 +294,8 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 	if err != nil {
 		host = "localhost"
 	}
-	ca := ""
-	if path := p.Config.API.TLS.CA; path != "" {
-		text, _ := os.ReadFile(path) // peerTLS has read it
-		ca = string(strict.ToUTF8OrRaw(text))
-	}
 	return engine.Options{
 		Core: core.Config{
-			CA:       ca,
 			Overhead: executors.Overhead(), Policy: PolicyOf(p.Config),
 			ReplaceAfter: p.Config.Defaults.UnreachableReplaceAfter.Millis(), FinishedKeep: p.Config.Finished.Keep,
 			MaxPending: p.Config.Limits.Pending,
@@ -315,6 +308,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 		History: p.engineHistory(), Journal: p.journal, Lease: p.lease, Logger: p.Log.With("part", "engine"),
 		MaxEvents: p.Config.Events.Keep,
 		Features:  p.features(), Now: p.Now, OnWork: p.onWork, OnDurable: p.accountFinished,
+		Trust:          p.executorTrust,
 		QueryGates:     p.gates.Enqueue,
 		Balance:        p.balancers.Change,
 		BeforeStepDown: p.saveBeforeStepDown,
@@ -366,7 +360,7 @@ func (p *process) run(ctx context.Context) error {
 		{"gates", p.gates.Run}, {"balancers", p.balancers.Run}, {"engine", p.engine.Run}, {"readiness", p.notifyReady},
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
 		{"attention", p.api.RunAttentionEvents}, {"listing", p.runLister}, {"autoscaler", p.autoscaler.Run},
-		{"past usage", p.recorder.Run},
+		{"past usage", p.recorder.Run}, {"trust", p.distributeTrust},
 	}
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})

@@ -6,12 +6,11 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net/http"
-	"os"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/auth/identity"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -42,12 +41,12 @@ var keyChecks = retry.Backoff{Min: 250 * time.Millisecond, Max: time.Minute}
 
 // maintainSigningKeys creates the first key and completes rotations whenever this scheduler leads, until ctx ends.
 func (p *process) maintainSigningKeys(ctx context.Context) error {
-	client := p.issuerClient()
-	defer client.CloseIdleConnections()
 	for checks := 1; ctx.Err() == nil; checks++ {
 		v, err := p.engine.Await(ctx, func(v *engine.View) bool { return v.Leads })
 		if err == nil {
+			client := p.issuerClient() // with the current CA
 			err = p.advanceSigningKeys(ctx, v, client)
+			client.CloseIdleConnections()
 		}
 		if err != nil && ctx.Err() == nil {
 			p.Log.Warn("cannot update the signing keys; retrying", "part", "identity", "error", err)
@@ -99,13 +98,12 @@ func (p *process) advanceSigningKeys(ctx context.Context, v *engine.View, client
 // issuerClient returns a client for the issuer's URL, which may lead to a public site or to the schedulers.
 func (p *process) issuerClient() *http.Client {
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	if path := p.Config.API.TLS.CA; path != "" {
+	if trust := p.executorTrust(); trust != (api.Trust{}) {
 		roots, err := x509.SystemCertPool()
 		if err != nil {
 			roots = x509.NewCertPool()
 		}
-		text, _ := os.ReadFile(path) // peerTLS has read it
-		roots.AppendCertsFromPEM(strict.ToUTF8OrRaw(text))
+		roots.AppendCertsFromPEM([]byte(trust.CA + trust.ExtraCA))
 		t.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
 	return &http.Client{Transport: t}

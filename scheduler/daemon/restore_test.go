@@ -18,6 +18,7 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/daemon"
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/backup"
 	"github.com/perigee-sched/perigee/scheduler/store/backup/contents"
 	"github.com/perigee-sched/perigee/scheduler/store/restore"
@@ -273,4 +274,16 @@ func testRestore_Rejections(t *testing.T) {
 	require.Empty(t, restored.Cluster().FrameworkId)
 	require.Len(t, restored.Cluster().Restores, 1)
 	require.Equal(t, "ann", restored.Cluster().Restores[0].By)
+	secret := string(o.State.Cluster().Secret)
+	require.NotContains(t, string(restored.Get(record.KeyCluster)), secret, "a copy has no key of the original's tasks")
+
+	// Another name alone makes a copy too.
+	o = elsewhere()
+	o.Config.Cluster, o.AsCluster, o.Offline = "south", true, true
+	plan, err = restore.Run(ctx, o)
+	require.NoError(t, err)
+	require.Contains(t, plan.Warnings[len(plan.Warnings)-1], "does not get the keys of running tasks")
+	restored, _, err = restore.ReadJournal(ctx, o.Config, o.Log)
+	require.NoError(t, err)
+	require.NotContains(t, string(restored.Get(record.KeyCluster)), secret)
 }

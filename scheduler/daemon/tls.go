@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,14 +15,26 @@ import (
 	"github.com/perigee-sched/perigee/config"
 )
 
+// apiCertificate is the content of api.tls.cert and api.tls.key.
+type apiCertificate struct {
+	*tls.Certificate
+	anchor string // see trustAnchor
+}
+
+// authorities is the content of a file with CA certificates.
+type authorities struct {
+	pem  string
+	pool *x509.CertPool
+}
+
 // apiTLS returns the TLS configuration of the API's listener, or nil if there is no certificate.
 func (p *process) apiTLS() (*tls.Config, error) {
 	c := p.Config.API.TLS
 	if c.Cert == "" {
 		return nil, nil
 	}
-	p.certificate = &reloader[*tls.Certificate]{name: "the API's certificate", paths: []string{c.Cert, c.Key},
-		load: func() (*tls.Certificate, error) { return p.loadCertificate(c) }, now: p.now,
+	p.certificate = &reloader[*apiCertificate]{name: "the API's certificate", paths: []string{c.Cert, c.Key},
+		load: func() (*apiCertificate, error) { return p.loadCertificate(c) }, now: p.now,
 		log: p.Log.With("part", "tls")}
 	if err := p.certificate.read(); err != nil {
 		return nil, err
@@ -29,12 +42,12 @@ func (p *process) apiTLS() (*tls.Config, error) {
 	p.logCertificateProblems(p.certificate.get().Leaf)
 	return &tls.Config{MinVersion: tls.VersionTLS12,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return p.certificate.get(), nil
+			return p.certificate.get().Certificate, nil
 		}}, nil
 }
 
 // loadCertificate is like LoadCertificate, but rejects an expired certificate that would replace a valid one.
-func (p *process) loadCertificate(c config.TLS) (*tls.Certificate, error) {
+func (p *process) loadCertificate(c config.TLS) (*apiCertificate, error) {
 	pair, err := LoadCertificate(c)
 	if err != nil {
 		return nil, err
@@ -44,7 +57,7 @@ func (p *process) loadCertificate(c config.TLS) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("api.tls.cert: the certificate in %s has expired on %s",
 			c.Cert, pair.Leaf.NotAfter.Format(time.RFC3339))
 	}
-	return pair, nil
+	return &apiCertificate{pair, trustAnchor(pair)}, nil
 }
 
 // LoadCertificate reads the API's certificate and key.
@@ -87,13 +100,15 @@ func (p *process) peerTLS() (func() *tls.Config, error) {
 	if path == "" {
 		return nil, nil
 	}
-	authorities := &reloader[*x509.CertPool]{name: "api.tls.ca", paths: []string{path}, now: p.now,
+	p.authorities = &reloader[authorities]{name: "api.tls.ca", paths: []string{path}, now: p.now,
 		log:  p.Log.With("part", "tls"),
-		load: func() (*x509.CertPool, error) { return PeerAuthorities(path) }}
-	if err := authorities.read(); err != nil {
+		load: func() (authorities, error) { return readAuthorities("api.tls.ca", path) }}
+	if err := p.authorities.read(); err != nil {
 		return nil, err
 	}
-	return func() *tls.Config { return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities.get()} }, nil
+	return func() *tls.Config {
+		return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: p.authorities.get().pool}
+	}, nil
 }
 
 // PeerAuthorities reads the certificates in api.tls.ca.
@@ -101,15 +116,21 @@ func PeerAuthorities(path string) (*x509.CertPool, error) { return readCertPool(
 
 // readCertPool reads the certificates in the file that a setting names.
 func readCertPool(setting, path string) (*x509.CertPool, error) {
-	pem, err := os.ReadFile(path)
+	a, err := readAuthorities(setting, path)
+	return a.pool, err
+}
+
+func readAuthorities(setting, path string) (authorities, error) {
+	text, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", setting, err)
+		return authorities{}, fmt.Errorf("%s: %w", setting, err)
 	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(strict.ToUTF8OrRaw(pem)) {
-		return nil, fmt.Errorf("%s: %s has no certificate in PEM format", setting, path)
+	// JSON would alter a comment in another encoding, and with it the signature of a message to an executor.
+	a := authorities{pem: strings.ToValidUTF8(string(strict.ToUTF8OrRaw(text)), ""), pool: x509.NewCertPool()}
+	if !a.pool.AppendCertsFromPEM([]byte(a.pem)) {
+		return authorities{}, fmt.Errorf("%s: %s has no certificate in PEM format", setting, path)
 	}
-	return pool, nil
+	return a, nil
 }
 
 func (p *process) now() time.Time {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto/tls"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/executor/leader"
 	"github.com/perigee-sched/perigee/internal/testsupport/tlstest"
 )
 
@@ -160,4 +163,28 @@ func TestTLS_WarnsOfAMesosCAThatExecutorsDoNotGet(t *testing.T) {
 	}
 	require.Empty(t, open(64<<10))
 	require.Contains(t, open(64<<10+1), "mesos.ca is too large to pass to executors")
+}
+
+// This machine does not know the CA, and neither does an image.
+func TestTLS_ExecutorsTrustTheSchedulerWithoutACAFile(t *testing.T) {
+	t.Parallel()
+	s := newTLSFixture(t)
+	s.process.Config.API.TLS.CA = ""
+	s.Issue(s.cert, s.key)
+	c, err := s.process.apiTLS()
+	require.NoError(t, err)
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.Listener = tls.NewListener(server.Listener, c)
+	server.Start()
+	defer server.Close()
+	url := "https://" + server.Listener.Addr().String()
+
+	var trust leader.Trust
+	client := leader.NewClient(&trust)
+	_, err = client.Get(url)
+	require.ErrorContains(t, err, "unknown authority")
+	trust.Set(s.process.executorTrust())
+	resp, err := client.Get(url)
+	require.NoError(t, err)
+	require.NoError(t, resp.Body.Close())
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
@@ -64,6 +65,8 @@ type Options struct {
 	Logger    *slog.Logger
 	// Elected is the first input of each leadership. Its Incarnation is for a new journal.
 	Elected core.Elected
+	// Trust, if not nil, returns the current value for Elected.Trust.
+	Trust func() api.Trust
 	// Features lists the features that this version supports. The core may use features that all members of the lease
 	// support.
 	Features []string

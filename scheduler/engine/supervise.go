@@ -67,6 +67,9 @@ func (l *leadership) runCore(ctx context.Context, w *writer, reloaded bool) erro
 	l.steps.reset(l.position.Index - 1)
 	elected := l.e.opts.Elected
 	elected.Reloaded = reloaded
+	if l.e.opts.Trust != nil {
+		elected.Trust = l.e.opts.Trust()
+	}
 	members, _ := l.e.members()
 	features := lease.CommonFeatures(members)
 	group, groupCtx := errgroup.WithContext(ctx)

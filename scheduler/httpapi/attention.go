@@ -25,13 +25,14 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		all = append(all, quarantineProblem(q.Reason, millis(q.At)))
 	}
 	if !r.Removing {
+		now := time.Now()
 		all = append(all, volumeProblems(v, r.Key)...)
-		all = append(all, f.taskProblems...)
+		all = append(all, f.currentTaskProblems(v, now)...)
 		all = append(all, coverageProblems(v, r, f.unplaced)...)
 		if f.active > 0 {
 			all = append(all, s.workflowTaskProblems(v, r.Key)...)
 		}
-		all = append(all, deployProblems(v, f.latest, time.Now())...)
+		all = append(all, deployProblems(v, f.latest, now)...)
 		all = append(all, autoscaleProblems(r)...)
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
@@ -51,7 +52,7 @@ func (s *common) workflowTaskProblems(v *engine.View, workflow string) (all []ap
 		if r.Workflow != workflow {
 			return ok
 		}
-		for _, a := range s.factsOf(v, r).taskProblems {
+		for _, a := range s.factsOf(v, r).currentTaskProblems(v, time.Now()) {
 			if !seen[a.Reason] {
 				seen[a.Reason], a.Message = true, task+": "+a.Message
 				all = append(all, a)

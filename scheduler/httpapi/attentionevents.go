@@ -30,6 +30,7 @@ func (s *Server) RunAttentionEvents(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+		s.reportRenewals(ctx)
 		due := streaks.advance(s.attentionChanges(s.Scheduler.View()))
 		for batch := range slices.Chunk(due, maxAttentionChanges) {
 			if _, _, err := s.Scheduler.Do(ctx, core.Request{Op: core.ReportAttention{Changes: batch}}); err != nil {
@@ -97,4 +98,43 @@ func (s *attentionStreaks) advance(changes []core.AttentionChange) (due []core.A
 	}
 	*s = next
 	return due
+}
+
+// reportRenewals records the tasks whose renewals have become overdue, or have resumed.
+func (s *common) reportRenewals(ctx context.Context) {
+	for batch := range slices.Chunk(s.scanRenewals(s.Scheduler.View(), time.Now()), maxAttentionChanges) {
+		if _, _, err := s.Scheduler.Do(ctx, core.Request{Op: core.ReportRenewals{Changes: batch}}); err != nil {
+			s.Log.Debug("cannot report overdue identity tokens; retrying later", "error", err)
+			return
+		}
+	}
+}
+
+func (s *common) scanRenewals(v *engine.View, now time.Time) (changes []core.RenewalChange) {
+	issued := s.renewals.takeIssued()
+	previous := s.renewals.silentSince
+	s.renewals.silentSince = map[string]time.Time{}
+	if !v.Leads || s.Issuer == nil {
+		return nil
+	}
+	maxSilence := s.Issuer.TTL / 2 // executors renew after a quarter
+	v.Tasks("", func(t *record.Task) bool {
+		if t.State != record.TaskState_TASK_STATE_RUNNING {
+			return true
+		}
+		if p := s.specs.Get(v.Deploy(t.Job, t.Deploy)); p == nil || p.Spec.Identity == nil {
+			return true
+		}
+		since, isKnown := previous[t.Id]
+		if issued[t.Id] || !isKnown {
+			since = now
+		}
+		s.renewals.silentSince[t.Id] = since
+		staysOverdue := t.TokensOverdue && !issued[t.Id]
+		if isOverdue := staysOverdue || now.Sub(since) >= maxSilence; isOverdue != t.TokensOverdue {
+			changes = append(changes, core.RenewalChange{Task: t.Id, Overdue: isOverdue})
+		}
+		return true
+	})
+	return changes
 }

@@ -23,6 +23,7 @@ type common struct {
 	pulls    *pulls
 	browser  *taskexec.Browser
 	resolver *resolve.Resolver
+	renewals renewals
 
 	// beforeLogs caches a func() string by task, since live pages read the same failed deploys many times.
 	beforeLogs sync.Map

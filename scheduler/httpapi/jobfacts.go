@@ -1,6 +1,9 @@
 package httpapi
 
 import (
+	"slices"
+	"time"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -43,6 +46,12 @@ type jobFacts struct {
 	latest                    *record.Deploy // the newest deploy, or nil
 	quarantine                *record.Quarantine
 	taskProblems, runProblems []api.Attention
+	credentials               credentialFacts
+}
+
+// currentTaskProblems returns the problems of the job's live tasks, also those that cannot be cached.
+func (f *jobFacts) currentTaskProblems(v *engine.View, now time.Time) []api.Attention {
+	return slices.Concat(f.taskProblems, f.credentials.problems(v.Cluster(), now))
 }
 
 // factsOf returns the facts about a job. It computes them once per change of the job, because lists need
@@ -62,6 +71,7 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 			failingSidecar = t
 		}
 		checks.add(t)
+		f.credentials.add(v.Cluster(), t)
 		f.neverReady = f.neverReady || failsToBecomeReady(v, t)
 		f.pinned = f.pinned || t.Pin != ""
 		if t.Pin != "" && t.Agent == "" && (f.unplaced == nil || queuedAt(t) < queuedAt(f.unplaced)) {

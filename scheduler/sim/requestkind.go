@@ -168,12 +168,14 @@ func (u *users) webhookOp() core.Op {
 
 func (u *users) adminOp() core.Op {
 	t := &record.Token{Id: pick(u.w, "a", "b"), Team: "team", Role: "viewer"}
+	task := u.anyTask().GetId()
 	return pick[core.Op](u.w,
 		core.InitToken{Token: t}, core.CreateToken{Token: t}, core.RevokeToken{ID: t.Id},
 		core.UseTokens{Uses: []core.TokenUse{{ID: t.Id, At: u.w.now.UnixMilli()}}},
 		core.ReportAttention{Changes: []core.AttentionChange{{
 			Attention: api.Attention{Job: u.anyTask().GetJob(), Reason: api.AttentionTasksFailing, Message: "sim"}}}},
-		core.PermitExec{Task: u.anyTask().GetId(), Command: []string{"ls"}},
+		core.ReportRenewals{Changes: []core.RenewalChange{{Task: task, Overdue: true}}}, core.SetTrust{},
+		core.PermitExec{Task: task, Command: []string{"ls"}},
 		core.SaveRepository{Repository: &record.Repository{Name: "jobs"}}, core.StepDown{})
 }
 

@@ -118,7 +118,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 	if err := contents.Verify(r.State); err != nil {
 		return fmt.Errorf("no scheduler could start from this backup: %w", err)
 	}
-	if cluster := r.Header.Cluster; cluster != "" && cluster != r.Config.Cluster && !r.AsCluster {
+	if cluster := r.Header.Cluster; r.isOfOtherCluster() && !r.AsCluster {
 		return reject("the backup is of cluster %q, but the configuration is for %q: "+
 			"pass the right one with --config, or pass --as-cluster %s if this is intended",
 			cluster, r.Config.Cluster, r.Config.Cluster)
@@ -132,7 +132,11 @@ func (r *restorer) prepare(ctx context.Context) error {
 	}
 	inc := core.Restoration{Incarnation: r.unusedIncarnation(), At: time.Now().UnixMilli(), By: r.By,
 		Index:  r.State.Index,
-		MadeAt: r.Header.At.UnixMilli(), NewFramework: r.NewFramework}
+		MadeAt: r.Header.At.UnixMilli(), NewFramework: r.NewFramework, Copy: r.isOfOtherCluster()}
+	if inc.Copy && !inc.NewFramework {
+		r.warn("a cluster with another name does not get the keys of running tasks: their routing, uploads, identity " +
+			"and exec fail until they are replaced. To keep them working, restore under the old name")
+	}
 	r.plan.Incarnation = inc.Incarnation
 	var err error
 	r.next, r.events, err = Begin(r.State, inc)
@@ -147,6 +151,10 @@ func (r *restorer) prepare(ctx context.Context) error {
 	r.plan.Outlook, err = Predict(r.next, core.Config{ReplaceAfter: r.Config.Defaults.UnreachableReplaceAfter.Millis(),
 		MaxPending: r.Config.Limits.Pending}, r.view, time.Now())
 	return err
+}
+
+func (r *restorer) isOfOtherCluster() bool {
+	return r.Header.Cluster != "" && r.Header.Cluster != r.Config.Cluster
 }
 
 // checkTarget reads the target journal. It rejects one that is in use, or one that is not empty unless Replace is set.

@@ -67,7 +67,13 @@ func (w *world) restoredState() *contents.State {
 		Incarnation: "efgh", At: backupTime.UnixMilli(), By: "ann", Index: 77, MadeAt: backupTime.UnixMilli(),
 	})
 	require.NoError(w, err)
-	require.Len(w, events, 1)
+	pending := 0
+	for _, m := range w.Decoded() {
+		if t, ok := m.(*record.Task); ok && t.State == record.TaskState_TASK_STATE_PENDING {
+			pending++
+		}
+	}
+	require.Len(w, events, 1+2*pending)
 	require.Equal(w, "scheduler.restored", events[0].Type)
 	require.NoError(w, contents.Verify(after))
 	return after
@@ -256,4 +262,40 @@ func TestPredict_CronsDeploysAndTimedActions(t *testing.T) {
 		types = append(types, c.Job+" "+c.Type)
 	}
 	require.Contains(t, types, "web/prod/scaled job.reverted")
+}
+
+func TestBegin_AnnouncesTheNewIDOfAPendingTask(t *testing.T) {
+	w := newWorld(t)
+	w.task("abcd-000001", w.job("web/prod/shop", `"kind":"service"`), record.TaskState_TASK_STATE_PENDING)
+	after, events, err := Begin(w.State, core.Restoration{Incarnation: "efgh"})
+	require.NoError(t, err)
+	require.Len(t, events, 3)
+	ended, added := events[1], events[2]
+	require.Equal(t, []string{"task.killed", "killed", "abcd-000001"}, []string{ended.Type, ended.State, ended.Task})
+	require.Equal(t, "task.pending", added.Type)
+	require.NotNil(t, after.Get(record.TaskKey(added.Task)))
+}
+
+func TestBegin_KeepsTheKeysOfTasksExceptInACopy(t *testing.T) {
+	w := newWorld(t)
+	secret := []byte("the first secret")
+	original := &record.Cluster{Incarnation: "abcd", Secret: secret}
+	w.put(record.KeyCluster, original)
+	task := &record.Task{Id: "abcd-000001", ServesExec: true}
+	for _, incarnation := range []string{"efgh", "ijkl"} {
+		for _, r := range []core.Restoration{{Copy: true}, {NewFramework: true}} {
+			copied, _, err := Begin(w.State, r)
+			require.NoError(t, err)
+			require.NotContains(t, string(copied.Get(record.KeyCluster)), string(secret))
+			require.True(t, core.HasLostKeys(copied.Cluster(), task))
+		}
+		var err error
+		w.State, _, err = Begin(w.State, core.Restoration{Incarnation: incarnation})
+		require.NoError(t, err)
+		restored := w.Cluster()
+		require.Empty(t, restored.Secret, "sessions and new tasks get a new one")
+		require.Equal(t, core.TaskKey(original, task.Id), core.TaskKey(restored, task.Id))
+		require.Equal(t, core.ExecKey(original, task.Id), core.ExecKey(restored, task.Id))
+		require.False(t, core.HasLostKeys(restored, task))
+	}
 }

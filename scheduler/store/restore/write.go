@@ -68,7 +68,7 @@ func (r *restorer) write(ctx context.Context, j journal.Restorer) error {
 	return j.Finish(ctx)
 }
 
-// appendAll appends the records in batches of a few hundred kilobytes, followed by the event.
+// appendAll appends the records and then the events, in batches of a few hundred kilobytes.
 func (r *restorer) appendAll(ctx context.Context, j journal.Restorer, at journal.Position) error {
 	entry := func() *record.Entry { return &record.Entry{At: time.Now().UnixMilli()} }
 	next, bytes := entry(), 0
@@ -96,18 +96,28 @@ func (r *restorer) appendAll(ctx context.Context, j journal.Restorer, at journal
 		next, bytes = entry(), 0
 		return nil
 	}
-	for key, value := range r.next.Records("") {
-		if size := len(key) + len(value) + 16; bytes > 0 && bytes+size > journal.MaxEntryBytes*3/4 {
+	makeRoom := func(size int) error {
+		const overhead = 16
+		if bytes > 0 && bytes+size+overhead > journal.MaxEntryBytes*3/4 {
 			if err := flush(); err != nil {
 				return err
 			}
 		}
+		bytes += size + overhead
+		return nil
+	}
+	for key, value := range r.next.Records("") {
+		if err := makeRoom(len(key) + len(value)); err != nil {
+			return err
+		}
 		next.Puts = append(next.Puts, &record.Put{Key: key, Value: value})
-		bytes += len(key) + len(value) + 16
 	}
 	for _, e := range r.events {
 		b, err := proto.Marshal(e)
 		if err != nil {
+			return err
+		}
+		if err := makeRoom(len(b)); err != nil {
 			return err
 		}
 		next.Events = append(next.Events, b)

@@ -15,9 +15,9 @@ import (
 const (
 	// inviteInterval is how often an invitation is repeated, since Mesos may drop it.
 	inviteInterval = 2 * time.Second
-	// connectTimeout is how long an executor may take to connect. Its own attempt times out earlier, so that its log
+	// ConnectTimeout is how long an executor may take to connect. Its own attempt times out earlier, so that its log
 	// has the reason by then.
-	connectTimeout = 20 * time.Second
+	ConnectTimeout = 20 * time.Second
 )
 
 // Executors starts commands through the executors of tasks, which connect to this scheduler when invited.
@@ -62,7 +62,7 @@ func (e *Executors) Start(ctx context.Context, t *record.Task, key string, c Com
 func (e *Executors) awaitExecutor(
 	ctx context.Context, t *record.Task, key string, files bool,
 ) (*websocket.Conn, error) {
-	timeout := connectTimeout
+	timeout := ConnectTimeout
 	if files {
 		timeout = browseTimeout
 	}

@@ -1,0 +1,92 @@
+package httpapi
+
+import (
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+const (
+	// maxCredentialWait is how long after its launch a task may wait for secrets without needing attention.
+	maxCredentialWait = 2 * time.Minute
+	// trustGracePeriod is the time for an executor that had no CA to confirm its first.
+	trustGracePeriod = 10 * time.Second
+)
+
+// credentialFacts has a job's oldest live task in each condition, or nil. Whether that is a problem also depends on the
+// time and on the cluster, which change without the job.
+type credentialFacts struct {
+	waiting       *record.Task // for its secrets or first identity tokens
+	lostKeys      *record.Task
+	unknownTrust  *record.Task // its executor has reported no CA
+	tokensOverdue *record.Task
+}
+
+func (f *credentialFacts) add(c *record.Cluster, t *record.Task) {
+	isStarting := t.State == record.TaskState_TASK_STATE_STARTING
+	hasExecutor := isStarting || t.State == record.TaskState_TASK_STATE_RUNNING
+	if !hasExecutor || t.StopAt != 0 {
+		return
+	}
+	if isStarting && strings.HasPrefix(t.Message, api.CredentialWaitPrefix) {
+		f.waiting = launchedFirst(f.waiting, t)
+	}
+	if core.HasLostKeys(c, t) {
+		f.lostKeys = launchedFirst(f.lostKeys, t)
+	}
+	if t.TrustDigest == 0 {
+		f.unknownTrust = launchedFirst(f.unknownTrust, t)
+	}
+	if t.TokensOverdue {
+		f.tokensOverdue = launchedFirst(f.tokensOverdue, t)
+	}
+}
+
+// launchedFirst returns the older task. a may be nil.
+func launchedFirst(a, b *record.Task) *record.Task {
+	if a == nil || b.LaunchedAt < a.LaunchedAt {
+		return b
+	}
+	return a
+}
+
+// problems returns at most one problem, and prefers a cause to its symptoms.
+func (f *credentialFacts) problems(c *record.Cluster, now time.Time) []api.Attention {
+	if t := f.lostKeys; t != nil {
+		return credentialProblem(t, "has keys that a restore has dropped, so its routing, uploads, identity and exec "+
+			"fail; "+replacementAdvice(t))
+	}
+	if t := f.unknownTrust; t != nil && hasMissedCA(t, c.GetTrust(), now) {
+		return credentialProblem(t, "has an older executor that cannot learn the new CA in api.tls.ca, so its secrets, "+
+			"uploads, identity and exec fail once schedulers use that; "+replacementAdvice(t))
+	}
+	if t := f.tokensOverdue; t != nil {
+		return credentialProblem(t, "no longer renews its identity tokens, and the file stderr in its executor's "+
+			"sandbox says why; fix that, or "+replacementAdvice(t))
+	}
+	if t := f.waiting; t != nil && now.Sub(millis(t.LaunchedAt)) >= maxCredentialWait {
+		return credentialProblem(t, t.Message)
+	}
+	return nil
+}
+
+func hasMissedCA(t *record.Task, trust *record.Trust, now time.Time) bool {
+	hasCA := len(trust.GetFingerprints()) > 0
+	return hasCA && t.LaunchedAt < trust.AddedAt && now.Sub(millis(trust.AddedAt)) >= trustGracePeriod
+}
+
+func credentialProblem(t *record.Task, problem string) []api.Attention {
+	return []api.Attention{{
+		Reason: api.AttentionCredentialsFailing, Task: t.Id, Message: problemMessage("task " + t.Id + " " + problem),
+	}}
+}
+
+func replacementAdvice(t *record.Task) string {
+	if t.Run != "" {
+		return "let its run end, or cancel and rerun it"
+	}
+	return "replace it with `perigee bounce " + t.Job + "`"
+}

@@ -1,0 +1,75 @@
+package httpapi_test
+
+import (
+	"encoding/pem"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
+	"github.com/perigee-sched/perigee/scheduler/core"
+)
+
+var (
+	credentialsRaised   = []string{"attention.raised credentials_failing"}
+	credentialsResolved = []string{"attention.resolved credentials_failing"}
+)
+
+func TestAttention_WaitForSecrets(t *testing.T) { bubble.Run(t, testAttention_WaitForSecrets) }
+func testAttention_WaitForSecrets(t *testing.T) {
+	const job = "web/prod/shop"
+	w := begin(t)
+	w.put(job, `{"kind":"service","command":"./slow","resources":{"cpus":0.1,"memory":"64MiB"}}`)
+	require.Empty(t, w.reportAttention(0))
+	update := w.mesos.update(w.someTask(job), core.MesosStarting, &api.Report{Phase: api.PhaseFetch})
+	update.UUID, update.Message = []byte("waits"), "waits for its secrets: unknown authority"
+	w.deliver(update)
+	require.Empty(t, w.reportAttention(time.Minute))
+	require.Equal(t, credentialsRaised, w.reportAttention(2*time.Minute))
+	require.Contains(t, w.attention(job)[0].Message, update.Message)
+}
+
+func TestAttention_ExecutorWithoutNewCA(t *testing.T) {
+	bubble.Run(t, testAttention_ExecutorWithoutNewCA)
+}
+func testAttention_ExecutorWithoutNewCA(t *testing.T) {
+	const job = "web/prod/shop"
+	w := begin(t)
+	setCA := func(certificates ...string) (trust api.Trust) {
+		for _, c := range certificates {
+			trust.CA += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte(c)}))
+		}
+		_, _, err := w.engine.Do(ctx, core.Request{Op: core.SetTrust{Trust: trust}})
+		require.NoError(t, err)
+		return trust
+	}
+	setCA("retired", "old")
+	w.put(job, `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"}}`)
+	task := w.awaitRunning(job, 1)[0].ID
+	require.Empty(t, w.reportAttention(time.Minute))
+	setCA("old")
+	require.Empty(t, w.reportAttention(time.Minute), "removing a CA breaks no task")
+	trust := setCA("old", "new")
+	require.Equal(t, credentialsRaised, w.reportAttention(time.Minute))
+	require.Contains(t, w.attention(job)[0].Message, "perigee bounce "+job)
+
+	update := w.mesos.update(task, core.MesosRunning, &api.Report{Phase: api.PhaseRun, TrustDigest: trust.Digest()})
+	update.UUID = []byte("confirms")
+	w.deliver(update)
+	require.Empty(t, w.attention(job))
+}
+
+func TestAttention_TokensNotRenewed(t *testing.T) { bubble.Run(t, testAttention_TokensNotRenewed) }
+func testAttention_TokensNotRenewed(t *testing.T) {
+	w := beginIdentity(t)
+	for range 3 {
+		w.tokens(w.proof(w.task))
+		require.Empty(t, w.reportAttention(15*time.Minute))
+	}
+	require.Equal(t, credentialsRaised, w.reportAttention(20*time.Minute))
+	require.Contains(t, w.must("GET", "/v1/jobs/"+robot, "", w.admin).body, "no longer renews its identity tokens")
+	w.tokens(w.proof(w.task))
+	require.Equal(t, credentialsResolved, w.reportAttention(2*time.Minute))
+}
