@@ -14,5 +14,8 @@
 //
 //	go test ./scheduler/sim/guarantees -v -run Replay -guarantees.replay rolling/ordinary/full/drain-old+cancel
 //
+// TestRuns holds a run in each of its states, and applies every pair of disturbances. Its checks are in
+// runchecks_test.go, and its subtests are named STATE/EXECUTOR/DISTURBANCES.
+//
 // Lost messages, faults of the journal and failovers of the Mesos master are left to package sim.
 package guarantees

@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // balancerTime is how long the load balancer takes for a request.
@@ -65,14 +66,7 @@ func (w *world) step() []core.Reply {
 	if ready.Wake != 0 {
 		w.wake = time.UnixMilli(ready.Wake)
 	}
-	for _, write := range ready.Writes {
-		if write.Record == nil {
-			delete(w.journal, write.Key)
-		} else {
-			w.journal[write.Key] = write.Record
-		}
-	}
-	w.observe(ready.Writes)
+	w.commit(ready.Writes, ready.Events)
 	for _, c := range ready.Calls {
 		w.call(c)
 	}
@@ -83,6 +77,20 @@ func (w *world) step() []core.Reply {
 		w.changeUpstreams(change)
 	}
 	return ready.Replies
+}
+
+func (w *world) commit(writes []core.Write, events []*record.Event) {
+	for _, write := range writes {
+		if write.Record == nil {
+			delete(w.journal, write.Key)
+		} else {
+			w.journal[write.Key] = write.Record
+		}
+	}
+	w.observe(writes)
+	if w.batch != nil {
+		w.batch.observe(writes, events)
+	}
 }
 
 func (w *world) call(call core.Call) {

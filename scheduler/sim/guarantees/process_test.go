@@ -33,7 +33,8 @@ type process struct {
 	executor  *mesosapi.ExecutorInfo
 	id        mesosapi.TaskID
 
-	task        *task // nil unless it belongs to the service
+	task        *task    // nil unless it belongs to the service
+	attempt     *attempt // nil unless it belongs to the batch job
 	version     version
 	isMigration bool // it runs update.before
 	isChecked   bool // its definition has the readiness check
@@ -71,6 +72,10 @@ func (p *process) handle(e *executor.Event) {
 
 func (p *process) launch(info *mesosapi.TaskInfo) {
 	p.id = info.TaskID
+	if p.w.batch != nil && bytes.Contains(info.Data, []byte(batchCommand)) {
+		p.w.batch.launch(p)
+		return
+	}
 	p.version = versionIn(info.Data)
 	p.isChecked = bytes.Contains(info.Data, []byte(readinessPath))
 	p.task = p.w.task(p.id.Value)
@@ -116,6 +121,10 @@ func (p *process) reportReadiness() {
 
 func (p *process) stop() {
 	if !p.isRunning() {
+		return
+	}
+	if p.attempt != nil {
+		p.attempt.stop()
 		return
 	}
 	p.w.checkSignal(p)

@@ -16,6 +16,7 @@ type world struct {
 	leader
 	view
 	user
+	batch *batch    // nil in the sequences of services
 	trace io.Writer // nil unless the sequence is replayed
 }
 
