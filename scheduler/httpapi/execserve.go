@@ -56,6 +56,7 @@ type execution struct {
 	spec      *api.Spec // of the task
 
 	hasStarted bool
+	wasPaused  bool // the volume's job, when the client connected
 
 	conn *websocket.Conn
 	// connCtx bounds reads and writes. It lasts a little longer than the request's context, so that the client learns
@@ -131,15 +132,6 @@ func (x *execution) runInTask(ctx context.Context, allowed *permit) (int, error)
 		return 0, killCause(ctx, err)
 	}
 	return p.Wait(x.connCtx)
-}
-
-// cancelOn returns an error of the client's connection. If there is one, it first cancels a command on a volume, whose
-// job is paused after any other interruption.
-func (x *execution) cancelOn(clientErr error, p *taskexec.Process) error {
-	if clientErr != nil && x.volume != "" {
-		p.Cancel()
-	}
-	return clientErr
 }
 
 // start starts a command through the task's executor. The agent starts it if that executor is too old, or cannot reach

@@ -19,6 +19,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/tasks/taskexec"
 )
 
 // releaseTimeout is how long to wait for the end of a one-off task whose command is over.
@@ -159,6 +160,7 @@ func (s execHandlers) attachVolumeExec(ctx context.Context, in *VolumePath) (*hu
 
 // runOnVolume runs a command in a one-off task. It returns when the volume is free for the client's next command.
 func (x *execution) runOnVolume(ctx context.Context, allowed *permit) (status int, err error) {
+	x.wasPaused = x.isJobPaused()
 	err = x.awaitOneOff(ctx, allowed)
 	if err == nil {
 		status, err = x.runInTask(ctx, allowed)
@@ -177,6 +179,24 @@ func (x *execution) runOnVolume(ctx context.Context, allowed *permit) (status in
 		err = newProblem(http.StatusConflict, "the task on volume %s: %s", x.volume, failure).withKind("conflict")
 	}
 	return status, err
+}
+
+func (x *execution) isJobPaused() bool {
+	v := x.Scheduler.View()
+	return v.Job(v.Volume(x.volume).GetJob()).GetPaused()
+}
+
+// cancelOn returns an error of the client's connection. If there is one, it first cancels a command on a volume, whose
+// job is paused after any other interruption. A job that was resumed during the command counts on its success, and a
+// proxy may have dropped the connection, so that is no cancellation.
+func (x *execution) cancelOn(clientErr error, p *taskexec.Process) error {
+	if clientErr == nil || x.volume == "" {
+		return clientErr
+	}
+	if wasResumed := x.wasPaused && !x.isJobPaused(); !wasResumed {
+		p.Cancel()
+	}
+	return clientErr
 }
 
 // awaitOneOff waits until the task for a permit runs, and sets x.task.
