@@ -1,0 +1,99 @@
+package runbooks
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/e2e"
+	"github.com/perigee-sched/perigee/e2e/program"
+)
+
+const (
+	pollInterval = 300 * time.Millisecond
+	// recoveryTimeout is far more than any part of the workload should need.
+	recoveryTimeout = 90 * time.Second
+)
+
+// shell returns the command for a script of an operator on the first scheduler's machine.
+func (c *cluster) shell(ctx context.Context, script string) *exec.Cmd {
+	variables := []string{"PERIGEE_API=https://" + c.address, "PERIGEE_CA=" + c.path("trusted.pem"),
+		"PERIGEE_TOKEN=" + c.token, "PATH=" + filepath.Dir(e2e.Built.Perigee) + ":" + os.Getenv("PATH")}
+	if len(c.schedulers) > 0 {
+		variables = append(variables, "PERIGEE_CONFIG="+c.path(c.schedulers[0].name+".yaml"))
+	}
+	// They are arguments, since package program replaces the environment of the processes that it starts.
+	cmd := exec.CommandContext(ctx, "env", append(variables, "bash", "-eo", "pipefail", "-c", script)...)
+	cmd.Dir, cmd.Env, cmd.WaitDelay = c.dir, program.Environment(""), time.Second
+	return cmd
+}
+
+func (c *cluster) try(script string) (stdout string, err error) {
+	ctx, cancel := context.WithTimeout(c.Context(), e2e.Timeout)
+	defer cancel()
+	var stderr bytes.Buffer
+	cmd := c.shell(ctx, script)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s%s", script, err, out, &stderr)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+func (c *cluster) must(script string) string {
+	c.Helper()
+	out, err := c.try(script)
+	require.NoError(c, err)
+	return out
+}
+
+// await repeats a script until it succeeds.
+func (c *cluster) await(script string) (out string) {
+	c.Helper()
+	require.EventuallyWithT(c, func(t *assert.CollectT) {
+		var err error
+		out, err = c.try(script)
+		assert.NoError(t, err)
+	}, recoveryTimeout, pollInterval, script)
+	return out
+}
+
+// background starts a command that may outlast the procedure.
+func (c *cluster) background(name, command string) *program.Process {
+	return c.spawn(name, c.shell(context.Background(), "exec "+command))
+}
+
+func (c *cluster) manual() string {
+	var text strings.Builder
+	for _, page := range []string{"operations.md", "incidents.md"} {
+		data, err := os.ReadFile("../../docs/operators/" + page)
+		require.NoError(c, err)
+		text.Write(data)
+	}
+	return text.String()
+}
+
+// documented adapts a command, which the manual must contain, to the test's user and directory.
+func (c *cluster) documented(command string) string {
+	c.Helper()
+	if !strings.Contains(c.manual(), command) {
+		c.Fatal("the manual lacks the command:", command)
+	}
+	return strings.NewReplacer("runuser -u perigee -- ", "", "/var/lib/perigee", c.dir,
+		"127.0.0.1:7300", c.schedulers[0].listen).Replace(command)
+}
+
+// follow runs a command of the manual.
+func (c *cluster) follow(command string, flags ...string) string {
+	c.Helper()
+	return c.must(c.documented(command) + " " + strings.Join(flags, " "))
+}
