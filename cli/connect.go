@@ -18,6 +18,7 @@ import (
 	"github.com/perigee-sched/perigee/cli/contexts"
 	"github.com/perigee-sched/perigee/internal/build"
 	"github.com/perigee-sched/perigee/internal/redirect"
+	"github.com/perigee-sched/perigee/internal/staleness"
 )
 
 // connection is the way to the selected cluster.
@@ -74,6 +75,9 @@ func (a *app) connection() (*connection, error) {
 		conn.http.Transport = beforeWrite{conn.http.Transport,
 			sync.OnceFunc(func() { fmt.Fprintf(a.Err, "Using cluster %s.\n", d) })}
 	}
+	conn.http.Transport = staleness.Transport{Base: conn.http.Transport, Warn: func(warning string) {
+		a.staleWarning.Do(func() { a.warn(warning) })
+	}}
 	return conn, nil
 }
 

@@ -173,6 +173,9 @@ func problemFields(err error) []api.ProblemField {
 	return fields
 }
 
+// bypassAdvice is for a load balancer that finds no scheduler ready, although they may still serve reads.
+const bypassAdvice = "If this is a load balancer, pass a scheduler's own address with --api."
+
 // explainError returns the message of an error, with advice.
 func explainError(err error) string {
 	var exit *exitError
@@ -188,6 +191,9 @@ func explainError(err error) string {
 	text := err.Error()
 	if problem != nil {
 		text += tokenAdvice(problem)
+		if isFromProxy := problem.Type == ""; isFromProxy && problem.Status == http.StatusServiceUnavailable {
+			text += "\n" + bypassAdvice
+		}
 		// Users who wrote a file or flags do not know the paths in a request.
 		text = strings.ReplaceAll(text, "\n  body.", "\n  ")
 		text = strings.ReplaceAll(text, "\n  query.", "\n  ")
@@ -215,6 +221,9 @@ func explainUnreachable(err error) string {
 	if errors.As(err, &untrusted) {
 		return fmt.Sprintf("the certificate of the scheduler%s is not trusted: %v\n%s",
 			address, untrusted.Err, certificateAdvice(untrusted.Err))
+	}
+	if errors.Is(reason, io.EOF) || errors.Is(reason, syscall.ECONNRESET) { // as from a TCP load balancer
+		return fmt.Sprintf("no scheduler is reachable%s: %s\n%s", address, unreachableReason(reason), bypassAdvice)
 	}
 	return fmt.Sprintf("no scheduler is reachable%s: %s\n"+
 		"Is it running? PERIGEE_API or --api selects another one. To try Perigee on Linux, run `perigee dev`.",

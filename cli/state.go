@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -97,6 +98,8 @@ func backUpLive(ctx context.Context, a *app, dest string, minIndex uint64) error
 	if err != nil {
 		return err
 	}
+	// Listed first, so that writes during the backup do not count as missing. The backup matters more than the list.
+	schedulers, _ := c.Schedulers(ctx)
 	body, err := c.BackupState(ctx, minIndex)
 	if err != nil {
 		return err
@@ -107,6 +110,7 @@ func backUpLive(ctx context.Context, a *app, dest string, minIndex uint64) error
 	if err != nil {
 		return fmt.Errorf("backup from %s: %w", c.Base(), err)
 	}
+	a.warn(newerStateWarnings(schedulers, r.Header().Index)...)
 	return saveBackup(a.output, dest, r.Header(), func(out io.Writer) (backup.Trailer, error) {
 		if err := copied.setDest(out); err != nil {
 			return backup.Trailer{}, err
@@ -117,6 +121,22 @@ func backUpLive(ctx context.Context, a *app, dest string, minIndex uint64) error
 		}
 		return t, err
 	})
+}
+
+// newerStateWarnings names the schedulers that have, or may have, more than a backup that ends at an index.
+func newerStateWarnings(schedulers []api.Scheduler, index uint64) (warnings []string) {
+	hasLeader := slices.ContainsFunc(schedulers, func(s api.Scheduler) bool { return s.Role == api.RoleLeader })
+	for _, s := range schedulers {
+		switch {
+		case s.Index > index:
+			warnings = append(warnings, fmt.Sprintf("this backup ends at entry %d, but another scheduler is ahead, "+
+				"at entry %d: save its newer state with --api %s", index, s.Index, s.Address))
+		case s.Unreachable != "" && !hasLeader:
+			warnings = append(warnings, fmt.Sprintf("%s may have newer state than this backup: %s",
+				s.Address, s.Unreachable))
+		}
+	}
+	return warnings
 }
 
 // deferredWriter buffers writes until its destination is set.

@@ -65,7 +65,7 @@ func (v *visit) loggedTasks(o client.JobLogOptions) ([]api.Task, error) {
 	tasks := live.Items
 	if len(tasks) == 0 {
 		// Otherwise, there is no history.
-		if past, err := v.PastTasks(v.ctx(), api.HistoryFilter{Job: v.job(), Limit: 100}); err == nil {
+		if past, err := optional(v, v.PastTasks, api.HistoryFilter{Job: v.job(), Limit: 100}); err == nil {
 			tasks = past.Items
 		}
 	}

@@ -72,7 +72,8 @@ func (s *Server) addNowPages() {
 				n.Leader = &schedulers[i]
 			}
 		}
-		recent, err := v.PastDeploys(ctx, api.HistoryFilter{From: s.Now().Add(-time.Hour), Workflow: "none", Limit: 20})
+		lastHour := api.HistoryFilter{From: s.Now().Add(-time.Hour), Workflow: "none", Limit: 20}
+		recent, err := optional(v, v.PastDeploys, lastHour)
 		if err == nil { // there may be no history
 			n.Recent = recent.Items
 		}

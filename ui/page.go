@@ -192,6 +192,9 @@ func (s *Server) renderFragments(r *http.Request) (map[string]string, error) {
 	if err := f.set.ExecuteTemplate(new(bytes.Buffer), "content", f); err != nil {
 		return nil, err
 	}
+	if _, err := f.live("stale"); err != nil { // the banner of the layout
+		return nil, err
+	}
 	for name, html := range f.fragments {
 		f.fragments[name] = s.addBasePath(html)
 	}

@@ -1,6 +1,8 @@
 package ui
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -47,8 +49,12 @@ func (v *visit) loadJobUsage(j *api.Job) *jobUsage {
 		from = j.CreatedAt
 	}
 	u := &jobUsage{Periods: periods}
-	h, err := v.UsageHistory(v.ctx(), j.Job, from, time.Time{})
+	ctx, cancel := context.WithTimeout(v.ctx(), optionalTimeout)
+	defer cancel()
+	h, err := v.UsageHistory(ctx, j.Job, from, time.Time{})
 	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		u.Problem = "it takes too long to read: try again later"
 	case err != nil:
 		u.Problem = problemText(err)
 	case !slices.ContainsFunc(h.Points, func(p api.UsageAverage) bool { return p.Tasks > 0 }):

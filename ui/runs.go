@@ -86,7 +86,7 @@ func (s *Server) addRunPages() {
 			}
 		}
 		if r.Attempts > 1 {
-			past, err := v.PastTasks(v.ctx(), api.HistoryFilter{Job: v.job(), Run: r.ID, Limit: 100})
+			past, err := optional(v, v.PastTasks, api.HistoryFilter{Job: v.job(), Run: r.ID, Limit: 100})
 			if err == nil { // without a history, only the last attempt is known
 				p.Tasks = append(p.Tasks, slices.DeleteFunc(past.Items, func(t api.Task) bool {
 					return t.ID == r.Task

@@ -16,7 +16,7 @@ type usages map[string]*api.Usage
 // loadUsage returns the usage of matching tasks, or nil if it is unknown. Pages are then shown without it.
 func (v *visit) loadUsage(f client.UsageFilter) usages {
 	f.Limit = 1000
-	report, err := v.Usage(v.ctx(), f)
+	report, err := optional(v, v.Usage, f)
 	if err != nil {
 		return nil
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/perigee-sched/perigee/api/access"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/client/inprocess"
+	"github.com/perigee-sched/perigee/internal/staleness"
 )
 
 // visit is a request for a page, with the visitor who made it.
@@ -29,6 +32,7 @@ type visit struct {
 	key      string
 	specs    map[string]*api.Spec // see cachedSpec
 	warnings warningCollector
+	stale    atomic.Pointer[string] // the warning, if a response was stale
 }
 
 // transport returns the transport for API requests on behalf of r.
@@ -55,7 +59,7 @@ func (s *Server) newVisit(r *http.Request) (*visit, error) {
 	if v.session != nil {
 		token = v.session.Token
 	}
-	v.warnings.next = s.transport(r)
+	v.warnings.next = staleness.Transport{Base: s.transport(r), Warn: func(text string) { v.stale.Store(&text) }}
 	// A page takes many reads, and updates itself. Only an action, and the page with its result, need the newest state.
 	showsResult := len(r.CookiesNamed(noteCookie)) > 0
 	v.Client = newClient(&v.warnings, token, r.Method == http.MethodGet && !showsResult)
@@ -84,6 +88,24 @@ func (s *Server) newVisit(r *http.Request) (*visit, error) {
 }
 
 func (v *visit) ctx() context.Context { return v.r.Context() }
+
+// optionalTimeout is how long a page waits for data that it can do without.
+const optionalTimeout = 3 * time.Second
+
+// optional makes a read whose result a page can do without.
+func optional[In, Out any](v *visit, read func(context.Context, In) (Out, error), in In) (Out, error) {
+	ctx, cancel := context.WithTimeout(v.ctx(), optionalTimeout)
+	defer cancel()
+	return read(ctx, in)
+}
+
+// StaleWarning returns the banner of a page whose data no leader has confirmed, or "".
+func (v *visit) StaleWarning() string {
+	if warning := v.stale.Load(); warning != nil {
+		return sentence(*warning)
+	}
+	return ""
+}
 
 // arg returns a variable from the page's path, and query one from its query string.
 func (v *visit) arg(name string) string   { return mux.Vars(v.r)[name] }

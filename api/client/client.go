@@ -60,7 +60,7 @@ func WithHTTPClient(h *http.Client) Option { return func(c *Client) { c.http = h
 
 // WithPatience sets how long a write is retried after it first gets a 503 or may not have reached the
 // scheduler. The default is 3 s, and 0 disables retries. A request that exceeds a rate limit is retried
-// for at least a minute, unless d is 0.
+// for at least a minute, unless d is 0. A read is tried up to five times, unless d is 0.
 func WithPatience(d time.Duration) Option { return func(c *Client) { c.timeout = d } }
 
 // WithStaleReads lets a standby respond without first catching up with the leader, which saves a round trip. A read may
@@ -113,6 +113,8 @@ type request struct {
 	query  url.Values
 	header http.Header
 	body   []byte
+	// noRetry marks a read that is about one scheduler, so that another cannot respond instead.
+	noRetry bool
 }
 
 // send sends a request. A response other than 2xx becomes an *api.Problem. The scheduler does not process requests
@@ -155,7 +157,7 @@ type rateLimitError struct {
 
 func (p *rateLimitError) Unwrap() error { return p.Problem }
 
-// sendOnce is send without retries.
+// sendOnce is send without the retries for rate limits.
 func (c *Client) sendOnce(ctx context.Context, r request) (*http.Response, error) {
 	address := c.base.String() + r.path
 	if len(r.query) > 0 {
@@ -185,7 +187,7 @@ func (c *Client) sendOnce(ctx context.Context, r request) (*http.Response, error
 	if r.method == http.MethodGet && !c.allowStale {
 		req.Header.Set(api.HeaderConsistent, "true")
 	}
-	resp, err := c.http.Do(req)
+	resp, err := c.do(req, r)
 	if err != nil {
 		return nil, cmp.Or(c.schemeMismatch(err), err)
 	}

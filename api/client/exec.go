@@ -67,6 +67,8 @@ func (c *Client) upgrade(ctx context.Context, path string) (*websocket.Conn, err
 	if err := c.authorize(header); err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout) // only for the handshake
+	defer cancel()
 	conn, resp, err := websocket.Dial(ctx, c.base.String()+path,
 		&websocket.DialOptions{HTTPClient: c.http, HTTPHeader: header})
 	if err != nil && resp != nil && resp.StatusCode != http.StatusSwitchingProtocols {

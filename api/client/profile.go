@@ -20,7 +20,7 @@ type Profile struct {
 // Profile takes one of api.ProfileKinds from the scheduler at the client's address, even if it is a standby. It blocks
 // while the profile records. seconds is 0 for the kind's default, and for snapshots.
 func (c *Client) Profile(ctx context.Context, kind string, seconds int) (*Profile, error) {
-	r := request{method: http.MethodGet, path: "/v1/profiles/" + url.PathEscape(kind)}
+	r := request{method: http.MethodGet, path: "/v1/profiles/" + url.PathEscape(kind), noRetry: true}
 	if seconds != 0 {
 		r.query = url.Values{"seconds": {strconv.Itoa(seconds)}}
 	}

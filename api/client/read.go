@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -225,8 +226,11 @@ func (c *Client) Schedulers(ctx context.Context) ([]api.Scheduler, error) {
 // Ready returns nil if the scheduler leads and is connected to Mesos, or if it is a standby and knows the
 // leader. Otherwise, the error says what is missing.
 func (c *Client) Ready(ctx context.Context) error {
-	_, err := get[api.Readiness](ctx, c, "/readyz", nil)
-	return err
+	resp, err := c.send(ctx, request{method: http.MethodGet, path: "/readyz", noRetry: true})
+	if err != nil {
+		return err
+	}
+	return c.decode(resp, new(api.Readiness))
 }
 
 // All calls get for one page after another and yields their items. It ends after an error.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/httpretry"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 )
 
@@ -71,6 +72,7 @@ func (s *Stream) open(ctx context.Context, selection discovery.Selection) (io.Re
 		return nil, err
 	}
 	r.Header.Set("Accept", "text/event-stream")
+	r.Header.Set(api.HeaderConsistent, "true")
 	r.Header.Set("User-Agent", s.Agent)
 	token, err := s.Token()
 	if err != nil {
@@ -79,7 +81,7 @@ func (s *Stream) open(ctx context.Context, selection discovery.Selection) (io.Re
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	resp, err := s.HTTP.Do(r)
+	resp, err := httpretry.Read(s.HTTP, r, httpretry.Limits{})
 	if err != nil {
 		return nil, err
 	}

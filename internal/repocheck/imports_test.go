@@ -30,6 +30,7 @@ var mayImport = map[string][]string{
 	"scheduler/auth":   {"scheduler/record"},
 	"scheduler/tasks":  {"scheduler/record"},
 
+	"scheduler/freshness": {"scheduler/store/lease"},
 	"scheduler/autoscale": aboveEngine("scheduler/discovery/directory", "scheduler/tasks/usage"),
 	"scheduler/events":    aboveEngine(),
 	"scheduler/discovery": aboveEngine("scheduler/store/zookeeper"),
@@ -37,10 +38,10 @@ var mayImport = map[string][]string{
 	"scheduler/verify":    aboveEngine("scheduler/discovery/directory", "config"),
 	"scheduler/store":     aboveEngine("scheduler/mesos", "config", "scheduler/tasks/usage/rollup"),
 	"scheduler/frontends": aboveEngine("scheduler/verify/resolve", "config", "migrate", "executor/process",
-		"scheduler/discovery"),
+		"scheduler/discovery", "scheduler/freshness"),
 	"scheduler/httpapi": aboveEngine("scheduler/auth/secrets", "scheduler/discovery", "scheduler/events/cloudevent",
 		"scheduler/query", "scheduler/store/backup", "scheduler/store/lease", "scheduler/tasks", "scheduler/verify",
-		"scheduler/auth/identity"),
+		"scheduler/auth/identity", "scheduler/freshness"),
 
 	// These are stricter than the directory that contains them.
 	"scheduler/autoscale/policy":    {},

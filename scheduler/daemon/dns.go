@@ -7,6 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/discovery/nameserver"
+	"github.com/perigee-sched/perigee/scheduler/freshness"
 )
 
 // metricsAndDNS returns the component for the metrics of jobs, and the DNS server if configured.
@@ -19,6 +20,7 @@ func (p *process) metricsAndDNS() []Component {
 		Directory: directory.New(p.engine.View, directory.NewSpecs()), Ready: func() bool {
 			return p.engine.View().Loaded
 		},
+		IsBehind: func() bool { return p.api.Freshness().State == freshness.Behind },
 		Marathon: p.marathonNames(), Log: p.Log.With("part", "dns"),
 	})
 	return []Component{p.jobMetrics(), {"dns", func(ctx context.Context) error {

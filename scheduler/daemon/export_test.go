@@ -27,6 +27,12 @@ type MemoryStorage struct {
 // SetLag makes standbys see each write that much later than the leader.
 func (s *MemoryStorage) SetLag(d time.Duration) { s.journal.SetFollowDelay(d) }
 
+// Elect makes whatever listens at an address the leader.
+func (s *MemoryStorage) Elect(ctx context.Context, address string) error {
+	_, err := s.election.Open(address).Acquire(ctx)
+	return err
+}
+
 // UseStorage makes the scheduler ignore journal.url.
 func (o *Options) UseStorage(s *MemoryStorage) {
 	o.openStorage = func(address string, features []string) (journal.Journal, lease.Lease) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/scheduler/freshness"
 	"github.com/perigee-sched/perigee/scheduler/frontends/marathon"
 	"github.com/perigee-sched/perigee/scheduler/httpapi"
 )
@@ -25,6 +26,7 @@ func (p *process) withMarathonAPI(native http.Handler) (http.Handler, error) {
 	}
 	p.marathon = marathon.New(marathon.Options{
 		API: native, Engine: p.engine, OwnerOf: c.Owners(), Upstream: upstream, Log: p.Log.With("part", "marathon"),
+		Freshness:   func() freshness.Verdict { return p.api.Freshness() }, // p.api is set later
 		ReadsByTeam: a.RequiresToken() && a.Reads != httpapi.ReadsOpen && a.Reads != httpapi.ReadsAuthenticated,
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

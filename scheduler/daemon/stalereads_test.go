@@ -182,7 +182,7 @@ func TestLaggingStandby_StillRejects(t *testing.T) {
 	})
 }
 
-func TestLaggingStandby_SaysThatItIsTooFarBehind(t *testing.T) {
+func TestLaggingStandby_LetsTheLeaderServeReads(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		leader, standby := beginLaggingPair(t, 9*time.Second)
 		ctx := t.Context()
@@ -190,14 +190,21 @@ func TestLaggingStandby_SaysThatItIsTooFarBehind(t *testing.T) {
 		require.NoError(t, err)
 		consistent := standby.clientWith(token.Text)
 		_, err = consistent.Caller(ctx)
-		require.NoError(t, err, "below the limit")
+		require.NoError(t, err)
 
 		leader.storage.SetLag(time.Minute)
 		bubble.Advance(10 * time.Second)
 		leader.putBatchJob()
+		began := time.Now()
 		_, err = standby.Job(ctx, "etl/prod/load")
-		require.Contains(t, requireStatus(t, http.StatusServiceUnavailable, err).Detail, "is behind the leader")
-		_, err = consistent.Caller(ctx)
-		requireStatus(t, http.StatusServiceUnavailable, err)
+		require.NoError(t, err)
+		_, err = consistent.Job(ctx, "etl/prod/load")
+		require.NoError(t, err)
+		require.Less(t, time.Since(began), 3*time.Second)
+
+		bubble.Advance(5 * time.Second)
+		require.ErrorContains(t, standby.Ready(ctx), "is behind the leader")
+		_, err = standby.staleClientWith("").Job(ctx, "etl/prod/load")
+		requireStatus(t, http.StatusUnauthorized, err)
 	})
 }

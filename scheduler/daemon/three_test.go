@@ -173,9 +173,11 @@ func (s *schedulerGroup) start(change ...func(*daemon.Options)) *process {
 	return p
 }
 
+const shortSession = 8 * time.Second
+
 // withShortSession bounds the wait after a scheduler is cut off from ZooKeeper.
 func withShortSession(o *daemon.Options) {
-	o.Config.Journal.SessionTimeout = api.Duration(8 * time.Second)
+	o.Config.Journal.SessionTimeout = api.Duration(shortSession)
 }
 
 func withoutTime(_ []string, a slog.Attr) slog.Attr {

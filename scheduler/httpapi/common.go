@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/discovery/directory"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/freshness"
 	"github.com/perigee-sched/perigee/scheduler/tasks/taskexec"
 	"github.com/perigee-sched/perigee/scheduler/verify/resolve"
 )
@@ -20,6 +21,7 @@ type common struct {
 	metrics  *metrics
 	streams  *openStreams
 	ctx      context.Context // ends when the server stops, and all streams with it
+	monitor  *freshness.Monitor
 	pulls    *pulls
 	browser  *taskexec.Browser
 	resolver *resolve.Resolver
@@ -34,12 +36,18 @@ type common struct {
 func (s *common) hasObservations(v *engine.View) bool { return v.Leads || !s.Scheduler.Standby() }
 
 // streamContext returns a context that ends with the request, when the server stops, or when the caller's
-// credentials become invalid. In the last case, its cause is a *problem.
+// credentials become invalid. In the last case, its cause is a *problem. A stream that trackStream has counted also
+// ends when another scheduler should serve it.
 func (s *common) streamContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, release := s.credentialContext(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(s.ctx, cancel)
-	return ctx, func() { stop(); cancel(); release() }
+	rerouted := context.Background()
+	if w := writerOf(ctx); w != nil && w.stream && w.rerouted != nil {
+		rerouted = w.rerouted
+	}
+	detach := context.AfterFunc(rerouted, cancel)
+	return ctx, func() { detach(); stop(); cancel(); release() }
 }
 
 // credentialContext is like streamContext, but does not end when the server stops.
@@ -81,4 +89,10 @@ func (s *common) setRoleHeaders(w *responseWriter) {
 	if leader != "" {
 		w.Header().Set(api.HeaderLeader, leader)
 	}
+}
+
+// Freshness returns whether this scheduler's state is current. Run keeps it up to date.
+func (s *common) Freshness() freshness.Verdict {
+	verdict, _ := s.monitor.Verdict()
+	return verdict
 }

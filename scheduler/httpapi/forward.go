@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -17,6 +18,8 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
+	"github.com/perigee-sched/perigee/internal/staleness"
+	"github.com/perigee-sched/perigee/scheduler/freshness"
 )
 
 // relay forwards requests to the leader.
@@ -32,17 +35,49 @@ var errLeaderChanged = errors.New("another scheduler leads")
 // forward proxies a request to the leader, and returns an error if the leader did not respond. hasFallback means that
 // this scheduler can serve the request too, so it is not worth a long wait. forward returns the response to a write
 // only once this scheduler's state includes the write, so that clients can read their own writes here.
-func (s *relay) forward(w *responseWriter, r *http.Request, leader *url.URL, hasFallback bool) (proxyErr error) {
+func (s *relay) forward(w *responseWriter, r *http.Request, leader *url.URL, hasFallback bool) error {
 	ctx, cancel := context.WithTimeout(r.Context(), forwardTimeout)
 	defer cancel()
-	ctx, abort := context.WithCancelCause(ctx)
+	return s.proxy(w, r.WithContext(ctx), leader, func(ctx context.Context) error {
+		if s.givesUpOnSilence(r) && !hasFallback {
+			return s.awaitSilence(ctx, leader.String())
+		}
+		return s.watchLeader(ctx, leader.String(), hasFallback)
+	})
+}
+
+// givesUpOnSilence reports whether a request should fail rather than wait for a silent leader. Pages and commands can
+// do without a read or retry it, but an agent that launches a task cannot.
+func (s *relay) givesUpOnSilence(r *http.Request) bool {
+	return r.Method == http.MethodGet && !s.operations.lookup(r).unlimited
+}
+
+// silencePollInterval is how often a forwarded read checks whether its peer has fallen silent.
+const silencePollInterval = 250 * time.Millisecond
+
+// awaitSilence returns an error once a peer is silent, or nil when ctx ends.
+func (s *relay) awaitSilence(ctx context.Context, address string) error {
+	for !s.monitor.IsSilent(address) {
+		if retry.Sleep(ctx, silencePollInterval) != nil {
+			return nil
+		}
+	}
+	return freshness.ErrSilent
+}
+
+// proxy passes a request to a peer, and returns an error if that did not respond. An error of watch cancels a request
+// that has no response yet.
+func (s *relay) proxy(
+	out http.ResponseWriter, r *http.Request, peer *url.URL, watch func(context.Context) error,
+) (proxyErr error) {
+	w := writerOf(r.Context())
+	ctx, abort := context.WithCancelCause(r.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer abort(nil)
 	var resolved atomic.Bool // the response has arrived, or the request was cancelled
 	wg.Go(func() {
-		if reason := s.watchLeader(ctx, leader.String(), hasFallback); reason != nil &&
-			resolved.CompareAndSwap(false, true) {
+		if reason := watch(ctx); reason != nil && resolved.CompareAndSwap(false, true) {
 			abort(reason)
 		}
 	})
@@ -54,9 +89,9 @@ func (s *relay) forward(w *responseWriter, r *http.Request, leader *url.URL, has
 	self := s.Scheduler.Status().Address
 	proxy := httputil.ReverseProxy{
 		Transport: s.transport,
-		ErrorLog:  nil,
+		ErrorLog:  slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
-			p.SetURL(leader)
+			p.SetURL(peer)
 			p.SetXForwarded()
 			p.Out.Header.Set(api.HeaderForwardedBy, self)
 			client := s.clientAddress(r, false)
@@ -77,6 +112,9 @@ func (s *relay) forward(w *responseWriter, r *http.Request, leader *url.URL, has
 				<-ctx.Done()
 				return context.Cause(ctx)
 			}
+			if resp.Header.Get(staleness.Header) != "" || resp.Header.Get(api.HeaderRole) == api.RoleLeader {
+				w.Header().Del(staleness.Header) // the age of this scheduler's state does not apply
+			}
 			if resp.Header.Get(api.HeaderRole) != "" { // otherwise the caller may not see the schedulers
 				s.setRoleHeaders(w)
 			}
@@ -94,7 +132,7 @@ func (s *relay) forward(w *responseWriter, r *http.Request, leader *url.URL, has
 			}
 		},
 	}
-	proxy.ServeHTTP(w, r)
+	proxy.ServeHTTP(out, r)
 	return proxyErr
 }
 
@@ -152,4 +190,11 @@ func (s *relay) waitForWrite(ctx context.Context, r *http.Request, resp *http.Re
 	waitCtx, cancel := context.WithTimeout(ctx, maxIndexWait)
 	defer cancel()
 	_, _ = s.Scheduler.WaitIndex(waitCtx, index) // on a timeout, the write is durable anyway
+}
+
+// logForwardError logs that the leader did not respond, and returns the reason.
+func (s *relay) logForwardError(r *http.Request, leader *url.URL, err error) string {
+	s.Log.Info("cannot forward a request to the leader", "leader", leader.String(), "method", r.Method,
+		"path", r.URL.Path, "error", err)
+	return fmt.Sprintf("the leader, %s, cannot be reached from here: %v", leader, err)
 }

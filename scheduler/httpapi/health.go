@@ -11,6 +11,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/freshness"
 )
 
 // probeHandlers serves the health probes, metrics, OpenAPI document and index page.
@@ -25,7 +26,7 @@ func (s probeHandlers) serveLiveness(w http.ResponseWriter, _ *http.Request) {
 }
 
 // serveReadiness reports whether this scheduler is ready. A leader must be able to write and be subscribed to a Mesos
-// master. A standby must have read the journal and know a leader to forward writes to.
+// master. A standby must keep up with the journal and know a leader to forward writes to.
 func (s probeHandlers) serveReadiness(w http.ResponseWriter, r *http.Request) {
 	v, leader := s.Scheduler.View(), s.Scheduler.Leader()
 	showDetails := callerOf(r.Context()).seesSchedulers()
@@ -60,6 +61,10 @@ func (s probeHandlers) serveReadiness(w http.ResponseWriter, r *http.Request) {
 		notReady("this scheduler has not read its journal yet")
 	case leader == "":
 		notReady("this scheduler stands by, and %s", noLeaderReason(s.Scheduler.Status()))
+	case s.Freshness().State == freshness.Behind:
+		notReady("this scheduler is behind the leader")
+	case s.Freshness().State == freshness.Leaderless:
+		notReady("this scheduler stands by, and finds no leader")
 	default:
 		respond(api.Readiness{Ready: true, Role: api.RoleStandby, Leader: leader})
 	}

@@ -54,7 +54,7 @@ func (s *common) isTrustedHost(host string) bool {
 	}
 	status := s.Scheduler.Status()
 	schedulers := []string{status.Address, status.Leader}
-	for _, m := range status.Schedulers {
+	for _, m := range slices.Concat(status.Schedulers, s.monitor.Absent(status.Schedulers)) {
 		schedulers = append(schedulers, m.Address)
 	}
 	return slices.ContainsFunc(schedulers, func(address string) bool {

@@ -80,11 +80,16 @@ type readRouting struct {
 	needsLeader func(s *common, v *engine.View, path map[string]string) bool
 	// noFallback means that only the leader can respond.
 	noFallback bool
+	// pinned means that the request is about the scheduler that receives it, however old its state is.
+	pinned bool
+	// pinnedWithoutLeader lets an operator choose among the schedulers' last states.
+	pinnedWithoutLeader bool
 }
 
 var (
-	leaderFirst = leaderIf(func(*common, *engine.View, map[string]string) bool { return true })
-	leaderOnly  = readRouting{needsLeader: leaderFirst.needsLeader, noFallback: true}
+	thisScheduler = readRouting{pinned: true}
+	leaderFirst   = leaderIf(func(*common, *engine.View, map[string]string) bool { return true })
+	leaderOnly    = readRouting{needsLeader: leaderFirst.needsLeader, noFallback: true}
 )
 
 func leaderIf(needsLeader func(*common, *engine.View, map[string]string) bool) readRouting {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/network"
 )
 
@@ -32,7 +33,7 @@ func peerTransport(tlsConfig func() *tls.Config) *http.Transport {
 			return dialTLS(ctx, dialer, tlsConfig, protocol, address)
 		},
 		MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute,
-		ResponseHeaderTimeout: forwardTimeout,
+		ResponseHeaderTimeout: api.MaxWait + forwardTimeout, // of a delegated long poll
 	}
 }
 

@@ -24,6 +24,7 @@ type responseWriter struct {
 	head    bool // HEAD: streams write no body
 	body    *trackedBody
 
+	rerouted   context.Context       // ends when another scheduler should serve this read; nil if none could
 	startIndex uint64                // of the state when the request arrived
 	isStale    func(status int) bool // nil unless serveRead can serve the request again
 	discarded  bool                  // the response is stale, and not sent

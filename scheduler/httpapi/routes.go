@@ -15,7 +15,7 @@ func (r routes) register() error {
 	r.router.SkipClean(true) // a redirect would lose the body of a write
 	r.router.NotFoundHandler = http.HandlerFunc(notFound)
 	r.router.MethodNotAllowedHandler = methodNotAllowed(r.router)
-	r.router.Use(recordRoute, r.rateLimit, r.serializeLargeBodies, r.routeToLeader, r.authorize)
+	r.router.Use(recordRoute, r.rateLimit, r.serializeLargeBodies, r.routeByFreshness, r.routeToLeader, r.authorize)
 	r.rawRoutes()
 	r.jobs()
 	r.deploys()
@@ -42,20 +42,24 @@ func (r routes) rawRoutes() {
 			return buildOpenAPI(r.api.describe(), r.operations, r.BasePath)
 		}),
 	}
-	r.handleRaw(operation{id: "front", route: "GET /", perm: anyone}, s.serveIndex)
-	r.handleRaw(operation{id: "alive", route: "GET /healthz", perm: anyone, unlimited: true}, s.serveLiveness)
+	r.handleRaw(operation{id: "front", route: "GET /", perm: anyone, servedBy: thisScheduler}, s.serveIndex)
+	r.handleRaw(operation{id: "alive", route: "GET /healthz", perm: anyone, unlimited: true,
+		servedBy: thisScheduler}, s.serveLiveness)
 	// Reveals less to anonymous callers.
-	r.handleRaw(operation{id: "ready", route: "GET /readyz", perm: anyone, unlimited: true}, s.serveReadiness)
-	r.handleRaw(operation{id: "metrics", route: "GET /metrics", perm: reader(ofAnyTeam)}, s.serveMetrics)
-	r.handleRaw(operation{id: "task-metrics", route: "GET /metrics/tasks", perm: reader(ofAnyTeam)},
-		clusterHandlers{common: r.common}.serveTaskMetrics)
-	r.handleRaw(operation{id: "describe", route: "GET /openapi.json", perm: anyone}, s.serveOpenAPI)
+	r.handleRaw(operation{id: "ready", route: "GET /readyz", perm: anyone, unlimited: true,
+		servedBy: thisScheduler}, s.serveReadiness)
+	r.handleRaw(operation{id: "metrics", route: "GET /metrics", perm: reader(ofAnyTeam),
+		servedBy: thisScheduler}, s.serveMetrics)
+	r.handleRaw(operation{id: "task-metrics", route: "GET /metrics/tasks", perm: reader(ofAnyTeam),
+		servedBy: thisScheduler}, clusterHandlers{common: r.common}.serveTaskMetrics)
+	r.handleRaw(operation{id: "describe", route: "GET /openapi.json", perm: anyone,
+		servedBy: thisScheduler}, s.serveOpenAPI)
 	// Its URL contains a single-use ticket.
 	r.handleRaw(operation{id: "get-registry-login", route: "GET " + api.RegistryLoginPath, perm: anyone,
 		unlimited: true, servedBy: leaderOnly}, s.serveRegistryLogin)
 	// Its URL contains a key.
-	r.handleRaw(operation{id: "get-executor", route: "GET " + api.ExecutorPath, perm: anyone, unlimited: true},
-		(&executorHandler{relay: r.relay}).serve)
+	r.handleRaw(operation{id: "get-executor", route: "GET " + api.ExecutorPath, perm: anyone, unlimited: true,
+		servedBy: thisScheduler}, (&executorHandler{relay: r.relay}).serve)
 	// Its body contains a key.
 	r.handleRaw(operation{id: "grant-uploads", route: "POST " + api.UploadPath, perm: anyone, unlimited: true,
 		local: true}, s.grantUploads)
@@ -63,6 +67,6 @@ func (r routes) rawRoutes() {
 	r.handleRaw(operation{id: "give-secrets", route: "POST " + api.SecretsPath, perm: anyone, unlimited: true},
 		s.serveTaskSecrets)
 	r.handleRaw(operation{id: "note-token-uses", route: "POST " + tokenUsesPath, perm: otherSchedulers}, r.uses.receive)
-	r.handleRaw(operation{id: "get-usage-buckets", route: "GET " + usageBucketsPath, perm: otherSchedulers},
-		usageHandlers{r.common}.serveBuckets)
+	r.handleRaw(operation{id: "get-usage-buckets", route: "GET " + usageBucketsPath, perm: otherSchedulers,
+		servedBy: thisScheduler}, usageHandlers{r.common}.serveBuckets)
 }

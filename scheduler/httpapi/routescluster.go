@@ -217,9 +217,11 @@ func (r routes) cluster() {
 		perm: operator(ofCluster)}, quotas.removeQuota)
 
 	handle(r, operation{id: "get-scheduler", route: "GET " + schedulerPath,
-		summary: "Get this scheduler's role, and the leader", perm: reader(ofPeer)}, schedulers.getScheduler)
+		summary: "Get this scheduler's role, and the leader", perm: reader(ofPeer),
+		servedBy: thisScheduler}, schedulers.getScheduler)
 	handle(r, operation{id: "list-schedulers", route: "GET /v1/schedulers",
-		summary: "List all live schedulers, the leader first", perm: reader(ofAnyTeam)}, schedulers.listSchedulers)
+		summary: "List all live schedulers, the leader first", perm: reader(ofAnyTeam),
+		servedBy: thisScheduler}, schedulers.listSchedulers)
 	handle(r, operation{id: "step-down", route: "POST " + schedulerPath + "/step-down",
 		summary: "Hand leadership over to another scheduler",
 		description: "Returns when another scheduler can lead. The old leader becomes a standby. Send the " +
@@ -230,13 +232,13 @@ func (r routes) cluster() {
 		operation{id: "backup-state", route: "GET /v1/state/backup", summary: "Download a backup of the whole state",
 			description: "Returns a file for `perigee state restore`. It contains all secrets. Any scheduler " +
 				"can make it. It ends with a checksum, so `perigee state inspect` detects a broken download.",
-			perm: admin(ofCluster), content: octets},
+			perm: admin(ofCluster), content: octets, servedBy: readRouting{pinnedWithoutLeader: true}},
 		backupHandlers{r.common, make(chan struct{}, maxBackups)}.backupState)
 	handle(r, operation{id: "get-profile", route: "GET /v1/profiles/{kind}",
 		summary:     "Take a CPU or memory profile of this scheduler",
 		description: "Returns a file for `go tool pprof` or `go tool trace`. A standby profiles itself.",
-		perm:        admin(ofCluster), content: octets, extraStatuses: []int{http.StatusConflict}},
-		profileHandlers{r.common}.getProfile)
+		perm:        admin(ofCluster), content: octets, extraStatuses: []int{http.StatusConflict},
+		servedBy: thisScheduler}, profileHandlers{r.common}.getProfile)
 }
 
 func (r routes) secrets() {
@@ -271,8 +273,8 @@ func (r routes) identity() {
 	r.handleRaw(operation{id: "give-identity", route: "POST " + api.IdentityTokensPath, perm: anyone, unlimited: true},
 		s.serveTaskTokens)
 	// Verifiers send no token, and a 429 would make them reject tasks.
-	r.handleRaw(operation{id: "get-discovery", route: "GET " + api.IssuerDiscoveryPath, perm: anyone, unlimited: true},
-		s.serveDiscovery)
+	r.handleRaw(operation{id: "get-discovery", route: "GET " + api.IssuerDiscoveryPath, perm: anyone, unlimited: true,
+		servedBy: thisScheduler}, s.serveDiscovery)
 	r.handleRaw(operation{id: "get-key-set", route: "GET " + api.IssuerKeysPath, perm: anyone, unlimited: true,
 		servedBy: leaderFirst}, s.serveKeySet)
 	r.tag = "access"

@@ -375,10 +375,10 @@ func (r routes) exec() {
 		perm: execPermission(ofTask), extraStatuses: []int{http.StatusUpgradeRequired}, content: webSocket},
 		exec.attachExec)
 	// A header proves that the caller has the task's key.
-	r.handleRaw(operation{id: "accept-executor", route: "GET " + execstream.Path, perm: anyone, unlimited: true},
-		exec.acceptExecutor)
-	r.handleRaw(operation{id: "invite-executor", route: "POST " + invitationsPath, perm: otherSchedulers, local: true},
-		exec.receiveInvitation)
+	r.handleRaw(operation{id: "accept-executor", route: "GET " + execstream.Path, perm: anyone, unlimited: true,
+		servedBy: thisScheduler}, exec.acceptExecutor)
+	r.handleRaw(operation{id: "invite-executor", route: "POST " + invitationsPath, perm: otherSchedulers, local: true,
+		servedBy: thisScheduler}, exec.receiveInvitation)
 	r.tag = "volumes"
 	write(r, operation{id: "exec-volume", route: "POST " + volumePath + "/exec",
 		summary:     "Start a task on a volume, and request a permit to run one command in it",

@@ -1,15 +1,17 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"slices"
 	"sync"
-	"time"
+	"syscall"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/freshness"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/lease"
 )
@@ -19,8 +21,10 @@ type schedulerHandlers struct{ *peers }
 
 func (s schedulerHandlers) getScheduler(ctx context.Context, _ *struct{}) (*opResponse[api.Scheduler], error) {
 	out := reply(s.localStatus())
-	if leader := s.fetchLeaderStatus(ctx); leader != nil {
+	if leader := s.fetchLeaderStatus(ctx, out.Body.Leader); leader != nil {
 		out.Body.Lag = lagOf(&out.Body, leader)
+	} else if verdict := s.Freshness(); verdict.State == freshness.Behind && verdict.Leader != "" {
+		out.Body.Lag = lagOf(&out.Body, &api.Scheduler{Index: verdict.LeaderIndex})
 	}
 	return out, nil
 }
@@ -31,40 +35,65 @@ func lagOf(standby, leader *api.Scheduler) *uint64 {
 	return &lag
 }
 
-// listSchedulers queries all live schedulers. For one that does not respond, it returns the status in its lease entry.
+// listSchedulers lists the last known schedulers, the leader first. It must work without ZooKeeper, since operators
+// then choose by it whose state to save.
 func (s schedulerHandlers) listSchedulers(
 	ctx context.Context, _ *struct{},
 ) (*opResponse[api.Page[api.Scheduler]], error) {
-	status := s.Scheduler.Status()
-	all := make([]api.Scheduler, len(status.Schedulers))
-	var wg sync.WaitGroup
-	for i, m := range status.Schedulers {
-		if m.Address == status.Address {
-			all[i] = s.localStatus()
-			continue
-		}
-		wg.Go(func() {
-			if remote, err := s.fetchPeerStatus(ctx, m.Address); err == nil {
-				all[i] = *remote
-			} else {
-				all[i] = schedulerFromLease(m)
-				all[i].Unreachable = err.Error()
-			}
-			all[i].Lag = nil // recomputed below
-		})
-	}
-	wg.Wait()
-	if len(all) == 0 { // the other schedulers are unknown
-		all = append(all, s.localStatus())
+	all := s.querySchedulers(ctx)
+	leads := func(other api.Scheduler) bool { return other.Role == api.RoleLeader }
+	if i := slices.IndexFunc(all, leads); i > 0 {
+		all = slices.Concat(all[i:i+1], all[:i], all[i+1:])
 	}
 	for i := range all {
 		all[i].Schedulers = nil
-		if leader := &all[0]; i > 0 && leader.Role == api.RoleLeader && leader.Unreachable == "" &&
-			all[i].Unreachable == "" {
-			all[i].Lag = lagOf(&all[i], leader)
+		all[i].Lag = nil
+		if i > 0 && leads(all[0]) && all[i].Unreachable == "" {
+			all[i].Lag = lagOf(&all[i], &all[0])
 		}
 	}
 	return singlePage(all), nil
+}
+
+// querySchedulers returns the statuses of this scheduler and its last known peers, except those that were stopped.
+func (s schedulerHandlers) querySchedulers(ctx context.Context) (all []api.Scheduler) {
+	status := s.Scheduler.Status()
+	known := slices.Concat(status.Schedulers, s.monitor.Absent(status.Schedulers))
+	if !slices.ContainsFunc(known, func(m lease.Member) bool { return m.Address == status.Address }) {
+		known = append(known, lease.Member{Address: status.Address})
+	}
+	statuses, errs := make([]api.Scheduler, len(known)), make([]error, len(known))
+	var wg sync.WaitGroup
+	for i, m := range known {
+		if m.Address == status.Address {
+			statuses[i] = s.localStatus()
+			continue
+		}
+		wg.Go(func() { statuses[i], errs[i] = s.queryPeer(ctx, m) })
+	}
+	wg.Wait()
+	for i, other := range statuses {
+		hasLeft := len(status.Schedulers) > 0 && i >= len(status.Schedulers)
+		if hasLeft && errors.Is(errs[i], syscall.ECONNREFUSED) {
+			continue
+		}
+		if hasLeft {
+			other.NotWritable = cmp.Or(other.NotWritable, "it has no session with ZooKeeper")
+		}
+		all = append(all, other)
+	}
+	return all
+}
+
+// queryPeer returns the status of a peer. With an error, it returns the status in the peer's last lease entry.
+func (s schedulerHandlers) queryPeer(ctx context.Context, m lease.Member) (api.Scheduler, error) {
+	status, err := s.monitor.Status(ctx, m.Address)
+	if err != nil {
+		last := schedulerFromLease(m)
+		last.Unreachable = err.Error()
+		return last, err
+	}
+	return *status, nil
 }
 
 // schedulerFromLease returns a scheduler as described by its own lease entry.
@@ -157,30 +186,14 @@ func (s schedulerHandlers) stepDown(ctx context.Context, _ *struct{}) (*opRespon
 	return reply(s.localStatus()), nil
 }
 
-// peerStatusTimeout bounds a request for another scheduler's status.
-const peerStatusTimeout = time.Second
-
-// fetchLeaderStatus returns the status of the leader, or nil if no other scheduler responds as the leader.
-func (s *peers) fetchLeaderStatus(ctx context.Context) *api.Scheduler {
-	status := s.Scheduler.Status()
-	if status.Leads || status.Leader == "" || status.Leader == status.Address {
+// fetchLeaderStatus returns the status of the presumed leader, or nil unless it is a peer and responds as the leader.
+func (s *peers) fetchLeaderStatus(ctx context.Context, address string) *api.Scheduler {
+	if address == "" || address == s.Scheduler.Status().Address {
 		return nil
 	}
-	leader, err := s.fetchPeerStatus(ctx, status.Leader)
+	leader, err := s.monitor.Status(ctx, address)
 	if err != nil || leader.Role != api.RoleLeader {
 		return nil
 	}
 	return leader
-}
-
-// fetchPeerStatus returns the status of another scheduler.
-func (s *peers) fetchPeerStatus(ctx context.Context, address string) (*api.Scheduler, error) {
-	ctx, cancel := context.WithTimeout(ctx, peerStatusTimeout)
-	defer cancel()
-	out := new(api.Scheduler)
-	err := s.getFromPeer(ctx, address+schedulerPath, 1<<20, out)
-	if errors.Is(err, context.DeadlineExceeded) {
-		return nil, fmt.Errorf("it did not respond within %s", peerStatusTimeout)
-	}
-	return out, err
 }

@@ -96,6 +96,7 @@ func New(o Options) (*Server, error) {
 	}
 	shared.resolver = shared.newResolver()
 	others := &peers{shared, peerTransport(o.PeerTLS)}
+	shared.monitor = others.newMonitor()
 	shared.browser = newBrowser(others)
 	s := &Server{cancel: cancel,
 		relay: &relay{&admission{authenticator: &authenticator{peers: others, uses: &tokenUses{peers: others}},
@@ -160,6 +161,9 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	defer s.streams.work.Wait()
 	defer wg.Wait()
 	wg.Go(tokenHandlers{s.common}.logInitCode)
+	if s.Scheduler.Standby() {
+		wg.Go(func() { s.monitor.Run(s.ctx) })
+	}
 	select {
 	case err := <-served:
 		s.cancel()

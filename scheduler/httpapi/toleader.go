@@ -15,6 +15,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/freshness"
 )
 
 // routeToLeader is middleware that makes a standby forward the requests that only the leader can serve. During a
@@ -145,6 +146,8 @@ func (s *relay) leaderURL(r *http.Request) (*url.URL, string) {
 		return nil, "this scheduler is about to lead"
 	case by != "":
 		return nil, by + " forwarded this request to a scheduler that does not lead"
+	case s.givesUpOnSilence(r) && s.monitor.IsSilent(status.Leader):
+		return nil, fmt.Sprintf("the leader, %s, cannot be reached from here: %v", status.Leader, freshness.ErrSilent)
 	case err != nil || target.Host == "":
 		return nil, fmt.Sprintf("the leader's address, %q, is not a URL", status.Leader)
 	}
@@ -167,13 +170,6 @@ func (s *relay) unavailable(r *http.Request, reason string) *problem {
 func (s *relay) maySeeSchedulers(r *http.Request) bool {
 	c, p := s.authenticate(r)
 	return p == nil && c.seesSchedulers()
-}
-
-// logForwardError logs that the leader did not respond, and returns the reason.
-func (s *relay) logForwardError(r *http.Request, leader *url.URL, err error) string {
-	s.Log.Info("cannot forward a request to the leader", "leader", leader.String(), "method", r.Method,
-		"path", r.URL.Path, "error", err)
-	return fmt.Sprintf("the leader, %s, cannot be reached from here: %v", leader, err)
 }
 
 // classifyWriteError returns the problem for a write that the leader did not respond to, and reports whether to retry

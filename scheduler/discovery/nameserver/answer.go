@@ -73,6 +73,8 @@ func (s *Server) answer(r *dns.Msg) *dns.Msg {
 	case !isOfApps && !dns.IsSubDomain(s.zone, name), q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY,
 		q.Qtype == dns.TypeAXFR, q.Qtype == dns.TypeIXFR:
 		return m.SetRcode(r, dns.RcodeRefused)
+	case s.IsBehind != nil && s.IsBehind():
+		return m.SetRcode(r, dns.RcodeServerFailure)
 	case isOfApps:
 		return s.answerApps(m, zone)
 	case !s.Ready():

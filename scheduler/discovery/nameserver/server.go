@@ -41,7 +41,9 @@ type Options struct {
 	// Ready reports whether the directory has loaded the services. Until then, queries fail, so that resolvers try
 	// other servers.
 	Ready func() bool
-	Log   *slog.Logger
+	// IsBehind reports whether other servers have newer state. Queries then fail too. It may be nil.
+	IsBehind func() bool
+	Log      *slog.Logger
 	// Resolve looks up a host. It defaults to net.DefaultResolver.
 	Resolve func(ctx context.Context, host string) ([]net.IP, error)
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/freshness"
 )
 
 // Root is the path prefix of Marathon's API.
@@ -27,6 +28,8 @@ const writeTimeout = time.Minute
 type Options struct {
 	API    http.Handler // Perigee's own
 	Engine *engine.Engine
+	// Freshness returns whether the engine's state is current.
+	Freshness func() freshness.Verdict
 	// ReadsByTeam restricts callers to the apps of the teams and stages in which they have a role.
 	ReadsByTeam bool
 	// OwnerOf returns the team/stage whose jobs may appear as an app, or "". If it is nil, all jobs may.
@@ -82,12 +85,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // keep their backends and try another scheduler.
 func (s *Server) current() (*snapshot, error) {
 	snap, reason := s.snapshot.Load(), ""
-	switch {
+	switch verdict := s.Freshness(); {
 	case s.Upstream != nil && s.Upstream.apps.Load() == nil:
 		reason = "has not read the old Marathon's apps yet: see its log, or unset marathon.merge.url"
 	case snap == nil:
 		reason = "has not read its journal yet"
-	case s.Engine.Status().Problem != "":
+	case verdict.State == freshness.Behind, verdict.Isolated:
 		reason = "is cut off from the others, so its list may be outdated"
 	default:
 		return snap, nil

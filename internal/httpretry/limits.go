@@ -1,0 +1,80 @@
+package httpretry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"sync/atomic"
+	"time"
+)
+
+var errNoResponse = errors.New("no response")
+
+// Limits bound the silence of a server.
+type Limits struct {
+	Header time.Duration // until the header of the response
+	Body   time.Duration // for each read of its body; 0 means no limit
+}
+
+// Once sends a request without retries. The limit for the header starts when the transport looks for a connection, so
+// it does not apply to requests within a process.
+func Once(c *http.Client, r *http.Request, limits Limits) (*http.Response, error) {
+	ctx, cancel := context.WithCancelCause(r.Context())
+	e := &exchange{cancel: cancel}
+	timer := e.abortAfter(limits.Header)
+	timer.Stop()
+	defer timer.Stop()
+	resp, err := c.Do(r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { timer.Reset(limits.Header) },
+		GotConn: func(got httptrace.GotConnInfo) { e.conn.Store(&got.Conn) },
+	})))
+	if err != nil {
+		cancel(nil)
+		var failed *url.Error
+		if cause := context.Cause(ctx); errors.Is(cause, errNoResponse) && errors.As(err, &failed) {
+			failed.Err = cause
+		}
+		return nil, err
+	}
+	resp.Body = limitedBody{resp.Body, e, limits.Body}
+	return resp, nil
+}
+
+// exchange is a request in progress.
+type exchange struct {
+	cancel context.CancelCauseFunc
+	conn   atomic.Pointer[net.Conn]
+}
+
+// abortAfter also closes the connection, on which HTTP/2 would send the next request to the same frozen server.
+func (e *exchange) abortAfter(limit time.Duration) *time.Timer {
+	return time.AfterFunc(limit, func() {
+		e.cancel(fmt.Errorf("%w within %s", errNoResponse, limit))
+		if conn := e.conn.Load(); conn != nil {
+			(*conn).Close()
+		}
+	})
+}
+
+type limitedBody struct {
+	body     io.ReadCloser
+	exchange *exchange
+	limit    time.Duration
+}
+
+func (b limitedBody) Read(p []byte) (int, error) {
+	if b.limit > 0 {
+		defer b.exchange.abortAfter(b.limit).Stop()
+	}
+	return b.body.Read(p)
+}
+
+func (b limitedBody) Close() error {
+	defer b.exchange.cancel(nil)
+	return b.body.Close()
+}
