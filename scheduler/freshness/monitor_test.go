@@ -43,6 +43,7 @@ func TestMonitor(t *testing.T) {
 	type peers = map[string]api.Scheduler
 	leader := func(index uint64) api.Scheduler { return api.Scheduler{Role: api.RoleLeader, Index: index} }
 	alone := api.Scheduler{Role: api.RoleLeader, Index: 10, Schedulers: []string{"a"}}
+	electing := api.Scheduler{Index: 11, Schedulers: []string{"b"}}
 	for name, test := range map[string]struct {
 		cutOff      bool
 		peers       peers
@@ -57,7 +58,7 @@ func TestMonitor(t *testing.T) {
 		"all were just cut off": {true, peers{"a": leader(10)}, freshness.Current, "", false},
 		"another leads":         {true, peers{"b": leader(11)}, freshness.Behind, "b", true},
 		"a peer sees a leader":  {true, peers{"b": {Index: 11, Lag: new(uint64)}}, freshness.Behind, "b", true},
-		"others are electing":   {true, peers{"b": {Index: 11, Schedulers: []string{"b"}}}, freshness.Behind, "b", true},
+		"others are electing":   {true, peers{"b": electing}, freshness.Behind, "b", true},
 		"ZooKeeper is down":     {true, peers{"a": {Index: 10}}, freshness.Leaderless, "", false},
 		"down, a peer is ahead": {true, peers{"a": {Index: 11}, "b": {Index: 12}}, freshness.Leaderless, "b", true},
 		"isolated":              {true, peers{}, freshness.Leaderless, "", true},

@@ -21,7 +21,8 @@ func errBehind() *problem {
 
 // mayDelegate reports whether a peer could serve a read. Requests take only one hop, so that they cannot loop.
 func (s *relay) mayDelegate(r *http.Request) bool {
-	needsThisProcess := s.operations.lookup(r).servedBy.pinned || isWebSocket(r) || inProcessPrincipal(r.Context()) != nil
+	isPinned := s.operations.lookup(r).servedBy.pinned
+	needsThisProcess := isPinned || isWebSocket(r) || inProcessPrincipal(r.Context()) != nil
 	return !needsThisProcess && r.Header.Get(api.HeaderForwardedBy) == ""
 }
 

@@ -15,8 +15,8 @@ import (
 // A standby's state is a moment behind the leader's, and a load balancer may send it the request that follows a write.
 // So it catches up with the leader's index, like a follower with Raft's ReadIndex, in two cases: the client asks for a
 // consistent read, or the response would say that a token, role or object does not exist. Other reads cost no request
-// to the leader. If the leader cannot be reached, the standby catches up with the index that its peers last reported, so
-// that reads outlast a failover.
+// to the leader. If the leader cannot be reached, the standby catches up with the index that its peers last reported,
+// so that reads outlast a failover.
 
 // How long a read waits for a standby to catch up: before the leader serves it instead, and if the leader cannot.
 const (
