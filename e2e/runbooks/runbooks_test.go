@@ -1,6 +1,7 @@
 package runbooks
 
 import (
+	"encoding/json"
 	"syscall"
 	"testing"
 
@@ -39,10 +40,13 @@ var procedures = []struct {
 	{"replace-machine", replaceMachine, losesConnections, testtier.All},
 	{"no-leader", killAndStartAll, losesConnections, testtier.All},
 	{"zookeeper-unavailable", loseQuorum, losesNothing, testtier.All},
+	{"zookeeper-restarts", restartZooKeeper, losesNothing, testtier.All},
+	{"rotate-secrets-key", rotateSecretsKey, losesNothing, testtier.All},
 	{"mistaken-deploy", stopMistakenDeploy, losesNothing, testtier.All},
 	{"hold-work", holdWork, losesNothing, testtier.All},
 	{"admin-token-lost", replaceAdminToken, losesConnections, testtier.All},
 	{"framework-removed", replaceFramework, losesTasks, testtier.All},
+	{"agent-gone", markAgentGone, losesTasks, testtier.All},
 }
 
 func TestRunbooks(t *testing.T) {
@@ -217,4 +221,27 @@ func replaceFramework(w *workload) {
 	w.await("grep 'subscribed to mesos' " + first.Log)
 	w.stop(first)
 	w.startAll()
+}
+
+// restartZooKeeper restarts one server after the other, as after a full disk.
+func restartZooKeeper(w *workload) {
+	for _, server := range w.ensemble {
+		server.Kill()
+		require.NoError(w, server.Restart())
+		zktest.AwaitQuorum(w.T, w.ensemble...)
+	}
+}
+
+func rotateSecretsKey(w *workload) {
+	w.must("perigee secret key secrets.key --add")
+	w.await("perigee secret reseal")
+}
+
+// markAgentGone gives up the agent that does not have the database.
+func markAgentGone(w *workload) {
+	const agentIDs = ` -o json | grep -oE '[0-9a-f-]{36}-S[0-9]+' | sort -u`
+	kept := w.must("perigee volume list" + agentIDs)
+	gone := w.must("perigee agent list" + agentIDs + " | grep -vx " + kept)
+	require.NoError(w, w.mesos.Operate(json.RawMessage(
+		`{"type":"MARK_AGENT_GONE","mark_agent_gone":{"agent_id":{"value":"`+gone+`"}}}`), nil))
 }
