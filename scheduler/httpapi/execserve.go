@@ -134,6 +134,24 @@ func (x *execution) runInTask(ctx context.Context, allowed *permit) (int, error)
 	return p.Wait(x.connCtx)
 }
 
+// cancelOn returns an error of the client's connection. If there is one, it first cancels a command on a volume, whose
+// job is paused after any other interruption. A job that was resumed during the command counts on its success, and a
+// proxy may have dropped the connection, so that is no cancellation.
+func (x *execution) cancelOn(clientErr error, p *taskexec.Process) error {
+	if clientErr == nil || x.volume == "" {
+		return clientErr
+	}
+	if wasResumed := x.wasPaused && !x.isJobPaused(); !wasResumed {
+		p.Cancel()
+	}
+	return clientErr
+}
+
+func (x *execution) isJobPaused() bool {
+	v := x.Scheduler.View()
+	return v.Job(v.Volume(x.volume).GetJob()).GetPaused()
+}
+
 // start starts a command through the task's executor. The agent starts it if that executor is too old, or cannot reach
 // this scheduler. stop cancels ctx.
 func (x *execution) start(ctx context.Context, stop func(error), c taskexec.Command) (*taskexec.Process, error) {

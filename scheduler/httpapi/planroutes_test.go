@@ -17,8 +17,9 @@ func TestPlan_WarnsOfTheRoutesOfOthers(t *testing.T) {
 		w := begin(t)
 		w.features()
 		w.put("web/prod/site", spec("http"))
-		own := w.must("POST", "/v1/jobs/web/prod/next/plan", spec("http@mesos")).body
-		foreign := w.must("POST", "/v1/jobs/ads/prod/site/plan", spec("http_site-prod-web@mesos")).body
+		own := w.do("POST", "/v1/jobs/web/prod/next/plan", spec("http@mesos")).body
+		foreign := w.do("POST", "/v1/jobs/ads/prod/site/plan", spec("http_site-prod-web@mesos")).body
+		require.Contains(t, own, `"action":"create"`)
 		for _, warning := range []string{"has the same rule", "no service of this job"} {
 			require.NotContains(t, own, warning)
 			require.Contains(t, foreign, warning)

@@ -19,7 +19,6 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
-	"github.com/perigee-sched/perigee/scheduler/tasks/taskexec"
 )
 
 // releaseTimeout is how long to wait for the end of a one-off task whose command is over.
@@ -179,24 +178,6 @@ func (x *execution) runOnVolume(ctx context.Context, allowed *permit) (status in
 		err = newProblem(http.StatusConflict, "the task on volume %s: %s", x.volume, failure).withKind("conflict")
 	}
 	return status, err
-}
-
-func (x *execution) isJobPaused() bool {
-	v := x.Scheduler.View()
-	return v.Job(v.Volume(x.volume).GetJob()).GetPaused()
-}
-
-// cancelOn returns an error of the client's connection. If there is one, it first cancels a command on a volume, whose
-// job is paused after any other interruption. A job that was resumed during the command counts on its success, and a
-// proxy may have dropped the connection, so that is no cancellation.
-func (x *execution) cancelOn(clientErr error, p *taskexec.Process) error {
-	if clientErr == nil || x.volume == "" {
-		return clientErr
-	}
-	if wasResumed := x.wasPaused && !x.isJobPaused(); !wasResumed {
-		p.Cancel()
-	}
-	return clientErr
 }
 
 // awaitOneOff waits until the task for a permit runs, and sets x.task.
