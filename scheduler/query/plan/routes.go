@@ -45,8 +45,11 @@ func (p *planner) isForeignService(reference string) bool {
 
 // isRuleOfOtherTeam searches the JSON of specs, since parsing all of them would take too long.
 func (p *planner) isRuleOfOtherTeam(rule string) (found bool) {
-	value, _ := json.Marshal(rule) // it is a string
-	entry, team := append([]byte(`.rule":`), value...), api.JobKey(p.Job).Team()
+	text := bytes.NewBufferString(`.rule":`)
+	encoder := json.NewEncoder(text)
+	encoder.SetEscapeHTML(false) // as in stored specs
+	_ = encoder.Encode(rule)     // it is a string
+	entry, team := bytes.TrimSpace(text.Bytes()), api.JobKey(p.Job).Team()
 	p.state.Jobs("", func(j *record.Job) bool {
 		found = api.JobKey(j.Key).Team() != team && bytes.Contains(p.state.Deploy(j.Key, j.Deploy).GetSpec(), entry)
 		return !found
