@@ -48,7 +48,7 @@ func sampleValue(f protoreflect.FieldDescriptor) protoreflect.Value {
 		return protoreflect.ValueOfInt32(3)
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(4)
-	case protoreflect.Uint32Kind:
+	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
 		return protoreflect.ValueOfUint32(5)
 	case protoreflect.Uint64Kind:
 		return protoreflect.ValueOfUint64(6)
