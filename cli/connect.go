@@ -2,8 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/http"
 	"os/user"
@@ -43,7 +41,8 @@ func (a *app) connection() (*connection, error) {
 		}
 		ca = cmp.Or(ca, c.CA)
 	}
-	conn := &connection{url: d.url, http: &http.Client{Transport: newTransport(ca)}}
+	transport := &caTransport{readCA: a.rereadCA, ca: ca, base: newTransport(ca)}
+	conn := &connection{url: d.url, http: &http.Client{Transport: transport}}
 	conn.http.CheckRedirect = redirect.WithoutCredentials
 	switch {
 	case a.hasExplicitToken():
@@ -92,17 +91,6 @@ func (t beforeWrite) RoundTrip(r *http.Request) (*http.Response, error) {
 		t.notify()
 	}
 	return t.base.RoundTrip(r)
-}
-
-// newTransport returns a transport that trusts the certificates in ca, or the system's if it is "".
-func newTransport(ca string) *http.Transport {
-	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.MaxIdleConnsPerHost = 16
-	if ca != "" {
-		t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}
-		t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(ca))
-	}
-	return t
 }
 
 // client returns a client for the scheduler that the user selected.

@@ -82,9 +82,20 @@ func (a *app) readToken() (string, error) {
 	return parseToken(string(text), path)
 }
 
+func (a *app) caFile() string { return cmp.Or(a.ca, getenv(a.Environ, "PERIGEE_CA")) }
+
+// rereadCA is like readCA, but returns "" after an error, and for a pipe, which can be read only once.
+func (a *app) rereadCA() string {
+	if info, err := os.Stat(a.caFile()); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	ca, _ := a.readCA()
+	return ca
+}
+
 // readCA returns the certificates of --ca or PERIGEE_CA in PEM format, or "".
 func (a *app) readCA() (string, error) {
-	path := cmp.Or(a.ca, getenv(a.Environ, "PERIGEE_CA"))
+	path := a.caFile()
 	if path == "" {
 		return "", nil
 	}

@@ -24,6 +24,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/internal/httpretry"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
@@ -89,8 +90,7 @@ func New(base string, options ...Option) (*Client, error) {
 	}
 	u.Path, u.RawPath = strings.TrimRight(u.Path, "/"), strings.TrimRight(u.RawPath, "/")
 	u.RawQuery, u.Fragment = "", ""
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConnsPerHost = 16
+	transport := httpretry.NewTransport()
 	c := &Client{
 		base: u, http: &http.Client{Transport: transport}, userAgent: "perigee-client", timeout: 3 * time.Second,
 		onLost: func(error) {},

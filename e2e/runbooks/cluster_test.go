@@ -37,7 +37,7 @@ type cluster struct {
 	address    string // of HAProxy
 	storeURL   string // for outputs
 	token      string
-	nextCA     *tlstest.Authority // everything but the schedulers trusts it from the start
+	nextCA     *tlstest.Authority // all but the schedulers and the watcher trust it from the start
 }
 
 // scheduler has a proxy on each of its links.

@@ -99,7 +99,8 @@ func startWorkload(t *testing.T) *workload {
 		w.must("perigee deploy " + name + ".yaml")
 	}
 	w.volume = w.must(`perigee volume list | awk 'NR == 2 {print $1}'`)
-	w.background("watcher", "perigee endpoint list shop/test/web --watch --template haproxy-servers --file endpoints")
+	w.background("watcher", "perigee endpoint list shop/test/web --ca ca.pem --watch "+
+		"--template haproxy-servers --file endpoints")
 	return w
 }
 

@@ -21,11 +21,22 @@ type Limits struct {
 	Body   time.Duration // for each read of its body; 0 means no limit
 }
 
+// pingTimeout is how long a connection may be silent before a ping, and after it.
+const pingTimeout = 10 * time.Second
+
+// NewTransport returns a transport for the API. Over HTTP/2, it notices a frozen server during a long poll or a stream.
+func NewTransport() *http.Transport {
+	t := http.DefaultTransport.(*http.Transport).Clone()
+	t.MaxIdleConnsPerHost = 16
+	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingTimeout, PingTimeout: pingTimeout}
+	return t
+}
+
 // Once sends a request without retries. The limit for the header starts when the transport looks for a connection, so
 // it does not apply to requests within a process.
 func Once(c *http.Client, r *http.Request, limits Limits) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
-	e := &exchange{cancel: cancel}
+	e := &exchange{caller: r.Context(), cancel: cancel}
 	timer := e.abortAfter(limits.Header)
 	timer.Stop()
 	defer timer.Stop()
@@ -47,6 +58,7 @@ func Once(c *http.Client, r *http.Request, limits Limits) (*http.Response, error
 
 // exchange is a request in progress.
 type exchange struct {
+	caller context.Context
 	cancel context.CancelCauseFunc
 	conn   atomic.Pointer[net.Conn]
 }
@@ -71,7 +83,12 @@ func (b limitedBody) Read(p []byte) (int, error) {
 	if b.limit > 0 {
 		defer b.exchange.abortAfter(b.limit).Stop()
 	}
-	return b.body.Read(p)
+	n, err := b.body.Read(p)
+	isLost := err != nil && err != io.EOF && b.exchange.caller.Err() == nil
+	if isLost && !errors.Is(err, io.ErrUnexpectedEOF) { // HTTP/2 has errors of its own for that
+		err = fmt.Errorf("%w: %w", io.ErrUnexpectedEOF, err)
+	}
+	return n, err
 }
 
 func (b limitedBody) Close() error {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/internal/retry"
@@ -55,6 +56,9 @@ func isTransient(resp *http.Response, err error) bool {
 	}
 	var timeout net.Error // of the TLS handshake
 	if errors.As(err, &timeout) && timeout.Timeout() {
+		return true
+	}
+	if strings.HasSuffix(err.Error(), "http2: client connection lost") { // after a ping; net/http does not export it
 		return true
 	}
 	return errors.Is(err, errNoResponse) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
