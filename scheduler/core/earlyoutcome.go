@@ -66,9 +66,9 @@ func (ts *tasks) applyOutcome(
 func interruptedWork(spec *api.Spec) string {
 	switch hasHooks, hasOutputs := len(spec.After) > 0, len(spec.Outputs) > 0; {
 	case hasHooks && hasOutputs:
-		return "its hooks or uploads were interrupted, so outputs are missing"
+		return "its hooks or uploads were interrupted, so outputs may be missing"
 	case hasOutputs:
-		return "its upload was interrupted, so outputs are missing"
+		return "its upload was interrupted, so outputs may be missing"
 	case hasHooks:
 		return "its hooks were interrupted"
 	}
