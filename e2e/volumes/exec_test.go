@@ -93,7 +93,8 @@ func TestVolumeExec_RepairsAnInstanceThatCrashLoops(t *testing.T) {
 func TestVolumeExec_HasTheTemplatesOfItsJob(t *testing.T) {
 	t.Parallel()
 	w := beginVolumes(t, e2e.ClusterOf(t, e2e.Agents(1)...))
-	w.Must("deploy", w.JobFile("db", `kind: service
+	w.Must("deploy", w.JobFile("db", `job: JOB
+kind: service
 resources: {cpus: 0.1, memory: 32MiB}
 command: exec sleep 1000
 ports: [sql]
