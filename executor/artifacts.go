@@ -4,6 +4,7 @@ import (
 	"context"
 	"log"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -68,6 +69,7 @@ func (t *task) usesTrees() bool {
 func (t *task) openTrees(ctx context.Context, f *artifact.Fetcher) error {
 	artifacts := t.definition.Spec.Artifacts
 	t.trees = make(artifact.Layers, len(artifacts))
+	defer t.evictIfGrown() // only once, since it reads the whole cache
 	for i := 0; i < len(artifacts) && t.usesTrees(); i++ {
 		tree, err := f.Tree(ctx, artifacts[i])
 		if err != nil {
@@ -79,11 +81,16 @@ func (t *task) openTrees(ctx context.Context, f *artifact.Fetcher) error {
 		if tree.NeedsSync() {
 			t.inBackground("sync the artifact cache", tree.Sync)
 		}
-		if tree.IsNew() {
-			t.startEviction()
-		}
 	}
 	return nil
+}
+
+// evictIfGrown starts an eviction if the task has added a tree to the cache.
+func (t *task) evictIfGrown() {
+	isNew := func(tree *artifact.Tree) bool { return tree != nil && tree.IsNew() }
+	if slices.ContainsFunc(t.trees, isNew) {
+		t.startEviction()
+	}
 }
 
 func (t *task) startEviction() {
@@ -128,17 +135,13 @@ func (t *task) copyArtifacts(ctx context.Context, f *artifact.Fetcher, r *api.Ar
 
 // closeTrees lets the cache evict the task's artifacts. If they are new, it may exceed its size only now.
 func (t *task) closeTrees() {
-	hasNew := false
 	for _, tree := range t.trees {
 		if tree != nil {
 			tree.Close()
-			hasNew = hasNew || tree.IsNew()
 		}
 	}
+	t.evictIfGrown()
 	t.trees = nil
-	if hasNew {
-		t.startEviction()
-	}
 }
 
 // unchangedArtifacts returns a function that reports whether a file in t.root is as an artifact has it.

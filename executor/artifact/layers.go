@@ -19,47 +19,6 @@ import (
 // Layers are the trees below a sandbox in an overlay, in the order of the job's artifacts. Later ones are on top.
 type Layers []*Tree
 
-// Conflict returns a path at which an overlay would show something else than copies in the sandbox would, or "".
-// It looks only into directories that two of them have.
-func (l Layers) Conflict(sandbox string) string {
-	for i, tree := range l {
-		if name := conflict(sandbox, tree.Dir, ".", false); name != "" {
-			return name
-		}
-		for _, earlier := range l[:i] {
-			a, b := earlier, tree
-			if a.Entries > b.Entries {
-				a, b = b, a
-			}
-			if name := conflict(a.Dir, b.Dir, ".", tree.file == ""); name != "" {
-				return name
-			}
-		}
-	}
-	return ""
-}
-
-// conflict returns a path below dir that both a and b have, unless it is a directory in both or may be replaced.
-func conflict(a, b, dir string, replacesFiles bool) string {
-	entries, err := os.ReadDir(filepath.Join(a, dir))
-	if err != nil {
-		return dir
-	}
-	for _, e := range entries {
-		name := path.Join(dir, e.Name())
-		switch other, err := os.Lstat(filepath.Join(b, name)); {
-		case errors.Is(err, fs.ErrNotExist):
-		case err != nil || e.IsDir() != other.IsDir() || !e.IsDir() && !replacesFiles:
-			return name
-		case e.IsDir():
-			if name := conflict(a, b, name, replacesFiles); name != "" {
-				return name
-			}
-		}
-	}
-	return ""
-}
-
 // Dirs returns the directories from the bottom up. An overlay rejects duplicates, so it keeps only the topmost.
 func (l Layers) Dirs() (dirs []string) {
 	for i, tree := range l {
