@@ -115,6 +115,8 @@ type request struct {
 	body   []byte
 	// noRetry marks a read that is about one scheduler, so that another cannot respond instead.
 	noRetry bool
+	// mayBeQuiet marks a response without heartbeats, whose silence the caller limits itself.
+	mayBeQuiet bool
 }
 
 // send sends a request. A response other than 2xx becomes an *api.Problem. The scheduler does not process requests

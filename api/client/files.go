@@ -95,7 +95,7 @@ func (c *Client) FollowFileAfter(
 	if len(last) > 0 {
 		q.Set("after", base64.RawURLEncoding.EncodeToString(last[max(0, len(last)-resumeContextBytes):]))
 	}
-	return c.getBody(ctx, contentPath(task), q)
+	return c.followQuiet(ctx, contentPath(task), q, c.checkResponds)
 }
 
 // DownloadFile reads a whole file. The caller must close it.

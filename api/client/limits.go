@@ -14,8 +14,8 @@ const responseTimeout = 70 * time.Second
 // do sends req, which was built from r, with time limits. It retries reads.
 func (c *Client) do(req *http.Request, r request) (*http.Response, error) {
 	limits := httpretry.Limits{Header: r.serverWait(), Body: responseTimeout}
-	if r.query.Has("follow") {
-		limits.Body = 0 // a task may be silent for any time
+	if r.mayBeQuiet {
+		limits.Body = 0
 	}
 	if r.method == http.MethodGet && !r.noRetry && c.timeout > 0 {
 		return httpretry.Read(c.http, req, limits)

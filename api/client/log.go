@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,30 +29,94 @@ type LogOptions struct {
 // ReadLog reads the log of a task line by line, across rotated files, in constant memory. With Follow, it
 // also waits for a task that has yet to be placed and for its first line. The caller must close it.
 func (c *Client) ReadLog(ctx context.Context, task string, o LogOptions) (*Log, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	l := &Log{client: c, ctx: ctx, task: task, options: o}
+	l.body = closerFunc(cancel)
+	if err := l.connect(); err != nil {
+		cancel()
+		return nil, err
+	}
+	return l, nil
+}
+
+// Log reads the log of a task.
+type Log struct {
+	logLines
+	client  *Client
+	ctx     context.Context // ends with Close
+	task    string
+	options LogOptions // for the rest of the log
+	// disconnect closes the current response.
+	disconnect func()
+}
+
+type closerFunc func()
+
+func (f closerFunc) Close() error {
+	f()
+	return nil
+}
+
+// errReconnect ends a silent response, so that a new one shows whether a scheduler still serves the log. Unlike a
+// separate request, that also replaces a frozen scheduler behind a load balancer.
+var errReconnect = errors.New("the log is silent")
+
+func (l *Log) connect() error {
+	o := l.options
+	path := "/v1/tasks/" + url.PathEscape(l.task) + "/log"
 	q := url.Values{"lines": {strconv.Itoa(o.Lines)}}
 	setParam(q, "stream", o.Stream)
 	setParam(q, "process", o.Process)
 	setParam(q, "after", o.After)
+	var body io.ReadCloser
+	var err error
 	if o.Follow {
 		q.Set("follow", "true")
+		body, err = l.client.followQuiet(l.ctx, path, q, l.checkSilence)
+	} else {
+		body, err = l.client.getBody(l.ctx, path, q)
 	}
-	body, err := c.getBody(ctx, "/v1/tasks/"+url.PathEscape(task)+"/log", q)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return &Log{logLines{body: body, lines: bufio.NewReaderSize(body, 64<<10)}}, nil
+	detach := context.AfterFunc(l.ctx, func() { body.Close() })
+	l.disconnect = func() { detach(); body.Close() }
+	l.lines = bufio.NewReaderSize(body, 64<<10)
+	return nil
 }
 
-// Log reads the log of a task.
-type Log struct{ logLines }
+func (l *Log) reconnect() error {
+	l.disconnect()
+	err := l.connect()
+	if err != nil && !isPermanent(err) {
+		return fmt.Errorf("%w: %w", io.ErrUnexpectedEOF, err)
+	}
+	return err
+}
+
+// checkSilence is a silenceCheck. It runs only while Next waits.
+func (l *Log) checkSilence(ctx context.Context) error {
+	if startsAtEnd := l.options.Lines == 0 && l.options.After == ""; startsAtEnd { // a new response could skip lines
+		return l.client.checkResponds(ctx)
+	}
+	return errReconnect
+}
 
 // Next returns the next line. It returns io.EOF at the end of the log, and io.ErrUnexpectedEOF when the
 // connection or the scheduler is lost. In that case, the log can be resumed after the last line's Place.
+// It waits for a quiet task without a limit, but notices a frozen scheduler within two minutes.
 func (l *Log) Next() (*api.LogLine, error) {
 	line := new(api.LogLine)
-	if err := l.next(line); err != nil {
-		return nil, err
+	err := l.next(line)
+	for errors.Is(err, errReconnect) {
+		if err = l.reconnect(); err == nil {
+			err = l.next(line)
+		}
 	}
+	if err != nil {
+		return nil, cmp.Or(l.ctx.Err(), err)
+	}
+	l.options.After = line.Place
 	return line, nil
 }
 
