@@ -48,6 +48,8 @@ type Monitor struct {
 	streams      context.Context
 	endStreams   context.CancelFunc
 	streamsSince time.Time
+	state        context.Context // lasts as long as the verdict's State
+	endState     context.CancelFunc
 }
 
 // New returns a Monitor.
@@ -55,7 +57,15 @@ func New(o Options) *Monitor {
 	m := &Monitor{opts: o, peers: map[string]*peer{}}
 	m.judge.verdict = Verdict{State: Current, ConfirmedAt: time.Now()}
 	m.streams, m.endStreams = context.WithCancel(context.Background())
+	m.state, m.endState = context.WithCancel(context.Background())
 	return m
+}
+
+// NextState returns a context that ends when the State of the verdict next changes.
+func (m *Monitor) NextState() context.Context {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state
 }
 
 // Verdict returns the latest verdict, and a context that ends when the streams that were opened under it must end,
@@ -114,6 +124,8 @@ func (m *Monitor) decide(e evidence) {
 	if next.State != prev.State {
 		m.opts.Log.Info("freshness of the state changed", "state", next.State, "index", e.local.Index,
 			"reads_from", cmp.Or(next.Source, e.local.Address))
+		m.endState()
+		m.state, m.endState = context.WithCancel(context.Background())
 	}
 	fellBehind := next.State == Behind && prev.State != Behind
 	shouldRebalance := next.Isolated && e.now.Sub(m.streamsSince) >= isolatedStreamLife

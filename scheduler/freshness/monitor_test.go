@@ -96,3 +96,17 @@ func TestMonitor(t *testing.T) {
 		})
 	}
 }
+
+func TestMonitor_IsolationNeedsNoGracePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &cluster{local: freshness.Local{Address: "c", Loaded: true, Index: 10, Writer: "a", CutOff: true}}
+		m := freshness.New(freshness.Options{Local: c.getLocal, Fetch: c.fetch, Log: slog.New(slog.DiscardHandler)})
+		changed := m.NextState()
+		go m.Run(t.Context())
+		<-time.After(1500 * time.Millisecond)
+		verdict, _ := m.Verdict()
+		require.True(t, verdict.Isolated)
+		require.Error(t, changed.Err())
+		require.NoError(t, m.NextState().Err())
+	})
+}

@@ -72,7 +72,7 @@ func (j *judge) decide(e evidence) Verdict {
 	v.Leader, v.LeaderIndex = e.leader()
 	j.trackProgress(e)
 	v.State = j.nextState(e)
-	v.Isolated = v.State == Leaderless && e.peers > 0 && len(e.responses) == 0 && e.local.CutOff
+	v.Isolated = v.State == Leaderless && e.isIsolated()
 	v.Source = ""
 	if v.State != Current {
 		v.Source = e.source()
@@ -115,7 +115,8 @@ func (j *judge) nextState(e evidence) State {
 	if j.missedAt.IsZero() {
 		j.missedAt = e.now
 	}
-	if e.now.Sub(j.missedAt) < electionGrace {
+	mayBeHandover := e.now.Sub(j.missedAt) < electionGrace && !e.isIsolated()
+	if mayBeHandover {
 		return j.verdict.State
 	}
 	return Leaderless
@@ -129,6 +130,9 @@ func (j *judge) isLagging(now time.Time) bool {
 	stall := min(lag, now.Sub(j.movedAt))
 	return stall >= maxStall || lag >= maxLag
 }
+
+// isIsolated reports whether neither ZooKeeper nor any peer responds.
+func (e evidence) isIsolated() bool { return e.local.CutOff && e.peers > 0 && len(e.responses) == 0 }
 
 // leader returns the leader's index, and its address if it has responded itself.
 func (e evidence) leader() (address string, index uint64) {

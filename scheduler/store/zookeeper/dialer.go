@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -21,6 +22,8 @@ import (
 type dialer struct {
 	tls              TLS
 	handshakeTimeout time.Duration // how long to wait for a server's first response
+
+	receivedAt atomic.Pointer[time.Time] // when a server last sent data
 
 	mu           sync.Mutex
 	timeout      time.Duration          // as granted by the server
@@ -169,6 +172,10 @@ type conn struct {
 
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
+	if n > 0 {
+		now := time.Now()
+		c.dialer.receivedAt.Store(&now)
+	}
 	if len(c.head) < headBytes {
 		c.head = append(c.head, b[:min(n, headBytes-len(c.head))]...)
 		if len(c.head) == headBytes {

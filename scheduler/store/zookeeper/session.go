@@ -124,6 +124,15 @@ func (s *Session) Reconnected() <-chan struct{} {
 // Timeout returns the session timeout that the server granted.
 func (s *Session) Timeout() time.Duration { return s.dialer.sessionTimeout() }
 
+// LastResponse returns when a server last sent anything, or the zero time. The library notices a link that drops
+// packets only two thirds of a session timeout later.
+func (s *Session) LastResponse() time.Time {
+	if at := s.dialer.receivedAt.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
 // LastContact returns when the latest acknowledged write was sent. The session was alive then. Reads prove nothing,
 // because a partitioned server still responds to them.
 func (s *Session) LastContact() time.Time {

@@ -224,3 +224,22 @@ func TestSkewBetweenSchedulersIsLogged(t *testing.T) {
 	count(agree, 2, 1, 1)
 	count(differ, 4, 2, 2)
 }
+
+// The wait for a new connection counts from the last response, so attempts to connect must not renew that.
+func TestSilentLink_ClearsTheMembers(t *testing.T) {
+	t.Parallel()
+	proxy, err := zktest.NewProxy(server.Server(t).Address)
+	require.NoError(t, err)
+	t.Cleanup(proxy.Close)
+	l := open(t, server.Chroot(t), Options{Address: "a:1"}, proxy.Address)
+	awaitMembers(t, l, "it is a member", func(all []lease.Member) bool { return len(all) == 1 })
+	s, err := l.client.Session(t.Context())
+	require.NoError(t, err)
+	disconnected := s.Reconnected()
+	proxy.DropResponses(true)
+	<-disconnected
+	noticedAt := time.Now()
+	awaitMembers(t, l, "the members are unknown", func(all []lease.Member) bool { return len(all) == 0 })
+	require.NotZero(t, s.LastResponse())
+	require.True(t, s.LastResponse().Before(noticedAt))
+}

@@ -108,10 +108,10 @@ func (l *Lease) observeSession(ctx context.Context, s *zookeeper.Session) error 
 	}
 }
 
-// waitConnected waits for a connection, for at most a session timeout. After that, a different leader
+// waitConnected waits for a connection, until a session timeout after the last response. After that, a different leader
 // may have been elected.
 func (l *Lease) waitConnected(ctx context.Context, s *zookeeper.Session) error {
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout())
+	ctx, cancel := context.WithDeadline(ctx, s.LastResponse().Add(s.Timeout()))
 	defer cancel()
 	return s.Ready(ctx)
 }
