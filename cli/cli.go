@@ -21,7 +21,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -86,7 +85,7 @@ type app struct {
 	isTokenEmpty   bool         // likewise
 	skipSavedToken bool         // the command needs none, and the saved one may be invalid
 	selected       *destination // set by destination
-	staleWarning   sync.Once
+	outages        outages
 }
 
 func (a *app) root(extra []*cobra.Command) *cobra.Command {

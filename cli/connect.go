@@ -74,9 +74,9 @@ func (a *app) connection() (*connection, error) {
 		conn.http.Transport = beforeWrite{conn.http.Transport,
 			sync.OnceFunc(func() { fmt.Fprintf(a.Err, "Using cluster %s.\n", d) })}
 	}
-	conn.http.Transport = staleness.Transport{Base: conn.http.Transport, Warn: func(warning string) {
-		a.staleWarning.Do(func() { a.warn(warning) })
-	}}
+	conn.http.Transport = staleness.Transport{
+		Base: outageTransport{conn.http.Transport, a}, Warn: a.warnLeaderless, Resolve: a.resolveLeaderless,
+	}
 	return conn, nil
 }
 

@@ -38,6 +38,7 @@ func eventsCommand(a *app) *cobra.Command {
 		Example: "  perigee event list -f --job 'web/devel/*'\n  perigee event list --type 'task.*' -n 20",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			warnUnknownTypes(a.output, f.Type)
+			a.outages.isFollowing = follow
 			if follow && !cmd.Flags().Changed("last") {
 				last = 0
 			}

@@ -41,6 +41,7 @@ or run, the task and the line.`,
 			"  perigee logs --previous web/devel/hello/0\n  perigee logs --since 10m --grep timeout web/devel/hello",
 		ValidArgsFunction: completeTargets(a),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			a.outages.isFollowing = follow
 			t, err := logTarget(cmd.Context(), a.output, c, args[0])
 			if err != nil {
 				return err

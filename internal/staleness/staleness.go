@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -13,22 +14,17 @@ import (
 const Header = "X-Perigee-Stale"
 
 // Mark marks a response as stale.
-func Mark(h http.Header, age time.Duration) { h.Set(Header, strconv.Itoa(int(age.Seconds()))) }
+func Mark(h http.Header, age time.Duration) { h.Set(Header, formatAge(age)) }
 
-// Warning returns the warning for a stale response, or "" for any other.
-func Warning(h http.Header) string {
-	seconds, err := strconv.ParseUint(h.Get(Header), 10, 32)
-	if err != nil {
-		return ""
-	}
-	return fmt.Sprintf("the scheduler finds no leader, so this is its state of %s ago, which may be outdated",
-		time.Duration(seconds)*time.Second)
-}
+func formatAge(age time.Duration) string { return strconv.Itoa(int(age.Seconds())) }
 
 // Transport calls Warn for each stale response.
 type Transport struct {
 	Base http.RoundTripper
 	Warn func(warning string)
+	// Resolve is called when a stream of server-sent events is current, at its start or later. Unless it is nil, Warn is
+	// also called when an open stream becomes stale.
+	Resolve func()
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -37,8 +33,22 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if warning := Warning(resp.Header); warning != "" {
-		t.Warn(warning)
+	age := resp.Header.Get(Header)
+	t.warn(age)
+	if t.Resolve == nil || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {
+		return resp, nil
 	}
+	if age == "" {
+		t.Resolve()
+	}
+	resp.Body = &streamBody{ReadCloser: resp.Body, transport: t}
 	return resp, nil
+}
+
+// warn calls Warn if age is a number of seconds.
+func (t Transport) warn(age string) {
+	if seconds, err := strconv.ParseUint(age, 10, 32); err == nil {
+		t.Warn(fmt.Sprintf("the scheduler finds no leader, so this is its state of %s ago, which may be outdated",
+			time.Duration(seconds)*time.Second))
+	}
 }

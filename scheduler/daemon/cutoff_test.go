@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"net/http"
@@ -209,4 +210,41 @@ func TestSilentLeader_BlocksNoPage(t *testing.T) {
 			bubble.Advance(time.Second)
 		}
 	})
+}
+
+// awaitLine reads a stream up to a line with a prefix.
+func awaitLine(t *testing.T, stream *bufio.Scanner, prefix string) {
+	t.Helper()
+	for stream.Scan() {
+		if strings.HasPrefix(stream.Text(), prefix) {
+			return
+		}
+	}
+	require.Failf(t, "the stream has ended", "without %q: %v", prefix, stream.Err())
+}
+
+func TestOpenStreams_ReportAPeriodWithoutALeader(t *testing.T) {
+	t.Parallel()
+	bubble.RealTime(t, "ZooKeeper")
+	ctx, cancel := context.WithTimeout(t.Context(), bubble.Timeout)
+	defer cancel()
+	p := beginGroupWithTaskTime(t, 0, 0).start(withShortSession)
+	p.deployService("web/prod/shop", "1")
+	var streams []*bufio.Scanner
+	for _, path := range []string{"/v1/events", "/v1/endpoints/watch", "/v1/jobs/web/prod/shop/endpoints/watch"} {
+		r, err := http.NewRequestWithContext(ctx, http.MethodGet, p.Base()+path, nil)
+		require.NoError(t, err)
+		resp, err := http.DefaultClient.Do(r)
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		streams = append(streams, bufio.NewScanner(resp.Body))
+	}
+	p.proxy.Cut(true)
+	for _, stream := range streams {
+		awaitLine(t, stream, ": stale ")
+	}
+	p.proxy.Restore()
+	for _, stream := range streams {
+		awaitLine(t, stream, ": current")
+	}
 }

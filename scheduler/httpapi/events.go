@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humamux"
@@ -117,8 +118,17 @@ func (e *eventStream) run(ctx context.Context, follower *engine.Follower) {
 	}
 	startEventStream(e.w)
 	e.heartbeat(at)
-	for e.flush() && !e.w.head {
-		waitCtx, cancel := context.WithTimeout(ctx, e.s.Heartbeat)
+	notice := e.s.newStaleNotice(e.w)
+	var nextHeartbeat time.Time
+	for {
+		notice.update(&e.out)
+		if e.out.Len() > 0 { // events that the filter skips must not postpone the heartbeat
+			nextHeartbeat = time.Now().Add(e.s.Heartbeat)
+		}
+		if !e.flush() || e.w.head {
+			return
+		}
+		waitCtx, cancel := notice.waitContext(ctx, nextHeartbeat)
 		events, err := follower.Next(waitCtx)
 		cancel()
 		switch {
@@ -128,7 +138,7 @@ func (e *eventStream) run(ctx context.Context, follower *engine.Follower) {
 				e.flush()
 			}
 			return
-		case errors.Is(err, context.DeadlineExceeded):
+		case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 			e.heartbeat(at)
 			continue
 		case err != nil:

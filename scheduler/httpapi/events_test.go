@@ -197,6 +197,20 @@ func testEvents_HeartbeatAdvancesPosition(t *testing.T) {
 	})
 }
 
+func TestEvents_SkippedEventsDoNotPostponeHeartbeats(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := begin(t)
+		next := w.lines("?type=deploy_group.*")
+		for next() != "" { // skip the first heartbeat
+		}
+		began := time.Now()
+		bubble.Advance(10 * time.Second)
+		w.put("web/prod/hello", batch)
+		require.Equal(t, ": heartbeat", next())
+		require.Less(t, time.Since(began), 16*time.Second)
+	})
+}
+
 func TestEvents_RawStreamHasIDTypeAndData(t *testing.T) {
 	bubble.Run(t, testEvents_RawStreamHasIDTypeAndData)
 }

@@ -52,8 +52,10 @@ func (t *watchStream) run(ctx context.Context, v *engine.View) {
 		return
 	}
 	lastWrite := time.Now()
+	notice := t.s.newStaleNotice(t.w)
 	for {
 		began := time.Now()
+		notice.update(&t.out)
 		ev := t.poll(v)
 		if ev.state != nil {
 			t.write(ev)
@@ -75,7 +77,7 @@ func (t *watchStream) run(ctx context.Context, v *engine.View) {
 		if t.maxInterval > 0 && began.Add(t.maxInterval).Before(nextPoll) {
 			nextPoll = began.Add(t.maxInterval)
 		}
-		waitCtx, cancel := context.WithDeadline(ctx, nextPoll)
+		waitCtx, cancel := notice.waitContext(ctx, nextPoll)
 		_ = nextView(waitCtx, t.s.Scheduler, &v, pause) // on an error, v is still the latest
 		cancel()
 		if ctx.Err() != nil {

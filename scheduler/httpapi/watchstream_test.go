@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/freshness"
 )
 
 // busyScheduler is a scheduler whose journal grows constantly.
@@ -61,6 +62,7 @@ func TestWatchStream_LimitsEventRate(t *testing.T) {
 					Options: Options{
 						Scheduler: busyScheduler{began: time.Now(), every: c.every}, Heartbeat: time.Second,
 					},
+					monitor: freshness.New(freshness.Options{}),
 				}
 				recorder := httptest.NewRecorder()
 				w := &responseWriter{ResponseWriter: recorder}
