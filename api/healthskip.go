@@ -1,8 +1,6 @@
 package api
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 )
@@ -15,7 +13,6 @@ type HealthSkip struct {
 	For Duration `json:"for"`
 }
 
-// healthSkipMessage has a signature because agents do not authenticate the senders of framework messages.
 type healthSkipMessage struct {
 	Skip      HealthSkip `json:"skip_health"`
 	Signature []byte     `json:"skip_health_signature"`
@@ -23,21 +20,19 @@ type healthSkipMessage struct {
 
 // Sign returns the data of a framework message. key is the task's Definition.ExecKey.
 func (s HealthSkip) Sign(key string) []byte {
-	data, _ := json.Marshal(healthSkipMessage{s, s.mac(key)}) // numbers and bytes
+	data, _ := json.Marshal(healthSkipMessage{s, signatureOf(s, key)}) // numbers and bytes
 	return data
 }
 
 // VerifyHealthSkip returns the content of a framework message. ok is false unless Sign made it with the same key.
 func VerifyHealthSkip(data []byte, key string) (skip HealthSkip, ok bool) {
 	var m healthSkipMessage
-	if json.Unmarshal(data, &m) != nil || !hmac.Equal(m.Signature, m.Skip.mac(key)) {
+	if json.Unmarshal(data, &m) != nil || !isSigned(m.Skip, m.Signature, key) {
 		return HealthSkip{}, false
 	}
 	return m.Skip, true
 }
 
-func (s HealthSkip) mac(key string) []byte {
-	h := hmac.New(sha256.New, []byte(key))
-	fmt.Fprintf(h, "skip-health:%d:%d", s.Until, s.For.Millis())
-	return h.Sum(nil)
+func (s HealthSkip) signedText() string {
+	return fmt.Sprintf("skip-health:%d:%d", s.Until, s.For.Millis())
 }

@@ -10,14 +10,15 @@ import (
 )
 
 func TestTrust_NeedsTheTasksKey(t *testing.T) {
-	trust := api.Trust{CA: "our CA"}
+	trust := api.Trust{CA: "our CA", AgentCA: "of agents"}
 	got, ok := api.VerifyTrust(trust.Sign("key"), "key")
 	require.True(t, ok)
 	require.Equal(t, trust, got)
 	for name, data := range map[string][]byte{
-		"another key":     trust.Sign("other"),
-		"another CA":      bytes.Replace(trust.Sign("key"), []byte("our CA"), []byte("its CA"), 1),
-		"another message": api.HealthSkip{}.Sign("key"),
+		"another key":      trust.Sign("other"),
+		"another CA":       bytes.Replace(trust.Sign("key"), []byte("our CA"), []byte("its CA"), 1),
+		"another agent CA": bytes.Replace(trust.Sign("key"), []byte("of agents"), []byte("of others"), 1),
+		"another message":  api.HealthSkip{}.Sign("key"),
 	} {
 		_, ok := api.VerifyTrust(data, "key")
 		require.False(t, ok, name)

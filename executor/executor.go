@@ -222,7 +222,7 @@ func (x *Executor) launch(l agent.Launch) {
 			d.Image = nil // only guests have images
 		}
 		t.definition, t.budget, t.unlisted = d, newStopBudget(d.Spec.Stop.Grace.Std()), data.Unlisted
-		t.trust.Set(api.Trust{CA: d.CA, ExtraCA: d.ExtraCA})
+		t.trust.Set(api.Trust{CA: d.CA, ExtraCA: d.ExtraCA, AgentCA: x.config.Agent.CA})
 		t.healthSkip = newHealthSkip(d.SkipHealth)
 		t.processes = newProcessTable(&d.Spec, t.resendStatus)
 	}

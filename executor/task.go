@@ -30,7 +30,7 @@ type task struct {
 	children   *process.Children
 	send       func(agent.Status)
 	findLeader func(ctx context.Context, refresh bool) (url string, err error) // returns the leader's URL
-	session    *agent.Session                                                  // launches containers for guests
+	session    *agent.Session                                                  // for guests and the agent's CA
 	guests     map[string]*api.ImageConfig                                     // image configurations by guest name
 	values     string                                                          // see collectValues
 	// Uploaded at the end; nil if there are none.

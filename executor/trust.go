@@ -6,7 +6,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 )
 
-// handleTrust handles a framework message that replaces the schedulers' CA, and reports whether it was one.
+// handleTrust handles a framework message that replaces the CAs, and reports whether it was one.
 func (t *task) handleTrust(data []byte) bool {
 	if t.definition == nil {
 		return false
@@ -15,7 +15,11 @@ func (t *task) handleTrust(data []byte) bool {
 	if !ok {
 		return false
 	}
-	log.Print("received the schedulers' current CA")
+	log.Print("received the current CAs of schedulers and agents")
+	if err := t.session.TrustCA(trust.AgentCA); err != nil {
+		log.Printf("trust the agents' CA: %v", err)
+		return true
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.trust.Set(trust)

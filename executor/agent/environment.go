@@ -28,6 +28,8 @@ type Environment struct {
 	// must be valid for Endpoint's host or for Host.
 	TLS  *libprocess.TLS
 	Host string
+	// CA has those of TLS's certificates that come from the scheduler.
+	CA string
 	// ShutdownGrace is the time between SHUTDOWN and the agent killing the executor.
 	ShutdownGrace time.Duration
 }
@@ -72,6 +74,7 @@ func ReadEnvironment(getenv func(string) string) (Environment, error) {
 		errs = append(errs, err)
 	}
 	e.Host = getenv("PERIGEE_AGENT_HOST")
+	e.CA = getenv("PERIGEE_AGENT_CA")
 	e.Directory = getenv("MESOS_DIRECTORY")
 	if e.Sandbox == "" {
 		e.Sandbox = required("MESOS_DIRECTORY")

@@ -53,6 +53,15 @@ func NewSession(e Environment) *Session {
 	}
 }
 
+// TrustCA accepts the scheduler's current CAs for the agent. Those of the launch stay valid, since this agent may be
+// the last to get a new certificate, and no correction could reach an executor that rejects its agent.
+func (s *Session) TrustCA(authorities string) error {
+	if s.environment.TLS == nil {
+		return nil
+	}
+	return s.environment.TLS.AlsoTrust(authorities)
+}
+
 // Events returns the channel of events from the agent. It is never closed.
 func (s *Session) Events() <-chan Event { return s.events }
 

@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // TLS has the settings for connections to masters and agents.
@@ -21,6 +22,7 @@ import (
 type TLS struct {
 	authorities string
 	roots       *x509.CertPool
+	additional  atomic.Pointer[TLS] // set by AlsoTrust
 }
 
 // ErrNoCertificate means that a text contains no certificate.
@@ -41,6 +43,16 @@ func New(authorities string) (*TLS, error) {
 
 // Authorities returns the argument of New.
 func (t *TLS) Authorities() string { return t.authorities }
+
+// AlsoTrust makes later connections accept more CAs than those of New, in place of those of an earlier call. The
+// argument is like that of New.
+func (t *TLS) AlsoTrust(authorities string) error {
+	additional, err := New(authorities)
+	if err == nil {
+		t.additional.Store(additional)
+	}
+	return err
+}
 
 // Dialer opens a connection, like the method DialContext of net.Dialer.
 type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
@@ -100,7 +112,12 @@ func (t *TLS) verify(chain []*x509.Certificate, names []string) error {
 	for _, c := range chain[1:] {
 		o.Intermediates.AddCert(c)
 	}
-	if _, err := chain[0].Verify(o); err != nil {
+	_, err := chain[0].Verify(o)
+	if additional := t.additional.Load(); err != nil && additional != nil {
+		o.Roots = additional.roots
+		_, err = chain[0].Verify(o)
+	}
+	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(names, func(name string) bool { return isValidFor(chain[0], name) }) {

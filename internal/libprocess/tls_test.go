@@ -65,3 +65,31 @@ func TestNew_NeedsACertificate(t *testing.T) {
 	_, err := libprocess.New("none")
 	require.ErrorIs(t, err, libprocess.ErrNoCertificate)
 }
+
+func TestAlsoTrust_AddsToTheFirstCAs(t *testing.T) {
+	t.Parallel()
+	newCA := func() (pem, address string) {
+		a := tlstest.NewAuthority(t, t.TempDir())
+		text, err := os.ReadFile(a.File)
+		require.NoError(t, err)
+		return string(text), server(t, a, "127.0.0.1")
+	}
+	firstCA, first := newCA()
+	secondCA, second := newCA()
+	secure, err := libprocess.New(firstCA)
+	require.NoError(t, err)
+	dial := secure.Dialer(new(net.Dialer).DialContext, func(context.Context, string) string { return "" })
+	connect := func(address string) error {
+		conn, err := dial(t.Context(), "tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}
+	require.ErrorContains(t, connect(second), "unknown authority")
+	require.NoError(t, secure.AlsoTrust(secondCA))
+	require.NoError(t, connect(second))
+	require.NoError(t, connect(first))
+	require.NoError(t, secure.AlsoTrust(firstCA))
+	require.ErrorContains(t, connect(second), "unknown authority")
+}

@@ -129,7 +129,7 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 		switch op {
 		case "PlanJobs": // changes nothing
 		case "SaveDeliveries", "SaveRepository", "Quarantine", "UseTokens", "ReadSecrets", "StageInputs",
-			"NoteSigningKey", "ReportAttention", "ReportRenewals", "SetTrust", "Autoscale":
+			"NoteSigningKey", "ReportAttention", "ReportRenewals", "ReportAPIURLs", "SetTrust", "Autoscale":
 			// The scheduler's own.
 			require.False(t, a.seen[op], op)
 		case "Rebalance": // see TestRebalance_ByHand

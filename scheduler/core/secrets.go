@@ -61,6 +61,7 @@ type ReadSecrets struct {
 	Versions  map[string]uint32 // by the names of the secrets
 	Vault     []string          // paths that it reads in Vault
 	Audiences []string          // of its identity tokens
+	APIURL    string            // its PERIGEE_API; "" if it gets none
 }
 
 func (ReadSecrets) cost() int { return 1 }
@@ -303,6 +304,9 @@ func (sc *secrets) recordRead(op ReadSecrets) (Result, *Error) {
 	}
 	for _, audience := range op.Audiences {
 		texts, after["identity:"+audience] = append(texts, "identity:"+audience), "token"
+	}
+	if op.APIURL != "" {
+		sc.editTask(t).ApiUrls = []string{op.APIURL}
 	}
 	rec := t.rec
 	sc.emit(&record.Event{Type: "secret.read", Job: rec.Job, Task: rec.Id, Run: rec.Run, Deploy: rec.Deploy,

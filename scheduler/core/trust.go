@@ -27,12 +27,22 @@ func (op SetTrust) apply(rq *requests) (Result, *Error) {
 func (s *state) setTrust(trust api.Trust, cluster *record.Cluster) {
 	s.trust = trust
 	before := cluster.Trust
-	after := &record.Trust{Digest: trust.Digest(), Fingerprints: fingerprintsOf(trust.CA), AddedAt: before.GetAddedAt()}
-	isNew := func(fingerprint uint64) bool { return !slices.Contains(before.Fingerprints, fingerprint) }
-	if before != nil && slices.ContainsFunc(after.Fingerprints, isNew) {
+	after := &record.Trust{
+		Digest:       trust.Digest(),
+		Fingerprints: fingerprintsOf(trust.CA), AddedAt: before.GetAddedAt(),
+		AgentFingerprints: fingerprintsOf(trust.AgentCA), AgentAddedAt: before.GetAgentAddedAt(),
+	}
+	if before != nil && hasGained(before.Fingerprints, after.Fingerprints) {
 		after.AddedAt = s.now
 	}
+	if before != nil && hasGained(before.AgentFingerprints, after.AgentFingerprints) {
+		after.AgentAddedAt = s.now
+	}
 	cluster.Trust = after
+}
+
+func hasGained(before, after []uint64) bool {
+	return slices.ContainsFunc(after, func(fingerprint uint64) bool { return !slices.Contains(before, fingerprint) })
 }
 
 func fingerprintsOf(certificates string) (all []uint64) {

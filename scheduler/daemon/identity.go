@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/auth/identity"
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -98,7 +97,7 @@ func (p *process) advanceSigningKeys(ctx context.Context, v *engine.View, client
 // issuerClient returns a client for the issuer's URL, which may lead to a public site or to the schedulers.
 func (p *process) issuerClient() *http.Client {
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	if trust := p.executorTrust(); trust != (api.Trust{}) {
+	if trust := p.executorTrust(); trust.CA != "" || trust.ExtraCA != "" {
 		roots, err := x509.SystemCertPool()
 		if err != nil {
 			roots = x509.NewCertPool()

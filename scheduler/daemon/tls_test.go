@@ -162,7 +162,9 @@ func TestTLS_WarnsOfAMesosCAThatExecutorsDoNotGet(t *testing.T) {
 		return s.log.String()
 	}
 	require.Empty(t, open(64<<10))
+	require.Contains(t, s.process.executorTrust().AgentCA, string(pem))
 	require.Contains(t, open(64<<10+1), "mesos.ca is too large to pass to executors")
+	require.Empty(t, s.process.executorTrust().AgentCA)
 }
 
 // This machine does not know the CA, and neither does an image.

@@ -5,24 +5,28 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/mesos"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// executorTrust returns the certificates with which executors should verify schedulers now.
+// executorTrust returns the certificates with which executors should verify schedulers and agents now.
 func (p *process) executorTrust() api.Trust {
+	// JSON would alter a comment in another encoding, and with it the signature.
+	trust := api.Trust{AgentCA: strings.ToValidUTF8(mesos.ExecutorAuthorities(p.mesos.TLS), "")}
 	switch {
 	case p.authorities != nil:
-		return api.Trust{CA: p.authorities.get().pem}
+		trust.CA = p.authorities.get().pem
 	case p.certificate != nil:
-		return api.Trust{ExtraCA: p.certificate.get().anchor}
+		trust.ExtraCA = p.certificate.get().anchor
 	}
-	return api.Trust{}
+	return trust
 }
 
 // trustAnchor returns the system root that verifies a certificate, as PEM. Without one, as for a root that was installed

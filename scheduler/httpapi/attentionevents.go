@@ -24,6 +24,7 @@ const (
 // returns nil.
 func (s *Server) RunAttentionEvents(ctx context.Context) error {
 	var streaks attentionStreaks
+	var apiURLs apiURLScan
 	for {
 		select {
 		case <-time.After(attentionInterval):
@@ -31,6 +32,7 @@ func (s *Server) RunAttentionEvents(ctx context.Context) error {
 			return nil
 		}
 		s.reportRenewals(ctx)
+		s.reportAPIURLs(ctx, &apiURLs)
 		due := streaks.advance(s.attentionChanges(s.Scheduler.View()))
 		for batch := range slices.Chunk(due, maxAttentionChanges) {
 			if _, _, err := s.Scheduler.Do(ctx, core.Request{Op: core.ReportAttention{Changes: batch}}); err != nil {
@@ -98,6 +100,16 @@ func (s *attentionStreaks) advance(changes []core.AttentionChange) (due []core.A
 	}
 	*s = next
 	return due
+}
+
+// reportAPIURLs records the tasks whose PERIGEE_API has left the cluster, or has returned.
+func (s *common) reportAPIURLs(ctx context.Context, scan *apiURLScan) {
+	for batch := range slices.Chunk(s.scanAPIURLs(scan, s.Scheduler.View(), time.Now()), maxAttentionChanges) {
+		if _, _, err := s.Scheduler.Do(ctx, core.Request{Op: core.ReportAPIURLs{Changes: batch}}); err != nil {
+			s.Log.Debug("cannot report outdated addresses of the API; retrying later", "error", err)
+			return
+		}
+	}
 }
 
 // reportRenewals records the tasks whose renewals have become overdue, or have resumed.

@@ -23,6 +23,7 @@ type credentialFacts struct {
 	lostKeys      *record.Task
 	unknownTrust  *record.Task // its executor has reported no CA
 	tokensOverdue *record.Task
+	lostAPI       *record.Task
 }
 
 func (f *credentialFacts) add(c *record.Cluster, t *record.Task) {
@@ -43,6 +44,9 @@ func (f *credentialFacts) add(c *record.Cluster, t *record.Task) {
 	if t.TokensOverdue {
 		f.tokensOverdue = launchedFirst(f.tokensOverdue, t)
 	}
+	if t.LostApiUrl != "" {
+		f.lostAPI = launchedFirst(f.lostAPI, t)
+	}
 }
 
 // launchedFirst returns the older task. a may be nil.
@@ -59,7 +63,12 @@ func (f *credentialFacts) problems(c *record.Cluster, now time.Time) []api.Atten
 		return credentialProblem(t, "has keys that a restore has dropped, so its routing, uploads, identity and exec "+
 			"fail; "+replacementAdvice(t))
 	}
-	if t := f.unknownTrust; t != nil && hasMissedCA(t, c.GetTrust(), now) {
+	trust := c.GetTrust()
+	if t := f.unknownTrust; t != nil && hasMissedCA(t, trust.GetAgentFingerprints(), trust.GetAgentAddedAt(), now) {
+		return credentialProblem(t, "has an older executor that cannot learn the new CA in mesos.ca, so the task is "+
+			"lost once its agent uses that; "+replacementAdvice(t))
+	}
+	if t := f.unknownTrust; t != nil && hasMissedCA(t, trust.GetFingerprints(), trust.GetAddedAt(), now) {
 		return credentialProblem(t, "has an older executor that cannot learn the new CA in api.tls.ca, so its secrets, "+
 			"uploads, identity and exec fail once schedulers use that; "+replacementAdvice(t))
 	}
@@ -67,15 +76,26 @@ func (f *credentialFacts) problems(c *record.Cluster, now time.Time) []api.Atten
 		return credentialProblem(t, "no longer renews its identity tokens, and the file stderr in its executor's "+
 			"sandbox says why; fix that, or "+replacementAdvice(t))
 	}
+	if t := f.lostAPI; t != nil {
+		return credentialProblem(t, describeLostAPI(t)+", which is no longer a scheduler or identity.api_url; "+
+			replacementAdvice(t))
+	}
 	if t := f.waiting; t != nil && now.Sub(millis(t.LaunchedAt)) >= maxCredentialWait {
 		return credentialProblem(t, t.Message)
 	}
 	return nil
 }
 
-func hasMissedCA(t *record.Task, trust *record.Trust, now time.Time) bool {
-	hasCA := len(trust.GetFingerprints()) > 0
-	return hasCA && t.LaunchedAt < trust.AddedAt && now.Sub(millis(trust.AddedAt)) >= trustGracePeriod
+func hasMissedCA(t *record.Task, fingerprints []uint64, addedAt int64, now time.Time) bool {
+	hasCA := len(fingerprints) > 0
+	return hasCA && t.LaunchedAt < addedAt && now.Sub(millis(addedAt)) >= trustGracePeriod
+}
+
+func describeLostAPI(t *record.Task) string {
+	if len(t.ApiUrls) > 1 {
+		return "may have PERIGEE_API set to " + t.LostApiUrl
+	}
+	return "has PERIGEE_API set to " + t.LostApiUrl
 }
 
 func credentialProblem(t *record.Task, problem string) []api.Attention {

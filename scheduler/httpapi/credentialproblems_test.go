@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"encoding/pem"
+	"fmt"
 	"testing"
 	"time"
 
@@ -72,4 +73,48 @@ func testAttention_TokensNotRenewed(t *testing.T) {
 	require.Contains(t, w.must("GET", "/v1/jobs/"+robot, "", w.admin).body, "no longer renews its identity tokens")
 	w.tokens(w.proof(w.task))
 	require.Equal(t, credentialsResolved, w.reportAttention(2*time.Minute))
+}
+
+func TestAttention_ExecutorWithoutNewMesosCA(t *testing.T) {
+	bubble.Run(t, testAttention_ExecutorWithoutNewMesosCA)
+}
+func testAttention_ExecutorWithoutNewMesosCA(t *testing.T) {
+	const job = "web/prod/shop"
+	w := begin(t)
+	w.put(job, `{"kind":"service","command":"./serve","resources":{"cpus":0.1,"memory":"64MiB"}}`)
+	task := w.awaitRunning(job, 1)[0].ID
+	require.Empty(t, w.reportAttention(time.Minute))
+	trust := api.Trust{AgentCA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("new")}))}
+	_, _, err := w.engine.Do(ctx, core.Request{Op: core.SetTrust{Trust: trust}})
+	require.NoError(t, err)
+	require.Equal(t, credentialsRaised, w.reportAttention(time.Minute))
+	require.Regexp(t, "mesos.ca.*perigee bounce "+job, w.attention(job)[0].Message)
+
+	update := w.mesos.update(task, core.MesosRunning, &api.Report{Phase: api.PhaseRun, TrustDigest: trust.Digest()})
+	update.UUID = []byte("confirms")
+	w.deliver(update)
+	require.Empty(t, w.attention(job))
+}
+
+func TestAttention_LostAPIURL(t *testing.T) {
+	for name, isRecorded := range map[string]bool{"launched by this version": true, "by an earlier one": false} {
+		bubble.RunSubtest(t, name, func(t *testing.T) {
+			w := beginIdentity(t)
+			w.options.Issuer.APIURL = "https://old.invalid"
+			if isRecorded {
+				first := fmt.Sprintf(`{"task": %q, "key": %q}`, w.task, w.proof(w.task))
+				w.must("POST", api.IdentityTokensPath, first, w.admin)
+			} else {
+				require.Empty(t, w.reportAttention(time.Minute))
+			}
+			w.options.Issuer.APIURL = "https://new.invalid"
+			require.Empty(t, w.reportAttention(4*time.Minute), "its scheduler may be rebooting")
+			require.Equal(t, credentialsRaised, w.reportAttention(6*time.Minute))
+			require.Regexp(t, "PERIGEE_API set to https://old.invalid.*perigee bounce "+robot,
+				w.must("GET", "/v1/jobs/"+robot, "", w.admin).body)
+			require.Empty(t, w.reportAttention(2*time.Minute), "the next leader keeps the problem")
+			w.options.Issuer.APIURL = "https://old.invalid"
+			require.Equal(t, credentialsResolved, w.reportAttention(2*time.Minute))
+		})
+	}
 }

@@ -76,8 +76,12 @@ func (s identityHandlers) taskTokens(ctx context.Context, req *api.IdentityToken
 	if req.Renewal {
 		return out, nil
 	}
-	_, _, err := s.Scheduler.Do(ctx, core.Request{Op: core.ReadSecrets{
+	read := core.ReadSecrets{
 		Task: t.Id, From: callerOf(ctx).from, Audiences: slices.Compact(slices.Sorted(maps.Values(audiences))),
-	}})
+	}
+	if spec.Spec.Identity.API {
+		read.APIURL = out.API
+	}
+	_, _, err := s.Scheduler.Do(ctx, core.Request{Op: read})
 	return out, err
 }

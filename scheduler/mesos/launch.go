@@ -162,6 +162,15 @@ const programDigest = "PERIGEE_PROGRAM"
 // variable above 128 KiB, and each launch contains them.
 const MaxAuthorities = 64 << 10
 
+// ExecutorAuthorities returns the certificates with which executors verify agents, or "" for their system's. secure may
+// be nil.
+func ExecutorAuthorities(secure *libprocess.TLS) string {
+	if secure == nil || len(secure.Authorities()) > MaxAuthorities {
+		return ""
+	}
+	return secure.Authorities()
+}
+
 // withVariable returns a copy of a command with one more variable.
 func withVariable(c *mesos.CommandInfo, name, value string) *mesos.CommandInfo {
 	cmd, environment := *c, mesos.Environment{}
@@ -196,7 +205,7 @@ func executorCommand(o ExecutorOptions, secure *libprocess.TLS) *mesos.CommandIn
 		return command
 	}
 	command = withVariable(command, agentTLS, "1")
-	if authorities := secure.Authorities(); authorities != "" && len(authorities) <= MaxAuthorities {
+	if authorities := ExecutorAuthorities(secure); authorities != "" {
 		command = withVariable(command, agentCA, authorities)
 	}
 	return command

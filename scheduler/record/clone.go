@@ -27,7 +27,7 @@ func (t *Task) Copy() *Task {
 		CheckFailures: t.CheckFailures, ReadyFailures: t.ReadyFailures,
 		Cpus: t.Cpus, Memory: t.Memory, Disk: t.Disk, Gpus: t.Gpus, Sized: t.Sized,
 		UsedMemory: t.UsedMemory, UsedCpu: t.UsedCpu, Successor: t.Successor, ReplaceWait: t.ReplaceWait,
-		TokensOverdue: t.TokensOverdue, TrustDigest: t.TrustDigest,
+		TokensOverdue: t.TokensOverdue, TrustDigest: t.TrustDigest, ApiUrls: t.ApiUrls, LostApiUrl: t.LostApiUrl,
 		StartupStage: t.StartupStage, ContainerMillis: t.ContainerMillis, SecretsMillis: t.SecretsMillis,
 		FetchMillis: t.FetchMillis, SetupMillis: t.SetupMillis, ArtifactMethod: t.ArtifactMethod,
 		ArtifactReason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached, SlowPex: t.SlowPex,

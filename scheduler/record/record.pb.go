@@ -3791,21 +3791,24 @@ type Task struct {
 	Sized           bool                   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                         // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
 	TokensOverdue   bool                   `protobuf:"varint,120,opt,name=tokens_overdue,proto3" json:"tokens_overdue,omitempty"`      // its executor has stopped renewing its identity tokens
 	TrustDigest     uint32                 `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`         // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
-	Check           string                 `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                          // error of the last health check
-	ReadyCheck      string                 `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`              // error of the last readiness check
-	CheckFailures   uint32                 `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"`       // consecutive failed health checks, as last reported; only valid with check
-	ReadyFailures   uint32                 `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"`       // the same for ready_check
-	StopAt          int64                  `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`                     // when the decision to stop it was made; 0 while it should run
-	StopReason      string                 `protobuf:"bytes,24,opt,name=stop_reason,proto3" json:"stop_reason,omitempty"`
-	KillAt          int64                  `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`          // when the first KILL is due, after the drain delay
-	Message         string                 `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`           // of the last state change, or of the last check while unhealthy
-	Reason          string                 `protobuf:"bytes,29,opt,name=reason,proto3" json:"reason,omitempty"`             // of the last update: Mesos's REASON_… without the prefix
-	UpdateUuid      []byte                 `protobuf:"bytes,33,opt,name=update_uuid,proto3" json:"update_uuid,omitempty"`   // of the last update that was recorded
-	Sandbox         string                 `protobuf:"bytes,34,opt,name=sandbox,proto3" json:"sandbox,omitempty"`           // directory on the agent; only its last part if sandbox_root is set
-	SandboxRoot     string                 `protobuf:"bytes,43,opt,name=sandbox_root,proto3" json:"sandbox_root,omitempty"` // common prefix of many tasks' sandboxes; see SandboxDir
-	Timeline        []byte                 `protobuf:"bytes,35,opt,name=timeline,proto3" json:"timeline,omitempty"`         // encoded Timeline; Moments are appended without decoding it
-	Group           string                 `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`               // fair-sharing group within team and job
-	Avoid           string                 `protobuf:"bytes,40,opt,name=avoid,proto3" json:"avoid,omitempty"`               // agent on which the last attempt could not even start
+	// Its PERIGEE_API, if it has identity.api. If an earlier version has launched it: each value that this may have.
+	ApiUrls       []string `protobuf:"bytes,130,rep,name=api_urls,proto3" json:"api_urls,omitempty"`
+	LostApiUrl    string   `protobuf:"bytes,131,opt,name=lost_api_url,proto3" json:"lost_api_url,omitempty"`     // one of api_urls that no longer belongs to the cluster
+	Check         string   `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                    // error of the last health check
+	ReadyCheck    string   `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`        // error of the last readiness check
+	CheckFailures uint32   `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"` // consecutive failed health checks, as last reported; only valid with check
+	ReadyFailures uint32   `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"` // the same for ready_check
+	StopAt        int64    `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`               // when the decision to stop it was made; 0 while it should run
+	StopReason    string   `protobuf:"bytes,24,opt,name=stop_reason,proto3" json:"stop_reason,omitempty"`
+	KillAt        int64    `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`          // when the first KILL is due, after the drain delay
+	Message       string   `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`           // of the last state change, or of the last check while unhealthy
+	Reason        string   `protobuf:"bytes,29,opt,name=reason,proto3" json:"reason,omitempty"`             // of the last update: Mesos's REASON_… without the prefix
+	UpdateUuid    []byte   `protobuf:"bytes,33,opt,name=update_uuid,proto3" json:"update_uuid,omitempty"`   // of the last update that was recorded
+	Sandbox       string   `protobuf:"bytes,34,opt,name=sandbox,proto3" json:"sandbox,omitempty"`           // directory on the agent; only its last part if sandbox_root is set
+	SandboxRoot   string   `protobuf:"bytes,43,opt,name=sandbox_root,proto3" json:"sandbox_root,omitempty"` // common prefix of many tasks' sandboxes; see SandboxDir
+	Timeline      []byte   `protobuf:"bytes,35,opt,name=timeline,proto3" json:"timeline,omitempty"`         // encoded Timeline; Moments are appended without decoding it
+	Group         string   `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`               // fair-sharing group within team and job
+	Avoid         string   `protobuf:"bytes,40,opt,name=avoid,proto3" json:"avoid,omitempty"`               // agent on which the last attempt could not even start
 	// The agent's values for the attributes that the spec constrains or spreads over.
 	PlacedOn   map[string]string `protobuf:"bytes,41,rep,name=placed_on,proto3" json:"placed_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Cpus       uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; 0 in records of earlier versions
@@ -4181,6 +4184,20 @@ func (x *Task) GetTrustDigest() uint32 {
 		return x.TrustDigest
 	}
 	return 0
+}
+
+func (x *Task) GetApiUrls() []string {
+	if x != nil {
+		return x.ApiUrls
+	}
+	return nil
+}
+
+func (x *Task) GetLostApiUrl() string {
+	if x != nil {
+		return x.LostApiUrl
+	}
+	return ""
 }
 
 func (x *Task) GetCheck() string {
@@ -5326,7 +5343,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xe3\x14\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xa5\x15\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5381,7 +5398,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bslow_pex\x18V \x01(\bR\bslow_pex\x12\x14\n" +
 	"\x05sized\x18L \x01(\bR\x05sized\x12&\n" +
 	"\x0etokens_overdue\x18x \x01(\bR\x0etokens_overdue\x12\"\n" +
-	"\ftrust_digest\x18y \x01(\aR\ftrust_digest\x12\x14\n" +
+	"\ftrust_digest\x18y \x01(\aR\ftrust_digest\x12\x1b\n" +
+	"\bapi_urls\x18\x82\x01 \x03(\tR\bapi_urls\x12#\n" +
+	"\flost_api_url\x18\x83\x01 \x01(\tR\flost_api_url\x12\x14\n" +
 	"\x05check\x18- \x01(\tR\x05check\x12 \n" +
 	"\vready_check\x18F \x01(\tR\vready_check\x12&\n" +
 	"\x0echeck_failures\x18G \x01(\rR\x0echeck_failures\x12&\n" +

@@ -1,0 +1,75 @@
+package httpapi
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// maxAPIAbsence is how long the scheduler that a task's PERIGEE_API names may be away, as for a reboot.
+const maxAPIAbsence = 5 * time.Minute
+
+// apiURLScan finds the tasks whose PERIGEE_API is neither identity.api_url nor the address of a scheduler.
+type apiURLScan struct {
+	absentSince map[string]time.Time // by URL
+}
+
+func (s *common) scanAPIURLs(scan *apiURLScan, v *engine.View, now time.Time) (changes []core.APIURLChange) {
+	previous := scan.absentSince
+	scan.absentSince = map[string]time.Time{}
+	if !v.Leads || s.Issuer == nil {
+		return nil
+	}
+	current, possible := s.apiURLs()
+	v.Tasks("", func(t *record.Task) bool {
+		if t.State != record.TaskState_TASK_STATE_RUNNING || !s.usesAPI(v, t) {
+			return true
+		}
+		if len(t.ApiUrls) == 0 { // an earlier version has launched it
+			changes = append(changes, core.APIURLChange{Task: t.Id, URLs: possible})
+			return true
+		}
+		lost := ""
+		for _, url := range t.ApiUrls {
+			if slices.Contains(current, url) {
+				continue
+			}
+			scan.absentSince[url] = cmp.Or(previous[url], now)
+			if url == t.LostApiUrl || now.Sub(scan.absentSince[url]) >= maxAPIAbsence {
+				lost = url
+			}
+		}
+		if lost != t.LostApiUrl {
+			changes = append(changes, core.APIURLChange{Task: t.Id, URLs: t.ApiUrls, Lost: lost})
+		}
+		return true
+	})
+	return changes
+}
+
+// apiURLs returns the URLs that lead to the API now, and those that a recent leader may have given to a task.
+func (s *common) apiURLs() (current, possible []string) {
+	status := s.Scheduler.Status()
+	current = []string{s.Issuer.APIURL}
+	for _, m := range status.Schedulers {
+		current = append(current, m.Address)
+	}
+	if hasSharedURL := s.Issuer.APIURL != status.Address; hasSharedURL {
+		return append(current, status.Address), []string{s.Issuer.APIURL}
+	}
+	possible = slices.Clone(current)
+	for _, m := range s.monitor.Absent(status.Schedulers) {
+		possible = append(possible, m.Address)
+	}
+	slices.Sort(possible)
+	return current, slices.Compact(possible)
+}
+
+func (s *common) usesAPI(v *engine.View, t *record.Task) bool {
+	p := s.specs.Get(v.Deploy(t.Job, t.Deploy))
+	return p != nil && p.Spec.Identity != nil && p.Spec.Identity.API
+}
