@@ -50,7 +50,7 @@ func (h *holds) markDraining(m *hostHold, hosted []*task) {
 // cancelMoves cancels the moves of a drain that has ended. A replacement that is already placed still takes over.
 func (h *holds) cancelMoves(m *hostHold) {
 	for _, t := range m.remaining {
-		t.draining = false
+		t.draining, t.isPastDeadline = false, false
 		if t.run != nil || !t.live() || !t.rec.Replace || !t.isEstablished() || t.isPinned() {
 			continue
 		}
@@ -86,6 +86,9 @@ func (h *holds) drain(m *hostHold) {
 	defer h.trace.set(h.trace.current)
 	for _, t := range m.remaining {
 		h.trace.task(t, Reconciling)
+		if late {
+			h.tasks.enforceDeadline(t)
+		}
 		switch {
 		case t.stopping():
 		case t.job.isPerAgent():

@@ -108,8 +108,33 @@ func (ts *tasks) hasRoomToKill() bool {
 
 func (ts *tasks) sendKill(t *task) {
 	t.killQueued, t.killUrgent = false, false
-	ts.call(Kill{Task: t.rec.Id, Agent: t.rec.Agent})
+	if t.isPastDeadline && t.outlastsGrace() {
+		ts.call(t.forceKillCall())
+	} else {
+		ts.call(Kill{Task: t.rec.Id, Agent: t.rec.Agent})
+	}
 	ts.scheduleKillRetry(t)
+}
+
+// outlastsGrace reports whether a task has work after its command, for which a plain KILL sets no limit.
+func (t *task) outlastsGrace() bool {
+	return len(t.class.spec.After) > 0 || len(t.class.spec.Outputs) > 0
+}
+
+func (t *task) forceKillCall() ForceKill {
+	return ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: t.class.spec.Stop.Grace.Millis()}
+}
+
+// enforceDeadline limits the stop of a task to its grace period, even if that stop has begun.
+func (ts *tasks) enforceDeadline(t *task) {
+	if t.isPastDeadline {
+		return
+	}
+	t.isPastDeadline = true
+	if t.outlastsGrace() {
+		t.killBackoff, t.killNext = 0, 0
+		ts.kill(t)
+	}
 }
 
 func (ts *tasks) scheduleKillRetry(t *task) {
@@ -151,6 +176,6 @@ func (ts *tasks) sendQueuedKills() (more bool) {
 // signal for this is a KILL with its own grace period.
 func (ts *tasks) forceKill(t *task) {
 	if t.rec.State == taskKilling && t.stopping() && len(t.class.spec.After) > 0 && ts.mesos.subscribed {
-		ts.call(ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: t.class.spec.Stop.Grace.Millis()})
+		ts.call(t.forceKillCall())
 	}
 }

@@ -127,6 +127,7 @@ type task struct {
 	retentionState
 	listedMissing      bool          // is in state.missing
 	draining           bool          // its machine is being drained
+	isPastDeadline     bool          // of that drain
 	foundNoRoom        bool          // while it was pending; see services.isUnplaced
 	killQueued         bool          // its KILL waits for room in the window
 	killUrgent         bool          // a user waits for this one task, so its next KILL ignores the window

@@ -129,7 +129,7 @@ type RespondInverse struct {
 // Kill kills a task.
 type Kill struct{ Task, Agent string }
 
-// ForceKill ends a task that is already stopping, with all its processes, within Grace (ms).
+// ForceKill ends a task, with its hooks and uploads, within Grace (ms).
 type ForceKill struct {
 	Task, Agent string
 	Grace       int64

@@ -66,7 +66,7 @@ func (s *Stats) recordCalls(calls []core.Call) {
 		switch call := call.(type) {
 		case core.Accept:
 			s.Launches.Add(uint64(len(call.Launches)))
-		case core.Kill:
+		case core.Kill, core.ForceKill:
 			s.Kills.Add(1)
 		case core.Acknowledge:
 			s.Acks.Add(1)

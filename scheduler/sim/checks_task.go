@@ -151,6 +151,9 @@ func (c *checks) checkHealthyBeforeReady(t *record.Task) {
 
 // checkDurableBeforeCall checks that a call follows from durable state.
 func (c *checks) checkDurableBeforeCall(s *schedulerProcess, call core.Call) {
+	if forced, ok := call.(core.ForceKill); ok {
+		call = core.Kill{Task: forced.Task, Agent: forced.Agent}
+	}
 	switch call := call.(type) {
 	case core.Accept:
 		for _, l := range call.Launches {

@@ -1,0 +1,51 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+func TestDrain_ItsDeadlineLimitsHooks(t *testing.T) {
+	for _, when := range []string{"running", "cancelled before", "after a failover"} {
+		t.Run(when, func(t *testing.T) {
+			c := parallelCluster(t, 1)
+			c.must(c.put("batch", toy, 1, `"after":[{"name":"collect","command":"x","timeout":"10m"}]`))
+			c.must(StartRuns{Job: toy, Runs: []NewRun{{}}})
+			run := c.core.jobByKey[toy].runs.first
+			task := run.task.rec
+			fromExecutor := func(state MesosState, r api.Report) {
+				c.play(Update{Task: task.Id, Agent: task.Agent, State: state, Source: SourceExecutor,
+					UUID: []byte(r.Phase), Report: &r})
+			}
+			fromExecutor(MesosRunning,
+				api.Report{Phase: api.PhaseRun, Exited: true, Outcome: &api.ReportedOutcome{Succeeded: true}})
+			var forced []ForceKill
+			c.intercept = func(call Call) { // the hook outlasts a plain KILL
+				if k, ok := call.(ForceKill); ok {
+					forced = append(forced, k)
+				}
+			}
+			c.submit(HoldAgents{Hosts: []string{task.Host}, Drain: true, DrainTimeout: 45_000})
+			if when == "cancelled before" {
+				c.submit(KillTask{Task: task.Id})
+			}
+			c.run(44)
+			require.Empty(t, forced)
+			c.run(1)
+			if when == "after a failover" {
+				forced = nil
+				c.failOver()
+			}
+			require.Equal(t, []ForceKill{{Task: task.Id, Agent: task.Agent, Grace: 10_000}}, forced)
+
+			fromExecutor(MesosFinished, api.Report{Phase: api.PhaseEnd, Exited: true})
+			c.run(1)
+			require.Equal(t, taskFinished, c.core.taskByID[task.Id].rec.State)
+			require.Zero(t, c.core.jobByKey[toy].live, "the command is not repeated")
+			require.NotZero(t, c.core.holds.byHost[task.Host].rec.DrainedAt)
+		})
+	}
+}
