@@ -65,8 +65,8 @@ func TestState_RestoreFromZooKeeper(t *testing.T) {
 }
 
 // runningTasks returns the ids of a framework's tasks in Mesos by name. It fails the test if a name has two
-// tasks.
-func runningTasks(w *e2e.World, framework string) map[string]string {
+// tasks, unless one of them is in outgoing, and then returns that one.
+func runningTasks(w *e2e.World, framework string, outgoing ...string) map[string]string {
 	w.Helper()
 	var response struct {
 		GetTasks struct {
@@ -85,7 +85,12 @@ func runningTasks(w *e2e.World, framework string) map[string]string {
 			!slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING"}, t.State) {
 			continue
 		}
-		require.Empty(w, all[t.Name], "%s runs twice: %s and %s", t.Name, all[t.Name], t.TaskID.Value)
+		if slices.Contains(outgoing, all[t.Name]) {
+			continue
+		}
+		if !slices.Contains(outgoing, t.TaskID.Value) {
+			require.Empty(w, all[t.Name], "%s runs twice: %s and %s", t.Name, all[t.Name], t.TaskID.Value)
+		}
 		all[t.Name] = t.TaskID.Value
 	}
 	return all
@@ -155,7 +160,7 @@ func restoreIn(t *testing.T, name string, journal []string) {
 		require.NoError(t, json.Unmarshal([]byte(w.Must(append(restore, "--replace", "--dry-run")...)), &plan))
 	}
 	require.False(t, plan.Done)
-	var strays, missing, killed, gone []string
+	var strays, missing, killed, adopted, gone []string
 	for name, id := range lost {
 		if before[name] != id && !strings.HasPrefix(name, tick) {
 			strays = append(strays, id)
@@ -170,6 +175,10 @@ func restoreIn(t *testing.T, name string, journal []string) {
 		if !strings.HasPrefix(k.Name, tick) {
 			killed = append(killed, k.ID)
 		}
+		if strings.Contains(k.Note, "serves until its replacement is ready") {
+			require.True(t, strings.HasPrefix(k.Name, changed), k.Name)
+			adopted = append(adopted, k.ID)
+		}
 		require.Equal(t, strings.HasPrefix(k.Name, added), k.Note == "its job is not in the backup", k.Name)
 	}
 	for _, m := range plan.Outlook.Missing {
@@ -179,6 +188,7 @@ func restoreIn(t *testing.T, name string, journal []string) {
 	}
 	require.ElementsMatch(t, strays, killed)
 	require.ElementsMatch(t, missing, gone)
+	require.Len(t, adopted, 4)
 	require.Len(t, gone, 4, "all of what was deployed anew")
 	require.Equal(t, 5, plan.Outlook.Kept, "the four that are kept, and the run")
 
@@ -196,7 +206,7 @@ func restoreIn(t *testing.T, name string, journal []string) {
 
 	require.NoError(t, s.Start(ctx, strings.TrimPrefix(s.URL, "http://")))
 	w.Await(changed, "Mesos runs what the backup wants, each once", func() bool {
-		now := runningTasks(w, framework)
+		now := runningTasks(w, framework, adopted...)
 		want := len(before)
 		for name := range before {
 			if strings.HasPrefix(name, tick) {

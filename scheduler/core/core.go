@@ -94,6 +94,8 @@ func (c *Core) apply(e Input) {
 		c.master.handleAgentList(e)
 		c.holds.handleAgentList()
 		c.volumes.handleAgentList(e)
+	case Tasks:
+		c.handleTaskList(e)
 	case ImageSupport:
 		c.placer.SetImageSupport(e)
 	case PullImage:

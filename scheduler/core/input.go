@@ -34,6 +34,8 @@ type Subscribed struct {
 	// Window is how many launches, and kills, may be in flight at first. 0 disables flow control, for callers that
 	// send no Responded.
 	Window int
+	// ListsTasks means that the caller responds to ListTasks.
+	ListsTasks bool
 }
 
 // Disconnected reports that the subscription ended, which invalidates all offers.

@@ -64,6 +64,7 @@ func (m *master) handleSubscribed(e Subscribed) {
 	m.offers.large = largeLaunches{}
 	m.mesos.number++
 	m.mesos.windows = newWindows(e.Window)
+	m.mesos.taskListing = taskListing{isSupported: e.ListsTasks}
 	m.tasks.resendKills()
 	m.beginGrace()
 	m.beginRound()

@@ -235,9 +235,9 @@ type finishedRecord interface {
 // restoreGrace is the grace period after a restore from a backup, in which nothing is launched.
 //
 // The backup does not know the tasks that were launched after it was made. They are
-// strays, and are killed once Mesos reports them. Until then a new task could duplicate a
-// stray of the same instance or run. So nothing is launched until Mesos has reported all
-// of its tasks and the strays have ended.
+// strays, and are adopted or killed once Mesos reports them. Until then a new task could
+// duplicate a stray of the same instance or run. So nothing is launched until Mesos has
+// reported all of its tasks and no stray is left.
 //
 // To detect when it has, the scheduler reconciles a sentinel task that never existed, after querying all others. Mesos
 // responds in order, and does not respond for the sentinel while a new master still waits for agents to reregister.
@@ -282,4 +282,5 @@ type subscription struct {
 	offerTimeout int64 // see Agents.OfferTimeout
 	listDeferred bool  // see firstListDelay
 	kills        killQueue
+	taskListing  taskListing
 }

@@ -22,6 +22,7 @@ func (m *master) beginGrace() {
 	if m.inRestoreGrace() {
 		m.grace = restoreGrace{since: m.now, backoff: minGraceBackoff, strays: map[string]struct{}{}}
 		m.armGraceTimer()
+		m.requestTaskList()
 	}
 }
 

@@ -5,8 +5,13 @@ import (
 	"slices"
 )
 
+// add keeps the live tasks in the order of their attempts. That of their IDs does not hold across a restore.
 func (s *slot) add(t *task) {
-	s.live = append(s.live, t)
+	i := len(s.live)
+	for i > 0 && s.live[i-1].rec.Attempt > t.rec.Attempt {
+		i--
+	}
+	s.live = slices.Insert(s.live, i, t)
 	s.attempts = max(s.attempts, t.rec.Attempt)
 }
 

@@ -237,7 +237,7 @@ func (m *master) handleStray(u *Update) {
 		m.placer.RemoveStray(u.Agent, u.Task)
 		return
 	}
-	if m.now < m.strays[u.Task] {
+	if m.now < m.strays[u.Task] || m.sparesStrays() {
 		return
 	}
 	if len(m.strays) >= 10_000 {

@@ -41,6 +41,8 @@ type volume struct {
 	isStandby  bool   // only a rollback would use it, so it does not count for the placement rules
 	refusal    string // why it stays orphaned although its instance wants it
 
+	isCheckedAfterRestore bool // see needsRestoreCheck
+
 	borrower      *volumeSet // of the temporary job of a one-off task, or nil
 	verifyInImage bool       // see failVerification
 	verifiedUntil int64      // it may be destroyed until then, Unix ms

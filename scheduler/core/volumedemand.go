@@ -31,7 +31,7 @@ func (vs *volumes) DemandOf(queued placement.Task) placement.Demand {
 		d.Wait = vs.describeDrained(set.anchor(cl, instance))
 		return d
 	}
-	d.Wait = vs.newRuleObstacle(t, d)
+	d.Wait = cmp.Or(vs.restoreCheckWait(t), vs.newRuleObstacle(t, d))
 	if d.Wait != "" {
 		return d
 	}

@@ -53,6 +53,7 @@ func (vs *volumes) reconcile(set *volumeSet) {
 	}
 	for _, v := range set.all {
 		vs.updateOrphaned(v, j)
+		vs.requestRestoreCheck(v)
 		if !v.isSettled() {
 			set.unsettled = append(set.unsettled, v)
 			continue

@@ -207,8 +207,14 @@ func coreAgent(a *master.Response_GetAgents_Agent, f FrameworkOptions) placement
 	if a.AgentInfo.ID != nil {
 		agent.ID = a.AgentInfo.ID.Value
 	}
-	if _, address, ok := strings.Cut(a.GetPID(), "@"); ok { // slave(1)@10.0.0.1:5051
-		agent.URL = "http://" + address
-	}
+	agent.URL = listedURL(a)
 	return agent
+}
+
+// listedURL returns the URL of an agent's API, or "".
+func listedURL(a *master.Response_GetAgents_Agent) string {
+	if _, address, ok := strings.Cut(a.GetPID(), "@"); ok { // slave(1)@10.0.0.1:5051
+		return "http://" + address
+	}
+	return ""
 }

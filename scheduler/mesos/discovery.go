@@ -30,6 +30,9 @@ func discoveryName(job string) string {
 	return strings.TrimRight(full[:maxDNSLabel-len(digest)], "-.") + digest
 }
 
+// traefikSuffix returns what makes the names of a service's routers and ports unique, given its discoveryName.
+func traefikSuffix(name string) string { return "_" + strings.ReplaceAll(name, ".", "-") }
+
 // describe gives a service's task its labels and DiscoveryInfo. docker is nil unless the task runs in Docker.
 func (l *launcher) describe(launch *core.Launch, task *mesos.TaskInfo, docker *mesos.ContainerInfo_DockerInfo) {
 	spec := launch.Spec
@@ -41,7 +44,7 @@ func (l *launcher) describe(launch *core.Launch, task *mesos.TaskInfo, docker *m
 	labels[jobLabel] = spec.Job
 	dockerLabels := labels
 	if slices.ContainsFunc(slices.Collect(maps.Keys(labels)), isTraefikLabel) {
-		suffix = "_" + strings.ReplaceAll(name, ".", "-")
+		suffix = traefikSuffix(name)
 		dockerLabels = qualifyTraefikNames(labels, spec.Ports, suffix)
 		labels, _ = forMesosProvider(labels, spec)
 		labels = qualifyTraefikNames(labels, spec.Ports, suffix)

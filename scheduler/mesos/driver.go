@@ -38,6 +38,7 @@ type Driver struct {
 	outbox      *outbox
 	subscribes  chan core.Subscribe // capacity 1: at most one is expected
 	agentsDue   chan struct{}       // capacity 1
+	tasksDue    chan struct{}       // capacity 1
 	stats       stats
 }
 
@@ -50,6 +51,7 @@ func New(o Options) *Driver {
 		outbox:     newOutbox(),
 		slow:       newSlowImages(),
 		agentsDue:  make(chan struct{}, 1),
+		tasksDue:   make(chan struct{}, 1),
 		subscribes: make(chan core.Subscribe, 1),
 	}
 	if o.TLS != nil {
@@ -86,6 +88,10 @@ func (d *Driver) Perform(calls []core.Call) {
 	if slices.ContainsFunc(calls, isListAgents) { // of the operator API
 		signal(d.agentsDue)
 		calls = slices.DeleteFunc(slices.Clone(calls), isListAgents)
+	}
+	if slices.ContainsFunc(calls, isListTasks) {
+		signal(d.tasksDue)
+		calls = slices.DeleteFunc(slices.Clone(calls), isListTasks)
 	}
 	dropped, subscribe := d.queue.perform(calls)
 	for _, c := range dropped {

@@ -433,5 +433,5 @@ func bubble(t *testing.T, test func(t *testing.T, m *fakeMaster, b *harness)) {
 var errTest = errors.New("test")
 
 func subscribedTo(master, framework string) core.Subscribed {
-	return core.Subscribed{FrameworkID: framework, Master: master, Window: core.InitialWindow}
+	return core.Subscribed{FrameworkID: framework, Master: master, Window: core.InitialWindow, ListsTasks: true}
 }

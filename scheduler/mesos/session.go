@@ -94,7 +94,7 @@ func (d *Driver) serve(
 	for range d.o.Lanes + 1 { // one for queries
 		lanes = append(lanes, newLane(s))
 	}
-	subscribed := core.Subscribed{FrameworkID: framework, Master: master, Window: core.InitialWindow}
+	subscribed := core.Subscribed{FrameworkID: framework, Master: master, Window: core.InitialWindow, ListsTasks: true}
 	if err := d.outbox.putBlocking(ctx, subscribed); err != nil {
 		return false, err
 	}
@@ -107,6 +107,7 @@ func (d *Driver) serve(
 	defer context.AfterFunc(inner, func() { conn.Close() })()
 	g.Go(func() error { return s.readEvents(inner, records) })
 	g.Go(func() error { return s.pollAgents(inner, time.Duration(sub.ListAfter)*time.Millisecond) })
+	g.Go(func() error { return s.listTasksLoop(inner) })
 	g.Go(func() error { return s.queryFlagsLoop(inner) })
 	g.Go(func() error { return s.readStartErrors(inner) })
 	g.Go(func() error { return s.reportOverdue(inner, lanes) })

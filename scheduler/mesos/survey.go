@@ -29,6 +29,8 @@ type Survey struct {
 	// master still waits for.
 	Agents    map[string]string
 	Recovered int
+	// List has all of these tasks as a scheduler gets them.
+	List core.Tasks
 }
 
 // SurveyTask is a task that Mesos has.
@@ -45,13 +47,15 @@ func (d *Driver) Survey(ctx context.Context, framework string) (*Survey, error) 
 		return nil, err
 	}
 	s := &Survey{Master: address, Ended: map[string]string{}, Agents: map[string]string{}}
+	var agents *master.Response_GetAgents
+	var tasks *master.Response_GetTasks
 	for _, query := range []struct {
 		call  master.Call_Type
 		apply func(*master.Response)
 	}{
 		{master.Call_GET_FRAMEWORKS, func(r *master.Response) { s.addFrameworks(r.GetGetFrameworks(), framework) }},
-		{master.Call_GET_AGENTS, func(r *master.Response) { s.addAgents(r.GetGetAgents()) }},
-		{master.Call_GET_TASKS, func(r *master.Response) { s.addTasks(r.GetGetTasks(), framework) }},
+		{master.Call_GET_AGENTS, func(r *master.Response) { agents = r.GetGetAgents() }},
+		{master.Call_GET_TASKS, func(r *master.Response) { tasks = r.GetGetTasks() }},
 	} {
 		response, err := d.operatorCall(ctx, address, query.call)
 		if err != nil {
@@ -59,6 +63,9 @@ func (d *Driver) Survey(ctx context.Context, framework string) (*Survey, error) 
 		}
 		query.apply(response)
 	}
+	s.addAgents(agents)
+	s.addTasks(tasks, framework)
+	s.List = d.coreTasks(agents, tasks, framework)
 	return s, nil
 }
 

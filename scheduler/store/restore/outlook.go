@@ -19,6 +19,8 @@ type MesosView struct {
 	Ended map[string]string
 	// Agents maps the IDs of registered agents to their hosts.
 	Agents map[string]string
+	// List is the response to core.ListTasks.
+	List core.Tasks
 }
 
 // MesosTask is a non-terminal task that Mesos reports.
@@ -32,11 +34,11 @@ type MesosTask struct {
 type Outlook struct {
 	// Kept is the number of tasks that are in the backup and run in Mesos.
 	Kept int `json:"kept"`
-	// Killed tasks run in Mesos but are not in the backup.
+	// Killed tasks run in Mesos but are not in the backup. Some serve until they are replaced.
 	Killed []Task `json:"killed"`
 	// Missing tasks are alive in the backup but are not in Mesos.
 	Missing []Task `json:"missing"`
-	// Started tasks will be launched once the killed ones have ended.
+	// Started tasks will be launched once the killed ones have ended, or beside those that still serve.
 	Started []Task `json:"started"`
 	// Stopped tasks are in both, but are no longer wanted.
 	Stopped []Task `json:"stopped,omitempty"`
@@ -96,7 +98,8 @@ func Predict(s *contents.State, cfg core.Config, view *MesosView, now time.Time)
 	maps.Copy(f.after, f.before)
 	f.step(c, core.Elected{Scheduler: "restore"})
 	if view != nil {
-		f.step(c, core.Connecting{}, core.Subscribed{FrameworkID: s.Cluster().GetFrameworkId()})
+		f.step(c, core.Connecting{}, core.Subscribed{FrameworkID: s.Cluster().GetFrameworkId(), ListsTasks: true})
+		f.step(c, view.List)
 		f.step(c, f.reconcileUpdates()...)
 	}
 	f.buildOutlook()
@@ -231,6 +234,8 @@ func (f *forecast) strayNote(t MesosTask) string {
 	switch {
 	case t.State == core.MesosUnreachable:
 		return "its agent is unreachable: killed when the agent returns"
+	case f.after[record.TaskKey(t.ID)] != nil:
+		return core.AdoptedMessage
 	case t.Name == "":
 		return ""
 	}

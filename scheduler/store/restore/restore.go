@@ -238,7 +238,7 @@ func (r *restorer) checkSurvey(s *mesos.Survey, framework string) error {
 		r.warn("%d agents have not registered with this Mesos master yet, so their tasks are unknown: "+
 			"consider waiting until they have", s.Recovered)
 	}
-	view := &MesosView{Ended: s.Ended, Agents: s.Agents}
+	view := &MesosView{Ended: s.Ended, Agents: s.Agents, List: s.List}
 	for _, t := range s.Tasks {
 		view.Tasks = append(view.Tasks, MesosTask{
 			ID: t.ID, Name: t.Name, Agent: t.Agent, State: t.State, Healthy: t.Healthy,

@@ -40,7 +40,8 @@ type rendezvous struct {
 // Start starts a command inside of a running task with this api.Definition.ExecKey. The command is killed when ctx
 // ends, and when Close is called, which the caller must do.
 func (e *Executors) Start(ctx context.Context, t *record.Task, key string, c Command) (*Process, error) {
-	if t.SandboxDir() == "" { // it names the executor
+	isInstanceRunning := t.Run == "" && t.State == record.TaskState_TASK_STATE_RUNNING
+	if t.SandboxDir() == "" && !isInstanceRunning { // it names the executor, which only runs share
 		return nil, newError(NotRunning, "task %s does not run yet", t.Id)
 	}
 	socket, err := e.awaitExecutor(ctx, t, key, false)

@@ -1,0 +1,88 @@
+package core
+
+import (
+	"slices"
+	"strings"
+)
+
+// A backup lacks a `volume exec` that began after it, and the pause of the job that kept its instance off the volume.
+// So the first launch on a volume after a restore waits for a list of tasks that covers its agent. Mesos also lists
+// ended tasks, so it does not matter whether the command still runs, or an earlier leader has killed it.
+
+// needsRestoreCheck reports whether a command that the state does not know may have been the last task on a volume.
+func (s *state) needsRestoreCheck(v *volume) bool {
+	if v.isCheckedAfterRestore || !s.mesos.taskListing.isSupported || len(s.cluster.Restores) == 0 {
+		return false
+	}
+	current := s.cluster.Incarnation
+	return IncarnationOf(v.rec.Id) != current && IncarnationOf(v.rec.Task) != current
+}
+
+// requestRestoreCheck requests a list of tasks if an idle volume needs one, at most once for each list of agents.
+func (vs *volumes) requestRestoreCheck(v *volume) {
+	isIdle := v.isKnown && v.isNeeded() && vs.userOf(v) == nil
+	l := &vs.mesos.taskListing
+	if isIdle && vs.needsRestoreCheck(v) && vs.hasCensus() && !l.isAwaited && l.census != vs.census.number {
+		l.census = vs.census.number
+		vs.requestTaskList()
+	}
+}
+
+// restoreCheckWait returns why a task must wait for that list, or "". A user's command need not.
+func (vs *volumes) restoreCheckWait(t *task) string {
+	all := vs.storage.byJob[t.rec.Job].attached(t.rec.Instance)
+	i := slices.IndexFunc(all, func(v *volume) bool { return v.isNeeded() && vs.needsRestoreCheck(v) })
+	if i < 0 || t.job.isOneOff() {
+		return ""
+	}
+	return all[i].describe("may have been changed by `perigee volume exec` since the backup: " +
+		"waits for the Mesos master to list its tasks")
+}
+
+// checkVolumes pauses each job whose instance would be the next task on a volume after an unknown command.
+func (o *oneOffs) checkVolumes(list Tasks) {
+	lastOn := map[string]ListedTask{} // by volume
+	for _, t := range list.Tasks {
+		if t.Volume != "" && isLaterID(t.ID, lastOn[t.Volume].ID) {
+			lastOn[t.Volume] = t
+		}
+	}
+	for _, id := range sortedKeys(o.storage.byID) {
+		v := o.storage.byID[id]
+		owner := o.jobByKey[v.rec.Job]
+		isWanted := owner != nil && !owner.rec.Removing && v.isNeeded()
+		if !o.needsRestoreCheck(v) {
+			continue
+		}
+		o.storage.touch(v.rec.Job) // it may need another list
+		if _, isCovered := list.Agents[v.rec.Agent]; !isCovered || !isWanted {
+			continue
+		}
+		v.isCheckedAfterRestore = true
+		if last := lastOn[id]; isUnknownCommand(v, last, lastOn) {
+			o.pauseAfterUnknownCommand(owner, v, last.ID)
+		}
+	}
+}
+
+// isUnknownCommand reports whether t is a one-off task that followed all other tasks of a volume's instance. A task is
+// listed with only one of its volumes.
+func isUnknownCommand(v *volume, t ListedTask, lastOn map[string]ListedTask) bool {
+	if !strings.HasPrefix(t.Name, OneOffPrefix(v.rec.Job)) {
+		return false
+	}
+	return !slices.ContainsFunc(v.set.attached(v.rec.Instance), func(each *volume) bool {
+		return !isLaterID(t.ID, each.rec.Task) || isLaterID(lastOn[each.rec.Id].ID, t.ID)
+	})
+}
+
+// pauseAfterUnknownCommand also records the command's task, so that the next leader does not undo a user's resume.
+func (o *oneOffs) pauseAfterUnknownCommand(owner *job, v *volume, task string) {
+	const problem = "began after the restored backup, and may be half done"
+	reason := "a command on volume " + v.rec.Id + " " + problem + ": check the data before you resume the job"
+	_, _ = o.deploys.jobs.pauseJob(owner, PauseJob{Reason: reason}, byPerigee) // it cannot fail
+	o.editJob(owner).PauseReason = reason                                      // even if it was paused already
+	rec := o.editVolume(v)
+	rec.Task = task
+	rec.ExecFailure = "it " + problem + ", so " + v.rec.Job + " is paused"
+}

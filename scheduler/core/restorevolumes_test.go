@@ -1,0 +1,84 @@
+package core
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// execAfterBackup starts a command on the volume of a database that was running at the time of the backup.
+func execAfterBackup(t *testing.T) *restoredCluster {
+	c := newRestoredCluster(t)
+	c.must(c.database(1, 1, dataVolume))
+	c.backup = maps.Clone(c.records)
+	c.must(PauseJob{Job: database})
+	c.must(c.execOnFirst(1))
+	return c
+}
+
+func TestRestore_ACommandAfterTheBackupPausesItsJob(t *testing.T) {
+	for name, restore := range map[string]func(*restoredCluster){
+		"it still runs": func(c *restoredCluster) { c.restoreBackup(false) },
+		"it was interrupted before": func(c *restoredCluster) {
+			c.endOnFirst(MesosFailed)
+			c.restoreBackup(false)
+		},
+		"offers precede the list of tasks": func(c *restoredCluster) {
+			c.delaysLists = true
+			c.restoreBackup(false)
+			c.run(330)
+			require.Contains(c.t, c.pendingReason(), "waits for the Mesos master to list its tasks")
+			c.play(c.taskList())
+		},
+		"an earlier leader has killed it": func(c *restoredCluster) {
+			c.delaysLists = true
+			c.restoreBackup(false)
+			c.run(330)
+			c.delaysLists = false
+			c.failOver()
+		},
+		"its agent returns late": func(c *restoredCluster) {
+			a := c.agent(c.volumes()[0].Agent)
+			a.up = false
+			c.restoreBackup(false)
+			c.run(330)
+			a.up = true
+			c.reconcile(Reconcile{})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := execAfterBackup(t)
+			restore(c)
+			c.run(60)
+			require.Len(t, c.launched, 2, "nothing follows the command")
+			require.Contains(t, c.jobRecord(database).PauseReason, "may be half done")
+			require.Contains(t, c.volumes()[0].ExecFailure, "after the restored backup")
+			c.delaysLists = false
+			c.failOver()
+			c.must(ResumeJob{Job: database})
+			require.Len(t, c.ready(database), 1)
+		})
+	}
+}
+
+func TestRestore_ACommandThatAnInstanceHasFollowedPausesNothing(t *testing.T) {
+	c := execAfterBackup(t)
+	c.endOnFirst(MesosFinished)
+	c.must(ResumeJob{Job: database})
+	c.restoreBackup(false)
+	c.run(60)
+	require.Len(t, c.ready(database), 1)
+	require.True(t, c.isRunning(c.ready(database)[0]))
+}
+
+func TestRestore_ACommandBeforeTheBackupPausesNothing(t *testing.T) {
+	c := execAfterBackup(t)
+	c.endOnFirst(MesosFinished)
+	c.run(20)
+	c.backup = maps.Clone(c.records)
+	c.restoreBackup(false)
+	c.must(ResumeJob{Job: database})
+	require.Empty(t, c.volumes()[0].ExecFailure)
+	require.Len(t, c.ready(database), 1)
+}
