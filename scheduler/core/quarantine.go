@@ -145,6 +145,9 @@ func (s *state) errQuarantined(q *record.Quarantine) *Error {
 
 // removeJob deletes the records of a quarantined job without interpreting them, since that may fail again. Its
 // tasks are strays from then on.
+//
+// A job with instances in a load balancer keeps the records that an ordinary removal needs to deregister them. If that
+// fails too, and the job is quarantined again, the next removal deletes the rest.
 func (qs *quarantines) removeJob(j *quarantinedJob, ifMatch *uint64) (Result, *Error) {
 	if err := checkRevision(newJob(j.rec), ifMatch); err != nil {
 		return Result{}, err
@@ -157,7 +160,11 @@ func (qs *quarantines) removeJob(j *quarantinedJob, ifMatch *uint64) (Result, *E
 			qs.removeTask(t)
 		}
 	}
+	deregisters := j.service != "" && !j.rec.Removing
 	for _, w := range set.others[q] {
+		if deregisters && qs.keepForDeregistration(j, w) {
+			continue
+		}
 		qs.delete(w.Key)
 		switch rec := w.Record.(type) {
 		case *record.Run:
@@ -167,17 +174,13 @@ func (qs *quarantines) removeJob(j *quarantinedJob, ifMatch *uint64) (Result, *E
 			}
 			qs.retention.sendToHistory(rec)
 		case *record.Deploy:
-			if !rec.State.Terminal() {
-				rec = proto.CloneOf(rec)
-				rec.State, rec.Reason, rec.EndedAt = deployCancelled, removedInQuarantine, qs.now
-			}
-			qs.retention.sendToHistory(rec)
+			qs.retention.sendToHistory(qs.endedDeploy(rec))
 		case *record.Job:
 			qs.emit(&record.Event{Type: "job.removed", Job: rec.Key})
 		}
 	}
 	result := Result{Job: j.rec.Key, Revision: j.rec.Revision + 1, Deploy: j.rec.Deploy, Changed: true}
-	if j.service != "" {
+	if j.service != "" && !deregisters {
 		result.Warnings = []string{fmt.Sprintf(
 			"the load balancer still lists the job's instances in its service %q: remove them there", j.service)}
 	}
@@ -185,6 +188,44 @@ func (qs *quarantines) removeJob(j *quarantinedJob, ifMatch *uint64) (Result, *E
 }
 
 const removedInQuarantine = "the job was removed while it was quarantined"
+
+// keepForDeregistration reports whether w is j's own record, deploy or upstreams, and prepares it for j's removal.
+func (qs *quarantines) keepForDeregistration(j *quarantinedJob, w Write) bool {
+	switch rec := w.Record.(type) {
+	case *record.Job:
+		if rec.Key != j.rec.Key {
+			return false
+		}
+		rec = proto.CloneOf(rec)
+		rec.Removing = true
+		rec.Revision++
+		qs.put(w.Key, rec)
+		qs.emit(&record.Event{Type: "job.removing", Job: rec.Key, Actor: qs.actor})
+		return true
+	case *record.Deploy:
+		if rec.Job != j.rec.Key {
+			return false
+		}
+		if !rec.State.Terminal() {
+			qs.put(w.Key, qs.endedDeploy(rec))
+		}
+		return true
+	case *record.Upstreams:
+		return rec.Job == j.rec.Key
+	default:
+		return false
+	}
+}
+
+// endedDeploy returns rec, or a cancelled copy if it is in progress.
+func (qs *quarantines) endedDeploy(rec *record.Deploy) *record.Deploy {
+	if rec.State.Terminal() {
+		return rec
+	}
+	rec = proto.CloneOf(rec)
+	rec.State, rec.Reason, rec.EndedAt = deployCancelled, removedInQuarantine, qs.now
+	return rec
+}
 
 func (qs *quarantines) removeTask(t *quarantinedTask) {
 	rec := t.rec
