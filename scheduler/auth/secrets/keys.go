@@ -20,6 +20,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/google/renameio/v2"
 
@@ -89,7 +90,28 @@ func AddKey(path string) (id string, err error) {
 	}
 	line := NewKey()
 	id, _, _ = strings.Cut(line, " ")
-	return id, renameio.WriteFile(path, append([]byte(line+"\n"), before...), 0o600, renameio.WithExistingPermissions())
+	return id, replaceFile(path, append([]byte(line+"\n"), before...))
+}
+
+// replaceFile writes a file atomically. It keeps the permissions and, for root, the owner, which the scheduler needs to
+// read it.
+func replaceFile(path string, content []byte) error {
+	f, err := renameio.NewPendingFile(path, renameio.WithPermissions(0o600), renameio.WithExistingPermissions())
+	if err != nil {
+		return err
+	}
+	defer f.Cleanup()
+	if old, err := os.Stat(path); err == nil && os.Geteuid() == 0 {
+		if owner, ok := old.Sys().(*syscall.Stat_t); ok {
+			if err := f.Chown(int(owner.Uid), int(owner.Gid)); err != nil {
+				return err
+			}
+		}
+	}
+	if _, err := f.Write(content); err != nil {
+		return err
+	}
+	return f.CloseAtomicallyReplace()
 }
 
 // NewKey returns a line for a file of keys.

@@ -4,10 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -65,4 +67,18 @@ func TestRead_FindsDamage(t *testing.T) {
 		require.ErrorContains(t, err, wantText)
 		require.NotContains(t, err.Error(), "hunter2")
 	}
+}
+
+func TestAddKey_KeepsTheOwner(t *testing.T) {
+	testenv.RequireMounts(t) // for root
+	t.Parallel()
+	const serviceUser = 4242
+	path := filepath.Join(t.TempDir(), "secrets.key")
+	require.NoError(t, os.WriteFile(path, []byte(secrets.NewKey()+"\n"), 0o600))
+	require.NoError(t, os.Chown(path, serviceUser, serviceUser))
+	_, err := secrets.AddKey(path)
+	require.NoError(t, err)
+	info, err := os.Stat(path)
+	require.NoError(t, err)
+	require.EqualValues(t, serviceUser, info.Sys().(*syscall.Stat_t).Uid)
 }

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/perigee-sched/perigee/internal/dirowner"
 )
 
 // File is a Destination that writes one event per line. Each batch is synced to disk before Send returns.
@@ -85,7 +87,7 @@ func (f *File) prepareWrite(n int64) error {
 }
 
 func (f *File) open() error {
-	file, err := os.OpenFile(f.Path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o640)
+	file, err := dirowner.OpenFile(f.Path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o640)
 	if err != nil {
 		return err
 	}

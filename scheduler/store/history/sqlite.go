@@ -15,6 +15,7 @@ import (
 	"modernc.org/sqlite" // registers itself as "sqlite"
 	sqlitelib "modernc.org/sqlite/lib"
 
+	"github.com/perigee-sched/perigee/internal/dirowner"
 	"github.com/perigee-sched/perigee/internal/lockfile"
 )
 
@@ -39,7 +40,7 @@ const (
 )
 
 func (f *sqliteFile) open(ctx context.Context) (write, read *sql.DB, err error) {
-	if err := os.MkdirAll(filepath.Dir(f.path), 0o750); err != nil {
+	if err := dirowner.MkdirAll(filepath.Dir(f.path), 0o750); err != nil {
 		return nil, nil, fmt.Errorf("create the history directory: %w", err)
 	}
 	if err := f.acquireLock(); err != nil {
@@ -66,7 +67,7 @@ func (f *sqliteFile) open(ctx context.Context) (write, read *sql.DB, err error) 
 // acquireLock locks the file against other schedulers and creates it if necessary. Only the owner may read
 // it, as specs may contain secrets.
 func (f *sqliteFile) acquireLock() error {
-	lock, err := os.OpenFile(f.path+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	lock, err := dirowner.OpenFile(f.path+".lock", os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("open the history: %w", err)
 	}
@@ -77,7 +78,7 @@ func (f *sqliteFile) acquireLock() error {
 		}
 		return fmt.Errorf("lock the history %s: %w", f.path, err)
 	}
-	file, err := os.OpenFile(f.path, os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := dirowner.OpenFile(f.path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		lockfile.Release(lock)
 		return fmt.Errorf("open the history: %w", err)

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/dirowner"
 )
 
 // disk has all operations that change the directory, so that tests can make them fail. Reads use
@@ -30,7 +32,7 @@ type handle interface {
 type realDisk struct{}
 
 func (realDisk) open(path string, flag int) (handle, error) {
-	f, err := os.OpenFile(path, flag, 0o600)
+	f, err := dirowner.OpenFile(path, flag, 0o600)
 	if err != nil {
 		return nil, err
 	}

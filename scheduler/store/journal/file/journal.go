@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/perigee-sched/perigee/internal/dirowner"
 	"github.com/perigee-sched/perigee/internal/lockfile"
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/store/journal"
@@ -93,7 +94,7 @@ func Open(dir string, o Options) (*Journal, error) {
 }
 
 func (j *Journal) open() error {
-	if err := os.MkdirAll(j.dir, 0o700); err != nil {
+	if err := dirowner.MkdirAll(j.dir, 0o700); err != nil {
 		return err
 	}
 	var err error

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/dirowner"
 )
 
 // InUseError means that another process has the journal open.
@@ -29,7 +31,7 @@ func (e *InUseError) Error() string {
 // lock locks the directory until the file is closed or the process ends for any reason. The lock is
 // flock's; the file's content only names the holder.
 func lock(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := dirowner.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
