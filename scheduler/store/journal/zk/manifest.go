@@ -56,6 +56,10 @@ func readManifest(s session) (manifest, error) {
 	path := s.Path(manifestNode)
 	b, stat, err := s.Get(manifestNode)
 	if errors.Is(err, zklib.ErrNoNode) {
+		// If the whole path was deleted, a scheduler has the only copy of the state. Corruption would make it exit.
+		if _, _, err := s.Get(layoutNode); err != nil {
+			return m, fmt.Errorf("read %s: %w", s.Path(layoutNode), err)
+		}
 		return m, corruptf(path, "the znode is missing")
 	}
 	if err != nil {
