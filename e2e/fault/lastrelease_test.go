@@ -69,7 +69,8 @@ func TestLastRelease(t *testing.T) {
 // beginOnLastRelease starts a world on the last release, and returns the path of its perigee too.
 func beginOnLastRelease(t *testing.T) (*world, string) {
 	w := newStoppedWorld(t, sharedZooKeeper(t), shared.Chroot(t))
-	released := buildLastRelease(t)
+	released, err := program.LastRelease("../..", filepath.Join(built.dir, program.UniqueName("release")))
+	require.NoError(t, err)
 	for _, s := range w.schedulers {
 		s.binary = released
 		i := slices.Index(s.args, "--executor-url") // without it, each version serves its own executor
@@ -77,20 +78,6 @@ func beginOnLastRelease(t *testing.T) (*world, string) {
 	}
 	w.begin()
 	return w, released
-}
-
-// buildLastRelease builds the commit that scripts/keep-release saved last, and returns the path of its perigee.
-func buildLastRelease(t *testing.T) string {
-	t.Helper()
-	releases, err := os.ReadDir("../../compat/released")
-	require.NoError(t, err)
-	require.Len(t, releases, 1)
-	commit, source, bin := releases[0].Name(), t.TempDir(), filepath.Join(built.dir, program.UniqueName("release"))
-	require.NoError(t, program.Command("../..", nil, "git", "archive", "-o", source+"/source.tar", commit),
-		"the test needs the Git history: run git fetch --unshallow")
-	require.NoError(t, program.Command(source, nil, "tar", "xf", "source.tar"))
-	require.NoError(t, program.Command(source, nil, "make", "build", "VERSION="+commit, "BIN="+bin))
-	return filepath.Join(bin, "perigee")
 }
 
 // useVolume deploys a service for the nth time, with a larger volume and more CPUs. It runs only on the earlier data.

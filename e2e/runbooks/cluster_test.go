@@ -23,27 +23,41 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/store/zookeeper/zktest"
 )
 
-const initCode = "the-code-for-the-first-token"
+const (
+	initCode = "the-code-for-the-first-token"
+	// The manual's HAProxy lists this many schedulers.
+	manualSchedulers = 3
+)
 
-// cluster has three schedulers behind the manual's HAProxy, with TLS, tokens and a ZooKeeper ensemble.
+// setup is how a cluster is installed.
+type setup struct {
+	perigee      string // path of the program that it starts with
+	localJournal bool   // one scheduler, instead of three with a ZooKeeper ensemble
+}
+
+// cluster has schedulers behind the manual's HAProxy, with TLS and tokens.
 type cluster struct {
-	*testing.T            // of the current procedure
-	root       *testing.T // owns what outlasts a procedure
-	dir        string
-	mesos      *e2e.Cluster
-	ensemble   []*zktest.Server
-	schedulers []*scheduler
-	haproxy    *program.Process
-	address    string // of HAProxy
-	storeURL   string // for outputs
-	token      string
-	nextCA     *tlstest.Authority // all but the schedulers and the watcher trust it from the start
+	setup
+	*testing.T             // of the current procedure
+	root        *testing.T // owns what outlasts a procedure
+	dir         string
+	mesos       *e2e.Cluster
+	ensemble    []*zktest.Server
+	ensembleDir string
+	password    string // of the journal in ZooKeeper
+	schedulers  []*scheduler
+	haproxy     *program.Process
+	address     string // of HAProxy
+	storeURL    string // for outputs
+	token       string
+	nextCA      *tlstest.Authority // all but the schedulers and the watcher trust it from the start
 }
 
 // scheduler has a proxy on each of its links.
 type scheduler struct {
 	*program.Process
 	name        string
+	perigee     string // path of the installed program
 	listen      string
 	api, master *zktest.Proxy
 	zookeeper   []*zktest.Proxy
@@ -51,22 +65,28 @@ type scheduler struct {
 
 func (s *scheduler) url() string { return "https://" + s.api.Address }
 
-func startCluster(t *testing.T, storeURL string) *cluster {
+func startCluster(t *testing.T, setup setup, storeURL string) *cluster {
 	testenv.Program(t, "haproxy")
 	dir, err := os.MkdirTemp(e2e.Built.Dir, "runbooks")
 	require.NoError(t, err)
 	require.NoError(t, os.Chmod(dir, 0o777)) // tasks run as nobody
-	c := &cluster{T: t, root: t, dir: dir, address: testport.Address(t), storeURL: storeURL}
+	c := &cluster{setup: setup, T: t, root: t, dir: dir, address: testport.Address(t), storeURL: storeURL,
+		password: "the old password"}
+	require.NoError(t, os.Mkdir(c.path("lib"), 0o700)) // stands for /var/lib/perigee
 	c.nextCA = tlstest.NewAuthority(t, t.TempDir())
 	tlstest.NewAuthority(t, dir).Issue(c.path("cert.pem"), c.path("key.pem"))
 	c.must("cat ca.pem " + c.nextCA.File + " >trusted.pem && perigee secret key secrets.key")
-	c.startEnsemble()
 	c.mesos = e2e.StartCluster(t, "runbooks",
 		mesostest.Options{Dir: c.path("mesos"), Agents: e2e.Agents(2), TrustedCAs: c.path("trusted.pem")})
-	for range 3 {
+	if c.localJournal {
 		c.addScheduler()
+	} else {
+		c.startEnsemble()
+		for range manualSchedulers {
+			c.addScheduler()
+		}
+		c.follow("runuser -u perigee -- perigee state create")
 	}
-	c.follow("runuser -u perigee -- perigee state create")
 	c.startAll()
 	c.restartHAProxy()
 	c.token = c.must("perigee token init -m ann --code " + initCode)
@@ -81,7 +101,8 @@ func (c *cluster) write(name, text string) {
 
 func (c *cluster) startEnsemble() {
 	var err error
-	c.ensemble, err = zktest.StartEnsemble(c.path(program.UniqueName("zookeeper")), 3, zktest.Options{})
+	c.ensembleDir = c.path(program.UniqueName("zookeeper"))
+	c.ensemble, err = zktest.StartEnsemble(c.ensembleDir, 3, zktest.Options{})
 	testenv.Require(c, err)
 	for _, server := range c.ensemble {
 		c.root.Cleanup(server.Close)
@@ -99,7 +120,7 @@ func (c *cluster) proxyTo(address string) *zktest.Proxy {
 }
 
 func (c *cluster) addScheduler() *scheduler {
-	s := &scheduler{name: program.UniqueName("scheduler"), listen: testport.Address(c.root)}
+	s := &scheduler{name: program.UniqueName("scheduler"), perigee: c.perigee, listen: testport.Address(c.root)}
 	s.api, s.master = c.proxyTo(s.listen), c.proxyTo(c.mesos.Master)
 	c.configure(s)
 	c.schedulers = append(c.schedulers, s)
@@ -108,8 +129,8 @@ func (c *cluster) addScheduler() *scheduler {
 
 const configuration = `
 cluster: prod
-journal: {url: "zk://$zookeeper/perigee"}
-history: {url: "sqlite://$dir/$name.db"}
+journal: $journal
+history: {url: "sqlite://$dir/lib/$name.db"}
 mesos: {master: "$master", framework_name: runbooks}
 api: {listen: "$listen", public_url: "$url", tls: {cert: $dir/cert.pem, key: $dir/key.pem, ca: $dir/ca.pem}}
 access: {mode: token, init_code: $code}
@@ -128,7 +149,12 @@ func (c *cluster) configure(s *scheduler) {
 		s.zookeeper = append(s.zookeeper, p)
 		servers = append(servers, p.Address)
 	}
-	values := map[string]string{"zookeeper": strings.Join(servers, ","), "dir": c.dir, "name": s.name,
+	journal := fmt.Sprintf(`{url: "zk://%s/perigee", credentials: "perigee:%s"}`,
+		strings.Join(servers, ","), c.password)
+	if c.localJournal {
+		journal = fmt.Sprintf(`{url: "file://%s"}`, c.path("lib/journal"))
+	}
+	values := map[string]string{"journal": journal, "dir": c.dir, "name": s.name,
 		"master": s.master.Address, "listen": s.listen, "url": s.url(), "code": initCode, "haproxy": c.address,
 		"store": c.storeURL}
 	c.write(s.name+".yaml", os.Expand(configuration, func(name string) string { return values[name] }))
@@ -149,7 +175,7 @@ func (c *cluster) stop(p *program.Process) {
 }
 
 func (c *cluster) start(s *scheduler) {
-	s.Process = c.spawn(s.name, exec.Command(e2e.Built.Perigee, "scheduler", "--config", c.path(s.name+".yaml")))
+	s.Process = c.spawn(s.name, exec.Command(s.perigee, "scheduler", "--config", c.path(s.name+".yaml")))
 	c.await(isReady(s.url()))
 }
 
@@ -187,7 +213,8 @@ func (c *cluster) restartHAProxy() {
 	block := regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindStringSubmatch(c.manual())
 	require.NotNil(c, block)
 	pairs := []string{"/etc/perigee/ca.pem", c.path("trusted.pem"), "bind :7300", "bind " + c.address}
-	for i, s := range c.schedulers {
+	for i := range manualSchedulers {
+		s := c.schedulers[i%len(c.schedulers)]
 		pairs = append(pairs, fmt.Sprintf("scheduler-%d.example.com:7300", i+1), s.api.Address)
 	}
 	c.write("haproxy.cfg", strings.NewReplacer(pairs...).Replace(block[1]))

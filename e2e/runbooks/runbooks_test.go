@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/e2e"
 	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
-	"github.com/perigee-sched/perigee/scheduler/store/zookeeper/zktest"
 )
 
 // loss is the most that a procedure may cost.
@@ -17,15 +17,18 @@ type loss int
 const (
 	losesNothing     loss = iota
 	losesConnections      // which interrupts `volume exec`
+	losesService          // whose instance is replaced
 	losesTasks
 )
 
-var procedures = []struct {
+type procedure struct {
 	name  string
 	apply func(*workload)
 	loss  loss
 	tier  testtier.Tier
-}{
+}
+
+var procedures = []procedure{
 	{"step-down", stepDown, losesNothing, testtier.Integration},
 	{"cut-standby-from-zookeeper", cutStandbysFromZooKeeper, losesNothing, testtier.Integration},
 	{"replace-ca", replaceCA, losesNothing, testtier.Integration},
@@ -41,8 +44,16 @@ var procedures = []struct {
 	{"no-leader", killAndStartAll, losesConnections, testtier.All},
 	{"zookeeper-unavailable", loseQuorum, losesNothing, testtier.All},
 	{"zookeeper-restarts", restartZooKeeper, losesNothing, testtier.All},
+	{"zookeeper-server-loses-disk", loseDiskOfOneServer, losesNothing, testtier.All},
+	{"journal-path-deleted", deleteJournalPath, losesConnections, testtier.All},
+	{"change-journal-password", changeJournalPassword, losesConnections, testtier.All},
+	{"probe", probeAgents, losesNothing, testtier.All},
+	{"quarantine-released", releaseQuarantines, losesConnections, testtier.All},
+	{"quarantined-job-removed", removeQuarantinedJob, losesService, testtier.All},
+	{"skip-health", skipHealth, losesNothing, testtier.All},
 	{"rotate-secrets-key", rotateSecretsKey, losesNothing, testtier.All},
 	{"mistaken-deploy", stopMistakenDeploy, losesNothing, testtier.All},
+	{"mistaken-deploy-finished", rollBackFinishedDeploy, losesService, testtier.All},
 	{"hold-work", holdWork, losesNothing, testtier.All},
 	{"admin-token-lost", replaceAdminToken, losesConnections, testtier.All},
 	{"framework-removed", replaceFramework, losesTasks, testtier.All},
@@ -51,16 +62,20 @@ var procedures = []struct {
 
 func TestRunbooks(t *testing.T) {
 	testtier.Require(t, testtier.Integration)
-	w := startWorkload(t)
+	startWorkload(t, setup{perigee: e2e.Built.Perigee}).undergo(procedures)
+}
+
+// undergo applies one procedure after the other, and checks the workload after each.
+func (w *workload) undergo(procedures []procedure) {
 	for _, p := range procedures {
-		passed := t.Run(p.name, func(t *testing.T) {
+		passed := w.root.Run(p.name, func(t *testing.T) {
 			testtier.Require(t, p.tier)
 			w.T = t
 			w.begin()
 			p.apply(w)
 			w.check(p.loss)
 		})
-		require.True(t, passed, "the other procedures need a working cluster")
+		require.True(w.root, passed, "the other procedures need a working cluster")
 	}
 }
 
@@ -116,56 +131,17 @@ func backUpAndRestore(w *workload) {
 	w.follow("perigee state backup perigee.backup")
 	w.follow("perigee state inspect perigee.backup --verify")
 	w.stopAll()
-	restore(w)
+	restore(w, "perigee.backup")
 }
 
-func restore(w *workload) {
+func restore(w *workload, backup string) {
+	w.must("install -m 600 " + backup + " lib/perigee.backup")
 	const command = "runuser -u perigee -- perigee state restore /var/lib/perigee/perigee.backup --replace"
 	w.follow(command + " --plan")
 	w.follow(command, "--yes")
 	w.startAll()
 }
 
-// loseZooKeeperData loses it while one standby lacks the last write.
-func loseZooKeeperData(w *workload) {
-	leader, stale := w.leader(), w.standbys()[0]
-	for _, link := range stale.zookeeper {
-		link.Cut(true)
-	}
-	w.must("sed s,/train,/last, train.yaml | perigee deploy - --api " + leader.url())
-	for _, server := range w.ensemble {
-		server.Kill()
-	}
-	awaitNoLeader(w)
-	list := w.documented("perigee scheduler list") + " --api " + stale.url()
-	newest := w.must(list + ` | grep ^https | sort -k 4n | awk 'END {print $1}'`)
-	w.follow("perigee state backup now.backup", "--api", newest)
-	w.must("mv now.backup perigee.backup")
-	w.stopAll()
-	w.startEnsemble()
-	restore(w)
-	w.await("perigee status shop/test/last")
-}
-
-func awaitNoLeader(w *workload) {
-	for _, s := range w.schedulers {
-		w.await("! " + isReady(s.url()))
-	}
-}
-
-func loseQuorum(w *workload) {
-	for _, server := range w.ensemble[1:] {
-		server.Kill()
-	}
-	awaitNoLeader(w)
-	w.await("perigee endpoint list shop/test/web --template haproxy-servers | grep '^ *server '")
-	for _, server := range w.ensemble[1:] {
-		require.NoError(w, server.Restart())
-	}
-	zktest.AwaitQuorum(w.T, w.ensemble...)
-}
-
-// restartOneByOne is the procedure of an upgrade. Package fault also changes the version.
 func restartOneByOne(w *workload) {
 	for _, s := range append(w.standbys(), w.leader()) {
 		w.stop(s.Process)
@@ -197,6 +173,36 @@ func stopMistakenDeploy(w *workload) {
 	w.follow("perigee hold remove deploys")
 }
 
+func rollBackFinishedDeploy(w *workload) {
+	w.must("sed 's/sleep 10000/sleep 7777/' web.yaml | perigee deploy - -m 'base image 7f3'")
+	w.follow("perigee hold create deploys --reason 'base image 7f3 is broken'")
+	const find = "perigee history deploy list -n 1000 --since 2h --state succeeded --text 7f3"
+	w.await(w.documented(find) + " | grep shop/test/web")
+	w.follow(find + " | awk 'NR > 1 {print $1}' | sort -u | xargs -r -n 1 perigee rollback --yes --detach")
+	w.await("! " + w.documented("perigee job list --state deploying") + " | grep shop/test/web")
+	w.follow("perigee hold remove deploys")
+	w.must("perigee plan web.yaml") // fails if the job differs from the file
+}
+
+// skipHealth keeps routing to a service whose checks fail.
+func skipHealth(w *workload) {
+	w.must("touch unready")
+	w.await("! " + hasEndpoint)
+	w.must(w.about("shop/test/web", "perigee skip-health JOB --for 30m"))
+	w.await(hasEndpoint)
+	w.must("rm unready; perigee skip-health shop/test/web --off")
+}
+
+// probeAgents finds what the manual's example does, since these agents do not limit memory.
+func probeAgents(w *workload) {
+	report := w.must("! " + w.documented("runuser -u perigee -- perigee doctor --probe"))
+	require.Contains(w, report, "the memory limit fails: a task with 64MiB used 192MiB")
+	for _, probe := range []string{"a task", "a sidecar", "a volume", "exec"} {
+		require.Contains(w, report, "without an image: "+probe+" works")
+	}
+	require.NotContains(w, w.must("perigee job list; perigee volume list"), "perigee/", "the probes are removed")
+}
+
 func holdWork(w *workload) {
 	w.must("for kind in deploys crons bounces; do perigee hold create $kind --reason drill; done")
 	w.must("! perigee bounce shop/test/web")
@@ -221,15 +227,6 @@ func replaceFramework(w *workload) {
 	w.await("grep 'subscribed to mesos' " + first.Log)
 	w.stop(first)
 	w.startAll()
-}
-
-// restartZooKeeper restarts one server after the other, as after a full disk.
-func restartZooKeeper(w *workload) {
-	for _, server := range w.ensemble {
-		server.Kill()
-		require.NoError(w, server.Restart())
-		zktest.AwaitQuorum(w.T, w.ensemble...)
-	}
 }
 
 func rotateSecretsKey(w *workload) {

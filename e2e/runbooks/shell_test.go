@@ -25,11 +25,13 @@ const (
 
 // shell returns the command for a script of an operator on the first scheduler's machine.
 func (c *cluster) shell(ctx context.Context, script string) *exec.Cmd {
-	variables := []string{"PERIGEE_API=https://" + c.address, "PERIGEE_CA=" + c.path("trusted.pem"),
-		"PERIGEE_TOKEN=" + c.token, "PATH=" + filepath.Dir(e2e.Built.Perigee) + ":" + os.Getenv("PATH")}
+	perigee, configuration := c.perigee, ""
 	if len(c.schedulers) > 0 {
-		variables = append(variables, "PERIGEE_CONFIG="+c.path(c.schedulers[0].name+".yaml"))
+		perigee, configuration = c.schedulers[0].perigee, c.path(c.schedulers[0].name+".yaml")
 	}
+	variables := []string{"PERIGEE_API=https://" + c.address, "PERIGEE_CA=" + c.path("trusted.pem"),
+		"PERIGEE_TOKEN=" + c.token, "PERIGEE_CONFIG=" + configuration,
+		"PATH=" + filepath.Dir(perigee) + ":" + os.Getenv("PATH")}
 	// They are arguments, since package program replaces the environment of the processes that it starts.
 	cmd := exec.CommandContext(ctx, "env", append(variables, "bash", "-eo", "pipefail", "-c", script)...)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = c.dir, program.Environment(""), time.Second
@@ -74,7 +76,7 @@ func (c *cluster) background(name, command string) *program.Process {
 
 func (c *cluster) manual() string {
 	var text strings.Builder
-	for _, page := range []string{"operations.md", "incidents.md"} {
+	for _, page := range []string{"operations.md", "incidents.md", "access.md"} {
 		data, err := os.ReadFile("../../docs/operators/" + page)
 		require.NoError(c, err)
 		text.Write(data)
@@ -88,8 +90,14 @@ func (c *cluster) documented(command string) string {
 	if !strings.Contains(c.manual(), command) {
 		c.Fatal("the manual lacks the command:", command)
 	}
-	return strings.NewReplacer("runuser -u perigee -- ", "", "/var/lib/perigee", c.dir,
+	return strings.NewReplacer("runuser -u perigee -- ", "", "/var/lib/perigee", c.path("lib"),
 		"127.0.0.1:7300", c.schedulers[0].listen).Replace(command)
+}
+
+// about is like documented, for a command that the manual writes with JOB or NAME.
+func (c *cluster) about(job, command string) string {
+	c.Helper()
+	return strings.NewReplacer("JOB", job, "NAME", job).Replace(c.documented(command))
 }
 
 // follow runs a command of the manual.

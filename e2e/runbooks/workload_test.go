@@ -50,6 +50,7 @@ type workload struct {
 	// These are of the current procedure.
 	webTask, endedRun, longRun string
 	restore                    *program.Process // of the volume
+	isHistoryLost              bool             // and with it the events that wait for the consumer
 }
 
 // receiver is an HTTP server that keeps the bodies of requests.
@@ -89,9 +90,9 @@ func (r *receiver) await(t *testing.T, what string, matches func(body string) bo
 	}, 2*recoveryTimeout, pollInterval, what) // a webhook backs off for about as long as it has failed
 }
 
-func startWorkload(t *testing.T) *workload {
+func startWorkload(t *testing.T, setup setup) *workload {
 	w := &workload{store: startReceiver(t), consumer: startReceiver(t)}
-	w.cluster = startCluster(t, w.store.url+"/outputs")
+	w.cluster = startCluster(t, setup, w.store.url+"/outputs")
 	w.must("printf swordfish | perigee secret set shop/db password=-")
 	w.must("perigee webhook create " + w.consumer.url + " --job shop/test/train --type 'run.*'")
 	for name, text := range jobs {
@@ -104,10 +105,14 @@ func startWorkload(t *testing.T) *workload {
 	return w
 }
 
-const printWebTask = "perigee exec shop/test/web/0 -- printenv PERIGEE_TASK"
+const (
+	printWebTask = "perigee exec shop/test/web/0 -- printenv PERIGEE_TASK"
+	hasEndpoint  = "grep '^ *server ' endpoints"
+)
 
 // begin starts the work that a procedure finds in progress.
 func (w *workload) begin() {
+	w.isHistoryLost = false
 	w.webTask = w.await(printWebTask)
 	w.must("rm -f restoring restore.end; perigee pause shop/test/db")
 	w.restore = w.background("restore", w.restoreCommand())
@@ -142,20 +147,26 @@ func (w *workload) check(loss loss) {
 	w.await(printToken + " | grep -vF " + token)
 	for _, run := range []string{w.endedRun, w.longRun} {
 		w.store.await(w.T, "the output of "+run, func(body string) bool { return body == run+"\n" })
+		if w.isHistoryLost && run == w.endedRun {
+			webhook := w.must(`perigee webhook list | awk 'NR == 2 {print $1}'`)
+			w.await("perigee webhook show " + webhook + " 2>&1 | grep 'were lost'")
+			continue
+		}
 		id := w.must("grep -m 1 . " + run + ".starts")
 		w.consumer.await(w.T, "the success of "+run, func(body string) bool {
 			return strings.Contains(body, "run.succeeded") && strings.Contains(body, id)
 		})
 	}
-	if loss < losesTasks {
+	if loss < losesService {
 		require.Equal(w, w.webTask, w.await(printWebTask))
+	}
+	if loss < losesTasks {
 		require.Equal(w, "1", w.must("wc -l <"+w.longRun+".starts"))
 	}
 }
 
 // checkRouting checks that the watcher and Mesos both follow the service's readiness.
 func (w *workload) checkRouting() {
-	const hasEndpoint = "grep '^ *server ' endpoints"
 	w.await(hasEndpoint)
 	w.awaitInMesos("TASK_RUNNING")
 	w.must("touch unready")

@@ -1,0 +1,43 @@
+package runbooks
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/e2e"
+	"github.com/perigee-sched/perigee/e2e/program"
+	"github.com/perigee-sched/perigee/internal/testsupport/testtier"
+)
+
+// TestUpgrade starts the workload on the last release, so its service and its watcher run that version throughout.
+func TestUpgrade(t *testing.T) {
+	testtier.Require(t, testtier.All)
+	released, err := program.LastRelease("../..", filepath.Join(e2e.Built.Dir, program.UniqueName("release")))
+	require.NoError(t, err)
+	startWorkload(t, setup{perigee: released}).undergo([]procedure{
+		{"upgrade", func(w *workload) { install(w, e2e.Built.Perigee) }, losesNothing, testtier.All},
+		{"step-down", stepDown, losesNothing, testtier.All},
+		{"downgrade", func(w *workload) { install(w, released) }, losesNothing, testtier.All},
+	})
+}
+
+// install changes the version on one machine at a time, the leader last.
+func install(w *workload, perigee string) {
+	w.must("touch restore.end") // the last release cannot hand over a `volume exec`
+	w.await("grep whole db-starts")
+	w.must("rm -f perigee.backup")
+	w.follow("perigee state backup perigee.backup")
+	// NOTE is the last column, and - is an empty one.
+	allWithoutNote := fmt.Sprintf("test $(%s | grep -c '^https.* -$') = %d",
+		w.documented("perigee scheduler list"), len(w.schedulers))
+	for _, s := range append(w.standbys(), w.leader()) {
+		w.stop(s.Process)
+		s.perigee = perigee
+		w.start(s)
+		w.await(allWithoutNote)
+		w.checkRouting()
+	}
+}
