@@ -31,7 +31,8 @@ const (
 
 // Prometheus runs instant queries.
 type Prometheus struct {
-	URL       string // may have a user and a password
+	URL       string // may have a user, a password and parameters
+	Tenant    string // of Mimir or Cortex; "" for none
 	TokenFile string // has a bearer token; "" for none
 	Transport http.RoundTripper
 }
@@ -40,35 +41,52 @@ type Prometheus struct {
 type response struct {
 	Status, Error string
 	Warnings      []string
+	IsPartial     bool // only in VictoriaMetrics
 	Data          struct {
 		ResultType string
 		Result     json.RawMessage
 	}
 }
 
-// query returns the value of an expression. Its problems have nothing that changes between attempts, since each new
-// text is a write to the journal.
+// query returns the value of an expression.
 func (p *Prometheus) query(ctx context.Context, promql string) policy.Query {
 	resp, err := p.post(ctx, promql)
 	if err != nil {
 		return policy.Query{Problem: err.Error()}
 	}
 	value, err := resp.value(time.Now())
-	switch {
-	case err != nil:
+	if err != nil {
 		return policy.Query{Problem: err.Error()}
-	case len(resp.Warnings) > 0: // this is how Thanos and remote read report a partial response
-		return policy.Query{Value: value, Partial: true, Problem: "Prometheus warns: " + shorten(resp.Warnings[0])}
 	}
-	return policy.Query{Value: value}
+	reason := resp.partialReason()
+	return policy.Query{Value: value, Partial: reason != "", Problem: reason}
+}
+
+// infoPrefix begins the notes on a query's style. Prometheus lists them separately, but Thanos among its warnings.
+const infoPrefix = "PromQL info:"
+
+// partialReason returns why the result may lack data, or "". Thanos and remote read report that with a warning.
+func (r *response) partialReason() string {
+	for _, warning := range r.Warnings {
+		if !strings.HasPrefix(warning, infoPrefix) {
+			return "Prometheus warns: " + shorten(warning)
+		}
+	}
+	if r.IsPartial {
+		return "the response is partial, since the server cannot reach all of its storage nodes"
+	}
+	return ""
 }
 
 func (p *Prometheus) post(ctx context.Context, promql string) (*response, error) {
 	form := url.Values{"query": {promql}, "timeout": {queryTimeout.String()}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(p.URL, "/")+"/api/v1/query",
-		strings.NewReader(form.Encode()))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, p.URL, strings.NewReader(form.Encode()))
 	if err != nil {
 		return nil, errors.New("autoscale.prometheus.url is invalid")
+	}
+	req.URL.Path = strings.TrimSuffix(req.URL.Path, "/") + "/api/v1/query"
+	if p.Tenant != "" {
+		req.Header.Set("X-Scope-OrgID", p.Tenant)
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Header["Idempotency-Key"] = nil // is not sent, but lets the client retry on a connection that has gone stale
@@ -95,10 +113,20 @@ func (p *Prometheus) post(ctx context.Context, promql string) (*response, error)
 	case err == nil && decoded.Status == "error":
 		return nil, errors.New("it failed in Prometheus: " + shorten(decoded.Error))
 	case err != nil || decoded.Status != "success" || resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("got status %d and no result from Prometheus: check autoscale.prometheus",
-			resp.StatusCode)
+		return nil, fmt.Errorf("got status %d%s and no result from Prometheus: check autoscale.prometheus",
+			resp.StatusCode, quoteRejection(resp, body))
 	}
 	return &decoded, nil
+}
+
+// quoteRejection returns the text of an error response in parentheses, such as Mimir's "no org id". It omits pages.
+func quoteRejection(resp *http.Response, body []byte) string {
+	isText := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain")
+	text := shorten(string(body))
+	if resp.StatusCode < http.StatusBadRequest || !isText || text == "" {
+		return ""
+	}
+	return " (" + text + ")"
 }
 
 // shorten makes a message of Prometheus fit for a record.

@@ -52,3 +52,32 @@ func TestPrometheus_AcceptsOnlyOneFreshNumber(t *testing.T) {
 	server.Close()
 	require.Equal(t, "cannot reach Prometheus: connection refused", p.query(t.Context(), "up").Problem)
 }
+
+func TestPrometheus_UnderstandsOtherServers(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("X-Scope-OrgID") != "shop" {
+			http.Error(w, "no org id", http.StatusUnauthorized)
+		} else if r.URL.RequestURI() == "/select/0/api/v1/query?nocache=1" {
+			fmt.Fprintf(w, `{%s,"status":"success","data":{"resultType":"scalar","result":[%d,"3"]}}`,
+				r.FormValue("query"), time.Now().Unix())
+		}
+	}))
+	defer server.Close()
+	p := &Prometheus{URL: server.URL + "/select/0?nocache=1"}
+	require.Contains(t, p.query(t.Context(), "up").Problem, "got status 401 (no org id)")
+
+	p.Tenant = "shop"
+	const info = `"PromQL info: metric might not be a counter"`
+	for fields, isPartial := range map[string]bool{
+		`"isPartial":true`:                            true,
+		`"isPartial":false`:                           false,
+		`"warnings":[` + info + `]`:                   false,
+		`"warnings":[` + info + `,"a store is down"]`: true,
+	} {
+		got := p.query(t.Context(), fields)
+		require.Equal(t, 3.0, got.Value, fields)
+		require.Equal(t, isPartial, got.Partial, fields)
+		require.Equal(t, isPartial, got.Problem != "", fields)
+	}
+}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
@@ -136,7 +138,15 @@ func (s *service) problemToReport(r *record.Job, in policy.Input, d policy.Decis
 	if s.hadProblem && !isRepeated || !s.hadProblem && awaitsUsage {
 		return r.Autoscaling.Problem
 	}
+	// Each new text is a write to the journal, and some servers put the time or a port into their errors.
+	if withoutDigits(d.Problem) == withoutDigits(r.Autoscaling.Problem) {
+		return r.Autoscaling.Problem
+	}
 	return d.Problem
+}
+
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
 
 // limitToReport returns what keeps the service below its demand. Core finds out whether a quota does.
@@ -178,6 +188,8 @@ func (s *service) observeTasks(v *engine.View, r *record.Job, in *policy.Input) 
 		if engine.IsServing(r, t) {
 			instance.isReady = true
 			s.addUsage(&in.CPU, v, t, in.Now)
+		} else if t.IsUnready() && !r.IsStandby(t) {
+			s.addUsage(&in.UnreadyCPU, v, t, in.Now)
 		}
 		return true
 	})
@@ -192,7 +204,8 @@ func (s *service) observeTasks(v *engine.View, r *record.Job, in *policy.Input) 
 	return pending
 }
 
-// addUsage counts a ready task. A measurement is an average since the one before, so the first includes the startup.
+// addUsage counts a task that has been ready. A measurement is an average since the one before, so the first includes
+// the startup.
 func (s *service) addUsage(cpu *policy.CPU, v *engine.View, t *record.Task, now time.Time) {
 	warmAt := time.UnixMilli(t.ReadyAt).Add(s.Usage.Period())
 	sample, at, measured := s.Usage.Latest(t.Id)

@@ -26,3 +26,28 @@ func TestDecide_KeepsInstancesThatAUserHasAdded(t *testing.T) {
 	in.Now = in.Now.Add(s.Interval)
 	require.Equal(t, 1, s.decide(&record.Job{}, in).Instances)
 }
+
+func TestDecide_CountsUnreadyInstancesOnlyForAScaleUp(t *testing.T) {
+	spec := api.Spec{Kind: api.KindService, Autoscale: &api.Autoscale{Max: 8, CPU: "50%"}}.WithDefaults().Autoscale
+	overloaded := policy.Input{Spec: spec, Instances: 2, Unready: []int{0, 1},
+		UnreadyCPU: policy.CPU{Measured: 2, Utilization: 1.9}}
+	d, _ := policy.Decide(overloaded, nil)
+	require.Equal(t, 4, d.Instances)
+	require.Equal(t, "cpu: 2 instances at 95% / 50% = 3.8", d.Reason)
+
+	idle := overloaded
+	idle.UnreadyCPU.Utilization = 0.02
+	d, _ = policy.Decide(idle, nil)
+	require.Nil(t, d.Demand)
+}
+
+func TestProblemToReport_IgnoresTheTimeInAnError(t *testing.T) {
+	s := &service{Autoscaler: &Autoscaler{}, hadProblem: true}
+	const recorded = "query: it failed in Prometheus: unknown function (time=1700000000)"
+	r := &record.Job{Autoscaling: &record.Autoscaling{Problem: recorded}}
+	report := func(problem string) string {
+		return s.problemToReport(r, policy.Input{Spec: &api.Autoscale{}}, policy.Decision{Problem: problem})
+	}
+	require.Equal(t, recorded, report("query: it failed in Prometheus: unknown function (time=1700000015)"))
+	require.Equal(t, "query: it returns no data", report("query: it returns no data"))
+}

@@ -26,8 +26,10 @@ func (p *process) openAutoscaler(registry *prometheus.Registry) error {
 	}
 	p.autoscaler = autoscale.New(autoscale.Options{
 		Engine: p.engine, Interval: c.Interval.Std(), Policy: PolicyOf(p.Config), Usage: p.usage,
-		Prometheus: &autoscale.Prometheus{URL: c.Prometheus.URL, TokenFile: c.Prometheus.TokenFile, Transport: transport},
-		Log:        p.Log.With("part", "autoscale"),
+		Prometheus: &autoscale.Prometheus{
+			URL: c.Prometheus.URL, Tenant: c.Prometheus.Tenant, TokenFile: c.Prometheus.TokenFile, Transport: transport,
+		},
+		Log: p.Log.With("part", "autoscale"),
 	})
 	err := errors.Join(
 		registry.Register(counter("perigee_autoscale_evaluations_total", "Evaluations of autoscaled services.",

@@ -29,8 +29,22 @@ type Input struct {
 	Unready []int
 	// Deploying prevents a scale-down, which would stop the old instances first, and leave the load to a canary.
 	Deploying bool
-	CPU       CPU   // ignored without Spec.CPU
-	Query     Query // ignored without Spec.Query
+	CPU       CPU // ignored without Spec.CPU
+	// UnreadyCPU is the usage of the instances that have served, and fail their readiness check.
+	UnreadyCPU CPU
+	Query      Query // ignored without Spec.Query
+}
+
+// cpuWithOverloaded returns the CPU usage to scale by. Overload makes instances unready, so they count for a scale-up.
+// They never count for a scale-down, because they idle while a dependency is down.
+func (in Input) cpuWithOverloaded() CPU {
+	all := in.CPU
+	all.Measured += in.UnreadyCPU.Measured
+	all.Utilization += in.UnreadyCPU.Utilization
+	if all.Utilization > in.Spec.Utilization()*float64(in.Instances) {
+		return all
+	}
+	return in.CPU
 }
 
 // Decision is the result of the policy.
@@ -60,6 +74,7 @@ func Decide(in Input, w Window) (Decision, Window) {
 	var d Decision
 	var texts, problems []string
 	recommended := 0
+	in.CPU = in.cpuWithOverloaded()
 	for _, s := range in.signals() {
 		recommended, texts = max(recommended, s.recommend(in.Instances)), append(texts, s.text)
 		if s.problem != "" {
