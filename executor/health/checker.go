@@ -17,7 +17,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/process"
@@ -137,23 +136,6 @@ func (c *Checker) checkOnce(ctx context.Context) Result {
 	return r
 }
 
-// maxErrorLen bounds the message of a failed check, and maxOutputLen the task's own output within it, in characters.
-const (
-	maxErrorLen  = 400
-	maxOutputLen = 160
-)
-
-// excerpt returns the start of a text as a single line.
-func excerpt(text string, limit int) string {
-	line := []rune(strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, "?"), func(r rune) bool {
-		return unicode.IsSpace(r) || unicode.IsControl(r)
-	}), " "))
-	if len(line) > limit {
-		return string(line[:limit]) + "…"
-	}
-	return string(line)
-}
-
 func (c *Checker) address(port string) (string, error) {
 	n := cmp.Or(c.ports[port], uint32(c.health.PortNumber()))
 	if n == 0 {
@@ -214,7 +196,7 @@ func (c *Checker) checkHTTP(ctx context.Context, req *http.Request, encoded []by
 	}
 	c.response.Reset(io.LimitReader(conn, maxResponse))
 	defer c.response.Reset(nil)
-	resp, err := http.ReadResponse(c.response, req)
+	resp, err := readFinalResponse(c.response, req)
 	if err != nil {
 		return failed(err)
 	}
@@ -222,9 +204,19 @@ func (c *Checker) checkHTTP(ctx context.Context, req *http.Request, encoded []by
 	if resp.StatusCode >= 200 && resp.StatusCode < 400 {
 		return Result{}
 	}
-	r := failed(errors.New(strings.TrimSpace(resp.Status + formatBody(resp.Body))))
+	r := failed(errors.New(strings.TrimSpace(resp.Status + formatResponse(resp))))
 	r.Fatal = slices.Contains(fatalStatuses, resp.StatusCode)
 	return r
+}
+
+// readFinalResponse skips interim responses, such as 103 Early Hints.
+func readFinalResponse(r *bufio.Reader, req *http.Request) (*http.Response, error) {
+	for {
+		resp, err := http.ReadResponse(r, req)
+		if err != nil || resp.StatusCode >= http.StatusOK || resp.StatusCode == http.StatusSwitchingProtocols {
+			return resp, err
+		}
+	}
 }
 
 // maxResponse bounds the size of a response, including headers.
@@ -247,16 +239,6 @@ func startTLS(ctx context.Context, conn net.Conn, name string, protocols ...stri
 		return nil, err
 	}
 	return secure, nil
-}
-
-// formatBody returns the start of a response body in parentheses, since it often explains the failure.
-func formatBody(body io.Reader) string {
-	b, _ := io.ReadAll(io.LimitReader(body, 4*maxOutputLen)) // a partial body suffices
-	text := excerpt(string(b), maxOutputLen)
-	if text == "" {
-		return ""
-	}
-	return " (" + text + ")"
 }
 
 func (c *Checker) useTCP(t api.TCPCheck) error {
@@ -283,7 +265,7 @@ func (c *Checker) runCommand(ctx context.Context) Result {
 	if err == nil {
 		err = errors.New(exit.String())
 	}
-	err = fmt.Errorf("%w%s", err, formatBody(bytes.NewReader(out)))
+	err = fmt.Errorf("%w%s", err, formatOutput(string(out)))
 	words := strings.Join(c.health.Command.Argv(), " ")
 	line := cmp.Or(c.health.Command.Command, strings.ReplaceAll(words, "$$", "$")) // as the program got them
 	return Result{Err: fmt.Errorf("command %q: %w", line, err)}

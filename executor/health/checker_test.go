@@ -1,9 +1,11 @@
 package health
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,4 +44,42 @@ func TestChecker_SendsHeaders(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, c.check(t.Context()).Err)
 	require.Equal(t, []string{"shop.test:8443", "shop.test", "mine", "1"}, <-seen)
+}
+
+func TestChecker_SkipsInterimResponses(t *testing.T) {
+	t.Parallel()
+	require.NoError(t, checkHandler(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusEarlyHints)
+		w.WriteHeader(http.StatusOK)
+	}))
+}
+
+func TestChecker_QuotesTheTextOfAPage(t *testing.T) {
+	t.Parallel()
+	style := "<style>" + strings.Repeat("p > b { color: red }", 100) + "</style>"
+	for _, test := range []struct{ contentType, body, want string }{
+		{"text/html", "<!doctype html><title>Error</title>" + style + "<p>db &amp; cache<br>down", "db & cache down"},
+		{"text/html", "<html><title>No database</title><script>show(1 > 0)", "No database"},
+		{"text/html", "1 < 2 replicas, lag > 5s", "1 < 2 replicas, lag > 5s"},
+		{"text/plain", "got <nil>", "got <nil>"},
+	} {
+		err := checkHandler(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", test.contentType)
+			w.WriteHeader(http.StatusServiceUnavailable)
+			fmt.Fprint(w, test.body)
+		})
+		require.ErrorContains(t, err, "503 Service Unavailable ("+test.want+")")
+	}
+}
+
+// checkHandler runs one HTTP check.
+func checkHandler(t *testing.T, handler http.HandlerFunc) error {
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	c, err := NewChecker(Options{
+		Health: api.Health{HTTP: &api.HTTPCheck{Port: "http"}},
+		Ports:  map[string]uint32{"http": uint32(server.Listener.Addr().(*net.TCPAddr).Port)},
+	})
+	require.NoError(t, err)
+	return c.checkOnce(t.Context()).Err
 }

@@ -1,11 +1,13 @@
 package health
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"strings"
 
@@ -17,6 +19,18 @@ const (
 	serviceTag = 1<<3 | 2 // HealthCheckRequest.service, a string
 	statusTag  = 1 << 3   // HealthCheckResponse.status, an enum
 	prefixLen  = 5        // before each message: whether it is compressed, and its length
+)
+
+// maxTimeoutValue is the largest number in the header grpc-timeout.
+const maxTimeoutValue = 99_999_999
+
+// The wire types of Protocol Buffers, in the low bits of a field's tag.
+const (
+	wireTypeMask = 7
+	wireVarint   = 0
+	wireFixed64  = 1
+	wireBytes    = 2
+	wireFixed32  = 5
 )
 
 func (c *Checker) useGRPC(g api.GRPCCheck) error {
@@ -32,6 +46,7 @@ func (c *Checker) useGRPC(g api.GRPCCheck) error {
 	request := encodeHTTP2([][2]string{
 		{":method", "POST"}, {":scheme", scheme}, {":authority", address}, {":path", "/grpc.health.v1.Health/Check"},
 		{"content-type", "application/grpc"}, {"te", "trailers"}, {"user-agent", "perigee-executor"},
+		{"grpc-timeout", fmt.Sprintf("%dm", min(c.timeout.Milliseconds(), maxTimeoutValue))},
 	}, append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...))
 	target := strings.TrimSpace(address + " " + g.Service)
 	c.check = func(ctx context.Context) Result {
@@ -73,7 +88,7 @@ func callError(header map[string]string) error {
 		return errors.New("UNIMPLEMENTED: register grpc.health.v1.Health in the server")
 	default:
 		message, _ := url.PathUnescape(header["grpc-message"])
-		return fmt.Errorf("status %s%s", code, formatBody(strings.NewReader(cmp.Or(message, header["grpc-message"]))))
+		return fmt.Errorf("status %s%s", code, formatOutput(cmp.Or(message, header["grpc-message"])))
 	}
 }
 
@@ -82,9 +97,9 @@ func servingError(body []byte) error {
 	if len(body) < prefixLen || body[0] != 0 || int(binary.BigEndian.Uint32(body[1:])) != len(body)-prefixLen {
 		return errors.New("the response is not one uncompressed message")
 	}
-	status := byte(0)
-	if message := body[prefixLen:]; len(message) >= 2 && message[0] == statusTag {
-		status = message[1]
+	status, err := readStatus(bytes.NewBuffer(body[prefixLen:]))
+	if err != nil {
+		return errors.New("the response is not a HealthCheckResponse")
 	}
 	switch status {
 	case 1:
@@ -95,4 +110,35 @@ func servingError(body []byte) error {
 		return errors.New("SERVICE_UNKNOWN")
 	}
 	return errors.New("UNKNOWN")
+}
+
+// readStatus returns the status in a HealthCheckResponse. Unknown fields may come before and after it.
+func readStatus(message *bytes.Buffer) (status uint64, err error) {
+	for message.Len() > 0 {
+		tag, err := binary.ReadUvarint(message)
+		if err != nil {
+			return 0, err
+		}
+		var value, length uint64
+		switch tag & wireTypeMask {
+		case wireVarint:
+			value, err = binary.ReadUvarint(message)
+		case wireBytes:
+			length, err = binary.ReadUvarint(message)
+		case wireFixed64:
+			length = 8
+		case wireFixed32:
+			length = 4
+		default:
+			err = errors.ErrUnsupported
+		}
+		if err != nil || length > uint64(message.Len()) {
+			return 0, cmp.Or(err, io.ErrUnexpectedEOF)
+		}
+		message.Next(int(length))
+		if tag == statusTag {
+			status = value
+		}
+	}
+	return status, nil
 }

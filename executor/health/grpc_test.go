@@ -78,3 +78,15 @@ func TestReadFrame_RemovesPaddingAndPriority(t *testing.T) {
 	_, err = readFrame(bytes.NewReader(sent.appendTo(nil)))
 	require.ErrorIs(t, err, errNotHTTP2)
 }
+
+func TestServingError_SkipsUnknownFields(t *testing.T) {
+	check := func(message string) error {
+		return servingError(append([]byte{0, 0, 0, 0, byte(len(message))}, message...))
+	}
+	const serving, notServing = "\x08\x01", "\x08\x02"
+	const text, number, fixed32 = "\x12\x02" + notServing, "\x18\xff\x01", "\x25abcd"
+	require.NoError(t, check(text+number+serving+fixed32))
+	require.EqualError(t, check(serving+notServing), "NOT_SERVING")
+	require.EqualError(t, check(text), "UNKNOWN")
+	require.EqualError(t, check(serving+"\x12\x09cut"), "the response is not a HealthCheckResponse")
+}
