@@ -17,6 +17,7 @@ import (
 type mainChecks struct {
 	t             *task
 	health, ready mainCheck
+	ports         *health.PortWatcher // nil without published ports
 
 	mu        sync.Mutex // keeps updates in the order of the verdicts
 	isDecided bool       // some check has passed, or has failed the task
@@ -31,7 +32,7 @@ type mainCheck struct {
 func (c *mainCheck) allowsServing() bool { return c.checker == nil || c.last.Healthy }
 
 func (t *task) newMainChecks(template process.Command) (c *mainChecks, err error) {
-	c, spec := &mainChecks{t: t}, &t.definition.Spec
+	c, spec := &mainChecks{t: t, ports: t.newPortWatcher()}, &t.definition.Spec
 	o := health.Options{Host: t.container.address, Command: template, IsSkipped: t.isHealthSkipped}
 	if o.Host == "" { // in a bridge network, only the address that gets traffic counts
 		o.Dial = t.dial
@@ -53,6 +54,9 @@ func (t *task) newMainChecks(template process.Command) (c *mainChecks, err error
 // run checks p until ctx is done, and calls fail if the task must end.
 func (c *mainChecks) run(ctx context.Context, p *process.Process, fail context.CancelCauseFunc) {
 	var running sync.WaitGroup
+	if c.ports != nil {
+		running.Go(func() { c.ports.Run(ctx) })
+	}
 	for _, check := range []*mainCheck{&c.health, &c.ready} {
 		if check.checker == nil {
 			continue
@@ -76,6 +80,9 @@ func (c *mainChecks) report(check *mainCheck, v health.Verdict) {
 	check.last, c.isDecided = v, c.isDecided || v.ReportHealth
 	if v.ReportHealth && v.Healthy {
 		check.successes = v.Successes
+		if c.ports != nil {
+			c.ports.Check() // so that an unreachable port is known before the deploy succeeds
+		}
 	}
 	log.Printf("check: %s", cmp.Or(v.CheckError, "passed"))
 	s := agent.Status{State: agent.Running, Message: c.health.last.FailReason}

@@ -91,14 +91,27 @@ func (t *task) dial(ctx context.Context, address string) (net.Conn, error) {
 	return conn, err
 }
 
-// watchPorts reports the ports of a task in a bridge network that forwarded traffic cannot reach, until ctx is done.
-func (t *task) watchPorts(ctx context.Context) {
+// newPortWatcher returns nil unless the task has published ports: it is in a bridge network, or it is a service in
+// the agent's network.
+func (t *task) newPortWatcher() *health.PortWatcher {
 	spec, numbers := &t.definition.Spec, t.listenPorts()
+	isInBridge := t.container.address != ""
+	isHostService := spec.Kind == api.KindService && spec.NetworkMode() == api.NetworkHost
+	if len(spec.Ports) == 0 || !(isInBridge || isHostService) {
+		return nil
+	}
+	var agent netip.AddrPort
+	if !isInBridge {
+		var err error
+		if agent, err = netip.ParseAddrPort(t.config.Agent.Endpoint); err != nil {
+			return nil // Mesos always gives an IP address
+		}
+	}
 	var ports []health.Port
 	for _, name := range spec.Ports {
 		for _, protocol := range spec.PortMappings[name].Protocols() {
 			ports = append(ports, health.Port{Name: name, Protocol: protocol, Number: uint16(numbers[name])})
 		}
 	}
-	health.WatchPorts(ctx, ports, t.reportPortProblem)
+	return health.NewPortWatcher(ports, agent.Addr(), t.reportPortProblem)
 }

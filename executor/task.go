@@ -313,9 +313,6 @@ func (t *task) runMain(ctx context.Context) outcome {
 	t.releaseIdleMemory()
 	var checks sync.WaitGroup
 	checks.Go(func() { mainChecks.run(ctx, p, fail) })
-	if t.container.address != "" {
-		checks.Go(func() { t.watchPorts(ctx) })
-	}
 	if len(t.volumes) > 0 {
 		checks.Go(func() { t.watchVolumes(ctx) })
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,7 +22,7 @@ func TestParseSocketAddress(t *testing.T) {
 	}
 }
 
-func TestWatchPorts_ReportsLoopbackUntilItEnds(t *testing.T) {
+func TestPortWatcher_ReportsLoopbackUntilItEnds(t *testing.T) {
 	t.Parallel()
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -29,23 +30,40 @@ func TestWatchPorts_ReportsLoopbackUntilItEnds(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var problems []string
-	WatchPorts(ctx, []Port{{"dns", "udp", port}}, func(problem string) {
+	NewPortWatcher([]Port{{"dns", "udp", port}}, netip.Addr{}, func(problem string) {
 		conn.Close()
 		if problems = append(problems, problem); problem == "" {
 			cancel()
 		}
-	})
+	}).Run(ctx)
 	require.Equal(t, []string{fmt.Sprintf("port dns (udp) is unreachable: the program listens only on 127.0.0.1:%d, "+
 		"inside its container: make it listen on 0.0.0.0:%[1]d", port), ""}, problems)
 }
 
-func TestWatchPorts_ReportsAPortThatIsNeverBound(t *testing.T) {
+func TestPortWatcher_ReportsAPortThatIsNeverBound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		var problems []string
-		WatchPorts(ctx, []Port{{"http", "tcp", 1}}, func(problem string) { problems = append(problems, problem) })
+		report := func(problem string) { problems = append(problems, problem) }
+		NewPortWatcher([]Port{{"http", "tcp", 1}}, netip.Addr{}, report).Run(ctx)
 		require.Equal(t, []string{"port http (tcp) is unreachable: nothing listens on 1 inside the container"},
 			problems)
 	})
+}
+
+func TestPortWatcher_InTheAgentsNetwork(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer l.Close()
+	port := uint16(l.Addr().(*net.TCPAddr).Port)
+	problemOn := func(agent string) (problem string) {
+		ports := []Port{{"unused", "tcp", 1}, {"http", "tcp", port}}
+		NewPortWatcher(ports, netip.MustParseAddr(agent), func(p string) { problem = p }).Check()
+		return problem
+	}
+	require.Equal(t, fmt.Sprintf("port http (tcp) is unreachable: the program listens only on 127.0.0.1:%d, "+
+		"the loopback address of its agent: make it listen on 0.0.0.0:%[1]d", port), problemOn("192.0.2.1"))
+	require.Empty(t, problemOn("127.0.0.1"), "the endpoint has that address")
 }
