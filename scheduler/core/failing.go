@@ -29,10 +29,13 @@ func (sv *services) checkRecovered(j *job, wanted int) {
 	}
 	due := sv.now
 	for i := range wanted {
-		instance := j.rec.InstanceAt(i)
-		t := j.slot(instance).serving()
+		s := j.slot(j.rec.InstanceAt(i))
+		t := s.serving()
 		if t == nil {
 			return
+		}
+		if next := s.newest(); next != t && next.rec.QuickFailures >= crashLoopThreshold {
+			return // the old task serves only because its replacements fail
 		}
 		if t.rec.QuickFailures > 0 {
 			due = max(due, t.rec.RunningAt+t.class.restart.Reset.Millis())

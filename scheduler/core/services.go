@@ -134,7 +134,7 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 		Instance: instance, Attempt: s.attempts + 1, Priority: sv.priority(cl.job, int32(cl.spec.Priority)),
 		Pin: s.agent, Sole: isBetweenVersions && s.newest() == nil,
 	}
-	if last := s.lastOn(cl.gen); last != nil && s.onGen(cl.gen) == nil && last.rec.Pin == s.agent {
+	if last := s.previousAttempt(cl.gen); last != nil && last.rec.Pin == s.agent {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)
 		rec.Avoid, rec.Home = last.agentToAvoid(), last.homeAgent()
 		sv.checkCrashLoop(cl.job, rec, last)

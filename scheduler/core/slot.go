@@ -82,6 +82,19 @@ func (s *slot) lastOn(gen uint32) *task {
 	return nil
 }
 
+// previousAttempt returns the ended task whose backoff the next task of a generation continues, or nil. While a task of
+// that generation still runs, only a failed attempt to replace it counts.
+func (s *slot) previousAttempt(gen uint32) *task {
+	last, live := s.lastOn(gen), s.onGen(gen)
+	if last == nil || live == nil {
+		return last
+	}
+	if last.rec.Attempt < live.rec.Attempt || last.stopping() {
+		return nil
+	}
+	return last
+}
+
 // replacedBy returns the marked task that t is to replace, or nil.
 func (s *slot) replacedBy(t *task) *task {
 	return s.find(func(old *task) bool { return old != t && old.rec.Replace && old.class.gen == t.class.gen })
