@@ -33,7 +33,8 @@ func TestHooks_RunWhateverTheOutcome(t *testing.T) {
 	}{
 		"finished": {func(*api.Definition) {}, false, `^finished 0: exited with status 0 after \S+\nmain\n$`},
 		"failed": {func(d *api.Definition) { d.Spec.Command += "; echo boom >&2; exit 3" }, false,
-			`^failed 3: exited with status 3 after \S+; its last line on stderr: boom\nmain\n$`},
+			`^failed 3: exited with status 3 after \S+; its last line on stdout: main; ` +
+				`its last line on stderr: boom\nmain\n$`},
 		"killed": {func(d *api.Definition) { d.Spec.Command += "; exec sleep 1000" }, true,
 			`^killed 143: stopped: killed by SIGTERM \S+ after SIGTERM\nmain\n$`},
 		"setup": {func(d *api.Definition) { d.Spec.Setup = []string{"echo main; exit 4"} }, false,

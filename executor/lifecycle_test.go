@@ -3,6 +3,7 @@ package executor_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -31,6 +32,17 @@ func TestTask_Outcomes(t *testing.T) {
 		code                   int
 	}{
 		{"status", "echo no luck >&2; exit 3", `^exited with status 3 after \S+; its last line on stderr: no luck$`, 3},
+		{"stack trace of Node", `printf 'Error: no module\n    at load (a.js)\n}\n\nNode.js v20.1.0\n' >&2; exit 1`,
+			`after \S+; its last error on stderr: Error: no module$`, 1},
+		{"stack trace of Go", `printf 'panic: nil map\n\nmain.(*a).Error(0x1)\n\ta.go:5\nexit status 2\n' >&2; exit 1`,
+			`after \S+; its last error on stderr: panic: nil map$`, 1},
+		{"earlier error", `printf 'error: retrying\nport in use\n' >&2; exit 1`,
+			`after \S+; its last line on stderr: port in use$`, 1},
+		{"banner", "echo app 1.0 >&2; echo no database; exit 1",
+			`after \S+; its last line on stdout: no database; its last line on stderr: app 1.0$`, 1},
+		{"error on stdout", "echo FATAL no database; exit 1",
+			`after \S+; its last line on stdout: FATAL no database$`, 1},
+		{"data on stdout", "echo 42; exit 1", `after \S+$`, 1},
 		{"command not found", "./nope.pex --port 1",
 			`^exited with status 127 \(command not found\) after .*nope\.pex: not found`, 127},
 		{"not executable", "/etc/passwd", `^exited with status 126 \(the command is not executable\) after `, 126},
@@ -58,6 +70,17 @@ func TestTask_SetupStepsRunInOrderBeforeTheCommand(t *testing.T) {
 	require.Equal(t, 0, r.exit())
 	require.Equal(t, "STARTING/fetch STARTING/prepare RUNNING/run FINISHED/end", r.updates())
 	require.Equal(t, "one\ntwo\nmain\n1\n2\n", r.file("logs/stdout"))
+}
+
+func TestTask_ReportsTheSetupStepThatRuns(t *testing.T) {
+	t.Parallel()
+	d := definition("true")
+	d.Spec.Setup = []string{"true", "sleep 1000"}
+	r := start(t, d)
+	require.Eventually(t, func() bool {
+		all := r.agent.received()
+		return len(all) > 0 && all[len(all)-1].Message == "setup step 2 of 2 (sleep 1000)"
+	}, time.Minute, 10*time.Millisecond)
 }
 
 func TestTask_SetupStepThatFailsIsNamed(t *testing.T) {

@@ -162,14 +162,15 @@ func TestSecrets_AreHiddenInMessages(t *testing.T) {
 	t.Parallel()
 	k := newSecretServer(t, map[string]string{"PASSWORD": "correct-horse",
 		"key.pem": "BEGIN\n" + strings.Repeat("abcdefgh", 40) + "\nEND\n"})
-	d := withSecrets(definition(`echo "cannot log in with $PASSWORD" >&2; exit 3`), map[string]api.Secret{
+	const command = `echo "error $PASSWORD"; echo "cannot log in with $PASSWORD" >&2; exit 3`
+	d := withSecrets(definition(command), map[string]api.Secret{
 		"PASSWORD": {From: "db#password"}, "key.pem": {From: "db#key", File: true}})
 	d.Spec.Sidecars = []api.Sidecar{{Name: "key", Command: `sed -n 2p $PERIGEE_SECRETS/key.pem >&2; exit 1`,
 		OnExit: api.ExitLeaves, Retries: ptr(0)}}
 	d = withHooks(d, api.Hook{Name: "after", Command: `echo "$PERIGEE_MESSAGE"`})
 	r := start(t, d, withSchedulers(k.URL))
 	end := r.await("FAILED")
-	require.Contains(t, end.Message, "its last line on stderr: cannot log in with ***")
+	require.Contains(t, end.Message, "stdout: error ***; its last line on stderr: cannot log in with ***")
 	require.Contains(t, r.file("logs/after/stdout"), "cannot log in with ***")
 	require.Equal(t, 0, r.exit())
 	for _, s := range r.agent.received() {

@@ -195,7 +195,8 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	_ = t.killRemaining() // tearDown retries
 	t.collectValues(&o)
 	if o.state == agent.Failed {
-		o.message = withLastLine(o.message, cmp.Or(o.logs, t.logs)) + t.imageAdvice(t.logs.LastStderrLine())
+		_, stderr := t.logs.Quotes()
+		o.message = withLastLine(o.message, cmp.Or(o.logs, t.logs)) + t.imageAdvice(stderr.Text)
 	}
 	_ = t.thread.Do(func() error { t.diagnoseVolumes(&o); return nil })
 	o.message = t.secrets.Mask(o.message + o.downSidecars)
@@ -205,12 +206,25 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	return o
 }
 
-// withLastLine appends a process's last line on stderr to message.
+// withLastLine appends the output that most likely explains the failure of a process to message. Stdout is often data,
+// so it is quoted only if it ends with an error, or if the line on stderr may be a mere banner.
 func withLastLine(message string, logs *process.Logs) string {
-	if line := logs.LastStderrLine(); line != "" {
-		message += "; its last line on stderr: " + line
+	stdout, stderr := logs.Quotes()
+	mayBeBanner := stderr.Text != "" && !stderr.IsError
+	if stdout.IsError || mayBeBanner {
+		message += quoteSuffix("stdout", stdout)
 	}
-	return message
+	return message + quoteSuffix("stderr", stderr)
+}
+
+func quoteSuffix(stream string, q process.Quote) string {
+	switch {
+	case q.Text == "":
+		return ""
+	case q.IsLast:
+		return "; its last line on " + stream + ": " + q.Text
+	}
+	return "; its last error on " + stream + ": " + q.Text
 }
 
 // errorOutcome returns the outcome of a task that failed or was stopped outside its main process.
@@ -258,26 +272,51 @@ func (t *task) finishFiles() error {
 // runSetup runs the setup commands. It returns nil if all succeeded.
 func (t *task) runSetup(ctx context.Context) *outcome {
 	setup := t.definition.Spec.Setup
-	if len(setup) == 0 {
-		return nil
-	}
-	t.report(agent.Starting, api.Report{Phase: api.PhasePrepare}, "")
 	for i, line := range setup {
 		label := fmt.Sprintf("setup step %d of %d (%s)", i+1, len(setup), shorten(line))
-		c := t.command(t.logs)
-		c.Args, c.IsShellLine = process.Shell(line), true
-		p, err := t.children.Start(c)
-		if err != nil {
-			return &outcome{state: agent.Failed, message: fmt.Sprintf("%s: %v", label, err)}
-		}
-		start := time.Now()
-		if o := t.watch(ctx, p, start); !p.Exit().OK() || o.state != agent.Finished {
+		endReport := t.reportSetupStep(label, i == 0)
+		o := t.runSetupStep(ctx, line)
+		endReport()
+		if o != nil {
 			o.message = label + ": " + o.message
-			o.exit, o.selfExited = nil, false // reserved for the main process
-			return &o
+			return o
 		}
 	}
 	return nil
+}
+
+// runSetupStep returns nil if the command succeeded.
+func (t *task) runSetupStep(ctx context.Context, line string) *outcome {
+	c := t.command(t.logs)
+	c.Args, c.IsShellLine = process.Shell(line), true
+	p, err := t.children.Start(c)
+	if err != nil {
+		return &outcome{state: agent.Failed, message: err.Error()}
+	}
+	if o := t.watch(ctx, p, time.Now()); !p.Exit().OK() || o.state != agent.Finished {
+		o.exit, o.selfExited = nil, false // reserved for the main process
+		return &o
+	}
+	return nil
+}
+
+// slowSetupStep is how long a setup step after the first must run to be worth a status update.
+const slowSetupStep = 3 * time.Second
+
+// reportSetupStep reports which setup step runs. Once end has returned, it reports nothing more.
+func (t *task) reportSetupStep(label string, isFirst bool) (end func()) {
+	report := func() { t.report(agent.Starting, api.Report{Phase: api.PhasePrepare}, label) }
+	if isFirst {
+		report()
+		return func() {}
+	}
+	reported := make(chan struct{})
+	timer := time.AfterFunc(slowSetupStep, func() { defer close(reported); report() })
+	return func() {
+		if !timer.Stop() {
+			<-reported
+		}
+	}
 }
 
 // runMain runs the main process with its health checks.

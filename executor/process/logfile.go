@@ -8,8 +8,6 @@ import (
 	"io/fs"
 	"log"
 	"os"
-	"strings"
-	"sync"
 	"time"
 )
 
@@ -27,12 +25,8 @@ type logFile struct {
 	segments  *logSegments // nil if files cannot be linked
 	dropped   int64        // bytes lost since the last drop notice
 	lastErr   error
-	tailMu    sync.Mutex
-	tail      []byte // the last bytes written by the task, guarded by tailMu
+	tail      logTail
 }
-
-// maxLastLine bounds the result of lastLine in bytes.
-const maxLastLine = 200
 
 func openLogFile(o LogOptions, name string) (*logFile, error) {
 	f := &logFile{LogOptions: o, name: name}
@@ -84,7 +78,7 @@ func (f *logFile) create() error {
 
 // write appends b. It rotates the file at the end of a line if possible.
 func (f *logFile) write(b []byte) {
-	f.updateTail(b)
+	f.tail.write(b)
 	if len(b) > 0 && f.file != nil && f.wasMovedAway() {
 		old := f.file
 		if f.create() == nil { // otherwise, schedulers can still read the old one
@@ -120,16 +114,6 @@ func (f *logFile) wasMovedAway() bool {
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	return now.Size() == 0 && !os.SameFile(now, f.identity)
-}
-
-func (f *logFile) updateTail(b []byte) {
-	f.tailMu.Lock()
-	defer f.tailMu.Unlock()
-	b = b[max(0, len(b)-2*maxLastLine):]
-	f.tail = append(f.tail, b...)
-	if extra := len(f.tail) - 2*maxLastLine; extra > 0 {
-		f.tail = append(f.tail[:0], f.tail[extra:]...)
-	}
 }
 
 // append writes b to the current file, and counts the bytes that cannot be written as dropped.
@@ -217,19 +201,6 @@ func (f *logFile) rotatedName(i int) string {
 		return f.name
 	}
 	return fmt.Sprintf("%s.%d", f.name, i)
-}
-
-func (f *logFile) lastLine() string {
-	f.tailMu.Lock()
-	text := strings.TrimSpace(strings.ToValidUTF8(string(f.tail), "?"))
-	f.tailMu.Unlock()
-	if i := strings.LastIndexByte(text, '\n'); i >= 0 {
-		text = text[i+1:]
-	}
-	if extra := len(text) - maxLastLine; extra > 0 {
-		text = "…" + strings.ToValidUTF8(text[extra:], "")
-	}
-	return text
 }
 
 func (f *logFile) close() error {

@@ -102,7 +102,7 @@ func TestLogFile_LastLine(t *testing.T) {
 	f, _ := newLogFile(t, 1000, 1)
 	f.write([]byte("Traceback:\n"))
 	f.write([]byte(strings.Repeat("x", 5000) + "\nImportError: no\n\n"))
-	require.Equal(t, "ImportError: no", f.lastLine())
+	require.Equal(t, "ImportError: no", f.tail.quote().Text)
 	f.write([]byte(strings.Repeat("y", 300)))
-	require.Equal(t, "…"+strings.Repeat("y", 200), f.lastLine())
+	require.Equal(t, "…"+strings.Repeat("y", 200), f.tail.quote().Text)
 }

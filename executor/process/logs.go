@@ -59,9 +59,10 @@ func (l *Logs) Close(wait time.Duration) error {
 	return errors.Join(l.out.close(deadline), l.err.close(deadline))
 }
 
-// LastStderrLine returns the last line that the task wrote to stderr, shortened for messages. Before Close, the
-// latest output may be missing.
-func (l *Logs) LastStderrLine() string { return l.err.file.lastLine() }
+// Quotes returns a line of each stream for the message of a failure. Before Close, the latest output may be missing.
+func (l *Logs) Quotes() (stdout, stderr Quote) {
+	return l.out.file.tail.quote(), l.err.file.tail.quote()
+}
 
 func openLogStream(o LogOptions, name string) (*logStream, error) {
 	file, err := openLogFile(o, name)
