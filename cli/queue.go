@@ -89,14 +89,20 @@ func printQueue(o *output, q *api.Queue) {
 
 // capacityAdvice describes whether more machines would start the pending tasks.
 func capacityAdvice(q *api.Queue) string {
-	switch {
-	case q.Helped == 0:
-		return fmt.Sprintf("More machines with %s would not help.", cpusAndMemory(q.Machine))
-	case q.Need == 0:
-		return fmt.Sprintf("The cluster has enough machines to start them within %s.", q.Within)
+	machine := cpusAndMemory(q.Machine)
+	if q.Helped == 0 {
+		return fmt.Sprintf("More machines with %s would not help.", machine)
 	}
-	return fmt.Sprintf("%s with %s would start them within %s.",
-		english.Count(q.Need, "more machine"), cpusAndMemory(q.Machine), q.Within)
+	helped, rest := "them", ""
+	if q.Helped < q.Tasks {
+		helped = fmt.Sprintf("%d of them", q.Helped)
+		rest = fmt.Sprintf(" More machines with %s would not help the other %d.", machine, q.Tasks-q.Helped)
+	}
+	if q.Need == 0 {
+		return fmt.Sprintf("The cluster has enough machines to start %s within %s.%s", helped, q.Within, rest)
+	}
+	return fmt.Sprintf("%s with %s would start %s within %s.%s",
+		english.Count(q.Need, "more machine"), machine, helped, q.Within, rest)
 }
 
 func idleCommand(a *app) *cobra.Command {

@@ -15,6 +15,9 @@ func TestCapacityAdvice(t *testing.T) {
 	}
 	require.Equal(t, "More machines with 4.00 cpus, 8GiB would not help.", capacityAdvice(q))
 	q.Helped = 3
+	require.Equal(t, "The cluster has enough machines to start 3 of them within 10m. "+
+		"More machines with 4.00 cpus, 8GiB would not help the other 2.", capacityAdvice(q))
+	q.Helped = 5
 	require.Equal(t, "The cluster has enough machines to start them within 10m.", capacityAdvice(q))
 	q.Need = 2
 	require.Equal(t, "2 more machines with 4.00 cpus, 8GiB would start them within 10m.", capacityAdvice(q))

@@ -66,17 +66,24 @@ func (s *common) queueState(v *engine.View) *capacity.State {
 	return state
 }
 
-// newMachine returns a hypothetical machine modeled on the agent at host or, if host is "", on the usable agent that
-// joined last. It returns nil if there is no such agent.
+// newMachine returns a hypothetical machine modeled on the agent at host or, if host is "", on the agent that joined
+// last, preferring usable ones. It returns nil if there is no such agent.
 func newMachine(v *engine.View, host string) *placement.Status {
-	var found *placement.Status
-	joined := int64(-1)
-	for i := range v.Observed.Agents {
-		a := &v.Observed.Agents[i]
-		at := v.Agent(a.ID).GetJoinedAt()
-		if host == "" && a.UnschedulableReason() == "" && at > joined || host != "" && a.Host == host {
-			found, joined = a, at
+	lastJoined := func(matches func(*placement.Status) bool) (found *placement.Status) {
+		joined := int64(-1)
+		for i := range v.Observed.Agents {
+			a := &v.Observed.Agents[i]
+			if at := v.Agent(a.ID).GetJoinedAt(); at > joined && matches(a) {
+				found, joined = a, at
+			}
 		}
+		return found
+	}
+	found := lastJoined(func(a *placement.Status) bool {
+		return a.Host == host || host == "" && a.UnschedulableReason() == ""
+	})
+	if found == nil && host == "" { // all are held or unreachable
+		found = lastJoined(func(a *placement.Status) bool { return a.Total != placement.Amounts{} })
 	}
 	if found == nil {
 		return nil

@@ -304,3 +304,16 @@ func TestQueue_NoMachineHelpsARunBehindAQuotaHold(t *testing.T) {
 	require.Zero(t, q.Helped)
 	require.Contains(t, q.Waiting[0].Why, "is held for a run that has waited longer")
 }
+
+func TestQueue_NoMachineHelpsATaskInBackoff(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.job("web/prod/shop", `{"kind":"service"}`)
+	c.add(3, "web/prod/shop", pending, 0, 0)
+	for _, task := range c.tasks[:2] {
+		task.NotBefore, task.QuickFailures = c.state.Now+minute, 4
+	}
+	q := c.queue()
+	require.Equal(t, []int{3, 1, 2}, []int{q.Tasks, q.Helped, q.Delayed})
+	require.Contains(t, q.Waiting[0].Why, "in backoff after a failure")
+}

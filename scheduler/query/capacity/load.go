@@ -75,6 +75,8 @@ type laneKey struct {
 	deploy  uint32
 	size    api.Resources
 	hasHome bool // its tasks wait for the agents of their persistent volumes
+	// Its tasks wait after a failure of their own. Replacements of lost tasks may be delayed too, but need machines.
+	inBackoff bool
 }
 
 // lane is a set of pending tasks with the same requirements.
@@ -168,7 +170,8 @@ func (l *load) addPending(s *State, lanes map[laneKey]*lane, t *record.Task) {
 	if t.NotBefore > s.Now {
 		l.delayed++
 	}
-	key := laneKey{t.Job, t.Deploy, t.Requests(), l.homes[instanceKey{t.Job, t.Instance}]}
+	inBackoff := t.NotBefore > s.Now && t.QuickFailures > 0
+	key := laneKey{t.Job, t.Deploy, t.Requests(), l.homes[instanceKey{t.Job, t.Instance}], inBackoff}
 	w := lanes[key]
 	if w == nil {
 		spec := s.Spec(t.Job, t.Deploy)

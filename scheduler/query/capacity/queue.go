@@ -34,6 +34,9 @@ func Queue(s *State, machine *placement.Status, horizon int64) *api.Queue {
 			q.Lasts = millis(duration)
 		}
 		q.Why = w.blocker()
+		if w.inBackoff {
+			q.Why = "its tasks are in backoff after a failure"
+		}
 		if q.Why == "" && i < maxTrialLanes {
 			q.Why = unplaceableReason(s, []placement.Status{*machine}, w)
 		}
