@@ -63,6 +63,7 @@ func (s *common) planOf(
 	}
 	if planned.Rejection == nil {
 		out.Warnings = append(out.Warnings, s.queryWarnings(ctx, job.Spec())...)
+		out.Warnings = append(out.Warnings, s.artifactWarnings(ctx, v, job.Spec())...)
 	}
 	out.Warnings = core.JoinWarnings(out.Warnings, slices.Concat(warnings, s.identityWarnings(v, job.Spec())))
 	if r := planned.Rejection; r != nil {
@@ -84,6 +85,14 @@ func (s *common) queryWarnings(ctx context.Context, spec *api.Spec) []string {
 		return []string{problemMessage("autoscale." + problem)}
 	}
 	return nil
+}
+
+// artifactWarnings looks for the artifacts of a scheduled job. Its deploy starts no task, and nobody watches its runs.
+func (s *common) artifactWarnings(ctx context.Context, v *engine.View, spec *api.Spec) []string {
+	if spec.Schedule == nil || callerOf(ctx).requireRole(access.Deployer, spec.Job) != nil {
+		return nil
+	}
+	return s.resolver.MissingArtifactWarnings(ctx, v, spec)
 }
 
 // plannedCopies returns the images that deploying a job would copy.

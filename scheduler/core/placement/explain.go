@@ -52,9 +52,12 @@ func (p *Placer) Explain(cl *Class, held string) api.PendingReason {
 	}
 	for f := fits + 1; f < numFilters; f++ {
 		if counts[f] > 0 {
+			detail := cl.detail(f, maxFree[f]) + cl.example(f, examples[f])
+			if counts[fits] == 0 && (f == byConstraint || f == byLimit) {
+				detail += p.misspellingHint(cl)
+			}
 			reason.Refused = append(reason.Refused, api.Refusal{
-				Filter: filterNames[f], Detail: cl.detail(f, maxFree[f]) + cl.example(f, examples[f]),
-				Agents: counts[f]})
+				Filter: filterNames[f], Detail: detail, Agents: counts[f]})
 		}
 	}
 	slices.SortStableFunc(reason.Refused, func(a, b api.Refusal) int { return cmp.Compare(b.Agents, a.Agents) })

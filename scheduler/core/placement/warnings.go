@@ -2,8 +2,11 @@ package placement
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/api/nearest"
 )
 
 // Warnings returns warnings about an accepted spec that no known agent can run, or whose resources.max none can meet.
@@ -15,7 +18,8 @@ func (p *Placer) Warnings(cl *Class) []string {
 		return nil
 	case len(totals) == 0:
 		return []string{
-			fmt.Sprintf("none of the %d known agents can run this: %s", len(p.agents), cl.detail(byConstraint, 0)),
+			fmt.Sprintf("none of the %d known agents can run this: %s%s",
+				len(p.agents), cl.detail(byConstraint, 0), p.misspellingHint(cl)),
 		}
 	case !anyCovers(totals, cl.need):
 		return []string{fmt.Sprintf("none of the %d known agents can run this, even when idle: %s",
@@ -27,6 +31,37 @@ func (p *Placer) Warnings(cl *Class) []string {
 			"idle: %s", len(p.agents), short)}
 	}
 	return nil
+}
+
+// misspellingHint returns a suffix for a reason if a class names an attribute that no agent has, and some agent has a
+// similar one. Otherwise it returns "".
+func (p *Placer) misspellingHint(cl *Class) string {
+	wanted := slices.Clone(cl.spread)
+	for _, con := range cl.constraints.all {
+		wanted = append(wanted, con.Name())
+	}
+	for _, l := range cl.limits {
+		wanted = append(wanted, l.attribute)
+	}
+	unknown := slices.DeleteFunc(wanted, func(name string) bool {
+		return slices.ContainsFunc(p.all, func(a *agent) bool { return a.has(name) })
+	})
+	if len(unknown) == 0 {
+		return ""
+	}
+	known := map[string]bool{"host": true}
+	for _, a := range p.all {
+		for _, attribute := range a.attributes {
+			known[attribute.Name] = true
+		}
+	}
+	names := slices.Sorted(maps.Keys(known))
+	for _, name := range unknown {
+		if similar := nearest.Name(name, names); similar != "" {
+			return fmt.Sprintf("; no agent has the attribute %s: did you mean %s?", name, similar)
+		}
+	}
+	return ""
 }
 
 // FitsIdleAgent reports whether some agent could run a class if it were idle, and not held. That is assumed while the

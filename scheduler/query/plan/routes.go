@@ -32,6 +32,19 @@ func (p *planner) checkRoutes() {
 	}
 }
 
+// checkDrain warns if clients learn only after a delay that an instance stops. Package mesos does so for Traefik, and a
+// balancer confirms each removal before the instance stops.
+func (p *planner) checkDrain() {
+	if p.spec.Kind != api.KindService || p.spec.Stop != nil && p.spec.Stop.Drain > 0 {
+		return
+	}
+	isForHAProxy := func(label string) bool { return strings.HasPrefix(label, "HAPROXY_") }
+	if p.spec.Announce != nil || slices.ContainsFunc(slices.Collect(maps.Keys(p.spec.Labels)), isForHAProxy) {
+		p.warnf("stop.drain is 0s, so requests reach instances that have stopped: " +
+			"set it to the time that clients and load balancers need to notice, such as 5s")
+	}
+}
+
 func (p *planner) isForeignService(reference string) bool {
 	name, provider, _ := strings.Cut(reference, "@")
 	for label := range p.spec.Labels {

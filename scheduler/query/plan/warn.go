@@ -43,6 +43,7 @@ func (p *planner) addWarnings() {
 	p.checkAutoscale()
 	p.checkDeadline()
 	p.checkRoutes()
+	p.checkDrain()
 	p.checkImageSettings()
 	p.Warnings = append(p.Warnings, p.submitted.Warnings()...)
 	p.checkCluster()

@@ -17,6 +17,7 @@ import (
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/redirect"
 	"github.com/perigee-sched/perigee/internal/storelogin"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
 const (
@@ -27,7 +28,34 @@ const (
 	maxChecks = 4
 	// maxRedirects is the number of redirects that a check follows.
 	maxRedirects = 5
+	// warningTimeout bounds all checks for a plan. It is short, since schedulers need not be able to reach stores.
+	warningTimeout = 2 * time.Second
 )
+
+var errGone = errors.New("is gone")
+
+// MissingArtifactWarnings warns of the artifacts of a spec that their stores say they do not have.
+func (r *Resolver) MissingArtifactWarnings(ctx context.Context, v *engine.View, spec *api.Spec) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, warningTimeout)
+	defer cancel()
+	seen, checker := map[string]bool{}, newArtifactChecker(r.Stores)
+	for _, program := range spec.Programs() {
+		for _, a := range program.Artifacts {
+			u, err := url.Parse(a.URI)
+			if seen[a.URI] || err != nil || !isHTTP(u) {
+				continue
+			}
+			seen[a.URI] = true
+			if err := checker.check(ctx, a.URI, r.Logins(v, program)[u.Host]); errors.Is(err, errGone) {
+				warnings = append(warnings,
+					fmt.Sprintf("runs will fail, since artifact %s %v", secret.MaskURL(a.URI), err))
+			}
+		}
+	}
+	return warnings
+}
+
+func isHTTP(u *url.URL) bool { return u.Scheme == "http" || u.Scheme == "https" }
 
 // artifactChecker checks whether artifacts still exist.
 type artifactChecker struct{ client *http.Client }
@@ -54,7 +82,7 @@ func (s artifactChecker) findMissing(
 	checks.SetLimit(maxChecks)
 	for i, a := range artifacts {
 		u, err := url.Parse(a.URI)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+		if err != nil || !isHTTP(u) {
 			warnings = append(warnings, fmt.Sprintf("artifact %s of deploy %d was not checked: only agents can see it",
 				secret.MaskURL(a.URI), deploy))
 			continue
@@ -88,7 +116,7 @@ func (s artifactChecker) check(ctx context.Context, uri, login string) error {
 	case status >= 200 && status <= 299, status == http.StatusRequestedRangeNotSatisfiable: // the artifact is empty
 		return nil
 	case status == http.StatusNotFound, status == http.StatusGone:
-		return fmt.Errorf("is gone: its store returned %d", status)
+		return fmt.Errorf("%w: its store returned %d", errGone, status)
 	}
 	return fmt.Errorf("cannot be checked: its store returned %d", status)
 }
