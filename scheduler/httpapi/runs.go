@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -55,7 +56,7 @@ func (s runHandlers) startRuns(
 	}
 	out, err := s.executeJobWrite(ctx, op)
 	if err == nil {
-		out.Body.Warnings = append(out.Body.Warnings, s.taskJobWarnings(s.Scheduler.View(), op.Job)...)
+		out.Body.Warnings = append(out.Body.Warnings, s.taskJobWarnings(s.Scheduler.View(), op)...)
 	}
 	return out, err
 }
@@ -82,20 +83,41 @@ func (s runHandlers) addRunVariables(v *engine.View, op core.StartRuns) {
 }
 
 // taskJobWarnings describes how a run of a task job differs from one that its workflow or service starts.
-func (s runHandlers) taskJobWarnings(v *engine.View, job string) []string {
+func (s runHandlers) taskJobWarnings(v *engine.View, op core.StartRuns) []string {
+	job := op.Job
 	owner := v.Job(job).GetWorkflow()
 	p := s.specs.Get(v.Deploy(owner, v.Job(owner).GetDeploy()))
 	if p == nil {
 		return nil
 	}
 	if p.Spec.Kind == api.KindService {
-		return []string{"this runs the newest update.before of " + owner + ", even if its deploy has failed, " +
-			"and no deploy counts the result"}
+		var warnings []string
+		for _, run := range op.Runs {
+			warning := "this runs " + beforeVersion(v, job, run.Deploy) + ", and no deploy counts the result"
+			if !slices.Contains(warnings, warning) {
+				warnings = append(warnings, warning)
+			}
+		}
+		return core.JoinWarnings(warnings)
 	}
 	if t := p.Spec.Tasks[strings.TrimPrefix(job, api.PartKey(owner, ""))]; t != nil && t.Pool != "" {
 		return []string{"this run takes no slot of the pool " + t.Pool + ": only runs of the workflow " + owner + " do"}
 	}
 	return nil
+}
+
+// beforeVersion names the version of update.before that a deploy of its task job has. 0 stands for the newest.
+func beforeVersion(v *engine.View, job string, deploy uint32) string {
+	service := v.Job(job).GetWorkflow()
+	if deploy == 0 || deploy == v.Job(job).GetDeploy() {
+		return "the newest update.before of " + service + ", even if its deploy has failed"
+	}
+	for n := v.Job(service).GetLastDeploy(); v.Deploy(service, n) != nil; n-- {
+		if v.Deploy(service, n).TaskDeploys[api.BeforeTask] == deploy {
+			return fmt.Sprintf("the update.before of deploy %d of %s, not the newest", n, service)
+		}
+	}
+	return "an earlier update.before of " + service + ", not the newest"
 }
 
 // prepareRerun loads the earlier run of a rerun, and fills in the inherited fields. location is the request field that

@@ -222,6 +222,9 @@ func (f *forecast) missingNote(t *record.Task) string {
 	var notes []string
 	if ended := f.view.Ended[t.Id]; ended != "" {
 		notes = append(notes, "ended since the backup, according to Mesos: "+strings.ToLower(ended))
+		if t.Run != "" {
+			notes = append(notes, "the restored scheduler does not get this result, and counts it as interrupted")
+		}
 	}
 	if cur, ok := f.after[record.TaskKey(t.Id)].(*record.Task); ok && !cur.State.Terminal() {
 		notes = append(notes, "its agent is not registered: replaced under its job's policy for unreachable tasks")

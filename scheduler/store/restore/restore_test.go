@@ -197,7 +197,8 @@ func TestPredict_Tasks(t *testing.T) {
 			Note: "its agent is not registered: replaced under its job's policy for unreachable tasks",
 		},
 		{ID: "abcd-00000r", Name: "etl/prod/load/r1", Host: "h1",
-			Note: "ended since the backup, according to Mesos: finished"}}, o.Missing)
+			Note: "ended since the backup, according to Mesos: finished; " +
+				"the restored scheduler does not get this result, and counts it as interrupted"}}, o.Missing)
 	require.Equal(t, []string{"etl/prod/load/r1", "web/prod/shop/1"}, names(o.Started))
 
 	offline, err := Predict(w.restoredState(), core.Config{}, nil, backupTime)
