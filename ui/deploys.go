@@ -1,11 +1,14 @@
 package ui
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/deployfailure"
 )
 
 const deployRoute = jobRoute + "/deploys/{number}"
@@ -16,6 +19,49 @@ type deployPage struct {
 	Path, JobPath string
 	Changes       []api.SpecChange
 	Compared      bool // whether there is an earlier spec to compare with
+	// Failed has the newest of the tasks that show why the deploy has failed, and Output the last lines of the first.
+	Failed     []api.Task
+	MoreFailed int
+	Output     []streamTail
+}
+
+// maxFailedTasks limits the failed tasks on a deploy's page.
+const maxFailedTasks = 5
+
+// loadFailedTasks adds the tasks that have failed the deploy. The rest of the page is useful without them.
+func (d *deployPage) loadFailedTasks(v *visit) {
+	if !deployfailure.HasFailures(d.Deploy) {
+		return
+	}
+	tasks, err := deployfailure.Tasks(v.ctx(), v.Client, d.Deploy)
+	if err != nil || len(tasks) == 0 {
+		return
+	}
+	d.Failed = tasks[:min(len(tasks), maxFailedTasks)]
+	d.MoreFailed = len(tasks) - len(d.Failed)
+	d.Output, _ = v.lastLines(tasks[0].ID) // the task's page says why there are none
+}
+
+// withJSONValues replaces the lists and maps in changes with their JSON, which templates would print in Go's syntax.
+func withJSONValues(changes []api.SpecChange) []api.SpecChange {
+	for i := range changes {
+		if c := &changes[i]; !c.IsFile() {
+			c.Old, c.New = compositeAsJSON(c.Old), compositeAsJSON(c.New)
+		}
+	}
+	return changes
+}
+
+func compositeAsJSON(value any) any {
+	switch value.(type) {
+	case []any, map[string]any:
+		var text strings.Builder
+		encoder := json.NewEncoder(&text)
+		encoder.SetEscapeHTML(false) // the template escapes it
+		_ = encoder.Encode(value)    // it was decoded from JSON
+		return strings.TrimSpace(text.String())
+	}
+	return value
 }
 
 // Active reports whether the deploy is in progress or can still be undone.
@@ -35,9 +81,10 @@ func (s *Server) addDeployPages() {
 		if d.From != 0 && d.Spec != nil {
 			before, err := v.Deploy(v.ctx(), v.job(), d.From)
 			if err == nil && before.Spec != nil { // otherwise, the spec is no longer kept
-				p.Compared, p.Changes = true, api.Diff(*before.Spec, *d.Spec)
+				p.Compared, p.Changes = true, withJSONValues(api.Diff(*before.Spec, *d.Spec))
 			}
 		}
+		p.loadFailedTasks(v)
 		return fmt.Sprintf("Deploy %d of %s", n, v.job()), p, nil
 	})
 	deployAction := func(name, operation, label, explain, done string, danger bool, do func(
