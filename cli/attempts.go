@@ -24,6 +24,12 @@ func (r *logReader) attempts(ctx context.Context, t target) ([]attempts, error) 
 	switch {
 	case t.task != "":
 		task, err := r.client.Task(ctx, t.task)
+		if isNotFound(err) {
+			if past, pastErr := r.client.PastTask(ctx, t.task); pastErr == nil {
+				return []attempts{{*past}}, nil
+			}
+			return nil, suggestJobs(ctx, r.client, t.task, err)
+		}
 		if err != nil {
 			return nil, err
 		}

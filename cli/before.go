@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
 )
 
@@ -35,8 +38,21 @@ func lacksBefore(j *api.Job) bool {
 	return d != nil && d.Number == j.Deploy && d.State.Over() && d.Before != nil && d.Before.State != "succeeded"
 }
 
-func printBeforeLog(o *output, d *api.Deploy) {
-	for _, line := range beforeLog(d) {
-		o.println(line)
+// noteServiceDeploys says in the reason of each run of update.before which deploy of the service it belongs to. The
+// run's own deploy number is that of its task job, and may differ.
+func noteServiceDeploys(ctx context.Context, c *client.Client, job string, runs []api.Run) {
+	service, isBefore := strings.CutSuffix(job, api.PartKey("", api.BeforeTask))
+	if !isBefore || len(runs) == 0 {
+		return
+	}
+	const maxDeploys = 100
+	deploys, err := c.Deploys(ctx, service, maxDeploys, "")
+	if err != nil {
+		return // the runs are still worth listing
+	}
+	for _, d := range deploys.Items {
+		if i := slices.IndexFunc(runs, func(r api.Run) bool { return d.Before != nil && r.ID == d.Before.Run }); i >= 0 {
+			runs[i].Reason = joinNonEmpty("; ", fmt.Sprintf("for deploy %d of %s", d.Number, service), runs[i].Reason)
+		}
 	}
 }

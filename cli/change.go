@@ -67,7 +67,7 @@ func removeCommand(a *app) *cobra.Command {
 func killCommand(a *app) *cobra.Command {
 	var reason string
 	c := &cobra.Command{
-		Use: "kill TASK|JOB/INSTANCE|JOB/RUN", Short: "Kill a task, an instance's task, or a run",
+		Use: "kill TASK|JOB/INSTANCE|JOB/RUN", Short: "Kill a task, which its job may replace, or cancel a run",
 		Args: cobra.ExactArgs(1),
 		Long: `Kills a task. A service starts another in its place immediately. If the task was started
 by "perigee restart" and is not ready yet, killing it cancels the restart.

@@ -112,7 +112,7 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 	if err != nil {
 		return err
 	}
-	m, err := f.file.readSelection(a, paths, f.only)
+	m, err := f.file.readSelection(ctx, a, paths, f.only)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,8 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 	if err != nil {
 		return err
 	}
-	if err := confirmDeploy(ctx, a, c, m, pools, f.yes); err != nil {
+	isPlanShown, err := confirmDeploy(ctx, a, c, m, pools, f.yes)
+	if err != nil {
 		return err
 	}
 	if len(jobs) == 0 {
@@ -145,6 +146,11 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 	ctx, cancel := withOptionalTimeout(ctx, f.wait.timeout)
 	defer cancel()
 	d := &submission{output: a.output, client: c, manifest: m, pools: pools, notes: notes, flags: f}
+	if !isPlanShown {
+		if d.planWarnings, err = fetchPlanWarnings(ctx, c, m, f.wait.timeout/2); err != nil {
+			return err
+		}
+	}
 	if len(jobs) > 1 {
 		return d.deployGroup(ctx)
 	}
@@ -159,6 +165,8 @@ type submission struct {
 	pools    []poolChange
 	notes    api.DeployNotes
 	flags    deployFlags
+	// planWarnings are printed only once the deploy is accepted, so that they do not bury an error.
+	planWarnings []jobWarning
 }
 
 // send calls start with the pools that the request has to carry.
@@ -188,6 +196,7 @@ func (d *submission) deployJob(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	w.Warnings = d.withPlanWarnings(w.Warnings)
 	if len(w.Failures) > 0 {
 		return reportUnchanged(ctx, o, c, w)
 	}
@@ -233,13 +242,13 @@ func readChecksums(ctx context.Context, jobs []config.Job) error {
 // confirmDeploy asks for confirmation if any job or pool requires it. It first shows what the deploy would do.
 func confirmDeploy(
 	ctx context.Context, a *app, c *client.Client, m *config.Manifest, pools []poolChange, yes bool,
-) error {
+) (isPlanShown bool, err error) {
 	if yes {
-		return nil
+		return false, nil
 	}
 	production, err := productionStages(ctx, c)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if !a.canAsk() { // released scripts pass --yes only for the default stages
 		production = slices.DeleteFunc(production, func(stage string) bool {
@@ -258,12 +267,12 @@ func confirmDeploy(
 		}
 	}
 	if len(toConfirm) == 0 {
-		return nil
+		return false, nil
 	}
 	if a.canAsk() {
 		plans, err := fetchPlans(ctx, c, m)
 		if err != nil {
-			return err
+			return false, err
 		}
 		printPoolPlans(a.Err, pools)
 		for _, p := range plans {
@@ -273,7 +282,7 @@ func confirmDeploy(
 	if n := len(toConfirm); n > 3 {
 		toConfirm = append(toConfirm[:2], fmt.Sprintf("%d more jobs", n-2))
 	}
-	return a.confirm(false, fmt.Sprintf("Deploy %s?", strings.Join(toConfirm, ", ")))
+	return a.canAsk(), a.confirm(false, fmt.Sprintf("Deploy %s?", strings.Join(toConfirm, ", ")))
 }
 
 // followStarted waits until the deploy that a write has started ends, unless the user does not want to wait.

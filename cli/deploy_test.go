@@ -253,7 +253,9 @@ func TestDeploy_Rejected(t *testing.T) {
 		require.Equal(t, c.code, code, "%v: %s", c.args, errs)
 		require.Contains(t, errs, c.wantText, c.args)
 	}
-	require.Equal(t, 1, strings.Count(strings.Join(r.requests, "\n"), "POST"), "what is wrong is never sent")
+	sent := strings.Join(r.requests, "\n")
+	require.Equal(t, 1, strings.Count(sent, "POST "+helloPath+"/plan"))
+	require.Equal(t, 2, strings.Count(sent, "POST"), "what is wrong is never sent")
 }
 
 // TestDeploy_SeveralJobs checks that --only selects a single job, and that otherwise all jobs in a file

@@ -53,7 +53,10 @@ a group. --watch follows it until it ends, with the exit status of ` + "`perigee
 				defer cancel()
 				return awaitGroup(ctx, a.output, c, g, timeout)
 			}
-			return a.show(g, func() { printGroup(a.output, g) })
+			return a.show(g, func() {
+				printGroup(a.output, g)
+				a.printLines(groupFailureLog(cmd.Context(), c, g))
+			})
 		}),
 	}
 	c.Flags().IntVarP(&limit, "limit", "n", 20, "list at most this many")
@@ -129,17 +132,28 @@ func awaitGroup(ctx context.Context, o *output, c *client.Client, g *api.DeployG
 		return err
 	}
 	text := fmt.Sprintf("group %s %s%s", end.ID, outcomePhrase(string(end.State)), prefixed(": ", end.Reason))
-	for _, m := range end.Members {
-		if !w.failureLogShown && (m.State == api.DeployRolledBack || m.State == api.DeployFailed) {
-			text += prefixed("\n",
-				strings.Join(failedTaskLog(ctx, c, &api.Deploy{Job: m.Job, Number: m.Deploy, Reason: end.Reason}),
-					"\n"))
-		}
+	if !w.failureLogShown {
+		text += prefixed("\n", strings.Join(groupFailureLog(ctx, c, end), "\n"))
 	}
 	return &exitError{
 		code: exitCodeForDeploy(end.State),
 		err:  errors.New(text + fmt.Sprintf("\n`perigee deploy-group show %s` shows more", end.ID)),
 	}
+}
+
+// groupFailureLog returns the output of the tasks that have failed deploys of a group.
+func groupFailureLog(ctx context.Context, c *client.Client, g *api.DeployGroup) (lines []string) {
+	for _, m := range g.Members {
+		if m.State != api.DeployRolledBack && m.State != api.DeployFailed {
+			continue
+		}
+		d, err := c.Deploy(ctx, m.Job, m.Deploy)
+		if err != nil { // undoing a group removes the jobs that it created
+			d = &api.Deploy{Job: m.Job, Number: m.Deploy, Reason: g.Reason, CreatedAt: g.CreatedAt, EndedAt: g.EndedAt}
+		}
+		lines = append(lines, failedTaskLog(ctx, c, d)...)
+	}
+	return lines
 }
 
 func (w *groupWatch) run(ctx context.Context) error {
@@ -252,9 +266,11 @@ func (d *submission) deployGroup(ctx context.Context) error {
 		w, err = c.StartGroup(ctx, &r, client.WriteOptions{IdempotencyKey: f.key})
 		return err
 	})
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	w.Warnings = d.withPlanWarnings(w.Warnings)
+	switch {
 	case w.State.Over() && (!w.Changed || f.wait.detached()):
 		return reportFinishedGroup(ctx, o, c, w)
 	case f.wait.detached():

@@ -77,7 +77,7 @@ deploy, by default the latest, until it ends, with the exit status of ` + "`peri
 				if err != nil {
 					return err
 				}
-				return a.show(d, func() { printDeploy(a.output, d) })
+				return a.show(d, func() { printDeploy(a.output, d, deployFailureLog(cmd.Context(), c, d)) })
 			}
 			deploys, err := fetchNewest(limit, func(limit int, cursor string) (*api.Page[api.Deploy], error) {
 				return c.Deploys(cmd.Context(), args[0], limit, cursor)
@@ -178,8 +178,8 @@ func printDeploySummary(o *output, d *api.Deploy, withJob bool) {
 	}
 }
 
-// printDeploy prints the details of a deploy, with its instances.
-func printDeploy(o *output, d *api.Deploy) {
+// printDeploy prints the details of a deploy, with its instances and the output of the task that has failed.
+func printDeploy(o *output, d *api.Deploy, failureLog []string) {
 	printDeploySummary(o, d, true)
 	facts := o.table()
 	facts.addField("  from", formatNonZero(d.From))
@@ -207,7 +207,7 @@ func printDeploy(o *output, d *api.Deploy) {
 		facts.addField("  before", b.Job+prefixed("/", b.Run)+" "+o.state(b.State))
 	}
 	facts.print()
-	printBeforeLog(o, d)
+	o.printLines(failureLog)
 	if d.Rollout == nil {
 		return
 	}

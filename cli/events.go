@@ -24,7 +24,7 @@ import (
 func shortType(e *api.Event) string { return strings.TrimPrefix(e.Type, api.EventPrefix) }
 
 func eventNoun(a *app) *cobra.Command {
-	return noun("event", "List, follow and show events", renamed("list", eventsCommand(a)),
+	return noun("event", "List, follow and show events", renamed("list [JOB]", eventsCommand(a)),
 		renamed("show ID", pastEventCommand(a)))
 }
 
@@ -34,9 +34,19 @@ func eventsCommand(a *app) *cobra.Command {
 	var last int
 	var since string
 	c := &cobra.Command{
-		Use: "events", Short: "Show past events, or follow new ones", Args: cobra.NoArgs,
-		Example: "  perigee event list -f --job 'web/devel/*'\n  perigee event list --type 'task.*' -n 20",
-		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		Use: "events [JOB]", Short: "Show past events, or follow new ones", Args: cobra.MaximumNArgs(1),
+		ValidArgsFunction: completeJobs(a),
+		Example:           "  perigee event list -f --job 'web/devel/*'\n  perigee event list --type 'task.*' -n 20",
+		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if len(args) == 1 {
+				if f.Job != "" {
+					return usageErrorf("name the job once: as an argument, or with --job")
+				}
+				if err := checkJob(args[0]); err != nil && !isJobPattern(args[0]) {
+					return err
+				}
+				f.Job = args[0]
+			}
 			warnUnknownTypes(a.output, f.Type)
 			a.outages.isFollowing = follow
 			if follow && !cmd.Flags().Changed("last") {

@@ -32,7 +32,10 @@ shows what its unfinished runs wait for.`,
 			if err != nil {
 				return err
 			}
-			return a.show(e, func() { printExplanation(a.output, e) })
+			return a.show(e, func() {
+				e.readFailureOutput(cmd.Context(), c)
+				printExplanation(a.output, e)
+			})
 		}),
 	}
 }
@@ -68,6 +71,24 @@ type explanation struct {
 	unplaced []api.Task      // tasks that wait for an agent; Pending has the reasons
 	// failedStarts counts the latest consecutive tasks that failed to start, by the name of the instance or run.
 	failedStarts map[string]int
+	tails        map[string][]string // the last output of failed tasks, by ID
+	deployLog    []string            // likewise for the latest deploy, unless tails has one of its tasks
+}
+
+// readFailureOutput reads the output of the first task that is being replaced, and that of a failed deploy.
+func (e *explanation) readFailureOutput(ctx context.Context, c *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
+	defer cancel()
+	var failed *api.Task
+	if tasks := e.replacementsFirst(slices.Concat(e.Waiting, e.unplaced, e.NotReady)); len(tasks) > 0 {
+		if t, ok := e.LastFailure[targetName(&tasks[0])]; ok {
+			failed = &t
+			e.tails = map[string][]string{t.ID: streamTails(ctx, c, t.ID)}
+		}
+	}
+	if d := e.Job.LatestDeploy; d != nil && (failed == nil || failed.Deploy != d.Number) {
+		e.deployLog = deployFailureLog(ctx, c, d)
+	}
 }
 
 // hasProblems reports whether the job is paused or quarantined, or has tasks that are not running normally.
@@ -214,7 +235,7 @@ func printExplanation(o *output, e *explanation) {
 	} else if d != nil && d.State != "succeeded" {
 		printLine("Deploy %d %s%s.", d.Number, strings.ReplaceAll(string(d.State), "_", " "),
 			prefixed(": ", strings.TrimSuffix(d.Reason, ".")))
-		printBeforeLog(o, d)
+		o.printLines(e.deployLog)
 	}
 	if d := j.LatestDeploy; d != nil && d.Rollout != nil {
 		deploy, rollout := *d, *d.Rollout
@@ -268,6 +289,7 @@ func printExplanation(o *output, e *explanation) {
 		}
 		return fmt.Sprintf("is in crash loop backoff: it restarts in %s", delay)
 	})
+	printBackoffHint(o, e)
 	explainTasks(o, e, e.NotReady, "are not ready", func(t *api.Task) string {
 		return "is not ready: " + notReadyReason(o, j, t)
 	})
@@ -280,12 +302,26 @@ func printExplanation(o *output, e *explanation) {
 		if t, ok := e.LastEnd[j.Job+"/"+r.ID]; ok && !strings.Contains(r.Reason, endReason(&t)) {
 			printLine("  task %s: %s", t.ID, endReason(&t))
 		}
+		if r.State == "failed" && r.Task != "" {
+			printLine("  `perigee logs %s/%s` shows its output", j.Job, r.ID)
+		}
 	}
 	printWorkflowExplanation(o, e)
 	deploying := j.LatestDeploy != nil && !j.LatestDeploy.State.Over()
 	if !e.hasProblems() && !deploying && e.LastRun == nil && len(e.Runs) == 0 {
 		printLine("No task is waiting or failing.")
 		printOldFailures(o, e)
+	}
+}
+
+// printBackoffHint says how to restart a crash-looping instance at once.
+func printBackoffHint(o *output, e *explanation) {
+	i := slices.IndexFunc(e.Waiting, func(t api.Task) bool {
+		last := e.LastEnd[targetName(&t)]
+		return t.Instance != nil && last.Failed()
+	})
+	if isDeploying := e.Job.LatestDeploy != nil && !e.Job.LatestDeploy.State.Over(); i >= 0 && !isDeploying {
+		o.printf("Once the cause is fixed, `perigee restart %s` skips the backoff.\n", targetName(&e.Waiting[i]))
 	}
 }
 
@@ -332,6 +368,7 @@ func printOldFailures(o *output, e *explanation) {
 	for i := range old[:min(len(old), maxFailuresShown)] {
 		o.printf("The last failure of %s was %s ago: %s\n",
 			targetName(&old[i]), o.since(old[i].EndedAt), endReason(&old[i]))
+		o.println(logsCommandHint(&old[i]))
 	}
 }
 
@@ -362,6 +399,10 @@ func printPending(o *output, p api.PendingReason) {
 func printLastEnd(o *output, e *explanation, t *api.Task) {
 	if f, ok := e.LastEnd[targetName(t)]; ok && (t.Run == "" || e.failedStarts[targetName(t)] == 0) {
 		o.printf("  %s ago task %s %s: %s\n", o.since(f.EndedAt), f.ID, f.State, endReason(&f))
+		if f.State == "failed" {
+			o.printLines(e.tails[f.ID])
+			o.println(logsCommandHint(&f))
+		}
 	} else if t.State == "pending" && t.Message != "" {
 		// It replaces a run's task that failed to start; Message has the reason.
 		o.println("  " + t.Message)

@@ -21,7 +21,7 @@ type fakeAPI struct {
 	mu        sync.Mutex
 	responses map[string]any // by "METHOD /path"; an *api.Problem is an error, deploys and run groups are a stream
 	requests  []string       // METHOD /path?query body
-	keys      []string       // Idempotency-Key of writes
+	keys      []string       // Idempotency-Key of writes, which plans are not
 }
 
 func newFakeAPI(t *testing.T, responses map[string]any) *fakeAPI {
@@ -37,7 +37,7 @@ func (r *fakeAPI) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	body, _ := io.ReadAll(q.Body)
 	r.mu.Lock()
 	r.requests = append(r.requests, strings.TrimSpace(fmt.Sprintf("%s %s %s", q.Method, q.URL.RequestURI(), body)))
-	if key := q.Header.Get(api.HeaderIdempotencyKey); key != "" {
+	if key := q.Header.Get(api.HeaderIdempotencyKey); key != "" && !strings.HasSuffix(q.URL.Path, "/plan") {
 		r.keys = append(r.keys, key)
 	}
 	response, ok := r.responses[q.Method+" "+q.URL.Path]

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// setHelp gives the root an overview that fits on one screen, and every command a link to the manual.
+// setHelp gives the root an overview, and every command a link to the manual.
 func (a *app) setHelp(root *cobra.Command, verbs, nouns []section) {
 	addManualPages(root)
 	root.SetUsageTemplate(strings.NewReplacer(
@@ -37,6 +37,8 @@ func rootHelp(verbs, nouns []section) string {
 	}
 	return tagline + `
 
+Everyday commands:
+` + everydayLines(verbs) + `
 perigee VERB, as in: perigee deploy hello.yaml, perigee logs web/devel/hello
 ` + sectionLines(verbs) + `
 perigee NOUN list|show|create|remove, as in: perigee job list
@@ -44,6 +46,26 @@ perigee NOUN list|show|create|remove, as in: perigee job list
 Every command takes --help, --context NAME, --api URL, and -o wide|json|yaml.
 Shell completion: perigee completion --help
 Manual: ` + commandReference + "\n"
+}
+
+// everydayCommands are the verbs that `perigee --help` describes, in its order.
+var everydayCommands = []string{
+	"init", "plan", "deploy", "rollback", "cancel", "status", "explain", "logs", "exec", "run", "scale", "restart",
+	"bounce", "kill", "pause", "resume",
+}
+
+func everydayLines(verbs []section) string {
+	descriptions := map[string]string{}
+	for _, s := range verbs {
+		for _, c := range s.commands {
+			descriptions[c.Name()] = c.Short
+		}
+	}
+	var b strings.Builder
+	for _, name := range everydayCommands {
+		fmt.Fprintf(&b, "  %-11s%s\n", name, descriptions[name])
+	}
+	return b.String()
 }
 
 func sectionLines(sections []section) string {

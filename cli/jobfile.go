@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"context"
 	"io"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/perigee-sched/perigee/cli/scaffold"
 	"github.com/perigee-sched/perigee/config"
 )
 
@@ -64,8 +66,13 @@ func readManifest(o *output, paths []string, options config.Options) (*config.Ma
 }
 
 // readSelection reads files and directories. With names, it keeps only those jobs and the pools that they use.
-func (f *fileFlags) readSelection(a *app, paths, names []string) (*config.Manifest, error) {
+func (f *fileFlags) readSelection(ctx context.Context, a *app, paths, names []string) (*config.Manifest, error) {
 	m, err := readManifest(a.output, paths, f.options(a.In))
+	for _, path := range paths {
+		if warning := scaffold.Outdated(ctx, path); warning != "" {
+			a.warn(warning)
+		}
+	}
 	switch {
 	case err != nil:
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/plain"
+	"github.com/perigee-sched/perigee/internal/deployfailure"
 )
 
 // exitCodeForDeploy returns the exit status for the outcome of a deploy.
@@ -97,44 +98,59 @@ const (
 	tailTimeout      = 5 * time.Second
 )
 
-// failedTaskLog returns a line about the last failed task of a deploy and the last lines of its output, or
-// nil if no task failed.
+// failedTaskLog returns a line about the last failed task of a deploy, the last lines of its output, and the command
+// that shows all of it. It returns nil if no task is to blame.
 func failedTaskLog(ctx context.Context, c *client.Client, d *api.Deploy) []string {
 	if failedInBefore(d) {
 		return beforeLog(d)
 	}
 	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
 	defer cancel()
-	tasks, err := tasksOfJob(ctx, c, d.Job, true)
-	if err != nil {
+	tasks, err := deployfailure.Tasks(ctx, c, d)
+	if err != nil || len(tasks) == 0 {
 		return nil
 	}
-	var t *api.Task
-	for i := range tasks {
-		// Only instances, not the runs of a cron job with this spec.
-		if x := &tasks[i]; x.Deploy == d.Number && x.Instance != nil &&
-			(x.State == "failed" || x.State == "finished") &&
-			(t == nil || x.EndedAt != nil && t.EndedAt != nil && x.EndedAt.After(*t.EndedAt)) {
-			t = x
-		}
-	}
-	if t == nil {
-		return nil
-	}
-	heading := fmt.Sprintf("  task %s of %s on %s %s", t.ID, targetName(t), t.Host, t.State)
+	t := &tasks[0]
 	known := d.Reason
 	if d.Rollout != nil {
 		known += d.Rollout.Cause + d.Rollout.Failed
 	}
-	if !strings.Contains(known, t.Message) {
-		heading += ": " + endReason(t)
+	heading := fmt.Sprintf("  task %s of %s on %s", t.ID, targetName(t), t.Host)
+	if t.Failed() || t.State == "finished" {
+		heading += " " + t.State
+		if !strings.Contains(known, t.Message) {
+			heading += ": " + endReason(t)
+		}
+	} else if t.ReadyAt == nil {
+		heading += " did not become ready"
 	}
+	tails := streamTails(ctx, c, t.ID)
+	if tails == nil {
+		return []string{heading + "; it wrote nothing, or its output cannot be read", logsCommandHint(t)}
+	}
+	tails[0] = heading + "; " + strings.TrimSpace(tails[0])
+	return append(tails, logsCommandHint(t))
+}
+
+// streamTails returns the last lines of both streams of a task, each below a heading. It returns nil if there are none.
+func streamTails(ctx context.Context, c *client.Client, task string) (lines []string) {
 	for _, stream := range []string{api.LogStderr, api.LogStdout} {
-		if tail := tailLog(ctx, c, t.ID, stream); len(tail) > 0 {
-			return append([]string{fmt.Sprintf("%s; its last lines in logs/%s:", heading, stream)}, tail...)
+		if tail := tailLog(ctx, c, task, stream); len(tail) > 0 {
+			lines = append(append(lines, "  its last lines in logs/"+stream+":"), tail...)
 		}
 	}
-	return []string{heading + "; it wrote nothing, or its output is gone"}
+	return lines
+}
+
+// logsCommandHint names the task by its ID, since the name of its instance stands for the task that has replaced it.
+func logsCommandHint(t *api.Task) string { return "  `perigee logs " + t.ID + "` shows its output" }
+
+// deployFailureLog is like failedTaskLog, for a deploy that need not have failed. d may be nil.
+func deployFailureLog(ctx context.Context, c *client.Client, d *api.Deploy) []string {
+	if d == nil || !deployfailure.HasFailures(d) {
+		return nil
+	}
+	return failedTaskLog(ctx, c, d)
 }
 
 // tailLog returns the last lines of a task's log, or nil if they are blank or cannot be read.

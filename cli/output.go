@@ -96,6 +96,12 @@ func (o *output) printf(format string, args ...any) { fmt.Fprintf(o.Out, format,
 func (o *output) print(text string)                 { io.WriteString(o.Out, text) }
 func (o *output) println(args ...any)               { fmt.Fprintln(o.Out, args...) }
 
+func (o *output) printLines(lines []string) {
+	for _, line := range lines {
+		o.println(line)
+	}
+}
+
 // isJSON reports whether the output is for programs, as JSON or equivalent YAML.
 func (o *output) isJSON() bool { return o.format == "json" || o.format == "yaml" }
 

@@ -25,8 +25,10 @@ func pauseCommand(a *app) *cobra.Command {
 	var reason string
 	var duration time.Duration
 	var f pauseScope
+	var yes bool
 	c := &cobra.Command{
-		Use: "pause JOB", Short: "Pause a job or the deploy in progress", Args: cobra.ExactArgs(1),
+		Use: "pause JOB", Short: "Stop a service or a schedule until it is resumed, or pause a deploy",
+		Args: cobra.ExactArgs(1),
 		Long: `Stops the tasks of a service. For a cron or batch job, no new runs start, and scheduled
 runs that are due are skipped; active runs continue. The job's definition is kept.
 
@@ -39,37 +41,54 @@ and stops no tasks, --tasks stops the tasks.`,
 			if err := checkFor(cmd, duration); err != nil {
 				return err
 			}
-			return pauseJob(cmd.Context(), a.output, c, args[0], reason, duration, f)
+			if f.deploy {
+				return pauseDeploy(cmd.Context(), a.output, c, args[0], reason)
+			}
+			j, err := c.Job(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			if d := j.LatestDeploy; !f.tasks && d != nil && !d.State.Over() && !awaitsResume(d) {
+				return usageErrorf("deploy %d of %s is in progress, so choose what to pause:\n"+
+					"  perigee pause %[2]s --deploy  pauses the deploy, and stops no tasks\n"+
+					"  perigee pause %[2]s --tasks   stops the job's tasks", d.Number, args[0])
+			}
+			if err := a.confirmStop(j, yes); err != nil {
+				return err
+			}
+			return pauseJob(cmd.Context(), a.output, c, args[0], pauseEffect(j), reason, duration)
 		}),
 	}
 	f.add(c, "pause the deploy in progress", "stop the job's tasks, even while a deploy is in progress")
 	c.Flags().StringVar(&reason, "reason", "", "reason, shown to others")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before stopping a production service")
 	addForFlag(c, &duration, "resume the job after this time")
 	c.MarkFlagsMutuallyExclusive("deploy", "for")
 	return c
 }
 
-func pauseJob(
-	ctx context.Context, o *output, c *client.Client, job, reason string, duration time.Duration, f pauseScope,
-) error {
-	if f.deploy {
-		w, err := c.PauseDeploy(ctx, job, 0, reason, client.WriteOptions{})
-		if err != nil {
-			return err
-		}
-		return printDeployResult(o, w,
-			"Deploy NUMBER of JOB is paused: `perigee resume JOB --deploy` continues it, `perigee cancel JOB` ends it.",
-			"Deploy NUMBER of JOB is already paused.")
+// confirmStop asks before all instances of a production service stop. Released scripts pass no --yes, so it asks only
+// on a terminal.
+func (a *app) confirmStop(j *api.Job, yes bool) error {
+	if !a.canAsk() || j.Kind != api.KindService || !j.IsProduction() || j.Paused {
+		return nil
 	}
-	j, err := c.Job(ctx, job)
+	return a.confirm(yes, "Stop all instances of "+j.Job+"?")
+}
+
+func pauseDeploy(ctx context.Context, o *output, c *client.Client, job, reason string) error {
+	w, err := c.PauseDeploy(ctx, job, 0, reason, client.WriteOptions{})
 	if err != nil {
 		return err
 	}
-	if d := j.LatestDeploy; !f.tasks && d != nil && !d.State.Over() && !awaitsResume(d) {
-		return usageErrorf("deploy %d of %s is in progress, so choose what to pause:\n"+
-			"  perigee pause %s --deploy  pauses the deploy, and stops no tasks\n"+
-			"  perigee pause %s --tasks   stops the job's tasks", d.Number, job, job, job)
-	}
+	return printDeployResult(o, w,
+		"Deploy NUMBER of JOB is paused: `perigee resume JOB --deploy` continues it, `perigee cancel JOB` ends it.",
+		"Deploy NUMBER of JOB is already paused.")
+}
+
+func pauseJob(
+	ctx context.Context, o *output, c *client.Client, job, effect, reason string, duration time.Duration,
+) (err error) {
 	var w *api.Written
 	if duration != 0 {
 		w, err = c.PauseJobFor(ctx, job, reason, duration, client.WriteOptions{})
@@ -80,7 +99,7 @@ func pauseJob(
 		return err
 	}
 	return printWritten(o, w, fmt.Sprintf("%s is paused%s: %s. `perigee resume %s` resumes it.",
-		job, untilSuffix(o, duration), pauseEffect(j), job),
+		job, untilSuffix(o, duration), effect, job),
 		job+" is already paused.")
 }
 

@@ -32,7 +32,7 @@ Exit status: 0 if there is nothing to change, 7 if there is, 3 if the file is no
 		Example:           "  perigee plan checkout.yaml --stage prod --set githash=9f86d08",
 		ValidArgsFunction: completeFiles,
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			m, err := f.readSelection(a, f.paths(args), names)
+			m, err := f.readSelection(cmd.Context(), a, f.paths(args), names)
 			if err != nil {
 				return err
 			}

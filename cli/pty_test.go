@@ -134,6 +134,32 @@ func TestTerminal_PromptsBeforeTheClustersProduction(t *testing.T) {
 	require.Equal(t, codeFailed, <-code, p.text())
 }
 
+func TestTerminal_PromptsBeforeAllInstancesStopOrRestart(t *testing.T) {
+	t.Parallel()
+	const job, path = "web/prod/hello", "/v1/jobs/web/prod/hello"
+	newAPI := func() *fakeAPI {
+		return newFakeAPI(t, map[string]any{
+			"GET " + path:              api.Job{Job: job, Kind: api.KindService, Instances: 4},
+			"POST " + path + "/pause":  api.Written{Changed: true},
+			"POST " + path + "/bounce": api.WrittenDeploy{Deploy: *endedDeploy(api.DeploySucceeded, ""), Changed: true},
+		})
+	}
+	for command, question := range map[string]string{"pause": "Stop all instances", "restart": "Restart all instances"} {
+		for response, want := range map[string]int{"y\n": 0, "\n": codeFailed} {
+			p, r := openPTY(t), newAPI()
+			code := p.run(r, command, job)
+			p.await(question)
+			_, err := p.master.WriteString(response)
+			require.NoError(t, err)
+			require.Equal(t, want, <-code, p.text())
+			require.Equal(t, want == 0, r.lastWrite() != "")
+		}
+	}
+	require.Zero(t, <-openPTY(t).run(newAPI(), "pause", job, "--yes"))
+	code, _, errs := newAPI().run("pause", job)
+	require.Zero(t, code, "a script is not asked: %s", errs)
+}
+
 // TestTerminal_LiveView checks that a real terminal shows the frame during the deploy and clears it
 // afterwards.
 func TestTerminal_LiveView(t *testing.T) {

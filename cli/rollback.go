@@ -9,6 +9,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/english"
 )
 
 func rollbackCommand(a *app) *cobra.Command {
@@ -16,7 +17,7 @@ func rollbackCommand(a *app) *cobra.Command {
 	var r api.RollbackRequest
 	var notes noteFlags
 	var wait waitFlags
-	var yes bool
+	var yes, plan bool
 	var key string
 	c := &cobra.Command{
 		Use: "rollback JOB", Short: "Roll a job back to an earlier deploy", Args: cobra.ExactArgs(1),
@@ -37,6 +38,9 @@ Exit status: 0 once the instances are back, otherwise that of a deploy.`,
 				return usageErrorf("--to 0: `perigee deploy list %s` lists the deploys there are", args[0])
 			}
 			r.To = uint32(to)
+			if plan {
+				return planRollback(cmd.Context(), a.output, c, args[0], r.To)
+			}
 			if err := confirmRollback(cmd.Context(), a, c, args[0], r, yes); err != nil {
 				return err
 			}
@@ -55,11 +59,46 @@ Exit status: 0 once the instances are back, otherwise that of a deploy.`,
 	c.Flags().BoolVar(&r.Replace, "replace", false,
 		"with --to: replace a deploy that is in progress, instead of failing")
 	c.Flags().BoolVar(&r.Unchecked, "unchecked", false, "do not check whether the artifacts and the image still exist")
+	c.Flags().BoolVar(&plan, "plan", false, "only show what would change")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().StringVar(&key, "idempotency-key", "",
 		"execute this request only once, even if it is repeated with the same key")
 	wait.add(c)
 	return c
+}
+
+// rollbackPlan is the output of `rollback --plan`.
+type rollbackPlan struct {
+	Job     string           `json:"job"`
+	From    uint32           `json:"from"`
+	To      uint32           `json:"to"`
+	Changes []api.SpecChange `json:"changes"`
+}
+
+// planRollback shows how the spec that a rollback would return to differs from the job's. to is 0 for the default.
+func planRollback(ctx context.Context, o *output, c *client.Client, job string, to uint32) error {
+	j, err := c.Job(ctx, job)
+	if err != nil {
+		return err
+	}
+	p := rollbackPlan{Job: job, From: j.Deploy, To: cmp.Or(to, j.RollbackTo), Changes: []api.SpecChange{}}
+	if p.To == 0 {
+		return notFoundf("%s has no deploy to return to: `perigee deploy list %[1]s` lists those for --to", job)
+	}
+	target, err := c.Deploy(ctx, job, p.To)
+	if err != nil {
+		return err
+	}
+	if j.Spec == nil || target.Spec == nil {
+		return failuref("the specs of deploys %d and %d cannot be compared, since one cannot be read", p.From, p.To)
+	}
+	current, earlier := j.Spec.WithDefaults(), target.Spec.WithDefaults()
+	earlier.Instances = current.Instances // a rollback keeps the number of instances
+	p.Changes = append(p.Changes, api.Diff(current, earlier)...)
+	return o.show(p, func() {
+		o.printf("%s would return from deploy %d to deploy %d%s: %s\n%s", o.paint(bold, job), p.From, p.To,
+			prefixed(", ", authorAndMessage(target)), english.Count(len(p.Changes), "change"), changesText(o, p.Changes))
+	})
 }
 
 // confirmRollback asks for confirmation, and names the deploy that the job would return to.

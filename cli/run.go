@@ -305,10 +305,8 @@ func (r *runWatch) reportOutcome(ctx context.Context) error {
 func (r *runWatch) logsHint(ctx context.Context, run *api.Run) string {
 	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
 	defer cancel()
-	for _, stream := range []struct{ name, flag string }{{api.LogStderr, " --stderr"}, {api.LogStdout, ""}} {
-		if len(tailLog(ctx, r.client, run.Task, stream.name)) > 0 {
-			return fmt.Sprintf("\n`perigee logs%s %s/%s` shows its output", stream.flag, run.Job, run.ID)
-		}
+	if streamTails(ctx, r.client, run.Task) == nil {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("\n`perigee logs %s/%s` shows its output", run.Job, run.ID)
 }

@@ -153,8 +153,7 @@ func (w *runGroupWatch) reportOutcome(g *api.RunGroup) error {
 	text := fmt.Sprintf("%d of %s of %s did not succeed, in %s",
 		unsuccessful, english.Count(w.total, "run"), w.job, took)
 	if i := slices.IndexFunc(w.unsuccessful, func(r api.Run) bool { return r.Task != "" }); i >= 0 {
-		text += fmt.Sprintf("\n`perigee logs --stderr %s/%s` shows the output of the first",
-			w.job, w.unsuccessful[i].ID)
+		text += fmt.Sprintf("\n`perigee logs %s/%s` shows the output of the first", w.job, w.unsuccessful[i].ID)
 	}
 	return failuref("%s\n`perigee rerun %s --group %s` repeats them", text, w.job, shellQuote(w.group))
 }

@@ -86,7 +86,10 @@ func runsCommand(a *app) *cobra.Command {
 						args[0])
 				}
 			}
-			return a.show(runs, func() { printRuns(a.output, runs, emptyMsg) })
+			return a.show(runs, func() {
+				noteServiceDeploys(cmd.Context(), c, args[0], runs)
+				printRuns(a.output, runs, emptyMsg)
+			})
 		}),
 	}
 	c.Flags().StringVar(&f.State, "state", "",

@@ -179,19 +179,23 @@ both. --incremental replaces one instance after the other.`,
 			if err != nil {
 				return err
 			}
-			ctx, cancel := withOptionalTimeout(cmd.Context(), wait.timeout)
-			defer cancel()
-			w, err := c.Bounce(ctx, args[0], r, client.WriteOptions{})
-			if err != nil {
-				return explainDeployConflict(a.output, err, fmt.Sprintf("`perigee cancel %s`", args[0]))
-			}
-			return followStarted(ctx, a.output, c, w, wait)
+			return bounceJob(cmd.Context(), a.output, c, args[0], r, wait)
 		}),
 	}
 	c.Flags().BoolVar(&r.Incremental, "incremental", false, "one instance after the other")
 	notes.add(c)
 	wait.add(c)
 	return c
+}
+
+func bounceJob(ctx context.Context, o *output, c *client.Client, job string, r api.BounceRequest, f waitFlags) error {
+	ctx, cancel := withOptionalTimeout(ctx, f.timeout)
+	defer cancel()
+	w, err := c.Bounce(ctx, job, r, client.WriteOptions{})
+	if err != nil {
+		return explainDeployConflict(o, err, fmt.Sprintf("`perigee cancel %s`", job))
+	}
+	return followStarted(ctx, o, c, w, f)
 }
 
 // restartEffect describes what a restart does to the instance's current task.
@@ -218,13 +222,29 @@ func restartEffect(ctx context.Context, o *output, c *client.Client, w *api.Writ
 	return ": its task stops once the new one is ready, or first if there is no capacity for both"
 }
 
+// restartJob offers to bounce a service. A script must say `bounce`, since it may have lost the instance by mistake.
+func restartJob(ctx context.Context, a *app, c *client.Client, job, reason string) error {
+	if j, err := c.Job(ctx, job); err != nil || j.Kind != api.KindService || !a.canAsk() {
+		return wholeJobError(ctx, c, job, "name one of its instances, JOB/0; `perigee bounce JOB` replaces all",
+			"it has runs and no instances; `perigee run JOB` starts one, `perigee kill JOB/RUN` ends one")
+	}
+	if err := a.confirm(false, "Restart all instances of "+job+", as `perigee bounce` does?"); err != nil {
+		return err
+	}
+	return bounceJob(ctx, a.output, c, job, api.BounceRequest{DeployNotes: api.DeployNotes{Message: reason}},
+		waitFlags{wait: true})
+}
+
 func restartCommand(a *app) *cobra.Command {
 	var reason string
 	c := &cobra.Command{
-		Use: "restart JOB/INSTANCE", Short: "Replace the task of one instance", Args: cobra.ExactArgs(1),
+		Use: "restart JOB/INSTANCE", Short: "Replace the task of one instance, or end its backoff",
+		Args: cobra.ExactArgs(1),
 		Long: `Starts a new task for an instance, and stops the old one once the new one is ready. With
 update.stop_first, or if no agent has capacity for both, the old task stops first. To cancel the
-restart, kill the new task before it is ready.`,
+restart, kill the new task before it is ready.
+
+On a terminal, the name of a service restarts all its instances, as "perigee bounce" does.`,
 		Example: "  perigee restart web/prod/checkout/3 --reason 'leaks memory'",
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			t, err := parseTarget(args[0])
@@ -234,9 +254,7 @@ restart, kill the new task before it is ready.`,
 			n, instance := t.instance()
 			switch {
 			case t.job != "" && t.rest == "":
-				return wholeJobError(cmd.Context(), c, t.job,
-					"name one of its instances, JOB/0; `perigee bounce JOB` replaces all",
-					"it has runs and no instances; `perigee run JOB` starts one, `perigee kill JOB/RUN` ends one")
+				return restartJob(cmd.Context(), a, c, t.job, reason)
 			case !instance:
 				return usageErrorf("%q is not an instance: write it as team/stage/name/0", args[0])
 			}

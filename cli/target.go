@@ -109,3 +109,34 @@ func wholeJobError(ctx context.Context, c *client.Client, job, serviceAdvice, ru
 	}
 	return usageErrorf("%s is a %s job: %s", job, j.Kind, strings.ReplaceAll(advice, "JOB", job))
 }
+
+func isJobPattern(name string) bool { return strings.ContainsAny(name, "*?[") }
+
+// requireJob returns an error if no job has a name, unless that is a pattern.
+func requireJob(ctx context.Context, c *client.Client, name string) error {
+	if isJobPattern(name) || checkJob(name) != nil {
+		return nil
+	}
+	_, err := c.Job(ctx, name)
+	return err
+}
+
+// maxJobsSuggested limits the jobs that suggestJobs names.
+const maxJobsSuggested = 3
+
+// suggestJobs adds to the error for an unknown task the jobs that have word as their name, or else as their team.
+func suggestJobs(ctx context.Context, c *client.Client, word string, notFound error) error {
+	for _, f := range []client.JobFilter{{Name: word}, {Team: word}} {
+		f.Limit = maxJobsSuggested
+		page, err := c.Jobs(ctx, f)
+		if err != nil || len(page.Items) == 0 {
+			continue
+		}
+		var names []string
+		for _, j := range page.Items {
+			names = append(names, j.Job)
+		}
+		return fmt.Errorf("%w\nfor a job, write its full name, such as %s", notFound, strings.Join(names, " or "))
+	}
+	return notFound
+}

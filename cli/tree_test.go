@@ -126,18 +126,23 @@ func TestFlags_MeanTheSameEverywhere(t *testing.T) {
 	}
 }
 
-func TestHelp_FitsOnOneScreen(t *testing.T) {
+func TestHelp_DescribesEverydayCommandsAndListsAll(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	require.Zero(t, Run(t.Context(), []string{"--help"}, Streams{Out: &out}, &cobra.Command{Use: "devcluster"}))
 	lines := strings.Split(out.String(), "\n") // the last one is the shell's prompt
-	require.LessOrEqual(t, len(lines), 24)
+	const screen = 24
+	require.LessOrEqual(t, len(lines), screen+len(everydayCommands))
+	for _, name := range everydayCommands {
+		require.Regexp(t, `(?m)^  `+name+` +[A-Z]\w+ `, strings.Join(lines[:screen], "\n"))
+	}
 	require.Contains(t, lines[0], "workflows")
 	for _, line := range lines {
 		require.LessOrEqual(t, displayWidth(line), 80, line)
 	}
+	_, lists, _ := strings.Cut(out.String(), "perigee VERB")
 	for _, c := range newRoot().Commands() {
-		listed := regexp.MustCompile(`(?m)^  .* ` + c.Name() + `(,|$)`).MatchString(out.String())
+		listed := regexp.MustCompile(`(?m)^  .* ` + c.Name() + `(,|$)`).MatchString(lists)
 		require.Equal(t, !c.Hidden, listed, c.Name())
 	}
 }

@@ -23,6 +23,7 @@ func reportUnchanged(ctx context.Context, o *output, c *client.Client, w *api.Wr
 		w.Failures, err = fetchFailures(ctx, c, w.Job)
 	}
 	if err != nil || len(w.Failures) > 0 {
+		o.warn(w.Warnings...)
 		return errors.Join(err, failuresError(w.Failures), o.show(w, nil))
 	}
 	return printDeployResult(o, w, "", "Nothing to change: JOB already has this spec, from deploy NUMBER.")

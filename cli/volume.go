@@ -40,6 +40,11 @@ func listVolumesCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if isFiltered := f.Host != "" || f.State != ""; len(all) == 0 && !isFiltered && f.Job != "" {
+				if err := requireJob(cmd.Context(), c, f.Job); err != nil {
+					return err
+				}
+			}
 			all = slices.DeleteFunc(all, func(v api.PersistentVolume) bool {
 				return team != "" && api.JobKey(v.Job).Team() != team
 			})

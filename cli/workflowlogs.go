@@ -102,7 +102,7 @@ func allItems(ctx context.Context, c *client.Client, job, run, task string) ([]a
 func failureLogsHint(w *api.WorkflowRun) string {
 	for _, t := range w.Tasks {
 		if t.State == "failed" && t.Run != "" {
-			return fmt.Sprintf("`perigee logs --stderr %s/%s/%s` shows the output of %s",
+			return fmt.Sprintf("`perigee logs %s/%s/%s` shows the output of %s",
 				w.Job, w.ID, t.Name, failureLabel(t))
 		}
 	}

@@ -51,7 +51,7 @@ func (d *draft) useEntryPoint(main file) {
 	switch {
 	case main.Name == "index.html":
 		// Serving the sandbox itself would publish the task's logs.
-		d.Prefix, d.Command = "www/", "python3 -u -m http.server --directory www $PORT_HTTP"
+		d.Prefix, d.Command = sitePrefix, "python3 -u -m http.server --directory www $PORT_HTTP"
 	case interpreter == "":
 		d.Command = quoteShell("./" + main.Name)
 	case flaskApp().Match(source) && !portVariable().Match(source):

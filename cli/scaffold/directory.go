@@ -24,6 +24,8 @@ const (
 	maxFiles, maxBytes = 50_000, 1 << 30
 	// maxKeyBytes is how much of each file is searched for a private key.
 	maxKeyBytes = 16 << 10
+	// sitePrefix keeps the files of a static site apart from the rest of the sandbox.
+	sitePrefix = "www/"
 )
 
 var (

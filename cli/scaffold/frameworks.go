@@ -110,6 +110,8 @@ func (d *draft) useGoModule() bool {
 	}
 	d.Setup = append(d.Setup, "PATH=$PATH:/usr/local/go/bin go build -buildvcs=false -o .bin/app "+quoteShell("./"+main))
 	d.Command = ".bin/app"
+	d.warnf("each task compiles the program from an empty cache before it starts: for production, deploy the binary " +
+		"as an artifact, or an image")
 	d.findPort(source)
 	return true
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -212,4 +213,31 @@ func TestWrite_InstallsBuildTools(t *testing.T) {
 	})
 	spec, _, _ := write(t, Options{Source: "."})
 	require.Equal(t, []string{"npm install", "npm run build"}, spec.Setup)
+}
+
+func TestOutdated_NamesNewFiles(t *testing.T) {
+	for main, entry := range map[string]string{
+		"app.py": "new.txt: {from: site/new.txt}", "index.html": "www/new.txt: {from: site/new.txt}",
+	} {
+		enter(t, nil)
+		require.NoError(t, os.Mkdir("site", 0o755))
+		for _, name := range []string{main, "z: b.txt"} {
+			require.NoError(t, os.WriteFile("site/"+name, nil, 0o644))
+		}
+		_, text, _ := write(t, Options{Source: "site"})
+		require.NoError(t, os.WriteFile("site/tls.key", nil, 0o644))
+		require.Empty(t, Outdated(t.Context(), "site.yaml"))
+		require.NoError(t, os.WriteFile("site/new.txt", nil, 0o644))
+		require.Contains(t, Outdated(t.Context(), "site.yaml"), "leave them out: "+entry)
+		require.NoError(t, os.WriteFile("site.yaml", []byte(text+"# "+entry+"\n"), 0o644))
+		require.Empty(t, Outdated(t.Context(), "site.yaml"))
+	}
+}
+
+func TestOutdated_NamesFilesThatAreNewerThanTheArchive(t *testing.T) {
+	enter(t, map[string]string{"run.sh": "true", "big": strings.Repeat("x", maxInlineBytes)})
+	write(t, Options{Source: ".", Job: "web/devel/a"})
+	require.Empty(t, Outdated(t.Context(), "a.yaml"))
+	require.NoError(t, os.Chtimes("run.sh", time.Time{}, time.Now().Add(time.Hour)))
+	require.Contains(t, Outdated(t.Context(), "a.yaml"), "a.tar.gz is older than run.sh: pack it again")
 }
