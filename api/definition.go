@@ -201,6 +201,11 @@ type Report struct {
 	Values string `json:"values,omitempty"`
 	// Used is set at the end, if any process was started.
 	Used *Consumption `json:"used,omitempty"`
+	// PeakMemory is the task's highest usage so far of the memory that its limit counts, without the page cache.
+	// SharedMemory is its current shared memory and files in a tmpfs, which agents do not measure. Both are 0 if the
+	// task has no memory cgroup, and from earlier executors.
+	PeakMemory   Bytes `json:"peak_memory,omitempty"`
+	SharedMemory Bytes `json:"shared_memory,omitempty"`
 	// Coalesced is set in a task's first update if the executor has held any.
 	Coalesced *Coalesced `json:"coalesced,omitempty"`
 	// Startup is set in each update up to the one that reports the start of the main process, or the task's end.

@@ -9,6 +9,8 @@ type UsageReport struct {
 	Total Usage   `json:"total"`          // sum of all matches
 	// How many matching tasks are running, but are left out because they have not been measured yet.
 	Unmeasured int `json:"unmeasured,omitempty"`
+	// How many of the `unmeasured` tasks are on agents that respond, but report no usage for their containers.
+	Unreported int `json:"unreported,omitempty"`
 }
 
 // Usage is the resource usage of a task, or of all tasks of a job. The executor that runs each task is included.

@@ -20,7 +20,8 @@ type Waste struct {
 	Used Used `json:"used"`
 	// Resources that `write` would free: now for a service, on average for runs.
 	Wasted Resources `json:"wasted"`
-	// Recommended CPUs and memory for the job file: a quarter more than was used.
+	// Recommended CPUs and memory for the job file: a quarter more than was used. If the peak is unknown, the
+	// memory is unchanged, and `note` says why.
 	Write Resources `json:"write"`
 	// The `resources` line for the job file: `write`, and the job's other resources unchanged.
 	Line     string   `json:"line,omitempty"`

@@ -96,6 +96,8 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 	r.Coalesced = t.held.take()
 	r.SkipHealthUntil = t.healthSkip.until
 	r.TrustDigest = t.trust.Get().Digest()
+	r.PeakMemory, r.SharedMemory = t.memoryUsage.peak, t.memoryUsage.shared
+	t.reportedMemory = t.memoryUsage
 	t.startup.addTo(&r, s.Message)
 	t.outcome.addTo(&r)
 	if r.Phase == api.PhaseRun {

@@ -55,6 +55,8 @@ type task struct {
 	startup     startup
 	outcome     *earlyOutcome // nil until it is known
 
+	memoryUsage, reportedMemory memoryUsage // now, and in the last update
+
 	done chan struct{} // closed after cleaning up
 
 	// Set once the sandbox is ready.
@@ -156,7 +158,9 @@ func (t *task) usage() *api.Consumption {
 	if u == (process.Usage{}) {
 		return nil
 	}
-	return &api.Consumption{CPUSeconds: u.CPU.Seconds(), Memory: api.Bytes(u.Memory)}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return &api.Consumption{CPUSeconds: u.CPU.Seconds(), Memory: max(api.Bytes(u.Memory), t.memoryUsage.peak)}
 }
 
 // runPhases runs the phases of the task.
@@ -191,6 +195,7 @@ func (t *task) runPhases(ctx context.Context) outcome {
 	if err != nil {
 		return t.errorOutcome(ctx, err)
 	}
+	defer t.watchMemory()()
 	o := t.runWatchingCache(ctx)
 	_ = t.killRemaining() // tearDown retries
 	t.collectValues(&o)

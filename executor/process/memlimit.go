@@ -140,6 +140,9 @@ func (l *MemoryLimit) Set(total uint64) (err error) {
 // ListenOOM listens for OOM events of the task.
 func (l *MemoryLimit) ListenOOM() (*memcg.OOMListener, error) { return l.task.ListenOOM() }
 
+// NewPeakMeter measures the memory that the limit counts, from now on.
+func (l *MemoryLimit) NewPeakMeter() (*memcg.PeakMeter, error) { return l.task.NewPeakMeter() }
+
 // Leftover returns the bytes that still count against the limit after the task's processes have exited.
 func (l *MemoryLimit) Leftover() (uint64, error) {
 	if l.IsNested() {

@@ -3,6 +3,7 @@
 package memcg
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,14 +16,16 @@ import (
 // version has the names of one version's files, and of the fields in its memory.stat.
 type version struct {
 	limit, peak, events string
+	usage               string
 	swap                string // turns swap off if it is 0
 	statPrefix          string // of the fields that include descendants
 }
 
 var (
 	v1 = &version{limit: "memory.limit_in_bytes", peak: "memory.max_usage_in_bytes", events: "memory.oom_control",
-		swap: "memory.swappiness", statPrefix: "total_"}
-	v2 = &version{limit: "memory.max", peak: "memory.peak", events: "memory.events", swap: "memory.swap.max"}
+		swap: "memory.swappiness", statPrefix: "total_", usage: "memory.usage_in_bytes"}
+	v2 = &version{limit: "memory.max", peak: "memory.peak", events: "memory.events", swap: "memory.swap.max",
+		usage: "memory.current"}
 )
 
 // Group is an open cgroup. It stays usable if its mount is detached, and from threads in other mount namespaces.
@@ -125,10 +128,13 @@ func (g *Group) sumStats(names ...string) (sum uint64, err error) {
 
 // field returns the number in the line "name number".
 func field(text []byte, name string) (n uint64, ok bool) {
-	_, rest, _ := strings.Cut("\n"+string(text), "\n"+name+" ")
-	value, _, _ := strings.Cut(rest, "\n")
-	n, err := strconv.ParseUint(value, 10, 64)
-	return n, err == nil
+	for line := range bytes.Lines(text) {
+		if key, value, _ := bytes.Cut(line, []byte(" ")); string(key) == name {
+			n, err := strconv.ParseUint(string(bytes.TrimSpace(value)), 10, 64)
+			return n, err == nil
+		}
+	}
+	return 0, false
 }
 
 func (g *Group) readUint(file string) (uint64, error) {
@@ -136,6 +142,10 @@ func (g *Group) readUint(file string) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+	return parseUint(text)
+}
+
+func parseUint(text []byte) (uint64, error) {
 	value := strings.TrimSpace(string(text))
 	if value == "max" {
 		return Unlimited, nil

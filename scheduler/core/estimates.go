@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"math"
 
 	"google.golang.org/protobuf/proto"
 
@@ -172,6 +173,8 @@ func memoryAdvice(t *task) string {
 	if len(t.class.spec.Sidecars) > 0 {
 		limit += " with its sidecars"
 	}
+	owner := t.job.rec.Workflow
+	isBefore := owner != "" && t.job.rec.Key == api.PartKey(owner, api.BeforeTask)
 	switch {
 	case t.run.hasOwnMemory():
 		return fmt.Sprintf("it had %s, which the run was started with: rerun it with more", limit)
@@ -183,6 +186,9 @@ func memoryAdvice(t *task) string {
 		return fmt.Sprintf("it had %s, based on the usage of earlier runs", limit)
 	case auto != nil:
 		return fmt.Sprintf("it had %s, since no earlier run has shown what it needs", limit)
+	case isBefore:
+		return fmt.Sprintf("it may use %s: increase update.before.resources.memory, which by default is the service's",
+			limit)
 	case t.run != nil:
 		return fmt.Sprintf("it may use %s: increase resources.memory, or set it to auto", limit)
 	}
@@ -191,3 +197,6 @@ func memoryAdvice(t *task) string {
 
 // toMiB returns an amount in MiB, rounded up.
 func toMiB(b api.Bytes) uint32 { return uint32((b + api.MiB - 1) / api.MiB) }
+
+// toKiB returns a reported amount in KiB, rounded down.
+func toKiB(b api.Bytes) uint32 { return uint32(min(max(b/api.KiB, 0), math.MaxUint32)) }

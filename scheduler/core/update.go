@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -124,9 +123,10 @@ func (m *master) recordUpdate(t *task, u *Update) {
 		}
 		m.recordOutcome(t, r)
 		if r.Used != nil {
-			rec.UsedMemory, rec.UsedCpu = uint32(min(r.Used.Memory/api.KiB, math.MaxUint32)),
-				uint64(max(r.Used.CPUSeconds, 0)*1000)
+			rec.UsedMemory, rec.UsedCpu = toKiB(r.Used.Memory), uint64(max(r.Used.CPUSeconds, 0)*1000)
 		}
+		rec.PeakMemory = max(rec.PeakMemory, toKiB(r.PeakMemory))
+		rec.SharedMemory = toKiB(r.SharedMemory)
 		if r.Program != "" {
 			m.placer.SetProgram(t.rec.Agent, validText(r.Program))
 		}

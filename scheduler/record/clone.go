@@ -31,7 +31,7 @@ func (t *Task) Copy() *Task {
 		StartupStage: t.StartupStage, ContainerMillis: t.ContainerMillis, SecretsMillis: t.SecretsMillis,
 		FetchMillis: t.FetchMillis, SetupMillis: t.SetupMillis, ArtifactMethod: t.ArtifactMethod,
 		ArtifactReason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached, SlowPex: t.SlowPex,
-		Exited: t.Exited, Outcome: t.Outcome,
+		Exited: t.Exited, Outcome: t.Outcome, PeakMemory: t.PeakMemory, SharedMemory: t.SharedMemory,
 	}
 	c.unknownFields = t.unknownFields
 	return c

@@ -3818,8 +3818,11 @@ type Task struct {
 	Successor  uint32            `protobuf:"varint,87,opt,name=successor,proto3" json:"successor,omitempty"`     // the generation that the reconciler stopped it for; 0 if it ended otherwise
 	UsedMemory uint32            `protobuf:"varint,62,opt,name=used_memory,proto3" json:"used_memory,omitempty"` // peak usage, in KiB; 0 until it has ended, or if its executor did not report it
 	UsedCpu    uint64            `protobuf:"varint,63,opt,name=used_cpu,proto3" json:"used_cpu,omitempty"`       // CPU time, ms
-	Home       string            `protobuf:"bytes,48,opt,name=home,proto3" json:"home,omitempty"`                // agent that has the task's container image, because an earlier attempt ran there
-	Pin        string            `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`                  // for an instance of a per-agent service: the only agent that it may run on
+	// Those of api.Report, in KiB, also while it runs. Without peak_memory, used_memory may be too low.
+	PeakMemory   uint32 `protobuf:"varint,150,opt,name=peak_memory,proto3" json:"peak_memory,omitempty"`
+	SharedMemory uint32 `protobuf:"varint,151,opt,name=shared_memory,proto3" json:"shared_memory,omitempty"`
+	Home         string `protobuf:"bytes,48,opt,name=home,proto3" json:"home,omitempty"` // agent that has the task's container image, because an earlier attempt ran there
+	Pin          string `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`   // for an instance of a per-agent service: the only agent that it may run on
 	// The agent that holds capacity for it while it is pending, or that keeps a place for its replacement once it has
 	// been stopped first.
 	Keeps       string `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
@@ -4357,6 +4360,20 @@ func (x *Task) GetUsedMemory() uint32 {
 func (x *Task) GetUsedCpu() uint64 {
 	if x != nil {
 		return x.UsedCpu
+	}
+	return 0
+}
+
+func (x *Task) GetPeakMemory() uint32 {
+	if x != nil {
+		return x.PeakMemory
+	}
+	return 0
+}
+
+func (x *Task) GetSharedMemory() uint32 {
+	if x != nil {
+		return x.SharedMemory
 	}
 	return 0
 }
@@ -5343,7 +5360,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xa5\x15\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xef\x15\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5423,7 +5440,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x04gpus\x18K \x01(\rR\x04gpus\x12\x1c\n" +
 	"\tsuccessor\x18W \x01(\rR\tsuccessor\x12 \n" +
 	"\vused_memory\x18> \x01(\rR\vused_memory\x12\x1a\n" +
-	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12\x12\n" +
+	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12!\n" +
+	"\vpeak_memory\x18\x96\x01 \x01(\rR\vpeak_memory\x12%\n" +
+	"\rshared_memory\x18\x97\x01 \x01(\rR\rshared_memory\x12\x12\n" +
 	"\x04home\x180 \x01(\tR\x04home\x12\x10\n" +
 	"\x03pin\x18A \x01(\tR\x03pin\x12\x14\n" +
 	"\x05keeps\x18C \x01(\tR\x05keeps\x12\"\n" +
