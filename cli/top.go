@@ -52,10 +52,15 @@ are judged by the last 7 days, and other jobs by the last 30.`,
 			if jobs {
 				f.By = "job"
 			}
+			u, err := c.Usage(cmd.Context(), f)
+			if err == nil && len(u.Items)+u.Unmeasured == 0 {
+				if err := checkUsageFilter(cmd.Context(), c, "", f.Job, 0); isGone(err) {
+					return err
+				}
+			}
 			if !once && a.terminal && !a.isJSON() {
 				return watchUsage(cmd.Context(), a.output, c, f)
 			}
-			u, err := c.Usage(cmd.Context(), f)
 			if err != nil {
 				return err
 			}
@@ -98,6 +103,9 @@ func watchUsage(ctx context.Context, o *output, c *client.Client, f client.Usage
 }
 
 func usageLines(o *output, u *api.UsageReport, jobs bool) []string {
+	if len(u.Items) == 0 && u.Unreported > 0 {
+		return unreportedLines(u)
+	}
 	if len(u.Items) == 0 {
 		return []string{
 			"No task that matches has been measured. Agents are polled every 30 s, " +
@@ -111,8 +119,8 @@ func usageLines(o *output, u *api.UsageReport, jobs bool) []string {
 	if total.Now.Disk != nil {
 		summary += fmt.Sprintf(", %s of %s of disk", formatSize(*total.Now.Disk), formatSize(total.Asked.Disk))
 	}
-	if u.Unmeasured > 0 {
-		summary += fmt.Sprintf("; %d more not measured yet", u.Unmeasured)
+	if pending := u.Unmeasured - u.Unreported; pending > 0 {
+		summary += fmt.Sprintf("; %d more not measured yet", pending)
 	}
 	header := []string{"JOB", "INSTANCE", "HOST"}
 	if jobs {
@@ -142,7 +150,18 @@ func usageLines(o *output, u *api.UsageReport, jobs bool) []string {
 	if u.More {
 		lines = append(lines, fmt.Sprintf("There are more: these are the first %d.", len(u.Items)))
 	}
-	return lines
+	return append(lines, unreportedLines(u)...)
+}
+
+// unreportedLines explains the tasks that waiting will not get measured.
+func unreportedLines(u *api.UsageReport) []string {
+	if u.Unreported == 0 {
+		return nil
+	}
+	return []string{
+		fmt.Sprintf("Agents respond, but report no usage for %s.", english.Count(u.Unreported, "task")),
+		"clusterd 0.9.0 reports none for Docker containers on cgroups v1: use cgroups v2, or containerizer: mesos.",
+	}
 }
 
 func formatCores(n float64) string { return fmt.Sprintf("%.2f", n) }

@@ -40,3 +40,21 @@ func TestTop(t *testing.T) {
 	require.Zero(t, code)
 	require.Contains(t, out, "No task that matches has been measured")
 }
+
+func TestTop_NamesWhyUsageIsMissing(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{"GET /v1/usage": api.UsageReport{Unmeasured: 1, Unreported: 1}})
+	code, out, errs := r.run("top", "web/prod/shop")
+	require.Zero(t, code, errs)
+	require.Contains(t, out, "report no usage for 1 task.\nclusterd 0.9.0")
+}
+
+func TestTop_FailsForAnUnknownJob(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{"GET /v1/usage": api.UsageReport{}})
+	code, out, _ := r.run("top", "web/prod/nope")
+	require.NotZero(t, code)
+	require.Empty(t, out)
+	code, _, errs := r.run("top", "web/prod/n*")
+	require.Zero(t, code, errs)
+}

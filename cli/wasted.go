@@ -32,6 +32,10 @@ func showWaste(o *output, w *api.WasteReport) error {
 }
 
 func printWaste(o *output, w api.Waste) {
+	if w.Wasted == (api.Resources{}) && !w.Provisional && w.Note != "" {
+		o.printf("%s gets no advice: %s.\n", w.Job, w.Note)
+		return
+	}
 	basis, average := english.Count(w.Tasks, "run"), " on average"
 	if w.Kind == api.KindService {
 		basis, average = english.Count(w.Tasks, "instance"), ""

@@ -52,6 +52,7 @@ func (p *process) openUsage(registry *prometheus.Registry, agents http.RoundTrip
 			}
 			return time.UnixMilli(t.LaunchedAt), true
 		},
+		SharedMemory: func(task string) float64 { return float64(p.engine.View().Task(task).GetSharedMemory()) * 1024 },
 	})
 	failures := counter("perigee_usage_failures_total",
 		"Times that an agent did not report the usage of its tasks.", p.usage.Failed.Load)

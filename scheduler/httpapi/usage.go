@@ -55,7 +55,7 @@ func (s clusterHandlers) getUsage(
 	matches := func(t *record.Task) bool { return (in.Host == "" || in.Host == t.Host) && matchesJob(t.Job) }
 	var all []*resourceUsage
 	var total resourceUsage
-	unmeasured := s.forEachMeasured(v, in, matches, func(u *resourceUsage) {
+	unmeasured, unreported := s.forEachMeasured(v, in, matches, func(u *resourceUsage) {
 		total.add(u)
 		if last := len(all) - 1; in.By == "job" && last >= 0 && all[last].task.Job == u.task.Job { // sorted by job
 			all[last].add(u)
@@ -68,7 +68,7 @@ func (s clusterHandlers) getUsage(
 	})
 	limit := cmp.Or(in.Limit, 100)
 	out := reply(api.UsageReport{Items: []api.Usage{}, More: len(all) > limit, Total: total.report(in.Points),
-		Unmeasured: unmeasured})
+		Unmeasured: unmeasured, Unreported: unreported})
 	for _, u := range all[:min(len(all), limit)] {
 		item := u.report(in.Points)
 		item.Job = u.task.Job
@@ -106,17 +106,21 @@ func (s fileHandlers) usageByProcess(ctx context.Context, v *engine.View, t *rec
 }
 
 // forEachMeasured yields the matching tasks that have been measured, by job, and counts the other running ones.
+// unreported is how many of those their agents report no usage for.
 func (s clusterHandlers) forEachMeasured(
 	v *engine.View, in *usageInput, matches func(*record.Task) bool, yield func(*resourceUsage),
-) (unmeasured int) {
+) (unmeasured, unreported int) {
 	if s.Usage == nil {
-		return 0
+		return 0, 0
 	}
 	var lookup *resourceLookup
 	visit := func(t *record.Task) bool {
 		now, at, known := s.Usage.Latest(t.Id)
 		if !known && t.State == record.TaskState_TASK_STATE_RUNNING && matches(t) {
 			unmeasured++
+			if s.Usage.IsUnreported(t.Id) {
+				unreported++
+			}
 		}
 		if !known || !matches(t) {
 			return true
@@ -144,7 +148,7 @@ func (s clusterHandlers) forEachMeasured(
 			return true
 		})
 	}
-	return unmeasured
+	return unmeasured, unreported
 }
 
 func amountOf(u usage.Sample, resource string) float32 {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,6 +35,7 @@ func withUsage(w *world) {
 			return true
 		})
 	}
+	var queries atomic.Int64
 	meter := usage.New(usage.Options{
 		Interval: 5 * time.Millisecond, IsLeader: func() bool { return true },
 		Agents: func() []*usage.Agent { return []*usage.Agent{{URL: "http://agent", Host: "agent"}} },
@@ -43,10 +45,11 @@ func withUsage(w *world) {
 		},
 		Transport: roundTrip(func(*http.Request) (*http.Response, error) {
 			var entries []string
+			n := queries.Add(1)
 			live(func(t *record.Task) {
 				entries = append(entries,
-					fmt.Sprintf(`{"executor_id": %q, "statistics": {"timestamp": 5, "cpus_user_time_secs": 2, "cpus_system_time_secs": 0.5, "mem_rss_bytes": %d}}`,
-						t.Id, (len(entries)+1)*10<<20))
+					fmt.Sprintf(`{"executor_id": %q, "statistics": {"timestamp": %d, "cpus_user_time_secs": %d, "cpus_system_time_secs": %d, "mem_rss_bytes": %d}}`,
+						t.Id, 20*n, 4*n, n, (len(entries)+1)*10<<20))
 			})
 			return &http.Response{
 				StatusCode: 200, Body: io.NopCloser(strings.NewReader("[" + strings.Join(entries, ",") + "]")),

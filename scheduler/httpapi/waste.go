@@ -34,11 +34,20 @@ func (s usageHandlers) getWaste(
 		d := v.Deploy(j.Key, j.Deploy)
 		if p := s.specs.Get(d); p != nil && j.OneOff == "" && matches(j.Key) {
 			job := sizing.Job{Spec: &p.Spec, Record: j, DeployedAt: d.CreatedAt}
+			if before := s.beforeRunBy(v, j); before != nil {
+				if before.Resources == nil { // the advice for its service covers it
+					return true
+				}
+				job.IsBefore = true
+			}
 			jobs[j.Key] = job
 			windows[job.Window()][j.Key] = rollup.JobTimes{Created: j.CreatedAt, Deployed: d.CreatedAt}
 		}
 		return true
 	})
+	if err := s.addBeforePeaks(ctx, v, jobs); err != nil {
+		return nil, historyProblem(err)
+	}
 	out := api.WasteReport{Items: []api.Waste{}}
 	for window, times := range windows {
 		used, newRuns, period, err := s.PastUsage.Recent(ctx, s.PastUsage.Now()-window, times)
@@ -53,6 +62,7 @@ func (s usageHandlers) getWaste(
 			if sums == nil {
 				continue
 			}
+			addRetainedPeaks(v, &job, sums, period.From)
 			switch w, isMeasured := job.Advise(sums, covered); {
 			case !isMeasured:
 				out.Unmeasured++
@@ -76,6 +86,62 @@ func (s usageHandlers) getWaste(
 		out.Items, out.More = out.Items[:limit], true
 	}
 	return reply(out), nil
+}
+
+// beforeRunBy returns the update.before that a job runs for its service, or nil if it is another kind of job.
+func (s usageHandlers) beforeRunBy(v *engine.View, j *record.Job) *api.Before {
+	if j.Workflow == "" {
+		return nil
+	}
+	p := s.specs.Get(v.Deploy(j.Workflow, v.Job(j.Workflow).GetDeploy()))
+	if p == nil {
+		return nil
+	}
+	return p.Spec.Before()
+}
+
+// addBeforePeaks sets Before for the services whose update.before inherits their resources. It runs only in deploys, so
+// its retained tasks count however old they are.
+func (s usageHandlers) addBeforePeaks(ctx context.Context, v *engine.View, jobs map[string]sizing.Job) error {
+	times, services := map[string]rollup.JobTimes{}, map[string]sizing.Job{}
+	for name, job := range jobs {
+		if before := job.Spec.Before(); before != nil && before.Resources == nil {
+			key := api.PartKey(name, api.BeforeTask)
+			times[key], services[key] = rollup.JobTimes{Created: job.Record.CreatedAt}, job
+		}
+	}
+	if len(times) == 0 {
+		return nil
+	}
+	used, _, _, err := s.PastUsage.Recent(ctx, s.PastUsage.Now()-sizing.RunWindow, times)
+	if err != nil {
+		return err
+	}
+	for key, job := range services {
+		sums := used.Of(key)
+		v.JobTasks(key, "", func(t *record.Task) bool {
+			sums.Add(usage.OfEndedRun(t))
+			return true
+		})
+		job.Before = &sizing.Before{PeakMemory: api.Bytes(sums.PeakMemory) * api.MiB, IsKnown: sums.RunsWithPeak > 0}
+		jobs[job.Record.Key] = job
+	}
+	return nil
+}
+
+// addRetainedPeaks adds the peak memory of the tasks that are live, or have ended after from. The recorded usage has it
+// only some time after a task's end.
+func addRetainedPeaks(v *engine.View, job *sizing.Job, sums *rollup.Sums, from int64) {
+	v.JobTasks(job.Record.Key, "", func(t *record.Task) bool {
+		if t.Sized || t.State.Terminal() && t.EndedAt <= from {
+			return true
+		}
+		sums.PeakMemory = max(sums.PeakMemory, usage.PeakMemory(t))
+		if t.Run == "" && t.State == record.TaskState_TASK_STATE_RUNNING && t.PeakMemory == 0 {
+			job.HasUnknownPeak = true
+		}
+		return true
+	})
 }
 
 // addUnrecordedRuns adds the retained runs that ended before usage was first recorded, as after an upgrade. Without

@@ -17,11 +17,16 @@ import (
 // runWithUsage runs a batch job for a second, and reports the given usage for the run.
 func (w *world) runWithUsage(job string, used api.Consumption) api.Task {
 	w.Helper()
+	return w.runWithReport(job, api.Report{Phase: api.PhaseEnd, Exited: true, Used: &used, PeakMemory: used.Memory})
+}
+
+func (w *world) runWithReport(job string, last api.Report) api.Task {
+	w.Helper()
 	_, err := w.StartRuns(context.Background(), job, []api.NewRun{{}}, client.WriteOptions{})
 	require.NoError(w, err)
 	id := w.awaitRunning(job, 1)[0].ID
 	bubble.Advance(time.Second)
-	w.deliver(w.mesos.update(id, core.MesosFinished, &api.Report{Phase: api.PhaseEnd, Exited: true, Used: &used}))
+	w.deliver(w.mesos.update(id, core.MesosFinished, &last))
 	var task *api.Task
 	task, err = w.Task(context.Background(), id)
 	require.NoError(w, err)
@@ -116,4 +121,23 @@ func testWaste_OfRunsBeforeUsageWasRecorded(t *testing.T) {
 	require.Len(t, waste.Items, 1)
 	require.Equal(t, 3, waste.Items[0].Tasks)
 	require.Equal(t, "resources: {cpus: 0.25, memory: 512MiB}", waste.Items[0].Line)
+}
+
+func TestWaste_KeepsTheMemoryOfRunsWithoutAPeak(t *testing.T) {
+	bubble.Run(t, testWaste_KeepsTheMemoryOfRunsWithoutAPeak)
+}
+func testWaste_KeepsTheMemoryOfRunsWithoutAPeak(t *testing.T) {
+	const job = "ci/devel/greedy"
+	w := begin(t, withPastUsage)
+	w.put(job, `{"kind":"batch","command":"x","resources":{"cpus":2,"memory":"4GiB"}}`)
+	for range 3 {
+		w.runWithReport(job,
+			api.Report{Phase: api.PhaseEnd, Exited: true, Used: &api.Consumption{CPUSeconds: 0.2, Memory: api.MiB}})
+	}
+	bubble.Advance(time.Minute)
+	waste, err := w.Waste(ctx, client.UsageFilter{})
+	require.NoError(t, err)
+	require.Len(t, waste.Items, 1)
+	require.Equal(t, "resources: {cpus: 0.25, memory: 4GiB}", waste.Items[0].Line)
+	require.Contains(t, waste.Items[0].Note, "its memory is unchanged, because its peak is known for fewer than 3 runs")
 }

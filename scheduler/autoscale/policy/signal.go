@@ -68,7 +68,8 @@ func (in Input) cpuSignal() signal {
 	// A throttled instance uses at most its request, so the tolerance must end below that.
 	s := signal{upTolerance: min(tolerance, (1/target-1)/2)}
 	if cpu.Stale > 0 {
-		s.problem = "cpu: the usage of ready instances is missing or stale, since their agents are slow or not polled"
+		s.problem = "cpu: the usage of ready instances is missing or stale: their agents are slow, are not polled, " +
+			"or report none, like clusterd 0.9.0 for Docker containers on cgroups v1; see perigee top"
 	}
 	switch {
 	case in.Instances == 0:

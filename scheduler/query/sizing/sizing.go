@@ -37,6 +37,12 @@ type Job struct {
 	DeployedAt int64
 	// NewRuns is how many of the measured runs are known to have ended after DeployedAt.
 	NewRuns float64
+	// HasUnknownPeak is true if the executor of a running instance does not report the true peak of its memory.
+	HasUnknownPeak bool
+	// Before is nil unless the job has an update.before without resources of its own.
+	Before *Before
+	// IsBefore is true if the job runs an update.before that has resources of its own.
+	IsBefore bool
 }
 
 func (j Job) isService() bool { return j.Spec.Kind == api.KindService }
@@ -50,7 +56,7 @@ func (j Job) Window() int64 {
 }
 
 // Advise returns smaller resources for the job, or nil if the saving would be small. isMeasured is false if there are
-// too few measurements to tell.
+// too few measurements to tell. If the peak of its memory is unknown, that stays as it is, and the note says why.
 func (j Job) Advise(s *rollup.Sums, period rollup.Period) (w *api.Waste, isMeasured bool) {
 	w = &api.Waste{Job: j.Record.Key, Kind: j.Spec.Kind, Tasks: int(s.Runs),
 		Measured: api.Duration(time.Duration(s.Observed) * time.Millisecond)}
@@ -69,17 +75,25 @@ func (j Job) Advise(s *rollup.Sums, period rollup.Period) (w *api.Waste, isMeasu
 	w.Used = api.Used{CPUs: math.Round(peakCPUs) / 1000, Memory: api.Bytes(s.PeakMemory) * api.MiB}
 	smaller := *j.Spec
 	smaller.Resources = j.suggest(w.Used)
-	before, after := j.Spec.Needs(), smaller.Needs()
-	if before == after || concurrency == 0 {
+	if j.Spec.Needs() == smaller.Needs() || concurrency == 0 {
 		return nil, true
 	}
+	remarks := j.remarks(s, w.Used)
+	if reason := j.unknownPeak(s); reason != "" && smaller.Resources.Memory != j.Spec.Resources.Memory {
+		smaller.Resources.Memory, smaller.Resources.Max.Memory = j.Spec.Resources.Memory, j.Spec.Resources.Max.Memory
+		remarks = append(remarks, "its memory is unchanged, because "+reason)
+	}
+	before, after := j.Spec.Needs(), smaller.Needs()
 	w.Asked = api.Resources{CPUs: before.CPUs, Memory: before.Memory}
 	w.Write = api.Resources{CPUs: smaller.Resources.CPUs, Memory: smaller.Resources.Memory}
 	w.Wasted = api.Resources{CPUs: roundCPUs((before.CPUs - after.CPUs) * concurrency),
 		Memory: api.Bytes(float64(before.Memory-after.Memory)*concurrency) / api.KiB * api.KiB}
 	w.Line = j.line(smaller.Resources)
-	doubts := j.doubts(s, period)
-	w.Provisional, w.Note = len(doubts) > 0, strings.Join(append(doubts, j.remarks(s)...), "; ")
+	var doubts []string
+	if before != after {
+		doubts = j.doubts(s, period)
+	}
+	w.Provisional, w.Note = len(doubts) > 0, strings.Join(append(doubts, remarks...), "; ")
 	return w, true
 }
 
@@ -95,7 +109,7 @@ func (j Job) suggest(peak api.Used) api.Resources {
 	sidecars := (&api.Spec{Sidecars: j.Spec.Sidecars}).Needs()
 	own, before, smaller := j.Spec.Resources, j.Spec.Needs(), *j.Spec
 	smaller.Resources.CPUs = max(roundCPUs(math.Ceil(peak.CPUs*headroom*cpuSteps)/cpuSteps-sidecars.CPUs), 1.0/cpuSteps)
-	smaller.Resources.Memory = max(api.RoundMemory(api.Bytes(float64(peak.Memory)*headroom))-sidecars.Memory, minMemory)
+	smaller.Resources.Memory = max(memoryFor(peak.Memory, j.Spec), j.beforeMemory())
 	after, out := smaller.Needs(), own
 	if before.CPUs >= after.CPUs*minSavingRatio && !j.scalesOnCPU() {
 		out.CPUs = smaller.Resources.CPUs
@@ -145,6 +159,8 @@ func (j Job) doubts(s *rollup.Sums, period rollup.Period) (all []string) {
 	if !j.isService() {
 		if s.Runs < enoughRuns {
 			all = append(all, fmt.Sprintf("fewer than %d runs were measured", enoughRuns))
+		} else if s.RunsWithPeak >= minRuns && s.RunsWithPeak < enoughRuns {
+			all = append(all, fmt.Sprintf("the peak memory of fewer than %d runs is known", enoughRuns))
 		}
 		if j.DeployedAt > max(j.Record.CreatedAt, period.From) && j.NewRuns < min(s.Runs, enoughRuns) {
 			all = append(all, "too few runs were measured since its last deploy, which may need more than earlier ones")
@@ -153,6 +169,8 @@ func (j Job) doubts(s *rollup.Sums, period rollup.Period) (all []string) {
 	}
 	if s.Observed < float64(enoughObserved) {
 		all = append(all, "less than a day was measured, which may miss the daily peak")
+	} else if known := observedWithPeak(s); known >= float64(minObserved) && known < float64(enoughObserved) {
+		all = append(all, "its peak memory is known for less than a day")
 	} else if period.To-j.DeployedAt < recentDeploy {
 		all = append(all, "it was deployed in the last hour, so most measurements are of earlier deploys")
 	}
@@ -163,7 +181,14 @@ func (j Job) doubts(s *rollup.Sums, period rollup.Period) (all []string) {
 }
 
 // remarks explains what the advice leaves out.
-func (j Job) remarks(s *rollup.Sums) (all []string) {
+func (j Job) remarks(s *rollup.Sums, peak api.Used) (all []string) {
+	if j.IsBefore {
+		all = append(all, "the line belongs in update.before of its service")
+	}
+	if j.beforeMemory() > memoryFor(peak.Memory, j.Spec) {
+		all = append(all, fmt.Sprintf("the memory is for update.before, which used %s: with update.before.resources, "+
+			"the instances can have less", j.Before.PeakMemory))
+	}
 	if j.scalesOnCPU() {
 		all = append(all, "its CPUs are unchanged, because autoscale.cpu is a share of them")
 	}

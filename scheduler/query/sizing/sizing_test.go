@@ -24,7 +24,7 @@ func advise(t *testing.T, kind api.Kind, fields string, change func(*Job, *rollu
 	require.NoError(t, err)
 	j := Job{Record: &record.Job{Key: "a/b/c", Instances: 4}, Spec: new(spec.WithDefaults())}
 	s := &rollup.Sums{TaskTime: 4 * week, MeasuredTime: 4 * week, DefaultTime: 4 * week, Observed: week, Runs: 100,
-		PeakCPUs: 200, PeakMemory: 400}
+		PeakCPUs: 200, PeakMemory: 400, TimeWithPeak: 4 * week, RunsWithPeak: 100}
 	if change != nil {
 		change(&j, s)
 	}
@@ -88,4 +88,33 @@ func TestAdvise_SaysWhenThereIsLittleData(t *testing.T) {
 			require.Contains(t, w.Note, c.note)
 		}
 	}
+}
+
+func TestAdvise_RestsOnTheTruePeak(t *testing.T) {
+	t.Parallel()
+	const migrates = big + `, "update": {"before": {"command": "migrate"}}`
+	for _, c := range []struct {
+		kind         api.Kind
+		fields       string
+		change       func(*Job, *rollup.Sums)
+		memory, note string
+	}{
+		{api.KindService, big, func(j *Job, _ *rollup.Sums) { j.HasUnknownPeak = true }, "4GiB", "a running instance"},
+		{api.KindService, big, func(_ *Job, s *rollup.Sums) { s.TimeWithPeak = 0 }, "4GiB", "less than 10 minutes"},
+		{api.KindService, big, func(_ *Job, s *rollup.Sums) { s.TimeWithPeak = week / 7 }, "512MiB", "less than a day"},
+		{api.KindBatch, big, func(_ *Job, s *rollup.Sums) { s.RunsWithPeak = 2 }, "4GiB", "fewer than 3 runs"},
+		{api.KindBatch, big, func(_ *Job, s *rollup.Sums) { s.RunsWithPeak = 3 }, "512MiB", "fewer than 20 runs"},
+		{api.KindService, migrates, func(j *Job, _ *rollup.Sums) { j.Before = &Before{} }, "4GiB",
+			"set update.before.resources"},
+		{api.KindService, migrates, func(j *Job, _ *rollup.Sums) { j.Before = &Before{800 * api.MiB, true} }, "1GiB",
+			"update.before, which used 800MiB"},
+	} {
+		w, _ := advise(t, c.kind, c.fields, c.change)
+		require.Equal(t, "resources: {cpus: 0.25, memory: "+c.memory+"}", w.Line, c.note)
+		require.Contains(t, w.Note, c.note)
+	}
+	w, _ := advise(t, api.KindBatch, `"resources": {"cpus": 0.25, "memory": "4GiB"}`,
+		func(_ *Job, s *rollup.Sums) { s.RunsWithPeak = 0 })
+	require.Zero(t, w.Wasted)
+	require.Contains(t, w.Note, "its memory is unchanged", "it says why, also without other advice")
 }

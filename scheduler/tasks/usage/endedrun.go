@@ -17,12 +17,22 @@ func OfEndedRun(t *record.Task) *rollup.Sums {
 	began := max(t.RunningAt, t.LaunchedAt)
 	s.DefaultTime = elapsed
 	s.PeakCPUs = float64(t.UsedCpu) * 1000 / float64(max(t.EndedAt-began, minPeakTime))
-	s.PeakMemory = math.Ceil(float64(t.UsedMemory) / 1024)
-	if t.Reason == reasonMemory {
-		s.PeakMemory = max(s.PeakMemory, float64(t.Memory))
-	}
+	s.PeakMemory = PeakMemory(t)
 	if t.State == record.TaskState_TASK_STATE_FINISHED && t.UsedMemory != 0 {
 		s.Runs = 1
 	}
+	if t.PeakMemory != 0 {
+		s.TimeWithPeak, s.RunsWithPeak = elapsed, s.Runs
+	}
 	return s
+}
+
+// PeakMemory returns the highest memory usage that the record of a live or ended task shows, in MiB. A task that ran out
+// of memory has used all of it.
+func PeakMemory(t *record.Task) float64 {
+	peak := math.Ceil(float64(max(t.UsedMemory, t.PeakMemory)) / 1024)
+	if t.Reason == reasonMemory {
+		return max(peak, float64(t.Memory))
+	}
+	return peak
 }

@@ -42,6 +42,7 @@ type ledger struct {
 type account struct {
 	job               string
 	launched, through int64
+	from              int64 // earlier times belong to another account
 	// excess is how long before through it really ended. Only a lateEnd sets it.
 	excess int64
 	// Its usage is accounted for between these times. Both are 0 before its first measurement.
@@ -52,6 +53,7 @@ type account struct {
 
 	requestedCPUs, requestedMemory uint32
 	isRun, isSized                 bool
+	hasPeak                        bool // its executor reports the true peak of its memory
 	// No other ledger has any of its time, so totals since its launch can be used without counting anything twice.
 	isWhole bool
 	isEnded bool
@@ -177,12 +179,14 @@ func (l *ledger) addRequests(t *record.Task, to int64) (ends bool) {
 		}
 		a = &account{job: t.Job, launched: t.LaunchedAt, through: max(t.LaunchedAt, l.settled),
 			isRun: t.Run != "", isSized: t.Sized, isWhole: t.LaunchedAt >= l.settled}
+		a.from = a.through
 		a.requestedCPUs, a.requestedMemory = l.requested(t)
 		l.accounts[t.Id] = a
 	}
 	if a.isEnded {
 		return false
 	}
+	a.hasPeak = t.PeakMemory != 0
 	l.charge(a, a.through, min(end, to), 1)
 	a.through, a.isEnded = max(a.through, min(end, to)), end <= to
 	return a.isEnded
@@ -197,6 +201,9 @@ func (l *ledger) charge(a *account, from, to int64, sign float64) {
 		s.RequestedMemory += ms * float64(a.requestedMemory)
 		if !a.isSized {
 			s.DefaultTime += ms
+		}
+		if !a.isSized && a.hasPeak {
+			s.TimeWithPeak += ms
 		}
 	})
 }
@@ -281,8 +288,8 @@ func (l *ledger) addReport(a *account, t *record.Task) {
 	if t.Reason == reasonMemory {
 		l.addPeak(a, end, 0, float64(a.requestedMemory))
 	}
+	l.addPeak(a, end, 0, max(float64(a.peakMemory), float64(t.PeakMemory)/1024))
 	if t.UsedMemory == 0 { // there is no report
-		l.addPeak(a, end, 0, float64(a.peakMemory))
 		return
 	}
 	var peakCPUs float64
@@ -296,22 +303,24 @@ func (l *ledger) addReport(a *account, t *record.Task) {
 	sums := l.addPeak(a, end, peakCPUs, peak)
 	if sums != nil && a.isRun && t.State == record.TaskState_TASK_STATE_FINISHED {
 		sums.Runs++
+		if a.hasPeak {
+			sums.RunsWithPeak++
+		}
 	}
 	memory := float64(a.memory)
 	if a.measuredTo == 0 {
 		a.measuredFrom, a.measuredTo, memory = a.launched, a.launched, peak
 	}
 	head, tail := a.measuredFrom-a.launched, end-a.measuredTo
-	switch {
-	case !a.isWhole && a.excess > 0: // another ledger has an unknown part of the total, so this is the task's average
-		l.addUsage(a, a.measuredTo, end, cpu*float64(tail)/float64(end-a.launched), memory)
-	case !a.isWhole || head+tail == 0 || max(head, tail) > rollup.OpenFor:
+	// Another ledger has an unknown part of the total, so the average stands in. That says little about an instance.
+	canEstimate := a.isWhole || a.isRun || a.excess > 0
+	headFrom, tailFrom := max(a.launched, a.from), max(a.measuredTo, a.from)
+	if !canEstimate || head+tail == 0 || max(a.measuredFrom-headFrom, end-tailFrom) > rollup.OpenFor {
 		return
-	default:
-		rate := max(cpu-a.counted, 0) / float64(head+tail)
-		l.addUsage(a, a.launched, a.measuredFrom, rate*float64(head), memory)
-		l.addUsage(a, a.measuredTo, end, rate*float64(tail), memory)
 	}
+	rate := max(cpu-a.counted, 0) / float64(head+tail)
+	l.addUsage(a, headFrom, a.measuredFrom, rate*float64(a.measuredFrom-headFrom), memory)
+	l.addUsage(a, tailFrom, end, rate*float64(end-tailFrom), memory)
 	a.measuredFrom, a.measuredTo = a.launched, end
 }
 

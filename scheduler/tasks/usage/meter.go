@@ -23,7 +23,7 @@ type Agent struct {
 	CurrentTasks map[string]string
 }
 
-// Options configure a Meter. All except OnMeasurement and Log are required.
+// Options configure a Meter. All except SharedMemory, OnMeasurement and Log are required.
 type Options struct {
 	// Interval is the interval between queries of an agent; 0 disables measurements.
 	Interval time.Duration
@@ -33,6 +33,9 @@ type Options struct {
 	Agents func() []*Agent
 	// Running returns when a task was launched, or false if it is not running.
 	Running func(task string) (launched time.Time, running bool)
+	// SharedMemory returns the bytes of shared memory and tmpfs files that a task's executor has reported. With cgroups,
+	// agents report only anonymous memory.
+	SharedMemory func(task string) float64
 	// OnMeasurement receives each measurement. It must not block.
 	OnMeasurement func(Measurement)
 	// Transport is used for requests to agents.
@@ -52,6 +55,8 @@ type Meter struct {
 	mu    sync.RWMutex
 	tasks map[string]*series
 	slow  map[string]slowAgent // by host
+	// unreported counts the consecutive responses that list a task's container without statistics.
+	unreported map[string]int
 }
 
 // slowAgent is an agent whose last response was slow.
@@ -65,7 +70,8 @@ func New(o Options) *Meter {
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}
-	return &Meter{Options: o, tasks: map[string]*series{}, slow: map[string]slowAgent{}}
+	return &Meter{Options: o, tasks: map[string]*series{}, slow: map[string]slowAgent{},
+		unreported: map[string]int{}}
 }
 
 const (
@@ -158,11 +164,12 @@ func (m *Meter) prune() {
 	if !m.IsLeader() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.tasks = map[string]*series{}
+		m.tasks, m.unreported = map[string]*series{}, map[string]int{}
 		return
 	}
 	m.mu.RLock()
 	known := slices.AppendSeq(make([]string, 0, len(m.tasks)), maps.Keys(m.tasks))
+	known = slices.AppendSeq(known, maps.Keys(m.unreported))
 	m.mu.RUnlock()
 	stale := slices.DeleteFunc(known, func(task string) bool {
 		_, running := m.Running(task)
@@ -172,6 +179,7 @@ func (m *Meter) prune() {
 	defer m.mu.Unlock()
 	for _, task := range stale {
 		delete(m.tasks, task)
+		delete(m.unreported, task)
 	}
 }
 
@@ -191,8 +199,15 @@ func (m *Meter) measure(ctx context.Context, a *Agent) {
 			task = c.Executor
 		}
 		launched, running := m.Running(task)
-		if !running || c.Statistics == nil || c.Statistics.Memory <= 0 {
+		if !running {
 			continue
+		}
+		if c.Statistics == nil || c.Statistics.Memory <= 0 {
+			m.addUnreported(task)
+			continue
+		}
+		if m.SharedMemory != nil {
+			c.Statistics.Memory += m.SharedMemory(task)
 		}
 		m.add(task, reused, c.Statistics, now, launched)
 		if m.OnMeasurement != nil {
@@ -204,11 +219,26 @@ func (m *Meter) measure(ctx context.Context, a *Agent) {
 	}
 }
 
-// add adds a measurement. The CPU usage is the average since the previous measurement or since the
-// launch. For later tasks of an executor, the first measurement only sets the starting point.
+func (m *Meter) addUnreported(task string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.unreported[task]++
+}
+
+// IsUnreported reports whether a task's agent keeps responding without statistics for its container. It may do so once
+// while the container starts.
+func (m *Meter) IsUnreported(task string) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.unreported[task] > 1
+}
+
+// add adds a measurement. The CPU usage is the average since the previous measurement or since a recent launch. For
+// older tasks, as after a failover, and later tasks of an executor, the first measurement only sets the starting point.
 func (m *Meter) add(task string, reused bool, stats *statistics, now, launched time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	delete(m.unreported, task)
 	s := m.tasks[task]
 	elapsed := max(now.Sub(launched).Seconds(), 1)
 	if s != nil {
@@ -216,7 +246,7 @@ func (m *Meter) add(task string, reused bool, stats *statistics, now, launched t
 	} else {
 		s = &series{}
 		m.tasks[task] = s
-		if reused {
+		if reused || now.Sub(launched) > 2*m.Period() {
 			s.seconds, s.clock = stats.User+stats.System, stats.Timestamp
 			return
 		}

@@ -26,6 +26,7 @@ type cluster struct {
 	mu       sync.Mutex
 	begun    time.Time
 	memory   float64
+	shared   float64
 	tasks    map[string][]string // by host
 	later    map[string]string   // current tasks of executors that have run others
 	down     map[string]bool
@@ -71,6 +72,7 @@ func (c *cluster) set(change func()) {
 
 func (c *cluster) meter() *usage.Meter {
 	return usage.New(usage.Options{Interval: 30 * time.Second, Transport: c,
+		SharedMemory: func(string) float64 { return c.shared },
 		IsLeader: func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -252,5 +254,32 @@ func TestMeter_StretchesTheIntervalForAMillionTasks(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		c.set(func() { require.Equal(t, 100*time.Second, c.requests[2].Sub(c.requests[0])) })
 		require.Equal(t, 2, m.Measured())
+	})
+}
+
+// The average since its launch says nothing about what a task uses now.
+func TestMeter_FirstMeasurementOfAnOldTaskIsTheStartingPoint(t *testing.T) {
+	c := &cluster{memory: mib, shared: 2 * mib, tasks: map[string][]string{"a": {"one"}}}
+	withMeter(t, c, func(m *usage.Meter) {
+		time.Sleep(time.Hour)
+		c.set(func() { c.leads = true })
+		time.Sleep(2 * time.Second)
+		_, _, known := m.Latest("one")
+		require.False(t, known)
+		time.Sleep(30 * time.Second)
+		require.InDelta(t, 0.5, now(t, m, "one").CPUs, 0.01)
+		require.EqualValues(t, 3*mib, now(t, m, "one").Memory, "with its shared memory")
+	})
+}
+
+func TestMeter_TellsMissingStatisticsFromLateOnes(t *testing.T) {
+	c := &cluster{leads: true, tasks: map[string][]string{"a": {"one"}}}
+	withMeter(t, c, func(m *usage.Meter) {
+		require.False(t, m.IsUnreported("one"), "its container may be starting")
+		time.Sleep(31 * time.Second)
+		require.True(t, m.IsUnreported("one"))
+		c.set(func() { c.memory = mib })
+		time.Sleep(30 * time.Second)
+		require.False(t, m.IsUnreported("one"))
 	})
 }

@@ -92,10 +92,13 @@ type modelWorld struct {
 	stores    [3]*flakyStore
 	recorders [3]*Recorder // nil while the scheduler is down
 	leader    int          // -1 while there is none
+	// starts has the times at which a ledger took over from another.
+	starts map[int64]bool
 }
 
 func newModelWorld(t *testing.T, seed int, isShared bool) *modelWorld {
 	w := &modelWorld{T: t, rng: rand.New(rand.NewPCG(uint64(seed), 60)), now: modelStart, isShared: isShared}
+	w.starts = map[int64]bool{}
 	for i := range w.stores {
 		w.stores[i] = &flakyStore{w: w}
 		if isShared {
@@ -185,6 +188,9 @@ func (w *modelWorld) step(launches bool) {
 		if w.rng.IntN(10) == 0 {
 			_ = r.account(w.Context()) // fails while the store is down
 		}
+		if r.ledger != nil {
+			w.starts[r.ledger.start] = true
+		}
 		if w.rng.IntN(15) == 0 {
 			r.pull(w.Context(), archiveTimeout)
 		}
@@ -255,6 +261,20 @@ func (w *modelWorld) oracle(from, to int64) rollup.Jobs {
 	return jobs
 }
 
+// averagingError returns how far the CPU time of a job may be off, because a run that spans a failover counts with its
+// average. That is exact for runs with a constant rate.
+func (w *modelWorld) averagingError(job string) (cpu float64) {
+	for _, t := range w.tasks {
+		for start := range w.starts {
+			if t.job == job && t.isRun && t.launched < start && start < t.ended {
+				cpu += float64(20 * second * max(t.rates[0]-t.rates[1], t.rates[1]-t.rates[0]))
+				break
+			}
+		}
+	}
+	return cpu
+}
+
 // requireRequests requires that every scheduler has the exact requests in a period, and returns the sums of one.
 func (w *modelWorld) requireRequests(from, to int64) (got, want rollup.Jobs) {
 	for i, r := range w.recorders {
@@ -302,8 +322,9 @@ func TestModel(t *testing.T) {
 				require.GreaterOrEqual(t, unmeasured, 0.0, job)
 				require.Less(t, unmeasured, g.TaskTime/2, job)
 				require.True(t, hasFaults || unmeasured == 0, "%s has %v ms without measurements", job, unmeasured)
-				require.LessOrEqual(t, g.UsedCPU, s.UsedCPU+rounding, job)
-				require.GreaterOrEqual(t, g.UsedCPU, s.UsedCPU-unmeasured*modelMaxRate-rounding, job)
+				tolerance := rounding + w.averagingError(job)
+				require.LessOrEqual(t, g.UsedCPU, s.UsedCPU+tolerance, job)
+				require.GreaterOrEqual(t, g.UsedCPU, s.UsedCPU-unmeasured*modelMaxRate-tolerance, job)
 				require.Equal(t, g.MeasuredTime*modelMemory, g.UsedMemory, job)
 				require.EqualValues(t, modelMemory, g.PeakMemory, job)
 			}
@@ -401,4 +422,18 @@ func TestLedger_EndDuringAnOutage(t *testing.T) {
 		require.Equal(t, c.want, []float64{s.TaskTime, s.MeasuredTime, s.UsedCPU, s.Runs}, name)
 		require.Equal(t, s.TaskTime*1000, s.RequestedCPU, name)
 	}
+}
+
+// A run of 68 s with one CPU began 8 s before the failover, and ends before the new leader has measured it twice.
+func TestLedger_RunThatSpansAFailover(t *testing.T) {
+	t.Parallel()
+	const start = 20_000 * rollup.Day
+	task := &record.Task{Id: "a", Job: "etl/prod/a", Run: "r", State: record.TaskState_TASK_STATE_FINISHED,
+		LaunchedAt: start - 8*second, EndedAt: start + 60*second, UsedCpu: 68 * second, UsedMemory: 1024}
+	l := newLedger(start, func(*record.Task) (uint32, uint32) { return 1000, 64 })
+	l.measurements = []Measurement{{Task: "a", CPUSeconds: 53, Memory: 200 << 20, at: start + 45*second}}
+	l.advance(start+65*second, slices.Values([]*record.Task{task}))
+	s := l.minutes[rollup.MinuteAt(start)].jobs[task.Job]
+	require.Equal(t, []float64{60 * second, 60 * second, 60e6}, []float64{s.TaskTime, s.MeasuredTime, s.UsedCPU})
+	require.EqualValues(t, 200, s.PeakMemory, "the agent's measurement is higher than the executor's")
 }

@@ -92,6 +92,9 @@ type Sums struct {
 	Runs float64
 	// PeakCPUs and PeakMemory are the highest usage of any one task.
 	PeakCPUs, PeakMemory float64
+	// TimeWithPeak and RunsWithPeak are the parts of DefaultTime and Runs whose executors report the true peak of
+	// memory. For other tasks, PeakMemory may be too low.
+	TimeWithPeak, RunsWithPeak float64
 }
 
 // Add adds the usage of another job or period.
@@ -105,9 +108,9 @@ func (s *Sums) Add(other *Sums) {
 }
 
 // fields returns the fields in their stored order. New ones go at the end.
-func (s *Sums) fields() [11]*float64 {
+func (s *Sums) fields() [13]*float64 {
 	return [...]*float64{&s.TaskTime, &s.MeasuredTime, &s.RequestedCPU, &s.RequestedMemory, &s.UsedCPU, &s.UsedMemory,
-		&s.Observed, &s.DefaultTime, &s.Runs, &s.PeakCPUs, &s.PeakMemory}
+		&s.Observed, &s.DefaultTime, &s.Runs, &s.PeakCPUs, &s.PeakMemory, &s.TimeWithPeak, &s.RunsWithPeak}
 }
 
 // Jobs has the usage of jobs, by name.
