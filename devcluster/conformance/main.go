@@ -104,7 +104,8 @@ func main() {
 	run := flag.String("run", "", "run only scenarios whose name matches this regular expression")
 	update := flag.Bool("update", false, "write the transcripts as goldens instead of comparing")
 	golden := flag.String("golden", "golden", "directory of the golden transcripts")
-	allowApache := flag.Bool("allow-apache", false, "accept the known differences of Apache Mesos 1.11.0")
+	allowApache := flag.Bool("allow-apache", false,
+		"accept the known differences of Apache Mesos 1.11.0 and clusterd 0.9.0")
 	verbose := flag.Bool("v", false, "print transcripts as they grow")
 	executor := flag.String("executor", os.Getenv(executorModeEnv), "be the executor of a scenario, in this mode")
 	flag.Parse()

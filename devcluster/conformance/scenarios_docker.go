@@ -58,7 +58,8 @@ func (x *dockerRun) showUsage(executor string) {
 	containers, _ := v.([]any)
 	for _, c := range containers {
 		if str(c, "framework_id") == x.ID && str(c, "executor_id") == executor {
-			x.t.Note("keys of its statistics: %s", strings.Join(sortedKeys(sub(c, "statistics")), ", "))
+			keys := strings.Join(sortedKeys(sub(c, "statistics")), ", ")
+			x.t.Note("%s", strings.TrimSpace("keys of its statistics: "+keys))
 			delete(c.(J), "statistics")
 			x.t.ShowValue("the rest", c)
 		}

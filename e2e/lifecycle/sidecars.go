@@ -8,7 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/e2e"
+	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
 )
 
 // The image of the tests has a shell and Python, but no other programs.
@@ -41,6 +43,10 @@ func sidecarsAndHooks(w *e2e.World) {
 	require.Regexp(w, `^listening on \d+\n$`, w.Must("logs", job+"/0", "--process", "proxy"))
 	require.Contains(w, w.Must("logs", job, "--process", "proxy", "--grep", "listening"), "listening on ")
 	w.Await(job, "the usage of each process is known", func() bool {
+		if mesostest.Enabled() && task.Containerizer == api.ContainerizerDocker &&
+			strings.Contains(w.Must("top", job, "--once"), "report no usage") {
+			return true // clusterd 0.9.0 on cgroups v1
+		}
 		return regexp.MustCompile(`main +running +- +0\.\d+ +[0-9.]+\wiB(.|\n)*proxy +running +- +0\.\d+ +[0-9.]+\wiB`).
 			MatchString(w.Must("task", task.ID))
 	})
