@@ -59,11 +59,11 @@ type PeakMeter struct {
 
 // NewPeakMeter returns a meter that ignores the cgroup's earlier peaks.
 func (g *Group) NewPeakMeter() (*PeakMeter, error) {
-	m := &PeakMeter{group: g}
-	var err error
-	if m.mark, err = g.dir.OpenFile(g.files.peak, os.O_RDWR, 0); err != nil {
-		m.mark, _ = g.dir.Open(g.files.peak)
+	mark, err := g.dir.OpenFile(g.files.peak, os.O_RDWR, 0)
+	if err != nil {
+		mark, _ = g.dir.Open(g.files.peak)
 	}
+	m := &PeakMeter{group: g, mark: mark}
 	if _, err := m.read(); err != nil {
 		m.Close()
 		return nil, err
@@ -125,7 +125,8 @@ func (m *PeakMeter) read() (r Reading, err error) {
 
 // read returns a Reading without the mark.
 func (g *Group) read() (r Reading, err error) {
-	if r.Limit, err = g.Limit(); err != nil {
+	r.Limit, err = g.Limit()
+	if err != nil {
 		return r, err
 	}
 	// The cache can grow or shrink while it is read, and must not count as needed either way.
@@ -137,10 +138,11 @@ func (g *Group) read() (r Reading, err error) {
 	if err != nil {
 		return r, err
 	}
-	if r.Usage, err = g.readUint(g.files.usage); err != nil {
+	usageAfter, err := g.readUint(g.files.usage)
+	if err != nil {
 		return r, err
 	}
-	r.Usage = min(r.Usage, usageBefore)
+	r.Usage = min(usageBefore, usageAfter)
 	value := func(name string) uint64 {
 		n, _ := field(stat, g.files.statPrefix+name)
 		return n
