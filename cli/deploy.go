@@ -147,7 +147,8 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 	defer cancel()
 	d := &submission{output: a.output, client: c, manifest: m, pools: pools, notes: notes, flags: f}
 	if !isPlanShown {
-		if d.planWarnings, err = fetchPlanWarnings(ctx, c, m, f.wait.timeout/2); err != nil {
+		d.planWarnings, err = fetchPlanWarnings(ctx, c, m, f.wait.timeout/2)
+		if err != nil {
 			return err
 		}
 	}

@@ -57,7 +57,8 @@ func Tasks(ctx context.Context, c *client.Client, d *api.Deploy) ([]api.Task, er
 // instanceTasks returns the tasks of a deploy's instances, from history if the scheduler no longer keeps any.
 func instanceTasks(ctx context.Context, c *client.Client, d *api.Deploy) (tasks []api.Task, err error) {
 	isOfDeploy := func(t *api.Task) bool { return t.Deploy == d.Number && t.Instance != nil }
-	for f := (client.TaskFilter{Job: d.Job, Ended: true, Limit: pageSize}); ; {
+	f := client.TaskFilter{Job: d.Job, Ended: true, Limit: pageSize}
+	for {
 		page, err := c.Tasks(ctx, f)
 		var problem *api.Problem
 		if errors.As(err, &problem) && problem.Status == http.StatusNotFound {
@@ -67,9 +68,10 @@ func instanceTasks(ctx context.Context, c *client.Client, d *api.Deploy) (tasks 
 			return nil, err
 		}
 		tasks = append(tasks, filter(page.Items, isOfDeploy)...)
-		if f.Cursor = page.Next; f.Cursor == "" {
+		if page.Next == "" {
 			break
 		}
+		f.Cursor = page.Next
 	}
 	if len(tasks) > 0 || d.EndedAt == nil {
 		return tasks, nil
