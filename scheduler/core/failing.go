@@ -50,3 +50,37 @@ func (sv *services) checkRecovered(j *job, wanted int) {
 		sv.emit(&record.Event{Type: "job.recovered", Job: j.rec.Key, Deploy: j.rec.Deploy})
 	}
 }
+
+// minRecovery is how long a restarted instance must serve for its outage to be over, in ms.
+const minRecovery = 60_000
+
+// noteUnready records that a task is about to stop serving. An instance that serves briefly between two crashes keeps
+// the time of the first.
+func (ts *tasks) noteUnready(t *task) {
+	isInCrashLoop := t.rec.Restarts > 0 && t.rec.UnreadyAt != 0 && ts.now-t.rec.ReadyAt < minRecovery
+	if t.rec.Ready && !isInCrashLoop {
+		ts.editTask(t).UnreadyAt = ts.now
+	}
+}
+
+// maxReplacementGap is how long after the end of a task the next one still counts as its replacement, in ms. After a
+// longer gap, the instance was paused or scaled away.
+const maxReplacementGap = 60_000
+
+// inheritFailures gives the next task of an instance its count of restarts, and the time at which it stopped serving.
+func (sv *services) inheritFailures(next *record.Task, cl *class, s *slot) {
+	last := s.latest(func(*task) bool { return true })
+	if last == nil {
+		return
+	}
+	if last.class.gen == cl.gen {
+		next.Restarts = last.rec.Restarts
+		if !last.stopping() && (!last.live() || last.rec.State == taskUnreachable) {
+			next.Restarts++
+		}
+	}
+	isRecent := last.live() || sv.now-last.rec.EndedAt <= maxReplacementGap
+	if isRecent && s.serving() == nil {
+		next.UnreadyAt = last.rec.UnreadySince()
+	}
+}

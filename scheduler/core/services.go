@@ -140,5 +140,6 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 		sv.checkCrashLoop(cl.job, rec, last)
 		sv.keepPlaceOfCrashed(last)
 	}
+	sv.inheritFailures(rec, cl, s)
 	sv.tasks.newTask(cl, nil, rec)
 }

@@ -79,6 +79,7 @@ func (ts *tasks) stop(t *task, reason string) {
 			rec.KillAt += 2 * b.Timeout.Millis()
 		}
 	}
+	ts.noteUnready(t)
 	rec.Withdrawn, rec.Ready, rec.Proven = true, false, false
 	ts.emitTask(t, "task.stopping", reason, "")
 	ts.addStopping(t)
@@ -110,6 +111,7 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	if rec.Outcome != nil {
 		state, message, reason = ts.applyOutcome(t, state, message, reason)
 	}
+	ts.noteUnready(t)
 	rec.EndedAt, rec.Ready, rec.Proven, rec.Withdrawn, rec.UpdateUuid = ts.now, false, false, true, nil
 	ts.setTaskState(t, state, message, reason)
 	t.job.live--
@@ -203,6 +205,7 @@ func (ts *tasks) markUnready(t *task) {
 	}
 	t.announced = false
 	if t.rec.Ready {
+		ts.noteUnready(t)
 		ts.editTask(t).Ready = false
 		t.job.slot(t.rec.Instance).unreadyAt = ts.now
 		ts.emitTask(t, "task.unready", t.rec.ReadyCheck, "")

@@ -30,3 +30,14 @@ func (t *Task) CheckFailure() string {
 	return api.Task{State: StateName(t.State), Check: t.Check, CheckFailures: int(t.CheckFailures),
 		ReadyCheck: t.ReadyCheck, ReadyFailures: int(t.ReadyFailures)}.CheckFailure()
 }
+
+// UnreadySince returns since when the instance of a task that is not ready has not served.
+func (t *Task) UnreadySince() int64 {
+	switch {
+	case t.UnreadyAt != 0:
+		return t.UnreadyAt
+	case t.ReadyAt != 0: // an earlier version has recorded no time
+		return max(t.ReadyAt, t.StateAt)
+	}
+	return t.CreatedAt
+}

@@ -32,6 +32,7 @@ func (t *Task) Copy() *Task {
 		FetchMillis: t.FetchMillis, SetupMillis: t.SetupMillis, ArtifactMethod: t.ArtifactMethod,
 		ArtifactReason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached, SlowPex: t.SlowPex,
 		Exited: t.Exited, Outcome: t.Outcome, PeakMemory: t.PeakMemory, SharedMemory: t.SharedMemory,
+		UnreadyAt: t.UnreadyAt, Restarts: t.Restarts,
 	}
 	c.unknownFields = t.unknownFields
 	return c

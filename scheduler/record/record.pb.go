@@ -3745,52 +3745,55 @@ func (x *Estimate) GetAt() int64 {
 // task, and its ID is never reused. Up to 100,000 tasks are in memory, so small fields are grouped: Go
 // lays the struct out in this order.
 type Task struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // incarnation-sequence
-	Job             string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
-	Deploy          uint32                 `protobuf:"varint,3,opt,name=deploy,proto3" json:"deploy,omitempty"`
-	Instance        uint32                 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"` // for a service
-	Run             string                 `protobuf:"bytes,5,opt,name=run,proto3" json:"run,omitempty"`            // for a cron or batch job
-	Attempt         uint32                 `protobuf:"varint,6,opt,name=attempt,proto3" json:"attempt,omitempty"`   // 1, 2, 3 … for this instance or run
-	State           TaskState              `protobuf:"varint,7,opt,name=state,proto3,enum=perigee.record.v1.TaskState" json:"state,omitempty"`
-	StateAt         int64                  `protobuf:"varint,8,opt,name=state_at,proto3" json:"state_at,omitempty"`
-	CreatedAt       int64                  `protobuf:"varint,9,opt,name=created_at,proto3" json:"created_at,omitempty"`
-	NotBefore       int64                  `protobuf:"varint,10,opt,name=not_before,proto3" json:"not_before,omitempty"` // for a pending task: the end of its backoff
-	Agent           string                 `protobuf:"bytes,12,opt,name=agent,proto3" json:"agent,omitempty"`
-	Host            string                 `protobuf:"bytes,13,opt,name=host,proto3" json:"host,omitempty"`
-	AgentUrl        string                 `protobuf:"bytes,14,opt,name=agent_url,proto3" json:"agent_url,omitempty"` // http://host:port of the agent's API
-	Ports           []uint32               `protobuf:"varint,15,rep,packed,name=ports,proto3" json:"ports,omitempty"` // in the order of the spec's ports
-	LaunchedAt      int64                  `protobuf:"varint,16,opt,name=launched_at,proto3" json:"launched_at,omitempty"`
-	RunningAt       int64                  `protobuf:"varint,17,opt,name=running_at,proto3" json:"running_at,omitempty"`
-	ReadyAt         int64                  `protobuf:"varint,18,opt,name=ready_at,proto3" json:"ready_at,omitempty"`
-	EndedAt         int64                  `protobuf:"varint,19,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
-	QuickFailures   uint32                 `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
-	ExitCode        int32                  `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
-	Successes       uint32                 `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
-	Priority        int32                  `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
-	Exited          bool                   `protobuf:"varint,110,opt,name=exited,proto3" json:"exited,omitempty"`                      // exit_code is valid even if it is 0; see ExitStatus
-	Healthy         bool                   `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                     // its checks allow it to serve: Mesos's healthy field, as last reported
-	HasHealth       bool                   `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`               // a health report was received
-	Ready           bool                   `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                         // serves: has passed its readiness criteria since it started
-	Withdrawn       bool                   `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                 // removed from the job's endpoints before a KILL
-	Started         bool                   `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`                     // our executor has reported something
-	Infrastructure  bool                   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`       // ended by the cluster, so the failure does not count
-	Replace         bool                   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                     // to be replaced by a similar task that starts before this one stops
-	MustRestart     bool                   `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`           // replace is not only for a drain or rebalance, so the end of one does not cancel it
-	Sole            bool                   `protobuf:"varint,100,opt,name=sole,proto3" json:"sole,omitempty"`                          // created during a deploy or rollback as the only task of its instance
-	Unchecked       bool                   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
-	SkipHealthUntil int64                  `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"` // of the api.HealthSkip that its executor has
-	Moves           bool                   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                         // replace is for rebalancing its service, and requires capacity for both tasks
-	Proven          bool                   `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                       // can serve, but is ready only after being announced or confirmed by the load balancer
-	Docker          bool                   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                       // launched with the Docker containerizer
-	ServesExec      bool                   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`             // its executor runs the commands of `perigee exec`; without this, only one in Docker does
-	ChecksReadiness bool                   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"`   // launched with a readiness check
-	Cached          bool                   `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                       // none of its artifacts had to be downloaded
-	AgentLimited    bool                   `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`         // artifact_reason lies with the agent, and not with the task
-	SlowPex         bool                   `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                   // a PEX file among its artifacts runs pex's bootstrap code at each start
-	Sized           bool                   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                         // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
-	TokensOverdue   bool                   `protobuf:"varint,120,opt,name=tokens_overdue,proto3" json:"tokens_overdue,omitempty"`      // its executor has stopped renewing its identity tokens
-	TrustDigest     uint32                 `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`         // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Id         string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // incarnation-sequence
+	Job        string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	Deploy     uint32                 `protobuf:"varint,3,opt,name=deploy,proto3" json:"deploy,omitempty"`
+	Instance   uint32                 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"` // for a service
+	Run        string                 `protobuf:"bytes,5,opt,name=run,proto3" json:"run,omitempty"`            // for a cron or batch job
+	Attempt    uint32                 `protobuf:"varint,6,opt,name=attempt,proto3" json:"attempt,omitempty"`   // 1, 2, 3 … for this instance or run
+	State      TaskState              `protobuf:"varint,7,opt,name=state,proto3,enum=perigee.record.v1.TaskState" json:"state,omitempty"`
+	StateAt    int64                  `protobuf:"varint,8,opt,name=state_at,proto3" json:"state_at,omitempty"`
+	CreatedAt  int64                  `protobuf:"varint,9,opt,name=created_at,proto3" json:"created_at,omitempty"`
+	NotBefore  int64                  `protobuf:"varint,10,opt,name=not_before,proto3" json:"not_before,omitempty"` // for a pending task: the end of its backoff
+	Agent      string                 `protobuf:"bytes,12,opt,name=agent,proto3" json:"agent,omitempty"`
+	Host       string                 `protobuf:"bytes,13,opt,name=host,proto3" json:"host,omitempty"`
+	AgentUrl   string                 `protobuf:"bytes,14,opt,name=agent_url,proto3" json:"agent_url,omitempty"` // http://host:port of the agent's API
+	Ports      []uint32               `protobuf:"varint,15,rep,packed,name=ports,proto3" json:"ports,omitempty"` // in the order of the spec's ports
+	LaunchedAt int64                  `protobuf:"varint,16,opt,name=launched_at,proto3" json:"launched_at,omitempty"`
+	RunningAt  int64                  `protobuf:"varint,17,opt,name=running_at,proto3" json:"running_at,omitempty"`
+	ReadyAt    int64                  `protobuf:"varint,18,opt,name=ready_at,proto3" json:"ready_at,omitempty"`
+	EndedAt    int64                  `protobuf:"varint,19,opt,name=ended_at,proto3" json:"ended_at,omitempty"`
+	// When its instance last stopped serving, or began to crash-loop. A replacement inherits it; see UnreadySince.
+	UnreadyAt       int64  `protobuf:"varint,160,opt,name=unready_at,proto3" json:"unready_at,omitempty"`
+	Restarts        uint32 `protobuf:"varint,161,opt,name=restarts,proto3" json:"restarts,omitempty"`            // earlier tasks of its instance and generation that ended without being stopped
+	QuickFailures   uint32 `protobuf:"varint,11,opt,name=quick_failures,proto3" json:"quick_failures,omitempty"` // failures in a row soon after the start, before this attempt
+	ExitCode        int32  `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
+	Successes       uint32 `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
+	Priority        int32  `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
+	Exited          bool   `protobuf:"varint,110,opt,name=exited,proto3" json:"exited,omitempty"`                      // exit_code is valid even if it is 0; see ExitStatus
+	Healthy         bool   `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                     // its checks allow it to serve: Mesos's healthy field, as last reported
+	HasHealth       bool   `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`               // a health report was received
+	Ready           bool   `protobuf:"varint,22,opt,name=ready,proto3" json:"ready,omitempty"`                         // serves: has passed its readiness criteria since it started
+	Withdrawn       bool   `protobuf:"varint,25,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                 // removed from the job's endpoints before a KILL
+	Started         bool   `protobuf:"varint,30,opt,name=started,proto3" json:"started,omitempty"`                     // our executor has reported something
+	Infrastructure  bool   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`       // ended by the cluster, so the failure does not count
+	Replace         bool   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                     // to be replaced by a similar task that starts before this one stops
+	MustRestart     bool   `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`           // replace is not only for a drain or rebalance, so the end of one does not cancel it
+	Sole            bool   `protobuf:"varint,100,opt,name=sole,proto3" json:"sole,omitempty"`                          // created during a deploy or rollback as the only task of its instance
+	Unchecked       bool   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
+	SkipHealthUntil int64  `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"` // of the api.HealthSkip that its executor has
+	Moves           bool   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                         // replace is for rebalancing its service, and requires capacity for both tasks
+	Proven          bool   `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                       // can serve, but is ready only after being announced or confirmed by the load balancer
+	Docker          bool   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                       // launched with the Docker containerizer
+	ServesExec      bool   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`             // its executor runs the commands of `perigee exec`; without this, only one in Docker does
+	ChecksReadiness bool   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"`   // launched with a readiness check
+	Cached          bool   `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                       // none of its artifacts had to be downloaded
+	AgentLimited    bool   `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`         // artifact_reason lies with the agent, and not with the task
+	SlowPex         bool   `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                   // a PEX file among its artifacts runs pex's bootstrap code at each start
+	Sized           bool   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                         // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
+	TokensOverdue   bool   `protobuf:"varint,120,opt,name=tokens_overdue,proto3" json:"tokens_overdue,omitempty"`      // its executor has stopped renewing its identity tokens
+	TrustDigest     uint32 `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`         // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
 	// Its PERIGEE_API, if it has identity.api. If an earlier version has launched it: each value that this may have.
 	ApiUrls       []string `protobuf:"bytes,130,rep,name=api_urls,proto3" json:"api_urls,omitempty"`
 	LostApiUrl    string   `protobuf:"bytes,131,opt,name=lost_api_url,proto3" json:"lost_api_url,omitempty"`     // one of api_urls that no longer belongs to the cluster
@@ -3996,6 +3999,20 @@ func (x *Task) GetReadyAt() int64 {
 func (x *Task) GetEndedAt() int64 {
 	if x != nil {
 		return x.EndedAt
+	}
+	return 0
+}
+
+func (x *Task) GetUnreadyAt() int64 {
+	if x != nil {
+		return x.UnreadyAt
+	}
+	return 0
+}
+
+func (x *Task) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
 	}
 	return 0
 }
@@ -5360,7 +5377,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xef\x15\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xad\x16\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5386,7 +5403,11 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"running_at\x18\x11 \x01(\x03R\n" +
 	"running_at\x12\x1a\n" +
 	"\bready_at\x18\x12 \x01(\x03R\bready_at\x12\x1a\n" +
-	"\bended_at\x18\x13 \x01(\x03R\bended_at\x12&\n" +
+	"\bended_at\x18\x13 \x01(\x03R\bended_at\x12\x1f\n" +
+	"\n" +
+	"unready_at\x18\xa0\x01 \x01(\x03R\n" +
+	"unready_at\x12\x1b\n" +
+	"\brestarts\x18\xa1\x01 \x01(\rR\brestarts\x12&\n" +
 	"\x0equick_failures\x18\v \x01(\rR\x0equick_failures\x12\x1c\n" +
 	"\texit_code\x18  \x01(\x05R\texit_code\x12\x1c\n" +
 	"\tsuccesses\x18% \x01(\rR\tsuccesses\x12\x1a\n" +
