@@ -42,6 +42,8 @@ const (
 	AttentionTasksFailing     AttentionReason = "tasks_failing"     // tasks keep failing soon after their start
 	AttentionTasksUnreachable AttentionReason = "tasks_unreachable" // tasks are on unreachable agents
 	AttentionCheckFailing     AttentionReason = "check_failing"     // a health or readiness check fails
+	// a service lacks ready instances, and no other problem explains that
+	AttentionInstancesMissing AttentionReason = "instances_missing"
 	// a per-agent service lacks its instance on some matching agents
 	AttentionAgentsUncovered AttentionReason = "agents_uncovered"
 	// a persistent volume is unreachable or lost, its reservation is stuck, or a restored job runs without it

@@ -42,3 +42,11 @@ func (j Job) DeployFailure() string {
 		"%d of %d instances are ready: `perigee explain %[1]s` says why",
 		j.Job, d.Number, strings.TrimSuffix("failed: "+d.Reason, ": "), j.Tasks.Ready, j.Instances)
 }
+
+// Status returns the condition of a task in one word.
+func (t Task) Status() string {
+	if t.DetailedState != "" {
+		return t.DetailedState
+	}
+	return t.State
+}

@@ -148,6 +148,11 @@ type Task struct {
 	State    string `json:"state"`              // state of the task
 	Ready    bool   `json:"ready"`              // true when the task serves: it is in the endpoints
 	Healthy  *bool  `json:"healthy,omitempty"`  // result of the last health check; absent before the first
+	// Condition of a live instance in one word: pending, starting, ready, degraded, standby, restarting, failing,
+	// unready, unreachable or stopping. Absent for runs and ended tasks.
+	DetailedState string `json:"status,omitempty"`
+	// How often the instance has exited or been lost since a deploy last replaced its task.
+	Restarts int `json:"restarts,omitempty"`
 	// Failure of the last health check: the response's status and the beginning of its body, or the error.
 	Check string `json:"check,omitempty"`
 	// How many health checks in a row had failed at the last report.

@@ -24,6 +24,11 @@ type Summary struct {
 	Attention []Attention `json:"attention,omitempty"`
 	// How many more problems there are than `attention` lists.
 	AttentionOmitted int `json:"attention_omitted,omitempty"`
+	// One entry for each job, repository or deploy group with problems; at most 100. Outages come first, and those in
+	// production before the others.
+	Impacts []Impact `json:"impacts,omitempty"`
+	// How many impacts there are at each level, the most severe first, including those that `impacts` leaves out.
+	ImpactCounts []ImpactCount `json:"impact_counts,omitempty"`
 	// Work that is held in the whole cluster; absent when there is none.
 	Holds []HeldWork `json:"holds,omitempty"`
 	// Jobs, deploy groups and repositories that are quarantined; absent when there are none.

@@ -32,6 +32,14 @@ type UsageAverage struct {
 	// Resources that they used; absent when `measured` is below 0.5. Unmeasured tasks count like the measured ones.
 	Used     *CPUsAndMemory `json:"used,omitempty"`
 	Measured float64        `json:"measured"` // share of the tasks' time that has measurements, from 0 to 1
+	// Instances of a service; absent if it wanted none, or they were not recorded.
+	Instances *InstanceAverage `json:"instances,omitempty"`
+}
+
+// InstanceAverage is the average number of a service's instances, over the time in which it wanted any.
+type InstanceAverage struct {
+	Ready  float64 `json:"ready"`  // instances that served
+	Wanted float64 `json:"wanted"` // instances that should have served
 }
 
 // CPUsAndMemory is an amount of the resources whose usage is recorded.

@@ -138,41 +138,41 @@ groups:
           summary: "{{ $labels.instance }} met a bug in Perigee, and handles a job only once a second: please report it"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#perigeejobcutoff
 
-  # The labels are team, stage and job. With more than 1,000 jobs there is no job.
+  # The labels are team, stage, job and reason. If more than 1,000 jobs have the same reason, the rest share one alert.
   - name: perigee-jobs
     rules:
       - alert: ServiceDown
-        expr: perigee_job_instances_ready == 0 and perigee_job_instances_wanted > 0
+        expr: perigee_job_trouble{reason="down"} > 0
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: no instance is ready"
+          summary: "{{ or $labels.job `further jobs` }}: no instance is ready"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#servicedown
       - alert: ServiceLacksInstances
-        expr: perigee_job_instances_ready < perigee_job_instances_wanted
+        expr: perigee_job_trouble{reason="below_wanted"} > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: only {{ $value }} instances are ready"
+          summary: "{{ or $labels.job `further jobs` }}: {{ $value }} of its instances are not ready"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#servicelacksinstances
       - alert: ServiceRestarts
-        expr: increase(perigee_job_restarts_total[15m]) > 5
+        expr: perigee_job_trouble{reason="recent_restarts"} > 5
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: instances have ended {{ $value | humanize }} times in 15 minutes"
+          summary: "{{ or $labels.job `further jobs` }}: instances have ended {{ $value | humanize }} times in 15 minutes"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#servicerestarts
       - alert: DeployFailed
-        expr: increase(perigee_job_deploys_total{outcome=~"failed|rolled_back"}[10m]) > 0
+        expr: perigee_job_trouble{reason="recent_deploy_failure"} > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a deploy has ended as {{ $labels.outcome }}"
+          summary: "{{ or $labels.job `further jobs` }}: a deploy has failed or was rolled back"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#deployfailed
       - alert: TasksWait
-        expr: perigee_job_pending_tasks > 0
+        expr: perigee_job_trouble{reason="pending"} > 0
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: {{ $value }} tasks wait"
+          summary: "{{ or $labels.job `further jobs` }}: {{ $value }} tasks wait"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#taskswait
       - alert: QueueGrows
         expr: max by (team) (perigee_queue_oldest_seconds{helped="yes"}) > 1800
@@ -181,19 +181,19 @@ groups:
         annotations:
           summary: "tasks of {{ $labels.team }} have waited for {{ $value | humanizeDuration }}, and more machines would help"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#queuegrows
-      # For crons and scheduled workflows that run at least once a day. Add rules for those that run more often.
+      # For an earlier alert, set schedule.succeed_within in the job: see ScheduleBehind.
       - alert: CronDoesNotSucceed
-        expr: time() - perigee_job_last_success_timestamp_seconds > 26 * 3600
+        expr: perigee_job_trouble{reason="no_recent_success"} > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: no run has succeeded for {{ $value | humanizeDuration }}"
+          summary: "{{ or $labels.job `further jobs` }}: no run has succeeded for {{ $value | humanizeDuration }}"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#crondoesnotsucceed
       - alert: VolumeUnavailable
-        expr: perigee_job_needs_attention{reason="volume_unavailable"} > 0
+        expr: perigee_job_trouble{reason="volume_unavailable"} > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: an instance waits for its persistent volume"
+          summary: "{{ or $labels.job `further jobs` }}: an instance waits for its persistent volume"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#volumeunavailable
       - alert: VolumeAlmostFull
         expr: perigee_volume_used_bytes / (perigee_volume_used_bytes + perigee_volume_available_bytes) > 0.85
@@ -203,34 +203,34 @@ groups:
           summary: "{{ $labels.job }}: volume {{ $labels.volume }} is {{ $value | humanizePercentage }} full"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#volumealmostfull
       - alert: RunFailed
-        expr: perigee_job_needs_attention{reason="run_failed"} > 0
+        expr: perigee_job_trouble{reason="run_failed"} > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a run failed, and no later one has succeeded"
+          summary: "{{ or $labels.job `further jobs` }}: a run failed, and no later one has succeeded"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#runfailed
       # Builds fail in the course of normal work, so this leaves time for a fix.
       - alert: RunGroupFailed
-        expr: perigee_job_needs_attention{reason="group_failed"} > 0
+        expr: perigee_job_trouble{reason="group_failed"} > 0
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a build or backfill has failed runs"
+          summary: "{{ or $labels.job `further jobs` }}: a build or backfill has failed runs"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#rungroupfailed
       - alert: ScheduleBehind
-        expr: perigee_job_needs_attention{reason=~"run_missed|run_blocked|run_late"} > 0
+        expr: perigee_job_trouble{reason=~"run_missed|run_blocked|run_late"} > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a scheduled run was missed, is blocked or is late"
+          summary: "{{ or $labels.job `further jobs` }}: a scheduled run was missed, is blocked or is late"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#schedulebehind
       # The series is absent while the sidecar runs between two crashes.
       - alert: SidecarFailing
-        expr: max_over_time(perigee_job_needs_attention{reason="sidecar_failing"}[10m]) > 0
+        expr: max_over_time(perigee_job_trouble{reason="sidecar_failing"}[10m]) > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.job }}{{ . }}{{ else }}jobs of {{ $labels.team }}/{{ $labels.stage }}{{ end }}: a sidecar is crash-looping or has failed"
+          summary: "{{ or $labels.job `further jobs` }}: a sidecar is crash-looping or has failed"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#sidecarfailing
       - alert: IdentityFailing
         expr: perigee_identity_needs_attention > 0

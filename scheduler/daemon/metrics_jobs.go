@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -63,9 +64,10 @@ type jobMetrics struct {
 	archivedSuccess func(ctx context.Context, job string) (int64, error)
 
 	mu              sync.Mutex
-	counts          map[string]*jobCount // by job, by team/stage, and the total under ""
-	succeeded       map[string]int64     // by job, Unix ms; 0 if unknown
-	successesLoaded bool                 // succeeded has all crons that ever succeeded
+	counts          map[string]*jobCount       // by job, by team/stage, and the total under ""
+	succeeded       map[string]int64           // by job, Unix ms; 0 if unknown
+	failures        map[string]*recentFailures // by job
+	successesLoaded bool                       // succeeded has all crons that ever succeeded
 }
 
 // jobMetrics returns the component that counts events for the metrics of jobs.
@@ -100,6 +102,7 @@ func newJobMetrics(stats func(func(httpapi.JobStats) bool)) *jobMetrics {
 		archivedSuccess: func(context.Context, string) (int64, error) { return 0, nil },
 		counts:          map[string]*jobCount{},
 		succeeded:       map[string]int64{},
+		failures:        map[string]*recentFailures{},
 	}
 }
 
@@ -137,7 +140,7 @@ func (m *jobMetrics) run(ctx context.Context) error {
 // loadLastSuccesses looks up when scheduled jobs last succeeded under a version that did not record it.
 func (m *jobMetrics) loadLastSuccesses(ctx context.Context) {
 	for f := range m.stats {
-		if !f.Scheduled || f.SucceededAt > 0 || ctx.Err() != nil {
+		if f.Schedule == nil || f.SucceededAt > 0 || ctx.Err() != nil {
 			continue
 		}
 		at, err := m.archivedSuccess(ctx, f.Job)
@@ -184,11 +187,16 @@ func (m *jobMetrics) count(events []engine.Published) {
 		case e.Type == "job.removed":
 			delete(m.counts, e.Job)
 			delete(m.succeeded, e.Job)
+			delete(m.failures, e.Job)
 		case e.Type == "run.succeeded":
 			m.succeeded[e.Job] = e.At
 		case kind == "task" && e.Run == "" && (action == "failed" || action == "finished" || action == "lost"):
 			m.add(e.Job, func(c *jobCount) { c.restarts++ })
+			m.failuresOf(e.Job).addRestart(e.At)
 		case kind == "deploy":
+			if action == "failed" || action == "rolled_back" {
+				m.failuresOf(e.Job).deploy = e.At
+			}
 			for i, outcome := range outcomes {
 				if action == outcome {
 					m.add(e.Job, func(c *jobCount) { c.deploys[i]++ })
@@ -223,7 +231,7 @@ func (m *jobMetrics) add(job string, count func(*jobCount)) {
 func (m *jobMetrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{jobWantedDesc, jobReadyDesc, jobPendingDesc, jobRestartsDesc, jobDeploysDesc,
 		jobNoOutputsDesc, jobSuccessDesc,
-		jobAttentionDesc, jobSummedDesc} {
+		jobAttentionDesc, jobSummedDesc, jobTroubleDesc} {
 		out <- d
 	}
 }
@@ -242,6 +250,7 @@ func (m *jobMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.collectTrouble(out, time.Now())
 	sums, level := m.sums()
 	out <- prometheus.MustNewConstMetric(jobSummedDesc, prometheus.GaugeValue, float64(level))
 	for key, s := range sums {
@@ -316,7 +325,7 @@ func (s *jobSum) add(f httpapi.JobStats, succeeded int64) {
 		s.services = true
 		s.wanted += float64(f.Wanted)
 		s.ready += float64(f.Tasks.Ready)
-	case f.Scheduled:
+	case f.Schedule != nil:
 		if succeeded > 0 && (s.succeeded == 0 || succeeded < s.succeeded) {
 			s.succeeded = succeeded
 		}

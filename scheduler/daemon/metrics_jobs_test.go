@@ -49,8 +49,8 @@ func TestJobMetrics(t *testing.T) {
 	t.Parallel()
 	jobs := []httpapi.JobStats{
 		{Job: "web/prod/shop", Kind: api.KindService, Wanted: 3, Tasks: api.Counts{Ready: 2, Pending: 1}},
-		{Job: "web/prod/nightly", Kind: api.KindCron, Scheduled: true, CreatedAt: 500},
-		{Job: "web/prod/etl", Kind: api.KindWorkflow, Scheduled: true, SucceededAt: 7000,
+		{Job: "web/prod/nightly", Kind: api.KindCron, Schedule: schedule(t, "@daily"), CreatedAt: 500},
+		{Job: "web/prod/etl", Kind: api.KindWorkflow, Schedule: schedule(t, "@daily"), SucceededAt: 7000,
 			Attention: []api.Attention{{Reason: api.AttentionRunFailed}}},
 	}
 	m := newJobMetrics(func(yield func(httpapi.JobStats) bool) {
@@ -124,7 +124,7 @@ func TestJobMetrics_AreBounded(t *testing.T) {
 			&record.Event{Type: "task.failed", Job: "team3/prod/job7"},
 			&record.Event{Type: "job.removed", Job: "team3/prod/old"}))
 		got := scrape(t, m)
-		require.LessOrEqual(t, len(got), 10*maxJobSeries+1)
+		require.LessOrEqual(t, len(got), 10*maxJobSeries+1+2*(maxTroubleSeries+1))
 		require.Equal(t, c.summed, got["perigee_job_metrics_summed"])
 		require.Equal(t, c.wanted, got["perigee_job_instances_wanted"+c.series])
 		restarts := "2"

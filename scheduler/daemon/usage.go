@@ -121,7 +121,17 @@ func (p *process) newRecorder() *usage.Recorder {
 		o.PastTasks = h.TasksSince
 		_, o.Shared = h.Through()
 	}
+	o.Services = p.serviceInstances
 	return usage.NewRecorder(o)
+}
+
+// serviceInstances yields the instances of the services that want any.
+func (p *process) serviceInstances(yield func(usage.Instances) bool) {
+	for f := range p.api.JobStats {
+		if f.Wanted > 0 && !yield(usage.Instances{Job: f.Job, Ready: f.Tasks.Ready, Wanted: f.Wanted}) {
+			return
+		}
+	}
 }
 
 // accountFinished passes the tasks that have ended to the recorder.

@@ -29,6 +29,7 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		all = append(all, volumeProblems(v, r.Key)...)
 		all = append(all, f.currentTaskProblems(v, now)...)
 		all = append(all, coverageProblems(v, r, f.unplaced)...)
+		all = append(all, shortageProblems(v, r, f, all, now)...)
 		if f.active > 0 {
 			all = append(all, s.workflowTaskProblems(v, r.Key)...)
 		}

@@ -121,6 +121,7 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 		LaunchedAt: record.OptionalTime(r.LaunchedAt), RunningAt: record.OptionalTime(r.RunningAt),
 		ReadyAt: record.OptionalTime(r.ReadyAt), EndedAt: record.OptionalTime(r.EndedAt), Sandbox: r.SandboxDir(),
 		Outputs: int(r.Outputs), NoOutputs: int(r.NoOutputs), Artifacts: r.Artifacts(),
+		DetailedState: instanceStatus(v, v.Job(r.Job), r), Restarts: int(r.Restarts),
 	}
 	if r.Run == "" {
 		n := int(r.Instance)

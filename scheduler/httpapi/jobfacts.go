@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -42,7 +43,9 @@ type jobFacts struct {
 	unplaced *record.Task
 	pinned   bool // some live task is pinned to an agent
 
-	scheduled                 bool
+	shortage shortage // zero unless a service has fewer ready instances than it should
+
+	schedule                  *cron.Schedule // nil if the job has none
 	latest                    *record.Deploy // the newest deploy, or nil
 	quarantine                *record.Quarantine
 	taskProblems, runProblems []api.Attention
@@ -83,7 +86,10 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 		}
 	})
 	if p := s.specs.Get(v.Deploy(r.Key, r.Deploy)); p != nil {
-		f.kind, f.scheduled = p.Spec.Kind, p.Schedule != nil
+		f.kind, f.schedule = p.Spec.Kind, p.Schedule
+	}
+	if f.tasks.Ready < wantedInstances(r, f) {
+		f.shortage = shortageOf(v, r)
 	}
 	latest := v.Deploy(r.Key, r.LastDeploy)
 	if isInProgress(latest) {

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -12,8 +13,9 @@ type JobStats struct {
 	CreatedAt   int64 // Unix ms
 	Wanted      int   // instances that should serve; 0 for a paused service
 	Tasks       api.Counts
-	Scheduled   bool
-	SucceededAt int64 // Unix ms; 0 if core has recorded no success
+	Production  bool
+	Schedule    *cron.Schedule // nil if the job has none
+	SucceededAt int64          // Unix ms; 0 if core has recorded no success
 	Attention   []api.Attention
 }
 
@@ -26,12 +28,10 @@ func (s *common) JobStats(yield func(JobStats) bool) {
 		}
 		f := s.factsOf(v, r)
 		out := JobStats{Job: r.Key, Kind: f.kind, CreatedAt: r.CreatedAt, Tasks: f.currentCounts(v, r),
-			Scheduled: f.scheduled, SucceededAt: r.Results.GetSucceededAt()}
+			Wanted: wantedInstances(r, f), Production: s.isProduction(r.Key),
+			Schedule: f.schedule, SucceededAt: r.Results.GetSucceededAt()}
 		if r.Workflow == "" {
 			out.Attention = s.attentionOf(v, r, f)
-		}
-		if f.kind == api.KindService && !r.Paused && !r.Removing {
-			out.Wanted = int(r.Instances)
 		}
 		return yield(out)
 	})

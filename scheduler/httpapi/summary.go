@@ -45,13 +45,17 @@ func (s clusterHandlers) getSummary(
 	return out, nil
 }
 
-// completeAttention merges the problems of repositories and deploy groups with the jobs' problems, and truncates the
-// list to the most urgent.
+// completeAttention merges the problems of repositories and deploy groups with those of jobs, and truncates the
+// problems and the impacts to the most urgent.
 func (s clusterHandlers) completeAttention(out *api.Summary, v *engine.View, c *caller) {
 	all := append(quarantineProblems(out.Quarantines), s.issuerProblems(v)...)
 	if s.Repositories != nil {
 		all = append(all, repositoryProblems(s.Repositories.List(v, c.asReader()))...)
 	}
+	for _, a := range all {
+		out.Impacts = append(out.Impacts, clusterImpact(a))
+	}
+	rankImpacts(out, c)
 	// Failed runs can be many, and must not displace an outage.
 	var runs []*api.Attention
 	for i, a := range out.Attention {
@@ -138,14 +142,17 @@ func (s clusterHandlers) sumJobs(out *api.Summary, v *engine.View, sees func(job
 		if f.deploying != nil {
 			deploying = append(deploying, f.deploying)
 		}
-		if r.Workflow == "" { // a workflow reports the problems of its internal jobs
-			out.Attention = append(out.Attention, s.attentionOf(v, r, f)...)
-		}
-		out.Jobs[f.state]++
-		out.Statuses[jobStatus(r, f)]++
 		team := &out.Teams[len(out.Teams)-1]
-		team.Jobs++
 		team.Used = resources(used)
+		if r.Workflow == "" { // lists hide internal jobs, and their workflow reports their problems
+			out.Jobs[f.state]++
+			out.Statuses[jobStatus(r, f)]++
+			team.Jobs++
+			if problems := s.attentionOf(v, r, f); len(problems) > 0 {
+				out.Attention = append(out.Attention, problems...)
+				out.Impacts = append(out.Impacts, s.impactOf(v, r, f, problems))
+			}
+		}
 		counts := f.currentCounts(v, r)
 		addCounts(&team.Tasks, counts)
 		addCounts(&out.Tasks, counts)

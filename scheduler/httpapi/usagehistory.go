@@ -135,6 +135,11 @@ func averageOf(p *rollup.Point) api.UsageAverage {
 	if out.Measured >= minMeasuredShare {
 		out.Used = new(amounts(p.UsedCPU, p.UsedMemory, covered*out.Measured))
 	}
+	if p.CountedTime > 0 {
+		out.Instances = &api.InstanceAverage{
+			Ready: roundTo(p.ReadyTime/p.CountedTime, 4), Wanted: roundTo(p.WantedTime/p.CountedTime, 4),
+		}
+	}
 	return out
 }
 

@@ -29,6 +29,8 @@ type RecorderOptions struct {
 	IsLeader func() bool
 	// Tasks returns a snapshot of the live state's tasks.
 	Tasks func() iter.Seq[*record.Task]
+	// Services yields the current instances of the services that want any. It may be nil.
+	Services iter.Seq[Instances]
 	// PastTasks yields at least the tasks that have left the live state and ended after a time. It is nil without a
 	// history.
 	PastTasks func(ctx context.Context, since int64, yield func(*record.Task)) error
@@ -186,6 +188,9 @@ func (r *Recorder) account(ctx context.Context) error {
 	if l := r.ledger; l != nil {
 		l.finished, l.measurements = append(l.finished, finished...), append(l.measurements, measurements...)
 		l.lateEnds = r.recentLateEnds(now)
+		if r.Services != nil {
+			l.addInstances(now-commitLag, r.Services)
+		}
 		l.advance(now-commitLag, tasks)
 		for _, b := range l.takeChanges(now) {
 			r.unsaved[b.Key] = b

@@ -83,6 +83,9 @@ type Sums struct {
 	RequestedCPU, RequestedMemory, UsedCPU, UsedMemory float64
 	// Observed is the wall time during which tasks were measured, however many there were.
 	Observed float64
+	// CountedTime is the wall time during which a service wanted instances, and they were counted. ReadyTime and
+	// WantedTime are their numbers multiplied by it.
+	CountedTime, ReadyTime, WantedTime float64
 
 	// The others leave out runs that have resources of their own, which say nothing about the job's.
 
@@ -108,9 +111,10 @@ func (s *Sums) Add(other *Sums) {
 }
 
 // fields returns the fields in their stored order. New ones go at the end.
-func (s *Sums) fields() [13]*float64 {
+func (s *Sums) fields() [16]*float64 {
 	return [...]*float64{&s.TaskTime, &s.MeasuredTime, &s.RequestedCPU, &s.RequestedMemory, &s.UsedCPU, &s.UsedMemory,
-		&s.Observed, &s.DefaultTime, &s.Runs, &s.PeakCPUs, &s.PeakMemory, &s.TimeWithPeak, &s.RunsWithPeak}
+		&s.Observed, &s.DefaultTime, &s.Runs, &s.PeakCPUs, &s.PeakMemory, &s.TimeWithPeak, &s.RunsWithPeak,
+		&s.CountedTime, &s.ReadyTime, &s.WantedTime}
 }
 
 // Jobs has the usage of jobs, by name.

@@ -1,0 +1,131 @@
+package httpapi
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// This file reduces the problems of each job to their impact, and ranks the impacts.
+
+// impactLevels lists the levels, the most severe first.
+var impactLevels = []api.ImpactLevel{
+	api.ImpactDown, api.ImpactDegraded, api.ImpactFailedChange, api.ImpactFailedRun, api.ImpactAtRisk,
+}
+
+func impactRank(l api.ImpactLevel) int { return slices.Index(impactLevels, l) }
+
+// impactOf returns the impact of a job's most severe problem. problems must not be empty.
+func (s *common) impactOf(v *engine.View, r *record.Job, f *jobFacts, problems []api.Attention) api.Impact {
+	out := api.Impact{Production: s.isProduction(r.Key), Kind: f.kind, More: len(problems) - 1}
+	out.Wanted = wantedInstances(r, f)
+	if out.Wanted > 0 {
+		out.Ready = f.currentCounts(v, r).Ready
+	}
+	for i, a := range problems {
+		if level := levelOf(a, &out, f); i == 0 || impactRank(level) < impactRank(out.Level) {
+			out.Level, out.Cause, out.Since = level, a, a.At
+		}
+	}
+	switch {
+	case f.shortage.task == nil:
+	case out.Level == api.ImpactDown:
+		out.Since = record.OptionalTime(f.shortage.last)
+	case out.Level == api.ImpactDegraded:
+		out.Since = record.OptionalTime(f.shortage.first)
+	}
+	return out
+}
+
+// levelOf returns the level of one problem of a job whose instances are counted in job.
+func levelOf(a api.Attention, job *api.Impact, f *jobFacts) api.ImpactLevel {
+	// A rollback has restored the old version, but any other failed deploy may have left instances down.
+	isFailedDeploy := a.Reason == api.AttentionDeployFailed &&
+		f.latest.GetState() != record.DeployState_DEPLOY_STATE_ROLLED_BACK
+	if job.Ready < job.Wanted && (explainsShortage(a) || isFailedDeploy) {
+		if job.Ready == 0 {
+			return api.ImpactDown
+		}
+		return api.ImpactDegraded
+	}
+	switch a.Reason {
+	case api.AttentionTasksFailing, api.AttentionCheckFailing:
+		if f.kind != api.KindService {
+			return api.ImpactFailedRun
+		}
+		if f.deploying != nil { // the old instances still serve
+			return api.ImpactFailedChange
+		}
+		return api.ImpactDegraded
+	case api.AttentionSidecarFailing, api.AttentionUnlisted, api.AttentionAgentsUncovered:
+		if job.Wanted > 0 {
+			return api.ImpactDegraded
+		}
+	case api.AttentionDeployFailed:
+		return api.ImpactFailedChange
+	case api.AttentionRunFailed, api.AttentionGroupFailed, api.AttentionRunMissed, api.AttentionRunBlocked,
+		api.AttentionRunLate:
+		return api.ImpactFailedRun
+	default:
+	}
+	return api.ImpactAtRisk
+}
+
+// clusterImpact returns the impact of a problem that belongs to no job.
+func clusterImpact(a api.Attention) api.Impact {
+	out := api.Impact{Level: api.ImpactAtRisk, Since: a.At, Cause: a}
+	if a.Reason == api.AttentionRepositoryFailing {
+		out.Level = api.ImpactFailedChange
+	}
+	return out
+}
+
+// rankImpacts counts the impacts of a summary, sorts them, and keeps the most urgent.
+func rankImpacts(out *api.Summary, c *caller) {
+	counts := make([]api.ImpactCount, len(impactLevels))
+	for _, impact := range out.Impacts {
+		count := &counts[impactRank(impact.Level)]
+		count.Level = impact.Level
+		count.Total++
+		if impact.Production {
+			count.Production++
+		}
+	}
+	out.ImpactCounts = slices.DeleteFunc(counts, func(c api.ImpactCount) bool { return c.Total == 0 })
+	slices.SortStableFunc(out.Impacts, compareImpacts)
+	out.Impacts = out.Impacts[:min(len(out.Impacts), maxSummaryAttention)]
+	for i := range out.Impacts {
+		cause := &out.Impacts[i].Cause
+		cause.Message = c.withoutPreemptor(cause.Message)
+	}
+}
+
+// compareImpacts orders by tier, then by level, then the newest first.
+func compareImpacts(a, b api.Impact) int {
+	began := func(i api.Impact) int64 {
+		if i.Since == nil {
+			return 0
+		}
+		return i.Since.UnixMilli()
+	}
+	return cmp.Or(cmp.Compare(impactTier(a), impactTier(b)), cmp.Compare(impactRank(a.Level), impactRank(b.Level)),
+		cmp.Compare(began(b), began(a)))
+}
+
+// impactTier puts outages before all else, since failed runs can be many. Problems of the cluster itself come next.
+func impactTier(i api.Impact) int {
+	switch {
+	case i.Level.IsOutage() && i.Production:
+		return 0
+	case i.Level.IsOutage():
+		return 1
+	case i.Cause.Job == "":
+		return 2
+	case i.Production:
+		return 3
+	}
+	return 4
+}
