@@ -61,7 +61,7 @@ func TestForeignCommands(t *testing.T) {
 		{"jobs -o wide", "REVISION"},
 		{"ps", "t-1"}, {"tasks web/prod/shop -o wide", "S7"},
 		{"nodes", "10.0.0.6"}, {"agents 10.0.0.7", "rack=r2"}, {"agents S7", "t-1"},
-		{"describe web/prod/shop", "replaced 1 time, counting deploys"},
+		{"describe web/prod/shop", "RESTARTS"},
 		{"validate -f " + file, "a/b/c"}, {"render -f " + file, "a/b/c"},
 		{"runs web/prod/shop", "perigee task list web/prod/shop"},
 	} {

@@ -12,7 +12,7 @@ import (
 // spec, or say that there is none yet.
 const (
 	instanceReady    = "ready"
-	instanceNotReady = "not ready" // running
+	instanceNotReady = "not ready" // running, but a check fails
 	instanceFailing  = "failing"   // failed, and will be retried
 	instanceToMove   = "outdated"
 	instanceBack     = "rolled back"
@@ -40,8 +40,10 @@ func instanceState(d *api.Deploy, p api.InstanceProgress) string {
 		return instanceToReturn
 	case !onTarget:
 		return instanceToMove
-	case p.Failures > 0 && p.State == "pending":
+	case p.Failures > 0 && (p.State == "pending" || p.State == "running"):
 		return instanceFailing
+	case p.State == "running" && p.Message == "":
+		return "starting"
 	case p.State == "running":
 		return instanceNotReady
 	case !slices.Contains(instanceStates, p.State): // the task ended and will be replaced

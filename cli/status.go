@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -84,15 +86,19 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 	if err != nil && !isNotFound(err) { // older schedulers have none
 		return err
 	}
-	if s, err := c.Summary(ctx, ""); err == nil {
-		status.Attention, status.AttentionOmitted = s.Attention, s.AttentionOmitted
-	} else if !isNotFound(err) {
+	summary, err := c.Summary(ctx, "")
+	if isNotFound(err) {
+		summary = new(api.Summary)
+	} else if err != nil {
 		return err
 	}
+	status.Attention, status.AttentionOmitted = summary.Attention, summary.AttentionOmitted
+	status.Impacts, status.ImpactCounts = summary.Impacts, summary.ImpactCounts
 	if s, err := c.Scheduler(ctx); err == nil { // otherwise the caller may not see schedulers
 		status.Firehose = s.Firehose
 	}
 	return o.show(status, func() {
+		printImpactCounts(o, summary.ImpactCounts)
 		ready := o.paint(green, "ready")
 		if status.NotReady != "" {
 			ready = o.paint(red, status.NotReady)
@@ -115,7 +121,7 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 		if problem := firehoseProblem(o, status.Firehose); problem != "" {
 			o.println(o.paint(yellow, problem))
 		}
-		printAttention(o, status.Attention, status.AttentionOmitted)
+		printImpacts(o, summary)
 		o.println()
 		printJobs(o, withoutTaskJobs(status.Jobs))
 	})
@@ -164,9 +170,11 @@ type overview struct {
 	NotReady string      `json:"not_ready,omitempty"`
 	Agents   []api.Agent `json:"agents"`
 	Jobs     []api.Job   `json:"jobs"`
-	// Attention and AttentionOmitted are those of api.Summary.
-	Attention        []api.Attention `json:"attention,omitempty"`
-	AttentionOmitted int             `json:"attention_omitted,omitempty"`
+	// These four are those of api.Summary.
+	Impacts          []api.Impact      `json:"impacts,omitempty"`
+	ImpactCounts     []api.ImpactCount `json:"impact_counts,omitempty"`
+	Attention        []api.Attention   `json:"attention,omitempty"`
+	AttentionOmitted int               `json:"attention_omitted,omitempty"`
 	// Held has the work that is held in the whole cluster.
 	Held []api.HeldWork `json:"held,omitempty"`
 	// Quarantines lists the quarantined jobs, deploy groups and repositories.
@@ -202,6 +210,7 @@ func taskSortKey(t *api.Task) string {
 }
 
 func printStatus(o *output, s *jobStatus) {
+	s.abbreviateRepeatedError()
 	j := s.Job
 	summary := []string{string(j.Kind), o.state(j.Status())}
 	if r := j.LastResult; r != nil && r.State == j.Status() {
@@ -227,21 +236,7 @@ func printStatus(o *output, s *jobStatus) {
 		o.printf("schedule %s (%s)%s; %s\n", sch.Schedule.Cron, sch.Schedule.Zone,
 			prefixed(": ", cron.Describe(sch.Schedule.Cron)), describeNextRun(o, j))
 	}
-	unconfirmed := unconfirmedNotes(j)
-	printSection(o, s.Tasks, []string{"NAME", "TASK", "STATE", "READY", "HOST", "PORTS", "SINCE", "NOTE"},
-		func(t api.Task) []string {
-			ready := ""
-			if t.Instance != nil {
-				ready = o.state(yesOrNo(t.Ready))
-			}
-			if t.Ready && unconfirmed[t.ID] != "" {
-				ready = "unknown"
-			}
-			return []string{
-				targetName(&t), t.ID, o.state(t.State), ready, t.Host, formatPairs(t.Ports), o.ago(stateSince(&t)),
-				joinNonEmpty("; ", unconfirmed[t.ID], liveTaskNote(o, &t)),
-			}
-		})
+	printLiveTasks(o, j, s.Tasks)
 	if len(j.Unconfirmed) > 0 {
 		o.println()
 		printUnconfirmed(o, j)
@@ -260,6 +255,67 @@ func printStatus(o *output, s *jobStatus) {
 				o.since(t.EndedAt), t.ID, targetName(&t), o.state(t.State), endReason(&t))
 		}
 	}
+}
+
+// minAbbreviatedError is the length from which `status` prints an error only once.
+const minAbbreviatedError = 40
+
+// abbreviateRepeatedError keeps the first mention of the newest failure's message, in the order of printStatus.
+// Problems, the deploy and each failed task all quote it.
+func (s *jobStatus) abbreviateRepeatedError() {
+	if len(s.Failures) == 0 || len(s.Failures[0].Message) < minAbbreviatedError {
+		return
+	}
+	var texts []*string
+	for i := range s.Job.Attention {
+		texts = append(texts, &s.Job.Attention[i].Message)
+	}
+	if d := s.Job.LatestDeploy; d != nil {
+		texts = append(texts, &d.Reason)
+	}
+	for i := range s.Failures {
+		texts = append(texts, &s.Failures[i].Message)
+	}
+	message, isShown := s.Failures[0].Message, false
+	for _, text := range texts {
+		if isShown {
+			*text = strings.ReplaceAll(*text, message, "the error above")
+		}
+		isShown = isShown || strings.Contains(*text, message)
+	}
+}
+
+func printLiveTasks(o *output, j *api.Job, tasks []api.Task) {
+	unconfirmed := unconfirmedNotes(j)
+	header := []string{"NAME", "TASK", "STATE", "ADDRESS", "SINCE", "NOTE"}
+	if j.Kind == api.KindService {
+		header = slices.Insert(header, 3, "READY", "RESTARTS")
+	}
+	printSection(o, tasks, header, func(t api.Task) []string {
+		row := []string{targetName(&t), t.ID, o.state(t.Status())}
+		if j.Kind == api.KindService {
+			ready := o.state(yesOrNo(t.Ready))
+			if t.Ready && unconfirmed[t.ID] != "" {
+				ready = "unknown"
+			}
+			row = append(row, ready, fmt.Sprint(t.Restarts))
+		}
+		return append(row, taskAddresses(&t), o.ago(stateSince(&t)),
+			joinNonEmpty("; ", unconfirmed[t.ID], liveTaskNote(o, &t)))
+	})
+}
+
+// taskAddresses returns the host and port for each of a task's ports, with their names if there are several.
+func taskAddresses(t *api.Task) string {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(t.Ports)) {
+		address := net.JoinHostPort(t.Host, fmt.Sprint(t.Ports[name]))
+		if len(t.Ports) > 1 {
+			address = name + "=" + address
+		}
+		all = append(all, address)
+	}
+	return cmp.Or(strings.Join(all, " "), t.Host)
 }
 
 // resumeHint returns the command that resumes a paused job. It needs a flag if the deploy is paused too.
@@ -298,22 +354,19 @@ func liveTaskNote(o *output, t *api.Task) string {
 		return "its health check fails: " + t.Check
 	case processProblem(t) != "":
 		return processProblem(t)
-	case t.Attempt > 1:
+	case t.Run != "" && t.Attempt > 1:
 		return attemptPhrase(t)
 	}
 	return ""
 }
 
-// attemptPhrase says how many tasks came before t. For an instance, every deploy adds one, so "attempt 10" would look
-// like a number of crashes.
+// attemptPhrase says how many tasks came before t. Every deploy adds an attempt to an instance, so only its restarts
+// are counted.
 func attemptPhrase(t *api.Task) string {
-	switch {
-	case t.Run != "":
+	if t.Run != "" {
 		return fmt.Sprintf("attempt %d", t.Attempt)
-	case t.Attempt <= 1:
-		return "first task"
 	}
-	return "replaced " + english.Count(int(t.Attempt)-1, "time") + ", counting deploys"
+	return english.Count(t.Restarts, "restart")
 }
 
 // endReason returns the reason why a task ended.

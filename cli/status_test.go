@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,4 +19,48 @@ func TestExplain_NamesFailingCredentials(t *testing.T) {
 	problem := api.Attention{Reason: api.AttentionCredentialsFailing, Message: "task 1 has an older executor"}
 	job := &api.Job{Attention: []api.Attention{problem}}
 	require.Equal(t, []string{"Its task 1 has an older executor."}, jobProblems(job))
+}
+
+func TestStatus_BeginsWithTheImpact(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/jobs": api.Page[api.Job]{}, "GET /v1/agents": api.Page[api.Agent]{},
+		"GET /readyz": api.Readiness{Ready: true},
+		"GET /v1/summary": api.Summary{
+			ImpactCounts: []api.ImpactCount{
+				{Level: api.ImpactDown, Total: 1, Production: 1}, {Level: api.ImpactFailedChange, Total: 2},
+			},
+			Impacts: []api.Impact{
+				{Level: api.ImpactDown, Wanted: 2, More: 1, Cause: api.Attention{Job: "web/prod/shop", Message: "oom"}},
+				{Level: api.ImpactFailedChange, Cause: api.Attention{Repository: "ops", Message: "bad file"}},
+			},
+		},
+	})
+	for _, args := range [][]string{{"status"}, {"status", "--cluster"}} {
+		code, out, errs := r.run(args...)
+		require.Zero(t, code, errs)
+		require.Regexp(t, `^1 down \(1 in production\), 2 failed changes\n`, out)
+		require.Regexp(t, `web/prod/shop +down, 0/2 ready +- +oom \(and 1 other problem\)
+  perigee explain web/prod/shop
+repository ops +failed change +- +bad file
+  perigee repository show ops
+and 1 more`, out)
+	}
+}
+
+func TestStatus_ShowsInstancesAndEachErrorOnce(t *testing.T) {
+	t.Parallel()
+	const job, message = "web/prod/shop", "fetch https://files.example.com/shop-7.tar.gz: 404 Not Found"
+	failed := api.Task{Job: job, Instance: new(0), State: "failed", Message: message, EndedAt: new(time.Now())}
+	code, out, errs := newFakeAPI(t, map[string]any{
+		"GET /v1/jobs/" + job: api.Job{Job: job, Kind: api.KindService, State: "waiting",
+			LatestDeploy: &api.Deploy{Number: 1, State: api.DeployFailed, Reason: "instance 0: " + message},
+			Attention:    []api.Attention{{Message: "1 task keeps failing: " + message}, {Message: message}}},
+		"GET /v1/jobs/" + job + "/tasks": api.Page[api.Task]{Items: []api.Task{failed, failed, failed,
+			{ID: "t-4", Job: job, Instance: new(0), State: "running", DetailedState: "failing", Restarts: 3,
+				Host: "host-1", Ports: map[string]uint32{"http": 31000}}}},
+	}).run("status", job)
+	require.Zero(t, code, errs)
+	require.Equal(t, 1, strings.Count(out, message), out)
+	require.Regexp(t, `t-4 +failing +no +3 +host-1:31000`, out)
 }

@@ -1,20 +1,73 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
 )
 
-// printAttention lists the problems of the cluster. omitted is how many more there are.
-func printAttention(o *output, all []api.Attention, omitted int) {
-	printSection(o, all, []string{"NEEDS ATTENTION", "SINCE", "PROBLEM"}, func(a api.Attention) []string {
-		return []string{o.paint(red, a.Subject()), o.since(a.At), a.Message}
-	})
+// printImpactCounts prints how many jobs are affected at each level, if any are.
+func printImpactCounts(o *output, counts []api.ImpactCount) {
+	var parts []string
+	for _, c := range counts {
+		parts = append(parts, o.paint(impactStyle(c.Level), c.String()))
+	}
+	if len(parts) > 0 {
+		o.println(strings.Join(parts, ", "))
+	}
+}
+
+func impactStyle(l api.ImpactLevel) textStyle {
+	if l.IsOutage() {
+		return red
+	}
+	return yellow
+}
+
+// printImpacts lists what needs attention in the scheduler's order, each with its cause and the next command.
+func printImpacts(o *output, s *api.Summary) {
+	impacts, omitted := s.Impacts, -len(s.Impacts)
+	for _, c := range s.ImpactCounts {
+		omitted += c.Total
+	}
+	if len(impacts) == 0 { // an older scheduler has only the problems
+		omitted = s.AttentionOmitted
+		for _, a := range s.Attention {
+			impacts = append(impacts, api.Impact{Since: a.At, Cause: a})
+		}
+	}
+	if len(impacts) == 0 {
+		return
+	}
+	t := o.table("NEEDS ATTENTION", "IMPACT", "SINCE", "CAUSE")
+	t.width = 0 // the end of a cause is often the error itself
+	for _, i := range impacts {
+		cause := i.Cause.Message
+		if i.More > 0 {
+			cause += " (and " + english.Count(i.More, "other problem") + ")"
+		}
+		t.add(i.Cause.Subject(), describeImpact(o, i), o.since(i.Since), cause)
+	}
+	lines := t.lines()
+	o.println("\n" + lines[0])
+	for n, i := range impacts {
+		o.println(lines[n+1])
+		o.println("  perigee " + detailsCommand(i.Kind, i.Cause))
+	}
 	if omitted > 0 {
 		o.printf("and %d more: `perigee job list --attention` lists all jobs with problems\n", omitted)
 	}
+}
+
+func describeImpact(o *output, i api.Impact) string {
+	text := cmp.Or(i.Level.Label(), "-")
+	if i.Level.IsOutage() {
+		text += fmt.Sprintf(", %d/%d ready", i.Ready, i.Wanted)
+	}
+	return o.paint(impactStyle(i.Level), text)
 }
 
 // printJobAttention prints the problems of a job, each with the command that shows its details.
@@ -31,6 +84,12 @@ func printJobAttention(o *output, j *api.Job) {
 
 func detailsCommand(kind api.Kind, a api.Attention) string {
 	switch {
+	case a.Reason == api.AttentionQuarantined:
+		return "quarantine list"
+	case a.Reason == api.AttentionIdentityFailing:
+		return "identity show"
+	case a.Repository != "":
+		return "repository show " + a.Repository
 	case a.Volume != "":
 		return "volume list " + a.Job
 	case a.Deploy != 0:

@@ -28,6 +28,7 @@ func showClusterStatus(ctx context.Context, o *output, c *client.Client, by stri
 }
 
 func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
+	printImpactCounts(o, s.ImpactCounts)
 	if s.Note != "" {
 		o.printf("%s; %s\n", english.Count(s.Agents.Total, "agent"), s.Note)
 	} else {
@@ -41,7 +42,7 @@ func printSummary(o *output, s *api.Summary, drains map[string]drainCounts) {
 	if tasks := formatCounts(s.Tasks, false); tasks != "" {
 		o.println("tasks: " + tasks)
 	}
-	printAttention(o, s.Attention, s.AttentionOmitted)
+	printImpacts(o, s)
 	printSection(o, s.Places, []string{strings.ToUpper(s.By), "AGENTS", "CPUS", "FREE", "MEMORY", "FREE", "DISK",
 		"FREE", "NOTE"}, func(p api.Place) []string {
 		total, free := p.Resources.Total, p.Resources.Free
@@ -91,7 +92,7 @@ func formatAgentCounts(n api.AgentCounts) string {
 }
 
 func formatCapacity(c api.Capacity) string {
-	return fmt.Sprintf("%s of %s cpus, %s of %s of memory and %s of %s of disk in use",
+	return fmt.Sprintf("%s of %s cpus, %s of %s of memory and %s of %s of disk allocated",
 		formatNumber(c.Used.CPUs), formatNumber(c.Total.CPUs), formatSize(c.Used.Memory), formatSize(c.Total.Memory),
 		formatSize(c.Used.Disk), formatSize(c.Total.Disk))
 }

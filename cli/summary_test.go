@@ -30,7 +30,7 @@ func TestStatus_Cluster(t *testing.T) {
 	require.Zero(t, code, errs)
 	require.Equal(t, []string{"GET /v1/summary?by=zone"}, r.requests)
 	require.Contains(t, out, "2 agents, 1 disconnected: 2.5 of 8 cpus, 512MiB of 16GiB of memory and 0B of 0B of "+
-		"disk in use\n3 jobs: 2 running, 1 waiting\ntasks: 4 running, 2 pending\n")
+		"disk allocated\n3 jobs: 2 running, 1 waiting\ntasks: 4 running, 2 pending\n")
 	require.Regexp(t, `ZONE +AGENTS +CPUS +FREE.*\nnorth +2 +8 +1.5 +16GiB +1GiB`, out)
 	require.Regexp(t, `web +3 +2.5 +512MiB`, out)
 	require.Regexp(t, `web/prod/shop +7 +in progress .* 1/3`, out)
