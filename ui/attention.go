@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"net/url"
 
 	"github.com/perigee-sched/perigee/api"
@@ -27,6 +28,46 @@ func attentionPath(a api.Attention) string {
 		return pathOf("ui/jobs", a.Job, "deploys", a.Deploy)
 	}
 	return ""
+}
+
+// nextStep is a link to the details of a problem.
+type nextStep struct{ Label, Path string }
+
+// nextStepOf returns where to look into a problem. The path is "" for a quarantined deploy group, which has no page.
+func nextStepOf(a api.Attention) nextStep {
+	step := nextStep{Path: attentionPath(a)}
+	switch {
+	case a.Reason == api.AttentionIdentityFailing:
+		step.Label = "Signing keys"
+	case a.Repository != "":
+		step.Label = "Repository"
+	case a.Volume != "":
+		step.Label = "Volumes"
+	case a.Group != "":
+		step.Label = "Failed runs"
+	case a.Run != "":
+		step.Label = "Run and logs"
+	case a.Reason == api.AttentionInstancesMissing: // a pending task has no logs
+		step = nextStep{"Instances", pathOf("ui/jobs", a.Job)}
+	case a.Task != "":
+		step.Label = "Task and logs"
+	case a.Deploy != 0:
+		step.Label = fmt.Sprintf("Deploy #%d", a.Deploy)
+	case a.Job != "":
+		step = nextStep{"Job", pathOf("ui/jobs", a.Job)}
+	}
+	return step
+}
+
+// impactTone returns the tone of a level, as in tones.
+func impactTone(l api.ImpactLevel) string {
+	switch {
+	case l == api.ImpactDown:
+		return "bad"
+	case l.IsOutage():
+		return "warn"
+	}
+	return "wait"
 }
 
 func runGroupPath(job, group string) string {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"html/template"
 	"maps"
+	"net"
 	"net/url"
 	"reflect"
 	"slices"
@@ -64,6 +65,9 @@ func (s *Server) templateFuncs() template.FuncMap {
 
 		"linkManual":    linkManual,
 		"attentionPath": attentionPath,
+		"nextStep":      nextStepOf,
+		"impactTone":    impactTone,
+		"address":       hostAndPort,
 		"runBar":        runBar,
 		"runLabel":      runLabel,
 		"stateLabel":    stateLabel,
@@ -82,6 +86,8 @@ func atLeast(items any, limit int) string {
 	}
 	return fmt.Sprint(n)
 }
+
+func hostAndPort(host string, port uint32) string { return net.JoinHostPort(host, fmt.Sprint(port)) }
 
 func escapeSegment(s string) string { return url.PathEscape(s) }
 
@@ -147,6 +153,7 @@ var tones = map[string]string{
 	"launching": "busy", "creating": "busy", "pending": "wait", "waiting": "wait",
 	"failed": "bad", "failing": "bad", "lost": "bad", "unreachable": "bad", "rolled_back": "bad", "missed": "bad",
 	"down": "bad", "error": "bad",
+	"unready":      "warn",
 	"rolling_back": "warn", "degraded": "warn", "killing": "warn", "stopping": "warn", "paused": "off",
 	"idle": "off", "standby": "off", "killed": "off", "cancelled": "off", "superseded": "off", "skipped": "off",
 	"removing": "off", "scaled_to_zero": "off",

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -9,8 +10,10 @@ import (
 
 // nowPage is an overview for the person on call.
 type nowPage struct {
-	Attention   []api.Attention
-	Omitted     int // problems that Attention leaves out
+	Impacts     []api.Impact
+	Counts      []api.ImpactCount
+	Omitted     int // impacts that are counted, but not listed
+	Jobs        int
 	Deploying   []api.Job
 	Pending     []api.JobPending
 	Barred      []api.Agent // agents that get no new tasks, although they are not held
@@ -25,8 +28,27 @@ type nowPage struct {
 
 // Well reports whether nothing needs attention.
 func (n *nowPage) Well() bool {
-	return len(n.Attention)+len(n.Pending)+len(n.Barred)+len(n.Down)+len(n.Works)+len(n.Quarantines) == 0 &&
+	return len(n.Impacts)+len(n.Pending)+len(n.Barred)+len(n.Down)+len(n.Works)+len(n.Quarantines) == 0 &&
 		n.Leader != nil && n.Leader.SlowMaster == ""
+}
+
+func (n *nowPage) setImpacts(s *api.Summary) {
+	n.Impacts, n.Counts, n.Omitted = s.Impacts, s.ImpactCounts, -len(s.Impacts)
+	for _, c := range s.ImpactCounts {
+		n.Omitted += c.Total
+	}
+	for _, count := range s.Jobs {
+		n.Jobs += count
+	}
+}
+
+// Unlisted returns the jobs with pending tasks that are not listed as outages.
+func (n *nowPage) Unlisted() []api.JobPending {
+	return slices.DeleteFunc(slices.Clone(n.Pending), func(p api.JobPending) bool {
+		return slices.ContainsFunc(n.Impacts, func(i api.Impact) bool {
+			return i.Cause.Job == p.Job && i.Level.IsOutage()
+		})
+	})
 }
 
 func (s *Server) addNowPages() {
@@ -47,7 +69,7 @@ func (s *Server) addNowPages() {
 			return "", nil, err
 		}
 		n.Agents, n.Works, n.Quarantines = summary.Agents.Total, summary.Holds, summary.Quarantines
-		n.Attention, n.Omitted = withoutQuarantines(summary.Attention), summary.AttentionOmitted
+		n.setImpacts(summary)
 		if summary.Agents.Inactive+summary.Agents.Barred > 0 {
 			agents, err := v.Agents(ctx)
 			if err != nil {

@@ -57,7 +57,7 @@ func (v *visit) loadJobUsage(j *api.Job) *jobUsage {
 		u.Problem = "it takes too long to read: try again later"
 	case err != nil:
 		u.Problem = problemText(err)
-	case !slices.ContainsFunc(h.Points, func(p api.UsageAverage) bool { return p.Tasks > 0 }):
+	case !slices.ContainsFunc(h.Points, func(p api.UsageAverage) bool { return p.Tasks > 0 || p.Instances != nil }):
 	case j.Kind == api.KindService:
 		u.Charts, u.MoreDeploys = chartsOf(h, "Instances"), h.MoreDeploys
 	case j.Kind == api.KindWorkflow:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html/template"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,6 +24,8 @@ type chart struct {
 type quantity struct {
 	name       string
 	area, line func(*api.UsageAverage) (float64, bool)
+	lineName   string // what the line shows
+	isCount    bool   // the axis has whole numbers
 	format     func(float64) string
 	unit       func(top float64) float64 // in which the top of the axis is a round number
 }
@@ -30,6 +33,7 @@ type quantity struct {
 // chartsOf draws the usage of a job. tasks is the name of its tasks: instances or runs.
 func chartsOf(h *api.UsageHistory, tasks string) []chart {
 	ofAmounts := func(q quantity, of func(api.CPUsAndMemory) float64) quantity {
+		q.lineName = "requested"
 		q.line = func(p *api.UsageAverage) (float64, bool) { return of(p.Requested), true }
 		q.area = func(p *api.UsageAverage) (float64, bool) {
 			if p.Used == nil {
@@ -48,12 +52,33 @@ func chartsOf(h *api.UsageHistory, tasks string) []chart {
 		ofAmounts(quantity{name: "Memory", unit: binary,
 			format: func(n float64) string { return formatBytes(api.Bytes(n)) }},
 			func(a api.CPUsAndMemory) float64 { return float64(a.Memory) }),
-		{name: tasks, format: formatAverage, unit: one,
-			area: func(p *api.UsageAverage) (float64, bool) { return p.Tasks, true }},
+		taskQuantity(h, tasks),
 	} {
 		all = append(all, chart{q.name, q.summary(h), plot{q, h, q.top(h)}.draw()})
 	}
 	return all
+}
+
+// taskQuantity describes the ready and wanted instances of a service. Where none are recorded, it counts the tasks on
+// agents.
+func taskQuantity(h *api.UsageHistory, name string) quantity {
+	q := quantity{name: name, isCount: true, format: formatAverage, unit: func(float64) float64 { return 1 }}
+	if !slices.ContainsFunc(h.Points, func(p api.UsageAverage) bool { return p.Instances != nil }) {
+		q.area = func(p *api.UsageAverage) (float64, bool) { return p.Tasks, true }
+		return q
+	}
+	of := func(value func(*api.InstanceAverage) float64) func(*api.UsageAverage) (float64, bool) {
+		return func(p *api.UsageAverage) (float64, bool) {
+			if p.Instances == nil {
+				return 0, p.Tasks == 0 // it wanted none, or an earlier version did not count them
+			}
+			return value(p.Instances), true
+		}
+	}
+	q.name, q.lineName = "Ready instances", "wanted"
+	q.area = of(func(n *api.InstanceAverage) float64 { return n.Ready })
+	q.line = of(func(n *api.InstanceAverage) float64 { return n.Wanted })
+	return q
 }
 
 // formatAverage keeps two digits of the small averages that short runs have.
@@ -84,13 +109,14 @@ func (q quantity) summary(h *api.UsageHistory) string {
 		p := &h.Points[i]
 		from, to := span(h, p)
 		weight := to.Sub(from).Seconds()
-		recorded += weight
 		if a, ok := q.area(p); ok {
 			area, seconds = area+a*weight, seconds+weight
 		}
-		if q.line != nil {
-			l, _ := q.line(p)
-			line += l * weight
+		if q.line == nil {
+			continue
+		}
+		if l, ok := q.line(p); ok {
+			line, recorded = line+l*weight, recorded+weight
 		}
 	}
 	switch {
@@ -122,7 +148,7 @@ func (q quantity) top(h *api.UsageHistory) float64 {
 	unit := q.unit(highest)
 	unit *= math.Pow10(int(math.Floor(math.Log10(highest / unit))))
 	for _, n := range []float64{1.2, 1.6, 2, 2.4, 3, 4, 6, 8} {
-		splitsTasks := q.line == nil && unit == 1 && math.Mod(n, 2) != 0
+		splitsTasks := q.isCount && unit == 1 && math.Mod(n, 2) != 0
 		if n*unit >= highest && !splitsTasks {
 			return n * unit
 		}
@@ -236,8 +262,9 @@ func (p plot) drawTooltips(b *strings.Builder) {
 			text = p.format(v)
 		}
 		if p.line != nil {
-			requested, _ := p.line(point)
-			text += ", " + p.format(requested) + " requested"
+			if v, ok := p.line(point); ok {
+				text += ", " + p.format(v) + " " + p.lineName
+			}
 		}
 		from, to := span(p.UsageHistory, point)
 		fmt.Fprintf(b, `<rect x="%g" width="%.1f" height="100"><title>%s: %s</title></rect>`,

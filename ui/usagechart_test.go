@@ -48,3 +48,17 @@ func TestCharts_AverageRequestsOverAllRecordedTime(t *testing.T) {
 	h.Points = h.Points[:1]
 	require.Equal(t, "0.000041 of 1 on average", chartsOf(h, "Runs")[0].Summary)
 }
+
+// During an outage, the tasks are on agents, and none is ready.
+func TestCharts_ShowReadyAgainstWanted(t *testing.T) {
+	from := time.Date(2026, 11, 21, 2, 0, 0, 0, time.UTC)
+	c := chartsOf(&api.UsageHistory{Step: api.Duration(time.Minute),
+		Period: api.UsagePeriod{From: from, To: from.Add(2 * time.Minute), Since: &from},
+		Points: []api.UsageAverage{
+			{At: from, Tasks: 2, Instances: &api.InstanceAverage{Ready: 2, Wanted: 2}},
+			{At: from.Add(time.Minute), Tasks: 2, Instances: &api.InstanceAverage{Wanted: 2}},
+		}}, "Instances")[2]
+	require.Equal(t, "Ready instances: 1 of 2 on average", c.Name+": "+c.Summary)
+	require.Contains(t, c.SVG, `class="used" d="M0 50.0H500V100.0H1000"`)
+	require.Contains(t, c.SVG, "0, 2 wanted")
+}

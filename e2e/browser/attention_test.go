@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -48,6 +49,11 @@ sidecars: [{name: shipper, command: exit 1}]
 			return strings.Contains(b.Text(), crashLoop)
 		})
 	}
+
+	w.Await(shop, "the degraded service comes before the failed build", func() bool {
+		b.Open("/ui")
+		return regexp.MustCompile(`(?s)1 degraded.*1 failed run.*` + crashLoop + `.*` + failure).MatchString(b.Text())
+	})
 
 	w.Must("deploy", w.JobFile("tests", testsFile+"exit 0\n"))
 	w.Must("rerun", tests, "--group", "b1", "--wait")

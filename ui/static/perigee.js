@@ -9,13 +9,16 @@ import { queryOf } from './times.js';
 const relative = new Intl.RelativeTimeFormat(undefined, { numeric: 'always', style: 'narrow' });
 const exact = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
 
-/** @param {number} seconds from now, negative in the past */
+/**
+ * Truncates to the largest unit, as the command line does.
+ * @param {number} seconds from now, negative in the past
+ */
 function inWords(seconds) {
   const size = Math.abs(seconds);
-  if (size < 60) return relative.format(Math.round(seconds), 'second');
-  if (size < 3600) return relative.format(Math.round(seconds / 60), 'minute');
-  if (size < 48 * 3600) return relative.format(Math.round(seconds / 3600), 'hour');
-  return relative.format(Math.round(seconds / 86400), 'day');
+  if (size < 60) return relative.format(Math.trunc(seconds), 'second');
+  if (size < 3600) return relative.format(Math.trunc(seconds / 60), 'minute');
+  if (size < 48 * 3600) return relative.format(Math.trunc(seconds / 3600), 'hour');
+  return relative.format(Math.trunc(seconds / 86400), 'day');
 }
 
 /**
