@@ -123,6 +123,11 @@ func awaitGroup(ctx context.Context, o *output, c *client.Client, g *api.DeployG
 		if err := awaitScaledMembers(ctx, o, c, end, timeout); err != nil {
 			return errors.Join(err, o.show(end, nil))
 		}
+		for _, m := range end.Members {
+			if m.Deploy != 0 {
+				warnOfUnreachablePorts(ctx, o, c, m.Job, m.Deploy)
+			}
+		}
 		return errors.Join(o.show(end, func() {
 			o.printf("Group %s %s: %s, in %s.\n", end.ID, o.state(outcomePhrase(string(end.State))),
 				english.Count(len(end.Members), "job"), o.elapsed(&end.CreatedAt, end.EndedAt))

@@ -39,6 +39,9 @@ func reportDeployOutcome(
 		if !o.isJSON() {
 			printDeployEnd(o, end)
 		}
+		if end.State == api.DeploySucceeded {
+			warnOfUnreachablePorts(ctx, o, c, end.Job, end.Number)
+		}
 		return nil
 	}
 	if isPausedOnFailure(end) {
