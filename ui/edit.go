@@ -95,6 +95,9 @@ func (s *Server) handleEdit(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		if r.PostFormValue("do") != "deploy" {
 			err = v.post("/v1/jobs/"+v.job()+"/plan", spec, &p.Plan)
+			if err == nil {
+				p.Plan.Changes = withJSONValues(p.Plan.Changes)
+			}
 		} else if p.Confirm != "" && strings.TrimSpace(r.PostFormValue("confirm")) != p.Confirm {
 			err = &api.Problem{
 				Title: "Not confirmed", Detail: "Type " + p.Confirm + " to confirm: preview the changes again.",
