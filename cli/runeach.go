@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
@@ -46,14 +45,15 @@ func readEach(arg string, in io.Reader) ([]eachRow, error) {
 	if data, err = strict.ToUTF8(data); err != nil {
 		return nil, usageErrorf("--each %s: %v", arg, err)
 	}
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
 	var rows []eachRow
 	if perLine {
-		for i, line := range slices.Collect(strings.Lines(string(data))) {
-			if line = strict.TrimLineEnding(line); strings.TrimSpace(line) != "" {
+		for i, line := range strings.Split(text, "\n") {
+			if !isBlank(line) {
 				rows = append(rows, eachRow{map[string]string{name: line}, fmt.Sprintf("%s:%d", file, i+1)})
 			}
 		}
-	} else if rows, err = readTable(file, data); err != nil {
+	} else if rows, err = readTable(file, text); err != nil {
 		return nil, usageErrorf("--each %s: %v", arg, err)
 	}
 	if len(rows) == 0 {
@@ -62,58 +62,18 @@ func readEach(arg string, in io.Reader) ([]eachRow, error) {
 	return rows, nil
 }
 
-// readTable reads a table in CSV, whose columns are separated by commas, semicolons or tabs.
-func readTable(file string, data []byte) ([]eachRow, error) {
-	r := csv.NewReader(bytes.NewReader(data))
-	first, _, _ := bytes.Cut(data, []byte("\n"))
-	for _, separator := range ";\t" {
-		if !bytes.ContainsRune(first, ',') && bytes.ContainsRune(first, separator) {
-			r.Comma = separator
-		}
-	}
-	names, err := r.Read()
-	if errors.Is(err, io.EOF) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	for i, name := range names {
-		if names[i] = strings.TrimSpace(name); names[i] == "" || slices.Contains(names[:i], names[i]) {
-			return nil, fmt.Errorf("the first line must name the parameter of each column once, and column %d is %q",
-				i+1, names[i])
-		}
-	}
-	var rows []eachRow
-	for {
-		row, err := r.Read()
-		if errors.Is(err, io.EOF) {
-			return rows, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		run := make(map[string]string, len(names))
-		for i, value := range row {
-			run[names[i]] = value
-		}
-		line, _ := r.FieldPos(0)
-		rows = append(rows, eachRow{run, fmt.Sprintf("%s:%d", file, line)})
-	}
-}
-
 // newRun returns the run of a row. Its values replace those of the flags, except for empty resources.
 func (row eachRow) newRun(run api.NewRun) (api.NewRun, error) {
 	parameters := map[string]string{}
 	maps.Copy(parameters, run.Parameters)
 	var own api.RunResources
 	for _, column := range slices.Sorted(maps.Keys(row.values)) {
-		name, isResource := strings.CutPrefix(column, "resources.") // the names of parameters have no dots
+		name, isResource := strings.CutPrefix(column, resourcePrefix) // the names of parameters have no dots
 		switch value := row.values[column]; {
 		case !isResource:
 			parameters[column] = value
 		case strings.TrimSpace(value) != "":
-			if err := own.Set(name, value); err != nil {
+			if err := own.Set(name, withDecimalPoint(value)); err != nil {
 				return run, fmt.Errorf("%s: %s: %w", row.source, column, err)
 			}
 		}
@@ -128,6 +88,7 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	if err != nil {
 		return err
 	}
+	normalizeFloats(ctx, c, job, rows)
 	if run.Group == "" {
 		run.Group = defaultRunGroupName(a.now())
 	}
@@ -147,6 +108,25 @@ func startEach(ctx context.Context, a *app, c *client.Client, job string, run ap
 	err = newRunGroupWatch(a.output, c, job, run.Group).reportStarted(ctx, ids, f.wait)
 	return explainTimeout(err, ctx, "the runs of group %s have not finished after %s; they continue",
 		run.Group, f.timeout)
+}
+
+// normalizeFloats replaces decimal commas in the values of float parameters. Other values are text, and stay as they are.
+func normalizeFloats(ctx context.Context, c *client.Client, job string, rows []eachRow) {
+	parameters := sync.OnceValue(func() map[string]api.Parameter {
+		j, err := c.Job(ctx, job)
+		if err != nil || j.Spec == nil {
+			return nil // the scheduler rejects a float with a comma
+		}
+		return j.Spec.Parameters
+	})
+	for _, row := range rows {
+		for column, value := range row.values {
+			number := withDecimalPoint(value)
+			if number != value && parameters()[column].Type == api.ParameterFloat {
+				row.values[column] = number
+			}
+		}
+	}
 }
 
 // runLocation matches the location of a run in a request.
