@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Hours formats a number of hours with at least three significant digits, down to a ten-thousandth.
@@ -76,10 +77,19 @@ func WriteCSV(w io.Writer, totals *api.UsageTotals) error {
 	return csv.NewWriter(w).WriteAll(rows)
 }
 
-// asText keeps a spreadsheet from evaluating a cell as a formula. Valid names never need it, but the command line
-// cannot know that a response has only those.
+const monthPattern = `(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|` +
+	`nov(ember)?|dec(ember)?)`
+
+// changedBySpreadsheets matches the names that a spreadsheet shows as something else: as a rounded number or one without
+// its zeros, or as a date. A plain number stays the same.
+var changedBySpreadsheets = lazyregexp.New(`^(0\d+|\d{12,}|\d+e-?\d+|\d+-\d+(-\d+)?|` +
+	monthPattern + `-?\d+|\d+-?` + monthPattern + `(-?\d+)?)$`)
+
+// asText keeps a spreadsheet from converting a cell, or evaluating it as a formula. No valid name is a formula, but the
+// command line cannot know that a response has only those.
 func asText(cell string) string {
-	if cell != "" && strings.ContainsAny(cell[:1], "=+-@\t\r\n") {
+	isFormula := cell != "" && strings.ContainsAny(cell[:1], "=+-@\t\r\n")
+	if isFormula || changedBySpreadsheets().MatchString(cell) {
 		return "'" + cell
 	}
 	return cell

@@ -41,3 +41,12 @@ func TestHours(t *testing.T) {
 		require.Equal(t, want, Hours(n))
 	}
 }
+
+func TestAsText_GuardsOnlyNamesThatASpreadsheetWouldChange(t *testing.T) {
+	for _, team := range []string{"007", "1e5", "dec-1", "march1", "1-2", "2026-01-02", "3-sep", "1234567890123456"} {
+		require.Equal(t, "'"+team, asText(team))
+	}
+	for _, team := range []string{"web", "4711", "0", "marketing-1", "may", "007/prod/web"} {
+		require.Equal(t, team, asText(team))
+	}
+}
