@@ -191,3 +191,24 @@ func testSingularity_KnowsTheLastThousandDeploys(t *testing.T) {
 	deploy(1)
 	require.Contains(t, p.singularity(http.StatusNotFound, "GET", first, ""), "Couldn't find deploy d1")
 }
+
+func TestSingularity_LeavesAServiceAutoscaled(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		p := beginGroupWithTaskTime(t, 0, 0).start(withSingularity)
+		const job = "alpha/prod/web"
+		_, err := p.PutJob(t.Context(), specOf(t, job, `{"kind":"service","command":"serve",
+			"resources":{"cpus":0.1,"memory":"64MiB"},"labels":{"singularity.request":"Web"},
+			"autoscale":{"min":2,"max":5,"cpu":"70%"}}`), client.PutOptions{})
+		require.NoError(t, err)
+
+		p.singularity(http.StatusOK, http.MethodPost, "/requests", `{"id":"Web","requestType":"SERVICE"}`)
+		j, err := p.Job(t.Context(), job)
+		require.NoError(t, err)
+		require.NotNil(t, j.Spec.Autoscale)
+		require.Equal(t, 2, j.Instances)
+
+		p.singularity(http.StatusOK, http.MethodPut, "/requests/request/Web/scale", `{"instances":4}`)
+		require.Contains(t, p.singularity(http.StatusConflict, http.MethodDelete, "/requests/request/Web/scale", ""),
+			"change autoscale.min")
+	})
+}

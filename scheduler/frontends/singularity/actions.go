@@ -112,6 +112,9 @@ func (c *call) keepChange() (any, error) {
 			err = reject(http.StatusNotFound, "%s has no expiring %s", c.pathVar("request"), action)
 		case action == api.TimedPause:
 			_, err = c.PauseJob(c.Context(), j.Job, j.PauseReason, client.WriteOptions{})
+		case j.Spec.Autoscale != nil:
+			err = reject(http.StatusConflict, "%s is autoscaled, so every scale expires: "+
+				"change autoscale.min in the job %s instead", c.pathVar("request"), j.Job)
 		default:
 			_, err = c.ScaleJob(c.Context(), j.Job, j.Instances, client.WriteOptions{})
 		}

@@ -143,8 +143,10 @@ func (c *call) mergeRequest(j *api.Job, req *migrate.Request) (*api.Spec, error)
 	}
 	spec.Instances, spec.PerAgent = after.Instances, after.PerAgent && !isPlaceholder(j)
 	isOverridden := slices.ContainsFunc(j.Timed, func(t api.TimedAction) bool { return t.Action == api.TimedScale })
-	if (spec.Autoscale != nil || isOverridden) && after.Instances != nil && *after.Instances == j.Instances {
-		spec.Instances = nil // the client repeats the current number
+	repeatsCurrent := after.Instances != nil && *after.Instances == j.Instances
+	leavesToAutoscaler := spec.Autoscale != nil && (req.Instances == nil || repeatsCurrent)
+	if leavesToAutoscaler || (isOverridden && repeatsCurrent) {
+		spec.Instances = nil
 	}
 	setIfChanged(&spec.Owners, before.Owners, after.Owners)
 	setIfChanged(&spec.Labels, before.Labels, after.Labels)
