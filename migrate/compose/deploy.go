@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,8 +18,9 @@ import (
 
 // The resources of a service that has no limits. Compose had none, and Mesos needs some.
 const (
-	defaultCPUs   = 0.25
-	defaultMemory = 512 * api.MiB
+	defaultCPUs    = 0.25
+	defaultMemory  = 512 * api.MiB
+	minOutsideHeap = 256 * api.MiB // for the code, threads and buffers of a runtime
 )
 
 func (s *service) deploy() *types.DeployConfig { return cmp.Or(s.config.Deploy, &types.DeployConfig{}) }
@@ -34,12 +36,35 @@ func (s *service) setResources() {
 	memory := api.Bytes(cmp.Or(limits.MemoryBytes, c.MemLimit))
 	if memory <= 0 {
 		memory = max(defaultMemory, api.Bytes(cmp.Or(reserved.MemoryBytes, c.MemReservation)))
-		s.AddNote(migrate.Changed, "memory", "the service had no limit, and is now killed above %s: set "+
-			"`resources.memory`", memory)
+		reason := ""
+		if heap := s.heapSize(); heap > 0 {
+			memory, reason = max(memory, heap+max(heap/2, minOutsideHeap)), ", which leaves room for its heap"
+		}
+		s.AddNote(migrate.Changed, "memory", "the service had no limit, and is now killed above %s%s: set "+
+			"`resources.memory`", memory, reason)
 	}
 	s.Spec.Resources = api.Resources{
 		CPUs: max(0.01, math.Round(1000*cpus)/1000), Memory: (memory + api.MiB - 1) / api.MiB * api.MiB,
 	}
+}
+
+// heapOption matches the options with which Java and Node.js size their heap. Those of Node.js are in MiB.
+var heapOption = regexp.MustCompile(
+	`(?:-Xm[xs]|-XX:MaxHeapSize=)(\d{1,12})([kKmMgG]?)\b|--max[-_]old[-_]space[-_]size[= ](\d{1,7})\b`)
+
+// heapSize returns the largest heap that the command or a variable asks for, or 0.
+func (s *service) heapSize() (size api.Bytes) {
+	units := map[string]float64{"": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30}
+	words := slices.Concat(s.config.Entrypoint, s.config.Command, s.config.Environment.ToMapping().Values())
+	for _, match := range heapOption.FindAllStringSubmatch(strings.Join(words, " "), -1) {
+		digits, unit := match[1], strings.ToLower(match[2])
+		if digits == "" {
+			digits, unit = match[3], "m"
+		}
+		number, _ := strconv.ParseFloat(digits, 64) // it has only digits
+		size = max(size, api.Bytes(min(number*units[unit], 1<<50)))
+	}
+	return size
 }
 
 func (s *service) setDeploy() {
@@ -61,15 +86,45 @@ func (s *service) setDeploy() {
 	if d.UpdateConfig != nil {
 		s.setUpdate(d.UpdateConfig)
 	}
-	policy := s.config.Restart
-	if d.RestartPolicy != nil {
-		policy = d.RestartPolicy.Condition
+}
+
+// isServer reports whether the service evidently waits for requests, and so is not meant to exit.
+func (s *service) isServer() bool {
+	return len(s.config.Ports) > 0 || s.isAddressed || s.isKnownServer()
+}
+
+// reportRestart asks about a service that Compose would not have started again after it succeeded.
+func (s *service) reportRestart() {
+	at, policy := "restart", s.config.Restart
+	if p := s.deploy().RestartPolicy; p != nil {
+		at, policy = "deploy.restart_policy.condition", cmp.Or(p.Condition, "any")
+		if policy == "any" && p.MaxAttempts != nil { // it does not repeat forever either
+			policy = types.RestartPolicyOnFailure
+		}
 	}
-	switch policy {
-	case "":
-		s.AddNote(migrate.Changed, "restart", restartDetail)
-	case types.RestartPolicyNo, "none":
-		s.AddNote(migrate.Decide, "restart", restartDetail)
+	always := []string{types.RestartPolicyAlways, types.RestartPolicyUnlessStopped, "any"}
+	if s.Spec.Kind != api.KindService || slices.Contains(always, policy) {
+		return
+	}
+	if isNever := policy == types.RestartPolicyNo || policy == "none"; s.isServer() && !isNever {
+		s.AddNote(migrate.Changed, at, restartDetail)
+		return
+	}
+	s.Notes = slices.DeleteFunc(s.Notes, func(n migrate.Note) bool {
+		return n.Subject == "restart" && n.Detail == restartDetail // the schema's note
+	})
+	s.AddNote(migrate.Decide, "restart", "**the command runs again whenever it exits**, even with status 0. If it "+
+		"must run once, add `deploy: {mode: replicated-job}` to the Compose service, for a job of `kind: batch`; "+
+		"otherwise write `restart: always` as its only policy. Then import again")
+}
+
+// avoidOverlap stops the old task before a deploy starts the new one, as Compose does, if two at once could repeat
+// work or damage data. Persistent volumes have that effect anyway.
+func (s *service) avoidOverlap() {
+	spec := s.Spec
+	writesToAgent := slices.ContainsFunc(spec.Volumes, func(v api.Volume) bool { return v.Host != "" && !v.ReadOnly })
+	if spec.Kind == api.KindService && spec.Update == nil && !spec.IsStateful() && (writesToAgent || !s.isServer()) {
+		s.try("deploy", func() { spec.Update = &api.Update{StopFirst: true} })
 	}
 }
 

@@ -2,8 +2,6 @@ package compose
 
 import (
 	"cmp"
-	"errors"
-	"io/fs"
 	"maps"
 	"path"
 	"path/filepath"
@@ -18,33 +16,16 @@ import (
 	"github.com/perigee-sched/perigee/migrate"
 )
 
-// addEnvironment reads env_file and environment. The job must have its secret files.
-func (s *service) addEnvironment() error {
-	variables, values := s.project.variables, map[string]string{}
-	for _, file := range s.config.EnvFiles {
-		switch err := variables.readFile(file, values); {
-		case !errors.Is(err, fs.ErrNotExist) && err != nil:
-			return err
-		case err != nil && bool(file.Required):
-			s.AddNote(migrate.Missing, "env_file", "%s does not exist, so the job lacks its variables: create it, and "+
-				"import again", s.project.relative(file.Path))
-		case err != nil:
-			s.AddNote(migrate.Ignored, "env_file", "%s is optional, and does not exist", s.project.relative(file.Path))
-		}
-	}
+// addEnvironment adds the resolved variables. The job must have its secret files.
+func (s *service) addEnvironment() {
 	for _, name := range slices.Sorted(maps.Keys(s.config.Environment)) {
 		if value := s.config.Environment[name]; value != nil {
-			values[name] = *value
-			continue
+			s.addVariable(name, *value)
+		} else {
+			s.AddNote(migrate.Decide, "environment."+name,
+				"has no value, and is left out: pass it with `--env %s=VALUE`", name)
 		}
-		delete(values, name)
-		s.AddNote(migrate.Decide, "environment."+name,
-			"has no value, and is left out: pass it with --env or --env-file")
 	}
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		s.addVariable(name, values[name])
-	}
-	return nil
 }
 
 func (s *service) addVariable(name, value string) {
@@ -63,15 +44,16 @@ func (s *service) addVariable(name, value string) {
 	default:
 		migrate.Put(&spec.Env, name, value)
 		if looksSecret(name, value) {
-			s.AddNote(migrate.Decide, at, "looks like a secret: move it to `secrets` before you commit the file")
+			s.AddNote(migrate.Decide, at, "looks like a secret: before you commit the file, replace it with "+
+				"`secrets: {%[1]s: \"%[2]s#%[1]s\"}`, and run `perigee secret set %[3]s/%[2]s %[1]s=-`", name,
+				s.secretName(), s.team())
 		}
 	}
 }
 
 // addStoredSecret adds a reference to a field of the job's own secret, which the user has to store.
 func (s *service) addStoredSecret(at, name string, ref api.Secret, reason string) {
-	_, stage, job := api.JobKey(s.Spec.Job).Split()
-	stored := normalize(stage + "-" + job) // a team's secrets have no stages
+	stored := s.secretName()
 	ref.From = stored + "#" + name
 	if _, taken := s.Spec.Secrets[name]; taken {
 		s.AddNote(migrate.Missing, at, "is left out: `secrets` has a file with this name already")
@@ -79,6 +61,12 @@ func (s *service) addStoredSecret(at, name string, ref api.Secret, reason string
 		s.AddNote(migrate.Prepare, at, "%s: store it with `perigee secret set %s/%s %s=-`", reason, s.team(), stored,
 			name)
 	}
+}
+
+// secretName returns the name of the job's own secret. It includes the stage, since a team's secrets have no stages.
+func (s *service) secretName() string {
+	_, stage, job := api.JobKey(s.Spec.Job).Split()
+	return normalize(stage + "-" + job)
 }
 
 func secretPath(ref types.ServiceSecretConfig) string {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -33,7 +34,7 @@ func (s *service) addProjectMount(at string, v types.ServiceVolumeConfig) (addFi
 	source := s.project.relative(v.Source)
 	files, err := s.project.readFiles(source, v.Target)
 	// Docker creates a missing source as a directory, which is how many projects keep their data.
-	isMissingDirectory := errors.Is(err, fs.ErrNotExist) && !hasFileExtension(source)
+	isMissingDirectory := errors.Is(err, fs.ErrNotExist) && !looksLikeFile(source)
 	switch {
 	case !v.ReadOnly && (isMissingDirectory || err == nil && len(files) == 0):
 		s.addPersistentVolume(at, source, v)
@@ -58,7 +59,15 @@ func (s *service) addProjectMount(at string, v types.ServiceVolumeConfig) (addFi
 	return func() {}
 }
 
-func hasFileExtension(name string) bool { return path.Ext(name) != "" && path.Ext(name) != ".d" }
+var (
+	fileName      = regexp.MustCompile(`.\.[A-Za-z]\w*$|^\.(env|ht\w+|\w+rc|pgpass|\w*config)$`)
+	directoryName = regexp.MustCompile(`\.(d|\w*data)$|^\.config$`)
+)
+
+// looksLikeFile guesses whether a missing path was meant to be a file, such as app.ini, unlike .pgdata or conf.d.
+func looksLikeFile(name string) bool {
+	return fileName.MatchString(path.Base(name)) && !directoryName.MatchString(path.Base(name))
+}
 
 // readFiles returns a file of the project, or those in a directory, by their paths in the container. It follows no
 // link out of the project's directory.

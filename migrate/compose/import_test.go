@@ -17,7 +17,7 @@ import (
 )
 
 // importFiles writes a project's files, and imports compose.yaml, and then o.Files.
-func importFiles(t *testing.T, o Options, files map[string]string) ([]*migrate.Job, error) {
+func importFiles(t testing.TB, o Options, files map[string]string) ([]*migrate.Job, error) {
 	dir := filepath.Join(t.TempDir(), "shop")
 	for name, text := range files {
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
@@ -171,7 +171,8 @@ func TestServiceNames_CalledPortsAreFixed(t *testing.T) {
 		app, db := jobs["app"], jobs["postgres"]
 		require.Equal(t, []string{"prod.shop.perigee"}, app.Spec.DNS.Search)
 		if want == 0 {
-			require.Empty(t, db.Spec.Ports, caller)
+			require.Equal(t, []string{"port-5432"}, db.Spec.Ports, caller)
+			require.NotContains(t, fmt.Sprint(app.Notes), "is reachable", "it is no caller")
 			continue
 		}
 		require.Equal(t, map[string]api.PortMapping{fmt.Sprint("port-", want): {Container: want, Host: want}},
@@ -213,10 +214,10 @@ func TestServiceNames_FindsPortsApartFromTheHost(t *testing.T) {
 		}
 		require.ElementsMatch(t, c.want, got, "%v", c)
 		require.Equal(t, c.want == nil, strings.Contains(issuesOf(jobs["app"]), "is not reachable"), "%v", c)
-		require.NotContains(t, fmt.Sprint(jobs["p"].Notes), "no other service seems", "%v", c)
+		require.NotContains(t, fmt.Sprint(jobs["p"].Notes), "does not show that another service connects", "%v", c)
 	}
 	db := importText(t, `services: {app: {image: i}, db: {image: postgres, environment: [POSTGRES_DB=app]}}`)["db"]
-	require.Empty(t, issuesOf(db))
+	require.NotContains(t, issuesOf(db), "app")
 }
 
 func TestImport_UnquotedValuesKeepTheirText(t *testing.T) {
@@ -237,7 +238,7 @@ services:
 	a := jobs["a"]
 	require.Subset(t, a.Spec.Env, map[string]string{"V": "1.10", "MODE": "0755", "DAY": "2024-01-01", "ON": "True",
 		"N": "7", "PASSWORD": "0123", "LATER": "1e3"})
-	require.Equal(t, map[string]string{"v": "1.10", "w": "0x10"}, a.Spec.Labels)
+	require.Equal(t, map[string]string{"v": "1.10", "w": "0x10", ProjectLabel: "shop"}, a.Spec.Labels)
 	require.Equal(t, []string{"run", "1.20", "5"}, a.Spec.Args)
 	for _, name := range []string{"a", "b"} {
 		notes := fmt.Sprint(jobs[name].Notes)
@@ -262,7 +263,7 @@ func TestImport_UnreadOverrideNeedsAttention(t *testing.T) {
 func TestImport_OnlyDecisionsBlockADeploy(t *testing.T) {
 	t.Parallel()
 	jobs, err := importFiles(t, Options{}, map[string]string{".env": "PW=hunter2", "compose.yaml": `services:
-  db: {image: postgres, environment: {POSTGRES_PASSWORD: $PW}, volumes: [data:/data]}
+  db: {image: postgres, environment: {POSTGRES_PASSWORD: $PW}, volumes: [data:/var/lib/postgresql]}
   app: {image: i, environment: {DATABASE_URL: "postgres://shop:$PW@db:5432/shop"}, ports: ["8080:80"]}
 volumes: {data: }`})
 	require.NoError(t, err)

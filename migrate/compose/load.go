@@ -36,6 +36,12 @@ type Options struct {
 	MesosCompose bool
 }
 
+// ProjectLabel is the label of a job that has the name of its Compose project.
+const ProjectLabel = "compose.project"
+
+// FormatSubject is the subject of the note which says that a file is read as one of mesos-compose, and why.
+const FormatSubject = "format"
+
 // project is a set of Compose files, merged and interpolated.
 type project struct {
 	*types.Project
@@ -45,8 +51,9 @@ type project struct {
 	fields map[string]any
 	// shared collects the notes that apply to all jobs.
 	shared migrate.Job
-	quoted []unquoted        // the values that Compose would have changed
-	bases  map[string]string // the service that each one extends
+	quoted map[string][]unquoted  // the values that Compose would have changed, by service
+	bases  map[string]string      // the service that each one extends
+	mounts map[string]*mountUsers // by the source of a volume
 }
 
 // Import returns a job for each service in the order in which to deploy them, and the name of the format.
@@ -66,8 +73,7 @@ func Import(ctx context.Context, o Options) (jobs []*migrate.Job, from string, e
 	p := &project{options: o, variables: newVariables(o.Env, files)}
 	if extension := findExtension(files[0].Content); extension != "" || o.MesosCompose {
 		if !o.MesosCompose {
-			p.shared.AddNote(migrate.Changed, "format", "the file is read as one of mesos-compose, because of its %s",
-				extension)
+			p.reportFormat(extension)
 		}
 		if jobs, err = p.importMesosCompose(files); err != nil && extension != "" {
 			err = fmt.Errorf("%w\nThe file is read as one of mesos-compose, because of its %s", err, extension)
@@ -88,14 +94,21 @@ func Import(ctx context.Context, o Options) (jobs []*migrate.Job, from string, e
 // maxFile is the maximum size of a Compose file or a file with variables, in bytes.
 const maxFile = 16 << 20
 
-// readText returns a file as UTF-8 without a byte order mark.
+// readText returns a file as decodeText does.
 func readText(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	return decodeText(f, name)
+}
+
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
+// decodeText returns the content of a file as UTF-8 without a byte order mark, and with LF at the ends of lines.
+func decodeText(r io.Reader, name string) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxFile+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w: name a file", err)
@@ -105,7 +118,7 @@ func readText(name string) ([]byte, error) {
 	if data, err = strict.ToUTF8(data); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return append([]byte{}, data...), nil // compose-go would read a file with nil content again
+	return []byte(lineEnds.Replace(string(data))), nil // never nil, for which compose-go would read the file again
 }
 
 func (p *project) load(ctx context.Context, dir string, files []types.ConfigFile) error {
@@ -114,7 +127,11 @@ func (p *project) load(ctx context.Context, dir string, files []types.ConfigFile
 		return err
 	}
 	for i, f := range files {
-		files[i].Content = p.keepText(dir, f.Filename, f.Content)
+		var refs references
+		files[i].Content, refs = p.keepText(f.Filename, f.Content)
+		if err := p.checkReferences(dir, refs, map[string]bool{}); err != nil {
+			return err
+		}
 	}
 	values := p.variables.values
 	profiles := p.options.Profiles
@@ -133,7 +150,7 @@ func (p *project) load(ctx context.Context, dir string, files []types.ConfigFile
 		if problem, ok := strings.CutSuffix(err.Error(), " false schema"); ok { // JSON Schema's term
 			return fmt.Errorf("%s is not a field of Compose: check its spelling and indentation", problem)
 		}
-		return fmt.Errorf("%s: %w", strings.Join(p.options.Files, ", "), err)
+		return fmt.Errorf("%s: %w", strings.Join(p.options.Files, ", "), withoutValues(err))
 	}
 	if err := p.keepFields(model); err != nil { // first, since ModelToProject changes the model
 		return err
@@ -160,8 +177,11 @@ func (p *project) keepFields(model map[string]any) error {
 // reportLeftOut adds notes on the services and files that the import does not select.
 func (p *project) reportLeftOut() {
 	names := append(p.DisabledServiceNames(), slices.Sorted(maps.Keys(p.DisabledJobs))...)
-	for _, name := range names {
-		p.shared.AddNote(migrate.Changed, "profiles", "%s is not imported: select its profile with --profile", name)
+	if len(names) == 1 {
+		p.shared.AddNote(migrate.Changed, "profiles", "%s is not imported: select its profile with --profile", names[0])
+	} else if len(names) > 1 {
+		p.shared.AddNote(migrate.Changed, "profiles", "%s are not imported: select their profiles with --profile",
+			strings.Join(names, ", "))
 	}
 	urgency := migrate.Decide
 	if len(p.options.Files) > 1 { // the user has chosen the overrides

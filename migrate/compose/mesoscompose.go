@@ -71,11 +71,12 @@ type mesosCheck struct {
 
 // extensions has the fields of a service that only mesos-compose has, or a pattern for the values that only it has.
 var extensions = [][2]string{
-	{"mesos"}, {"network"}, {"arguments"}, {"shell"}, {"container_type"}, {"deploy.runtime"}, {"gpus.device"},
+	{"mesos"}, {"arguments"}, {"shell"}, {"container_type"}, {"deploy.runtime"}, {"gpus.device"},
 	{"deploy.placement.attributes"}, {"healthcheck.command"}, {"healthcheck.http"}, {"healthcheck.tcp"},
 	{"deploy.placement.constraints", `(?i)[[ ]unique[] ]`}, {"network_mode", `^(user|USER|BRIDGE|HOST)$`},
 	{"ports", `/(https?|h2c|wss)\b`},
 	{"deploy.resources.limits.memory", `^[1-9]\d{0,5}$`}, // in bytes, Docker rejects so little
+	{"network"}, // last, since it may be a typo
 }
 
 // findExtension returns a field that shows that a file is for mesos-compose, or "".
@@ -85,18 +86,31 @@ func findExtension(content []byte) string {
 		return "" // the loader reports it
 	}
 	services := object(file["services"])
-	for _, name := range slices.Sorted(maps.Keys(services)) {
-		for _, e := range extensions {
+	names := slices.Sorted(maps.Keys(services))
+	for _, e := range extensions {
+		pattern := regexp.MustCompile(e[1])
+		for _, name := range names {
 			value := services[name]
 			for field := range strings.SplitSeq(e[0], ".") {
 				value = object(value)[field]
 			}
-			if value != nil && regexp.MustCompile(e[1]).MatchString(fmt.Sprint(value)) {
+			if value != nil && pattern.MatchString(fmt.Sprint(value)) {
 				return "services." + name + "." + e[0]
 			}
 		}
 	}
 	return ""
+}
+
+func (p *project) reportFormat(extension string) {
+	const detail = "the file is read as one of mesos-compose, which has no variables and other defaults, " +
+		"because of its %s"
+	if strings.HasSuffix(extension, ".network") {
+		p.shared.AddNote(migrate.Decide, FormatSubject, detail+": for Compose, write `networks` or `network_mode`; "+
+			"otherwise pass `--mesos-compose`", extension)
+	} else {
+		p.shared.AddNote(migrate.Changed, FormatSubject, detail, extension)
+	}
 }
 
 func (p *project) importMesosCompose(files []types.ConfigFile) ([]*migrate.Job, error) {
@@ -125,13 +139,13 @@ func (p *project) importMesosCompose(files []types.ConfigFile) ([]*migrate.Job, 
 		p.Services[name], services = c, append(services, p.newService(c))
 	}
 	migrate.DeduplicateNames(jobsOf(services))
+	p.indexMounts(services)
 	for _, s := range services {
 		s.checkFields("services", mesosServiceSchema, mesosDefinitionSchema)
 		s.config.Networks = nil // they were for the check; NetworkMode has the result
-		if err := s.translate(); err != nil {
-			return nil, err
-		}
+		s.translate()
 		s.addPorts()
+		s.reportRestart()
 		s.addExtensions(file.Services[s.From])
 		s.reportSecrets()
 		s.Notes = append(s.Notes, p.shared.Notes...)

@@ -1,8 +1,8 @@
 package compose
 
 import (
+	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,125 +15,167 @@ import (
 // db.prod.shop.perigee, with its agent's address. So db:5432 keeps working if callers search that domain, and the
 // agent forwards its own port 5432. This file works out who calls whom, and at which ports.
 
-const namesSubject = "service names"
+const (
+	namesSubject = "service names"
+	addPort      = "add `ports: {NAME: {container: PORT, host: PORT}}` to %s"
+	unlistedPort = "A call to a port that the job does not list **may reach another job** on its agent"
+)
 
 func connect(services []*service) {
 	services = slices.DeleteFunc(slices.Clone(services), func(s *service) bool {
 		return s.Spec.Network != api.NetworkBridge
 	})
-	for _, callee := range services {
-		if callee.Spec.Kind != api.KindService {
-			continue
-		}
-		var callers []*service
-		names := callee.hostNames(services)
-		for _, caller := range services {
-			if caller.connectTo(callee, names) {
-				callers = append(callers, caller)
-			}
-		}
-		if !callee.reportMentions(callers, services, names) {
-			callee.reportCallers(callers, len(services))
+	hosts := indexHostNames(services)
+	var doubts []mention
+	clients := 0 // the services that may have addresses built in
+	for _, s := range services {
+		doubts = append(doubts, s.findCalls(hosts)...)
+		if !s.isKnownServer() {
+			clients++
 		}
 	}
-	if len(services) > 1 {
-		for _, s := range services {
-			s.searchDomain()
+	for _, m := range doubts {
+		m.report()
+	}
+	if len(services) < 2 {
+		return
+	}
+	for _, s := range services {
+		s.searchDomain()
+		switch {
+		case s.Spec.Kind != api.KindService:
+		case len(s.callers) > 0:
+			s.reportCallers()
+		case s.isKnownServer() && clients > 0:
+			s.assumeCallers()
+		case !s.isMentioned:
+			s.reportNoCallers(clients > 1)
 		}
 	}
 }
 
 // hostName is a name that a service had in Compose's DNS.
 type hostName struct {
-	name string
-	// pattern finds the name where it stands for a host. Its group is the port, if there is one.
-	pattern *regexp.Regexp
+	name    string
+	service *service
 }
 
-func (s *service) hostNames(services []*service) (all []hostName) {
-	c := s.config
-	names := []string{c.Name, c.ContainerName, c.Hostname}
-	for _, network := range slices.Sorted(maps.Keys(c.Networks)) {
-		if c.Networks[network] != nil {
-			names = append(names, c.Networks[network].Aliases...)
-		}
-	}
-	for _, other := range services {
-		for _, link := range other.config.Links {
-			if alias, ok := strings.CutPrefix(link, c.Name+":"); ok {
-				names = append(names, alias)
+// hostNames has the services by their names in lower case.
+type hostNames map[string][]hostName
+
+func indexHostNames(services []*service) hostNames {
+	links := map[string][]string{}
+	for _, s := range services {
+		for _, link := range s.config.Links {
+			if name, alias, ok := strings.Cut(link, ":"); ok {
+				links[name] = append(links[name], alias)
 			}
 		}
 	}
-	for i, name := range names {
-		if name == "" || slices.Contains(names[:i], name) {
+	hosts := hostNames{}
+	for _, s := range services {
+		if s.Spec.Kind != api.KindService {
 			continue
 		}
-		// Many services are named like their user or database, so the name alone is no evidence.
-		const before = `(?://|@|(?:host|server|source|addr|ur[il]|endpoint|node|broker)\w*["']?[=: ]+|-h ?)["']?`
-		quoted := regexp.QuoteMeta(name)
-		all = append(all, hostName{name, regexp.MustCompile(
-			`(?i)(?:(?:^|[^\w.-]|` + before + `)` + quoted + `:(\d{1,5})(?:$|[^\w@.])|` +
-				before + quoted + `(?:$|[^\w.:@-]|:\$))`)})
-	}
-	return all
-}
-
-// imageLine matches the lines of a copied file in which postgres:17 is an image, not an address.
-var imageLine = regexp.MustCompile(`(?m)^\s*(image:|FROM ).*$`)
-
-// Variables that have the name of a service by coincidence, as in POSTGRES_USER=app.
-var (
-	identityVariable = regexp.MustCompile(`(?i)user|pass|pwd|secret|name$|schema|role|mode$|env$|profile`)
-	databaseVariable = regexp.MustCompile(`(?i).(db|database)$`)
-)
-
-// arguments returns the words of a command or a variable's value that may be the name of callee.
-func (t text) arguments(callee *service) []string {
-	value := t.value
-	if t.isVariable() {
-		var name string
-		name, value, _ = strings.Cut(value, "=")
-		isServer := defaultPorts[callee.imageName()] != 0
-		if identityVariable.MatchString(name) || databaseVariable.MatchString(name) && !isServer {
-			return nil
+		c, aliases := s.config, links[s.From]
+		for _, network := range slices.Sorted(maps.Keys(c.Networks)) {
+			if c.Networks[network] != nil {
+				aliases = append(aliases, c.Networks[network].Aliases...)
+			}
 		}
-	} else if !t.isCommand() && t.at != "healthcheck.test" {
-		return nil
+		for _, alias := range aliases { // an alias exists to be called, even if no text has it
+			s.reportRenamed(namesSubject, alias, s)
+		}
+		names := append([]string{c.Name, c.ContainerName, c.Hostname}, aliases...)
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+			key := strings.ToLower(name)
+			hosts[key] = append(hosts[key], hostName{name, s})
+		}
 	}
-	return strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune(" \t\n,;=\"'[]", r) })
+	delete(hosts, "")
+	return hosts
 }
 
-// portsIn returns the ports at which a text of s addresses callee by one of its names, and whether it does.
-func (s *service) portsIn(t text, callee *service, n hostName) (_ []api.PortMapping, isCall bool) {
-	t.value = imageLine.ReplaceAllString(t.value, "")
-	matches, arguments := n.pattern.FindAllStringSubmatch(t.value, -1), t.arguments(callee)
-	if len(matches) == 0 && (s == callee || !slices.Contains(arguments, n.name)) {
+// mention is an argument that may be the name of a service, without other evidence of a call.
+type mention struct {
+	hostName
+	caller *service
+	at     string
+}
+
+func (m mention) report() {
+	if callee := m.service; len(callee.callers) == 0 && !callee.isKnownServer() {
+		callee.isMentioned = true
+		m.caller.AddNote(migrate.Decide, m.at, "has the word `%s`: if that is a host, **it is not reachable** until "+
+			"you "+addPort, m.name, callee.Spec.Job)
+	}
+}
+
+// findCalls records the ports at which s calls other services, and returns the words that may be further calls.
+func (s *service) findCalls(hosts hostNames) (doubts []mention) {
+	ports := map[*service][]api.PortMapping{}
+	for _, other := range s.needs {
+		if other.Spec.Kind == api.KindService && other.Spec.Network == api.NetworkBridge {
+			ports[other] = nil
+		}
+	}
+	for _, t := range s.texts {
+		scanned := t.scan(hosts)
+		for _, n := range scanned.names {
+			switch found, isCall := s.portsIn(scanned, n); {
+			case isCall && n.service == s:
+				s.resolveOwnName(t.at, n.name)
+			case isCall:
+				ports[n.service], n.service.isAddressed = append(ports[n.service], found...), true
+				s.reportRenamed(t.at, n.name, n.service)
+			case n.service != s && scanned.hasArgument(n):
+				doubts = append(doubts, mention{n, s, t.at})
+			}
+		}
+	}
+	byName := func(a, b *service) int { return cmp.Compare(a.From, b.From) }
+	for _, callee := range slices.SortedFunc(maps.Keys(ports), byName) {
+		s.connectTo(callee, ports[callee])
+	}
+	return doubts
+}
+
+// portsIn returns the ports at which a text of s addresses a service by one of its names, and whether it does.
+func (s *service) portsIn(t *scannedText, n hostName) (ports []api.PortMapping, isCall bool) {
+	addresses := t.addresses[strings.ToLower(n.name)]
+	if len(addresses) == 0 && (s == n.service || !t.hasArgument(n)) {
 		return nil, false
 	}
-	var ports []int
-	for _, match := range matches {
-		if port := parsePort(match[1]); port != 0 {
-			ports = append(ports, port)
+	for _, a := range addresses {
+		if a.port != 0 {
+			ports = append(ports, a.mapping(a.port))
 		}
 	}
 	if len(ports) > 0 {
-		return tcpPorts(ports), true
+		return ports, true
 	}
-	ports, isCertain := s.pairedPorts(t, n.name)
-	isWholeValue := t.isVariable() && len(arguments) == 1
-	switch lower, name := strings.ToLower(t.value), strings.ToLower(n.name); {
-	case len(matches)+len(ports) == 0 && !isWholeValue:
+	numbers, isCertain := s.pairedPorts(t, n.name)
+	if len(addresses)+len(numbers) == 0 && !t.isOneWord() {
 		return nil, false
-	case isCertain:
-		return tcpPorts(ports), true
-	case strings.Contains(lower, name+":$"): // the port is in a variable
-	case strings.Contains(lower, "http://"+name):
-		return tcpPorts(append(ports, 80)), true
-	case strings.Contains(lower, "https://"+name):
-		return tcpPorts(append(ports, 443)), true
 	}
-	return append(tcpPorts(ports), s.likelyPorts(callee)...), true
+	if len(addresses) == 0 {
+		addresses = []address{{}}
+	}
+	for _, a := range addresses {
+		found := tcpPorts(numbers)
+		switch usual := map[string]int{"http": 80, "https": 443}[a.scheme]; {
+		case isCertain:
+		case usual != 0 && !a.hasVariablePort:
+			found = append(found, api.PortMapping{Container: usual})
+		default:
+			found = append(found, s.likelyPorts(n.service)...)
+		}
+		for _, m := range found {
+			m.Protocol = cmp.Or(m.Protocol, a.mapping(m.Container).Protocol)
+			ports = append(ports, m)
+		}
+	}
+	return ports, true
 }
 
 // likelyPorts returns the ports for a call that names none. The program may have the host or the port built in.
@@ -143,35 +185,38 @@ func (s *service) likelyPorts(callee *service) []api.PortMapping {
 	return append(callee.knownPorts(), tcpPorts(s.variablePorts(stems...))...)
 }
 
-// connectTo records the ports at which s calls another service, and reports whether it does.
-func (s *service) connectTo(callee *service, names []hostName) bool {
-	_, isCaller := s.config.DependsOn[callee.From]
-	var ports []api.PortMapping
-	for _, t := range s.texts {
-		for _, n := range names {
-			if found, isCall := s.portsIn(t, callee, n); isCall && s == callee {
-				s.resolveOwnName(t.at, n.name)
-			} else if isCall {
-				isCaller, ports = true, append(ports, found...)
-				s.reportRenamed(t.at, n.name, callee)
-			}
-		}
-	}
-	if !isCaller {
-		return false
-	}
+// connectTo records that s calls another service. Without ports, it guesses them.
+func (s *service) connectTo(callee *service, ports []api.PortMapping) {
 	if len(ports) == 0 {
 		ports = s.likelyPorts(callee)
 		s.reportRenamed(namesSubject, callee.From, callee)
 	}
-	callee.calledPorts = slices.Concat(callee.calledPorts, ports, callee.exposedPorts())
+	callee.callers = append(callee.callers, s)
+	callee.addCalledPorts(ports)
+	if _, isOrdered := s.config.DependsOn[callee.From]; isOrdered {
+		return
+	}
 	if callee.reaches(s, map[*service]bool{}) {
 		s.AddNote(migrate.Decide, namesSubject, "it is deployed before %s, whose name does not resolve until that is "+
 			"ready: if it cannot start without it, deploy both with --detach, one at a time", callee.From)
 	} else {
 		s.needs = append(s.needs, callee)
 	}
-	return true
+}
+
+func (s *service) addCalledPorts(ports []api.PortMapping) {
+	if len(s.callers) <= 1 {
+		ports = slices.Concat(ports, s.exposedPorts())
+	}
+	for _, m := range ports {
+		if m.Protocol == "" && s.mayUseUDP(m.Container) {
+			m.Protocol = api.ProtocolBoth
+		}
+		const protocols = 3 // beyond this many entries, addPort reports the limit anyway
+		if len(s.calledPorts) <= protocols*maxPorts && !slices.Contains(s.calledPorts, m) {
+			s.calledPorts = append(s.calledPorts, m)
+		}
+	}
 }
 
 func (s *service) reportRenamed(at, name string, callee *service) {
@@ -190,48 +235,51 @@ func (s *service) resolveOwnName(at, name string) {
 	}
 }
 
-const addPort = "add `ports: {NAME: {container: PORT, host: PORT}}` to %s"
-
-// reportMentions asks about each word that may be the name of a service without callers, and reports whether it has.
-func (s *service) reportMentions(callers, services []*service, names []hostName) (isMentioned bool) {
-	for _, other := range services {
-		for _, t := range other.texts {
-			for _, n := range names {
-				if len(callers) == 0 && other != s && slices.Contains(t.arguments(s), n.name) {
-					isMentioned = true
-					other.AddNote(migrate.Decide, t.at, "has the word `%s`: if that is a host, **it is not "+
-						"reachable** until you "+addPort, n.name, s.Spec.Job)
-				}
-			}
-		}
-	}
-	return isMentioned
+// assumeCallers gives a known server its port, although no text has its address.
+func (s *service) assumeCallers() {
+	s.hasHiddenCallers = true
+	s.addCalledPorts(s.knownPorts())
+	s.reportRenamed(namesSubject, s.From, s)
+	s.reportDNS()
 }
 
-func (s *service) reportCallers(callers []*service, services int) {
-	if len(callers) == 0 && services > 1 {
-		s.AddNote(migrate.Changed, namesSubject, "no other service seems to connect to it: if one does, "+addPort,
-			"this job, and use the job's name as the host")
+// reportNoCallers asks about a service that no text names, since a program may have its address built in.
+func (s *service) reportNoCallers(hasClients bool) {
+	urgency := migrate.Changed
+	if hasClients {
+		urgency = migrate.Decide
 	}
-	var numbers []string
+	s.AddNote(urgency, "ports", "the file does not show that another service connects to it. If one has its address "+
+		"built in, "+addPort+", and use the job's name as the host. "+unlistedPort, "this job")
+}
+
+func (s *service) reportCallers() {
+	var ports []string
 	for _, p := range s.calledPorts {
-		if number := strconv.Itoa(p.Container); len(numbers) < maxPorts && !slices.Contains(numbers, number) {
-			numbers = append(numbers, number)
+		port := strconv.Itoa(p.Container)
+		if p.Protocol != "" {
+			port += "/" + string(p.Protocol)
+		}
+		if len(ports) < maxPorts {
+			ports = append(ports, port)
 		}
 	}
-	for _, caller := range callers {
-		caller.AddNote(migrate.Decide, "dns.listen",
-			"an operator must set `dns.listen`, and the agents' resolver must "+
-				"forward `%s` to it (`perigee dev --docker` needs neither): see docs/users/routing.md#dns",
-			s.project.options.Domain)
-		if len(numbers) == 0 {
+	for _, caller := range s.callers {
+		caller.reportDNS()
+		if len(ports) == 0 {
 			caller.AddNote(migrate.Decide, namesSubject, "**`%s` is not reachable**, because the file does not say at "+
-				"which port: "+addPort, s.name(), s.Spec.Job)
+				"which port: "+addPort+". "+unlistedPort, s.name(), s.Spec.Job)
 		} else {
 			caller.AddNote(migrate.Changed, namesSubject, "`%s` is reachable only at port %s: for another, "+addPort,
-				s.name(), strings.Join(numbers, ", "), s.Spec.Job)
+				s.name(), strings.Join(ports, ", "), s.Spec.Job)
 		}
 	}
+}
+
+func (s *service) reportDNS() {
+	s.AddNote(migrate.Decide, "dns.listen", "an operator must set `dns.listen`, and the agents' resolver must "+
+		"forward `%s` to it (`perigee dev --docker` needs neither): see docs/users/routing.md#dns",
+		s.project.options.Domain)
 }
 
 func (s *service) searchDomain() {

@@ -3,6 +3,8 @@ package compose
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -46,7 +48,7 @@ func protocolOf(name string) api.Protocol {
 	return ""
 }
 
-// addPorts adds the ports that other services call, and then the published ones.
+// addPorts adds the ports that other services call, and the published ones.
 func (s *service) addPorts() {
 	if s.Spec.Network != api.NetworkBridge {
 		if len(s.config.Ports) > 0 {
@@ -54,6 +56,7 @@ func (s *service) addPorts() {
 		}
 		return
 	}
+	defer s.sortPorts()
 	for _, m := range s.calledPorts {
 		m.Host = m.Container
 		name := ""
@@ -66,7 +69,8 @@ func (s *service) addPorts() {
 			return
 		}
 		s.AddNote(migrate.Decide, "ports", "port %d is fixed, so that other services reach it by name: agents must "+
-			"offer it, only one task on each can have it, and **it is open to all who reach the agent**", m.Host)
+			"offer it, and **it is open to all who reach the agent**. "+unlistedPort+": for another, "+addPort, m.Host,
+			"this job")
 	}
 	for i, p := range s.config.Ports {
 		at := fmt.Sprintf("ports[%d]", i)
@@ -87,6 +91,83 @@ func (s *service) addPorts() {
 		if !s.addPort(p.Name, m) {
 			return
 		}
+	}
+}
+
+// sortPorts puts the published ports first, because the first port becomes the variable PORT.
+func (s *service) sortPorts() {
+	position := func(name string) int {
+		for i, p := range s.config.Ports {
+			if int(p.Target) == s.Spec.PortMappings[name].Container {
+				return i
+			}
+		}
+		return len(s.config.Ports)
+	}
+	slices.SortStableFunc(s.Spec.Ports, func(a, b string) int { return position(a) - position(b) })
+}
+
+// reportPortVariable adds a note if the task gets the variable PORT, which Compose did not set.
+func (s *service) reportPortVariable() {
+	spec := s.Spec
+	if s.config.Environment["PORT"] != nil || len(spec.Ports) == 0 || s.isKnownServer() {
+		return
+	}
+	first, urgency := spec.PortMappings[spec.Ports[0]].Container, migrate.Changed
+	if s.findPort(func(m api.PortMapping) bool { return m.Container != first }) != "" {
+		urgency = migrate.Decide
+	}
+	s.AddNote(urgency, "PORT", "the task gets `PORT=%d`, unless its image sets that variable: if the program reads it "+
+		"and must listen on another port, add `env_templates: {PORT: \"NUMBER\"}`", first)
+}
+
+// reportPortConflicts adds a note for each fixed port that several tasks need.
+func reportPortConflicts(services []*service) {
+	users := map[int][]*service{}
+	for _, s := range services {
+		for _, m := range s.Spec.PortMappings {
+			if m.Host != 0 && s.Spec.Kind == api.KindService {
+				users[m.Host] = append(users[m.Host], s)
+			}
+		}
+	}
+	for _, port := range slices.Sorted(maps.Keys(users)) {
+		var names []string
+		tasks := 0
+		for _, s := range users[port] {
+			names, tasks = append(names, s.name()), tasks+s.config.GetScale()
+		}
+		slices.Sort(names)
+		if tasks < 2 {
+			continue
+		}
+		for _, s := range users[port] {
+			s.AddNote(migrate.Decide, "ports", "the tasks of %s all need the fixed port %d, so **they need at "+
+				"least %d agents**: with fewer, write another number for `host`, and in the callers",
+				listNames(names, ""), port, tasks)
+		}
+	}
+}
+
+var (
+	loopback   = regexp.MustCompile(`\b(localhost|127\.0\.0\.1)\b|\[::1\]`)
+	dockerHost = regexp.MustCompile(`\b(host\.docker\.internal|172\.17\.0\.1)\b`)
+)
+
+// reportHostCalls asks about calls to the machine on which Compose ran, since each task may now have another one.
+func (s *service) reportHostCalls(services int) {
+	const remedy = "and **may reach another job's server**: add the same `constraints: ['host = \"AGENT\"']` to all " +
+		"jobs that must share a machine"
+	usesHost, callsLoopback := s.config.NetworkMode == "host", false
+	for _, t := range s.texts {
+		callsLoopback = callsLoopback || t.at != "healthcheck.test" && loopback.MatchString(t.value)
+		if name := dockerHost.FindString(t.value); name != "" {
+			s.AddNote(migrate.Decide, t.at, "`%s` is at best the task's own agent, "+remedy, name)
+		}
+	}
+	if usesHost && (services > 1 || callsLoopback) {
+		s.AddNote(migrate.Decide, "network_mode", "nothing keeps the jobs on one agent, so a call to localhost goes "+
+			"to whichever agent has the task, "+remedy)
 	}
 }
 

@@ -1,22 +1,15 @@
 package compose
 
 import (
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"github.com/perigee-sched/perigee/api"
 )
-
-// defaultPorts has the ports of common servers, by the last part of the image's name. Compose files seldom list them.
-var defaultPorts = map[string]int{
-	"postgres": 5432, "postgresql": 5432, "postgis": 5432, "pgvector": 5432, "timescaledb": 5432,
-	"mysql": 3306, "mariadb": 3306, "mongo": 27017, "mongodb": 27017, "cassandra": 9042,
-	"redis": 6379, "valkey": 6379, "memcached": 11211, "rabbitmq": 5672, "nats": 4222,
-	"elasticsearch": 9200, "opensearch": 9200, "zookeeper": 2181, "cp-zookeeper": 2181, "minio": 9000,
-}
 
 // setting is two consecutive words of a text, such as a variable, an option or a key, and its value.
 type setting struct{ key, value string }
@@ -62,24 +55,28 @@ func parsePort(text string) int {
 
 // variablePorts returns the ports in the variables that have one of the stems.
 func (s *service) variablePorts(stems ...string) (ports []int) {
-	for _, t := range s.texts {
-		key, value, _ := strings.Cut(t.value, "=")
-		if port := (setting{key, value}).port(); t.isVariable() && port != 0 && slices.Contains(stems, stem(key)) {
-			ports = append(ports, port)
+	if s.portsByStem == nil {
+		s.portsByStem = map[string][]int{}
+		for _, t := range s.texts {
+			key, value, _ := strings.Cut(t.value, "=")
+			if port := (setting{key, value}).port(); t.isVariable() && port != 0 {
+				s.portsByStem[stem(key)] = append(s.portsByStem[stem(key)], port)
+			}
 		}
+	}
+	for _, stem := range stems {
+		ports = append(ports, s.portsByStem[stem]...)
 	}
 	return ports
 }
 
 // pairedPorts returns the ports that s sets apart from a host in t, as in PGHOST=db and PGPORT=6543, or in
 // `-h db -p 6543`. They are not certain if the key is just "port", which may also be the caller's own.
-func (s *service) pairedPorts(t text, host string) (ports []int, isCertain bool) {
+func (s *service) pairedPorts(t *scannedText, host string) (ports []int, isCertain bool) {
 	const maxDistance = 12 // in words; a file may have the same keys for several servers
-	all := t.settings()
-	for i, h := range all {
-		if !strings.EqualFold(h.value, host) {
-			continue
-		}
+	all := t.pairs
+	for _, i := range t.pairsByValue[strings.ToLower(host)] {
+		h := all[i]
 		var found []int
 		if i+1 < len(all) && parsePort(all[i+1].value) != 0 { // nc -z db 5432, or Server=db,1433
 			found = append(found, parsePort(all[i+1].value))
@@ -97,12 +94,6 @@ func (s *service) pairedPorts(t text, host string) (ports []int, isCertain bool)
 		ports, isCertain = append(ports, found...), isCertain || len(found) > 0 && stem(h.key) != ""
 	}
 	return ports, isCertain
-}
-
-func (s *service) imageName() string {
-	image, _, _ := strings.Cut(s.config.Image, "@")
-	image, _, _ = strings.Cut(path.Base(image), ":")
-	return image
 }
 
 var (
@@ -129,7 +120,7 @@ func (t text) ownPorts() (ports []int) {
 
 // knownPorts returns the ports at which the service probably listens.
 func (s *service) knownPorts() []api.PortMapping {
-	usual := defaultPorts[s.imageName()]
+	usual := knownServers[s.imageName()].port
 	var ports, others []int // only the former replace the usual port
 	if usual != 0 {
 		if variable, ok := map[int]string{5432: "pg", 3306: "mysqltcp"}[usual]; ok {
@@ -173,6 +164,17 @@ func tcpPorts(numbers []int) (ports []api.PortMapping) {
 		}
 	}
 	return ports
+}
+
+// udpPorts are the usual ports of DNS, NTP, SNMP, syslog, Jaeger's agent, StatsD and GELF, whose clients seldom name
+// the protocol.
+var udpPorts = []int{53, 123, 161, 162, 514, 6831, 6832, 8125, 9125, 12201}
+
+// mayUseUDP reports whether a call to a port of the service that names no protocol may use UDP.
+func (s *service) mayUseUDP(port int) bool {
+	return slices.Contains(udpPorts, port) || slices.ContainsFunc(s.config.Ports, func(p types.ServicePortConfig) bool {
+		return int(p.Target) == port && protocolOf(p.Protocol) == api.ProtocolUDP
+	})
 }
 
 func (s *service) exposedPorts() (ports []api.PortMapping) {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/template"
 	"go.yaml.in/yaml/v4"
 
 	"github.com/perigee-sched/perigee/migrate"
@@ -51,11 +50,11 @@ func walk(n *yaml.Node, path, at []string, visit func(at []string, n *yaml.Node)
 
 // scan returns the unquoted values of a Compose file, and the files that it includes or extends. It also records which
 // service each one extends.
-func (p *project) scan(content []byte) (values []unquoted, references []string) {
+func (p *project) scan(content []byte) (values []unquoted, refs references) {
 	for decoder := yaml.NewDecoder(bytes.NewReader(content)); ; {
 		var document yaml.Node
 		if decoder.Decode(&document) != nil || len(document.Content) == 0 { // the loader reports errors
-			return values, references
+			return values, refs
 		}
 		root := document.Content[0]
 		for _, section := range []string{"services.*.", "jobs.*."} {
@@ -76,13 +75,7 @@ func (p *project) scan(content []byte) (values []unquoted, references []string) 
 				}
 			})
 		}
-		for _, path := range []string{"include.*", "include.*.path", "include.*.path.*", "*.*.extends.file"} {
-			walk(root, strings.Split(path, "."), nil, func(_ []string, n *yaml.Node) {
-				if n.Kind == yaml.ScalarNode {
-					references = append(references, n.Value)
-				}
-			})
-		}
+		refs.add(root)
 	}
 }
 
@@ -103,41 +96,19 @@ func (u unquoted) quote(lines []string) bool {
 	return strings.HasPrefix(rest, `"`+u.Value+`"`) // several fields have an alias of it
 }
 
-// keepText returns a Compose file in which the values of all text fields are strings.
-func (p *project) keepText(dir, name string, content []byte) []byte {
-	values, references := p.scan(content)
+// keepText returns a Compose file in which the values of all text fields are strings, and its references.
+func (p *project) keepText(name string, content []byte) ([]byte, references) {
+	values, refs := p.scan(content)
 	slices.SortStableFunc(values, func(a, b unquoted) int { return b.Column - a.Column }) // quotes shift later ones
 	lines := strings.Split(string(content), "\n")
 	for _, u := range values {
 		if !u.quote(lines) {
 			p.reportConverted(name, u)
 		} else if u.decoded != u.Value {
-			p.quoted = append(p.quoted, u)
+			migrate.Put(&p.quoted, u.service, append(p.quoted[u.service], u))
 		}
 	}
-	p.checkReferences(dir, references, map[string]bool{})
-	return []byte(strings.Join(lines, "\n"))
-}
-
-// checkReferences reports the values that change in the files that compose-go opens itself.
-func (p *project) checkReferences(dir string, names []string, seen map[string]bool) {
-	for _, name := range names {
-		name, _ = template.Substitute(name, func(variable string) (string, bool) { // the loader reports errors
-			value, ok := p.variables.values[variable]
-			return value, ok
-		})
-		if !filepath.IsAbs(name) {
-			name = filepath.Join(dir, name)
-		}
-		if content, err := readText(name); err == nil && !seen[name] {
-			seen[name] = true
-			values, references := p.scan(content)
-			for _, u := range values {
-				p.reportConverted(name, u)
-			}
-			p.checkReferences(filepath.Dir(name), references, seen)
-		}
-	}
+	return []byte(strings.Join(lines, "\n")), refs
 }
 
 func (p *project) reportConverted(file string, u unquoted) {
@@ -159,11 +130,9 @@ func (u unquoted) describe(value string) string {
 func (s *service) reportQuoted() {
 	for name, seen := s.From, map[string]bool{}; name != "" && !seen[name]; name = s.project.bases[name] {
 		seen[name] = true
-		for _, u := range s.project.quoted {
-			if u.service == name {
-				s.AddNote(migrate.Changed, u.at, "stays as it is written in line %d, but Docker Compose reads it as "+
-					"%s, because it is not quoted", u.Line, u.describe(u.decoded))
-			}
+		for _, u := range s.project.quoted[name] {
+			s.AddNote(migrate.Changed, u.at, "stays as it is written in line %d, but Docker Compose reads it as "+
+				"%s, because it is not quoted", u.Line, u.describe(u.decoded))
 		}
 	}
 }

@@ -26,6 +26,12 @@ type service struct {
 	// calledPorts are the container ports to which other services connect.
 	calledPorts []api.PortMapping
 	needs       []*service // what must be deployed before it
+	callers     []*service
+	isAddressed bool // whether another service has its address; depends_on alone does not show that it is a server
+	isMentioned bool // whether another service has been asked about a word that may be its name
+	// hasHiddenCallers is true for a known server without callers: its clients must have its address built in.
+	hasHiddenCallers bool
+	portsByStem      map[string][]int // the ports in its variables
 }
 
 // text is a value in the job, and the field that it is from.
@@ -45,10 +51,11 @@ func (p *project) newService(c types.ServiceConfig) *service {
 
 func (p *project) translate() ([]*migrate.Job, error) {
 	var services []*service
+	oneOffs := p.oneOffServices()
 	for _, name := range p.ServiceNames() {
 		s := p.newService(p.Services[name])
 		s.checkFields("services", serviceSchema, definitionSchema)
-		if p.runsToCompletion(s.config) {
+		if oneOffs[name] {
 			s.Spec.Kind, s.Spec.Isolation = api.KindBatch, api.IsolationFresh
 		}
 		services = append(services, s)
@@ -61,10 +68,14 @@ func (p *project) translate() ([]*migrate.Job, error) {
 		services = append(services, s)
 	}
 	migrate.DeduplicateNames(jobsOf(services))
+	if err := p.resolveEnvironments(services); err != nil {
+		return nil, err
+	}
+	p.indexMounts(services)
 	for _, s := range services {
-		if err := s.translate(); err != nil {
-			return nil, fmt.Errorf("%s: %w", s.From, err)
-		}
+		s.translate()
+		s.addDataVolume()
+		s.try("labels", func() { migrate.Put(&s.Spec.Labels, ProjectLabel, p.Name) })
 	}
 	addDependencies(services)
 	connect(services)
@@ -72,11 +83,34 @@ func (p *project) translate() ([]*migrate.Job, error) {
 	p.variables.report(&p.shared, p.options.Withheld)
 	for _, s := range services {
 		s.addPorts()
+		s.reportPortVariable()
+		s.reportHostCalls(len(services))
+		s.reportRestart()
+		s.avoidOverlap()
 		s.reportQuoted()
 		s.reportSecrets()
+	}
+	reportPortConflicts(services)
+	for _, s := range services {
 		s.Notes = append(s.Notes, p.shared.Notes...)
 	}
 	return jobsOf(services), nil
+}
+
+// listNames joins the first few names other than except.
+func listNames(names []string, except string) string {
+	const maxNames = 5
+	var listed []string
+	for _, name := range names {
+		if name == except {
+			continue
+		}
+		if len(listed) == maxNames {
+			return strings.Join(listed, ", ") + " and others"
+		}
+		listed = append(listed, name)
+	}
+	return strings.Join(listed, ", ")
 }
 
 func jobsOf(services []*service) (jobs []*migrate.Job) {
@@ -87,7 +121,7 @@ func jobsOf(services []*service) (jobs []*migrate.Job) {
 }
 
 // translate sets the fields that do not depend on other services.
-func (s *service) translate() error {
+func (s *service) translate() {
 	s.setImage()
 	s.setResources()
 	s.setProcess()
@@ -99,7 +133,7 @@ func (s *service) translate() error {
 	s.setDeploy()
 	s.setHealth()
 	s.addLabels()
-	return s.addEnvironment()
+	s.addEnvironment()
 }
 
 // checkFields reports the fields of the service, of the definitions that it refers to, and of the project.
@@ -116,8 +150,12 @@ func (s *service) checkFields(section string, own, rest migrate.Schema) {
 		used["secrets"] = append(used["secrets"], v.Source)
 	}
 	for _, kind := range []string{"networks", "volumes", "configs", "secrets"} {
-		definitions := maps.Clone(object(others[kind]))
-		maps.DeleteFunc(definitions, func(name string, _ any) bool { return !slices.Contains(used[kind], name) })
+		definitions := map[string]any{}
+		for _, name := range used[kind] {
+			if definition, ok := object(others[kind])[name]; ok {
+				definitions[name] = definition
+			}
+		}
 		others[kind] = definitions
 	}
 	delete(others, "services")
@@ -166,6 +204,9 @@ func (s *service) attempt(change func()) (problem string) {
 			if json.Unmarshal(saved, &restored) == nil { // or else the written file's validation reports it
 				*s.Spec = restored
 			}
+			if p.Location == "" { // only the limit on its size applies to the whole spec
+				return "the job would be too large: " + p.Message
+			}
 			return fmt.Sprintf("of Perigee's rule for `%s`: %s", p.Location, p.Message)
 		}
 	}
@@ -186,6 +227,9 @@ func (s *service) setImage() {
 		s.Spec.Image = normalize(s.project.Name) + "-" + s.name()
 		s.AddNote(migrate.Decide, "image", "the service names no image, so the job has `%s`: push your build to a "+
 			"registry, and write its name there", s.Spec.Image)
+	} else if registry, _ := splitImage(c.Image); c.Build != nil && registry == "" {
+		s.AddNote(migrate.Decide, "image", "agents pull `%s` from Docker Hub, where **it may be someone else's "+
+			"image**: push your build, and write `image: REGISTRY/%[1]s`", c.Image)
 	}
 }
 

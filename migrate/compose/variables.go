@@ -1,16 +1,11 @@
 package compose
 
 import (
-	"bytes"
-	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -23,80 +18,20 @@ type variables struct {
 	values map[string]string
 	// private has the names of the secrets in all files with variables, by value. Other values may contain them.
 	private map[string]string
+	lengths []int           // of the keys of private, sorted
 	unset   map[string]bool // true if a use had no default
 	// public is the text of the Compose files. People commit these, but not their files with variables.
-	public string
+	public strings.Builder
 }
 
 func newVariables(values map[string]string, files []types.ConfigFile) *variables {
 	v := &variables{values: map[string]string{}, private: map[string]string{}, unset: map[string]bool{}}
 	maps.Copy(v.values, values)
 	for _, f := range files {
-		v.public += string(f.Content)
+		v.public.Write(f.Content)
 	}
 	v.remember(values)
 	return v
-}
-
-// readFiles adds the variables of files, or else of the project's .env. Earlier values take precedence.
-func (v *variables) readFiles(dir string, names []string) error {
-	if info, err := os.Stat(filepath.Join(dir, ".env")); len(names) == 0 && err == nil && !info.IsDir() {
-		names = []string{filepath.Join(dir, ".env")}
-	}
-	values := map[string]string{}
-	for _, name := range names {
-		if err := v.readFile(types.EnvFile{Path: name}, values); err != nil {
-			return err
-		}
-	}
-	maps.Copy(values, v.values)
-	v.values = values
-	return nil
-}
-
-// readFile adds the variables of a file to into. Their values may refer to those that are there already.
-func (v *variables) readFile(file types.EnvFile, into map[string]string) error {
-	text, err := readText(file.Path)
-	if err != nil {
-		return err
-	}
-	defer v.remember(into)
-	if file.Format == "raw" {
-		for line := range strings.Lines(string(text)) {
-			line = strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t")
-			if name, value, ok := strings.Cut(line, "="); ok && !strings.HasPrefix(line, "#") {
-				into[name] = value
-			} else if value, ok := v.values[line]; ok {
-				into[line] = value
-			}
-		}
-		return nil
-	}
-	var missing []string
-	values, err := dotenv.ParseWithLookup(bytes.NewReader(text), func(name string) (string, bool) {
-		for _, known := range []map[string]string{v.values, into} {
-			if value, ok := known[name]; ok {
-				return value, true
-			}
-		}
-		missing = append(missing, name)
-		return "", false
-	})
-	if err != nil { // it may quote the rest of the file, so keep only the line number
-		line, _, _ := strings.Cut(err.Error(), ":")
-		if !strings.HasPrefix(line, "line ") {
-			line = "a value"
-		}
-		return fmt.Errorf("%s: %s is invalid: write NAME=VALUE, close all quotes, and set the variables that it "+
-			"requires", file.Path, line)
-	}
-	for _, name := range missing {
-		if _, ok := values[name]; !ok {
-			v.miss(name, string(text))
-		}
-	}
-	maps.Copy(into, values)
-	return nil
 }
 
 // substitute interpolates a value of a Compose file.
@@ -106,6 +41,7 @@ func (v *variables) substitute(text string, lookup template.Mapping) (string, er
 		if !ok && name != "COMPOSE_PROJECT_NAME" {
 			v.miss(name, text)
 		}
+		v.rememberValue(name, value) // an included project has variables of its own
 		return value, ok
 	})
 }
@@ -136,9 +72,11 @@ func (v *variables) report(j *migrate.Job, withheld []string) {
 
 // secretIn returns the name of a variable whose value is a secret that occurs in text, but not in the Compose files.
 func (v *variables) secretIn(text string) string {
-	for _, value := range slices.Sorted(maps.Keys(v.private)) {
-		if strings.Contains(text, value) {
-			return v.private[value]
+	for _, length := range v.lengths {
+		for i := range len(text) - length + 1 {
+			if name, ok := v.private[text[i:i+length]]; ok {
+				return name
+			}
 		}
 	}
 	return ""
@@ -149,15 +87,23 @@ var commonValue = regexp.MustCompile(`^(.{0,3}|\d{0,5}|(?i:true|false))$`)
 
 func (v *variables) remember(values map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if value := values[name]; v.isPrivate(name, value) && !commonValue.MatchString(value) {
-			v.private[value] = name
-		}
+		v.rememberValue(name, values[name])
+	}
+}
+
+func (v *variables) rememberValue(name, value string) {
+	if v.private[value] != "" || commonValue.MatchString(value) || !v.isPrivate(name, value) {
+		return
+	}
+	v.private[value] = name
+	if i, found := slices.BinarySearch(v.lengths, len(value)); !found {
+		v.lengths = slices.Insert(v.lengths, i, len(value))
 	}
 }
 
 // isPrivate reports whether a variable looks like a secret, and has its value from outside the Compose files.
 func (v *variables) isPrivate(name, value string) bool {
-	return looksSecret(name, value) && !strings.Contains(v.public, value)
+	return looksSecret(name, value) && !strings.Contains(v.public.String(), value)
 }
 
 func looksSecret(name, value string) bool {

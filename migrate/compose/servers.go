@@ -1,0 +1,88 @@
+package compose
+
+import (
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// server has what Compose files seldom say about a common server, because its image and its clients know it.
+type server struct {
+	port int
+	data string // the directory with its data, which the official image declares as a volume; "" if it has no data
+}
+
+const (
+	postgresData = "/var/lib/postgresql/data"
+	varyingData  = "*" // the directory depends on the image's vendor, or on its command
+)
+
+// knownServers has common servers by the last part of the image's name.
+var knownServers = map[string]server{
+	"postgres": {5432, postgresData}, "postgresql": {5432, varyingData}, "postgis": {5432, varyingData},
+	"pgvector": {5432, varyingData}, "timescaledb": {5432, varyingData},
+	"mysql": {3306, "/var/lib/mysql"}, "mariadb": {3306, "/var/lib/mysql"},
+	"mongo": {27017, "/data/db"}, "mongodb": {27017, varyingData},
+	"cassandra": {9042, "/var/lib/cassandra"}, "couchdb": {5984, "/opt/couchdb/data"},
+	"influxdb": {8086, varyingData}, "clickhouse-server": {8123, varyingData}, "neo4j": {7687, "/data"},
+	"redis": {6379, "/data"}, "valkey": {6379, varyingData}, "memcached": {11211, ""},
+	"rabbitmq": {5672, "/var/lib/rabbitmq"}, "nats": {4222, ""},
+	"elasticsearch": {9200, varyingData}, "opensearch": {9200, varyingData},
+	"zookeeper": {2181, varyingData}, "cp-zookeeper": {2181, varyingData}, "minio": {9000, varyingData},
+}
+
+// splitImage returns the registry of an image, which is "" for Docker Hub, and the rest without a digest.
+func splitImage(image string) (registry, rest string) {
+	image, _, _ = strings.Cut(image, "@")
+	if host, rest, ok := strings.Cut(image, "/"); ok && (strings.ContainsAny(host, ".:") || host == "localhost") {
+		return host, rest
+	}
+	return "", image
+}
+
+func (s *service) imageName() string {
+	_, image := splitImage(s.config.Image)
+	name, _, _ := strings.Cut(path.Base(image), ":")
+	return name
+}
+
+// serverCommand matches a command line that is empty, has only options, or starts one of knownServers.
+var serverCommand = regexp.MustCompile(`^(-|$)|(^|[;&\n]|-\w*c |exec |\.sh )\s*(\S*/)?(postgres|mysqld(_safe)?|` +
+	`mariadbd|mongod|cassandra|couchdb|influxd|neo4j|memcached|elasticsearch|opensearch|minio|(\w+-)?server)(\s|$)`)
+
+// isKnownServer reports whether the service runs one of knownServers, and not a client from its image, such as psql.
+func (s *service) isKnownServer() bool {
+	if knownServers[s.imageName()].port == 0 {
+		return false
+	}
+	line := strings.Join(s.config.Entrypoint, " ") + " " + strings.Join(s.config.Command, " ")
+	return serverCommand.MatchString(strings.TrimSpace(line))
+}
+
+var majorVersion = regexp.MustCompile(`:(\d+)`)
+
+// dataDirectory returns where a known server keeps its data, or "" if that is not known, and whether the image declares
+// that very directory as a volume.
+func (s *service) dataDirectory() (dir string, isDeclared bool) {
+	const firstVersionWithParentVolume = 18 // of PostgreSQL's image
+	_, image := splitImage(s.config.Image)
+	dir = knownServers[s.imageName()].data
+	isOfficial := !strings.Contains(strings.TrimPrefix(image, "library/"), "/")
+	if dir == varyingData || !isOfficial {
+		return "", false
+	}
+	if dir != postgresData {
+		return dir, true
+	}
+	dir = path.Dir(postgresData)
+	if match := majorVersion.FindStringSubmatch(image); match != nil {
+		if version, _ := strconv.Atoi(match[1]); version < firstVersionWithParentVolume {
+			dir = postgresData
+		}
+	}
+	if own := s.config.Environment["PGDATA"]; own != nil && path.IsAbs(*own) && !isWithin(*own, dir) {
+		return path.Clean(*own), false
+	}
+	return dir, true
+}
