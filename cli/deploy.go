@@ -26,6 +26,8 @@ type deployFlags struct {
 	yes       bool
 	key       string
 	wait      waitFlags
+	// keepsOtherProjects is set by an import, whose user has not seen the names of the jobs.
+	keepsOtherProjects bool
 }
 
 // noteFlags are the notes that are stored with a deploy.
@@ -126,6 +128,9 @@ func deployFiles(ctx context.Context, a *app, paths []string, f deployFlags) err
 		return err
 	}
 	if err := readChecksums(ctx, jobs); err != nil {
+		return err
+	}
+	if err := checkProjects(ctx, a.output, c, jobs, f.keepsOtherProjects); err != nil {
 		return err
 	}
 	pools, err := planPools(ctx, c, m.Pools)

@@ -44,6 +44,9 @@ With --jobs shop/prod, the service db becomes shop/prod/db. Give each project it
 			} else if err != nil {
 				return failuref("%v", err)
 			}
+			if !flags.deploy.enabled { // which prints all notes
+				warnOfFormat(a.output, jobs[0])
+			}
 			return flags.finish(cmd.Context(), a, from, jobs)
 		},
 	}
@@ -58,6 +61,15 @@ With --jobs shop/prod, the service db becomes shop/prod/db. Give each project it
 	c.Flags().BoolVar(&o.MesosCompose, "mesos-compose", false,
 		"read the file as mesos-compose does, even if it has none of its extensions")
 	return c
+}
+
+// warnOfFormat says why a file is read as one of mesos-compose, since a typo can be the cause.
+func warnOfFormat(o *output, j *migrate.Job) {
+	for _, n := range j.Notes {
+		if n.Subject == compose.FormatSubject {
+			o.warn(n.Detail)
+		}
+	}
 }
 
 // passVariables sets the variables of --env, and the names of those that the import does not get.

@@ -64,6 +64,7 @@ func (f *importDeployFlags) run(ctx context.Context, a *app, dir, source string,
 	for _, j := range jobs {
 		paths = append(paths, filepath.Join(dir, j.File))
 	}
+	f.keepsOtherProjects = !slices.Contains(f.accepted, projectSubject)
 	return deployFiles(ctx, a, paths, f.deployFlags)
 }
 

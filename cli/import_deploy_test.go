@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -34,4 +36,48 @@ Accepted:
 The deploy requires:
   shop/prod/a: secret: store it
 `, log.String())
+}
+
+func writeComposeFile(t *testing.T, text string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "compose.yaml")
+	require.NoError(t, os.WriteFile(name, []byte(text), 0o644))
+	return name
+}
+
+func TestImportCompose_NeverReplacesAnotherProjectSilently(t *testing.T) {
+	t.Parallel()
+	file := writeComposeFile(t, "name: blog\nservices: {web: {image: i, restart: always}}")
+	withJobOf := func(project string) *fakeAPI {
+		job := api.Job{Spec: &api.Spec{Labels: map[string]string{"compose.project": project}}}
+		return newFakeAPI(t, map[string]any{"GET /v1/jobs/shop/devel/web": job})
+	}
+	args := []string{"import", "compose", file, "--jobs", "shop/devel", "--deploy", "--yes"}
+	const conflict = "the Compose project blog replaces shop/devel/web of the project wiki"
+
+	server, dir := withJobOf("wiki"), t.TempDir()
+	code, _, errs := server.run(append(args, "--dir", dir)...)
+	require.Equal(t, codeInvalid, code, errs)
+	require.Contains(t, errs, conflict)
+	require.Empty(t, server.lastWrite())
+
+	for _, args := range [][]string{append(args, "--accept", "project"), {"deploy", dir + "/shop-devel-web.yaml"}} {
+		server = withJobOf("wiki")
+		_, _, errs = server.run(args...)
+		require.Contains(t, errs, "warning: "+conflict)
+		require.NotEmpty(t, server.lastWrite())
+	}
+	_, _, errs = withJobOf("").run(args...)
+	require.Contains(t, errs, "warning: the Compose project blog replaces shop/devel/web, which has no label")
+	_, _, errs = withJobOf("blog").run(args...)
+	require.NotContains(t, errs, "replaces")
+}
+
+func TestImportCompose_SaysWhyItReadsMesosCompose(t *testing.T) {
+	t.Parallel()
+	file := writeComposeFile(t, "services: {web: {image: i, network: backend}}")
+	code, _, errs := newFakeAPI(t, nil).run("import", "compose", file, "--jobs", "shop/devel", "--dir", t.TempDir())
+	require.Zero(t, code, errs)
+	require.Contains(t, errs, "warning: the file is read as one of mesos-compose")
+	require.Contains(t, errs, "services.web.network: for Compose, write `networks`")
 }
