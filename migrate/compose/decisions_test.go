@@ -23,6 +23,15 @@ func TestServiceNames_KnownServerGetsItsPortWithoutCallers(t *testing.T) {
 	require.Empty(t, importText(t, `services: {redis: {image: redis}}`)["redis"].Spec.Ports)
 }
 
+func TestServiceNames_ClientGetsNoPortOfItsImage(t *testing.T) {
+	t.Parallel()
+	seed := importText(t, `services:
+  seed: {image: postgres, command: psql -f seed.sql}
+  app: {image: i, depends_on: [seed]}`)["seed"]
+	require.Empty(t, seed.Spec.Ports)
+	require.Empty(t, seed.Spec.Volumes)
+}
+
 func TestServiceNames_UnknownServiceWithoutCallersNeedsADecision(t *testing.T) {
 	t.Parallel()
 	jobs := importText(t, `services:
@@ -117,19 +126,21 @@ func TestDeploy_WorkersAndWritersNeverOverlap(t *testing.T) {
 func TestVolumes_DataPersistsOrNeedsADecision(t *testing.T) {
 	t.Parallel()
 	for fields, want := range map[string]string{
-		`image: "postgres:17", volumes: [/var/lib/postgresql/data]`: "/var/lib/postgresql/data",
-		`image: "postgres:17-alpine"`:                               "/var/lib/postgresql/data",
-		`image: postgres`:                                           "/var/lib/postgresql",
-		`image: postgres, environment: [PGDATA=/pg]`:                "/pg",
-		`image: mysql, volumes: [./.dbdata:/var/lib/mysql]`:         "/var/lib/mysql",
-		`image: i, volumes: [./.pgdata:/data]`:                      "/data",
-		`image: i, read_only: true, volumes: [/state]`:              "/state",
-		`image: bitnami/redis`:                                      "",
-		`image: i, volumes: [/app/node_modules]`:                    "",
+		`image: "postgres:17", volumes: [/var/lib/postgresql/data]`:   "/var/lib/postgresql/data",
+		`image: "postgres:17-alpine"`:                                 "/var/lib/postgresql/data",
+		`image: postgres`:                                             "/var/lib/postgresql",
+		`image: postgres, environment: [PGDATA=/pg]`:                  "/pg",
+		`image: mysql, volumes: [./.dbdata:/var/lib/mysql]`:           "/var/lib/mysql",
+		`image: i, volumes: [./.pgdata:/data]`:                        "/data",
+		`image: i, read_only: true, volumes: [/state]`:                "/state",
+		`image: postgres, command: /start.sh`:                         "",
+		`image: elasticsearch, volumes: [./c:/config:ro, /srv:/logs]`: "",
+		`image: bitnami/redis`:                                        "",
+		`image: i, volumes: [/app/node_modules]`:                      "",
 	} {
 		a := importText(t, "services: {a: {restart: always, "+fields+"}}")["a"]
 		if want == "" {
-			require.Empty(t, a.Spec.Volumes, fields)
+			require.Empty(t, a.Spec.PersistentVolumes(), fields)
 			require.Contains(t, issuesOf(a), "add `volumes: [{name: data, ", fields)
 			continue
 		}

@@ -113,9 +113,12 @@ func (s *service) reportRestart() {
 	s.Notes = slices.DeleteFunc(s.Notes, func(n migrate.Note) bool {
 		return n.Subject == "restart" && n.Detail == restartDetail // the schema's note
 	})
-	s.AddNote(migrate.Decide, "restart", "**the command runs again whenever it exits**, even with status 0. If it "+
-		"must run once, add `deploy: {mode: replicated-job}` to the Compose service, for a job of `kind: batch`; "+
-		"otherwise write `restart: always` as its only policy. Then import again")
+	remedy := "If it must run once, add `deploy: {mode: replicated-job}` to the Compose service, for a job of " +
+		"`kind: batch`; otherwise write `restart: always` as its only policy. Then import again"
+	if s.project.options.MesosCompose {
+		remedy = "If it must run once, write `kind: batch`, and remove `instances`"
+	}
+	s.AddNote(migrate.Decide, "restart", "**the command runs again whenever it exits**, even with status 0. %s", remedy)
 }
 
 // avoidOverlap stops the old task before a deploy starts the new one, as Compose does, if two at once could repeat

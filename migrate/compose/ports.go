@@ -121,6 +121,9 @@ func (t text) ownPorts() (ports []int) {
 // knownPorts returns the ports at which the service probably listens.
 func (s *service) knownPorts() []api.PortMapping {
 	usual := knownServers[s.imageName()].port
+	if s.isKnownClient() {
+		usual = 0
+	}
 	var ports, others []int // only the former replace the usual port
 	if usual != 0 {
 		if variable, ok := map[int]string{5432: "pg", 3306: "mysqltcp"}[usual]; ok {

@@ -3,6 +3,7 @@ package compose
 import (
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -51,13 +52,22 @@ func (s *service) imageName() string {
 var serverCommand = regexp.MustCompile(`^(-|$)|(^|[;&\n]|-\w*c |exec |\.sh )\s*(\S*/)?(postgres|mysqld(_safe)?|` +
 	`mariadbd|mongod|cassandra|couchdb|influxd|neo4j|memcached|elasticsearch|opensearch|minio|(\w+-)?server)(\s|$)`)
 
-// isKnownServer reports whether the service runs one of knownServers, and not a client from its image, such as psql.
+// clientCommand matches a command line with one of the clients in the images of knownServers.
+var clientCommand = regexp.MustCompile(
+	`(^|[\s/;&|])(psql|pg_\w+|mysql(dump|admin)?|mongo(sh|dump|restore|import)|\w+-cli|cqlsh|mc)(\s|$)`)
+
+func (s *service) commandLine() string {
+	return strings.TrimSpace(strings.Join(slices.Concat(s.config.Entrypoint, s.config.Command), " "))
+}
+
+// isKnownServer reports whether the service evidently runs one of knownServers. A script of its own may run anything.
 func (s *service) isKnownServer() bool {
-	if knownServers[s.imageName()].port == 0 {
-		return false
-	}
-	line := strings.Join(s.config.Entrypoint, " ") + " " + strings.Join(s.config.Command, " ")
-	return serverCommand.MatchString(strings.TrimSpace(line))
+	return knownServers[s.imageName()].port != 0 && serverCommand.MatchString(s.commandLine())
+}
+
+// isKnownClient reports whether the service has the image of one of knownServers only for a client, such as psql.
+func (s *service) isKnownClient() bool {
+	return knownServers[s.imageName()].port != 0 && !s.isKnownServer() && clientCommand.MatchString(s.commandLine())
 }
 
 var majorVersion = regexp.MustCompile(`:(\d+)`)
@@ -69,7 +79,7 @@ func (s *service) dataDirectory() (dir string, isDeclared bool) {
 	_, image := splitImage(s.config.Image)
 	dir = knownServers[s.imageName()].data
 	isOfficial := !strings.Contains(strings.TrimPrefix(image, "library/"), "/")
-	if dir == varyingData || !isOfficial {
+	if dir == varyingData || !isOfficial || !s.isKnownServer() {
 		return "", false
 	}
 	if dir != postgresData {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -40,7 +41,8 @@ func (s *service) addVolumes() {
 			copies = append(copies, s.addProjectMount(at, v))
 		case s.mount(at, api.Volume{Path: v.Target, Host: path.Clean(v.Source), ReadOnly: v.ReadOnly}):
 			s.AddNote(migrate.Decide, at, "an operator must add `%s` to `images.volumes`, and it must exist on every "+
-				"agent; a task on another agent sees other data", path.Clean(v.Source))
+				"agent. A task on another agent sees other data, unless you add `constraints: ['host = \"AGENT\"']`",
+				path.Clean(v.Source))
 			s.reportSharing(at, v)
 		}
 	}
@@ -83,15 +85,18 @@ func isWithin(name, dir string) bool {
 	return strings.HasPrefix(path.Clean(name)+"/", path.Clean(dir)+"/")
 }
 
+// notForData matches the paths at which a database has its scripts, settings, certificates and logs.
+var notForData = regexp.MustCompile(`^/etc/|^/var/log|initdb|/(conf|config|certs|plugins|logs|backups?)(/|$)`)
+
 // addDataVolume keeps the data of a known database that the file gives no volume. Its image declares an anonymous one.
 func (s *service) addDataVolume() {
 	const at = "volumes"
-	if s.Spec.Kind != api.KindService || !s.isKnownServer() || knownServers[s.imageName()].data == "" {
+	if s.Spec.Kind != api.KindService || s.isKnownClient() || knownServers[s.imageName()].data == "" {
 		return
 	}
 	var targets []string
 	for _, v := range s.config.Volumes {
-		if !v.ReadOnly && !looksLikeFile(v.Target) && !strings.Contains(v.Target, "initdb") {
+		if !v.ReadOnly && !looksLikeFile(v.Target) && !notForData.MatchString(v.Target) {
 			targets = append(targets, v.Target)
 		}
 	}
@@ -102,7 +107,7 @@ func (s *service) addDataVolume() {
 	dir, isDeclared := s.dataDirectory()
 	switch {
 	case dir == "" && len(targets) == 0:
-		s.AddNote(migrate.Decide, at, "the server has no volume, so **its data is lost with each task**: "+addVolume+
+		s.AddNote(migrate.Decide, at, "**its data is lost with each task**, since no volume has it: "+addVolume+
 			", with the image's data directory", "DIRECTORY")
 	case dir == "":
 	case !slices.ContainsFunc(targets, func(target string) bool {
