@@ -20,6 +20,7 @@ func (t *translator) setContainer() {
 		} else if i.Tag != "" {
 			s.Image = i.Name + ":" + i.Tag
 		}
+		t.ReportDefaultRegistry("image", s.Image)
 		for _, v := range m.Volumes {
 			t.addVolume(v.Host, v.Container, v.Mode == "RO")
 		}
@@ -52,6 +53,8 @@ func (t *translator) addVolume(host, mountPath string, readOnly bool) {
 		s.Volumes = append(s.Volumes, api.Volume{Path: mountPath, Host: host, ReadOnly: readOnly && host != ""})
 		if host != "" {
 			t.AddNote(migrate.Decide, "volume "+mountPath, "an operator must allow %s in images.volumes", host)
+		} else {
+			t.AddNote(migrate.Changed, "volume "+mountPath, migrate.ScratchDetail, mountPath)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -63,6 +64,10 @@ func (a *Job) translate(team, stage string) *migrate.Job {
 	}
 	t.reportMissingChecksums()
 	t.reportTemplates()
+	t.ReportSecrets(nil)
+	if t.Spec.Kind == api.KindCron && a.file == "" {
+		t.ReportActiveSchedule("run `aurora cron deschedule " + from + "`")
+	}
 	return j
 }
 
@@ -123,7 +128,8 @@ func (t *translator) setKind() {
 	}
 	for _, m := range t.task.Metadata {
 		if old, ok := s.Labels[m.Key]; ok && old != m.Value {
-			t.AddNote(migrate.Changed, "metadata "+m.Key, "a label has one value, so %q is left out", old)
+			t.AddNote(migrate.Changed, "metadata "+m.Key, "a label has one value, so %q is left out",
+				secret.MaskValue(m.Key, old))
 		}
 		migrate.Put(&s.Labels, m.Key, m.Value)
 	}
@@ -192,7 +198,8 @@ func (t *translator) addFetcherURIs() {
 		if !slices.ContainsFunc([]string{"http://", "https://", "file:///"},
 			func(scheme string) bool { return strings.HasPrefix(a.URI, scheme) }) {
 			t.AddNote(migrate.Missing, "mesos_fetcher_uris",
-				"%s is not at an http, https or file address: serve it at one, and add it to artifacts", u.URI)
+				"%s is not at an http, https or file address: serve it at one, and add it to artifacts",
+				secret.MaskURL(u.URI))
 			continue
 		}
 		if a.Archive() && !u.Extract {

@@ -211,7 +211,13 @@ func (t *translator) setFailurePolicy(main *node, k task) {
 	pause := main.Pause.or(5)
 	switch {
 	case s.Kind != api.KindService:
-		s.Retries = min((retriesOf(number(t.task.MaxFailures))+1)*(main.retries()+1)-1, maxRetries)
+		taskRetries := retriesOf(number(t.task.MaxFailures))
+		s.Retries = min((taskRetries+1)*(main.retries()+1)-1, maxRetries)
+		if hasOthers := len(s.Setup)+len(s.Sidecars)+len(main.then) > 0; hasOthers && main.retries() > 0 {
+			t.AddNote(migrate.Decide, "process "+main.Name, "was retried alone. Now **each retry runs the other "+
+				"processes again**, in an empty sandbox: unless that is safe, set `retries: %d`, and retry in the "+
+				"command", taskRetries)
+		}
 		if main.Daemon {
 			t.AddNote(migrate.Decide, "daemon",
 				"%s was restarted whenever it ended; now the run ends with it: make it a service if it never should",
@@ -222,7 +228,8 @@ func (t *translator) setFailurePolicy(main *node, k task) {
 	}
 	if s.Kind == api.KindService && (main.Daemon || main.retries() > 0) {
 		t.AddNote(migrate.Changed, "process "+main.Name,
-			"was restarted within its task. It is the command, so the whole instance restarts instead")
+			"was restarted within its task. It is the command, so the whole instance restarts instead, with its "+
+				"setup and an empty sandbox, as when Aurora replaced a task")
 	}
 	if k.Concurrency > 0 && len(s.Sidecars) > 0 {
 		t.AddNote(migrate.Decide, "task.max_concurrency",

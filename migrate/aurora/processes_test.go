@@ -45,7 +45,8 @@ func TestProcesses_BecomeSetupSidecarsAndHooks(t *testing.T) {
 		process("proxy", "./proxy", "daemon", true, "ephemeral", true, "max_failures", 0),
 		process("Watch_It", "./watch", "daemon", true, "max_failures", 3), process("warm", "./warm", "ephemeral", true),
 		process("train", "./train {{thermos.ports[http]}}", "max_failures", 2))
-	require.Equal(t, []string{"process Watch_It"}, notes, "it no longer keeps the task alive")
+	require.Equal(t, []string{"process Watch_It", "process train"}, notes,
+		"the daemon no longer keeps the task alive, and a retry repeats all processes")
 	require.Equal(t, []api.Sidecar{
 		{Name: "proxy", Command: "./proxy"},
 		{Name: "watch-it", Command: "./watch", Retries: new(2)},

@@ -27,6 +27,8 @@ type builder struct {
 	portNames nameSet
 	// secrets is the definition's map of secrets, to which variables and volumes refer.
 	secrets value
+	// origins has the definition's path of each literal variable, by its path in the job file.
+	origins map[string]string
 
 	readyWithin api.Duration // how long the readiness check may take to pass
 }

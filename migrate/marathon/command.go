@@ -12,6 +12,8 @@ func (b *builder) setImage(image value, inDocker bool) {
 	b.Spec.Image = b.imageName(image)
 	if inDocker {
 		b.Spec.Containerizer, b.Spec.Workdir = api.ContainerizerDocker, api.WorkdirImage
+	} else {
+		b.ReportDefaultRegistry(image.path, b.Spec.Image)
 	}
 }
 

@@ -23,6 +23,8 @@ const splitAdvice = "import one group at a time, such as https://marathon.exampl
 type Document struct {
 	name string
 	root *strict.Node
+
+	isLive bool // it is from a running scheduler
 }
 
 // ReadFile reads a JSON file, or one named .yaml or .yml, in UTF-8 or UTF-16. Errors begin with the file, and

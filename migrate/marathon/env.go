@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -67,9 +67,7 @@ func (b *builder) addText(name, text string, from value) {
 		b.note(migrate.Missing, from, "is left out: %v", err)
 	default:
 		b.setLiteral(name, text)
-		if text != "" && secret.IsSensitive(name) {
-			b.note(migrate.Decide, from, "looks like a secret: move it to `secrets` before you commit the file")
-		}
+		migrate.Put(&b.origins, strict.Join("env", name), from.path)
 	}
 }
 

@@ -64,7 +64,9 @@ func get(ctx context.Context, server *migrate.Server, address *url.URL) (Documen
 	if err != nil {
 		return Document{}, err
 	}
-	return parse(address.String(), body)
+	doc, err := parse(address.String(), body)
+	doc.isLive = true
+	return doc, err
 }
 
 func statusOf(err error) int {

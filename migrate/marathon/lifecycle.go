@@ -10,13 +10,19 @@ import (
 	"github.com/perigee-sched/perigee/migrate"
 )
 
+const maxGrace = time.Hour
+
 // setGrace keeps the longest grace period, since the containers of a pod share one.
 func (b *builder) setGrace(seconds value) {
 	if !seconds.isSet() {
 		return
 	}
+	if seconds.number(0) > maxGrace.Seconds() {
+		b.note(migrate.Decide, seconds, "**a task is killed after an hour**, the longest `stop.grace`: check that it "+
+			"has saved its work by then")
+	}
 	b.Spec.Stop = cmp.Or(b.Spec.Stop, &api.Stop{})
-	if grace := b.seconds(seconds, 0, time.Hour); b.Spec.Stop.Grace == nil || grace > *b.Spec.Stop.Grace {
+	if grace := b.seconds(seconds, 0, maxGrace); b.Spec.Stop.Grace == nil || grace > *b.Spec.Stop.Grace {
 		b.Spec.Stop.Grace = &grace
 	}
 }

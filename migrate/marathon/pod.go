@@ -57,6 +57,7 @@ func (b *builder) processOf(c value) api.Sidecar {
 	}
 	if c.has("image") {
 		p.Image = b.imageName(c.get("image.id"))
+		b.ReportDefaultRegistry(c.get("image.id").path, p.Image)
 	}
 	switch argv := c.get("exec.command.argv"); {
 	case len(argv.items()) == 0:

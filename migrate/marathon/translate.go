@@ -34,6 +34,8 @@ type importer struct {
 	secretSources map[string]string
 	// links write the names of jobs into specs, once these names are unique.
 	links []func()
+	// isLive is set while the document of a running scheduler is added.
+	isLive bool
 }
 
 // group is what definitions inherit from the groups around them.
@@ -48,6 +50,7 @@ func Translate(docs []Document, o Options) (jobs []*migrate.Job, from string, er
 	var errs []string
 	im := &importer{Options: o, schedulers: map[string]bool{}}
 	for _, doc := range docs {
+		im.isLive = doc.isLive
 		im.add(value{node: doc.root, file: doc.name, errs: &errs}, group{id: "/"})
 	}
 	if im.isFull() {
@@ -133,6 +136,7 @@ func (im *importer) addService(v value, in group, schema migrate.Schema, transla
 	b.AddFindings(in.findings)
 	b.checkFields(v, schema)
 	translate(b, v)
+	b.ReportSecrets(b.origins)
 	migrate.Put(&b.Spec.Labels, IDLabel, id)
 	if len(b.Spec.Ports) > 0 {
 		b.AddNote(migrate.Changed, "Mesos-DNS",
@@ -143,11 +147,17 @@ func (im *importer) addService(v value, in group, schema migrate.Schema, transla
 }
 
 func (im *importer) addStep(v value, scheduler string, name value, translate func(*step, value)) {
-	if im.isSelected(name.text()) {
-		s := &step{builder: im.newBuilder(scheduler, name.text()), scheduler: scheduler}
-		translate(s, v)
-		im.steps = append(im.steps, s)
+	if !im.isSelected(name.text()) {
+		return
 	}
+	s := &step{builder: im.newBuilder(scheduler, name.text()), scheduler: scheduler}
+	translate(s, v)
+	s.ReportSecrets(s.origins)
+	s.ReportRepeats(len(s.schedules)+len(s.parentNames) > 0)
+	if im.isLive && len(s.schedules) > 0 {
+		s.ReportActiveSchedule("disable it in " + scheduler)
+	}
+	im.steps = append(im.steps, s)
 }
 
 // isSelected reports whether a pattern matches an ID, or one of its groups.

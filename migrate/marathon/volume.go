@@ -61,7 +61,7 @@ func (b *builder) reportUnmounted(v value, at string) {
 func (b *builder) mount(v value, mount api.Volume) {
 	if mount.Host == "" {
 		mount.ReadOnly = false
-		b.note(migrate.Changed, v, "%s is writable scratch space, which is removed with the task", mount.Path)
+		b.note(migrate.Changed, v, migrate.ScratchDetail, mount.Path)
 	} else {
 		mount.Host = path.Clean(mount.Host)
 		b.note(migrate.Decide, v, "an operator must add `%s` to `images.volumes`; it must exist on agents", mount.Host)

@@ -124,11 +124,22 @@ func (s *step) asTask() *api.WorkflowTask {
 	}
 	if soft > 0 && soft == len(s.parents) {
 		task.When = api.WhenEnded
+		s.reportSkippedParents()
 	} else if slices.ContainsFunc(s.parents, func(parent *step) bool { return parent.failsSoftly }) {
 		s.AddNote(migrate.Missing, "parents", "it no longer runs after a failure of a parent with softError: "+
 			"let that command exit with 0")
 	}
 	return task
+}
+
+// reportSkippedParents asks about a task that runs even if a parent is skipped. Chronos waited for the parent to run.
+func (s *step) reportSkippedParents() {
+	for _, parent := range s.parents {
+		if slices.ContainsFunc(parent.parents, func(p *step) bool { return p.flow == s.flow && !p.failsSoftly }) {
+			s.AddNote(migrate.Decide, "parents", "**it also runs if %[1]s is skipped** after an earlier failure: "+
+				"unless that is safe, remove `when: ended`, and end the command of %[1]s with `|| true`", parent.From)
+		}
+	}
 }
 
 // waitFor lets a workflow wait for parents with different schedules. It ran once all of them had succeeded again,

@@ -102,3 +102,15 @@ func InManual(t *testing.T, importer, name string, s migrate.Schema) {
 	t.Helper()
 	generated.Block(t, "../../docs/reference/"+importer+"-import.md", "fields of "+name, s.Markdown())
 }
+
+// Decisions returns a line "SUBJECT: DETAIL" for each note that keeps `import --deploy` from deploying.
+func Decisions(jobs ...*migrate.Job) (text string) {
+	for _, j := range jobs {
+		for _, note := range j.Notes {
+			if note.BlocksDeploy() {
+				text += note.Subject + ": " + note.Detail + "\n"
+			}
+		}
+	}
+	return text
+}

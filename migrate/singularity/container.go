@@ -49,6 +49,9 @@ func (t *translation) setContainer() {
 	s.Image, s.Privileged = cmp.Or(c.Docker.Image, c.Mesos.Image.Docker.Name), c.Docker.Privileged
 	t.setNetwork(networkAt, c.Docker.Network)
 	for i, v := range c.Volumes {
+		if t.CustomExecutor != "" { // as in its docker.sh
+			v.Host = cmp.Or(v.Host, v.Container)
+		}
 		if len(v.Source) == 0 { // the schema reports the others
 			t.addVolume(fmt.Sprintf("containerInfo.volumes[%d]", i), v)
 		}
@@ -74,9 +77,6 @@ func (t *translation) setNetwork(at, name string) {
 func (t *translation) addVolume(at string, v volume) {
 	mode := strings.ToUpper(v.Mode)
 	checkEnum(t.Job, at+".mode", mode, "RO", "RW")
-	if t.CustomExecutor != "" { // as in its docker.sh
-		v.Host = cmp.Or(v.Host, v.Container)
-	}
 	out := api.Volume{Path: path.Clean(t.fill(v.Container)), Host: path.Clean(t.fill(v.Host)), ReadOnly: mode != "RW"}
 	switch {
 	case t.Spec.Image == "" || !path.IsAbs(out.Path):
@@ -87,7 +87,7 @@ func (t *translation) addVolume(at string, v volume) {
 		t.Spec.Volumes = append(t.Spec.Volumes, out)
 	case v.Host == "":
 		t.Spec.Volumes = append(t.Spec.Volumes, api.Volume{Path: out.Path})
-		t.AddNote(migrate.Changed, at, "is scratch space in the sandbox: empty and writable")
+		t.AddNote(migrate.Changed, at, migrate.ScratchDetail, out.Path)
 	default:
 		t.AddNote(migrate.Missing, at, "%q is a named volume or a part of the sandbox: "+
 			"use an absolute path of the agent, or $MESOS_SANDBOX", v.Host)

@@ -91,6 +91,10 @@ func (p requestParent) toJob(stage string) *migrate.Job {
 	d.Apply(j, Target{Request: r, JobFile: true})
 	reportRuns(j, r, d)
 	reportPrerequisites(j)
+	reportRisks(j, d)
+	if j.Spec.Kind == api.KindCron && p.state() != "PAUSED" {
+		j.ReportActiveSchedule("pause the request in Singularity")
+	}
 	return j
 }
 
@@ -109,8 +113,10 @@ func (p requestParent) deploy(j *migrate.Job) *Deploy {
 	return d
 }
 
+func (p requestParent) state() string { return strings.Trim(string(p["state"]), `"`) }
+
 func (p requestParent) reportState(j *migrate.Job) {
-	if state := strings.Trim(string(p["state"]), `"`); p.has("state") && state != "ACTIVE" {
+	if state := p.state(); p.has("state") && state != "ACTIVE" {
 		j.AddNote(migrate.Decide, "state "+state, "`perigee pause JOB` after the first deploy keeps it from running")
 	}
 	for _, field := range []string{"pendingDeploy", "expiringScale", "expiringPriority", "expiringSkipHealthchecks"} {
@@ -130,6 +136,24 @@ func reportRuns(j *migrate.Job, r *Request, d *Deploy) {
 	case r.Type == TypeOnDemand:
 		j.AddNote(migrate.Changed, "requestType", "if runs have commandLineArgs, declare the parameter `args`, "+
 			"which has them quoted for a shell, or deploy through Singularity's API")
+	}
+}
+
+// reportRisks asks about whatever can expose a secret, repeat a command, run another image or lose files.
+func reportRisks(j *migrate.Job, d *Deploy) {
+	j.ReportSecrets(nil)
+	if kind := j.Spec.Kind; kind == api.KindBatch || kind == api.KindCron {
+		j.ReportRepeats(kind == api.KindCron)
+	}
+	if !d.Container.isDocker() {
+		j.ReportDefaultRegistry("containerInfo.mesos.image", j.Spec.Image)
+	}
+	for i, n := range j.Notes { // the schema has it as without effect, since Singularity's API accepts it
+		if n.Subject == "executorData.preserveTaskSandboxAfterFinish" {
+			j.Notes[i].Urgency = migrate.Decide
+			j.Notes[i].Detail = "**files in the sandbox are not kept**: list those that you need, as in " +
+				"`outputs: [results]`, or write them to a volume"
+		}
 	}
 }
 

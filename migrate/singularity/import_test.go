@@ -72,7 +72,7 @@ func TestImport_WritesJobFilesWithATemplateAndAReport(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "jobs")
 	open, err := migrate.Write(dir, "Singularity", jobs)
 	require.NoError(t, err)
-	require.Equal(t, 3, open)
+	require.Equal(t, 4, open)
 	read := func(name string) string {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)
@@ -92,14 +92,14 @@ func TestImport_WritesJobFilesWithATemplateAndAReport(t *testing.T) {
 
 	report := read("REPORT.md")
 	for _, fragment := range []string{
-		"4 jobs. 3 need attention",
+		"4 jobs. 4 need attention",
 		"| taskEnv.1.A | choose the values by `$INSTANCE_NO` in the command | web/prod/shop-api-2 |",
 		"| runImmediately | deploying a job file starts no run",
 		"| name | Shop_Api would be web/prod/shop-api, too, like ShopApi: " +
 			"choose names for both | web/prod/shop-api-2 |",
 		"| state PAUSED |",
 		"| deploy | the request has none",
-		"| nightly | [web/prod/nightly](web-prod-nightly.yaml) |  | variables |",
+		"| nightly | [web/prod/nightly](web-prod-nightly.yaml) | active schedule | variables, interrupted runs |",
 	} {
 		require.Contains(t, report, fragment)
 	}

@@ -32,7 +32,10 @@ func (t *translation) applyParameter(at, option, text string) {
 	case option == "network":
 		t.setNetwork(at, text)
 	case option == "volume":
-		host, rest, _ := strings.Cut(text, ":")
+		host, rest, hasHost := strings.Cut(text, ":")
+		if !hasHost {
+			host, rest = "", text
+		}
 		inside, mode, _ := strings.Cut(rest, ":")
 		t.addVolume(at, volume{Host: host, Container: inside, Mode: cmp.Or(mode, "RW")})
 	default:
