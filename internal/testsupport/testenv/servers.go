@@ -27,6 +27,7 @@ var servers = []server{
 	{"haproxy", testtier.Test, nil},
 
 	{"chromium", testtier.Integration, nil},
+	{"compose", testtier.Integration, nil}, // before docker, because its program is docker-compose
 	{"cosign", testtier.Integration, nil},
 	{"dnsmasq", testtier.Integration, nil},
 	{"docker", testtier.Integration, []string{"busybox", "iptables", "xtables"}},

@@ -1,0 +1,4 @@
+services:
+  reports:
+    image: ${REGISTRY}/reports:${EDITION}
+    environment: {FLAVOR: "${FLAVOR:-unset}"}

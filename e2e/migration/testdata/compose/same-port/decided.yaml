@@ -1,0 +1,3 @@
+services:
+  app:
+    ports: !override ["8088:80"]
