@@ -32,7 +32,8 @@ func TestClient(t *testing.T) {
 	c := startCluster(t)
 	c.env = append(c.env, "PYTHONPATH="+filepath.Join(c.source, "src"))
 	t.Run("modules", func(t *testing.T) {
-		for _, module := range []string{"openapi", "transport", "client", "reattach", "guide"} {
+		modules := []string{"openapi", "transport", "timeouts", "client", "reattach", "rendered", "guide"}
+		for _, module := range modules {
 			t.Run(module, func(t *testing.T) {
 				t.Parallel()
 				c.unittest(t, module)

@@ -20,6 +20,7 @@ TOKEN = os.environ["PERIGEE_TOKEN"]
 CA = os.environ["PERIGEE_CA"]
 TLS = ssl.create_default_context(cafile=CA)
 TIMEOUT = 300  # only a hang reaches it
+PROBLEM = {"Content-Type": "application/problem+json"}
 
 client = perigee.Client.from_env()
 
@@ -93,7 +94,15 @@ def guide_file(name):
     return text
 
 
-def serve(test, handle):
+def problem(name, **fields):
+    return json.dumps({"title": name, "type": "urn:perigee:" + name, **fields}).encode()
+
+
+def stay_silent(request):
+    request.rfile.read()  # until the client disconnects
+
+
+def serve(test, handle, tls=None):
     """Calls handle with each request, until the test ends. Returns the server's URL and the list of its requests."""
     requests = []
 
@@ -130,7 +139,9 @@ def serve(test, handle):
                 self.respond(response.status, response.read(), {n: response.headers[n] for n in names})
 
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    if tls:
+        server.socket = tls.wrap_socket(server.socket, server_side=True)
     threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
     test.addCleanup(server.server_close)
     test.addCleanup(server.shutdown)
-    return f"http://127.0.0.1:{server.server_port}", requests
+    return f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}", requests

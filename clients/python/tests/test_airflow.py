@@ -8,9 +8,24 @@ import sqlite3
 import subprocess
 import sys
 import unittest
+from types import SimpleNamespace
 from urllib.parse import urlencode
 
-from support import CA, DIR, TIMEOUT, TOKEN, URLS, Gate, await_line, batch, client, eventually, guide_blocks, guide_file
+from support import (
+    CA,
+    DIR,
+    TIMEOUT,
+    TOKEN,
+    URLS,
+    Gate,
+    await_line,
+    batch,
+    client,
+    eventually,
+    guide_blocks,
+    guide_file,
+    serve,
+)
 
 HOME = DIR / "airflow"
 AIRFLOW = os.environ["TEST_AIRFLOW"]
@@ -40,15 +55,58 @@ TASKS = {
     "spot": {"retries": 1, "cancel_on_kill": False},
     "clear": {},
 }
+
+# The tasks of these DAGs do not depend on the faults. Each has a job of its own.
+ARGUMENTS = """
+from datetime import datetime
+from airflow import DAG
+from airflow.decorators import task
+from perigee.airflow import PerigeeRunOperator
+
+def run(name, **arguments):
+    return PerigeeRunOperator(task_id=name, job=JOBS[name], **arguments)
+
+def dag(name, **arguments):
+    return DAG(name, start_date=datetime(2025, 1, 1), schedule="@once", **arguments)
+
+@task
+def double(n):
+    return 2 * n
+
+with dag("sql", default_args={"conn_id": "pg"}, params={"x": "it's", "y": None}):
+    run("inherited", parameters="{{ {'x': params.x, 'y': params.y} | tojson }}", env="{{ params }}")
+    PerigeeRunOperator.partial(task_id="mapped", job=JOBS["mapped"]).expand(parameters=[{"x": 1}])
+    run("named", perigee_conn_id="{{ 'other' }}", parameters={"x": double.expand(n=[1, 2])})
+    run("refused", perigee_conn_id="pg")
+
+with dag("native", default_args={"conn_id": "other"}, render_template_as_native_obj=True):
+    run("native", parameters={"x": "{{ dag_run.conf.get('x') }}", "y": "{{ [macros.uuid.UUID(int=1)] }}"})
+
+with dag("released", default_args={"perigee_conn_id": "pg"}):
+    PerigeeRunOperator.partial(task_id="explicit", job=JOBS["explicit"], conn_id="other").expand(env=[{}])
+    run("held", conn_id="perigee_default")
+"""
 gates, jobs = {name: Gate() for name in TASKS}, {}
+
+hold = Gate()  # for the run that occupies the job of the task "held"
+database_requests, other_requests = [], []
 
 
 def setUpModule():
+    parameters = {"x": {"default": "default"}, "y": {"default": "default"}}
+    for name in ("inherited", "mapped", "named", "refused", "native", "explicit"):
+        jobs[name] = batch("true", parameters=parameters)
+    jobs["held"] = batch(hold.wait, max_running=1)
+    client.start_run(jobs["held"])
+    module = SimpleNamespace(addCleanup=unittest.addModuleCleanup)
+    database, _ = serve(module, database_requests.append)
+    other, _ = serve(module, lambda request: (other_requests.append(request.path), request.relay()))
     subprocess.run([sys.executable, "-c", guide_file("count.py")], check=True)
     for name, gate in gates.items():
         step = 'test "$TRY" = 2' if name == "failure" else gate.wait
         jobs[name] = batch(f'echo "try=$TRY" >> "$PERIGEE_VALUES"; echo started; {step}')
     (HOME / "dags").mkdir(parents=True)
+    (HOME / "dags/arguments.py").write_text(f"JOBS = {jobs!r}\n{ARGUMENTS}")
     (HOME / "dags/counts.py").write_text(guide_file("counts.py"))
     (HOME / "dags/faults.py").write_text(FAULTS.format(tasks={name: (jobs[name], TASKS[name]) for name in TASKS}))
 
@@ -61,10 +119,12 @@ def setUpModule():
         AIRFLOW_HOME=str(HOME),
         AIRFLOW_CONN_PERIGEE_DEFAULT=json.dumps(connection),
         AIRFLOW_CONN_AS_URI=URLS[0].replace("//", f"//:{TOKEN}@") + "?" + urlencode({"ca_file": CA}),
+        AIRFLOW_CONN_PG=database.replace("http://", "postgres://ann:hunter2@"),
+        AIRFLOW_CONN_OTHER=json.dumps({"conn_type": "generic", "host": other, "password": TOKEN}),
         AIRFLOW__CORE__LOAD_EXAMPLES="false",
         AIRFLOW__CORE__DAGS_ARE_PAUSED_AT_CREATION="false",
         AIRFLOW__CORE__DAGBAG_IMPORT_TIMEOUT=str(TIMEOUT),
-        AIRFLOW__CORE__PARALLELISM="2",
+        AIRFLOW__CORE__PARALLELISM="3",
         AIRFLOW__CORE__EXECUTION_API_SERVER_URL=f"http://{ADDRESS}/execution/",
         AIRFLOW__API_AUTH__JWT_SECRET=os.urandom(64).hex(),
         AIRFLOW__DAG_PROCESSOR__DAG_FILE_PROCESSOR_TIMEOUT=str(TIMEOUT),
@@ -116,7 +176,7 @@ def xcoms(task):
 
 
 def task_log(task, try_number):
-    return "".join(path.read_text() for path in HOME.glob(f"logs/*/*/task_id={task}/attempt={try_number}.log"))
+    return "".join(path.read_text() for path in HOME.glob(f"logs/*/*/task_id={task}/**/attempt={try_number}.log"))
 
 
 def signal_worker(task, number):
@@ -131,6 +191,46 @@ def signal_worker(task, number):
 def states(task):
     """Returns the final states of a task's runs, oldest first."""
     return [client.wait_for_run(r.job, r.id, check=False, timeout=TIMEOUT).state for r in client.runs(jobs[task])][::-1]
+
+
+def only_run(task, map_index=-1):
+    state = await_end(task, map_index=map_index)
+    assert state == "success", task_log(task, 1)
+    (run,) = client.runs(jobs[task])
+    return run
+
+
+def used_other_connection(task):
+    return any(jobs[task] in path for path in other_requests)
+
+
+class AirflowArgumentsTest(unittest.TestCase):
+    def test_1_wait_is_explained(self):
+        eventually(lambda: "is waiting: waits for another run to end: max_running is 1" in task_log("held", 1))
+        hold.open()
+        self.assertEqual(await_end("held"), "success")
+
+    def test_connection_of_a_database_is_not_used(self):
+        self.assertEqual([only_run("inherited").state, only_run("mapped", 0).state], ["succeeded"] * 2)
+        self.assertEqual(await_end("refused"), "failed")
+        self.assertIn("the connection pg has the type postgres", task_log("refused", 1))
+        self.assertEqual(database_requests, [])
+
+    def test_connection_is_chosen_by_either_name(self):
+        for task, map_index in (("named", -1), ("explicit", 0), ("native", -1)):
+            only_run(task, map_index)
+            self.assertTrue(used_other_connection(task), task)
+
+    def test_output_of_a_mapped_task(self):
+        self.assertEqual(only_run("named").parameters["x"], "[2, 4]")
+
+    def test_native_values(self):
+        expected = {"x": "default", "y": '["00000000-0000-0000-0000-000000000001"]'}
+        self.assertEqual(only_run("native").parameters, expected)
+
+    def test_template_for_all_values(self):
+        run = only_run("inherited")
+        self.assertEqual((run.parameters, run.env), ({"x": "it's", "y": "default"}, {"x": "it's"}))
 
 
 class AirflowTest(unittest.TestCase):

@@ -1,13 +1,19 @@
 """Deploys, runs, logs, events and webhooks on a healthy cluster."""
 
 import contextlib
+import enum
 import io
 import os
 import threading
 import time
 import unittest
+from collections import UserList
 from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+from pathlib import Path
+from types import MappingProxyType
 from unittest import mock
+from uuid import UUID
 
 from support import DIR, TIMEOUT, Gate, await_line, batch, cli, client, eventually, guide_file, serve, spec, stdout
 
@@ -60,6 +66,18 @@ class DeployTest(unittest.TestCase):
         )
         (rendered,) = cli("render", path)
         self.assertEqual(client.start_run(client.deploy(rendered).job).parameters, {"width": "800"})
+        self.assertEqual(client.deploy([rendered]).job, "py/devel/rendered")
+        self.assertRaisesRegex(ValueError, "2 specs, .* call it for each", client.deploy, [rendered] * 2)
+        self.assertRaisesRegex(TypeError, "pass a dict", client.deploy, str(path))
+
+    def test_read_and_remove_a_job(self):
+        deploy = client.deploy(spec("exit 0"))
+        self.assertEqual(client.wait_for_deploy(deploy.job, deploy).number, 1)
+        job = client.get_job(deploy.job)
+        self.assertEqual((job.job, job.kind, job.deploy, job.spec["command"]), (deploy.job, "batch", 1, "exit 0"))
+        client.remove_job(job.job)
+        eventually(lambda: job.job not in str(cli("status")))
+        self.assertRaises(perigee.Problem, client.get_job, job.job)
 
     def test_repeating_a_failed_deploy_fails_again(self):
         bad = failing(service("", on_failure="stop"))
@@ -98,6 +116,30 @@ class RunTest(unittest.TestCase):
         ended = client.wait_for_run(job, run.id)
         self.assertEqual(ended.values, {"all": '2026-01-02 true [1, "é"]'})
         self.assertLess(ended.created_at, ended.ended_at)
+
+    def test_ordinary_values(self):
+        job = batch("true", parameters={"day": {"default": "today"}})
+        values = {
+            "PATH_": (Path("/a b"), "/a b"),
+            "ID": (UUID(int=1), "00000000-0000-0000-0000-000000000001"),
+            "PRICE": (Decimal("0.10"), "0.10"),
+            "COLOR": (enum.Enum("Color", {"RED": "red"}, type=str).RED, "red"),
+            "DAYS": (UserList([date(2026, 1, 2), None]), '["2026-01-02", null]'),
+            "SIZES": (MappingProxyType({date(2026, 1, 2): range(2)}), '{"2026-01-02": [0, 1]}'),
+            "TAGS": ({"b", "c", "a"}, '["a", "b", "c"]'),
+        }
+        env = {name: value for name, (value, _) in values.items()}
+        run = client.start_run(job, {"day": None}, env={**env, "UNSET": None})
+        self.assertEqual(run.parameters, {"day": "today"})
+        self.assertEqual(run.env, {name: text for name, (_, text) in values.items()})
+
+    def test_run_stands_for_its_id_and_has_an_exit_code(self):
+        job = batch("echo hello; exit 3")
+        run = client.start_run(job)
+        self.assertEqual(client.wait_for_run(job, run, check=False).exit_code, 3)
+        self.assertEqual(client.get_run(job, run).exit_code, 3)
+        self.assertEqual(stdout(client.logs(job, run)), ["hello"])
+        self.assertRaisesRegex(ValueError, f"belongs to {job}", client.cancel_run, "py/devel/other", run)
 
     def test_resources(self):
         resources = {"cpus": 0.05, "memory": "32MiB", "max": {"cpus": 0.5, "memory": "64MiB"}}
@@ -159,6 +201,13 @@ class EventTest(unittest.TestCase):
         self.assertEqual(list(events), [], "it is closed")
         self.assertEqual(list(client.events(job=job, types="run.succeeded", after=start, follow=False)), [live])
         self.assertEqual(list(client.events(job=job, types="run.succeeded", after=live.id, follow=False)), [])
+
+    def test_past_events_begin_with_the_oldest(self):
+        job = batch("true")
+        run = client.wait_for_run(job, client.start_run(job).id)
+        events = client.events(job=job, types="run.succeeded", follow=False)
+        self.assertEqual(list(client.events(job=job, types="run.succeeded", after=events.last_id, follow=False)), [])
+        self.assertEqual([event.data.run for event in events], [run.id])
 
     def test_close_interrupts_another_thread(self):
         def stay_silent(request):

@@ -79,7 +79,10 @@ class OpenAPITest(unittest.TestCase):
 
     def check_fields(self, model, schema, where, is_request):
         self.checked.add(model)
+        copied = {f.name for f in dataclasses.fields(model) if "source" in f.metadata}  # from another model
         for name, kind in _codec.field_types(model).items():
+            if name in copied:
+                continue
             self.assertIn(name, list(schema["properties"]), where)
             self.check(kind, schema["properties"][name], f"{where}.{name}", is_request)
         required = {f.name for f in dataclasses.fields(model) if f.default is f.default_factory is dataclasses.MISSING}

@@ -4,7 +4,7 @@ import dataclasses
 import unittest
 from unittest import mock
 
-from support import Gate, await_line, batch, client, spec
+from support import TOKEN, Gate, await_line, batch, client, serve, spec
 
 import perigee
 from perigee._reattach import Execution, Try
@@ -144,3 +144,58 @@ class ReattachTest(unittest.TestCase):
 
         with mock.patch.object(client, "start_run", killed_first):
             self.assertRaisesRegex(perigee.RunFailed, "Airflow has stopped the task", execution.run, {}, {})
+
+
+class ReportTest(unittest.TestCase):
+    def await_reason(self, job, reason):
+        """Runs a try until it logs why it waits, and then lets it time out. Returns the messages after that."""
+
+        def log(text, *args):
+            if " is waiting: " in text and reason in text % args:
+                raise Crash
+
+        execution = Execution(client, job, FIRST, mock.Mock(info=mock.Mock(side_effect=log)))
+        self.assertRaises(Crash, execution.run, {}, {})
+        execution.cancel()
+        execution.log.info.reset_mock()
+        execution.wait_until_stopped()
+        return [call.args[0] % call.args[1:] for call in execution.log.info.call_args_list]
+
+    def test_wait_for_max_running(self):
+        gate = Gate()
+        self.addCleanup(gate.open)
+        job = batch(gate.wait, max_running=1)
+        client.start_run(job)
+        self.assertRegex(self.await_reason(job, "max_running is 1")[0], "still waiting: .*max_running is 1")
+
+    def test_wait_for_capacity(self):
+        job = batch("true", resources={"cpus": 100, "memory": "32MiB"})
+        self.assertRegex(self.await_reason(job, "insufficient cpus")[0], "still waiting: .*insufficient cpus")
+
+    def test_wait_for_the_next_attempt(self):
+        job = batch("exit 1", retries=1, restart={"min": "1h", "max": "1h"})
+        self.assertRegex(self.await_reason(job, "next attempt")[0], "still waiting: its next attempt is delayed")
+
+    def test_wait_of_a_workflow(self):
+        tasks = {"big": {"command": "true", "resources": {"cpus": 100, "memory": "32MiB"}}}
+        job = client.deploy({"job": spec("")["job"], "kind": "workflow", "tasks": tasks}).job
+        self.assertRegex(self.await_reason(job, "insufficient cpus")[0], "task big: .*insufficient cpus")
+
+    def test_result_does_not_depend_on_the_log(self):
+        url, _ = serve(self, lambda request: request.respond(504) if "/log" in request.path else request.relay())
+        proxied, log = perigee.Client(url, token=TOKEN, patience=0), mock.Mock()
+        self.assertEqual(Execution(proxied, batch("true"), FIRST, log).run({}, {}).state, "succeeded")
+        self.assertRegex(log.warning.call_args.args[0] % log.warning.call_args.args[1:], "cannot be read: .*504")
+        self.assertRaises(perigee.RunFailed, Execution(proxied, batch("exit 1"), FIRST, log).run, {}, {})
+
+    def test_log_is_copied_once_it_is_available(self):
+        gate, log = Gate(), mock.Mock()
+        log.warning.side_effect = lambda *args: gate.open()
+
+        def handle(request):
+            return request.respond(504) if "/log" in request.path and not gate.path.exists() else request.relay()
+
+        proxied = perigee.Client(serve(self, handle)[0], token=TOKEN)
+        Execution(proxied, batch(f"echo before; {gate.wait}; echo after"), FIRST, log).run({}, {})
+        lines = [call.args[1] for call in log.info.call_args_list if call.args[0] == "%s"]
+        self.assertEqual(lines, ["before", "after"])

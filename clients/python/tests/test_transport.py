@@ -3,19 +3,33 @@
 import json
 import os
 import pickle
+import ssl
+import subprocess
+import tempfile
 import unittest
+from pathlib import Path
 from unittest import mock
 
-from support import CA, DIR, TOKEN, URLS, batch, client, serve, spec, stdout
+from support import CA, DIR, PROBLEM, TOKEN, URLS, batch, client, problem, serve, spec, stay_silent, stdout
 
 import perigee
 from perigee import Client
 
-PROBLEM = {"Content-Type": "application/problem+json"}
 
-
-def problem(name, **fields):
-    return json.dumps({"title": name, "type": "urn:perigee:" + name, **fields}).encode()
+def serve_tls(test, days):
+    """Returns the URL of a proxy whose certificate is valid for some days, and a CA as plain openssl makes it."""
+    directory = Path(tempfile.mkdtemp(dir=DIR))
+    (directory / "names").write_text("subjectAltName=IP:127.0.0.1\n")
+    key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+    for arguments in (
+        f"req -x509 {key} -subj /CN=plain -keyout ca.key -out ca.pem",
+        f"req {key} -subj /CN=proxy -keyout key.pem -out request.pem",
+        f"x509 -req -in request.pem -CA ca.pem -CAkey ca.key -set_serial 1 -days {days} -extfile names -out cert.pem",
+    ):
+        subprocess.run(["openssl", *arguments.split()], cwd=directory, check=True, capture_output=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(directory / "cert.pem", directory / "key.pem")
+    return serve(test, lambda request: request.relay(), tls)[0], directory / "ca.pem"
 
 
 class CredentialsTest(unittest.TestCase):
@@ -49,6 +63,26 @@ class CredentialsTest(unittest.TestCase):
             with self.subTest(url), self.assertRaisesRegex(perigee.Error, message):
                 Client(url).get_run("py/devel/none", "1")
 
+    def test_advice_fits_the_certificate(self):
+        expired, ca = serve_tls(self, days=0)
+        for url, message in [(expired, "has expired.*: renew it"), (URLS[0], f"check that {ca} has the CA")]:
+            with self.subTest(url), self.assertRaisesRegex(perigee.Error, message):
+                Client(url, ca_file=ca).get_run("py/devel/none", "1")
+
+    def test_ca_without_optional_extensions_is_trusted(self):
+        (url, ca), create = serve_tls(self, days=1), ssl.create_default_context
+
+        def as_in_python_3_13(**arguments):
+            context = create(**arguments)
+            context.verify_flags |= ssl.VERIFY_X509_STRICT
+            return context
+
+        with mock.patch("ssl.create_default_context", as_in_python_3_13):
+            self.assertEqual(list(Client(url, token=TOKEN, ca_file=ca).runs(batch("true"))), [])
+
+    def test_client_survives_pickling(self):
+        self.assertEqual(list(pickle.loads(pickle.dumps(client)).runs(batch("true"))), [])
+
     def test_invalid_arguments(self):
         for message, call in {
             "either https or http": lambda: Client([URLS[0], URLS[1].replace("https", "http")]),
@@ -61,7 +95,9 @@ class CredentialsTest(unittest.TestCase):
         }.items():
             with self.subTest(message):
                 self.assertRaisesRegex(ValueError, message, call)
-        self.assertRaisesRegex(TypeError, "day is of type NoneType", client.start_run, "py/devel/none", {"day": None})
+        self.assertRaisesRegex(TypeError, "day has .* type bytes", client.start_run, "py/devel/none", {"day": [b""]})
+        self.assertRaisesRegex(TypeError, "parameters is of type str", client.start_run, "py/devel/none", "{}")
+        self.assertRaisesRegex(TypeError, "pass a Run or its ID", client.get_run, "py/devel/none", 1)
         self.assertRaisesRegex(TypeError, "the job is None", client.start_run, None)
         with mock.patch.dict(os.environ, PERIGEE_API=""):
             self.assertRaisesRegex(perigee.Error, "PERIGEE_API is not set", Client.from_env)
@@ -88,6 +124,40 @@ class RetryTest(unittest.TestCase):
         self.assertEqual([r.id for r in client.runs(job)], [run.id])
         self.assertEqual(len(lost), 1, "the client stays with the scheduler that responds")
         self.assertRegex(requests[-1].path, "min_index=[1-9]", "it reads its own write")
+
+    def test_expired_certificate_does_not_end_a_failover(self):
+        expired, ca = serve_tls(self, days=0)
+        ca.write_text(ca.read_text() + Path(CA).read_text())
+        self.assertEqual(list(Client([expired, URLS[0]], token=TOKEN, ca_file=ca).runs(batch("true"))), [])
+
+    def test_bad_server_does_not_end_a_failover(self):
+        job = batch("true")
+        for name, response in {
+            "web page": (200, b"<html>Sign in</html>"),
+            "redirect": (302, b"", {"Location": "/login"}),
+            "proxy without a route": (404, b"no route"),
+            "internal error": (500, problem("internal"), PROBLEM),
+            "long maintenance": (503, b"", {"Retry-After": "3600"}),
+            "limit of a proxy": (429, b"", {"Retry-After": "3600"}),
+        }.items():
+            with self.subTest(name):
+                bad, _ = serve(self, lambda request, response=response: request.respond(*response))
+                electing = iter([lambda request: request.respond(503, problem("unavailable"), PROBLEM)])
+                good, _ = serve(self, lambda request, steps=electing: next(steps, type(request).relay)(request))
+                self.assertEqual(list(Client([bad, good], token=TOKEN).runs(job)), [])
+
+    def test_errors_of_all_misconfigured_urls_are_reported(self):
+        urls = [serve(self, lambda request: request.respond(200))[0].replace("http", "https"), URLS[0]]
+        with self.assertRaisesRegex(perigee.Error, "this is an http server.* is not trusted"):
+            Client(urls).get_run("py/devel/none", "1")
+
+    def test_stream_that_is_cut_off_moves_to_another_scheduler(self):
+        job = batch("echo hello")
+        client.wait_for_run(job, client.start_run(job).id)
+        bad, _ = serve(self, lambda request: request.respond(200, headers={"Content-Length": 9}))
+        good, _ = serve(self, lambda request: request.relay())
+        self.assertEqual(stdout(Client([bad, good], token=TOKEN).logs(job)), ["hello"])
+        self.assertRaisesRegex(perigee.Unavailable, "cut off", list, Client(bad, patience=0).logs(job))
 
     def test_retry_after_is_honored(self):
         job, limit = batch("true"), (429, problem("too-many-requests"), {**PROBLEM, "Retry-After": "7"})
@@ -119,6 +189,18 @@ class RetryTest(unittest.TestCase):
         restored = Client(serve(self, handle)[0], patience=0)
         self.assertEqual(list(restored.runs("py/devel/none")), [])
         self.assertRaises(perigee.Unavailable, list, restored.runs("py/devel/none"))
+        self.assertEqual(list(restored.runs("py/devel/none")), [])
+
+    def test_index_is_forgotten_if_the_leader_waits_longer_than_the_patience(self):
+        def handle(request):
+            if "min_index" in request.path:
+                return stay_silent(request)
+            return request.respond(200, b'{"items": []}', {"X-Perigee-Index": 9})
+
+        restored = Client(serve(self, handle)[0])
+        self.assertEqual(list(restored.runs("py/devel/none")), [])
+        with mock.patch.object(restored._transport, "patience", 0.1):
+            self.assertRaises(perigee.Unavailable, list, restored.runs("py/devel/none"))
         self.assertEqual(list(restored.runs("py/devel/none")), [])
 
     def test_response_of_another_server(self):

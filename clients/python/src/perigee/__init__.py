@@ -4,8 +4,10 @@ from ._client import Client
 from ._errors import DeployFailed, Error, InvalidSignature, Problem, RunFailed, Timeout, Unavailable
 from ._events import Events
 from ._logs import LogLine
-from ._models import Deploy, DeployState, Event, EventData, ProblemField, Rollout, Run, RunResources, RunState
+from ._models import Deploy, DeployState, Event, EventData, Job, ProblemField, Rollout, Run, RunResources, RunState
 from ._webhooks import verify_webhook
+
+__version__ = "0.2.0"
 
 __all__ = [
     "Client",
@@ -17,6 +19,7 @@ __all__ = [
     "EventData",
     "Events",
     "InvalidSignature",
+    "Job",
     "LogLine",
     "Problem",
     "ProblemField",

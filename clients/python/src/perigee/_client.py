@@ -10,7 +10,7 @@ from datetime import datetime
 from typing import Any, Callable, TypeVar
 
 from . import _operations as ops
-from ._codec import as_text
+from ._deadline import NEVER, Deadline
 from ._errors import DeployFailed, Error, Problem, RunFailed, Timeout, Unavailable
 from ._events import Events
 from ._logs import LogLine, LogReader
@@ -28,13 +28,21 @@ from ._models import (
     StartRuns,
     WrittenDeploy,
 )
-from ._transport import NEVER, Request, Transport, log
+from ._transport import Request, Retry, Transport, log
+from ._values import as_texts
 
 T = TypeVar("T")
+
+# The intervals between the requests of a wait, in seconds.
+_MIN_POLL_INTERVAL = 0.05
+_MAX_POLL_INTERVAL = 2.0
 
 
 class Client:
     """A client of one cluster. Threads may share it. Jobs are named team/stage/name, and durations are in seconds.
+
+    A method's timeout limits the whole call, with its requests and retries. With 0, deploy and the waits check once,
+    which may take up to 10 seconds. Only the system's lookup of a host name cannot be interrupted.
 
     Args:
         urls: The schedulers of the cluster, as a list or separated by commas. The token is sent only to these.
@@ -43,8 +51,8 @@ class Client:
             precedence.
         ca_file: A file with the CA certificates to trust instead of the system's.
         actor: The name of the caller in events and the audit log.
-        patience: How long a request is retried before it raises Unavailable. Waits and followed streams keep
-            reconnecting for as long as it takes.
+        patience: How long a request may take with its retries before it raises Unavailable. With 0, each scheduler is
+            tried once. Waits and followed streams keep reconnecting until their timeout.
     """
 
     def __init__(
@@ -79,7 +87,7 @@ class Client:
 
     def deploy(
         self,
-        spec: Mapping[str, Any],
+        spec: Mapping[str, Any] | Sequence[Mapping[str, Any]],
         *,
         message: str = "",
         supersede: bool = False,
@@ -89,15 +97,18 @@ class Client:
     ) -> Deploy:
         """Deploys a spec and, by default, waits as wait_for_deploy does.
 
-        spec has the form that `perigee render FILE -o json` prints. If the job already has this spec, this returns its
-        current deploy. It does so too if only the number of instances differs. In both cases it first waits for the
-        instances, and raises DeployFailed if they keep failing or miss update.deadline.
+        spec is an item of the list that `perigee render FILE -o json` prints, or such a list with a single item. If the
+        job already has this spec, this returns its current deploy. It does so too if only the number of instances
+        differs. In both cases it first waits for the instances, and raises DeployFailed if they keep failing or miss
+        update.deadline.
 
         With supersede, a deploy in progress is replaced instead of causing a Problem.
         """
+        deadline = Deadline(timeout)
+        spec = _single_spec(spec)
         body = DeployRequest(dict(spec), message, supersede)
         request = Request(ops.START_DEPLOY, ops.job_path(spec.get("job", "")), {}, body, idempotency_key)
-        status, deploy = self._transport.call_with_status(request)
+        status, deploy = self._transport.call_with_status(request, deadline)
         _warn(deploy.warnings)
         # Older schedulers do not report whether a job is ready despite its failed deploy.
         if deploy.failures or (deploy.failures is None and deploy.state == "failed"):
@@ -106,11 +117,11 @@ class Client:
         if not wait:
             return deploy
         if has_begun or not deploy.finished:
-            return self.wait_for_deploy(deploy.job, deploy.number, timeout=timeout)
+            return self._wait_for_deploy(deploy.job, deploy.number, deadline)
         is_scaling = deploy.scaling is not None and deploy.scaling.state == "in_progress"
-        return self._wait_for_instances(deploy, timeout) if deploy.changed or is_scaling else deploy
+        return self._wait_for_instances(deploy, deadline) if deploy.changed or is_scaling else deploy
 
-    def _wait_for_instances(self, deploy: WrittenDeploy, timeout: float | None) -> Deploy:
+    def _wait_for_instances(self, deploy: WrittenDeploy, deadline: Deadline) -> Deploy:
         """Waits for the outcome of a spec that needed no deploy, and for surplus tasks to stop."""
         name, wanted = deploy.job, deploy.instances
 
@@ -136,20 +147,25 @@ class Client:
                 raise DeployFailed(deploy, f"{name} is scaled, but {count}: `perigee explain {name}` says why")
             return False
 
-        job = self._poll(Request(ops.GET_JOB, ops.job_path(name)), is_settled, timeout, f"the scaling of {name}")
+        job = self._poll(Request(ops.GET_JOB, ops.job_path(name)), is_settled, deadline, f"the scaling of {name}")
         return replace(deploy, updated=job.tasks.ready)
 
-    def wait_for_deploy(self, job: str, number: int, *, timeout: float | None = None) -> Deploy:
+    def wait_for_deploy(self, job: str, number: int | Deploy, *, timeout: float | None = None) -> Deploy:
         """Waits until a deploy has succeeded, or raises DeployFailed or Timeout.
 
         The deploy of a paused job starts only when the job is resumed, so it is returned while still in progress.
         """
+        if isinstance(number, Deploy):
+            _check_job(job, number)
+            number = number.number
+        return self._wait_for_deploy(job, number, Deadline(timeout))
 
+    def _wait_for_deploy(self, job: str, number: int, deadline: Deadline) -> Deploy:
         def is_settled(d: Deploy) -> bool:
             return d.finished or bool(d.rollout and (d.rollout.failed or d.rollout.held == "first"))
 
         request = Request(ops.GET_DEPLOY, ops.job_path(job, number=str(number)))
-        deploy = self._poll(request, is_settled, timeout, f"deploy {number} of {job}")
+        deploy = self._poll(request, is_settled, deadline, f"deploy {number} of {job}")
         if deploy.state == "succeeded":
             return deploy
         if deploy.finished:
@@ -158,6 +174,14 @@ class Client:
             raise DeployFailed(deploy, deploy.rollout.failed)
         log.warning("deploy %d of %s starts when the job is resumed", number, job)
         return deploy
+
+    def get_job(self, job: str) -> Job:
+        """Returns a job with its spec."""
+        return self._transport.call(Request(ops.GET_JOB, ops.job_path(job)))
+
+    def remove_job(self, job: str) -> None:
+        """Removes a job and stops its tasks, without waiting for them."""
+        _warn(self._transport.call(Request(ops.REMOVE_JOB, ops.job_path(job))).warnings)
 
     def start_run(
         self,
@@ -179,12 +203,15 @@ class Client:
 
         cpus, memory, disk and gpus replace the job's resources, up to its resources.max. Sizes are like "8GiB".
 
-        In parameters and env, dates are sent in ISO 8601, and other values that are not strings as JSON. Calls with
-        the same idempotency_key start only one run, even from different processes.
+        In parameters and env, None selects the job's default. Dates and times are sent in ISO 8601; paths, UUIDs and
+        decimals as their text; enums as their values; and numbers, booleans, sequences, sets and mappings as JSON.
+
+        Calls with the same idempotency_key start only one run, even from different processes.
         """
         own = RunResources(cpus, memory, disk, gpus)
         resources = own if own != RunResources() else None
-        run = NewRun(_as_texts(parameters), _as_texts(env), group, priority, retries, deploy, resources)
+        texts, variables = as_texts("parameters", parameters), as_texts("env", env)
+        run = NewRun(texts or None, variables or None, group, priority, retries, deploy, resources)
         request = Request(ops.START_RUNS, ops.job_path(job), {}, StartRuns([run]), idempotency_key)
         written = self._transport.call(request)
         _warn(written.warnings)
@@ -193,22 +220,34 @@ class Client:
         except Unavailable as error:
             raise Unavailable(f"run {written.runs[0]} of {job} has started, but then {error}") from error
 
-    def get_run(self, job: str, run: str) -> Run:
-        """Returns a run by its ID, also from history."""
-        return self._transport.call(Request(ops.GET_RUN, ops.job_path(job, run=run)))
+    def get_run(self, job: str, run: str | Run) -> Run:
+        """Returns the current state of a run, also from history."""
+        return self._with_exit_code(self._transport.call(Request(ops.GET_RUN, _run_path(job, run))), NEVER)
 
-    def wait_for_run(self, job: str, run: str, *, timeout: float | None = None, check: bool = True) -> Run:
+    def _with_exit_code(self, run: Run, deadline: Deadline) -> Run:
+        """Adds the exit code, which only the run's task has. The run's result does not depend on it."""
+        if not run.finished or not run.task:
+            return run
+        try:
+            task = self._transport.call(Request(ops.GET_TASK, {"task": run.task}), deadline, Retry.NONE)
+        except Error as error:
+            log.warning("the exit code of run %s of %s is unknown: %s", run.id, run.job, error)
+            return run
+        return replace(run, exit_code=task.exit_code)
+
+    def wait_for_run(self, job: str, run: str | Run, *, timeout: float | None = None, check: bool = True) -> Run:
         """Waits until a run has ended, or raises Timeout. With check, it raises RunFailed unless the run succeeded."""
-        request = Request(ops.GET_RUN, ops.job_path(job, run=run))
-        ended = self._poll(request, lambda r: r.finished, timeout, f"run {run} of {job}")
+        deadline, path = Deadline(timeout), _run_path(job, run)
+        ended = self._poll(Request(ops.GET_RUN, path), lambda r: r.finished, deadline, f"run {path['run']} of {job}")
+        ended = self._with_exit_code(ended, deadline)
         if check and ended.state != "succeeded":
             raise RunFailed(ended)
         return ended
 
-    def cancel_run(self, job: str, run: str) -> None:
+    def cancel_run(self, job: str, run: str | Run) -> None:
         """Cancels a run unless it has ended, without waiting for it to stop. A second call kills its task at once."""
         try:
-            self._transport.call(Request(ops.CANCEL_RUN, ops.job_path(job, run=run)))
+            self._transport.call(Request(ops.CANCEL_RUN, _run_path(job, run)))
         except Problem as problem:
             if problem.status not in (404, 409) or not self.get_run(job, run).finished:
                 raise
@@ -238,11 +277,12 @@ class Client:
     def logs(
         self,
         job: str,
-        run: str | None = None,
+        run: str | Run | None = None,
         *,
         follow: bool = False,
         since: datetime | None = None,
         process: str = "",
+        timeout: float | None = None,
     ) -> Iterator[LogLine]:
         """Yields the log of a job's tasks, or of all attempts of one run.
 
@@ -252,10 +292,13 @@ class Client:
 
         With follow, it continues until the run has ended, or until the job is removed. After a lost connection or a
         failover, it resumes without losing or repeating a line. process selects a sidecar or hook; an unknown one
-        raises a Problem.
+        raises a Problem. If the log has not ended timeout seconds after this call, the iterator raises Timeout.
         """
-        reader = self._log_reader(job, process, since)
-        return reader.read_job(follow) if run is None else reader.read_run(self.get_run(job, run), follow)
+        deadline = Deadline(timeout)
+        reader = LogReader(self._transport, job, process, since, deadline=deadline)
+        if run is None:
+            return reader.read_job(follow)
+        return reader.read_run(self._transport.call(Request(ops.GET_RUN, _run_path(job, run)), deadline), follow)
 
     def events(
         self, *, team: str = "", job: str = "", types: str | Sequence[str] = (), after: str = "", follow: bool = True
@@ -263,32 +306,53 @@ class Client:
         """Returns the events that happen from now on, or those after the event with the ID `after`.
 
         job is a pattern such as web/prod/*, and types are patterns such as run.*. Without follow, the iterator ends
-        after the events that have already happened.
+        after the events that have already happened, and by default begins with the oldest that the scheduler has.
         """
         filters = {"team": team, "job": job, "type": types if isinstance(types, str) else ",".join(types)}
         return Events(self._transport, filters, after, follow)
 
-    def _log_reader(self, job: str, process: str = "", since: datetime | None = None) -> LogReader:
-        return LogReader(self._transport, job, process, since)
-
-    def _poll(self, request: Request[T], is_done: Callable[[T], bool], timeout: float | None, subject: str) -> T:
-        start = time.monotonic()
-        deadline = NEVER if timeout is None else start + timeout
+    def _poll(self, request: Request[T], is_done: Callable[[T], bool], deadline: Deadline, subject: str) -> T:
+        start, seen_at = time.monotonic(), None
         while True:
             try:
-                state = self._transport.call(request, deadline)
+                state = self._transport.call(request, deadline, Retry.ENDLESS)
             except Unavailable as error:
-                raise Timeout(f"the state of {subject} is unknown after {timeout}s: {error}") from error
+                if seen_at is not None and deadline.end - seen_at <= _MAX_POLL_INTERVAL:
+                    break  # the last request had too little time
+                raise Timeout(f"the state of {subject} is unknown after {deadline.timeout}s: {error}") from error
             if is_done(state):
                 return state
-            now = time.monotonic()
-            if now >= deadline:
-                raise Timeout(f"{subject} has not ended after {timeout}s; it continues")
-            time.sleep(min(0.05 + (now - start) / 10, 2, deadline - now))
+            seen_at = time.monotonic()
+            # The intervals shrink before the deadline, so that an end shortly before it is noticed.
+            interval = min((seen_at - start) / 10, _MAX_POLL_INTERVAL, deadline.remaining / 2)
+            time.sleep(min(max(interval, _MIN_POLL_INTERVAL), deadline.remaining))
+            if deadline.has_passed:
+                break
+        raise Timeout(f"{subject} has not ended after {deadline.timeout}s; it continues")
 
 
-def _as_texts(values: Mapping[str, object] | None) -> dict[str, str] | None:
-    return {name: as_text(name, value) for name, value in values.items()} if values else None
+def _single_spec(spec: Mapping[str, Any] | Sequence[Mapping[str, Any]]) -> Mapping[str, Any]:
+    if isinstance(spec, (list, tuple)):
+        if len(spec) != 1:
+            raise ValueError(f"the list has {len(spec)} specs, and deploy takes one: call it for each")
+        spec = spec[0]
+    if not isinstance(spec, Mapping):
+        raise TypeError(f"the spec is of type {type(spec).__name__}: pass a dict, from `perigee render FILE -o json`")
+    return spec
+
+
+def _run_path(job: str, run: str | Run) -> dict[str, str]:
+    if isinstance(run, Run):
+        _check_job(job, run)
+        run = run.id
+    if not isinstance(run, str):
+        raise TypeError(f"the run is {run!r}: pass a Run or its ID")
+    return ops.job_path(job, run=run)
+
+
+def _check_job(job: str, item: Run | Deploy) -> None:
+    if item.job != job:
+        raise ValueError(f"the {'run' if isinstance(item, Run) else 'deploy'} belongs to {item.job}, not to {job}")
 
 
 def _warn(warnings: Sequence[str]) -> None:

@@ -4,7 +4,7 @@ import dataclasses
 import functools
 import json
 import re
-from datetime import date, datetime
+from datetime import datetime
 from typing import Any, TypeVar, Union, cast, get_args, get_origin, get_type_hints
 
 T = TypeVar("T")
@@ -47,14 +47,3 @@ def _fields(value: Any) -> dict[str, Any]:
     if not dataclasses.is_dataclass(value):
         raise TypeError(f"a {type(value).__name__} cannot be sent as JSON: convert it to a string")
     return {f.name: getattr(value, f.name) for f in dataclasses.fields(value) if getattr(value, f.name) != f.default}
-
-
-def as_text(name: str, value: object) -> str:
-    """Returns the value of a parameter or variable as the text that the API takes."""
-    if isinstance(value, str):
-        return value
-    if isinstance(value, date):
-        return value.isoformat()
-    if isinstance(value, (bool, int, float, list, tuple, dict)):
-        return json.dumps(value, ensure_ascii=False, allow_nan=False)
-    raise TypeError(f"{name} is of type {type(value).__name__}: pass a string, number, boolean, date, list or dict")

@@ -28,7 +28,15 @@ class Unavailable(Error):
 
 
 class Timeout(Error, TimeoutError):
-    """The wait for a deploy or run is over. The deploy or run continues."""
+    """The timeout of a call is over. The deploy or run continues."""
+
+
+class RequestTimeout(Timeout, Unavailable):
+    """The timeout of a call is over, and no scheduler has served its request. A write may still have taken effect."""
+
+
+class Misconfigured(Error):
+    """One URL does not lead to a trusted scheduler. Another URL may, but a retry would not help."""
 
 
 class DeployFailed(Error):

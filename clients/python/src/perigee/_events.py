@@ -9,10 +9,15 @@ from collections.abc import Iterator, Mapping
 from http.client import HTTPResponse
 
 from . import _operations as ops
-from ._errors import Error
+from ._errors import Error, Misconfigured, Problem
 from ._http import CONNECTION_ERRORS, read_lines
 from ._models import Event
-from ._transport import NEVER, Request, Transport, backoff, parse
+from ._transport import Request, Retry, Transport, backoff, parse
+
+# No event has this ID. The error response to it names the oldest position that the scheduler still has.
+_UNKNOWN_ID = "none-0-0"
+# A busy cluster may drop its oldest event between two requests.
+_MAX_REWINDS = 10
 
 
 class Events:
@@ -27,6 +32,7 @@ class Events:
         self._transport = transport
         self._filters = filters
         self._follow = follow
+        self._must_rewind = not follow and not after
         self._closed = threading.Event()
         self._reading = threading.Lock()  # its holder owns the response
         transport.send(self._request(), self._begin)
@@ -41,7 +47,7 @@ class Events:
         self._backlog_end = response.headers.get(ops.BACKLOG_END)
         try:
             if response.headers.get_content_type() != "text/event-stream":
-                raise Error(f"the response from {response.url} is not a stream of events")
+                raise Misconfigured(f"the response from {response.url} is not a stream of events")
             if not self._follow and not self._backlog_end:
                 raise Error("this scheduler does not mark the end of past events: upgrade it, or pass follow=True")
             if not self.last_id:
@@ -75,7 +81,23 @@ class Events:
             if self._closed.is_set():
                 self.close()
 
+    def _rewind(self) -> None:
+        """Continues with the oldest event that the scheduler has."""
+        self._disconnect()
+        self.last_id = _UNKNOWN_ID
+        for attempt in range(1, _MAX_REWINDS + 1):
+            try:
+                self._transport.send(self._request(), self._begin, sleep=self._sleep)
+                break
+            except Problem as problem:
+                if problem.status != 410 or not problem.errors or attempt == _MAX_REWINDS:
+                    raise
+                self.last_id = problem.errors[0].value
+        self._must_rewind = False
+
     def _next(self) -> Event:
+        if self._must_rewind and not self._closed.is_set():  # until now, last_id has told the present position
+            self._rewind()
         failures = 0
         while not self._closed.is_set() and (self._follow or self.last_id != self._backlog_end):
             position = self.last_id
@@ -86,7 +108,9 @@ class Events:
                 self._disconnect()
                 self._sleep(backoff(failures))
                 failures += 1
-                self._transport.send(self._request(), self._begin, NEVER if self._follow else None, self._sleep)
+                self._transport.prefer_next()
+                retry = Retry.ENDLESS if self._follow else Retry.PATIENT
+                self._transport.send(self._request(), self._begin, retry=retry, sleep=self._sleep)
             if self.last_id != position:
                 failures = 0
         self._closed.set()

@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import http.client
+import io
 import ipaddress
+import os
+import socket
 import ssl
+import time
 import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
 
 from ._codec import decode
-from ._errors import Error
+from ._errors import Error, Misconfigured
 from ._models import ProblemDetails
 
 CONNECTION_ERRORS = (OSError, http.client.HTTPException)
@@ -19,16 +25,96 @@ CONNECTION_ERRORS = (OSError, http.client.HTTPException)
 # A machine that is down should not delay the next scheduler for as long as a response may take.
 _CONNECT_TIMEOUT = 5.0
 
+# OpenSSL's codes for certificates that a CA cannot make valid.
+_CERTIFICATE_ADVICE = {
+    9: "compare the clocks of both machines",  # X509_V_ERR_CERT_NOT_YET_VALID
+    10: "renew it",  # X509_V_ERR_CERT_HAS_EXPIRED
+    62: "use a name that its certificate lists",  # X509_V_ERR_HOSTNAME_MISMATCH
+    64: "use a name that its certificate lists",  # X509_V_ERR_IP_ADDRESS_MISMATCH
+}
+
+
+@dataclass
+class Limits:
+    """The time limits of one request. They also apply to the body of its response."""
+
+    idle: float
+    """How long the connection may be silent, in seconds."""
+    cutoff: float
+    """When the request is given up, as a time of time.monotonic()."""
+
+    def next_timeout(self) -> float:
+        """Returns the timeout for the next operation on the socket."""
+        remaining = self.cutoff - time.monotonic()
+        if remaining <= 0:
+            raise socket.timeout("timed out")
+        return min(remaining, self.idle)
+
+
+class _Reader(io.RawIOBase):
+    """Reads a socket within limits. The socket's own timeout would begin anew with each byte that arrives."""
+
+    def __init__(self, sock: socket.socket, limits: Limits) -> None:
+        self._socket = sock
+        self._file = sock.makefile("rb", buffering=0)
+        self._limits = limits
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int | None:
+        self._socket.settimeout(self._limits.next_timeout())
+        return self._file.readinto(buffer)
+
+    def fileno(self) -> int:
+        return self._file.fileno()
+
+    def close(self) -> None:
+        self._file.close()
+        super().close()
+
 
 class _Connection(http.client.HTTPConnection):
-    def connect(self) -> None:
-        read_timeout, self.timeout = self.timeout, _CONNECT_TIMEOUT
-        super().connect()
-        self.sock.settimeout(read_timeout)
+    def __init__(self, host: str, *, limits: Limits, **options: Any) -> None:
+        super().__init__(host, **options)
+        self._limits = limits
+        self._create_connection = self._open_socket
+        self.response_class = self._open_response  # type: ignore[assignment]
+
+    def _open_socket(self, address: tuple[str, int], *_: object) -> socket.socket:
+        """Divides the time between the addresses of a host, where socket.create_connection gives all of it to each."""
+        candidates = [info[4] for info in socket.getaddrinfo(*address, type=socket.SOCK_STREAM)]
+        while True:
+            timeout = min(self._limits.next_timeout() / len(candidates), _CONNECT_TIMEOUT)
+            try:
+                sock = socket.create_connection((str(candidates.pop(0)[0]), address[1]), timeout)
+            except OSError:
+                if not candidates:
+                    raise
+                continue
+            self.sock = sock  # so that it is closed if the time is up
+            sock.settimeout(min(self._limits.next_timeout(), _CONNECT_TIMEOUT))  # for the TLS handshake
+            return sock
+
+    def send(self, data: Any) -> None:
+        if self.sock is None:
+            self.connect()
+        self.sock.settimeout(self._limits.next_timeout())
+        super().send(data)
+
+    def _open_response(self, sock: socket.socket, *args: Any, **options: Any) -> http.client.HTTPResponse:
+        response = http.client.HTTPResponse(sock, *args, **options)
+        response.fp.close()
+        response.fp = io.BufferedReader(_Reader(sock, self._limits))
+        return response
 
 
 class _TLSConnection(_Connection, http.client.HTTPSConnection):
     pass
+
+
+class _Request(urllib.request.Request):
+    limits: Limits
 
 
 class _Handler(urllib.request.HTTPHandler, urllib.request.HTTPSHandler):
@@ -36,11 +122,34 @@ class _Handler(urllib.request.HTTPHandler, urllib.request.HTTPSHandler):
         urllib.request.AbstractHTTPHandler.__init__(self)
         self._tls = tls
 
-    def http_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
-        return self.do_open(_Connection, req)
+    def http_open(self, req: Any) -> http.client.HTTPResponse:
+        return self.do_open(_Connection, req, limits=req.limits)  # type: ignore[arg-type]
 
-    def https_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
-        return self.do_open(_TLSConnection, req, context=self._tls)
+    def https_open(self, req: Any) -> http.client.HTTPResponse:
+        return self.do_open(_TLSConnection, req, limits=req.limits, context=self._tls)  # type: ignore[arg-type]
+
+
+class Trust:
+    """The CAs that a client trusts: those in a file, or else those of the system."""
+
+    def __init__(self, ca_file: str | os.PathLike[str] | None) -> None:
+        self._ca_file = os.path.abspath(ca_file) if ca_file else None
+        try:
+            self.context = ssl.create_default_context(cafile=self._ca_file)
+        except OSError as error:
+            raise Error(f"read the CA certificates in {ca_file}: {error}") from error
+        # Python 3.13 sets this, and then rejects CAs without optional extensions, which the command line accepts.
+        self.context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Trust, (self._ca_file,)  # a context cannot be pickled
+
+    def advice(self, error: ssl.SSLCertVerificationError) -> str:
+        if error.verify_code in _CERTIFICATE_ADVICE:
+            return _CERTIFICATE_ADVICE[error.verify_code]
+        if self._ca_file:
+            return f"check that {self._ca_file} has the CA that signed its certificate"
+        return "pass its CA as ca_file, or in PERIGEE_CA"
 
 
 def normalize_url(text: str) -> str:
@@ -56,34 +165,39 @@ def normalize_url(text: str) -> str:
 class Scheduler:
     """A scheduler, or a load balancer in front of several. No redirect is followed, so the token stays with it."""
 
-    def __init__(self, url: str, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, url: str, trust: Trust | None) -> None:
         self.url = url
+        self._trust = trust
         self._opener = urllib.request.OpenerDirector()
-        self._opener.add_handler(_Handler(tls))
+        self._opener.add_handler(_Handler(trust.context if trust else None))
         if not _is_loopback(urllib.parse.urlsplit(url).hostname or ""):
             self._opener.add_handler(urllib.request.ProxyHandler())
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Scheduler, (self.url, self._trust)
+
     def send(
-        self, method: str, target: str, headers: dict[str, str], body: bytes | None, timeout: float
+        self, method: str, target: str, headers: dict[str, str], body: bytes | None, limits: Limits
     ) -> http.client.HTTPResponse:
-        """Returns a response of any status. Raises Error if TLS is misconfigured, which no retry can fix."""
-        request = urllib.request.Request(self.url + target, body, headers, method=method)
+        """Returns a response of any status. Raises Misconfigured for failures of TLS that no retry can fix."""
+        request = _Request(self.url + target, body, headers, method=method)
+        request.limits = limits
         try:
-            response: http.client.HTTPResponse = self._opener.open(request, timeout=timeout)
+            response: http.client.HTTPResponse = self._opener.open(request)
         except urllib.error.URLError as error:
             cause = error.reason
-            if isinstance(cause, ssl.SSLCertVerificationError):
-                advice = "pass its CA as ca_file, or in PERIGEE_CA"
-                raise Error(f"{self.url} is not trusted ({cause.verify_message}): {advice}") from cause
+            if isinstance(cause, ssl.SSLCertVerificationError) and self._trust:
+                advice = self._trust.advice(cause)
+                raise Misconfigured(f"{self.url} is not trusted ({cause.verify_message}): {advice}") from cause
             if isinstance(cause, ssl.SSLError) and cause.reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
-                raise Error(f"this is an http server: use {self.url.replace('https', 'http', 1)}") from cause
+                raise Misconfigured(f"this is an http server: use {self.url.replace('https', 'http', 1)}") from cause
             raise (cause if isinstance(cause, OSError) else error) from None
         return response
 
     def read_problem(self, response: http.client.HTTPResponse) -> ProblemDetails:
         """Explains an error response, which may come from something other than Perigee, such as a proxy."""
         body = response.read(1 << 20)
-        if response.headers.get_content_type() == "application/problem+json":
+        if is_problem(response):
             try:
                 return decode(ProblemDetails, body)
             except ValueError:
@@ -99,6 +213,11 @@ class Scheduler:
         else:
             detail = f"{self.url} responded with {response.status} {response.reason}: {text[:200]}"
         return ProblemDetails(title=response.reason, detail=detail)
+
+
+def is_problem(response: http.client.HTTPResponse) -> bool:
+    """Reports whether an error response has the format of Perigee's."""
+    return response.headers.get_content_type() == "application/problem+json"
 
 
 def _is_loopback(host: str) -> bool:

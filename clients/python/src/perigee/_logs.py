@@ -6,11 +6,15 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
+from http.client import HTTPResponse
+from typing import Callable
 
 from . import _operations as ops
+from ._deadline import NEVER, Deadline
+from ._errors import Misconfigured, Timeout, Unavailable
 from ._http import CONNECTION_ERRORS, read_lines
 from ._models import JobLogLine, Run
-from ._transport import NEVER, Request, Transport, backoff, parse
+from ._transport import Request, Retry, Transport, backoff, parse
 
 # Longer lines are yielded in pieces, so that output without line breaks cannot exhaust memory. In characters.
 _MAX_LINE = 1 << 20
@@ -35,15 +39,33 @@ class LogLine:
 
 
 class LogReader:
-    """Reads one log over any number of connections."""
+    """Reads one log over any number of connections.
 
-    def __init__(self, transport: Transport, job: str, process: str, since: datetime | None) -> None:
+    With retry set, it raises Unavailable after that kind of retry even while it follows. The next read then resumes.
+    on_idle is called now and then while no lines arrive.
+    """
+
+    def __init__(
+        self,
+        transport: Transport,
+        job: str,
+        process: str = "",
+        since: datetime | None = None,
+        *,
+        deadline: Deadline = NEVER,
+        retry: Retry | None = None,
+        on_idle: Callable[[], None] = lambda: None,
+    ) -> None:
         if since and not since.tzinfo:
             raise ValueError("since has no time zone: use datetime.now(timezone.utc), or call astimezone()")
         self._transport = transport
         self._path = ops.job_path(job)
         self._process = process
         self._since = since
+        self._job = job
+        self._deadline = deadline
+        self._retry = retry
+        self._on_idle = on_idle
         self._places: dict[tuple[str, str], str] = {}  # by task and stream
         self._unfinished: dict[tuple[str, str], LogLine] = {}  # lines whose end has not arrived
         self._ended: set[str] = set()  # tasks whose logs are complete
@@ -60,10 +82,12 @@ class LogReader:
             yield from self._read(run.id, follow)
             if is_last:
                 break
-            run = self._transport.call(Request(ops.GET_RUN, {**self._path, "run": run.id}), NEVER)
+            request = Request(ops.GET_RUN, {**self._path, "run": run.id})
+            run = self._transport.call(request, self._deadline, Retry.ENDLESS)
             if run.finished and (not run.task or run.task in self._ended):
                 break
-            time.sleep(backoff(1))  # a proxy has ended the response early
+            self._on_idle()
+            self._sleep(backoff(1))  # a proxy has ended the response early
         yield from self._flush()
         if follow and run.started_at and run.task and run.task not in self._ended:
             yield LogLine(
@@ -71,8 +95,9 @@ class LogReader:
             )
 
     def _read(self, run: str, follow: bool) -> Iterator[LogLine]:
-        failures = 0
+        failures, patience = 0, NEVER
         while True:
+            self._check_deadline()
             # Without `from`, a request with `after` would omit the earlier lines of the streams that it does not list.
             since = self._since or (_EPOCH if self._places else None)
             query = {
@@ -83,17 +108,34 @@ class LogReader:
                 "after": ",".join(f"{task}:{stream}:{place}" for (task, stream), place in self._places.items()),
             }
             request = Request(ops.READ_LOG, self._path, query)
-            deadline = NEVER if follow and failures else None
+            retry = self._retry or (Retry.ENDLESS if follow and failures else Retry.PATIENT)
+            response = self._transport.send(request, _check_stream, self._deadline, retry)
             try:
-                with self._transport.send(request, lambda response: response, deadline) as response:
+                with response:
                     for text in read_lines(response):
                         failures = 0
-                        if text:  # otherwise a heartbeat
+                        self._check_deadline()
+                        if text:
                             yield from self._add(parse(request, text))
+                        else:  # a heartbeat
+                            self._on_idle()
                 return
-            except CONNECTION_ERRORS:
-                time.sleep(backoff(failures))
+            except CONNECTION_ERRORS as error:
+                self._check_deadline()
+                self._transport.prefer_next()
+                if not failures:
+                    patience = Deadline(self._transport.patience)
+                elif retry is Retry.NONE or (retry is Retry.PATIENT and patience.has_passed):
+                    raise Unavailable(f"the log of {self._job} is cut off again and again: {error!r}") from error
+                self._sleep(backoff(failures))
                 failures += 1
+
+    def _sleep(self, seconds: float) -> None:
+        time.sleep(min(seconds, self._deadline.remaining))
+
+    def _check_deadline(self) -> None:
+        if self._deadline.has_passed:
+            raise Timeout(f"the log of {self._job} has not ended after {self._deadline.timeout}s") from None
 
     def _add(self, item: JobLogLine) -> Iterator[LogLine]:
         if item.task in self._ended:  # it is sent again after a reconnection
@@ -125,3 +167,10 @@ class LogReader:
         """Yields last lines that have no line ending, of one task or of all."""
         for key in [key for key in self._unfinished if task in ("", key[0])]:
             yield replace(self._unfinished.pop(key), partial=False)
+
+
+def _check_stream(response: HTTPResponse) -> HTTPResponse:
+    if response.headers.get_content_type() == "text/html":
+        response.close()
+        raise Misconfigured(f"the response from {response.url} is a web page, not a log")
+    return response

@@ -44,10 +44,35 @@ class Run:
     archived: bool = False
     """True if the run is only in history."""
     resources: Optional[RunResources] = None
+    exit_code: Optional[int] = field(default=None, compare=False, metadata={"source": "Task"})
+    """The exit code of a finished run's last attempt, from get_run and wait_for_run. None means unknown: runs() does
+    not read it, and a workflow or a run that never started has none."""
 
     @property
     def finished(self) -> bool:
         return self.state not in ("waiting", "active")
+
+
+@dataclass(frozen=True)
+class Task:
+    state: str
+    message: str = ""
+    not_before: Optional[datetime] = None
+    exit_code: Optional[int] = None
+
+
+@dataclass(frozen=True)
+class TaskProgress:
+    name: str
+    job: str
+    state: str
+    reason: str = ""
+    run: str = ""
+
+
+@dataclass(frozen=True)
+class WorkflowRun:
+    tasks: list[TaskProgress] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -184,12 +209,29 @@ class Counts:
 
 
 @dataclass(frozen=True)
+class PendingReason:
+    """Why the tasks of a deploy have no agent."""
+
+    deploy: int
+    summary: str
+
+
+@dataclass(frozen=True)
 class Job:
+    """A job and the counts of its tasks."""
+
+    job: str
     kind: str
+    state: str
+    deploy: int
+    """The number of the current deploy."""
     instances: int
     tasks: Counts
     paused: bool = False
     scaling: Optional[Scaling] = None
+    spec: dict[str, Any] = field(default_factory=dict)
+    """The spec of the current deploy, with defaults filled in."""
+    pending: list[PendingReason] = field(default_factory=list)
 
 
 @dataclass(frozen=True)

@@ -27,10 +27,13 @@ class Operation(Generic[T]):
 _JOB = "/v1/jobs/{team}/{stage}/{name}"
 
 GET_JOB = Operation("GET", _JOB, m.Job, ("min_index",))
+REMOVE_JOB = Operation("DELETE", _JOB, m.Written)
 START_DEPLOY = Operation("POST", _JOB + "/deploys", m.WrittenDeploy, body=m.DeployRequest)
 GET_DEPLOY = Operation("GET", _JOB + "/deploys/{number}", m.Deploy, ("min_index",))
 START_RUNS = Operation("POST", _JOB + "/runs", m.Written, body=m.StartRuns)
 GET_RUN = Operation("GET", _JOB + "/runs/{run}", m.Run, ("min_index",))
+GET_WORKFLOW_RUN = Operation("GET", _JOB + "/workflow-runs/{run}", m.WorkflowRun, ("min_index",))
+GET_TASK = Operation("GET", "/v1/tasks/{task}", m.Task, ("min_index",))
 CANCEL_RUN = Operation("DELETE", _JOB + "/runs/{run}", m.Written)
 CANCEL_GROUP = Operation("POST", _JOB + "/run-groups/cancel", m.Written, body=m.CancelRuns)
 LIST_RUNS = Operation("GET", _JOB + "/runs", m.LiveRunPage, ("min_index", "limit", "cursor", "group", "state"))

@@ -14,9 +14,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._client import Client
-from ._errors import Error, Problem, RunFailed
-from ._logs import LogReader
+from ._errors import Error, RunFailed
+from ._follow import Follower
 from ._models import Run
+from ._values import as_texts
 
 # How long a try that has timed out waits for its run to stop, in seconds. The run's agent may be unreachable.
 _STOP_TIMEOUT = 900
@@ -69,10 +70,11 @@ class Execution:
     resources: Mapping[str, Any] = field(default_factory=dict)
     """Keyword arguments of start_run."""
     is_cancelled: bool = False
-    _followed: tuple[Run, LogReader] | None = None
+    _follower: Follower | None = None
 
     def run(self, parameters: Mapping[str, object], env: Mapping[str, object]) -> Run:
         """Returns the run when it has succeeded, or raises RunFailed."""
+        parameters, env = as_texts("parameters", parameters), as_texts("env", env)
         # A first try does not depend on history, which may be unavailable.
         last = next(self.client.runs(self.job, group=self.current.group, archived=self.current.is_retry), None)
         if last and self.current.is_retry and (not last.finished or last.state == "succeeded"):
@@ -105,12 +107,14 @@ class Execution:
 
     def wait_until_stopped(self) -> None:
         """Waits for the cancelled run to end, so that a retry need not spend its own time on that."""
-        if not self._followed:
+        if not self._follower:
             return
-        run, reader = self._followed
+        run = self._follower.run
+        if self._follower.wait_reason:
+            self.log.info("Run %s was still waiting: %s", run.id, self._follower.wait_reason)
         self.log.info("Waiting for run %s to stop", run.id)
         try:
-            self._copy_log(self.client.wait_for_run(self.job, run.id, timeout=_STOP_TIMEOUT, check=False), reader)
+            self._follower.copy_log(self.client.wait_for_run(self.job, run.id, timeout=_STOP_TIMEOUT, check=False))
         except Error as error:
             self.log.warning("No longer waiting: %s", error)
 
@@ -136,14 +140,6 @@ class Execution:
                     self.client.wait_for_run(self.job, run.id, check=False)
 
     def _follow(self, run: Run) -> Run:
-        self._followed = (run, self.client._log_reader(self.job))
-        self._copy_log(*self._followed)
+        self._follower = Follower(self.client, run, self.log)
+        self._follower.follow()
         return self.client.wait_for_run(self.job, run.id)
-
-    def _copy_log(self, run: Run, reader: LogReader) -> None:
-        """Copies the lines that reader has not yet returned."""
-        try:
-            for line in reader.read_run(run, follow=True):
-                self.log.info("%s" if line.stream == "stdout" else f"[{line.stream}] %s", line.text)
-        except Problem as problem:
-            self.log.warning("The log of run %s cannot be read: %s", run.id, problem)

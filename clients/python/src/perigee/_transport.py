@@ -7,19 +7,21 @@ import math
 import os
 import random
 import re
-import ssl
+import socket
 import time
 import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from http.client import HTTPResponse
 from typing import Callable, Generic, TypeVar
 from urllib.parse import quote, urlencode
 
 from . import _operations as ops
 from ._codec import decode, encode
-from ._errors import Error, Problem, Unavailable
-from ._http import CONNECTION_ERRORS, Scheduler, normalize_url
+from ._deadline import NEVER, Deadline
+from ._errors import Error, Misconfigured, Problem, RequestTimeout, Unavailable
+from ._http import CONNECTION_ERRORS, Limits, Scheduler, Trust, is_problem, normalize_url
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -28,11 +30,18 @@ log = logging.getLogger("perigee")
 
 # How long a connection may be silent. Streams have a heartbeat every 15 s, and a write waits for up to 30 s.
 _IDLE_TIMEOUT = 45.0
-# The last poll of a wait still gets this long.
-_MIN_TIMEOUT = 10.0
+# The time that an attempt leaves for each scheduler that has not been tried yet, in seconds.
+_RESERVE = 5.0
 
-# The deadline of requests that are retried until they succeed.
-NEVER = math.inf
+_RETRYABLE_STATUSES = (429, 502, 503, 504)
+
+
+class Retry(Enum):
+    """How long a request is retried. The deadline of its call always applies too."""
+
+    NONE = auto()  # each scheduler is tried once
+    PATIENT = auto()  # for the client's patience
+    ENDLESS = auto()
 
 
 @dataclass(frozen=True)
@@ -49,9 +58,25 @@ class Request(Generic[T]):
 @dataclass
 class _RoundFailed(Exception):
     errors: dict[str, str] = field(default_factory=dict)  # by the scheduler's URL
-    retry_after: float = 0
+    permanent: list[Error] = field(default_factory=list)  # of the schedulers for which a retry is of no use
+    retry_after: float = math.inf  # the shortest delay, so that one server cannot keep the client from the others
     is_copying: bool = False  # images are being copied to the mirror
     is_leader_behind: bool = False  # the leader has not reached min_index
+    has_timed_out: bool = False
+
+    def add(self, url: str, error: Exception, retry_after: float = 0) -> None:
+        self.errors[url] = str(error) or type(error).__name__
+        self.retry_after = min(self.retry_after, retry_after)
+        self.has_timed_out |= isinstance(error, socket.timeout)
+
+    def add_permanent(self, url: str, error: Error) -> None:
+        self.errors[url] = str(error)
+        self.permanent.append(error)
+
+    def permanent_error(self) -> Error:
+        """Prefers a response, which has a status, to the errors of URLs that gave none."""
+        problem = next((error for error in self.permanent if isinstance(error, Problem)), None)
+        return problem or (self.permanent[0] if len(self.permanent) == 1 else Error(str(self)))
 
     def __str__(self) -> str:
         return "; ".join(f"{url}: {error}" for url, error in self.errors.items())
@@ -79,94 +104,126 @@ class Transport:
         schemes = {url.partition(":")[0] for url in urls}
         if len(schemes) != 1:  # or a failover could send the token without TLS
             raise ValueError("pass at least one scheduler, and use either https or http for all of them")
-        try:
-            tls = ssl.create_default_context(cafile=ca_file or None) if "https" in schemes else None
-        except OSError as error:
-            raise Error(f"read the CA certificates in {ca_file}: {error}") from error
-        self._schedulers = [Scheduler(url, tls) for url in urls]
+        trust = Trust(ca_file) if "https" in schemes else None
+        self._schedulers = [Scheduler(url, trust) for url in urls]
         self._current = 0
         self._token = _check_token(token or "", "the token")
         self._token_file = token_file
         self._actor = actor
-        self._patience = patience
+        self.patience = patience
         # The highest journal index seen. Reads wait for it, so that a standby never takes the client back in time.
         self._index = 0
 
-    def call(self, request: Request[T], deadline: float | None = None) -> T:
-        return self.call_with_status(request, deadline)[1]
+    def call(self, request: Request[T], deadline: Deadline = NEVER, retry: Retry = Retry.PATIENT) -> T:
+        return self.call_with_status(request, deadline, retry)[1]
 
-    def call_with_status(self, request: Request[T], deadline: float | None = None) -> tuple[int, T]:
+    def call_with_status(
+        self, request: Request[T], deadline: Deadline = NEVER, retry: Retry = Retry.PATIENT
+    ) -> tuple[int, T]:
         def read(response: HTTPResponse) -> tuple[int, T]:
             with response:
                 return response.status, parse(request, response.read())
 
-        return self.send(request, read, deadline)
+        return self.send(request, read, deadline, retry)
 
     def send(
         self,
         request: Request[T],
         read: Callable[[HTTPResponse], R],
-        deadline: float | None = None,
+        deadline: Deadline = NEVER,
+        retry: Retry = Retry.PATIENT,
         sleep: Callable[[float], None] | None = None,
     ) -> R:
         """Passes a successful response to read, which must close it. If read loses the connection, it is retried too.
 
-        deadline is a time of time.monotonic(). By default, it is the client's patience after the first failure. sleep
-        waits before a retry, and may raise to prevent it.
+        If read returns before the end of a stream, only the deadline limits the rest. sleep waits before a retry, and
+        may raise to prevent it.
         """
         assert set(request.query) <= set(request.operation.query), "undeclared query parameter"
         assert isinstance(request.body, request.operation.body or type(None)), "undeclared body"
         body = None if request.body is None else encode(request.body)
         key = request.idempotency_key or uuid.uuid4().hex
-        failing_since, rounds = math.inf, 0
+        patience, rounds = Deadline(self.patience), 0
+        previous: _RoundFailed | None = None
         while True:
+            limit = deadline if retry is Retry.ENDLESS or deadline.end <= patience.end else patience
+            cutoff = limit.cutoff if limit is deadline or self.patience > 0 else deadline.cutoff
             try:
-                return self._try_each(request, key, body, read, deadline or NEVER)
+                return self._try_each(request, key, body, read, cutoff, deadline)
             except _RoundFailed as error:
                 failure = error
-            if failure.is_copying:  # the scheduler itself waits for the copy, which may take any time
-                time.sleep(0.1)
+            if len(failure.permanent) == len(self._schedulers):
+                raise failure.permanent_error()
+            if failure.is_copying and not deadline.has_passed:  # the copy may take any time
+                time.sleep(min(0.1, deadline.remaining))
+                patience, previous = Deadline(self.patience), failure
                 continue
-            now, delay = time.monotonic(), max(backoff(rounds), failure.retry_after)
-            failing_since, rounds = min(failing_since, now), rounds + 1
-            patience_ends = failing_since + self._patience
-            if failure.is_leader_behind and now + delay > patience_ends:
-                self._index = 0  # the cluster must have been restored from a backup
-            if now + delay > (deadline or patience_ends):
-                advice = f". The write may have taken effect: repeat it with the idempotency key {key}"
-                raise Unavailable(f"request failed: {failure}{advice if request.operation.is_write else ''}")
+            delay = max(backoff(rounds), failure.retry_after)
+            # The leader reports that it is behind only after a wait, which may outlast the patience.
+            may_be_behind = failure.is_leader_behind or (failure.has_timed_out and limit is patience)
+            if may_be_behind and delay > patience.remaining:
+                self._index = 0  # the cluster may have been restored from a backup
+            if retry is Retry.NONE or delay > limit.remaining:
+                is_cut_short = failure.has_timed_out and limit.has_passed
+                message = f"request failed: {previous if previous and is_cut_short else failure}"
+                if request.operation.is_write:
+                    message += f". The write may have taken effect: repeat it with the idempotency key {key}"
+                raise RequestTimeout(message) if limit is deadline or deadline.has_passed else Unavailable(message)
             log.warning("%s; retrying in %.1fs", failure, delay)
             (sleep or time.sleep)(delay)
+            previous, rounds = failure, rounds + 1
+
+    def prefer_next(self) -> None:
+        """Begins the next request with another scheduler, because this one has cut off a stream."""
+        self._current = (self._current + 1) % len(self._schedulers)
 
     def _try_each(
-        self, request: Request[T], key: str, body: bytes | None, read: Callable[[HTTPResponse], R], deadline: float
+        self,
+        request: Request[T],
+        key: str,
+        body: bytes | None,
+        read: Callable[[HTTPResponse], R],
+        cutoff: float,
+        deadline: Deadline,
     ) -> R:
-        """Tries each scheduler once, and raises _RoundFailed if a retry may succeed."""
+        """Tries each scheduler once before cutoff. Raises a Problem that all would report, or else _RoundFailed."""
         failure, first = _RoundFailed(), self._current
-        for i in [*range(first, len(self._schedulers)), *range(first)]:
+        order = [*range(first, len(self._schedulers)), *range(first)]
+        for tried, i in enumerate(order):
             scheduler, headers = self._schedulers[i], self._headers(request, key)
-            timeout = min(_IDLE_TIMEOUT, max(deadline - time.monotonic(), _MIN_TIMEOUT))
+            limits = Limits(_IDLE_TIMEOUT, _attempt_cutoff(cutoff, len(order) - tried))
             try:
-                response = scheduler.send(request.operation.method, self._target(request), headers, body, timeout)
+                response = scheduler.send(request.operation.method, self._target(request), headers, body, limits)
                 if 200 <= response.status < 300:
+                    result = read(response)
+                    limits.cutoff = deadline.cutoff
                     self._current = i
                     self._index = max(self._index, int(response.headers.get(ops.INDEX, 0)))
-                    return read(response)
+                    return result
                 with response:
                     details = scheduler.read_problem(response)
+            except Misconfigured as error:
+                failure.add_permanent(scheduler.url, error)
+                continue
             except CONNECTION_ERRORS as error:
-                failure.errors[scheduler.url] = str(error) or type(error).__name__
+                failure.add(scheduler.url, error)
                 continue
             problem = Problem(response.status, details)
-            if problem.status not in (429, 502, 503, 504) or problem.type == "urn:perigee:no-history":
+            is_retryable = problem.status in _RETRYABLE_STATUSES and problem.type != "urn:perigee:no-history"
+            is_local_fault = problem.status == 500 or not is_problem(response)
+            if not is_retryable and is_local_fault:
+                failure.add_permanent(scheduler.url, problem)
+                continue
+            if not is_retryable:
+                self._current = i
                 raise problem
-            failure.errors[scheduler.url] = str(problem)
-            failure.retry_after = max(failure.retry_after, _retry_after(response))
-            failure.is_copying = bool(details.copying)
+            failure.add(scheduler.url, problem, _retry_after(response))
             if problem.type == "urn:perigee:behind" and response.headers.get(ops.ROLE) == "leader":
                 failure.is_leader_behind = True
-            if failure.is_copying or problem.status == 429:  # another scheduler would not help
+            failure.is_copying = bool(details.copying)
+            if failure.is_copying or (problem.status == 429 and is_problem(response)):  # no other scheduler would help
                 self._current = i
+                failure.retry_after = _retry_after(response)
                 break
         raise failure
 
@@ -209,7 +266,13 @@ def parse(request: Request[T], text: bytes) -> T:
         return decode(request.operation.response, text)
     except ValueError as error:
         route = f"{request.operation.method} {request.operation.path.format_map(request.path)}"
-        raise Error(f"the response to {route} is not from Perigee's API: {text[:200]!r}") from error
+        raise Misconfigured(f"the response to {route} is not from Perigee's API: {text[:200]!r}") from error
+
+
+def _attempt_cutoff(cutoff: float, schedulers: int) -> float:
+    """Returns when to give up on the first of the schedulers that have not been tried, so that each gets its turn."""
+    reserve = min((cutoff - time.monotonic()) / schedulers, _RESERVE)
+    return cutoff - reserve * (schedulers - 1)
 
 
 def _check_token(text: str, source: str) -> str:

@@ -18,19 +18,35 @@ except ImportError:  # Airflow 2
     _get_connection = BaseHook.get_connection
 
 from ._client import Client
-from ._errors import Error
+from ._errors import Error, Problem, Unavailable
 from ._reattach import Execution, Try
+from ._rendered import as_mapping, as_resources
 
 __all__ = ["PerigeeRunOperator", "get_client"]
 
+_DEFAULT_CONN_ID = "perigee_default"
+# A connection that is given as a URI has its scheme as its type. One that is given as JSON need not have a type.
+_CONN_TYPES = ("generic", "http", "https", "perigee", "")
 
-def get_client(conn_id: str = "perigee_default") -> Client:
+
+def _has_own_type(conn: Any) -> bool:
+    return (conn.conn_type or "").lower() in _CONN_TYPES
+
+
+def get_client(conn_id: str = _DEFAULT_CONN_ID) -> Client:
     """Returns a client for an Airflow connection.
 
     The connection's host has the URLs of the schedulers, separated by commas, and its password is the token. Its extra
     may have ca_file and token_file. The worker's PERIGEE_* variables are ignored: they may be for another cluster.
+
+    A connection of another system's type, such as postgres, is refused, so that its password is not sent as a token.
     """
     conn = _get_connection(conn_id)
+    if not _has_own_type(conn):
+        raise Error(
+            f"the connection {conn_id} has the type {conn.conn_type}: "
+            "set perigee_conn_id to a connection of the type generic that has the URLs of the schedulers"
+        )
     if not conn.host:
         raise Error(f"the connection {conn_id} has no host: set it to the URLs of the schedulers, separated by commas")
     # For a connection that is given as a URI, Airflow puts the scheme in conn_type and the path in schema.
@@ -53,34 +69,56 @@ class PerigeeRunOperator(BaseOperator):
 
     Args:
         job: The batch job, cron job or workflow, as team/stage/name. Templated.
-        parameters: The parameters of the run. Templated.
-        env: Environment variables for this run only. Templated.
+        parameters: The parameters of the run, as a dict or as the text of one. None selects a parameter's default.
+            Templated.
+        env: Environment variables for this run only, in the same form. The API shows them, so keep passwords in the
+            job's secrets. Templated.
         cpus, memory, disk, gpus: The resources of the run, up to the job's resources.max. Sizes are like "8GiB".
             Templated. Airflow's own argument resources does not apply to the run.
-        conn_id: The Airflow connection: see get_client. Templated.
+        perigee_conn_id: The Airflow connection, by default perigee_default: see get_client. Templated.
+        conn_id: The older name of perigee_conn_id. Other operators have it too, so a value from default_args is ignored
+            if its connection has another system's type.
         cancel_on_kill: Whether to cancel the run when the task gets SIGTERM. A worker that shuts down sends the same
             signal as a user who stops the task. The run is always cancelled at the task's execution_timeout, and the
             task then fails once the run has stopped.
     """
 
-    template_fields: Sequence[str] = ("job", "parameters", "env", "cpus", "memory", "disk", "gpus", "conn_id")
+    template_fields: Sequence[str] = (
+        "job",
+        "parameters",
+        "env",
+        "cpus",
+        "memory",
+        "disk",
+        "gpus",
+        "perigee_conn_id",
+        "conn_id",
+    )
     template_fields_renderers = {"parameters": "json", "env": "json"}  # noqa: RUF012 - as BaseOperator declares it
 
     def __init__(
         self,
         *,
         job: str,
-        parameters: Mapping[str, object] | None = None,
-        env: Mapping[str, object] | None = None,
+        parameters: Mapping[str, object] | str | None = None,
+        env: Mapping[str, object] | str | None = None,
         cpus: float | str | None = None,
         memory: str | None = None,
         disk: str | None = None,
         gpus: int | str | None = None,
-        conn_id: str = "perigee_default",
+        perigee_conn_id: str | None = None,
+        conn_id: str | None = None,
         cancel_on_kill: bool = True,
         **kwargs: Any,
     ) -> None:
+        defaults = kwargs.get("default_args") or {}
         super().__init__(**kwargs)
+        self._inherits_conn_id = conn_id is not None and conn_id == defaults.get("conn_id")
+        has_own_conn_id = conn_id is not None and not self._inherits_conn_id
+        if has_own_conn_id and perigee_conn_id == defaults.get("perigee_conn_id"):
+            perigee_conn_id = None  # the task's own argument takes precedence over a default
+        if has_own_conn_id and perigee_conn_id not in (None, conn_id):
+            raise ValueError("conn_id is the older name of perigee_conn_id: pass only one of them")
         self.job = job
         self.parameters = parameters
         self.env = env
@@ -88,14 +126,15 @@ class PerigeeRunOperator(BaseOperator):
         self.memory = memory
         self.disk = disk
         self.gpus = gpus
-        self.conn_id = conn_id
+        self.perigee_conn_id = perigee_conn_id
+        self.conn_id = _DEFAULT_CONN_ID if conn_id is None else conn_id
         self.cancel_on_kill = cancel_on_kill
         self._execution: Execution | None = None
 
     def execute(self, context: Any) -> dict[str, str]:
-        ti = context["ti"]
+        ti, conn_id = context["ti"], self._choose_connection()
         current = Try(
-            conn_id=self.conn_id,
+            conn_id=conn_id,
             dag_id=ti.dag_id,
             task_id=ti.task_id,
             run_id=ti.run_id,
@@ -105,9 +144,12 @@ class PerigeeRunOperator(BaseOperator):
             retries=self.retries or 0,
             dag_run_start=str(context["dag_run"].start_date),
         )
-        self._execution = execution = Execution(get_client(self.conn_id), self.job, current, self.log, self._size())
+        self._execution = execution = Execution(get_client(conn_id), self.job, current, self.log, self._size())
         try:
-            run = execution.run(self.parameters or {}, self.env or {})
+            run = execution.run(as_mapping("parameters", self.parameters), as_mapping("env", self.env))
+        except (Problem, Unavailable):
+            self.log.error("A request through the connection %s has failed", conn_id)
+            raise
         except AirflowTaskTimeout:
             if self._cancel(execution):
                 execution.wait_until_stopped()
@@ -119,18 +161,21 @@ class PerigeeRunOperator(BaseOperator):
                 ti.xcom_push(key=name, value=value)
         return run.values
 
+    def _choose_connection(self) -> str:
+        if self.perigee_conn_id:
+            return self.perigee_conn_id
+        if not self._inherits_conn_id or self.conn_id == _DEFAULT_CONN_ID:
+            return self.conn_id
+        if _has_own_type(_get_connection(self.conn_id)):
+            self.log.warning("Using the connection %s of default_args: name Perigee's as perigee_conn_id", self.conn_id)
+            return self.conn_id
+        self.log.info("Using the connection %s, since %s is for another system", _DEFAULT_CONN_ID, self.conn_id)
+        return _DEFAULT_CONN_ID
+
     def _size(self) -> dict[str, Any]:
-        """Returns the resources that are set. Templates render numbers as strings, which may be empty."""
         if self.resources:
             self.log.warning("resources does not size the run: use cpus, memory, disk and gpus")
-        size: dict[str, Any] = {}
-        for name in ("cpus", "memory", "disk", "gpus"):
-            value = getattr(self, name)
-            if isinstance(value, str) and value and name in ("cpus", "gpus"):
-                value = float(value) if name == "cpus" else int(value)
-            if value not in (None, ""):
-                size[name] = value
-        return size
+        return as_resources({"cpus": self.cpus, "memory": self.memory, "disk": self.disk, "gpus": self.gpus})
 
     def on_kill(self) -> None:
         if not self._execution:
