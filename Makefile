@@ -103,7 +103,7 @@ client:
 	@scripts/compile .
 	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/perigee .
 
-## release: packages, archives, container images, SBOMs and checksums for PLATFORMS, in build/release
+## release: packages, archives, container images, the Python wheel, SBOMs and checksums for PLATFORMS, in build/release
 release:
 	@packaging/release '$(VERSION)' $(PLATFORMS)
 

@@ -16,6 +16,7 @@ import (
 func testContents(t *testing.T, built string) {
 	require.Equal(t, run(t, `ls "$0" | grep -v SHA256SUMS | sort`, built),
 		run(t, `cd "$0" && LC_ALL=C sha256sum -c SHA256SUMS | sed 's/: OK$//' | sort`, built))
+	require.Regexp(t, `perigee_client-\S+-py3-none-any\.whl`, run(t, `cat "$0"/SHA256SUMS`, built))
 	root := t.TempDir()
 	run(t, `dpkg-deb -x "$0"/*.deb "$1"`, built, root)
 	for _, page := range docs.Pages() {
