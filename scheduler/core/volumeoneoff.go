@@ -247,14 +247,37 @@ func (o *oneOffs) conclude(j *job) bool {
 // failCommand records why the run of a command, which may be nil, has failed. If the command may have changed part of
 // the data, it pauses the volume's job until a user has looked at that.
 func (o *oneOffs) failCommand(v *volume, r *run, failure string) {
-	owner := o.jobByKey[v.rec.Job]
 	mayBeHalfDone := r != nil && r.rec.StartedAt != 0
-	if mayBeHalfDone && owner != nil && !owner.rec.Removing && v.isNeeded() {
-		reason := "a command on volume " + v.rec.Id + " " + halfDone + ": check the data before you resume the job"
-		_, _ = o.deploys.jobs.pauseJob(owner, PauseJob{Reason: reason}, byPerigee) // it cannot fail
+	if mayBeHalfDone && o.pauseOwner(v) {
 		failure += "; the command may be half done, so " + v.rec.Job + " is paused"
 	}
 	o.editVolume(v).ExecFailure = failure
+}
+
+// pauseOwner pauses the job of a volume whose command was interrupted, and reports whether the job needs that. A
+// quarantined job cannot be changed, so its volume remembers the pause.
+func (o *oneOffs) pauseOwner(v *volume) bool {
+	isQuarantined := o.quarantined.jobs[v.rec.Job] != nil
+	o.editVolume(v).PausesJob = isQuarantined
+	if isQuarantined {
+		return true
+	}
+	owner := o.jobByKey[v.rec.Job]
+	if owner == nil || owner.rec.Removing || !v.isNeeded() {
+		return false
+	}
+	reason := "a command on volume " + v.rec.Id + " " + halfDone + ": check the data before you resume the job"
+	_, _ = o.deploys.jobs.pauseJob(owner, PauseJob{Reason: reason}, byPerigee) // it cannot fail
+	return true
+}
+
+// pauseReleasedOwners applies the pauses that have waited for the end of a quarantine, which always reloads the state.
+func (o *oneOffs) pauseReleasedOwners() {
+	for _, id := range sortedKeys(o.storage.byID) {
+		if v := o.storage.byID[id]; v.rec.PausesJob && o.quarantined.jobs[v.rec.Job] == nil {
+			o.pauseOwner(v)
+		}
+	}
 }
 
 // interruption returns why a temporary job must not continue, or "".

@@ -248,3 +248,24 @@ func TestExecVolume_AnInterruptionPausesTheJob(t *testing.T) {
 		})
 	}
 }
+
+func TestExecVolume_AnInterruptionPausesTheJobAfterItsQuarantine(t *testing.T) {
+	c, owner := withDatabase(t, 1), Owner{api.QuarantineJob, database}
+	c.must(PauseJob{Job: database})
+	c.must(c.execOnFirst(1))
+	c.must(ResumeJob{Job: database})
+	c.must(Quarantine{Owner: owner, Reason: "a test"})
+	c.failOver()
+	c.endOnFirst(MesosFailed)
+	c.run(20)
+	c.must(ReleaseQuarantine{owner})
+	c.failOver()
+	c.run(20)
+	require.Empty(t, c.ready(database))
+	require.Contains(t, c.jobRecord(database).PauseReason, "may be half done")
+
+	c.must(ResumeJob{Job: database})
+	c.failOver()
+	c.run(20)
+	require.Len(t, c.ready(database), 1, "it is paused only once")
+}

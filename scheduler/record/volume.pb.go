@@ -117,6 +117,7 @@ type Volume struct {
 	AbandonedAt   int64             `protobuf:"varint,50,opt,name=abandoned_at,proto3" json:"abandoned_at,omitempty"`                                                                      // the same for volumes that were abandoned together
 	Forced        bool              `protobuf:"varint,51,opt,name=forced,proto3" json:"forced,omitempty"`                                                                                  // it is removed without verification
 	ExecFailure   string            `protobuf:"bytes,52,opt,name=exec_failure,proto3" json:"exec_failure,omitempty"`                                                                       // why its last task for `volume exec` ended early
+	PausesJob     bool              `protobuf:"varint,60,opt,name=pauses_job,proto3" json:"pauses_job,omitempty"`                                                                          // that task was interrupted while the job was quarantined, and so could not be paused yet
 	RemoveFailure string            `protobuf:"bytes,53,opt,name=remove_failure,proto3" json:"remove_failure,omitempty"`                                                                   // why its last removal was called off
 	// Of the last task that ran on it, for one-off tasks after the job is gone.
 	Image       string `protobuf:"bytes,54,opt,name=image,proto3" json:"image,omitempty"`
@@ -370,6 +371,13 @@ func (x *Volume) GetExecFailure() string {
 	return ""
 }
 
+func (x *Volume) GetPausesJob() bool {
+	if x != nil {
+		return x.PausesJob
+	}
+	return false
+}
+
 func (x *Volume) GetRemoveFailure() string {
 	if x != nil {
 		return x.RemoveFailure
@@ -423,7 +431,7 @@ var File_scheduler_record_volume_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xdc\b\n" +
+	"\x1dscheduler/record/volume.proto\x12\x11perigee.record.v1\"\xfc\b\n" +
 	"\x06Volume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x1a\n" +
@@ -461,7 +469,10 @@ const file_scheduler_record_volume_proto_rawDesc = "" +
 	"drain_list\x12\"\n" +
 	"\fabandoned_at\x182 \x01(\x03R\fabandoned_at\x12\x16\n" +
 	"\x06forced\x183 \x01(\bR\x06forced\x12\"\n" +
-	"\fexec_failure\x184 \x01(\tR\fexec_failure\x12&\n" +
+	"\fexec_failure\x184 \x01(\tR\fexec_failure\x12\x1e\n" +
+	"\n" +
+	"pauses_job\x18< \x01(\bR\n" +
+	"pauses_job\x12&\n" +
 	"\x0eremove_failure\x185 \x01(\tR\x0eremove_failure\x12\x14\n" +
 	"\x05image\x186 \x01(\tR\x05image\x12\"\n" +
 	"\fimage_config\x187 \x01(\fR\fimage_config\x12\x12\n" +
