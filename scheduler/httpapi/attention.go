@@ -28,6 +28,7 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		now := time.Now()
 		all = append(all, volumeProblems(v, r.Key)...)
 		all = append(all, f.currentTaskProblems(v, now)...)
+		all = append(all, unstableProblems(v, r, f, now)...)
 		all = append(all, coverageProblems(v, r, f.unplaced)...)
 		all = append(all, shortageProblems(v, r, f, all, now)...)
 		if f.active > 0 {
@@ -43,6 +44,18 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		all[i].Job = r.Key
 	}
 	return all
+}
+
+// stableAfter is how long an instance must serve after a crash loop until it no longer needs attention.
+const stableAfter = time.Minute
+
+// unstableProblems reports a crash loop between two crashes, before core counts the job as failing.
+func unstableProblems(v *engine.View, r *record.Job, f *jobFacts, now time.Time) []api.Attention {
+	isReported := r.Failing || f.tasks.Failing > 0
+	if isReported || f.afterCrashes == nil || now.Sub(millis(f.afterCrashes.ReadyAt)) >= stableAfter {
+		return nil
+	}
+	return []api.Attention{failingTasksProblem(v, r.Key, 0)}
 }
 
 // workflowTaskProblems returns the first problem of each reason among the live tasks of a workflow's internal jobs.

@@ -69,15 +69,22 @@ func testImpacts_CrashLoopKeepsItsStart(t *testing.T) {
 	began := time.Now()
 	w.end(w.instance(job).ID, 1)
 	require.Equal(t, []string{job + " down 0/1 instances_missing"}, w.impacts())
-	for range 3 {
+	for i := range 3 {
 		bubble.Advance(15 * time.Second)
 		require.True(t, w.instance(job).Ready, "it serves briefly")
+		if i == 2 {
+			require.Equal(t, []string{job + " degraded 1/1 tasks_failing"}, w.impacts())
+		}
 		w.end(w.instance(job).ID, 1)
 	}
 	require.Equal(t, []string{job + " down 0/1 tasks_failing"}, w.impacts())
 	require.Equal(t, "failing", w.instance(job).Status())
 	require.Equal(t, 4, w.instance(job).Restarts)
 	w = w.restart()
+	require.WithinDuration(t, began, *read[api.Summary](w, "/v1/summary").Impacts[0].Since, time.Second)
+
+	w.put(job, `{"kind":"service","instances":2,"ready":{"after":"1s"},`+work+`}`)
+	require.Equal(t, []string{job + " down 0/2 tasks_failing"}, w.impacts())
 	require.WithinDuration(t, began, *read[api.Summary](w, "/v1/summary").Impacts[0].Since, time.Second)
 }
 

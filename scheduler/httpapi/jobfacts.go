@@ -43,6 +43,9 @@ type jobFacts struct {
 	unplaced *record.Task
 	pinned   bool // some live task is pinned to an agent
 
+	// afterCrashes is the ready task that was the last to replace one in a crash loop, or nil.
+	afterCrashes *record.Task
+
 	shortage shortage // zero unless a service has fewer ready instances than it should
 
 	schedule                  *cron.Schedule // nil if the job has none
@@ -50,6 +53,14 @@ type jobFacts struct {
 	quarantine                *record.Quarantine
 	taskProblems, runProblems []api.Attention
 	credentials               credentialFacts
+}
+
+// wantedInstances returns how many instances of a job should serve.
+func wantedInstances(r *record.Job, f *jobFacts) int {
+	if f.kind != api.KindService || r.Paused || r.Removing {
+		return 0
+	}
+	return int(r.Instances)
 }
 
 // currentTaskProblems returns the problems of the job's live tasks, also those that cannot be cached.
@@ -74,6 +85,9 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 			failingSidecar = t
 		}
 		checks.add(t)
+		if t.Ready && t.QuickFailures >= crashLoopThreshold && t.ReadyAt > f.afterCrashes.GetReadyAt() {
+			f.afterCrashes = t
+		}
 		f.credentials.add(v.Cluster(), t)
 		f.neverReady = f.neverReady || failsToBecomeReady(v, t)
 		f.pinned = f.pinned || t.Pin != ""

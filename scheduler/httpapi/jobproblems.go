@@ -45,17 +45,7 @@ func sidecarFailure(r *record.Task) string {
 // taskProblems returns the problems of a job's live tasks. sidecar is a task with a failing sidecar, or nil.
 func taskProblems(v *engine.View, r *record.Job, counts api.Counts, sidecar *record.Task) (all []api.Attention) {
 	if counts.Failing > 0 || r.Failing {
-		summary := "instances failed repeatedly, and are not stable yet"
-		if counts.Failing > 0 {
-			summary = english.Plural(counts.Failing, "task keeps failing", "tasks keep failing")
-		}
-		t := newestTask(v, r.Key, record.TaskState_TASK_STATE_FAILED)
-		if t == nil {
-			t = newestTask(v, r.Key, record.TaskState_TASK_STATE_LOST)
-		}
-		all = append(all,
-			api.Attention{Reason: api.AttentionTasksFailing, Task: t.GetId(), At: record.OptionalTime(t.GetEndedAt()),
-				Message: problemMessage(summary, t.GetMessage())})
+		all = append(all, failingTasksProblem(v, r.Key, counts.Failing))
 	}
 	if counts.Unreachable > 0 {
 		t := newestTask(v, r.Key, record.TaskState_TASK_STATE_UNREACHABLE)
@@ -69,6 +59,20 @@ func taskProblems(v *engine.View, r *record.Job, counts api.Counts, sidecar *rec
 			Message: problemMessage(sidecarFailure(sidecar))})
 	}
 	return all
+}
+
+// failingTasksProblem describes a crash loop. failing counts the tasks in it that are not ready.
+func failingTasksProblem(v *engine.View, job string, failing int) api.Attention {
+	summary := "instances failed repeatedly, and are not stable yet"
+	if failing > 0 {
+		summary = english.Plural(failing, "task keeps failing", "tasks keep failing")
+	}
+	t := newestTask(v, job, record.TaskState_TASK_STATE_FAILED)
+	if t == nil {
+		t = newestTask(v, job, record.TaskState_TASK_STATE_LOST)
+	}
+	return api.Attention{Reason: api.AttentionTasksFailing, Task: t.GetId(), At: record.OptionalTime(t.GetEndedAt()),
+		Message: problemMessage(summary, t.GetMessage())}
 }
 
 // newestTask returns the job's task that entered a state last, or nil if none is in it.

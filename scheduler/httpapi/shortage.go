@@ -1,22 +1,16 @@
 package httpapi
 
 import (
-	"fmt"
-	"slices"
-	"time"
+	"cmp"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// shortageGrace is how long instances may take to become ready before that needs attention.
-const shortageGrace = time.Minute
-
 // shortage describes the instances of a service that have tasks, but none that serves.
 type shortage struct {
-	// first and last are the earliest and the latest time since which one of them has not served, in Unix ms. Both
-	// are 0 if all serve.
+	// first and last are the earliest and the latest time since which one of them has not served, in Unix ms. An
+	// instance that has never served, as after a scale, does not move last. Both are 0 if all serve.
 	first, last int64
 	task        *record.Task // of the instance that has not served for longest
 	hasServed   bool         // one of them has been ready before
@@ -24,9 +18,11 @@ type shortage struct {
 
 func shortageOf(v *engine.View, r *record.Job) (out shortage) {
 	serving, oldest := map[uint32]bool{}, map[uint32]*record.Task{}
+	wasReady := map[uint32]bool{}
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
+		wasReady[t.Instance] = wasReady[t.Instance] || t.ReadyAt != 0
 		switch other := oldest[t.Instance]; {
-		case isServing(r, t):
+		case engine.IsServing(r, t):
 			serving[t.Instance] = true
 		case t.State.Terminal(), t.StopAt != 0:
 			out.hasServed = out.hasServed || t.ReadyAt != 0 && t.StopAt == 0
@@ -43,50 +39,11 @@ func shortageOf(v *engine.View, r *record.Job) (out shortage) {
 		if out.task == nil || since < out.first || since == out.first && instance < out.task.Instance {
 			out.first, out.task = since, t
 		}
-		out.last = max(out.last, since)
+		if wasReady[instance] {
+			out.last = max(out.last, since)
+		}
 		out.hasServed = out.hasServed || t.ReadyAt != 0
 	}
+	out.last = cmp.Or(out.last, out.first)
 	return out
-}
-
-// wantedInstances returns how many instances of a job should serve.
-func wantedInstances(r *record.Job, f *jobFacts) int {
-	if f.kind != api.KindService || r.Paused || r.Removing {
-		return 0
-	}
-	return int(r.Instances)
-}
-
-// explainsShortage reports whether a problem says why instances are not ready.
-func explainsShortage(a api.Attention) bool {
-	return slices.Contains([]api.AttentionReason{
-		api.AttentionTasksFailing, api.AttentionTasksUnreachable, api.AttentionCheckFailing,
-		api.AttentionVolumeUnavailable, api.AttentionAgentsUncovered, api.AttentionInstancesMissing,
-	}, a.Reason)
-}
-
-// shortageProblems reports a lack of ready instances that no failed deploy, and none of the known problems, explains.
-func shortageProblems(
-	v *engine.View, r *record.Job, f *jobFacts, known []api.Attention, now time.Time,
-) []api.Attention {
-	wanted, ready, t := wantedInstances(r, f), f.tasks.Ready, f.shortage.task
-	if ready >= wanted || t == nil || slices.ContainsFunc(known, explainsShortage) {
-		return nil
-	}
-	hasLostAll := ready == 0 && f.shortage.hasServed
-	isRecent := now.Sub(millis(f.shortage.first)) < shortageGrace && !hasLostAll
-	isFirstStart := r.Stable == 0 && f.deploying != nil && f.tasks.Pending == 0
-	awaitsOwnAgent := t.Pin != "" && t.Agent == "" && ready > 0 // coverageProblems allows more time for that
-	deployHasFailed := f.latest.GetState() == record.DeployState_DEPLOY_STATE_FAILED &&
-		f.shortage.first <= f.latest.EndedAt
-	if isRecent || isFirstStart || awaitsOwnAgent || deployHasFailed {
-		return nil
-	}
-	a := api.Attention{Reason: api.AttentionInstancesMissing, Task: t.Id, At: record.OptionalTime(f.shortage.first)}
-	detail := t.Message
-	if pending := v.Observed.Pending[r.Key]; t.Agent == "" && len(pending) > 0 {
-		detail = pending[0].Summary
-	}
-	a.Message = problemMessage(fmt.Sprintf("instance %d is %s", t.Instance, instanceStatus(v, r, t)), detail)
-	return []api.Attention{a}
 }
