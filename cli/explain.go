@@ -399,7 +399,8 @@ func printPending(o *output, p api.PendingReason) {
 func printLastEnd(o *output, e *explanation, t *api.Task) {
 	if f, ok := e.LastEnd[targetName(t)]; ok && (t.Run == "" || e.failedStarts[targetName(t)] == 0) {
 		o.printf("  %s ago task %s %s: %s\n", o.since(f.EndedAt), f.ID, f.State, endReason(&f))
-		if f.State == "failed" {
+		mayHaveOutput := f.RunningAt != nil || len(e.tails[f.ID]) > 0 // not after a failed download
+		if f.State == "failed" && mayHaveOutput {
 			o.printLines(e.tails[f.ID])
 			o.println(logsCommandHint(&f))
 		}

@@ -128,6 +128,9 @@ func failedTaskLog(ctx context.Context, c *client.Client, d *api.Deploy) []strin
 		heading += " did not become ready"
 	}
 	tails := streamTails(ctx, c, t.ID)
+	if tails == nil && t.RunningAt == nil {
+		return []string{heading + "; its command did not start"}
+	}
 	if tails == nil {
 		return []string{heading + "; it wrote nothing, or its output cannot be read", logsCommandHint(t)}
 	}
