@@ -173,6 +173,9 @@ func (w *world) do(command string, out *strings.Builder) {
 			w.waiting[words[0]] = &record.Deploy{Job: words[0], Spec: canonical}
 			w.others = append(w.others, &record.Job{Key: words[0]})
 		}
+	case "unplaceable":
+		refused := []api.Refusal{{Filter: "constraints", Agents: 3}}
+		w.observed.Pending[rest] = []api.PendingReason{{Tasks: 1, Agents: 3, Refused: refused}}
 	case "beside":
 		words := strings.SplitN(rest, " ", 3)
 		job, a := words[0], w.agentNamed(words[1])

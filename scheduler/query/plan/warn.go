@@ -147,12 +147,16 @@ func (p *planner) checkCluster() {
 func (p *planner) checkCompetingTasks() {
 	waiting, jobs := 0, 0
 	for job, reasons := range p.observed.Pending {
-		if job == p.Job {
-			continue
-		}
-		jobs++
+		competing := 0
 		for _, r := range reasons {
-			waiting += r.Tasks
+			suitsNoAgent := len(r.Refused) > 0 && !r.Fits && r.Nearest == ""
+			if !suitsNoAgent {
+				competing += r.Tasks
+			}
+		}
+		if job != p.Job && competing > 0 {
+			jobs++
+			waiting += competing
 		}
 	}
 	switch {
