@@ -11,6 +11,9 @@ import (
 
 // This file reduces the problems of each job to their impact, and ranks the impacts.
 
+// maxImpacts limits the rows of a summary. Its counts include the others.
+const maxImpacts = 100
+
 // impactLevels lists the levels, the most severe first.
 var impactLevels = []api.ImpactLevel{
 	api.ImpactDown, api.ImpactDegraded, api.ImpactFailedChange, api.ImpactFailedRun, api.ImpactAtRisk,
@@ -96,7 +99,7 @@ func rankImpacts(out *api.Summary, c *caller) {
 	}
 	out.ImpactCounts = slices.DeleteFunc(counts, func(c api.ImpactCount) bool { return c.Total == 0 })
 	slices.SortStableFunc(out.Impacts, compareImpacts)
-	out.Impacts = out.Impacts[:min(len(out.Impacts), maxSummaryAttention)]
+	out.Impacts = out.Impacts[:min(len(out.Impacts), maxImpacts)]
 	for i := range out.Impacts {
 		cause := &out.Impacts[i].Cause
 		cause.Message = c.withoutPreemptor(cause.Message)
