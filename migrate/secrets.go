@@ -72,8 +72,17 @@ func secretPaths(path string, plain, masked *strict.Node) (paths []string) {
 	if isArguments && len(paths) == 0 && hasLiteralSecret(strings.Join(words, " ")) { // --password, and then its value
 		return []string{path}
 	}
-	if !plain.Scalar() || plain.Text == masked.Text {
+	if !plain.Scalar() {
 		return paths
+	}
+	if name, isVariable := strings.CutPrefix(path, "env."); isVariable {
+		if LooksSecret(name, plain.Text) {
+			return []string{path}
+		}
+		return nil
+	}
+	if plain.Text == masked.Text && !HasPassword(plain.Text) {
+		return nil
 	}
 	isLiteral := strict.Within(path, "env") || strict.Within(path, "files") || !strings.Contains(plain.Text, "$")
 	if isLiteral || hasLiteralSecret(plain.Text) {
@@ -89,5 +98,5 @@ var reference = regexp.MustCompile(`\$(\w+|\{\w+\}|\([^()]*\))`)
 func hasLiteralSecret(command string) bool {
 	command = reference.ReplaceAllLiteralString(command, secret.Hidden)
 	unquote := strings.NewReplacer(`"`, "", "'", "").Replace
-	return unquote(secret.MaskText(command)) != unquote(command)
+	return unquote(secret.MaskText(command)) != unquote(command) || HasPassword(command)
 }

@@ -40,4 +40,13 @@ func TestReportSecrets(t *testing.T) {
 		Files:   map[string]api.ConfigFile{"logo": {Base64: "AAAA"}},
 	})
 	require.Empty(t, subjects)
+
+	subjects, _ = report(api.Spec{
+		Command: "redis-server --requirepass hunter2", Args: []string{"--masterauth", "hunter2"},
+		Env: map[string]string{"DB_PW": "x", "REDISCLI_AUTH": "x", "DSN": "u:hunter2@tcp(db:3306)/d",
+			"PWD": "/app", "AUTH_URL": "https://example.com", "AUTH_ENABLED": "true", "USE_AUTH": "1",
+			"OPEN_DSN": "mysql://u@tcp(db)/d"},
+		Sidecars: []api.Sidecar{{Command: `DB_PW=$A redis-server --requirepass "$B" --masterauth ""`}},
+	})
+	require.ElementsMatch(t, []string{"command", "args", "env.DB_PW", "env.REDISCLI_AUTH", "env.DSN"}, subjects)
 }

@@ -2,12 +2,16 @@ package compose
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -94,18 +98,64 @@ func TestPorts_ConflictsNameTheNumberOfAgents(t *testing.T) {
 	}
 }
 
+func TestPorts_AdviceFitsAJobThatHasPorts(t *testing.T) {
+	t.Parallel()
+	jobs, err := importFiles(t, Options{}, map[string]string{
+		"compose.yaml": `services: {a: {image: i, ports: ["80:80"]}, b: {image: i}}`})
+	require.NoError(t, err)
+	dir := t.TempDir()
+	_, err = migrate.Write(dir, "Compose", jobs)
+	require.NoError(t, err)
+	advice := regexp.MustCompile("add the entry `(.*?)` to `ports`").FindStringSubmatch(issuesOf(jobs[0]))
+	require.NotNil(t, advice)
+	entry := strings.NewReplacer("NAME", "admin", "PORT", "81").Replace(advice[1])
+
+	file := filepath.Join(dir, jobs[0].File)
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	edited := strings.Replace(string(text), "\nports:\n", "\nports:\n  "+entry+"\n", 1)
+	require.NoError(t, os.WriteFile(file, []byte(edited), 0o600))
+	loaded, err := config.Load(file, config.Options{})
+	require.NoError(t, err)
+	require.ElementsMatch(t, []string{"admin", "port-80"}, loaded[0].Spec.Ports, edited)
+}
+
+func TestSecrets_PasswordsOfCommonServersAreRecognized(t *testing.T) {
+	t.Parallel()
+	jobs := mustImport(t, Options{}, map[string]string{
+		".env": "REDIS_PW=hunter1\nOTHER=hunter2\n",
+		"a.env": "DB_PW=hunter3\nREDISCLI_AUTH=hunter4\nDSN=u:hunter5@tcp(x.example.com:3306)/d\n" +
+			"PWD=/app\nAUTH_URL=https://example.com\nAUTH_ENABLED=true\nSMTP_AUTH=login\n",
+		"compose.yaml": `services:
+  a: {image: i, env_file: a.env}
+  b: {image: redis, command: "redis-server --requirepass ${REDIS_PW}"}
+  c: {image: redis, command: "redis-server --requirepass ${OTHER}"}
+  d: {image: redis, command: "sh -c 'redis-server --requirepass $$REDIS_PW'"}`})
+	require.Equal(t, map[string]string{"PWD": "/app", "AUTH_URL": "https://example.com", "AUTH_ENABLED": "true",
+		"SMTP_AUTH": "login"}, jobs["a"].Spec.Env)
+	require.Len(t, jobs["a"].Spec.Secrets, 3)
+	require.Contains(t, issuesOf(jobs["b"]), "the job file has the value of REDIS_PW")
+	require.Contains(t, issuesOf(jobs["c"]), "command: seems to have a secret")
+	require.NotContains(t, issuesOf(jobs["d"]), "secret")
+}
+
 func TestRestart_CommandThatMayEndNeedsADecision(t *testing.T) {
 	t.Parallel()
 	for fields, asks := range map[string]bool{
 		`image: i`: true, `image: i, restart: on-failure`: true, `image: i, restart: "on-failure:3"`: true,
-		`image: i, deploy: {restart_policy: {condition: any, max_attempts: 3}}`: true,
-		`image: postgres, command: psql -U postgres -f seed.sql`:                true,
-		`image: i, restart: "no", ports: [80]`:                                  true,
-		`image: i, restart: unless-stopped`:                                     false,
-		`image: i, ports: [80]`:                                                 false,
-		`image: postgres, command: -c fsync=off`:                                false,
-		`image: redis, command: sh -c "redis-server --save 1 1"`:                false,
-		`image: i, deploy: {mode: replicated-job}`:                              false,
+		`image: i, deploy: {restart_policy: {condition: any, max_attempts: 3}}`:         true,
+		`image: postgres, command: psql -U postgres -f seed.sql`:                        true,
+		`image: i, restart: "no", ports: [80]`:                                          true,
+		`image: i, command: python manage.py loaddata x, ports: [80]`:                   true,
+		`image: i, command: "sh -c 'sleep 1; rails db:seed'", ports: [80]`:              true,
+		`image: i, command: node scripts/seed.js, ports: [80]`:                          true,
+		`image: i, command: "sh -c './manage.py migrate && gunicorn app'", ports: [80]`: false,
+		`image: i, command: serve --migrate --join seed, ports: [80]`:                   false,
+		`image: i, restart: unless-stopped`:                                             false,
+		`image: i, ports: [80]`:                                                         false,
+		`image: postgres, command: -c fsync=off`:                                        false,
+		`image: redis, command: sh -c "redis-server --save 1 1"`:                        false,
+		`image: i, deploy: {mode: replicated-job}`:                                      false,
 	} {
 		issues := issuesOf(importText(t, "services: {a: {"+fields+"}}")["a"])
 		require.Equal(t, asks, strings.Contains(issues, "restart: **the command runs again"), fields)
@@ -126,17 +176,24 @@ func TestDeploy_WorkersAndWritersNeverOverlap(t *testing.T) {
 func TestVolumes_DataPersistsOrNeedsADecision(t *testing.T) {
 	t.Parallel()
 	for fields, want := range map[string]string{
-		`image: "postgres:17", volumes: [/var/lib/postgresql/data]`:   "/var/lib/postgresql/data",
-		`image: "postgres:17-alpine"`:                                 "/var/lib/postgresql/data",
-		`image: postgres`:                                             "/var/lib/postgresql",
-		`image: postgres, environment: [PGDATA=/pg]`:                  "/pg",
-		`image: mysql, volumes: [./.dbdata:/var/lib/mysql]`:           "/var/lib/mysql",
-		`image: i, volumes: [./.pgdata:/data]`:                        "/data",
-		`image: i, read_only: true, volumes: [/state]`:                "/state",
-		`image: postgres, command: /start.sh`:                         "",
-		`image: elasticsearch, volumes: [./c:/config:ro, /srv:/logs]`: "",
-		`image: bitnami/redis`:                                        "",
-		`image: i, volumes: [/app/node_modules]`:                      "",
+		`image: "postgres:17", volumes: [/var/lib/postgresql/data]`:       "/var/lib/postgresql/data",
+		`image: "postgres:17-alpine"`:                                     "/var/lib/postgresql/data",
+		`image: postgres`:                                                 "/var/lib/postgresql",
+		`image: postgres, environment: [PGDATA=/pg]`:                      "/pg",
+		`image: mysql, volumes: [./.dbdata:/var/lib/mysql]`:               "/var/lib/mysql",
+		`image: redis, command: redis-server --dir /r`:                    "/r",
+		`image: redis, command: redis-server --dir /data/r`:               "/data",
+		`image: valkey/valkey, command: sh -c "valkey-server --dir '/r'"`: "/r",
+		`image: mysql, command: --datadir=/m/`:                            "/m",
+		`image: mongo, command: mongod --dbpath /m`:                       "/m",
+		`image: postgres, command: postgres -D /pg`:                       "/pg",
+		`image: redis, command: sh -c "redis-server --dir $$DIR"`:         "",
+		`image: i, volumes: [./.pgdata:/data]`:                            "/data",
+		`image: i, read_only: true, volumes: [/state]`:                    "/state",
+		`image: postgres, command: /start.sh`:                             "",
+		`image: elasticsearch, volumes: [./c:/config:ro, /srv:/logs]`:     "",
+		`image: bitnami/redis`:                                            "",
+		`image: i, volumes: [/app/node_modules]`:                          "",
 	} {
 		a := importText(t, "services: {a: {restart: always, "+fields+"}}")["a"]
 		if want == "" {

@@ -90,7 +90,7 @@ func (s *service) setDeploy() {
 
 // isServer reports whether the service evidently waits for requests, and so is not meant to exit.
 func (s *service) isServer() bool {
-	return len(s.config.Ports) > 0 || s.isAddressed || s.isKnownServer()
+	return s.isKnownServer() || (len(s.config.Ports) > 0 || s.isAddressed) && !s.looksOneOff()
 }
 
 // reportRestart asks about a service that Compose would not have started again after it succeeded.

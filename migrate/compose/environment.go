@@ -43,7 +43,7 @@ func (s *service) addVariable(name, value string) {
 		s.addStoredSecret(at, name, api.Secret{}, "looks like a secret, so its value is not in the job file")
 	default:
 		migrate.Put(&spec.Env, name, value)
-		if looksSecret(name, value) {
+		if migrate.LooksSecret(name, value) {
 			s.AddNote(migrate.Decide, at, "looks like a secret: before you commit the file, replace it with "+
 				"`secrets: {%[1]s: \"%[2]s#%[1]s\"}`, and run `perigee secret set %[3]s/%[2]s %[1]s=-`", name,
 				s.secretName(), s.team())
@@ -107,7 +107,7 @@ func (s *service) reportSecrets() {
 		if name := s.project.variables.secretIn(t.value); name != "" {
 			s.AddNote(migrate.Decide, t.at, "**the job file has the value of %s**: move it to `secrets` before you "+
 				"commit the file", name)
-		} else if secret.MaskFile("", t.value) != t.value {
+		} else if secret.MaskFile("", t.value) != t.value || migrate.HasPassword(t.value) {
 			s.AddNote(migrate.Decide, t.at, "seems to have a secret: move it to `secrets` before you commit the file")
 		}
 	}

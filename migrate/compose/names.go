@@ -17,7 +17,7 @@ import (
 
 const (
 	namesSubject = "service names"
-	addPort      = "add `ports: {NAME: {container: PORT, host: PORT}}` to %s"
+	addPort      = "add the entry `NAME: {container: PORT, host: PORT}` to `ports` of %s (create `ports` if missing)"
 	unlistedPort = "A call to a port that the job does not list **may reach another job** on its agent"
 )
 

@@ -120,7 +120,7 @@ func (p *project) reportConverted(file string, u unquoted) {
 
 // describe returns a form of the value for the report, which pipelines log.
 func (u unquoted) describe(value string) string {
-	if looksSecret(u.at[strings.LastIndex(u.at, ".")+1:], u.Value) {
+	if migrate.LooksSecret(u.at[strings.LastIndex(u.at, ".")+1:], u.Value) {
 		return "another value"
 	}
 	return "`" + value + "`"

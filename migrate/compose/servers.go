@@ -79,20 +79,56 @@ func (s *service) dataDirectory() (dir string, isDeclared bool) {
 	_, image := splitImage(s.config.Image)
 	dir = knownServers[s.imageName()].data
 	isOfficial := !strings.Contains(strings.TrimPrefix(image, "library/"), "/")
-	if dir == varyingData || !isOfficial || !s.isKnownServer() {
-		return "", false
+	if dir == varyingData || !isOfficial {
+		dir = ""
 	}
-	if dir != postgresData {
-		return dir, true
-	}
-	dir = path.Dir(postgresData)
-	if match := majorVersion.FindStringSubmatch(image); match != nil {
-		if version, _ := strconv.Atoi(match[1]); version < firstVersionWithParentVolume {
-			dir = postgresData
+	own := s.dataOptionValue()
+	if dir == postgresData {
+		dir = path.Dir(postgresData)
+		if match := majorVersion.FindStringSubmatch(image); match != nil {
+			if version, _ := strconv.Atoi(match[1]); version < firstVersionWithParentVolume {
+				dir = postgresData
+			}
+		}
+		if variable := s.config.Environment["PGDATA"]; own == "" && variable != nil && path.IsAbs(*variable) {
+			own = *variable
 		}
 	}
-	if own := s.config.Environment["PGDATA"]; own != nil && path.IsAbs(*own) && !isWithin(*own, dir) {
-		return path.Clean(*own), false
+	switch {
+	case !s.isKnownServer():
+		return "", false
+	case own == "":
+		return dir, dir != ""
+	case !path.IsAbs(own) || strings.Contains(own, "$"):
+		return "", false
+	case dir != "" && isWithin(own, dir):
+		return dir, true
 	}
-	return dir, true
+	return path.Clean(own), false
+}
+
+// dataOption matches the options with which knownServers take their data directory. Its group is the directory.
+var dataOption = regexp.MustCompile(`(?:^|\s)(?:(?:--dir|--datadir|--dbpath|-D)[ =]+|(?:--)?data[_-]directory=)` +
+	`["']?([^\s"';&]+)`)
+
+// dataOptionValue returns the data directory on the command line, or "". The last option counts.
+func (s *service) dataOptionValue() (dir string) {
+	for _, match := range dataOption.FindAllStringSubmatch(s.commandLine(), -1) {
+		dir = match[1]
+	}
+	return dir
+}
+
+var (
+	commandSeparator = regexp.MustCompile(`&&|[;\n]`)
+	// oneOffCommand matches the usual commands that prepare a database or an application, and then exit.
+	oneOffCommand = regexp.MustCompile(`(^|[\s/])((db:)?(migrate|seed)(:\w+)?|db:(create|setup|prepare)|loaddata|` +
+		`collectstatic|createsuperuser|(alembic|db) upgrade|pytest)(\s|$)|(^|[\s/])(migrate|seed)\.\w+$`)
+	longOption = regexp.MustCompile(`--[\w-]+[ =][^\s-]\S*`) // with its value
+)
+
+// looksOneOff reports whether the last command of the service is one that usually exits.
+func (s *service) looksOneOff() bool {
+	commands := commandSeparator.Split(strings.TrimRight(s.commandLine(), "; \n"), -1)
+	return oneOffCommand.MatchString(longOption.ReplaceAllString(commands[len(commands)-1], ""))
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -103,9 +102,5 @@ func (v *variables) rememberValue(name, value string) {
 
 // isPrivate reports whether a variable looks like a secret, and has its value from outside the Compose files.
 func (v *variables) isPrivate(name, value string) bool {
-	return looksSecret(name, value) && !strings.Contains(v.public.String(), value)
-}
-
-func looksSecret(name, value string) bool {
-	return value != "" && secret.MaskValue(name, value) != value
+	return migrate.LooksSecret(name, value) && !strings.Contains(v.public.String(), value)
 }
