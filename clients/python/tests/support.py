@@ -115,7 +115,7 @@ def serve(test, handle, tls=None):
             requests.append(self)
             handle(self)
 
-        do_POST = do_GET
+        do_POST = do_DELETE = do_GET
 
         def log_message(self, *args):
             pass

@@ -86,5 +86,6 @@ class OpenAPITest(unittest.TestCase):
             self.assertIn(name, list(schema["properties"]), where)
             self.check(kind, schema["properties"][name], f"{where}.{name}", is_request)
         required = {f.name for f in dataclasses.fields(model) if f.default is f.default_factory is dataclasses.MISSING}
+        required |= {f.name for f in dataclasses.fields(model) if f.metadata.get("required")}
         promised = set(schema.get("required", []))
         self.assertEqual(promised - required if is_request else required - promised, set(), f"required in {where}")

@@ -7,7 +7,7 @@ import threading
 import unittest
 from unittest import mock
 
-from support import PROBLEM, TOKEN, Gate, batch, client, problem, serve, spec, stay_silent, stdout
+from support import PROBLEM, TIMEOUT, TOKEN, Gate, batch, client, eventually, problem, serve, spec, stay_silent, stdout
 
 import perigee
 from perigee import Client
@@ -95,3 +95,54 @@ class TimeoutTest(unittest.TestCase):
         run = client.wait_for_run(job, client.start_run(job).id)
         urls = [serve(self, stay_silent)[0], serve(self, lambda request: request.relay())[0]]
         self.assertEqual(Client(urls, token=TOKEN).wait_for_run(job, run.id, timeout=10), run)
+
+
+class HealthCheckTest(unittest.TestCase):
+    def setUp(self):
+        patch = mock.patch("perigee._http._HEALTH_INTERVAL", 0.01)
+        patch.start()
+        self.addCleanup(patch.stop)
+
+    def test_scheduler_that_fails_its_health_check_is_skipped(self):
+        job = batch("true")
+
+        def hang(request):
+            if request.command == "POST":
+                request.forward().close()
+            elif request.path != "/healthz":
+                return request.relay()  # on a busy machine, the other one may fail its check too
+            return stay_silent(request)
+
+        (silent, unanswered), (healthy, _) = serve(self, hang), serve(self, lambda request: request.relay())
+        with mock.patch("perigee._http._HEALTH_TIMEOUT", 0.1):
+            run = Client([silent, healthy], token=TOKEN).start_run(job)
+        eventually(lambda: any(request.path == "/healthz" for request in unanswered))
+        self.assertEqual([r.id for r in client.runs(job)], [run.id])
+
+    def test_slow_write_is_not_interrupted(self):
+        job, checks = batch("true"), threading.Semaphore(0)
+
+        def delay(request):
+            if request.path == "/healthz":
+                checks.release()
+                return request.respond(200)
+            for _ in range(3):
+                checks.acquire(timeout=TIMEOUT)
+            return request.relay()
+
+        (slow, _), (other, requests) = serve(self, delay), serve(self, lambda request: request.relay())
+        with mock.patch("perigee._http._HEALTH_TIMEOUT", TIMEOUT):
+            run = Client([slow, other], token=TOKEN).start_run(job)
+        self.assertEqual(([r.id for r in client.runs(job)], requests), ([run.id], []))
+
+    def test_skipped_scheduler_gets_its_full_time_if_the_others_fail(self):
+        job = batch("true")
+
+        def overloaded(request):
+            return request.relay() if refused and request.path != "/healthz" else stay_silent(request)
+
+        (slow, _), (down, refused) = serve(self, overloaded), serve(self, lambda request: request.respond(502))
+        with mock.patch("perigee._http._HEALTH_TIMEOUT", 0.1), self.assertLogs("perigee") as logs:
+            run = Client([slow, down], token=TOKEN).start_run(job)
+        self.assertIn("/healthz", logs.output[0])
+        self.assertEqual([r.id for r in client.runs(job)], [run.id])

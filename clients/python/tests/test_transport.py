@@ -122,7 +122,8 @@ class RetryTest(unittest.TestCase):
         healthy, requests = serve(self, lambda request: request.relay())
         run = Client([lossy, healthy], token=TOKEN).start_run(job)
         self.assertEqual([r.id for r in client.runs(job)], [run.id])
-        self.assertEqual(len(lost), 1, "the client stays with the scheduler that responds")
+        methods = [request.command for request in lost if request.path != "/healthz"]
+        self.assertEqual(methods, ["POST"], "the client stays with the scheduler that responds")
         self.assertRegex(requests[-1].path, "min_index=[1-9]", "it reads its own write")
 
     def test_expired_certificate_does_not_end_a_failover(self):
@@ -145,6 +146,28 @@ class RetryTest(unittest.TestCase):
                 electing = iter([lambda request: request.respond(503, problem("unavailable"), PROBLEM)])
                 good, _ = serve(self, lambda request, steps=electing: next(steps, type(request).relay)(request))
                 self.assertEqual(list(Client([bad, good], token=TOKEN).runs(job)), [])
+
+    def test_json_of_another_server_is_never_a_result(self):
+        job = "py/devel/none"
+        foreign, _ = serve(self, lambda r: r.respond(200, b'{"ok":true}\n', {"Content-Type": "application/json"}))
+        scheduler, _ = serve(self, lambda request: request.respond(403, problem("forbidden"), PROBLEM))
+        for name, call in {
+            "start_run": lambda c: c.start_run(job),
+            "get_run": lambda c: c.get_run(job, "1"),
+            "cancel_run": lambda c: c.cancel_run(job, "1"),
+            "cancel_group": lambda c: c.cancel_group(job, "group"),
+            "wait_for_run": lambda c: c.wait_for_run(job, "1"),
+            "runs": lambda c: list(c.runs(job)),
+            "deploy": lambda c: c.deploy(spec("true")),
+            "wait_for_deploy": lambda c: c.wait_for_deploy(job, 1),
+            "get_job": lambda c: c.get_job(job),
+            "remove_job": lambda c: c.remove_job(job),
+            "logs": lambda c: list(c.logs(job)),
+            "events": lambda c: c.events(),
+        }.items():
+            with self.subTest(name):
+                self.assertRaisesRegex(perigee.Problem, "forbidden", call, Client([foreign, scheduler]))
+                self.assertRaisesRegex(perigee.Error, "the response .* is not", call, Client(foreign))
 
     def test_errors_of_all_misconfigured_urls_are_reported(self):
         urls = [serve(self, lambda request: request.respond(200))[0].replace("http", "https"), URLS[0]]

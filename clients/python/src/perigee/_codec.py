@@ -33,6 +33,9 @@ def _convert(kind: Any, value: Any) -> Any:
     if get_origin(kind) is list:
         return [_convert(get_args(kind)[0], item) for item in value]
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
+        for field in dataclasses.fields(kind):
+            if field.metadata.get("required") and field.name not in value:  # it may be null, which selects its default
+                raise ValueError(f"{field.name} is missing")
         types = field_types(kind)
         return kind(**{k: _convert(types[k], v) for k, v in value.items() if k in types and v is not None})
     return value

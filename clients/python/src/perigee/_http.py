@@ -14,7 +14,7 @@ import urllib.parse
 import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Callable
 
 from ._codec import decode
 from ._errors import Error, Misconfigured
@@ -24,6 +24,9 @@ CONNECTION_ERRORS = (OSError, http.client.HTTPException)
 
 # A machine that is down should not delay the next scheduler for as long as a response may take.
 _CONNECT_TIMEOUT = 5.0
+# How long a response may be awaited before each health check, and how long that check may take, in seconds.
+_HEALTH_INTERVAL = 1.0
+_HEALTH_TIMEOUT = 2.0
 
 # OpenSSL's codes for certificates that a CA cannot make valid.
 _CERTIFICATE_ADVICE = {
@@ -42,6 +45,8 @@ class Limits:
     """How long the connection may be silent, in seconds."""
     cutoff: float
     """When the request is given up, as a time of time.monotonic()."""
+    check_health: Callable[[float], None] | None = None
+    """Is called with a cutoff from time to time until the response begins, and raises to give the request up."""
 
     def next_timeout(self) -> float:
         """Returns the timeout for the next operation on the socket."""
@@ -63,8 +68,20 @@ class _Reader(io.RawIOBase):
         return True
 
     def readinto(self, buffer: Any) -> int | None:
+        if check_health := self._limits.check_health:
+            self._limits.check_health = None
+            return self._read_first(buffer, check_health)
         self._socket.settimeout(self._limits.next_timeout())
         return self._file.readinto(buffer)
+
+    def _read_first(self, buffer: Any, check_health: Callable[[float], None]) -> int:
+        wait = Limits(_HEALTH_INTERVAL, time.monotonic() + self._limits.next_timeout())
+        while True:
+            self._socket.settimeout(wait.next_timeout())
+            try:
+                return self._socket.recv_into(buffer)  # the file cannot be read again after a timeout
+            except socket.timeout:
+                check_health(wait.cutoff)
 
     def fileno(self) -> int:
         return self._file.fileno()
@@ -193,6 +210,17 @@ class Scheduler:
                 raise Misconfigured(f"this is an http server: use {self.url.replace('https', 'http', 1)}") from cause
             raise (cause if isinstance(cause, OSError) else error) from None
         return response
+
+    def check_health(self, cutoff: float) -> None:
+        """Tells a hung scheduler from a slow request. Any status will do, since a proxy may not pass the path on."""
+        limits = Limits(_HEALTH_TIMEOUT, min(cutoff, time.monotonic() + _HEALTH_TIMEOUT))
+        try:
+            self.send("GET", "/healthz", {}, None, limits).close()
+        except socket.timeout:
+            if limits.cutoff < cutoff:  # otherwise the request itself is about to time out
+                raise ConnectionError("no response, not even to GET /healthz") from None
+        except (*CONNECTION_ERRORS, Misconfigured):
+            pass  # a scheduler that shuts down refuses connections, but still finishes its requests
 
     def read_problem(self, response: http.client.HTTPResponse) -> ProblemDetails:
         """Explains an error response, which may come from something other than Perigee, such as a proxy."""

@@ -170,7 +170,7 @@ class LogReader:
 
 
 def _check_stream(response: HTTPResponse) -> HTTPResponse:
-    if response.headers.get_content_type() == "text/html":
+    if "Content-Type" in response.headers and response.headers.get_content_type() != "application/x-ndjson":
         response.close()
-        raise Misconfigured(f"the response from {response.url} is a web page, not a log")
+        raise Misconfigured(f"the response from {response.url} is not a log, but {response.headers['Content-Type']}")
     return response

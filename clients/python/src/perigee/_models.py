@@ -72,7 +72,7 @@ class TaskProgress:
 
 @dataclass(frozen=True)
 class WorkflowRun:
-    tasks: list[TaskProgress] = field(default_factory=list)
+    tasks: list[TaskProgress] = field(default_factory=list, metadata={"required": True})
 
 
 @dataclass(frozen=True)
@@ -258,13 +258,14 @@ class CancelRuns:
 
 @dataclass(frozen=True)
 class Written:
+    changed: bool
     runs: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
 class RunPage:
-    items: list[Run] = field(default_factory=list)
+    items: list[Run] = field(default_factory=list, metadata={"required": True})
     next: str = ""
 
 

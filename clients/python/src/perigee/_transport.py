@@ -145,11 +145,13 @@ class Transport:
         key = request.idempotency_key or uuid.uuid4().hex
         patience, rounds = Deadline(self.patience), 0
         previous: _RoundFailed | None = None
+        will_retry = retry is not Retry.NONE and self.patience > 0 and not deadline.has_passed
         while True:
             limit = deadline if retry is Retry.ENDLESS or deadline.end <= patience.end else patience
             cutoff = limit.cutoff if limit is deadline or self.patience > 0 else deadline.cutoff
             try:
-                return self._try_each(request, key, body, read, cutoff, deadline)
+                # An overloaded scheduler may fail a health check, so later rounds give it its full time.
+                return self._try_each(request, key, body, read, cutoff, deadline, will_retry and rounds == 0)
             except _RoundFailed as error:
                 failure = error
             if len(failure.permanent) == len(self._schedulers):
@@ -185,6 +187,7 @@ class Transport:
         read: Callable[[HTTPResponse], R],
         cutoff: float,
         deadline: Deadline,
+        skips_hung: bool,
     ) -> R:
         """Tries each scheduler once before cutoff. Raises a Problem that all would report, or else _RoundFailed."""
         failure, first = _RoundFailed(), self._current
@@ -192,6 +195,8 @@ class Transport:
         for tried, i in enumerate(order):
             scheduler, headers = self._schedulers[i], self._headers(request, key)
             limits = Limits(_IDLE_TIMEOUT, _attempt_cutoff(cutoff, len(order) - tried))
+            if skips_hung and i != order[-1]:
+                limits.check_health = scheduler.check_health
             try:
                 response = scheduler.send(request.operation.method, self._target(request), headers, body, limits)
                 if 200 <= response.status < 300:
