@@ -17,6 +17,7 @@ const (
 	separators = ",;\t|"
 	// resourcePrefix begins the names of the columns that size a run.
 	resourcePrefix = "resources."
+	byteOrderMark  = "\ufeff"
 )
 
 // readTable reads a table in CSV whose lines end with LF. It skips blank rows, and empty columns without a name.
@@ -38,6 +39,8 @@ func readTable(file, text string) ([]eachRow, error) {
 			continue
 		case columns == nil:
 			columns, err = columnNames(cells)
+		case strings.HasPrefix(cells[0], byteOrderMark):
+			err = errors.New("another file begins here: remove its header")
 		default:
 			row := eachRow{source: fmt.Sprintf("%s:%d", file, line)}
 			row.values, err = valuesByColumn(columns, cells)
@@ -90,8 +93,8 @@ func valuesByColumn(columns, cells []string) (map[string]string, error) {
 		if i < len(columns) && columns[i] != "" {
 			values[columns[i]] = cell
 		} else if !isBlank(cell) {
-			return nil, fmt.Errorf("column %d has a value, but no name in the header: name its parameter, "+
-				"or put a value that contains the separator in double quotes", i+1)
+			return nil, fmt.Errorf("column %d has a value, but no name in the header, which is the first row: "+
+				"name its parameter, or put a value that contains the separator in double quotes", i+1)
 		}
 	}
 	for _, name := range columns[min(len(cells), len(columns)):] {

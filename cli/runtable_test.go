@@ -48,10 +48,11 @@ func TestEach_ReadsATableHoweverItWasSaved(t *testing.T) {
 func TestEach_RejectsAnAmbiguousTable(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"a,b\n1,2\n3\n":     "line 3: it has only 1 cell, and none for b",
-		"a\n0,75\n":         "line 2: column 2 has a value, but no name in the header",
-		"sep=,\na,A\n1,2\n": `line 2: the header must name each parameter once, and column 2 is "a" again`,
-		"a,b\n,\n":          "the file describes no runs",
+		"a,b\n1,2\n3\n":      "line 3: it has only 1 cell, and none for b",
+		"a\n0,75\n":          "line 2: column 2 has a value, but no name in the header",
+		"sep=,\na,A\n1,2\n":  `line 2: the header must name each parameter once, and column 2 is "a" again`,
+		"a\n1\n\ufeffa\n2\n": "line 3: another file begins here",
+		"a,b\n,\n":           "the file describes no runs",
 	} {
 		_, err := readEach("-", strings.NewReader(text))
 		require.ErrorContains(t, err, want)
