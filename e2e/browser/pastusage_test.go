@@ -15,6 +15,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/e2e"
 	"github.com/perigee-sched/perigee/e2e/chromium"
 )
@@ -35,6 +36,9 @@ func awaitTotal(w *e2e.World, job, desc string, cond func(api.UsageTotal) bool) 
 // Short runs count with exactly what they requested and used, also after their job is removed, and the advice for
 // examples/oversized.yaml can be pasted into it.
 func TestUsage_OfShortRuns(t *testing.T) {
+	if !devcluster.LimitsMemory() {
+		t.Skip("needs a writable memory cgroup, or the peak is unknown")
+	}
 	w := e2e.Begin(t)
 	job := w.JobName("oversized")
 	example, err := os.ReadFile(filepath.Join(e2e.Built.Examples, "oversized.yaml"))
