@@ -33,7 +33,10 @@ func (s *common) impactOf(v *engine.View, r *record.Job, f *jobFacts, problems [
 			out.Level, out.Cause, out.Since = level, a, a.At
 		}
 	}
+	isBetweenCrashes := out.Cause.Reason == api.AttentionTasksFailing && f.afterCrashes.GetUnreadyAt() != 0
 	switch {
+	case f.shortage.task == nil && isBetweenCrashes:
+		out.Since = record.OptionalTime(f.afterCrashes.UnreadyAt)
 	case f.shortage.task == nil:
 	case out.Level == api.ImpactDown:
 		out.Since = record.OptionalTime(f.shortage.last)

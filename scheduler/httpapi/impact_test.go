@@ -74,6 +74,7 @@ func testImpacts_CrashLoopKeepsItsStart(t *testing.T) {
 		require.True(t, w.instance(job).Ready, "it serves briefly")
 		if i == 2 {
 			require.Equal(t, []string{job + " degraded 1/1 tasks_failing"}, w.impacts())
+			require.WithinDuration(t, began, *read[api.Summary](w, "/v1/summary").Impacts[0].Since, time.Second)
 		}
 		w.end(w.instance(job).ID, 1)
 	}
