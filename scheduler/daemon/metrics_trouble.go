@@ -14,7 +14,7 @@ import (
 // that alerts can name the job at any size.
 var jobTroubleDesc = prometheus.NewDesc("perigee_job_trouble",
 	"Present while a job is in trouble, by reason. It names the job at any cluster size, for alerts.",
-	append(jobLabels[:3:3], "reason"), nil)
+	[]string{"team", "stage", "job", "reason"}, nil)
 
 const (
 	// maxTroubleSeries is the number of jobs that are named for each reason. The others share one series.
