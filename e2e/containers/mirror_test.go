@@ -109,13 +109,14 @@ func replacedLayer(direct, mirrored *e2e.World) {
 // slowCopy holds an upload until the command has repeated its request.
 func slowCopy(w *e2e.World, target *registrytest.Registry) {
 	image, _ := registrytest.Start(w).Push("slow:1", printingImage(w, "slow"))
-	held, requests := make(chan struct{}), new(atomic.Int32)
+	held, isUploading := make(chan struct{}), new(atomic.Bool)
 	release := sync.OnceFunc(func() { close(held) })
 	defer release()
 	target.Intercept(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
+			isUploading.Store(true)
 			<-held
-		} else if strings.Contains(r.URL.Path, "/manifests/image-") && requests.Add(1) == 2 {
+		} else if strings.Contains(r.URL.Path, "/manifests/image-") && isUploading.Load() {
 			release()
 		}
 		target.Forward(w, r)
