@@ -219,7 +219,12 @@ func replaceAdminToken(w *workload) {
 	w.startAll()
 }
 
+// manyTasks is a service whose loss makes the scheduler throttle replacements.
+const manyTasks = `{job: shop/test/many, kind: service, instances: 24, command: exec sleep 10000, ready: {after: 0s},
+resources: {cpus: 0.01, memory: 16MiB}}`
+
 func replaceFramework(w *workload) {
+	w.must("echo '" + manyTasks + "' | perigee deploy -")
 	require.NoError(w, w.mesos.TearDown("runbooks"))
 	w.stopAll()
 	command := w.documented("runuser -u perigee -- perigee scheduler --new-framework")
@@ -227,6 +232,10 @@ func replaceFramework(w *workload) {
 	w.await("grep 'subscribed to mesos' " + first.Log)
 	w.stop(first)
 	w.startAll()
+	w.await(w.documented("perigee hold list") + " | grep replacements")
+	w.follow("perigee hold remove replacements")
+	w.await("perigee status shop/test/many | grep '24/24 ready'")
+	w.must("perigee job remove shop/test/many --yes")
 }
 
 func rotateSecretsKey(w *workload) {
