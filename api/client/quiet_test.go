@@ -28,6 +28,9 @@ func quietTask() http.HandlerFunc {
 			return
 		}
 		place, _ := strconv.Atoi(r.URL.Query().Get("after"))
+		if place == 2 { // the client has reconnected just as the last line arrived
+			return
+		}
 		if place == 0 && r.URL.Query().Get("lines") != "0" {
 			fmt.Fprintln(w, `{"place":"1","line":"first"}`)
 		}
