@@ -21,7 +21,9 @@ const AdoptedMessage = "started after the backup: it serves until its replacemen
 // sparesStrays reports whether strays may still be adopted, and so must not be killed yet.
 func (m *master) sparesStrays() bool {
 	l := m.mesos.taskListing
-	return m.inRestoreGrace() && l.isSupported && !l.hasArrived && m.now < m.grace.since+adoptionTimeout
+	awaitsList := l.isSupported && !l.hasArrived
+	hasTimedOut := m.now >= m.grace.since+adoptionTimeout
+	return m.inRestoreGrace() && awaitsList && !hasTimedOut
 }
 
 // adoptInstances adopts the oldest serving stray of each instance that has no other task in Mesos.
@@ -38,10 +40,15 @@ func (m *master) adoptInstances(list Tasks) {
 	var adopted []*task
 	for _, stray := range strays {
 		cl, rec := m.adoptionOf(stray, list.Agents[stray.Agent])
-		if rec == nil || cl.job.slot(rec.Instance).find(func(t *task) bool { return isAlive[t.rec.Id] }) != nil {
+		if rec == nil {
 			continue
 		}
-		m.endAbsent(cl.job.slot(rec.Instance), isAlive, rec.Id)
+		s := cl.job.slot(rec.Instance)
+		hasOtherTask := s.find(func(t *task) bool { return isAlive[t.rec.Id] }) != nil
+		if hasOtherTask {
+			continue
+		}
+		m.endAbsent(s, isAlive, rec.Id)
 		adopted = append(adopted, m.adopt(cl, rec))
 	}
 	wereSpared := len(m.grace.strays) > 0
@@ -65,11 +72,16 @@ func (m *master) adoptionOf(stray ListedTask, host string) (*class, *record.Task
 	slash := strings.LastIndexByte(stray.Name, '/')
 	j := m.jobByKey[stray.Name[:max(slash, 0)]]
 	instance, err := strconv.ParseUint(stray.Name[slash+1:], 10, 32)
-	if j == nil || err != nil || !j.wantsInstance(uint32(instance)) || host == "" || stray.Volume != "" {
+	isWanted := j != nil && err == nil && j.wantsInstance(uint32(instance))
+	isOnRegisteredAgent := host != ""
+	if !isWanted || !isOnRegisteredAgent || stray.Volume != "" {
 		return nil, nil
 	}
 	cl := j.servingClass()
-	isHealthy := stray.Healthy != nil && *stray.Healthy || stray.Healthy == nil && !cl.spec.HasChecks()
+	isHealthy := !cl.spec.HasChecks()
+	if stray.Healthy != nil {
+		isHealthy = *stray.Healthy
+	}
 	if !isHealthy || !cl.allowsAdoption() || !j.target().class.allowsAdoption() {
 		return nil, nil
 	}
@@ -89,7 +101,8 @@ func (m *master) adoptionOf(stray ListedTask, host string) (*class, *record.Task
 }
 
 func (j *job) wantsInstance(instance uint32) bool {
-	return j.kind() == api.KindService && !j.rec.Paused && !j.rec.Removing && j.rec.HasInstance(instance)
+	isActive := !j.rec.Paused && !j.rec.Removing
+	return j.kind() == api.KindService && isActive && j.rec.HasInstance(instance)
 }
 
 // servingClass returns the class that an adopted task counts for. It must not count as the progress of a deploy.
@@ -108,7 +121,9 @@ func (cl *class) allowsAdoption() bool {
 			return false
 		}
 	}
-	return !cl.isStateful() && !cl.spec.Update.StopFirst && !cl.job.isPerAgent() && cl.spec.NetworkName == ""
+	stopsFirst := cl.isStateful() || cl.spec.Update.StopFirst || cl.job.isPerAgent()
+	hasOwnAddress := cl.spec.NetworkName != ""
+	return !stopsFirst && !hasOwnAddress
 }
 
 // endAbsent ends the tasks of an instance that do not run. The reconciler would take a ready one for the replacement.
