@@ -242,7 +242,7 @@ func (h *holds) handleTimer() {
 	for _, host := range slices.Sorted(maps.Keys(h.byHost)) {
 		m := h.byHost[host]
 		if end := h.expiryOf(m.rec); end != 0 && end <= h.now {
-			h.end(m, "the hold expired")
+			h.end(m, "its time out of service is over")
 			continue
 		}
 		h.apply(m)

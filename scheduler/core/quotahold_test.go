@@ -33,7 +33,7 @@ func TestQuotaHold_LetsALargeRunStart(t *testing.T) {
 		c.addSmallRuns(1)
 		small := c.core.jobByKey[sizedJob].runs.last.task
 		explained = explained || c.core.offers.explainTask(small) == "the rest of the quota of team ci in production "+
-			"is held for a run that has waited longer, and needs 7 CPUs, 1GiB memory"
+			"is kept for a run that has waited longer, and needs 7 CPUs, 1GiB memory"
 	}
 	require.Equal(t, runSucceeded, large.rec.State)
 	require.True(t, explained)
@@ -78,7 +78,7 @@ func TestQuotaHold_IsBackfilled(t *testing.T) {
 	c.submit(StartRuns{Job: sizedJob, Runs: []NewRun{{Resources: &api.RunResources{CPUs: new(7.0)}}}})
 	large := c.core.jobByKey[sizedJob].runs.last
 	c.addSmallRuns(90)
-	require.Contains(t, c.core.offers.explainTask(large.task), "the quota is held for it")
+	require.Contains(t, c.core.offers.explainTask(large.task), "the quota is kept for it")
 	budget := c.core.Observe().Budgets[BudgetKey{"ci", true}]
 	require.GreaterOrEqual(t, budget.Running.CPUs, int64(7000))
 	require.EqualValues(t, 7000, budget.Held.CPUs)

@@ -112,7 +112,7 @@ func TestHold_BackfillsOnlyWithRunsThatEndInTime(t *testing.T) {
 	f.run(60)
 	require.Greater(t, f.started[short], before+70)
 	require.Zero(t, f.started[unknown])
-	require.Contains(t, f.Explain(large, "").Summary, "a0 holds 4 CPUs for it")
+	require.Contains(t, f.Explain(large, "").Summary, "a0 keeps 4 CPUs for it")
 	require.Equal(t, []api.Holder{{Job: large.Job, Host: "a0", Holds: "4 CPUs for a pending task"}}, f.Holders(unknown))
 	require.Equal(t, 1, f.Holds())
 	for long.running > 0 {

@@ -144,7 +144,7 @@ func (cl *Class) OverBudgetReason() string {
 	b := cl.Budget
 	switch reason := b.Exceeds(b.Reserved.Plus(b.Running), cl.quotaNeed()); {
 	case reason != "" && b.hold.isActive() && b.hold.task.Class() == cl:
-		return reason + "; the quota is held for it as other runs finish"
+		return reason + "; the quota is kept for it as other runs finish"
 	case reason != "" && cl.quotaNeed() != cl.charge():
 		return reason + ", in addition to what update.before borrows from its service"
 	case reason == "" && cl.overBudget():

@@ -35,7 +35,7 @@ func (a *agent) isPreempted() bool { return a.claim != nil && !a.claim.isHold() 
 // describe tells the claimant about its claim.
 func (c *claim) describe() string {
 	if c.isHold() {
-		return fmt.Sprintf("%s holds %s for it as its runs finish", c.agent.host, c.need)
+		return fmt.Sprintf("%s keeps %s for it as its runs finish", c.agent.host, c.need)
 	}
 	return "tasks of lower priority are stopping for it on " + c.agent.host
 }

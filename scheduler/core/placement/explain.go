@@ -129,12 +129,12 @@ func (cl *Class) example(f filter, a *agent) string {
 func (cl *Class) diagnose(f filter, a *agent) string {
 	if f == byClaim {
 		if k := cl.keeperOn(a); k != nil {
-			return "holds capacity for " + cl.nameOf(k.Class.Job)
+			return "keeps capacity for " + cl.nameOf(k.Class.Job)
 		}
 		if c := cl.repellingClaim(a); c != nil {
 			return "is claimed for " + cl.nameOf(c.class.Job) + ", which this job must be apart from"
 		}
-		return fmt.Sprintf("holds %s for %s", a.claim.need, cl.nameOf(a.claim.class.Job))
+		return fmt.Sprintf("keeps %s for %s", a.claim.need, cl.nameOf(a.claim.class.Job))
 	}
 	if other := cl.repellerOn(a); f == byApart && other != nil {
 		return "has " + cl.nameOf(other.Job) + ", which this job must be apart from"

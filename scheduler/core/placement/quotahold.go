@@ -32,7 +32,7 @@ func (b *Budget) Snapshot() Budget {
 
 // HoldReason returns why a run waits for a hold of some amounts.
 func (b *Budget) HoldReason(held Charge) string {
-	return fmt.Sprintf("the rest of the quota of %s is held for a run that has waited longer, and needs %s", b.Of, held)
+	return fmt.Sprintf("the rest of the quota of %s is kept for a run that has waited longer, and needs %s", b.Of, held)
 }
 
 // heldQuota returns the part of its budget that a class must leave for another run.

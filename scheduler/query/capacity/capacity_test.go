@@ -302,7 +302,7 @@ func TestQueue_NoMachineHelpsARunBehindAQuotaHold(t *testing.T) {
 	c.add(50, "ops/devel/small", pending, 0, 30)
 	q := c.queue()
 	require.Zero(t, q.Helped)
-	require.Contains(t, q.Waiting[0].Why, "is held for a run that has waited longer")
+	require.Contains(t, q.Waiting[0].Why, "is kept for a run that has waited longer")
 }
 
 func TestQueue_NoMachineHelpsATaskInBackoff(t *testing.T) {
