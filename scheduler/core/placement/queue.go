@@ -42,9 +42,10 @@ type queue struct {
 	order     []*lane // those with tasks, oldest first
 	seq       uint64  // of the task that was queued last
 	queued    int
-	instances int  // queued tasks of services
-	coarse    bool // in this pass; see sizeOf
+	instances int // queued tasks of services
 	shares    map[shareKey]*share
+
+	coarse, hasManyLanes bool // in this pass; see sizeOf
 
 	sizeGroups    map[sizeGroupKey]*sizeGroup
 	overflowing   []*sizeGroup // those with an overflow

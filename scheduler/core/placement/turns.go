@@ -39,18 +39,35 @@ func precedes(a, b *lane) bool {
 	return a.seq < b.seq
 }
 
-// coarseQueue is the number of queued tasks from which services take turns in batches.
-const coarseQueue = 10_000
+// Each turn of a service costs a pass over its instances, and so does each step with its status updates. So when much
+// is queued, services take turns in batches: only the leading bits of their sizes count.
+const (
+	// From coarseQueue queued tasks on, sizes are rounded down to 0, 1, 2, 3, 4, 6, 8, 12 and so on. Every service
+	// still gets its first instances early, but 200 take only 16 turns.
+	coarseQueue    = 10_000
+	coarseSizeBits = 2
+	// In a shorter queue with batchedLanes, a batch is at most an eighth of its service. Otherwise a pass would visit all
+	// instances of a hundred services to launch one more of each.
+	batchedLanes = 32
+	fineSizeBits = 4
+)
 
-// sizeOf returns the size of a lane's share, by which lanes take turns. Each turn of a service costs a pass over its
-// instances, and so does each step with its status updates. So in a long queue, sizes are rounded down to 0, 1, 2, 3,
-// 4, 6, 8, 12 and so on: every service still gets its first instances early, but 200 take only 16 turns.
+// sizeOf returns the size of a lane's share, by which lanes take turns.
 func (q *queue) sizeOf(l *lane) int {
 	n := l.share.running
-	if !q.coarse || !l.class.isService {
+	switch {
+	case !l.class.isService:
 		return n
+	case q.coarse:
+		return keepLeadingBits(n, coarseSizeBits)
+	case q.hasManyLanes:
+		return keepLeadingBits(n, fineSizeBits)
 	}
-	dropped := max(bits.Len(uint(n))-2, 0)
+	return n
+}
+
+func keepLeadingBits(n, count int) int {
+	dropped := max(bits.Len(uint(n))-count, 0)
 	return n >> dropped << dropped
 }
 
@@ -60,6 +77,7 @@ func (q *queue) candidates(overflow []*lane, fresh, productionFirst bool) *turns
 	t := &turns{first: make(laneHeap, 0, min(len(q.lanes), len(q.shares)))}
 	q.coarse = q.queued >= coarseQueue
 	q.order = slices.DeleteFunc(q.order, func(l *lane) bool { return l.n == 0 })
+	q.hasManyLanes = len(q.order) >= batchedLanes
 	for _, lanes := range [][]*lane{q.order, overflow} {
 		for _, l := range lanes {
 			if l.class.blocked && !fresh && !l.pinned {
