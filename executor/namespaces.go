@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/executor/machinecode"
 	"github.com/perigee-sched/perigee/executor/pid1"
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/rootfs"
@@ -165,7 +166,7 @@ func (t *task) startSharedInit(logs *process.Logs) (stop func(), err error) {
 
 // startInit starts an init without a program: the small one, if the agent can run that.
 func (t *task) startInit(c process.Command) (*process.Process, error) {
-	if program, err := pid1.Small(); err == nil {
+	if program, err := machinecode.Init(); err == nil {
 		defer program.Close()
 		small := c
 		small.Path, small.Args = program.Name(), []string{"perigee-init"}

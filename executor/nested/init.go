@@ -1,14 +1,12 @@
 package nested
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"runtime"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/perigee-sched/perigee/executor/process"
+	"github.com/perigee-sched/perigee/executor/machinecode"
 )
 
 // Verb is the first argument of perigee-executor as a container's init process. The second is the path of a Listener's
@@ -37,23 +35,10 @@ func Main(args []string) int {
 	}
 }
 
-// pauseLoops holds machine code that calls pause(2) forever, by architecture.
-var pauseLoops = map[string][]byte{
-	"amd64": {
-		0xb8, 34, 0, 0, 0, // mov eax, SYS_PAUSE
-		0x0f, 0x05, // syscall
-		0xeb, 0xf7, // jmp to the first one
-	},
-}
-
 // execPause replaces this process with a minimal program that only pauses, and leaves pipe open. An idle Go program has
 // 5 MB of private memory, which would count against the task. execPause returns only on failure.
 func execPause(pipe *os.File) error {
-	code := pauseLoops[runtime.GOARCH]
-	if code == nil {
-		return errors.New("there is no smaller program for " + runtime.GOARCH)
-	}
-	program, err := process.BuildELF(code)
+	program, err := machinecode.Pause()
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package process
+package machinecode
 
 import (
 	"bytes"
@@ -6,12 +6,16 @@ import (
 	"encoding/binary"
 	"fmt"
 	"os"
+	"runtime"
 
 	"golang.org/x/sys/unix"
 )
 
-// BuildELF wraps machine code for amd64 in an in-memory executable, whose name is a path to execute it by.
-func BuildELF(code []byte) (*os.File, error) {
+// buildELF wraps machine code for amd64 in an in-memory executable, whose name is a path to execute it by.
+func buildELF(code []byte) (*os.File, error) {
+	if runtime.GOARCH != "amd64" {
+		return nil, fmt.Errorf("there is no smaller program for %s", runtime.GOARCH)
+	}
 	const baseAddr = 0x400000
 	header, segment := elf.Header64{}, elf.Prog64{}
 	start := uint64(binary.Size(header) + binary.Size(segment))
