@@ -10,11 +10,11 @@ import (
 	"log"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/executor/artifact"
+	"github.com/perigee-sched/perigee/executor/cachedir"
 	"github.com/perigee-sched/perigee/internal/lockfile"
 )
 
@@ -62,7 +62,7 @@ func ensureCachedProgram(cache *artifact.Cache, digest string) (string, error) {
 	if err := copyProgram(path, digest); err != nil {
 		return "", err
 	}
-	return path, errors.Join(checkExecutable(path), prunePrograms(dir))
+	return path, errors.Join(checkExecutable(path), evictPrograms(dir))
 }
 
 // checkExecutable returns an error if a file cannot be executed, for example on a file system mounted with
@@ -100,25 +100,28 @@ func copyProgram(path, digest string) error {
 	return os.Rename(dst.Name(), path)
 }
 
-// prunePrograms removes the oldest versions. Processes that run them are not affected.
-func prunePrograms(dir string) error {
+// evictPrograms removes the oldest versions. Processes that run them are not affected.
+func evictPrograms(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	type version struct {
-		name  string
-		mtime int64
-	}
-	var versions []version
+	var versions []cachedir.Item
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil {
-			versions = append(versions, version{e.Name(), info.ModTime().UnixNano()})
+			path := filepath.Join(dir, e.Name())
+			versions = append(versions, cachedir.Item{Path: path, Size: 1, LastUsed: info.ModTime()})
 		}
 	}
-	slices.SortFunc(versions, func(a, b version) int { return int(min(max(b.mtime-a.mtime, -1), 1)) })
-	for _, old := range versions[min(maxCachedPrograms, len(versions)):] {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, old.name)))
+	return cachedir.LRU{Capacity: maxCachedPrograms, Remove: removeVersion}.Evict(versions)
+}
+
+// removeVersion removes a version unless an executor is caching it. It uses no lock file, which older executors would
+// count as a version.
+func removeVersion(dir string) (bool, error) {
+	if cachedir.IsLocked(dir) {
+		return false, nil
 	}
-	return err
+	err := os.RemoveAll(dir)
+	return err == nil, err
 }

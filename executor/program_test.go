@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -39,4 +40,24 @@ func TestProgram_DigestMismatch(t *testing.T) {
 	left, err := filepath.Glob(filepath.Join(cache, "program/*/*"))
 	require.NoError(t, err)
 	require.Empty(t, left)
+}
+
+// The new version stays even if it seems to be the oldest, because the agent's clock was set back.
+func TestProgram_EvictsTheOldestOtherVersion(t *testing.T) {
+	t.Parallel()
+	program, err := os.ReadFile(binary)
+	require.NoError(t, err)
+	cache := publicTempDir(t)
+	dirOf := func(version string) string { return filepath.Join(cache, "program", version) }
+	for i, version := range []string{"oldest", "older", "old"} {
+		require.NoError(t, os.MkdirAll(dirOf(version), 0o700))
+		require.NoError(t, os.Chtimes(dirOf(version), time.Time{}, time.Now().AddDate(0, 0, 1+i)))
+	}
+	env := []string{"PERIGEE_CACHE=" + cache, "PERIGEE_PROGRAM=" + digest(program)}
+	r := start(t, definition("true"), option{env: env})
+	require.Equal(t, 0, r.exit())
+	require.FileExists(t, r.await("FINISHED").report.Program)
+	left, err := filepath.Glob(dirOf("*"))
+	require.NoError(t, err)
+	require.ElementsMatch(t, []string{dirOf("older"), dirOf("old"), dirOf(digest(program))}, left)
 }

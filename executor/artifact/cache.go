@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/perigee-sched/perigee/executor/cachedir"
 	"github.com/perigee-sched/perigee/internal/lockfile"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
@@ -41,7 +42,7 @@ type Cache struct {
 
 const (
 	partSuffix = ".part"
-	lockSuffix = ".lock"
+	lockSuffix = cachedir.LockSuffix
 )
 
 // cacheError is an error of the cache itself. The artifact can still be fetched without the cache.

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/executor/cachedir"
 )
 
 func digestOf(b []byte) string {
@@ -59,9 +61,9 @@ func TestCache_EvictsTheLeastRecentlyUsed(t *testing.T) {
 	require.False(t, place(t, c, bodies[0]))
 	require.False(t, place(t, c, bodies[2]))
 	require.True(t, place(t, c, bodies[1]), "b was evicted")
-	_, total, err := c.list()
+	items, err := c.list()
 	require.NoError(t, err)
-	require.LessOrEqual(t, total, int64(250))
+	require.LessOrEqual(t, cachedir.TotalSize(items), int64(250))
 }
 
 // Knowing a file's digest gives a user no more access than without a cache.
@@ -90,7 +92,7 @@ func TestCache_UsersFetchForThemselves(t *testing.T) {
 			}))
 	}
 	require.Equal(t, 1, fetched, "bob may read it now")
-	removed, err := c.remove(digestOf(body))
+	removed, err := removeUnused(filepath.Join(c.dir, digestOf(body)))
 	require.NoError(t, err)
 	require.True(t, removed)
 	left, err := os.ReadDir(c.dir)
@@ -146,9 +148,9 @@ func TestCache_FailedFetchLeavesNothing(t *testing.T) {
 		return boom
 	})
 	require.ErrorIs(t, err, boom)
-	_, total, err := c.list()
+	items, err := c.list()
 	require.NoError(t, err)
-	require.Zero(t, total)
+	require.Zero(t, cachedir.TotalSize(items))
 }
 
 func TestCache_WaitingEndsWithTheContext(t *testing.T) {

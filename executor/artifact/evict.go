@@ -1,17 +1,14 @@
 package artifact
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/perigee-sched/perigee/executor/cachedir"
 	"github.com/perigee-sched/perigee/executor/pexroot"
@@ -19,14 +16,6 @@ import (
 
 // digestLength is that of a SHA-256 in hexadecimal, with which the names of all artifacts begin.
 const digestLength = 64
-
-// cached describes a file or a tree in the cache, complete or partial.
-type cached struct {
-	name     string // relative to the cache, without a suffix
-	size     int64
-	lastUsed time.Time
-	isBroken bool // it is incomplete, unless an executor is creating it
-}
 
 // Evict removes the least recently used artifacts until the rest fits the cache's size and its disk, and what killed
 // executors have left. It skips artifacts whose locks are held, because they are in use or being fetched.
@@ -41,16 +30,9 @@ func (c *Cache) evictUnused() error {
 }
 
 func (c *Cache) shrinkTo(size int64) error {
-	entries, total, err := c.list()
-	for _, e := range entries {
-		if total <= size && !e.isBroken && !cachedir.MustYieldSpace(c.dir, e.lastUsed) {
-			break
-		}
-		removed, removeErr := c.remove(e.name)
-		err = errors.Join(err, removeErr)
-		if removed {
-			total -= e.size
-		}
+	items, err := c.list()
+	if err == nil {
+		err = cachedir.LRU{Capacity: size, Disk: c.dir, Remove: removeUnused}.Evict(items)
 	}
 	c.removeOrphans()
 	return err
@@ -90,12 +72,12 @@ func (c *Cache) isOrphan(name string) bool {
 	return false
 }
 
-// list returns the cached artifacts in the order of eviction, and their total size.
-func (c *Cache) list() (entries []cached, total int64, err error) {
+// list returns the cached files and trees. Partial ones count as broken: their locks protect those being created.
+func (c *Cache) list() (items []cachedir.Item, err error) {
 	for _, dir := range []string{".", treesDir} {
 		files, err := os.ReadDir(filepath.Join(c.dir, dir))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, 0, fmt.Errorf("list: %w", err)
+			return nil, fmt.Errorf("list: %w", err)
 		}
 		for _, f := range files {
 			key, isPart := strings.CutSuffix(f.Name(), partSuffix)
@@ -103,42 +85,29 @@ func (c *Cache) list() (entries []cached, total int64, err error) {
 			if err != nil || len(key) < digestLength || strings.Contains(key, ".") {
 				continue // removed meanwhile, or not an artifact
 			}
-			e := cached{name: path.Join(dir, key), size: info.Size(), lastUsed: info.ModTime(), isBroken: isPart}
+			item := cachedir.Item{
+				Path: filepath.Join(c.dir, dir, key), Size: info.Size(), LastUsed: info.ModTime(), IsBroken: isPart,
+			}
 			if dir == treesDir && !isPart {
-				tree, err := readTreeInfo(filepath.Join(c.dir, e.name))
-				e.size, e.isBroken = tree.diskUsage(), err != nil
-				if lock, err := os.Stat(filepath.Join(c.dir, e.name+lockSuffix)); err == nil {
-					e.lastUsed = lock.ModTime()
+				tree, err := readTreeInfo(item.Path)
+				item.Size = tree.diskUsage()
+				item.IsBroken = err != nil
+				if lock, err := os.Stat(item.Path + lockSuffix); err == nil {
+					item.LastUsed = lock.ModTime()
 				}
 			}
-			if e.isBroken {
-				e.lastUsed = time.Time{}
-			}
-			entries, total = append(entries, e), total+e.size
+			items = append(items, item)
 		}
 	}
-	slices.SortFunc(entries, func(a, b cached) int {
-		return cmp.Or(a.lastUsed.Compare(b.lastUsed), strings.Compare(a.name, b.name))
-	})
-	return entries, total, nil
+	return items, nil
 }
 
-// remove removes an artifact unless it is in use.
-func (c *Cache) remove(name string) (bool, error) {
-	lock, err := c.tryLock(name+lockSuffix, syscall.LOCK_EX)
-	if lock == nil || err != nil {
-		return false, err
-	}
-	defer lock.Close()
-	name = filepath.Join(c.dir, name)
-	if cachedir.IsLocked(name) { // its users' lock file was deleted
-		return false, nil
-	}
-	markers, err := filepath.Glob(name + ".user-*")
-	for _, marker := range markers {
-		err = errors.Join(err, os.Remove(marker))
-	}
-	return true, errors.Join(err, removeEntry(name), os.Remove(lock.Name()))
+// removeUnused removes an artifact unless it is in use.
+func removeUnused(name string) (bool, error) {
+	return cachedir.RemoveUnused(name, func(name string) error {
+		markers, err := filepath.Glob(name + ".user-*")
+		return errors.Join(err, cachedir.RemoveFiles(markers...), removeEntry(name))
+	})
 }
 
 // removeEntry removes a locked file or tree. A tree first loses its name, on disk too, so that no crash or power cut

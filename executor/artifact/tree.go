@@ -185,7 +185,7 @@ func (c *Cache) createTree(ctx context.Context, key string, fill fillFunc) (*Tre
 	tree := &Tree{Dir: filepath.Join(c.dir, name, filesDir), lock: lock, isNew: true}
 	if err := tree.create(fill); err != nil {
 		tree.Close()
-		_, _ = c.remove(name) // or Evict does
+		_, _ = removeUnused(filepath.Join(c.dir, name)) // or Evict does
 		return nil, err
 	}
 	return tree, nil

@@ -21,8 +21,8 @@ func HasRoom(dir string, bytes int64) bool {
 	return total == 0 || available >= bytes
 }
 
-// MustYieldSpace reports whether an entry of the cache in dir should be evicted because the disk is almost full.
-func MustYieldSpace(dir string, lastUsed time.Time) bool {
+// mustYieldSpace reports whether an entry of the cache in dir should be evicted because the disk is almost full.
+func mustYieldSpace(dir string, lastUsed time.Time) bool {
 	available, total := space(dir)
 	return available < min(total/100*reservePercent, maxReserve) && time.Since(lastUsed) > minIdle
 }

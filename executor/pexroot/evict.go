@@ -1,20 +1,17 @@
 package pexroot
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/perigee-sched/perigee/executor/cachedir"
-	"github.com/perigee-sched/perigee/internal/lockfile"
 )
 
 // sizeTTL is how long a measured size is valid. A PEX_ROOT can have tens of thousands of files, and it hardly grows
@@ -87,76 +84,37 @@ func diskUsage(dir string) (int64, error) {
 	return total, err
 }
 
-// entry is a PEX_ROOT with a known size.
-type entry struct {
-	dir      string
-	size     int64
-	lastUsed time.Time
-}
-
 // Evict removes the least recently used PEX_ROOTs of the store in dir, until the rest fits size bytes and the disk. It
 // skips those in use.
 func Evict(dir string, size int64) error {
-	entries, total, err := list(dir)
+	paths, err := filepath.Glob(filepath.Join(dir, "*", "*"))
 	if err != nil {
-		return err
+		return fmt.Errorf("list %s: %w", dir, err)
 	}
-	var errs []error
-	for _, e := range entries {
-		if total <= size && !cachedir.MustYieldSpace(dir, e.lastUsed) {
-			break
-		}
-		removed, err := remove(e.dir)
-		if removed {
-			total -= e.size
-		}
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
-}
-
-func list(store string) (entries []entry, total int64, err error) {
-	names, err := filepath.Glob(filepath.Join(store, "*", "*"))
-	if err != nil {
-		return nil, 0, fmt.Errorf("list %s: %w", store, err)
-	}
-	for _, name := range names {
-		if strings.Contains(filepath.Base(name), ".") {
+	var roots []cachedir.Item
+	for _, path := range paths {
+		if strings.Contains(filepath.Base(path), ".") {
 			continue // not a PEX_ROOT
 		}
-		e := entry{dir: name}
-		e.size, err = recordedSize(e.dir)
+		root := cachedir.Item{Path: path}
+		root.Size, err = recordedSize(path)
 		if err != nil {
 			continue // being removed
 		}
-		if lock, err := os.Stat(name + ".lock"); err == nil { // a cleaner deletes it if it is old
-			e.lastUsed = lock.ModTime()
+		if lock, err := os.Stat(path + cachedir.LockSuffix); err == nil { // a cleaner deletes it if it is old
+			root.LastUsed = lock.ModTime()
 		}
-		entries, total = append(entries, e), total+e.size
+		roots = append(roots, root)
 	}
-	slices.SortFunc(entries, func(a, b entry) int {
-		return cmp.Or(a.lastUsed.Compare(b.lastUsed), cmp.Compare(a.dir, b.dir))
-	})
-	return entries, total, nil
+	return cachedir.LRU{Capacity: size, Disk: dir, Remove: remove}.Evict(roots)
 }
 
 // remove removes a PEX_ROOT unless it is in use.
 func remove(dir string) (bool, error) {
-	lock, err := lockfile.Try(dir+".lock", syscall.LOCK_EX)
-	if lock == nil || err != nil {
-		return false, err
-	}
-	defer lock.Close()
-	if cachedir.IsLocked(dir) { // its users' lock file was deleted
-		return false, nil
-	}
-	if err := os.RemoveAll(dir); err != nil { // does not follow links
-		return false, err
-	}
-	for _, suffix := range []string{inventorySuffix, ".size", ".lock"} {
-		if err := os.Remove(dir + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return true, err
+	return cachedir.RemoveUnused(dir, func(dir string) error {
+		if err := os.RemoveAll(dir); err != nil { // does not follow links
+			return err
 		}
-	}
-	return true, nil
+		return cachedir.RemoveFiles(dir+inventorySuffix, dir+".size")
+	})
 }

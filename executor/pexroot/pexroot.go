@@ -93,7 +93,7 @@ const maxDamagedRoots = 16
 
 func (s *Store) open(user process.User, dir string) (r *Root, err error) {
 	r = &Root{store: s, dir: dir, files: cachedir.Dir{Ignore: isTransient}}
-	r.lock, err = lockfile.Try(r.dir+".lock", syscall.LOCK_SH)
+	r.lock, err = lockfile.Try(r.dir+cachedir.LockSuffix, syscall.LOCK_SH)
 	if r.lock == nil || err != nil {
 		return nil, err
 	}
