@@ -59,6 +59,11 @@ require (
 
 require (
 	github.com/compose-spec/compose-go/v2 v2.16.2
+	github.com/moby/profiles/seccomp v0.3.0
+	github.com/moby/sys/mountinfo v0.8.0
+	github.com/moby/sys/signal v0.7.1
+	github.com/moby/sys/user v0.5.1
+	github.com/opencontainers/runtime-spec v1.2.1
 	github.com/yuin/goldmark v1.8.7
 )
 

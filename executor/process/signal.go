@@ -2,10 +2,9 @@ package process
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 	"syscall"
 
+	"github.com/moby/sys/signal"
 	"golang.org/x/sys/unix"
 )
 
@@ -17,15 +16,11 @@ const (
 
 // ParseSignal parses a signal as Docker does: SIGQUIT, quit, 3, SIGRTMIN+3 or RTMAX-1.
 func ParseSignal(text string) (s syscall.Signal, ok bool) {
-	name := "SIG" + strings.TrimPrefix(strings.ToUpper(text), "SIG")
-	for s := syscall.Signal(1); s <= sigRTMax; s++ {
-		if text == strconv.Itoa(int(s)) || name == SignalName(s) ||
-			s >= sigRTMin && name == fmt.Sprintf("SIGRTMAX-%d", sigRTMax-s) {
-			return s, true
-		}
+	s, err := signal.ParseSignal(text)
+	if err != nil || s < 1 || s > sigRTMax {
+		return 0, false
 	}
-	s, ok = map[string]syscall.Signal{"SIGCLD": unix.SIGCLD, "SIGIOT": unix.SIGIOT, "SIGPOLL": unix.SIGPOLL}[name]
-	return s, ok
+	return s, true
 }
 
 // SignalName returns a name such as SIGTERM or SIGRTMIN+3.

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	mobyuser "github.com/moby/sys/user"
+
 	"github.com/perigee-sched/perigee/executor/process"
 )
 
@@ -31,7 +33,7 @@ func LookupAccount(name string) (Account, error) {
 	}
 	switch {
 	case err == nil:
-		if err := a.fill(entry); err != nil {
+		if err := a.fill(refreshOwnEntry(entry)); err != nil {
 			return a, err
 		}
 	case parseErr == nil:
@@ -53,6 +55,19 @@ func LookupAccount(name string) (Account, error) {
 		a.Groups = append(a.Groups, a.GID)
 	}
 	return a, nil
+}
+
+// refreshOwnEntry reads the entry of the executor's own user again, since os/user caches the one of the agent or of
+// another image. Docker's parser cannot replace os/user for the others: it skips entries with IDs above 31 bits.
+func refreshOwnEntry(entry *user.User) *user.User {
+	if cached, err := user.Current(); err != nil || *cached != *entry {
+		return entry
+	}
+	own, err := mobyuser.CurrentUser()
+	if err != nil {
+		return entry
+	}
+	return &user.User{Username: own.Name, Uid: entry.Uid, Gid: strconv.Itoa(own.Gid), HomeDir: own.Home}
 }
 
 func (a *Account) fill(entry *user.User) error {
@@ -82,7 +97,7 @@ func groupID(name string) (uint32, error) {
 		return uint32(id), nil
 	}
 	g, err := user.LookupGroup(name)
-	if errors.Is(err, fs.ErrNotExist) || err != nil {
+	if err != nil {
 		return 0, fmt.Errorf("the image has no group %q in /etc/group", name)
 	}
 	id, err := strconv.ParseUint(g.Gid, 10, 32)

@@ -7,33 +7,36 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
-// mount is a line of /proc/self/mountinfo; see proc(5).
-type mount struct {
-	parent  string // ID
-	point   string
-	isTmpfs bool // it shows the top of a tmpfs
-}
+// mountTable has mounts by ID.
+type mountTable map[int]mountinfo.Info
 
-// readMounts returns the container's mounts by ID.
-func readMounts() (map[string]mount, error) { return readMountTable("/proc/self/mountinfo") }
-
-func readMountTable(file string) (map[string]mount, error) {
-	text, err := os.ReadFile(file)
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	mounts := map[string]mount{}
-	for line := range strings.Lines(string(text)) {
-		before, after, _ := strings.Cut(line, " - ")
-		if f := strings.Split(before, " "); len(f) > 4 {
-			mounts[f[0]] = mount{f[1], unescape.Replace(f[4]), f[3] == "/" && strings.HasPrefix(after, "tmpfs ")}
-		}
+func newMountTable(mounts []*mountinfo.Info) mountTable {
+	table := mountTable{}
+	for _, m := range mounts {
+		table[m.ID] = *m
 	}
-	return mounts, err
+	return table
 }
+
+// readMounts returns the container's mounts, even on a thread with its own.
+func readMounts() (mountTable, error) {
+	file, err := os.Open("/proc/self/mountinfo")
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	mounts, err := mountinfo.GetMountsFromReader(file, nil)
+	return newMountTable(mounts), err
+}
+
+func isTopOfTmpfs(m mountinfo.Info) bool { return m.FSType == "tmpfs" && m.Root == "/" }
 
 // outermostMounts returns the container's mount points in a directory itself, or for "" in the image. It omits
 // nameFiles, which each task replaces.
@@ -45,18 +48,15 @@ func outermostMounts(dir string) ([]string, error) {
 
 // outermostMountsOfThread returns the calling thread's mount points in a directory itself.
 func outermostMountsOfThread(dir string) ([]string, error) {
-	mounts, err := readMountTable("/proc/thread-self/mountinfo")
-	if errors.Is(err, fs.ErrNotExist) { // before Linux 3.17
-		mounts, err = readMountTable(fmt.Sprintf("/proc/self/task/%d/mountinfo", unix.Gettid()))
-	}
-	return outermost(mounts, dir), err
+	mounts, err := mountinfo.GetMounts(nil)
+	return outermost(newMountTable(mounts), dir), err
 }
 
-func outermost(mounts map[string]mount, dir string) (points []string) {
+func outermost(mounts mountTable, dir string) (points []string) {
 	var all []string
 	for _, m := range mounts {
-		if m.point != "/" && strings.HasPrefix(m.point, dir+"/") {
-			all = append(all, m.point)
+		if m.Mountpoint != "/" && strings.HasPrefix(m.Mountpoint, dir+"/") {
+			all = append(all, m.Mountpoint)
 		}
 	}
 	slices.Sort(all)
@@ -70,30 +70,30 @@ func outermost(mounts map[string]mount, dir string) (points []string) {
 
 // mountID returns the ID of the mount that has path, or would have it if it were created. Device numbers could not
 // tell bind mounts apart.
-func mountID(path string) (string, error) {
+func mountID(path string) (int, error) {
 	f, err := os.OpenFile(path, unix.O_PATH|unix.O_NOFOLLOW, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return mountID(filepath.Dir(path))
 	}
 	if err != nil {
-		return "", err
+		return 0, err
 	}
 	defer f.Close()
 	return MountID(f)
 }
 
 // MountID returns the ID of an open file's mount.
-func MountID(f *os.File) (string, error) {
+func MountID(f *os.File) (int, error) {
 	info, err := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", f.Fd()))
 	if err != nil {
-		return "", err
+		return 0, err
 	}
 	_, rest, ok := strings.Cut(string(info), "mnt_id:\t")
 	if !ok {
-		return "", errors.New("the kernel does not report the mounts of files: that needs Linux 3.15")
+		return 0, errors.New("the kernel does not report the mounts of files: that needs Linux 3.15")
 	}
 	id, _, _ := strings.Cut(rest, "\n")
-	return id, nil
+	return strconv.Atoi(id)
 }
 
 func isSameMount(a, b string) (bool, error) {

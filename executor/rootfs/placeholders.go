@@ -52,29 +52,29 @@ func removePlaceholder(volume string, hostVolumes []string) error {
 }
 
 // findPlaceholder returns the mount ID and the resolved path of a volume's placeholder.
-func findPlaceholder(volume string, hostVolumes []string) (id, point string, err error) {
+func findPlaceholder(volume string, hostVolumes []string) (id int, point string, err error) {
 	if point, err = Resolve(volume); errors.Is(err, errKernelPath) {
-		return "", "", errNoPlaceholder // the image has no files there
+		return 0, "", errNoPlaceholder // the image has no files there
 	} else if err != nil {
-		return "", "", err
+		return 0, "", err
 	}
 	id, idErr := mountID(point)
 	mounts, err := readMounts()
 	if err = errors.Join(err, idErr); err != nil {
-		return "", "", err
+		return 0, "", err
 	}
 	top := mounts[id]
-	if top.point != point || !top.isTmpfs {
-		return "", "", errNoPlaceholder
+	if top.Mountpoint != point || !isTopOfTmpfs(top) {
+		return 0, "", errNoPlaceholder
 	}
 	for _, host := range hostVolumes {
 		// Through a link, both can have the same mount point, and the agent's directory may be a tmpfs, too.
 		switch resolved, _ := Resolve(host); {
 		case resolved != point:
-		case mounts[top.parent].point != point:
-			return "", "", errNoPlaceholder
-		case mounts[top.parent].isTmpfs:
-			return "", "", fmt.Errorf("it is the same directory as the volume %s: set that volume's path to %s",
+		case mounts[top.Parent].Mountpoint != point:
+			return 0, "", errNoPlaceholder
+		case isTopOfTmpfs(mounts[top.Parent]):
+			return 0, "", fmt.Errorf("it is the same directory as the volume %s: set that volume's path to %s",
 				host, volume)
 		}
 	}
@@ -83,7 +83,7 @@ func findPlaceholder(volume string, hostVolumes []string) (id, point string, err
 
 // moveSubmountsAway moves all mounts out of the one with this ID. The returned functions move them back, if they are
 // called in reverse order.
-func moveSubmountsAway(id string) (restores []func() error, err error) {
+func moveSubmountsAway(id int) (restores []func() error, err error) {
 	for {
 		mounts, err := readMounts()
 		if err != nil {
@@ -91,8 +91,8 @@ func moveSubmountsAway(id string) (restores []func() error, err error) {
 		}
 		next := "" // the shortest path, which no other submount can hide
 		for _, m := range mounts {
-			if m.parent == id && (next == "" || len(m.point) < len(next)) {
-				next = m.point
+			if m.Parent == id && (next == "" || len(m.Mountpoint) < len(next)) {
+				next = m.Mountpoint
 			}
 		}
 		if next == "" {

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"sync/atomic"
@@ -20,7 +19,7 @@ import (
 const idleTimeout = 30 * time.Second
 
 var (
-	errStalled   = fmt.Errorf("the upload stalled for %s", idleTimeout)
+	errStalled   = errors.New("the upload stalled for " + idleTimeout.String())
 	errTruncated = errors.New("it was truncated during the upload")
 )
 

@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/moby/sys/mountinfo"
 )
 
 // ErrUnavailable means that a process has no cgroup with the memory controller.
@@ -31,15 +33,18 @@ func locate(cgroups, mounts string) (name, dir string, err error) {
 			name, kind = f[2], "cgroup" // a controller belongs to only one version
 		}
 	}
-	for line := range strings.Lines(mounts) {
-		before, after, _ := strings.Cut(line, " - ")
-		mount, fs := strings.Fields(before), strings.Fields(after)
-		if name == "" || len(mount) < 5 || len(fs) < 3 || fs[0] != kind || kind == "cgroup" && !hasMemory(fs[2]) {
+	table, err := mountinfo.GetMountsFromReader(strings.NewReader(mounts), mountinfo.FSTypeFilter(kind))
+	if err != nil {
+		return "", "", err
+	}
+	for _, mount := range table {
+		hasController := kind == "cgroup2" || hasMemory(mount.VFSOptions)
+		if name == "" || !hasController {
 			continue
 		}
 		// A container mounts only its own part of the hierarchy.
-		if rel, ok := strings.CutPrefix(name+"/", strings.TrimSuffix(mount[3], "/")+"/"); ok {
-			return name, path.Join(mount[4], rel), nil
+		if rel, ok := strings.CutPrefix(name+"/", strings.TrimSuffix(mount.Root, "/")+"/"); ok {
+			return name, path.Join(mount.Mountpoint, rel), nil
 		}
 	}
 	return "", "", ErrUnavailable

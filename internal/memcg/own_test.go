@@ -43,3 +43,9 @@ func TestLocate_InACgroupNamespace(t *testing.T) {
 		require.Equal(t, "/sys/fs/cgroup", dir)
 	}
 }
+
+func TestLocate_WithASpaceInTheName(t *testing.T) {
+	_, dir, err := locate("0::/my mesos/c1\n", `31 25 0:28 /my\040mesos/c1 /sys/fs/cgroup ro - cgroup2 cgroup rw`)
+	require.NoError(t, err)
+	require.Equal(t, "/sys/fs/cgroup", dir)
+}
