@@ -1,5 +1,5 @@
 // Package seccomp compiles the system call filter for tasks in images, which restricts the same calls as Docker's
-// default profile. The caller installs it.
+// default profile, except for the differences in docker_test.go. The caller installs it.
 package seccomp
 
 import (
@@ -35,8 +35,11 @@ const (
 // Filter returns the filter for a process whose bounding set has capability n if bit n of capabilities is set. It also
 // covers 32-bit programs. On other architectures than amd64 and arm64 it is empty, which the kernel rejects.
 func Filter(capabilities uint64) []unix.SockFilter {
-	applied := rulesFor(capabilities, kernel.Running())
-	switch runtime.GOARCH {
+	return compileFor(runtime.GOARCH, rulesFor(capabilities, kernel.Running()))
+}
+
+func compileFor(goarch string, applied []rule) []unix.SockFilter {
+	switch goarch {
 	case "amd64":
 		return compile(applied, amd64, i386)
 	case "arm64":
