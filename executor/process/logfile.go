@@ -79,11 +79,8 @@ func (f *logFile) create() error {
 // write appends b. It rotates the file at the end of a line if possible.
 func (f *logFile) write(b []byte) {
 	f.tail.write(b)
-	if len(b) > 0 && f.file != nil && f.wasMovedAway() {
-		old := f.file
-		if f.create() == nil { // otherwise, schedulers can still read the old one
-			old.Close()
-		}
+	if len(b) > 0 && f.file != nil {
+		f.followOutsideRotation()
 	}
 	for len(b) > 0 {
 		if f.file == nil && !f.try(f.create) {
@@ -106,14 +103,39 @@ func (f *logFile) write(b []byte) {
 	}
 }
 
-// wasMovedAway reports whether another program has deleted or rotated the file. logrotate leaves an empty one in its
-// place.
-func (f *logFile) wasMovedAway() bool {
+// followOutsideRotation continues the log after another program has deleted, rotated or truncated its file.
+func (f *logFile) followOutsideRotation() {
 	now, err := f.Dir.Lstat(f.name)
-	if err != nil {
-		return errors.Is(err, fs.ErrNotExist)
+	if err == nil && os.SameFile(now, f.identity) {
+		f.skipTruncated(now.Size())
+		return
 	}
-	return now.Size() == 0 && !os.SameFile(now, f.identity)
+	wasReplaced := err == nil && now.Size() == 0 // logrotate leaves an empty file in its place
+	if wasReplaced || errors.Is(err, fs.ErrNotExist) {
+		old := f.file
+		if f.create() == nil { // otherwise, schedulers can still read the old one
+			old.Close()
+		}
+	}
+}
+
+// skipTruncated moves a file that has shrunk to size, as by logrotate's copytruncate, behind the lost bytes in the
+// whole log. Readers then report these as missing, and do not take new lines for ones that they have read.
+func (f *logFile) skipTruncated(size int64) {
+	if size >= f.written {
+		return
+	}
+	f.offset += f.written - size
+	f.written = size
+	f.lineEnded = f.lineEnded && size > 0
+	if f.segments == nil {
+		return
+	}
+	if err := f.segments.moveNewest(f.name, f.offset); err != nil {
+		log.Printf("continue log %s after its truncation: %v", f.name, err)
+	} else if size > 0 {
+		f.segments.times.record(0, time.Now())
+	}
 }
 
 // append writes b to the current file, and counts the bytes that cannot be written as dropped.
@@ -204,6 +226,9 @@ func (f *logFile) rotatedName(i int) string {
 }
 
 func (f *logFile) close() error {
+	if now, err := f.Dir.Lstat(f.name); err == nil && os.SameFile(now, f.identity) {
+		f.skipTruncated(now.Size())
+	}
 	if f.segments != nil {
 		f.segments.close()
 	}

@@ -35,7 +35,7 @@ func openLogSegments(logs, segments *os.Root) (*logSegments, error) {
 // add links a new file of the log, and removes the oldest links beyond keep. If linking fails, it
 // removes all links, because readers would take a gap for lost data.
 func (s *logSegments) add(name string, position int64, keep int) error {
-	link := fmt.Sprintf("%s.%d", name, position)
+	link := segmentName(name, position)
 	err := s.dir.Remove(link) // left by a file that stayed empty
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = unix.Linkat(int(s.srcDir.Fd()), name, int(s.dstDir.Fd()), link, 0)
@@ -52,6 +52,22 @@ func (s *logSegments) add(name string, position int64, keep int) error {
 	s.removeOldest(len(s.links) - keep)
 	return nil
 }
+
+// moveNewest gives the newest file another position, and discards its times.
+func (s *logSegments) moveNewest(name string, position int64) error {
+	newest := len(s.links) - 1
+	link := segmentName(name, position)
+	if err := s.dir.Rename(s.links[newest], link); err != nil {
+		return err
+	}
+	s.times.close()
+	_ = s.dir.Remove(s.links[newest] + timesSuffix) // or it is deleted with the sandbox
+	s.times = openLogTimes(s.dir, link+timesSuffix)
+	s.links[newest] = link
+	return nil
+}
+
+func segmentName(name string, position int64) string { return fmt.Sprintf("%s.%d", name, position) }
 
 func (s *logSegments) removeOldest(n int) {
 	for ; n > 0; n-- {

@@ -49,6 +49,23 @@ func TestLogSegments_NamesSurviveRotation(t *testing.T) {
 	require.True(t, os.SameFile(one, other), "they take no room")
 }
 
+// Readers resume at a position, and report the bytes before the next segment as missing.
+func TestLogSegments_PositionsSurviveCopytruncate(t *testing.T) {
+	t.Parallel()
+	f, dir := newLogFile(t, 10, 2)
+	truncate := func() { require.NoError(t, os.Truncate(filepath.Join(dir, "stdout"), 0)) }
+	f.write([]byte("one\ntwo\nsix\n"))
+	truncate()
+	f.write([]byte("four\nfive\n"))
+	require.Equal(t, map[string]string{"stdout.0": "one\ntwo\n", "stdout.12": "four\nfive\n"}, readSegments(t, dir))
+	require.Equal(t, "four\nfive\n", read(t, dir, "stdout"))
+
+	truncate()
+	f.append([]byte("ten\n")) // a write that had already checked the file
+	require.NoError(t, f.close())
+	require.Equal(t, map[string]string{"stdout.0": "one\ntwo\n", "stdout.22": "ten\n"}, readSegments(t, dir))
+}
+
 // If one link cannot be created, all are removed, because readers would take a gap for lost data.
 func TestLogSegments_LinkFailureRemovesAll(t *testing.T) {
 	t.Parallel()
