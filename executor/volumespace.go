@@ -38,7 +38,6 @@ func (t *task) watchVolumes(ctx context.Context) {
 			reported, reportedAt = spaces, time.Now()
 			t.reportVolumes(spaces)
 		}
-		releaseGarbage()
 	}
 }
 
