@@ -230,16 +230,20 @@ func TestOpenStreams_ReportAPeriodWithoutALeader(t *testing.T) {
 	defer cancel()
 	p := beginGroupWithTaskTime(t, 0, 0).start(withShortSession)
 	p.deployService("web/prod/shop", "1")
-	var streams []*bufio.Scanner
-	for _, path := range []string{"/v1/events", "/v1/endpoints/watch", "/v1/jobs/web/prod/shop/endpoints/watch"} {
+	open := func(path string) *bufio.Scanner {
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, p.Base()+path, nil)
 		require.NoError(t, err)
 		resp, err := http.DefaultClient.Do(r)
 		require.NoError(t, err)
-		defer resp.Body.Close()
-		streams = append(streams, bufio.NewScanner(resp.Body))
+		t.Cleanup(func() { resp.Body.Close() })
+		return bufio.NewScanner(resp.Body)
 	}
+	streams := []*bufio.Scanner{
+		open("/v1/events"), open("/v1/endpoints/watch"), open("/v1/jobs/web/prod/shop/endpoints/watch"),
+	}
+	log := open("/v1/jobs/web/prod/shop/log?follow=true")
 	p.proxy.Cut(true)
+	awaitNote(t, log, "the scheduler finds no leader")
 	for _, stream := range streams {
 		awaitLine(t, stream, ": stale ")
 	}
@@ -247,4 +251,16 @@ func TestOpenStreams_ReportAPeriodWithoutALeader(t *testing.T) {
 	for _, stream := range streams {
 		awaitLine(t, stream, ": current")
 	}
+	awaitNote(t, log, "a scheduler leads again")
+}
+
+// awaitNote reads a job's log up to a note with a prefix.
+func awaitNote(t *testing.T, log *bufio.Scanner, prefix string) {
+	t.Helper()
+	for log.Scan() {
+		if strings.Contains(log.Text(), `"note":"`+prefix) {
+			return
+		}
+	}
+	require.Failf(t, "the log has ended", "without %q: %v", prefix, log.Err())
 }

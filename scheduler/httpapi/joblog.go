@@ -73,6 +73,9 @@ func (s fileHandlers) readJobLog(ctx context.Context, in *readJobLogInput) (*hum
 		if w.head || !write(nil) {
 			return
 		}
+		if in.Follow {
+			log.NextNote = s.newStaleNotice(w).nextLogNote
+		}
 		if !log.Write(ctx, write) {
 			panic(http.ErrAbortHandler) // the client must not mistake this for the end of the log
 		}

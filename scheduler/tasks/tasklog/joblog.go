@@ -20,6 +20,8 @@ type JobLog struct {
 	Initial []*record.Task
 	// Note is a message before the first line; "" is none.
 	Note string
+	// NextNote, unless it is nil, is polled for later messages about the whole log; "" is none.
+	NextNote func() string
 
 	Stream string // api.LogStdout or api.LogStderr; "" is both
 	Grep   string // only lines that contain this text, ignoring case

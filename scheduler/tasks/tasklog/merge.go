@@ -78,6 +78,7 @@ func (m *merge) run(ctx context.Context, write func([]byte) bool) bool {
 		m.joinNewTasks()
 		m.findHanging()
 		m.emitReady()
+		m.writeNextNote()
 		if time.Since(m.flushedAt) >= m.Heartbeat {
 			m.out.WriteByte('\n')
 		}

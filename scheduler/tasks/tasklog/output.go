@@ -26,6 +26,15 @@ func (m *merge) writeNote(t *record.Task, at int64, format string, args ...any) 
 	m.encode(&line)
 }
 
+func (m *merge) writeNextNote() {
+	if m.NextNote == nil {
+		return
+	}
+	if note := m.NextNote(); note != "" {
+		m.writeNote(&record.Task{}, 0, "%s", note)
+	}
+}
+
 // newNote returns a note about a task.
 func newNote(t *record.Task, at int64, format string, args ...any) api.JobLogLine {
 	line := newLine(t)
