@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
+	"github.com/perigee-sched/perigee/internal/passwords"
 )
 
 // Diff returns the fields in which two specs differ, after filling in defaults in both. Fields are in the order of
@@ -152,6 +153,8 @@ func (c SpecChange) withoutSecrets() SpecChange {
 		name = m[1]
 	}
 	before, after := secret.MaskJSON(name, maskFiles(c.Field, c.Old)), secret.MaskJSON(name, maskFiles(c.Field, c.New))
+	name = strings.Trim(name, `"]`) // the end of env["db.pw"]
+	before, after = passwords.MaskJSON(name, before), passwords.MaskJSON(name, after)
 	c.Hidden = !reflect.DeepEqual(before, c.Old) || !reflect.DeepEqual(after, c.New)
 	c.Old, c.New = before, after
 	return c

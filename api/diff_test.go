@@ -237,3 +237,26 @@ func setNonDefault(v reflect.Value) {
 		panic(v.Kind())
 	}
 }
+
+func TestDiff_MasksThePasswordsThatImportsFind(t *testing.T) {
+	t.Parallel()
+	for _, s := range []Spec{
+		{Env: map[string]string{"DB_PW": "hunter2"}},
+		{Env: map[string]string{"db.pw": "hunter2"}},
+		{Env: map[string]string{"DSN": "shop:hunter2@tcp(db:3306)/shop"}},
+		{Command: "redis-server --requirepass hunter2"},
+		{Command: `REDISCLI_AUTH="my hunter2" redis-cli`},
+		{Args: []string{"--masterauth", "hunter2"}},
+		{Args: []string{"--password", "hunter2"}},
+		{Sidecars: []Sidecar{{Command: "DB_PW=hunter2 ship"}}},
+	} {
+		changes := Diff(Spec{}, s)
+		require.NotContains(t, fmt.Sprint(changes), "hunter2")
+		require.True(t, slices.ContainsFunc(changes, func(c SpecChange) bool { return c.Hidden }))
+	}
+	harmless := Spec{
+		Env: map[string]string{"USE_AUTH": "true"}, Args: []string{"--no-auth", "serve", "--password", "--port", "1"},
+		Command: `redis-server --requirepass "$PASSWORD"`,
+	}
+	require.NotContains(t, fmt.Sprint(Diff(Spec{}, harmless)), "***")
+}
