@@ -3,12 +3,12 @@ package migrate
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/passwords"
 )
 
 // ReportSecrets asks for a decision on each field of the job that seems to have a secret. The subject of a note is the
@@ -22,28 +22,48 @@ func (j *Job) ReportSecrets(origins map[string]string) {
 	for name := range j.Spec.Env {
 		variables[strict.Join("env", name)] = name
 	}
+	advised := map[string]bool{}
 	for _, path := range secretPaths("", plain, masked) {
-		j.AddNote(Decide, cmp.Or(origins[path], path), "%s", j.secretAdvice(path, variables[path]))
+		j.AddNote(Decide, cmp.Or(origins[path], path), "%s", j.secretAdvice(path, variables[path], advised))
 	}
 }
 
-// secretAdvice says how to move a secret out of a field. variable is "" unless the field is an entry of env.
-func (j *Job) secretAdvice(path, variable string) string {
+// secretAdvice says how to move a secret out of a field. variable is "" unless the field is an entry of env. advised
+// has the names that the advice for other fields has taken.
+func (j *Job) secretAdvice(path, variable string, advised map[string]bool) string {
 	team, stage, job := api.JobKey(j.Spec.Job).Split()
 	stored := NormalizeName(stage + "-" + job) // a team's secrets have no stages
-	const store = "store it with `perigee secret set %[1]s/%[2]s %[3]s=-`"
+	const (
+		store     = "before you commit the file, store it with `perigee secret set %[1]s/%[2]s %[3]s=-`, "
+		toSecrets = " to `secrets` (create `secrets` if missing)"
+		addValue  = "add the entry `%[3]s: %[2]s#%[3]s`" + toSecrets
+		addFile   = "add the entry `%[3]s: {from: %[2]s#%[3]s, file: true}`" + toSecrets
+	)
 	switch {
 	case variable != "":
-		return fmt.Sprintf("looks like a secret: before you commit the file, "+store+", and replace the variable "+
-			"with `secrets: {%[3]s: %[2]s#%[3]s}`", team, stored, variable)
+		return fmt.Sprintf("looks like a secret: "+store+addValue+", and remove the variable", team, stored, variable)
 	case strict.Within(path, "files"):
-		return fmt.Sprintf("seems to have a secret: before you commit the file, "+store+", replace it with `secrets: "+
-			"{%[3]s: {from: %[2]s#%[3]s, file: true}}`, and read `$PERIGEE_SECRETS/%[3]s`", team, stored, "config")
+		return fmt.Sprintf("seems to have a secret: "+store+addFile+", and read `$PERIGEE_SECRETS/%[3]s` in its place",
+			team, stored, j.claimSecretName("config", advised))
 	case strict.Within(path, "artifacts"), strict.Within(path, "labels"), strict.Within(path, "balancer"):
 		return "seems to have a secret, and cannot refer to a stored one: remove it before you commit the file"
 	}
-	return fmt.Sprintf("seems to have a secret: before you commit the file, "+store+", add `secrets: "+
-		"{%[3]s: %[2]s#%[3]s}`, and use the variable in its place", team, stored, "PASSWORD")
+	return fmt.Sprintf("seems to have a secret: "+store+addValue+", and use the variable in its place",
+		team, stored, j.claimSecretName("PASSWORD", advised))
+}
+
+// claimSecretName returns a name that no variable or secret of the job has, and adds it to advised.
+func (j *Job) claimSecretName(base string, advised map[string]bool) string {
+	name := base
+	for n := 2; ; n++ {
+		_, isVariable := j.Spec.Env[name]
+		_, isSecret := j.Spec.Secrets[name]
+		if !isVariable && !isSecret && !advised[name] {
+			advised[name] = true
+			return name
+		}
+		name = fmt.Sprintf("%s_%d", base, n)
+	}
 }
 
 func treeOf(s api.Spec) *strict.Node {
@@ -81,7 +101,7 @@ func secretPaths(path string, plain, masked *strict.Node) (paths []string) {
 		}
 		return nil
 	}
-	if plain.Text == masked.Text && !HasPassword(plain.Text) {
+	if plain.Text == masked.Text && !passwords.InText(plain.Text) {
 		return nil
 	}
 	isLiteral := strict.Within(path, "env") || strict.Within(path, "files") || !strings.Contains(plain.Text, "$")
@@ -91,12 +111,9 @@ func secretPaths(path string, plain, masked *strict.Node) (paths []string) {
 	return nil
 }
 
-// reference matches a variable, or the output of a command.
-var reference = regexp.MustCompile(`\$(\w+|\{\w+\}|\([^()]*\))`)
-
 // hasLiteralSecret reports whether a command has a secret itself, unlike `--password "$DB_PASSWORD"`.
 func hasLiteralSecret(command string) bool {
-	command = reference.ReplaceAllLiteralString(command, secret.Hidden)
+	command = passwords.HideReferences(command)
 	unquote := strings.NewReplacer(`"`, "", "'", "").Replace
-	return unquote(secret.MaskText(command)) != unquote(command) || HasPassword(command)
+	return unquote(secret.MaskText(command)) != unquote(command) || passwords.InText(command)
 }

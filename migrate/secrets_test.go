@@ -30,7 +30,9 @@ func TestReportSecrets(t *testing.T) {
 	require.ElementsMatch(t, []string{"command", "args", "env.DB", "run.env.API_TOKEN", "artifacts[0].uri",
 		"files.conf.content", "sidecars[0].command"}, subjects)
 	require.Contains(t, details, "`perigee secret set shop/prod-web DB=-`")
-	require.Contains(t, details, "`secrets: {DB: prod-web#DB}`")
+	require.Contains(t, details, "the entry `DB: prod-web#DB` to `secrets`")
+	require.Contains(t, details, "`PASSWORD: prod-web#PASSWORD`")
+	require.Contains(t, details, "`PASSWORD_3: prod-web#PASSWORD_3`", "each field may have another password")
 	require.NotContains(t, details, "hunter2")
 
 	subjects, _ = report(api.Spec{

@@ -8,9 +8,10 @@ import (
 )
 
 // perJobFields never move to the template, even if other jobs have the same value.
-// Merging would also change the order of ports.
+// Merging would also change the order of ports, and a volume that a user adds would replace those of the template.
 var perJobFields = []string{
 	"job", "kind", "command", "args", "artifacts", "image", "setup", "labels", "variables", "files", "tasks", "ports",
+	"volumes",
 }
 
 // extractTemplate moves the values that more than half of the jobs share into a template, and returns it, or nil if

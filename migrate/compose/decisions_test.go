@@ -198,7 +198,7 @@ func TestVolumes_DataPersistsOrNeedsADecision(t *testing.T) {
 		a := importText(t, "services: {a: {restart: always, "+fields+"}}")["a"]
 		if want == "" {
 			require.Empty(t, a.Spec.PersistentVolumes(), fields)
-			require.Contains(t, issuesOf(a), "add `volumes: [{name: data, ", fields)
+			require.Contains(t, issuesOf(a), "add the entry `{name: NAME, ", fields)
 			continue
 		}
 		require.Len(t, a.Spec.PersistentVolumes(), 1, fields)

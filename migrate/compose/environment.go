@@ -13,6 +13,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/passwords"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -45,8 +46,8 @@ func (s *service) addVariable(name, value string) {
 		migrate.Put(&spec.Env, name, value)
 		if migrate.LooksSecret(name, value) {
 			s.AddNote(migrate.Decide, at, "looks like a secret: before you commit the file, replace it with "+
-				"`secrets: {%[1]s: \"%[2]s#%[1]s\"}`, and run `perigee secret set %[3]s/%[2]s %[1]s=-`", name,
-				s.secretName(), s.team())
+				"the entry `%[1]s: \"%[2]s#%[1]s\"` in `secrets` (create `secrets` if missing), "+
+				"and run `perigee secret set %[3]s/%[2]s %[1]s=-`", name, s.secretName(), s.team())
 		}
 	}
 }
@@ -107,7 +108,7 @@ func (s *service) reportSecrets() {
 		if name := s.project.variables.secretIn(t.value); name != "" {
 			s.AddNote(migrate.Decide, t.at, "**the job file has the value of %s**: move it to `secrets` before you "+
 				"commit the file", name)
-		} else if secret.MaskFile("", t.value) != t.value || migrate.HasPassword(t.value) {
+		} else if secret.MaskFile("", t.value) != t.value || passwords.InText(t.value) {
 			s.AddNote(migrate.Decide, t.at, "seems to have a secret: move it to `secrets` before you commit the file")
 		}
 	}

@@ -55,7 +55,7 @@ func (s *service) addVolumes() {
 	}
 }
 
-const addVolume = "add `volumes: [{name: data, path: %s, size: 1GiB}]`"
+const addVolume = "add the entry `{name: NAME, path: %s, size: 1GiB}` to the list `volumes` (create it if missing)"
 
 // addAnonymousVolume translates a volume without a name, whose data Compose keeps when a container restarts.
 func (s *service) addAnonymousVolume(at string, v types.ServiceVolumeConfig) {

@@ -26,7 +26,7 @@ func TestImport_RisksNeedADecision(t *testing.T) {
 	const worker, cron, plain = `"requestType": "WORKER"`, `"schedule": "0 1 * * *"`, `"shell": true`
 	for _, c := range []struct{ request, deploy, want string }{
 		{worker, plain, ""},
-		{worker, `"env": {"DB_PASSWORD": "x"}`, "`secrets: {DB_PASSWORD: prod-a#DB_PASSWORD}`"},
+		{worker, `"env": {"DB_PASSWORD": "x"}`, "`DB_PASSWORD: prod-a#DB_PASSWORD`"},
 		{worker, `"executorData": {"preserveTaskSandboxAfterFinish": true}`, "preserveTaskSandboxAfterFinish: "},
 		{worker, `"containerInfo": {"type": "MESOS", "mesos": {"image": {"docker": {"name": "shop/a"}}}}`,
 			"`image: docker.io/shop/a`"},
