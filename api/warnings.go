@@ -20,6 +20,7 @@ func (s Spec) Warnings() []string {
 	for at, program := range s.Programs() {
 		warn := func(format string, args ...any) { all = append(all, at+fmt.Sprintf(format, args...)) }
 		program.warnExposedSecrets(warn)
+		program.warnImportedMemory(warn)
 		program.warnUnfilledVariables(warn)
 		program.warnShellMistakes(warn)
 	}
