@@ -112,3 +112,25 @@ func testSignatures_AreRequiredForSomeJobs(t *testing.T) {
 	require.Equal(t, want, read[api.Deploy](w, "/v1/jobs/"+prod+"/deploys/3").Signatures,
 		"a rollback runs what was verified")
 }
+
+func TestRollback_WarnsOfARemovedKey(t *testing.T) { bubble.Run(t, testRollback_WarnsOfARemovedKey) }
+func testRollback_WarnsOfARemovedKey(t *testing.T) {
+	const job = "web/prod/site"
+	b := newBuilds(t)
+	w := begin(t, func(w *world) {
+		w.options.Signatures = &signature.Verifier{Options: signature.Options{
+			Stores: func(string) *http.Client { return http.DefaultClient },
+			Keys:   []config.SignatureKey{{Jobs: "*/*/*", File: b.key}},
+		}}
+	})
+	w.put(job, b.spec("1", true))
+	w.awaitDeployEnd(job, 1, api.DeploySucceeded)
+	w.put(job, b.spec("2", true))
+	w.awaitDeployEnd(job, 2, api.DeploySucceeded)
+	require.NotContains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{"to":1}`).body, "signatures.keys")
+	w.awaitDeployEnd(job, 3, api.DeploySucceeded)
+
+	require.NoError(t, os.Rename(newBuilds(t).key, b.key))
+	require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{"to":2}`).body,
+		"deploy 2 was verified with a key that is no longer in signatures.keys (release)")
+}

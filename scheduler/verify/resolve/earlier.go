@@ -47,7 +47,7 @@ func (r *Resolver) Rollback(
 			return nil, err
 		}
 	}
-	warnings = r.bypassWarnings(v, target)
+	warnings = append(r.bypassWarnings(v, target), r.removedKeyWarnings(v, &parsed.Spec, target)...)
 	// Its instances are still running.
 	if unchecked || undoes && rollout.Phase == record.RolloutPhase_ROLLOUT_PHASE_KEEPING {
 		return warnings, nil

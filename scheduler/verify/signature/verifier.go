@@ -113,6 +113,20 @@ func (v *Verifier) Verify(ctx context.Context, r Request) (found Result, err err
 	return found, nil
 }
 
+// RemovedKeys returns the names of the keys that made signatures, but no longer sign for a job with these names.
+func (v *Verifier) RemovedKeys(names []string, signatures []api.Signature) (removed []string, err error) {
+	keys, err := keysFor(v.Keys, names)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range signatures {
+		if !slices.ContainsFunc(keys, func(k *key) bool { return k.id == s.KeyID }) {
+			removed = append(removed, s.Key)
+		}
+	}
+	return removed, nil
+}
+
 // findStored returns a known signature by one of the keys.
 func findStored(stored iter.Seq[api.Signature], digest string, keys []*key) *api.Signature {
 	for s := range stored {
