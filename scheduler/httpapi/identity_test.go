@@ -202,6 +202,15 @@ func testIdentity_Grants(t *testing.T) {
 	w.requireError(409, "100 grants, which is the limit", "POST", robotGrants+"x", ownStage, shop)
 }
 
+func TestIdentity_RemovingAJobNamesItsGrants(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := beginIdentity(t)
+		w.must("POST", robotGrants, ownStage, w.admin)
+		require.Contains(t, w.must("DELETE", "/v1/jobs/"+robot, "", w.admin).body,
+			"`perigee identity grant show shop/prod/robot`")
+	})
+}
+
 func TestIdentity_SurvivesAChangeOfTheSecretsKey(t *testing.T) {
 	bubble.Run(t, testIdentity_SurvivesAChangeOfTheSecretsKey)
 }

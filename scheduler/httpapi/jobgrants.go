@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -83,6 +84,21 @@ func (s identityHandlers) removeGrant(ctx context.Context, in *removeGrantInput)
 		return nil, p
 	}
 	return s.executeChange(ctx, op)
+}
+
+// leftoverGrantWarnings warns of the grants that outlive a job, or the tasks of a workflow. It does not name the roles,
+// which the caller may not be allowed to see.
+func leftoverGrantWarnings(v *engine.View, job string) (warnings []string) {
+	for ofTeam := range v.AllJobGrants {
+		for _, g := range ofTeam.Grants {
+			if g.Job == job || strings.HasPrefix(g.Job, job+"--") {
+				warnings = append(warnings, fmt.Sprintf("the roles of %s stay, and a new job of that name gets them: "+
+					"`perigee identity grant show %[1]s` lists them, and `perigee identity grant remove %[1]s TEAM` "+
+					"removes one", g.Job))
+			}
+		}
+	}
+	return slices.Compact(warnings)
 }
 
 // identityWarnings returns a plan's warnings about tokens that would not work.

@@ -158,7 +158,11 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 }
 
 func (s jobHandlers) removeJob(ctx context.Context, in *JobChange) (*opResponse[api.Written], error) {
-	return s.executeJobWrite(ctx, core.RemoveJob{Job: in.key(), IfMatch: in.revision})
+	out, err := s.executeJobWrite(ctx, core.RemoveJob{Job: in.key(), IfMatch: in.revision})
+	if err == nil {
+		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, leftoverGrantWarnings(s.Scheduler.View(), in.key()))
+	}
+	return out, err
 }
 
 func (s jobHandlers) resumeJob(ctx context.Context, in *JobChange) (*opResponse[api.Written], error) {
