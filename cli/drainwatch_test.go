@@ -69,6 +69,22 @@ func TestHolds_Lists(t *testing.T) {
 	require.Equal(t, "11 agents are frozen.\nThe same applies to agents that join rack=r1 later.\n", out)
 }
 
+func TestDrainRack_NamesMachinesThatWereAlreadyOutOfService(t *testing.T) {
+	t.Parallel()
+	agents := drainingAgents(0, 0, 0, 0)
+	agents[0].Hold = &api.AgentHold{State: api.AgentFrozen, By: "bob", Reason: "bad disk"}
+	agents[1].Hold.Area = "rack=r1"
+	agents[2].Attributes["rack"] = "r2"
+	agents[3].Hold = nil
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/agents": api.Page[api.Agent]{Items: agents}, "POST /v1/agents/drain": api.AgentsChanged{Changed: true},
+	})
+	code, _, errs := r.run("agent", "drain", "rack=r1", "--detach")
+	require.Zero(t, code, errs)
+	require.Contains(t, errs, "activating rack=r1 will also activate machines that were already out of service: "+
+		"10.0.0.0 (frozen by bob: bad disk). ")
+}
+
 func TestAgents_Choose(t *testing.T) {
 	t.Parallel()
 	agents := drainingAgents(2, 0)

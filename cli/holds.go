@@ -214,15 +214,19 @@ func holdAgents(
 	if err != nil {
 		return nil, err
 	}
+	areas := slices.DeleteFunc(slices.Clone(r.Agents), func(name string) bool { return !strings.Contains(name, "=") })
+	var warnings []string
 	if cmd.Name() != "activate" {
 		if err := confirmMajority(a, cmd, c, f, r); err != nil {
 			return nil, err
 		}
+		warnings = takeoverWarnings(cmd.Context(), c, areas)
 	}
 	changed, err := hold(c, cmd.Context(), r, client.WriteOptions{})
 	if err != nil {
 		return nil, err
 	}
+	defer a.warn(warnings...)
 	if cmd.Name() == "drain" || cmd.Name() == "decommission" {
 		defer a.warn(volumeWarnings(changed.Volumes)...)
 	}
@@ -244,11 +248,36 @@ func holdAgents(
 				a.printf("%s is %s.\n", host, state)
 			}
 		}
-		areas := slices.DeleteFunc(slices.Clone(r.Agents), func(name string) bool {
-			return !strings.Contains(name, "=")
-		})
 		if len(areas) > 0 && (cmd.Name() == "freeze" || cmd.Name() == "drain") {
 			a.printf("The same applies to agents that join %s later.\n", strings.Join(areas, " or "))
 		}
 	})
+}
+
+// takeoverWarnings names the machines in areas that are out of service for another reason. A request for the areas
+// overwrites that reason, so it must be read first.
+func takeoverWarnings(ctx context.Context, c *client.Client, areas []string) []string {
+	if len(areas) == 0 {
+		return nil
+	}
+	agents, err := c.Agents(ctx)
+	if err == nil {
+		filter := agentFilter{names: areas, held: true}
+		agents, err = filter.apply(agents)
+	}
+	if err != nil {
+		return nil // the request itself reports an outage, or an unknown area
+	}
+	var machines []string
+	for _, g := range agents {
+		if h := g.Hold; !slices.Contains(areas, h.Area) {
+			machines = append(machines, fmt.Sprintf("%s (%s by %s%s)", g.Host, h.State, h.By, prefixed(": ", h.Reason)))
+		}
+	}
+	if len(machines) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("activating %s will also activate machines that were already out of service: %s. "+
+		"Take them out of service again after that",
+		strings.Join(areas, " or "), strings.Join(slices.Compact(machines), ", "))}
 }
