@@ -30,5 +30,9 @@ func (d *doctor) checkMail(ctx context.Context) []Finding {
 		// Only a warning, since jobs run without email.
 		return []Finding{warning(advice, "%s does not accept mail from here: %v", c.URL, err)}
 	}
+	if !server.VerifiesCertificate() { // usual for a relay, so no warning
+		return []Finding{passed("%s accepts mail from here; its certificate is not verified without smtps://, "+
+			"notify.smtp.user or notify.smtp.ca", c.URL)}
+	}
 	return []Finding{passed("%s accepts mail from here", c.URL)}
 }

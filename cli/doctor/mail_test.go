@@ -20,7 +20,8 @@ func TestMail(t *testing.T) {
 		status            doctor.Status
 		wantText, advises string
 	}{
-		"good": {func(*config.SMTP) {}, doctor.OK, "accepts mail from here", ""},
+		"good":       {func(*config.SMTP) {}, doctor.OK, "accepts mail from here", ""},
+		"unverified": {func(*config.SMTP) {}, doctor.OK, "its certificate is not verified", ""},
 		"unreachable": {func(c *config.SMTP) { c.URL = "smtp://" + testport.Closed(t) }, doctor.Warning,
 			"connection refused", "correct notify.smtp.url"},
 		"no STARTTLS": {func(c *config.SMTP) { c.User, c.Password = smtptest.User, smtptest.Password }, doctor.Warning,

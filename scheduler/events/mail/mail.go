@@ -236,7 +236,7 @@ func (s *Server) options() []mail.Option {
 		// Relays without a login often have no certificate, or a self-signed one. Since plain text is accepted too, an
 		// unverified certificate is no worse.
 		port, policy = 25, mail.TLSOpportunistic
-		config.InsecureSkipVerify = s.CA == nil
+		config.InsecureSkipVerify = !s.VerifiesCertificate()
 	}
 	if p, err := strconv.Atoi(s.URL.Port()); err == nil {
 		port = p
@@ -276,4 +276,9 @@ func messageRejection(to string, err error) Rejection {
 	r := rejectionOf(stageMessage, err)
 	r.To = to
 	return r
+}
+
+// VerifiesCertificate reports whether an invalid certificate of the server is rejected.
+func (s *Server) VerifiesCertificate() bool {
+	return s.URL.Scheme == "smtps" || s.User != "" || s.CA != nil
 }
