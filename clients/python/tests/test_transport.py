@@ -100,7 +100,7 @@ class CredentialsTest(unittest.TestCase):
         self.assertRaisesRegex(TypeError, "pass a Run or its ID", client.get_run, "py/devel/none", 1)
         self.assertRaisesRegex(TypeError, "the job is None", client.start_run, None)
         with mock.patch.dict(os.environ, PERIGEE_API=""):
-            self.assertRaisesRegex(perigee.Error, "PERIGEE_API is not set", Client.from_env)
+            self.assertRaisesRegex(perigee.Error, "PERIGEE_API is not set.*contexts", Client.from_env)
 
 
 class RetryTest(unittest.TestCase):

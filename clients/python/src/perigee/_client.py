@@ -75,7 +75,10 @@ class Client:
         """Returns a client for PERIGEE_API, with PERIGEE_TOKEN or PERIGEE_TOKEN_FILE, and PERIGEE_CA."""
         env = os.environ
         if not env.get("PERIGEE_API"):
-            raise Error("PERIGEE_API is not set: set it to a scheduler's URL or, in a job, add identity: {api: true}")
+            raise Error(
+                "PERIGEE_API is not set: set it to a scheduler's URL or, in a job, add identity: {api: true}. "
+                "This client does not read the contexts of `perigee login`"
+            )
         return cls(
             env["PERIGEE_API"],
             token=env.get("PERIGEE_TOKEN"),
