@@ -41,10 +41,14 @@ func (s *subscription) retryFor() int64 { return s.policy.retryFor.Milliseconds(
 func (s *subscription) isExpired(q *queue, e *entry, now int64) bool {
 	cutoff := now - s.retryFor()
 	since := q.failingSince
-	if s.probes > 0 && s.failingSince != 0 && (since == 0 || s.failingSince < since) {
+	isConsumerDown := s.probes > 0 && s.failingSince != 0
+	hasConsumerFailedFirst := since == 0 || s.failingSince < since
+	if isConsumerDown && hasConsumerFailedFirst {
 		since = s.failingSince
 	}
-	return e.attempts > 0 && e.firstAttemptAt <= cutoff || since != 0 && since <= cutoff && e.began <= cutoff
+	hasFailedTooLong := e.attempts > 0 && e.firstAttemptAt <= cutoff
+	hasWaitedTooLong := since != 0 && max(since, e.began) <= cutoff
+	return hasFailedTooLong || hasWaitedTooLong
 }
 
 // removeEmptyQueues removes empty queues from ready.
