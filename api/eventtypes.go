@@ -249,13 +249,13 @@ var deployEvents = kindTable{
 		},
 		{
 			name:    "held",
-			doc:     "The deploy is on hold: its pulse is overdue, or its job is paused.",
+			doc:     "The deploy waits: its pulse is overdue, or its job is paused.",
 			always:  "reason",
 			example: exampleReason("no pulse for 5m"),
 		},
 		{
 			name:    "goes_on",
-			doc:     "The deploy is no longer on hold: its pulse is back, or its job was resumed.",
+			doc:     "The deploy continues: its pulse is back, or its job was resumed.",
 			always:  "reason",
 			example: exampleReason("its pulse is back"),
 		},

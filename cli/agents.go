@@ -168,7 +168,7 @@ func printAgent(o *output, g *api.Agent, tasks []api.Task) {
 	}
 	facts.addField("state", describeHold(o, g))
 	for _, h := range g.HeldFor {
-		facts.addField("claimed", cmp.Or(h.Job, "another job")+" holds "+h.Holds)
+		facts.addField("claimed", cmp.Or(h.Job, "another job")+" has "+h.Holds)
 	}
 	facts.addField("waiting", describeIdleExecutors(g))
 	if g.JoinedAt != nil {

@@ -381,7 +381,7 @@ func pendingLine(p api.PendingReason) string {
 func printPending(o *output, p api.PendingReason) {
 	o.println(pendingLine(p))
 	for _, h := range p.Holders {
-		o.printf("  %s holds %s on %s\n", cmp.Or(h.Job, "another job"), h.Holds, h.Host)
+		o.printf("  %s has %s on %s\n", cmp.Or(h.Job, "another job"), h.Holds, h.Host)
 	}
 	if len(p.Refused) == 0 {
 		return

@@ -55,7 +55,7 @@ func printWebhook(o *output, w *api.Webhook, d *api.WebhookDeliveries) {
 	for _, warning := range lostEventWarnings(w, d) {
 		o.println(o.paint(yellow, "warning:"), warning)
 	}
-	printSection(o, d.Held, []string{"HELD UP", "EVENTS", "ATTEMPTS", "NEXT", "BECAUSE"}, func(h api.HeldJob) []string {
+	printSection(o, d.Held, []string{"BLOCKED", "EVENTS", "ATTEMPTS", "NEXT", "BECAUSE"}, func(h api.HeldJob) []string {
 		return []string{
 			cmp.Or(h.Job, "(no job)"), fmt.Sprint(h.Waiting), fmt.Sprint(h.Attempts),
 			"in " + preciseDuration(max(0, h.RetryAt.Sub(o.now()))), h.Error,
