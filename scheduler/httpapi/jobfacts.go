@@ -78,11 +78,14 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 		}
 	}
 	f, needs := new(jobFacts), s.newResourceLookup(v, r.Key)
-	var failingSidecar *record.Task
+	var failingSidecar, oldest *record.Task
 	var checks failingChecks
 	f.tasks = countTasks(v, r, func(t *record.Task) {
 		if failingSidecar == nil && sidecarFailure(t) != "" {
 			failingSidecar = t
+		}
+		if t.LaunchedAt != 0 && (oldest == nil || t.LaunchedAt < oldest.LaunchedAt) {
+			oldest = t
 		}
 		checks.add(t)
 		if t.Ready && t.QuickFailures >= crashLoopThreshold && t.ReadyAt > f.afterCrashes.GetReadyAt() {
@@ -117,6 +120,9 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 	f.latest, f.quarantine = latest, v.Quarantine(api.QuarantineJob, r.Key)
 	f.taskProblems, f.runProblems = taskProblems(v, r, f.tasks.Counts, failingSidecar), runProblems(r, blocked)
 	f.taskProblems = append(f.taskProblems, checks.problems()...)
+	if f.kind == api.KindCron {
+		f.runProblems = append(f.runProblems, s.hungRunProblems(v, r, oldest)...)
+	}
 	if memo != nil {
 		memo.Store(f)
 	}
