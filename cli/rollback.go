@@ -128,6 +128,9 @@ func confirmRollback(ctx context.Context, a *app, c *client.Client, job string, 
 	case j.Deploy != 0 && d.Number != j.Deploy:
 		question = fmt.Sprintf("Deploy %d %s, so %s is already on deploy %d. Roll it back further%s?",
 			d.Number, outcomePhrase(string(d.State)), job, j.Deploy, target)
+	case d.Kind == api.DeployOfRollback && d.From == j.RollbackTo:
+		question = fmt.Sprintf("Deploy %d was itself a rollback; --to goes further back. Undo it, and return %s%s?",
+			d.Number, job, target)
 	}
 	return a.confirm(false, question)
 }

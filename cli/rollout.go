@@ -229,7 +229,7 @@ func (v *rolloutView) stepProgress() string {
 		return moved + v.paint(yellow, "waiting for promotion")
 	case api.PhaseKeeping:
 		serving := fmt.Sprintf("%d of %d ", d.Updated, d.Instances) + v.paint(green, "serving")
-		if !r.Routine && r.Waits != "" {
+		if isOldSetIncomplete(r) {
 			return serving + "; " + v.paint(yellow, r.Waits)
 		}
 		return serving + v.timeLeft("; the old set is kept for ", r.Until, " more")
@@ -355,6 +355,9 @@ func (v *rolloutView) footer(width int) []string {
 	case isHeld(r):
 	case r.Phase == api.PhasePromotion:
 		lines = append(lines, fmt.Sprintf("`perigee promote %s` continues it%s", d.Job, v.cancelHint()))
+	case isOldSetIncomplete(r):
+		lines = append(lines,
+			fmt.Sprintf("`perigee rollback %s` waits for the old set, and needs capacity for both", d.Job))
 	case r.Phase == api.PhaseKeeping:
 		lines = append(lines, fmt.Sprintf("`perigee rollback %s` switches back to the old set", d.Job))
 	}
@@ -363,6 +366,11 @@ func (v *rolloutView) footer(width int) []string {
 		wrapped = append(wrapped, wrap(line, width, 3)...)
 	}
 	return wrapped
+}
+
+// isOldSetIncomplete reports whether a blue-green deploy keeps an old set that lacks ready instances.
+func isOldSetIncomplete(r *api.Rollout) bool {
+	return r.Phase == api.PhaseKeeping && !r.Routine && r.Waits != ""
 }
 
 func (v *rolloutView) cancelHint() string {

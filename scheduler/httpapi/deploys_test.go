@@ -470,3 +470,18 @@ func testPut_ReplacesADeployInProgress(t *testing.T) {
 		require.EqualValues(t, i+2, job.LatestDeploy.Number)
 	}
 }
+
+func TestRollback_WarnsIfItUndoesARollback(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const job, spec = "web/prod/site", `{"kind":"service","ready":{"after":0},` + work
+		w := begin(t)
+		for i, version := range []string{"good", "bad"} {
+			w.put(job, spec+`,"env":{"V":"`+version+`"}}`)
+			w.awaitDeployEnd(job, uint32(i+1), api.DeploySucceeded)
+		}
+		require.NotContains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{}`).body, "warnings")
+		w.awaitDeployEnd(job, 3, api.DeploySucceeded)
+		require.Contains(t, w.do("POST", "/v1/jobs/"+job+"/rollback", `{}`).body,
+			"this restores the spec of deploy 2, which deploy 3 had rolled back")
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // writeDeploy executes a write of a deploy. A repeated request returns the same deploy in its current
@@ -79,6 +80,7 @@ func (s deployHandlers) rollBack(
 		}
 		if body.To == 0 {
 			warnings = append(warnings, s.alreadyBackWarnings(v, op.Job)...)
+			warnings = append(warnings, undoneRollbackWarnings(v, op.Job)...)
 		}
 	}
 	out, err := s.writeDeploy(ctx, op)
@@ -96,6 +98,21 @@ func (s deployHandlers) alreadyBackWarnings(v *engine.View, job string) []string
 	}
 	return []string{fmt.Sprintf("deploy %d was not in effect, so this leaves deploy %d, whose instances are ready: "+
 		"`perigee rollback %s --to %[2]d` returns to it", r.LastDeploy, r.Deploy, job)}
+}
+
+// undoneRollbackWarnings warns if a rollback returns to the spec that the previous one has left.
+func undoneRollbackWarnings(v *engine.View, job string) []string {
+	r := v.Job(job)
+	if r == nil {
+		return nil
+	}
+	current := v.Deploy(job, r.Deploy)
+	to, _ := v.RollbackTarget(r, 0)
+	if current.GetKind() != record.DeployKind_DEPLOY_KIND_ROLLBACK || to != current.From {
+		return nil
+	}
+	return []string{fmt.Sprintf("this restores the spec of deploy %d, which deploy %d had rolled back: to go further "+
+		"back, pass --replace and --to with a number from `perigee deploy list %s`", to, current.Number, job)}
 }
 
 func (s deployHandlers) bounce(

@@ -1,0 +1,23 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+func TestRollback_AsksBeforeItUndoesARollback(t *testing.T) {
+	t.Parallel()
+	const job = "web/prod/shop"
+	latest := &api.Deploy{Number: 3, From: 2, Kind: api.DeployOfRollback, State: api.DeploySucceeded}
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/jobs/" + job:                api.Job{Deploy: 3, RollbackTo: 2, LatestDeploy: latest},
+		"GET /v1/jobs/" + job + "/deploys/2": api.Deploy{Number: 2, State: api.DeploySucceeded},
+	})
+	_, _, errs := r.run("rollback", job)
+	require.Contains(t, errs, "Deploy 3 was itself a rollback")
+	_, _, errs = r.run("rollback", job, "--to", "2")
+	require.NotContains(t, errs, "itself a rollback")
+}
