@@ -237,6 +237,10 @@ func abandonVolumeCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if changed.Changed && v.Orphaned == "" {
+				a.warn("the instance starts on empty volumes, and serves clients as soon as it is ready; " +
+					"`perigee volume reattach " + v.ID + "` undoes this")
+			}
 			return a.printResult(changed, changed.Changed, nil, fmt.Sprintf("Volume %s is abandoned. Its data is kept "+
 				"until `perigee volume remove %[1]s`.", v.ID), "Volume "+v.ID+" was given up already.")
 		}),

@@ -82,3 +82,17 @@ func TestVolumeAbandon_WarnsOfAvailabilityBeforeItAsks(t *testing.T) {
 	_, _, errs = r.run("volume", "abandon", "v2")
 	require.NotContains(t, errs, "warning")
 }
+
+func TestVolumeAbandon_WarnsOfTheEmptyVolumeWithYes(t *testing.T) {
+	t.Parallel()
+	r := newFakeAPI(t, map[string]any{
+		"GET /v1/volumes/v1":          api.PersistentVolume{ID: "v1"},
+		"POST /v1/volumes/v1/abandon": api.Changed{Changed: true},
+		"GET /v1/volumes/v2":          api.PersistentVolume{ID: "v2", Orphaned: "the job was removed"},
+		"POST /v1/volumes/v2/abandon": api.Changed{Changed: true},
+	})
+	_, _, errs := r.run("volume", "abandon", "v1", "--yes")
+	require.Contains(t, errs, "starts on empty volumes")
+	_, _, errs = r.run("volume", "abandon", "v2", "--yes")
+	require.Empty(t, errs)
+}
