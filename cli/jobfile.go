@@ -53,7 +53,7 @@ func (f *fileFlags) options(stdin io.Reader) config.Options {
 	return config.Options{Stage: f.stage, Set: f.set, SetFiles: f.files, Stdin: stdin}
 }
 
-// readManifest reads job files and directories, and warns of the files that it leaves out.
+// readManifest reads job files and directories, and warns of the files that it leaves out and of likely mistakes.
 func readManifest(o *output, paths []string, options config.Options) (*config.Manifest, error) {
 	m, err := config.Read(paths, options)
 	if err != nil {
@@ -61,6 +61,15 @@ func readManifest(o *output, paths []string, options config.Options) (*config.Ma
 	}
 	for _, line := range m.Ignored {
 		o.warn("ignored " + line)
+	}
+	isShown := map[string]bool{} // jobs and stages share lines of a file
+	for _, j := range m.Jobs {
+		for _, warning := range j.Warnings {
+			if !isShown[warning] {
+				isShown[warning] = true
+				o.warn(warning)
+			}
+		}
 	}
 	return m, nil
 }

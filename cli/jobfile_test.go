@@ -146,3 +146,44 @@ func TestSchema(t *testing.T) {
 	require.Equal(t, "https://json-schema.org/draft/2020-12/schema", schema.Schema)
 	require.Contains(t, schema.Properties, "stages")
 }
+
+func TestValidate_WarnsOfValuesThatTheShellInterprets(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ command, declaration, value, want string }{
+		{`get ${v}`, "", "/?a=1&b=2", `hello.yaml:5: command: the shell will interpret the & in the value of ${v}`},
+		{`get 'a' \' ${v}`, "", "a;b", "the ; in"},
+		{`get '${v}'`, "", "it's", "the ' in"},
+		{`get "it's ${v}"`, "", "pa$word", "the $ in"},
+		{`get '${v}'`, "", "a&$b", ""},
+		{`get "${v}"`, "", "it's a&b", ""},
+		{`get ${v}`, "", "--fast --level=2", ""},
+		{`get ${v}`, "pattern: '.*'", "a | b", ""},
+		{`${v}`, "", "a | b", ""},
+		{`[get, "-u${v}"]`, "", "a&b", ""},
+	} {
+		path := jobFile(t, "job: web/devel/hello\nkind: batch\nresources: {cpus: 0.1, memory: 16MiB}\n"+
+			"variables: {v: {required: true, "+test.declaration+"}}\ncommand: "+test.command+"\n")
+		code, _, errs := command(t, "", "validate", path, "--set", "v="+test.value)
+		require.Zero(t, code, errs)
+		require.Contains(t, errs, test.want)
+		require.Equal(t, test.want == "", errs == "", "%s: %s", test.command, errs)
+	}
+}
+
+func TestValidate_WarnsIfTheStageOfATemplateOverridesTheFile(t *testing.T) {
+	t.Parallel()
+	template := jobFile(t, strings.Replace(twoStages, "retries: 3", "resources: {memory: 32MiB}", 1))
+	validate := func(fields string, flags ...string) string {
+		path := jobFile(t, "extends: "+template+"\n"+fields)
+		code, out, errs := command(t, "", append([]string{"validate", path, "--set", "githash=1"}, flags...)...)
+		require.Zero(t, code, errs)
+		return out + errs
+	}
+	const larger = "resources: {memory: 1GiB}\n"
+	want := "hello.yaml:2: resources.memory: has no effect in stage prod, since " + template + ":6 overrides it"
+	require.Contains(t, validate(larger), want)
+	require.Regexp(t, `"warnings": \[\s*".*has no effect`, validate(larger, "-o", "json"))
+	require.NotContains(t, validate(larger, "--stage", "devel"), "warning:")
+	require.NotContains(t, validate(larger+"stages: {prod: {resources: {memory: 2GiB}}}"), "warning:")
+	require.NotContains(t, validate("resources: {cpus: 2, memory: 32MiB}"), "warning:")
+}

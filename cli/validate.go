@@ -134,7 +134,7 @@ func printValidity(o *output, m *config.Manifest, err error) error {
 			Confirm:  j.Confirm,
 			File:     j.File,
 			Line:     j.Line,
-			Warnings: j.Spec.Warnings(),
+			Warnings: append(j.Spec.Warnings(), j.Warnings...),
 		})
 	}
 	var configErr *config.Error

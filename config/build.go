@@ -25,6 +25,7 @@ type builder struct {
 	notes         map[strict.Position][]string
 	reported      map[strict.Position]bool // values with a problem already reported
 	problems      []jobProblem
+	warnings      []string
 	expanding     []string // variables being expanded
 	visited       int
 	expandedBytes int // bytes of expanded text
@@ -98,6 +99,7 @@ func (b *builder) build(tree *strict.Node) *Job {
 	}
 	_, stage, _, _ := api.ParseJobKey(spec.Job)
 	job := &Job{Spec: *spec, File: b.src.name, Line: b.at.Line, Stage: stage, Checksums: b.sums, at: b.at}
+	job.Warnings = b.warnings
 	job.Confirm = slices.Contains(api.DefaultProductionStages(), stage)
 	if confirm != nil {
 		job.Confirm, job.ConfirmSet = *confirm, true

@@ -233,6 +233,9 @@ func (u *unit) addJob(stage string) {
 		return
 	}
 	b := &builder{unit: u, stage: stage, notes: map[strict.Position][]string{}, reported: map[strict.Position]bool{}}
+	if stage != "" {
+		b.warnOfOverrides(u.layer, field(field(u.layer, "stages"), stage), nil)
+	}
 	job := b.build(tree)
 	u.visits += b.visited
 	u.budget.retain(len(b.key)) // problems retain the key

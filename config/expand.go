@@ -122,9 +122,11 @@ func (b *builder) interpolate(n *strict.Node, p *fieldPath) (*strict.Node, strin
 	dir := filepath.Dir(n.At.File)
 	var text strings.Builder
 	defer func() { b.budget.charge(text.Cap()) }()
+	quote := outsideQuotes
 	for at := 0; at < len(n.Text) && b.budget.charge(0); {
 		r := nextReference(n.Text, at)
 		text.WriteString(n.Text[at:r.begin])
+		quote = quote.after(n.Text[at:r.begin])
 		at = r.end
 		switch {
 		case r.end == r.begin: // no more references
@@ -154,6 +156,7 @@ func (b *builder) interpolate(n *strict.Node, p *fieldPath) (*strict.Node, strin
 				b.failReference(n, p, r, "%s is a list: it has to be the whole value", r.raw)
 				continue
 			}
+			b.warnOfShellSyntax(n.At, p, v, quote)
 			text.WriteString(v.result.Text)
 			b.expandedBytes += len(v.result.Text)
 		}

@@ -27,6 +27,8 @@ type Job struct {
 	// Checksums lists the checksums that Resolve must read. Until then their artifacts have none, and a scheduler
 	// rejects the spec.
 	Checksums []Checksum
+	// Warnings are likely mistakes in the file, each with its position. Spec has its own.
+	Warnings []string
 
 	at       strict.Position // where it starts
 	rootFile int             // the same for all jobs of one top-level file
