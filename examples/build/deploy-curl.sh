@@ -5,8 +5,7 @@
 #
 # PERIGEE_TOKEN is the access token, if the scheduler requires one, and PERIGEE_CA a file with
 # the CA of its certificate, if the system does not trust that. spec.json is the output of
-# `perigee render checkout.yaml --stage prod --checksums -o json`, without the surrounding
-# brackets.
+# `perigee render checkout.yaml --stage prod --checksums -o json`, for one job.
 set -euo pipefail
 
 job=${1:?usage: deploy-curl.sh JOB SPEC}
@@ -26,10 +25,13 @@ field() { { grep -o "\"$1\": *\"\?[^\",}]*" "$answer" || true; } | head -n 1 | s
 # scaling prints the state of the job's scaling in the last response, if there is one.
 scaling() { tr -d ' \n' <"$answer" | sed -n 's/.*"scaling":{"state":"\([a-z_]*\)".*/\1/p'; }
 
+# render prints a list of specs, and the API takes one.
+object=$(sed '1s/^\[//; $s/]$//' "$spec")
+
 # The idempotency key makes retries safe: the request is executed only once. It has the job, since
 # a build may deploy several.
 code=$(send -w '%{http_code}' -X POST "$deploys" -H 'Content-Type: application/json' -H "Idempotency-Key: $BUILD_TAG-$job" \
-	-d "{\"spec\": $(cat "$spec"), \"author\": \"jenkins\", \"message\": \"$BUILD_TAG\"}")
+	-d "{\"spec\": $object, \"author\": \"jenkins\", \"message\": \"$BUILD_TAG\"}")
 case $code in
 200 | 201) ;;
 *)
