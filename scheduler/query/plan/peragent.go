@@ -98,6 +98,10 @@ func (t *trial) placeAssignments(all []assignment) {
 	case len(problems) > 0:
 		t.Fit.Fits, t.Fit.StopFirst = false, nil
 		t.Fit.Summary += ": " + english.List(problems, maxNamed)
+		if tolerated := t.spec.Update.Failures.AtMost(len(all)); len(problems) > tolerated {
+			t.warnf("the task does not fit on %s, and update.failures tolerates %d: unless capacity is freed, "+
+				"the whole deploy fails", english.Count(len(problems), "matching agent"), tolerated)
+		}
 	case len(t.Fit.StopFirst) > 0:
 		t.Fit.Summary += fmt.Sprintf(", but on %d the old task has to stop first", len(t.Fit.StopFirst))
 	}

@@ -212,6 +212,11 @@ func (p *planner) currentInstances() int {
 // isPaused reports whether nothing would start because the job is paused.
 func (p *planner) isPaused() bool { return p.job != nil && p.job.Paused }
 
+func (p *planner) isProduction() bool {
+	_, stage, _ := api.JobKey(p.Job).Split()
+	return slices.Contains(p.observed.Production, stage)
+}
+
 func (p *planner) countScaling() {
 	if p.Action != api.PlanNone {
 		p.Starts, p.Stops = max(p.desiredInstances()-p.currentInstances(), 0),

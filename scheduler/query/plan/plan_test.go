@@ -28,6 +28,7 @@ var update = flag.Bool("update", false, "write the transcripts as they are now")
 //	> job {spec} [deploy=N] [instances=N] [paused] [removing] [state=failed]
 //	> tasks FIRST-LAST AGENT [deploy=N] [ports=N] [stopping]     running ones of the job
 //	> rollout N [keeping]                   a deploy is in progress, or keeps its old set
+//	> production STAGE...
 //	> quota RESOURCE LIMIT USED
 //	> budget TEAM CPUS RESERVED           the team's quota for production, set after the observation
 //	> before N AGENT                      deploy N is in progress, and its update.before runs there
@@ -145,7 +146,12 @@ func (w *world) do(command string, out *strings.Builder) {
 		w.rollout = &record.Rollout{Job: w.job.Key, Deploy: uint32(w.number(number))}
 		if keeping == "" {
 			w.deploys[w.rollout.Deploy].State = record.DeployState_DEPLOY_STATE_IN_PROGRESS
+		} else {
+			w.rollout.Phase = record.RolloutPhase_ROLLOUT_PHASE_KEEPING
+			w.rollout.Back = w.rollout.Deploy - 1
 		}
+	case "production":
+		w.observed.Production = strings.Fields(rest)
 	case "quota":
 		words := strings.Fields(rest)
 		w.observed.Quotas = append(w.observed.Quotas, placement.Quota{Role: "perigee", Resource: words[0],

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -40,6 +41,8 @@ func (p *planner) addWarnings() {
 	if p.old != nil && p.old.Ready.HasCheck() && !p.spec.Ready.HasCheck() {
 		p.warnf("the readiness check is removed: instances that would fail it get traffic")
 	}
+	p.checkOutage()
+	p.checkKeptSet()
 	p.checkAutoscale()
 	p.checkDeadline()
 	p.checkRoutes()
@@ -59,7 +62,7 @@ func (p *planner) addWarnings() {
 	}
 }
 
-func (p *planner) checkScaleDown() {
+func (p *planner) readyInstances() map[int]bool {
 	ready := map[int]bool{}
 	p.state.JobTasks(p.Job, "", func(t *record.Task) bool { // the trial has emptied the slots
 		if t.Ready && t.StopAt == 0 && !t.State.Terminal() {
@@ -67,6 +70,36 @@ func (p *planner) checkScaleDown() {
 		}
 		return true
 	})
+	return ready
+}
+
+// checkOutage warns if a service's only instance has to stop first, and its spec does not ask for that.
+func (p *planner) checkOutage() {
+	if p.desiredInstances() != 1 || len(p.Fit.StopFirst) == 0 {
+		return
+	}
+	isIntended := p.spec.Update.StopFirst || p.spec.Update.MaxUnavailable != ""
+	if !isIntended && p.readyInstances()[0] {
+		p.warnf("the service is down until its new task is ready, since no agent can start that while the old one " +
+			"runs: set update.max_unavailable to 0 to wait for capacity, or to 1 to accept this")
+	}
+}
+
+// checkKeptSet warns if the spec is that of the old set which a blue-green deploy still keeps.
+func (p *planner) checkKeptSet() {
+	rollout := p.state.Rollout(p.Job)
+	if rollout.GetPhase() != record.RolloutPhase_ROLLOUT_PHASE_KEEPING {
+		return
+	}
+	canonical, err := p.submitted.Canonical()
+	if err == nil && bytes.Equal(canonical, p.state.Deploy(p.Job, rollout.Back).GetSpec()) {
+		p.warnf("the kept set of deploy %d has this spec: a deploy stops it and starts new tasks, "+
+			"whereas a rollback switches back to it", rollout.Back)
+	}
+}
+
+func (p *planner) checkScaleDown() {
+	ready := p.readyInstances()
 	isReady := func(i int) bool { return ready[i] }
 	p.Warnings = append(p.Warnings, steps.ScaleWarnings(p.currentInstances(), p.desiredInstances(), isReady)...)
 }
@@ -135,8 +168,7 @@ func (p *planner) checkCluster() {
 		p.Warnings = append(p.Warnings, f.Warnings()...)
 	}
 	p.checkCompetingTasks()
-	_, stage, _ := api.JobKey(p.Job).Split()
-	if !p.Fit.Fits && len(unmet)+len(f.Warnings()) == 0 && slices.Contains(p.observed.Production, stage) &&
+	if !p.Fit.Fits && len(unmet)+len(f.Warnings()) == 0 && p.isProduction() &&
 		slices.ContainsFunc(p.observed.Agents, func(a placement.Status) bool { return a.Preemptible }) {
 		p.warnf("this counts only free resources: the deploy may preempt tasks outside production")
 	}
