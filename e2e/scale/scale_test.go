@@ -19,7 +19,7 @@ import (
 
 var (
 	sizes    = flag.String("scale.tasks", "1000,10000,100000", "numbers of tasks; 1000000 needs 16 GiB of memory")
-	profiles = flag.String("scale.profiles", "", "directory for CPU and heap profiles of the leader")
+	profiles = flag.String("scale.profiles", "", "directory for profiles and execution traces of the leader")
 	agents   = flag.Int("scale.agents", 0, "number of agents; by default, one for 100 tasks")
 	memory   api.Bytes
 )

@@ -47,9 +47,14 @@ func (s *scheduler) underTraffic(name string, phase func()) (writes, scrapes lat
 	if *profiles != "" {
 		traffic.Go(func() {
 			for i := 0; ctx.Err() == nil && !s.Failed(); i++ {
-				s.saveProfile(fmt.Sprintf("%s-cpu-%03d", name, i), "cpu?seconds=5")
+				s.saveProfile(fmt.Sprintf("%s-cpu-%03d.pprof", name, i), "cpu?seconds=5")
 			}
-			s.saveProfile(name+"-heap", "heap")
+			s.saveProfile(name+"-heap.pprof", "heap")
+		})
+		traffic.Go(func() {
+			for i := 0; ctx.Err() == nil && !s.Failed(); i++ {
+				s.saveProfile(fmt.Sprintf("%s-%03d.trace", name, i), "trace?seconds=5")
+			}
 		})
 	}
 	phase()
@@ -84,7 +89,7 @@ func (s *scheduler) timeEvery(ctx context.Context, interval time.Duration, reque
 func (s *scheduler) saveProfile(name, kind string) {
 	profile, err := s.get(s.Context(), "/v1/profiles/"+kind)
 	if err == nil {
-		err = os.WriteFile(filepath.Join(*profiles, name+".pprof"), profile, 0o644)
+		err = os.WriteFile(filepath.Join(*profiles, name), profile, 0o644)
 	}
 	if err != nil {
 		s.Error(err)
