@@ -3,13 +3,13 @@ package cli
 import (
 	"cmp"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perigee-sched/perigee/docs"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 const commandReference = "docs/reference/cli.md"
@@ -80,12 +80,12 @@ func manualPage(command *cobra.Command) string {
 }
 
 // manualMention matches the path of a page, unless it is the end of a longer path or of a URL.
-var manualMention = regexp.MustCompile(`(?:^|[\s(])docs/[\w/-]+\.md\b`)
+var manualMention = lazyregexp.New(`(?:^|[\s(])docs/[\w/-]+\.md\b`)
 
 // LinkManual puts a prefix, such as the URL of a scheduler, in place of the "docs/" of each page of the manual that a
 // text mentions.
 func LinkManual(text, prefix string) string {
-	return manualMention.ReplaceAllStringFunc(text, func(mention string) string {
+	return manualMention().ReplaceAllStringFunc(text, func(mention string) string {
 		before, page, _ := strings.Cut(mention, "docs/")
 		if !slices.Contains(docs.Pages(), page) {
 			return mention // one of the user's files

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/nearest"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // foreignFlags maps flags of other schedulers to advice on their equivalent here.
@@ -167,10 +167,10 @@ func unknownFlag(c *cobra.Command, e *pflag.NotExistError) error {
 }
 
 var (
-	oneOfFlags     = regexp.MustCompile(`^at least one of the flags in the group \[(.+)\] is required$`)
-	exclusiveFlags = regexp.MustCompile(
+	oneOfFlags     = lazyregexp.New(`^at least one of the flags in the group \[(.+)\] is required$`)
+	exclusiveFlags = lazyregexp.New(
 		`^if any flags in the group \[.+\] are set none of the others can be; \[(.+)\] were all set$`)
-	noSuchCommand = regexp.MustCompile(`(?s)^unknown command (".*?") for "`)
+	noSuchCommand = lazyregexp.New(`(?s)^unknown command (".*?") for "`)
 )
 
 // explainUsageError explains cobra's other command line errors in plain words.
@@ -183,13 +183,13 @@ func explainUsageError(c *cobra.Command, err error) error {
 		return words
 	}
 	text := err.Error()
-	if m := oneOfFlags.FindStringSubmatch(text); m != nil {
+	if m := oneOfFlags().FindStringSubmatch(text); m != nil {
 		return usageErrorf("%s is missing", strings.Join(flags(m[1]), " or "))
 	}
-	if m := exclusiveFlags.FindStringSubmatch(text); m != nil {
+	if m := exclusiveFlags().FindStringSubmatch(text); m != nil {
 		return usageErrorf("%s exclude each other: leave one out", strings.Join(flags(m[1]), " and "))
 	}
-	if m := noSuchCommand.FindStringSubmatch(text); m != nil {
+	if m := noSuchCommand().FindStringSubmatch(text); m != nil {
 		if typed, err := strconv.Unquote(m[1]); err == nil {
 			return unknownCommand(c, typed)
 		}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/config"
 	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/internal/filediff"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 func planCommand(a *app) *cobra.Command {
@@ -232,13 +232,13 @@ func changeRow(o *output, c api.SpecChange) []string {
 }
 
 // digestPattern matches the digest of an image, in groups for the part to show and the rest.
-var digestPattern = regexp.MustCompile(`(@sha256:[0-9a-f]{12})[0-9a-f]{52}\b`)
+var digestPattern = lazyregexp.New(`(@sha256:[0-9a-f]{12})[0-9a-f]{52}\b`)
 
 // formatValue formats a spec value on one line: strings as they are, but with short digests, and everything else as
 // JSON.
 func formatValue(v any) string {
 	if s, ok := v.(string); ok && s != "" {
-		return digestPattern.ReplaceAllString(plain.Line(s), "$1…")
+		return digestPattern().ReplaceAllString(plain.Line(s), "$1…")
 	}
 	var text strings.Builder
 	e := json.NewEncoder(&text)

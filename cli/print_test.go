@@ -20,7 +20,7 @@ func TestTable(t *testing.T) {
 	out.WriteString(table.String())
 	require.Equal(t, "JOB         STATE        NOTE\n"+
 		"a/b/c       running      first second\n"+
-		"longer/b/c  in progress  -\n", ansiEscape.ReplaceAllString(out.String(), ""))
+		"longer/b/c  in progress  -\n", ansiEscape().ReplaceAllString(out.String(), ""))
 	require.Contains(t, out.String(), "\x1b[32mrunning\x1b[0m")
 
 	out.Reset()

@@ -110,7 +110,7 @@ func TestTerminal_PromptsBeforeProduction(t *testing.T) {
 		})
 		code := p.run(r, "deploy", file(t, oneJob), "--stage", "prod")
 		p.await("Deploy web/prod/hello? [y/N]")
-		require.Contains(t, ansiEscape.ReplaceAllString(p.text(), ""), "~  env.V  1 → 2")
+		require.Contains(t, ansiEscape().ReplaceAllString(p.text(), ""), "~  env.V  1 → 2")
 		_, err := p.master.WriteString(response)
 		require.NoError(t, err)
 		require.Equal(t, want, <-code, p.text())

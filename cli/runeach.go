@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // eachRow is a run in the file of --each.
@@ -130,7 +130,7 @@ func normalizeFloats(ctx context.Context, c *client.Client, job string, rows []e
 }
 
 // runLocation matches the location of a run in a request.
-var runLocation = regexp.MustCompile(`^(?:body\.)?runs\[(\d+)\]\.?`)
+var runLocation = lazyregexp.New(`^(?:body\.)?runs\[(\d+)\]\.?`)
 
 // locateRows rewrites an API error to name lines of the file. started is the number of rows that earlier requests had
 // submitted successfully.
@@ -141,7 +141,7 @@ func locateRows(err error, rows []eachRow, started int) error {
 	}
 	pending := rows[min(started, len(rows)-1):]
 	locate := func(text string) string {
-		if match := runLocation.FindStringSubmatch(text); match != nil {
+		if match := runLocation().FindStringSubmatch(text); match != nil {
 			if n, err := strconv.Atoi(match[1]); err == nil && n < len(pending) {
 				return joinNonEmpty(": ", pending[n].source, text[len(match[0]):])
 			}

@@ -77,7 +77,7 @@ func (s *screen) keepFrame() {
 // displayWidth returns the maximum width of text on a terminal.
 func displayWidth(s string) int {
 	n := 0
-	for _, r := range ansiEscape.ReplaceAllString(s, "") {
+	for _, r := range ansiEscape().ReplaceAllString(s, "") {
 		n += runeWidth(r)
 	}
 	return n
@@ -104,7 +104,7 @@ func clip(s string, width int) string {
 	var b strings.Builder
 	left, colored := width-1, false
 	for s != "" && left >= 0 {
-		if code := ansiEscape.FindStringIndex(s); code != nil && code[0] == 0 {
+		if code := ansiEscape().FindStringIndex(s); code != nil && code[0] == 0 {
 			b.WriteString(s[:code[1]])
 			colored = s[:code[1]] != "\x1b[0m"
 			s = s[code[1]:]
@@ -143,7 +143,7 @@ func wrap(s string, width, limit int) []string {
 // bytesThatFit returns how many bytes of a line, including colours, fit into the given number of columns.
 func bytesThatFit(s string, width int) int {
 	for i := 0; i < len(s); {
-		if code := ansiEscape.FindStringIndex(s[i:]); code != nil && code[0] == 0 {
+		if code := ansiEscape().FindStringIndex(s[i:]); code != nil && code[0] == 0 {
 			i += code[1]
 			continue
 		}

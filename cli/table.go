@@ -1,9 +1,10 @@
 package cli
 
 import (
-	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // list prints items as a JSON or YAML array, or else as a table. For an empty table it prints emptyMsg.
@@ -64,9 +65,9 @@ func (t *table) addField(name, value string) {
 
 func (t *table) print() { t.out.print(t.String()) }
 
-var ansiEscape = regexp.MustCompile("\x1b\\[[0-9;]*m")
+var ansiEscape = lazyregexp.New("\x1b\\[[0-9;]*m")
 
-func visibleLen(s string) int { return utf8.RuneCountInString(ansiEscape.ReplaceAllString(s, "")) }
+func visibleLen(s string) int { return utf8.RuneCountInString(ansiEscape().ReplaceAllString(s, "")) }
 
 // lines returns the table as lines of text.
 func (t *table) lines() []string { return strings.Split(strings.TrimSuffix(t.String(), "\n"), "\n") }

@@ -30,7 +30,7 @@ func (t *terminal) size() (int, int) { return t.width, t.height }
 func (t *terminal) Write(b []byte) (int, error) {
 	t.writes = append(t.writes, time.Now())
 	for s := string(b); s != ""; {
-		if code := ansiEscape.FindStringIndex(s); code != nil && code[0] == 0 { // colour sequence
+		if code := ansiEscape().FindStringIndex(s); code != nil && code[0] == 0 { // colour sequence
 			s = s[code[1]:]
 			continue
 		}

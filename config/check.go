@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // checker collects problems with values.
@@ -27,22 +27,22 @@ func (c *checker) require(ok bool, path, format string, args ...any) {
 }
 
 var (
-	roleName     = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*(/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$`)
-	userName     = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
-	reservedPath = regexp.MustCompile(`^/(ui|v1)(/|$)`)
-	displayName  = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_. -]{0,62}[A-Za-z0-9])?$`)
+	roleName     = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]*(/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$`)
+	userName     = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
+	reservedPath = lazyregexp.New(`^/(ui|v1)(/|$)`)
+	displayName  = lazyregexp.New(`^[A-Za-z0-9]([A-Za-z0-9_. -]{0,62}[A-Za-z0-9])?$`)
 )
 
 // validate returns all problems of s, in the order of its fields.
 func (s *Server) validate() []Problem {
 	c := new(checker)
-	c.require(displayName.MatchString(s.Cluster), "cluster", "%q must be 1 to 64 letters, digits, spaces, _, . and -",
+	c.require(displayName().MatchString(s.Cluster), "cluster", "%q must be 1 to 64 letters, digits, spaces, _, . and -",
 		s.Cluster)
 	c.require(isHostPort(s.API.Listen, true), "api.listen", "%q is not an address: write it as 127.0.0.1:7300 or :7300",
 		s.API.Listen)
 	c.checkURL("api.public_url", s.API.PublicURL)
 	if u, err := url.Parse(s.API.PublicURL); err == nil {
-		c.require(!reservedPath.MatchString(u.Path), "api.public_url",
+		c.require(!reservedPath().MatchString(u.Path), "api.public_url",
 			"%q has a path that begins with /ui or /v1, which are Perigee's own: choose another", s.API.PublicURL)
 		c.require(u.RawQuery == "" && u.Fragment == "", "api.public_url", "%q must end with its path", s.API.PublicURL)
 	}
@@ -51,9 +51,9 @@ func (s *Server) validate() []Problem {
 	c.checkJournal(s.Journal)
 	c.checkMaster(s.Mesos.Master)
 	c.checkZooKeeperTLS(s)
-	c.require(roleName.MatchString(s.Mesos.Role), "mesos.role",
+	c.require(roleName().MatchString(s.Mesos.Role), "mesos.role",
 		"%q is not a role: letters, digits, _, . and -, in parts separated by /", s.Mesos.Role)
-	c.require(displayName.MatchString(s.Mesos.FrameworkName), "mesos.framework_name",
+	c.require(displayName().MatchString(s.Mesos.FrameworkName), "mesos.framework_name",
 		"%q must be 1 to 64 letters, digits, spaces, _, . and -", s.Mesos.FrameworkName)
 	c.checkUser("mesos.user", s.Mesos.User)
 	c.require(!strings.Contains(s.Mesos.Principal, ":"), "mesos.principal",
@@ -100,7 +100,7 @@ func (s *Server) validate() []Problem {
 	return *c
 }
 
-var domainName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
+var domainName = lazyregexp.New(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
 
 // checkRouting checks the settings for ServerSets, the load balancer and DNS.
 func (c *checker) checkRouting(s *Server) {
@@ -123,7 +123,7 @@ func (c *checker) checkRouting(s *Server) {
 		"is not a URL: write it as http://baragon.example.com/baragon/v2/request")
 	c.require(s.DNS.Listen == "" || isHostPort(s.DNS.Listen, true), "dns.listen",
 		"%q is not an address: write it as 127.0.0.1:8600", s.DNS.Listen)
-	c.require(domainName.MatchString(s.DNS.Domain), "dns.domain", "%q is not a domain in lower case", s.DNS.Domain)
+	c.require(domainName().MatchString(s.DNS.Domain), "dns.domain", "%q is not a domain in lower case", s.DNS.Domain)
 	c.checkDuration("dns.ttl", s.DNS.TTL, 0)
 }
 
@@ -138,7 +138,7 @@ func (c *checker) checkAccess(s *Server) {
 	_, err := a.ProxyNetworks()
 	c.require(err == nil, "access.proxies", "%v: write them as 10.0.0.8, 10.1.0.0/16", err)
 	for _, name := range a.HostNames() {
-		c.require(domainName.MatchString(strings.ToLower(name)), "access.hosts",
+		c.require(domainName().MatchString(strings.ToLower(name)), "access.hosts",
 			"%q is not a host name: write it without http:// and port, such as perigee.example.com", name)
 	}
 	c.require(a.InitCode == "" || len(a.InitCode) >= 20, "access.init_code",
@@ -284,7 +284,7 @@ func (c *checker) checkMaster(s string) {
 }
 
 func (c *checker) checkUser(path, s string) {
-	c.require(s == "" || userName.MatchString(s), path, "%q is not a valid user name", s)
+	c.require(s == "" || userName().MatchString(s), path, "%q is not a valid user name", s)
 }
 
 func (c *checker) checkDuration(path string, d api.Duration, lo time.Duration) {

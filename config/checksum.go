@@ -10,12 +10,12 @@ import (
 	"net/url"
 	"os"
 	"path"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Checksum is a checksum that must still be read from a URL, as given by sha256_from.
@@ -163,8 +163,8 @@ func readLimited(r io.Reader) (string, error) {
 // checksumLine matches a line of sha256sum output: with or without a file name, in text or binary mode,
 // escaped or not. checksumTag matches a line of sha256sum --tag.
 var (
-	checksumLine = regexp.MustCompile(`^\\?([0-9a-fA-F]{64})(?:[ \t]+\*?(.+))?$`)
-	checksumTag  = regexp.MustCompile(`^SHA256 \((.+)\) = ([0-9a-fA-F]{64})$`)
+	checksumLine = lazyregexp.New(`^\\?([0-9a-fA-F]{64})(?:[ \t]+\*?(.+))?$`)
+	checksumTag  = lazyregexp.New(`^SHA256 \((.+)\) = ([0-9a-fA-F]{64})$`)
 )
 
 // findChecksum returns the checksum of the artifact at uri: from the line with its file name, or else the
@@ -179,9 +179,9 @@ func findChecksum(text, uri string) (string, error) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
 		sum, file := "", ""
-		if m := checksumLine.FindStringSubmatch(line); m != nil {
+		if m := checksumLine().FindStringSubmatch(line); m != nil {
 			sum, file = m[1], m[2]
-		} else if m := checksumTag.FindStringSubmatch(line); m != nil {
+		} else if m := checksumTag().FindStringSubmatch(line); m != nil {
 			sum, file = m[2], m[1]
 		} else {
 			continue

@@ -3,13 +3,13 @@ package config
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // fieldPath is the path of a value in a job. It is only formatted when needed.
@@ -73,7 +73,7 @@ func (b *builder) expand(n *strict.Node, p *fieldPath) *strict.Node {
 			if !f.Removed {
 				f.Value = b.expand(f.Value, p.field(f.Name))
 			}
-			if strings.Contains(f.Name, "${") && variableRef.MatchString(f.Name) {
+			if strings.Contains(f.Name, "${") && variableRef().MatchString(f.Name) {
 				b.fail(f.At, p.field(f.Name).String(), "variables are expanded in values, not in names")
 				b.reported[f.At] = true
 			}
@@ -99,7 +99,7 @@ func (b *builder) expand(n *strict.Node, p *fieldPath) *strict.Node {
 	return n
 }
 
-var variableRef = regexp.MustCompile(`\$\{[a-z][a-z0-9_]{0,62}\}`)
+var variableRef = lazyregexp.New(`\$\{[a-z][a-z0-9_]{0,62}\}`)
 
 // expandString expands the variables in a string, and makes relative file:// URIs of artifacts absolute.
 func (b *builder) expandString(n *strict.Node, p *fieldPath) *strict.Node {
@@ -205,7 +205,7 @@ func nextReference(text string, at int) reference {
 			text[word]|0x20 >= 'a' && text[word]|0x20 <= 'z') {
 		word++
 	}
-	if name := text[i+2 : word]; variableName.MatchString(name) {
+	if name := text[i+2 : word]; variableName().MatchString(name) {
 		r.name, r.end = name, word
 	}
 	if word < len(text) && text[word] == '}' && word > i+2 {

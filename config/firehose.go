@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Firehose configures where all events are sent.
@@ -29,13 +29,13 @@ type Firehose struct {
 	Keep   int    `yaml:"keep" default:"40" help:"How many earlier files to keep. Beyond that, the oldest are deleted; 0 keeps all."`
 }
 
-var topicName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
+var topicName = lazyregexp.New(`^[A-Za-z0-9._-]{1,249}$`)
 
 // Kafka returns the brokers, as host:port, and the destination topic. ok is false for any other destination.
 func (f Firehose) Kafka() (brokers []string, topic string, ok bool) {
 	rest, ok := strings.CutPrefix(f.URL, "kafka://")
 	hosts, topic, _ := strings.Cut(rest, "/")
-	if !ok || !topicName.MatchString(topic) || topic == "." || topic == ".." {
+	if !ok || !topicName().MatchString(topic) || topic == "." || topic == ".." {
 		return nil, "", false
 	}
 	for _, h := range strings.Split(hosts, ",") {

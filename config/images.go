@@ -3,12 +3,12 @@ package config
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Images configures tasks in container images.
@@ -133,9 +133,9 @@ func (c *checker) checkImages(i Images) {
 // maxMirror leaves room for a team in the name of a repository, which may have 255 characters.
 const maxMirror = 120
 
-var mirrorPrefix = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*(:[0-9]+)?(/[a-z0-9]+(([._]|-+)[a-z0-9]+)*)+$`)
+var mirrorPrefix = lazyregexp.New(`^[a-z0-9][a-z0-9.-]*(:[0-9]+)?(/[a-z0-9]+(([._]|-+)[a-z0-9]+)*)+$`)
 
 func isMirrorPrefix(text string) bool {
-	return len(text) <= maxMirror && mirrorPrefix.MatchString(text) &&
+	return len(text) <= maxMirror && mirrorPrefix().MatchString(text) &&
 		strings.HasPrefix(text, api.ImageRegistry(text)+"/")
 }

@@ -90,7 +90,7 @@ func (c *checker) checkMarathon(s *Server) {
 			"marathon.merge.url", "is not a URL: write it as http://marathon.example.com:8080") // may have a password
 	}
 	for _, name := range [][2]string{{"framework", m.DNS.Framework}, {"domain", m.DNS.Domain}} {
-		c.require(domainName.MatchString(name[1]), "marathon.dns."+name[0],
+		c.require(domainName().MatchString(name[1]), "marathon.dns."+name[0],
 			"%q is not a DNS name in lower case", name[1])
 	}
 	for _, server := range strict.Split(m.DNS.Fallback) {

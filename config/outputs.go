@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Outputs configures where files of ended tasks are uploaded to.
@@ -24,7 +24,7 @@ type Outputs struct {
 	Size        api.Bytes    `yaml:"size" default:"20GiB" help:"How many bytes one task may upload. Files beyond that are left out, and its message says so."`
 }
 
-var bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+var bucketName = lazyregexp.New(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 
 // Store returns the base URL of uploaded objects, and whether it is an S3 bucket. It returns nil if no store is
 // configured.
@@ -47,7 +47,7 @@ func (o Outputs) Store() (base *url.URL, isS3 bool, err error) {
 	default:
 		return nil, false, fmt.Errorf("%q is not a store: write it as s3://bucket/prefix or https://host/path", o.URL)
 	}
-	if !bucketName.MatchString(u.Host) {
+	if !bucketName().MatchString(u.Host) {
 		return nil, true, fmt.Errorf("%q does not name a bucket: write it as s3://bucket/prefix", o.URL)
 	}
 	base = &url.URL{Scheme: "https", Host: "s3." + o.Region + ".amazonaws.com"}

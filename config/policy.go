@@ -3,11 +3,11 @@ package config
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Jobs restricts the users that jobs run as, and where their code comes from.
@@ -23,9 +23,9 @@ type UserRule struct {
 	Users []string
 }
 
-var userTemplate = regexp.MustCompile(`^([A-Za-z0-9_.]|\{team\}|\{stage\})([A-Za-z0-9_.-]|\{team\}|\{stage\})*$`)
+var userTemplate = lazyregexp.New(`^([A-Za-z0-9_.]|\{team\}|\{stage\})([A-Za-z0-9_.-]|\{team\}|\{stage\})*$`)
 
-var userWithGroup = regexp.MustCompile(`^[0-9]{1,10}:[0-9]{1,10}$`)
+var userWithGroup = lazyregexp.New(`^[0-9]{1,10}:[0-9]{1,10}$`)
 
 // UserRules parses Users. In a validated configuration there is no error.
 func (j Jobs) UserRules() (rules []UserRule, err error) {
@@ -39,7 +39,7 @@ func (j Jobs) UserRules() (rules []UserRule, err error) {
 		}
 		rule := UserRule{Jobs: jobs, Users: strings.Split(users, "+")}
 		for _, user := range rule.Users {
-			if !userTemplate.MatchString(user) && !userWithGroup.MatchString(user) {
+			if !userTemplate().MatchString(user) && !userWithGroup().MatchString(user) {
 				return nil, fmt.Errorf(
 					"%q in %q is not a user: write a name or an ID, such as shop, {team}-{stage} or 2001", user, text)
 			}
@@ -56,7 +56,7 @@ type SourceRule struct {
 	Path string
 }
 
-var sourceHost = regexp.MustCompile(`^((\*\.)?[a-z0-9]([a-z0-9._-]*[a-z0-9])?|\[[0-9a-f:]+\])(:[0-9]+)?$`)
+var sourceHost = lazyregexp.New(`^((\*\.)?[a-z0-9]([a-z0-9._-]*[a-z0-9])?|\[[0-9a-f:]+\])(:[0-9]+)?$`)
 
 // SourceRules parses Registries or ArtifactHosts. In a validated configuration there is no error.
 func SourceRules(setting string) (rules []SourceRule, err error) {
@@ -70,7 +70,7 @@ func SourceRules(setting string) (rules []SourceRule, err error) {
 		}
 		host, prefix, _ := strings.Cut(source, "/")
 		rule.Host, rule.Path = strings.ToLower(host), strings.Trim(prefix, "/")
-		if !sourceHost.MatchString(rule.Host) || strings.Contains(rule.Path, "*") {
+		if !sourceHost().MatchString(rule.Host) || strings.Contains(rule.Path, "*") {
 			return nil, fmt.Errorf("%q is not a host with an optional path: write it without a scheme, "+
 				"as example.com, *.example.com or example.com:8443/releases", text)
 		}

@@ -119,12 +119,12 @@ func (p Pool) validate(doc *strict.Node) (problems []strict.Problem) {
 	}
 	const letters = "1 to 63 lower-case letters, digits and inner hyphens"
 	team, name, _ := strings.Cut(p.Name, "/")
-	check(stageName.MatchString(team) && stageName.MatchString(name), "pool",
+	check(stageName().MatchString(team) && stageName().MatchString(name), "pool",
 		"%q is not a pool: write it as team/name, each "+letters, strict.Shorten(p.Name))
 	check(p.Slots >= 1 && p.Slots <= api.MaxItems, "slots", "must be from 1 to %d", api.MaxItems)
 	check(len(p.Stages) <= maxStages, "stages", "has %d entries: at most %d are allowed", len(p.Stages), maxStages)
 	for _, stage := range p.Stages[:min(len(p.Stages), maxStages)] {
-		check(stageName.MatchString(stage), "stages", "%q must be "+letters, strict.Shorten(stage))
+		check(stageName().MatchString(stage), "stages", "%q must be "+letters, strict.Shorten(stage))
 	}
 	return problems
 }

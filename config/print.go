@@ -3,10 +3,11 @@ package config
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Print writes s as YAML, with the origin of each value.
@@ -54,7 +55,7 @@ func (s Server) Print(w io.Writer, o Origins) error {
 	return nil
 }
 
-var plainScalar = regexp.MustCompile(`^[A-Za-z0-9/][A-Za-z0-9_./:@,-]*$`)
+var plainScalar = lazyregexp.New(`^[A-Za-z0-9/][A-Za-z0-9_./:@,-]*$`)
 
 // formatYAML formats a value as YAML.
 func formatYAML(s setting, text string) string {
@@ -62,7 +63,7 @@ func formatYAML(s setting, text string) string {
 		return "{}"
 	}
 	if s.kind() != "string" ||
-		plainScalar.MatchString(text) && !strings.HasSuffix(text, ":") && !strings.EqualFold(text, "null") {
+		plainScalar().MatchString(text) && !strings.HasSuffix(text, ":") && !strings.EqualFold(text, "null") {
 		return text
 	}
 	return strconv.Quote(text)

@@ -2,12 +2,12 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Error lists all problems of a file or a configuration.
@@ -143,11 +143,11 @@ func (f file) excerpt(path string, at strict.Position) string {
 
 var (
 	// fieldKey matches the name of a field in a line of YAML or JSON.
-	fieldKey = regexp.MustCompile(`([A-Za-z_][A-Za-z0-9_.-]*)["']?\s*:\s+`)
+	fieldKey = lazyregexp.New(`([A-Za-z_][A-Za-z0-9_.-]*)["']?\s*:\s+`)
 	// secretPath matches the path of a job's secret, or of a field that may have its value by mistake.
-	secretPath       = regexp.MustCompile(`(^|\.)secrets[.\[]`)
-	secretOptionPath = regexp.MustCompile(`\.(file|mode|on_change)$`)
-	fieldName        = regexp.MustCompile(`^["']?[A-Za-z0-9_. -]+["']?:( |$)`)
+	secretPath       = lazyregexp.New(`(^|\.)secrets[.\[]`)
+	secretOptionPath = lazyregexp.New(`\.(file|mode|on_change)$`)
+	fieldName        = lazyregexp.New(`^["']?[A-Za-z0-9_. -]+["']?:( |$)`)
 )
 
 // maskLine returns a line with its secrets masked, and the new position of column in it, from 0. Errors end up in build
@@ -156,9 +156,9 @@ func maskLine(path, line string, column int) ([]rune, int) {
 	runes := []rune(line)
 	at := min(max(column-1, 0), len(runes))
 	before, after := maskFields(string(runes[:at])), maskFields(string(runes))
-	if value := string(runes[at:]); secretPath.MatchString(path) && !secretOptionPath.MatchString(path) &&
+	if value := string(runes[at:]); secretPath().MatchString(path) && !secretOptionPath().MatchString(path) &&
 		!strings.ContainsAny(value, "#/") {
-		after = before + fieldName.FindString(value) + secret.Hidden
+		after = before + fieldName().FindString(value) + secret.Hidden
 	}
 	masked := []rune(after)
 	return masked, min(len([]rune(before)), len(masked))
@@ -168,7 +168,7 @@ func maskLine(path, line string, column int) ([]rune, int) {
 func maskFields(line string) string {
 	var b strings.Builder
 	done := 0
-	for _, m := range fieldKey.FindAllStringSubmatchIndex(line, -1) {
+	for _, m := range fieldKey().FindAllStringSubmatchIndex(line, -1) {
 		if value := m[1]; value >= done && value < len(line) && secret.IsSensitive(line[m[2]:m[3]]) {
 			b.WriteString(secret.MaskText(line[done:value]) + secret.Hidden)
 			done = value + valueLength(line[value:], strings.Contains(line[:value], "{"))

@@ -3,12 +3,12 @@ package config
 import (
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // This file distinguishes job files from the YAML of other tools. A field name alone proves nothing: pipelines have
@@ -28,15 +28,15 @@ var (
 	jobFields = slices.Concat(jobFileFieldNames, strict.Names(reflect.TypeFor[api.Spec](), "json"))
 	jobKinds  = []api.Kind{api.KindService, api.KindBatch, api.KindCron, api.KindWorkflow}
 	// qualifiedName matches team/name and team/stage/name, also with variables.
-	qualifiedName = regexp.MustCompile(`^[\w${}-]+(/[\w.${}-]+){1,2}$`)
+	qualifiedName = lazyregexp.New(`^[\w${}-]+(/[\w.${}-]+){1,2}$`)
 	// anyKey matches every file that is worth parsing.
-	anyKey = regexp.MustCompile(`(job|jobs|include|extends|kind|pool|slots)["']?\s*:`)
+	anyKey = lazyregexp.New(`(job|jobs|include|extends|kind|pool|slots)["']?\s*:`)
 	// jobLine matches the lines that identify a job file which cannot be parsed.
-	jobLine = regexp.MustCompile(`(?m)^job\s*:[ \t]*["']?[\w$\[]|(^pool|^[ \t]*- job|^\{\s*job|"job")\s*:\s*["']?[\w${}-]+/|` +
+	jobLine = lazyregexp.New(`(?m)^job\s*:[ \t]*["']?[\w$\[]|(^pool|^[ \t]*- job|^\{\s*job|"job")\s*:\s*["']?[\w${}-]+/|` +
 		`^kind\s*:\s*["']?(service|batch|cron|workflow)["']?\s*(#|$)`)
 	// referenceLines matches an include or extends in such a file, and yamlPath the paths in it.
-	referenceLines = regexp.MustCompile(`(?m)^(include|extends)\s*:.*(\n[ \t-].*)*`)
-	yamlPath       = regexp.MustCompile(`[\w./-]+\.ya?ml`)
+	referenceLines = lazyregexp.New(`(?m)^(include|extends)\s*:.*(\n[ \t-].*)*`)
+	yamlPath       = lazyregexp.New(`[\w./-]+\.ya?ml`)
 )
 
 func hasAny(doc *strict.Node, names ...string) bool {
@@ -90,7 +90,7 @@ func (r *recognizer) classify(path string, known bool) fileRole {
 	if len(data) > maxFile {
 		return r.roleOfText(path, data[:4<<10], known)
 	}
-	if text, err := strict.ToUTF8(data); err == nil && !known && !anyKey.Match(text) {
+	if text, err := strict.ToUTF8(data); err == nil && !known && !anyKey().Match(text) {
 		return roleForeign
 	}
 	src, readErr := r.read(path)
@@ -109,10 +109,10 @@ func (r *recognizer) classify(path string, known bool) fileRole {
 
 // roleOfText returns the role of a file that cannot be parsed.
 func (r *recognizer) roleOfText(path string, text []byte, known bool) fileRole {
-	if known || jobLine.Match(text) {
+	if known || jobLine().Match(text) {
 		return roleJobs
 	}
-	for _, target := range yamlPath.FindAll(referenceLines.Find(text), 100) {
+	for _, target := range yamlPath().FindAll(referenceLines().Find(text), 100) {
 		if role, _ := r.roleOfTarget(path, string(target)); role != roleForeign {
 			return roleJobs
 		}
@@ -132,7 +132,7 @@ func (r *recognizer) roleOfDocument(path string, doc *strict.Node) fileRole {
 		return roleJobs
 	case !hasKind(doc):
 		return roleForeign
-	case hasAny(doc, "job", "jobs"), qualifiedName.MatchString(textOf(doc, "name")):
+	case hasAny(doc, "job", "jobs"), qualifiedName().MatchString(textOf(doc, "name")):
 		return roleJobs
 	case onlyJobFields:
 		return roleTemplate
@@ -148,7 +148,7 @@ func hasKind(doc *strict.Node) bool {
 
 func namesJob(doc *strict.Node) bool {
 	name := textOf(doc, "job")
-	return qualifiedName.MatchString(name) || name != "" && hasAny(doc, "kind", "command", "tasks", "extends")
+	return qualifiedName().MatchString(name) || name != "" && hasAny(doc, "kind", "command", "tasks", "extends")
 }
 
 func namesPool(doc *strict.Node) bool {
@@ -160,7 +160,7 @@ func namesPool(doc *strict.Node) bool {
 	}
 	// One of the two is missing or misspelled.
 	return len(doc.Fields) <= 3 && slices.ContainsFunc(doc.Fields, func(f strict.Field) bool {
-		return qualifiedName.MatchString(f.Value.Text) && strict.Nearest(f.Name, []string{"pool", "name"}) != ""
+		return qualifiedName().MatchString(f.Value.Text) && strict.Nearest(f.Name, []string{"pool", "name"}) != ""
 	})
 }
 

@@ -2,13 +2,13 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Render writes j as a self-contained job file that Load reads back as the same spec. Unresolved
@@ -103,13 +103,13 @@ func (w *yamlWriter) indent(depth int) { w.WriteString(strings.Repeat("  ", dept
 // word, a path or a shell variable, and amounts with a unit. nonString matches words that some versions read as another
 // type.
 var (
-	plainText = regexp.MustCompile(`^([A-Za-z/$]|\.+/)[ -~]*$`)
-	amount    = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?(ms|s|m|h|%|[KMGT]?i?B)([0-9]+(ms|s|m|h))*$`)
-	nonString = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off|true|false|null)$`)
+	plainText = lazyregexp.New(`^([A-Za-z/$]|\.+/)[ -~]*$`)
+	amount    = lazyregexp.New(`^[0-9]+(\.[0-9]+)?(ms|s|m|h|%|[KMGT]?i?B)([0-9]+(ms|s|m|h))*$`)
+	nonString = lazyregexp.New(`(?i)^(y|n|yes|no|on|off|true|false|null)$`)
 )
 
 func isPlainScalar(s string) bool {
-	return amount.MatchString(s) || plainText.MatchString(s) && !nonString.MatchString(s) &&
+	return amount().MatchString(s) || plainText().MatchString(s) && !nonString().MatchString(s) &&
 		!strings.Contains(s, ": ") && !strings.Contains(s, " #") && !strings.HasSuffix(s, ":") &&
 		!strings.HasSuffix(s, " ")
 }

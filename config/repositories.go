@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Repositories configures the Git repositories whose jobs are deployed.
@@ -43,13 +43,13 @@ type Repository struct {
 const defaultPollInterval = api.Duration(time.Minute)
 
 var (
-	repositoryName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	repositoryName = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 	// scpLike is the short form of an SSH URL: git@host:path.
-	scpLike = regexp.MustCompile(`^[A-Za-z0-9._-]+@[A-Za-z0-9][A-Za-z0-9.-]*:[^:/ ][^ ]*$`)
+	scpLike = lazyregexp.New(`^[A-Za-z0-9._-]+@[A-Za-z0-9][A-Za-z0-9.-]*:[^:/ ][^ ]*$`)
 	// gitRef matches names of branches and tags, except for names that Git rejects or would read as an option.
-	gitRef = regexp.MustCompile(`^[^-+./\s~^:?*\[\\\x00-\x1f\x7f][^\s~^:?*\[\\\x00-\x1f\x7f]*$`)
+	gitRef = lazyregexp.New(`^[^-+./\s~^:?*\[\\\x00-\x1f\x7f][^\s~^:?*\[\\\x00-\x1f\x7f]*$`)
 	// storedField is a field of a stored secret.
-	storedField = regexp.MustCompile(`^[a-z0-9-]+(/[a-z0-9-]+)?/[A-Za-z0-9._-]+#[A-Za-z0-9._:-]+$`)
+	storedField = lazyregexp.New(`^[a-z0-9-]+(/[a-z0-9-]+)?/[A-Za-z0-9._-]+#[A-Za-z0-9._:-]+$`)
 )
 
 // ReadRepositories reads the file with the Git repositories to follow, and returns them by name. Without a path, there
@@ -104,10 +104,10 @@ func (r *Repository) normalize(locations strict.Locations) (problems []strict.Pr
 			problems = append(problems, strict.Problem{Path: at, Message: fmt.Sprintf(format, args...), At: loc.Value})
 		}
 	}
-	check(repositoryName.MatchString(r.Name), "",
+	check(repositoryName().MatchString(r.Name), "",
 		"is not a name: it must be 1 to 63 lower-case letters, digits and inner hyphens")
 	r.checkURL(check)
-	check(r.Ref == "" || gitRef.MatchString(r.Ref) && !strings.Contains(r.Ref, "..") && !strings.Contains(r.Ref, "@{"),
+	check(r.Ref == "" || gitRef().MatchString(r.Ref) && !strings.Contains(r.Ref, "..") && !strings.Contains(r.Ref, "@{"),
 		"ref", "%q is not a branch or tag", r.Ref)
 	r.Directory = strings.Trim(path.Clean("/"+r.Directory), "/")
 	check(r.SetFile == "" || filepath.IsLocal(r.SetFile), "set_file", "%q must be a path below the directory",
@@ -115,10 +115,10 @@ func (r *Repository) normalize(locations strict.Locations) (problems []strict.Pr
 	check(len(r.Teams) > 0, "teams",
 		"is missing: list the teams whose jobs this repository may deploy, or \"*\" for all")
 	for _, team := range r.Teams {
-		check(team == api.AllTeams || repositoryName.MatchString(team), "teams", "%q is not a team", team)
+		check(team == api.AllTeams || repositoryName().MatchString(team), "teams", "%q is not a team", team)
 	}
 	for _, stage := range r.Stages {
-		check(repositoryName.MatchString(stage), "stages", "%q is not a stage", stage)
+		check(repositoryName().MatchString(stage), "stages", "%q is not a stage", stage)
 	}
 	if r.Every == 0 {
 		r.Every = defaultPollInterval
@@ -128,8 +128,8 @@ func (r *Repository) normalize(locations strict.Locations) (problems []strict.Pr
 	const badSource = "is neither a file, such as /etc/perigee/git-token, nor a field of a stored secret, " +
 		"such as shop/git#token"
 	// It may be the secret itself.
-	check(r.Login == "" || filepath.IsAbs(r.Login) || storedField.MatchString(r.Login), "credentials", badSource)
-	check(r.Push == "" || filepath.IsAbs(r.Push) || storedField.MatchString(r.Push), "push_secret", badSource)
+	check(r.Login == "" || filepath.IsAbs(r.Login) || storedField().MatchString(r.Login), "credentials", badSource)
+	check(r.Push == "" || filepath.IsAbs(r.Push) || storedField().MatchString(r.Push), "push_secret", badSource)
 	check(r.KnownHosts == "" || filepath.IsAbs(r.KnownHosts), "known_hosts", "%q must be an absolute path",
 		r.KnownHosts)
 	page, err := url.Parse(r.CommitURL)
@@ -147,7 +147,7 @@ func (r *Repository) checkURL(check func(bool, string, string, ...any)) {
 		hasCredentials = hasCredentials || u.Scheme != "ssh"
 	}
 	check(!hasCredentials, "url", "has credentials: put them into a file, and name it in credentials")
-	valid := scpLike.MatchString(r.URL) ||
+	valid := scpLike().MatchString(r.URL) ||
 		err == nil && (u.Scheme == "file" && u.Host == "" && filepath.IsAbs(u.Path) ||
 			slices.Contains([]string{"https", "http", "ssh"}, u.Scheme) && u.Hostname() != "" &&
 				!strings.HasPrefix(u.Hostname(), "-") && len(u.Path) > 1)

@@ -51,8 +51,8 @@ var maxEntries = map[string]int{
 var keyPatterns = map[string]string{
 	"env":        `^[A-Za-z_][A-Za-z0-9_]{0,254}$`,
 	"parameters": `^[a-z][a-z0-9_-]{0,62}$`,
-	"stages":     stageName.String(),
-	"variables":  variableName.String(),
+	"stages":     stageName().String(),
+	"variables":  variableName().String(),
 }
 
 // patterns has patterns for strings.

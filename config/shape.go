@@ -3,10 +3,10 @@ package config
 import (
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/internal/userregexp"
 )
 
@@ -49,8 +49,8 @@ var (
 )
 
 var (
-	stageName    = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	variableName = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
+	stageName    = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	variableName = lazyregexp.New(`^[a-z][a-z0-9_]{0,62}$`)
 )
 
 // shapeChecker checks the fields that only job files have, right after parsing.
@@ -199,7 +199,7 @@ func (c *shapeChecker) checkLayer(n *strict.Node, path string) {
 }
 
 func (c *shapeChecker) checkStage(f strict.Field, path string) {
-	if !stageName.MatchString(f.Name) {
+	if !stageName().MatchString(f.Name) {
 		c.fail(f.At, path, "%q must be 1 to 63 lower-case letters, digits and inner hyphens", strict.Shorten(f.Name))
 	}
 	if f.Value.Kind == strict.Null {

@@ -79,7 +79,7 @@ func (c *shapeChecker) checkVariables(n *strict.Node, path string) {
 		switch {
 		case slices.Contains(builtIns, f.Name):
 			c.fail(f.At, at, "%s is reserved, as are %s: choose another name", f.Name, strings.Join(builtIns, ", "))
-		case !variableName.MatchString(f.Name):
+		case !variableName().MatchString(f.Name):
 			c.fail(f.At, at, "%q is not a variable name: it must be a lower-case letter, "+
 				"then up to 62 lower-case letters, digits and _", strict.Shorten(f.Name))
 		}

@@ -3,11 +3,11 @@ package config
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // The YAML parser differs from job files in three ways. It rejects control characters, as the YAML specification does.
@@ -22,7 +22,7 @@ const (
 
 var (
 	maskedRunes = []rune{0x2028, 0x2029, 0xfeff, 0xfffe, 0xffff, '%'}
-	directive   = regexp.MustCompile(
+	directive   = lazyregexp.New(
 		`(?:\A|(?:\A|\n)\.\.\.(?:[ \t][^\n]*)?\n)(?:(?:[ \t]*|[ \t]*#[^\n]*|%[^\n]*)\n)*%YAML[ \t]+1\.[0-9]\b`)
 )
 
@@ -58,7 +58,7 @@ func mask(data []byte) ([]byte, *strict.SyntaxError) {
 		return text, syntaxErr // much faster than the regular expression
 	}
 	// The parser accepts only one version in %YAML, but reads all 1.x versions alike.
-	for _, d := range directive.FindAllIndex(text, -1) {
+	for _, d := range directive().FindAllIndex(text, -1) {
 		text[d[1]-1] = '1'
 	}
 	return text, syntaxErr

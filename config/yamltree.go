@@ -2,12 +2,12 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // treeBuilder converts a YAML document to a tree. Aliases share the node that they refer to, but each use
@@ -91,7 +91,7 @@ func (b *treeBuilder) checkSize(n *yaml.Node, size int) bool {
 var (
 	nulls   = []string{"", "~", "null", "Null", "NULL"}
 	bools   = []string{"true", "True", "TRUE", "false", "False", "FALSE"}
-	numbers = regexp.MustCompile(`^([-+]?(\.[0-9]+|[0-9][0-9_]*(\.[0-9]*)?)([eE][-+]?[0-9]+)?|0o[0-7]+|0x[0-9a-fA-F]+|[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN))$`)
+	numbers = lazyregexp.New(`^([-+]?(\.[0-9]+|[0-9][0-9_]*(\.[0-9]*)?)([eE][-+]?[0-9]+)?|0o[0-7]+|0x[0-9a-fA-F]+|[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN))$`)
 )
 
 func (b *treeBuilder) convertScalar(out *strict.Node, n *yaml.Node) {
@@ -104,7 +104,7 @@ func (b *treeBuilder) convertScalar(out *strict.Node, n *yaml.Node) {
 		out.Kind = strict.Null
 	case slices.Contains(bools, out.Text):
 		out.Kind = strict.Bool
-	case numbers.MatchString(out.Text):
+	case numbers().MatchString(out.Text):
 		out.Kind = strict.Number
 	default:
 		b.checkInvisible(n, out.Text)

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"math"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 var dockerAliases = map[string]string{
@@ -163,11 +163,11 @@ func parseDockerFlag(text string) (bool, error) {
 	return flag, nil
 }
 
-var dockerSize = regexp.MustCompile(`^(\d{1,12}(?:\.\d+)?) ?([kmg]?)i?b?$`)
+var dockerSize = lazyregexp.New(`^(\d{1,12}(?:\.\d+)?) ?([kmg]?)i?b?$`)
 
 // parseDockerSize parses a size such as 2g, and rounds it up to MiB.
 func parseDockerSize(text string) (api.Bytes, error) {
-	match := dockerSize.FindStringSubmatch(strings.ToLower(text))
+	match := dockerSize().FindStringSubmatch(strings.ToLower(text))
 	if match == nil {
 		return 0, errors.New("it is not a size such as 64m")
 	}

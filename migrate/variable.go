@@ -1,15 +1,15 @@
 package migrate
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // placeholder matches the results of Variable.
-var placeholder = regexp.MustCompile(`__var_([a-z][a-z0-9]*(?:_[a-z0-9]+)*)__`)
+var placeholder = lazyregexp.New(`__var_([a-z][a-z0-9]*(?:_[a-z0-9]+)*)__`)
 
 // Variable returns a placeholder for a variable, valid wherever a spec allows free text. The written job file has
 // ${name} in its place, and declares the variable.
@@ -22,7 +22,7 @@ func Variable(name string) string {
 
 // variablesIn returns the names of the variables whose placeholders occur in text.
 func variablesIn(text string) (names []string) {
-	for _, found := range placeholder.FindAllStringSubmatch(text, -1) {
+	for _, found := range placeholder().FindAllStringSubmatch(text, -1) {
 		names = append(names, found[1])
 	}
 	slices.Sort(names)

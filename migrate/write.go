@@ -102,7 +102,7 @@ func Write(dir, from string, jobs []*Job) (unresolved int, err error) {
 		if err := os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o755); err != nil {
 			return 0, err
 		}
-		if err := os.WriteFile(filepath.Join(dir, name), placeholder.ReplaceAll([]byte(text), []byte("$${$1}")),
+		if err := os.WriteFile(filepath.Join(dir, name), placeholder().ReplaceAll([]byte(text), []byte("$${$1}")),
 			0o644); err != nil {
 			return 0, err
 		}

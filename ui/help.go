@@ -3,9 +3,9 @@ package ui
 import (
 	"cmp"
 	"html/template"
-	"regexp"
 
 	"github.com/perigee-sched/perigee/docs"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/ui/manual"
 )
 
@@ -25,9 +25,9 @@ func helpPath(template string) string {
 	return manual.Path + "/" + docs.Path(cmp.Or(helpPages[template], "ui"))
 }
 
-var manualMention = regexp.MustCompile(`(^|[ (])(docs/[a-z/-]+\.md(?:#[a-z0-9-]+)?)`)
+var manualMention = lazyregexp.New(`(^|[ (])(docs/[a-z/-]+\.md(?:#[a-z0-9-]+)?)`)
 
 // linkManual escapes a message, and links the pages of the manual that it mentions.
 func linkManual(message string) template.HTML {
-	return template.HTML(manualMention.ReplaceAllString(template.HTMLEscapeString(message), `$1<a href="/$2">$2</a>`))
+	return template.HTML(manualMention().ReplaceAllString(template.HTMLEscapeString(message), `$1<a href="/$2">$2</a>`))
 }

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 const taskRoute = "/ui/tasks/{task}"
@@ -55,7 +55,7 @@ func environmentOf(spec *api.Spec) (all []variable) {
 }
 
 // controlSequence matches control sequences for colours, which only the log page shows.
-var controlSequence = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
+var controlSequence = lazyregexp.New(`\x1b\[[0-9;?]*[A-Za-z]`)
 
 // tailTimeout is how long a page waits for the agent that has the last lines.
 const tailTimeout = time.Second
@@ -101,7 +101,7 @@ func (v *visit) tail(ctx context.Context, task, stream string) (lines []string, 
 		if err != nil {
 			return lines, err
 		}
-		lines = append(lines, controlSequence.ReplaceAllString(line.Line, ""))
+		lines = append(lines, controlSequence().ReplaceAllString(line.Line, ""))
 	}
 }
 

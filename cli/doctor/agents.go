@@ -3,12 +3,12 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/daemon"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
@@ -105,7 +105,7 @@ func few(hosts []string) string {
 	return english.List(hosts, 10)
 }
 
-var containerID = regexp.MustCompile(` ?'?[0-9a-f]{8}-[0-9a-f-]{27}'?`) // a container ID, which differs between agents
+var containerID = lazyregexp.New(` ?'?[0-9a-f]{8}-[0-9a-f-]{27}'?`) // a container ID, which differs between agents
 
 func (d *doctor) diagnose(v mesos.ProbeResult) problem {
 	url, _ := d.downloadURL()
@@ -140,7 +140,7 @@ func (d *doctor) diagnose(v mesos.ProbeResult) problem {
 		return d.problemFromBits(v.Exit - exitBase)
 	}
 	return problem{
-		fmt.Sprintf("did not run a small task (%s, %s)", v.State, containerID.ReplaceAllString(v.Message, "")),
+		fmt.Sprintf("did not run a small task (%s, %s)", v.State, containerID().ReplaceAllString(v.Message, "")),
 		"see the agents' logs",
 	}
 }

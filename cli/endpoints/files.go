@@ -2,16 +2,17 @@ package endpoints
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
-var placeholder = regexp.MustCompile(`\{[^{}]*\}`)
+var placeholder = lazyregexp.New(`\{[^{}]*\}`)
 
 // CheckFile validates the placeholders in the name of a Writer's file.
 func CheckFile(name string) error {
-	for _, p := range placeholder.FindAllString(name, -1) {
+	for _, p := range placeholder().FindAllString(name, -1) {
 		if !slices.Contains([]string{"{team}", "{stage}", "{name}", "{port}"}, p) {
 			return fmt.Errorf("%s has %s: there are {team}, {stage}, {name} and {port}", name, p)
 		}
@@ -21,7 +22,7 @@ func CheckFile(name string) error {
 
 // files returns the files to write, with the services of each.
 func (w *Writer) files() map[string][]Service {
-	if !placeholder.MatchString(w.File) {
+	if !placeholder().MatchString(w.File) {
 		return map[string][]Service{w.File: w.services}
 	}
 	files := map[string][]Service{}

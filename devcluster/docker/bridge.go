@@ -4,8 +4,9 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"regexp"
 	"slices"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Bridge is this machine's address on an engine's default bridge, with the length of the subnet: 172.17.0.1/16.
@@ -26,12 +27,12 @@ func (b Bridge) Restrict(next http.Handler) http.Handler {
 }
 
 // userBridge matches the interfaces that Docker creates for user-defined bridge networks.
-var userBridge = regexp.MustCompile(`^br-[0-9a-f]{12}$`)
+var userBridge = lazyregexp.New(`^br-[0-9a-f]{12}$`)
 
 func isOnUserBridge(ip netip.Addr) bool {
 	interfaces, _ := net.Interfaces() // then there is none
 	return slices.ContainsFunc(interfaces, func(i net.Interface) bool {
-		if !userBridge.MatchString(i.Name) {
+		if !userBridge().MatchString(i.Name) {
 			return false
 		}
 		addrs, _ := i.Addrs()

@@ -10,11 +10,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // registry is a client that pulls one image. Like Mesos's fetcher, it sends its credentials with the first request and
@@ -126,7 +127,7 @@ func (r *registry) tokenURL(ctx context.Context, u *url.URL, rejected *http.Resp
 	return params["realm"] + "?scope=repository:" + strings.TrimPrefix(r.base.Path, "/v2/") + ":pull", nil
 }
 
-var challengeParam = regexp.MustCompile(`([a-z]+)="([^"]*)"`)
+var challengeParam = lazyregexp.New(`([a-z]+)="([^"]*)"`)
 
 // parseChallenge returns the parameters of a response's Bearer challenge.
 func parseChallenge(u *url.URL, resp *http.Response) (map[string]string, error) {
@@ -143,7 +144,7 @@ func parseChallenge(u *url.URL, resp *http.Response) (map[string]string, error) 
 		return nil, fmt.Errorf("Got unsupported auth-scheme: %s from %s", scheme, u)
 	}
 	params := map[string]string{}
-	for _, m := range challengeParam.FindAllStringSubmatch(rest, -1) {
+	for _, m := range challengeParam().FindAllStringSubmatch(rest, -1) {
 		params[m[1]] = m[2]
 	}
 	return params, nil

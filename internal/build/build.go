@@ -3,10 +3,11 @@ package build
 
 import (
 	"cmp"
-	"regexp"
 	"runtime/debug"
 	"strings"
 	"time"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // unknownVersion is the version of a build without Git. packaging/version prints the same.
@@ -27,7 +28,7 @@ func init() {
 }
 
 // pseudoVersion matches the version that Go gives to a commit without a tag.
-var pseudoVersion = regexp.MustCompile(`(\d{14})-([0-9a-f]{12})(\+dirty)?$`)
+var pseudoVersion = lazyregexp.New(`(\d{14})-([0-9a-f]{12})(\+dirty)?$`)
 
 // resolveVersion fills in the version, commit and date that the linker did not set from Go's build information.
 func resolveVersion(info *debug.BuildInfo, version, commit, date string) (string, string, string) {
@@ -39,7 +40,7 @@ func resolveVersion(info *debug.BuildInfo, version, commit, date string) (string
 	if module := info.Main.Version; version == unknownVersion && module != "" && module != "(devel)" {
 		version = strings.TrimSuffix(module, "+incompatible")
 	}
-	if parts := pseudoVersion.FindStringSubmatch(version); parts != nil {
+	if parts := pseudoVersion().FindStringSubmatch(version); parts != nil {
 		commit = cmp.Or(commit, parts[2])
 		if at, err := time.Parse("20060102150405", parts[1]); err == nil {
 			date = cmp.Or(date, at.Format(time.RFC3339))

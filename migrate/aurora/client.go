@@ -5,10 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // clientJob has the fields of a Job in a configuration file that Aurora's client converts for the scheduler.
@@ -142,7 +143,7 @@ type clientContainer struct {
 }
 
 // imageTemplate matches the template with which Aurora's client pins a tag. A deploy in Perigee does that anyway.
-var imageTemplate = regexp.MustCompile(`\{\{docker\.image\[([^]{}]+)\]\[([^]{}]+)\]\}\}`)
+var imageTemplate = lazyregexp.New(`\{\{docker\.image\[([^]{}]+)\]\[([^]{}]+)\]\}\}`)
 
 func (c clientContainer) toConfig() (containerConfig, error) {
 	if c.Docker != nil {
@@ -150,7 +151,7 @@ func (c clientContainer) toConfig() (containerConfig, error) {
 	}
 	var name string
 	if json.Unmarshal(c.Image, &name) == nil {
-		name = imageTemplate.ReplaceAllString(name, "$1:$2")
+		name = imageTemplate().ReplaceAllString(name, "$1:$2")
 		return containerConfig{Docker: &dockerContainer{name, c.Parameters}}, nil
 	}
 	m := new(mesosContainer)

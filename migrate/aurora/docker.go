@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -99,10 +99,10 @@ func (t *translator) setDockerNetwork(at, name string) error {
 	return nil
 }
 
-var publishedPort = regexp.MustCompile(`^(?:(?:0\.0\.0\.0:)?(\d{0,5}):)?(\d{1,5})(?:/tcp|/(udp))?$`)
+var publishedPort = lazyregexp.New(`^(?:(?:0\.0\.0\.0:)?(\d{0,5}):)?(\d{1,5})(?:/tcp|/(udp))?$`)
 
 func (t *translator) publishPort(text string) error {
-	s, match := t.Spec, publishedPort.FindStringSubmatch(text)
+	s, match := t.Spec, publishedPort().FindStringSubmatch(text)
 	if s.Network != api.NetworkBridge {
 		t.AddNote(migrate.Decide, "docker parameter publish", "%s is left out, because ports are published only in "+
 			"a bridge network, and Aurora's default is the agent's: add it to ports if the job needs it", text)

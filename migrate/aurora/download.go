@@ -13,7 +13,7 @@ import (
 // FILE.
 func parseDownload(line string) (a api.Artifact, ok bool) {
 	commands, ok := plainCommands(line)
-	if !ok || len(commands) == 0 || template.MatchString(line) || !parseFetchCommand(commands[0], &a) {
+	if !ok || len(commands) == 0 || template().MatchString(line) || !parseFetchCommand(commands[0], &a) {
 		return a, false
 	}
 	name := a.FileName()

@@ -3,12 +3,12 @@ package aurora
 import (
 	"cmp"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -106,12 +106,12 @@ func (t *translator) reportServiceSettings() {
 	}
 }
 
-var taskTemplate = regexp.MustCompile(`\{\{\s*(mesos|thermos|docker)\.[^{}]+\}\}`)
+var taskTemplate = lazyregexp.New(`\{\{\s*(mesos|thermos|docker)\.[^{}]+\}\}`)
 
 // reportTemplates adds a note for each of Aurora's templates that is left anywhere in the job.
 func (t *translator) reportTemplates() {
 	text, _ := json.Marshal(t.Spec) // writing the file reports the error
-	for _, found := range taskTemplate.FindAllString(string(text), -1) {
+	for _, found := range taskTemplate().FindAllString(string(text), -1) {
 		t.AddNote(migrate.Decide, found, "has no value: write one into the job file")
 	}
 }

@@ -2,7 +2,6 @@ package aurora
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -22,14 +22,14 @@ var utilities = strings.Fields(": [ awk cat cd chmod chown cp curl cut date echo
 	"true unzip virtualenv wget")
 
 // endlessLoop matches the usual ways to loop forever.
-var endlessLoop = regexp.MustCompile(`\bwhile\s+(true|:)\s*[;\n]`)
+var endlessLoop = lazyregexp.New(`\bwhile\s+(true|:)\s*[;\n]`)
 
 // maxDelay is the longest sleep, in seconds, that counts as a delay instead of keeping the task alive.
 const maxDelay = 59
 
 // isBrief reports whether a command line is known to end by itself.
 func isBrief(line string) bool {
-	script, err := syntax.NewParser().Parse(strings.NewReader(template.ReplaceAllString(line, "x")), "")
+	script, err := syntax.NewParser().Parse(strings.NewReader(template().ReplaceAllString(line, "x")), "")
 	if err != nil {
 		return false
 	}
@@ -163,7 +163,7 @@ func (t *translator) chooseMain(nodes []*node) *node {
 		func(n *node) bool { return n.mayLast() && t.servingPorts(n) > 0 },
 		func(n *node) bool { return n.Daemon },
 		func(n *node) bool { return t.servingPorts(n) > 1 },
-		func(n *node) bool { return endlessLoop.MatchString(n.Command) },
+		func(n *node) bool { return endlessLoop().MatchString(n.Command) },
 		func(n *node) bool { return len(n.after) == 0 },
 		func(n *node) bool { return len(portsIn(n.Command)) > 0 },
 	} {

@@ -3,23 +3,23 @@ package aurora
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
 // healthPort is the port that Thermos checks.
 const healthPort = "health"
 
-var portTemplate = regexp.MustCompile(`\{\{\s*thermos\.ports\[([^]{}]+)\]\s*\}\}`)
+var portTemplate = lazyregexp.New(`\{\{\s*thermos\.ports\[([^]{}]+)\]\s*\}\}`)
 
 // portsIn returns the ports that a command line names.
 func portsIn(command string) (names []string) {
-	for _, match := range portTemplate.FindAllStringSubmatch(command, -1) {
+	for _, match := range portTemplate().FindAllStringSubmatch(command, -1) {
 		names = append(names, match[1])
 	}
 	return names

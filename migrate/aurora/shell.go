@@ -9,20 +9,21 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
 // template matches a template that Aurora expands when a task starts: {{thermos.ports[http]}}.
-var template = regexp.MustCompile(`\{\{\s*([^{}]+?)\s*\}\}`)
+var template = lazyregexp.New(`\{\{\s*([^{}]+?)\s*\}\}`)
 
 // placeholder matches the stand-in for a template while the command line is parsed as shell syntax.
-var placeholder = regexp.MustCompile(`\$\{__([0-9]+)__\}`)
+var placeholder = lazyregexp.New(`\$\{__([0-9]+)__\}`)
 
 // translateCommand translates an Aurora command line for Perigee's shell, which is /bin/sh and not bash.
 func (t *translator) translateCommand(text string) string {
 	var values []string // replacement of each template
-	text = template.ReplaceAllStringFunc(text, func(found string) string {
-		value, known := t.templateValue(template.FindStringSubmatch(found)[1])
+	text = template().ReplaceAllStringFunc(text, func(found string) string {
+		value, known := t.templateValue(template().FindStringSubmatch(found)[1])
 		if !known {
 			return found
 		}
@@ -74,7 +75,7 @@ func (t *translator) templateValue(expr string) (string, bool) {
 func replacePlaceholders(text string, values []string) string {
 	var b strings.Builder
 	last := 0
-	for _, at := range placeholder.FindAllStringSubmatchIndex(text, -1) {
+	for _, at := range placeholder().FindAllStringSubmatchIndex(text, -1) {
 		n, _ := strconv.Atoi(text[at[2]:at[3]]) // digits
 		value := values[n]
 		if variable, ok := strings.CutPrefix(value, "$"); ok && at[1] < len(text) && isNameChar(text[at[1]]) {
@@ -103,7 +104,7 @@ var (
 	// bashCommands lists the builtins of bash that /bin/sh lacks, or that take other options there.
 	bashCommands = strings.Fields("alias bg bind builtin caller compgen complete coproc dirs disown enable fg hash " +
 		"help history jobs mapfile popd pushd read readarray shopt source suspend trap type ulimit")
-	bashVariable = regexp.MustCompile(`^(BASH\w*|S?RANDOM|SECONDS|EPOCH\w+|HOSTNAME|E?UID|GROUPS|(OS|HOST|MACH)TYPE|` +
+	bashVariable = lazyregexp.New(`^(BASH\w*|S?RANDOM|SECONDS|EPOCH\w+|HOSTNAME|E?UID|GROUPS|(OS|HOST|MACH)TYPE|` +
 		`PIPESTATUS|FUNCNAME|LINENO|SHLVL|SHELLOPTS|REPLY|_)$`)
 	// bashArguments matches the arguments that other builtins of /bin/sh understand differently.
 	bashArguments = map[string]*regexp.Regexp{
@@ -136,8 +137,8 @@ func (s *scriptAnalysis) visit(n syntax.Node) bool {
 		begin, end := int(n.Pos().Offset()), int(n.End().Offset())
 		s.multiline = s.multiline || strings.Contains(s.text[begin:end], "\n")
 		s.bash = s.bash || n.Dollar
-		s.unexpanded = s.unexpanded || n.Dollar && placeholder.MatchString(n.Value)
-		if placeholder.MatchString(n.Value) && !n.Dollar {
+		s.unexpanded = s.unexpanded || n.Dollar && placeholder().MatchString(n.Value)
+		if placeholder().MatchString(n.Value) && !n.Dollar {
 			s.quotes = append(s.quotes, [2]int{begin, end})
 		}
 	case *syntax.DblQuoted:
@@ -148,14 +149,14 @@ func (s *scriptAnalysis) visit(n syntax.Node) bool {
 			s.multiline = true
 			plain := n.Word.Lit() != "" && !strings.Contains(n.Word.Lit(), `\`)
 			s.unexpanded = s.unexpanded ||
-				!plain && placeholder.MatchString(s.text[n.Hdoc.Pos().Offset():n.Hdoc.End().Offset()])
+				!plain && placeholder().MatchString(s.text[n.Hdoc.Pos().Offset():n.Hdoc.End().Offset()])
 		}
 	case *syntax.CallExpr:
 		s.bash = s.bash || s.needsBash(n.Args) || slices.ContainsFunc(n.Args, hasBraceExpansion)
 	case *syntax.WordIter:
 		s.bash = s.bash || slices.ContainsFunc(n.Items, hasBraceExpansion)
 	case *syntax.ParamExp:
-		s.bash = s.bash || n.Param != nil && bashVariable.MatchString(n.Param.Value)
+		s.bash = s.bash || n.Param != nil && bashVariable().MatchString(n.Param.Value)
 	case *syntax.DeclClause:
 		s.bash = s.bash || n.Variant.Value != "export" && n.Variant.Value != "readonly" && n.Variant.Value != "local"
 	case *syntax.Word: // in /bin/sh, [^a] matches a
@@ -204,7 +205,7 @@ func (s *scriptAnalysis) unquotePlaceholders() string {
 		inside := text[at[0]+1 : at[1]-1]
 		var b strings.Builder
 		last := 0
-		for _, p := range placeholder.FindAllStringIndex(inside, -1) {
+		for _, p := range placeholder().FindAllStringIndex(inside, -1) {
 			if p[0] > last {
 				b.WriteString("'" + inside[last:p[0]] + "'")
 			}

@@ -1,10 +1,10 @@
 package compose
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // address is a place in a text at which the name of a service stands for a host.
@@ -27,28 +27,28 @@ func (a address) mapping(port int) api.PortMapping {
 
 var (
 	// Many services are named like their user or database, so the name alone is no evidence.
-	beforeHost = regexp.MustCompile(
+	beforeHost = lazyregexp.New(
 		`(?://|@|(?:host|server|source|addr|ur[il]|endpoint|node|broker)\w*["']?[=: ]+|-h ?)["']?$`)
-	afterHost  = regexp.MustCompile(`^(?:$|[^\w.:@-]|:\$)`)
-	portSuffix = regexp.MustCompile(`^:(\d{1,5})(?:$|[^\w@.])`)
-	scheme     = regexp.MustCompile(`([a-z][a-z0-9+]*)://$`)
+	afterHost  = lazyregexp.New(`^(?:$|[^\w.:@-]|:\$)`)
+	portSuffix = lazyregexp.New(`^:(\d{1,5})(?:$|[^\w@.])`)
+	scheme     = lazyregexp.New(`([a-z][a-z0-9+]*)://$`)
 )
 
 // addressAt returns the address whose host is text[start:end], if that is a host. The text is in lower case.
 func addressAt(text string, start, end int) (a address, ok bool) {
 	const context = 64 // in bytes; a limit keeps the time linear in the length of the text
 	before, after := text[max(0, start-context):start], text[end:min(len(text), end+context)]
-	if match := scheme.FindStringSubmatch(before); match != nil {
+	if match := scheme().FindStringSubmatch(before); match != nil {
 		a.scheme = match[1]
 	}
 	restOfLine, _, _ := strings.Cut(after, "\n")
 	a.nearUDP = strings.Contains(before[strings.LastIndexByte(before, '\n')+1:]+restOfLine, "udp")
 	a.hasVariablePort = strings.HasPrefix(after, ":$")
-	if match := portSuffix.FindStringSubmatch(after); match != nil {
+	if match := portSuffix().FindStringSubmatch(after); match != nil {
 		a.port = parsePort(match[1])
 		return a, true
 	}
-	return a, beforeHost.MatchString(before) && afterHost.MatchString(after)
+	return a, beforeHost().MatchString(before) && afterHost().MatchString(after)
 }
 
 // scannedText is a text with an index of the services that it names.
@@ -63,12 +63,12 @@ type scannedText struct {
 }
 
 // imageLine matches the lines of a copied file in which postgres:17 is an image, not an address.
-var imageLine = regexp.MustCompile(`(?m)^\s*(image:|FROM ).*$`)
+var imageLine = lazyregexp.New(`(?m)^\s*(image:|FROM ).*$`)
 
 func (t text) scan(hosts hostNames) *scannedText {
-	t.value = imageLine.ReplaceAllString(t.value, "")
+	t.value = imageLine().ReplaceAllString(t.value, "")
 	s, lower := &scannedText{text: t, addresses: map[string][]address{}}, strings.ToLower(t.value)
-	for _, span := range word.FindAllStringIndex(lower, -1) {
+	for _, span := range word().FindAllStringIndex(lower, -1) {
 		name := strings.TrimPrefix(lower[span[0]:span[1]], "-h") // as in mysql -hdb
 		if hosts[name] == nil {
 			continue
@@ -95,14 +95,14 @@ func (t text) scan(hosts hostNames) *scannedText {
 
 // Variables that have the name of a service by coincidence, as in POSTGRES_USER=app.
 var (
-	identityVariable = regexp.MustCompile(`(?i)user|pass|pwd|secret|name$|schema|role|mode$|env$|profile`)
-	databaseVariable = regexp.MustCompile(`(?i).(db|database)$`)
+	identityVariable = lazyregexp.New(`(?i)user|pass|pwd|secret|name$|schema|role|mode$|env$|profile`)
+	databaseVariable = lazyregexp.New(`(?i).(db|database)$`)
 )
 
 func (t text) argumentSet() map[string]bool {
 	value := t.value
 	if t.isVariable() {
-		if _, value, _ = strings.Cut(value, "="); identityVariable.MatchString(t.variableName()) {
+		if _, value, _ = strings.Cut(value, "="); identityVariable().MatchString(t.variableName()) {
 			return nil
 		}
 	} else if !t.isCommand() && t.at != "healthcheck.test" {
@@ -119,7 +119,7 @@ func (t text) variableName() string { return strings.TrimPrefix(t.at, "environme
 
 // hasArgument reports whether one of the arguments may be the name of a service.
 func (t *scannedText) hasArgument(n hostName) bool {
-	namesDatabase := t.isVariable() && databaseVariable.MatchString(t.variableName())
+	namesDatabase := t.isVariable() && databaseVariable().MatchString(t.variableName())
 	return t.arguments[n.name] && (!namesDatabase || knownServers[n.service.imageName()].port != 0)
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -49,14 +49,14 @@ func (s *service) setResources() {
 }
 
 // heapOption matches the options with which Java and Node.js size their heap. Those of Node.js are in MiB.
-var heapOption = regexp.MustCompile(
+var heapOption = lazyregexp.New(
 	`(?:-Xm[xs]|-XX:MaxHeapSize=)(\d{1,12})([kKmMgG]?)\b|--max[-_]old[-_]space[-_]size[= ](\d{1,7})\b`)
 
 // heapSize returns the largest heap that the command or a variable asks for, or 0.
 func (s *service) heapSize() (size api.Bytes) {
 	units := map[string]float64{"": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30}
 	words := slices.Concat(s.config.Entrypoint, s.config.Command, s.config.Environment.ToMapping().Values())
-	for _, match := range heapOption.FindAllStringSubmatch(strings.Join(words, " "), -1) {
+	for _, match := range heapOption().FindAllStringSubmatch(strings.Join(words, " "), -1) {
 		digits, unit := match[1], strings.ToLower(match[2])
 		if digits == "" {
 			digits, unit = match[3], "m"
@@ -131,12 +131,12 @@ func (s *service) avoidOverlap() {
 	}
 }
 
-var nodeConstraint = regexp.MustCompile(`^\s*node\.(?:hostname|labels\.([^\s=!]+))\s*(==|!=)\s*(.*?)\s*$`)
+var nodeConstraint = lazyregexp.New(`^\s*node\.(?:hostname|labels\.([^\s=!]+))\s*(==|!=)\s*(.*?)\s*$`)
 
 func (s *service) setPlacement(p types.Placement) {
 	spec := s.Spec
 	for i, text := range p.Constraints {
-		at, match := fmt.Sprintf("deploy.placement.constraints[%d]", i), nodeConstraint.FindStringSubmatch(text)
+		at, match := fmt.Sprintf("deploy.placement.constraints[%d]", i), nodeConstraint().FindStringSubmatch(text)
 		if match == nil {
 			s.AddNote(migrate.Missing, at, "`%s` is left out: write `constraints` with the agents' attributes", text)
 			continue

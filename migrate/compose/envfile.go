@@ -9,7 +9,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -52,11 +52,11 @@ func parseRaw(r io.Reader, name string, into map[string]string, lookup func(stri
 	return err
 }
 
-var envFileError = regexp.MustCompile(`^failed to read (.*?): (line \d+)?`)
+var envFileError = lazyregexp.New(`^failed to read (.*?): (line \d+)?`)
 
 // withoutValues rewrites compose-go's error for a file with variables, which may quote a password.
 func withoutValues(err error) error {
-	match := envFileError.FindStringSubmatch(fmt.Sprint(err))
+	match := envFileError().FindStringSubmatch(fmt.Sprint(err))
 	if match == nil {
 		return err
 	}

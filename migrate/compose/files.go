@@ -11,7 +11,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -60,13 +60,13 @@ func (s *service) addProjectMount(at string, v types.ServiceVolumeConfig) (addFi
 }
 
 var (
-	fileName      = regexp.MustCompile(`.\.[A-Za-z]\w*$|^\.(env|ht\w+|\w+rc|pgpass|\w*config)$`)
-	directoryName = regexp.MustCompile(`\.(d|\w*data)$|^\.config$`)
+	fileName      = lazyregexp.New(`.\.[A-Za-z]\w*$|^\.(env|ht\w+|\w+rc|pgpass|\w*config)$`)
+	directoryName = lazyregexp.New(`\.(d|\w*data)$|^\.config$`)
 )
 
 // looksLikeFile guesses whether a missing path was meant to be a file, such as app.ini, unlike .pgdata or conf.d.
 func looksLikeFile(name string) bool {
-	return fileName.MatchString(path.Base(name)) && !directoryName.MatchString(path.Base(name))
+	return fileName().MatchString(path.Base(name)) && !directoryName().MatchString(path.Base(name))
 }
 
 // readFiles returns a file of the project, or those in a directory, by their paths in the container. It follows no

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -164,7 +165,7 @@ func (f *mesosFile) toCompose(name string) (c types.ServiceConfig, err error) {
 		c.Hostname = cmp.Or(m.Hostname, m.ContainerName)
 	}
 	for variable, value := range m.Environment {
-		if !vaultReference.MatchString(value) {
+		if !vaultReference().MatchString(value) {
 			migrate.Put((*map[string]*string)(&c.Environment), variable, &value)
 		}
 	}
@@ -250,7 +251,7 @@ func (m *mesosService) deployConfig() (*types.DeployConfig, error) {
 	return c, nil
 }
 
-var vaultReference = regexp.MustCompile(`^vault://(.+):([^:]+)$`)
+var vaultReference = lazyregexp.New(`^vault://(.+):([^:]+)$`)
 
 // addExtensions translates what Compose cannot express.
 func (s *service) addExtensions(m mesosService) {
@@ -279,7 +280,7 @@ func (s *service) addExtensions(m mesosService) {
 	s.texts = append(s.texts, text{"command", strings.Join(append([]string{m.Command}, m.Arguments...), " ")})
 	for _, name := range slices.Sorted(maps.Keys(m.Environment)) {
 		at := "environment." + name
-		if match := vaultReference.FindStringSubmatch(m.Environment[name]); match != nil && s.try(at, func() {
+		if match := vaultReference().FindStringSubmatch(m.Environment[name]); match != nil && s.try(at, func() {
 			migrate.Put(&spec.Secrets, name, api.Secret{From: "vault:" + match[1] + "#" + match[2]})
 		}) {
 			s.AddNote(migrate.Decide, at, "the job must be allowed to read it from Vault: see docs/users/secrets.md")

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -150,8 +150,8 @@ func reportPortConflicts(services []*service) {
 }
 
 var (
-	loopback   = regexp.MustCompile(`\b(localhost|127\.0\.0\.1)\b|\[::1\]`)
-	dockerHost = regexp.MustCompile(`\b(host\.docker\.internal|172\.17\.0\.1)\b`)
+	loopback   = lazyregexp.New(`\b(localhost|127\.0\.0\.1)\b|\[::1\]`)
+	dockerHost = lazyregexp.New(`\b(host\.docker\.internal|172\.17\.0\.1)\b`)
 )
 
 // reportHostCalls asks about calls to the machine on which Compose ran, since each task may now have another one.
@@ -160,8 +160,8 @@ func (s *service) reportHostCalls(services int) {
 		"jobs that must share a machine"
 	usesHost, callsLoopback := s.config.NetworkMode == "host", false
 	for _, t := range s.texts {
-		callsLoopback = callsLoopback || t.at != "healthcheck.test" && loopback.MatchString(t.value)
-		if name := dockerHost.FindString(t.value); name != "" {
+		callsLoopback = callsLoopback || t.at != "healthcheck.test" && loopback().MatchString(t.value)
+		if name := dockerHost().FindString(t.value); name != "" {
 			s.AddNote(migrate.Decide, t.at, "`%s` is at best the task's own agent, "+remedy, name)
 		}
 	}

@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -9,19 +8,20 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // setting is two consecutive words of a text, such as a variable, an option or a key, and its value.
 type setting struct{ key, value string }
 
 var (
-	word     = regexp.MustCompile(`[\w.-]+`)
-	hostWord = regexp.MustCompile(`(?i)host(name)?s?|server$|addr(ess)?|ur[il]$|endpoint|^-h$`)
-	portWord = regexp.MustCompile(`(?i)port(_?number)?|^-p$`)
+	word     = lazyregexp.New(`[\w.-]+`)
+	hostWord = lazyregexp.New(`(?i)host(name)?s?|server$|addr(ess)?|ur[il]$|endpoint|^-h$`)
+	portWord = lazyregexp.New(`(?i)port(_?number)?|^-p$`)
 )
 
 func (t text) settings() (all []setting) {
-	words := word.FindAllString(t.value, -1)
+	words := word().FindAllString(t.value, -1)
 	for i := 1; i < len(words); i++ {
 		all = append(all, setting{words[i-1], words[i]})
 	}
@@ -34,13 +34,13 @@ func (t text) isCommand() bool { return t.at == "command" || t.at == "entrypoint
 
 // stem returns what the keys of a host and of its port have in common: "db" for DB_HOST and --db-port.
 func stem(key string) string {
-	key = hostWord.ReplaceAllString(portWord.ReplaceAllString(key, ""), "")
-	return notInNames.ReplaceAllString(strings.ToLower(key), "")
+	key = hostWord().ReplaceAllString(portWord().ReplaceAllString(key, ""), "")
+	return notInNames().ReplaceAllString(strings.ToLower(key), "")
 }
 
 // port returns the port that the setting sets, or 0.
 func (s setting) port() int {
-	if !portWord.MatchString(s.key) {
+	if !portWord().MatchString(s.key) {
 		return 0
 	}
 	return parsePort(s.value)
@@ -88,7 +88,7 @@ func (s *service) pairedPorts(t *scannedText, host string) (ports []int, isCerta
 				}
 			}
 		}
-		if len(found) == 0 && t.isVariable() && (i == 0 || hostWord.MatchString(all[0].key)) {
+		if len(found) == 0 && t.isVariable() && (i == 0 || hostWord().MatchString(all[0].key)) {
 			found = s.variablePorts(stem(all[0].key))
 		}
 		ports, isCertain = append(ports, found...), isCertain || len(found) > 0 && stem(h.key) != ""
@@ -97,16 +97,16 @@ func (s *service) pairedPorts(t *scannedText, host string) (ports []int, isCerta
 }
 
 var (
-	wildcardAddress = regexp.MustCompile(`(?:0\.0\.0\.0|\[::\]):(\d{1,5})\b`)
-	localAddress    = regexp.MustCompile(`(?:localhost|127\.0\.0\.1):(\d{1,5})\b`)
-	localHost       = regexp.MustCompile(`^(localhost|[\d.]+|-.*)$`)
+	wildcardAddress = lazyregexp.New(`(?:0\.0\.0\.0|\[::\]):(\d{1,5})\b`)
+	localAddress    = lazyregexp.New(`(?:localhost|127\.0\.0\.1):(\d{1,5})\b`)
+	localHost       = lazyregexp.New(`^(localhost|[\d.]+|-.*)$`)
 )
 
 // ownPorts returns the ports in options such as --port 7000, except those that belong to another host.
 func (t text) ownPorts() (ports []int) {
 	all := t.settings()
 	if slices.ContainsFunc(all, func(h setting) bool {
-		return hostWord.MatchString(h.key) && stem(h.key) == "" && !localHost.MatchString(h.value)
+		return hostWord().MatchString(h.key) && stem(h.key) == "" && !localHost().MatchString(h.value)
 	}) {
 		return nil
 	}
@@ -141,9 +141,9 @@ func (s *service) knownPorts() []api.PortMapping {
 		case t.at == "healthcheck.test":
 			address, others = localAddress, append(others, t.ownPorts()...)
 		case usual != 0 && !t.isVariable() && !strings.HasPrefix(t.at, "labels."): // the server's configuration file
-			others = append(others, text{value: comment.ReplaceAllString(t.value, "")}.ownPorts()...)
+			others = append(others, text{value: comment().ReplaceAllString(t.value, "")}.ownPorts()...)
 		}
-		for _, match := range address.FindAllStringSubmatch(t.value, -1) {
+		for _, match := range address().FindAllStringSubmatch(t.value, -1) {
 			others = append(others, parsePort(match[1]))
 		}
 	}
@@ -157,7 +157,7 @@ func (s *service) knownPorts() []api.PortMapping {
 	return all
 }
 
-var comment = regexp.MustCompile(`#.*`)
+var comment = lazyregexp.New(`#.*`)
 
 // tcpPorts skips zeros.
 func tcpPorts(numbers []int) (ports []api.PortMapping) {

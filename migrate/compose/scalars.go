@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -79,7 +79,7 @@ func (p *project) scan(content []byte) (values []unquoted, refs references) {
 	}
 }
 
-var anchor = regexp.MustCompile(`^&\S+\s+`)
+var anchor = lazyregexp.New(`^&\S+\s+`)
 
 // quote quotes a value in the lines of its file, and reports whether it has found it. Encoding the file again would
 // change the line numbers in errors.
@@ -88,7 +88,7 @@ func (u unquoted) quote(lines []string) bool {
 		return false
 	}
 	line := lines[u.Line-1]
-	rest := anchor.ReplaceAllString(string([]rune(line)[u.Column-1:]), "")
+	rest := anchor().ReplaceAllString(string([]rune(line)[u.Column-1:]), "")
 	if after, ok := strings.CutPrefix(rest, u.Value); ok {
 		lines[u.Line-1] = line[:len(line)-len(rest)] + `"` + u.Value + `"` + after
 		return true

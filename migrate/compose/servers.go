@@ -2,10 +2,11 @@ package compose
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // server has what Compose files seldom say about a common server, because its image and its clients know it.
@@ -49,11 +50,11 @@ func (s *service) imageName() string {
 }
 
 // serverCommand matches a command line that is empty, has only options, or starts one of knownServers.
-var serverCommand = regexp.MustCompile(`^(-|$)|(^|[;&\n]|-\w*c |exec |\.sh )\s*(\S*/)?(postgres|mysqld(_safe)?|` +
+var serverCommand = lazyregexp.New(`^(-|$)|(^|[;&\n]|-\w*c |exec |\.sh )\s*(\S*/)?(postgres|mysqld(_safe)?|` +
 	`mariadbd|mongod|cassandra|couchdb|influxd|neo4j|memcached|elasticsearch|opensearch|minio|(\w+-)?server)(\s|$)`)
 
 // clientCommand matches a command line with one of the clients in the images of knownServers.
-var clientCommand = regexp.MustCompile(
+var clientCommand = lazyregexp.New(
 	`(^|[\s/;&|])(psql|pg_\w+|mysql(dump|admin)?|mongo(sh|dump|restore|import)|\w+-cli|cqlsh|mc)(\s|$)`)
 
 func (s *service) commandLine() string {
@@ -62,15 +63,15 @@ func (s *service) commandLine() string {
 
 // isKnownServer reports whether the service evidently runs one of knownServers. A script of its own may run anything.
 func (s *service) isKnownServer() bool {
-	return knownServers[s.imageName()].port != 0 && serverCommand.MatchString(s.commandLine())
+	return knownServers[s.imageName()].port != 0 && serverCommand().MatchString(s.commandLine())
 }
 
 // isKnownClient reports whether the service has the image of one of knownServers only for a client, such as psql.
 func (s *service) isKnownClient() bool {
-	return knownServers[s.imageName()].port != 0 && !s.isKnownServer() && clientCommand.MatchString(s.commandLine())
+	return knownServers[s.imageName()].port != 0 && !s.isKnownServer() && clientCommand().MatchString(s.commandLine())
 }
 
-var majorVersion = regexp.MustCompile(`:(\d+)`)
+var majorVersion = lazyregexp.New(`:(\d+)`)
 
 // dataDirectory returns where a known server keeps its data, or "" if that is not known, and whether the image declares
 // that very directory as a volume.
@@ -85,7 +86,7 @@ func (s *service) dataDirectory() (dir string, isDeclared bool) {
 	own := s.dataOptionValue()
 	if dir == postgresData {
 		dir = path.Dir(postgresData)
-		if match := majorVersion.FindStringSubmatch(image); match != nil {
+		if match := majorVersion().FindStringSubmatch(image); match != nil {
 			if version, _ := strconv.Atoi(match[1]); version < firstVersionWithParentVolume {
 				dir = postgresData
 			}
@@ -108,27 +109,27 @@ func (s *service) dataDirectory() (dir string, isDeclared bool) {
 }
 
 // dataOption matches the options with which knownServers take their data directory. Its group is the directory.
-var dataOption = regexp.MustCompile(`(?:^|\s)(?:(?:--dir|--datadir|--dbpath|-D)[ =]+|(?:--)?data[_-]directory=)` +
+var dataOption = lazyregexp.New(`(?:^|\s)(?:(?:--dir|--datadir|--dbpath|-D)[ =]+|(?:--)?data[_-]directory=)` +
 	`["']?([^\s"';&]+)`)
 
 // dataOptionValue returns the data directory on the command line, or "". The last option counts.
 func (s *service) dataOptionValue() (dir string) {
-	for _, match := range dataOption.FindAllStringSubmatch(s.commandLine(), -1) {
+	for _, match := range dataOption().FindAllStringSubmatch(s.commandLine(), -1) {
 		dir = match[1]
 	}
 	return dir
 }
 
 var (
-	commandSeparator = regexp.MustCompile(`&&|[;\n]`)
+	commandSeparator = lazyregexp.New(`&&|[;\n]`)
 	// oneOffCommand matches the usual commands that prepare a database or an application, and then exit.
-	oneOffCommand = regexp.MustCompile(`(^|[\s/])((db:)?(migrate|seed)(:\w+)?|db:(create|setup|prepare)|loaddata|` +
+	oneOffCommand = lazyregexp.New(`(^|[\s/])((db:)?(migrate|seed)(:\w+)?|db:(create|setup|prepare)|loaddata|` +
 		`collectstatic|createsuperuser|(alembic|db) upgrade|pytest)(\s|$)|(^|[\s/])(migrate|seed)\.\w+$`)
-	longOption = regexp.MustCompile(`--[\w-]+[ =][^\s-]\S*`) // with its value
+	longOption = lazyregexp.New(`--[\w-]+[ =][^\s-]\S*`) // with its value
 )
 
 // looksOneOff reports whether the last command of the service is one that usually exits.
 func (s *service) looksOneOff() bool {
-	commands := commandSeparator.Split(strings.TrimRight(s.commandLine(), "; \n"), -1)
-	return oneOffCommand.MatchString(longOption.ReplaceAllString(commands[len(commands)-1], ""))
+	commands := commandSeparator().Split(strings.TrimRight(s.commandLine(), "; \n"), -1)
+	return oneOffCommand().MatchString(longOption().ReplaceAllString(commands[len(commands)-1], ""))
 }

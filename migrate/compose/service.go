@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -37,11 +37,11 @@ type service struct {
 // text is a value in the job, and the field that it is from.
 type text struct{ at, value string }
 
-var notInNames = regexp.MustCompile(`[^a-z0-9]+`)
+var notInNames = lazyregexp.New(`[^a-z0-9]+`)
 
 // normalize converts a name to a segment of a job key. Capitals start no new word, since DNS ignores case.
 func normalize(name string) string {
-	return cmp.Or(migrate.NormalizeName(notInNames.ReplaceAllString(strings.ToLower(name), "-")), "unnamed")
+	return cmp.Or(migrate.NormalizeName(notInNames().ReplaceAllString(strings.ToLower(name), "-")), "unnamed")
 }
 
 func (p *project) newService(c types.ServiceConfig) *service {
@@ -169,13 +169,13 @@ func object(value any) map[string]any {
 	return m
 }
 
-var extensionField = regexp.MustCompile(`(^|\.)x-`)
+var extensionField = lazyregexp.New(`(^|\.)x-`)
 
 func (s *service) check(schema migrate.Schema, value any) {
 	encoded, _ := json.Marshal(value) // it was decoded from JSON
 	findings := schema.Check(encoded)
 	for i, f := range findings {
-		if f.Unknown && extensionField.MatchString(f.At) {
+		if f.Unknown && extensionField().MatchString(f.At) {
 			findings[i].Support, findings[i].Detail = migrate.NoEffect, "an extension; its anchors are expanded"
 		} else if f.Unknown && s.project.options.MesosCompose {
 			findings[i].Detail = "mesos-compose ignored it, and so does the import: check whether the job needs it"

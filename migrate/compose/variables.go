@@ -2,13 +2,13 @@ package compose
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -82,7 +82,7 @@ func (v *variables) secretIn(text string) string {
 }
 
 // commonValue matches values that occur in many texts by chance, such as that of TOKEN_MINUTES=30.
-var commonValue = regexp.MustCompile(`^(.{0,3}|\d{0,5}|(?i:true|false))$`)
+var commonValue = lazyregexp.New(`^(.{0,3}|\d{0,5}|(?i:true|false))$`)
 
 func (v *variables) remember(values map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -91,7 +91,7 @@ func (v *variables) remember(values map[string]string) {
 }
 
 func (v *variables) rememberValue(name, value string) {
-	if v.private[value] != "" || commonValue.MatchString(value) || !v.isPrivate(name, value) {
+	if v.private[value] != "" || commonValue().MatchString(value) || !v.isPrivate(name, value) {
 		return
 	}
 	v.private[value] = name

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -86,7 +86,7 @@ func isWithin(name, dir string) bool {
 }
 
 // notForData matches the paths at which a database has its scripts, settings, certificates and logs.
-var notForData = regexp.MustCompile(`^/etc/|^/var/log|initdb|/(conf|config|certs|plugins|logs|backups?)(/|$)`)
+var notForData = lazyregexp.New(`^/etc/|^/var/log|initdb|/(conf|config|certs|plugins|logs|backups?)(/|$)`)
 
 // addDataVolume keeps the data of a known database that the file gives no volume. Its image declares an anonymous one.
 func (s *service) addDataVolume() {
@@ -96,7 +96,7 @@ func (s *service) addDataVolume() {
 	}
 	var targets []string
 	for _, v := range s.config.Volumes {
-		if !v.ReadOnly && !looksLikeFile(v.Target) && !notForData.MatchString(v.Target) {
+		if !v.ReadOnly && !looksLikeFile(v.Target) && !notForData().MatchString(v.Target) {
 			targets = append(targets, v.Target)
 		}
 	}

@@ -2,19 +2,19 @@ package marathon
 
 import (
 	"path"
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
 var (
 	// dockerLogin matches the names that people give to the file with Docker's credentials.
-	dockerLogin = regexp.MustCompile(
+	dockerLogin = lazyregexp.New(
 		`^\.?docker[._-]?(cfg|config|auth|login|creds|credentials)?\.(tar\.gz|tgz|tar|zip)$|^\.dockercfg$`)
 	// mesosArchive matches compressed files that Mesos's fetcher unpacks.
-	mesosArchive = regexp.MustCompile(`\.(gz|tar\.bz2|tbz2|tar\.xz|txz)$`)
+	mesosArchive = lazyregexp.New(`\.(gz|tar\.bz2|tbz2|tar\.xz|txz)$`)
 )
 
 // addArtifacts reads lists of URIs, or of objects with a URI.
@@ -46,7 +46,7 @@ func (b *builder) artifactOf(uri, options value) api.Artifact {
 		a.Executable = nil
 	case a.Archive():
 		a.Unpack = new(false)
-	case unpack && mesosArchive.MatchString(a.FileName()):
+	case unpack && mesosArchive().MatchString(a.FileName()):
 		b.note(migrate.Missing, uri, "Perigee unpacks only .tar.gz, .tgz, .tar and .zip: unpack it in `setup`")
 	}
 	return a
@@ -60,7 +60,7 @@ func (b *builder) addArtifact(a api.Artifact, from value) {
 		}
 	}
 	switch scheme, _, _ := strings.Cut(a.URI, ":"); {
-	case b.isDocker() && dockerLogin.MatchString(a.FileName()):
+	case b.isDocker() && dockerLogin().MatchString(a.FileName()):
 		b.note(migrate.Decide, from, "%s looks like Docker's login, and is left out: %s", a.FileName(), loginAdvice)
 		return
 	case scheme == "file" && b.Spec.Image != "":

@@ -3,13 +3,13 @@ package marathon
 import (
 	"cmp"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -44,11 +44,11 @@ func (b *builder) note(u migrate.Urgency, about value, format string, args ...an
 }
 
 // clusterHost matches the names of Mesos-DNS and DC/OS.
-var clusterHost = regexp.MustCompile(`(?i)[\w.-]*\w\.(?:mesos|thisdcos\.directory)(?:$|[^\w.-]|\.(?:$|[^\w-]))`)
+var clusterHost = lazyregexp.New(`(?i)[\w.-]*\w\.(?:mesos|thisdcos\.directory)(?:$|[^\w.-]|\.(?:$|[^\w-]))`)
 
 // reportHostNames adds a note for each name in a definition that depends on the old scheduler.
 func (b *builder) reportHostNames(definition string) {
-	for _, found := range clusterHost.FindAllString(definition, -1) {
+	for _, found := range clusterHost().FindAllString(definition, -1) {
 		name := strings.ToLower(strings.TrimRightFunc(found, func(r rune) bool { return !unicode.IsLetter(r) }))
 		switch domain := strings.Replace(name, ".slave.mesos", ".mesos", 1); {
 		case slices.Contains([]string{"leader.mesos", "master.mesos", "slave.mesos"}, name): // Mesos's own

@@ -1,10 +1,10 @@
 package marathon
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -19,7 +19,7 @@ func (b *builder) setImage(image value, inDocker bool) {
 
 func (b *builder) imageName(image value) string {
 	name := strings.TrimSpace(image.text())
-	if name == "" || templateSyntax.MatchString(name) {
+	if name == "" || templateSyntax().MatchString(name) {
 		b.note(migrate.Decide, image, "is empty, or a placeholder: write the image, or a variable for the build to "+
 			"set (docs/users/templates.md)")
 	}
@@ -61,13 +61,13 @@ func programOf(words []string, image string) (line string, list []string) {
 	return "", migrate.LiteralArgs(words...)
 }
 
-var plainWord = regexp.MustCompile(`^[\w./:,@%+-]+$`)
+var plainWord = lazyregexp.New(`^[\w./:,@%+-]+$`)
 
 // shellLine quotes words for /bin/sh.
 func shellLine(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
-		if quoted[i] = word; !plainWord.MatchString(word) {
+		if quoted[i] = word; !plainWord().MatchString(word) {
 			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -98,12 +99,12 @@ func (b *builder) keepTogether(r rule) {
 }
 
 // javaClass matches the start of a union or an intersection of character classes, which RE2 reads as plain characters.
-var javaClass = regexp.MustCompile(`(^|[^\\])\[(\\.|[^]\\])*(&&|\[)`)
+var javaClass = lazyregexp.New(`(^|[^\\])\[(\\.|[^]\\])*(&&|\[)`)
 
 // pattern returns a quoted regular expression. If only Java understands it, the result does not validate.
 func (b *builder) pattern(r rule) string {
 	text := r.operand.text()
-	if javaClass.MatchString(text) {
+	if javaClass().MatchString(text) {
 		text = "(?java)" + text
 	}
 	if _, err := regexp.Compile(text); err != nil {

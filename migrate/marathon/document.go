@@ -7,11 +7,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // maxDocument is the maximum size of a file or a response, in bytes.
@@ -151,7 +151,7 @@ func blank(r rune) rune {
 }
 
 // templateSyntax matches the placeholders that builds fill in before they send a file.
-var templateSyntax = regexp.MustCompile(`\$\{|\$[A-Z]|\{\{|\{%|<%`)
+var templateSyntax = lazyregexp.New(`\$\{|\$[A-Z]|\{\{|\{%|<%`)
 
 const templateAdvice = "if this is a template, import the file that your build makes from it"
 
@@ -164,7 +164,7 @@ func syntaxAdvice(err *strict.SyntaxError, text []byte) string {
 		return ": " + splitAdvice
 	case len(start) == 0 || start[0] != '{' && start[0] != '[':
 		return ": the file must have a JSON object or list, as the scheduler's API takes or returns it"
-	case templateSyntax.Match(text):
+	case templateSyntax().Match(text):
 		return ": check the commas, quotes and brackets before it; " + templateAdvice
 	}
 	return ": check the commas, quotes and brackets before it"

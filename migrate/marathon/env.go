@@ -2,23 +2,23 @@ package marathon
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
 var (
-	portVariable   = regexp.MustCompile(`^PORT(_\w*)?$`)
-	notInVariables = regexp.MustCompile(`\W+`)
+	portVariable   = lazyregexp.New(`^PORT(_\w*)?$`)
+	notInVariables = lazyregexp.New(`\W+`)
 )
 
 func variableName(text string) string {
-	return strings.ToUpper(notInVariables.ReplaceAllString(text, "_"))
+	return strings.ToUpper(notInVariables().ReplaceAllString(text, "_"))
 }
 
 func (b *builder) unsetVariable(name string) {
@@ -59,9 +59,9 @@ func (b *builder) addVariable(name string, v value) {
 
 func (b *builder) addText(name, text string, from value) {
 	switch err := api.CheckVariable(name); {
-	case portVariable.MatchString(name) && api.FillTemplate(text, nil) == text: // templates have no escape
+	case portVariable().MatchString(name) && api.FillTemplate(text, nil) == text: // templates have no escape
 		b.setTemplate(name, text)
-	case portVariable.MatchString(name):
+	case portVariable().MatchString(name):
 		b.note(migrate.Missing, from, "is left out: `env_templates` would fill in the $(…) in its value")
 	case err != nil:
 		b.note(migrate.Missing, from, "is left out: %v", err)

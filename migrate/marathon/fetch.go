@@ -7,16 +7,16 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
 // listings are the calls that return all definitions: of Marathon, Metronome, Chronos 3 and Chronos 2.
 var listings = []string{"/v2/groups", "/v1/jobs", "/v1/scheduler/jobs", "/scheduler/jobs"}
 
-var apiPath = regexp.MustCompile(`/(v2/(apps|groups|pods)|v1/jobs|scheduler/jobs)(/|$)`)
+var apiPath = lazyregexp.New(`/(v2/(apps|groups|pods)|v1/jobs|scheduler/jobs)(/|$)`)
 
 // Fetch reads all definitions of a running Marathon, Metronome or Chronos. If the server's URL is that of an API call,
 // it reads only that. A user and password in the URL are for basic authentication.
@@ -36,7 +36,7 @@ func Fetch(ctx context.Context, server migrate.Server) (Document, error) {
 		server.Header, base.User = login.Header, nil
 	}
 	base.Fragment = ""
-	if apiPath.MatchString(base.Path) {
+	if apiPath().MatchString(base.Path) {
 		return get(ctx, &server, base)
 	}
 	base.Path = strings.TrimSuffix(strings.TrimRight(base.Path, "/"), "/ui") // as copied from a browser

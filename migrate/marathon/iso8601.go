@@ -3,21 +3,21 @@ package marathon
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
 var (
-	repetitionSyntax = regexp.MustCompile(`^R(\d*)/(.*)/(P.*)$`)
-	periodSyntax     = regexp.MustCompile(`^P(?:(\d+)Y)?(?:(\d+)M)?(?:(\d+)W)?(?:(\d+)D)?` +
+	repetitionSyntax = lazyregexp.New(`^R(\d*)/(.*)/(P.*)$`)
+	periodSyntax     = lazyregexp.New(`^P(?:(\d+)Y)?(?:(\d+)M)?(?:(\d+)W)?(?:(\d+)D)?` +
 		`(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)(?:\.0+)?S)?)?$`)
-	offsetZone = regexp.MustCompile(`^GMT([+-])(\d\d?):?(\d\d)?$`)
+	offsetZone = lazyregexp.New(`^GMT([+-])(\d\d?):?(\d\d)?$`)
 	// javaZones has common short IDs of Java that the IANA database lacks.
 	javaZones = map[string]string{
 		"PST": "America/Los_Angeles", "CST": "America/Chicago", "JST": "Asia/Tokyo", "IST": "Asia/Kolkata",
@@ -33,7 +33,7 @@ type period struct {
 
 // parsePeriod parses a duration of up to 100 years.
 func parsePeriod(text string) (period, bool) {
-	match := periodSyntax.FindStringSubmatch(strings.ToUpper(text))
+	match := periodSyntax().FindStringSubmatch(strings.ToUpper(text))
 	if match == nil {
 		return period{}, false
 	}
@@ -68,7 +68,7 @@ func parseStart(text string) (start time.Time, hasOffset, ok bool) {
 
 // loadZone returns nil for an unknown zone. A fixed offset has no name.
 func loadZone(name string) *time.Location {
-	if m := offsetZone.FindStringSubmatch(name); m != nil {
+	if m := offsetZone().FindStringSubmatch(name); m != nil {
 		offset, _ := time.ParseDuration(m[1] + m[2] + "h0" + m[3] + "m") // they are digits
 		return time.FixedZone("", int(offset.Seconds()))
 	}
@@ -82,7 +82,7 @@ func loadZone(name string) *time.Location {
 // isoSchedule translates a repeating interval such as R/2024-03-01T02:30:00Z/P1D.
 func (b *builder) isoSchedule(v, zone value) (api.Schedule, bool) {
 	const example = "R/START/PERIOD, such as R/2024-03-01T02:30:00Z/P1D, with a period from 1 second to 100 years"
-	match := repetitionSyntax.FindStringSubmatch(strings.TrimSpace(v.text()))
+	match := repetitionSyntax().FindStringSubmatch(strings.TrimSpace(v.text()))
 	if match == nil {
 		v.failType(example)
 		return api.Schedule{}, false

@@ -138,7 +138,7 @@ func (b *builder) addSidecarEnv(p *api.Sidecar, shared, container value) {
 
 // isExportable reports whether a command may set a variable. A shell cannot set one such as discovery.type.
 func isExportable(name string) bool {
-	return api.IsShellVariable(name) && (api.CheckVariable(name) == nil || portVariable.MatchString(name))
+	return api.IsShellVariable(name) && (api.CheckVariable(name) == nil || portVariable().MatchString(name))
 }
 
 func (b *builder) setScheduling(v value) {

@@ -129,7 +129,7 @@ func (im *importer) addService(v value, in group, schema migrate.Schema, transla
 		return
 	}
 	b := im.newBuilder("Marathon", id)
-	if isUnnamed || templateSyntax.MatchString(id) {
+	if isUnnamed || templateSyntax().MatchString(id) {
 		b.note(migrate.Decide, v.get("id"), "is missing, or a placeholder: correct `job`, the label `%s` and "+
 			"`MARATHON_APP_ID`", IDLabel)
 	}

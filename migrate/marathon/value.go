@@ -36,7 +36,7 @@ func (v value) failf(format string, args ...any) {
 }
 
 func (v value) failType(want string) {
-	if templateSyntax.MatchString(v.node.Text) {
+	if templateSyntax().MatchString(v.node.Text) {
 		want += "; " + templateAdvice
 	}
 	v.failf("is %s: write %s", v.node.Describe(), want)

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -23,7 +23,7 @@ type uri struct {
 const folderMark = " # placed as in Singularity"
 
 // otherArchive matches the archives that Mesos extracts, if Perigee does not.
-var otherArchive = regexp.MustCompile(`\.(tar\.bz2|tbz2|tar\.xz|txz|gz)$`)
+var otherArchive = lazyregexp.New(`\.(tar\.bz2|tbz2|tar\.xz|txz|gz)$`)
 
 func (t *translation) setArtifacts() {
 	for i, u := range t.URIs {
@@ -54,7 +54,7 @@ func (t *translation) addURI(at string, u uri) {
 	extract := !isFalse(u.Extract) && !isTrue(u.Executable) // as in Mesos's fetcher
 	if a.Archive() && !extract {
 		a.Unpack = new(false)
-	} else if extract && !a.Archive() && otherArchive.MatchString(a.FileName()) {
+	} else if extract && !a.Archive() && otherArchive().MatchString(a.FileName()) {
 		t.AddNote(migrate.Missing, at, "this format is not unpacked: use .tar.gz or .zip, "+
 			"or set extract to false and unpack it in the command")
 	}

@@ -2,11 +2,11 @@ package singularity
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -16,8 +16,8 @@ const enterApp = "if [ -d app ]; then cd app; fi; "
 
 var (
 	// plainWords matches a line in which a shell only splits words and fills in variables.
-	plainWords    = regexp.MustCompile(`^([\w ./:=@%+,\[\]-]|\$[A-Za-z_]|\$\{\w+\})*$`)
-	shellVariable = regexp.MustCompile(`\$(?:(\w+)|\{(\w+)\})`)
+	plainWords    = lazyregexp.New(`^([\w ./:=@%+,\[\]-]|\$[A-Za-z_]|\$\{\w+\})*$`)
+	shellVariable = lazyregexp.New(`\$(?:(\w+)|\{(\w+)\})`)
 )
 
 // setCommand sets the command, or the arguments of the image's entrypoint. Unless a deploy says otherwise, Singularity
@@ -65,10 +65,10 @@ func (t *translation) setExecutorCommand() {
 	s, e := t.Spec, &t.Executor
 	line := strings.TrimSpace(e.Command + " " + strings.Join(e.Arguments, " "))
 	switch entrypoint := t.docker.Entrypoint; {
-	case entrypoint != nil && *entrypoint != "" && (strings.Contains(line, "$") || !plainWords.MatchString(line)):
+	case entrypoint != nil && *entrypoint != "" && (strings.Contains(line, "$") || !plainWords().MatchString(line)):
 		s.Command, t.docker.Entrypoint = "exec "+ShellQuote(*entrypoint)+" "+line, nil
-	case t.Container.isDocker() && plainWords.MatchString(line):
-		s.Args = strings.Fields(shellVariable.ReplaceAllString(line, "$$($1$2)"))
+	case t.Container.isDocker() && plainWords().MatchString(line):
+		s.Args = strings.Fields(shellVariable().ReplaceAllString(line, "$$($1$2)"))
 		if strings.Contains(line, "$") {
 			t.AddNote(migrate.Changed, "executorData.cmd", "its variables must be set, and are not split into words")
 		}

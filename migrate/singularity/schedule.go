@@ -2,12 +2,12 @@ package singularity
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api/cron"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/migrate"
 )
 
@@ -19,9 +19,9 @@ const (
 var (
 	weekdays = strings.Fields("SUN MON TUE WED THU FRI SAT")
 	// cronWeekdays matches the weekdays that Singularity converts from cron's numbers. Quartz gets others unchanged.
-	cronWeekdays = regexp.MustCompile(`^0*[0-7]$|^[0-7]-[0-7]$|^([0-7],)+[0-7]?$`)
-	digits       = regexp.MustCompile(`[0-9]+`)
-	everySeconds = regexp.MustCompile(`^[*0]?/(1|2|3|4|5|6|10|12|15|20|30)( [*?]){5}$`)
+	cronWeekdays = lazyregexp.New(`^0*[0-7]$|^[0-7]-[0-7]$|^([0-7],)+[0-7]?$`)
+	digits       = lazyregexp.New(`[0-9]+`)
+	everySeconds = lazyregexp.New(`^[*0]?/(1|2|3|4|5|6|10|12|15|20|30)( [*?]){5}$`)
 )
 
 // cronExpr returns the schedule in five fields. It goes through Quartz's format, as Singularity does.
@@ -60,11 +60,11 @@ func toQuartz(j *migrate.Job, fields []string) []string {
 		fields[dayField] = "?"
 		j.AddNote(migrate.Ignored, "schedule", "with a weekday, Singularity ignores the day of the month")
 	}
-	if cronWeekdays.MatchString(days) {
-		fields[weekdayField] = digits.ReplaceAllStringFunc(strings.TrimSuffix(days, ","), func(day string) string {
+	if cronWeekdays().MatchString(days) {
+		fields[weekdayField] = digits().ReplaceAllStringFunc(strings.TrimSuffix(days, ","), func(day string) string {
 			return weekdays[(day[len(day)-1]-'0')%7]
 		})
-	} else if digits.MatchString(days) {
+	} else if digits().MatchString(days) {
 		j.AddNote(migrate.Changed, "schedule", "in the weekdays %s, 1 is Sunday, as in Singularity", days)
 	}
 	return fields[:yearField]
@@ -75,7 +75,7 @@ func fromQuartz(j *migrate.Job, fields []string) string {
 	if len(fields) > yearField && fields[yearField] != "*" {
 		return ""
 	}
-	if m := everySeconds.FindStringSubmatch(strings.Join(fields[:yearField], " ")); m != nil {
+	if m := everySeconds().FindStringSubmatch(strings.Join(fields[:yearField], " ")); m != nil {
 		return "@every " + m[1] + "s"
 	}
 	if second, err := strconv.Atoi(fields[secondField]); err != nil {

@@ -235,7 +235,7 @@ func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {
 func (s *common) apiEvent(c *caller, p engine.Published) api.Event {
 	e := cloudevent.ForReader(c.seesTask, s.Cluster, p.ID.String(), p.Event)
 	if p.Event.Type == "task.preempts" {
-		e.Data.Message = c.hideTasks(preempts, e.Data.Message)
+		e.Data.Message = c.hideTasks(preempts(), e.Data.Message)
 	}
 	e.Data.Message, e.Data.Reason = c.withoutPreemptor(e.Data.Message), c.withoutPreemptor(e.Data.Reason)
 	return e

@@ -21,7 +21,7 @@ const (
 
 func isPoolName(name string) bool {
 	team, short, _ := strings.Cut(name, "/")
-	return nameSegment.MatchString(team) && nameSegment.MatchString(short)
+	return nameSegment().MatchString(team) && nameSegment().MatchString(short)
 }
 
 // parsePool validates the settings of a pool. at is their location in the request.
@@ -37,7 +37,7 @@ func parsePool(at, name string, r api.PoolRequest) (core.SetPool, error) {
 		return op, invalidInput(at+".stages", n, "has %d stages: at most %d are allowed", n, maxPoolStages)
 	}
 	for i, stage := range *r.Stages {
-		if !nameSegment.MatchString(stage) {
+		if !nameSegment().MatchString(stage) {
 			return op, invalidInput(strict.Index(at+".stages", i), stage,
 				"is not a stage: it must be 1 to 63 lower-case letters, digits and inner hyphens")
 		}

@@ -34,7 +34,7 @@ func (in PlannedPools) pools() (map[string]*record.Pool, error) {
 		fields := strings.SplitN(settings, ":", 1+maxPoolStages)
 		slots, err := strconv.ParseUint(fields[0], 10, 32)
 		if err != nil || slices.ContainsFunc(append([]string{team, short}, fields[1:]...),
-			func(s string) bool { return !nameSegment.MatchString(s) }) {
+			func(s string) bool { return !nameSegment().MatchString(s) }) {
 			return nil, invalidInput("query.pool", text,
 				"is not a pool: write it as team/name=SLOTS, with :STAGE for each of up to %d stages", maxPoolStages)
 		}

@@ -51,7 +51,7 @@ func (*setSecretInput) read(ctx context.Context, body []byte) (*api.SecretReques
 // secretValues checks a request, and returns the values in it by field.
 func secretValues(p SecretPath, req *api.SecretRequest) (map[string][]byte, error) {
 	for _, part := range []string{p.Team, p.Name, cmp.Or(p.Stage, "prod")} {
-		if !nameSegment.MatchString(part) {
+		if !nameSegment().MatchString(part) {
 			return nil, invalidInput("path", part,
 				"%q is not a name: it must be 1 to 63 lower-case letters, digits and inner hyphens", part)
 		}

@@ -113,7 +113,7 @@ func tokenRecord(req *api.TokenRequest, now time.Time) (*record.Token, error) {
 	} else if _, err := access.ParseRole(req.Role); err != nil {
 		field("role", req.Role, err.Error())
 	}
-	if req.Team != access.AllTeams && !nameSegment.MatchString(req.Team) {
+	if req.Team != access.AllTeams && !nameSegment().MatchString(req.Team) {
 		field("team", req.Team, "must be a team's name, or * for all teams")
 	}
 	const maxStages = 32
@@ -121,7 +121,7 @@ func tokenRecord(req *api.TokenRequest, now time.Time) (*record.Token, error) {
 		field("stages", len(req.Stages), "are too many: name at most 32, or none for all")
 	}
 	for i, stage := range req.Stages {
-		if !nameSegment.MatchString(stage) {
+		if !nameSegment().MatchString(stage) {
 			field("stages", stage, "must be stages' names")
 		} else if slices.Contains(req.Stages[:i], stage) {
 			field("stages", stage, "is named twice")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/access"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -99,7 +100,7 @@ func (c *caller) mayOperate(team, jobs string) bool {
 // webhookGrant returns the grant that a webhook requires.
 func webhookGrant(team, jobs string) access.Grant {
 	g := access.Grant{Role: access.Operator, Team: team}
-	if stage := api.JobKey(jobs).Stage(); nameSegment.MatchString(stage) {
+	if stage := api.JobKey(jobs).Stage(); nameSegment().MatchString(stage) {
 		g.Stages = []string{stage} // the pattern matches no other stage
 	}
 	return g
@@ -173,12 +174,12 @@ func (c *caller) seesSeries(labels []*dto.LabelPair) bool {
 const taskName = `[a-z0-9][a-z0-9-]*/[a-z0-9][a-z0-9-]*/[a-z0-9][a-z0-9-]*/[0-9A-Za-z-]+`
 
 var (
-	preemptedBy = regexp.MustCompile(`(makes room for |preempted by )(` + taskName + `)`)
-	preempts    = regexp.MustCompile(`(: |, )(` + taskName + `)`)
+	preemptedBy = lazyregexp.New(`(makes room for |preempted by )(` + taskName + `)`)
+	preempts    = lazyregexp.New(`(: |, )(` + taskName + `)`)
 )
 
 // withoutPreemptor returns a stored message without the preempting task, if c may not see it.
-func (c *caller) withoutPreemptor(message string) string { return c.hideTasks(preemptedBy, message) }
+func (c *caller) withoutPreemptor(message string) string { return c.hideTasks(preemptedBy(), message) }
 
 // hideTasks hides the tasks that c may not see, whether they exist or not. pattern matches a prefix and a task.
 func (c *caller) hideTasks(pattern *regexp.Regexp, message string) string {
@@ -196,4 +197,4 @@ func (c *caller) hideTasks(pattern *regexp.Regexp, message string) string {
 // seesTask reports whether c may read an instance or a run, named team/stage/name/ID.
 func (c *caller) seesTask(name string) bool { return c.sees(path.Dir(name)) }
 
-var nameSegment = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+var nameSegment = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api/plain"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/scheduler/core"
 )
 
@@ -135,15 +135,15 @@ func withStartError(u core.Update, stderr string) core.Update {
 
 var (
 	// progressLine matches the lines that Mesos's fetcher and launch helper also write when they succeed.
-	progressLine = regexp.MustCompile(`^([IW]\d{4,8} |WARNING: |Marked '/'|Prepar(ing rootfs|ed mount)|` +
+	progressLine = lazyregexp.New(`^([IW]\d{4,8} |WARNING: |Marked '/'|Prepar(ing rootfs|ed mount)|` +
 		`Changing root to|Executing pre-exec|Overwriting environment)`)
 	// urlQuery may have the key for the executor's download, or the ticket for a registry's login.
-	urlQuery = regexp.MustCompile(`(://[^\s?]*)\?[^\s'"]*`)
+	urlQuery = lazyregexp.New(`(://[^\s?]*)\?[^\s'"]*`)
 )
 
 func errorLines(stderr string) (lines []string) {
 	for line := range strings.Lines(stderr) {
-		if line = strings.TrimSpace(line); line != "" && !progressLine.MatchString(line) {
+		if line = strings.TrimSpace(line); line != "" && !progressLine().MatchString(line) {
 			lines = append(lines, line)
 		}
 	}
@@ -152,7 +152,7 @@ func errorLines(stderr string) (lines []string) {
 
 // quoteEnd returns a text without secrets. Of a long one it keeps the end, where errors have their cause.
 func quoteEnd(text string) string {
-	text = plain.OneLine(secret.MaskText(urlQuery.ReplaceAllString(text, "$1")), maxStderr)
+	text = plain.OneLine(secret.MaskText(urlQuery().ReplaceAllString(text, "$1")), maxStderr)
 	if len(text) > maxQuote {
 		return "…" + strings.ToValidUTF8(text[len(text)-maxQuote:], "")
 	}

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // firstPortPlaceholder is replaced by Traefik's Mesos provider with the name of the task's first port.
@@ -30,7 +30,7 @@ const (
 	traefikServerScheme = "loadbalancer.server.scheme"
 )
 
-var traefikLabel = regexp.MustCompile(`(?i)^traefik\.(http|tcp|udp)\.(routers|services|middlewares)\.([^.]+)\.(.+)$`)
+var traefikLabel = lazyregexp.New(`(?i)^traefik\.(http|tcp|udp)\.(routers|services|middlewares)\.([^.]+)\.(.+)$`)
 
 // traefikObjects has the options of each object.
 type traefikObjects map[traefikObject]map[string]string
@@ -39,7 +39,7 @@ type traefikObjects map[traefikObject]map[string]string
 func parseTraefikLabels(labels map[string]string) (objects traefikObjects, others map[string]string) {
 	objects, others = traefikObjects{}, map[string]string{}
 	for name, value := range labels {
-		m := traefikLabel.FindStringSubmatch(name)
+		m := traefikLabel().FindStringSubmatch(name)
 		if m == nil {
 			others[name] = value
 			continue

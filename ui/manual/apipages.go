@@ -5,9 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 const (
@@ -132,11 +133,11 @@ func fieldType(s *schema, required bool) string {
 }
 
 // markup matches code spans, pages of the manual, and characters that descriptions mean literally.
-var markup = regexp.MustCompile("`[^`]*`" + `|\bdocs/[\w/-]+\.md(?:#[\w-]+)?|[*<\[\\]|\b_`)
+var markup = lazyregexp.New("`[^`]*`" + `|\bdocs/[\w/-]+\.md(?:#[\w-]+)?|[*<\[\\]|\b_`)
 
 // escape converts a description to Markdown for a page in apiDir. It keeps code spans, lists and paragraphs.
 func escape(description string) string {
-	return markup.ReplaceAllStringFunc(description, func(s string) string {
+	return markup().ReplaceAllStringFunc(description, func(s string) string {
 		if page, ok := strings.CutPrefix(s, "docs/"); ok {
 			return fmt.Sprintf("[%s](../../%[1]s)", page)
 		}

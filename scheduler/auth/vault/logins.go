@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"regexp"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Login is an AppRole, with which the tasks of a team log in to Vault.
@@ -25,7 +25,7 @@ func (Login) Format(f fmt.State, _ rune) { fmt.Fprint(f, secret.Hidden) }
 // Logins maps teams (shop) and stages (shop/prod) to their logins. A stage's login takes precedence.
 type Logins map[string]Login
 
-var loginNamePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(/[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$`)
+var loginNamePattern = lazyregexp.New(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(/[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$`)
 
 // ReadLogins reads a file with logins, in YAML or JSON. Errors do not quote it.
 func ReadLogins(path string) (Logins, error) {
@@ -42,7 +42,7 @@ func ReadLogins(path string) (Logins, error) {
 	}
 	for name, l := range all {
 		switch {
-		case !loginNamePattern.MatchString(name):
+		case !loginNamePattern().MatchString(name):
 			return nil, fmt.Errorf(
 				"%s: %q is neither a team nor a stage of one: write it as shop or shop/prod", path, name)
 		case l.RoleID == "" || l.SecretID == "":

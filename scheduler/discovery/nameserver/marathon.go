@@ -12,6 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/scheduler/discovery"
 )
 
@@ -204,11 +205,11 @@ func (s *Server) answerAppAddresses(m *dns.Msg, z appZone, name string) (isApp, 
 }
 
 // portsName captures the port, if there is one, the app and the protocol.
-var portsName = regexp.MustCompile(`^(?:_([^._]+)\.)?_([^_]+)\._(tcp|udp)$`)
+var portsName = lazyregexp.New(`^(?:_([^._]+)\.)?_([^_]+)\._(tcp|udp)$`)
 
 // answerAppPorts answers for the name of an app's ports.
 func (s *Server) answerAppPorts(m *dns.Msg, z appZone, name string) (isApp, exists bool) {
-	parts, q := portsName.FindStringSubmatch(name), m.Question[0]
+	parts, q := portsName().FindStringSubmatch(name), m.Question[0]
 	if parts == nil {
 		return false, false
 	}

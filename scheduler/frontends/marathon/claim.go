@@ -3,20 +3,20 @@ package marathon
 import (
 	"fmt"
 	"path"
-	"regexp"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	migrate "github.com/perigee-sched/perigee/migrate/marathon"
 )
 
 // validID accepts only one spelling of each ID, so that ownership cannot be evaded with .. or //.
-var validID = regexp.MustCompile(`^(/[a-z0-9]([a-z0-9.-]*[a-z0-9])?)+$`)
+var validID = lazyregexp.New(`^(/[a-z0-9]([a-z0-9.-]*[a-z0-9])?)+$`)
 
 // checkClaim returns why a job may not be listed as an app. ownerOf is nil if any job may be any app.
 func checkClaim(ownerOf func(id string) string, job, id string) error {
 	switch stage := path.Dir(job); {
-	case !validID.MatchString(id):
+	case !validID().MatchString(id):
 		return fmt.Errorf("%q is not an app's ID: write it as /shop/web, with a-z, 0-9, hyphens and dots", id)
 	case ownerOf != nil && ownerOf(id) != stage:
 		return fmt.Errorf("%s does not own app %s: an operator can put %[2]s=%[1]s first in marathon.apps", stage, id)
@@ -63,7 +63,7 @@ func CheckLabels(ownerOf func(id string) string, spec *api.Spec) (problems []api
 		if !ok || err == nil {
 			continue
 		}
-		if !validID.MatchString(id) || ownerOf(id) != "" && path.Dir(ownerOf(id)) != api.JobKey(spec.Job).Team() {
+		if !validID().MatchString(id) || ownerOf(id) != "" && path.Dir(ownerOf(id)) != api.JobKey(spec.Job).Team() {
 			problems = append(problems,
 				api.ProblemField{Location: strict.Join("labels", label), Value: value, Message: err.Error()})
 		}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -164,12 +164,12 @@ func (f *follower) scopesOf(jobs []config.Job, text string) []string {
 }
 
 // namesWithSlashes matches names of jobs, instances and secrets, and paths of files.
-var namesWithSlashes = regexp.MustCompile(`[\w.-]+(/[\w.-]+){2,}`)
+var namesWithSlashes = lazyregexp.New(`[\w.-]+(/[\w.-]+){2,}`)
 
 // scopesInText returns the scopes of the jobs that a message names. The API words its messages for the repository, so
 // they reveal nothing outside of its teams and stages.
 func (f *follower) scopesInText(text string) (scopes []string) {
-	for _, name := range namesWithSlashes.FindAllString(truncate(text), -1) {
+	for _, name := range namesWithSlashes().FindAllString(truncate(text), -1) {
 		parts := strings.SplitN(name, "/", 3)
 		isFile := path.Ext(name) == ".yaml" || path.Ext(name) == ".yml"
 		if scope := parts[0] + "/" + parts[1]; !isFile && f.isInScope(scope) {

@@ -2,12 +2,12 @@ package singularity
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/secret"
 	"github.com/perigee-sched/perigee/executor/process"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	migrate "github.com/perigee-sched/perigee/migrate/singularity"
 )
 
@@ -25,9 +25,9 @@ const setArgs = `eval "set -- $PARAM_ARGS"`
 
 var (
 	// opaque matches the parts of a line whose characters are no operators.
-	opaque = regexp.MustCompile(`(?s)'[^']*'|"(?:\\.|[^"\\])*"|\\.|\$\((?:[^()]|\([^()]*\))*\)|[<>]&`)
+	opaque = lazyregexp.New(`(?s)'[^']*'|"(?:\\.|[^"\\])*"|\\.|\$\((?:[^()]|\([^()]*\))*\)|[<>]&`)
 	// closedEnd matches a line after which further words would not be arguments.
-	closedEnd = regexp.MustCompile(`<<|(^|[\s;])#.*$|[;&|\\]$|` +
+	closedEnd = lazyregexp.New(`<<|(^|[\s;])#.*$|[;&|\\]$|` +
 		`(\)|[;&\n]\s*(done|fi|esac|}))([ \t<>][^;&|\n]*)?$|(^|[;&|\n])(\s*\w+=\S*)+$`)
 )
 
@@ -37,7 +37,7 @@ func acceptArguments(s *api.Spec) {
 	s.Parameters = nil
 	switch {
 	case s.Kind == api.KindService, s.Image == "" && line == "",
-		closedEnd.MatchString(opaque.ReplaceAllString(line, "x")):
+		closedEnd().MatchString(opaque().ReplaceAllString(line, "x")):
 		return
 	case line == "":
 		s.Args = append(s.Args, "$(PARAM_ARGS...)")

@@ -5,11 +5,11 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api/secret"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Credentials authenticate requests to the store.
@@ -30,7 +30,7 @@ func Static(c Credentials) Provider { return func() (Credentials, error) { retur
 func (c Credentials) Format(f fmt.State, _ rune) { fmt.Fprint(f, secret.Hidden) }
 
 // inlineComment matches a comment after a value or a profile. As in the AWS SDK, it needs white space before it.
-var inlineComment = regexp.MustCompile(`\s[#;].*`)
+var inlineComment = lazyregexp.New(`\s[#;].*`)
 
 // ReadKeys reads credentials for S3 from a file in the format of ~/.aws/credentials: those of the profile default,
 // or of the first one. Errors do not quote the file.
@@ -45,7 +45,7 @@ func ReadKeys(path string) (Credentials, error) {
 	}
 	wanted := true
 	for lines := bufio.NewScanner(bytes.NewReader(text)); lines.Scan(); {
-		line := strings.TrimSpace(inlineComment.ReplaceAllString(strings.TrimPrefix(lines.Text(), "\ufeff"), ""))
+		line := strings.TrimSpace(inlineComment().ReplaceAllString(strings.TrimPrefix(lines.Text(), "\ufeff"), ""))
 		if strings.HasPrefix(line, "[") {
 			wanted = c.Key == "" || line == "[default]"
 			if wanted {

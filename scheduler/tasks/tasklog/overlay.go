@@ -5,12 +5,12 @@ import (
 	"context"
 	"io"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/internal/execstream"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // Overlay is the sandbox of a task whose artifacts are mounted as an overlay. Its agent sees only the upper directory,
@@ -22,11 +22,11 @@ type Overlay struct {
 }
 
 // logPath matches the logs of a task and of its executor, which no artifact has.
-var logPath = regexp.MustCompile(`^(\.logs(/.*)?|(logs/([^/]+/)?)?std(out|err)(\.\d+)?)$`)
+var logPath = lazyregexp.New(`^(\.logs(/.*)?|(logs/([^/]+/)?)?std(out|err)(\.\d+)?)$`)
 
 // ask returns the executor's response about a file, or nil if the agent has the answer.
 func (o *Overlay) ask(ctx context.Context, file string, r execstream.FileRequest) (*execstream.FileResponse, error) {
-	if o.Executor == nil || logPath.MatchString(file) {
+	if o.Executor == nil || logPath().MatchString(file) {
 		return nil, nil
 	}
 	if err := o.CheckServed(file); err != nil {

@@ -16,13 +16,13 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/internal/libprocess"
 	"github.com/perigee-sched/perigee/internal/network"
 	"github.com/perigee-sched/perigee/internal/redirect"
@@ -104,7 +104,7 @@ func CleanPath(file string) (string, error) {
 	if strings.HasPrefix(file, ".docker/") { // it stays there if the pull fails
 		return "", newError(InvalidPath, "the path %q may have a registry login, which is not shown", file)
 	}
-	if sessionOutput.MatchString(file) {
+	if sessionOutput().MatchString(file) {
 		return "", newError(InvalidPath,
 			"the path %q belongs to a session of `perigee exec`, which only its user may see", file)
 	}
@@ -114,7 +114,7 @@ func CleanPath(file string) (string, error) {
 // sessionOutput matches the files to which an agent copies the output of `perigee exec`: containers/ID/stdout and
 // stderr, also through a link to containers. Executors unlink them, but not those of release 19a368b, and not if a
 // container logger creates them later. IDs come from rand.Text.
-var sessionOutput = regexp.MustCompile(`(^|/)[A-Z2-7]{26}/std(out|err)[^/]*$`)
+var sessionOutput = lazyregexp.New(`(^|/)[A-Z2-7]{26}/std(out|err)[^/]*$`)
 
 // CheckServed returns an error if a clean path is in a persistent volume. The agent would serve it to every viewer.
 func (b *Sandbox) CheckServed(file string) error {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"encoding/hex"
 	"log/slog"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 )
 
@@ -68,14 +68,14 @@ func (m *Mirror) Close() {
 // Contains reports whether the name of an image points into the mirror.
 func (m *Mirror) Contains(image string) bool { return registry.IsBelow(image, m.Prefix) }
 
-var pathComponent = regexp.MustCompile(`^[a-z0-9]+(([._]|-+)[a-z0-9]+)*$`)
+var pathComponent = lazyregexp.New(`^[a-z0-9]+(([._]|-+)[a-z0-9]+)*$`)
 
 // Repository returns the name of the repository with a job's copies.
 func (m *Mirror) Repository(job string) string {
 	switch team := api.JobKey(job).Team(); {
 	case team == "":
 		return m.Prefix + "/shared"
-	case pathComponent.MatchString(team):
+	case pathComponent().MatchString(team):
 		return m.Prefix + "/team-" + team
 	default:
 		return m.Prefix + "/hex-" + hex.EncodeToString([]byte(team))

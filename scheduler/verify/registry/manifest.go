@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // fetchImage reads and validates the image with a digest. If the digest names an index, it selects the image for the
@@ -111,7 +112,7 @@ func parseManifest(r *reference, d *remote.Descriptor) (*v1.Manifest, error) {
 		case !layer.MediaType.IsDistributable():
 			return nil, errorf("%s has files that are not in the registry (%s), where Mesos looks for them: "+
 				"build it from another base image", r, layer.MediaType)
-		case !layerType.MatchString(string(layer.MediaType)):
+		case !layerType().MatchString(string(layer.MediaType)):
 			return nil, errorf("%s has a layer of type %s, which agents cannot unpack: "+
 				"build it with tar layers that are plain, or compressed with gzip or zstd", r, layer.MediaType)
 		}
@@ -119,7 +120,7 @@ func parseManifest(r *reference, d *remote.Descriptor) (*v1.Manifest, error) {
 	return m, nil
 }
 
-var layerType = regexp.MustCompile(
+var layerType = lazyregexp.New(
 	`^application/vnd\.(oci\.image\.layer\.v1|docker\.image\.rootfs\.diff)\.tar([.+](gzip|zstd))?$`)
 
 // whyNotForMesos returns api.ImageConfig.NotForMesos for a manifest and its Content-Type.

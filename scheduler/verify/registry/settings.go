@@ -3,7 +3,6 @@ package registry
 import (
 	"encoding/json"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/api/strict"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // maxSettingsBytes limits the size of an image's settings. They are stored with each deploy, and sent to agents with
@@ -22,7 +22,7 @@ const maxSettingsBytes = 64 << 10
 const maxVolumes = 50
 
 // linuxSignal matches the names and numbers that Docker accepts as a STOPSIGNAL.
-var linuxSignal = regexp.MustCompile(`^(?i:[1-9]|[1-5][0-9]|6[0-4]|(SIG)?(` +
+var linuxSignal = lazyregexp.New(`^(?i:[1-9]|[1-5][0-9]|6[0-4]|(SIG)?(` +
 	`ABRT|ALRM|BUS|CHLD|CLD|CONT|FPE|HUP|ILL|INT|IO|IOT|KILL|PIPE|POLL|PROF|PWR|QUIT|SEGV|STKFLT|STOP|SYS|TERM|TRAP|` +
 	`TSTP|TTIN|TTOU|URG|USR1|USR2|VTALRM|WINCH|XCPU|XFSZ|RTMIN(\+([1-9]|1[0-5]))?|RTMAX(-([1-9]|1[0-4]))?))$`)
 
@@ -34,7 +34,7 @@ var executorVariables = strings.Fields(`MESOS_AGENT_ENDPOINT MESOS_CHECKPOINT ME
 
 // imageSettings returns the settings with which the executor starts tasks.
 func imageSettings(r *reference, cfg v1.Config) (*api.ImageConfig, error) {
-	if cfg.StopSignal != "" && !linuxSignal.MatchString(cfg.StopSignal) {
+	if cfg.StopSignal != "" && !linuxSignal().MatchString(cfg.StopSignal) {
 		return nil, errorf("%s has STOPSIGNAL %q, which is not a signal: write one such as SIGQUIT in the Dockerfile",
 			r, strict.Shorten(cfg.StopSignal))
 	}

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -24,6 +23,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
 // key is a signer's public key.
@@ -47,7 +47,7 @@ func readKeys(file string) (keys []*key, err error) {
 		return nil, err
 	}
 	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil) // concatenated files have one each
-	blocks := pemBlock.FindAll(text, -1)
+	blocks := pemBlock().FindAll(text, -1)
 	if blocks == nil {
 		blocks = [][]byte{text}
 	}
@@ -61,7 +61,7 @@ func readKeys(file string) (keys []*key, err error) {
 	return keys, nil
 }
 
-var pemBlock = regexp.MustCompile(`(?s)-----BEGIN.*?(-----END.*?-----|$)`)
+var pemBlock = lazyregexp.New(`(?s)-----BEGIN.*?(-----END.*?-----|$)`)
 
 func parseKey(file string, text []byte) (*key, error) {
 	k := &key{name: strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))}

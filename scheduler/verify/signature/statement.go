@@ -4,13 +4,13 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/lazyregexp"
 	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 )
 
@@ -119,11 +119,11 @@ func formatAnnotations(all map[string]any) string {
 	return strings.Join(texts, ", ")
 }
 
-var commitPattern = regexp.MustCompile(`(?i)\b(?:commit|revision|sha|githash)[\s:=]+([0-9a-f]{7,64})\b`)
+var commitPattern = lazyregexp.New(`(?i)\b(?:commit|revision|sha|githash)[\s:=]+([0-9a-f]{7,64})\b`)
 
 // commitIn returns the commit that a signer has named.
 func commitIn(note string) string {
-	if m := commitPattern.FindStringSubmatch(note); m != nil {
+	if m := commitPattern().FindStringSubmatch(note); m != nil {
 		return m[1]
 	}
 	return ""
