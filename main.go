@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/cli"
+	_ "github.com/perigee-sched/perigee/internal/startheap"
 )
 
 func main() {

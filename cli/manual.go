@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -52,6 +53,16 @@ var manualPages = map[string][]string{
 	"docs/users/workflows.md":     {"workflow", "pool"},
 }
 
+var pagesByCommand = sync.OnceValue(func() map[string]string {
+	pages := map[string]string{}
+	for page, commands := range manualPages {
+		for _, command := range commands {
+			pages[command] = page
+		}
+	}
+	return pages
+})
+
 // addManualPages ends the description of a command, and of those below it, with its page of the manual.
 func addManualPages(c *cobra.Command) {
 	c.Long = cmp.Or(strings.TrimSpace(c.Long), c.Short+".") + "\n\nManual: " + manualPage(c)
@@ -64,10 +75,8 @@ func addManualPages(c *cobra.Command) {
 func manualPage(command *cobra.Command) string {
 	for c := command; c.HasParent(); c = c.Parent() {
 		path := strings.TrimPrefix(c.CommandPath(), "perigee ")
-		for page, commands := range manualPages {
-			if slices.Contains(commands, path) {
-				return page
-			}
+		if page, ok := pagesByCommand()[path]; ok {
+			return page
 		}
 		if c.Hidden {
 			return "docs/reference/cli.md#old-spellings"

@@ -18,7 +18,7 @@ import (
 // setting is one leaf field of Server.
 type setting struct {
 	path  string // such as mesos.failover_timeout
-	field reflect.StructField
+	field *reflect.StructField
 	index []int // field index from Server, for FieldByIndex
 }
 
@@ -26,9 +26,9 @@ func (s setting) env() string {
 	return "PERIGEE_" + strings.ToUpper(strings.ReplaceAll(s.path, ".", "_"))
 }
 
-func (s setting) flag() string {
-	return strings.NewReplacer(".", "-", "_", "-").Replace(s.path)
-}
+var toDashes = strings.NewReplacer(".", "-", "_", "-")
+
+func (s setting) flag() string { return toDashes.Replace(s.path) }
 
 func (s setting) defaultValue() string { return s.field.Tag.Get("default") }
 func (s setting) help() string         { return s.field.Tag.Get("help") }
@@ -110,7 +110,7 @@ func leafSettings(t reflect.Type, path string, index []int) []setting {
 			all = append(all, leafSettings(f.Type, p, at)...)
 			continue
 		}
-		all = append(all, setting{path: p, field: f, index: at})
+		all = append(all, setting{path: p, field: &f, index: at})
 	}
 	return all
 }

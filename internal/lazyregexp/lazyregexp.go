@@ -1,5 +1,5 @@
-// Package lazyregexp compiles regular expressions on first use. Packages that the executor links use it for their
-// globals, because it needs almost none of them, and would pay for all in startup time and memory.
+// Package lazyregexp compiles regular expressions on first use. Globals use it because an executor or a command needs
+// almost none of them, and would pay for all in startup time and memory.
 package lazyregexp
 
 import (
