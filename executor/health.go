@@ -99,8 +99,7 @@ func (c *mainChecks) report(check *mainCheck, v health.Verdict) {
 
 // newChecker adds the options that all of the task's checks share.
 func (t *task) newChecker(o health.Options) (*health.Checker, error) {
-	o.Ports = t.listenPorts()
-	o.Children = t.children
+	o.Ports, o.Children, o.AfterCheck = t.listenPorts(), t.children, releaseGarbage
 	if o.Health.PortNumber() != 0 { // it gets no traffic, so it may be bound to loopback in any network
 		o.Host, o.Dial = "", t.dial
 	}

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -37,17 +39,38 @@ func newReleaseTimer(release func()) *time.Timer {
 // releaseIdleMemory schedules releaseMemory.
 func (s *shared) releaseIdleMemory() { s.idleTimer.Reset(idleReleaseDelay) }
 
+// maxGarbage is how many bytes may be allocated between two releases while health checks run. Go itself collects only
+// after a megabyte, however low the GC percentage, and keeps those pages.
+const maxGarbage = 384 << 10
+
+// allocatedAtRelease is totalAllocated at the last release, or 0 before the first.
+var allocatedAtRelease atomic.Uint64
+
+func totalAllocated() uint64 {
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return stats.TotalAlloc
+}
+
+// releaseGarbage releases memory if more than maxGarbage was allocated since the last release.
+func releaseGarbage() {
+	if last := allocatedAtRelease.Load(); last != 0 && totalAllocated()-last > maxGarbage {
+		releaseMemory()
+	}
+}
+
 // releaseMemory releases memory that was needed only to start, fetch and report: free pages of the heap, and pages of
 // the program's file. Pages still in use are reloaded from the page cache.
 func releaseMemory() {
 	debug.SetGCPercent(idleGCPercent)
 	debug.FreeOSMemory()
+	allocatedAtRelease.Store(totalAllocated())
 	if err := dropProgramPages(); err != nil {
 		log.Printf("release memory: %v", err) // harmless: the process only stays larger
 	}
 }
 
-// dropProgramPages releases the read-only pages of this program's file, which are a third of its resident memory.
+// dropProgramPages releases the read-only pages of this program's file.
 func dropProgramPages() error {
 	mappings, err := programMappings() // all of them first, since parsing would load its own code again
 	if err != nil {

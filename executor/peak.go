@@ -83,6 +83,7 @@ func (t *task) memoryLoop(meter *memcg.PeakMeter, executor api.Bytes, done <-cha
 			pause = min(2*pause, maxPeakPause)
 			reportAt = time.Now().Add(pause)
 		}
+		releaseGarbage()
 	}
 }
 

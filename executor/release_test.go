@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,4 +18,14 @@ func TestReleaseTimer_FiresSoonAndThenPeriodically(t *testing.T) {
 		require.Equal(t, idleReleaseDelay, <-released)
 		require.Equal(t, idleReleaseDelay+releaseInterval, <-released)
 	})
+}
+
+func TestReleaseGarbage_OnlyAboveTheLimit(t *testing.T) {
+	releaseMemory()
+	last := allocatedAtRelease.Load()
+	releaseGarbage()
+	require.Equal(t, last, allocatedAtRelease.Load())
+	runtime.KeepAlive(make([]byte, maxGarbage+1))
+	releaseGarbage()
+	require.Greater(t, allocatedAtRelease.Load(), last)
 }

@@ -38,6 +38,7 @@ func (t *task) watchVolumes(ctx context.Context) {
 			reported, reportedAt = spaces, time.Now()
 			t.reportVolumes(spaces)
 		}
+		releaseGarbage()
 	}
 }
 

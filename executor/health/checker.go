@@ -24,17 +24,18 @@ import (
 
 // Checker runs the health checks of a task.
 type Checker struct {
-	health    api.Health
-	evaluator *Evaluator
-	timeout   time.Duration
-	check     func(context.Context) Result
-	ports     map[string]uint32
-	host      string
-	dial      func(ctx context.Context, address string) (net.Conn, error)
-	children  *process.Children
-	command   process.Command
-	isSkipped func() bool
-	response  *bufio.Reader // reused by HTTP checks, which never overlap
+	health     api.Health
+	evaluator  *Evaluator
+	timeout    time.Duration
+	check      func(context.Context) Result
+	ports      map[string]uint32
+	host       string
+	dial       func(ctx context.Context, address string) (net.Conn, error)
+	children   *process.Children
+	command    process.Command
+	afterCheck func()
+	isSkipped  func() bool
+	response   *bufio.Reader // reused by HTTP checks, which never overlap
 }
 
 // Options configure a Checker.
@@ -49,6 +50,8 @@ type Options struct {
 	Children *process.Children
 	// Command is the process of a command check.
 	Command process.Command
+	// AfterCheck, if not nil, is called between checks.
+	AfterCheck func()
 	// IsSkipped, if not nil, sets Result.Skipped.
 	IsSkipped func() bool
 }
@@ -56,15 +59,16 @@ type Options struct {
 // NewChecker returns a Checker, or an error if the job's health check is invalid.
 func NewChecker(o Options) (*Checker, error) {
 	c := &Checker{
-		health:    o.Health,
-		evaluator: NewEvaluator(o.Health, o.Successes),
-		timeout:   orDefault(o.Health.Timeout.Std(), 5*time.Second),
-		ports:     o.Ports,
-		host:      cmp.Or(o.Host, "127.0.0.1"),
-		dial:      o.Dial,
-		children:  o.Children,
-		command:   o.Command,
-		isSkipped: o.IsSkipped,
+		health:     o.Health,
+		evaluator:  NewEvaluator(o.Health, o.Successes),
+		timeout:    orDefault(o.Health.Timeout.Std(), 5*time.Second),
+		ports:      o.Ports,
+		host:       cmp.Or(o.Host, "127.0.0.1"),
+		dial:       o.Dial,
+		children:   o.Children,
+		command:    o.Command,
+		afterCheck: o.AfterCheck,
+		isSkipped:  o.IsSkipped,
 	}
 	if c.dial == nil {
 		c.dial = Dial
@@ -114,6 +118,9 @@ func (c *Checker) Run(ctx context.Context, report func(Verdict)) (reason string)
 			return v.FailReason
 		}
 		timer.Reset(c.evaluator.NextDelay(elapsed))
+		if c.afterCheck != nil {
+			c.afterCheck()
+		}
 	}
 }
 
