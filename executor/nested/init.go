@@ -3,6 +3,7 @@ package nested
 import (
 	"fmt"
 	"os"
+	"runtime"
 
 	"golang.org/x/sys/unix"
 
@@ -15,6 +16,14 @@ const Verb = "keep"
 
 // IsInvocation reports whether these arguments start perigee-executor as a container's init process.
 func IsInvocation(args []string) bool { return len(args) == 2 && args[0] == Verb }
+
+// Main must stay on the main thread. An exec from another thread first kills that one, and /proc then shows no
+// namespaces for a moment, just when the executor wants to enter them.
+func init() {
+	if len(os.Args) > 0 && IsInvocation(os.Args[1:]) {
+		runtime.LockOSThread()
+	}
+}
 
 // Main is the init process of a container. The container ends with it, so it returns only if it cannot reach the
 // executor.
