@@ -177,6 +177,9 @@ func (p *planner) checkCluster() {
 // checkCompetingTasks warns about pending tasks of other jobs. Placement decides task by task which one comes
 // first, so a plan cannot account for them.
 func (p *planner) checkCompetingTasks() {
+	if p.spec.Kind != api.KindService {
+		return // the deploy needs no capacity, and runs are expected to queue
+	}
 	waiting, jobs := 0, 0
 	for job, reasons := range p.observed.Pending {
 		competing := 0
