@@ -37,3 +37,23 @@
   cause: wrong result
   reason: It expects a new container if the cache cannot hold these files, which are no longer kept there.
 - {<<: *unusable-cache, test: e2e TestContainers_OfDocker/SecretsWithoutACache}
+
+- &adopted-instance
+  test: e2e TestState_RestoreFromADirectory
+  at: state_test.go:89
+  error: /changed/
+  cause: wrong result
+  reason: A restore killed all newer instances first, which took their service down. They now serve until replaced.
+- {<<: *adopted-instance, test: e2e TestState_RestoreFromZooKeeper}
+
+- test: e2e TestMirror
+  at: mirror_test.go:124
+  error: to the mirror
+  cause: text for people
+  reason: The test delays a copy until the second lookup. deploy now plans first, so there is no delay to report.
+
+- test: e2e TestDeploy_WaitsIfOnlyInstancesDiffer
+  at: deploy_scale_test.go:30
+  error: 1 of 3 instances keep failing
+  cause: text for people
+  reason: The error says "keep failing" instead of "is crash-looping".
