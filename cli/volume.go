@@ -40,7 +40,8 @@ func listVolumesCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if isFiltered := f.Host != "" || f.State != ""; len(all) == 0 && !isFiltered && f.Job != "" {
+			filtersOnlyByJob := f.Job != "" && f.Host == "" && f.State == ""
+			if len(all) == 0 && filtersOnlyByJob {
 				if err := requireJob(cmd.Context(), c, f.Job); err != nil {
 					return err
 				}
