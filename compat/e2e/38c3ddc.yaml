@@ -164,3 +164,17 @@
 - endless: e2e TestContainers_OfDocker/FilesAndReadOnlyRoot
   cause: wrong result
   reason: It waits until a container with a host directory is reused, which gave runs a replaced directory.
+
+- &adopted-instance
+  test: e2e TestState_RestoreFromADirectory
+  at: state_test.go:88
+  error: /changed/
+  cause: wrong result
+  reason: A restore killed all newer instances first, which took their service down. They now serve until replaced.
+- {<<: *adopted-instance, test: e2e TestState_RestoreFromZooKeeper}
+
+- test: e2e TestMirror
+  at: mirror_test.go:130
+  error: to the mirror
+  cause: text for people
+  reason: The test delays a copy until the second lookup. deploy now plans first, so there is no delay to report.
