@@ -154,6 +154,9 @@ func TestValidate_WarnsOfValuesThatTheShellInterprets(t *testing.T) {
 		{`get 'a' \' ${v}`, "", "a;b", "the ; in"},
 		{`get '${v}'`, "", "it's", "the ' in"},
 		{`get "it's ${v}"`, "", "pa$word", "the $ in"},
+		{`get ${v} --safe`, "", "#fff", "the # in"},
+		{"get\nupdate: {before: 'migrate ${v}'}", "", "a&b", "update.before: the shell will interpret the &"},
+		{`get ${v}`, "", "page#top", ""},
 		{`get '${v}'`, "", "a&$b", ""},
 		{`get "${v}"`, "", "it's a&b", ""},
 		{`get ${v}`, "", "--fast --level=2", ""},
@@ -161,7 +164,7 @@ func TestValidate_WarnsOfValuesThatTheShellInterprets(t *testing.T) {
 		{`${v}`, "", "a | b", ""},
 		{`[get, "-u${v}"]`, "", "a&b", ""},
 	} {
-		path := jobFile(t, "job: web/devel/hello\nkind: batch\nresources: {cpus: 0.1, memory: 16MiB}\n"+
+		path := jobFile(t, "job: web/devel/hello\nkind: service\nresources: {cpus: 0.1, memory: 16MiB}\n"+
 			"variables: {v: {required: true, "+test.declaration+"}}\ncommand: "+test.command+"\n")
 		code, _, errs := command(t, "", "validate", path, "--set", "v="+test.value)
 		require.Zero(t, code, errs)

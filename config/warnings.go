@@ -54,16 +54,25 @@ func isSameValue(a, b *strict.Node) bool {
 // has checked. The warning omits the value, which may be a secret.
 func (b *builder) warnOfShellSyntax(at strict.Position, p *fieldPath, v *variable, quote shellQuote) {
 	_, isGiven := b.overrides.byName[v.name]
-	if !isGiven || v.Pattern != "" || !p.isShellCommand() {
+	isForShell := p.isShellCommand() || p.isShortBefore()
+	if !isGiven || v.Pattern != "" || !isForShell {
 		return
 	}
 	i := strings.IndexAny(v.result.Text, quote.metacharacters())
+	if i < 0 && quote == outsideQuotes {
+		i = strings.Index(" "+v.result.Text, " #") // only at the start of a word does it begin a comment
+	}
 	if i < 0 {
 		return
 	}
 	character := strings.ReplaceAll(v.result.Text[i:i+1], "\n", "newline")
 	b.warn(at, p, "the shell will interpret the %s in the value of ${%s}: pass the value through env, "+
 		"or give the variable a pattern that allows it", character, v.name)
+}
+
+// isShortBefore reports whether the value is update.before, which as a text stands for its command.
+func (p *fieldPath) isShortBefore() bool {
+	return p != nil && p.name == "before" && p.parent != nil && p.parent.name == "update" && p.parent.parent.isJob()
 }
 
 // shellQuote is the quotation mark that is open at some point of a shell command.
