@@ -181,7 +181,10 @@ func (w *world) do(command string, out *strings.Builder) {
 		}
 	case "unplaceable":
 		refused := []api.Refusal{{Filter: "constraints", Agents: 3}}
-		w.observed.Pending[rest] = []api.PendingReason{{Tasks: 1, Agents: 3, Refused: refused}}
+		w.observed.Pending[rest] = []api.PendingReason{
+			{Tasks: 1, Agents: 3, Refused: refused},
+			{Tasks: 1, Agents: 3, Refused: []api.Refusal{{Filter: "cpus", Agents: 3}}, Nearest: "host-a1"},
+		}
 	case "beside":
 		words := strings.SplitN(rest, " ", 3)
 		job, a := words[0], w.agentNamed(words[1])

@@ -88,7 +88,7 @@ func (p *planner) checkOutage() {
 // checkKeptSet warns if the spec is that of the old set which a blue-green deploy still keeps.
 func (p *planner) checkKeptSet() {
 	rollout := p.state.Rollout(p.Job)
-	if rollout.GetPhase() != record.RolloutPhase_ROLLOUT_PHASE_KEEPING {
+	if rollout.GetPhase() != record.RolloutPhase_ROLLOUT_PHASE_KEEPING || !p.runsAllInstances(rollout.Back) {
 		return
 	}
 	canonical, err := p.submitted.Canonical()
@@ -96,6 +96,19 @@ func (p *planner) checkKeptSet() {
 		p.warnf("the kept set of deploy %d has this spec: a deploy stops it and starts new tasks, "+
 			"whereas a rollback switches back to it", rollout.Back)
 	}
+}
+
+// runsAllInstances reports whether each instance has a running task with the spec of a deploy.
+func (p *planner) runsAllInstances(deploy uint32) bool {
+	running := map[uint32]bool{}
+	p.state.JobTasks(p.Job, "", func(t *record.Task) bool {
+		isRunning := t.State == record.TaskState_TASK_STATE_RUNNING && t.StopAt == 0
+		if isRunning && p.generation(t.Deploy) == p.generation(deploy) {
+			running[t.Instance] = true
+		}
+		return true
+	})
+	return len(running) >= p.currentInstances()
 }
 
 func (p *planner) checkScaleDown() {
@@ -184,8 +197,8 @@ func (p *planner) checkCompetingTasks() {
 	for job, reasons := range p.observed.Pending {
 		competing := 0
 		for _, r := range reasons {
-			suitsNoAgent := len(r.Refused) > 0 && !r.Fits && r.Nearest == ""
-			if !suitsNoAgent {
+			fitsNowhere := len(r.Refused) > 0 && !r.Fits // so it cannot take what is free now
+			if !fitsNowhere {
 				competing += r.Tasks
 			}
 		}
