@@ -95,10 +95,19 @@ func planRollback(ctx context.Context, o *output, c *client.Client, job string, 
 	current, earlier := j.Spec.WithDefaults(), target.Spec.WithDefaults()
 	earlier.Instances = current.Instances // a rollback keeps the number of instances
 	p.Changes = append(p.Changes, api.Diff(current, earlier)...)
+	if to == 0 && undoesRollback(j) {
+		o.warn(fmt.Sprintf("deploy %d was itself a rollback, which this would undo: --to goes further back", j.Deploy))
+	}
 	return o.show(p, func() {
 		o.printf("%s would return from deploy %d to deploy %d%s: %s\n%s", o.paint(bold, job), p.From, p.To,
 			prefixed(", ", authorAndMessage(target)), english.Count(len(p.Changes), "change"), changesText(o, p.Changes))
 	})
+}
+
+// undoesRollback reports whether a rollback without --to returns to the spec that the previous one has left.
+func undoesRollback(j *api.Job) bool {
+	d := j.LatestDeploy
+	return d != nil && d.Number == j.Deploy && d.Kind == api.DeployOfRollback && d.From == j.RollbackTo
 }
 
 // confirmRollback asks for confirmation, and names the deploy that the job would return to.
@@ -128,7 +137,7 @@ func confirmRollback(ctx context.Context, a *app, c *client.Client, job string, 
 	case j.Deploy != 0 && d.Number != j.Deploy:
 		question = fmt.Sprintf("Deploy %d %s, so %s is already on deploy %d. Roll it back further%s?",
 			d.Number, outcomePhrase(string(d.State)), job, j.Deploy, target)
-	case d.Kind == api.DeployOfRollback && d.From == j.RollbackTo:
+	case undoesRollback(j):
 		question = fmt.Sprintf("Deploy %d was itself a rollback; --to goes further back. Undo it, and return %s%s?",
 			d.Number, job, target)
 	}
