@@ -34,24 +34,32 @@ func hasFailed(d *api.Deploy) bool {
 
 // Tasks returns the failed tasks of a deploy, the newest first. If the deploy has failed although no task has, it
 // returns those that started but never became ready, or else all that started, as when a canary's check has failed.
+// Healthy tasks are not to blame if others could not be placed.
 func Tasks(ctx context.Context, c *client.Client, d *api.Deploy) ([]api.Task, error) {
 	tasks, err := instanceTasks(ctx, c, d)
 	if err != nil {
 		return nil, err
 	}
+	return toBlame(d, tasks), nil
+}
+
+func toBlame(d *api.Deploy, tasks []api.Task) []api.Task {
 	slices.Reverse(tasks)
 	slices.SortStableFunc(tasks, func(a, b api.Task) int {
 		return cmp.Or(b.EndedAt, &b.CreatedAt).Compare(*cmp.Or(a.EndedAt, &a.CreatedAt))
 	})
 	failed := filter(tasks, func(t *api.Task) bool { return t.Failed() || t.State == "finished" })
 	if len(failed) > 0 || !hasFailed(d) {
-		return failed, nil
+		return failed
 	}
 	started := filter(tasks, func(t *api.Task) bool { return t.LaunchedAt != nil })
 	if neverReady := filter(started, func(t *api.Task) bool { return t.ReadyAt == nil }); len(neverReady) > 0 {
-		return neverReady, nil
+		return neverReady
 	}
-	return started, nil
+	if len(started) < len(tasks) {
+		return nil
+	}
+	return started
 }
 
 // instanceTasks returns the tasks of a deploy's instances, from history if the scheduler no longer keeps any.
