@@ -154,3 +154,17 @@ func TestBlueGreen_BriefOutageDoesNotSwitchToAPartialSet(t *testing.T) {
 	c.reportReady(2, true)
 	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
 }
+
+func TestBlueGreen_KeptSetYieldsToEachAddedInstance(t *testing.T) {
+	c := parallelCluster(t, 1) // has capacity for four of these tasks
+	c.must(c.service(frontend, 7, blueGreen, `"instances":2`))
+	c.run(5)
+	c.must(c.service(frontend, 7.5, blueGreen, `"instances":2`))
+	c.run(120) // until no timer of the deploy is left
+	c.must(ScaleJob{Job: frontend, Instances: 3})
+	c.run(20)
+	require.Equal(t, []uint32{2, 2, 2}, c.endpoints())
+	c.must(ScaleJob{Job: frontend, Instances: 4})
+	c.run(20)
+	require.Equal(t, []uint32{2, 2, 2, 2}, c.endpoints())
+}

@@ -48,7 +48,8 @@ func (sv *services) dropStandby(j *job, reason string) {
 
 func (sv *services) applyStart(j *job, start reconcile.Start) {
 	cl, s := j.classOf(start.Version), j.slot(start.Instance)
-	if s.newest() != nil {
+	mayDisplaceTask := s.newest() != nil || j.hasStandby()
+	if mayDisplaceTask {
 		sv.scheduleCapacityCheck(cl)
 	}
 	sv.startInstance(cl, s, start.Instance)

@@ -125,7 +125,7 @@ func (sv *services) pinnedNeedsCapacity(t, old *task) bool {
 }
 
 // scheduleCapacityCheck schedules a call of NeedsCapacity for a task that was just created beside
-// another.
+// another, or beside a set without traffic.
 func (sv *services) scheduleCapacityCheck(cl *class) {
 	if cl.placing.HasLimits() {
 		sv.touchAt(cl.job, sv.now) // the limits may already rule out all agents
