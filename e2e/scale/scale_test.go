@@ -91,6 +91,7 @@ func measure(b *testing.B, perigee string, tasks int, inZooKeeper bool) {
 	}
 	first := c.startScheduler("first", flags...)
 	first.prepare(agents)
+	syscall.Sync() // so that the journal does not wait for the writeback of the programs that were just built
 	phase(first, "start", func() { first.startServices(tasks) })
 	report(first.metrics()["perigee_journal_snapshot_bytes"]/(1<<20), "snapshot-MiB")
 	peak := first.peakMiB()
