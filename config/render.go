@@ -109,9 +109,13 @@ var (
 )
 
 func isPlainScalar(s string) bool {
-	return amount().MatchString(s) || plainText().MatchString(s) && !nonString().MatchString(s) &&
-		!strings.Contains(s, ": ") && !strings.Contains(s, " #") && !strings.HasSuffix(s, ":") &&
-		!strings.HasSuffix(s, " ")
+	if amount().MatchString(s) {
+		return true
+	}
+	isText := plainText().MatchString(s) && !nonString().MatchString(s)
+	looksLikeKey := strings.Contains(s, ": ") || strings.HasSuffix(s, ":")
+	wouldBeTruncated := strings.Contains(s, " #") || strings.HasSuffix(s, " ")
+	return isText && !looksLikeKey && !wouldBeTruncated
 }
 
 func formatKey(s string) string {

@@ -107,8 +107,9 @@ func (r *Repository) normalize(locations strict.Locations) (problems []strict.Pr
 	check(repositoryName().MatchString(r.Name), "",
 		"is not a name: it must be 1 to 63 lower-case letters, digits and inner hyphens")
 	r.checkURL(check)
-	check(r.Ref == "" || gitRef().MatchString(r.Ref) && !strings.Contains(r.Ref, "..") && !strings.Contains(r.Ref, "@{"),
-		"ref", "%q is not a branch or tag", r.Ref)
+	hasRevisionSyntax := strings.Contains(r.Ref, "..") || strings.Contains(r.Ref, "@{")
+	isRefName := gitRef().MatchString(r.Ref) && !hasRevisionSyntax
+	check(r.Ref == "" || isRefName, "ref", "%q is not a branch or tag", r.Ref)
 	r.Directory = strings.Trim(path.Clean("/"+r.Directory), "/")
 	check(r.SetFile == "" || filepath.IsLocal(r.SetFile), "set_file", "%q must be a path below the directory",
 		r.SetFile)
