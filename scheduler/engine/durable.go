@@ -126,9 +126,9 @@ func (v *View) finished() []record.Message {
 // earlier changes. It may repeat changes that Record received before or receives meanwhile. Its
 // Incarnation is "" while the journal is not loaded or is empty.
 func (e *Engine) Held() Durable {
-	d := Durable{Reloaded: true}
-	d.Events, d.Before, d.Index = e.events.all()
-	d.Incarnation = d.Before.Incarnation
+	events, before, through := e.events.all()
+	d := Durable{Reloaded: true, Before: before, Incarnation: before.Incarnation, Index: through}
+	d.Events = events.after(EventID{}, events.length)
 	if d.Incarnation != "" {
 		v := e.View()
 		d.Finished = v.finished()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -191,7 +190,7 @@ func (e *Engine) Follow(after string) (*Follower, error) {
 // must not modify them.
 func (e *Engine) Recent(index uint64) []Published {
 	events, _, _ := e.events.all()
-	return events[sort.Search(len(events), func(i int) bool { return events[i].ID.Index > index }):]
+	return events.after(endOfEntry(index), events.length)
 }
 
 func (e *Engine) publish(v *View) {

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -70,10 +69,10 @@ type eventLog struct {
 	capacity int
 
 	mu      sync.Mutex
-	events  []Published // oldest first
-	dropped EventID     // the last event that is no longer kept
-	through uint64      // all events up to this entry were published
-	origin  EventID     // the last event when the journal was loaded
+	events  eventQueue
+	dropped EventID // the last event that is no longer kept
+	through uint64  // all events up to this entry were published
+	origin  EventID // the last event when the journal was loaded
 	changed chan struct{}
 }
 
@@ -93,11 +92,10 @@ func (l *eventLog) append(events []Published, through uint64) {
 	if len(events) == 0 {
 		return
 	}
-	l.events = append(l.events, events...)
+	l.events.push(events)
 	// Trim only now and then, so that the cost of a publish depends on its own events.
-	if extra := len(l.events) - l.capacity; extra > l.capacity/4 {
-		l.dropped = l.events[extra-1].ID
-		l.events = append(make([]Published, 0, l.capacity+l.capacity/3), l.events[extra:]...)
+	if extra := l.events.length - l.capacity; extra > l.capacity/4 {
+		l.dropped = l.events.dropOldest(extra)
 	}
 	close(l.changed)
 	l.changed = make(chan struct{})
@@ -126,9 +124,10 @@ func (l *eventLog) load(incarnation string, dropped EventID, events []Published,
 	}
 	if extra := len(events) - l.capacity; extra > 0 {
 		l.dropped = events[extra-1].ID
-		events = slices.Clone(events[extra:])
+		events = events[extra:]
 	}
-	l.events = events
+	l.events = eventQueue{}
+	l.events.push(events)
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
@@ -146,25 +145,23 @@ func (l *eventLog) since(id EventID, max int) ([]Published, <-chan struct{}, err
 	if id.Incarnation != l.dropped.Incarnation || l.dropped.isAfter(id.Index, id.Ordinal) {
 		return nil, nil, &GoneError{Oldest: l.dropped.String()}
 	}
-	i := sort.Search(len(l.events), func(i int) bool { return l.events[i].ID.isAfter(id.Index, id.Ordinal) })
-	n := min(len(l.events)-i, max)
-	return l.events[i : i+n : i+n], l.changed, nil
+	return l.events.after(id, max), l.changed, nil
 }
 
 // all returns the events that are kept, the last event before them, and the journal index up to which
 // they are complete.
-func (l *eventLog) all() (events []Published, before EventID, through uint64) {
+func (l *eventLog) all() (events eventQueue, before EventID, through uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.events[:len(l.events):len(l.events)], l.dropped, l.through
+	return l.events, l.dropped, l.through
 }
 
 // last returns the id of the newest event.
 func (l *eventLog) last() EventID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := len(l.events); n > 0 {
-		return l.events[n-1].ID
+	if n := l.events.length; n > 0 {
+		return l.events.at(n - 1).ID
 	}
 	return l.dropped
 }

@@ -145,7 +145,7 @@ func (s auditHandlers) auditInMemory(
 	}
 	job, _ := jobGlob(f.Job) // already validated
 	through := uint64(0)
-	if events := s.Scheduler.Recent(0); len(events) > 0 && events[0].ID.Incarnation == extent.Incarnation {
+	if s.Scheduler.View().Cluster().GetIncarnation() == extent.Incarnation {
 		through = extent.Through
 	}
 	for _, e := range slices.Backward(s.Scheduler.Recent(through)) {
