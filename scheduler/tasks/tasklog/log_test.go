@@ -300,6 +300,23 @@ func TestTaskLog_RestartsTruncatedFile(t *testing.T) {
 	require.Equal(t, "new\n", got)
 }
 
+func TestTaskLog_MissesOnlyTheUnreadBytesOfATruncatedFile(t *testing.T) {
+	t.Parallel()
+	for _, unread := range []string{"", "unread\n"} {
+		m := &movingLog{keep: 9, hasSegments: true}
+		m.rotate()
+		m.write("read\n")
+		l := &Log{Stream: "stdout", Lines: -1}
+		read, _ := readAll(t, l, m)
+		m.files[0].text = nil
+		readAll(t, l, m)
+		m.files[0] = movingFile{begin: len(read + unread), text: []byte("new\n")}
+		got, missing := readAll(t, l, m)
+		require.Equal(t, "new\n", got)
+		require.EqualValues(t, len(unread), missing)
+	}
+}
+
 // A log that is rotated before every request cannot be read, but may be readable later.
 func TestTaskLog_RotatedTooFast(t *testing.T) {
 	t.Parallel()

@@ -62,6 +62,9 @@ type segmentLog struct {
 	stream   string
 	pos      int64     // position of the next read
 	segments []segment // as last listed
+	// rewoundFrom is the position before a truncation, until more is read. The executor moves a truncated file behind
+	// its lost bytes, of which this reader has those up to here.
+	rewoundFrom int64
 }
 
 // next implements source.
@@ -71,6 +74,7 @@ func (l *segmentLog) next(ctx context.Context, files Files) (data []byte, missin
 			if i >= 0 && l.pos < l.segments[i].end() {
 				if data, err = l.read(ctx, files, l.segments[i]); err != nil || len(data) > 0 {
 					l.pos += int64(len(data))
+					l.rewoundFrom = 0
 					return data, missing, err
 				}
 				break // it is gone or was truncated
@@ -82,7 +86,8 @@ func (l *segmentLog) next(ctx context.Context, files Files) (data []byte, missin
 				break
 			}
 			// Everything before the next segment was read or deleted by rotation.
-			missing += l.segments[i+1].begin - l.pos
+			readThrough := max(l.pos, l.rewoundFrom)
+			missing += max(0, l.segments[i+1].begin-readThrough)
 			l.pos = l.segments[i+1].begin
 		}
 		if listings == maxListings {
@@ -93,6 +98,7 @@ func (l *segmentLog) next(ctx context.Context, files Files) (data []byte, missin
 			return nil, missing, err
 		}
 		if i := l.find(); i == len(l.segments)-1 && l.pos > l.segments[i].end() {
+			l.rewoundFrom = l.pos
 			l.pos = l.segments[i].begin // the file was truncated, so restart at its beginning
 		}
 	}
