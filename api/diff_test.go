@@ -246,6 +246,12 @@ func TestDiff_MasksThePasswordsThatImportsFind(t *testing.T) {
 		{Env: map[string]string{"DSN": "shop:hunter2@tcp(db:3306)/shop"}},
 		{Command: "redis-server --requirepass hunter2"},
 		{Command: `REDISCLI_AUTH="my hunter2" redis-cli`},
+		{Env: map[string]string{"HEADER": "Bearer hunter2"}},
+		{Env: map[string]string{"DB": "jdbc:oracle:thin:shop/hunter2@db:1521:shop"}},
+		{Command: `curl -H "Authorization: Bearer hunter2" localhost`},
+		{Command: "curl -f \\\n  -su 'shop:hunter2' localhost"},
+		{Command: "mysqldump -u shop -phunter2 shop"},
+		{Command: "redis-cli -a hunter2 ping"},
 		{Args: []string{"--masterauth", "hunter2"}},
 		{Args: []string{"--password", "hunter2"}},
 		{Sidecars: []Sidecar{{Command: "DB_PW=hunter2 ship"}}},
@@ -256,7 +262,8 @@ func TestDiff_MasksThePasswordsThatImportsFind(t *testing.T) {
 	}
 	harmless := Spec{
 		Env: map[string]string{"USE_AUTH": "true"}, Args: []string{"--no-auth", "serve", "--password", "--port", "1"},
-		Command: `redis-server --requirepass "$PASSWORD"`,
+		Command: `redis-server --requirepass "$PASSWORD"; curl -u "$NAME:$WORD" localhost:80; ` +
+			`mysql -p"$WORD" --port 1; mkdir -pv a; redis-cli ping && ls -a b`,
 	}
 	require.NotContains(t, fmt.Sprint(Diff(Spec{}, harmless)), "***")
 }

@@ -11,7 +11,11 @@ import (
 	"github.com/perigee-sched/perigee/internal/lazyregexp"
 )
 
-const quoted = `"[^"\n]*"|'[^'\n]*'`
+const (
+	quoted = `"[^"\n]*"|'[^'\n]*'`
+	// earlierArguments is what may stand between a program and one of its options.
+	earlierArguments = `(?: (?:[^;&|\n]|\\\n)*?)? `
+)
 
 var (
 	// passwordName matches names such as DB_PW and REDISCLI_AUTH.
@@ -24,6 +28,12 @@ var (
 		lazyregexp.New(`--(?:requirepass|masterauth)[ =]+(` + quoted + `|[^\s;&-][^\s;&]*)`),
 		lazyregexp.New(`\b[A-Z\d_]*(?:PW|_AUTH)=(` + quoted + `|[^\s;&]+)`),
 		lazyregexp.New(`\w:([^\s/]\S*)@(?:tcp|unix)\(`), // a data source name of MySQL
+		lazyregexp.New(`jdbc:oracle:\w+:\w+/([^\s@]+)@`),
+		lazyregexp.New(`(?i)authorization: *(?:bearer|basic) +([^\s"']+)`),
+		lazyregexp.New(`(?:^|["'])Bearer ([^\s"']+)(?:$|["'])`),
+		lazyregexp.New(`\bcurl` + earlierArguments + `(?:-[a-zA-Z]*u *|--user +)[^\s:]*:(` + quoted + `|[^\s"';&]+)`),
+		lazyregexp.New(`\b(?:mysql|mariadb)[\w-]*` + earlierArguments + `-p(` + quoted + `|[^\s;&]+)`),
+		lazyregexp.New(`\bredis-cli` + earlierArguments + `-a +(` + quoted + `|[^\s;&]+)`),
 	}
 	// reference matches a variable, or the output of a command.
 	reference = lazyregexp.New(`\$(\w+|\{\w+\}|\([^()]*\))`)
