@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
+	"github.com/perigee-sched/perigee/scheduler/query/plan"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -31,6 +32,20 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	}
 	if out.Body.Scaling != nil || (!result.Began && out.Body.State == api.DeployFailed) {
 		out.Body.Failures = s.deployFailures(v, result.Job)
+	}
+	return out, nil
+}
+
+// writeRedeploy is writeDeploy for a rollback or bounce, which has no plan that could warn of an outage.
+func (s deployHandlers) writeRedeploy(ctx context.Context, op core.Op) (*opResponse[api.WrittenDeploy], error) {
+	before := s.Scheduler.View()
+	out, err := s.writeDeploy(ctx, op)
+	if err != nil {
+		return nil, err
+	}
+	d := s.Scheduler.View().Deploy(out.Body.Job, out.Body.Number)
+	if isNew := d != nil && before.Deploy(d.Job, d.Number) == nil; isNew {
+		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, plan.OutageWarnings(before, before.Observed, d))
 	}
 	return out, nil
 }
@@ -83,7 +98,7 @@ func (s deployHandlers) rollBack(
 			warnings = append(warnings, undoneRollbackWarnings(v, op.Job)...)
 		}
 	}
-	out, err := s.writeDeploy(ctx, op)
+	out, err := s.writeRedeploy(ctx, op)
 	if err == nil && out.Body.Changed {
 		out.Body.Warnings = core.JoinWarnings(warnings, out.Body.Warnings)
 	}
@@ -118,7 +133,7 @@ func undoneRollbackWarnings(v *engine.View, job string) []string {
 func (s deployHandlers) bounce(
 	ctx context.Context, in *JobChange, body *api.BounceRequest,
 ) (*opResponse[api.WrittenDeploy], error) {
-	return s.writeDeploy(ctx, core.Bounce{
+	return s.writeRedeploy(ctx, core.Bounce{
 		Job: in.key(), Incremental: body.Incremental, IfMatch: in.revision, Notes: notesOf(body.DeployNotes),
 	})
 }

@@ -37,15 +37,7 @@ func Of(
 	cancelled func() error, s State, o *core.Observed, spec *api.Spec, images map[string]*api.ImageConfig,
 	more ...api.SpecChange,
 ) api.Plan {
-	p := &planner{
-		Plan:      api.Plan{Job: spec.Job},
-		state:     s,
-		observed:  o,
-		images:    images,
-		job:       s.Job(spec.Job),
-		submitted: spec,
-		spec:      spec.WithImageHealth(cmp.Or(images[spec.Job], &api.ImageConfig{})).WithDefaults(),
-	}
+	p := newPlanner(s, o, spec, images)
 	p.compare(spec, more)
 	if p.changesKind() {
 		return p.Plan // all other differences follow from that
@@ -85,6 +77,18 @@ type planner struct {
 	mixed     bool        // some instances run another spec than the job's current one
 
 	endsTimedScale bool
+}
+
+func newPlanner(s State, o *core.Observed, spec *api.Spec, images map[string]*api.ImageConfig) *planner {
+	return &planner{
+		Plan:      api.Plan{Job: spec.Job},
+		state:     s,
+		observed:  o,
+		images:    images,
+		job:       s.Job(spec.Job),
+		submitted: spec,
+		spec:      spec.WithImageHealth(cmp.Or(images[spec.Job], &api.ImageConfig{})).WithDefaults(),
+	}
 }
 
 // slot is an instance with its live, placed tasks.

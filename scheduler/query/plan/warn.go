@@ -73,18 +73,6 @@ func (p *planner) readyInstances() map[int]bool {
 	return ready
 }
 
-// checkOutage warns if a service's only instance has to stop first, and its spec does not ask for that.
-func (p *planner) checkOutage() {
-	if p.desiredInstances() != 1 || len(p.Fit.StopFirst) == 0 {
-		return
-	}
-	isIntended := p.spec.Update.StopFirst || p.spec.Update.MaxUnavailable != ""
-	if !isIntended && p.readyInstances()[0] {
-		p.warnf("the service is down until its new task is ready, since no agent can start that while the old one " +
-			"runs: set update.max_unavailable to 0 to wait for capacity, or to 1 to accept this")
-	}
-}
-
 // checkKeptSet warns if the spec is that of the old set which a blue-green deploy still keeps.
 func (p *planner) checkKeptSet() {
 	rollout := p.state.Rollout(p.Job)
