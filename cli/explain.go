@@ -239,7 +239,7 @@ func printExplanation(o *output, e *explanation) {
 	}
 	if d := j.LatestDeploy; d != nil && d.Rollout != nil {
 		deploy, rollout := *d, *d.Rollout
-		if len(e.Pending) > 0 {
+		if len(e.Pending) > 0 && !isOldSetIncomplete(&rollout) {
 			rollout.Waits = "" // shown in full below
 		}
 		deploy.Rollout = &rollout
