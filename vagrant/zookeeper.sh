@@ -14,6 +14,7 @@ apt-get install -y --no-install-recommends zookeeper
 	echo "syncLimit=5"
 	echo "admin.enableServer=false"
 	echo "autopurge.purgeInterval=24"
+	echo "forceSnapshotSync=true" # Debian's version can otherwise lose writes in an election (ZOOKEEPER-4785)
 	number=0
 	for machine in $MACHINES; do
 		number=$((number + 1))

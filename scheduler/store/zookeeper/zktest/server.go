@@ -48,8 +48,7 @@ var classPath = sync.OnceValues(func() (string, error) {
 // Proxy.Expire.
 const MaxSession = 10 * time.Minute
 
-// syncTimeout is how long a new leader waits for its followers. In ZooKeeper 3.8.0, one that catches up by a DIFF can
-// make it wait in vain and call another election (ZOOKEEPER-4685), so tests must allow for several.
+// syncTimeout is how long a new leader waits for its followers, before it calls another election.
 const syncTimeout = 15 * time.Second
 
 // Options configures servers.
@@ -201,6 +200,9 @@ func (s *Server) Restart() error {
 		// During an election, servers repeat their votes at least this often. By default the interval
 		// doubles up to a minute, so a lost vote can delay an election by as long.
 		"-Dzookeeper.fastleader.maxNotificationInterval=500",
+		// A follower of 3.8.0 that catches up by a DIFF accepts the new epoch before it has the transactions. If it
+		// wins the next election, acknowledged writes are lost (ZOOKEEPER-4643, ZOOKEEPER-4785).
+		"-Dzookeeper.forceSnapshotSync=true",
 		"-Dreadonlymode.enabled="+strconv.FormatBool(s.readOnly),
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel="+cmp.Or(s.logLevel, "warn"),
 		"-Dorg.slf4j.simpleLogger.showDateTime=true",
