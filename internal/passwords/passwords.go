@@ -15,6 +15,8 @@ const (
 	quoted = `"[^"\n]*"|'[^'\n]*'`
 	// earlierArguments is what may stand between a program and one of its options.
 	earlierArguments = `(?: (?:[^;&|\n]|\\\n)*?)? `
+	argument         = `(` + quoted + `|[^\s;&]+)`
+	curlUser         = `\bcurl` + earlierArguments + `(?:-[a-zA-Z]*u *|--user +)`
 )
 
 var (
@@ -26,14 +28,20 @@ var (
 	// patterns match a password in a text. Their group is the password.
 	patterns = []func() *regexp.Regexp{
 		lazyregexp.New(`--(?:requirepass|masterauth)[ =]+(` + quoted + `|[^\s;&-][^\s;&]*)`),
-		lazyregexp.New(`\b[A-Z\d_]*(?:PW|_AUTH)=(` + quoted + `|[^\s;&]+)`),
+		lazyregexp.New(`\b[A-Z\d_]*(?:PW|_AUTH)=` + argument),
 		lazyregexp.New(`\w:([^\s/]\S*)@(?:tcp|unix)\(`), // a data source name of MySQL
 		lazyregexp.New(`jdbc:oracle:\w+:\w+/([^\s@]+)@`),
 		lazyregexp.New(`(?i)authorization: *(?:bearer|basic) +([^\s"']+)`),
 		lazyregexp.New(`(?:^|["'])Bearer ([^\s"']+)(?:$|["'])`),
-		lazyregexp.New(`\bcurl` + earlierArguments + `(?:-[a-zA-Z]*u *|--user +)[^\s:]*:(` + quoted + `|[^\s"';&]+)`),
-		lazyregexp.New(`\b(?:mysql|mariadb)[\w-]*` + earlierArguments + `-p(` + quoted + `|[^\s;&]+)`),
-		lazyregexp.New(`\bredis-cli` + earlierArguments + `-a +(` + quoted + `|[^\s;&]+)`),
+	}
+	// optionPatterns are like patterns, for the short options that mean a password only to certain programs.
+	optionPatterns = []func() *regexp.Regexp{
+		lazyregexp.New(curlUser + `["'][^\s:]*:([^"'\n]+)`),
+		lazyregexp.New(curlUser + `[^\s:"']*:` + argument),
+		lazyregexp.New(`\b(?:mysql|mariadb)[\w-]*` + earlierArguments + `-p` + argument),
+		lazyregexp.New(`\bredis-cli` + earlierArguments + `-a +` + argument),
+		lazyregexp.New(`\b(?:mongosh|docker login)` + earlierArguments + `-p +` + argument),
+		lazyregexp.New(`\bsshpass +-p *` + argument),
 	}
 	// reference matches a variable, or the output of a command.
 	reference = lazyregexp.New(`\$(\w+|\{\w+\}|\([^()]*\))`)
@@ -55,7 +63,9 @@ func InText(text string) bool {
 	return maskText(text) != text
 }
 
-func maskText(text string) string {
+func maskText(text string) string { return mask(mask(text, patterns), optionPatterns) }
+
+func mask(text string, patterns []func() *regexp.Regexp) string {
 	for _, pattern := range patterns {
 		var out strings.Builder
 		done := 0
@@ -88,6 +98,7 @@ func MaskJSON(name string, value any) any {
 				out[i] = secret.Hidden
 			}
 		}
+		maskOptions(out)
 		return out
 	case map[string]any:
 		out := make(map[string]any, len(v))
@@ -107,4 +118,21 @@ func isPasswordArgument(previous, item any) bool {
 	isValue := value != "" && !strings.HasPrefix(value, "-")
 	isForPassword := secret.IsSensitive(option) || option == "--requirepass" || option == "--masterauth"
 	return awaitsValue && isValue && isForPassword
+}
+
+// toWord keeps an item of a list one word of a command line.
+var toWord = strings.NewReplacer(" ", "_", `"`, "_", "'", "_")
+
+// maskOptions masks the items that optionPatterns match in a command that is written as a list.
+func maskOptions(command []any) {
+	words := make([]string, len(command))
+	for i, item := range command {
+		text, _ := item.(string)
+		words[i] = toWord.Replace(text)
+	}
+	for i, word := range strings.Split(mask(strings.Join(words, " "), optionPatterns), " ") {
+		if i < len(words) && word != words[i] {
+			command[i] = secret.Hidden
+		}
+	}
 }
