@@ -340,9 +340,11 @@ func awaitDeploy(
 	end, err := w.run(ctx)
 	if err != nil {
 		w.print(w.log.waitLines())
-		return watchAbortedError(ctx, o, err, fmt.Sprintf("deploy %d of %s", d.Number, d.Job),
-			fmt.Sprintf("`perigee deploy show %s %d --watch` follows it, `perigee cancel %s` ends it",
-				d.Job, d.Number, d.Job), timeout)
+		advice := fmt.Sprintf("`perigee deploy show %s %d --watch` follows it", d.Job, d.Number)
+		if d.State != api.DeployRollingBack {
+			advice += fmt.Sprintf(", `perigee cancel %s` ends it", d.Job)
+		}
+		return watchAbortedError(ctx, o, err, fmt.Sprintf("deploy %d of %s", d.Number, d.Job), advice, timeout)
 	}
 	if err := o.show(end, nil); err != nil {
 		return err
