@@ -20,6 +20,7 @@ import (
 	"github.com/perigee-sched/perigee/api/strict"
 	"github.com/perigee-sched/perigee/cli/contexts"
 	"github.com/perigee-sched/perigee/config"
+	"github.com/perigee-sched/perigee/internal/httpretry"
 )
 
 // Exit statuses. Their comments are the table in docs/reference/cli.md.
@@ -222,12 +223,22 @@ func explainUnreachable(err error) string {
 		return fmt.Sprintf("the certificate of the scheduler%s is not trusted: %v\n%s",
 			address, untrusted.Err, certificateAdvice(untrusted.Err))
 	}
-	if errors.Is(reason, io.EOF) || errors.Is(reason, syscall.ECONNRESET) { // as from a TCP load balancer
-		return fmt.Sprintf("no scheduler is reachable%s: %s\n%s", address, unreachableReason(reason), bypassAdvice)
+	advice := "Is it running? PERIGEE_API or --api selects another one. To try Perigee on Linux, run `perigee dev`."
+	switch {
+	case request != nil && mayHaveTakenEffect(request):
+		advice = "The request may have taken effect: check that before you repeat it."
+	case errors.Is(reason, io.EOF), errors.Is(reason, syscall.ECONNRESET): // as from a TCP load balancer
+		advice = bypassAdvice
 	}
-	return fmt.Sprintf("no scheduler is reachable%s: %s\n"+
-		"Is it running? PERIGEE_API or --api selects another one. To try Perigee on Linux, run `perigee dev`.",
-		address, unreachableReason(reason))
+	return fmt.Sprintf("no scheduler is reachable%s: %s\n%s", address, unreachableReason(reason), advice)
+}
+
+func mayHaveTakenEffect(request *url.Error) bool {
+	path, _, _ := strings.Cut(request.URL, "?")
+	method := strings.ToUpper(request.Op)
+	isPlan := method == http.MethodPost && strings.HasSuffix(path, "/plan")
+	isRead := method == http.MethodGet || method == http.MethodHead || isPlan
+	return !isRead && httpretry.MayHaveBeenSent(request)
 }
 
 // certificateAdvice returns advice for a certificate that is not trusted.

@@ -6,12 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/httpretry"
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
@@ -57,9 +60,12 @@ func writeAs[T any](ctx context.Context, c *Client, r request, o WriteOptions) (
 	}
 }
 
+// writeWithRetries returns the error of an attempt that may have taken effect, rather than that of a retry which was
+// not processed.
 func writeWithRetries[T any](ctx context.Context, c *Client, r request) (*T, error) {
 	var deadline time.Time // set at the first failure: a scheduler may have waited for the next leader before that
 	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: time.Hour}
+	var uncertain error
 	for failures := 1; ; failures++ {
 		delay := backoff.Delay(failures)
 		written := new(T)
@@ -70,7 +76,13 @@ func writeWithRetries[T any](ctx context.Context, c *Client, r request) (*T, err
 		if deadline.IsZero() {
 			deadline = time.Now().Add(c.timeout)
 		}
-		if !isRetryable(err) || ctx.Err() != nil || time.Now().Add(delay).After(deadline) {
+		givesUp := !isRetryable(err) || ctx.Err() != nil || time.Now().Add(delay).After(deadline)
+		if !wasNotProcessed(err) {
+			uncertain = err
+		} else if uncertain != nil {
+			err = uncertain
+		}
+		if givesUp {
 			return nil, err
 		}
 		if retry.Sleep(ctx, delay) != nil {
@@ -80,7 +92,11 @@ func writeWithRetries[T any](ctx context.Context, c *Client, r request) (*T, err
 }
 
 func (c *Client) writeOnce(ctx context.Context, r request, out any) error {
-	resp, err := c.send(ctx, r)
+	var replayed atomic.Bool
+	resp, err := c.send(httpretry.TraceReplay(ctx, &replayed), r)
+	if err != nil && replayed.Load() && wasNotProcessed(err) {
+		return &url.Error{Op: r.method, URL: c.base.String() + r.path, Err: io.ErrUnexpectedEOF}
+	}
 	if err != nil {
 		return err
 	}
@@ -100,6 +116,16 @@ func isRetryable(err error) bool {
 		return !isTLSMisconfigured(err)
 	}
 	return p.Status == http.StatusServiceUnavailable && len(p.Copying) == 0
+}
+
+// wasNotProcessed reports whether an attempt failed before a leader could look up its idempotency key.
+func wasNotProcessed(err error) bool {
+	var p *api.Problem
+	if !errors.As(err, &p) {
+		return !httpretry.MayHaveBeenSent(err)
+	}
+	isUnavailable := isRetryable(p) && p.Type != "urn:perigee:outcome-unknown"
+	return isUnavailable || p.Status == http.StatusTooManyRequests
 }
 
 // PutOptions are the options of PutJob.
