@@ -170,12 +170,16 @@ func retryReason(resp *http.Response) error {
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	var p api.Problem
-	switch standby := resp.Header.Get(api.HeaderRole) == api.RoleStandby; {
+	role := resp.Header.Get(api.HeaderRole)
+	// A leader names its role to every caller with a token. Another scheduler responds before it checks that.
+	hasToken := resp.Request.Header.Get("Authorization") != ""
+	isStandby := role == api.RoleStandby || (role == "" && hasToken)
+	switch {
 	case json.Unmarshal(body, &p) != nil:
 		return nil
-	case standby && p.Type == "urn:perigee:unavailable":
+	case isStandby && p.Type == "urn:perigee:unavailable":
 		return errNotLeading
-	case p.Type == "urn:perigee:outcome-unknown":
+	case p.Type == outcomeUnknownType:
 		return errOutcomeUnknown
 	}
 	return nil

@@ -49,6 +49,7 @@ type world struct {
 	server  *httpapi.Server
 	api     *httptest.Server
 	heard   atomic.Pointer[func(*http.Request)]
+	handler atomic.Pointer[http.Handler] // of one scheduler of a pair
 
 	webhooks *webhook.Runner
 	stop     func()

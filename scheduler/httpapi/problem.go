@@ -116,6 +116,8 @@ func problemOf(err error) *problem {
 	return newProblem(http.StatusInternalServerError, "internal error of the scheduler: %v", err)
 }
 
+const outcomeUnknownType = "urn:perigee:outcome-unknown"
+
 func unknownOutcome() *problem {
 	return newProblem(http.StatusServiceUnavailable,
 		"outcome unknown: the write may or may not happen. Retry with the same Idempotency-Key").

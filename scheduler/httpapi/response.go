@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"strconv"
 	"time"
@@ -24,16 +25,29 @@ type responseWriter struct {
 	head    bool // HEAD: streams write no body
 	body    *trackedBody
 
-	rerouted   context.Context       // ends when another scheduler should serve this read; nil if none could
-	startIndex uint64                // of the state when the request arrived
-	isStale    func(status int) bool // nil unless serveRead can serve the request again
-	discarded  bool                  // the response is stale, and not sent
+	rerouted      context.Context       // ends when another scheduler should serve this read; nil if none could
+	startIndex    uint64                // of the state when the request arrived
+	shouldDiscard func(status int) bool // nil outside serveUnless
+	discarded     bool                  // the response is not sent
 }
 
-// discards reports whether the response, which has the given status, is discarded as stale.
+// serveUnless calls serve, and returns false if it has discarded the response because of its status.
+func (w *responseWriter) serveUnless(shouldDiscard func(status int) bool, serve func()) bool {
+	header := maps.Clone(w.Header())
+	w.shouldDiscard = shouldDiscard
+	defer func() { w.shouldDiscard, w.discarded = nil, false }()
+	serve()
+	if w.discarded {
+		clear(w.Header())
+		maps.Copy(w.Header(), header)
+	}
+	return !w.discarded
+}
+
+// discards reports whether the response, which has the given status, is discarded.
 func (w *responseWriter) discards(status int) bool {
-	if isStale := w.isStale; isStale != nil && w.status == 0 {
-		w.isStale, w.discarded = nil, isStale(status)
+	if shouldDiscard := w.shouldDiscard; shouldDiscard != nil && w.status == 0 {
+		w.shouldDiscard, w.discarded = nil, shouldDiscard(status)
 	}
 	return w.discarded
 }
@@ -63,6 +77,14 @@ func (w *responseWriter) Write(b []byte) (int, error) {
 
 // Unwrap supports http.ResponseController.
 func (w *responseWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// FlushError keeps a proxy's flush from sending 200 in place of a discarded response.
+func (w *responseWriter) FlushError() error {
+	if w.discarded {
+		return nil
+	}
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
 
 // setIndex sets the header with the index of the state that the response reflects.
 func (w *responseWriter) setIndex(v *engine.View) {

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"maps"
 	"net/http"
 	"sync"
 	"time"
@@ -70,16 +69,9 @@ func (s *relay) isConsistentRead(r *http.Request) bool {
 
 // serveUnlessStale serves a request, and returns false if it has discarded a rejection that newer state may reverse.
 func serveUnlessStale(w *responseWriter, r *http.Request, next http.Handler, isBehind func() bool) bool {
-	header := maps.Clone(w.Header())
-	w.isStale = func(status int) bool {
+	isStale := func(status int) bool {
 		hasBadToken := status == http.StatusUnauthorized && r.Header.Get("Authorization") != ""
 		return (hasBadToken || status == http.StatusForbidden || status == http.StatusNotFound) && isBehind()
 	}
-	defer func() { w.isStale, w.discarded = nil, false }()
-	next.ServeHTTP(w, r)
-	if w.discarded {
-		clear(w.Header())
-		maps.Copy(w.Header(), header)
-	}
-	return !w.discarded
+	return w.serveUnless(isStale, func() { next.ServeHTTP(w, r) })
 }

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -75,12 +74,11 @@ func (w *world) onHeaders(hook func(http.Header)) {
 func (p *pair) start() *world {
 	p.Helper()
 	w := &world{TB: p.T, storage: p.storage}
-	var handler atomic.Pointer[http.Handler]
 	w.api = bubble.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if hear := w.heard.Load(); hear != nil {
 			(*hear)(r)
 		}
-		(*handler.Load()).ServeHTTP(rw, r)
+		(*w.handler.Load()).ServeHTTP(rw, r)
 	}))
 	w.url = w.api.URL
 	w.mesos = newMesos(p.T)
@@ -104,7 +102,7 @@ func (p *pair) start() *world {
 	require.NoError(p, err)
 	w.server = s
 	h := s.Handler()
-	handler.Store(&h)
+	w.handler.Store(&h)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {

@@ -2,15 +2,20 @@ package httpapi_test
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/client"
 	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/httpapi"
 )
 
 // beginTakeover is beginPair with writes that wait for the next leader. The leader has seen two agents,
@@ -84,6 +89,52 @@ func testTakeover_UnknownOutcome(t *testing.T) {
 	p.expireLease()
 	a := <-responses
 	require.Equal(t, "urn:perigee:outcome-unknown", a.problem(http.StatusServiceUnavailable).Type)
+}
+
+func TestTakeover_OutcomeStaysUnknownIfRetriesFail(t *testing.T) {
+	t.Parallel()
+	for _, role := range []string{api.RoleStandby, api.RoleLeader} {
+		bubble.RunSubtest(t, role, func(t *testing.T) {
+			leader, standby, _ := beginPairOf(t, &pair{takeover: 3 * time.Second})
+			var crashed atomic.Bool
+			var failing http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method != http.MethodGet && !crashed.Swap(true) {
+					panic(http.ErrAbortHandler)
+				}
+				w.Header().Set(api.HeaderRole, role)
+				w.WriteHeader(http.StatusServiceUnavailable)
+				w.(http.Flusher).Flush()
+				w.Write([]byte(`{"type":"urn:perigee:unavailable"}`))
+			})
+			leader.handler.Store(&failing)
+			a := standby.do("PUT", "/v1/jobs/web/prod/hello", service, api.HeaderIdempotencyKey+": once")
+			require.Equal(t, "urn:perigee:outcome-unknown", a.problem(http.StatusServiceUnavailable).Type)
+
+			// Go's transport repeats these by itself, since they reuse a connection.
+			crashed.Store(false)
+			a = standby.do("DELETE", "/v1/jobs/web/prod/hello", "", api.HeaderIdempotencyKey+": twice")
+			require.Equal(t, "urn:perigee:outcome-unknown", a.problem(http.StatusServiceUnavailable).Type)
+			leader.do("GET", "/v1/jobs", "")
+			crashed.Store(false)
+			_, err := leader.RemoveJob(ctx, "web/prod/hello", client.WriteOptions{})
+			require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+		})
+	}
+}
+
+// systemd restarts a crashed leader before its lease expires, so a scheduler that does not lead has its address.
+func TestTakeover_WritesWaitWhileTheLeaderIsRestarted(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		leader, standby, p := beginPairOf(t, &pair{takeover: timeout, access: &httpapi.Access{Reads: httpapi.ReadsTeam}})
+		admin := leader.token("admin", "*")
+		leader.handler.Store(p.start().handler.Load())
+		responses := make(chan response, 1)
+		go func() { responses <- standby.do("PUT", "/v1/jobs/web/prod/hello", service, admin) }()
+		bubble.Advance(3 * time.Second)
+		p.expireLease()
+		a := <-responses
+		require.Equal(t, http.StatusCreated, a.status, a.body)
+	})
 }
 
 // A standby queries the leader for observations. Without a leader, it falls back to the journal, and reports that

@@ -10,11 +10,13 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/mux"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/httpretry"
 	"github.com/perigee-sched/perigee/scheduler/freshness"
 )
 
@@ -72,9 +74,21 @@ func (s *relay) forwardRead(w *responseWriter, r *http.Request, next http.Handle
 	next.ServeHTTP(w, r.WithContext(withFallbackReason(r.Context(), reason)))
 }
 
-// forwardWrite forwards a write to the leader, or waits for the next leader. If the write may already have happened, it
-// retries only requests with an idempotency key.
+// forwardWrite forwards a write to the leader, or waits for the next leader. Once an attempt may have taken effect, the
+// response of a later one must not say that nothing was changed.
 func (s *relay) forwardWrite(w *responseWriter, r *http.Request, next http.Handler) {
+	var mayBeDone atomic.Bool
+	isMisleading := func(status int) bool {
+		return mayBeDone.Load() && (status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests)
+	}
+	if !w.serveUnless(isMisleading, func() { s.retryWrite(w, r, next, &mayBeDone) }) {
+		unknownOutcome().write(w)
+	}
+}
+
+// retryWrite makes the attempts of forwardWrite. If one may have taken effect, it sets mayBeDone, and retries only a
+// request with an idempotency key.
+func (s *relay) retryWrite(w *responseWriter, r *http.Request, next http.Handler, mayBeDone *atomic.Bool) {
 	var body []byte
 	op := s.operations.lookup(r)
 	canWait := s.mayWait(r, op)
@@ -102,11 +116,14 @@ func (s *relay) forwardWrite(w *responseWriter, r *http.Request, next http.Handl
 		target, reason := s.leaderURL(r)
 		p, retryable := s.unavailable(r, reason), true
 		if reason == "" {
-			err := s.forward(w, r, target, false)
+			err := s.forward(w, r.WithContext(httpretry.TraceReplay(r.Context(), mayBeDone)), target, false)
 			if err == nil {
 				return
 			}
 			p, retryable = s.classifyWriteError(r, target, err)
+			if p.Type == outcomeUnknownType {
+				mayBeDone.Store(true)
+			}
 		}
 		leaderUnknown := s.Scheduler.Status().Problem != "" // the leader is unknown, possibly for long
 		if !canWait || !retryable || leaderUnknown || s.awaitLeader(failoverCtx, prevLeader) != nil {
