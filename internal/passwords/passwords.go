@@ -14,7 +14,7 @@ import (
 const (
 	quoted = `"[^"\n]*"|'[^'\n]*'`
 	// earlierArguments is what may stand between a program and one of its options.
-	earlierArguments = `(?: (?:[^;&|\n]|\\\n)*?)? `
+	earlierArguments = `(?: (?:` + quoted + `|[^;&|\n"']|\\[\s\S])*?)? `
 	argument         = `(` + quoted + `|[^\s;&]+)`
 	curlUser         = `\bcurl` + earlierArguments + `(?:-[a-zA-Z]*u *|--user +)`
 )
@@ -121,7 +121,7 @@ func isPasswordArgument(previous, item any) bool {
 }
 
 // toWord keeps an item of a list one word of a command line.
-var toWord = strings.NewReplacer(" ", "_", `"`, "_", "'", "_")
+var toWord = strings.NewReplacer(" ", "_", `"`, "_", "'", "_", ";", "_", "&", "_", "|", "_", "\n", "_")
 
 // maskOptions masks the items that optionPatterns match in a command that is written as a list.
 func maskOptions(command []any) {
