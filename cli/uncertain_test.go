@@ -31,7 +31,7 @@ func (f *failingAttempts) RoundTrip(r *http.Request) (*http.Response, error) {
 	case "conflict":
 		status = http.StatusConflict
 	}
-	body := `{"type":"urn:perigee:` + failure + `","detail":"` + failure + `"}`
+	body := `{"type":"urn:perigee:` + failure + `","detail":"` + failure + `; nothing was changed"}`
 	return &http.Response{StatusCode: status, Request: r, Body: io.NopCloser(strings.NewReader(body)),
 		Header: http.Header{"Content-Type": {"application/problem+json"}}}, nil
 }
@@ -40,10 +40,10 @@ func TestWrite_ReportsAnAttemptThatMayHaveTakenEffect(t *testing.T) {
 	t.Parallel()
 	for attempts, want := range map[failingAttempts]string{
 		{"lost", "refused"}:                      "may have taken effect",
-		{"lost", "unavailable"}:                  "may have taken effect",
+		{"lost", "unavailable"}:                  "unavailable; an earlier attempt may have taken effect",
 		{"outcome-unknown", "refused"}:           "outcome-unknown",
-		{"outcome-unknown", "unavailable"}:       "outcome-unknown",
-		{"outcome-unknown", "too-many-requests"}: "outcome-unknown",
+		{"outcome-unknown", "unavailable"}:       "unavailable; an earlier attempt may have taken effect",
+		{"outcome-unknown", "too-many-requests"}: "too-many-requests; an earlier attempt may have taken effect",
 		{"outcome-unknown", "conflict"}:          "conflict",
 		{"refused", "unavailable"}:               "unavailable",
 		{"unavailable", "refused"}:               "Is it running?",

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -60,8 +61,7 @@ func writeAs[T any](ctx context.Context, c *Client, r request, o WriteOptions) (
 	}
 }
 
-// writeWithRetries returns the error of an attempt that may have taken effect, rather than that of a retry which was
-// not processed.
+// writeWithRetries reports an attempt that may have taken effect, even if its retries were not processed.
 func writeWithRetries[T any](ctx context.Context, c *Client, r request) (*T, error) {
 	var deadline time.Time // set at the first failure: a scheduler may have waited for the next leader before that
 	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: time.Hour}
@@ -80,7 +80,7 @@ func writeWithRetries[T any](ctx context.Context, c *Client, r request) (*T, err
 		if !wasNotProcessed(err) {
 			uncertain = err
 		} else if uncertain != nil {
-			err = uncertain
+			err = afterUncertainAttempt(uncertain, err)
 		}
 		if givesUp {
 			return nil, err
@@ -95,7 +95,8 @@ func (c *Client) writeOnce(ctx context.Context, r request, out any) error {
 	var replayed atomic.Bool
 	resp, err := c.send(httpretry.TraceReplay(ctx, &replayed), r)
 	if err != nil && replayed.Load() && wasNotProcessed(err) {
-		return &url.Error{Op: r.method, URL: c.base.String() + r.path, Err: io.ErrUnexpectedEOF}
+		lost := &url.Error{Op: r.method, URL: c.base.String() + r.path, Err: io.ErrUnexpectedEOF}
+		return afterUncertainAttempt(lost, err)
 	}
 	if err != nil {
 		return err
@@ -124,8 +125,23 @@ func wasNotProcessed(err error) bool {
 	if !errors.As(err, &p) {
 		return !httpretry.MayHaveBeenSent(err)
 	}
-	isUnavailable := isRetryable(p) && p.Type != "urn:perigee:outcome-unknown"
-	return isUnavailable || p.Status == http.StatusTooManyRequests
+	isRefused := isRetryable(p) || p.Status == http.StatusTooManyRequests
+	return isRefused && p.Type != outcomeUnknownType
+}
+
+const outcomeUnknownType = "urn:perigee:outcome-unknown"
+
+// afterUncertainAttempt returns the error for a retry that was not processed. It keeps the cause that a response names,
+// such as a full disk.
+func afterUncertainAttempt(attemptErr, retryErr error) error {
+	var p *api.Problem
+	if !errors.As(retryErr, &p) {
+		return attemptErr
+	}
+	p.Type = outcomeUnknownType
+	p.Detail = strings.TrimSuffix(p.Detail, "; nothing was changed") +
+		"; an earlier attempt may have taken effect: check that before you repeat it"
+	return p
 }
 
 // PutOptions are the options of PutJob.

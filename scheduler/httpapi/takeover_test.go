@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -117,7 +116,7 @@ func TestTakeover_OutcomeStaysUnknownIfRetriesFail(t *testing.T) {
 			leader.do("GET", "/v1/jobs", "")
 			crashed.Store(false)
 			_, err := leader.RemoveJob(ctx, "web/prod/hello", client.WriteOptions{})
-			require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+			require.ErrorContains(t, err, "may have taken effect")
 		})
 	}
 }
