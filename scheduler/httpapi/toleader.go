@@ -198,10 +198,22 @@ func (s *relay) classifyWriteError(r *http.Request, leader *url.URL, err error) 
 	var certErr *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &tooLong):
-		return newProblem(http.StatusRequestEntityTooLarge, "the body is longer than the %d bytes that are allowed",
-			maxRunsBody), false
+		return s.rejectLongBody(r), false
 	case errors.Is(err, errNotLeading), errors.As(err, &dial) && dial.Op == "dial":
 		return s.unavailable(r, reason), !errors.As(err, &certErr)
 	}
 	return unknownOutcome(), r.Header.Get(api.HeaderIdempotencyKey) != ""
+}
+
+// rejectLongBody returns the problem for a body that is too long to forward. As on the leader, permissions come first.
+func (s *relay) rejectLongBody(r *http.Request) *problem {
+	c, p := s.authenticate(r)
+	if p == nil {
+		p = s.checkPermission(s.operations.lookup(r).perm, c, r)
+	}
+	if p != nil {
+		return p
+	}
+	return newProblem(http.StatusRequestEntityTooLarge, "the body is longer than the %d bytes that are allowed",
+		maxRunsBody)
 }
