@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 )
 
 func file(t *testing.T, text string) string {
@@ -134,8 +135,8 @@ func outcomeText(s api.DeployState) string {
 
 // TestDeploy_TimesOut checks that the message says what the deploy waits for, that it continues, and how
 // to follow it.
-func TestDeploy_TimesOut(t *testing.T) {
-	t.Parallel()
+func TestDeploy_TimesOut(t *testing.T) { bubble.Run(t, testDeploy_TimesOut) }
+func testDeploy_TimesOut(t *testing.T) {
 	waits := activeDeploy()
 	waits.Rollout.Waits = "instance 0 is running and not ready yet: its health check fails: 503 Service Unavailable"
 	r := newFakeAPI(t, map[string]any{

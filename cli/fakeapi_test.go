@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/testsupport/bubble"
 )
 
 // fakeAPI returns canned responses and records the requests. Tests that need the real responses use world.
@@ -27,7 +27,7 @@ type fakeAPI struct {
 func newFakeAPI(t *testing.T, responses map[string]any) *fakeAPI {
 	t.Helper()
 	r := &fakeAPI{T: t, responses: responses}
-	s := httptest.NewServer(r)
+	s := bubble.NewServer(r)
 	t.Cleanup(s.Close)
 	r.url = s.URL
 	return r
