@@ -82,7 +82,9 @@ func (c *checks) volumeWritten(before, after *record.Volume) {
 	} else if after.GetOrphaned() != "" {
 		delete(vc.lastSpec, id)
 	}
-	if vc.reattachRequested[slot{after.GetJob(), after.GetInstance()}] && after.Abandoned != before.GetAbandoned() {
+	wasForgotten := before == nil && vc.retired[id] // one entry may find it as abandoned, and reattach it
+	wasAbandoned := before.GetAbandoned() || wasForgotten
+	if vc.reattachRequested[slot{after.GetJob(), after.GetInstance()}] && after.Abandoned != wasAbandoned {
 		vc.givenUp[id], vc.retired[id] = after.Abandoned, after.Abandoned // they change places
 	}
 	if vc.retired[id] && after != nil && after.IsAttached() {
