@@ -163,7 +163,7 @@ func (o *offers) explain(cl *class, placing *placement.Class) api.PendingReason 
 	if cl.preempts() && o.cfg.PreemptAfter > 0 && slices.ContainsFunc(reason.Refused, full) &&
 		o.placer.MayPreempt(placing, o.priority(cl.job, int32(cl.spec.Priority))) {
 		reason.Summary += "; tasks with a lower priority may be stopped for it after " +
-			formatMillis(o.cfg.PreemptAfter)
+			formatMillis(o.preemptAfter(cl.job))
 	}
 	if t := o.tenants.forJob(cl.job); o.exceedsShare(t, 1) {
 		reason.Summary += "; " + o.describeShare(t) + ", so its new runs are rejected"

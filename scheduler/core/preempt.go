@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
@@ -94,7 +95,23 @@ func (pr *preemption) patienceOf(t *task) int64 {
 	if hasReservation || slices.ContainsFunc(t.job.displaced, precedes) {
 		return min(pr.cfg.PreemptAfter, capacityWait)
 	}
-	return pr.cfg.PreemptAfter
+	return pr.preemptAfter(t.job)
+}
+
+// preemptAfter returns how long the tasks of a job usually wait before they preempt. A run that the next one will
+// replace waits for at most half of its time. Otherwise each run of a frequent schedule would end before it preempts.
+func (s *state) preemptAfter(j *job) int64 {
+	owner := cmp.Or(j.workflow, j)
+	r := owner.runs.oldest
+	if owner.cron == nil || r == nil || r.rec.Instant == 0 {
+		return s.cfg.PreemptAfter
+	}
+	schedule, lifetime := owner.target().class.spec.Schedule, owner.nextInstant-r.rec.Instant*1000
+	willBeReplaced := schedule != nil && schedule.Overlap == api.OverlapReplace && lifetime > 0
+	if !willBeReplaced {
+		return s.cfg.PreemptAfter
+	}
+	return min(s.cfg.PreemptAfter, lifetime/2)
 }
 
 func earliest(a, b int64) int64 {
