@@ -98,7 +98,7 @@ func (cl *Class) isClaimedByOther(a *agent) bool {
 func (p *Placer) expireClaims() {
 	p.claims = slices.DeleteFunc(p.claims, func(c *claim) bool {
 		isUnwanted := c.class.queued == 0 || c.class.siblings.isCapped() || c.isHold() && !c.lane.has(c.task)
-		if c.isActive() && (isUnwanted || c.until <= p.now) {
+		if c.isActive() && (isUnwanted || c.until <= p.now || p.isReservedElsewhere(c)) {
 			p.dropClaim(c)
 		}
 		return !c.isActive()
@@ -108,6 +108,14 @@ func (p *Placer) expireClaims() {
 	for i := 0; len(p.repellingClaims) < before && i < len(p.all); i++ {
 		p.Recheck(p.all[i].id)
 	}
+}
+
+// isReservedElsewhere reports whether all queued tasks of a class that has preempted have volumes on other agents.
+func (p *Placer) isReservedElsewhere(c *claim) bool {
+	mayUseClaim := func(l *lane) bool {
+		return l.class == c.class && l.n > 0 && (!l.pinned || l.pins.byAgent[c.agent.id] != nil)
+	}
+	return c.class.isReserved() && !c.isHold() && !slices.ContainsFunc(p.order, mayUseClaim)
 }
 
 // Claims returns on how many agents tasks were preempted for a class.

@@ -54,6 +54,9 @@ func (l *lane) hasDemand() bool { return l.n > 0 && !l.class.siblings.isCapped()
 // Unclaimed returns for how many of n queued tasks of a class others may still be preempted.
 func (p *Placer) Unclaimed(cl *Class, n int) int {
 	launchable := cl.siblings.Launchable()
+	if sharesReservation := cl.isReserved() && !cl.isService; sharesReservation {
+		launchable = min(launchable, 1)
+	}
 	for _, c := range p.claims {
 		if c.class.siblings == cl.siblings && c.isActive() && !c.isHold() {
 			launchable--
