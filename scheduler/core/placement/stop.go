@@ -106,7 +106,7 @@ func (p *Placer) assumeStopped(s Stop) (undo func()) {
 
 // afterStop returns a copy of an agent as the replacement would find it.
 func (p *Placer) afterStop(s Stop, original *agent) *agent {
-	original = p.reclaimed(s.Next, original)
+	original = p.reclaimed(s.Next, original.withoutOverlap())
 	a, freed := *original, Amounts{}
 	if s.Pin != "" || s.Demand.Agent != "" {
 		a = *p.forPinned(original)
@@ -135,6 +135,23 @@ func (p *Placer) afterStop(s Stop, original *agent) *agent {
 	return &a
 }
 
+// withoutOverlap returns an agent, perhaps as a copy, whose offers add up to no more than its tasks leave unused. One
+// of several offers may be rescinded already, and its resources be in another. A launch on it is merely retried, but a
+// stop cannot be undone.
+func (a *agent) withoutOverlap() *agent {
+	if len(a.offers) < 2 {
+		return a
+	}
+	capped := *a
+	capped.offers = nil // so that availablePorts counts the unused ones
+	capped.nports = min(a.nports, capped.availablePorts())
+	capped.offers = a.offers
+	if a.total != (Amounts{}) {
+		capped.free = a.free.Min(a.unused())
+	}
+	return &capped
+}
+
 // otherAgentFor returns another agent with room for the replacement, or nil.
 func (p *Placer) otherAgentFor(s Stop) *agent {
 	if s.IsQueued && !s.Next.HasLimits() {
@@ -145,7 +162,7 @@ func (p *Placer) otherAgentFor(s Stop) *agent {
 		if a.id == s.Task.Agent || len(a.offers) == 0 && (s.IsQueued || !a.registered || !a.listed) {
 			continue
 		}
-		f, _ := s.Next.wouldReject(a)
+		f, _ := s.Next.wouldReject(a.withoutOverlap())
 		if f.isCapacity() || f == byClaim || f.isRivalry() && !s.IsQueued {
 			f, _ = s.Next.wouldReject(p.afterStop(s, a))
 		}
