@@ -230,10 +230,14 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 	if rolledBack && j.Deploy == d.Number {
 		c.fail("a deploy that was rolled back is not wanted: %s still wants deploy %d", j.Key, d.Number)
 	}
-	isOfDeploy := func(t *record.Task) bool { return c.w.journal.generationOf(t.Job, t.Deploy) == d.TaskGeneration() }
+	holdsUpRollback := func(t *record.Task) bool {
+		// A per-agent instance cannot move, so a rollback ends without it, and names its agent.
+		isLeftBehind := t.State == taskUnreachable && !t.Ready && c.spec(j).PerAgent
+		return c.w.journal.generationOf(t.Job, t.Deploy) == d.TaskGeneration() && !isLeftBehind
+	}
 	for _, i := range instancesOf(j) {
 		s := slot{j.Key, i}
-		remains := slices.ContainsFunc(c.w.journal.live.slots[s], isOfDeploy) // servesOn also counts ended tasks
+		remains := slices.ContainsFunc(c.w.journal.live.slots[s], holdsUpRollback) // servesOn also counts ended tasks
 		if rolledBack && !j.Paused && j.Deploy == d.From && remains && c.servesOn(s, d) &&
 			!c.servesOn(s, c.w.journal.deploy(j.Key, j.Deploy)) {
 			c.fail("a deploy that was rolled back serves no more: instance %d of %s still serves on deploy %d",
