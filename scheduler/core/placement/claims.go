@@ -97,8 +97,12 @@ func (cl *Class) isClaimedByOther(a *agent) bool {
 // expireClaims drops claims that have expired, or whose class no longer waits.
 func (p *Placer) expireClaims() {
 	p.claims = slices.DeleteFunc(p.claims, func(c *claim) bool {
+		if !c.isActive() {
+			return true
+		}
 		isUnwanted := c.class.queued == 0 || c.class.siblings.isCapped() || c.isHold() && !c.lane.has(c.task)
-		if c.isActive() && (isUnwanted || c.until <= p.now || p.isReservedElsewhere(c)) {
+		hasExpired := c.until <= p.now
+		if isUnwanted || hasExpired || p.isReservedElsewhere(c) {
 			p.dropClaim(c)
 		}
 		return !c.isActive()
