@@ -210,8 +210,10 @@ func (c *Core) fireTimers() {
 		c.trace.job(t.job, Firing)
 		before := c.costs.spent.Units
 		c.runs.handleCronTimer(t.job, t.at)
-		if c.costs.spent.Units-before > turnBudget.Units && c.overBudget() {
-			return // this cron caught up on many instants, so the others follow in the next step
+		wasExpensive := c.costs.spent.Units-before > turnBudget.Units
+		wasOverdue := c.wall()-t.at > longOutage.Milliseconds()
+		if (wasExpensive || wasOverdue) && c.overBudget() {
+			return // crons are catching up on many instants, so the others follow in the next step
 		}
 	}
 }

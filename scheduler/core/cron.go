@@ -61,7 +61,7 @@ func (j *job) hasUndecided(now int64) bool {
 func (rn *runs) resumeSchedule(j *job) {
 	now := rn.wall() / 1000
 	if j.kind() == api.KindWorkflow {
-		instants, more := j.dueInstants(now)
+		instants, more := rn.dueInstants(j, now)
 		rn.decideMissed(j, instants, more, true)
 	}
 	rec := rn.editJob(j)
@@ -70,10 +70,11 @@ func (rn *runs) resumeSchedule(j *job) {
 }
 
 // dueInstants returns the latest undecided instants up to a time, and how many more there are before them.
-func (j *job) dueInstants(through int64) (instants []int64, more int) {
+func (rn *runs) dueInstants(j *job, through int64) (instants []int64, more int) {
 	if instants, more = j.cron.Between(j.rec.DecidedThrough, through, maxInstants); more > 0 {
 		instants = j.cron.Latest(j.rec.DecidedThrough, through, maxInstants)
 	}
+	rn.charge((len(instants) + more) * unitsPerInstant)
 	return instants, more
 }
 
@@ -92,6 +93,9 @@ func (rn *runs) armCronTimer(j *job) {
 // missed.
 const maxInstants = 1000
 
+// longOutage is the delay from which finding a cron's missed instants can cost more than starting its run.
+const longOutage = time.Hour
+
 // handleCronTimer handles the timer of an instant.
 func (rn *runs) handleCronTimer(j *job, at int64) {
 	if at == j.nextInstant {
@@ -107,7 +111,7 @@ func (rn *runs) decideCron(j *job) {
 		return
 	}
 	through := rn.wall() / 1000
-	instants, more := j.dueInstants(through)
+	instants, more := rn.dueInstants(j, through)
 	if len(instants) == 0 {
 		rn.armCronTimer(j)
 		return

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -49,4 +50,31 @@ func TestCron_KeepsOneTimer(t *testing.T) {
 	}
 	w.do("wait 5m")
 	require.Len(t, w.core.instants.heap, 1)
+}
+
+func TestCron_ManyCatchUpInSeveralSteps(t *testing.T) {
+	t.Parallel()
+	const crons = 50
+	for _, outage := range []time.Duration{12 * time.Hour, 7 * 24 * time.Hour} {
+		w := newWorld(t)
+		w.do("lead")
+		for i := range crons {
+			w.do(fmt.Sprintf(`put {"job":"ops/prod/tick%d","kind":"cron","schedule":{"cron":"* * * * *"}}`, i))
+		}
+		now := w.now + outage.Milliseconds()
+		caughtUp := 0
+		for due := now; due <= now; {
+			ready := w.core.Step(now, nil)
+			inStep := 0
+			for _, write := range ready.Writes {
+				if r, ok := write.Record.(*record.Run); ok && r.Missed > 0 {
+					inStep++
+				}
+			}
+			require.Less(t, inStep, crons/2, outage)
+			caughtUp += inStep
+			due = ready.Instant
+		}
+		require.Equal(t, crons, caughtUp, outage)
+	}
 }
