@@ -31,16 +31,25 @@ func (p Parameter) Check(name, value string) (string, error) {
 
 func (p Parameter) normalize(value string) (string, error) {
 	v, err := p.parseValue(value)
-	if err != nil || len(p.Values) == 0 {
+	if err != nil || p.allows(v) {
 		return v, err
-	}
-	for _, allowed := range p.Values {
-		if a, err := p.parseValue(allowed); err == nil && a == v {
-			return v, nil
-		}
 	}
 	return "", fmt.Errorf("%q is not allowed: it must be %s%s",
 		strict.Shorten(value), someOf(p.Values), didYouMean(value, p.Values))
+}
+
+// allows reports whether p.Values permits a value in canonical form.
+func (p Parameter) allows(canonical string) bool {
+	if len(p.Values) == 0 || slices.Contains(p.Values, canonical) {
+		return true
+	}
+	if p.Type == "" || p.Type == ParameterString {
+		return false // a string has only one form
+	}
+	return slices.ContainsFunc(p.Values, func(allowed string) bool {
+		v, err := p.parseValue(allowed)
+		return err == nil && v == canonical
+	})
 }
 
 // someOf is orList for a message of limited length: a parameter may allow 1,000 values of 4 KiB.

@@ -72,6 +72,9 @@ func runnableJobs(c *checker, u *Unit) (fields []api.ProblemField) {
 		if reason != "" {
 			fields = append(fields, problem(strict.Join("tasks", name)+".run", t.Run, "%s", reason)...)
 		}
+		if len(fields) > strict.MaxProblems {
+			break
+		}
 	}
 	return fields
 }

@@ -54,10 +54,14 @@ func CheckRunnable(other *api.Spec, t *api.WorkflowTask) string {
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(other.Parameters)) {
-		if _, given := t.Parameters[name]; !given && other.Parameters[name].Default == nil {
-			return fmt.Sprintf("%s needs the parameter %s", t.Run, name)
+	var missing []string
+	for name, p := range other.Parameters {
+		if _, given := t.Parameters[name]; !given && p.Default == nil {
+			missing = append(missing, name)
 		}
+	}
+	if len(missing) > 0 {
+		return fmt.Sprintf("%s needs the parameter %s", t.Run, slices.Min(missing))
 	}
 	return ""
 }
