@@ -169,6 +169,7 @@
   test: e2e TestState_RestoreFromADirectory
   at: state_test.go:88
   error: /changed/
+  intermittent: true
   cause: wrong result
   reason: A restore killed all newer instances first, which took their service down. They now serve until replaced.
 - {<<: *adopted-instance, test: e2e TestState_RestoreFromZooKeeper}

@@ -36,6 +36,8 @@ type expectedFailure struct {
 	Logs []string
 	// Endless replaces Test, At and Error for a test that would retry until its timeout. scripts/test-released skips it.
 	Endless string
+	// Intermittent is set for a test that polls, and passes if it misses the short state that it rejects.
+	Intermittent bool
 }
 
 func readExpectedFailures(path string) ([]expectedFailure, error) {
@@ -133,7 +135,7 @@ func (r *report) staleEntries(expected []expectedFailure, ranAllTests bool) (sta
 		dir, test, _ := strings.Cut(e.Test, " ")
 		parent, _, _ := strings.Cut(e.Test, "/")
 		shouldHaveRun := ranAllTests && r.lastActions[dir] != "" && r.lastActions[parent] != "skip"
-		if r.lastActions[e.Test] == "pass" {
+		if r.lastActions[e.Test] == "pass" && !e.Intermittent {
 			stale = append(stale, result{dir: dir, test: test, output: "is listed, but passes: remove its entry\n"})
 		} else if r.lastActions[e.Test] == "" && shouldHaveRun {
 			stale = append(stale, result{dir: dir, test: test, output: "is listed, but has not run: check its name\n"})

@@ -28,6 +28,7 @@ func TestJudgeRelease(t *testing.T) {
 		assertion = "        \tError Trace:\t/e2e/a_test.go:7\n        \tError:      \tno WHAT\n"
 		errorf    = "    a_test.go:5: begins\n    a_test.go:7: no WHAT\n"
 	)
+	intermittent := strings.Replace(entry, "}", ", intermittent: true}", 1)
 	withLogs := strings.Replace(entry, "}", `, logs: ["a_test.go:5"]}`, 1)
 	ran := func(test, action, output string) []event {
 		return []event{{Action: "run", Test: test}, {Action: "output", Test: test, Output: output},
@@ -43,21 +44,23 @@ func TestJudgeRelease(t *testing.T) {
 		events []event
 		passes bool
 	}{
-		"listed":            {entry, nil, failed(assertion, ""), true},
-		"not selected":      {entry, []string{"-run", "TestC"}, passed("TestC"), true},
-		"Errorf":            {withLogs, nil, failed(errorf, ""), true},
-		"another Errorf":    {withLogs, nil, failed(errorf+"    a_test.go:9: no WHAT\n", ""), false},
-		"endless":           {"- {endless: e2e TestA, cause: wrong result, reason: waits}", nil, passed("TestC"), true},
-		"not listed":        {"", nil, failed(assertion, ""), false},
-		"another line":      {entry, nil, failed(strings.Replace(assertion, ":7", ":70", 1), ""), false},
-		"another message":   {entry, nil, failed(strings.Replace(assertion, "WHAT", "time", 1), ""), false},
-		"a second failure":  {entry, nil, failed(assertion+"    a_test.go:9:\n"+assertion, ""), false},
-		"the parent fails":  {entry, nil, failed(assertion, assertion), false},
-		"a crash":           {entry, nil, failed(assertion+"panic: nil\n", ""), false},
-		"a test never ends": {entry, nil, append(failed(assertion, ""), event{Action: "run", Test: "TestC"}), false},
-		"listed but passes": {entry, nil, passed("TestA/b"), false},
-		"listed but absent": {entry, nil, passed("TestC"), false},
-		"no tests":          {"", nil, ran("", "pass", ""), false},
+		"listed":                    {entry, nil, failed(assertion, ""), true},
+		"not selected":              {entry, []string{"-run", "TestC"}, passed("TestC"), true},
+		"Errorf":                    {withLogs, nil, failed(errorf, ""), true},
+		"another Errorf":            {withLogs, nil, failed(errorf+"    a_test.go:9: no WHAT\n", ""), false},
+		"endless":                   {"- {endless: e2e TestA, cause: wrong result, reason: waits}", nil, passed("TestC"), true},
+		"not listed":                {"", nil, failed(assertion, ""), false},
+		"another line":              {entry, nil, failed(strings.Replace(assertion, ":7", ":70", 1), ""), false},
+		"another message":           {entry, nil, failed(strings.Replace(assertion, "WHAT", "time", 1), ""), false},
+		"a second failure":          {entry, nil, failed(assertion+"    a_test.go:9:\n"+assertion, ""), false},
+		"the parent fails":          {entry, nil, failed(assertion, assertion), false},
+		"a crash":                   {entry, nil, failed(assertion+"panic: nil\n", ""), false},
+		"a test never ends":         {entry, nil, append(failed(assertion, ""), event{Action: "run", Test: "TestC"}), false},
+		"listed but passes":         {entry, nil, passed("TestA/b"), false},
+		"listed but absent":         {entry, nil, passed("TestC"), false},
+		"no tests":                  {"", nil, ran("", "pass", ""), false},
+		"intermittent":              {intermittent, nil, passed("TestA/b"), true},
+		"intermittent, and a crash": {intermittent, nil, failed(assertion+"panic: nil\n", ""), false},
 		"a new conflict": {strings.Replace(entry, "text for people", conflictCause, 1), nil,
 			failed(assertion, ""), false},
 		"another cause": {strings.Replace(entry, "text for", "new", 1), nil, failed(assertion, ""), false},
