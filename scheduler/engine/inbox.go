@@ -10,8 +10,8 @@ import (
 const (
 	// inboxSize bounds the requests, and the chunks of events, that wait for a step.
 	inboxSize      = 1024
-	eventsPerChunk = 64
-	// eventsPerStep is the number of events from which a step takes no more.
+	eventsPerChunk = 32
+	// eventsPerStep is the number of events from which a step takes no more. Among cheap requests, it is one chunk.
 	eventsPerStep = 128
 )
 
@@ -86,7 +86,11 @@ func (l *leadership) gather(w *writer, events []core.Input, first *waiter) stepI
 		next := b.take()
 		requests, cost = append(requests, next), cost+next.cost
 	}
-	for len(events) < eventsPerStep && len(l.inbox.events) > 0 && !l.hasFullAppend(w) {
+	enough := eventsPerStep
+	if l.hadCheapRequest() {
+		enough = eventsPerChunk
+	}
+	for len(events) < enough && len(l.inbox.events) > 0 && !l.hasFullAppend(w) {
 		events = append(events, <-l.inbox.events...)
 	}
 	return stepInputs{events, requests}

@@ -12,7 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
-func TestRequest_OvertakesAFloodOfUpdates(t *testing.T) { overtakeUpdates(t, 0, 256) }
+func TestRequest_OvertakesAFloodOfUpdates(t *testing.T) { overtakeUpdates(t, 0, 96) }
 
 func TestRequest_WaitsForLargerAppendsAfterAQuietSecond(t *testing.T) {
 	overtakeUpdates(t, time.Second, 1024)

@@ -96,8 +96,9 @@ func (l *leadership) awaitInputs(ctx context.Context, w *writer, wake <-chan tim
 }
 
 const (
-	// fullAppend is the number of writes that take about as long to encode and publish as a cheap request should wait.
-	fullAppend = 256
+	// fullAppend is the number of writes that take about as long to encode and publish as a cheap request should wait,
+	// even while the garbage collector takes most of the CPU time.
+	fullAppend = 96
 	// bulkAppend replaces it once there has been no cheap request for bulkAfter. Each append takes a round trip to the
 	// storage, so small ones limit the throughput.
 	bulkAppend = 1024
@@ -107,8 +108,11 @@ const (
 // hasFullAppend reports whether enough writes wait for the next append.
 func (l *leadership) hasFullAppend(w *writer) bool {
 	writes := w.queuedWrites()
-	return writes >= bulkAppend || writes >= fullAppend && time.Since(l.cheapAt) < bulkAfter
+	return writes >= bulkAppend || writes >= fullAppend && l.hadCheapRequest()
 }
+
+// hadCheapRequest reports whether a cheap request came recently, so that latency matters more than throughput.
+func (l *leadership) hadCheapRequest() bool { return time.Since(l.cheapAt) < bulkAfter }
 
 // observeInterval is the shortest interval between two updates of View.Observed, the state that is not
 // durable. Each copies all agents, so it grows to a second for 10,000.
