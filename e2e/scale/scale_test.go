@@ -34,6 +34,9 @@ const (
 	teams         = 50
 )
 
+// warmUp is how long the scheduler gets small writes before any is measured.
+const warmUp = 5 * time.Second
+
 // BenchmarkScale deploys services of 200 instances as fast as the scheduler accepts them, and then replaces the leader:
 // by a restart with a file journal, and by a handover with ZooKeeper. It reports:
 //
@@ -91,7 +94,10 @@ func measure(b *testing.B, perigee string, tasks int, inZooKeeper bool) {
 	}
 	first := c.startScheduler("first", flags...)
 	first.prepare(agents)
-	syscall.Sync() // so that the journal does not wait for the writeback of the programs that were just built
+	// The journal must not wait for the writeback of the programs that were just built. A virtual disk can stall for a
+	// moment even after that.
+	syscall.Sync()
+	first.underTraffic("warm-up", func() { <-time.After(warmUp) })
 	phase(first, "start", func() { first.startServices(tasks) })
 	report(first.metrics()["perigee_journal_snapshot_bytes"]/(1<<20), "snapshot-MiB")
 	peak := first.peakMiB()
