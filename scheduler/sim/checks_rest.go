@@ -260,7 +260,7 @@ func (c *checks) fits(t *record.Task) bool {
 		return false
 	}
 	f, sites := l.fitOf(t, true), c.w.usableSites()
-	if slices.ContainsFunc(sites, func(at site) bool { return f.obstacle(at) == "" }) {
+	if f.fitsAny(sites) {
 		return true
 	}
 	return slices.ContainsFunc(l.residents, func(r *resident) bool {

@@ -52,6 +52,26 @@ func (f fit) ownVolumes() (own []*record.Volume) {
 	return own
 }
 
+// fitsAny reports whether one of the agents has no obstacle. It first rules out a full agent by its own tasks and the
+// volumes, since visiting all residents for each of thousands of agents takes too long.
+func (f fit) fitsAny(sites []site) bool {
+	var volumes []*resident
+	tasksOn := map[*agent][]*resident{}
+	for _, r := range f.residents {
+		if r.volumes != nil {
+			volumes = append(volumes, r)
+		} else {
+			tasksOn[r.agent] = append(tasksOn[r.agent], r)
+		}
+	}
+	own, local := f.ownVolumes(), f
+	local.layout = &layout{state: f.state, c: f.c}
+	return slices.ContainsFunc(sites, func(at site) bool {
+		local.residents = slices.Concat(volumes, tasksOn[at.agent])
+		return f.agentObstacle(at) == "" && local.roomObstacle(at, own) == "" && f.obstacle(at) == ""
+	})
+}
+
 // obstacle returns why the task cannot start on an agent, or "".
 func (f fit) obstacle(at site) string {
 	own := f.ownVolumes()
