@@ -120,6 +120,9 @@ func (d *decision) obstacleBeside(neighbor, stopped *record.Task, spec *parsedSp
 	}
 	var reasons []string
 	for _, at := range d.sites() {
+		if f.pin != "" && f.pin != at.id {
+			continue
+		}
 		f.offered, f.freedPorts = d.offered(at.id), 0
 		if at.id == stopped.Agent {
 			f.freedPorts = len(stopped.Ports)
