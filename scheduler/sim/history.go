@@ -121,7 +121,7 @@ func (c *checks) checkRetention(key string, before, after core.Record) {
 		return
 	}
 	c.w.cover("finished record goes")
-	if len(h.ended) >= maxFinished {
+	if h.isFull(j.entries[j.index]) {
 		return
 	}
 	for _, s := range c.w.schedulers {
@@ -131,6 +131,18 @@ func (c *checks) checkRetention(key string, before, after core.Record) {
 				key, at, j.index, s.address(), millis(r.SeenAt), s.history.through)
 		}
 	}
+}
+
+// isFull reports whether the finished records are at their limit. An entry is atomic, so the records that end in it
+// count, wherever they are among its writes.
+func (h *histories) isFull(e *entry) bool {
+	n := len(h.ended)
+	for _, wr := range e.writes {
+		if isFinished(wr.Record) && h.ended[wr.Key] == 0 {
+			n++
+		}
+	}
+	return n >= maxFinished
 }
 
 // checkFinishedPruned checks that finished records do not stay forever.
