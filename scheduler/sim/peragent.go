@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -60,12 +61,15 @@ func (c *checks) coverageMismatch(j *record.Job) string {
 			counts[max(tasks[0].Agent, tasks[0].Pin)]++
 		}
 	}
+	reportsLimit := spec.Balancer != nil && j.Instances == admit.MaxUpstreams && j.Uncovered != ""
 	for _, a := range c.w.agents {
 		wanted, n := 0, counts[c.w.model.AgentID(a.name)]
 		if a.meets(spec.Constraints...) && a.runs(spec) {
 			wanted = 1
 		}
-		if found += n; n > wanted || n < wanted && a.up && !c.w.inactive[a] {
+		found += n
+		needsInstance := a.up && !c.w.inactive[a] && !reportsLimit
+		if n > wanted || n < wanted && needsInstance {
 			return fmt.Sprintf("%s has %d instances on %s, not %d", j.Key, n, a.name, wanted)
 		}
 	}
