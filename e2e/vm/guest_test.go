@@ -25,6 +25,9 @@ const (
 	address = "10.0.2.15"
 	// timeout ends a command that hangs. Without KVM, everything takes ten times as long.
 	timeout = 15 * time.Minute
+	// kernelOptions make an emulated guest fast enough for Mesos, which gives `docker inspect` five seconds. With
+	// randomized addresses, QEMU translates a program again at each start. Retpolines and the HPET clock are slow too.
+	kernelOptions = "norandmaps mitigations=off tsc=reliable"
 )
 
 // guest is a virtual machine without access to any network. It reaches only the registry, through SSH.
@@ -59,7 +62,9 @@ func newGuest(t *testing.T, registry string) *guest {
 	t.Cleanup(ports.Release)
 	base := baseDisk(t)
 	g := &guest{dir: t.TempDir(), key: base + "/key", registry: registry, port: int(ports.First)}
-	onHost(t, `qemu-img create -f qcow2 -F raw -b "$1/disk" "$2/disk"`, base, g.dir)
+	onHost(t, `cp "$1/disk" "$2/disk"
+		boot=$(mtype -i "$2/disk@@1M" ::syslinux.cfg)
+		echo "$boot $3" | mcopy -o -i "$2/disk@@1M" - ::syslinux.cfg`, base, g.dir, kernelOptions)
 	t.Cleanup(func() {
 		if g.qemu != nil {
 			g.cutPower(t)
@@ -83,7 +88,7 @@ func (g *guest) boot(t *testing.T) {
 	var err error
 	g.qemu, err = program.StartDetached(g.dir, "console", exec.Command("qemu-system-x86_64", "-nographic",
 		"-machine", "accel="+accelerators(), "-m", "3G", "-device", "virtio-rng",
-		"-drive", "if=virtio,cache=unsafe,file="+g.dir+"/disk",
+		"-drive", "if=virtio,format=raw,cache=unsafe,file="+g.dir+"/disk",
 		"-nic", fmt.Sprintf("user,model=virtio,restrict=on,hostfwd=tcp:127.0.0.1:%d-:22", g.port)))
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)

@@ -26,7 +26,7 @@ func TestVM(t *testing.T) {
 		t.Skip("needs real Mesos: make test-vm MESOS=DIR")
 	}
 	_, err := exec.LookPath("qemu-system-x86_64")
-	require.NoError(t, err, "apt-get install --no-install-recommends qemu-system-x86 qemu-utils")
+	require.NoError(t, err, "apt-get install --no-install-recommends qemu-system-x86")
 	require.Zero(t, os.Geteuid(), "only root can build the machine's disk")
 	registry := registrytest.Start(t)
 	image, _ := registry.Push("tools:1", program.ImageWithCommands(t, "/bin/sh", "/bin/cat", "/bin/dd", "/bin/sleep"))
