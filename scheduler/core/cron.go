@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/api/cron"
 	"github.com/perigee-sched/perigee/scheduler/core/interval"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -145,8 +146,8 @@ func (rn *runs) decideMissed(j *job, late []int64, before int, paused bool) {
 		catchUp = min(s.MaxMissed, limit)
 	}
 	missed := late[:len(late)-catchUp]
-	if n := len(missed) + before; n > 0 {
-		rn.recordMissed(j, missed[len(missed)-1], n, paused)
+	if len(missed) > 0 {
+		rn.recordMissed(j, missed, before, paused)
 	}
 	for _, instant := range late[len(late)-catchUp:] {
 		if stop := rn.activeStop(api.WorkCrons); stop != nil {
@@ -161,12 +162,15 @@ func (rn *runs) decideMissed(j *job, late []int64, before int, paused bool) {
 	}
 }
 
-// recordMissed records that the n undecided instants up to last get no run.
-func (rn *runs) recordMissed(j *job, last int64, n int, paused bool) {
+// recordMissed records that some undecided instants get no run, and neither do a number of them before those.
+func (rn *runs) recordMissed(j *job, missed []int64, before int, paused bool) {
+	last, n := missed[len(missed)-1], len(missed)+before
 	reason := "no scheduler started it in time"
 	switch {
 	case paused:
 		reason = "the workflow was paused"
+	case before == cron.MoreCap:
+		reason = fmt.Sprintf("no scheduler started these %d or more runs in time; this is the last of them", n)
 	case n > 1:
 		reason = fmt.Sprintf("no scheduler started these %d runs in time; this is the last of them", n)
 	}

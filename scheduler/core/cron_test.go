@@ -38,6 +38,24 @@ func TestCron_RecordsEveryInstantOfAnOutage(t *testing.T) {
 	}
 }
 
+func TestCron_SaysIfItStoppedCountingMissedRuns(t *testing.T) {
+	t.Parallel()
+	for outage, count := range map[string]string{"168h": "10078", "720h": "10998 or more"} {
+		w := newWorld(t)
+		w.do("lead")
+		w.do(`put {"job":"ops/prod/tick","kind":"cron","schedule":{"cron":"* * * * *"}}`)
+		w.do("sleep " + outage)
+		w.do("fail over")
+		var reason string
+		for _, m := range w.records {
+			if r, ok := m.(*record.Run); ok && r.Missed > 0 {
+				reason = r.Reason
+			}
+		}
+		require.Equal(t, "no scheduler started these "+count+" runs in time; this is the last of them", reason)
+	}
+}
+
 // Changes of a cron leave no timers that renew themselves.
 func TestCron_KeepsOneTimer(t *testing.T) {
 	t.Parallel()
