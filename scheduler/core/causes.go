@@ -127,6 +127,8 @@ func causeOf(u *Update, rec *record.Task, started bool) Cause {
 			return Cause{By: ByCluster, AvoidAgent: true, Description: "its agent could not end its container"}
 		case rec.State == taskUnreachable: // executors end tasks if their agent stays unavailable
 			return Cause{By: ByCluster, Description: "its executor ended while its agent was unreachable"}
+		case rec.Docker: // the OOM killer can take the executor too, and Mesos does not report that for Docker
+			cause.Description += " (out of memory?)"
 		}
 	case u.Source == SourceExecutor && u.State == MesosFailed:
 		return Cause{By: ByJob, IsFailure: true} // the executor reports the reason

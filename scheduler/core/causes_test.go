@@ -6,7 +6,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/perigee-sched/perigee/internal/testsupport/generated"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 func TestCauses_AreDocumented(t *testing.T) {
@@ -39,4 +42,13 @@ func causeRows() (rows [][]string) {
 		rows = append(rows, []string{"`" + name + "`", cause.Description, by, counts, next})
 	}
 	return rows
+}
+
+// Mesos's own containerizer reports an OOM kill, so there is nothing to guess.
+func TestCauses_SuspectMemoryOnlyInDocker(t *testing.T) {
+	t.Parallel()
+	exited := &Update{State: MesosFailed, Source: SourceAgent, Reason: "EXECUTOR_TERMINATED"}
+	require.Equal(t, "its executor exited", causeOf(exited, &record.Task{}, true).Description)
+	require.Equal(t, "its executor exited (out of memory?)",
+		causeOf(exited, &record.Task{Docker: true}, true).Description)
 }
