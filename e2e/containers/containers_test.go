@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/devcluster"
 	"github.com/perigee-sched/perigee/e2e"
 	"github.com/perigee-sched/perigee/e2e/program"
 	"github.com/perigee-sched/perigee/executor/process"
@@ -208,10 +207,6 @@ after: [{name: last, command: echo survived}]
 	requireLimitOf64MiB(w.World, w.Must("run", job, "-p", "mib=40", "--logs"))
 	require.GreaterOrEqual(w, w.LastTask(job).Used.Memory, 35*api.MiB)
 	require.NotZero(w, w.CLI("run", job, "-p", "mib=600", "--wait").Code)
-	// Without a nested cgroup, the kernel occasionally kills the executor too. That must not be the rule.
-	if devcluster.HasCgroupsV2() && strings.Contains(w.LastTask(job).Message, "its executor exited (out of memory?)") {
-		require.NotZero(w, w.CLI("run", job, "-p", "mib=600", "--wait").Code)
-	}
 	require.Contains(w, w.LastTask(job).Message, "ran out of memory: it may use 64MiB")
 	if requireOOM(w.World, w.LastTask(job)) {
 		require.Equal(w, "survived\n", w.Must("logs", w.LastTask(job).ID, "--process", "last"))
