@@ -2,6 +2,7 @@ package usage
 
 import (
 	"iter"
+	"unique"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage/rollup"
@@ -40,7 +41,7 @@ type ledger struct {
 
 // account is how far a task is accounted for.
 type account struct {
-	job               string
+	job               unique.Handle[string] // half the size of a string
 	launched, through int64
 	from              int64 // earlier times belong to another account
 	// excess is how long before through it really ended. Only a lateEnd sets it.
@@ -177,7 +178,7 @@ func (l *ledger) addRequests(t *record.Task, to int64) (ends bool) {
 		if t.LaunchedAt == 0 || t.LaunchedAt > to || end <= l.settled {
 			return false
 		}
-		a = &account{job: t.Job, launched: t.LaunchedAt, through: max(t.LaunchedAt, l.settled),
+		a = &account{job: unique.Make(t.Job), launched: t.LaunchedAt, through: max(t.LaunchedAt, l.settled),
 			isRun: t.Run != "", isSized: t.Sized, isWhole: t.LaunchedAt >= l.settled}
 		a.from = a.through
 		a.requestedCPUs, a.requestedMemory = l.requested(t)
@@ -194,7 +195,7 @@ func (l *ledger) addRequests(t *record.Task, to int64) (ends bool) {
 
 // charge adds a task's requests between two times, or subtracts them if sign is -1.
 func (l *ledger) charge(a *account, from, to int64, sign float64) {
-	l.spread(a.job, from, to, func(s *rollup.Sums, ms float64) {
+	l.spread(a.job.Value(), from, to, func(s *rollup.Sums, ms float64) {
 		ms *= sign
 		s.TaskTime += ms
 		s.RequestedCPU += ms * float64(a.requestedCPUs)
@@ -222,7 +223,7 @@ func (l *ledger) refund(a *account, end int64) {
 
 // addUsage spreads CPU time evenly between two times, at a constant amount of memory.
 func (l *ledger) addUsage(a *account, from, to int64, cpu, memory float64) {
-	l.spread(a.job, from, to, func(s *rollup.Sums, ms float64) {
+	l.spread(a.job.Value(), from, to, func(s *rollup.Sums, ms float64) {
 		s.MeasuredTime += ms
 		s.UsedCPU += cpu * ms / float64(to-from)
 		s.UsedMemory += ms * memory
@@ -235,7 +236,7 @@ func (l *ledger) addPeak(a *account, at int64, cpus, memory float64) (sums *roll
 	if a.isSized {
 		return nil
 	}
-	l.spread(a.job, at-1, at, func(s *rollup.Sums, _ float64) {
+	l.spread(a.job.Value(), at-1, at, func(s *rollup.Sums, _ float64) {
 		s.Add(&rollup.Sums{PeakCPUs: cpus, PeakMemory: memory})
 		sums = s
 	})

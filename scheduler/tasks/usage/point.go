@@ -2,18 +2,26 @@ package usage
 
 import "math"
 
-// point is a Sample in half the space, since there are Points of them for each running task.
-type point struct{ cpus, memory, disk float16 }
+// peaks has the highest amount of one resource in each period, by the period's number modulo Points.
+type peaks [Points]float16
 
-func (p *point) raiseTo(u Sample) {
-	*p = point{max(p.cpus, roundUp(u.CPUs)), max(p.memory, roundUp(u.Memory)), max(p.disk, roundUp(u.Disk))}
+func (p *peaks) raiseTo(period int64, amount float32) {
+	p[period%Points] = max(p[period%Points], roundUp(amount))
 }
 
-func (p point) sample() Sample {
-	if p.memory == unknown {
-		return Sample{}
+// forget makes the amount of a period unknown. p may be nil.
+func (p *peaks) forget(period int64) {
+	if p != nil {
+		p[period%Points] = unknown
 	}
-	return Sample{p.cpus.value(), p.memory.value(), p.disk.value()}
+}
+
+// of returns the amount of a period. p may be nil.
+func (p *peaks) of(period int64) float16 {
+	if p == nil {
+		return unknown
+	}
+	return p[period%Points]
 }
 
 // float16 is an amount from 2^-16 to 2^48 with a precision of 0.1%: six bits of exponent and ten of mantissa. It

@@ -59,10 +59,11 @@ func (h *Hour) Add(other *Hour) {
 
 // series has the measurements of a task.
 type series struct {
-	latest Sample
-	points [Points]point // by period number modulo Points
-	at     int64         // time of latest, Unix ms; 0 before the first
-	last   int64         // number of the newest period
+	latest       Sample
+	cpus, memory peaks
+	disk         *peaks // nil unless the agent measures it, which takes an isolator
+	at           int64  // time of latest, Unix ms; 0 before the first
+	last         int64  // number of the newest period
 
 	// The agent's CPU time counter and clock at the last measurement.
 	seconds, clock float64
@@ -73,10 +74,19 @@ func periodOf(at time.Time) int64 { return at.UnixNano() / int64(Width) }
 func (s *series) add(at time.Time, u Sample) {
 	n := periodOf(at)
 	for i := max(s.last+1, n-Points+1); i <= n; i++ {
-		s.points[i%Points] = point{}
+		s.cpus.forget(i)
+		s.memory.forget(i)
+		s.disk.forget(i)
 	}
 	s.last = max(s.last, n)
-	s.points[n%Points].raiseTo(u)
+	s.cpus.raiseTo(n, u.CPUs)
+	s.memory.raiseTo(n, u.Memory)
+	if u.Disk >= 0 {
+		if s.disk == nil {
+			s.disk = new(peaks)
+		}
+		s.disk.raiseTo(n, u.Disk)
+	}
 	s.latest, s.at = u, at.UnixMilli()
 }
 
@@ -85,8 +95,9 @@ func (s *series) hour(at time.Time) (h Hour) {
 	n := periodOf(at)
 	for i := range h {
 		number := n - Points + 1 + int64(i)
-		if number > s.last-Points && number <= s.last {
-			h[i] = s.points[number%Points].sample()
+		isKept := number > s.last-Points && number <= s.last
+		if isKept && s.memory.of(number) != unknown {
+			h[i] = Sample{s.cpus.of(number).value(), s.memory.of(number).value(), s.disk.of(number).value()}
 		}
 	}
 	return h
