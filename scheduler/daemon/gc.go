@@ -23,9 +23,12 @@ const (
 	// The margin for the kernel, for child processes, and for growth between two adjustments is this much, plus
 	// 1/marginDivisor of the memory.
 	minMargin, marginDivisor = 32 << 20, 32
-	// GOMEMLIMIT always leaves room for this much garbage, or for 1/garbageDivisor of the live heap. With less, the
+	// A scheduler lacks memory unless it has room for garbage of 1/garbageDivisor of the live heap. It gives up half of
+	// the margin for that.
+	garbageDivisor = 8
+	// GOMEMLIMIT always leaves room for this much garbage, or for 1/minGarbageDivisor of the live heap. With less, the
 	// collector would run continuously, and a leader that barely responds is worse than one that is killed.
-	minGarbage, garbageDivisor = 32 << 20, 8
+	minGarbage, minGarbageDivisor = 32 << 20, 16
 
 	gcTuneInterval = 500 * time.Millisecond
 )
@@ -41,16 +44,19 @@ type memoryUsage struct {
 type gcSettings struct {
 	percent int
 	limit   uint64
-	lacking uint64 // by how much the live heap has forced limit up
+	lacking uint64 // how much more memory the process should have
 }
 
 // gcSettingsFor returns the settings for a process that may use some bytes in all.
 func gcSettingsFor(available uint64, u memoryUsage) gcSettings {
-	reserved := minMargin + available/marginDivisor + u.offHeap
+	margin := minMargin + available/marginDivisor
+	reserved := margin + u.offHeap
 	needed := reserved + u.overhead + u.live + max(u.live/garbageDivisor, minGarbage)
-	total := max(available, needed)
+	least := reserved + u.overhead + u.live + max(u.live/minGarbageDivisor, minGarbage)
+	lacking := needed - min(needed, available)
+	total := max(available+min(lacking, margin/2), least)
 	percent := min(max(100*(available/4)/max(u.live, 1), minGCPercent), maxGCPercent)
-	return gcSettings{percent: int(percent), limit: total - reserved, lacking: total - available}
+	return gcSettings{percent: int(percent), limit: total - reserved, lacking: lacking}
 }
 
 // TuneGC keeps GOGC and GOMEMLIMIT in line with the available memory and the live heap until stop is called, unless the

@@ -25,6 +25,8 @@ func TestGCSettings(t *testing.T) {
 		"a quarter is garbage": {3072, 384, gcSettings{percent: 200, limit: 2744 * mib}},
 		"a million tasks":      {3072, 2100, gcSettings{percent: 100, limit: 2744 * mib}},
 		"too large a state":    {3072, 2400, gcSettings{percent: 100, limit: 2800 * mib, lacking: 56 * mib}},
+		"less garbage fits":    {3072, 2528, gcSettings{percent: 100, limit: 2808 * mib, lacking: 200 * mib}},
+		"too little fits":      {3072, 2720, gcSettings{percent: 100, limit: 2990 * mib, lacking: 416 * mib}},
 		"less than the margin": {32, 8, gcSettings{percent: 100, limit: 140 * mib, lacking: 341 * mib}},
 	} {
 		usage := memoryUsage{live: c.live * mib, overhead: 100 * mib, offHeap: 200 * mib}
