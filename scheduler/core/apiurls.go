@@ -1,5 +1,7 @@
 package core
 
+import "github.com/perigee-sched/perigee/scheduler/record"
+
 // ReportAPIURLs records which tasks may have lost their way to the API. A process keeps the PERIGEE_API that it has
 // started with, so only a new task helps. It comes from the scheduler itself.
 type ReportAPIURLs struct{ Changes []APIURLChange }
@@ -18,7 +20,7 @@ func (op ReportAPIURLs) apply(rq *requests) (Result, *Error) {
 	for _, c := range op.Changes {
 		if t := rq.taskByID[c.Task]; t != nil && t.live() {
 			rec := rq.editTask(t)
-			rec.ApiUrls, rec.LostApiUrl = c.URLs, c.Lost
+			rec.ApiUrls, rec.LostApiUrl = c.URLs, record.Optional(c.Lost)
 		}
 	}
 	return Result{}, nil

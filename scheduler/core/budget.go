@@ -93,7 +93,7 @@ func estimateSize(m Record) int {
 	case *record.Run:
 		return fixed + storedInput(m) + len(m.Values) + len(m.Reason) + progressSize(m.Progress)
 	case *record.Task:
-		return fixed + len(m.Timeline) + len(m.Message) + len(m.Processes)
+		return fixed + len(m.Timeline) + len(m.Message) + len(m.GetProcesses())
 	}
 	return 0
 }

@@ -56,7 +56,7 @@ func TestInPlace_DoesNotWaitForAnUnreadyInstance(t *testing.T) {
 func TestMarkedTask_RecordsWhyItWaits(t *testing.T) {
 	w := newUnreadyWorld(t, "abcd-000002")
 	w.play("restart "+checkedJob+"/0", "offer a1 cpus=0.1 mem=1", "wait 10s")
-	require.Contains(t, w.core.taskByID["abcd-000001"].rec.ReplaceWait, "too few instances are ready")
+	require.Contains(t, w.core.taskByID["abcd-000001"].rec.GetReplaceWait(), "too few instances are ready")
 }
 
 func TestSwitchBack_WithoutCapacitySaysWhatToDo(t *testing.T) {

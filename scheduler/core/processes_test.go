@@ -23,7 +23,7 @@ func TestProcesses_AreRecordedAsReported(t *testing.T) {
 			{Name: "other", State: api.ProcessRunning}}}})
 	require.JSONEq(t,
 		`[{"name":"proxy","state":"restarting","restarts":3,"message":"exited with status 1: --password=***"}]`,
-		w.core.taskByID[id].rec.Processes)
+		w.core.taskByID[id].rec.GetProcesses())
 	w.step(Update{
 		Task:   id,
 		Agent:  "a1",
@@ -32,7 +32,7 @@ func TestProcesses_AreRecordedAsReported(t *testing.T) {
 		UUID:   []byte("u3"),
 		Report: &api.Report{Phase: api.PhaseRun},
 	})
-	require.Contains(t, w.core.taskByID[id].rec.Processes, "proxy", "a report without them says nothing about them")
+	require.Contains(t, w.core.taskByID[id].rec.GetProcesses(), "proxy", "a report without them says nothing about them")
 }
 
 // An instance whose main process has ended gets no more requests, although its hooks run. A second request to stop it

@@ -91,8 +91,8 @@ func (sv *services) applyWait(wait reconcile.Wait) {
 	case reconcile.ForPlacement:
 		j.stopWait = cmp.Or(j.stopWait, describeRefusal(t, text))
 	}
-	if wait.IsForMark && t.rec.ReplaceWait != text {
-		sv.editTask(t).ReplaceWait = text
+	if wait.IsForMark && t.rec.GetReplaceWait() != text {
+		sv.editTask(t).ReplaceWait = record.Optional(text)
 	}
 }
 
@@ -119,7 +119,7 @@ func (s *state) markForRestart(t *task) {
 func (sv *services) cancelReplace(t *task) {
 	rec := sv.editTask(t)
 	rec.Replace, rec.Moves = false, false
-	rec.MustRestart, rec.ReplaceWait = false, ""
+	rec.MustRestart, rec.ReplaceWait = false, nil
 }
 
 // startInstance creates the next task of an instance, unless that has to wait for a later step.
@@ -137,7 +137,7 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 	}
 	if last := s.previousAttempt(cl.gen); last != nil && last.rec.Pin == s.agent {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)
-		rec.Avoid, rec.Home = last.agentToAvoid(), last.homeAgent()
+		rec.Avoid, rec.Home = record.Optional(last.agentToAvoid()), record.Optional(last.homeAgent())
 		sv.checkCrashLoop(cl.job, rec, last)
 		sv.keepPlaceOfCrashed(last)
 	}

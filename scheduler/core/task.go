@@ -26,8 +26,8 @@ func (t *task) homeAgent() string {
 		return ""
 	case (t.rec.Started || t.rec.RunningAt != 0) && t.agentToAvoid() == "":
 		return t.rec.Agent
-	case t.rec.Home != t.rec.Agent:
-		return t.rec.Home
+	case t.rec.GetHome() != t.rec.Agent:
+		return t.rec.GetHome()
 	}
 	return ""
 }

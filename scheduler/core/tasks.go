@@ -65,7 +65,7 @@ func (ts *tasks) stop(t *task, reason string) {
 	}
 	rec := ts.editTask(t)
 	rec.StopAt, rec.StopReason = ts.now, reason
-	rec.Replace, rec.ReplaceWait = false, ""
+	rec.Replace, rec.ReplaceWait = false, nil
 	if !t.launched() {
 		ts.end(t, taskKilled, reason, "")
 		return

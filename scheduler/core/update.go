@@ -182,7 +182,7 @@ func (m *master) recordProcesses(t *task, reported []api.Process) {
 	if err != nil {
 		panic(err) // strings and numbers
 	}
-	m.editTask(t).Processes = string(text)
+	m.editTask(t).Processes = record.Optional(string(text))
 }
 
 // transitionByUpdate moves a task to a non-terminal state that Mesos reported.

@@ -39,11 +39,11 @@ func (s *common) scanAPIURLs(scan *apiURLScan, v *engine.View, now time.Time) (c
 				continue
 			}
 			scan.absentSince[url] = cmp.Or(previous[url], now)
-			if url == t.LostApiUrl || now.Sub(scan.absentSince[url]) >= maxAPIAbsence {
+			if url == t.GetLostApiUrl() || now.Sub(scan.absentSince[url]) >= maxAPIAbsence {
 				lost = url
 			}
 		}
-		if lost != t.LostApiUrl {
+		if lost != t.GetLostApiUrl() {
 			changes = append(changes, core.APIURLChange{Task: t.Id, URLs: t.ApiUrls, Lost: lost})
 		}
 		return true

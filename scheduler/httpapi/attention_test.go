@@ -119,12 +119,12 @@ func testAttention_Sidecar(t *testing.T) {
 		"sidecars":[{"name":"shipper","command":"./ship"}]}`)
 	task := w.awaitRunning(job, 1)[0].ID
 	report := func(state api.ProcessState, restarts, code int) []api.Attention {
-		before := w.engine.View().Task(task).Processes
+		before := w.engine.View().Task(task).GetProcesses()
 		all := []api.Process{{Name: "shipper", State: state, Restarts: restarts, ExitCode: &code, Message: "no route"}}
 		update := w.mesos.update(task, core.MesosRunning, &api.Report{Processes: &all})
 		update.UUID = fmt.Append(update.UUID, restarts)
 		w.deliver(update)
-		require.NotEqual(t, before, w.engine.View().Task(task).Processes, "the report is recorded")
+		require.NotEqual(t, before, w.engine.View().Task(task).GetProcesses(), "the report is recorded")
 		return w.attention(job)
 	}
 	require.Empty(t, report(api.ProcessRestarting, 0, 1), "a single crash")

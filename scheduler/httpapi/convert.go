@@ -160,7 +160,7 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 
 // processesOf decodes the states of a task's sidecars and hooks for a caller.
 func processesOf(c *caller, r *record.Task) (all []api.Process) {
-	if r.Processes == "" || json.Unmarshal([]byte(r.Processes), &all) != nil {
+	if r.GetProcesses() == "" || json.Unmarshal([]byte(r.GetProcesses()), &all) != nil {
 		return nil
 	}
 	for i := range all {

@@ -44,7 +44,7 @@ func (f *credentialFacts) add(c *record.Cluster, t *record.Task) {
 	if t.TokensOverdue {
 		f.tokensOverdue = launchedFirst(f.tokensOverdue, t)
 	}
-	if t.LostApiUrl != "" {
+	if t.GetLostApiUrl() != "" {
 		f.lostAPI = launchedFirst(f.lostAPI, t)
 	}
 }
@@ -93,9 +93,9 @@ func hasMissedCA(t *record.Task, fingerprints []uint64, addedAt int64, now time.
 
 func describeLostAPI(t *record.Task) string {
 	if len(t.ApiUrls) > 1 {
-		return "may have PERIGEE_API set to " + t.LostApiUrl
+		return "may have PERIGEE_API set to " + t.GetLostApiUrl()
 	}
-	return "has PERIGEE_API set to " + t.LostApiUrl
+	return "has PERIGEE_API set to " + t.GetLostApiUrl()
 }
 
 func credentialProblem(t *record.Task, problem string) []api.Attention {

@@ -102,8 +102,8 @@ func drainWaitReason(v *engine.View, t *record.Task) string {
 	}
 	next := replacementOf(v, t)
 	switch {
-	case t.ReplaceWait != "" && next == nil:
-		return "keeps running: " + t.ReplaceWait
+	case t.GetReplaceWait() != "" && next == nil:
+		return "keeps running: " + t.GetReplaceWait()
 	case next == nil:
 		return "is about to be replaced"
 	case next.State == record.TaskState_TASK_STATE_PENDING:

@@ -31,12 +31,13 @@ func quarantineProblem(reason string, since time.Time) api.Attention {
 
 // sidecarFailure is api.Task.SidecarFailure for a record. It decodes nothing for healthy tasks.
 func sidecarFailure(r *record.Task) string {
-	if !strings.Contains(r.Processes, string(api.ProcessRestarting)) &&
-		!strings.Contains(r.Processes, string(api.ProcessFailed)) && !strings.Contains(r.Processes, `"check":`) {
+	reported := r.GetProcesses()
+	if !strings.Contains(reported, string(api.ProcessRestarting)) &&
+		!strings.Contains(reported, string(api.ProcessFailed)) && !strings.Contains(reported, `"check":`) {
 		return ""
 	}
 	t := api.Task{State: record.StateName(r.State)}
-	if json.Unmarshal([]byte(r.Processes), &t.Processes) != nil {
+	if json.Unmarshal([]byte(reported), &t.Processes) != nil {
 		return ""
 	}
 	return t.SidecarFailure()

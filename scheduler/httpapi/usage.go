@@ -78,7 +78,7 @@ func (s clusterHandlers) getUsage(
 				item.Instance = &n
 			}
 		}
-		if in.Task != "" && u.task.Processes != "" {
+		if in.Task != "" && u.task.GetProcesses() != "" {
 			item.Processes = s.files.usageByProcess(ctx, v, u.task)
 		}
 		out.Body.Items = append(out.Body.Items, item)

@@ -3742,8 +3742,8 @@ func (x *Estimate) GetAt() int64 {
 }
 
 // Task is one attempt to run an instance or a run: key "task/ID". It corresponds to exactly one Mesos
-// task, and its ID is never reused. Up to 100,000 tasks are in memory, so small fields are grouped: Go
-// lays the struct out in this order.
+// task, and its ID is never reused. Up to a million tasks are in memory, so small fields are grouped: Go
+// lays the struct out in this order. Some rarely set strings are optional only because a pointer is smaller; see Optional.
 type Task struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Id         string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // incarnation-sequence
@@ -3796,12 +3796,12 @@ type Task struct {
 	TrustDigest     uint32 `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`         // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
 	// Its PERIGEE_API, if it has identity.api. If an earlier version has launched it: each value that this may have.
 	ApiUrls       []string `protobuf:"bytes,130,rep,name=api_urls,proto3" json:"api_urls,omitempty"`
-	LostApiUrl    string   `protobuf:"bytes,131,opt,name=lost_api_url,proto3" json:"lost_api_url,omitempty"`     // one of api_urls that no longer belongs to the cluster
-	Check         string   `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                    // error of the last health check
-	ReadyCheck    string   `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`        // error of the last readiness check
-	CheckFailures uint32   `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"` // consecutive failed health checks, as last reported; only valid with check
-	ReadyFailures uint32   `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"` // the same for ready_check
-	StopAt        int64    `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`               // when the decision to stop it was made; 0 while it should run
+	LostApiUrl    *string  `protobuf:"bytes,131,opt,name=lost_api_url,proto3,oneof" json:"lost_api_url,omitempty"` // one of api_urls that no longer belongs to the cluster
+	Check         string   `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                      // error of the last health check
+	ReadyCheck    string   `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`          // error of the last readiness check
+	CheckFailures uint32   `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"`   // consecutive failed health checks, as last reported; only valid with check
+	ReadyFailures uint32   `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"`   // the same for ready_check
+	StopAt        int64    `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`                 // when the decision to stop it was made; 0 while it should run
 	StopReason    string   `protobuf:"bytes,24,opt,name=stop_reason,proto3" json:"stop_reason,omitempty"`
 	KillAt        int64    `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`          // when the first KILL is due, after the drain delay
 	Message       string   `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`           // of the last state change, or of the last check while unhealthy
@@ -3811,7 +3811,7 @@ type Task struct {
 	SandboxRoot   string   `protobuf:"bytes,43,opt,name=sandbox_root,proto3" json:"sandbox_root,omitempty"` // common prefix of many tasks' sandboxes; see SandboxDir
 	Timeline      []byte   `protobuf:"bytes,35,opt,name=timeline,proto3" json:"timeline,omitempty"`         // encoded Timeline; Moments are appended without decoding it
 	Group         string   `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`               // fair-sharing group within team and job
-	Avoid         string   `protobuf:"bytes,40,opt,name=avoid,proto3" json:"avoid,omitempty"`               // agent on which the last attempt could not even start
+	Avoid         *string  `protobuf:"bytes,40,opt,name=avoid,proto3,oneof" json:"avoid,omitempty"`         // agent on which the last attempt could not even start
 	// The agent's values for the attributes that the spec constrains or spreads over.
 	PlacedOn   map[string]string `protobuf:"bytes,41,rep,name=placed_on,proto3" json:"placed_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Cpus       uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; 0 in records of earlier versions
@@ -3822,17 +3822,17 @@ type Task struct {
 	UsedMemory uint32            `protobuf:"varint,62,opt,name=used_memory,proto3" json:"used_memory,omitempty"` // peak usage, in KiB; 0 until it has ended, or if its executor did not report it
 	UsedCpu    uint64            `protobuf:"varint,63,opt,name=used_cpu,proto3" json:"used_cpu,omitempty"`       // CPU time, ms
 	// Those of api.Report, in KiB, also while it runs. Without peak_memory, used_memory may be too low.
-	PeakMemory   uint32 `protobuf:"varint,150,opt,name=peak_memory,proto3" json:"peak_memory,omitempty"`
-	SharedMemory uint32 `protobuf:"varint,151,opt,name=shared_memory,proto3" json:"shared_memory,omitempty"`
-	Home         string `protobuf:"bytes,48,opt,name=home,proto3" json:"home,omitempty"` // agent that has the task's container image, because an earlier attempt ran there
-	Pin          string `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`   // for an instance of a per-agent service: the only agent that it may run on
+	PeakMemory   uint32  `protobuf:"varint,150,opt,name=peak_memory,proto3" json:"peak_memory,omitempty"`
+	SharedMemory uint32  `protobuf:"varint,151,opt,name=shared_memory,proto3" json:"shared_memory,omitempty"`
+	Home         *string `protobuf:"bytes,48,opt,name=home,proto3,oneof" json:"home,omitempty"` // agent that has the task's container image, because an earlier attempt ran there
+	Pin          string  `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`         // for an instance of a per-agent service: the only agent that it may run on
 	// The agent that holds capacity for it while it is pending, or that keeps a place for its replacement once it has
 	// been stopped first.
-	Keeps       string `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
-	ReplaceWait string `protobuf:"bytes,88,opt,name=replace_wait,proto3" json:"replace_wait,omitempty"` // why it keeps running despite replace; "" if its replacement exists, and has yet to be ready
-	Outputs     uint32 `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`          // number of files that it uploaded; the store has their list
-	NoOutputs   uint32 `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`    // number of files that it could not upload
-	Processes   string `protobuf:"bytes,51,opt,name=processes,proto3" json:"processes,omitempty"`       // JSON of the api.Process of each sidecar and hook, as last reported
+	Keeps       string  `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
+	ReplaceWait *string `protobuf:"bytes,88,opt,name=replace_wait,proto3,oneof" json:"replace_wait,omitempty"` // why it keeps running despite replace; "" if its replacement exists, and has yet to be ready
+	Outputs     uint32  `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`                // number of files that it uploaded; the store has their list
+	NoOutputs   uint32  `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`          // number of files that it could not upload
+	Processes   *string `protobuf:"bytes,51,opt,name=processes,proto3,oneof" json:"processes,omitempty"`       // JSON of the api.Process of each sidecar and hook, as last reported
 	// How a run's task will end, as reported before its hooks and uploads. The executor's terminal update clears it.
 	Outcome *Moment `protobuf:"bytes,111,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// Its startup, as its executor has reported it; see AppendStartup. A nested message would cost an allocation.
@@ -4214,8 +4214,8 @@ func (x *Task) GetApiUrls() []string {
 }
 
 func (x *Task) GetLostApiUrl() string {
-	if x != nil {
-		return x.LostApiUrl
+	if x != nil && x.LostApiUrl != nil {
+		return *x.LostApiUrl
 	}
 	return ""
 }
@@ -4319,8 +4319,8 @@ func (x *Task) GetGroup() string {
 }
 
 func (x *Task) GetAvoid() string {
-	if x != nil {
-		return x.Avoid
+	if x != nil && x.Avoid != nil {
+		return *x.Avoid
 	}
 	return ""
 }
@@ -4396,8 +4396,8 @@ func (x *Task) GetSharedMemory() uint32 {
 }
 
 func (x *Task) GetHome() string {
-	if x != nil {
-		return x.Home
+	if x != nil && x.Home != nil {
+		return *x.Home
 	}
 	return ""
 }
@@ -4417,8 +4417,8 @@ func (x *Task) GetKeeps() string {
 }
 
 func (x *Task) GetReplaceWait() string {
-	if x != nil {
-		return x.ReplaceWait
+	if x != nil && x.ReplaceWait != nil {
+		return *x.ReplaceWait
 	}
 	return ""
 }
@@ -4438,8 +4438,8 @@ func (x *Task) GetNoOutputs() uint32 {
 }
 
 func (x *Task) GetProcesses() string {
-	if x != nil {
-		return x.Processes
+	if x != nil && x.Processes != nil {
+		return *x.Processes
 	}
 	return ""
 }
@@ -5377,7 +5377,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xad\x16\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\x89\x17\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5437,8 +5437,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05sized\x18L \x01(\bR\x05sized\x12&\n" +
 	"\x0etokens_overdue\x18x \x01(\bR\x0etokens_overdue\x12\"\n" +
 	"\ftrust_digest\x18y \x01(\aR\ftrust_digest\x12\x1b\n" +
-	"\bapi_urls\x18\x82\x01 \x03(\tR\bapi_urls\x12#\n" +
-	"\flost_api_url\x18\x83\x01 \x01(\tR\flost_api_url\x12\x14\n" +
+	"\bapi_urls\x18\x82\x01 \x03(\tR\bapi_urls\x12(\n" +
+	"\flost_api_url\x18\x83\x01 \x01(\tH\x00R\flost_api_url\x88\x01\x01\x12\x14\n" +
 	"\x05check\x18- \x01(\tR\x05check\x12 \n" +
 	"\vready_check\x18F \x01(\tR\vready_check\x12&\n" +
 	"\x0echeck_failures\x18G \x01(\rR\x0echeck_failures\x12&\n" +
@@ -5452,8 +5452,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\asandbox\x18\" \x01(\tR\asandbox\x12\"\n" +
 	"\fsandbox_root\x18+ \x01(\tR\fsandbox_root\x12\x1a\n" +
 	"\btimeline\x18# \x01(\fR\btimeline\x12\x14\n" +
-	"\x05group\x18& \x01(\tR\x05group\x12\x14\n" +
-	"\x05avoid\x18( \x01(\tR\x05avoid\x12C\n" +
+	"\x05group\x18& \x01(\tR\x05group\x12\x19\n" +
+	"\x05avoid\x18( \x01(\tH\x01R\x05avoid\x88\x01\x01\x12C\n" +
 	"\tplaced_on\x18) \x03(\v2%.perigee.record.v1.Task.PlacedOnEntryR\tplaced_on\x12\x12\n" +
 	"\x04cpus\x18< \x01(\rR\x04cpus\x12\x16\n" +
 	"\x06memory\x18= \x01(\rR\x06memory\x12\x12\n" +
@@ -5463,16 +5463,16 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vused_memory\x18> \x01(\rR\vused_memory\x12\x1a\n" +
 	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12!\n" +
 	"\vpeak_memory\x18\x96\x01 \x01(\rR\vpeak_memory\x12%\n" +
-	"\rshared_memory\x18\x97\x01 \x01(\rR\rshared_memory\x12\x12\n" +
-	"\x04home\x180 \x01(\tR\x04home\x12\x10\n" +
+	"\rshared_memory\x18\x97\x01 \x01(\rR\rshared_memory\x12\x17\n" +
+	"\x04home\x180 \x01(\tH\x02R\x04home\x88\x01\x01\x12\x10\n" +
 	"\x03pin\x18A \x01(\tR\x03pin\x12\x14\n" +
-	"\x05keeps\x18C \x01(\tR\x05keeps\x12\"\n" +
-	"\freplace_wait\x18X \x01(\tR\freplace_wait\x12\x18\n" +
+	"\x05keeps\x18C \x01(\tR\x05keeps\x12'\n" +
+	"\freplace_wait\x18X \x01(\tH\x03R\freplace_wait\x88\x01\x01\x12\x18\n" +
 	"\aoutputs\x181 \x01(\rR\aoutputs\x12\x1e\n" +
 	"\n" +
 	"no_outputs\x182 \x01(\rR\n" +
-	"no_outputs\x12\x1c\n" +
-	"\tprocesses\x183 \x01(\tR\tprocesses\x123\n" +
+	"no_outputs\x12!\n" +
+	"\tprocesses\x183 \x01(\tH\x04R\tprocesses\x88\x01\x01\x123\n" +
 	"\aoutcome\x18o \x01(\v2\x19.perigee.record.v1.MomentR\aoutcome\x12E\n" +
 	"\rstartup_stage\x18O \x01(\x0e2\x1f.perigee.record.v1.StartupStageR\rstartup_stage\x12*\n" +
 	"\x10container_millis\x18P \x01(\rR\x10container_millis\x12&\n" +
@@ -5483,7 +5483,13 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0fartifact_reason\x18U \x01(\tR\x0fartifact_reason\x1a;\n" +
 	"\rPlacedOnEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x1b\x10\x1cJ\x04\b$\x10%\"?\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
+	"\r_lost_api_urlB\b\n" +
+	"\x06_avoidB\a\n" +
+	"\x05_homeB\x0f\n" +
+	"\r_replace_waitB\f\n" +
+	"\n" +
+	"_processesJ\x04\b\x1b\x10\x1cJ\x04\b$\x10%\"?\n" +
 	"\bTimeline\x123\n" +
 	"\amoments\x18\x01 \x03(\v2\x19.perigee.record.v1.MomentR\amoments\"~\n" +
 	"\x06Moment\x12\x0e\n" +
@@ -5747,6 +5753,7 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_record_proto_msgTypes[6].OneofWrappers = []any{}
 	file_scheduler_record_record_proto_msgTypes[13].OneofWrappers = []any{}
 	file_scheduler_record_record_proto_msgTypes[18].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -250,16 +250,16 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			h.skip()
 			continue
 		}
-		a, executor := p.reuse(l.class, t.Record().Avoid)
+		a, executor := p.reuse(l.class, t.Record().GetAvoid())
 		if a == nil && p.awaitExecutor(l.class) {
 			h.skip()
 			continue
 		}
 		if a == nil {
-			a = p.agentWithImage(l.class, t.Record().Home)
+			a = p.agentWithImage(l.class, t.Record().GetHome())
 		}
 		if a == nil {
-			a = p.findAndLearn(l.class, t.Record().Avoid, &tooLarge)
+			a = p.findAndLearn(l.class, t.Record().GetAvoid(), &tooLarge)
 		}
 		if a == nil {
 			l.class.block() // until an agent offers, or has started an executor
