@@ -29,13 +29,14 @@ type sqliteFile struct {
 // be on disk when it returns, because the journal then drops the records.
 var pragmas = []string{
 	"auto_vacuum(2)", "busy_timeout(10000)", "journal_mode(WAL)", "synchronous(FULL)", "temp_store(MEMORY)",
+	"cache_size(-16384)", // KiB. The kernel caches the file too, and can give that memory back.
 }
 
 const (
-	// writerPragmas set a large cache, and a checkpoint every 8 MiB. Larger ones would write less in all, but a journal
+	// writerPragmas set a checkpoint every 8 MiB. Larger ones would write less in all, but a journal
 	// on the same disk waits until one is synced.
-	writerPragmas = "cache_size(-65536),wal_autocheckpoint(2000),journal_size_limit(67108864)"
-	readerPragmas = "cache_size(-16384),query_only(1)"
+	writerPragmas = "wal_autocheckpoint(2000),journal_size_limit(67108864)"
+	readerPragmas = "query_only(1)"
 	maxReadConns  = 4
 )
 
