@@ -45,14 +45,13 @@ func (p *process) openUsage(registry *prometheus.Registry, agents http.RoundTrip
 			})
 			return slices.Collect(maps.Values(known))
 		},
-		Running: func(task string) (time.Time, bool) {
+		Running: func(task string) *record.Task {
 			t := p.engine.View().Task(task)
 			if t == nil || !isOnAgent(t) {
-				return time.Time{}, false
+				return nil
 			}
-			return time.UnixMilli(t.LaunchedAt), true
+			return t
 		},
-		SharedMemory: func(task string) float64 { return float64(p.engine.View().Task(task).GetSharedMemory()) * 1024 },
 	})
 	failures := counter("perigee_usage_failures_total",
 		"Times that an agent did not report the usage of its tasks.", p.usage.Failed.Load)

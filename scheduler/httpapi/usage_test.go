@@ -39,9 +39,11 @@ func withUsage(w *world) {
 	meter := usage.New(usage.Options{
 		Interval: 5 * time.Millisecond, IsLeader: func() bool { return true },
 		Agents: func() []*usage.Agent { return []*usage.Agent{{URL: "http://agent", Host: "agent"}} },
-		Running: func(task string) (time.Time, bool) {
-			t := w.engine.View().Task(task)
-			return time.Now().Add(-10 * time.Second), t != nil && !t.State.Terminal()
+		Running: func(task string) *record.Task {
+			if t := w.engine.View().Task(task); t == nil || t.State.Terminal() {
+				return nil
+			}
+			return &record.Task{Id: task, LaunchedAt: time.Now().Add(-10 * time.Second).UnixMilli()}
 		},
 		Transport: roundTrip(func(*http.Request) (*http.Response, error) {
 			var entries []string

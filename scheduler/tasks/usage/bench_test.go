@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage"
 )
 
@@ -37,7 +38,7 @@ func BenchmarkRound(b *testing.B) {
 	launched := time.Now().Add(-time.Minute)
 	m := usage.New(usage.Options{Interval: 30 * time.Second, Transport: all, IsLeader: func() bool { return true },
 		Agents:  func() []*usage.Agent { return agents },
-		Running: func(string) (time.Time, bool) { return launched, true }})
+		Running: func(task string) *record.Task { return &record.Task{Id: task, LaunchedAt: launched.UnixMilli()} }})
 	b.ReportAllocs()
 	for b.Loop() {
 		for _, a := range agents {

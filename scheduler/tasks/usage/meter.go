@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/internal/retry"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Agent is an agent with running tasks.
@@ -23,7 +24,7 @@ type Agent struct {
 	CurrentTasks map[string]string
 }
 
-// Options configure a Meter. All except SharedMemory, OnMeasurement and Log are required.
+// Options configure a Meter. All except OnMeasurement and Log are required.
 type Options struct {
 	// Interval is the interval between queries of an agent; 0 disables measurements.
 	Interval time.Duration
@@ -31,11 +32,8 @@ type Options struct {
 	IsLeader func() bool
 	// Agents returns the agents with running tasks.
 	Agents func() []*Agent
-	// Running returns when a task was launched, or false if it is not running.
-	Running func(task string) (launched time.Time, running bool)
-	// SharedMemory returns the bytes of shared memory and tmpfs files that a task's executor has reported. With cgroups,
-	// agents report only anonymous memory.
-	SharedMemory func(task string) float64
+	// Running returns a task, or nil if it is not running.
+	Running func(task string) *record.Task
 	// OnMeasurement receives each measurement. It must not block.
 	OnMeasurement func(Measurement)
 	// Transport is used for requests to agents.
@@ -171,10 +169,7 @@ func (m *Meter) prune() {
 	known := slices.AppendSeq(make([]string, 0, len(m.tasks)), maps.Keys(m.tasks))
 	known = slices.AppendSeq(known, maps.Keys(m.unreported))
 	m.mu.RUnlock()
-	stale := slices.DeleteFunc(known, func(task string) bool {
-		_, running := m.Running(task)
-		return running
-	})
+	stale := slices.DeleteFunc(known, func(task string) bool { return m.Running(task) != nil })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, task := range stale {
@@ -198,18 +193,18 @@ func (m *Meter) measure(ctx context.Context, a *Agent) {
 		if !reused {
 			task = c.Executor
 		}
-		launched, running := m.Running(task)
-		if !running {
+		t := m.Running(task)
+		if t == nil {
 			continue
 		}
+		task = t.Id // the same text, so that the response's copy can be freed
 		if c.Statistics == nil || c.Statistics.Memory <= 0 {
 			m.addUnreported(task)
 			continue
 		}
-		if m.SharedMemory != nil {
-			c.Statistics.Memory += m.SharedMemory(task)
-		}
-		m.add(task, reused, c.Statistics, now, launched)
+		// With cgroups, agents report only anonymous memory.
+		c.Statistics.Memory += float64(t.SharedMemory) * 1024
+		m.add(task, reused, c.Statistics, now, time.UnixMilli(t.LaunchedAt))
 		if m.OnMeasurement != nil {
 			m.OnMeasurement(Measurement{
 				Task: task, CPUSeconds: c.Statistics.User + c.Statistics.System, Reused: reused,

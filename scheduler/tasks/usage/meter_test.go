@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/perigee-sched/perigee/scheduler/record"
 	"github.com/perigee-sched/perigee/scheduler/tasks/usage"
 )
 
@@ -72,7 +73,6 @@ func (c *cluster) set(change func()) {
 
 func (c *cluster) meter() *usage.Meter {
 	return usage.New(usage.Options{Interval: 30 * time.Second, Transport: c,
-		SharedMemory: func(string) float64 { return c.shared },
 		IsLeader: func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -86,16 +86,16 @@ func (c *cluster) meter() *usage.Meter {
 			}
 			return all
 		},
-		Running: func(task string) (time.Time, bool) {
+		Running: func(task string) *record.Task {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			for _, tasks := range c.tasks {
 				if slices.Contains(tasks, task) && c.later[task] == "" ||
 					slices.Contains(slices.Collect(maps.Values(c.later)), task) {
-					return c.begun, true
+					return &record.Task{Id: task, LaunchedAt: c.begun.UnixMilli(), SharedMemory: uint32(c.shared / 1024)}
 				}
 			}
-			return time.Time{}, false
+			return nil
 		}})
 }
 

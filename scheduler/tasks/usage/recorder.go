@@ -186,7 +186,8 @@ func (r *Recorder) account(ctx context.Context) error {
 	}
 	finished, measurements := r.takeInputs(r.ledger != nil)
 	if l := r.ledger; l != nil {
-		l.finished, l.measurements = append(l.finished, finished...), append(l.measurements, measurements...)
+		l.finished = append(l.finished, finished...)
+		l.measurements = slices.Insert(measurements, 0, l.measurements...) // reuses the far larger array
 		l.lateEnds = r.recentLateEnds(now)
 		if r.Services != nil {
 			l.addInstances(now-commitLag, r.Services)
