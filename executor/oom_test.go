@@ -66,7 +66,8 @@ func TestOOM_WarmContainerWithAnotherLimitIsRejected(t *testing.T) {
 
 func TestOOM_IsDetectedFromTheContainersCounter(t *testing.T) {
 	t.Parallel()
-	const hog = "dd if=/dev/zero of=/dev/null bs=900M count=1"
+	// User-mode Linux can panic if a process runs out of memory inside a read of /dev/zero.
+	const hog = "dd if=/proc/version of=/dev/null conv=sync bs=900M count=1"
 	for _, command := range []string{hog, hog + "; sleep 1000"} {
 		options, parent := readOnlyCgroup(t)
 		r := start(t, definition("until [ -e go ]; do sleep 0.05; done; "+command), options...)

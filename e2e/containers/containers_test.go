@@ -201,7 +201,7 @@ func memoryOfEachRun(w *containerWorld) {
 parameters: {mib: {type: int}}
 command: |
   ` + printLimit + `; test -w memory -o -w memory.max && echo writable
-  dd if=/dev/zero of=/dev/null bs=${PARAM_MIB}M count=1 || sleep 1000
+  ` + allocate("${PARAM_MIB}M") + ` || sleep 1000
 after: [{name: last, command: echo survived}]
 `)
 	requireLimitOf64MiB(w.World, w.Must("run", job, "-p", "mib=40", "--logs"))
@@ -218,7 +218,7 @@ func memoryOfALargerRun(w *containerWorld) {
 	e2e.RequireMemoryLimits(w.T)
 	file := strings.Replace(w.push(api.KindBatch, w.tools("/bin/dd"), nil), "64MiB", "256MiB", 1) + `
 parameters: {mib: {type: int}}
-command: dd if=/dev/zero of=/dev/null bs=${PARAM_MIB}M count=1
+command: ` + allocate("${PARAM_MIB}M") + `
 auto_memory: {by: mib, min: 64MiB}
 `
 	job := w.deployApp(file)

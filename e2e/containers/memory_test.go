@@ -18,6 +18,12 @@ import (
 	"github.com/perigee-sched/perigee/internal/testsupport/mesostest"
 )
 
+// allocate returns a command that fills a buffer, such as one of "600M". dd pads a short input itself: user-mode Linux
+// can panic if a process runs out of memory inside a read of /dev/zero.
+func allocate(size string) string {
+	return "dd if=/proc/version of=/dev/null conv=sync count=1 bs=" + size
+}
+
 // beginLimited returns a world whose agents enforce memory limits.
 func beginLimited(t *testing.T) *e2e.World {
 	e2e.RequireMemoryLimits(t)
@@ -50,7 +56,7 @@ func TestOOM_HooksRunAndOutputsAreUploaded(t *testing.T) {
 		w.Must("deploy", w.JobFile("hungry", imageLine+`
 job: JOB
 kind: batch
-command: echo so far > report; dd if=/dev/zero of=/dev/null bs=600M count=1; sleep 1000
+command: echo so far > report; `+allocate("600M")+`; sleep 1000
 resources: {cpus: 0.05, memory: 64MiB}
 after: [{name: notify, command: 'echo "hook: $PERIGEE_OUTCOME, ${PERIGEE_MESSAGE%%;*}"'}]
 outputs: [report]
@@ -85,7 +91,7 @@ func TestOOM_RunDoesNotInheritALargerLimit(t *testing.T) {
 job: JOB
 kind: batch
 parameters: {test: {default: same}, mib: {type: int}}
-command: dd if=/dev/zero of=/dev/null bs=${PARAM_MIB}M count=1
+command: `+allocate("${PARAM_MIB}M")+`
 resources: {cpus: 0.05, memory: 512MiB}
 auto_memory: {by: test, min: 64MiB}
 `))
@@ -206,7 +212,7 @@ func TestOOM_RunHasTheMemoryThatItRequests(t *testing.T) {
 		w.Must("deploy", w.JobFile("sized", imageLine+`
 job: JOB
 kind: batch
-command: dd if=/dev/zero of=/dev/null bs=200M count=1
+command: `+allocate("200M")+`
 resources: {cpus: 0.05, memory: 64MiB, max: {cpus: 0.5, memory: 512MiB}}
 `))
 		w.Must("run", job, "--memory", "400MiB", "--wait")
