@@ -143,7 +143,7 @@ func (s *Spec) PatternSize() (size int) {
 
 func (p *problems) checkPatterns(s Spec) {
 	if len(*p) == 0 && s.PatternSize() > constraint.MaxPatternSize {
-		p.add("constraints", nil, "the regular expressions here, in prefer and in min_share have more than %d parts "+
-			"together: list the values with in (…)", constraint.MaxPatternSize)
+		p.add("constraints", nil, "the regular expressions here, in prefer and in min_share have more than %d "+
+			"characters and operators together: list the values with in (…)", constraint.MaxPatternSize)
 	}
 }

@@ -94,5 +94,5 @@ constraints: ['host =~ "%03[2]da{996}"']`, jobLines, i)
 		require.NoError(t, os.WriteFile(filepath.Join(root, fmt.Sprint(i, ".yaml")), text, 0o600))
 	}
 	_, err := config.LoadDirectory(t.Context(), root, ".", "")
-	require.ErrorContains(t, err, "more than 200000 parts together")
+	require.ErrorContains(t, err, "more than 200000 characters and operators together")
 }

@@ -21,8 +21,8 @@ const (
 )
 
 // ErrTotal is the error for the expression that exceeds MaxTotal, and for all new ones after it.
-var ErrTotal = fmt.Errorf("the different regular expressions of the request have more than %d parts together, where "+
-	`\p, wide ranges after (?i), and each of many *, + and ? count as hundreds: `+
+var ErrTotal = fmt.Errorf("the different regular expressions of the request have more than %d characters and "+
+	`operators together, where \p, wide ranges after (?i), and each of many *, + and ? count as hundreds: `+
 	"simplify them, or use the same one in more places", MaxTotal)
 
 // Budget compiles the expressions of one request, each once. The zero value is ready to use.

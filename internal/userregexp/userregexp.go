@@ -35,7 +35,8 @@ func (r *Regexp) Match(text string) bool {
 type SizeError struct{ Limit int }
 
 func (e SizeError) Error() string {
-	return fmt.Sprintf("the regular expression has more than %d parts", e.Limit)
+	return fmt.Sprintf("the regular expression has more than %d characters and operators, "+
+		"with counted repetitions written out", e.Limit)
 }
 
 // inUse has a weak pointer to each Regexp, by its text. So the tasks of a workflow, the deploys of a job and the stages

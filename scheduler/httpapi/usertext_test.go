@@ -38,7 +38,7 @@ func TestRegularExpressions_HaveALimitForTheWholeRequest(t *testing.T) {
 		} {
 			first := w.do(c[0], c[1], c[2]).problem(http.StatusUnprocessableEntity).Errors[0]
 			require.Equal(t, c[3]+"tasks.t3.prefer[0]", first.Location)
-			require.Contains(t, first.Message, "more than 200000 parts together")
+			require.Contains(t, first.Message, "more than 200000 characters and operators together")
 		}
 		require.Equal(t, http.StatusOK, w.do("POST", "/v1/deploy-groups/plan", group(workflow("b", 0, 3))).status)
 	})
