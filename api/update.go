@@ -188,7 +188,8 @@ func (p *problems) checkUpdate(u *Update) {
 	p.forbid(u.StopFirst && blueGreen, "update.stop_first",
 		"a blue-green deploy always starts a complete second set")
 	p.forbid(u.Surge != "" && blueGreen, "update.surge", "a blue-green deploy always starts a complete second set")
-	p.forbid(len(u.Batch) > 0 && blueGreen, "update.batch", "a blue-green deploy starts its whole set at once")
+	p.forbid(len(u.Batch) > 0 && blueGreen, "update.batch",
+		"a blue-green deploy starts its whole set at once; `batch: null` removes an inherited value")
 	p.forbid(u.MaxUnavailable != "" && blueGreen, "update.max_unavailable",
 		"a blue-green deploy keeps the old set serving until it switches")
 	p.forbid(u.Surge != "" && u.StopFirst, "update.surge",

@@ -206,7 +206,7 @@ func TestBadInputErrorsNameProblemAndAllowedValues(t *testing.T) {
 			"blue-green keeps the old set\nupdate.steps: does not apply: only strategy: canary takes steps; " +
 			"a rolling deploy takes batches"},
 		{service, `{"update":{"strategy":"blue-green","stop_first":true,"batch":2}}`, "update.batch: does not apply: " +
-			"a blue-green deploy starts its whole set at once\n" +
+			"a blue-green deploy starts its whole set at once; `batch: null` removes an inherited value\n" +
 			"update.stop_first: does not apply: a blue-green deploy always starts a complete second set"},
 		{service, `{"update":{"stop_first":true,"max_unavailable":0}}`,
 			`update.max_unavailable: is 0: with stop_first, at least one instance at a time is unavailable; leave it out, or set it to 1 or more`},
