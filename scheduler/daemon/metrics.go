@@ -127,10 +127,10 @@ func engineMetrics(e *engine.Engine) []prometheus.Collector {
 			"because there were too many, before every history had them.", func() float64 {
 			return float64(e.View().Observed.Unrecorded)
 		}),
-		gauge("perigee_agents_with_offers", "Agents whose offers are held.", func() float64 {
+		gauge("perigee_agents_with_offers", "Agents with outstanding offers.", func() float64 {
 			return float64(e.View().Observed.OffersHeld)
 		}),
-		gauge("perigee_capacity_holds", "Agents that hold capacity for a task that was overtaken.", func() float64 {
+		gauge("perigee_capacity_holds", "Agents that keep capacity for a task that was overtaken.", func() float64 {
 			return float64(e.View().Observed.CapacityHolds)
 		}),
 		counter("perigee_loop_inputs_total", "Events and requests taken in.", s.Inputs.Load),

@@ -15,7 +15,7 @@ var (
 		"Requested resources that count against the quota of a team that has one.", quotaLabels, nil)
 	poolLabels    = []string{"team", "pool"}
 	poolSlotsDesc = prometheus.NewDesc("perigee_pool_slots", "Slots of a pool.", poolLabels, nil)
-	poolUsedDesc  = prometheus.NewDesc("perigee_pool_slots_used", "Slots of a pool that runs hold.", poolLabels, nil)
+	poolUsedDesc  = prometheus.NewDesc("perigee_pool_slots_used", "Slots of a pool that runs use.", poolLabels, nil)
 	poolQueueDesc = prometheus.NewDesc("perigee_pool_waiting_tasks",
 		"Tasks of workflow runs that wait for a slot of a pool. A task with items counts once.", poolLabels, nil)
 )
