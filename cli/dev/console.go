@@ -12,6 +12,12 @@ import (
 	"github.com/perigee-sched/perigee/internal/retry"
 )
 
+const (
+	pollInterval = 50 * time.Millisecond
+	// signingKeyTimeout is far longer than it takes to generate a key.
+	signingKeyTimeout = 10 * time.Second
+)
+
 // runConsole prints the addresses and paths of the cluster, deploys the examples, and prints notable events until ctx
 // ends.
 func (o *Options) runConsole(ctx context.Context, url, master string) error {
@@ -23,6 +29,7 @@ func (o *Options) runConsole(ctx context.Context, url, master string) error {
 	if err := o.awaitReady(ctx, c); err != nil {
 		return ignoreIfDone(ctx, err)
 	}
+	awaitSigningKey(ctx, c)
 	o.Print(fmt.Sprintf("Pages    %s/ui", url))
 	o.Print(fmt.Sprintf("Manual   %s/docs", url))
 	o.Print(fmt.Sprintf("API      %s", url))
@@ -73,8 +80,23 @@ func (o *Options) awaitReady(ctx context.Context, c *client.Client) error {
 		if err := c.Ready(ctx); err == nil {
 			return nil
 		}
-		if retry.Sleep(ctx, 50*time.Millisecond) != nil {
+		if retry.Sleep(ctx, pollInterval) != nil {
 			return ctx.Err()
+		}
+	}
+}
+
+// awaitSigningKey waits until the scheduler of a new cluster can sign identity tokens. If no key appears in time,
+// `perigee status` says why.
+func awaitSigningKey(ctx context.Context, c *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, signingKeyTimeout)
+	defer cancel()
+	for {
+		if issuer, err := c.Issuer(ctx); err == nil && len(issuer.Keys) > 0 {
+			return
+		}
+		if retry.Sleep(ctx, pollInterval) != nil {
+			return
 		}
 	}
 }

@@ -57,6 +57,9 @@ func TestDev(t *testing.T) {
 	dev, url := startDev(t, dir, listen, ports)
 	t.Cleanup(func() { _ = dev.Cmd.Process.Signal(syscall.SIGINT) }) // if the test fails early
 	w := e2e.NewWorld(t, url)
+	issuer, err := w.Issuer(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, issuer.Problem, "a new cluster is complete once it prints its addresses")
 	w.AwaitLine(dev.Stdout, "web/devel/hello  deploy succeeded")
 	require.Regexp(t, `(?m)^web/devel/hello +service +running +2/2 ready`, w.Must("status"))
 	require.Regexp(t, `(?m)^web/devel/tick +cron`, w.Must("status"))
