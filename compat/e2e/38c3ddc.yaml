@@ -179,3 +179,14 @@
   error: to the mirror
   cause: text for people
   reason: The test delays a copy until the second lookup. deploy now plans first, so there is no delay to report.
+
+- test: e2e TestExecInDocker_InAWarmContainer
+  at: exec_docker_test.go:136
+  error: the previous run's command
+  intermittent: true
+  cause: conflict with 102349f9
+  reason: The test looks for an earlier run's PID. Each run has its own PID namespace, where that number may be in use.
+
+- endless: e2e TestVolumes_Cron
+  cause: conflict with 102349f9
+  reason: It polls for reserved CPUs, and may miss the short runs. The test of 102349f9 requires none without a run.

@@ -36,7 +36,7 @@ type expectedFailure struct {
 	Logs []string
 	// Endless replaces Test, At and Error for a test that would retry until its timeout. scripts/test-released skips it.
 	Endless string
-	// Intermittent is set for a test that polls, and passes if it misses the short state that it rejects.
+	// Intermittent is set for a test whose result depends on timing, such as one that polls for a short state.
 	Intermittent bool
 }
 
