@@ -71,29 +71,52 @@ func (b *Tab) Do(desc string, steps ...chromedp.Action[chromedp.Void]) {
 	ctx, cancel := context.WithTimeout(b.Ctx, e2e.Timeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
-		require.NoError(b, err, "%s; the page says:\n%s", desc, b.Text())
+		require.NoError(b, err, "%s; the page says:\n%s", desc, b.describe())
 	}
 }
 
 func (b *Tab) Open(path string) { b.Helper(); b.Do("open "+path, chromedp.Navigate(b.url+path)) }
 
-func (b *Tab) Text() string {
+// readText fails while the tab navigates.
+func (b *Tab) readText() (string, error) {
 	ctx, cancel := context.WithTimeout(b.Ctx, 10*time.Second)
 	defer cancel()
-	text, _ := chromedp.Run(ctx, chromedp.Evaluate[string]("document.body.innerText"))
+	return chromedp.Run(ctx, chromedp.Evaluate[string](`
+		if (document.readyState === "loading") throw new Error("the page is loading");
+		document.body.innerText`))
+}
+
+// describe returns the page's text for the message of a failure.
+func (b *Tab) describe() string {
+	text, err := b.readText()
+	if err != nil {
+		return err.Error()
+	}
 	return text
 }
 
-// AwaitText waits until the page, or one that it redirects to, shows a text.
-func (b *Tab) AwaitText(text string) {
+// Text returns the page's text. During a navigation, it waits for the new page.
+func (b *Tab) Text() string {
 	b.Helper()
-	look := time.NewTicker(100 * time.Millisecond)
-	defer look.Stop()
-	for late := time.After(e2e.Timeout); !strings.Contains(b.Text(), text); {
+	return b.AwaitText("")
+}
+
+// AwaitText waits until the page, or one that it redirects to, shows a text. It returns all the text of that page.
+func (b *Tab) AwaitText(want string) string {
+	b.Helper()
+	poll := time.NewTicker(100 * time.Millisecond)
+	defer poll.Stop()
+	timeout := time.After(e2e.Timeout)
+	for {
+		text, err := b.readText()
+		if err == nil && strings.Contains(text, want) {
+			return text
+		}
 		select {
-		case <-look.C:
-		case <-late:
-			require.Fail(b, "the page does not show it", "%q is not in\n%s", text, b.Text())
+		case <-poll.C:
+		case <-timeout:
+			require.NoError(b, err, "wait for %q", want)
+			require.Fail(b, "the page does not show it", "%q is not in\n%s", want, text)
 		}
 	}
 }
@@ -139,5 +162,5 @@ func Value[T any](b *Tab, js string) T {
 func (b *Tab) AwaitTrue(js string) {
 	b.Helper()
 	require.Eventually(b, func() bool { return Value[bool](b, "!!("+js+")") }, e2e.Timeout, 50*time.Millisecond,
-		"%s; the page says:\n%s", js, b.Text())
+		"%s; the page says:\n%s", js, b.describe())
 }
