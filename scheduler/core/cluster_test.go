@@ -136,6 +136,19 @@ func (c *cluster) react(call Call) {
 		if a := c.agent(call.Agent); a.tasks[call.Task] > 0 {
 			c.end(a, call.Task, MesosKilled)
 		}
+	case Reconcile:
+		c.confirmRunning()
+	}
+}
+
+// confirmRunning responds to a RECONCILE for the tasks that are still running.
+func (c *cluster) confirmRunning() {
+	for _, a := range c.agents {
+		for _, id := range slices.Sorted(maps.Keys(a.tasks)) {
+			if t := c.core.taskByID[id]; a.up && t != nil && t.rec.State == taskRunning {
+				c.waiting = append(c.waiting, Update{Task: id, Agent: a.name, State: MesosRunning, Source: SourceMaster})
+			}
+		}
 	}
 }
 

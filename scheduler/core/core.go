@@ -209,9 +209,9 @@ func (c *Core) fireTimers() {
 		}
 		c.trace.job(t.job, Firing)
 		before := c.costs.spent.Units
+		wasOverdue := c.wall()-t.at > longOutage.Milliseconds() || t.job.postponedAt != 0
 		c.runs.handleCronTimer(t.job, t.at)
 		wasExpensive := c.costs.spent.Units-before > turnBudget.Units
-		wasOverdue := c.wall()-t.at > longOutage.Milliseconds()
 		if (wasExpensive || wasOverdue) && c.overBudget() {
 			return // crons are catching up on many instants, so the others follow in the next step
 		}

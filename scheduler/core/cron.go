@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -81,7 +82,7 @@ func (rn *runs) dueInstants(j *job, through int64) (instants []int64, more int) 
 
 // armCronTimer sets the timer for a cron's next instant.
 func (rn *runs) armCronTimer(j *job) {
-	if j.cron == nil || j.rec.Paused || j.rec.Removing || j.gone {
+	if !j.isScheduled() {
 		return
 	}
 	if at := j.cron.Next(j.rec.DecidedThrough) * 1000; at != 0 && at != j.nextInstant {
@@ -99,16 +100,41 @@ const longOutage = time.Hour
 
 // handleCronTimer handles the timer of an instant.
 func (rn *runs) handleCronTimer(j *job, at int64) {
-	if at == j.nextInstant {
-		j.nextInstant = 0
+	if at != j.nextInstant {
+		return
+	}
+	j.nextInstant = 0
+	if !rn.postponeSkip(j) {
 		rn.decideCron(j)
 	}
+}
+
+// postponeSkip postpones an instant that would be skipped for a run that may have ended, and reports whether it did.
+func (rn *runs) postponeSkip(j *job) bool {
+	if !j.isScheduled() || j.skipReason() == "" || !rn.mayLackUpdates(j.runs.oldest) {
+		return false
+	}
+	j.postponedAt = cmp.Or(j.postponedAt, rn.now)
+	left := j.postponedAt + maxUpdateWait - rn.now
+	if left <= 0 {
+		return false
+	}
+	j.nextInstant = rn.wall() + min(pollInterval, left)
+	rn.instants.add(timer{at: j.nextInstant, job: j})
+	return true
+}
+
+// isScheduled reports whether a job has a schedule that is in effect.
+func (j *job) isScheduled() bool {
+	return j.cron != nil && !j.rec.Paused && !j.rec.Removing && !j.gone
 }
 
 // decideCron decides every due instant once: those in (decided_through, now]. It writes
 // the outcome together with decided_through.
 func (rn *runs) decideCron(j *job) {
-	if j.cron == nil || j.rec.Paused || j.rec.Removing || j.gone {
+	postponedFor := min(rn.now-cmp.Or(j.postponedAt, rn.now), maxUpdateWait)
+	j.postponedAt = 0
+	if !j.isScheduled() {
 		return
 	}
 	through := rn.wall() / 1000
@@ -118,9 +144,10 @@ func (rn *runs) decideCron(j *job) {
 		return
 	}
 	schedule := j.target().class.spec.Schedule
+	noticedAt := (rn.wall() - postponedFor) / 1000
 	onTime, minLate := 0, min(more, 1) // leave one late instant, to report the earlier ones with
 	for onTime < len(instants)-minLate &&
-		through-instants[len(instants)-1-onTime] <= int64(schedule.Deadline.Std()/time.Second) {
+		noticedAt-instants[len(instants)-1-onTime] <= int64(schedule.Deadline.Std()/time.Second) {
 		onTime++
 	}
 	late, due := instants[:len(instants)-onTime], instants[len(instants)-onTime:]
@@ -199,7 +226,10 @@ func (rn *runs) decideInstant(j *job, s *api.Schedule, instant int64) {
 		rn.createScheduledRun(j, instant, runActive, "")
 		return
 	}
-	busy := j.runs.oldest.rec.Id
+	if reason := j.skipReason(); reason != "" {
+		rn.createScheduledRun(j, instant, runSkipped, reason)
+		return
+	}
 	switch s.Overlap {
 	case api.OverlapReplace:
 		reason := "replaced by the run of " + instantID(instant)
@@ -210,22 +240,31 @@ func (rn *runs) decideInstant(j *job, s *api.Schedule, instant int64) {
 		}
 		rn.createScheduledRun(j, instant, state, "")
 	case api.OverlapAllow:
-		if n := j.runs.active; n >= s.MaxRuns {
-			rn.createScheduledRun(j, instant, runSkipped,
-				fmt.Sprintf("%d runs are in progress, max_runs is %d", n, s.MaxRuns))
-			return
-		}
 		rn.createScheduledRun(j, instant, runActive, "")
 	case api.OverlapQueue:
-		if n := j.runs.waiting; n >= s.MaxRuns {
-			rn.createScheduledRun(j, instant, runSkipped,
-				fmt.Sprintf("%d runs are waiting, max_runs is %d", n, s.MaxRuns))
-			return
-		}
-		rn.createScheduledRun(j, instant, runWaiting, "run "+busy+" is in progress")
-	default:
-		rn.createScheduledRun(j, instant, runSkipped, "run "+busy+" was in progress")
+		rn.createScheduledRun(j, instant, runWaiting, "run "+j.runs.oldest.rec.Id+" is in progress")
 	}
+}
+
+// skipReason returns why the overlap policy would skip an instant now, "" if it would not.
+func (j *job) skipReason() string {
+	if j.runs.oldest == nil {
+		return ""
+	}
+	switch s := j.target().class.spec.Schedule; s.Overlap {
+	case api.OverlapReplace:
+	case api.OverlapAllow:
+		if n := j.runs.active; n >= s.MaxRuns {
+			return fmt.Sprintf("%d runs are in progress, max_runs is %d", n, s.MaxRuns)
+		}
+	case api.OverlapQueue:
+		if n := j.runs.waiting; n >= s.MaxRuns {
+			return fmt.Sprintf("%d runs are waiting, max_runs is %d", n, s.MaxRuns)
+		}
+	default:
+		return "run " + j.runs.oldest.rec.Id + " was in progress"
+	}
+	return ""
 }
 
 // createScheduledRun creates the run for an instant, in the given state.

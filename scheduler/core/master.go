@@ -68,6 +68,7 @@ func (m *master) handleSubscribed(e Subscribed) {
 	m.tasks.resendKills()
 	m.beginGrace()
 	m.beginRound()
+	m.mesos.firstRound = m.mesos.round
 }
 
 func (m *master) handleDisconnected(reason string) {
@@ -135,7 +136,7 @@ func (m *master) handleAccepted(e Accepted) {
 		if e.Err != "" {
 			t.queryBackoff = confirmAfterError
 		}
-		m.timers.add(timer{at: m.now + t.queryBackoff, kind: timerConfirm, task: t})
+		m.timers.add(timer{at: m.now + int64(t.queryBackoff), kind: timerConfirm, task: t})
 	}
 }
 
@@ -156,6 +157,6 @@ func (m *master) queryUnconfirmed() {
 	m.query(batch)
 	for _, t := range batch {
 		t.queryBackoff = min(2*t.queryBackoff, maxQueryBackoff)
-		m.timers.add(timer{at: m.now + t.queryBackoff, kind: timerConfirm, task: t})
+		m.timers.add(timer{at: m.now + int64(t.queryBackoff), kind: timerConfirm, task: t})
 	}
 }

@@ -45,6 +45,7 @@ type job struct {
 	timeline    *interval.Timeline // like cron, but also set if there are only past schedules
 	zone        *time.Location     // the last one that run.location has loaded
 	nextInstant int64              // cron instant that a timer is set for, Unix ms; 0 if none
+	postponedAt int64              // since when a due instant waits for updates, Unix ms; 0 if none does
 	ended       []*run             // finished runs of a cron that are kept
 
 	finished   runChain // finished runs that are kept
@@ -113,8 +114,9 @@ type task struct {
 	replaceAt     int64               // when it may be replaced if it is unreachable; 0 while not known
 	acceptingIn   uint32              // number of the subscription in which its ACCEPT is in flight, or 0
 	stoppingIndex int32               // 1 + its index in tasks.stopping, or 0
-	updateRound   uint64              // last reconciliation round with an update for it
-	queryBackoff  int64               // delay before the next query of an unconfirmed launch, ms
+	updateRound   uint32              // last reconciliation round with an update for it
+	queryBackoff  int32               // delay before the next query of an unconfirmed launch, ms
+	reportedAt    int64               // when its first update after a new subscription came, Unix ms
 	killBackoff   int64               // delay before resending KILL, ms
 	killNext      int64               // earliest time of the next KILL, Unix ms
 	executor      *placement.Executor // of a run; nil if another leader launched it
@@ -269,7 +271,8 @@ type subscription struct {
 	listed      bool // this leader has had a list of agents
 	since       int64
 	master      string
-	round       uint64          // reconciliation round; see task.updateRound
+	round       uint32          // reconciliation round; see task.updateRound
+	firstRound  uint32          // of this subscription
 	unreachable map[string]bool // agents with tasks that Mesos reported as unreachable
 	overdue     map[string]bool // by agent: see Agents.Overdue
 	recovered   map[string]bool // by agent: see Agents.Recovered

@@ -97,9 +97,6 @@ func (ro *rollouts) awaitsDrain(r *rollout) bool {
 	return true
 }
 
-// resendTime is the time after a subscription, in ms, by which Mesos has resent all earlier updates.
-const resendTime = 5_000
-
 // checkBake reports whether the deploy step's instances have served for its bake time, and sets a timer if not.
 func (ro *rollouts) checkBake(r *rollout, step steps.Step) bool {
 	if step.Bake == 0 || r.rec.Promoted || r.rec.PromotedFully {
@@ -107,7 +104,10 @@ func (ro *rollouts) checkBake(r *rollout, step steps.Step) bool {
 	}
 	due := ro.afterStall(max(ro.countsFrom(r.rec.StableAt)+step.Bake.Millis(), ro.mesos.since+resendTime))
 	if ro.mesos.subscribed && due <= ro.now {
-		return true
+		if ro.areUpToDate(r, step.Target()) {
+			return true
+		}
+		due = ro.now + pollInterval
 	}
 	ro.setPhase(r, phaseBaking)
 	if ro.mesos.subscribed {

@@ -34,7 +34,7 @@ type roundPhase uint8
 
 const (
 	roundStarting  roundPhase = iota
-	roundUnsettled            // queries the tasks that are not running, whose state is the most likely to be stale
+	roundUnsettled            // queries the tasks that are starting or stopping, whose state is most likely stale
 	roundMissing              // queries all tasks that Mesos has not reported
 	roundComplete
 )
@@ -111,7 +111,7 @@ func (m *master) continuePass() {
 // needsQuery reports whether the current pass reconciles a task explicitly.
 func (m *master) needsQuery(t *task) bool {
 	return t.updateRound < m.mesos.round && m.isAcceptDone(t) &&
-		(m.round.phase != roundUnsettled || t.rec.State != taskRunning)
+		(m.round.phase != roundUnsettled || t.rec.State != taskRunning || t.awaitsReadyAfter())
 }
 
 // queryRoom returns how many tasks the next RECONCILE may name.

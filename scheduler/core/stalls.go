@@ -10,7 +10,7 @@ import (
 const (
 	// stallResponse is the response time from which the master counts as stalled, in ms.
 	stallResponse = 2_000
-	// maxUpdateWait limits how long a decision waits for the updates that a stalled master withholds, in ms.
+	// maxUpdateWait limits how long a decision waits for the updates from a stalled or absent master, in ms.
 	maxUpdateWait = 5 * 60_000
 	maxStalls     = 256
 )

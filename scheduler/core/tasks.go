@@ -177,7 +177,15 @@ func (ts *tasks) maybeMarkReady(t *task) {
 	if !t.passesChecks() {
 		return
 	}
-	if due := ts.countsFrom(rec.RunningAt) + spec.Ready.After.Millis(); due > ts.now {
+	after := spec.Ready.After.Millis()
+	due := ts.countsFrom(rec.RunningAt) + after
+	if t.awaitsReadyAfter() {
+		if !ts.isReported(t) {
+			return // reconciliation queries it, and markReported calls this again
+		}
+		due = max(due, t.reportedAt+min(after, resendTime))
+	}
+	if due > ts.now {
 		ts.timers.add(timer{at: due, kind: timerReady, task: t})
 		return
 	}

@@ -52,7 +52,7 @@ func (m *master) handleUpdate(u *Update) {
 	if u.Agent != "" && u.Agent != t.rec.Agent {
 		return // not the agent that the task was launched on
 	}
-	t.updateRound = m.mesos.round
+	m.markReported(t)
 	if len(u.UUID) > 0 && bytes.Equal(t.rec.UpdateUuid, u.UUID) {
 		return // repeated
 	}

@@ -128,11 +128,12 @@ func (fs *workflows) advanceTask(w *run, s *workflowTask) {
 // beginTask evaluates the dependencies of a waiting workflow task, and reports whether it is now running.
 func (fs *workflows) beginTask(w *run, s *workflowTask) bool {
 	f := w.workflow
-	switch d := f.decide(s.node); {
-	case d.State != flow.Running:
+	if d := f.decide(s.node); d.State != flow.Running {
 		s.state, s.reason = d.State, d.Reason
 		return false
-	case w.rec.TimedOut && !s.node.IsHandler():
+	}
+	fs.applyPostponedTimeout(w)
+	if w.rec.TimedOut && !s.node.IsHandler() {
 		s.stop(f.timeoutReason())
 		return false
 	}

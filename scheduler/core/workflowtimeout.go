@@ -1,6 +1,9 @@
 package core
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 )
 
@@ -20,10 +23,12 @@ func (fs *workflows) deadline(w *run) int64 {
 }
 
 // setDeadline orders an active run by its deadline in the job's heap, and sets a timer for it.
-func (fs *workflows) setDeadline(w *run) {
+func (fs *workflows) setDeadline(w *run) { fs.checkDeadlineAt(w, fs.deadline(w)) }
+
+func (fs *workflows) checkDeadlineAt(w *run, at int64) {
 	l := &w.job.runs
 	l.dequeue(w)
-	w.key = fs.deadline(w)
+	w.key = at
 	l.enqueue(w, &l.begun)
 	if w.key != never {
 		fs.touchAt(w.job, w.key)
@@ -38,16 +43,49 @@ func (fs *workflows) stopTimedOut(j *job) bool {
 			fs.touchAt(j, w.key)
 			break
 		}
-		if fs.deadline(w) <= fs.now {
+		switch {
+		case fs.deadline(w) > fs.now:
+			fs.setDeadline(w)
+		case fs.postponeTimeout(w):
+			fs.checkDeadlineAt(w, fs.now+pollInterval)
+		default:
 			fs.timeOut(w)
+			fs.setDeadline(w)
 		}
-		fs.setDeadline(w)
 		fs.charge(1)
 		if fs.turnOver() {
 			return false
 		}
 	}
 	return true
+}
+
+// postponeTimeout postpones the timeout of a run whose last tasks may have ended, and reports whether it did.
+func (fs *workflows) postponeTimeout(w *run) bool {
+	if w.rec.TimedOut || !fs.mayLackUpdates(w) || fs.hasUnlaunchedItems(w.workflow) {
+		return false
+	}
+	w.workflow.postponedAt = cmp.Or(w.workflow.postponedAt, fs.now)
+	return fs.now < w.workflow.postponedAt+maxUpdateWait
+}
+
+// hasUnlaunchedItems reports whether a running task of a workflow has an item that is yet to be launched or retried.
+func (fs *workflows) hasUnlaunchedItems(f *workflowRun) bool {
+	fs.charge((len(f.tasks) + f.items) / visitsPerUnit)
+	isUnlaunched := func(r *run) bool { return !r.rec.State.Terminal() && (r.task == nil || !r.task.launched()) }
+	for s := range f.reached {
+		if s.state == flow.Running && (s.started < s.items.Len() || slices.ContainsFunc(s.runs, isUnlaunched)) {
+			return true
+		}
+	}
+	return false
+}
+
+// applyPostponedTimeout times out a run that has turned out to have more to do, if its timeout was postponed.
+func (fs *workflows) applyPostponedTimeout(w *run) {
+	if w.workflow.postponedAt != 0 && !w.rec.TimedOut && fs.deadline(w) <= fs.now {
+		fs.timeOut(w)
+	}
 }
 
 // timeOut stops the running tasks of a run, after which only handlers start. A second call also cancels the handlers.

@@ -33,6 +33,7 @@ type cluster struct {
 	core      *core.Core
 	now       int64 // Unix ms
 	wake      int64
+	electedAt int64
 	slowKills bool // killed tasks run until the scenario ends them
 	serial    int
 	inbox     []core.Input       // from Mesos
@@ -95,6 +96,7 @@ func (c *cluster) Do(_ context.Context, r core.Request) (core.Result, *engine.Vi
 
 // failOver replaces core with one that knows only the encoded records.
 func (c *cluster) failOver() {
+	c.electedAt = c.now
 	var err error
 	c.core, err = core.Load(core.Config{}, func(yield func(string, core.Record) bool) {
 		for key, value := range c.View().Records("") {

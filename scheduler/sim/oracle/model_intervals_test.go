@@ -98,8 +98,9 @@ func (j *job) gaps() (gaps []interval) {
 // catchUp gives each interval that is over a run, or a record of why it has none.
 func (m *model) catchUp(j *job) {
 	due := j.endingWithin(j.decided, m.now)
-	j.decided = m.now
-	isLate := func(i interval) bool { return j.paused || m.now.Sub(i.end) > time.Minute }
+	noticed := m.now.Add(-j.postponedFor)
+	j.decided, j.postponedFor = m.now, 0
+	isLate := func(i interval) bool { return j.paused || noticed.Sub(i.end) > time.Minute }
 	late := len(filter(due, isLate))
 	if n := late - map[string]int{"skip": 0, "once": 1, "all": maxMissed}[j.spec.missed]; n > 0 {
 		m.reachIf(j.paused, "missed: in a pause")

@@ -27,6 +27,10 @@ type model struct {
 	// tieBreak reports whether a run goes first if a run of its upstream job may begin at the same time. The rules
 	// allow both orders.
 	tieBreak func(*run) bool
+	// Just after a failover, the rules allow a job's due intervals and a run's timeout to wait for status updates.
+	// These report whether they do.
+	postponesIntervals func(*job) bool
+	postponesTimeout   func(*run) bool
 }
 
 func (m *model) reach(r rule) { m.reachIf(r != "", r) }
@@ -48,14 +52,15 @@ type spec struct {
 
 // job is a workflow, or a cron job, which is modelled as a workflow with one task.
 type job struct {
-	name     string
-	isCron   bool
-	spec     spec
-	paused   bool
-	due      []time.Time // past and future
-	decided  time.Time   // due times up to this one were handled
-	runs     []*run      // by creation
-	finished []*run      // runs that had begun, in the order in which they ended
+	postponedFor time.Duration // how long its due intervals have waited, which does not make them late
+	name         string
+	isCron       bool
+	spec         spec
+	paused       bool
+	due          []time.Time // past and future
+	decided      time.Time   // due times up to this one were handled
+	runs         []*run      // by creation
+	finished     []*run      // runs that had begun, in the order in which they ended
 }
 
 type run struct {
@@ -158,7 +163,7 @@ func (r *run) hasCapacity() bool {
 // quiesce applies all rules at the current time until nothing changes.
 func (m *model) quiesce() {
 	for _, j := range m.jobs {
-		if !j.paused {
+		if !j.paused && !m.postponesIntervals(j) {
 			m.catchUp(j)
 		}
 		for _, r := range j.runs {

@@ -19,6 +19,7 @@ type scenario struct {
 	ids       map[*run]string
 	launches  map[*item]*launch
 	compared  map[*run]string // each run as it was last compared
+	postponed bool            // the cluster has yet to decide something that is due
 }
 
 const actionsPerSeed = 18
@@ -122,8 +123,14 @@ func (s *scenario) sync() {
 			s.cluster.failOver()
 		}
 	})
+	s.postponed = false
 	s.quiesce()
 	s.compareChanges()
+	if s.postponed {
+		s.now = s.now.Add(time.Second)
+		s.cluster.advanceTo(s.now)
+		s.sync()
+	}
 }
 
 func (s *scenario) advanceTime(d time.Duration) {
@@ -137,8 +144,10 @@ func (s *scenario) advanceTime(d time.Duration) {
 		s.cluster.advanceTo(next)
 		s.sync()
 	}
-	s.now = end
-	s.cluster.advanceTo(end)
+	if !end.Before(s.now) { // else sync has waited beyond it
+		s.now = end
+		s.cluster.advanceTo(end)
+	}
 }
 
 func (s *scenario) randomDuration(j *job) time.Duration {

@@ -1,0 +1,148 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// outageCommands end the subscription for 20 seconds.
+var outageCommands = map[string][]string{
+	"scheduler": {"sleep 20s", "fail over"},
+	"master":    {"disconnect", "wait 20s", "connect"},
+}
+
+// transcript runs commands, and returns what they print.
+func (w *world) transcript(commands ...string) string {
+	w.out.Reset()
+	for _, command := range commands {
+		w.do(command)
+	}
+	return w.out.String()
+}
+
+// acrossOutages runs a test after each outage, which must not print premature.
+func acrossOutages(t *testing.T, setup []string, premature string, test func(*testing.T, *world)) {
+	t.Helper()
+	for name, outage := range outageCommands {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.transcript(setup...)
+			require.NotContains(t, w.transcript(outage...), premature)
+			test(t, w)
+		})
+	}
+}
+
+// secondDeploy lets abcd-000002 start to replace abcd-000001.
+func secondDeploy(fields string) []string {
+	return []string{"lead", `put {"job":"web/prod/site","kind":"service","instances":1}`,
+		"offer a1 cpus=4 mem=4096", "update abcd-000001 RUNNING", "wait 6s",
+		`put {"job":"web/prod/site","kind":"service","instances":1,"env":{"V":"2"}` + fields + `}`,
+		"offer a1 cpus=4 mem=4096", "update abcd-000002 RUNNING"}
+}
+
+const reconciled = " by=master silent reason=RECONCILIATION"
+
+func TestOutage_TaskThatFailedMeanwhileIsNeverReady(t *testing.T) {
+	t.Parallel()
+	for name, first := range map[string][]string{
+		"at once":                {},
+		"from a late agent":      {"wait 1m"},
+		"behind an older update": {"wait 1m", "update abcd-000002 RUNNING", "wait 1s"},
+		"after reconciliation":   {"update abcd-000002 FAILED" + reconciled, "wait 30s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			acrossOutages(t, secondDeploy(""), "task.ready", func(t *testing.T, w *world) {
+				out := w.transcript(append(first, "update abcd-000002 FAILED exit=1", "wait 10s")...)
+				require.Contains(t, out, "task.failed abcd-000002")
+				require.NotContains(t, out, "deploy.succeeded")
+				require.NotContains(t, out, "KILL Task:abcd-000001")
+			})
+		})
+	}
+}
+
+func TestOutage_TaskThatStillRunsBecomesReady(t *testing.T) {
+	t.Parallel()
+	for _, isDuplicate := range []bool{false, true} {
+		acrossOutages(t, secondDeploy(""), "task.ready", func(t *testing.T, w *world) {
+			u := Update{Task: "abcd-000002", Agent: "a1", State: MesosRunning, Source: SourceMaster}
+			if isDuplicate {
+				u.Source, u.UUID = SourceExecutor, w.core.taskByID[u.Task].rec.UpdateUuid
+			}
+			w.step(u)
+			require.Contains(t, w.transcript("wait 5s"), "deploy.succeeded")
+		})
+	}
+}
+
+func TestOutage_BakeWaitsForALateAgent(t *testing.T) {
+	t.Parallel()
+	setup := append(secondDeploy(`,"update":{"strategy":"canary","steps":[{"instances":1,"bake":"10s"}]}`), "wait 6s")
+	acrossOutages(t, setup, "deploy.succeeded", func(t *testing.T, w *world) {
+		require.NotContains(t, w.transcript("wait 1m", "update abcd-000002 RUNNING", "wait 4s"), "deploy.succeeded")
+		require.Contains(t, w.transcript("wait 1s"), "deploy.succeeded")
+	})
+}
+
+// busyCron has a run in progress 15 seconds before its next instant.
+var busyCron = []string{"lead",
+	`put {"job":"ops/prod/tick","kind":"cron","schedule":{"cron":"* * * * *","deadline":"6s"}}`,
+	"wait 1m", "offer a1 cpus=4 mem=4096", "update abcd-000001 RUNNING", "wait 45s"}
+
+func TestOutage_CronRunsIfItsLastRunEndedMeanwhile(t *testing.T) {
+	t.Parallel()
+	acrossOutages(t, busyCron, "run.skipped", func(t *testing.T, w *world) {
+		require.Contains(t, w.transcript("wait 3s", "update abcd-000001 FINISHED", "wait 1s"),
+			"run.active ops/prod/tick run 20261121T013200Z")
+	})
+}
+
+func TestOutage_CronSkipsIfItsLastRunContinues(t *testing.T) {
+	t.Parallel()
+	const skipped = "run.skipped ops/prod/tick run 20261121T013200Z"
+	acrossOutages(t, busyCron, skipped, func(t *testing.T, w *world) {
+		require.Contains(t, w.transcript("wait 5s"), skipped)
+	})
+	w := newWorld(t)
+	require.NotContains(t, w.transcript(append(busyCron, "disconnect", "wait 5m")...), skipped)
+	require.Contains(t, w.transcript("wait 15s"), skipped)
+}
+
+// timedWorkflow has a run whose first task is running, and which times out in 10 seconds.
+func timedWorkflow(moreTasks string) []string {
+	return []string{"lead",
+		`put {"job":"a/prod/flow","kind":"workflow","timeout":"10s","tasks":{"one":{"command":"one"}` + moreTasks + `}}`,
+		"run a/prod/flow", "offer a1 cpus=4 mem=4096", "update abcd-000003 RUNNING"}
+}
+
+func TestOutage_WorkflowThatEndedMeanwhileSucceeds(t *testing.T) {
+	t.Parallel()
+	setup := timedWorkflow(`,"alert":{"needs":["one"],"when":"failed","command":"alert"}`)
+	acrossOutages(t, setup, "timed out", func(t *testing.T, w *world) {
+		require.Contains(t, w.transcript("update abcd-000003 FINISHED"), "run.succeeded 20261121T013000Z-000001")
+	})
+}
+
+func TestOutage_WorkflowThatContinuesTimesOut(t *testing.T) {
+	t.Parallel()
+	acrossOutages(t, timedWorkflow(""), "timed out", func(t *testing.T, w *world) {
+		require.Contains(t, w.transcript("wait 5s"), "KILL Task:abcd-000003")
+	})
+	w := newWorld(t)
+	require.NotContains(t, w.transcript(append(timedWorkflow(""), "disconnect", "wait 5m")...), "timed out")
+	require.Contains(t, w.transcript("wait 10s"), "timed out after 10s")
+}
+
+func TestOutage_OverdueWorkflowStartsOnlyHandlers(t *testing.T) {
+	t.Parallel()
+	setup := timedWorkflow(`,"two":{"needs":["one"],"command":"two"},` +
+		`"tidy":{"needs":["one"],"when":"ended","command":"tidy"}`)
+	acrossOutages(t, setup, "timed out", func(t *testing.T, w *world) {
+		out := w.transcript("update abcd-000003 FINISHED", "wait 1m", "offer a1 cpus=4 mem=4096")
+		require.Contains(t, out, "timed out after 10s")
+		require.Regexp(t, "LAUNCH .*tidy", out)
+		require.NotRegexp(t, "LAUNCH .*two", out)
+	})
+}
