@@ -116,7 +116,11 @@ func usageLines(o *output, u *api.UsageReport, jobs bool) []string {
 	summary := fmt.Sprintf("%s: %s of %s CPUs, %s of %s of memory",
 		english.Count(total.Tasks, "task"), formatCores(total.Now.CPUs), formatNumber(total.Asked.CPUs),
 		formatSize(total.Now.Memory), formatSize(total.Asked.Memory))
-	if total.Now.Disk != nil {
+	switch {
+	case total.Now.Disk == nil:
+	case total.Asked.Disk == 0:
+		summary += fmt.Sprintf(", %s of disk", formatSize(*total.Now.Disk))
+	default:
 		summary += fmt.Sprintf(", %s of %s of disk", formatSize(*total.Now.Disk), formatSize(total.Asked.Disk))
 	}
 	if pending := u.Unmeasured - u.Unreported; pending > 0 {

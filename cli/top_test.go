@@ -35,6 +35,11 @@ func TestTop(t *testing.T) {
 	require.Equal(t, []string{"GET /v1/usage?by=job&limit=1000&sort=cpus&team=web"}, r.requests)
 	require.Regexp(t, `JOB +TASKS +CPUS.*\nweb/prod/shop +1 +0.25`, out)
 
+	use.Asked.Disk = 0
+	noDisk := newFakeAPI(t, map[string]any{"GET /v1/usage": api.UsageReport{Items: []api.Usage{use}, Total: use}})
+	_, out, _ = noDisk.run("top")
+	require.Contains(t, out, "of memory, 5MiB of disk\n")
+
 	emptyMsg := newFakeAPI(t, map[string]any{"GET /v1/usage": api.UsageReport{}})
 	code, out, _ = emptyMsg.run("top")
 	require.Zero(t, code)

@@ -3,6 +3,7 @@
 package userregexp
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"regexp/syntax"
@@ -62,6 +63,9 @@ func Compile(text string, maxSize int) (*Regexp, error) {
 
 func compile(text string, maxSize int) (*Regexp, error) {
 	tree, err := syntax.Parse(text, syntax.Perl)
+	if e, ok := errors.AsType[*syntax.Error](err); ok && e.Code == syntax.ErrInvalidRepeatSize {
+		return nil, fmt.Errorf("%w: the lower count comes first, and the limit is 1000, with nested counts multiplied", err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,15 @@ func TestCompile_CountsRepetitionsWrittenOut(t *testing.T) {
 	}
 }
 
+func TestCompile_StatesTheLimitOfRepetitions(t *testing.T) {
+	_, err := Compile(`a{1000}`, MaxTotal)
+	require.NoError(t, err)
+	for _, pattern := range []string{`a{1001}`, `(a{40}){40}`, `a{2,1}`} {
+		_, err := Compile(pattern, MaxTotal)
+		require.ErrorContains(t, err, "the lower count comes first, and the limit is 1000")
+	}
+}
+
 func TestBudget_CountsEachExpressionOnce(t *testing.T) {
 	var b Budget
 	for i := range 1000 {

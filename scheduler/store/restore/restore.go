@@ -120,7 +120,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 	}
 	if cluster := r.Header.Cluster; r.isOfOtherCluster() && !r.AsCluster {
 		return reject("the backup is of cluster %q, but the configuration is for %q: "+
-			"pass the right one with --config, or pass --as-cluster %s if this is intended",
+			"pass the right one with --config or --cluster, or pass --as-cluster %s if this is intended",
 			cluster, r.Config.Cluster, r.Config.Cluster)
 	}
 	r.target = target{r.Config, r.Log, r.Version}
