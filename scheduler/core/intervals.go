@@ -59,13 +59,29 @@ func checkWorkflowOptions(j *job, all []NewRun) *Error {
 	return nil
 }
 
+// decideEnded decides an interval of a workflow that has ended just now, ahead of its timer.
+func (rn *runs) decideEnded(j *job) {
+	if j.postponedAt == 0 && j.hasUndecided(rn.wall()/1000) && !rn.postponeSkip(j) {
+		rn.decideCron(j)
+	}
+}
+
+// checkNotPostponed rejects a run for an interval that the schedule may still start.
+func (j *job) checkNotPostponed(instant int64) *Error {
+	if j.postponedAt == 0 || instant <= j.rec.DecidedThrough {
+		return nil
+	}
+	return conflict("the schedule of %s may still start the interval that ends at %s, once Mesos has reported "+
+		"whether earlier runs have ended: try again later", j.rec.Key, j.cron.Format(instant))
+}
+
 // chooseIntervals assigns intervals to manually started workflow runs, and rejects a second run of an interval.
 func (rn *runs) chooseIntervals(j *job, op StartRuns) ([]NewRun, *Error) {
 	if j.kind() != api.KindWorkflow || j.cron == nil {
 		return op.Runs, nil
 	}
 	if !op.Plan {
-		rn.decideCron(j) // the last interval may have ended just now
+		rn.decideEnded(j)
 	}
 	all, chosen := slices.Clone(op.Runs), map[int64]bool{}
 	for i := range all {
@@ -78,6 +94,9 @@ func (rn *runs) chooseIntervals(j *job, op StartRuns) ([]NewRun, *Error) {
 			n.Instant = j.cron.Before(rn.wall()/1000 + 1)
 		case n.Instant > rn.wall()/1000:
 			return nil, conflict("the interval of %s that ends at %s is not over", j.rec.Key, j.cron.Format(n.Instant))
+		}
+		if err := j.checkNotPostponed(n.Instant); err != nil {
+			return nil, err
 		}
 		if other := j.coveringRun(n.Instant); other != "" && other != n.RerunOf {
 			return nil, conflict("run %s of %s covers the same interval: wait for it, or cancel it", other, j.rec.Key)
@@ -101,11 +120,14 @@ func (fs *workflows) backfill(j *job, op Backfill, actor string) (Result, *Error
 		return Result{}, conflict("%s is paused: resume it first", j.rec.Key)
 	}
 	if !op.Plan {
-		fs.runs.decideCron(j) // the last interval may have ended just now
+		fs.runs.decideEnded(j)
 	}
 	result, starts, err := fs.selectIntervals(j, op)
 	if len(result.Instants) == 0 {
 		return result, err
+	}
+	if err := j.checkNotPostponed(slices.Max(result.Instants)); err != nil {
+		return Result{}, err
 	}
 	n := len(result.Instants)
 	values, problems := j.target().class.bind(&fs.ledger, nil)

@@ -1,10 +1,15 @@
 package core
 
-// Tasks keep running and ending while no scheduler is subscribed. Their agents resend those updates afterwards, one at
-// a time. Until then the absence of an update proves nothing, so a timer must not conclude that a task is running.
+// Tasks keep running and ending while no scheduler is subscribed, or their agent is disconnected. The agent resends
+// those updates afterwards, one at a time. Until then the absence of an update proves nothing, so a timer must not
+// conclude that a task is running.
 
 // resendTime is how long Mesos takes to resend all earlier updates, in ms.
 const resendTime = 5_000
+
+// maxUnobserved is how much of the end of ready.after or a bake may follow the last sign of a task's agent, in ms. The
+// driver lists the agents no more often.
+const maxUnobserved = 1_000
 
 // markReported records that Mesos has sent an update for a task.
 func (m *master) markReported(t *task) {
@@ -28,15 +33,49 @@ func (t *task) awaitsReadyAfter() bool {
 	return t.run == nil && !t.hasBeenReady() && !t.rec.Proven && t.class.spec.Ready.After.Millis() > 0
 }
 
-// areUpToDate reports whether all updates of the ready tasks of a deploy's first n instances have arrived.
-func (ro *rollouts) areUpToDate(r *rollout, n int) bool {
+// confirmRunning returns when the absence of updates will show that a reported task was running until a time. It allows
+// a wait for resent updates. If the result is in the future, the caller asks again then.
+func (s *state) confirmRunning(t *task, until, wait int64) (due int64) {
+	if s.placer.IsAbsent(t.rec.Agent) {
+		t.reportedAt = s.now + pollInterval // the wait begins once the agent is back
+		return t.reportedAt
+	}
+	due = max(until, t.reportedAt+wait)
+	if due <= s.now && t.replacesStable() && s.awaitListSince(t, until-maxUnobserved) {
+		return s.now + listPoll
+	}
+	return due
+}
+
+// replacesStable reports whether a task belongs to a deploy that is to replace a successful one.
+func (t *task) replacesStable() bool {
+	r := t.job.rollout
+	return r != nil && t.class.gen == r.deploy.class.gen && t.job.rec.Stable != 0
+}
+
+// awaitListSince requests a list of agents if nothing shows that a task's agent was connected since a time, and reports
+// whether to wait for it. Mesos sends no event when an agent disconnects.
+func (s *state) awaitListSince(t *task, since int64) bool {
+	hasLists := s.listing.asOf != 0
+	if !hasLists || max(s.listing.asOf, t.rec.RunningAt) >= since {
+		return false
+	}
+	s.requestList()
+	return s.now < s.listing.wantedAt+maxUpdateWait
+}
+
+// confirmBake is confirmRunning for the ready tasks of a deploy's first n instances.
+func (ro *rollouts) confirmBake(r *rollout, n int, until int64) (due int64) {
 	for i := range n {
-		t := r.job.slot(r.job.rec.InstanceAt(i)).ready(r.deploy.class.gen)
-		if t != nil && (!ro.isReported(t) || ro.now < t.reportedAt+resendTime) {
-			return false
+		switch t := r.job.slot(r.job.rec.InstanceAt(i)).ready(r.deploy.class.gen); {
+		case t == nil:
+		case ro.isReported(t):
+			due = max(due, ro.confirmRunning(t, until, resendTime))
+		default:
+			due = max(due, ro.now+pollInterval)
 		}
 	}
-	return true
+	return due
 }
 
 // mayLackUpdates reports whether Mesos may have yet to resend updates for the tasks of a run.

@@ -86,6 +86,32 @@ func TestOutage_BakeWaitsForALateAgent(t *testing.T) {
 	})
 }
 
+func TestOutage_OfAnAgentDelaysADeploy(t *testing.T) {
+	t.Parallel()
+	for _, fields := range []string{"",
+		`,"ready":{"after":"0s"},"update":{"strategy":"canary","steps":[{"instances":1,"bake":"5s"}]}`} {
+		for _, crashes := range []bool{false, true} {
+			w := newWorld(t)
+			out := w.transcript(append(secondDeploy(fields), "listing", "agents a1", "wait 6s",
+				"listing", "agents a2", "wait 15s", "listing", "agents a1", "wait 4s")...)
+			require.NotContains(t, out, "deploy.succeeded web/prod/site deploy 2")
+			if crashes {
+				require.NotContains(t, w.transcript("update abcd-000002 FAILED", "wait 3s"), "deploy.succeeded")
+			} else {
+				require.Contains(t, w.transcript("wait 3s"), "deploy.succeeded")
+			}
+		}
+	}
+}
+
+func TestOutage_DeployWaitsFiveMinutesForAListOfAgents(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.transcript(secondDeploy(`,"update":{"deadline":"1h"}`)...)
+	require.NotContains(t, w.transcript("listing", "agents a1", "wait 5m"), "deploy.succeeded")
+	require.Contains(t, w.transcript("wait 5s"), "deploy.succeeded")
+}
+
 // busyCron has a run in progress 15 seconds before its next instant.
 var busyCron = []string{"lead",
 	`put {"job":"ops/prod/tick","kind":"cron","schedule":{"cron":"* * * * *","deadline":"6s"}}`,
@@ -110,6 +136,18 @@ func TestOutage_CronSkipsIfItsLastRunContinues(t *testing.T) {
 	require.Contains(t, w.transcript("wait 15s"), skipped)
 }
 
+func TestOutage_PostponedIntervalGetsOneRun(t *testing.T) {
+	t.Parallel()
+	setup := []string{"lead",
+		`put {"job":"a/prod/flow","kind":"workflow","schedule":{"cron":"* * * * *","overlap":"forbid"},` +
+			`"tasks":{"one":{"command":"one"}}}`,
+		"wait 1m", "offer a1 cpus=4 mem=4096", "update abcd-000002 RUNNING", "wait 45s"}
+	acrossOutages(t, setup, "run.skipped", func(t *testing.T, w *world) {
+		require.Contains(t, w.transcript("run a/prod/flow"), "may still start the interval")
+		require.Regexp(t, "run.active .*20261121T013200Z", w.transcript("update abcd-000002 FINISHED", "wait 1s"))
+	})
+}
+
 // timedWorkflow has a run whose first task is running, and which times out in 10 seconds.
 func timedWorkflow(moreTasks string) []string {
 	return []string{"lead",
@@ -121,7 +159,14 @@ func TestOutage_WorkflowThatEndedMeanwhileSucceeds(t *testing.T) {
 	t.Parallel()
 	setup := timedWorkflow(`,"alert":{"needs":["one"],"when":"failed","command":"alert"}`)
 	acrossOutages(t, setup, "timed out", func(t *testing.T, w *world) {
-		require.Contains(t, w.transcript("update abcd-000003 FINISHED"), "run.succeeded 20261121T013000Z-000001")
+		require.Contains(t, w.transcript("update abcd-000003 FINISHED ago=11s"), "run.succeeded 20261121T013000Z-000001")
+	})
+}
+
+func TestOutage_WorkflowThatEndedLateTimesOut(t *testing.T) {
+	t.Parallel()
+	acrossOutages(t, timedWorkflow(""), "timed out", func(t *testing.T, w *world) {
+		require.Regexp(t, "run.failed .*timed out after 10s", w.transcript("update abcd-000003 FINISHED ago=9s"))
 	})
 }
 
@@ -140,7 +185,7 @@ func TestOutage_OverdueWorkflowStartsOnlyHandlers(t *testing.T) {
 	setup := timedWorkflow(`,"two":{"needs":["one"],"command":"two"},` +
 		`"tidy":{"needs":["one"],"when":"ended","command":"tidy"}`)
 	acrossOutages(t, setup, "timed out", func(t *testing.T, w *world) {
-		out := w.transcript("update abcd-000003 FINISHED", "wait 1m", "offer a1 cpus=4 mem=4096")
+		out := w.transcript("update abcd-000003 FINISHED ago=11s", "wait 1m", "offer a1 cpus=4 mem=4096")
 		require.Contains(t, out, "timed out after 10s")
 		require.Regexp(t, "LAUNCH .*tidy", out)
 		require.NotRegexp(t, "LAUNCH .*two", out)

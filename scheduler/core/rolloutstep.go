@@ -104,10 +104,9 @@ func (ro *rollouts) checkBake(r *rollout, step steps.Step) bool {
 	}
 	due := ro.afterStall(max(ro.countsFrom(r.rec.StableAt)+step.Bake.Millis(), ro.mesos.since+resendTime))
 	if ro.mesos.subscribed && due <= ro.now {
-		if ro.areUpToDate(r, step.Target()) {
+		if due = ro.confirmBake(r, step.Target(), due); due <= ro.now {
 			return true
 		}
-		due = ro.now + pollInterval
 	}
 	ro.setPhase(r, phaseBaking)
 	if ro.mesos.subscribed {

@@ -177,13 +177,12 @@ func (ts *tasks) maybeMarkReady(t *task) {
 	if !t.passesChecks() {
 		return
 	}
-	after := spec.Ready.After.Millis()
-	due := ts.countsFrom(rec.RunningAt) + after
+	due := ts.countsFrom(rec.RunningAt) + spec.Ready.After.Millis()
 	if t.awaitsReadyAfter() {
 		if !ts.isReported(t) {
 			return // reconciliation queries it, and markReported calls this again
 		}
-		due = max(due, t.reportedAt+min(after, resendTime))
+		due = ts.confirmRunning(t, due, min(spec.Ready.After.Millis(), resendTime))
 	}
 	if due > ts.now {
 		ts.timers.add(timer{at: due, kind: timerReady, task: t})

@@ -316,6 +316,7 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	if held || to == taskLost && (u.State == MesosGone || u.State == MesosGoneByOperator) {
 		message += t.markUnreported()
 	}
+	m.noteChildEnd(t, u)
 	m.tasks.end(t, to, message, u.Reason)
 	if u.Report != nil && u.Report.Lingers {
 		m.offers.handleLingering(t, u)

@@ -281,12 +281,13 @@ const (
 type listing struct {
 	startedAt  int64 // the last ListingAgents; 0 for a caller that sends none
 	wantedAt   int64 // the last ListAgents; 0 once a later list has come
+	asOf       int64 // when the last list that has arrived was started
 	freshUntil int64
 }
 
 // finish records the arrival of a list. One that was asked for counts however long it took.
 func (l *listing) finish(now int64) {
-	l.freshUntil = l.startedAt + listFreshFor
+	l.asOf, l.freshUntil = l.startedAt, l.startedAt+listFreshFor
 	if l.wantedAt != 0 && l.startedAt >= l.wantedAt {
 		l.wantedAt, l.freshUntil = 0, now+listFreshFor
 	}
@@ -299,9 +300,13 @@ func (s *state) awaitFreshList(t *task) bool {
 	if !t.class.isStateful() || !t.rec.Ready || t.job.rec.Instances < 2 || l.startedAt == 0 || s.now < l.freshUntil {
 		return false
 	}
-	if l.wantedAt == 0 && s.mesos.subscribed { // each subscription begins with a list
-		l.wantedAt = s.now
+	s.requestList()
+	return true
+}
+
+func (s *state) requestList() {
+	if s.listing.wantedAt == 0 && s.mesos.subscribed { // each subscription begins with a list
+		s.listing.wantedAt = s.now
 		s.call(ListAgents{})
 	}
-	return true
 }

@@ -52,6 +52,9 @@ func (fs *workflows) wakeStarved(j *job) {
 // advanceWorkflow starts the eligible tasks of a workflow run, and ends the run when all of its tasks have ended. It
 // returns false if the turn ends first, but always makes progress.
 func (fs *workflows) advanceWorkflow(w *run) bool {
+	if w.workflow.lastEndAt > fs.deadline(w) {
+		fs.applyPostponedTimeout(w)
+	}
 	done, allEnded := fs.advanceTasks(w)
 	fs.recordProgress(w)
 	switch {

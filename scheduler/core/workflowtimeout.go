@@ -81,7 +81,20 @@ func (fs *workflows) hasUnlaunchedItems(f *workflowRun) bool {
 	return false
 }
 
-// applyPostponedTimeout times out a run that has turned out to have more to do, if its timeout was postponed.
+// noteChildEnd remembers when a task of a workflow ended, which may be long before its update arrives.
+func (s *state) noteChildEnd(t *task, u *Update) {
+	if t.run == nil || t.run.parent == nil || t.run.parent.workflow == nil {
+		return
+	}
+	endedAt := s.now
+	if u.Timestamp != 0 {
+		endedAt = u.Timestamp + s.behind
+	}
+	f := t.run.parent.workflow
+	f.lastEndAt = max(f.lastEndAt, endedAt)
+}
+
+// applyPostponedTimeout times out a run that has turned out to be late, if its timeout was postponed.
 func (fs *workflows) applyPostponedTimeout(w *run) {
 	if w.workflow.postponedAt != 0 && !w.rec.TimedOut && fs.deadline(w) <= fs.now {
 		fs.timeOut(w)
