@@ -80,6 +80,9 @@ func (ro *rollouts) confirmBake(r *rollout, n int, until int64) (due int64) {
 
 // mayLackUpdates reports whether Mesos may have yet to resend updates for the tasks of a run.
 func (s *state) mayLackUpdates(r *run) bool {
+	if s.inRestoreGrace() {
+		return false // the updates since the backup were acknowledged, and never come again
+	}
 	predatesSubscription := r.rec.CreatedAt < s.mesos.since
 	return !s.mesos.subscribed || predatesSubscription && s.now < s.mesos.since+resendTime
 }

@@ -136,6 +136,13 @@ func TestOutage_CronSkipsIfItsLastRunContinues(t *testing.T) {
 	require.Contains(t, w.transcript("wait 15s"), skipped)
 }
 
+// The preview of a restore shows the decisions of the first step.
+func TestOutage_RestorePostponesNoCron(t *testing.T) {
+	t.Parallel()
+	out := newWorld(t).transcript(append(busyCron, "back up", "sleep 20s", "restore efgh")...)
+	require.Contains(t, out, "run.skipped ops/prod/tick run 20261121T013200Z")
+}
+
 func TestOutage_PostponedIntervalGetsOneRun(t *testing.T) {
 	t.Parallel()
 	setup := []string{"lead",
@@ -161,6 +168,22 @@ func TestOutage_WorkflowThatEndedMeanwhileSucceeds(t *testing.T) {
 	acrossOutages(t, setup, "timed out", func(t *testing.T, w *world) {
 		require.Contains(t, w.transcript("update abcd-000003 FINISHED ago=11s"), "run.succeeded 20261121T013000Z-000001")
 	})
+}
+
+func TestOutage_LateUpdateRevokesATimeoutOnlyIfAllSucceededInTime(t *testing.T) {
+	t.Parallel()
+	const succeeded, timedOut = "run.succeeded 20261121T013000Z-000001", "run.failed .*000001: timed out"
+	for _, c := range []struct{ moreTasks, update, want string }{
+		{"", "FINISHED ago=11s", succeeded},
+		{`,"alert":{"needs":["one"],"when":"failed","command":"alert"}`, "FINISHED ago=11s", succeeded},
+		{`,"two":{"needs":["one"],"command":"two"}`, "FINISHED ago=11s", timedOut},
+		{"", "FINISHED ago=9s", timedOut},
+		{"", "KILLED ago=11s", timedOut},
+	} {
+		w := newWorld(t)
+		require.Contains(t, w.transcript(append(timedWorkflow(c.moreTasks), "wait 20s")...), "timed out")
+		require.Regexp(t, c.want, w.transcript("update abcd-000003 "+c.update), "%+v", c)
+	}
 }
 
 func TestOutage_WorkflowThatEndedLateTimesOut(t *testing.T) {

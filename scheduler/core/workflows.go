@@ -237,6 +237,9 @@ func (fs *workflows) cancelChildren(s *workflowTask) {
 // endWorkflow ends a run whose tasks have all ended. The run fails if any of them failed.
 func (fs *workflows) endWorkflow(w *run) {
 	rec := fs.editRun(w)
+	if rec.TimedOut && w.hasSucceededInTime() {
+		rec.TimedOut, rec.TimedOutAt = false, 0
+	}
 	state, reason := runFailed, rec.Reason
 	switch {
 	case rec.TimedOut:

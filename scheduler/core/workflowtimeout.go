@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // minHandlerTime is the minimum time that handlers get after their run times out, in ms.
@@ -92,6 +93,15 @@ func (s *state) noteChildEnd(t *task, u *Update) {
 	}
 	f := t.run.parent.workflow
 	f.lastEndAt = max(f.lastEndAt, endedAt)
+}
+
+// hasSucceededInTime reports whether only the updates of a workflow's tasks were late, once all of them have ended.
+func (r *run) hasSucceededInTime() bool {
+	f := r.workflow
+	deadline := r.rec.StartedAt + f.graph.Spec.Timeout.Millis()
+	hasEndedInTime := f.lastEndAt != 0 && f.lastEndAt < deadline
+	isMark := func(t *record.ResolvedTask) bool { return t.State == runSucceeded && t.Run == "" }
+	return hasEndedInTime && !r.rec.Cancel && !slices.ContainsFunc(r.rec.Resolved, isMark) && f.failureReason() == ""
 }
 
 // applyPostponedTimeout times out a run that has turned out to be late, if its timeout was postponed.
