@@ -111,7 +111,7 @@ func (rn *runs) handleCronTimer(j *job, at int64) {
 
 // postponeSkip postpones an instant that would be skipped for a run that may have ended, and reports whether it did.
 func (rn *runs) postponeSkip(j *job) bool {
-	if !j.isScheduled() || j.skipReason() == "" || !rn.mayLackUpdates(j.runs.oldest) {
+	if !j.isScheduled() || j.skipReason() == "" || !rn.mayLackUpdates(j.runs.oldest) || !rn.hasLaunchedRun(j) {
 		return false
 	}
 	j.postponedAt = cmp.Or(j.postponedAt, rn.now)
@@ -122,6 +122,17 @@ func (rn *runs) postponeSkip(j *job) bool {
 	j.nextInstant = rn.wall() + min(pollInterval, left)
 	rn.instants.add(timer{at: j.nextInstant, job: j})
 	return true
+}
+
+// hasLaunchedRun reports whether an unfinished run of a job may have a task on an agent.
+func (rn *runs) hasLaunchedRun(j *job) bool {
+	rn.charge(j.runs.n / visitsPerUnit)
+	for r := j.runs.oldest; r != nil; r = r.next {
+		if r.workflow != nil || r.task != nil && r.task.launched() {
+			return true
+		}
+	}
+	return false
 }
 
 // isScheduled reports whether a job has a schedule that is in effect.
