@@ -87,12 +87,8 @@ func (s *state) noteChildEnd(t *task, u *Update) {
 	if t.run == nil || t.run.parent == nil || t.run.parent.workflow == nil {
 		return
 	}
-	endedAt := s.now
-	if u.Timestamp != 0 {
-		endedAt = u.Timestamp + s.behind
-	}
 	f := t.run.parent.workflow
-	f.lastEndAt = max(f.lastEndAt, endedAt)
+	f.lastEndAt = max(f.lastEndAt, endedAt(u, s.wall())+s.behind)
 }
 
 // hasSucceededInTime reports whether only the updates of a workflow's tasks were late, once all of them have ended.
