@@ -286,12 +286,16 @@ func (rn *runs) createScheduledRun(j *job, instant int64, state record.RunState,
 	if len(problems) > 0 && !state.Terminal() { // earlier versions accepted workflows with such parameters
 		state, reason = runFailed, missingDefaultReason(j, problems[0])
 	}
+	isCovered := j.isCovered(instant) // by a request that came while the instant was postponed
+	if isCovered {
+		state, reason = runSkipped, "a manual run or a backfill covers this interval"
+	}
 	if !state.Terminal() {
 		rn.editJob(j).LastRunAt = instant
 	}
 	rec := j.withInterval(&record.Run{Id: instantID(instant), Instant: instant, Priority: int32(spec.Priority),
 		Retries: uint32(spec.Retries)})
-	if state == runSkipped {
+	if state == runSkipped && !isCovered {
 		reason += j.backfillHint(rec)
 	}
 	rn.newRun(j, rec, values, state, reason)

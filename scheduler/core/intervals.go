@@ -66,13 +66,9 @@ func (rn *runs) decideEnded(j *job) {
 	}
 }
 
-// checkNotPostponed rejects a run for an interval that the schedule may still start.
-func (j *job) checkNotPostponed(instant int64) *Error {
-	if j.postponedAt == 0 || instant <= j.rec.DecidedThrough {
-		return nil
-	}
-	return conflict("the schedule of %s may still start the interval that ends at %s, once Mesos has reported "+
-		"whether earlier runs have ended: try again later", j.rec.Key, j.cron.Format(instant))
+// isCovered reports whether an interval of a workflow has a run that is unfinished or has succeeded.
+func (j *job) isCovered(instant int64) bool {
+	return j.kind() == api.KindWorkflow && (j.coveringRun(instant) != "" || interval.SpanAt(j.coverage, instant) != nil)
 }
 
 // chooseIntervals assigns intervals to manually started workflow runs, and rejects a second run of an interval.
@@ -94,9 +90,6 @@ func (rn *runs) chooseIntervals(j *job, op StartRuns) ([]NewRun, *Error) {
 			n.Instant = j.cron.Before(rn.wall()/1000 + 1)
 		case n.Instant > rn.wall()/1000:
 			return nil, conflict("the interval of %s that ends at %s is not over", j.rec.Key, j.cron.Format(n.Instant))
-		}
-		if err := j.checkNotPostponed(n.Instant); err != nil {
-			return nil, err
 		}
 		if other := j.coveringRun(n.Instant); other != "" && other != n.RerunOf {
 			return nil, conflict("run %s of %s covers the same interval: wait for it, or cancel it", other, j.rec.Key)
@@ -125,9 +118,6 @@ func (fs *workflows) backfill(j *job, op Backfill, actor string) (Result, *Error
 	result, starts, err := fs.selectIntervals(j, op)
 	if len(result.Instants) == 0 {
 		return result, err
-	}
-	if err := j.checkNotPostponed(slices.Max(result.Instants)); err != nil {
-		return Result{}, err
 	}
 	n := len(result.Instants)
 	values, problems := j.target().class.bind(&fs.ledger, nil)

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -145,13 +146,25 @@ func TestOutage_RestorePostponesNoCron(t *testing.T) {
 
 func TestOutage_PostponedIntervalGetsOneRun(t *testing.T) {
 	t.Parallel()
+	const (
+		firstEnds = "update abcd-000002 FINISHED"
+		covered   = "run 20261121T013200Z: a manual run or a backfill covers this interval\n"
+	)
 	setup := []string{"lead",
 		`put {"job":"a/prod/flow","kind":"workflow","schedule":{"cron":"* * * * *","overlap":"forbid"},` +
 			`"tasks":{"one":{"command":"one"}}}`,
 		"wait 1m", "offer a1 cpus=4 mem=4096", "update abcd-000002 RUNNING", "wait 45s"}
 	acrossOutages(t, setup, "run.skipped", func(t *testing.T, w *world) {
-		require.Contains(t, w.transcript("run a/prod/flow"), "may still start the interval")
-		require.Regexp(t, "run.active .*20261121T013200Z", w.transcript("update abcd-000002 FINISHED", "wait 1s"))
+		require.Regexp(t, "run.active .*20261121T013200Z", w.transcript(firstEnds, "wait 1s"))
+	})
+	acrossOutages(t, setup, "run.skipped", func(t *testing.T, w *world) {
+		require.Contains(t, w.transcript("run a/prod/flow", firstEnds, "wait 5s"), covered)
+	})
+	acrossOutages(t, setup, "run.skipped", func(t *testing.T, w *world) {
+		out := w.transcript("run a/prod/flow", firstEnds, "offer a1 cpus=4 mem=4096")
+		manual := regexp.MustCompile(`LAUNCH (\S+)`).FindStringSubmatch(out)
+		require.NotNil(t, manual, out)
+		require.Contains(t, w.transcript("update "+manual[1]+" FINISHED", "wait 5s"), covered)
 	})
 }
 
@@ -167,6 +180,15 @@ func TestOutage_WorkflowThatEndedMeanwhileSucceeds(t *testing.T) {
 	setup := timedWorkflow(`,"alert":{"needs":["one"],"when":"failed","command":"alert"}`)
 	acrossOutages(t, setup, "timed out", func(t *testing.T, w *world) {
 		require.Contains(t, w.transcript("update abcd-000003 FINISHED ago=11s"), "run.succeeded 20261121T013000Z-000001")
+	})
+}
+
+func TestOutage_WorkflowThatFailedMeanwhileDoesNotTimeOut(t *testing.T) {
+	t.Parallel()
+	acrossOutages(t, timedWorkflow(""), "timed out", func(t *testing.T, w *world) {
+		out := w.transcript("update abcd-000003 FAILED exit=1 ago=11s")
+		require.Contains(t, out, "run.failed 20261121T013000Z-000001")
+		require.NotContains(t, out, "timed out")
 	})
 }
 
