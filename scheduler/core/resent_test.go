@@ -178,17 +178,8 @@ func timedWorkflow(moreTasks string) []string {
 func TestOutage_WorkflowThatEndedMeanwhileSucceeds(t *testing.T) {
 	t.Parallel()
 	setup := timedWorkflow(`,"alert":{"needs":["one"],"when":"failed","command":"alert"}`)
-	acrossOutages(t, setup, "timed out", func(t *testing.T, w *world) {
+	acrossOutages(t, setup, "run.failed", func(t *testing.T, w *world) {
 		require.Contains(t, w.transcript("update abcd-000003 FINISHED ago=11s"), "run.succeeded 20261121T013000Z-000001")
-	})
-}
-
-func TestOutage_WorkflowThatFailedMeanwhileDoesNotTimeOut(t *testing.T) {
-	t.Parallel()
-	acrossOutages(t, timedWorkflow(""), "timed out", func(t *testing.T, w *world) {
-		out := w.transcript("update abcd-000003 FAILED exit=1 ago=11s")
-		require.Contains(t, out, "run.failed 20261121T013000Z-000001")
-		require.NotContains(t, out, "timed out")
 	})
 }
 
@@ -210,29 +201,17 @@ func TestOutage_LateUpdateRevokesATimeoutOnlyIfAllSucceededInTime(t *testing.T) 
 
 func TestOutage_WorkflowThatEndedLateTimesOut(t *testing.T) {
 	t.Parallel()
-	acrossOutages(t, timedWorkflow(""), "timed out", func(t *testing.T, w *world) {
+	acrossOutages(t, timedWorkflow(""), "run.failed", func(t *testing.T, w *world) {
 		require.Regexp(t, "run.failed .*timed out after 10s", w.transcript("update abcd-000003 FINISHED ago=9s"))
 	})
 }
 
-func TestOutage_WorkflowThatContinuesTimesOut(t *testing.T) {
+func TestOutage_DoesNotDelayAWorkflowsTimeout(t *testing.T) {
 	t.Parallel()
-	acrossOutages(t, timedWorkflow(""), "timed out", func(t *testing.T, w *world) {
-		require.Contains(t, w.transcript("wait 5s"), "KILL Task:abcd-000003")
-	})
-	w := newWorld(t)
-	require.NotContains(t, w.transcript(append(timedWorkflow(""), "disconnect", "wait 5m")...), "timed out")
-	require.Contains(t, w.transcript("wait 10s"), "timed out after 10s")
-}
-
-func TestOutage_OverdueWorkflowStartsOnlyHandlers(t *testing.T) {
-	t.Parallel()
-	setup := timedWorkflow(`,"two":{"needs":["one"],"command":"two"},` +
-		`"tidy":{"needs":["one"],"when":"ended","command":"tidy"}`)
-	acrossOutages(t, setup, "timed out", func(t *testing.T, w *world) {
-		out := w.transcript("update abcd-000003 FINISHED ago=11s", "wait 1m", "offer a1 cpus=4 mem=4096")
-		require.Contains(t, out, "timed out after 10s")
-		require.Regexp(t, "LAUNCH .*tidy", out)
-		require.NotRegexp(t, "LAUNCH .*two", out)
-	})
+	for name, outage := range outageCommands {
+		w := newWorld(t)
+		w.transcript(timedWorkflow(`,"alert":{"needs":["one"],"when":"failed","command":"alert"}`)...)
+		require.Contains(t, w.transcript(outage...), "KILL Task:abcd-000003", name)
+		require.Regexp(t, "LAUNCH .*alert", w.transcript("update abcd-000003 KILLED", "offer a1 cpus=4 mem=4096"), name)
+	}
 }

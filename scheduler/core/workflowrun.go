@@ -16,7 +16,6 @@ type workflowRun struct {
 	ended   []*run // child runs that have ended since it last advanced
 	held    []*run // child runs that retention drops once it has ended
 
-	postponedAt   int64  // since when its timeout waits for updates, Unix ms; 0 if it does not
 	lastEndAt     int64  // when its latest task ended, by the clock of that task's agent, Unix ms
 	advances      int    // how often it has been advanced
 	woken         bool   // it is in state.wokenRuns, or in the backlog

@@ -52,9 +52,6 @@ func (fs *workflows) wakeStarved(j *job) {
 // advanceWorkflow starts the eligible tasks of a workflow run, and ends the run when all of its tasks have ended. It
 // returns false if the turn ends first, but always makes progress.
 func (fs *workflows) advanceWorkflow(w *run) bool {
-	if w.workflow.lastEndAt > fs.deadline(w) {
-		fs.applyPostponedTimeout(w)
-	}
 	done, allEnded := fs.advanceTasks(w)
 	fs.recordProgress(w)
 	switch {
@@ -131,12 +128,11 @@ func (fs *workflows) advanceTask(w *run, s *workflowTask) {
 // beginTask evaluates the dependencies of a waiting workflow task, and reports whether it is now running.
 func (fs *workflows) beginTask(w *run, s *workflowTask) bool {
 	f := w.workflow
-	if d := f.decide(s.node); d.State != flow.Running {
+	switch d := f.decide(s.node); {
+	case d.State != flow.Running:
 		s.state, s.reason = d.State, d.Reason
 		return false
-	}
-	fs.applyPostponedTimeout(w)
-	if w.rec.TimedOut && !s.node.IsHandler() {
+	case w.rec.TimedOut && !s.node.IsHandler():
 		s.stop(f.timeoutReason())
 		return false
 	}

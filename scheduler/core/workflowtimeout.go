@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
@@ -24,12 +23,10 @@ func (fs *workflows) deadline(w *run) int64 {
 }
 
 // setDeadline orders an active run by its deadline in the job's heap, and sets a timer for it.
-func (fs *workflows) setDeadline(w *run) { fs.checkDeadlineAt(w, fs.deadline(w)) }
-
-func (fs *workflows) checkDeadlineAt(w *run, at int64) {
+func (fs *workflows) setDeadline(w *run) {
 	l := &w.job.runs
 	l.dequeue(w)
-	w.key = at
+	w.key = fs.deadline(w)
 	l.enqueue(w, &l.begun)
 	if w.key != never {
 		fs.touchAt(w.job, w.key)
@@ -44,42 +41,16 @@ func (fs *workflows) stopTimedOut(j *job) bool {
 			fs.touchAt(j, w.key)
 			break
 		}
-		switch {
-		case fs.deadline(w) > fs.now:
-			fs.setDeadline(w)
-		case fs.postponeTimeout(w):
-			fs.checkDeadlineAt(w, fs.now+pollInterval)
-		default:
+		if fs.deadline(w) <= fs.now {
 			fs.timeOut(w)
-			fs.setDeadline(w)
 		}
+		fs.setDeadline(w)
 		fs.charge(1)
 		if fs.turnOver() {
 			return false
 		}
 	}
 	return true
-}
-
-// postponeTimeout postpones the timeout of a run whose last tasks may have ended, and reports whether it did.
-func (fs *workflows) postponeTimeout(w *run) bool {
-	if w.rec.TimedOut || !fs.mayLackUpdates(w) || fs.hasUnlaunchedItems(w.workflow) {
-		return false
-	}
-	w.workflow.postponedAt = cmp.Or(w.workflow.postponedAt, fs.now)
-	return fs.now < w.workflow.postponedAt+maxUpdateWait
-}
-
-// hasUnlaunchedItems reports whether a running task of a workflow has an item that is yet to be launched or retried.
-func (fs *workflows) hasUnlaunchedItems(f *workflowRun) bool {
-	fs.charge((len(f.tasks) + f.items) / visitsPerUnit)
-	isUnlaunched := func(r *run) bool { return !r.rec.State.Terminal() && (r.task == nil || !r.task.launched()) }
-	for s := range f.reached {
-		if s.state == flow.Running && (s.started < s.items.Len() || slices.ContainsFunc(s.runs, isUnlaunched)) {
-			return true
-		}
-	}
-	return false
 }
 
 // noteChildEnd remembers when a task of a workflow ended, which may be long before its update arrives.
@@ -98,13 +69,6 @@ func (r *run) hasSucceededInTime() bool {
 	hasEndedInTime := f.lastEndAt != 0 && f.lastEndAt < deadline
 	isMark := func(t *record.ResolvedTask) bool { return t.State == runSucceeded && t.Run == "" }
 	return hasEndedInTime && !r.rec.Cancel && !slices.ContainsFunc(r.rec.Resolved, isMark) && f.failureReason() == ""
-}
-
-// applyPostponedTimeout times out a run that has turned out to be late, if its timeout was postponed.
-func (fs *workflows) applyPostponedTimeout(w *run) {
-	if w.workflow.postponedAt != 0 && !w.rec.TimedOut && fs.deadline(w) <= fs.now {
-		fs.timeOut(w)
-	}
 }
 
 // timeOut stops the running tasks of a run, after which only handlers start. A second call also cancels the handlers.

@@ -27,10 +27,8 @@ type model struct {
 	// tieBreak reports whether a run goes first if a run of its upstream job may begin at the same time. The rules
 	// allow both orders.
 	tieBreak func(*run) bool
-	// Just after a failover, the rules allow a job's due intervals and a run's timeout to wait for status updates.
-	// These report whether they do.
+	// postponesIntervals reports whether a job's due intervals wait for status updates, as they may after a failover.
 	postponesIntervals func(*job) bool
-	postponesTimeout   func(*run) bool
 }
 
 func (m *model) reach(r rule) { m.reachIf(r != "", r) }

@@ -318,7 +318,7 @@ func (m *model) timeOut(r *run) {
 }
 
 func (m *model) advanceRun(r *run) {
-	if r.spec.timeout > 0 && !r.cancelled && !m.now.Before(r.deadline) && !m.postponesTimeout(r) {
+	if r.spec.timeout > 0 && !r.cancelled && !m.now.Before(r.deadline) {
 		m.timeOut(r)
 	}
 	for _, t := range r.tasks {

@@ -40,7 +40,7 @@ func play(c *cluster, seed uint64, reached map[rule]bool, script func(*scenario)
 		sampling: rand.New(rand.NewPCG(seed, 3)),
 		ids:      map[*run]string{}, launches: map[*item]*launch{}, compared: map[*run]string{},
 	}
-	s.postponesIntervals, s.postponesTimeout = s.areIntervalsPostponed, s.isTimeoutPostponed
+	s.postponesIntervals = s.areIntervalsPostponed
 	defer func() {
 		if cause := recover(); cause != nil {
 			if _, ok := cause.(mismatch); !ok {

@@ -19,11 +19,3 @@ func (s *scenario) areIntervalsPostponed(j *job) bool {
 	s.postponed = true
 	return true
 }
-
-func (s *scenario) isTimeoutPostponed(r *run) bool {
-	if !s.mayPostpone() || s.cluster.View().Run(jobPrefix+r.job.name, s.ids[r]).GetTimedOut() {
-		return false
-	}
-	s.postponed = true
-	return true
-}
