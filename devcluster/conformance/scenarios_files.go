@@ -257,7 +257,12 @@ func fetcherScenario(t *T) {
 	t.Section("for a custom executor")
 	fetchForExecutor(t, f, "custom", s.base+"/missing")
 	f.UpdateAck("custom")
-	f.Expect("FAILURE")
+	// The launch helper exits with 1 when the agent closes its pipe, unless the agent's SIGKILL arrives first.
+	const exited, killed = "256", "9"
+	failure := sub(f.Take("FAILURE").Body, "failure")
+	status := fmt.Sprint(failure["status"])
+	t.Note("FAILURE of executor %s, with status %s or %s: %v", str(failure, "executor_id", "value"), exited, killed,
+		status == exited || status == killed)
 }
 
 func fetchForExecutor(t *T, f *Framework, id, uri string) {
