@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/osthread"
 )
 
 // mountOverlay mounts a new writable copy of an image in dir, and returns its path.
@@ -56,12 +57,7 @@ func CheckImages(dir string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	result := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked: it no longer shares a working directory with the others
-		result <- tryOverlay(dir)
-	}()
-	return <-result
+	return osthread.Run(func() error { return tryOverlay(dir) })
 }
 
 // tryOverlay mounts an overlay in a new mount namespace, and returns to the original namespace.

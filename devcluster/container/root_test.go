@@ -111,3 +111,17 @@ func TestCheckImages(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, left)
 }
+
+// In a chroot, a changed main thread made /proc/self list mounts that the other threads cannot see.
+func TestCheckImages_LeavesTheMainThreadUnchanged(t *testing.T) {
+	needRoot(t)
+	want, err := os.Readlink("/proc/thread-self/cwd")
+	require.NoError(t, err)
+	dir := t.TempDir()
+	for range 50 { // the runtime chooses the thread
+		require.NoError(t, container.CheckImages(dir))
+	}
+	got, err := os.Readlink("/proc/self/cwd")
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+}

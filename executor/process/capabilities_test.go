@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/perigee-sched/perigee/internal/osthread"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 )
 
@@ -18,7 +19,7 @@ func TestForkExec_ClearsInheritedCapabilities(t *testing.T) {
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
 	defer r.Close()
-	require.NoError(t, OnOwnThread(func() error {
+	require.NoError(t, osthread.Run(func() error {
 		header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 		var sets [2]unix.CapUserData
 		err := unix.Capget(&header, &sets[0])

@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/osthread"
 )
 
 // Children starts processes and reaps all children of the executor, including orphans that it inherits
@@ -71,7 +73,7 @@ func NewChildren() *Children {
 // child its death signal when the *thread* that forked it exits, so forking on any thread of the Go
 // runtime could kill tasks at random.
 func (c *Children) Run(ctx context.Context) error {
-	return OnOwnThread(func() error { return c.run(ctx) })
+	return osthread.Run(func() error { return c.run(ctx) })
 }
 
 func (c *Children) run(ctx context.Context) error {

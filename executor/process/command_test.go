@@ -9,13 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/perigee-sched/perigee/internal/osthread"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 )
 
 func TestEnterDir_RejectsAHiddenMount(t *testing.T) {
 	testenv.RequireMounts(t)
 	dir := t.TempDir()
-	require.ErrorContains(t, OnOwnThread(func() error {
+	require.ErrorContains(t, osthread.Run(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return err
 		}

@@ -10,6 +10,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/osthread"
 )
 
 // Network is a network namespace that has only loopback.
@@ -25,7 +27,7 @@ func NewNetwork() (n *Network, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = OnOwnThread(func() (err error) {
+	err = osthread.Run(func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("create a network namespace: %w", err)
 		}
@@ -60,7 +62,7 @@ func enableLoopback() error {
 
 // AllowLowPorts lets all users listen on ports below 1024 and send pings in the executor's network namespace, as Docker
 // does. That namespace must not be the agent's.
-func AllowLowPorts() error { return OnOwnThread(allowLowPorts) }
+func AllowLowPorts() error { return osthread.Run(allowLowPorts) }
 
 func allowLowPorts() error {
 	_ = setSysctl("ping_group_range", "0\t2147483647\n") // otherwise, ping needs NET_RAW
@@ -100,7 +102,7 @@ func (n *Network) Dial(ctx context.Context, address string) (conn net.Conn, err 
 	if _, err := netip.ParseAddrPort(address); err != nil {
 		return nil, fmt.Errorf("%s is outside of the task's network", address)
 	}
-	err = OnOwnThread(func() (err error) {
+	err = osthread.Run(func() (err error) {
 		if err = JoinNetwork(n.namespace); err == nil {
 			conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
 		}

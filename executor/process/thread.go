@@ -2,37 +2,12 @@ package process
 
 import (
 	"errors"
-	"runtime"
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/osthread"
 )
-
-// OnOwnThread runs f on a thread that exits afterwards, so that f may change the thread's namespaces, cgroup and
-// credentials. It is never the main thread: that one cannot exit, and /proc shows its attributes as those of the whole
-// process. Mesos finds the cgroup of a Docker container that way.
-func OnOwnThread(f func() error) error {
-	result := make(chan error, 1)
-	startThread(func() { result <- f() })
-	return <-result
-}
-
-// startThread returns once f has its thread.
-func startThread(f func()) {
-	started := make(chan struct{})
-	go func() {
-		runtime.LockOSThread()
-		if unix.Gettid() == unix.Getpid() {
-			startThread(f) // gets another thread, since this goroutine occupies the main one
-			runtime.UnlockOSThread()
-			close(started)
-			return
-		}
-		close(started)
-		f()
-	}()
-	<-started
-}
 
 // Thread runs functions on one thread, which may be in the namespaces of a container. The kernel kills the processes
 // that it has started when it exits. Its methods are safe for concurrent use.
@@ -48,7 +23,7 @@ type Thread struct {
 func NewThread(setUp func() error) (*Thread, error) {
 	t := &Thread{work: make(chan func()), closed: make(chan struct{})}
 	t.Close = sync.OnceFunc(func() { close(t.closed) })
-	startThread(func() {
+	osthread.Start(func() {
 		t.ID = unix.Gettid()
 		for {
 			select {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/internal/osthread"
 )
 
 func TestWalkDescendants_FindsTheChildrenOfAllThreads(t *testing.T) {
@@ -19,7 +21,7 @@ func TestWalkDescendants_FindsTheChildrenOfAllThreads(t *testing.T) {
 	stdout, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	var want, procs []procStat
-	require.NoError(t, OnOwnThread(func() error {
+	require.NoError(t, osthread.Run(func() error {
 		if err := cmd.Start(); err != nil {
 			return err
 		}

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perigee-sched/perigee/internal/osthread"
 )
 
 // User is an account that processes run as.
@@ -132,7 +134,7 @@ func (u User) Do(f func() error) error {
 	if u.IsCurrent() {
 		return f()
 	}
-	return OnOwnThread(func() error { // file system ids and groups belong to a thread
+	return osthread.Run(func() error { // file system ids and groups belong to a thread
 		if err := u.setFileSystemIDs(); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/perigee-sched/perigee/executor/process"
+	"github.com/perigee-sched/perigee/internal/osthread"
 	"github.com/perigee-sched/perigee/internal/testsupport/testenv"
 )
 
@@ -21,7 +22,7 @@ func lookupInImage(t *testing.T, passwd, group, name string) (a Account) {
 		"etc/passwd": {Data: []byte(passwd)},
 		"etc/group":  {Data: []byte(group)},
 	}))
-	require.NoError(t, process.OnOwnThread(func() (err error) {
+	require.NoError(t, osthread.Run(func() (err error) {
 		if err := unix.Unshare(unix.CLONE_FS); err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/perigee-sched/perigee/executor/process"
+	"github.com/perigee-sched/perigee/internal/osthread"
 )
 
 // stagingDir has temporary mount points and files. It is not part of the image, and only root can write there.
@@ -58,7 +58,7 @@ func ReplaceMount(mount string, dir *os.File) error {
 // MakeDirIn opens the directory path below root, and creates it if necessary. Links on the way to it start from root,
 // so those of the agent do not lead into the image. The directory itself must not be a link.
 func MakeDirIn(root, path string) (dir *os.File, err error) {
-	err = process.OnOwnThread(func() (err error) {
+	err = osthread.Run(func() (err error) {
 		if err = unix.Unshare(unix.CLONE_FS); err == nil {
 			err = unix.Chroot(root)
 		}
