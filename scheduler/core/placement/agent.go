@@ -263,7 +263,7 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 		a.starts.initLimit(a.total.CPUs)
 		p.countGPUs(a)
 	}
-	for _, a := range p.agents {
+	for _, a := range slices.Clone(p.all) { // forgetUnused reorders it, and its order breaks ties
 		a.registered = a.listed || a.registered && len(a.offers) > 0 // the list may be older than the offer
 		p.hasAbsent = p.hasAbsent || a.tasks > 0 && !p.IsConnected(a.id)
 		if !a.listed {

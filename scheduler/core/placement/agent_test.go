@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,4 +15,24 @@ func TestReactivatedAgentJoinsIfItsOfferPrecedesTheList(t *testing.T) {
 	active := []Agent{{ID: "a", Host: "a", Total: total, Active: true}}
 	require.True(t, p.SyncAgents(active), "spread services have to be rebalanced")
 	require.False(t, p.SyncAgents(active), "it joins only once")
+}
+
+// The order of agents breaks ties, so a simulation cannot be replayed if it varies.
+func TestSyncAgents_ForgetsAgentsDeterministically(t *testing.T) {
+	var list []Agent
+	for i := range 100 {
+		list = append(list, Agent{ID: strconv.Itoa(i), Host: strconv.Itoa(i), Active: true})
+	}
+	remaining := func() (ids []string) {
+		p := New(nil)
+		p.SyncAgents(list)
+		p.SyncAgents(list[50:])
+		for _, a := range p.all {
+			ids = append(ids, a.id)
+		}
+		return ids
+	}
+	first := remaining()
+	require.Len(t, first, 50)
+	require.Equal(t, first, remaining())
 }
