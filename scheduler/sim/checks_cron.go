@@ -15,7 +15,7 @@ type cronChecks struct {
 	advanced []cronAdvance   // crons whose decided_through this entry moves
 	recorded map[string]int  // by cron: number of instants that this entry records
 	instant  map[string]bool // job and instant of every recorded run
-	seen     map[string]bool // epoch and key of a run that a step has written
+	seen     map[string]bool // creation time and key of a run that a step has written
 }
 
 // cronAdvance is a cron whose decided_through is advanced by an entry, which decides the instants after from.
@@ -107,8 +107,8 @@ func (c *checks) checkInstantsDue(s *schedulerProcess, r core.Ready) {
 		if !ok || run.Instant == 0 {
 			continue
 		}
-		key := fmt.Sprint(s.epoch, wr.Key)
-		// Not an update of a run that is not durable yet.
+		key := fmt.Sprint(run.CreatedAt, wr.Key)
+		// Not an update of a run that is not durable yet, or that only a deposed leader still has.
 		first := !c.crons.seen[key] && c.w.journal.decoded[wr.Key] == nil
 		c.crons.seen[key] = true
 		if first && run.Instant > s.wall().Unix() {
