@@ -17,6 +17,9 @@ func (ro *rollouts) beginRollout(j *job, d *deploy, rec *record.Rollout) {
 	rec.StepAt, rec.ProgressAt, rec.PulseAt = ro.now, ro.now, ro.now
 	r := newRollout(j, d, rec)
 	j.rollout = r
+	if j.roster != nil {
+		ro.services.loadKept(j) // instances that the last deploy took down count against this one: see awaitsReturn
+	}
 	ro.editRollout(r)
 	ro.editJob(j).Withheld = 0
 	j.rec.ServingOnly = 0

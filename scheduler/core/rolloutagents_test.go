@@ -1,0 +1,27 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPerAgent_DeployWaitsForAnInstanceThatTheLastOneTookDown(t *testing.T) {
+	t.Parallel()
+	const a1, a2 = "a1 cpus=4 mem=4096", "a2 cpus=4 mem=4096"
+	const serve = "serve ops/prod/logs"
+	put := func(command string) string {
+		return `put {"job":"ops/prod/logs","kind":"service","per_agent":true,"ready":{"after":"0s"},` +
+			`"command":"` + command + `","update":{"batch":[1],"stop_first":true,"retries":0,"on_failure":"stop"}}`
+	}
+	w := newWorld(t)
+	out := w.transcript("lead", "agents "+a1+"; "+a2, put("v1"), "offers "+a1+"; "+a2, serve,
+		put("v2"), "update abcd-000001 KILLED", "offers "+a1, serve,
+		"update abcd-000002 KILLED", "offers "+a2, "update abcd-000004 FAILED exit=1", "wait 10s", "offers "+a2,
+		"agents "+a1+"; "+a2, "wait 10s")
+	require.Contains(t, out, "deploy.failed")
+
+	const stopsTheOther = "KILL Task:abcd-000003"
+	require.NotContains(t, w.transcript(put("v3"), "update abcd-000005 KILLED", "offers "+a2), stopsTheOther)
+	require.Contains(t, w.transcript(serve), stopsTheOther)
+}
