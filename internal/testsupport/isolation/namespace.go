@@ -2,10 +2,10 @@ package isolation
 
 import (
 	"fmt"
-	"os"
-	"runtime"
 	"sync"
 	"syscall"
+
+	"github.com/perigee-sched/perigee/internal/osthread"
 )
 
 // Namespace is a thread with a mount namespace of its own, which starts daemons. They find their mounts
@@ -19,7 +19,7 @@ type Namespace struct {
 func NewNamespace(prepare func() error) (*Namespace, error) {
 	n := &Namespace{calls: make(chan func())}
 	n.close = sync.OnceFunc(func() { close(n.calls) })
-	go n.serve()
+	osthread.Start(n.serve)
 	if err := n.Run(func() error { return unshareMounts(prepare) }); err != nil {
 		n.close()
 		return nil, fmt.Errorf("create a mount namespace: %w", err)
@@ -27,16 +27,7 @@ func NewNamespace(prepare func() error) (*Namespace, error) {
 	return n, nil
 }
 
-// serve keeps its thread locked, so that the thread ends with it.
 func (n *Namespace) serve() {
-	runtime.LockOSThread()
-	if syscall.Gettid() == os.Getpid() {
-		// The main thread never ends, and /proc/self shows its mounts. Occupy it until another one serves.
-		defer runtime.UnlockOSThread()
-		go n.serve()
-		_ = n.Run(func() error { return nil })
-		return
-	}
 	for call := range n.calls {
 		call()
 	}
