@@ -140,14 +140,16 @@ func (d *decision) sitesAfterRuns(t *record.Task) []site {
 	later := now.without(func(o *record.Task) bool { return o.Run != "" && !now.specOf(o).IsStateful() }).fitOf(t, true)
 	return slices.DeleteFunc(d.sites(), func(at site) bool {
 		return !d.isUsable(at) || later.obstacle(at) != "" || now.ruleObstacle(at) != "" || d.hasStray(at) ||
-			d.mayKeepPlace(at)
+			d.mayKeepPlace(at, t)
 	})
 }
 
-// mayKeepPlace reports whether an instance that was stopped first has yet to serve again, and may need an agent.
-func (d *decision) mayKeepPlace(at site) bool {
+// mayKeepPlace reports whether an instance that was stopped first has yet to serve again, and may need an agent. What
+// is held for the waiting task itself is no obstacle to it.
+func (d *decision) mayKeepPlace(at site, waiting *record.Task) bool {
 	for s, old := range d.c.tasks.stoppedFirst {
-		if (old.Keeps == at.id || old.Agent == at.id) && d.wants(s) && !d.isServed(s) {
+		isThere := old.Keeps == at.id || old.Agent == at.id
+		if isThere && old.Id != waiting.Id && d.wants(s) && !d.isServed(s) {
 			return true
 		}
 	}
