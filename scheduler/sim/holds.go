@@ -145,9 +145,26 @@ func (c *checks) minServing(j *record.Job, n int) int {
 			journal.generationOf(j.Key, t.Deploy) != journal.generationOf(j.Key, j.Deploy)
 	}
 	if spec.Availability == nil && journal.rollout(j.Key) != nil && slices.ContainsFunc(c.tasks.replaced, isDeployed) {
-		return min(spec.Keeps(n), n-c.boundsOf(j).unavailable)
+		all := n - c.boundsOf(j).unavailable
+		placed := max(all-c.unplacedInstances(j), 1)
+		return min(spec.Keeps(n), all, placed)
 	}
 	return spec.Keeps(n)
+}
+
+// unplacedInstances counts the instances that have had no agent since a job's deploy began. They do not count against
+// update.max_unavailable, as long as one instance serves.
+func (c *checks) unplacedInstances(j *record.Job) int {
+	journal := c.w.journal
+	began := journal.deploy(j.Key, journal.rollout(j.Key).Deploy).CreatedAt
+	placed := map[uint32]bool{}
+	for _, t := range journal.tasks() {
+		hasRunInDeploy := t.LaunchedAt != 0 && (!t.State.Terminal() || t.EndedAt >= began)
+		if t.Job == j.Key && j.HasInstance(t.Instance) && hasRunInDeploy {
+			placed[t.Instance] = true
+		}
+	}
+	return int(j.Instances) - len(placed)
 }
 
 // holdWritten records a newly drained machine for checkDrained.
