@@ -27,6 +27,7 @@ type Cluster struct {
 	registry *records
 	agents   []*agentProcess
 	wakeup   chan struct{} // signals that the model must wake earlier than planned
+	started  chan struct{} // closed once Run has started all masters and agents
 	work     sync.WaitGroup
 	ctx      context.Context // the context of Run
 	failed   chan error      // an error that ends Run
@@ -47,7 +48,7 @@ func Open(opts Options) (*Cluster, error) {
 	if err := opts.setDefaults(); err != nil {
 		return nil, fmt.Errorf("open cluster: %w", err)
 	}
-	c := &Cluster{opts: opts, wakeup: make(chan struct{}, 1), failed: make(chan error, 1),
+	c := &Cluster{opts: opts, wakeup: make(chan struct{}, 1), failed: make(chan error, 1), started: make(chan struct{}),
 		streams: map[model.StreamID]*stream{}, byName: map[string]*agentProcess{}}
 	if err := c.open(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open cluster: %w", err), c.Close())
@@ -214,6 +215,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 		shared = c.serve(l, &c.sharedPort)
 	}
 	err := c.startProcesses()
+	close(c.started)
 	if err == nil {
 		c.opts.Logger.Info("cluster runs", "master", c.MasterAddr(), "agents", len(c.agents))
 		err = c.tickLoop(ctx)

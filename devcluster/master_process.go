@@ -130,6 +130,7 @@ func (m *masterProcess) stepDown() {
 
 // serve handles the master's HTTP requests.
 func (m *masterProcess) serve(w http.ResponseWriter, r *http.Request) {
+	<-m.c.started // or an early client would see only some of the agents
 	m.c.mu.Lock()
 	leader := m.c.leader
 	m.c.mu.Unlock()
