@@ -52,8 +52,9 @@ func (p *Placer) CheckStop(s Stop) (agentID, obstacle string) {
 		f = byNear
 	}
 	knowsPorts := len(own.offers) > 0 || len(own.totalPorts) > 0
-	if f.hasRoom() && !knowsPorts && s.Next.ports > len(s.Task.Ports) {
-		return "", "its new task needs more ports, and Mesos has yet to list those of " + own.host
+	needsOtherPorts := s.Next.ports > len(s.Task.Ports) || s.Next.missesPortInOffers(own)
+	if f.hasRoom() && !knowsPorts && needsOtherPorts {
+		return "", "its new task needs other ports, and Mesos has yet to list those of " + own.host
 	}
 	switch {
 	case f.hasRoom():

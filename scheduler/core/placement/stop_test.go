@@ -23,33 +23,73 @@ func TestCheckStop_CountsResourcesInTwoOffersOnce(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			p, siblings := New(nil), NewSiblings()
-			classOf := func(deploy uint32, fields string) *Class {
-				spec, err := api.ParseSpec([]byte(`{"job":"a/b/web","kind":"service",` + fields + `}`))
-				require.NoError(t, err)
-				req, err := ParseRequirements(new(spec.WithDefaults()))
-				require.NoError(t, err)
-				return NewClass(req, Runtime{}, deploy, Amounts{}, siblings)
-			}
+			p := New(nil)
 			total, ports := Amounts{CPUs: 4000, Memory: 1e9, Disk: 1e9}, []PortRange{{31000, 31001}}
 			p.SyncAgents([]Agent{
 				{ID: "own", Host: "own", Active: true, Total: total, TotalPorts: ports},
 				{ID: "other", Host: "other", Active: true, Total: total, TotalPorts: ports},
 			})
-			old := &attempt{cl: classOf(1, `"resources":{"cpus":1}`),
-				rec: &record.Task{Id: "old", Job: "a/b/web", State: record.TaskState_TASK_STATE_PENDING}}
-			p.Track(old)
-			p.Enqueue(old)
 			p.AddOffers([]Offer{{ID: "first", Agent: "own", Host: "own", Free: total, Ports: ports}})
-			p.Pass((&cluster{TB: t, Placer: p}).launch)
-			require.Equal(t, "own", old.rec.Agent)
+			stop := launchToStop(t, p, `"resources":{"cpus":1}`, test.next)
 
 			a := p.agents[test.offering]
 			for _, id := range []string{"rescinded", "new"} {
 				p.AddOffers([]Offer{{ID: id, Agent: a.id, Host: a.host, Free: a.unused(), Ports: ports}})
 			}
-			got, obstacle := p.CheckStop(Stop{Task: old.rec, Class: old.cl, Spare: 1, Next: classOf(2, test.next)})
+			got, obstacle := p.CheckStop(stop)
 			require.Equal(t, test.want, got, obstacle)
 		})
 	}
+}
+
+// An agent that has just returned makes offers before the master's list says which ports it has.
+func TestCheckStop_WaitsForThePortsOfAnUnlistedAgent(t *testing.T) {
+	t.Parallel()
+	fixed := func(port string) string { return `"ports":["a"],"port_mappings":{"a":{"host":` + port + `}}` }
+	for _, test := range []struct {
+		name, next, unlisted, listed string
+	}{
+		{"the same port", fixed("31000"), "own", "own"},
+		{"any port", `"ports":["a"]`, "own", "own"},
+		{"more ports", `"ports":["a","b"]`, "", "own"},
+		{"another of its ports", fixed("31001"), "", "own"},
+		{"a port that it lacks", fixed("31002"), "", ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			p := New(nil)
+			total, ports := Amounts{CPUs: 4000, Memory: 1e9, Disk: 1e9}, []PortRange{{31000, 31001}}
+			p.AddOffers([]Offer{{ID: "first", Agent: "own", Host: "own", Free: total, Ports: ports}})
+			stop := launchToStop(t, p, fixed("31000"), test.next)
+			got, obstacle := p.CheckStop(stop)
+			require.Equal(t, test.unlisted, got, obstacle)
+
+			p.SyncAgents([]Agent{{ID: "own", Host: "own", Active: true, Total: total, TotalPorts: ports}})
+			got, obstacle = p.CheckStop(stop)
+			require.Equal(t, test.listed, got, obstacle)
+		})
+	}
+}
+
+// launchToStop launches a service's task on the agent "own", and returns its stop for a deploy with other fields.
+func launchToStop(t *testing.T, p *Placer, oldFields, nextFields string) Stop {
+	t.Helper()
+	siblings := NewSiblings()
+	classOf := func(deploy uint32, fields string) *Class {
+		spec, err := api.ParseSpec([]byte(`{"job":"a/b/web","kind":"service",` + fields + `}`))
+		require.NoError(t, err)
+		req, err := ParseRequirements(new(spec.WithDefaults()))
+		require.NoError(t, err)
+		return NewClass(req, Runtime{}, deploy, Amounts{}, siblings)
+	}
+	old := &attempt{cl: classOf(1, oldFields),
+		rec: &record.Task{Id: "old", Job: "a/b/web", State: record.TaskState_TASK_STATE_PENDING}}
+	p.Track(old)
+	p.Enqueue(old)
+	p.Pass(func(task Task, at Place) {
+		(&cluster{TB: t, Placer: p}).launch(task, at)
+		old.rec.Ports = at.Ports
+	})
+	require.Equal(t, "own", old.rec.Agent)
+	return Stop{Task: old.rec, Class: old.cl, Spare: 1, Next: classOf(2, nextFields)}
 }
