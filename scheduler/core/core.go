@@ -63,7 +63,11 @@ func (c *Core) apply(e Input) {
 		c.master.handleOffers(e.Offers)
 		c.volumes.isDue = true
 	case ClockBehind:
+		wasSetBack := e.By > c.behind
 		c.behind = e.By
+		if wasSetBack {
+			c.runs.rearmPostponed()
+		}
 	case Congested:
 		c.costs.congested = true
 	case ClockJumped:

@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -122,6 +123,17 @@ func (rn *runs) postponeSkip(j *job) bool {
 	j.nextInstant = rn.wall() + min(pollInterval, left)
 	rn.instants.add(timer{at: j.nextInstant, job: j})
 	return true
+}
+
+// rearmPostponed makes the timers of postponed crons due after the clock was set back, since their time may now be
+// many instants away.
+func (rn *runs) rearmPostponed() {
+	for _, t := range slices.Clone(rn.instants.heap) {
+		if t.job.postponedAt != 0 && t.job.nextInstant > rn.wall() {
+			t.job.nextInstant = rn.wall()
+			rn.instants.add(timer{at: t.job.nextInstant, job: t.job})
+		}
+	}
 }
 
 // hasLaunchedRun reports whether an unfinished run of a job may have a task on an agent.

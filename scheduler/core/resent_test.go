@@ -3,6 +3,7 @@ package core
 import (
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -135,6 +136,15 @@ func TestOutage_CronSkipsIfItsLastRunContinues(t *testing.T) {
 	w := newWorld(t)
 	require.NotContains(t, w.transcript(append(busyCron, "disconnect", "wait 5m")...), skipped)
 	require.Contains(t, w.transcript("wait 15s"), skipped)
+}
+
+func TestOutage_PostponedCronSurvivesACorrectionOfTheClock(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.transcript(append(busyCron, "sleep 1h", "fail over")...) // to a leader whose clock is an hour ahead
+	w.setBack(time.Hour)
+	require.NotContains(t, w.transcript("update abcd-000001 FINISHED", "wait 14s"), "20261121T013200Z")
+	require.Contains(t, w.transcript("wait 1s"), "run.active ops/prod/tick run 20261121T013200Z")
 }
 
 // The preview of a restore shows the decisions of the first step.
