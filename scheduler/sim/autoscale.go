@@ -87,7 +87,7 @@ func (d *decision) checkAutoscaled(before, j *record.Job, a *api.Autoscale) {
 func (d *decision) checkAutoscaleQuota(grown *record.Job) {
 	l := d.layout()
 	allowed := l.allowanceOf(grown.Key)
-	if allowed == nil || allowed.Cpus == nil {
+	if allowed == nil || allowed.Cpus == nil || l.isWithinWaitingDeploy(grown) {
 		return
 	}
 	used := int64(0)
@@ -101,4 +101,16 @@ func (d *decision) checkAutoscaleQuota(grown *record.Job) {
 		d.c.fail("quotas hold: %s is autoscaled to %d instances, and its team has %d of %d mCPUs",
 			grown.Key, grown.Instances, used, *allowed.Cpus)
 	}
+}
+
+// isWithinWaitingDeploy reports whether a service needs no more CPUs than were admitted for its deploy that waits for
+// update.before. Those count against the quota already.
+func (l *layout) isWithinWaitingDeploy(j *record.Job) bool {
+	r := l.rollout(j.Key)
+	if r == nil || !r.IsBefore() {
+		return false
+	}
+	next := l.c.specOf(l.deploy(j.Key, r.Deploy))
+	admitted := placement.NeedsOf(next.Spec).CPUs * int64(next.InitialInstances())
+	return placement.NeedsOf(l.targetOf(j).Spec).CPUs*int64(j.Instances) <= admitted
 }
