@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
 func TestReactivatedAgentJoinsIfItsOfferPrecedesTheList(t *testing.T) {
@@ -35,4 +37,20 @@ func TestSyncAgents_ForgetsAgentsDeterministically(t *testing.T) {
 	first := remaining()
 	require.Len(t, first, 50)
 	require.Equal(t, first, remaining())
+}
+
+// A new volume waits for an inactive agent that suits it best, but only if it knows of the agent.
+func TestVacate_ForgetsAnAgentOnlyIfTheMasterHas(t *testing.T) {
+	for isRemoved, want := range map[bool]int{false: 1, true: 0} {
+		f := newFarm(t, 1)
+		f.submit(f.class("web/devel/site", api.KindService, 1, 9999))
+		f.run(1)
+		f.ClearOffers()
+		f.SyncAgents([]Agent{{ID: "a0", Host: "a0", Barred: BarredDeactivated}})
+		if isRemoved {
+			f.Remove("a0")
+		}
+		f.Vacate(f.running[0])
+		require.Equal(t, want, f.Size())
+	}
 }

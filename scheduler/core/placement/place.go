@@ -399,7 +399,7 @@ func (p *Placer) Vacate(t Task) {
 		p.KeepPorts(t.Record(), cl)
 	}
 	cl.timings.singleUse = cl.timings.runTime == 0 // see AddLingering
-	if !a.active {
+	if !a.active && !a.registered {
 		p.forgetUnused(a)
 	}
 }
