@@ -123,12 +123,24 @@ func (d *decision) checkOvertaking() {
 			continue
 		}
 		seen[t.Job] = true
-		if sites := d.sitesAfterRuns(t); len(sites) > 0 {
+		if sites := d.sitesAfterRuns(t); len(sites) > 0 && !d.isAtHoldLimit(t) {
 			waiters[t.Id] = cmp.Or(d.waiters[t.Id], &waiter{d.now, map[string]int{}, map[string][]string{}})
 			d.checkWaiter(t, waiters[t.Id], sites)
 		}
 	}
 	d.waiters = waiters
+}
+
+// isAtHoldLimit reports whether a task outside production can get no hold, since production has those of half
+// of the agents.
+func (d *decision) isAtHoldLimit(t *record.Task) bool {
+	held := map[string]bool{}
+	for _, o := range d.live.byKey {
+		if o.State == taskPending && o.Keeps != "" && isProduction(o.Job) {
+			held[o.Keeps] = true
+		}
+	}
+	return !isProduction(t.Job) && len(held) >= max(len(d.hosts)/2, 1)
 }
 
 // sitesAfterRuns returns the agents where a task could certainly start once their runs have ended.

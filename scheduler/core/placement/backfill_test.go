@@ -146,6 +146,17 @@ func TestHold_IsLimitedForATeam(t *testing.T) {
 	require.Len(t, f.claims, 4)
 }
 
+func TestHold_IsLimitedToHalfOfTheAgents(t *testing.T) {
+	f := newFarm(t, 6)
+	f.flood(0.9, 60)
+	f.run(60)
+	for i := range 6 {
+		f.submit(f.class(fmt.Sprintf("lab%d/devel/large", i), api.KindBatch, 3.5, 9999))
+	}
+	f.run(20)
+	require.Len(t, f.claims, 3)
+}
+
 // BenchmarkHold floods 100 agents with small runs for ten simulated minutes, while another team submits a run that
 // needs a whole agent every ten seconds. It reports the small runs' throughput in percent of that without holds, where
 // the large ones starve. So the loss includes the capacity that the large runs use.
