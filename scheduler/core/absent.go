@@ -23,3 +23,12 @@ func (s *state) absentInstances(j *job) int {
 	}
 	return j.absent.n
 }
+
+// touchDisconnected reconciles the services that may be waiting for a stopping task on an agent that is now absent.
+func (ts *tasks) touchDisconnected() {
+	for _, t := range ts.stopping {
+		if t.run == nil && ts.isDisconnected(t) {
+			ts.touch(t.job)
+		}
+	}
+}

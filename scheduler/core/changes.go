@@ -58,6 +58,9 @@ func (s *state) setInstancesBecause(j *job, instances uint32, actor, reason stri
 	before := j.rec.Instances
 	s.editJob(j).Instances = instances
 	s.touch(j)
+	if instances < before {
+		s.recordScaleDown(j)
+	}
 	if before != instances {
 		s.emit(&record.Event{Type: "job.scaled", Job: j.rec.Key, Actor: actor, Reason: reason,
 			Message: fmt.Sprintf("from %d to %d instances", before, instances)})

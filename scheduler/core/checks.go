@@ -63,11 +63,3 @@ func (t *task) passesChecks() bool {
 // isEstablished reports whether a task serves, or will again once its readiness check passes. That check usually fails
 // for all instances together, when a dependency is down, so core stops an unready task no sooner than a ready one.
 func (t *task) isEstablished() bool { return t.rec.Ready || t.rec.IsUnready() }
-
-// spareForStop is job.spareInstances for the stop of an established task, which does not count against itself.
-func (t *task) spareForStop() int {
-	if t.job.slot(t.rec.Instance).serving() == nil {
-		return t.job.spareInstances() + 1
-	}
-	return t.job.spareInstances()
-}

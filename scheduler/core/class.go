@@ -108,5 +108,3 @@ func (cl *class) launchedTasks(yield func(t *record.Task, stays bool) bool) {
 		}
 	}
 }
-
-func (cl *class) isBlueGreen() bool { return cl.spec.Update.Strategy == api.StrategyBlueGreen }

@@ -96,6 +96,7 @@ func (c *Core) apply(e Input) {
 		c.offers.dismiss(c.placer.DismissDrained())
 		c.census.compare(e)
 		c.master.handleAgentList(e)
+		c.tasks.touchDisconnected()
 		c.holds.handleAgentList()
 		c.volumes.handleAgentList(e)
 	case Tasks:
@@ -245,8 +246,16 @@ func (c *Core) beginLeading(e Elected) {
 		cluster.Secret = e.Secret
 	}
 	c.setTrust(e.Trust, cluster)
+	// A job that leaves its quarantine may have missed the upgrade.
+	if !c.leader.GetRecordsInstances() || e.Reloaded {
+		for _, key := range sortedKeys(c.jobByKey) {
+			c.trace.job(c.jobByKey[key], Loading)
+			c.services.upgradeInstances(c.jobByKey[key])
+		}
+	}
 	if !e.Reloaded {
-		c.writeLeader(&record.Leader{Scheduler: e.Scheduler, Address: e.Address, Version: e.Version, ElectedAt: c.now})
+		c.writeLeader(&record.Leader{Scheduler: e.Scheduler, Address: e.Address, Version: e.Version, ElectedAt: c.now,
+			RecordsInstances: true})
 		c.emit(&record.Event{Type: "scheduler.elected", Object: e.Scheduler, Message: e.Address})
 	}
 	c.resume()

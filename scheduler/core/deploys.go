@@ -39,6 +39,9 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing),
 			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy),
 			ds.newStayCheck().warnings(j, cl))
+		if j.rollout != nil && j.rollout.rec.StopsFirst {
+			result.Warnings = append(result.Warnings, steps.InheritedStopFirstWarning)
+		}
 		growsByItself := cl.spec.Autoscale != nil || j.hasTimed(timedScale)
 		if growsByItself && j.rec.Instances == 0 && j.rollout != nil && !j.rec.Paused {
 			result.Warnings = append(result.Warnings, steps.UntestedWarning(j.rec.Key))
@@ -161,7 +164,8 @@ func (ds *deploys) putUnchanged(j *job, instances *int, resume bool, actor strin
 	if instances != nil {
 		result = ds.putInstances(j, uint32(*instances), actor)
 	}
-	if resume && j.rec.Paused {
+	resumes := resume && j.rec.Paused
+	if resumes {
 		if !result.Changed {
 			result = ds.bumpRevision(j)
 		}
@@ -170,7 +174,7 @@ func (ds *deploys) putUnchanged(j *job, instances *int, resume bool, actor strin
 		}
 		ds.jobs.setResumed(j, actor)
 	}
-	ds.jobs.beginScaling(j, result.Changed)
+	ds.jobs.beginScaling(j, result.Changed, resumes)
 	return result
 }
 
@@ -352,7 +356,7 @@ func (ds *deploys) rollbackTarget(j *job, op RollBack) (to *deploy, undo bool, e
 	for _, d := range j.deploys {
 		records, kept = append(records, d.rec), append(kept, strconv.FormatUint(uint64(d.rec.Number), 10))
 	}
-	number, undo := j.rec.RollbackTarget(op.To, rollout, slices.Values(records), j.liveInstances)
+	number, undo := j.rec.RollbackTarget(op.To, rollout, slices.Values(records), j.liveInstances, j.instanceRecords)
 	if to = j.deploy(number); to != nil || undo {
 		return to, undo, nil
 	}
@@ -376,6 +380,10 @@ func (ds *deploys) bounce(j *job, op Bounce, actor string) (Result, *Error) {
 		return Result{}, ds.busyError(j)
 	case j.target().rec.AwaitsBefore():
 		return Result{}, rejectUnprepared(j.target())
+	}
+	if number, gen := j.newerVolumes(); gen != 0 {
+		return Result{}, conflict("a bounce would start deploy %d on the volumes of instance %d, which deploy %d has "+
+			"opened: deploy the version that %s should run, or roll it back", j.rec.Deploy, number, gen, j.rec.Key)
 	}
 	if op.Message == "" {
 		op.Message = "bounce"

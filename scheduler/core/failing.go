@@ -6,13 +6,13 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// crashLoopThreshold is the number of consecutive quick failures of an instance after which its service counts as
-// failing. With the default backoff, that takes about half a minute.
-const crashLoopThreshold = 5
+// failingEventThreshold is the number of consecutive quick failures of an instance after which job.failing is
+// emitted. With the default backoff, that takes about half a minute.
+const failingEventThreshold = 5
 
 // checkCrashLoop emits job.failing once when a service is crash-looping. next is about to replace last.
 func (sv *services) checkCrashLoop(j *job, next *record.Task, last *task) {
-	if next.QuickFailures < crashLoopThreshold || j.rec.Failing {
+	if next.QuickFailures < failingEventThreshold || j.rec.Failing {
 		return
 	}
 	sv.editJob(j).Failing = true
@@ -34,7 +34,7 @@ func (sv *services) checkRecovered(j *job, wanted int) {
 		if t == nil {
 			return
 		}
-		if next := s.newest(); next != t && next.rec.QuickFailures >= crashLoopThreshold {
+		if next := s.newest(); next != t && next.rec.QuickFailures >= failingEventThreshold {
 			return // the old task serves only because its replacements fail
 		}
 		if t.rec.QuickFailures > 0 {
@@ -69,7 +69,7 @@ const maxReplacementGap = 60_000
 
 // inheritFailures gives the next task of an instance its count of restarts, and the time at which it stopped serving.
 func (sv *services) inheritFailures(next *record.Task, cl *class, s *slot) {
-	last := s.latest(func(*task) bool { return true })
+	last := s.predecessor()
 	if last == nil {
 		return
 	}

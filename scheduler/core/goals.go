@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
 // phase is what a service should run in the current phase of its deploy, or without one. It is only data: package
@@ -16,13 +17,15 @@ type phase struct {
 	// isFrozen means that the wanted instances stay as they are, because it is not known yet what they should run.
 	isFrozen bool
 
-	// next is the class that instances are updated to, or nil. It is the turn of the positions from first to end-1, and
-	// the others have the turn rest.
+	// next is the class that instances are updated to, or nil. It is the turn of the members of a deploy's step, or
+	// of the positions from first on in a rollback. The others have the turn rest.
 	next       *class
-	first, end int
+	members    steps.Members
+	first      int
 	rest       reconcile.Turn
 	batch      int // size that the limits of the update refer to
 	isRollback bool
+	isCanary   bool
 	// toleratesFailures means that the deploy goes on without the instances that it has given up on.
 	toleratesFailures bool
 
@@ -34,7 +37,7 @@ type phase struct {
 }
 
 func (p *phase) turnOf(position int) reconcile.Turn {
-	if p.first <= position && position < p.end {
+	if p.members.Has(position) || (p.isRollback && position >= p.first) {
 		return reconcile.Now
 	}
 	return p.rest
@@ -62,65 +65,80 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 	if p.isRollback && hasBegun {
 		goal.Turn = reconcile.Now
 	}
-	switch incumbent := s.incumbent(); {
+	switch r, incumbent, state := j.rollout, s.incumbent(), s.state(); {
 	case p.serving != nil:
 		goal.Current = p.serving.version()
 	case incumbent != nil:
 		goal.Current = incumbent.class.version()
-	case p.next != nil && s.hasMovedTo(p.next, j.rollout.policy.StopFirst):
+	case p.next != nil && state.Committed == goal.Next:
 		goal.Turn = reconcile.Now
 	case p.isRollback:
-		goal.Current = j.interruptedByRollback(s)
-		if goal.Current == reconcile.None {
+		if goal.Current = j.ifRestartable(state.InRollback()); goal.Current == reconcile.None {
 			goal.Turn = reconcile.Now
 		}
-	case (goal.Turn == reconcile.Now || hasBegun) && !j.rollout.isUnprovenFor(s):
-		goal.Current = j.rollout.interruptedByDeploy(s)
+	case (goal.Turn == reconcile.Now || hasBegun) && !r.isUnprovenFor(s):
+		// The version that has served restarts, since the new one may never become ready.
+		if old := state.BeforeItsTurn(j.stableVersion()); old == state.Served && !r.beganPaused() {
+			goal.Current = j.ifRestartable(old)
+		}
 	default:
 		goal.Current = sv.untilItsTurn(j, s, position).version()
+	}
+	if goal.Current != reconcile.None && j.rollout.hasLostTurn(p, position) {
+		return reconcile.Goal{Current: goal.Current}
 	}
 	return goal
 }
 
-// steadyGoal returns the goal of an instance that no deploy updates. A task stays on its version, and a new one gets
-// the job's, unless that has not succeeded.
+// hasLostTurn reports whether a deploy no longer tries its version beside the old task of an instance: it tolerates the
+// instance's failures, or a broken instance has become the canary in its place.
+func (r *rollout) hasLostTurn(p *phase, position int) bool {
+	number := r.job.rec.InstanceAt(position)
+	s := r.job.slot(number)
+	if p.next == nil || p.isRollback || s.ready(p.next.gen) != nil {
+		return false
+	}
+	if p.toleratesFailures && r.isOutOfRetries(number) && !r.rec.Skipped[number] {
+		return true
+	}
+	t := s.onGen(p.next.gen)
+	isQueued := t != nil && !t.launched()
+	return p.isCanary && isQueued && !p.members.Has(position)
+}
+
+// steadyGoal returns the goal of an instance that no deploy updates. A live task stays on its version.
 func (j *job) steadyGoal(s *slot) reconcile.Goal {
-	target := j.target()
-	isGivenUp := target.rec.State != deploySucceeded
-	goal := reconcile.Goal{Current: target.class.version()}
-	if !isGivenUp && !target.class.isStateful() { // with volumes, it would wait for a stop that never comes
-		goal.Next = goal.Current
+	target, state := j.target(), s.state()
+	var goal reconcile.Goal
+	if target.rec.State == deploySucceeded && !target.class.isStateful() { // with volumes, it would never start
+		goal.Next = target.class.version()
 	}
 	switch incumbent, other := s.incumbent(), s.onOtherGen(target.class.gen); {
 	case incumbent != nil:
 		goal.Current = incumbent.class.version()
 	case target.rec.State == deploySuperseded:
-		if old := j.restingClass(s, target, nil); j.canRestartOn(old) || s.onGen(old.gen) != nil {
-			goal.Current = old.version()
+		if old := state.BeforeItsTurn(j.stableVersion()); s.onGen(uint32(old)) != nil {
+			goal.Current = old
+		} else {
+			goal.Current = j.ifRestartable(old)
 		}
 	case other != nil:
 		goal.Current = other.class.version()
-	case s.newest() != nil: // of the target
-		if j.hasFailedRollback() && !s.hasMovedTo(target.class, target.class.spec.Update.StopFirst) {
-			goal.Current = cmp.Or(j.interruptedByRollback(s), goal.Current)
-		}
-	case j.isRestartedSinceDeploy(s.last):
-		goal.Current = s.last.class.version()
-	case isGivenUp && !s.hasMovedTo(target.class, target.class.spec.Update.StopFirst):
-		if old := j.restingClass(s, nil, target.class); j.canRestartOn(old) {
-			goal.Current = old.version()
-		}
+	case s.newest() != nil && state.InRollback() != reconcile.None: // a failed rollback has left its task
+		goal.Current = j.ifRestartable(state.InRollback())
+	default:
+		goal.Current = j.ifRestartable(state.WithoutDeploy(target.class.version(), j.stableVersion()))
 	}
+	goal.Current = cmp.Or(goal.Current, target.class.version())
 	return goal
 }
 
-// isRestartedSinceDeploy reports whether a task, which may be nil, was stopped for another of its version, and no
-// deploy has ended since.
-func (j *job) isRestartedSinceDeploy(t *task) bool {
-	if t == nil || !t.wasRestarted() || !j.canRestartOn(t.class) {
-		return false
+// stableVersion returns the version of the last successful deploy, or None.
+func (j *job) stableVersion() reconcile.Version {
+	if stable := j.deploy(j.rec.Stable); stable != nil {
+		return stable.class.version()
 	}
-	return !slices.ContainsFunc(j.deploys, func(d *deploy) bool { return d.rec.EndedAt >= t.rec.StopAt })
+	return reconcile.None
 }
 
 // hasFailedRollback reports whether the last deploy may have ended halfway back to the job's target.
@@ -135,12 +153,15 @@ func (sv *services) untilItsTurn(j *job, s *slot, position int) *class {
 	if s.agent == "" && r.adds(position) && s.onOtherGen(r.deploy.class.gen) == nil {
 		return nil
 	}
-	old := j.restingClass(s, j.deploy(r.deploy.rec.From), r.deploy.class)
+	old := j.classOf(s.state().BeforeItsTurn(j.stableVersion()))
+	if old == nil {
+		old = cmp.Or(j.deploy(r.deploy.rec.From), r.deploy).class
+	}
 	if s.agent == "" || s.onGen(old.gen) != nil {
 		return old
 	}
 	isEligible := sv.placer.Eligibility(old.placing, s.agent) >= placement.Retained
-	isNewAgent := s.last == nil && !old.spec.PerAgent
+	isNewAgent := s.state().RanIn == 0 && !old.spec.PerAgent
 	if !isEligible || isNewAgent || old.isStateful() {
 		return nil
 	}
@@ -161,72 +182,39 @@ func (r *rollout) isUnprovenFor(s *slot) bool {
 	if r.rec.MaxStable > 0 || back == nil || r.beganPaused() || back.class.spec.PerAgent != r.job.isPerAgent() {
 		return false
 	}
-	wasThereAtStart := func(t *task) bool { return t.rec.CreatedAt <= began && (t.live() || t.rec.EndedAt >= began) }
-	return s.latest(wasThereAtStart) == nil
+	wasThereAtStart := func(t *task) bool { return t.rec.CreatedAt <= began }
+	return s.state().Served == reconcile.None && !slices.ContainsFunc(s.live, wasThereAtStart)
 }
 
 func (r *rollout) beganPaused() bool { return r.rec.FromPause || r.rec.Resumed }
-
-// interruptedByDeploy returns the old version of an instance whose turn it is, if its task has ended before the
-// deploy stopped it. It restarts, since the new version may never become ready.
-func (r *rollout) interruptedByDeploy(s *slot) reconcile.Version {
-	old := r.job.lastServed(s, r.deploy.class)
-	if old == nil || r.beganPaused() || !r.job.canRestartOn(old) {
-		return reconcile.None
-	}
-	hasServed, hasRunInDeploy := false, false
-	for t := range s.history() {
-		if t.class.gen == old.gen {
-			hasServed = hasServed || t.rec.ReadyAt != 0
-			hasRunInDeploy = hasRunInDeploy || t.live() || t.rec.EndedAt >= r.deploy.rec.CreatedAt
-		}
-	}
-	if !hasServed || !hasRunInDeploy {
-		return reconcile.None
-	}
-	return old.version()
-}
-
-// interruptedByRollback returns the version that is being rolled back if an instance restarts on it: its task was
-// only moved, or served beside a replacement that is not ready. After any other end, the instance rolls back.
-func (j *job) interruptedByRollback(s *slot) reconcile.Version {
-	back := j.target().class
-	served := s.latest((*task).hasBeenReady)
-	if served == nil || !j.canRestartOn(served.class) {
-		return reconcile.None
-	}
-	if cl := served.class; cl.gen < back.gen || cl.isBlueGreen() || cl.deploy.isUndone() {
-		return reconcile.None
-	}
-	ranBeside := func(t *task) bool {
-		overlaps := t.rec.LaunchedAt < served.leftAt() && t.leftAt() > served.rec.ReadyAt
-		return t.class.gen == back.gen && t.rec.LaunchedAt != 0 && t.rec.ReadyAt == 0 && overlaps
-	}
-	wasMoved := served.wasRestarted() && j.rollout != nil && served.rec.StopAt > j.rollout.rec.StepAt
-	if !wasMoved && s.latest(ranBeside) == nil {
-		return reconcile.None
-	}
-	return served.class.version()
-}
 
 func (d *deploy) isUndone() bool {
 	return d.rec.State == deployRolledBack || d.rec.State == deployCancelled
 }
 
-// canRestartOn reports whether the job's instances can still get tasks of an earlier class.
-func (j *job) canRestartOn(cl *class) bool {
-	return j.classOf(cl.version()) != nil && (cl.spec.PerAgent || !j.isPerAgent())
+// ifRestartable returns a version if the job's instances can still get tasks of it, and otherwise None.
+func (j *job) ifRestartable(v reconcile.Version) reconcile.Version {
+	if cl := j.classOf(v); cl != nil && (cl.spec.PerAgent || !j.isPerAgent()) {
+		return v
+	}
+	return reconcile.None
 }
 
-// classOf returns the class for new tasks of a version, or nil if its deploys are no longer kept.
+// classOf returns the newest class of a version, or nil if its deploys are no longer kept. It is that of new tasks, and
+// has the policies of all tasks of the version, since those can change in place.
 func (j *job) classOf(v reconcile.Version) *class {
 	if target := j.target().class; target.version() == v {
 		return target
 	}
-	for i := len(j.deploys) - 1; i >= 0; i-- {
-		if d := j.deploys[i]; d.class.version() == v && !d.rec.AwaitsBefore() {
+	var undone *class
+	for _, d := range slices.Backward(j.deploys) {
+		if d.class.version() != v || d.rec.AwaitsBefore() {
+			continue
+		}
+		if !d.isUndone() {
 			return d.class
 		}
+		undone = cmp.Or(undone, d.class)
 	}
-	return nil
+	return undone
 }

@@ -182,8 +182,18 @@ func (gs *groups) advanceGroup(g *deployGroup) {
 		}
 	}
 	if gs.checkScalings(g) {
-		gs.endGroup(g, deploySucceeded, strings.TrimPrefix(paused, "; "))
+		gs.endGroup(g, deploySucceeded, strings.TrimPrefix(paused+gs.damageNotes(g), "; "))
 	}
+}
+
+// damageNotes returns a message suffix with the instances that members without a deploy have not waited for.
+func (gs *groups) damageNotes(g *deployGroup) (notes string) {
+	for _, m := range g.rec.Members {
+		if j := gs.jobByKey[m.Job]; m.Deploy == 0 && j != nil && j.rec.Scaling.GetReason() != "" {
+			notes += "; " + m.Job + ": " + j.rec.Scaling.Reason
+		}
+	}
+	return notes
 }
 
 // checkScalings reports whether the members that needed no deploy run their instances, and fails the group if one

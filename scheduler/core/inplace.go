@@ -1,10 +1,9 @@
 package core
 
 import (
-	"fmt"
-
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -15,16 +14,15 @@ func isInPlaceChange(d *deploy, u *admit.Unit) bool {
 		equalExcept(*d.class.unit.Full, *u.Full, (*api.Spec).ClearInPlace)
 }
 
-// deployInPlace ends a deploy that replaces no task, unless instances are missing. Then its rollout waits for them.
+// deployInPlace ends a deploy that replaces no task, unless it has instances to wait for.
 func (ds *deploys) deployInPlace(j *job, d *deploy, rec *record.Rollout) {
 	const reason = "changed in place: no task is replaced"
-	tally := j.tallyInstances()
-	switch missing := int(j.rec.Instances) - tally.ready; {
-	case j.rec.Paused, missing == 0:
+	tally := ds.tallyInstances(j, rec.Resumed)
+	switch {
+	case j.rec.Paused, tally.ready == int(j.rec.Instances):
 		ds.succeedImmediately(j, d, reason)
 	case tally.isComplete() && tally.optional == 0:
-		ds.succeedImmediately(j, d, fmt.Sprintf("%s; %d of %d instances are not ready, such as instance %d, "+
-			"which is tolerated", reason, missing, j.rec.Instances, tally.example.rec.Instance))
+		ds.succeedImmediately(j, d, reason+"; "+ds.describeMissing(j, tally))
 	default:
 		ds.rollouts.beginRollout(j, d, rec)
 	}
@@ -35,26 +33,28 @@ func (r *rollout) hasReplacedNothing() bool {
 	return r.deploy.class.gen == r.fallback().class.gen && !r.job.runsOtherGens()
 }
 
-// keepsUnready reports whether a change in place finds an instance that has served, and fails its readiness check. It
-// runs the spec, and a rollback would not repair it.
-func (r *rollout) keepsUnready(instance uint32) bool {
-	if r.deploy.rec.Kind != record.DeployKind_DEPLOY_KIND_IN_PLACE {
-		return false
-	}
-	return r.job.slot(instance).find(func(t *task) bool { return t.rec.IsUnready() }) != nil
+// leavesAlone reports whether the deploy is a change in place that neither adds nor resumes an instance.
+func (r *rollout) leavesAlone(number uint32) bool {
+	position, _ := r.job.rec.PositionOf(number)
+	return r.deploy.rec.IsInPlace() && !r.rec.Resumed && !r.adds(position)
 }
 
-// unreadyNote describes the instances that a change in place has not waited for; "" if there are none.
-func (r *rollout) unreadyNote(n int) string {
-	var unready []uint32
-	for i := range n {
-		if instance := r.job.rec.InstanceAt(i); r.keepsUnready(instance) {
-			unready = append(unready, instance)
-		}
-	}
-	if len(unready) == 0 {
+// isBlameless reports whether a change in place cannot have caused the failures of an instance: it has served before,
+// and its load balancer, whose settings change in place, has rejected nothing.
+func (r *rollout) isBlameless(number uint32) bool {
+	isRejected := r.job.upstreams != nil && r.job.upstreams.rec.Rejection() != ""
+	return r.leavesAlone(number) && r.job.slot(number).state().Served != reconcile.None && !isRejected
+}
+
+// excusesDamage reports whether a change in place does not wait for an instance that is not ready.
+func (ro *rollouts) excusesDamage(r *rollout, number uint32) bool {
+	return r.leavesAlone(number) && ro.isDamaged(r.job, number)
+}
+
+// damageNote names the instances that a change in place has not waited for; "" if there are none.
+func (ro *rollouts) damageNote(r *rollout) string {
+	if !r.deploy.rec.IsInPlace() {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d instances fail their readiness check, such as instance %d",
-		len(unready), n, unready[0])
+	return ro.describeDamaged(r.job, ro.tallyInstances(r.job, r.rec.Resumed).damaged)
 }

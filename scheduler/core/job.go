@@ -117,14 +117,14 @@ func (j *job) isMixed() bool {
 	return j.rollout == nil && (j.target().rec.AwaitsBefore() || j.runsOtherGens())
 }
 
-// runsOtherGens reports whether some instances run a spec other than the job's current one.
+// runsOtherGens reports whether some instances run, or have to start on, a spec other than the job's current one.
 func (j *job) runsOtherGens() bool {
 	for _, s := range j.slots {
 		if s.onOtherGen(j.target().class.gen) != nil {
 			return true
 		}
 	}
-	return false
+	return j.hasNewerVolumes()
 }
 
 // liveInstances yields the records of the live tasks of a service.
@@ -191,23 +191,6 @@ func (j *job) runningDeploy(instance int) uint32 {
 		return 0
 	}
 	return t.rec.Deploy
-}
-
-// spareInstances returns how many more instances of a service may stop serving. Every instance that does not
-// serve counts against the limit, whatever the reason.
-func (j *job) spareInstances() int {
-	n := int(j.rec.Instances)
-	spare := n - j.target().class.spec.Keeps(n)
-	for i := range n {
-		instance := j.rec.InstanceAt(i)
-		if _, isSteady := j.steadyOn(instance); isSteady && !j.hasStandby() {
-			continue
-		}
-		if j.slot(instance).serving() == nil {
-			spare--
-		}
-	}
-	return spare
 }
 
 // hasStandby reports whether a blue-green deploy keeps one of two sets out of the endpoints.

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // A task that stops before its replacement serves records the agent on which that has room. Placement keeps that place
@@ -14,76 +16,85 @@ import (
 // keepPlace records the agent that the stop of a task has counted on.
 func (sv *services) keepPlace(old *task, agent string) {
 	sv.editTask(old).Keeps = agent
-	old.job.displaced = append(old.job.displaced, old)
-	sv.placer.Keep(old.job.siblings, sv.placesOf(old))
+	place := sv.addPlace(old, agent)
+	sv.placer.Keep(old.job.siblings, sv.placesOf(old.job, old.rec.Instance, place))
+}
+
+// addPlace adds the place of a task to the record of its instance.
+func (s *state) addPlace(t *task, nextAgent string) *record.KeptPlace {
+	j, number := t.job, t.rec.Instance
+	place := &record.KeptPlace{Task: t.rec.Id, Deploy: t.rec.Deploy, Agent: t.rec.Agent, NextAgent: nextAgent,
+		IsRestart: t.wasRestarted(), StopAt: t.rec.StopAt, EndedAt: t.rec.EndedAt}
+	isRepeated := func(p *record.KeptPlace) bool {
+		return p.Deploy == place.Deploy && p.Agent == place.Agent && p.NextAgent == nextAgent
+	}
+	s.editInstance(j, number, func(rec *record.Instance) {
+		rec.Places = append(slices.DeleteFunc(rec.Places, isRepeated), place)
+	})
+	if !slices.Contains(j.displaced, number) {
+		j.displaced = append(j.displaced, number)
+	}
+	return place
+}
+
+// keepOnly drops all places of an instance but some.
+func (s *state) keepOnly(j *job, number uint32, places []*record.KeptPlace) {
+	if len(places) < len(j.slot(number).record().GetPlaces()) {
+		s.editInstance(j, number, func(rec *record.Instance) { rec.Places = places })
+	}
+}
+
+// startPlaceExpiry records the end of a task whose place may be kept.
+func (s *state) startPlaceExpiry(t *task) {
+	isOwn := func(p *record.KeptPlace) bool { return p.Task == t.rec.Id }
+	if i := slices.IndexFunc(t.job.slot(t.rec.Instance).record().GetPlaces(), isOwn); i >= 0 {
+		s.editInstance(t.job, t.rec.Instance, func(rec *record.Instance) { rec.Places[i].EndedAt = s.now })
+	}
 }
 
 // keepPlaceOfCrashed keeps the place of a task that has served and failed during a deploy. On a full cluster, a pending
 // task of the deploy would take it during the backoff, and might never serve.
 func (sv *services) keepPlaceOfCrashed(t *task) {
-	if t.hasCrashedInDeploy() && !slices.Contains(t.job.displaced, t) {
-		t.job.displaced = append(t.job.displaced, t)
+	if t.job.rollout != nil && t.hasServed() && t.exit() == instance.Crashed && !t.isPinned() {
+		sv.addPlace(t, "")
 	}
 }
 
-func (t *task) hasCrashedInDeploy() bool {
-	hasCrashed := t.rec.ReadyAt != 0 && !t.stopping() && (t.rec.State == taskFailed || t.rec.State == taskFinished)
-	return hasCrashed && t.job.rollout != nil && t.class != nil && !t.isStandby() && !t.isPinned()
-}
-
-// placeOfCrashed returns the place that is kept for the pending restart of a crashed task, if there is one.
-func (sv *services) placeOfCrashed(s *slot, old *task) []placement.Kept {
-	if !old.hasCrashedInDeploy() || s.lastOn(old.class.gen) != old || s.serving() != nil {
+// placeOfCrashed returns the place that is kept for the pending restart of a crashed task. restart may be nil.
+func (sv *services) placeOfCrashed(old *record.KeptPlace, restart *task) []placement.Kept {
+	isAwaited := restart != nil && !restart.launched() && !restart.isStandby() && !restart.isPinned()
+	if !isAwaited || restart.job.rollout == nil || sv.isPlaceTaken(old, restart) {
 		return nil
 	}
-	restart := s.onGen(old.class.gen)
-	if restart == nil || restart.launched() || sv.isPlaceTaken(old) {
-		return nil
-	}
-	return []placement.Kept{{Agent: old.rec.Agent, Instance: old.rec.Instance, Class: restart.class.placing,
+	return []placement.Kept{{Agent: old.Agent, Instance: restart.rec.Instance, Class: restart.class.placing,
 		Awaited: true, WithinJob: true}}
 }
 
 // isPlaceTaken reports whether another instance has started on the agent and version of a task since that has ended.
-func (sv *services) isPlaceTaken(old *task) bool {
-	for resident := range sv.placer.Residents(old.rec.Agent) {
+func (sv *services) isPlaceTaken(old *record.KeptPlace, restart *task) bool {
+	for resident := range sv.placer.Residents(old.Agent) {
 		t := resident.(*task)
-		isAlike := t.job == old.job && t.class.gen == old.class.gen
-		if isAlike && t.rec.LaunchedAt >= old.rec.EndedAt {
+		isAlike := t.job == restart.job && t.class.gen == restart.class.gen
+		if isAlike && t.rec.LaunchedAt >= old.EndedAt {
 			return true
 		}
 	}
 	return false
 }
 
-// loadKept finds the places that an earlier leader has kept for a service.
-func (sv *services) loadKept(j *job) {
-	j.displaced = []*task{}
-	for _, s := range j.slots {
-		if s.serving() != nil {
-			continue
-		}
-		for _, t := range slices.Concat(s.ended, s.live) {
-			// An earlier task may have a later time, if a clock was set back.
-			hasServedSince := func(next *task) bool { return next.rec.Id > t.rec.Id && next.rec.ReadyAt > t.rec.StopAt }
-			hasMadeWay := t.rec.Keeps != "" && t.rec.LaunchedAt != 0 && !slices.ContainsFunc(s.ended, hasServedSince)
-			if hasMadeWay || t.hasCrashedInDeploy() {
-				j.displaced = append(j.displaced, t)
-			}
-		}
-	}
-}
-
 // updateKept tells placement which places a service still keeps.
 func (sv *services) updateKept(j *job) {
-	if j.displaced == nil {
-		sv.loadKept(j)
-	}
 	var all []placement.Kept
-	j.displaced = slices.DeleteFunc(j.displaced, func(old *task) bool {
-		places := sv.placesOf(old)
-		all = append(all, places...)
-		return places == nil
+	j.displaced = slices.DeleteFunc(j.displaced, func(number uint32) bool {
+		var needed []*record.KeptPlace
+		for _, old := range j.slot(number).record().GetPlaces() {
+			if places := sv.placesOf(j, number, old); places != nil {
+				all = append(all, places...)
+				needed = append(needed, old)
+			}
+		}
+		sv.keepOnly(j, number, needed)
+		return needed == nil
 	})
 	sv.placer.SetKept(j.siblings, all)
 	if j.rollout != nil && len(all) > 0 {
@@ -96,8 +107,8 @@ func (sv *services) updateKept(j *job) {
 func (sv *services) preferDisplaced(j *job) {
 	var example *task
 	isDisplaced := map[placement.Task]bool{}
-	for _, old := range j.displaced {
-		if t := j.slot(old.rec.Instance).onGen(j.target().class.gen); t != nil && t.Queued() && !t.isPinned() {
+	for _, number := range j.displaced {
+		if t := j.slot(number).onGen(j.target().class.gen); t != nil && t.Queued() && !t.isPinned() {
 			example = t
 			isDisplaced[t] = true
 		}
@@ -109,34 +120,34 @@ func (sv *services) preferDisplaced(j *job) {
 
 // placesOf returns the places that are kept since a task was stopped. They expire after one deadline for the deploy
 // and one for its rollback.
-func (sv *services) placesOf(old *task) (places []placement.Kept) {
-	j, s := old.job, old.job.slot(old.rec.Instance)
-	if !old.stopping() {
-		return sv.placeOfCrashed(s, old)
-	}
-	if j.rec.Paused || j.rec.Removing || !j.rec.HasInstance(old.rec.Instance) || old.class == nil ||
-		s.serving() != nil {
+func (sv *services) placesOf(j *job, number uint32, old *record.KeptPlace) (places []placement.Kept) {
+	s, d := j.slot(number), j.deploy(old.Deploy)
+	if !j.wantsInstance(number) || d == nil || s.serving() != nil {
 		return nil
 	}
-	if !old.live() {
-		expiry := sv.countsFrom(old.rec.EndedAt) + 2*j.target().class.spec.Update.Deadline.Millis()
+	if old.NextAgent == "" {
+		return sv.placeOfCrashed(old, s.onGen(d.class.gen))
+	}
+	if old.EndedAt != 0 {
+		expiry := sv.countsFrom(old.EndedAt) + 2*j.target().class.spec.Update.Deadline.Millis()
 		if expiry <= sv.now {
 			return nil
 		}
 		sv.touchAt(j, expiry)
 	}
 	next, isLaunched := j.target().class, false
-	if old.wasRestarted() {
-		next = cmp.Or(j.classOf(old.class.version()), next)
+	if old.IsRestart {
+		next = cmp.Or(j.classOf(d.class.version()), next)
 	}
-	if t := cmp.Or(s.onGen(next.gen), s.newest()); t != nil && t.isStandby() == old.isStandby() {
+	wasStandby := j.rec.IsStandby(&record.Task{Deploy: old.Deploy})
+	if t := cmp.Or(s.onGen(next.gen), s.newest()); t != nil && t.isStandby() == wasStandby {
 		next, isLaunched = t.class, t.launched()
 	}
-	for _, agent := range slices.Compact([]string{old.rec.Keeps, old.rec.Agent}) {
-		k := placement.Kept{Agent: agent, Instance: old.rec.Instance, Class: next.placing,
-			Awaited: agent == old.rec.Keeps && !isLaunched}
-		if agent == old.rec.Agent && j.rollout != nil {
-			k.Rollback = old.class.placing
+	for _, agent := range slices.Compact([]string{old.NextAgent, old.Agent}) {
+		k := placement.Kept{Agent: agent, Instance: number, Class: next.placing,
+			Awaited: agent == old.NextAgent && !isLaunched}
+		if agent == old.Agent && j.rollout != nil {
+			k.Rollback = d.class.placing
 		}
 		for _, t := range s.live {
 			if t.rec.Agent == agent {

@@ -24,6 +24,9 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	o.running++
 	o.countLaunch(t)
 	o.setTaskState(t, taskLaunching, "", "")
+	if t.run == nil {
+		o.recordInstanceLaunch(t)
+	}
 	program := o.placer.Program(place.Agent)
 	t.executor, t.usesCachedExecutor = place.Executor, place.Executor == nil && program != ""
 	if t.executor == nil && t.Class().ReusesExecutors() {

@@ -44,6 +44,7 @@ func (p *Preloader) Load(records iter.Seq2[string, Record], tracer Tracer) (*Cor
 		}
 	}
 	c.trace.cluster(Loading)
+	l.linkInstances()
 	l.reserveQuarantined()
 	l.linkWorkflows()
 	for _, rec := range l.upstreams {
@@ -79,6 +80,7 @@ type loader struct {
 	runList  []*record.Run
 	taskList []*record.Task
 
+	instances []*record.Instance
 	upstreams []*record.Upstreams
 	estimates []*record.Estimate
 	coverages []*record.Coverage
@@ -103,6 +105,8 @@ func (l *loader) add(key string, m Record) {
 		l.deploys[m.Job] = append(l.deploys[m.Job], m)
 	case *record.Rollout:
 		l.rollouts[m.Job] = m
+	case *record.Instance:
+		l.instances = append(l.instances, m)
 	case *record.Group:
 		l.groups = append(l.groups, m)
 	case *record.Quarantine:
@@ -431,6 +435,8 @@ func newCore(cfg Config) *Core {
 			c.pools.releaseForBackoff(t.run)
 		} else {
 			c.rollouts.countFailure(t)
+			c.rollouts.countLostAgent(t)
+			c.rollouts.creditStop(t)
 			c.rosters.handleTaskEnd(t)
 		}
 	}

@@ -28,7 +28,7 @@ type job struct {
 	deploys    []*deploy // retained deploys, by number
 	slots      []*slot   // of a service, by instance number
 	stopWait   string    // see services.applyWait
-	displaced  []*task   // stopped tasks whose places are kept; nil until loadKept
+	displaced  []uint32  // instances for which places are kept
 	absent     absentCount
 	summaries  []slotSummary // by instance
 	spareSlots []slot        // allocated, but not yet in slots
@@ -93,11 +93,12 @@ type class struct {
 
 // slot is an instance of a service.
 type slot struct {
-	live     []*task // oldest first
-	last     *task   // the one that ended last
-	ended    []*task // finished tasks that are kept
-	agent    string  // of a per-agent service: the ID of its agent, "" if it has none
-	attempts uint32  // attempt number of the latest task
+	live     []*task         // oldest first
+	last     *task           // the one that ended last
+	ended    []*task         // finished tasks that are kept
+	agent    string          // of a per-agent service: the ID of its agent, "" if it has none
+	stored   *storedInstance // nil if it has no record
+	attempts uint32          // attempt number of the latest task
 	// unreadyAt is when this leader last saw one of its tasks stop being ready, Unix ms.
 	unreadyAt int64
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
@@ -58,24 +59,16 @@ func (t *task) patientUntil() int64 {
 	if t.run != nil || t.rec.Pin != "" || t.isReplacement() {
 		return 0
 	}
-	return t.rec.CreatedAt + t.class.spec.Update.Deadline.Millis()/4
+	return t.rec.CreatedAt + t.job.classOf(t.class.version()).spec.Update.Deadline.Millis()/4
 }
 
 // isReplacement reports whether a pending task follows another of its instance, with no pause or scale-down in between.
 func (t *task) isReplacement() bool {
 	s := t.job.slot(t.rec.Instance)
-	if s.launchedOn() != "" {
-		return true
-	}
-	if s.last == nil {
-		return false
-	}
-	wasUnwanted := s.last.rec.StopAt != 0 && s.last.rec.EndedAt+unwantedAfter < t.rec.CreatedAt
-	return !wasUnwanted
+	state := s.state()
+	hasRun := state.RanIn != 0 && state.Exit != instance.Paused
+	return hasRun || s.launchedOn() != "" || t.rec.Restarts > 0
 }
-
-// unwantedAfter is the longest that a wanted instance has no task, not even a pending one, in ms.
-const unwantedAfter = 5_000
 
 // enqueueJob queues the pending tasks of a job that was resumed.
 func (o *offers) enqueueJob(j *job) {

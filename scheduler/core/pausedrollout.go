@@ -46,6 +46,7 @@ func (ro *rollouts) pauseRollout(j *job) {
 
 // endPausedRollback ends the rollback of a paused job, which has no running instances to roll back.
 func (ro *rollouts) endPausedRollback(r *rollout) {
+	ro.settleThrough(r.job, r.deploy.class.gen)
 	ro.endDeploy(r.job, r.deploy, r.rec.Outcome, r.rec.Cause+resumeHint(r.rec.Back))
 }
 
@@ -87,6 +88,7 @@ func (ro *rollouts) resumeDeploy(r *rollout, by string) {
 	rec := ro.editRollout(r)
 	rec.Paused, rec.PauseReason, rec.PausedAt = false, "", 0
 	rec.Failures, rec.StepFailures = nil, 0
+	rec.LostAgents = 0
 	ro.resetDeadlines(r)
 	ro.offers.countDeploying(r.job)
 	ro.emitDeploy(r.job, r.deploy, "deploy.resumed", by)

@@ -90,9 +90,10 @@ func (cl *class) preempts() bool { return cl.placing.Production && cl.job.oneOff
 // So does a task whose reservation lacks nothing: its old task has ended, and only rivals are in its way.
 func (pr *preemption) patienceOf(t *task) int64 {
 	// A stop for a task that was already pending makes enough room by itself.
-	precedes := func(old *task) bool { return old.rec.Instance == t.rec.Instance && old.rec.StopAt <= t.rec.CreatedAt }
+	precedes := func(old *record.KeptPlace) bool { return old.StopAt <= t.rec.CreatedAt }
+	followsStop := t.run == nil && slices.ContainsFunc(t.job.slot(t.rec.Instance).record().GetPlaces(), precedes)
 	hasReservation := t.class.isStateful() && pr.placer.PinOf(t) != "" && pr.placer.Reserver.DemandOf(t).IsMet
-	if hasReservation || slices.ContainsFunc(t.job.displaced, precedes) {
+	if hasReservation || followsStop {
 		return min(pr.cfg.PreemptAfter, capacityWait)
 	}
 	return pr.preemptAfter(t.job)
@@ -226,5 +227,5 @@ func (pr *preemption) mayPreempt(t placement.Task, others []placement.Task) bool
 			return false // one instance at a time
 		}
 	}
-	return v.spareForStop() > pr.absentInstances(v.job)
+	return pr.mayEvict(v.job, v.rec.Instance)
 }

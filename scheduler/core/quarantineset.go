@@ -162,6 +162,9 @@ func (l *loader) isolateJobs() {
 			j.service = (&upstreams{entry: entryOf(rec)}).service().Service
 		}
 	}
+	for _, rec := range l.instances {
+		retain(rec.Job, record.InstanceKey(rec.Job, rec.Number), rec)
+	}
 	for _, rec := range l.estimates {
 		retain(rec.Job, record.EstimateKey(rec.Job, rec.Runs), rec)
 	}

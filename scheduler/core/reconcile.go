@@ -39,12 +39,12 @@ func (ro *rollouts) phaseOf(j *job) phase {
 		return phase{instances: n, serving: r.deploy.class, standby: r.fallback().class}
 	case r.isBlueGreen():
 		return phase{instances: n, standby: r.deploy.class, standbySize: n}
-	case ro.checkHeld(r) != "":
+	case ro.checkHeld(r) != "", r.hasLostTooManyAgents(n):
 		return phase{instances: n, next: r.deploy.class, rest: reconcile.Paused}
 	default:
 		step := r.step(n)
-		return phase{instances: n, next: r.deploy.class, end: step.Target(), rest: reconcile.Later,
-			batch: step.Target() - step.Before(), toleratesFailures: r.toleratesFailures(n)}
+		return phase{instances: n, next: r.deploy.class, members: r.members(step), rest: reconcile.Later,
+			batch: step.Target() - step.Before(), isCanary: step.IsCanary, toleratesFailures: r.toleratesFailures(n)}
 	}
 }
 

@@ -1,5 +1,7 @@
 package core
 
+import "github.com/perigee-sched/perigee/scheduler/core/steps"
+
 // Tasks keep running and ending while no scheduler is subscribed, or their agent is disconnected. The agent resends
 // those updates afterwards, one at a time. Until then the absence of an update proves nothing, so a timer must not
 // conclude that a task is running.
@@ -30,7 +32,7 @@ func (s *state) isReported(t *task) bool {
 
 // awaitsReadyAfter reports whether an instance has yet to show that it keeps running for ready.after.
 func (t *task) awaitsReadyAfter() bool {
-	return t.run == nil && !t.hasBeenReady() && !t.rec.Proven && t.class.spec.Ready.After.Millis() > 0
+	return t.run == nil && t.rec.ReadyAt == 0 && !t.rec.Proven && t.class.spec.Ready.After.Millis() > 0
 }
 
 // confirmRunning returns when the absence of updates will show that a reported task was running until a time. It allows
@@ -65,9 +67,9 @@ func (s *state) awaitListSince(t *task, since int64) bool {
 }
 
 // confirmBake is confirmRunning for the ready tasks of a deploy's first n instances.
-func (ro *rollouts) confirmBake(r *rollout, n int, until int64) (due int64) {
-	for i := range n {
-		switch t := r.job.slot(r.job.rec.InstanceAt(i)).ready(r.deploy.class.gen); {
+func (ro *rollouts) confirmBake(r *rollout, step steps.Step, until int64) (due int64) {
+	for number := range r.instancesOf(step) {
+		switch t := r.job.slot(number).ready(r.deploy.class.gen); {
 		case t == nil:
 		case ro.isReported(t):
 			due = max(due, ro.confirmRunning(t, until, resendTime))

@@ -107,7 +107,7 @@ func (rt *retention) prune() {
 	}
 }
 
-// dropUnlessUsed drops a task unless a deploy in progress may need it.
+// dropUnlessUsed drops a task unless a deploy in progress may need it to explain a failure.
 func (rt *retention) dropUnlessUsed(t *task) {
 	if t.run == nil && t.job.rollout != nil {
 		rt.heldTasks = append(rt.heldTasks, t)
@@ -283,6 +283,9 @@ func (rt *retention) dropJobRecords(j *job) {
 			}
 		}
 	}
+	for rec := range j.instanceRecords {
+		rt.putInstance(j, rec.Number, nil)
+	}
 	for j.finished.first != nil {
 		rt.dropRun(j.finished.first)
 	}
@@ -299,6 +302,7 @@ func (rt *retention) dropFinished(j *job) bool {
 			for _, t := range slices.Clone(j.slots[j.emptied].ended) {
 				rt.dropTask(t)
 			}
+			rt.putInstance(j, uint32(j.emptied), nil)
 			j.emptied++
 		}
 		if rt.turnOver() {
@@ -330,7 +334,7 @@ func (rt *retention) pruneDeploys(j *job) {
 		duplicate := specs[d.rec.Digest]
 		specs[d.rec.Digest] = true
 		old := len(specs) > specsKept || duplicate && len(j.deploys) > specsKept+2 || len(j.deploys) > deploysKept
-		if !old || d.class.tasks > 0 || d == j.latest() || j.refersTo(d.rec.Number) {
+		if !old || d.class.tasks > 0 || d == j.latest() || j.refersTo(d.rec.Number) || j.hasInstanceOn(d) {
 			continue
 		}
 		if rt.cfg.History && !rt.isDeployRecorded(d) && len(j.deploys) <= maxDeploys {

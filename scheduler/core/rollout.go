@@ -1,6 +1,8 @@
 package core
 
 import (
+	"iter"
+
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -25,8 +27,20 @@ func (r *rollout) fallback() *deploy {
 // step returns the current deploy step, for a service with n instances.
 func (r *rollout) step(n int) steps.Step { return r.policy.Step(r.rec.Step, n) }
 
+func (r *rollout) members(step steps.Step) steps.Members {
+	return steps.MembersOf(r.job.rec, r.rec, step)
+}
+
+// instancesOf yields the numbers of the instances that have moved once a step is complete.
+func (r *rollout) instancesOf(step steps.Step) iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		r.members(step).All(func(position int) bool { return yield(r.job.rec.InstanceAt(position)) })
+	}
+}
+
+// isOutOfRetries reports whether the deploy has given up on an instance.
 func (r *rollout) isOutOfRetries(instance uint32) bool {
-	return r.policy.IsOutOfRetries(r.rec, instance)
+	return r.policy.IsOutOfRetries(r.rec, instance) && !r.isBlameless(instance)
 }
 
 // lastFailure returns the message of the last task of an instance that ended on the new
@@ -48,7 +62,7 @@ func (r *rollout) rollsBackOnFailure() bool {
 }
 
 // countFailed returns how many of n instances the deploy has given up on. example is the first one whose tasks failed,
-// or nil if all were skipped.
+// or nil if all were skipped or lost.
 func (r *rollout) countFailed(n int) (failed int, example *uint32) {
 	for i := range n {
 		if instance := r.job.rec.InstanceAt(i); r.isOutOfRetries(instance) {
@@ -57,5 +71,5 @@ func (r *rollout) countFailed(n int) (failed int, example *uint32) {
 			}
 		}
 	}
-	return failed, example
+	return failed + int(r.rec.LostAgents), example
 }

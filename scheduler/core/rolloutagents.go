@@ -90,28 +90,20 @@ func (s *slot) blockedByAgent() *task {
 	return nil
 }
 
-// wasTakenDown reports whether the last task of a per-agent instance had served, and was stopped at a time or later.
+// wasTakenDown reports whether the task that last served an instance was stopped at a time or later.
 func (s *slot) wasTakenDown(since int64) bool {
-	stopped := func(t *task) bool {
-		return t != nil && t.rec.Agent == s.agent && t.rec.ReadyAt != 0 && t.stopping() && t.rec.StopAt >= since
-	}
-	return stopped(s.last) || slices.ContainsFunc(s.live, stopped)
+	state := s.state()
+	return state.WasTakenDown() && state.LeftAt >= since
 }
 
 // awaitsReturn reports whether a per-agent instance was taken down, and should serve again despite any failed attempts.
-func (j *job) awaitsReturn(instance uint32) bool {
-	s := j.slot(instance)
-	t := cmp.Or(s.newest(), s.last)
-	return s.wasTakenDown(0) || t != nil && !t.isCrashLooping() &&
-		slices.ContainsFunc(s.ended, func(old *task) bool {
-			return old.rec.Keeps == s.agent && slices.Contains(j.displaced, old)
-		})
+func (sv *services) awaitsReturn(s *slot) bool {
+	return s.state().WasTakenDown() && !sv.isCrashLooping(s.newest())
 }
 
 // blockedInstances returns the instances of a deploy step that wait for their agents.
 func (ro *rollouts) blockedInstances(r *rollout, step steps.Step) (blocked []uint32) {
-	for i := range step.Target() {
-		instance := r.job.rec.InstanceAt(i)
+	for instance := range r.instancesOf(step) {
 		if s := r.job.slot(instance); s.blockedByAgent() != nil && !ro.isStable(r, instance) {
 			blocked = append(blocked, instance)
 		}
@@ -207,8 +199,8 @@ func (sv *services) isExempt(r *rollout, p *phase, position int) bool {
 	if r.isOutOfRetries(instance) { // if that fails the deploy, it must not stop another instance first
 		return p.toleratesFailures
 	}
-	isReached := position < p.end || s.onGen(p.next.gen) != nil
-	return !isReached && !r.job.awaitsReturn(instance)
+	isReached := p.members.Has(position) || s.onGen(p.next.gen) != nil
+	return !isReached && !sv.awaitsReturn(s)
 }
 
 // toleratesFailures reports whether the instances that a deploy has given up on are within update.failures.
@@ -218,4 +210,49 @@ func (r *rollout) toleratesFailures(n int) bool {
 	}
 	failed, example := r.countFailed(n)
 	return example == nil || failed <= r.policy.Failures.AtMost(n)
+}
+
+// countLostAgent counts an agent that is lost under a new per-agent task before that is ready. The task may have taken
+// its machine down. Its instance leaves with the agent, so nothing else would keep the deploy from taking the next.
+func (ro *rollouts) countLostAgent(t *task) {
+	r := t.job.inProgress()
+	if r == nil || t.job.isRollingBack() || r.deploy.rec.IsInPlace() || t.class.gen != r.deploy.class.gen {
+		return
+	}
+	wasStarting := t.rec.Pin != "" && t.rec.Started && t.rec.ReadyAt == 0 && !t.stopping()
+	isGone := ro.mesos.unreachable[t.rec.Agent] || !ro.placer.IsConnected(t.rec.Agent)
+	if wasStarting && isGone && t.rec.State == taskLost && Causes[t.rec.Reason].By != ByOperator {
+		rec := ro.editRollout(r)
+		rec.LostAgents++
+		rec.LostHost = t.rec.Host
+	}
+}
+
+// hasLostTooManyAgents reports whether lost agents take a deploy of n instances beyond update.failures.
+func (r *rollout) hasLostTooManyAgents(n int) bool {
+	if r.rec.LostAgents == 0 {
+		return false
+	}
+	failed, _ := r.countFailed(n)
+	return failed > r.policy.Failures.AtMost(n+int(r.rec.LostAgents))
+}
+
+// enforceLostAgents fails a deploy that has lost too many agents, and reports whether it did.
+func (ro *rollouts) enforceLostAgents(r *rollout, n int) bool {
+	if r.rec.Paused || !r.hasLostTooManyAgents(n) {
+		return false
+	}
+	ro.failDeploy(r, r.lostAgentsNote()+", which is more than update.failures tolerates")
+	return true
+}
+
+func (r *rollout) lostAgentsNote() string {
+	switch r.rec.LostAgents {
+	case 0:
+		return ""
+	case 1:
+		return r.rec.LostHost + " was lost while the new task started there"
+	}
+	return fmt.Sprintf("%d agents, such as %s, were lost while the new task started there",
+		r.rec.LostAgents, r.rec.LostHost)
 }

@@ -88,7 +88,7 @@ func (ro *rollouts) restoreInstanceCount(r *rollout) {
 
 // rollbackPhase returns instances to the previous deploy, highest first, in batches as large as the deploy's largest.
 func (ro *rollouts) rollbackPhase(r *rollout, n int) phase {
-	p := phase{instances: n, next: r.fallback().class, first: n, end: n, rest: reconcile.Later, isRollback: true,
+	p := phase{instances: n, next: r.fallback().class, first: n, rest: reconcile.Later, isRollback: true,
 		batch: r.policy.RollbackBatch(r.rec, n)}
 	for unfinished := 0; p.first > 0 && unfinished < p.batch; {
 		p.first--
@@ -133,6 +133,7 @@ func (ro *rollouts) checkRollback(r *rollout, n int) {
 			reason += ", except: " + ro.describeBlocked(r.job, behind)
 		}
 		reason = strings.Join(append([]string{reason}, ro.dataWarnings(r.deploy, prev)...), "; ")
+		ro.settleThrough(r.job, r.deploy.class.gen)
 		ro.endDeploy(r.job, r.deploy, r.rec.Outcome, reason)
 		return
 	}
@@ -152,11 +153,14 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 	if !ro.mesos.subscribed {
 		return // checked again on subscription
 	}
+	if ro.holdDeadline(r) {
+		return
+	}
 	if due := r.policy.FailsAt(r.rec, steps.Step{}, ro.deadlineStart(r)); due > ro.now {
 		ro.touchAt(r.job, due)
 		return
 	}
-	if ro.awaitsDrain(r) {
+	if ro.extendDeadline(r) {
 		return
 	}
 	wait := r.job.stopWait

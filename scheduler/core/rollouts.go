@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
@@ -15,11 +16,9 @@ func (ro *rollouts) beginRollout(j *job, d *deploy, rec *record.Rollout) {
 		rec.Phase = phaseBefore
 	}
 	rec.StepAt, rec.ProgressAt, rec.PulseAt = ro.now, ro.now, ro.now
+	rec.StopsFirst = j.inheritsStopFirst(d)
 	r := newRollout(j, d, rec)
 	j.rollout = r
-	if j.roster != nil {
-		ro.services.loadKept(j) // instances that the last deploy took down count against this one: see awaitsReturn
-	}
 	ro.editRollout(r)
 	ro.editJob(j).Withheld = 0
 	j.rec.ServingOnly = 0
@@ -28,6 +27,18 @@ func (ro *rollouts) beginRollout(j *job, d *deploy, rec *record.Rollout) {
 	}
 	ro.offers.countDeploying(j)
 	ro.touch(j)
+}
+
+// inheritsStopFirst reports whether a deploy that would start first replaces a version that allows no overlap.
+func (j *job) inheritsStopFirst(d *deploy) bool {
+	if d.class.spec.Update.StopFirst || j.rec.Paused {
+		return false
+	}
+	return slices.ContainsFunc(j.deploys, func(old *deploy) bool {
+		v := old.class.version()
+		mayRun := old.class.tasks > 0 || v == j.stableVersion()
+		return mayRun && v != d.class.version() && steps.ForbidsOverlap(j.classOf(v).spec, d.class.spec)
+	})
 }
 
 // endRollout deletes a rollout: the deploy no longer moves anything. A blue-green set without traffic stops, with a

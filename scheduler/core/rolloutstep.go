@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
@@ -16,16 +17,16 @@ func (ro *rollouts) checkStep(r *rollout, n int) {
 	}
 	step := r.step(n)
 	stable := 0
-	for i := range step.Target() {
-		if ro.isStable(r, r.job.rec.InstanceAt(i)) {
+	for number := range r.instancesOf(step) {
+		if ro.isStable(r, number) {
 			stable++
 		}
 	}
 	isHeld := ro.checkHeld(r) != ""
-	if ro.enforceFailureLimits(r, n) {
+	if ro.enforceFailureLimits(r, n) || ro.enforceLostAgents(r, n) {
 		return
 	}
-	ro.reopenStep(r, stable, step.Target())
+	ro.reopenStep(r, step, stable)
 	ro.recordProgress(r, stable, step.Target())
 	if !isHeld {
 		ro.evaluateStep(r, n, step)
@@ -41,16 +42,43 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 		ro.setPhase(r, phaseMoving)
 		if interrupted && step.Checks != nil && step.Checks.Healthy {
 			ro.failDeploy(r, fmt.Sprintf("%s: an instance stopped being ready during the bake: %s",
-				step.Label(), ro.notReadyReason(r, step.Target())))
+				step.Label(), ro.notReadyReason(r, step)))
 			return
 		}
 		ro.checkProgressDeadline(r, step)
 	case n == 0: // nothing runs, so there is nothing to wait for
 		ro.completeStep(r, n, step.Last())
+	case r.lacksProof(step):
+		ro.failDeploy(r, ro.describeLackOfProof(r, step))
 	case ro.checkBake(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
-		(!step.Last() || ro.checkNewSet(r, n) && ro.switchBalancer(r, n)):
+		(!step.Last() || ro.switchBalancer(r, n)):
 		ro.completeStep(r, n, step.Last())
 	}
+}
+
+// lacksProof reports whether a step has to show that a new version works, and has excused all of its instances.
+func (r *rollout) lacksProof(step steps.Step) bool {
+	for number := range r.instancesOf(step) {
+		if r.job.isReadyOn(number, r.deploy.class.gen) {
+			return false
+		}
+	}
+	return (step.IsCanary || step.Last()) && step.Target() > 0 && !r.deploy.rec.IsInPlace()
+}
+
+func (ro *rollouts) describeLackOfProof(r *rollout, step steps.Step) string {
+	first := slices.Collect(r.instancesOf(step))[0]
+	cause := lastFailure(r, first)
+	if !r.isOutOfRetries(first) || r.rec.Skipped[first] {
+		cause = ro.describeBlocked(r.job, []uint32{first})
+	}
+	switch {
+	case step.IsCanary:
+		return step.Label() + ": no canary is ready: " + cause
+	case r.isBlueGreen():
+		return "no instance of the new set is ready: " + cause
+	}
+	return "no instance of the new version is ready: " + cause
 }
 
 // checkProgressDeadline fails a deploy if no further instance has become ready for too long, or if instances do not
@@ -59,11 +87,14 @@ func (ro *rollouts) checkProgressDeadline(r *rollout, step steps.Step) {
 	if !ro.mesos.subscribed {
 		return // checked again on subscription
 	}
+	if ro.holdDeadline(r) {
+		return
+	}
 	if due := r.policy.FailsAt(r.rec, step, ro.deadlineStart(r)); due > ro.now {
 		ro.touchAt(r.job, due)
 		return
 	}
-	if ro.awaitsDrain(r) {
+	if ro.extendDeadline(r) {
 		return
 	}
 	if blocked := ro.blockedInstances(r, step); len(blocked) > 0 {
@@ -72,29 +103,11 @@ func (ro *rollouts) checkProgressDeadline(r *rollout, step steps.Step) {
 	}
 	if r.rec.FirstStableAt != 0 {
 		ro.failDeploy(r, fmt.Sprintf("%s: its instances did not stay ready for %s, even after another %s: %s",
-			step.Label(), step.Bake, r.policy.Deadline, ro.notReadyReason(r, step.Target())))
+			step.Label(), step.Bake, r.policy.Deadline, ro.notReadyReason(r, step)))
 		return
 	}
 	ro.failDeploy(r, fmt.Sprintf("no instance became ready within %s: %s",
-		r.policy.Deadline, ro.notReadyReason(r, step.Target())))
-}
-
-// awaitsDrain restarts the deadline of a deploy or rollback that may be waiting for an instance that a drain has
-// evicted, and reports whether it did. A new task that runs and is not ready gets no such excuse.
-func (ro *rollouts) awaitsDrain(r *rollout) bool {
-	j, set := r.job, ro.storage.byJob[r.job.rec.Key]
-	isEvicted := func(v *volume) bool { return v.rec.Evicted && ro.placer.IsDraining(v.rec.Host) }
-	isFailing := func(s *slot) bool {
-		t := s.onGen(j.target().class.gen)
-		return t != nil && t.launched() && !t.rec.Ready
-	}
-	if set == nil || !slices.ContainsFunc(set.all, isEvicted) || slices.ContainsFunc(j.slots, isFailing) {
-		return false
-	}
-	rec := ro.editRollout(r)
-	rec.ProgressAt, rec.FirstStableAt = ro.now, 0
-	ro.touch(j)
-	return true
+		r.policy.Deadline, ro.notReadyReason(r, step)))
 }
 
 // checkBake reports whether the deploy step's instances have served for its bake time, and sets a timer if not.
@@ -104,7 +117,7 @@ func (ro *rollouts) checkBake(r *rollout, step steps.Step) bool {
 	}
 	due := ro.afterStall(max(ro.countsFrom(r.rec.StableAt)+step.Bake.Millis(), ro.mesos.since+resendTime))
 	if ro.mesos.subscribed && due <= ro.now {
-		if due = ro.confirmBake(r, step.Target(), due); due <= ro.now {
+		if due = ro.confirmBake(r, step, due); due <= ro.now {
 			return true
 		}
 	}
@@ -246,7 +259,7 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 				instance, lastFailure(r, instance))
 		}
 	}
-	for _, note := range []string{ro.coverageNote(r), ro.capacityNote(r, n), r.unreadyNote(n)} {
+	for _, note := range []string{ro.coverageNote(r), r.lostAgentsNote(), ro.capacityNote(r, n), ro.damageNote(r)} {
 		if note != "" {
 			reason = strings.TrimPrefix(reason+"; "+note, "; ")
 		}
@@ -255,6 +268,7 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 	if r.isBlueGreen() {
 		j.rec.Withheld, j.rec.ServingOnly = 0, d.rec.Number
 	}
+	ro.settleThrough(j, d.class.gen)
 	if !r.isBlueGreen() || *r.policy.Keep == 0 {
 		ro.endDeploy(j, d, deploySucceeded, reason)
 		return
@@ -300,9 +314,9 @@ func (r *rollout) takeoverReason() string {
 }
 
 // notReadyReason describes what the first instance that does not serve is waiting for.
-func (ro *rollouts) notReadyReason(r *rollout, n int) string {
-	for i := range n {
-		if instance := r.job.rec.InstanceAt(i); !ro.isStable(r, instance) {
+func (ro *rollouts) notReadyReason(r *rollout, step steps.Step) string {
+	for instance := range r.instancesOf(step) {
+		if !ro.isStable(r, instance) {
 			return ro.services.describeInstance(r, r.deploy.class.gen, instance, r.job.stopWait, ro.offers.explainTask)
 		}
 	}
@@ -322,12 +336,12 @@ func (ro *rollouts) describeUnready(r *rollout, gen uint32, n int, explain func(
 
 // reopenStep restarts a deploy step that was stable until instances came or went, or were stopped or lost. That is no
 // failure of the deploy.
-func (ro *rollouts) reopenStep(r *rollout, stable, target int) {
-	if stable >= target || r.rec.StableAt == 0 {
+func (ro *rollouts) reopenStep(r *rollout, step steps.Step, stable int) {
+	if stable >= step.Target() || r.rec.StableAt == 0 {
 		return
 	}
-	for i := range target {
-		if instance := r.job.rec.InstanceAt(i); !ro.isStable(r, instance) && r.hasFaltered(instance) {
+	for instance := range r.instancesOf(step) {
+		if !ro.isStable(r, instance) && r.hasFaltered(instance) {
 			return
 		}
 	}
@@ -338,17 +352,18 @@ func (ro *rollouts) reopenStep(r *rollout, stable, target int) {
 }
 
 // hasFaltered reports whether the deploy's task of an instance has stopped being ready by its own fault.
-func (r *rollout) hasFaltered(instance uint32) bool {
-	t := r.job.slot(instance).latest(func(t *task) bool {
-		return t.class.gen == r.deploy.class.gen && t.rec.ReadyAt != 0
-	})
-	if t == nil || t.stopping() || t.rec.Infrastructure || t.rec.Proven {
+func (r *rollout) hasFaltered(number uint32) bool {
+	s := r.job.slot(number)
+	t := s.find(func(t *task) bool { return t.class.gen == r.deploy.class.gen && t.rec.ReadyAt != 0 })
+	switch {
+	case t == nil:
+		return s.state().Served == r.deploy.class.version() && s.state().Exit == instance.Crashed
+	case t.rec.Infrastructure, t.rec.Proven:
 		return false
-	}
-	if t.rec.State == taskKilling { // by its executor, or else by an operator of Mesos
+	case t.rec.State == taskKilling: // by its executor, or else by an operator of Mesos
 		return !t.passesChecks()
 	}
-	return t.rec.State == taskRunning || t.rec.State == taskFailed || t.rec.State == taskFinished
+	return t.rec.State == taskRunning
 }
 
 // recordProgress records a new maximum of stable instances in this deploy step, and when all of them became stable.
@@ -364,6 +379,7 @@ func (ro *rollouts) recordProgress(r *rollout, stable, target int) {
 	case all && r.rec.StableAt == 0:
 		rec := ro.editRollout(r)
 		rec.StableAt = ro.now
+		rec.AwaitsAgent = false
 		if rec.FirstStableAt == 0 {
 			rec.FirstStableAt = ro.now
 		}
@@ -375,7 +391,7 @@ func (ro *rollouts) recordProgress(r *rollout, stable, target int) {
 // isStable reports whether the deploy step no longer waits for an instance: it is ready, or excused.
 func (ro *rollouts) isStable(r *rollout, instance uint32) bool {
 	return r.job.isReadyOn(instance, r.deploy.class.gen) || r.isOutOfRetries(instance) ||
-		ro.isBeyondCapacity(r, instance) || r.keepsUnready(instance)
+		ro.isBeyondCapacity(r, instance) || ro.excusesDamage(r, instance)
 }
 
 // isBeyondCapacity reports whether only autoscaling wants an instance, and the cluster has had no room for it.

@@ -19,16 +19,6 @@ func (j *job) countReady(gen uint32, n int) (ready int) {
 	return ready
 }
 
-// checkNewSet fails a blue-green deploy that has tolerated the failure of every instance, and reports whether it may
-// continue.
-func (ro *rollouts) checkNewSet(r *rollout, n int) bool {
-	if !r.isBlueGreen() || r.job.countReady(r.deploy.class.gen, n) > 0 || !r.job.runsOtherGens() {
-		return true
-	}
-	ro.failDeploy(r, "no instance of the new set is ready: "+lastFailure(r, 0))
-	return false
-}
-
 // awaitsSwitchBack reports whether a blue-green deploy is rolling back while its new set still has the endpoints.
 func (r *rollout) awaitsSwitchBack() bool {
 	return r.rec.Phase == phaseRollingBack && r.job.rec.ServingOnly == r.deploy.rec.Number

@@ -50,7 +50,7 @@ func (rs *rosters) update(j *job) {
 	})
 	joining = rs.applyLimits(j, joining, count)
 	rs.forgetFailures(j, members)
-	rs.save(j, j.enrol(joining, members, bound))
+	rs.save(j, rs.enrol(j, joining, members, bound))
 }
 
 // register gives a per-agent service its roster.
@@ -71,7 +71,7 @@ func (rs *rosters) dissolve(j *job) {
 	rs.jobs = slices.DeleteFunc(rs.jobs, func(other *job) bool { return other == j })
 	rec := rs.editJob(j)
 	for _, instance := range rec.Vacant {
-		j.slot(instance).last = nil // a new instance, which must not restart on the spec of an agent that left
+		rs.resetInstance(j, instance) // a new instance, which must not restart on the spec of an agent that left
 	}
 	rec.Vacant, rec.Uncovered = nil, ""
 	for _, s := range j.slots {
@@ -174,7 +174,7 @@ func (rs *rosters) instanceLimit(j *job) (limit int, name string) {
 }
 
 // enrol gives each joining agent a slot: the one that it had, or else the lowest free one. It returns the new members.
-func (j *job) enrol(joining []string, members []bool, bound map[string]int) []bool {
+func (rs *rosters) enrol(j *job, joining []string, members []bool, bound map[string]int) []bool {
 	var newcomers []string
 	for _, agent := range joining {
 		i, isBound := bound[agent]
@@ -196,6 +196,7 @@ func (j *job) enrol(joining []string, members []bool, bound map[string]int) []bo
 			members = append(members, false)
 		}
 		j.slot(uint32(next)).agent, members[next] = agent, true
+		rs.resetInstance(j, uint32(next))
 	}
 	return members
 }

@@ -11,77 +11,29 @@ import (
 // A spec that changes at most the number of instances starts no deploy, and clients rely on that. Its outcome is the
 // job's record.Scaling instead, which only observes the instances: it starts, stops and rolls back nothing.
 
-// instanceTally counts the instances of a service by their state on its current spec.
-type instanceTally struct {
-	ready    int
-	failing  int // crash-looping
-	blocked  int // per-agent, on a full or unreachable agent
-	optional int // pending, above autoscale.min
-	starting int // all others
-
-	tolerated int   // update.failures
-	example   *task // of the first instance that is neither ready nor optional; may be nil
-}
-
-func (j *job) tallyInstances() instanceTally {
-	cl, n := j.target().class, int(j.rec.Instances)
-	tally := instanceTally{tolerated: cl.spec.Update.Failures.AtMost(n)}
-	for i := range n {
-		instance := j.rec.InstanceAt(i)
-		if gen, isSteady := j.steadyOn(instance); isSteady && gen == cl.gen {
-			tally.ready++
-		} else {
-			tally.add(j.slot(instance), cl)
-		}
-	}
-	return tally
-}
-
-func (c *instanceTally) add(s *slot, cl *class) {
-	t, autoscale := s.onGen(cl.gen), cl.spec.Autoscale
-	switch {
-	case s.ready(cl.gen) != nil:
-		c.ready++
-		return
-	case t == nil:
-		c.starting++
-	case t.isCrashLooping() && !t.rec.IsUnready():
-		c.failing++
-	case autoscale != nil && !t.launched() && int(t.rec.Instance) >= autoscale.MinInstances():
-		c.optional++
-		return
-	case cl.spec.PerAgent && (!t.launched() || t.rec.State == taskUnreachable):
-		c.blocked++
-	default:
-		c.starting++
-	}
-	if c.example == nil {
-		c.example = t
-	}
-}
-
-// isComplete reports whether there is no instance left to wait for.
-func (c instanceTally) isComplete() bool {
-	return c.starting == 0 && c.failing+c.blocked <= c.tolerated
-}
-
 // beginScaling makes a service report the outcome of a spec that needed no deploy. Repeating a spec restarts no
 // deadline, and clears no failure.
-func (js *jobs) beginScaling(j *job, hasChanged bool) {
+func (js *jobs) beginScaling(j *job, hasChanged, resumes bool) {
 	if j.kind() != api.KindService {
 		return
 	}
-	next := &record.Scaling{State: deployInProgress, ProgressAt: js.now}
+	next := &record.Scaling{State: deployInProgress, ProgressAt: js.now, Resumed: resumes}
 	if d := j.requested().rec; !d.State.Terminal() {
 		next.Deploy = d.Number
 	}
 	last := j.rec.Scaling
 	isRepeated := !hasChanged && next.Deploy == last.GetDeploy() && last.GetState() != deploySuperseded
-	if isRepeated && (j.isScaling() || j.rec.Paused || j.tallyInstances().isComplete()) {
+	if isRepeated && (j.isScaling() || j.rec.Paused || js.hasCurrentScaling(j)) {
 		return
 	}
 	js.editJob(j).Scaling = next
 	js.touch(j)
+}
+
+// hasCurrentScaling reports whether a new scaling would succeed at once, and say nothing new.
+func (js *jobs) hasCurrentScaling(j *job) bool {
+	tally := js.tallyInstances(j, false)
+	return tally.isComplete() && js.describeDamaged(j, tally.damaged) == j.rec.Scaling.GetReason()
 }
 
 // isScaling reports whether the job has a scaling that has yet to succeed. A failed one still can.
@@ -103,12 +55,14 @@ func (js *jobs) evaluateScaling(j *job) {
 	if !j.isScaling() || !js.checkScalingDeploy(j) {
 		return
 	}
-	tally := j.tallyInstances()
+	tally := js.tallyInstances(j, j.rec.Scaling.Resumed)
 	switch target := j.target().rec; {
 	case j.rec.Removing:
 		js.endScaling(j, deployFailed, "the job is removed")
-	case j.rec.Paused, tally.isComplete():
+	case j.rec.Paused:
 		js.endScaling(j, deploySucceeded, "")
+	case tally.isComplete():
+		js.endScaling(j, deploySucceeded, js.describeDamaged(j, tally.damaged))
 	case j.rec.Scaling.State == deployFailed, j.inProgress() != nil:
 		return // it keeps its reason, and a later deploy has its own deadline
 	case target.State == deployFailed:

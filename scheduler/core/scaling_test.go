@@ -136,5 +136,6 @@ func TestInPlace_NamesUnreadyInstances(t *testing.T) {
 	c.must(c.put("service", frontend, 1, readyCheck, `"owners":["bob"]`, `"instances":2`))
 	d := c.core.jobByKey[frontend].latest().rec
 	require.Equal(t, deploySucceeded, d.State)
-	require.Equal(t, "1 of 2 instances fail their readiness check, such as instance 1", d.Reason)
+	require.Contains(t, d.Reason, "1 of 2 instances are not ready, regardless of this deploy: "+
+		"instance 1 is running on a1: its readiness check fails")
 }

@@ -16,6 +16,9 @@ func (ds *deploys) rollSecrets(j *job) {
 		ds.activeStop(api.WorkDeploys) != nil || j.beforeRollout() != nil || j.target().rec.AwaitsBefore() {
 		return
 	}
+	if j.hasNewerVolumes() { // only a user may return them to the job's version
+		return
+	}
 	spec := j.target().class.spec
 	uses, _ := SecretFinder(ds.secrets.find).Resolve(spec, nil)
 	for _, name := range slices.Sorted(maps.Keys(uses)) {

@@ -23,6 +23,8 @@ func (sv *services) describeStop(stop reconcile.Stop) string {
 		return "not moved: the machine is active again"
 	case reconcile.Postponed:
 		return "postponed: the old task of its instance restarts first"
+	case reconcile.Premature:
+		return "postponed: the old task of its instance stops first"
 	case reconcile.Yields:
 		return fmt.Sprintf("it gets no traffic, and task %s needs its capacity", stop.Other)
 	case reconcile.MoveCancelled:
@@ -108,7 +110,7 @@ func (sv *services) unavailableNote(j *job) string {
 			continue
 		}
 		s := j.slot(instance)
-		if t := s.newest(); t != nil && s.serving() == nil && (!t.launched() || t.isCrashLooping() ||
+		if t := s.newest(); t != nil && s.serving() == nil && (!t.launched() || sv.isCrashLooping(t) ||
 			t.rec.State == taskUnreachable || t.rec.CheckFailure() != "") {
 			return validText("; " + sv.describeInstance(r, t.class.gen, instance, "", unexplained))
 		}

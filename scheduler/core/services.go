@@ -24,6 +24,10 @@ func (sv *services) converge(j *job, p *phase) {
 			}
 		case reconcile.Wait:
 			sv.applyWait(a)
+		case reconcile.Swap:
+			r := j.rollout
+			sv.editRollout(r).Early = r.members(r.step(p.instances)).EarlyAfterSwap(j.rec, a.Broken, a.Member)
+			sv.touch(j)
 		}
 	}
 }
@@ -138,9 +142,20 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 	if last := s.previousAttempt(cl.gen); last != nil && last.rec.Pin == s.agent {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)
 		rec.Avoid, rec.Home = record.Optional(last.agentToAvoid()), record.Optional(last.homeAgent())
+		rec.FollowsLoss = last.rec.Infrastructure
+		rec.RepeatsTurn = cl.job.rollout != nil && last.rec.RunningAt > cl.job.rollout.rec.ProgressAt
 		sv.checkCrashLoop(cl.job, rec, last)
 		sv.keepPlaceOfCrashed(last)
 	}
 	sv.inheritFailures(rec, cl, s)
+	if rec.Sole && cl.job.isMovingTo(cl) {
+		sv.applyToInstance(cl.job, instance, cl.job.movedTo(cl.version()))
+	}
 	sv.tasks.newTask(cl, nil, rec)
+}
+
+// isMovingTo reports whether the job's instances leave another version for a class, one by one.
+func (j *job) isMovingTo(cl *class) bool {
+	isFirstDeploy := j.latest().rec.From == 0
+	return cl == j.target().class && !isFirstDeploy && !j.hasStandby()
 }

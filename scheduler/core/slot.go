@@ -60,6 +60,17 @@ func (s *slot) serving() *task {
 	return s.find(func(t *task) bool { return t.rec.Ready && !t.isStandby() })
 }
 
+// incumbent returns the task that serves an instance, or else one that has and may again; nil if there is none.
+func (s *slot) incumbent() *task {
+	if t := s.serving(); t != nil {
+		return t
+	}
+	return s.find(func(t *task) bool {
+		mayReturn := t.rec.IsUnready() || t.rec.Proven || t.rec.State == taskUnreachable
+		return mayReturn && t.hasServed()
+	})
+}
+
 func (s *slot) find(match func(*task) bool) *task {
 	for i := len(s.live) - 1; i >= 0; i-- {
 		if t := s.live[i]; !t.stopping() && match(t) {
@@ -91,6 +102,18 @@ func (s *slot) previousAttempt(gen uint32) *task {
 	}
 	if last.rec.Attempt < live.rec.Attempt || last.stopping() {
 		return nil
+	}
+	return last
+}
+
+// predecessor returns the live or ended task with the highest attempt, or nil if none of the slot's agent is kept.
+func (s *slot) predecessor() (last *task) {
+	for _, t := range slices.Concat(s.ended, s.live) {
+		isOwn := s.agent == "" || cmp.Or(t.rec.Pin, t.rec.Agent) == s.agent
+		isLater := last == nil || t.rec.Attempt > last.rec.Attempt
+		if t.class != nil && isOwn && isLater {
+			last = t
+		}
 	}
 	return last
 }
@@ -132,12 +155,12 @@ func (s *slot) livePin() string {
 	return ""
 }
 
-// lastPin returns the agent that the last task of an empty slot was pinned to, or "".
+// lastPin returns the agent that an empty slot had, or "".
 func (s *slot) lastPin() string {
-	if s.last == nil || len(s.live) > 0 {
+	if len(s.live) > 0 {
 		return ""
 	}
-	return s.last.rec.Pin
+	return s.record().GetAgent()
 }
 
 // launchedOn returns the agent of the serving task, or else of any launched one; "" if there is none.

@@ -15,7 +15,7 @@ const (
 	slotStarting                  // its only task should stay, and has yet to serve
 	slotSteady                    // its only task should stay, and serves
 	slotStopping                  // its only task is being stopped
-	slotChanging                  // several tasks, or one that is marked for replacement, unready or unreachable
+	slotChanging                  // several tasks, or one that is marked, unready, unreachable or overlapped
 )
 
 func (s *slot) summarize() slotSummary {
@@ -23,13 +23,13 @@ func (s *slot) summarize() slotSummary {
 		return slotSummary{phase: slotEmpty}
 	}
 	switch t := s.live[0]; {
-	case len(s.live) > 1, t.rec.Replace:
+	case len(s.live) > 1, t.rec.Replace, t.rec.Overlapped, t.rec.State == taskUnreachable:
 		return slotSummary{phase: slotChanging}
 	case t.stopping():
 		return slotSummary{slotStopping, t.class.gen}
 	case t.rec.Ready:
 		return slotSummary{slotSteady, t.class.gen}
-	case t.rec.ReadyAt != 0, t.rec.State == taskUnreachable:
+	case t.rec.ReadyAt != 0:
 		return slotSummary{phase: slotChanging}
 	default:
 		return slotSummary{slotStarting, t.class.gen}

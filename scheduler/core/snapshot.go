@@ -1,16 +1,15 @@
 package core
 
-import "github.com/perigee-sched/perigee/scheduler/core/reconcile"
+import (
+	"slices"
 
-const (
-	// brokenAfter is how long a task may be pending or starting before a deploy counts it as broken, as a fraction of
-	// the deadline.
-	brokenAfter = 4
-	// briefUnreadiness is how long a task that has served may be unready before it counts as broken, in ms.
-	briefUnreadiness = 60_000
-	// maxPacedInstances limits the empty or surplus instances in a snapshot. It is more than a step's pace allows.
-	maxPacedInstances = 2 * maxInstanceChanges
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
+
+// maxPacedInstances limits the empty or surplus instances in a snapshot. It is more than a step's pace allows.
+const maxPacedInstances = 2 * maxInstanceChanges
 
 // snapshot builds the reconciler's input for a service. Its buffers are reused.
 type snapshot struct {
@@ -22,7 +21,7 @@ type snapshot struct {
 // takeSnapshot returns the goals and tasks of the instances that may need something. It is valid until the next call.
 func (sv *services) takeSnapshot(j *job, p *phase) reconcile.Service {
 	snap := &sv.snapshot
-	snap.Service = reconcile.Service{Instances: snap.Instances[:0], PerAgent: j.roster != nil}
+	snap.Service = reconcile.Service{Instances: snap.Instances[:0], PerAgent: j.roster != nil, IsCanary: p.isCanary}
 	snap.tasks = snap.tasks[:0]
 	snap.paced = maxPacedInstances
 	pauseEnd := sv.pauseEnd(j.pace.pause)
@@ -65,13 +64,13 @@ func (sv *services) addSurplus(j *job, instance uint32) {
 
 func (sv *services) addWanted(j *job, p *phase) {
 	snap := &sv.snapshot
-	isSettled := j.settledTest(p)
+	isSettled := sv.settledTest(j, p)
 	hasSurplus := len(snap.Instances) > 0
 	if hasSurplus && p.instances > 0 && j.keepsLastEndpoint() {
 		snap.KeepsLastEndpoint = true
 		isSettled.startingStays = false // a pending task may need its capacity
 	}
-	unplaced := 0
+	givenUp := 0
 	for i := range p.instances {
 		position := i
 		if p.isRollback {
@@ -89,17 +88,17 @@ func (sv *services) addWanted(j *job, p *phase) {
 		default:
 			s := j.slot(instance)
 			in := reconcile.Instance{Number: instance, Goal: sv.goalOf(j, p, position)}
-			if p.next != nil && sv.isUnplaced(j.rollout, s) {
-				in.IsUnplaced = true
-				unplaced++
+			if p.next != nil && sv.isGivenUp(j.rollout, p, instance) {
+				in.IsGivenUp = true
+				givenUp++
 			}
 			in.IsExempt = s.agent != "" && p.next != nil && sv.isExempt(j.rollout, p, position)
 			sv.addInstance(in, s, nil)
 		}
 	}
 	if len(snap.Instances) > 0 {
-		snap.Limits = j.limits(p, unplaced)
-		snap.StopFirst = p.next != nil && (j.rollout.policy.StopFirst || p.next.isStateful())
+		snap.Limits = j.limits(p, givenUp)
+		snap.StopFirst = j.stopFirstVersions()
 		snap.Omitted.Disconnected = sv.absentInstances(j)
 	}
 }
@@ -124,11 +123,13 @@ type settledTest struct {
 	*phase
 	hasStandby    bool
 	startingStays bool
+	stoppingStays bool // no agent is absent, so an instance waits for the end of its only task
 }
 
-func (j *job) settledTest(p *phase) settledTest {
+func (sv *services) settledTest(j *job, p *phase) settledTest {
 	hasLeftovers := j.target().rec.State == deploySuperseded || j.hasFailedRollback()
-	return settledTest{phase: p, hasStandby: j.hasStandby(), startingStays: j.startsAllAtOnce(p) && !hasLeftovers}
+	return settledTest{phase: p, hasStandby: j.hasStandby(), startingStays: j.startsAllAtOnce(p) && !hasLeftovers,
+		stoppingStays: !sv.placer.HasAbsentAgents()}
 }
 
 func (t settledTest) holds(s slotSummary, position int) bool {
@@ -137,18 +138,30 @@ func (t settledTest) holds(s slotSummary, position int) bool {
 		return false
 	case s.phase == slotSteady:
 		return t.next == nil || s.gen == t.next.gen || t.turnOf(position) != reconcile.Now
+	case s.phase == slotStopping:
+		return t.startingStays && t.stoppingStays
 	}
-	return t.startingStays && (s.phase == slotStarting || s.phase == slotStopping)
+	return t.startingStays && s.phase == slotStarting
 }
 
-// limits returns the limits of a phase. Unplaced instances count only against an explicit availability.
-func (j *job) limits(p *phase, unplaced int) reconcile.Limits {
-	n := p.instances
-	limits := reconcile.Limits{Unavailable: n - j.target().class.spec.Keeps(n)}
+// limits returns the limits of a phase. Instances that are given up count only against an explicit availability.
+func (j *job) limits(p *phase, givenUp int) reconcile.Limits {
+	limits := reconcile.Limits{Unavailable: j.unavailableLimit(p.instances)}
 	if p.next != nil {
-		limits.Surge, limits.UpdateUnavailable = j.rollout.policy.MoveLimits(n, p.batch, unplaced)
+		limits.Surge, limits.UpdateUnavailable = j.rollout.policy.MoveLimits(p.instances, p.batch, givenUp)
 	}
 	return limits
+}
+
+// stopFirstVersions returns the versions that allow no overlap.
+func (j *job) stopFirstVersions() (versions []reconcile.Version) {
+	for _, d := range j.deploys {
+		v := d.class.version()
+		if steps.ForbidsOverlap(d.class.spec, j.target().class.spec) && j.classOf(v) == d.class {
+			versions = append(versions, v)
+		}
+	}
+	return versions
 }
 
 // addInstance adds an instance with the live tasks of its slot that pass a filter, which may be nil.
@@ -173,24 +186,11 @@ func (sv *services) observe(t *task) reconcile.Task {
 		IsStopping:     t.stopping(),
 		IsBroken:       sv.isBroken(t),
 		IsWithheld:     t.isStandby(),
-		IsDisconnected: sv.placer.HasAbsentAgents() && sv.placer.IsAbsent(t.rec.Agent),
-		StopsFirst:     t.class.spec.Update.StopFirst,
+		IsDisconnected: sv.isDisconnected(t),
+		IsOverlapped:   t.rec.Overlapped,
+		HasVolumes:     t.class.isStateful(),
 		IsExclusive:    t.class.replaceAfter < 0,
 	}
-}
-
-func (t *task) observedState() reconcile.State {
-	switch {
-	case t.rec.Ready:
-		return reconcile.Ready
-	case t.rec.State == taskPending:
-		return reconcile.Pending
-	case t.rec.State == taskUnreachable:
-		return reconcile.Unreachable
-	case t.rec.IsUnready(), t.rec.Proven && t.rec.ReadyAt != 0:
-		return reconcile.Unready
-	}
-	return reconcile.Starting
 }
 
 func (t *task) mark() reconcile.Mark {
@@ -205,35 +205,41 @@ func (t *task) mark() reconcile.Mark {
 	return reconcile.Restart
 }
 
-// isBroken reports whether a task that is not ready has had its time to recover. If not, it sets a timer.
+// isBroken reports whether a task that is to be replaced has had its time to recover. If not, it sets a timer.
 func (sv *services) isBroken(t *task) bool {
 	j := t.job
 	isAwaited := t.rec.Replace || (j.rollout != nil && t.class.gen != j.target().class.gen)
-	if !isAwaited || t.rec.Ready || t.stopping() || t.rec.State == taskUnreachable {
+	if !isAwaited {
 		return false
 	}
-	patience := j.target().class.spec.Update.Deadline.Millis() / brokenAfter
-	due := t.rec.CreatedAt + patience
-	switch s := j.slot(t.rec.Instance); {
-	case t.observedState() == reconcile.Unready:
-		due = max(s.unreadyAt, sv.mesos.since) + min(briefUnreadiness, patience)
-	case t.isCrashLooping(), t.foundNoRoom && !t.launched(), s.isLeftover(t):
+	health, until := sv.healthOf(t)
+	if health == instance.Starting && j.slot(t.rec.Instance).isLeftover(t) {
 		return true
 	}
-	if due > sv.now {
-		sv.touchAt(j, due)
+	if until != 0 {
+		sv.touchAt(j, until)
 	}
-	return due <= sv.now
+	return health.IsBroken()
 }
 
 // isLeftover reports whether an earlier deploy or rollback has taken an instance down for t's version, which has not
 // served it since.
 func (s *slot) isLeftover(t *task) bool {
-	served := s.latest(func(old *task) bool { return old.rec.ReadyAt != 0 && old.rec.Attempt <= t.rec.Attempt })
-	if served == nil {
+	if t.rec.ReadyAt != 0 {
+		return false
+	}
+	served := s.state().Served
+	if served == reconcile.None {
 		return t.class.deploy.rec.State != deploySucceeded
 	}
-	return served.class.gen != t.class.gen
+	return served != t.class.version()
+}
+
+// isGivenUp reports whether an instance is down, and an update goes on without it.
+func (sv *services) isGivenUp(r *rollout, p *phase, number uint32) bool {
+	s := r.job.slot(number)
+	isTolerated := p.toleratesFailures && r.isOutOfRetries(number) && s.agent == "" && s.serving() == nil
+	return isTolerated || sv.isUnplaced(r, s)
 }
 
 // isUnplaced reports whether an instance has had no capacity since a deploy began.
@@ -242,12 +248,9 @@ func (sv *services) isUnplaced(r *rollout, s *slot) bool {
 	if t == nil || t.launched() || s.agent != "" || sv.placer.PinOf(t) != "" {
 		return false
 	}
-	hasRunInDeploy := func(t *task) bool {
-		return t.rec.LaunchedAt != 0 && (t.live() || t.rec.EndedAt >= r.deploy.rec.CreatedAt)
-	}
-	served := s.latest((*task).hasBeenReady)
-	hasMadeWay := served != nil && served.rec.Successor != 0 && !served.class.isBlueGreen()
-	if hasMadeWay || s.latest(hasRunInDeploy) != nil {
+	state := s.state()
+	hasRunInDeploy := state.RanIn >= r.deploy.rec.Number || slices.ContainsFunc(s.live, (*task).launched)
+	if hasRunInDeploy || state.Exit == instance.MadeWay {
 		return false
 	}
 	if !t.foundNoRoom && t.Queued() && sv.mesos.subscribed && !sv.inRestoreGrace() && sv.hasScanBudget(t.job) {

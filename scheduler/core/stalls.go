@@ -61,11 +61,8 @@ type throttling struct {
 
 // isRelaunch reports whether a task follows one that has failed, or has had its turn since its deploy's last progress.
 func (t *task) isRelaunch() bool {
-	if r := t.job.rollout; r != nil && t.run == nil {
-		last := t.job.slot(t.rec.Instance).lastOn(t.class.gen)
-		if last != nil && last.rec.RunningAt > r.rec.ProgressAt {
-			return true
-		}
+	if r := t.job.rollout; r != nil && t.rec.RepeatsTurn && t.rec.CreatedAt > r.rec.ProgressAt {
+		return true
 	}
 	return t.rec.QuickFailures > 0
 }

@@ -21,7 +21,7 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 	}
 	s, next := j.slot(instance), j.classOf(version)
 	replacement := s.onGen(next.gen)
-	stop := placement.Stop{Task: old.rec, Class: old.Class(), Spare: 1, Next: next.placing, Pin: s.agent,
+	stop := placement.Stop{Task: old.rec, Class: old.Class(), Next: next.placing, Pin: s.agent,
 		Priority: sv.priority(j, int32(next.spec.Priority)), IsQueued: replacement != nil && replacement != old}
 	if next.isStateful() {
 		stop.Demand = sv.placer.Reserver.Compare(next.placing, instance)
@@ -82,7 +82,7 @@ func (sv *services) NeedsCapacity(pendingID, oldID string) bool {
 	if t.class.isStateful() && sv.placer.Reserver.AgentOf(t) != "" {
 		return true
 	}
-	if t.isFailing() { // it must not displace one that serves
+	if sv.isFailing(t) { // it must not displace one that serves
 		return false
 	}
 	if t.rec.Pin != "" {
@@ -93,16 +93,15 @@ func (sv *services) NeedsCapacity(pendingID, oldID string) bool {
 
 // isFailing reports whether a pending task follows a crash, and is likely to crash too. One crash does not show that
 // if its spec is known to work.
-func (t *task) isFailing() bool {
+func (sv *services) isFailing(t *task) bool {
 	j := t.job
-	last := j.slot(t.rec.Instance).lastOn(t.class.gen)
-	if t.rec.QuickFailures == 0 || last == nil || last.rec.Infrastructure {
+	if t.rec.QuickFailures == 0 || t.rec.FollowsLoss {
 		return false
 	}
 	stable := j.deploy(j.rec.Stable)
 	isStable := stable != nil && stable.rec.Digest == t.class.deploy.rec.Digest
 	servesElsewhere := j.rollout != nil && j.rollout.rec.MaxStable > 0
-	return t.isCrashLooping() || !(isStable || servesElsewhere)
+	return sv.isCrashLooping(t) || !(isStable || servesElsewhere)
 }
 
 // fitsNowhere reports whether a pending task has waited long enough to show that no agent has room for it.

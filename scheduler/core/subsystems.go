@@ -64,7 +64,7 @@ type retention struct {
 	*state
 	tasks        finishedList[*task]
 	runs         finishedList[*run]
-	heldTasks    []*task // expired, but a deploy in progress may roll back to their spec
+	heldTasks    []*task // expired, but a deploy in progress may quote them
 	heldRuns     []*run  // expired, but were retained until their workflow run ended
 	rolloutEnded bool    // heldTasks must be checked again
 	dropped      int     // tasks and runs dropped but still in the lists above

@@ -43,7 +43,7 @@ func (t *task) agentToAvoid() string {
 // isPinned reports whether the next task of its instance can run on no other agent.
 func (t *task) isPinned() bool { return t.job.isPerAgent() || t.class.isStateful() }
 
-// isCrashLooping reports whether several attempts before this one ended soon after their start.
-func (t *task) isCrashLooping() bool { return t.rec.QuickFailures > 1 }
+// wasRestarted reports whether the reconciler has stopped a task for another of its version.
+func (t *task) wasRestarted() bool { return t.rec.Successor == t.class.gen }
 
 func (t *task) isStandby() bool { return t.job.rec.IsStandby(t.rec) }

@@ -66,6 +66,9 @@ func (ts *tasks) stop(t *task, reason string) {
 	rec := ts.editTask(t)
 	rec.StopAt, rec.StopReason = ts.now, reason
 	rec.Replace, rec.ReplaceWait = false, nil
+	if t.run == nil {
+		ts.recordInstanceStop(t)
+	}
 	if !t.launched() {
 		ts.end(t, taskKilled, reason, "")
 		return
@@ -118,6 +121,7 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	t.class.tasks--
 	if t.run == nil {
 		t.job.slot(rec.Instance).remove(t)
+		ts.recordInstanceEnd(t)
 	}
 	if t.draining {
 		ts.armHoldTimer(ts.now)
@@ -135,25 +139,26 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 // ended soon after their start.
 func (ts *tasks) backoff(t *task) (notBefore int64, quick uint32) {
 	rec := t.rec
+	restart, failures := t.class.restart, rec.QuickFailures
+	hasRunLong := rec.RunningAt > 0 && restart.Reset > 0 && rec.EndedAt-rec.RunningAt >= restart.Reset.Millis()
+	if hasRunLong {
+		failures = 0
+	}
 	isFailedAttempt := t.run != nil && rec.State == taskFailed
 	switch {
 	case t.stopping() && !isFailedAttempt:
 		return 0, 0 // a user's restart, or a deploy
 	case rec.State == taskLost && !rec.Infrastructure && rec.RunningAt > 0 && t.run == nil && t.replaceAt == 0 &&
 		ts.activeStop(api.WorkReplacements) != nil:
-		return ts.reserveReplacement(), rec.QuickFailures
+		return ts.reserveReplacement(), failures
 	case rec.State == taskLost && !rec.Infrastructure, rec.State == taskKilled && Causes[rec.Reason].By == ByOperator:
-		return 0, rec.QuickFailures // not the task's fault
+		return 0, failures // not the task's fault
 	}
 	if t.run != nil && t.run.rec.Memory > rec.Memory && isOutOfMemory(rec) {
 		return 0, 0 // the next attempt has more memory
 	}
-	restart, failures := t.class.restart, rec.QuickFailures
-	if rec.RunningAt > 0 && restart.Reset > 0 && rec.EndedAt-rec.RunningAt >= restart.Reset.Millis() {
-		if !t.delaysRetries() {
-			return 0, 0
-		}
-		failures = 0
+	if hasRunLong && !t.delaysRetries() {
+		return 0, 0
 	}
 	wait := restart.Min.Millis()
 	for range failures {
@@ -199,6 +204,9 @@ func (ts *tasks) maybeMarkReady(t *task) {
 	rec.Ready, rec.Proven = true, false
 	if rec.ReadyAt == 0 {
 		rec.ReadyAt, ts.ready.Started = ts.now, append(ts.ready.Started, rec)
+	}
+	if t.hasServed() {
+		ts.resetInstance(t.job, rec.Instance)
 	}
 	ts.emitTask(t, "task.ready", "", "")
 	ts.touch(t.job)

@@ -5,15 +5,13 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
-	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/disruption"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 )
 
 // An instance with volumes cannot move, so a drain evicts it: it stays down until the machine is active again. Until
 // then it restarts as usual. All instances of a machine are evicted together, after the tasks that can move. That keeps
 // the outage short, and two machines never wait for each other.
-
-// stuckAfter is how long an instance may be pending before a drain counts it as broken, in ms.
-const stuckAfter = 60_000
 
 // localInstance is an instance of a service with volumes on a machine.
 type localInstance struct {
@@ -48,25 +46,24 @@ func (h *holds) instancesOn(host string) (all []localInstance) {
 
 func (s *state) isRunningOn(v *volume) bool { return s.userOf(v) != nil && !s.userOf(v).stopping() }
 
-// isBroken reports whether an instance does not serve on its machine, and is unlikely to by itself.
-func (h *holds) isBroken(i localInstance) bool {
-	t := i.slot().serving()
-	if t != nil {
+// losesNothing reports whether an eviction takes nothing from an instance. One that is slow to become ready still has
+// something to lose, such as a recovery in progress.
+func (h *holds) losesNothing(i localInstance) bool {
+	if t := i.slot().serving(); t != nil {
 		return !t.class.isStateful()
 	}
-	t = i.slot().newest()
-	return t != nil && (t.isCrashLooping() || !t.launched() &&
-		(i.volume.rec.UnreachableAt != 0 || h.now >= h.since(t.rec.CreatedAt, t.rec.NotBefore)+stuckAfter))
+	health := h.instanceHealth(i.slot())
+	return health == instance.CrashLooping || health == instance.Unplaced
 }
 
-// spareForDrains returns how many instances of a service may be down while machines are. Unlike a restart, that may take
+// drainLimit returns how many instances of a service may be down while machines are. Unlike a restart, that may take
 // hours, so the last instance stays unless the spec says otherwise.
-func (j *job) spareForDrains() int {
+func (j *job) drainLimit() int {
 	n, spec := int(j.rec.Instances), j.target().class.spec
 	if spec.Availability == nil {
-		return n - max(spec.Keeps(n), 1)
+		return min(j.unavailableLimit(n), n-1)
 	}
-	return n - spec.Keeps(n)
+	return j.unavailableLimit(n)
 }
 
 // outages caches the instances of jobs that are down, or about to be.
@@ -77,7 +74,7 @@ func (h *holds) outagesOf(o outages, j *job, isLeaving func(host string) bool) m
 	if o[j] == nil {
 		o[j] = map[uint32]bool{}
 		for instance := range j.rec.Instances {
-			if t := j.slot(instance).serving(); t == nil || isLeaving(t.rec.Host) || h.placer.IsAbsent(t.rec.Agent) {
+			if !h.isAvailable(j, instance) || isLeaving(j.slot(instance).serving().rec.Host) {
 				o[j][instance] = true
 			}
 		}
@@ -97,8 +94,10 @@ func (h *holds) maySpare(i localInstance, local []localInstance, down map[uint32
 			downElsewhere--
 		}
 	}
-	stop := placement.Stop{Spare: i.job.spareForDrains() - downElsewhere - others}
-	return h.isBroken(i) || h.placer.StopObstacle(stop) == "", downElsewhere
+	budget := disruption.Budget{Limit: i.job.drainLimit()}
+	budget.Instances[disruption.Down] = downElsewhere + others
+	stop := disruption.Stop{Purpose: disruption.Eviction, Instance: disruption.Available, IsBroken: h.losesNothing(i)}
+	return budget.Allows(stop), downElsewhere
 }
 
 // evictInstances evicts the instances on a draining machine if their jobs can spare them, or if it is late. It reports
@@ -107,7 +106,7 @@ func (h *holds) evictInstances(m *hostHold, late bool) bool {
 	local, awaits, down := h.instancesOn(m.rec.Host), "", outages{}
 	for _, i := range local {
 		ok, _ := h.maySpare(i, local, h.outagesOf(down, i.job, func(string) bool { return false }))
-		if !late && (!ok || m.rec.Decommission && !h.isBroken(i)) {
+		if !late && (!ok || m.rec.Decommission && !h.losesNothing(i)) {
 			awaits = cmp.Or(awaits, i.job.rec.Key)
 		}
 	}
@@ -135,7 +134,7 @@ func (h *holds) evictInstances(m *hostHold, late bool) bool {
 
 func (h *holds) evict(m *hostHold, i localInstance) {
 	list := m.rec.List
-	if m.rec.Decommission || h.isBroken(i) {
+	if m.rec.Decommission || h.losesNothing(i) {
 		list = "" // it will not recover
 	}
 	for _, v := range i.volume.set.attached(i.volume.rec.Instance) {
@@ -170,15 +169,20 @@ func (h *holds) admitDrain(m *hostHold, down outages) (awaits string) {
 
 // awaits reports whether a batch waits for an instance of a job, which may be nil, to serve again. Outside production
 // it does not wait for a broken one, or any team could stop the reboot of a fleet.
-func (h *holds) awaits(j *job, instance uint32) bool {
+func (h *holds) awaits(j *job, number uint32) bool {
 	if j == nil || h.isProduction(j) {
 		return true
 	}
 	isDrained := func(v *volume) bool { return h.placer.IsDraining(v.rec.Host) }
-	t := j.slot(instance).newest()
-	return t == nil || slices.ContainsFunc(h.storage.byJob[j.rec.Key].attached(instance), isDrained) ||
-		!t.isCrashLooping() && !h.staysUnready(t) &&
-			(t.launched() || h.now < h.since(t.rec.CreatedAt, h.endedAt)+stuckAfter)
+	t := j.slot(number).newest()
+	if t == nil || slices.ContainsFunc(h.storage.byJob[j.rec.Key].attached(number), isDrained) {
+		return true
+	}
+	health, _ := h.healthOf(t)
+	if health == instance.Unplaced { // its machine may only just have returned
+		return h.now < h.since(t.rec.CreatedAt, h.endedAt)+instance.RecoveryTime
+	}
+	return health != instance.CrashLooping && !h.staysUnready(t)
 }
 
 // staysUnready reports whether a task's readiness check fails long after its start. Nothing ends such a task.

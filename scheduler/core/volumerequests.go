@@ -6,6 +6,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
+	"github.com/perigee-sched/perigee/scheduler/core/disruption"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
 )
 
@@ -155,9 +156,11 @@ func (vs *volumes) reattachObstacle(j *job, all []*volume) string {
 	if vs.placer.IsDraining(rec.Host) {
 		d.Wait = vs.describeDrained(all[0])
 	}
-	spare := j.spareInstances() - vs.absentInstances(j)
+	if !vs.mayEvict(j, rec.Instance) {
+		return disruption.Refusal
+	}
 	return vs.placer.StopObstacle(placement.Stop{
-		Task: t.rec, Class: t.Class(), Spare: spare, Next: cl.placing, Priority: t.rec.Priority, Demand: d})
+		Task: t.rec, Class: t.Class(), Next: cl.placing, Priority: t.rec.Priority, Demand: d})
 }
 
 // abandon takes a volume from its instance, and stops its task.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -132,7 +133,7 @@ type classUse uint8
 const (
 	useLaunched classUse = iota
 	usePending
-	useNext     // it is the job's current spec
+	useNext     // it is the job's current spec, or the one that the volumes stay on
 	useFallback // a rollback would restore it
 )
 
@@ -160,6 +161,9 @@ func (vs *volumes) classesOf(j *job, v *volume) iter.Seq2[*class, classUse] {
 			}
 		}
 		add(j.target().class, useNext)
+		if instance < len(j.slots) && j.slots[instance].record().HasNewerVolumes(j.target().class.gen) {
+			add(cmp.Or(j.classOf(j.slots[instance].state().Volumes), j.target().class), useNext)
+		}
 		if r := j.rollout; r != nil && r.fallback() != nil {
 			add(r.fallback().class, useFallback)
 		}

@@ -61,5 +61,12 @@ func isRunning(t *record.Task) bool {
 func (v *View) RollbackTarget(r *record.Job, requested uint32) (to uint32, undo bool) {
 	deploys := func(yield func(*record.Deploy) bool) { v.Deploys(r.Key, yield) }
 	tasks := func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) }
-	return r.RollbackTarget(requested, v.Rollout(r.Key), deploys, tasks)
+	instances := func(yield func(*record.Instance) bool) { v.Instances(r.Key, yield) }
+	return r.RollbackTarget(requested, v.Rollout(r.Key), deploys, tasks, instances)
+}
+
+// Instances yields the records of a service's instances. Those that serve have none.
+func (v *View) Instances(job string, yield func(*record.Instance) bool) {
+	prefix := record.PrefixInstance + job + "/"
+	ascend(v.records, prefix, prefix, yield)
 }

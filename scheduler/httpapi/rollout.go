@@ -71,6 +71,7 @@ type liveRollout struct {
 	rec         *record.Rollout
 	policy      *steps.Policy
 	step        steps.Step
+	members     steps.Members // of the step
 	gen         uint32
 	rollbackGen uint32 // the generation that instances roll back to; 0 if none
 	slots       []slot
@@ -87,6 +88,7 @@ type slot struct {
 func newLiveRollout(v *engine.View, d *record.Deploy, r *record.Job, rec *record.Rollout, spec *api.Spec) *liveRollout {
 	g := &liveRollout{v: v, job: r, rec: rec, policy: steps.PolicyOf(spec, d, rec), gen: d.TaskGeneration()}
 	g.step = g.policy.Step(rec.Step, int(r.Instances))
+	g.members = steps.MembersOf(r, rec, g.step)
 	gens := newGenerations(v, r.Key)
 	if rec.Back != 0 {
 		g.rollbackGen = gens.get(rec.Back)
@@ -150,7 +152,7 @@ func (g *liveRollout) isStable(i int) bool {
 	if g.isRollingBack() {
 		return g.slots[i].rollbackReady
 	}
-	return g.slots[i].ready || g.policy.IsOutOfRetries(g.rec, g.job.InstanceAt(i))
+	return !g.members.Has(i) || g.slots[i].ready || g.policy.IsOutOfRetries(g.rec, g.job.InstanceAt(i))
 }
 
 // toAPI returns the API's form of the rollout, including the progress of each instance.
@@ -169,8 +171,11 @@ func (g *liveRollout) toAPI() *api.Rollout {
 		out.Waits, out.Routine = g.waitReason(), g.isRoutine()
 		out.Until, out.PulseUntil = record.OptionalTime(g.policy.Until(rec, step)),
 			record.OptionalTime(g.policy.PulseUntil(rec, g.timeoutStart()))
-		// Else no progress is visible.
-		if rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_GATE || !g.v.Leads || g.v.Observed.Subscribed {
+		seesProgress := rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_GATE || !g.v.Leads || g.v.Observed.Subscribed
+		if rec.AwaitsAgent {
+			out.Waits += "; update.deadline does not run until the lost agent is back, or its instance is replaced"
+			out.Routine = false
+		} else if seesProgress {
 			start := max(g.timeoutStart(), g.v.Observed.DeadlineStarts[rec.Job])
 			out.Deadline = record.OptionalTime(g.policy.FailsAt(rec, step, start))
 		}
@@ -203,9 +208,9 @@ func (g *liveRollout) waitReason() string {
 		if len(g.slots) == 0 { // only the deploy of a per-agent service waits without instances
 			return cmp.Or(g.job.Uncovered, steps.NoAgents)
 		}
-		return g.describeUnstable(g.step.Target())
+		return g.describeUnstable()
 	case record.RolloutPhase_ROLLOUT_PHASE_RETURNING:
-		return g.describeUnstable(len(g.slots))
+		return g.describeUnstable()
 	case record.RolloutPhase_ROLLOUT_PHASE_BAKING:
 		return fmt.Sprintf("the instances have to stay ready for %s", g.step.Bake)
 	case record.RolloutPhase_ROLLOUT_PHASE_GATE:
@@ -255,10 +260,10 @@ func (g *liveRollout) isRoutine() bool {
 	return false
 }
 
-// describeUnstable reports how many of the first limit instances are not stable, and why the first of them is waiting.
-func (g *liveRollout) describeUnstable(limit int) string {
+// describeUnstable reports how many instances are not stable, and why the first of them is waiting.
+func (g *liveRollout) describeUnstable() string {
 	n, first := 0, -1
-	for i := range min(limit, len(g.slots)) {
+	for i := range g.slots {
 		if !g.isStable(i) {
 			if n++; first < 0 {
 				first = i
@@ -314,7 +319,7 @@ func (g *liveRollout) progress(i int) api.InstanceProgress {
 	s := &g.slots[i]
 	number := g.job.InstanceAt(i)
 	out := api.InstanceProgress{Instance: int(number), Failures: int(g.rec.Failures[number])}
-	out.Moved = s.newest != nil && s.gen == g.gen || !g.isRollingBack() && i < g.step.Target()
+	out.Moved = s.newest != nil && s.gen == g.gen || !g.isRollingBack() && g.members.Has(i)
 	if t := s.newest; t != nil {
 		out.Deploy, out.Task, out.State, out.Host = t.Deploy, t.Id, enumName(taskStates, int32(t.State)), t.Host
 		out.Ready = isProven(t)

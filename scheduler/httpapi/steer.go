@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/perigee-sched/perigee/api"
@@ -29,6 +30,9 @@ func (s deployHandlers) writeDeploy(ctx context.Context, op core.Op) (*opRespons
 	}
 	if _, isSpec := op.(core.PutJob); isSpec && !result.Began {
 		out.Body.Scaling = scalingOf(v.Job(result.Job))
+	}
+	if scaling := out.Body.Scaling; scaling != nil && scaling.State == api.DeploySucceeded && scaling.Reason != "" {
+		out.Body.Warnings = append(slices.Clip(out.Body.Warnings), scaling.Reason)
 	}
 	if out.Body.Scaling != nil || (!result.Began && out.Body.State == api.DeployFailed) {
 		out.Body.Failures = s.deployFailures(v, result.Job)

@@ -38,3 +38,11 @@ func (j *Job) HasInstance(instance uint32) bool {
 func (j *Job) IsStandby(t *Task) bool {
 	return t.Deploy == j.Withheld || (j.ServingOnly != 0 && j.ServingOnly != t.Deploy)
 }
+
+// HasNewerVolumes reports whether the instance stays on a later generation than gen, which has opened its volumes.
+func (i *Instance) HasNewerVolumes(gen uint32) bool {
+	return i.GetVolumes() > gen && i.Generation != gen
+}
+
+// IsInPlace reports whether the deploy keeps the tasks of an earlier one.
+func (d *Deploy) IsInPlace() bool { return d.Kind == DeployKind_DEPLOY_KIND_IN_PLACE }

@@ -24,6 +24,7 @@ const (
 	PrefixJob         = "job/"
 	PrefixDeploy      = "deploy/"
 	PrefixRollout     = "rollout/"
+	PrefixInstance    = "instance/"
 	PrefixGroup       = "group/"
 	PrefixRun         = "run/"
 	PrefixTask        = "task/"
@@ -65,6 +66,11 @@ func DeployKey(job string, number uint32) string {
 
 // RolloutKey returns the key of a job's rollout.
 func RolloutKey(job string) string { return PrefixRollout + job }
+
+// InstanceKey returns the key of an instance of a service.
+func InstanceKey(job string, number uint32) string {
+	return PrefixInstance + job + "/" + strconv.FormatUint(uint64(number), 10)
+}
 
 // GroupKey returns the key of a deploy group.
 func GroupKey(id string) string { return PrefixGroup + id }
@@ -193,6 +199,8 @@ func New(key string) proto.Message {
 		return new(Deploy)
 	case strings.HasPrefix(key, PrefixRollout):
 		return new(Rollout)
+	case strings.HasPrefix(key, PrefixInstance):
+		return new(Instance)
 	case strings.HasPrefix(key, PrefixGroup):
 		return new(Group)
 	case strings.HasPrefix(key, PrefixIdempotency), strings.HasPrefix(key, PrefixReplyChunk):

@@ -867,14 +867,15 @@ func (x *Cluster) GetAttention() []string {
 // Leader is written by a scheduler before each SUBSCRIBE: key "leader". A successful append proves that
 // no other scheduler leads.
 type Leader struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Scheduler     string                 `protobuf:"bytes,1,opt,name=scheduler,proto3" json:"scheduler,omitempty"` // host name and process id
-	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`     // where its API is reached
-	Version       string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	ElectedAt     int64                  `protobuf:"varint,4,opt,name=elected_at,proto3" json:"elected_at,omitempty"`
-	Subscriptions uint64                 `protobuf:"varint,5,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"` // number of SUBSCRIBE calls in this leadership
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Scheduler        string                 `protobuf:"bytes,1,opt,name=scheduler,proto3" json:"scheduler,omitempty"` // host name and process id
+	Address          string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`     // where its API is reached
+	Version          string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	ElectedAt        int64                  `protobuf:"varint,4,opt,name=elected_at,proto3" json:"elected_at,omitempty"`
+	Subscriptions    uint64                 `protobuf:"varint,5,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`         // number of SUBSCRIBE calls in this leadership
+	RecordsInstances bool                   `protobuf:"varint,6,opt,name=records_instances,proto3" json:"records_instances,omitempty"` // it keeps the Instance records up to date, unlike releases up to a514cb21
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Leader) Reset() {
@@ -942,6 +943,13 @@ func (x *Leader) GetSubscriptions() uint64 {
 	return 0
 }
 
+func (x *Leader) GetRecordsInstances() bool {
+	if x != nil {
+		return x.RecordsInstances
+	}
+	return false
+}
+
 // Job is the desired state of a job: key "job/TEAM/STAGE/NAME".
 type Job struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -985,8 +993,10 @@ type Job struct {
 	DeclaredInstances *uint32      `protobuf:"varint,122,opt,name=declared_instances,proto3,oneof" json:"declared_instances,omitempty"` // in the last spec that was applied, with or without a deploy
 	PermanentScales   uint32       `protobuf:"varint,123,opt,name=permanent_scales,proto3" json:"permanent_scales,omitempty"`           // how many users have requested; see ScaleSnapshot
 	TimedScales       uint32       `protobuf:"varint,124,opt,name=timed_scales,proto3" json:"timed_scales,omitempty"`                   // likewise
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The last deploy that has succeeded or was rolled back completely. No instance is committed to one up to it.
+	SettledThrough uint32 `protobuf:"varint,140,opt,name=settled_through,proto3" json:"settled_through,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -1278,14 +1288,22 @@ func (x *Job) GetTimedScales() uint32 {
 	return 0
 }
 
+func (x *Job) GetSettledThrough() uint32 {
+	if x != nil {
+		return x.SettledThrough
+	}
+	return 0
+}
+
 // Scaling is the outcome of the last spec that a service got without a deploy. See api.Scaling.
 type Scaling struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         DeployState            `protobuf:"varint,1,opt,name=state,proto3,enum=perigee.record.v1.DeployState" json:"state,omitempty"` // in progress, succeeded or failed
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                                   // why it failed
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                                   // why it failed, or which instances it has not waited for
 	MaxReady      uint32                 `protobuf:"varint,3,opt,name=max_ready,proto3" json:"max_ready,omitempty"`                            // the most instances that have been ready together
 	ProgressAt    int64                  `protobuf:"varint,4,opt,name=progress_at,proto3" json:"progress_at,omitempty"`                        // when it began, or max_ready last grew
 	Deploy        uint32                 `protobuf:"varint,5,opt,name=deploy,proto3" json:"deploy,omitempty"`                                  // a deploy of the same spec that was in progress, and has yet to succeed; 0: none
+	Resumed       bool                   `protobuf:"varint,6,opt,name=resumed,proto3" json:"resumed,omitempty"`                                // its spec has resumed the job, so it waits for every instance
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1353,6 +1371,13 @@ func (x *Scaling) GetDeploy() uint32 {
 		return x.Deploy
 	}
 	return 0
+}
+
+func (x *Scaling) GetResumed() bool {
+	if x != nil {
+		return x.Resumed
+	}
+	return false
 }
 
 // ScaleSnapshot has fields of a Job from before a deploy. A rollback restores them, and uses the counters to tell
@@ -2046,6 +2071,11 @@ type Rollout struct {
 	VolumeWait     string          `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"`                // not read: see Job.stop_wait
 	InstancesAfter *uint32         `protobuf:"varint,36,opt,name=instances_after,proto3,oneof" json:"instances_after,omitempty"` // to scale to once update.before has succeeded
 	ScaleBefore    *ScaleSnapshot  `protobuf:"bytes,50,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
+	Early          []uint32        `protobuf:"varint,110,rep,packed,name=early,proto3" json:"early,omitempty"`        // instances that have their turn ahead of lower ones, in order; see steps.Members
+	StopsFirst     bool            `protobuf:"varint,111,opt,name=stops_first,proto3" json:"stops_first,omitempty"`   // an earlier version allows no overlap, although the deploy's own does
+	AwaitsAgent    bool            `protobuf:"varint,112,opt,name=awaits_agent,proto3" json:"awaits_agent,omitempty"` // its deadline does not run, since it only waits for a lost agent
+	LostAgents     uint32          `protobuf:"varint,113,opt,name=lost_agents,proto3" json:"lost_agents,omitempty"`   // of a per-agent service: how many were lost under a new task that had not been ready
+	LostHost       string          `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`        // the last of them
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2351,6 +2381,41 @@ func (x *Rollout) GetScaleBefore() *ScaleSnapshot {
 		return x.ScaleBefore
 	}
 	return nil
+}
+
+func (x *Rollout) GetEarly() []uint32 {
+	if x != nil {
+		return x.Early
+	}
+	return nil
+}
+
+func (x *Rollout) GetStopsFirst() bool {
+	if x != nil {
+		return x.StopsFirst
+	}
+	return false
+}
+
+func (x *Rollout) GetAwaitsAgent() bool {
+	if x != nil {
+		return x.AwaitsAgent
+	}
+	return false
+}
+
+func (x *Rollout) GetLostAgents() uint32 {
+	if x != nil {
+		return x.LostAgents
+	}
+	return 0
+}
+
+func (x *Rollout) GetLostHost() string {
+	if x != nil {
+		return x.LostHost
+	}
+	return ""
 }
 
 // Group is a sequence of deploys of several jobs: key "group/ID".
@@ -3780,7 +3845,10 @@ type Task struct {
 	Infrastructure  bool   `protobuf:"varint,31,opt,name=infrastructure,proto3" json:"infrastructure,omitempty"`       // ended by the cluster, so the failure does not count
 	Replace         bool   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                     // to be replaced by a similar task that starts before this one stops
 	MustRestart     bool   `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`           // replace is not only for a drain or rebalance, so the end of one does not cancel it
-	Sole            bool   `protobuf:"varint,100,opt,name=sole,proto3" json:"sole,omitempty"`                          // created during a deploy or rollback as the only task of its instance
+	Sole            bool   `protobuf:"varint,100,opt,name=sole,proto3" json:"sole,omitempty"`                          // created during a deploy or rollback as the only task of its instance; for earlier releases
+	Overlapped      bool   `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`              // it is stopping, and another task of its instance has run beside it
+	FollowsLoss     bool   `protobuf:"varint,181,opt,name=follows_loss,proto3" json:"follows_loss,omitempty"`          // the last attempt was ended by the cluster
+	RepeatsTurn     bool   `protobuf:"varint,182,opt,name=repeats_turn,proto3" json:"repeats_turn,omitempty"`          // the last attempt began to run after its deploy's last progress
 	Unchecked       bool   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
 	SkipHealthUntil int64  `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"` // of the api.HealthSkip that its executor has
 	Moves           bool   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                         // replace is for rebalancing its service, and requires capacity for both tasks
@@ -4111,6 +4179,27 @@ func (x *Task) GetMustRestart() bool {
 func (x *Task) GetSole() bool {
 	if x != nil {
 		return x.Sole
+	}
+	return false
+}
+
+func (x *Task) GetOverlapped() bool {
+	if x != nil {
+		return x.Overlapped
+	}
+	return false
+}
+
+func (x *Task) GetFollowsLoss() bool {
+	if x != nil {
+		return x.FollowsLoss
+	}
+	return false
+}
+
+func (x *Task) GetRepeatsTurn() bool {
+	if x != nil {
+		return x.RepeatsTurn
 	}
 	return false
 }
@@ -5024,7 +5113,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06secret\x18\a \x01(\fR\x06secret\x12$\n" +
 	"\rawaits_agents\x18\b \x01(\bR\rawaits_agents\x12.\n" +
 	"\x05trust\x18\t \x01(\v2\x18.perigee.record.v1.TrustR\x05trust\x12\x1c\n" +
-	"\tattention\x18n \x03(\tR\tattention\"\xa0\x01\n" +
+	"\tattention\x18n \x03(\tR\tattention\"\xce\x01\n" +
 	"\x06Leader\x12\x1c\n" +
 	"\tscheduler\x18\x01 \x01(\tR\tscheduler\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -5032,7 +5121,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
-	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\"\xcb\n" +
+	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
+	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\"\xf6\n" +
 	"\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
@@ -5076,14 +5166,16 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\ascaling\x18y \x01(\v2\x1a.perigee.record.v1.ScalingR\ascaling\x123\n" +
 	"\x12declared_instances\x18z \x01(\rH\x00R\x12declared_instances\x88\x01\x01\x12*\n" +
 	"\x10permanent_scales\x18{ \x01(\rR\x10permanent_scales\x12\"\n" +
-	"\ftimed_scales\x18| \x01(\rR\ftimed_scalesB\x15\n" +
-	"\x13_declared_instances\"\xaf\x01\n" +
+	"\ftimed_scales\x18| \x01(\rR\ftimed_scales\x12)\n" +
+	"\x0fsettled_through\x18\x8c\x01 \x01(\rR\x0fsettled_throughB\x15\n" +
+	"\x13_declared_instances\"\xc9\x01\n" +
 	"\aScaling\x124\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
 	"\tmax_ready\x18\x03 \x01(\rR\tmax_ready\x12 \n" +
 	"\vprogress_at\x18\x04 \x01(\x03R\vprogress_at\x12\x16\n" +
-	"\x06deploy\x18\x05 \x01(\rR\x06deploy\"\xe7\x01\n" +
+	"\x06deploy\x18\x05 \x01(\rR\x06deploy\x12\x18\n" +
+	"\aresumed\x18\x06 \x01(\bR\aresumed\"\xe7\x01\n" +
 	"\rScaleSnapshot\x12:\n" +
 	"\vtimed_scale\x18\x01 \x01(\v2\x18.perigee.record.v1.TimedR\vtimed_scale\x123\n" +
 	"\x12declared_instances\x18\x02 \x01(\rH\x00R\x12declared_instances\x88\x01\x01\x12*\n" +
@@ -5156,7 +5248,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x99\f\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xb5\r\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -5205,7 +5297,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\askipped\x18\" \x03(\v2'.perigee.record.v1.Rollout.SkippedEntryR\askipped\x12 \n" +
 	"\vvolume_wait\x18# \x01(\tR\vvolume_wait\x12-\n" +
 	"\x0finstances_after\x18$ \x01(\rH\x00R\x0finstances_after\x88\x01\x01\x12D\n" +
-	"\fscale_before\x182 \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x1a;\n" +
+	"\fscale_before\x182 \x01(\v2 .perigee.record.v1.ScaleSnapshotR\fscale_before\x12\x14\n" +
+	"\x05early\x18n \x03(\rR\x05early\x12 \n" +
+	"\vstops_first\x18o \x01(\bR\vstops_first\x12\"\n" +
+	"\fawaits_agent\x18p \x01(\bR\fawaits_agent\x12 \n" +
+	"\vlost_agents\x18q \x01(\rR\vlost_agents\x12\x1c\n" +
+	"\tlost_host\x18r \x01(\tR\tlost_host\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a:\n" +
@@ -5377,7 +5474,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\x89\x17\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xf4\x17\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5423,7 +5520,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0einfrastructure\x18\x1f \x01(\bR\x0einfrastructure\x12\x18\n" +
 	"\areplace\x18* \x01(\bR\areplace\x12\"\n" +
 	"\fmust_restart\x18Y \x01(\bR\fmust_restart\x12\x12\n" +
-	"\x04sole\x18d \x01(\bR\x04sole\x12\x1c\n" +
+	"\x04sole\x18d \x01(\bR\x04sole\x12\x1f\n" +
+	"\n" +
+	"overlapped\x18\xb4\x01 \x01(\bR\n" +
+	"overlapped\x12#\n" +
+	"\ffollows_loss\x18\xb5\x01 \x01(\bR\ffollows_loss\x12#\n" +
+	"\frepeats_turn\x18\xb6\x01 \x01(\bR\frepeats_turn\x12\x1c\n" +
 	"\tunchecked\x18, \x01(\bR\tunchecked\x12,\n" +
 	"\x11skip_health_until\x18_ \x01(\x03R\x11skip_health_until\x12\x14\n" +
 	"\x05moves\x18. \x01(\bR\x05moves\x12\x16\n" +

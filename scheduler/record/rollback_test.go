@@ -36,7 +36,8 @@ func TestRollbackTarget(t *testing.T) {
 		"past a rollout":                 {current: 6, requested: 1, rollout: &record.Rollout{Back: 4}, want: 1},
 		"a rollout with nothing to undo": {current: 1, rollout: &record.Rollout{}, undo: true},
 	} {
-		to, undo := (&record.Job{Deploy: tt.current}).RollbackTarget(tt.requested, tt.rollout, deploys, noTasks)
+		job := &record.Job{Deploy: tt.current}
+		to, undo := job.RollbackTarget(tt.requested, tt.rollout, deploys, noTasks, noInstances)
 		require.Equal(t, tt.want, to, name)
 		require.Equal(t, tt.undo, undo, name)
 	}
@@ -51,6 +52,12 @@ func TestRollbackTarget_FinishesAFailedRollback(t *testing.T) {
 		{Number: 3, Digest: "bad", State: record.DeployState_DEPLOY_STATE_FAILED},
 	})
 	canary := &record.Task{Deploy: 3, State: record.TaskState_TASK_STATE_RUNNING}
-	to, _ := (&record.Job{Deploy: 2}).RollbackTarget(0, nil, deploys, slices.Values([]*record.Task{canary}))
+	to, _ := (&record.Job{Deploy: 2}).RollbackTarget(0, nil, deploys, slices.Values([]*record.Task{canary}), noInstances)
 	require.EqualValues(t, 2, to)
+
+	paused := slices.Values([]*record.Instance{{Generation: 3, Volumes: 3}})
+	to, _ = (&record.Job{Deploy: 2}).RollbackTarget(0, nil, deploys, slices.Values([]*record.Task{}), paused)
+	require.EqualValues(t, 2, to, "an instance without a task is on the version that has opened its volumes")
 }
+
+func noInstances(func(*record.Instance) bool) {}

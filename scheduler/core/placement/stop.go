@@ -10,10 +10,8 @@ import (
 type Stop struct {
 	Task  *record.Task
 	Class *Class
-	// Spare is how many more instances of its job may be unavailable.
-	Spare int
 
-	// Next is the class of the replacement. It is nil if the instance stays down until its machine is back.
+	// Next is the class of the replacement.
 	Next     *Class
 	Priority int32
 	Pin      string // the agent of a per-agent instance
@@ -22,16 +20,11 @@ type Stop struct {
 	IsQueued bool
 }
 
-// CheckStop returns why a task must keep running, or "" if its job can spare it and its replacement could start.
+// CheckStop returns why a task must keep running, or "" if its replacement could start.
 // It decides for deploys, rollbacks, restarts, rebalancing, drains and plans. The caller should Keep the place on the
 // returned agent, which is "" if the instance needs none.
 func (p *Placer) CheckStop(s Stop) (agentID, obstacle string) {
-	switch {
-	case s.Spare <= 0:
-		return "", "too few instances are ready to stop it, given update.max_unavailable and availability"
-	case s.Next == nil:
-		return "", ""
-	case s.Demand.Wait != "":
+	if s.Demand.Wait != "" {
 		return "", s.Demand.Wait
 	}
 	s.Next.priority = s.Priority

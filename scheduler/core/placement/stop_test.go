@@ -91,5 +91,5 @@ func launchToStop(t *testing.T, p *Placer, oldFields, nextFields string) Stop {
 		old.rec.Ports = at.Ports
 	})
 	require.Equal(t, "own", old.rec.Agent)
-	return Stop{Task: old.rec, Class: old.cl, Spare: 1, Next: classOf(2, nextFields)}
+	return Stop{Task: old.rec, Class: old.cl, Next: classOf(2, nextFields)}
 }

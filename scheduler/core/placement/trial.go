@@ -135,7 +135,7 @@ func (t *Trial) stopOf(old *record.Task, spec *api.Spec) Stop {
 			t.olderClasses[old.Deploy] = NewClass(req, Runtime{}, old.Deploy, t.overhead, t.class.siblings)
 		}
 	}
-	return Stop{Task: old, Class: cmp.Or(t.olderClasses[old.Deploy], t.class), Next: t.class, Spare: 1}
+	return Stop{Task: old, Class: cmp.Or(t.olderClasses[old.Deploy], t.class), Next: t.class}
 }
 
 // CountPorts marks the ports of all live tasks as taken. It reads the tasks only if the spec names port numbers.

@@ -1,6 +1,8 @@
 package reconcile
 
-// Action is a Start, a Stop or a Wait.
+import "github.com/perigee-sched/perigee/scheduler/core/disruption"
+
+// Action is a Start, a Stop, a Wait or a Swap.
 type Action interface{ isAction() }
 
 // Start creates a task.
@@ -31,6 +33,10 @@ type Wait struct {
 	IsForMark bool
 }
 
+// Swap gives a broken instance the turn of another in the current step. The caller records that, and reconciles again.
+type Swap struct{ Broken, Member uint32 }
+
+func (Swap) isAction()  {}
 func (Start) isAction() {}
 func (Stop) isAction()  {}
 func (Wait) isAction()  {}
@@ -45,6 +51,7 @@ const (
 	Replaced      Cause = "replaced"       // Other is ready in its place
 	Redundant     Cause = "redundant"      // it is a replacement that is not needed any more
 	Postponed     Cause = "postponed"      // it is pending, and the version that has served restarts first
+	Premature     Cause = "premature"      // it is pending, beside a task that no longer allows an overlap
 	Yields        Cause = "yields"         // it gets no traffic, and Other needs its capacity to serve
 	MoveCancelled Cause = "move cancelled" // it has no capacity while Other runs; the caller unmarks Other
 )
@@ -66,7 +73,7 @@ type Reason string
 const (
 	ForReplacement  Reason = "its replacement is not ready"
 	ForSurge        Reason = "update.surge allows no further task"
-	ForAvailability Reason = "too few instances are ready to stop it, given update.max_unavailable and availability"
+	ForAvailability Reason = disruption.Refusal
 	ForPlacement    Reason = "its replacement could not start"
 	ForVerdict      Reason = "placement has yet to check its replacement"
 	ForTermination  Reason = "an earlier task of its instance is still stopping"

@@ -1,54 +1,46 @@
 package reconcile
 
-// availability ranks instances by how close they are to serving.
-type availability uint8
-
-const (
-	down       availability = iota
-	restarting              // on the version that has served it
-	recovering              // it serves again once its readiness check passes
-	available
-)
+import "github.com/perigee-sched/perigee/scheduler/core/disruption"
 
 // availabilityBy returns what a task does for its instance.
-func (in *instance) availabilityBy(t *Task) availability {
+func (in *instance) availabilityBy(t *Task) disruption.Level {
 	switch {
 	case t.IsStopping, t.Version == in.Standby, t.State == Unreachable:
-		return down
+		return disruption.Down
 	case t.State == Ready:
-		return available
+		return disruption.Available
 	case t.State == Unready:
-		return recovering
+		return disruption.Recovering
 	case t.Version == in.Current && !t.IsBroken:
-		return restarting
+		return disruption.Restarting
 	}
-	return down
+	return disruption.Down
 }
 
-func (in *instance) availability() (best availability) {
+func (in *instance) availability() (best disruption.Level) {
 	for i := range in.Tasks {
 		best = max(best, in.availabilityBy(&in.Tasks[i]))
 	}
 	return best
 }
 
-// budget is the disruption budget that all stops of a service share.
+// budget is the disruption budget of a service, and its use of the surge.
 type budget struct {
-	limits       Limits
-	instances    [available + 1]int // by availability
-	disconnected int
-	surging      int
+	disruption.Budget
+	surging int
 	// isFreeing means that some instance is about to free resources, so that no update has to stop a task first.
 	isFreeing bool
 }
 
 func newBudget(s Service, instances []instance) budget {
-	b := budget{limits: s.Limits, disconnected: s.Omitted.Disconnected}
-	b.instances[down] = s.Omitted.Updating
-	b.instances[restarting] = s.Omitted.Restarting
+	b := budget{Budget: disruption.Budget{
+		UpdateLimit: s.Limits.UpdateUnavailable, Limit: s.Limits.Unavailable, Disconnected: s.Omitted.Disconnected,
+	}}
+	b.Instances[disruption.Down] = s.Omitted.Updating
+	b.Instances[disruption.Restarting] = s.Omitted.Restarting
 	for i := range instances {
 		in := &instances[i]
-		in.counted = available
+		in.counted = disruption.Available
 		if !in.IsExempt && in.Goal != (Goal{}) {
 			in.counted = in.availability()
 			b.isFreeing = b.isFreeing || in.isFreeing()
@@ -56,49 +48,28 @@ func newBudget(s Service, instances []instance) budget {
 				b.surging++
 			}
 		}
-		b.instances[in.counted]++
+		b.Instances[in.counted]++
 	}
 	return b
 }
 
 // recount updates the budget after a stop.
 func (b *budget) recount(in *instance) {
-	b.instances[in.counted]--
+	b.Instances[in.counted]--
 	in.counted = in.availability()
-	b.instances[in.counted]++
+	b.Instances[in.counted]++
 }
 
-// below counts the instances that are less available than level.
-func (b *budget) below(level availability) (n int) {
-	for _, count := range b.instances[:level] {
-		n += count
-	}
-	return n
-}
-
-// allowsStop reports whether the service can spare a task. Only instances that are worse off than the task count
-// against it: a fix can then replace instances that are all unready, but no faster than if they were ready.
+// allowsStop reports whether the service can spare a task.
 func (b *budget) allowsStop(in *instance, t *Task, cause Cause) bool {
-	level := in.availabilityBy(t)
-	limit := b.limits.Unavailable
+	purpose := disruption.Move
 	if cause.isUpdate() {
-		limit = b.limits.UpdateUnavailable
+		purpose = disruption.Update
+	} else if t.Mark == Restart {
+		purpose = disruption.Restart
 	}
-	isRestart := !cause.isUpdate() && t.Mark == Restart
-	if level == down || (isRestart && t.IsBroken) {
-		limit = max(limit, 1)
-	}
-	if level == recovering && !cause.isUpdate() && !isRestart { // a move repairs nothing, so it waits for the others
-		level = available
-	}
-	others := b.below(level)
-	if in.counted < level {
-		others--
-	}
-	if level == available && !t.IsDisconnected {
-		others += b.disconnected
-	}
-	return others < limit
+	return b.Allows(disruption.Stop{Purpose: purpose, Task: in.availabilityBy(t), Instance: in.counted,
+		IsBroken: t.IsBroken, IsDisconnected: t.IsDisconnected})
 }
 
 // disrupt stops a task before its replacement is ready, if the budget and placement allow that, and reports whether

@@ -3,13 +3,15 @@ package reconcile
 import (
 	"cmp"
 	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/disruption"
 )
 
 // instance is a working copy of an Instance. It reflects the actions so far.
 type instance struct {
 	Instance
-	wasMarked bool         // it had a marked task at the start
-	counted   availability // how the budget counts it
+	wasMarked bool             // it had a marked task at the start
+	counted   disruption.Level // how the budget counts it
 }
 
 func copyInstances(all []Instance) []instance {
@@ -83,7 +85,7 @@ func (in *instance) isSurging() bool {
 
 // isFreeing reports whether the instance is about to free the resources of a task, as another has been launched.
 func (in *instance) isFreeing() bool {
-	if in.availability() != available {
+	if in.availability() != disruption.Available {
 		return false
 	}
 	launched := 0

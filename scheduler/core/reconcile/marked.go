@@ -1,21 +1,25 @@
 package reconcile
 
+import "slices"
+
 // replaceMarked takes the next step in replacing a marked task with one of its own version.
 func (r *reconciler) replaceMarked(in *instance, t *Task) {
 	if replacement := in.newest(t.Version); replacement != t {
 		r.awaitReplacement(in, t, replacement)
 		return
 	}
+	stopsFirst := r.mustNotOverlap(t.Version, t.Version)
+	delaysReplacement := func(old Task) bool { return old.Version == t.Version && r.delaysStart(in, &old, t.Version) }
 	switch {
 	case t.Mark == Restart && !t.isEstablished():
 		r.stop(in, t, Stop{Cause: Marked, Successor: t.Version})
-	case t.State == Unreachable && (t.StopsFirst || t.IsExclusive):
+	case t.State == Unreachable && (stopsFirst || t.IsExclusive):
 		r.wait(t, Marked, ForAgent)
-	case t.State == Starting, r.service.PerAgent: // no other instance is missed more because of this stop
+	case t.State == Starting, r.service.PerAgent: // it serves nothing, or nothing that another instance could
 		r.stopIfReplaceable(in, t, Marked)
-	case t.StopsFirst:
+	case stopsFirst:
 		r.disrupt(in, t, Marked)
-	case in.isStopping(t.Version):
+	case slices.ContainsFunc(in.Tasks, delaysReplacement):
 		r.wait(t, Marked, ForTermination)
 	default:
 		r.wait(t, Marked, ForReplacement)

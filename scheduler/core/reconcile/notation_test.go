@@ -16,9 +16,12 @@ type example struct {
 	// next one with its turn, or the standby. A task is an ID, a version, a state, and any flags.
 	given     []string
 	stopFirst bool
-	limits    *Limits
-	cluster   cluster
-	want      []string
+	// oldStopsFirst means that only v1 has stop_first.
+	oldStopsFirst bool
+	isCanary      bool
+	limits        *Limits
+	cluster       cluster
+	want          []string
 }
 
 // cluster is a Placement with fixed responses.
@@ -44,10 +47,11 @@ func (c cluster) CheckStop(string, Version) Verdict {
 var (
 	versions = map[string]Version{"v1": 1, "v2": 2, "v3": 3}
 	turns    = map[string]Turn{"now": Now, "later": Later, "paused": Paused}
-	states   = map[string]State{"pending": Pending, "starting": Starting, "ready": Ready, "unready": Unready}
-	marks    = map[string]Mark{"restart": Restart, "drain": Drain, "rebalance": Rebalance}
-	reasons  = map[Reason]string{ForReplacement: "replacement", ForSurge: "surge", ForAvailability: "availability",
-		ForPlacement: "placement", ForEndpoint: "endpoint"}
+	states   = map[string]State{"pending": Pending, "starting": Starting, "ready": Ready, "unready": Unready,
+		"unreachable": Unreachable}
+	marks   = map[string]Mark{"restart": Restart, "drain": Drain, "rebalance": Rebalance}
+	reasons = map[Reason]string{ForReplacement: "replacement", ForSurge: "surge", ForAvailability: "availability",
+		ForPlacement: "placement", ForEndpoint: "endpoint", ForTermination: "termination", ForAgent: "agent"}
 )
 
 func lookUp[T any](t *testing.T, words map[string]T, word string) T {
@@ -57,13 +61,20 @@ func lookUp[T any](t *testing.T, words map[string]T, word string) T {
 
 func (e example) service(t *testing.T) Service {
 	limits := cmp.Or(e.limits, &Limits{Surge: 1, UpdateUnavailable: 1, Unavailable: 1})
-	s := Service{Limits: *limits, StopFirst: e.stopFirst}
+	s := Service{Limits: *limits, IsCanary: e.isCanary}
+	if e.stopFirst {
+		s.StopFirst = []Version{1, 2, 3}
+	} else if e.oldStopsFirst {
+		s.StopFirst = []Version{1}
+	}
 	for i, line := range e.given {
 		goal, tasks, _ := strings.Cut(line, ":")
 		in := Instance{Number: uint32(i), Goal: parseGoal(t, goal)}
 		for text := range strings.FieldsFuncSeq(tasks, func(r rune) bool { return r == ',' }) {
 			task := parseTask(t, text)
-			task.StopsFirst = e.stopFirst
+			if task.IsDisconnected && task.State == Ready {
+				s.Omitted.Disconnected++
+			}
 			in.Tasks = append(in.Tasks, task)
 		}
 		s.KeepsLastEndpoint = s.KeepsLastEndpoint || in.Next != None
@@ -97,6 +108,12 @@ func parseTask(t *testing.T, text string) Task {
 			task.IsStopping = true
 		case "broken":
 			task.IsBroken = true
+		case "overlapped":
+			task.IsOverlapped = true
+		case "disconnected":
+			task.IsDisconnected = true
+		case "exclusive":
+			task.IsExclusive = true
 		default:
 			task.Mark = lookUp(t, marks, flag)
 		}
@@ -110,6 +127,8 @@ func format(action Action) string {
 		return fmt.Sprintf("start %d v%d", a.Instance, a.Version)
 	case Stop:
 		return fmt.Sprintf("stop %s: %s", a.Task, a.Cause)
+	case Swap:
+		return fmt.Sprintf("%d takes the turn of %d", a.Broken, a.Member)
 	case Wait:
 		return fmt.Sprintf("wait %s: %s", a.Task, cmp.Or(reasons[a.Reason], string(a.Reason)))
 	}

@@ -96,6 +96,8 @@ func (r *reconciler) stopUnwanted(in *instance) {
 			r.stop(in, t, Stop{Cause: Redundant})
 		case r.blocksRestart(in, t):
 			r.stop(in, t, Stop{Cause: Postponed})
+		case r.wouldOverlap(in, t):
+			r.stop(in, t, Stop{Cause: Premature})
 		}
 	}
 }
@@ -105,7 +107,16 @@ func (r *reconciler) stopUnwanted(in *instance) {
 func (r *reconciler) blocksRestart(in *instance, t *Task) bool {
 	runsCurrent := func(t *Task) bool { return t.Version == in.Current && t.State != Pending }
 	lacksCurrent := in.Current != None && in.isOutdated() && find(in.Tasks, runsCurrent) == nil
-	return r.service.StopFirst && lacksCurrent && t.Version == in.Next && t.State == Pending
+	return r.stopsFirst(in) && lacksCurrent && t.Version == in.Next && t.State == Pending
+}
+
+// wouldOverlap reports whether t is pending beside a launched task of its version, which does not allow that. It happens
+// if stop_first is added while a task is being replaced.
+func (r *reconciler) wouldOverlap(in *instance, t *Task) bool {
+	if t.State != Pending || t.HasVolumes || !r.mustNotOverlap(t.Version, t.Version) {
+		return false
+	}
+	return slices.ContainsFunc(in.Tasks, func(old Task) bool { return old.Version == t.Version && old.State != Pending })
 }
 
 // ensureTask starts a task of a version if the instance has none.
@@ -117,21 +128,34 @@ func (r *reconciler) ensureTask(in *instance, v Version) {
 
 // awaitsTermination reports whether a stopping task has to end before one of a version starts.
 func (r *reconciler) awaitsTermination(in *instance, v Version) bool {
-	return slices.ContainsFunc(in.Tasks, func(t Task) bool {
-		if !t.IsStopping || t.State == Pending { // a pending task ends at once
-			return false
-		}
-		if t.Version == v || t.StopsFirst || r.service.StopFirst {
-			return true
-		}
-		isOtherSet := in.Standby != None && in.wants(t.Version)
-		mayNeverEnd := t.State == Unreachable && !r.service.PerAgent
-		return !isOtherSet && !mayNeverEnd
-	})
+	return slices.ContainsFunc(in.Tasks, func(t Task) bool { return r.delaysStart(in, &t, v) })
 }
 
+// delaysStart reports whether t is stopping, and has to end before a task of a version starts. By default it has to, so
+// that a kill does not run a lone consumer twice.
+func (r *reconciler) delaysStart(in *instance, t *Task, v Version) bool {
+	isAway := t.State == Unreachable || t.IsDisconnected
+	switch {
+	case !t.IsStopping, t.State == Pending: // a pending task ends at once
+		return false
+	case r.mustNotOverlap(t.Version, v), r.service.PerAgent:
+		return true
+	case t.Version != v && in.Standby != None && in.wants(t.Version): // the sets of a blue-green deploy are independent
+		return false
+	}
+	return t.IsExclusive || !(t.IsOverlapped || isAway)
+}
+
+// mustNotOverlap reports whether the tasks of two versions, which may be the same, must not run concurrently.
+func (r *reconciler) mustNotOverlap(a, b Version) bool {
+	return slices.Contains(r.service.StopFirst, a) || slices.Contains(r.service.StopFirst, b)
+}
+
+// stopsFirst reports whether the update of an instance stops the old task before it starts the new one.
+func (r *reconciler) stopsFirst(in *instance) bool { return r.mustNotOverlap(in.Current, in.Next) }
+
 func (r *reconciler) start(in *instance, v Version) {
-	in.Tasks = append(in.Tasks, Task{Version: v, State: Pending})
+	in.Tasks = append(in.Tasks, Task{Version: v, State: Pending, isNew: true})
 	r.emit(Start{Instance: in.Number, Version: v})
 }
 

@@ -13,8 +13,10 @@ type Service struct {
 	// Omitted counts the instances that are left out.
 	Omitted Omitted
 	Limits  Limits
-	// StopFirst means that an update stops an instance's old task before it starts the new one.
-	StopFirst bool
+	// StopFirst lists the versions that allow no other task of their instance beside them.
+	StopFirst []Version
+	// IsCanary means that an update reaches no more instances than have the turn Now.
+	IsCanary bool
 	// PerAgent means that each instance is bound to an agent, and that none stands in for another.
 	PerAgent bool
 	// KeepsLastEndpoint means that a surplus task keeps running while no wanted instance is available.
@@ -50,8 +52,8 @@ type Instance struct {
 	Tasks []Task
 	// IsExempt means that it does not use up the limits while it is unavailable.
 	IsExempt bool
-	// IsUnplaced means that the cluster has had no capacity for it, so that waiting for it is pointless.
-	IsUnplaced bool
+	// IsGivenUp means that waiting for it is pointless: it has had no capacity, or is out of retries.
+	IsGivenUp bool
 }
 
 // Goal says which versions an instance should run. The zero Goal wants no task.
@@ -84,17 +86,22 @@ type Task struct {
 	State   State
 	Mark    Mark
 
+	// isNew means that this call has started it, so that it has no ID yet.
+	isNew bool
+
 	IsStopping bool
+	// IsOverlapped means that it is stopping, and that another task of its instance has run beside it.
+	IsOverlapped bool
 	// IsBroken means that it is not ready, and unlikely to become so by itself.
 	IsBroken bool
 	// IsWithheld means that it gets no traffic even if it is ready.
 	IsWithheld bool
-	// IsDisconnected means that it counts in Omitted.Disconnected.
+	// IsDisconnected means that the master has lost its agent. If it is ready, it counts in Omitted.Disconnected.
 	IsDisconnected bool
-	// StopsFirst means that its spec allows no concurrent task of its instance.
-	StopsFirst bool
 	// IsExclusive means that it must not be replaced while it may still be running.
 	IsExclusive bool
+	// HasVolumes means that it stays pending for as long as another task has its instance's volumes.
+	HasVolumes bool
 }
 
 // State is the observed state of a task.
@@ -122,5 +129,5 @@ const (
 
 func (t *Task) isEstablished() bool { return t.State == Ready || t.State == Unready }
 
-// isQueued reports whether the task was pending before this call. One that the call starts has no ID yet.
-func (t *Task) isQueued() bool { return t.State == Pending && t.ID != "" }
+// isQueued reports whether the task was pending before this call.
+func (t *Task) isQueued() bool { return t.State == Pending && !t.isNew }

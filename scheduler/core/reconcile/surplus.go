@@ -1,6 +1,10 @@
 package reconcile
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/perigee-sched/perigee/scheduler/core/disruption"
+)
 
 // findLastEndpoint returns a surplus task without which the service would be down, or nil. That happens when a service
 // is scaled down to just the instances that a deploy is replacing.
@@ -16,7 +20,7 @@ func (r *reconciler) findLastEndpoint(instances []instance) *Task {
 		case in.Goal == Goal{}:
 			serving = cmp.Or(find(in.Tasks, serves), serving)
 			unready = cmp.Or(find(in.Tasks, mayServe), unready)
-		case in.availability() == available:
+		case in.availability() == disruption.Available:
 			return nil
 		default:
 			pending = cmp.Or(pending, find(in.Tasks, (*Task).isQueued))

@@ -1,6 +1,10 @@
 package reconcile
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/disruption"
+)
 
 // update takes the next step from an instance's current version to its next one.
 func (r *reconciler) update(in *instance) {
@@ -9,13 +13,13 @@ func (r *reconciler) update(in *instance) {
 		return
 	}
 	old := in.incumbent()
-	if old == nil || old.ID == "" { // it is about to restart
+	if old == nil || old.isNew { // it is about to restart
 		return
 	}
 	switch next := in.newest(in.Next); {
 	case next != nil:
 		r.freeCapacity(in, old, next)
-	case r.service.StopFirst, r.isExpendable(in, old):
+	case r.stopsFirst(in), r.isExpendable(in, old):
 		r.stopForUpdate(in, old, Update)
 	case r.budget.surging >= r.service.Limits.Surge:
 		r.wait(old, Update, ForSurge)
@@ -33,7 +37,7 @@ func (r *reconciler) freeCapacity(in *instance, old, next *Task) {
 	switch {
 	case next.State != Pending || r.budget.isFreeing || !r.placement.NeedsCapacity(next.ID, old.ID):
 		r.wait(old, Update, ForReplacement)
-	case r.service.StopFirst:
+	case r.stopsFirst(in):
 		r.stopForUpdate(in, old, Update)
 	default:
 		r.stopForUpdate(in, old, UpdateNeedsCapacity)
@@ -76,31 +80,52 @@ func (r *reconciler) canRunNext(in *instance, old *Task) bool {
 
 // repair updates broken instances ahead of their turn, if nothing else can give the budget back.
 func (r *reconciler) repair(instances []instance) {
-	isUpdating := func(in instance) bool { return in.Turn == Now && in.counted == down && !in.IsUnplaced }
+	isUpdating := func(in instance) bool { return in.Turn == Now && in.counted == disruption.Down && !in.IsGivenUp }
 	mayRecover := r.service.Omitted.Updating > 0 || slices.ContainsFunc(instances, isUpdating)
 	limit := r.service.Limits.UpdateUnavailable
 	if mayRecover || limit <= 0 {
 		return
 	}
-	needed := r.budget.below(available) - limit + 1
+	needed := r.budget.Below(disruption.Available) - limit + 1
 	// Instances that have no task yet go first: they give up nothing.
 	for _, isNew := range []bool{true, false} {
 		for i := 0; i < len(instances) && needed > 0; i++ {
 			in := &instances[i]
 			isCandidate := in.Turn == Later && in.isOutdated() && !in.IsExempt
-			if isCandidate && (in.Current == None) == isNew && r.updateEarly(in) {
+			if isCandidate && (in.Current == None) == isNew && r.advance(in, instances) {
 				needed--
 			}
 		}
 	}
 }
 
-// updateEarly begins the update of an instance that is new or broken, and reports whether it did.
-func (r *reconciler) updateEarly(in *instance) bool {
-	if in.Current == None {
+// advance lets an instance that is new or broken go ahead of its turn, and reports whether it did.
+func (r *reconciler) advance(in *instance, instances []instance) bool {
+	old := in.incumbent()
+	switch {
+	case in.Current != None && (old == nil || !old.IsBroken):
+		return false
+	case r.service.IsCanary:
+		return r.swapTurn(in, instances)
+	case in.Current == None:
 		r.ensureTask(in, in.Next)
-	} else if old := in.incumbent(); old != nil && old.IsBroken {
+	case !in.newest(in.Current).isNew: // a task that this call has started can be stopped only by the next
 		r.stopForUpdate(in, old, Update)
 	}
 	return in.Current == None
+}
+
+// swapTurn gives a broken instance the turn of a healthier one that the update has not touched, if there is one.
+func (r *reconciler) swapTurn(broken *instance, instances []instance) bool {
+	for i := len(instances) - 1; i >= 0; i-- {
+		member := &instances[i]
+		next := member.newest(member.Next)
+		isUntouched := member.isOutdated() && member.Current != None && (next == nil || next.State == Pending)
+		if member.Turn == Now && isUntouched && member.counted > broken.counted {
+			member.Turn = Paused
+			r.emit(Swap{Broken: broken.Number, Member: member.Number})
+			return true
+		}
+	}
+	return false
 }

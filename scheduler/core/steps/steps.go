@@ -23,9 +23,13 @@ type Policy struct {
 }
 
 // PolicyOf returns the policy of a deploy. The spec must have its defaults. The policy follows it, except
-// in bounces, in changes in place, and where nothing runs yet.
+// in bounces, in changes in place, where nothing runs yet, and after a version that allows no overlap.
 func PolicyOf(spec *api.Spec, d *record.Deploy, rec *record.Rollout) *Policy {
-	return &Policy{Update: updateOf(spec, d, rec), spec: spec, first: d.From == 0}
+	u := updateOf(spec, d, rec)
+	if rec.StopsFirst {
+		inheritStopFirst(u)
+	}
+	return &Policy{Update: u, spec: spec, first: d.From == 0}
 }
 
 func updateOf(spec *api.Spec, d *record.Deploy, rec *record.Rollout) *api.Update {
@@ -56,6 +60,8 @@ type Step struct {
 	api.Step       // as in the spec; zero for a batch
 	Index    int   // from 0
 	Targets  []int // for all steps: how many instances have moved once each is complete
+	// IsCanary means that it is one of update.steps, which tries the version on exactly its instances.
+	IsCanary bool
 	number   uint32
 }
 
@@ -93,6 +99,7 @@ func (p *Policy) Step(index uint32, n int) Step {
 	s := Step{Index: min(int(index), len(p.targets)-1), Targets: p.targets, number: index + 1}
 	if !p.first { // otherwise there are no old instances to compare a canary with
 		s.Step = p.Update.Step(int(index))
+		s.IsCanary = p.Strategy == api.StrategyCanary && int(index) < len(p.Steps)
 	}
 	return s
 }
@@ -107,12 +114,12 @@ func (p *Policy) All(n int) []Step {
 }
 
 // MoveLimits returns the limits of a step that moves size of n instances: how many extra tasks there may be, and how
-// many instances may be unavailable. The unplaced ones among the n, which have had no capacity, count only against an
-// explicit availability.
-func (p *Policy) MoveLimits(n, size, unplaced int) (surge, unavailable int) {
+// many instances may be unavailable. The ones that are given up, for lack of capacity or of retries, count only
+// against an explicit availability.
+func (p *Policy) MoveLimits(n, size, givenUp int) (surge, unavailable int) {
 	unavailable = p.UnavailableOf(n, size)
-	if unplaced > 0 { // but they are no reason to stop the last instance that serves
-		unavailable = max(unavailable, min(p.UnavailableOf(n-unplaced, size)+unplaced, n-1))
+	if givenUp > 0 { // but they are no reason to stop the last instance that serves
+		unavailable = max(unavailable, min(p.UnavailableOf(n-givenUp, size)+givenUp, n-1))
 	}
 	if p.spec.Availability != nil {
 		unavailable = min(unavailable, n-p.spec.Keeps(n))

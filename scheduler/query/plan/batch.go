@@ -28,10 +28,10 @@ type batchTrial struct {
 func (t *trial) newBatchTrial(n, size int) *batchTrial {
 	b := &batchTrial{trial: t}
 	policy, limits := t.policy(), &b.service.Limits
-	b.service.StopFirst = policy.StopFirst
 	limits.Surge, limits.UpdateUnavailable = policy.MoveLimits(n, size, 0)
-	if policy.StopFirst { // checkUnavailable warns if the job can spare nothing
-		limits.UpdateUnavailable = max(limits.UpdateUnavailable, 1)
+	if policy.StopFirst {
+		b.service.StopFirst = []reconcile.Version{newVersion}
+		limits.UpdateUnavailable = max(limits.UpdateUnavailable, 1) // checkUnavailable warns if the job can spare nothing
 	}
 	return b
 }
@@ -74,7 +74,7 @@ func (b *batchTrial) instance(number int) reconcile.Instance {
 	if len(b.tasksOf(number)) == 0 || b.keepsTasks() {
 		return in
 	}
-	if b.spec.Update.Strategy == api.StrategyBlueGreen {
+	if b.policy().Strategy == api.StrategyBlueGreen {
 		in.Goal = reconcile.Goal{Standby: newVersion}
 	}
 	in.Current = oldVersion
@@ -154,7 +154,7 @@ func (*batchTrial) CanRun(string, reconcile.Version) bool { return true }
 // CheckStop implements reconcile.Placement. It warns of the first stop that the scheduler would refuse, but allows it,
 // so that the plan can say what the new task lacks.
 func (b *batchTrial) CheckStop(id string, _ reconcile.Version) reconcile.Verdict {
-	if old := b.tasksOf(instanceOf(id))[0]; b.service.StopFirst && !b.isBlocked && (old.Ready || old.IsUnready()) {
+	if old := b.tasksOf(instanceOf(id))[0]; b.policy().StopFirst && !b.isBlocked && (old.Ready || old.IsUnready()) {
 		if obstacle := b.StopObstacle(old, b.specOf(old), b.pin); obstacle != "" {
 			b.isBlocked = true
 			b.warnf("with the resources that are free now, instance %s would keep its old task: %s", id, obstacle)

@@ -34,7 +34,7 @@ func (p *planner) checkOutage() {
 	if p.desiredInstances() != 1 || len(p.Fit.StopFirst) == 0 {
 		return
 	}
-	isIntended := p.spec.Update.StopFirst || p.spec.Update.MaxUnavailable != ""
+	isIntended := p.policy().StopFirst || p.spec.Update.MaxUnavailable != ""
 	if !isIntended && p.readyInstances()[0] {
 		p.warnf("the service is down until its new task is ready, since no agent can start that while the old one " +
 			"runs: set update.max_unavailable to 0 to wait for capacity, or to 1 to accept this")

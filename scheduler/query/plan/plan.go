@@ -24,6 +24,7 @@ type State interface {
 	Deploy(job string, number uint32) *record.Deploy
 	Rollout(job string) *record.Rollout
 	JobTasks(job, from string, yield func(*record.Task) bool)
+	Instances(job string, yield func(*record.Instance) bool)
 	Jobs(from string, yield func(*record.Job) bool)
 	Quotas(yield func(*record.Quota) bool)
 	JobVolumes(job string, yield func(*record.Volume) bool)
@@ -76,7 +77,8 @@ type planner struct {
 	slots     []slot      // of a service, by instance
 	mixed     bool        // some instances run another spec than the job's current one
 
-	endsTimedScale bool
+	endsTimedScale    bool
+	inheritsStopFirst bool // see Rollout.stops_first
 }
 
 func newPlanner(s State, o *core.Observed, spec *api.Spec, images map[string]*api.ImageConfig) *planner {
@@ -147,6 +149,7 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 		p.endsTimedScale = len(p.Warnings) > 0
 	}
 	p.Action = p.action(target)
+	p.checkOverlap()
 }
 
 // action classifies the change, by the same rules as core.
@@ -186,6 +189,10 @@ func (p *planner) readTasks() {
 			p.slots[t.Instance].tasks = append(p.slots[t.Instance].tasks, t)
 		}
 		p.mixed = p.mixed || t.StopAt == 0 && p.generation(t.Deploy) != target
+		return true
+	})
+	p.state.Instances(p.Job, func(i *record.Instance) bool {
+		p.mixed = p.mixed || i.HasNewerVolumes(target)
 		return true
 	})
 }
@@ -230,7 +237,7 @@ func (p *planner) countScaling() {
 
 // policy returns how the deploy would move instances.
 func (p *planner) policy() *steps.Policy {
-	return steps.PolicyOf(&p.spec, &record.Deploy{From: p.From}, &record.Rollout{})
+	return steps.PolicyOf(&p.spec, &record.Deploy{From: p.From}, &record.Rollout{StopsFirst: p.inheritsStopFirst})
 }
 
 // planRestarts lists the instances that each deploy step would replace. It includes named steps of a canary even if

@@ -121,6 +121,8 @@ func (w *world) Estimates(_ string, yield func(*record.Estimate) bool) {
 	}
 }
 
+func (w *world) Instances(string, func(*record.Instance) bool) {}
+
 func (w *world) Quotas(yield func(*record.Quota) bool) { slices.Values(w.quotas)(yield) }
 
 func (w *world) Rollout(string) *record.Rollout { return w.rollout }

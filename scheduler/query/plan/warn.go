@@ -140,7 +140,7 @@ func (p *planner) checkDeadline() {
 
 // checkUnavailable warns if a deploy that stops first cannot spare a serving instance.
 func (p *planner) checkUnavailable() {
-	if p.Action != api.PlanDeploy || p.spec.Kind != api.KindService || !p.spec.Update.StopFirst {
+	if p.Action != api.PlanDeploy || p.spec.Kind != api.KindService || !p.policy().StopFirst {
 		return
 	}
 	n, ready := min(p.currentInstances(), p.desiredInstances()), 0

@@ -1,0 +1,89 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/disruption"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+)
+
+// This file describes tasks to the packages instance and disruption.
+
+// instanceHealth returns the health of an instance, by the task that is closest to serving it.
+func (s *state) instanceHealth(slot *slot) instance.Health {
+	t := slot.incumbent()
+	if t == nil {
+		t = slot.find(func(t *task) bool { return !t.isStandby() })
+	}
+	health, _ := s.healthOf(t)
+	return health
+}
+
+// healthOf is instance.HealthOf for a live task of a service, which may be nil.
+func (s *state) healthOf(t *task) (health instance.Health, until int64) {
+	if t == nil || t.stopping() {
+		return instance.Missing, 0
+	}
+	observed := instance.Task{
+		State: t.observedState(), IsDisconnected: s.isDisconnected(t), HasBeenReady: t.rec.ReadyAt != 0,
+		QuickFailures: int(t.rec.QuickFailures), CreatedAt: t.rec.CreatedAt,
+		Since: max(t.job.slot(t.rec.Instance).unreadyAt, s.mesos.since),
+	}
+	if !t.launched() {
+		observed.Since = s.since(t.rec.CreatedAt, t.rec.NotBefore)
+		observed.LacksAgent = t.foundNoRoom || s.hasUnreachableVolume(t)
+	}
+	return instance.HealthOf(observed, t.job.target().class.spec.Update.Deadline.Millis(), s.now)
+}
+
+func (s *state) isCrashLooping(t *task) bool {
+	health, _ := s.healthOf(t)
+	return health == instance.CrashLooping
+}
+
+// isDisconnected reports whether the master has no contact with a task's agent. Mesos takes minutes to report such a
+// task as unreachable.
+func (s *state) isDisconnected(t *task) bool { return t.launched() && s.placer.IsAbsent(t.rec.Agent) }
+
+func (s *state) hasUnreachableVolume(t *task) bool {
+	isUnreachable := func(v *volume) bool { return v.isNeeded() && v.rec.UnreachableAt != 0 }
+	return t.class.isStateful() && slices.ContainsFunc(s.storage.byJob[t.rec.Job].attached(t.rec.Instance), isUnreachable)
+}
+
+func (t *task) observedState() reconcile.State {
+	switch {
+	case t.rec.Ready:
+		return reconcile.Ready
+	case t.rec.State == taskPending:
+		return reconcile.Pending
+	case t.rec.State == taskUnreachable:
+		return reconcile.Unreachable
+	case t.rec.IsUnready(), t.rec.Proven && t.rec.ReadyAt != 0:
+		return reconcile.Unready
+	}
+	return reconcile.Starting
+}
+
+// isAvailable reports whether an instance is healthy. It is fast for the steady ones.
+func (s *state) isAvailable(j *job, number uint32) bool {
+	if _, isSteady := j.steadyOn(number); isSteady && !j.hasStandby() && !s.placer.HasAbsentAgents() {
+		return true
+	}
+	return s.instanceHealth(j.slot(number)) == instance.Healthy
+}
+
+// unavailableLimit returns how many of n instances may be unavailable after a stop that is not for an update.
+func (j *job) unavailableLimit(n int) int { return n - j.target().class.spec.Keeps(n) }
+
+// mayEvict reports whether the disruption budget of a service can spare an instance that works.
+func (s *state) mayEvict(j *job, number uint32) bool {
+	n := int(j.rec.Instances)
+	budget := disruption.Budget{Limit: j.unavailableLimit(n)}
+	for position := range n {
+		if other := j.rec.InstanceAt(position); other != number && !s.isAvailable(j, other) {
+			budget.Instances[disruption.Down]++
+		}
+	}
+	return budget.Allows(disruption.Stop{Purpose: disruption.Eviction, Instance: disruption.Available})
+}

@@ -1,0 +1,180 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// An instance's state is in its live task that has served, or else in its record.Instance. So neither the start of a
+// service nor a deploy that starts first costs a write, and nothing changes when ended tasks expire.
+
+// storedInstance is the record of an instance. rec is never modified, and is nil in the step that deletes it.
+type storedInstance struct {
+	rec       *record.Instance
+	isChanged bool // in this step
+}
+
+// record returns the record of the instance, or nil.
+func (s *slot) record() *record.Instance {
+	if s.stored == nil {
+		return nil
+	}
+	return s.stored.rec
+}
+
+// hasServed reports whether a task has been ready, and belongs to the set that gets the traffic.
+func (t *task) hasServed() bool { return t.rec.ReadyAt != 0 && !t.isStandby() }
+
+// servedBy returns the newest task that has served the instance and is not stopping, or nil.
+func (s *slot) servedBy() *task { return s.find((*task).hasServed) }
+
+// state returns what the instance is committed to.
+func (s *slot) state() instance.State {
+	if t := s.servedBy(); t != nil {
+		return instance.Serving(t.class.version(), t.class.isStateful()).After(t.job.settled())
+	}
+	return stateOf(s.record())
+}
+
+// stateOf decodes a record, which may be nil.
+func stateOf(rec *record.Instance) instance.State {
+	return instance.State{
+		Committed: reconcile.Version(rec.GetGeneration()), Basis: instance.Basis(rec.GetBasis()),
+		Fallback: reconcile.Version(rec.GetFallback()), Volumes: reconcile.Version(rec.GetVolumes()),
+		Served: reconcile.Version(rec.GetServed()), Exit: instance.Exit(rec.GetExit()), LeftAt: rec.GetLeftAt(),
+		RanIn: rec.GetRanIn(),
+	}
+}
+
+// setInstanceState stores the state of an instance, and its agent if that is not "".
+func (s *state) setInstanceState(j *job, number uint32, next instance.State, agent string) {
+	old := j.slot(number).record()
+	if next == stateOf(old) && agent == old.GetAgent() {
+		return
+	}
+	s.editInstance(j, number, func(rec *record.Instance) {
+		rec.Generation, rec.Basis = uint32(next.Committed), record.InstanceBasis(next.Basis)
+		rec.Fallback, rec.Volumes = uint32(next.Fallback), uint32(next.Volumes)
+		rec.Served, rec.Exit, rec.LeftAt = uint32(next.Served), record.InstanceExit(next.Exit), next.LeftAt
+		rec.RanIn = next.RanIn
+		rec.Agent = agent
+	})
+}
+
+// resetInstance drops the stored state of an instance, because a task serves it or it starts anew.
+func (s *state) resetInstance(j *job, number uint32) {
+	s.setInstanceState(j, number, instance.State{}, "")
+}
+
+// editInstance changes the record of an instance. It creates a missing record, and deletes an empty one.
+func (s *state) editInstance(j *job, number uint32, change func(*record.Instance)) {
+	rec := &record.Instance{Job: j.rec.Key, Number: number, JobCreatedAt: j.rec.CreatedAt}
+	if old := j.slot(number).record(); old != nil {
+		rec = proto.CloneOf(old)
+	}
+	rec.UpdatedAt = s.now
+	change(rec)
+	if stateOf(rec) == (instance.State{}) && rec.Agent == "" && len(rec.Places) == 0 {
+		rec = nil
+	}
+	s.putInstance(j, number, rec)
+}
+
+// putInstance replaces the record of an instance. nil deletes it.
+func (s *state) putInstance(j *job, number uint32, rec *record.Instance) {
+	slot := j.slot(number)
+	if slot.record() == rec {
+		return
+	}
+	if slot.stored == nil {
+		slot.stored = &storedInstance{}
+	}
+	slot.stored.rec = rec
+	if !slot.stored.isChanged {
+		slot.stored.isChanged = true
+		s.write(record.InstanceKey(j.rec.Key, number), slot.flushRecord)
+	}
+}
+
+// flushRecord returns the record to write at the end of a step, or nil to delete it.
+func (s *slot) flushRecord() Record {
+	if s.stored.rec == nil {
+		s.stored = nil
+		return nil
+	}
+	s.stored.isChanged = false
+	return s.stored.rec
+}
+
+// linkInstances gives instances their records. It deletes those of jobs that an earlier release has removed.
+func (l *loader) linkInstances() {
+	c := l.core
+	slices.SortFunc(l.instances, func(a, b *record.Instance) int {
+		return cmp.Or(cmp.Compare(a.Job, b.Job), cmp.Compare(a.Number, b.Number))
+	})
+	for _, rec := range l.instances {
+		j := c.jobByKey[rec.Job]
+		switch {
+		case j != nil && j.rec.CreatedAt == rec.JobCreatedAt:
+			j.slot(rec.Number).stored = &storedInstance{rec: rec}
+			if len(rec.Places) > 0 {
+				j.displaced = append(j.displaced, rec.Number)
+			}
+		case c.quarantined.jobs[rec.Job] == nil:
+			c.delete(record.InstanceKey(rec.Job, rec.Number))
+		}
+	}
+}
+
+// instanceRecords yields the records of a service's instances.
+func (j *job) instanceRecords(yield func(*record.Instance) bool) {
+	for _, s := range j.slots {
+		if rec := s.record(); rec != nil && !yield(rec) {
+			return
+		}
+	}
+}
+
+// hasInstanceOn reports whether an instance may yet get a task of a deploy that the job has left.
+func (j *job) hasInstanceOn(d *deploy) bool {
+	if j.classOf(d.class.version()) != d.class {
+		return false
+	}
+	gen := d.class.gen
+	for rec := range j.instanceRecords {
+		if rec.Generation == gen || rec.Fallback == gen || rec.Volumes == gen {
+			return true
+		}
+	}
+	isOn := func(s *slot) bool { return s.onGen(gen) != nil }
+	return d.rec.IsInPlace() && slices.ContainsFunc(j.slots, isOn) // it has the policies of earlier deploys' tasks
+}
+
+// newerVolumes returns an instance that stays on a later generation than the job's, since that has opened its volumes.
+// gen is 0 if there is none.
+func (j *job) newerVolumes() (number int, gen uint32) {
+	if j.latest() == j.target() {
+		return 0, 0
+	}
+	target := j.target().class.gen
+	for i, s := range j.slots {
+		if t := s.servedBy(); t != nil && t.class.isStateful() && t.class.gen > target {
+			return i, t.class.gen
+		}
+		if s.record().HasNewerVolumes(target) {
+			return i, s.record().Volumes
+		}
+	}
+	return 0, 0
+}
+
+func (j *job) hasNewerVolumes() bool {
+	_, gen := j.newerVolumes()
+	return gen != 0
+}

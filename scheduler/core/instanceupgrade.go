@@ -1,0 +1,136 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+)
+
+// Releases up to a514cb21 record no instances. A leader that follows one of them, also after a downgrade, replays the
+// tasks that are still kept as the events that they would have caused.
+
+// upgradeInstances brings the records of a job's instances up to date.
+func (sv *services) upgradeInstances(j *job) {
+	if j.kind() != api.KindService {
+		return
+	}
+	for _, d := range j.deploys {
+		isComplete := d.rec.Number == j.rec.Stable || d.rec.State == deploySucceeded || d.isUndone()
+		hasSettled := isComplete && j.rec.Stable != 0 && !d.rec.AwaitsBefore()
+		if hasSettled && d.class.gen > j.rec.SettledThrough {
+			sv.settleThrough(j, d.class.gen)
+		}
+	}
+	for i, s := range j.slots {
+		if _, isSteady := j.steadyOn(uint32(i)); isSteady && s.stored == nil {
+			continue
+		}
+		tasks := s.unrecordedTasks()
+		for _, t := range tasks {
+			sv.replayTask(t)
+			sv.replayOverlap(t, tasks)
+		}
+		sv.replayExpired(j, uint32(i))
+		sv.applyToInstance(j, uint32(i)) // drops a record that is out of date
+	}
+}
+
+// unrecordedTasks returns the kept tasks that have changed since the instance's record has, oldest first.
+func (s *slot) unrecordedTasks() []*task {
+	tasks := slices.DeleteFunc(slices.Concat(s.ended, s.live), func(t *task) bool {
+		changedAt := max(t.rec.CreatedAt, t.rec.LaunchedAt, cmp.Or(t.rec.StopAt, t.rec.EndedAt))
+		return t.class == nil || changedAt <= s.record().GetUpdatedAt()
+	})
+	slices.SortFunc(tasks, func(a, b *task) int { return cmp.Compare(a.rec.Attempt, b.rec.Attempt) })
+	return tasks
+}
+
+func (sv *services) replayTask(t *task) {
+	j, number := t.job, t.rec.Instance
+	s := j.slot(number)
+	if s.servedBy() != nil {
+		return
+	}
+	if agent := s.record().GetAgent(); t.rec.Pin != "" && t.rec.Pin != agent {
+		state := s.state()
+		if agent != "" { // another agent had the number
+			state = instance.State{}
+		}
+		sv.setInstanceState(j, number, state, t.rec.Pin)
+	}
+	sv.applyToInstance(j, number, t.pastEvents()...)
+	sv.replayPlace(t)
+}
+
+// pastEvents returns the events of a task's life so far.
+func (t *task) pastEvents() (events []instance.Event) {
+	j, version := t.job, t.class.version()
+	isTarget := version == j.target().class.version()
+	isActive := t.live() && !t.stopping()
+	if t.rec.Sole && isTarget {
+		events = append(events, j.movedTo(version))
+	}
+	if t.class.isStateful() && t.rec.LaunchedAt != 0 {
+		events = append(events, instance.OpenedVolumes{Version: version})
+	}
+	if isActive && !isTarget && j.isRollingBack() { // the last leader chose to keep it
+		events = append(events, instance.Stays{On: version, Basis: instance.AwaitsRollback})
+	}
+	if !isActive {
+		events = append(events, t.departure()...)
+	}
+	if t.live() {
+		return events
+	}
+	if t.rec.LaunchedAt != 0 {
+		events = append(events, instance.Ended{Deploy: j.newestDeployAt(t.rec.EndedAt), WasStopped: t.stopping()})
+	}
+	return append(events, j.settled())
+}
+
+func (j *job) newestDeployAt(at int64) (number uint32) {
+	for _, d := range j.deploys {
+		if d.rec.CreatedAt <= at {
+			number = d.rec.Number
+		}
+	}
+	return number
+}
+
+func (sv *services) replayPlace(t *task) {
+	if t.hasServed() { // which ended the wait for the places of earlier tasks
+		sv.keepOnly(t.job, t.rec.Instance, nil)
+	}
+	hasMadeWay := t.stopping() && t.rec.Keeps != "" && t.rec.LaunchedAt != 0
+	if hasMadeWay {
+		sv.addPlace(t, t.rec.Keeps)
+	} else {
+		sv.keepPlaceOfCrashed(t)
+	}
+}
+
+func (sv *services) replayOverlap(t *task, all []*task) {
+	hasRunBeside := func(other *task) bool { return other.rec.Attempt > t.rec.Attempt && other.rec.LaunchedAt != 0 }
+	if t.live() && t.stopping() && !t.rec.Overlapped && slices.ContainsFunc(all, hasRunBeside) {
+		sv.editTask(t).Overlapped = true
+	}
+}
+
+// replayExpired assumes that an instance has served if its tasks have expired, and nothing says that its job has
+// waited for it in vain.
+func (sv *services) replayExpired(j *job, number uint32) {
+	s := j.slot(number)
+	t, state := s.newest(), s.state()
+	hasExpiredTasks := t != nil && int(t.rec.Attempt) > len(s.ended)+len(s.live)
+	isRecorded := s.record() != nil && s.record().UpdatedAt < sv.now
+	if !hasExpiredTasks || isRecorded || state.Served != reconcile.None || j.isScaling() {
+		return
+	}
+	if stable := j.stableVersion(); t.class.version() == stable {
+		state.Served = stable
+		sv.setInstanceState(j, number, state, t.rec.Pin)
+	}
+}

@@ -1,0 +1,108 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
+)
+
+// The deadline of a deploy or rollback judges its version. It does not run while only the cluster holds the deploy up.
+
+// holdDeadline records whether a rollout waits for a lost agent. Its deadline starts over once that wait ends.
+func (ro *rollouts) holdDeadline(r *rollout) (isHeld bool) {
+	isHeld = ro.awaitsLostAgent(r.job)
+	if isHeld != r.rec.AwaitsAgent {
+		ro.editRollout(r).AwaitsAgent = isHeld
+		ro.restartDeadline(r)
+	}
+	if isHeld {
+		ro.touchAt(r.job, ro.now+capacityWait) // nothing touches the job when an agent reconnects
+	}
+	return isHeld
+}
+
+func (ro *rollouts) restartDeadline(r *rollout) {
+	rec := ro.editRollout(r)
+	rec.ProgressAt = ro.now
+	rec.FirstStableAt = 0
+}
+
+// awaitsLostAgent reports whether an instance's agent is away, and nothing speaks against the version that the job
+// moves to. A per-agent service skips such agents instead, within update.failures.
+func (ro *rollouts) awaitsLostAgent(j *job) bool {
+	mayLackAgent := ro.placer.HasAbsentAgents() || len(ro.mesos.unreachable) > 0 || j.target().class.isStateful()
+	if !mayLackAgent || j.isPerAgent() {
+		return false
+	}
+	isWaiting := func(s *slot) bool {
+		return s.ready(j.target().class.gen) == nil && slices.ContainsFunc(s.live, ro.isAway)
+	}
+	wanted := j.slots[:min(len(j.slots), int(j.rec.Instances))]
+	return slices.ContainsFunc(wanted, isWaiting) && !ro.hasSuspectTask(j)
+}
+
+// isAway reports whether a task is on a lost agent, or needs the volumes there.
+func (s *state) isAway(t *task) bool {
+	return t.rec.State == taskUnreachable || s.isDisconnected(t) || s.hasUnreachableVolume(t)
+}
+
+// hasSuspectTask reports whether a task of the job's version is not ready, and may be to blame for that itself.
+func (ro *rollouts) hasSuspectTask(j *job) bool {
+	return slices.ContainsFunc(j.slots, func(s *slot) bool {
+		t := s.onGen(j.target().class.gen)
+		switch health, _ := ro.healthOf(t); {
+		case health == instance.Missing, health == instance.Healthy:
+			return false
+		case ro.isAway(t): // a version that takes machines down must not get one after the other
+			return t.rec.ReadyAt == 0 && t.rec.Restarts > 0 && !t.isPinned()
+		}
+		return t.launched() || t.rec.QuickFailures > 0
+	})
+}
+
+// extendDeadline restarts a deadline that has passed while the rollout waited for a drain or a grace period, and
+// reports whether it did.
+func (ro *rollouts) extendDeadline(r *rollout) bool {
+	isExcused := ro.hasEvictedInstance(r.job) || ro.awaitsGracePeriod(r.job)
+	if !isExcused || ro.hasSuspectTask(r.job) {
+		return false
+	}
+	ro.restartDeadline(r)
+	ro.touch(r.job)
+	return true
+}
+
+func (ro *rollouts) hasEvictedInstance(j *job) bool {
+	isEvicted := func(v *volume) bool { return v.rec.Evicted && ro.placer.IsDraining(v.rec.Host) }
+	set := ro.storage.byJob[j.rec.Key]
+	return set != nil && slices.ContainsFunc(set.all, isEvicted)
+}
+
+// isStoppedForUpdate reports whether a task was stopped for one of the job's version, and is of another itself.
+func (t *task) isStoppedForUpdate() bool {
+	return t.rec.Successor == t.job.target().class.gen && !t.wasRestarted()
+}
+
+// awaitsGracePeriod reports whether an old task is taking the time to stop that its spec allows.
+func (ro *rollouts) awaitsGracePeriod(j *job) bool {
+	isInGrace := func(t *task) bool {
+		return t.isStoppedForUpdate() && ro.now <= t.rec.KillAt+shutdownGrace(t.class.spec)
+	}
+	return slices.ContainsFunc(j.slots, func(s *slot) bool { return slices.ContainsFunc(s.live, isInGrace) })
+}
+
+// creditStop restarts the deadline of a rollout once an old task has ended after a long stop. Its instance or its
+// capacity may have held the rollout up.
+func (ro *rollouts) creditStop(old *task) {
+	r := old.job.inProgress()
+	if r == nil || !old.isStoppedForUpdate() {
+		return
+	}
+	isLong := ro.now-old.rec.StopAt >= r.policy.Deadline.Millis()/longStopDivisor
+	if isLong && !ro.hasSuspectTask(r.job) {
+		ro.editRollout(r).ProgressAt = ro.now
+	}
+}
+
+// longStopDivisor divides update.deadline into the shortest stop that creditStop makes up for.
+const longStopDivisor = 10

@@ -1,0 +1,126 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+)
+
+// A spec that replaces no task is judged by the instances that it adds, or has never got ready. It names the others.
+
+// maxNamedInstances is how many instances a message names.
+const maxNamedInstances = 3
+
+// instanceTally counts the instances of a service by their state on its current spec.
+type instanceTally struct {
+	ready    int
+	damaged  []uint32 // see isDamaged
+	failing  int      // crash-looping
+	blocked  int      // per-agent, on a full or unreachable agent
+	optional int      // pending, above autoscale.min
+	starting int      // all others
+
+	tolerated int   // update.failures
+	example   *task // of the first instance that is failing, blocked or starting; may be nil
+}
+
+// tallyInstances counts the instances for a spec. One that resumes the job starts them all, so none is excused.
+func (s *state) tallyInstances(j *job, resumes bool) instanceTally {
+	cl, n := j.target().class, int(j.rec.Instances)
+	tally := instanceTally{tolerated: cl.spec.Update.Failures.AtMost(n)}
+	for position := range n {
+		switch number := j.rec.InstanceAt(position); {
+		case j.isReadyOn(number, cl.gen):
+			tally.ready++
+		case !resumes && s.isDamaged(j, number):
+			tally.damaged = append(tally.damaged, number)
+		default:
+			t := j.slot(number).onGen(cl.gen)
+			tally.add(t, cl, s.isCrashLooping(t))
+		}
+	}
+	return tally
+}
+
+// add counts an instance that is not ready. t is its task of the class, or nil.
+func (c *instanceTally) add(t *task, cl *class, isCrashLooping bool) {
+	switch autoscale := cl.spec.Autoscale; {
+	case t == nil:
+		c.starting++
+	case isCrashLooping:
+		c.failing++
+	case autoscale != nil && !t.launched() && int(t.rec.Instance) >= autoscale.MinInstances():
+		c.optional++
+		return
+	case cl.spec.PerAgent && (!t.launched() || t.rec.State == taskUnreachable):
+		c.blocked++
+	default:
+		c.starting++
+	}
+	if c.example == nil {
+		c.example = t
+	}
+}
+
+// isComplete reports whether there is no instance left to wait for.
+func (c instanceTally) isComplete() bool {
+	return c.starting == 0 && c.failing+c.blocked <= c.tolerated
+}
+
+// isDamaged reports whether an instance is not ready for a reason that the job's spec has nothing to do with: its
+// version has succeeded, and the instance has served it, or is not one that the spec asks for.
+func (s *state) isDamaged(j *job, number uint32) bool {
+	slot, cl := j.slot(number), j.target().class
+	if cl.version() != j.stableVersion() || slot.onOtherGen(cl.gen) != nil {
+		return false
+	}
+	state := slot.state()
+	hasServed := state.Served != reconcile.None
+	if hasServed && state.Exit != instance.Paused {
+		return true
+	}
+	if !hasServed && j.specAsksFor(number) {
+		return false
+	}
+	health, until := s.healthOf(slot.newest()) // it gets the time of an ordinary start
+	if until != 0 {
+		s.touchAt(j, until)
+	}
+	return health.IsBroken() || health == instance.Away
+}
+
+// specAsksFor reports whether an instance exists because of the spec, and not of a new agent or a temporary scale.
+func (j *job) specAsksFor(number uint32) bool {
+	if timed := j.rec.TimedScale(); timed != nil {
+		return number < timed.Instances
+	}
+	return !j.isPerAgent()
+}
+
+// describeDamaged names instances that a spec has not waited for; "" if there are none.
+func (s *state) describeDamaged(j *job, numbers []uint32) string {
+	if len(numbers) == 0 {
+		return ""
+	}
+	details := english.ListFunc(numbers, maxNamedInstances, func(number uint32) string {
+		t := j.slot(number).newest()
+		if t == nil {
+			return fmt.Sprintf("instance %d is waiting for its last task to stop", number)
+		}
+		return fmt.Sprintf("instance %d is %s", number, steps.DescribeTask(j.rec, t.rec, t.rec.CheckFailure()))
+	})
+	return validText(fmt.Sprintf("%d of %d instances are not ready, regardless of this deploy: %s",
+		len(numbers), j.rec.Instances, details))
+}
+
+// describeMissing names the instances that a complete tally does without.
+func (s *state) describeMissing(j *job, tally instanceTally) string {
+	if tally.example == nil {
+		return s.describeDamaged(j, tally.damaged)
+	}
+	return fmt.Sprintf("%d of %d instances are not ready, such as instance %d, which is tolerated",
+		int(j.rec.Instances)-tally.ready, j.rec.Instances, tally.example.rec.Instance)
+}
