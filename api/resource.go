@@ -33,6 +33,8 @@ type Job struct {
 	Autoscaling *Autoscaling `json:"autoscaling,omitempty"`
 	// Outcome of the last spec that a service got without a deploy. The next deploy removes it, once it has ended.
 	Scaling *Scaling `json:"scaling,omitempty"`
+	// Whether a service has reached its number of instances; only in responses about a single job.
+	Scale *ScaleStatus `json:"scale,omitempty"`
 	// True when the job is paused: it starts no tasks until it is resumed.
 	Paused bool `json:"paused,omitempty"`
 	// why the job is paused, in the words of the user who paused it
@@ -68,7 +70,17 @@ type Scaling struct {
 	// `in_progress` until the instances are ready, then `succeeded`. It is `failed` if they crash-loop or miss
 	// `update.deadline`, until they recover. Nothing is rolled back. It is `superseded` if another spec comes first.
 	State  DeployState `json:"state"`
-	Reason string      `json:"reason,omitempty"` // why it failed
+	Reason string      `json:"reason,omitempty"` // why it failed, or which instances it has not waited for
+}
+
+// ScaleStatus says whether a service has as many instances as it should now, whichever versions they run.
+type ScaleStatus struct {
+	// `succeeded` if each instance has a ready task, and those of removed instances have ended. It is `failed` while
+	// instances crash-loop or cannot start, and otherwise `in_progress`.
+	State   DeployState `json:"state"`
+	Reason  string      `json:"reason,omitempty"` // why it failed
+	Ready   int         `json:"ready"`            // instances that have a ready task
+	Surplus int         `json:"surplus"`          // live tasks of removed instances
 }
 
 // UnconfirmedTask is a task whose agent is not connected to the Mesos master. It keeps its last known state

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,9 @@ func (d *submission) followScaled(ctx context.Context, w *api.WrittenDeploy) err
 	job, err := watch.run(ctx)
 	if err != nil {
 		return err
+	}
+	if s := job.Scaling; s != nil && s.Reason != "" && !slices.Contains(w.Warnings, s.Reason) {
+		o.warn(s.Reason)
 	}
 	w.Updated, w.Instances = job.Tasks.Ready, job.Instances
 	message = strings.Replace(message, "JOB", w.Job, 1)

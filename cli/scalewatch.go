@@ -11,7 +11,8 @@ import (
 	"github.com/perigee-sched/perigee/internal/english"
 )
 
-// scaleWatch follows a service that was scaled. The scheduler decides the outcome of a spec; see api.Scaling.
+// scaleWatch follows a service that was scaled. The scheduler decides the outcome: api.Scaling for a spec, and
+// api.ScaleStatus for a scale.
 type scaleWatch struct {
 	*output
 	client    *client.Client
@@ -26,7 +27,7 @@ type scaleWatch struct {
 	lastLine     string
 }
 
-// run waits until the service has the wanted number of ready tasks, and no others. It returns the job's last state.
+// run waits until the service has its instances, or cannot get them. It returns the job's last state.
 func (w *scaleWatch) run(ctx context.Context) (*api.Job, error) {
 	w.progressedAt = w.now()
 	events, err := openWatch(ctx, w.client, client.EventFilter{Job: w.job})
@@ -57,6 +58,9 @@ func (w *scaleWatch) observe(ctx context.Context, job *api.Job) (done bool, err 
 		w.instances = job.Instances
 	}
 	n, ready := w.instances, job.Tasks.Ready
+	if job.Scale != nil {
+		ready = job.Scale.Ready
+	}
 	if ready > w.maxReady {
 		w.maxReady, w.progressedAt = ready, w.now()
 	}
@@ -77,6 +81,8 @@ func (w *scaleWatch) observe(ctx context.Context, job *api.Job) (done bool, err 
 		return true, w.errorf(codeSuperseded, "was scaled to %d in the meantime", job.Instances)
 	case w.asDeploy && job.Scaling != nil:
 		done, err = w.followScaling(ctx, job)
+	case job.Scale != nil && !w.asDeploy:
+		done, err = w.followScale(ctx, job, progress)
 	default:
 		done, err = w.judge(ctx, job, progress)
 	}
@@ -86,7 +92,7 @@ func (w *scaleWatch) observe(ctx context.Context, job *api.Job) (done bool, err 
 	return done, err
 }
 
-// followScaling returns the scheduler's verdict.
+// followScaling returns the scheduler's verdict on a spec.
 func (w *scaleWatch) followScaling(ctx context.Context, job *api.Job) (done bool, err error) {
 	if job.Scaling.State == api.DeployFailed {
 		return true, w.errorf(codeDeployFailed, "is scaled, but %s%s", job.Scaling.Reason, w.failureLog(ctx, job))
@@ -97,12 +103,32 @@ func (w *scaleWatch) followScaling(ctx context.Context, job *api.Job) (done bool
 	return job.Scaling.State == api.DeploySucceeded && w.checkSurplus(job), nil
 }
 
+// followScale returns the scheduler's verdict on a scale.
+func (w *scaleWatch) followScale(ctx context.Context, job *api.Job, progress string) (done bool, err error) {
+	if job.Scale.State != api.DeployFailed {
+		return job.Scale.State == api.DeploySucceeded, nil
+	}
+	details := ""
+	if job.Tasks.Failing > 0 {
+		details = ": " + progress + w.failureLog(ctx, job)
+	}
+	return true, w.errorf(codeDeployFailed, "is scaled, but %s%s", job.Scale.Reason, details)
+}
+
+// hasSurplus reports whether tasks of removed instances have yet to end.
+func hasSurplus(job *api.Job) bool {
+	if job.Scale == nil { // an older scheduler
+		return placedTasks(job.Tasks) > job.Instances
+	}
+	return job.Scale.Surplus > 0
+}
+
 // checkSurplus reports whether a successful deploy has waited long enough for surplus tasks to stop.
 func (w *scaleWatch) checkSurplus(job *api.Job) bool {
 	switch {
 	case job.Paused && job.Tasks.Ready < w.instances:
 		w.warn(fmt.Sprintf("%s is paused: its instances start after `perigee resume %[1]s`", w.job))
-	case placedTasks(job.Tasks) <= w.instances:
+	case !hasSurplus(job):
 		return true
 	case w.isOverdue(job):
 		w.warn(fmt.Sprintf("%s is ready, but its surplus tasks have not stopped yet", w.job))
@@ -112,7 +138,7 @@ func (w *scaleWatch) checkSurplus(job *api.Job) bool {
 	return true
 }
 
-// judge decides where the scheduler does not: for `perigee scale --wait`, and if it is of an older version.
+// judge decides if the scheduler has no verdict: it is of an older version, or a later deploy has removed it.
 func (w *scaleWatch) judge(ctx context.Context, job *api.Job, progress string) (done bool, err error) {
 	n, ready := w.instances, job.Tasks.Ready
 	switch {

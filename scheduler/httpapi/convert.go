@@ -60,6 +60,9 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 			}
 		}
 	}
+	if withSpec && j.Kind == api.KindService {
+		j.Scale = scaleStatusOf(v, r, &j)
+	}
 	if latest != nil {
 		d := s.apiDeploy(v, latest, r, tasks)
 		j.LatestDeploy = &d
