@@ -21,13 +21,14 @@ type agent struct {
 	mounts         int
 	images         placement.Images
 
-	up          bool
-	unreachable bool              // the master has marked it unreachable
-	lastID      string            // its last id from the master, set when it goes down
-	records     map[string][]byte // stored by its agent
-	executors   map[string]*executorProcess
-	exitStatus  map[string]int // wait status of the containers that exited while the agent was down
-	inventory   *inventory     // only with volumes, while the state at rest is checked
+	up                 bool
+	unreachable        bool              // the master has marked it unreachable
+	hasMissedOperation bool              // that the master has applied
+	lastID             string            // its last id from the master, set when it goes down
+	records            map[string][]byte // stored by its agent
+	executors          map[string]*executorProcess
+	exitStatus         map[string]int // wait status of the containers that exited while the agent was down
+	inventory          *inventory     // only with volumes, while the state at rest is checked
 }
 
 // Properties of every agent.

@@ -37,6 +37,9 @@ func policyBounds(u *api.Update, instances int, r *record.Rollout) deployBounds 
 		size, moved = max(size, target-moved), target
 	}
 	unavailable := policy.UnavailableOf(instances, size)
+	if r.GetStopsFirst() { // the earlier version allows no overlap
+		unavailable = max(unavailable, 1)
+	}
 	for _, b := range policy.Batch { // a rollback may surge by these batch sizes
 		size = max(size, b.Of(instances))
 	}
@@ -58,6 +61,8 @@ type deployChecks struct {
 	down     map[slot]downtime
 	surge    map[string]int         // by job: extra tasks of a deploy after the previous entry
 	before   map[string]*record.Job // the jobs that this entry has written, as they were
+
+	lastOnAgent map[slot]uint32 // the last deploy during which an instance had an executor
 }
 
 // downtime records when and why a deploy stopped a serving instance.
@@ -73,11 +78,14 @@ func newDeployChecks() deployChecks {
 		down:     map[slot]downtime{},
 		surge:    map[string]int{},
 		before:   map[string]*record.Job{},
+
+		lastOnAgent: map[slot]uint32{},
 	}
 }
 
 func (dc *deployChecks) forget(job string) {
 	maps.DeleteFunc(dc.down, func(s slot, _ downtime) bool { return s.job == job })
+	maps.DeleteFunc(dc.lastOnAgent, func(s slot, _ uint32) bool { return s.job == job })
 	delete(dc.surge, job)
 }
 
@@ -138,6 +146,7 @@ func (c *checks) checkDeploys() {
 	}
 	for _, key := range slices.Sorted(maps.Keys(dc.jobs)) {
 		if j := c.w.journal.job(key); j != nil && c.spec(j).Kind == api.KindService {
+			c.observeExecutors(j)
 			c.checkSurge(j)
 			c.checkSwitch(dc.before[key], j)
 		}
@@ -199,10 +208,13 @@ func (c *checks) boundsFor(j *record.Job, n int) deployBounds {
 			p = p.union(policyBounds(c.specOf(d).Update, n, nil))
 		}
 	}
-	if r := cmp.Or(c.w.journal.rollout(j.Key), c.deploys.rollouts[j.Key]); r != nil && c.spec(j).PerAgent {
-		// A deploy continues without the agents whose failure it tolerates.
+	if r := cmp.Or(c.w.journal.rollout(j.Key), c.deploys.rollouts[j.Key]); r != nil {
+		// A deploy continues without the instances whose failure it tolerates.
 		tolerated := min(p.failing, len(r.Failures)+len(r.Skipped))
-		p.surge, p.unavailable = p.surge+tolerated, p.unavailable+tolerated
+		p.unavailable += tolerated
+		if c.spec(j).PerAgent {
+			p.surge += tolerated
+		}
 	}
 	return p
 }
@@ -214,9 +226,7 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 		var missing []uint32
 		for _, i := range instancesOf(j) {
 			s := slot{j.Key, i}
-			keepsUnready := d.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE &&
-				slices.ContainsFunc(c.w.journal.live.slots[s], (*record.Task).IsUnready)
-			isExcused := keepsUnready || c.stoppedSince(s, d) || c.joinedSince(s, d) || c.isBeyondCapacity(s, d)
+			isExcused := c.isEarlierDamage(s, d) || c.stoppedSince(s, d) || c.joinedSince(s, d) || c.isBeyondCapacity(s, d)
 			if !c.servesOn(s, d) && !isExcused {
 				missing = append(missing, i)
 			}
@@ -244,6 +254,15 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 				i, j.Key, d.Number)
 		}
 	}
+}
+
+// isEarlierDamage reports whether a change in place may do without an instance, and says that it does: the instance has
+// been ready before, or is not one that the spec asks for.
+func (c *checks) isEarlierDamage(s slot, d *record.Deploy) bool {
+	timed := c.w.journal.job(s.job).TimedScale()
+	isAskedFor := !c.specOf(d).PerAgent && (timed == nil || s.instance < timed.Instances)
+	isNamed := strings.Contains(d.Reason, "are not ready")
+	return d.IsInPlace() && isNamed && (c.tasks.hasBeenReady[s] || !isAskedFor)
 }
 
 // isBeyondCapacity reports whether an instance above autoscale.min has had no agent during a deploy that says so.
@@ -346,13 +365,13 @@ func (c *checks) isSurging(list []*record.Task, target uint32) bool {
 }
 
 // checkReplacement checks that an instance has several live tasks only while one replaces another. It keeps tasks of
-// at most two generations, and has a second one of a generation only after a restart or drain of the first.
+// at most two generations, and has a second one of a generation only if the first may overlap.
 func (c *checks) checkReplacement(list []*record.Task) {
 	byGeneration, kept := map[uint32][]*record.Task{}, map[uint32]bool{}
 	for _, t := range list {
 		gen := c.w.journal.generationOf(t.Job, t.Deploy)
 		same := byGeneration[gen]
-		stays := func(o *record.Task) bool { return !c.tasks.replaceRequested[o.Id] }
+		stays := func(o *record.Task) bool { return !c.mayOverlap(o) }
 		if stays(t) && slices.ContainsFunc(same, stays) {
 			c.fail("at most one live task: instance %d of %s has %s and %s, both of generation %d",
 				t.Instance, t.Job, same[0].Id, t.Id, gen)

@@ -33,6 +33,8 @@ type taskChecks struct {
 	updates          map[string]core.MesosState // received updates, by UUID
 	killed           map[string]int             // KILLs by task
 	replaceRequested map[string]bool            // tasks that a user wants to replace
+	overlapped       map[string]bool            // see observeOverlaps
+	hasBeenReady     map[slot]bool
 
 	stops        map[taskStop]stopCause
 	stoppedFirst map[slot]*record.Task // until the instance is ready again
@@ -56,6 +58,7 @@ func newTaskChecks() taskChecks {
 		updates: map[string]core.MesosState{}, killed: map[string]int{}, lastUpdate: map[string]string{},
 		executors: map[string]*executorProcess{}, bySlot: map[slot][]*executorProcess{},
 		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{},
+		overlapped: map[string]bool{}, hasBeenReady: map[slot]bool{},
 		instancesAfterStop: map[string]uint32{},
 		stops:              map[taskStop]stopCause{}, stoppedFirst: map[slot]*record.Task{}}
 }
@@ -71,6 +74,9 @@ func (c *checks) taskWritten(before, after *record.Task) {
 	c.coverTask(before, after)
 	tc := &c.tasks
 	tc.changed = append(tc.changed, after)
+	if after.ReadyAt != 0 {
+		tc.hasBeenReady[slotOf(after)] = true
+	}
 	if after.Replace {
 		tc.replaceRequested[after.Id] = true
 	}
@@ -281,7 +287,7 @@ func runningExecutors(list []*executorProcess) []*executorProcess {
 }
 
 // checkDuplicate checks two running tasks of one instance or run. That is allowed only if the older one was given up as
-// unreachable, or lost with its agent's state, or if a user requested its replacement.
+// unreachable, or lost with its agent's state, or may overlap.
 func (c *checks) checkDuplicate(older, newer *executorProcess, desc string) {
 	t := c.w.journal.task(older.task.TaskID.Value)
 	switch {
@@ -290,7 +296,7 @@ func (c *checks) checkDuplicate(older, newer *executorProcess, desc string) {
 	case t.State.Terminal() && t.Reason == "AGENT_DRAINING":
 		c.fail("a drained task ends before it starts elsewhere: %s of %s still runs as %s when %s starts",
 			desc, newer.def.Job, older.task.TaskID.Value, newer.task.TaskID.Value)
-	case t.State == taskLost, c.tasks.replaceRequested[t.Id]:
+	case t.State == taskLost, c.mayOverlap(t):
 	case !t.State.Terminal():
 		c.fail("at most one live task: %s of %s runs as %s and as %s",
 			desc, newer.def.Job, older.task.TaskID.Value, newer.task.TaskID.Value)

@@ -118,6 +118,7 @@ func (c *checks) checkDecision(s *schedulerProcess, inputs []core.Input, ready c
 		}
 	}
 	d.traceEvents()
+	d.observeOverlaps()
 	d.checkPlacements()
 	d.checkClaims()
 	d.checkOvertaking()

@@ -152,19 +152,33 @@ func (c *checks) minServing(j *record.Job, n int) int {
 	return spec.Keeps(n)
 }
 
-// unplacedInstances counts the instances that have had no agent since a job's deploy began. They do not count against
-// update.max_unavailable, as long as one instance serves.
-func (c *checks) unplacedInstances(j *record.Job) int {
-	journal := c.w.journal
-	began := journal.deploy(j.Key, journal.rollout(j.Key).Deploy).CreatedAt
-	placed := map[uint32]bool{}
-	for _, t := range journal.tasks() {
-		hasRunInDeploy := t.LaunchedAt != 0 && (!t.State.Terminal() || t.EndedAt >= began)
-		if t.Job == j.Key && j.HasInstance(t.Instance) && hasRunInDeploy {
-			placed[t.Instance] = true
+// unplacedInstances counts the instances for which no agent has had an executor since a job's deploy began. They do not
+// count against update.max_unavailable, as long as one instance serves.
+func (c *checks) unplacedInstances(j *record.Job) (n int) {
+	c.observeExecutors(j)
+	for _, i := range instancesOf(j) {
+		if c.deploys.lastOnAgent[slot{j.Key, i}] != c.w.journal.rollout(j.Key).Deploy {
+			n++
 		}
 	}
-	return int(j.Instances) - len(placed)
+	return n
+}
+
+// observeExecutors notes the instances of a job that have an executor on an agent during its deploy, if it has one.
+func (c *checks) observeExecutors(j *record.Job) {
+	r := c.w.journal.rollout(j.Key)
+	if r == nil {
+		return
+	}
+	isKnown := func(x *executorProcess) bool { // and no stray
+		t := c.w.journal.task(x.task.TaskID.Value)
+		return t != nil && !t.State.Terminal()
+	}
+	for _, i := range instancesOf(j) {
+		if s := (slot{j.Key, i}); slices.ContainsFunc(c.tasks.bySlot[s], isKnown) {
+			c.deploys.lastOnAgent[s] = r.Deploy
+		}
+	}
 }
 
 // holdWritten records a newly drained machine for checkDrained.

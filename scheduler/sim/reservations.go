@@ -113,7 +113,7 @@ func volumesOf(s slot, all []*record.Volume) []*record.Volume {
 }
 
 // reservationMismatch checks that an unused volume keeps only its disk, and that an instance that runs its job's spec
-// has reserved no more than that needs. It has less only if its agent has missed an operation that the master had
+// has reserved just what that needs. It has less only if its agent has missed an operation that the master had
 // applied; the next start repairs that.
 func (c *checks) reservationMismatch(v *record.Volume, all []*record.Volume) string {
 	j, s := c.w.journal.job(v.Job), slot{v.Job, v.Instance}
@@ -131,7 +131,9 @@ func (c *checks) reservationMismatch(v *record.Volume, all []*record.Volume) str
 	for _, each := range volumesOf(s, all) {
 		sum = sum.Plus(placement.ReservedWith(each))
 	}
-	if need := needsOf(c.spec(j), nil); !covers(need, sum) {
+	need := needsOf(c.spec(j), nil)
+	isExcused := covers(need, sum) && c.w.byHost[v.Host].hasMissedOperation
+	if sum != need && !isExcused {
 		return fmt.Sprintf("instance %d of %s has reserved %v, and needs %v", v.Instance, v.Job, sum, need)
 	}
 	return ""

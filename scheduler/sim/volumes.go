@@ -116,6 +116,11 @@ func (s *schedulerProcess) disturbOperations(accept core.Accept, call *scheduler
 		return
 	}
 	w.trace("scheduler %d: operations %v", s.number, accept.Operations)
+	for _, a := range w.agents {
+		if !a.up && a.lastID == accept.Agent {
+			a.hasMissedOperation = true
+		}
+	}
 	switch {
 	case !w.losesMessages():
 	case w.chance(8):
@@ -141,5 +146,6 @@ func (a *agent) loseOperations() {
 	w.trace("  agent %s gets no operations", a.name)
 	w.cover("operation never reaches its agent")
 	w.model.LoseOperations(a.name)
+	a.hasMissedOperation = true
 	w.after(w.randDuration(time.Minute), func() { w.stopFor(a, w.randDuration(10*time.Second)) })
 }
