@@ -22,7 +22,9 @@ import (
 func TestLastRelease(t *testing.T) {
 	testtier.Require(t, testtier.All)
 	t.Parallel()
-	w, released := beginOnLastRelease(t)
+	released, err := program.LastRelease("../..", releaseDir())
+	require.NoError(t, err)
+	w := beginOnRelease(t, released)
 	before, checkProcesses := w.liveTasks(lone)
 	a, b, c := w.schedulers[0], w.schedulers[1], w.schedulers[2]
 
@@ -66,18 +68,18 @@ func TestLastRelease(t *testing.T) {
 	t.Logf("%d acknowledged writes", len(w.responses.all()))
 }
 
-// beginOnLastRelease starts a world on the last release, and returns the path of its perigee too.
-func beginOnLastRelease(t *testing.T) (*world, string) {
+func releaseDir() string { return filepath.Join(built.dir, program.UniqueName("release")) }
+
+// beginOnRelease starts a world with the perigee of a release.
+func beginOnRelease(t *testing.T, released string) *world {
 	w := newStoppedWorld(t, sharedZooKeeper(t), shared.Chroot(t))
-	released, err := program.LastRelease("../..", filepath.Join(built.dir, program.UniqueName("release")))
-	require.NoError(t, err)
 	for _, s := range w.schedulers {
 		s.binary = released
 		i := slices.Index(s.args, "--executor-url") // without it, each version serves its own executor
 		s.args = slices.Delete(s.args, i, i+2)
 	}
 	w.begin()
-	return w, released
+	return w
 }
 
 // useVolume deploys a service for the nth time, with a larger volume and more CPUs. It runs only on the earlier data.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,13 +58,59 @@ func heldDeploys(gate string) []heldDeploy {
 	}
 }
 
-// TestLastRelease_DeploysFinishAfterAnUpgrade lets the last release begin a deploy for each phase.
+// withoutInstanceRecords is the last release that infers the version of an instance from its ended tasks.
+const withoutInstanceRecords = "a514cb21"
+
 func TestLastRelease_DeploysFinishAfterAnUpgrade(t *testing.T) {
 	testtier.Require(t, testtier.All)
 	t.Parallel()
+	released, err := program.LastRelease("../..", releaseDir())
+	require.NoError(t, err)
+	finishDeploysOf(t, released, (*world).upgradeAll)
+}
+
+func TestInstanceRecords_DeploysFinishAfterAnUpgrade(t *testing.T) {
+	testtier.Require(t, testtier.All)
+	t.Parallel()
+	released, err := program.Release("../..", withoutInstanceRecords, releaseDir())
+	require.NoError(t, err)
+	finishDeploysOf(t, released, (*world).upgradeAll)
+}
+
+func TestInstanceRecords_DeploysFinishAfterARestore(t *testing.T) {
+	testtier.Require(t, testtier.All)
+	t.Parallel()
+	released, err := program.Release("../..", withoutInstanceRecords, releaseDir())
+	require.NoError(t, err)
+	finishDeploysOf(t, released, (*world).upgradeByRestore)
+}
+
+func (w *world) upgradeAll() { w.rollTo(built.perigee, w.schedulers...) }
+
+// upgradeByRestore lets this version restore a backup that the schedulers' version has made.
+func (w *world) upgradeByRestore() {
+	leader, dir := w.leader(), w.TempDir()
+	require.NoError(w, program.Command(dir, nil, leader.binary, "state", "backup", "backup", "--api", leader.url))
+	for _, s := range w.schedulers {
+		s.end(syscall.SIGTERM)
+	}
+	restore := []string{"state", "restore", "backup", "--replace", "--yes"}
+	for _, flag := range []string{"--config", "--cluster", "--mesos-master", "--journal-url", "--journal-credentials"} {
+		restore = append(restore, flag, leader.args[slices.Index(leader.args, flag)+1])
+	}
+	require.NoError(w, program.Command(dir, nil, built.perigee, restore...))
+	for _, s := range w.schedulers {
+		s.binary = built.perigee
+		s.start()
+	}
+	w.awaitLeader(nil)
+}
+
+// finishDeploysOf lets a release begin a deploy for each phase, and finishes them after an upgrade.
+func finishDeploysOf(t *testing.T, released string, upgrade func(*world)) {
 	gate := httptest.NewServer(http.NotFoundHandler())
 	defer gate.Close()
-	w, _ := beginOnLastRelease(t)
+	w := beginOnRelease(t, released)
 	w.stopWrites()
 	var services []*heldService
 	for _, held := range heldDeploys(gate.URL) {
@@ -80,7 +127,7 @@ func TestLastRelease_DeploysFinishAfterAnUpgrade(t *testing.T) {
 		before[s.job] = s.keptTasks()
 	}
 
-	w.rollTo(built.perigee, w.schedulers...)
+	upgrade(w)
 
 	for _, s := range services {
 		if isHeld := s.serves != 3; isHeld { // nothing holds a replacing deploy

@@ -16,7 +16,11 @@ func LastRelease(root, dir string) (string, error) {
 	if len(releases) != 1 {
 		return "", fmt.Errorf("compat/released has %d releases instead of one", len(releases))
 	}
-	commit := releases[0].Name()
+	return Release(root, releases[0].Name(), dir)
+}
+
+// Release is LastRelease for any commit.
+func Release(root, commit, dir string) (string, error) {
 	source, err := os.MkdirTemp("", "perigee-release-")
 	if err != nil {
 		return "", err
