@@ -252,7 +252,11 @@ func printLatestDeploy(o *output, j *api.Job, current *api.Deploy) {
 	}
 	if j.Deploy != d.Number && d.State != api.DeployRollingBack && d.State != api.DeployRolledBack &&
 		d.State != api.DeployCancelled && (d.Before == nil || d.Before.State == "succeeded") {
-		o.printf("  new tasks start on deploy %d\n", j.Deploy)
+		exception := ""
+		if j.Spec != nil && j.Spec.IsStateful() {
+			exception = ", except on volumes that a later deploy has opened"
+		}
+		o.printf("  new tasks start on deploy %d%s\n", j.Deploy, exception)
 	}
 }
 

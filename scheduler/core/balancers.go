@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -59,14 +60,8 @@ type Announced struct{ Tasks []string }
 
 func (Announced) isInput() {}
 
-// routingOf returns the spec that defines how requests reach a task: the job's current spec if deploying
-// it would keep the task, otherwise the task's own.
-func routingOf(t *task) *api.Spec {
-	if current := t.job.target().class; current.gen == t.class.gen {
-		return current.spec
-	}
-	return t.class.spec
-}
+// routingOf returns the spec that defines how requests reach a task: the newest one of its generation.
+func routingOf(t *task) *api.Spec { return cmp.Or(t.job.classOf(t.class.version()), t.class).spec }
 
 func balancerOf(t *task) *api.Balancer { return routingOf(t).Balancer }
 

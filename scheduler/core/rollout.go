@@ -73,3 +73,13 @@ func (r *rollout) countFailed(n int) (failed int, example *uint32) {
 	}
 	return failed + int(r.rec.LostAgents), example
 }
+
+// inheritedLimit returns 1 if a deploy stops first only for the earlier version, and that can spare one of n instances.
+// The deploy's own spec may spare none, since it expects to start first.
+func (r *rollout) inheritedLimit(n int) int {
+	from := r.job.deploy(r.deploy.rec.From)
+	if !r.rec.StopsFirst || from == nil || from.class.spec.Keeps(n) >= n {
+		return 0
+	}
+	return 1
+}

@@ -149,6 +149,7 @@ func (j *job) limits(p *phase, givenUp int) reconcile.Limits {
 	limits := reconcile.Limits{Unavailable: j.unavailableLimit(p.instances)}
 	if p.next != nil {
 		limits.Surge, limits.UpdateUnavailable = j.rollout.policy.MoveLimits(p.instances, p.batch, givenUp)
+		limits.UpdateUnavailable = max(limits.UpdateUnavailable, j.rollout.inheritedLimit(p.instances))
 	}
 	return limits
 }
@@ -201,6 +202,8 @@ func (t *task) mark() reconcile.Mark {
 		return reconcile.Drain
 	case t.rec.Moves:
 		return reconcile.Rebalance
+	case !t.rec.MustRestart && t.isEstablished() && !t.isPinned(): // the move has outlasted its drain
+		return reconcile.Drain
 	}
 	return reconcile.Restart
 }

@@ -1,0 +1,123 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDeploy_WaitsForALostAgent(t *testing.T) {
+	c := parallelCluster(t, 3)
+	const fields = `"update":{"deadline":"30s"},"spread":"rack"`
+	c.must(c.versionOf(1, fields))
+	rack := c.agent(c.ready(database)[2].Agent).rack
+	c.cutOff(rack, true)
+	c.must(c.versionOf(2, fields))
+	c.run(99) // just short of another deadline
+	require.Equal(t, deployInProgress, c.latestOf(database).State)
+	c.cutOff(rack, false)
+	c.run(60)
+	require.Equal(t, []uint32{2, 2, 2}, c.servedDeploys(database))
+}
+
+// ignoreKills lets stopping tasks take all of their grace period.
+func (c *storageCluster) ignoreKills() {
+	c.intercept = func(call Call) {
+		if _, isKill := call.(Kill); !isKill {
+			c.handle(call)
+		}
+	}
+}
+
+func TestDeploy_WaitsForAGracePeriodButNoLonger(t *testing.T) {
+	c := parallelCluster(t, 1)
+	const fields = `"update":{"deadline":"30s","stop_first":true},"stop":{"grace":"2m"}`
+	c.must(c.service(frontend, 1, fields))
+	c.ignoreKills()
+	c.must(c.service(frontend, 2, fields))
+	c.run(100)
+	require.Equal(t, deployInProgress, c.latestOf(frontend).State)
+	c.run(40)
+	require.Equal(t, deployRollingBack, c.latestOf(frontend).State)
+}
+
+func TestDeploy_AStoppingTaskDelaysOnlyItsFirstReplacement(t *testing.T) {
+	c := parallelCluster(t, 1)
+	c.must(c.service(frontend, 1))
+	c.ignoreKills()
+	c.must(c.service(frontend, 2))
+	c.crash(c.ready(frontend)[0])
+	require.Equal(t, []uint32{2}, c.servedDeploys(frontend))
+	c.must(KillTask{Task: c.ready(frontend)[0].Id})
+	require.Empty(t, c.ready(frontend), "a kill does not run a lone consumer twice")
+}
+
+func TestDeploy_ToleratesNoVersionThatNeverServes(t *testing.T) {
+	t.Parallel()
+	for update, reason := range map[string]string{
+		`"strategy":"canary","failures":1,"steps":[{"instances":1,"bake":"5s"}]`: "step 1: no canary is ready",
+		`"failures":"100%"`: "no instance of the new version is ready",
+	} {
+		c := newStorageCluster(t, 1)
+		c.must(c.service(frontend, 1, `"instances":3`))
+		c.failDeploys(2)
+		c.must(c.service(frontend, 2, `"instances":3,"update":{"retries":0,`+update+`}`))
+		require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+		require.Contains(t, c.latestOf(frontend).Reason, reason)
+	}
+}
+
+func TestDeploy_ABrokenInstanceBecomesTheOnlyCanary(t *testing.T) {
+	c := parallelCluster(t, 1)
+	const update = `"update":{"stop_first":true,"strategy":"canary","steps":[{"instances":1,"manual":true}]}`
+	c.deployChecked(1, 3, update)
+	c.reportReady(1, false, 1, 2)
+	c.run(60)
+	c.deployChecked(2, 3, update)
+	c.failOver()
+	c.run(60)
+	c.reportReady(2, true)
+	require.Equal(t, []uint32{1, 2}, c.endpoints())
+	require.Equal(t, phasePromotion, c.core.jobByKey[frontend].rollout.rec.Phase)
+}
+
+func TestDeploy_LeavesAStopFirstVersionOneInstanceAtATime(t *testing.T) {
+	t.Parallel()
+	for _, fields := range []string{
+		`"update":{"batch":"100%"}`, `"update":{"strategy":"blue-green"}`, `"availability":{"min":"100%"}`,
+	} {
+		c := newStorageCluster(t, 1)
+		c.must(c.service(frontend, 1, `"instances":3`))
+		c.must(c.service(frontend, 1, `"instances":3,"update":{"stop_first":true}`)) // in place
+		c.seen = func(Ready) {
+			require.LessOrEqual(t, c.core.jobByKey[frontend].live, 3, fields)
+			require.GreaterOrEqual(t, len(c.ready(frontend)), 2, fields)
+		}
+		c.submit(c.service(frontend, 2, `"instances":3`, fields))
+		c.run(60)
+		require.Equal(t, []uint32{3, 3, 3}, c.servedDeploys(frontend), fields)
+	}
+}
+
+func TestDeploy_NamesAnInstanceThatWasAlreadyMissing(t *testing.T) {
+	c := parallelCluster(t, 1)
+	const fields = `"limits":{"host":1},"update":{"deadline":"15s"}`
+	const note = "1 of 2 instances are not ready, regardless of this deploy: instance 1 is pending"
+	c.must(c.service(frontend, 1, fields, `"instances":2`))
+	missing := c.ready(frontend)[1]
+	c.must(HoldAgents{Hosts: []string{missing.Host}})
+	c.must(KillTask{Task: missing.Id})
+	c.expireTasks()
+
+	c.submit(c.service(frontend, 1, fields, `"instances":2`))
+	require.Equal(t, deploySucceeded, c.jobRecord(frontend).Scaling.State)
+	require.Equal(t, note, c.jobRecord(frontend).Scaling.Reason)
+	c.submit(c.service(frontend, 1, fields, `"instances":2,"owners":["ann"]`))
+	require.Equal(t, deploySucceeded, c.latestOf(frontend).State)
+	require.Contains(t, c.latestOf(frontend).Reason, note)
+
+	for range 2 {
+		c.must(c.service(frontend, 1, fields, `"instances":3,"owners":["ann"]`))
+		require.Equal(t, deployFailed, c.jobRecord(frontend).Scaling.State, "the third has never been ready")
+	}
+}
