@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strings"
@@ -63,6 +64,8 @@ func (p *problems) checkRouting(s Spec) {
 			p.add(at, nil, "is missing: it names one of the ports")
 		case name != "" && !slices.Contains(s.Ports, name):
 			p.add(at, name, "%q is not one of the ports: %s", name, strings.Join(s.Ports, ", "))
+		case s.PortMappings[cmp.Or(name, s.Ports[0])].Private:
+			p.add(at, name, "port %s is private: name a port that other machines can reach", cmp.Or(name, s.Ports[0]))
 		}
 	}
 	if a := s.Announce; a != nil {

@@ -90,7 +90,8 @@ func (s *Spec) clearInstanceSettings() {
 	})
 	s.PortMappings, s.Apart = maps.Clone(s.PortMappings), maps.Clone(s.Apart)
 	for name, m := range s.PortMappings {
-		s.PortMappings[name] = PortMapping{Container: m.Container, Protocol: m.Protocol}
+		m.Host = 0
+		s.PortMappings[name] = m
 	}
 	maps.DeleteFunc(s.Apart, func(pattern, _ string) bool {
 		isSelf, _ := path.Match(pattern, s.Job)

@@ -59,6 +59,8 @@ type Deploy struct {
 	Rollout *Rollout `json:"rollout,omitempty"` // progress in detail; absent when the deploy has ended
 	// The run of `update.before`; absent if the deploy has none.
 	Before *BeforeRun `json:"before,omitempty"`
+	// True when the job's health checks were skipped during the deploy, so that its instances may not have passed them.
+	HealthSkipped bool `json:"health_skipped,omitempty"`
 	// True when the deploy comes from history and has left the live state.
 	Archived bool `json:"archived,omitempty"`
 }

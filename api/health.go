@@ -171,6 +171,7 @@ func (p *problems) checkService(s Spec) {
 	p.checkReady(s)
 	p.checkRestart("restart", s.Restart)
 	p.checkUpdate(s.Update)
+	p.checkIgnoredSidecars(s)
 	p.checkAvailability(s)
 }
 

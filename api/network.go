@@ -41,6 +41,9 @@ type PortMapping struct {
 	// of leader within the scheduler's finished.keep_for, and always with a persistent volume.
 	Host     int      `json:"host,omitempty" otherwise:"published,static,host_port,hostport"`
 	Protocol Protocol `json:"protocol,omitempty"` // which traffic is forwarded to the container; tcp by default
+	// Whether only the task's own processes use the port, as behind a proxy sidecar. The program may then listen on
+	// loopback without a warning. This blocks no traffic.
+	Private bool `json:"private,omitempty"`
 }
 
 // Protocols returns "tcp", "udp" or both.

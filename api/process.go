@@ -6,6 +6,10 @@ type Process struct {
 	State ProcessState `json:"state"` // state of the process
 	// How many times the process was restarted.
 	Restarts int `json:"restarts,omitempty"`
+	// How many times in a row a sidecar has failed. An exit with status 0 resets it, as does `restart.reset`.
+	Failures int `json:"failures,omitempty"`
+	// True once a sidecar has stayed up after its last failure: more than twice as long as before it.
+	Recovered bool `json:"recovered,omitempty"`
 	// Exit code of its last exit; absent before that, and if it could not be started or was unhealthy.
 	ExitCode *int `json:"exit_code,omitempty"`
 	// How it last ended, with its last line on stderr, for people.

@@ -224,3 +224,17 @@ func (p *problems) checkProcesses(s Spec) {
 		p.checkRange(at+".retries", h.Retries, 0, 1000)
 	}
 }
+
+func (p *problems) checkIgnoredSidecars(s Spec) {
+	if s.Update == nil {
+		return
+	}
+	const at = "update.ignore_sidecars"
+	names := s.Update.IgnoreSidecars
+	for i, name := range names[:p.checkCount(at, len(names), maxProcesses)] {
+		if !slices.ContainsFunc(s.Sidecars, func(c Sidecar) bool { return c.Name == name }) {
+			p.add(strict.Index(at, i), name, "%q is not the name of a sidecar: correct or remove it",
+				strict.Shorten(name))
+		}
+	}
+}

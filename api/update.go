@@ -59,6 +59,8 @@ type Update struct {
 	// default.
 	Failures  Portion   `json:"failures,omitempty"`
 	OnFailure OnFailure `json:"on_failure,omitempty"` // what happens to a deploy that fails; rollback by default
+	// Names of sidecars whose crashes do not count against a deploy, such as a log shipper.
+	IgnoreSidecars []string `json:"ignore_sidecars,omitempty" mask:"none"`
 	// The deploy pauses unless `perigee pulse` or the API confirms at least this often that it may continue.
 	Pulse Duration `json:"pulse,omitempty"`
 	// A command that runs once before a deploy touches any instance, as a run of the batch job `JOB--before`. It gets

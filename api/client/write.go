@@ -178,7 +178,14 @@ func (c *Client) PutJob(ctx context.Context, spec *api.Spec, o PutOptions) (*api
 
 // RemoveJob stops a job's tasks and deletes the job.
 func (c *Client) RemoveJob(ctx context.Context, job string, o WriteOptions) (*api.Written, error) {
-	return c.writeJob(ctx, jobWrite{method: http.MethodDelete, job: job}, o)
+	return c.RemoveJobWithReason(ctx, job, "", o)
+}
+
+// RemoveJobWithReason is like RemoveJob, and adds a reason to the audit log.
+func (c *Client) RemoveJobWithReason(ctx context.Context, job, reason string, o WriteOptions) (*api.Written, error) {
+	w := jobWrite{method: http.MethodDelete, job: job, query: url.Values{}}
+	setParam(w.query, "reason", reason)
+	return c.writeJob(ctx, w, o)
 }
 
 // PauseJob stops a service, or starts no further runs of a cron or batch job. Runs already on an agent
@@ -217,6 +224,16 @@ func (c *Client) KillTask(ctx context.Context, id, reason string, o WriteOptions
 	r := request{method: http.MethodDelete, path: "/v1/tasks/" + url.PathEscape(id), query: url.Values{}}
 	setParam(r.query, "reason", reason)
 	return c.write(ctx, r, o)
+}
+
+// KillTaskWithin is like KillTask, but skips stop.drain, and leaves the task at most grace to exit. It also applies to
+// a task that is already stopping.
+func (c *Client) KillTaskWithin(
+	ctx context.Context, id, reason string, grace time.Duration, o WriteOptions,
+) (*api.Written, error) {
+	query := url.Values{"grace": {grace.String()}}
+	setParam(query, "reason", reason)
+	return c.write(ctx, request{method: http.MethodDelete, path: "/v1/tasks/" + url.PathEscape(id), query: query}, o)
 }
 
 // jobWrite is a write to a path below a job's.

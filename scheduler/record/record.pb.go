@@ -994,9 +994,10 @@ type Job struct {
 	PermanentScales   uint32       `protobuf:"varint,123,opt,name=permanent_scales,proto3" json:"permanent_scales,omitempty"`           // how many users have requested; see ScaleSnapshot
 	TimedScales       uint32       `protobuf:"varint,124,opt,name=timed_scales,proto3" json:"timed_scales,omitempty"`                   // likewise
 	// The last deploy that has succeeded or was rolled back completely. No instance is committed to one up to it.
-	SettledThrough uint32 `protobuf:"varint,140,opt,name=settled_through,proto3" json:"settled_through,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	SettledThrough  uint32   `protobuf:"varint,140,opt,name=settled_through,proto3" json:"settled_through,omitempty"`
+	FailingSidecars []string `protobuf:"bytes,125,rep,name=failing_sidecars,proto3" json:"failing_sidecars,omitempty"` // names of those that fail in the stable version, as last observed
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -1293,6 +1294,13 @@ func (x *Job) GetSettledThrough() uint32 {
 		return x.SettledThrough
 	}
 	return 0
+}
+
+func (x *Job) GetFailingSidecars() []string {
+	if x != nil {
+		return x.FailingSidecars
+	}
+	return nil
 }
 
 // Scaling is the outcome of the last spec that a service got without a deploy. See api.Scaling.
@@ -1769,6 +1777,7 @@ type Deploy struct {
 	Signatures    []byte            `protobuf:"bytes,20,opt,name=signatures,proto3" json:"signatures,omitempty"`                                                                                           // JSON of a list of api.Signature: who has signed what the spec runs
 	TaskDeploys   map[string]uint32 `protobuf:"bytes,25,rep,name=task_deploys,json=parts,proto3" json:"task_deploys,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // of a workflow: deploys of the jobs of its tasks, by task
 	Before        *BeforeRun        `protobuf:"bytes,26,opt,name=before,proto3" json:"before,omitempty"`                                                                                                   // unset if the deploy runs no update.before
+	HealthSkipped bool              `protobuf:"varint,27,opt,name=health_skipped,proto3" json:"health_skipped,omitempty"`                                                                                  // the job ignored its checks at some time during the rollout
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1955,6 +1964,13 @@ func (x *Deploy) GetBefore() *BeforeRun {
 		return x.Before
 	}
 	return nil
+}
+
+func (x *Deploy) GetHealthSkipped() bool {
+	if x != nil {
+		return x.HealthSkipped
+	}
+	return false
 }
 
 // BeforeRun is a deploy's run of update.before. It outlasts the record of the run.
@@ -3871,15 +3887,16 @@ type Task struct {
 	ReadyFailures uint32   `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"`   // the same for ready_check
 	StopAt        int64    `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`                 // when the decision to stop it was made; 0 while it should run
 	StopReason    string   `protobuf:"bytes,24,opt,name=stop_reason,proto3" json:"stop_reason,omitempty"`
-	KillAt        int64    `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`          // when the first KILL is due, after the drain delay
-	Message       string   `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`           // of the last state change, or of the last check while unhealthy
-	Reason        string   `protobuf:"bytes,29,opt,name=reason,proto3" json:"reason,omitempty"`             // of the last update: Mesos's REASON_… without the prefix
-	UpdateUuid    []byte   `protobuf:"bytes,33,opt,name=update_uuid,proto3" json:"update_uuid,omitempty"`   // of the last update that was recorded
-	Sandbox       string   `protobuf:"bytes,34,opt,name=sandbox,proto3" json:"sandbox,omitempty"`           // directory on the agent; only its last part if sandbox_root is set
-	SandboxRoot   string   `protobuf:"bytes,43,opt,name=sandbox_root,proto3" json:"sandbox_root,omitempty"` // common prefix of many tasks' sandboxes; see SandboxDir
-	Timeline      []byte   `protobuf:"bytes,35,opt,name=timeline,proto3" json:"timeline,omitempty"`         // encoded Timeline; Moments are appended without decoding it
-	Group         string   `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`               // fair-sharing group within team and job
-	Avoid         *string  `protobuf:"bytes,40,opt,name=avoid,proto3,oneof" json:"avoid,omitempty"`         // agent on which the last attempt could not even start
+	KillAt        int64    `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`              // when the first KILL is due, after the drain delay
+	KillGrace     *int64   `protobuf:"varint,164,opt,name=kill_grace,proto3,oneof" json:"kill_grace,omitempty"` // ms that a user has left it to exit, in place of stop.drain and stop.grace
+	Message       string   `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`               // of the last state change, or of the last check while unhealthy
+	Reason        string   `protobuf:"bytes,29,opt,name=reason,proto3" json:"reason,omitempty"`                 // of the last update: Mesos's REASON_… without the prefix
+	UpdateUuid    []byte   `protobuf:"bytes,33,opt,name=update_uuid,proto3" json:"update_uuid,omitempty"`       // of the last update that was recorded
+	Sandbox       string   `protobuf:"bytes,34,opt,name=sandbox,proto3" json:"sandbox,omitempty"`               // directory on the agent; only its last part if sandbox_root is set
+	SandboxRoot   string   `protobuf:"bytes,43,opt,name=sandbox_root,proto3" json:"sandbox_root,omitempty"`     // common prefix of many tasks' sandboxes; see SandboxDir
+	Timeline      []byte   `protobuf:"bytes,35,opt,name=timeline,proto3" json:"timeline,omitempty"`             // encoded Timeline; Moments are appended without decoding it
+	Group         string   `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`                   // fair-sharing group within team and job
+	Avoid         *string  `protobuf:"bytes,40,opt,name=avoid,proto3,oneof" json:"avoid,omitempty"`             // agent on which the last attempt could not even start
 	// The agent's values for the attributes that the spec constrains or spreads over.
 	PlacedOn   map[string]string `protobuf:"bytes,41,rep,name=placed_on,proto3" json:"placed_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Cpus       uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; 0 in records of earlier versions
@@ -3896,11 +3913,13 @@ type Task struct {
 	Pin          string  `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`         // for an instance of a per-agent service: the only agent that it may run on
 	// The agent that holds capacity for it while it is pending, or that keeps a place for its replacement once it has
 	// been stopped first.
-	Keeps       string  `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
-	ReplaceWait *string `protobuf:"bytes,88,opt,name=replace_wait,proto3,oneof" json:"replace_wait,omitempty"` // why it keeps running despite replace; "" if its replacement exists, and has yet to be ready
-	Outputs     uint32  `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`                // number of files that it uploaded; the store has their list
-	NoOutputs   uint32  `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`          // number of files that it could not upload
-	Processes   *string `protobuf:"bytes,51,opt,name=processes,proto3,oneof" json:"processes,omitempty"`       // JSON of the api.Process of each sidecar and hook, as last reported
+	Keeps       string     `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
+	ReplaceWait *string    `protobuf:"bytes,88,opt,name=replace_wait,proto3,oneof" json:"replace_wait,omitempty"` // why it keeps running despite replace; "" if its replacement exists, and has yet to be ready
+	Outputs     uint32     `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`                // number of files that it uploaded; the store has their list
+	NoOutputs   uint32     `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`          // number of files that it could not upload
+	Processes   *string    `protobuf:"bytes,51,opt,name=processes,proto3,oneof" json:"processes,omitempty"`       // JSON of the api.Process of each sidecar and hook, as last reported
+	Probation   *Probation `protobuf:"bytes,162,opt,name=probation,proto3" json:"probation,omitempty"`            // unset unless a deploy has judged its sidecars; never changed in place
+	ReadyWait   *string    `protobuf:"bytes,163,opt,name=ready_wait,proto3,oneof" json:"ready_wait,omitempty"`    // why it is not ready, although its checks pass or are skipped
 	// How a run's task will end, as reported before its hooks and uploads. The executor's terminal update clears it.
 	Outcome *Moment `protobuf:"bytes,111,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// Its startup, as its executor has reported it; see AppendStartup. A nested message would cost an allocation.
@@ -4358,6 +4377,13 @@ func (x *Task) GetKillAt() int64 {
 	return 0
 }
 
+func (x *Task) GetKillGrace() int64 {
+	if x != nil && x.KillGrace != nil {
+		return *x.KillGrace
+	}
+	return 0
+}
+
 func (x *Task) GetMessage() string {
 	if x != nil {
 		return x.Message
@@ -4529,6 +4555,20 @@ func (x *Task) GetNoOutputs() uint32 {
 func (x *Task) GetProcesses() string {
 	if x != nil && x.Processes != nil {
 		return *x.Processes
+	}
+	return ""
+}
+
+func (x *Task) GetProbation() *Probation {
+	if x != nil {
+		return x.Probation
+	}
+	return nil
+}
+
+func (x *Task) GetReadyWait() string {
+	if x != nil && x.ReadyWait != nil {
+		return *x.ReadyWait
 	}
 	return ""
 }
@@ -5081,6 +5121,59 @@ func (x *Audit) GetTeam() string {
 	return ""
 }
 
+// Probation counts the crashes of a task's sidecars that a deploy holds against it.
+type Probation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Since         int64                  `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`                                                                               // when the task's startup ends; earlier crashes do not count
+	Crashes       map[string]uint32      `protobuf:"bytes,2,rep,name=crashes,proto3" json:"crashes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // in a row, by sidecar
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Probation) Reset() {
+	*x = Probation{}
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Probation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Probation) ProtoMessage() {}
+
+func (x *Probation) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Probation.ProtoReflect.Descriptor instead.
+func (*Probation) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *Probation) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *Probation) GetCrashes() map[string]uint32 {
+	if x != nil {
+		return x.Crashes
+	}
+	return nil
+}
+
 var File_scheduler_record_record_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_record_proto_rawDesc = "" +
@@ -5122,8 +5215,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
-	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\"\xf6\n" +
-	"\n" +
+	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\"\xa2\v\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -5167,7 +5259,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x12declared_instances\x18z \x01(\rH\x00R\x12declared_instances\x88\x01\x01\x12*\n" +
 	"\x10permanent_scales\x18{ \x01(\rR\x10permanent_scales\x12\"\n" +
 	"\ftimed_scales\x18| \x01(\rR\ftimed_scales\x12)\n" +
-	"\x0fsettled_through\x18\x8c\x01 \x01(\rR\x0fsettled_throughB\x15\n" +
+	"\x0fsettled_through\x18\x8c\x01 \x01(\rR\x0fsettled_through\x12*\n" +
+	"\x10failing_sidecars\x18} \x03(\tR\x10failing_sidecarsB\x15\n" +
 	"\x13_declared_instances\"\xc9\x01\n" +
 	"\aScaling\x124\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
@@ -5203,7 +5296,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.TimedActionR\x06action\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1c\n" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x0e\n" +
-	"\x02by\x18\x04 \x01(\tR\x02by\"\xb2\a\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\"\xda\a\n" +
 	"\x06Deploy\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x12\n" +
@@ -5233,7 +5326,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"signatures\x18\x14 \x01(\fR\n" +
 	"signatures\x12G\n" +
 	"\ftask_deploys\x18\x19 \x03(\v2*.perigee.record.v1.Deploy.TaskDeploysEntryR\x05parts\x124\n" +
-	"\x06before\x18\x1a \x01(\v2\x1c.perigee.record.v1.BeforeRunR\x06before\x1a8\n" +
+	"\x06before\x18\x1a \x01(\v2\x1c.perigee.record.v1.BeforeRunR\x06before\x12&\n" +
+	"\x0ehealth_skipped\x18\x1b \x01(\bR\x0ehealth_skipped\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -5474,7 +5568,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xf4\x17\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\x9b\x19\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5547,7 +5641,10 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0eready_failures\x18H \x01(\rR\x0eready_failures\x12\x18\n" +
 	"\astop_at\x18\x17 \x01(\x03R\astop_at\x12 \n" +
 	"\vstop_reason\x18\x18 \x01(\tR\vstop_reason\x12\x18\n" +
-	"\akill_at\x18\x1a \x01(\x03R\akill_at\x12\x18\n" +
+	"\akill_at\x18\x1a \x01(\x03R\akill_at\x12$\n" +
+	"\n" +
+	"kill_grace\x18\xa4\x01 \x01(\x03H\x01R\n" +
+	"kill_grace\x88\x01\x01\x12\x18\n" +
 	"\amessage\x18\x1c \x01(\tR\amessage\x12\x16\n" +
 	"\x06reason\x18\x1d \x01(\tR\x06reason\x12 \n" +
 	"\vupdate_uuid\x18! \x01(\fR\vupdate_uuid\x12\x18\n" +
@@ -5555,7 +5652,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fsandbox_root\x18+ \x01(\tR\fsandbox_root\x12\x1a\n" +
 	"\btimeline\x18# \x01(\fR\btimeline\x12\x14\n" +
 	"\x05group\x18& \x01(\tR\x05group\x12\x19\n" +
-	"\x05avoid\x18( \x01(\tH\x01R\x05avoid\x88\x01\x01\x12C\n" +
+	"\x05avoid\x18( \x01(\tH\x02R\x05avoid\x88\x01\x01\x12C\n" +
 	"\tplaced_on\x18) \x03(\v2%.perigee.record.v1.Task.PlacedOnEntryR\tplaced_on\x12\x12\n" +
 	"\x04cpus\x18< \x01(\rR\x04cpus\x12\x16\n" +
 	"\x06memory\x18= \x01(\rR\x06memory\x12\x12\n" +
@@ -5566,15 +5663,19 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12!\n" +
 	"\vpeak_memory\x18\x96\x01 \x01(\rR\vpeak_memory\x12%\n" +
 	"\rshared_memory\x18\x97\x01 \x01(\rR\rshared_memory\x12\x17\n" +
-	"\x04home\x180 \x01(\tH\x02R\x04home\x88\x01\x01\x12\x10\n" +
+	"\x04home\x180 \x01(\tH\x03R\x04home\x88\x01\x01\x12\x10\n" +
 	"\x03pin\x18A \x01(\tR\x03pin\x12\x14\n" +
 	"\x05keeps\x18C \x01(\tR\x05keeps\x12'\n" +
-	"\freplace_wait\x18X \x01(\tH\x03R\freplace_wait\x88\x01\x01\x12\x18\n" +
+	"\freplace_wait\x18X \x01(\tH\x04R\freplace_wait\x88\x01\x01\x12\x18\n" +
 	"\aoutputs\x181 \x01(\rR\aoutputs\x12\x1e\n" +
 	"\n" +
 	"no_outputs\x182 \x01(\rR\n" +
 	"no_outputs\x12!\n" +
-	"\tprocesses\x183 \x01(\tH\x04R\tprocesses\x88\x01\x01\x123\n" +
+	"\tprocesses\x183 \x01(\tH\x05R\tprocesses\x88\x01\x01\x12;\n" +
+	"\tprobation\x18\xa2\x01 \x01(\v2\x1c.perigee.record.v1.ProbationR\tprobation\x12$\n" +
+	"\n" +
+	"ready_wait\x18\xa3\x01 \x01(\tH\x06R\n" +
+	"ready_wait\x88\x01\x01\x123\n" +
 	"\aoutcome\x18o \x01(\v2\x19.perigee.record.v1.MomentR\aoutcome\x12E\n" +
 	"\rstartup_stage\x18O \x01(\x0e2\x1f.perigee.record.v1.StartupStageR\rstartup_stage\x12*\n" +
 	"\x10container_millis\x18P \x01(\rR\x10container_millis\x12&\n" +
@@ -5586,12 +5687,14 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\rPlacedOnEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
-	"\r_lost_api_urlB\b\n" +
+	"\r_lost_api_urlB\r\n" +
+	"\v_kill_graceB\b\n" +
 	"\x06_avoidB\a\n" +
 	"\x05_homeB\x0f\n" +
 	"\r_replace_waitB\f\n" +
 	"\n" +
-	"_processesJ\x04\b\x1b\x10\x1cJ\x04\b$\x10%\"?\n" +
+	"_processesB\r\n" +
+	"\v_ready_waitJ\x04\b\x1b\x10\x1cJ\x04\b$\x10%\"?\n" +
 	"\bTimeline\x123\n" +
 	"\amoments\x18\x01 \x03(\v2\x19.perigee.record.v1.MomentR\amoments\"~\n" +
 	"\x06Moment\x12\x0e\n" +
@@ -5635,7 +5738,13 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team*t\n" +
+	"\x04team\x18\a \x01(\tR\x04team\"\xa2\x01\n" +
+	"\tProbation\x12\x14\n" +
+	"\x05since\x18\x01 \x01(\x03R\x05since\x12C\n" +
+	"\acrashes\x18\x02 \x03(\v2).perigee.record.v1.Probation.CrashesEntryR\acrashes\x1a:\n" +
+	"\fCrashesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01*t\n" +
 	"\vCancelScope\x12\x1c\n" +
 	"\x18CANCEL_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CANCEL_SCOPE_GROUP\x10\x01\x12\x19\n" +
@@ -5722,7 +5831,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -5766,30 +5875,32 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*IdempotentReply)(nil), // 39: perigee.record.v1.IdempotentReply
 	(*Event)(nil),           // 40: perigee.record.v1.Event
 	(*Audit)(nil),           // 41: perigee.record.v1.Audit
-	nil,                     // 42: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 43: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 44: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 45: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 46: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 47: perigee.record.v1.Group.LinksEntry
-	nil,                     // 48: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 49: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 50: perigee.record.v1.Run.EnvEntry
-	nil,                     // 51: perigee.record.v1.Task.PlacedOnEntry
-	(*Restored)(nil),        // 52: perigee.record.v1.Restored
-	(*Trust)(nil),           // 53: perigee.record.v1.Trust
-	(*Results)(nil),         // 54: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 55: perigee.record.v1.ArtifactMethod
+	(*Probation)(nil),       // 42: perigee.record.v1.Probation
+	nil,                     // 43: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 44: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 45: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 46: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 47: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 48: perigee.record.v1.Group.LinksEntry
+	nil,                     // 49: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 50: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 51: perigee.record.v1.Run.EnvEntry
+	nil,                     // 52: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 53: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 54: perigee.record.v1.Restored
+	(*Trust)(nil),           // 55: perigee.record.v1.Trust
+	(*Results)(nil),         // 56: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 57: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	10, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	10, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	52, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	53, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	54, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	55, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
 	19, // 4: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
 	18, // 5: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
 	17, // 6: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	54, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	56, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
 	16, // 8: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
 	14, // 9: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
 	2,  // 10: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
@@ -5798,24 +5909,24 @@ var file_scheduler_record_record_proto_depIdxs = []int32{
 	1,  // 13: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
 	2,  // 14: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
 	3,  // 15: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	42, // 16: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	43, // 17: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	44, // 18: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	43, // 16: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	44, // 17: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	45, // 18: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
 	21, // 19: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
 	5,  // 20: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
 	4,  // 21: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	45, // 22: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	46, // 22: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
 	2,  // 23: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	46, // 24: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	47, // 24: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
 	15, // 25: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
 	2,  // 26: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
 	24, // 27: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	47, // 28: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	48, // 29: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	48, // 28: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	49, // 29: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
 	15, // 30: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
 	5,  // 31: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	49, // 32: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	50, // 33: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	50, // 32: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	51, // 33: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
 	27, // 34: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
 	32, // 35: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
 	33, // 36: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
@@ -5827,20 +5938,22 @@ var file_scheduler_record_record_proto_depIdxs = []int32{
 	5,  // 42: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
 	34, // 43: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
 	7,  // 44: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	51, // 45: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	38, // 46: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	8,  // 47: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	55, // 48: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	38, // 49: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 50: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	41, // 51: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	27, // 52: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	25, // 53: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	52, // 45: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	42, // 46: perigee.record.v1.Task.probation:type_name -> perigee.record.v1.Probation
+	38, // 47: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	8,  // 48: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	57, // 49: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	38, // 50: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 51: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	41, // 52: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	27, // 53: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	53, // 54: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	25, // 55: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -5862,7 +5975,7 @@ func file_scheduler_record_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   43,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -27,7 +27,8 @@ var notScheduling = map[string]string{
 		Health.GRPC Ready.HTTP Ready.GRPC Ready.Command Ready.Interval Ready.Timeout Ready.Failures
 		Sidecars.OnExit Sidecars.Retries Sidecars.Restart After.Args After.Timeout After.Retries
 		Entrypoint Workdir Init Hostname DNS DropCapabilities Volumes.SameAs Secrets.Owner Sidecars.Entrypoint
-		After.Entrypoint`,
+		After.Entrypoint PortMappings.Private`,
+	"no simulated sidecar crashes":      `Update.IgnoreSidecars`,
 	"only the autoscaler reads it":      `Autoscale.CPU Autoscale.ScaleDownDelay`,
 	"admission turns it into a command": `Health.Image Ready.Image`,
 	"admission allows or rejects it, and then only the container has it": `Capabilities Devices Privileged
