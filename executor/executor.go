@@ -225,6 +225,7 @@ func (x *Executor) launch(l agent.Launch) {
 		t.trust.Set(api.Trust{CA: d.CA, ExtraCA: d.ExtraCA, AgentCA: x.config.Agent.CA})
 		t.healthSkip = newHealthSkip(d.SkipHealth)
 		t.processes = newProcessTable(&d.Spec, t.resendStatus)
+		t.mainReady = make(chan struct{})
 	}
 	if prev != nil || d.Linger > 0 || t.isConfined() {
 		t.useFolder()

@@ -94,6 +94,9 @@ func (c *mainChecks) report(check *mainCheck, v health.Verdict) {
 		Failures: c.health.last.Failures, Check: c.health.last.CheckError,
 		ReadyFailures: c.ready.last.Failures, ReadyCheck: c.ready.last.CheckError,
 	})
+	if c.isDecided && *s.Healthy && !isClosed(c.t.mainReady) {
+		close(c.t.mainReady)
+	}
 	c.t.releaseIdleMemory()
 }
 

@@ -20,6 +20,9 @@ type processTable struct {
 	scheduled  bool // a report is scheduled
 	delay      time.Duration
 	reportedAt time.Time // time of the last report
+
+	promptReports int       // how many more may bypass the delay
+	promptAt      time.Time // when the last of those is due
 }
 
 type processEntry struct {
@@ -33,8 +36,15 @@ const (
 	maxReportDelay = 5 * time.Minute
 )
 
+// maxPromptReports is how many failures and recoveries of a service's sidecars bypass the delay, since a deploy may be
+// waiting for them.
+const maxPromptReports = 16
+
 func newProcessTable(spec *api.Spec, report func()) *processTable {
 	t := &processTable{report: report, delay: minReportDelay}
+	if spec.Kind == api.KindService {
+		t.promptReports = maxPromptReports
+	}
 	for _, s := range spec.Sidecars {
 		t.entries = append(t.entries, processEntry{Process: api.Process{Name: s.Name, State: api.ProcessWaiting}})
 	}
@@ -49,8 +59,14 @@ func (t *processTable) set(name string, change func(*processEntry)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.entries {
-		if t.entries[i].Name == name {
-			change(&t.entries[i])
+		entry := &t.entries[i]
+		if entry.Name != name {
+			continue
+		}
+		before := entry.Process
+		change(entry)
+		if entry.Failures != before.Failures || entry.Recovered != before.Recovered {
+			t.schedulePromptReport()
 		}
 	}
 	t.changed = true
@@ -69,6 +85,24 @@ func (t *processTable) set(name string, change func(*processEntry)) {
 		if pending {
 			t.delay = min(2*t.delay, maxReportDelay)
 		}
+		t.mu.Unlock()
+		if pending {
+			t.report()
+		}
+	})
+}
+
+// schedulePromptReport reports a change after the minimum delay, if the task has such reports left. The caller holds
+// mu.
+func (t *processTable) schedulePromptReport() {
+	if t.promptReports == 0 || time.Now().Before(t.promptAt) {
+		return
+	}
+	t.promptReports--
+	t.promptAt = time.Now().Add(minReportDelay)
+	time.AfterFunc(minReportDelay, func() {
+		t.mu.Lock()
+		pending := t.changed
 		t.mu.Unlock()
 		if pending {
 			t.report()

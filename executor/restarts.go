@@ -9,8 +9,9 @@ import (
 
 // restartPolicy decides whether a sidecar is restarted after it exits. It does not read the clock.
 type restartPolicy struct {
-	spec     api.Sidecar // with defaults
-	failures int         // consecutive
+	spec     api.Sidecar   // with defaults
+	failures int           // consecutive
+	uptime   time.Duration // of the last process
 }
 
 type exitAction int
@@ -24,6 +25,7 @@ const (
 // onExit returns the action for a process that exited after uptime, and the delay before a restart.
 func (r *restartPolicy) onExit(ok bool, uptime time.Duration) (exitAction, time.Duration) {
 	restart := r.spec.Restart
+	r.uptime = uptime
 	if ok || uptime >= restart.Reset.Std() {
 		r.failures = 0
 	}
@@ -53,4 +55,20 @@ func (r *restartPolicy) onExit(ok bool, uptime time.Duration) (exitAction, time.
 // delay doubles with each consecutive failure.
 func (r *restartPolicy) delay() time.Duration {
 	return retry.Backoff{Min: r.spec.Restart.Min.Std(), Max: r.spec.Restart.Max.Std()}.Delay(max(r.failures, 1))
+}
+
+const (
+	// recoveryMargin is how much longer than twice its last uptime a sidecar must run to have recovered.
+	recoveryMargin = 3 * time.Second
+	// maxFirstRecovery limits that time after a single failure, which shows no pattern yet.
+	maxFirstRecovery = 30 * time.Second
+)
+
+// recoveryTime returns how long the next process must run to show that the failures have ended.
+func (r *restartPolicy) recoveryTime() time.Duration {
+	limit := r.spec.Restart.Reset.Std()
+	if r.failures == 1 {
+		limit = min(limit, maxFirstRecovery)
+	}
+	return min(2*r.uptime+recoveryMargin, limit)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/perigee-sched/perigee/executor/execserver"
 	"github.com/perigee-sched/perigee/executor/health"
 	"github.com/perigee-sched/perigee/executor/process"
+	"github.com/perigee-sched/perigee/internal/retry"
 )
 
 // sidecar supervises a process that runs alongside the main one, and restarts it according to its policy.
@@ -127,16 +128,14 @@ func (s *sidecar) run() {
 		switch {
 		case action == actionRestart:
 			s.recordExit(api.ProcessRestarting, exit, message)
-			select {
-			case <-time.After(wait):
-				s.t.processes.set(s.Name, func(m *processEntry) { m.Restarts++ })
-			case <-s.ctx.Done():
+			if !s.awaitRestart(wait) {
 				if exit == nil || !exit.OK() {
 					s.downReason = withLastLine(message, s.logs)
 				}
 				s.t.processes.set(s.Name, func(m *processEntry) { m.State = api.ProcessStopped })
 				return
 			}
+			s.t.processes.set(s.Name, func(m *processEntry) { m.Restarts++ })
 			continue
 		case exit != nil && exit.OK():
 			s.recordExit(api.ProcessFinished, exit, message)
@@ -155,9 +154,36 @@ func (s *sidecar) run() {
 	}
 }
 
-func (s *sidecar) isReady() bool {
+// awaitRestart waits for a backoff, and reports false if the sidecar is stopped meanwhile. The sidecar may have failed
+// for lack of the main process, so the backoff shrinks to its minimum when that first passes its checks.
+func (s *sidecar) awaitRestart(backoff time.Duration) bool {
+	earliest := time.Now().Add(s.Restart.Min.Std())
+	var mainReady <-chan struct{}
+	if !isClosed(s.t.mainReady) {
+		mainReady = s.t.mainReady
+	}
 	select {
-	case <-s.ready:
+	case <-time.After(backoff):
+		return true
+	case <-mainReady:
+		return retry.Sleep(s.ctx, time.Until(earliest)) == nil
+	case <-s.ctx.Done():
+		return false
+	}
+}
+
+// watchRecovery reports that a restarted process has stayed up for a time, unless ctx is done first.
+func (s *sidecar) watchRecovery(ctx context.Context, uptime time.Duration) {
+	if retry.Sleep(ctx, uptime) == nil {
+		s.t.processes.set(s.Name, func(m *processEntry) { m.Recovered = true })
+	}
+}
+
+func (s *sidecar) isReady() bool { return isClosed(s.ready) }
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
 		return true
 	default:
 		return false
@@ -166,7 +192,11 @@ func (s *sidecar) isReady() bool {
 
 // recordExit records how the last process ended. exit is nil if it did not start, or was unhealthy.
 func (s *sidecar) recordExit(state api.ProcessState, exit *process.Exit, message string) {
-	s.t.processes.set(s.Name, func(m *processEntry) { m.setExit(state, exit, message) })
+	s.t.processes.set(s.Name, func(m *processEntry) {
+		m.setExit(state, exit, message)
+		m.Failures = s.policy.failures
+		m.Recovered = false
+	})
 }
 
 func (m *processEntry) setExit(state api.ProcessState, exit *process.Exit, message string) {
@@ -223,6 +253,9 @@ func (s *sidecar) runOnce() (*process.Exit, string) {
 		close(s.ready)
 	}
 	s.t.processes.set(s.Name, func(m *processEntry) { m.State, m.logs = state, s.logs })
+	if s.policy.failures > 0 {
+		checks.Go(func() { s.watchRecovery(ctx, s.policy.recoveryTime()) })
+	}
 	select {
 	case <-p.Done():
 		_ = p.Signal(syscall.SIGKILL) // leftover children could hold ports that a restart needs

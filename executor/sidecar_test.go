@@ -229,3 +229,19 @@ func TestSidecars_OneThatIgnoresSIGTERMLeavesTimeForOthers(t *testing.T) {
 	r.await("FINISHED")
 	require.Equal(t, "+a\n+c\nsent\n", r.file("order"))
 }
+
+func TestSidecars_ReportFailuresAndRecovery(t *testing.T) {
+	t.Parallel()
+	r := start(t, withSidecars("exec sleep 1000",
+		api.Sidecar{Command: "printf x >> starts; grep -q xxx starts && exec sleep 1000"}))
+	var last api.Process
+	r.eventually("the recovery", func() bool {
+		for _, s := range r.agent.received() {
+			if s.report.Processes != nil {
+				last = (*s.report.Processes)[0]
+			}
+		}
+		return last.Recovered
+	})
+	require.Equal(t, 2, last.Failures)
+}

@@ -67,6 +67,7 @@ type task struct {
 	logs       *process.Logs    // of the main process
 	activeLogs []*process.Logs  // closed by killRemaining
 	processes  *processTable    // of its sidecars and hooks
+	mainReady  chan struct{}    // closed when the main process first passes its checks
 	secretsDir string           // directory with secret files, "" if there are none
 
 	siblings sync.Map // execserver.Sibling by the name of a running sidecar, or "" for the main process
