@@ -176,6 +176,9 @@ func printDeploySummary(o *output, d *api.Deploy, withJob bool) {
 	if d.Reason != "" && !awaitsResume(d) {
 		o.println("  " + d.Reason)
 	}
+	if d.HealthSkipped {
+		o.println("  health checks were skipped during this deploy")
+	}
 }
 
 // printDeploy prints the details of a deploy, with its instances and the output of the task that has failed.

@@ -54,10 +54,15 @@ func (m *master) setHealthy(t *task, u *Update) {
 }
 
 // passesChecks reports whether the checks of an instance, if any apply, allow it to serve.
-func (t *task) passesChecks() bool {
+func (t *task) passesChecks() bool { return t.job.rec.SkipHealth || t.hasPassingChecks() }
+
+// hasPassingChecks is like passesChecks, but ignores skip-health.
+func (t *task) hasPassingChecks() bool {
 	rec, spec := t.rec, t.class.spec
-	return !spec.HasChecks() || t.job.rec.SkipHealth || rec.Unchecked ||
-		rec.Healthy && (spec.Health == nil || int(rec.Successes) >= spec.Ready.Successes)
+	if !spec.HasChecks() || rec.Unchecked {
+		return true
+	}
+	return rec.Healthy && (spec.Health == nil || int(rec.Successes) >= spec.Ready.Successes)
 }
 
 // isEstablished reports whether a task serves, or will again once its readiness check passes. That check usually fails

@@ -38,7 +38,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 		cl := j.requested().class
 		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing),
 			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy),
-			ds.newStayCheck().warnings(j, cl))
+			ds.newStayCheck().warnings(j, cl), steps.HealthSkipWarnings(j.rec, cl.spec))
 		if j.rollout != nil && j.rollout.rec.StopsFirst {
 			result.Warnings = append(result.Warnings, steps.InheritedStopFirstWarning)
 		}
@@ -301,7 +301,7 @@ func (ds *deploys) rollBack(j *job, op RollBack, actor string) (Result, *Error) 
 		op.Message = fmt.Sprintf("rollback to deploy %d", to.rec.Number)
 	}
 	result := ds.redeploy(j, to, record.DeployKind_DEPLOY_KIND_ROLLBACK, op.Notes, actor, &record.Rollout{})
-	result.Warnings = ds.newStayCheck().warnings(j, j.requested().class)
+	result.Warnings = append(result.Warnings, ds.newStayCheck().warnings(j, j.requested().class)...)
 	return result, nil
 }
 
@@ -320,6 +320,7 @@ func (ds *deploys) redeploy(
 	ds.startDeploy(j, d, rec)
 	result := ds.bumpRevision(j)
 	result.Began = true
+	result.Warnings = steps.HealthSkipWarnings(j.rec, d.class.spec)
 	return result
 }
 

@@ -61,6 +61,9 @@ func (ts *tasks) noteUnready(t *task) {
 	if t.rec.Ready && !isInCrashLoop {
 		ts.editTask(t).UnreadyAt = ts.now
 	}
+	if t.rec.Ready {
+		ts.recheckReadiness(t.job.slot(t.rec.Instance))
+	}
 }
 
 // maxReplacementGap is how long after the end of a task the next one still counts as its replacement, in ms. After a

@@ -52,6 +52,9 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 	for _, job := range op.Jobs {
 		result.Warnings = append(result.Warnings, stays.plannedWarnings(job)...)
 		result.Warnings = append(result.Warnings, gs.timedScaleWarnings(job)...)
+		if j := gs.jobByKey[job.Key()]; j != nil {
+			result.Warnings = append(result.Warnings, steps.HealthSkipWarnings(j.rec, job.Root().Full)...)
+		}
 		units += 1 + len(job.Tasks())
 		rec.Members = append(rec.Members, memberOf(job))
 	}

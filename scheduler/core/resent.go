@@ -32,7 +32,7 @@ func (s *state) isReported(t *task) bool {
 
 // awaitsReadyAfter reports whether an instance has yet to show that it keeps running for ready.after.
 func (t *task) awaitsReadyAfter() bool {
-	return t.run == nil && t.rec.ReadyAt == 0 && !t.rec.Proven && t.class.spec.Ready.After.Millis() > 0
+	return t.run == nil && t.isUnproven() && t.readyAfter() > 0
 }
 
 // confirmRunning returns when the absence of updates will show that a reported task was running until a time. It allows

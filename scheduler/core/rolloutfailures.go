@@ -4,24 +4,41 @@ import "fmt"
 
 // countFailure counts a task on the new spec that failed by its own fault.
 func (ro *rollouts) countFailure(t *task) {
-	r := t.job.rollout
-	if r == nil || t.run != nil || t.class.gen != r.deploy.class.gen || t.stopping() || t.rec.Infrastructure ||
-		t.rec.State != taskFailed && t.rec.State != taskFinished || r.deploy.rec.State != deployInProgress {
-		return
+	hasExited := t.rec.State == taskFailed || t.rec.State == taskFinished
+	if hasExited && !t.rec.Infrastructure && t.countsForDeploy() {
+		ro.addFailure(t.job.rollout, t.rec.Instance)
 	}
-	ro.addFailure(r, t.rec.Instance)
 }
 
 // countRejected counts a task on the new spec that its load balancer did not accept.
 func (ro *rollouts) countRejected(t *task) {
-	if r := t.job.rollout; r != nil && t.class.gen == r.deploy.class.gen && !t.stopping() &&
-		r.deploy.rec.State == deployInProgress {
-		ro.addFailure(r, t.rec.Instance)
+	if t.countsForDeploy() {
+		ro.addFailure(t.job.rollout, t.rec.Instance)
 	}
 }
 
-func (ro *rollouts) addFailure(r *rollout, instance uint32) {
-	rec := ro.editRollout(r)
+// countsForDeploy reports whether a task should be running the spec of a deploy in progress.
+func (t *task) countsForDeploy() bool {
+	r := t.job.rollout
+	if r == nil || r.deploy.rec.State != deployInProgress {
+		return false
+	}
+	return t.run == nil && t.class.gen == r.deploy.class.gen && !t.stopping()
+}
+
+// exhaustRetries gives up on an instance whose executor has done the retrying.
+func (s *state) exhaustRetries(r *rollout, instance uint32) {
+	if r.isOutOfRetries(instance) {
+		return
+	}
+	s.addFailure(r, instance)
+	if _, counted := r.rec.Failures[instance]; counted {
+		s.editRollout(r).Failures[instance] = uint32(*r.policy.Retries) + 1
+	}
+}
+
+func (s *state) addFailure(r *rollout, instance uint32) {
+	rec := s.editRollout(r)
 	if rec.Failures == nil {
 		rec.Failures = map[uint32]uint32{}
 	}
@@ -39,16 +56,23 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 	}
 	failed, example := r.countFailed(n)
 	if allowed := r.policy.Failures.AtMost(n); failed > allowed && example != nil {
-		reason := fmt.Sprintf("instance %d failed %s (%s)",
-			*example, times(int(r.rec.Failures[*example])), formatTolerated(*r.policy.Retries))
+		reason := ro.describeFailed(r, *example)
 		if allowed > 0 {
 			reason = fmt.Sprintf("%d instances failed (%s); %s", failed, formatTolerated(allowed), reason)
 		}
-		ro.failDeploy(r, reason+": "+lastFailure(r, *example))
+		ro.failDeploy(r, reason)
 		return true
 	}
 	step := r.step(n)
 	checks := step.Checks
+	if checks != nil && checks.Healthy && r.judgesSidecars() {
+		for i := range step.Target() {
+			if failure := ro.sidecarFailure(r, r.job.rec.InstanceAt(i)); failure != "" {
+				ro.failDeploy(r, step.Label()+": "+failure)
+				return true
+			}
+		}
+	}
 	if checks == nil || checks.Failures == "" {
 		return false
 	}
@@ -58,6 +82,15 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 		return true
 	}
 	return false
+}
+
+// describeFailed says why a deploy has given up on an instance.
+func (ro *rollouts) describeFailed(r *rollout, instance uint32) string {
+	if failure := ro.sidecarFailure(r, instance); failure != "" {
+		return failure
+	}
+	return fmt.Sprintf("instance %d failed %s (%s): %s",
+		instance, times(int(r.rec.Failures[instance])), formatTolerated(*r.policy.Retries), lastFailure(r, instance))
 }
 
 func times(n int) string {

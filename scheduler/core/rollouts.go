@@ -19,6 +19,8 @@ func (ro *rollouts) beginRollout(j *job, d *deploy, rec *record.Rollout) {
 	rec.StopsFirst = j.inheritsStopFirst(d)
 	r := newRollout(j, d, rec)
 	j.rollout = r
+	ro.surveySidecars(j)
+	ro.noteHealthSkip(j)
 	ro.editRollout(r)
 	ro.editJob(j).Withheld = 0
 	j.rec.ServingOnly = 0
@@ -51,6 +53,8 @@ func (ro *rollouts) endRollout(r *rollout, reason string) {
 	ro.editRollout(r)
 	r.gone = true
 	j.rollout = nil
+	ro.surveySidecars(j)
+	ro.recheckReadiness(j.slots...)
 	ro.retention.rolloutEnded = true
 	if rec := ro.editJob(j); rec.Withheld != 0 || rec.ServingOnly != 0 {
 		rec.Withheld, rec.ServingOnly = 0, 0

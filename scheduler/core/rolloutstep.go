@@ -50,7 +50,7 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 		ro.completeStep(r, n, step.Last())
 	case r.lacksProof(step):
 		ro.failDeploy(r, ro.describeLackOfProof(r, step))
-	case ro.checkBake(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
+	case ro.checkBake(r, step) && ro.checkSidecars(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
 		(!step.Last() || ro.switchBalancer(r, n)):
 		ro.completeStep(r, n, step.Last())
 	}

@@ -10,7 +10,7 @@ import (
 // Tasks keep running their checks while a job skips them. Core ignores the results, and tells executors not to end
 // their tasks. An executor also has the remaining time, so a skip ends even if no scheduler can reach it.
 
-// skipHealth ignores a service's health checks for a while: its instances are ready once they run.
+// skipHealth ignores a service's health checks for a while: its instances are ready if they keep running.
 func (js *jobs) skipHealth(j *job, op SkipHealth, actor string) (Result, *Error) {
 	if j.kind() != api.KindService {
 		return Result{}, conflict("%s is a %s job: health checks matter only for services", j.rec.Key, j.kind())
@@ -28,6 +28,7 @@ func (js *jobs) skipHealth(j *job, op SkipHealth, actor string) (Result, *Error)
 	result := js.bumpRevision(j)
 	js.editJob(j).SkipHealth = true
 	js.setTimed(j, &record.Timed{Action: timedSkipHealth, Until: op.Until, By: actor})
+	js.noteHealthSkip(j)
 	js.emit(&record.Event{Type: "job.health_skipped", Job: j.rec.Key, Actor: actor})
 	for _, s := range j.slots {
 		for _, t := range s.live {
@@ -38,6 +39,39 @@ func (js *jobs) skipHealth(j *job, op SkipHealth, actor string) (Result, *Error)
 	return result, nil
 }
 
+// noteHealthSkip records in the deploy in progress that its job skips checks.
+func (s *state) noteHealthSkip(j *job) {
+	if r := j.inProgress(); r != nil && j.rec.SkipHealth && r.deploy.class.spec.HasChecks() {
+		s.editDeploy(r.deploy).HealthSkipped = true
+	}
+}
+
+// healthSkipTrial returns how long a new task must run in place of passing its skipped checks, in ms. If another task
+// serves meanwhile, that is the time that it may need to start, as far as a deploy can wait.
+func (t *task) healthSkipTrial() int64 {
+	if !t.job.rec.SkipHealth || t.hasPassingChecks() {
+		return 0
+	}
+	if !t.hasServingSibling() {
+		return api.DefaultReadyAfter.Millis()
+	}
+	startup := api.DefaultHealthStartup
+	if health := t.class.spec.Health; health != nil {
+		startup = health.Startup
+	}
+	limit := t.job.target().class.spec.Update.Deadline / 2
+	return max(min(startup, limit), api.DefaultReadyAfter).Millis()
+}
+
+// healthSkipWait describes the wait for healthSkipTrial, "" if there is none.
+func (t *task) healthSkipWait() string {
+	if t.healthSkipTrial() == 0 {
+		return ""
+	}
+	return "it has not passed its checks; they are skipped, so it is ready once it has run for " +
+		formatMillis(t.readyAfter())
+}
+
 // endSkipHealth applies health checks again, so unhealthy tasks stop serving.
 func (js *jobs) endSkipHealth(j *job) {
 	js.editJob(j).SkipHealth = false
@@ -45,6 +79,7 @@ func (js *jobs) endSkipHealth(j *job) {
 		for _, t := range s.live {
 			js.tasks.syncHealthSkip(t)
 			if !t.passesChecks() {
+				js.tasks.setReadyWait(t, "")
 				js.tasks.markUnready(t)
 			}
 		}

@@ -53,3 +53,27 @@ func TestSkipHealth_RestartsUncheckedTasksOneByOne(t *testing.T) {
 	require.Contains(t, w.play(offer, "serve web/prod/site", "wait 1m", "update abcd-000002 KILLED"),
 		restart+"abcd-000001")
 }
+
+func TestSkipHealth_NewTaskMustKeepRunning(t *testing.T) {
+	t.Parallel()
+	const offer, ready = "offer a1 cpus=64 mem=65536", "task.ready abcd-000003"
+	for name, c := range map[string]struct {
+		update string
+		before []string
+		last   string // makes it ready
+	}{
+		"passes its check": {last: "update abcd-000003 RUNNING healthy"},
+		"health.startup":   {before: []string{"wait 59s"}, last: "wait 1s"},
+		"short deadline":   {update: `"deadline":"30s"`, before: []string{"wait 14s"}, last: "wait 1s"},
+		"old task is gone": {before: []string{"update abcd-000001 FAILED", "wait 4s"}, last: "wait 1s"},
+	} {
+		w := newWorld(t)
+		w.play("lead", checkedService, offer, "serve "+checkedJob, "skip-health "+checkedJob+" 1h")
+		out := w.play(putChecked(2, `"health":{"command":{"command":"false"}},"update":{`+c.update+`}`),
+			offer, "update abcd-000003 RUNNING")
+		require.Contains(t, out, "health checks are skipped until ", name)
+		require.NotContains(t, out+w.play(c.before...), ready, name)
+		require.Contains(t, w.play(c.last), ready, name)
+		require.True(t, w.core.jobByKey[checkedJob].target().rec.HealthSkipped, name)
+	}
+}

@@ -175,23 +175,32 @@ func (t *task) delaysRetries() bool { return t.run != nil && t.class.spec.Restar
 
 // maybeMarkReady marks a task as ready once it has run for long enough and passes its checks.
 func (ts *tasks) maybeMarkReady(t *task) {
-	rec, spec := t.rec, t.class.spec
+	rec := t.rec
 	if rec.State != taskRunning || rec.Ready || t.stopping() || t.run != nil {
 		return
 	}
 	if !t.passesChecks() {
+		ts.setReadyWait(t, "")
 		return
 	}
-	due := ts.countsFrom(rec.RunningAt) + spec.Ready.After.Millis()
+	after := t.readyAfter()
+	due := ts.countsFrom(rec.RunningAt) + after
 	if t.awaitsReadyAfter() {
 		if !ts.isReported(t) {
 			return // reconciliation queries it, and markReported calls this again
 		}
-		due = ts.confirmRunning(t, due, min(spec.Ready.After.Millis(), resendTime))
+		due = ts.confirmRunning(t, due, min(after, resendTime))
 	}
 	if due > ts.now {
+		ts.setReadyWait(t, t.healthSkipWait())
 		ts.timers.add(timer{at: due, kind: timerReady, task: t})
 		return
+	}
+	ts.beginProbation(t)
+	wait := ts.sidecarWait(t)
+	ts.setReadyWait(t, wait)
+	if wait != "" {
+		return // the next report of its sidecars calls this again
 	}
 	if awaitsRoute(t) {
 		if !rec.Proven {

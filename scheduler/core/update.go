@@ -111,7 +111,7 @@ func (m *master) recordUpdate(t *task, u *Update) {
 	if r := u.Report; r != nil {
 		rec := m.editTask(t)
 		if r.Processes != nil {
-			m.recordProcesses(t, *r.Processes)
+			m.recordProcesses(t, r)
 		}
 		m.recordStartup(t, r)
 		rec.TrustDigest = r.TrustDigest
@@ -170,7 +170,8 @@ func (m *master) replaceExpiring(t *task, reason string) {
 }
 
 // recordProcesses records the states of a task's sidecars and hooks.
-func (m *master) recordProcesses(t *task, reported []api.Process) {
+func (m *master) recordProcesses(t *task, r *api.Report) {
+	reported := *r.Processes
 	names, all := t.class.spec.ProcessNames(), make([]api.Process, 0, len(reported))
 	for _, p := range reported {
 		if slices.Contains(names, p.Name) {
@@ -182,7 +183,12 @@ func (m *master) recordProcesses(t *task, reported []api.Process) {
 	if err != nil {
 		panic(err) // strings and numbers
 	}
+	before := t.processes()
 	m.editTask(t).Processes = record.Optional(string(text))
+	if t.run == nil && !t.stopping() && r.Phase == api.PhaseRun {
+		m.noteFailingSidecars(t, before)
+		m.countSidecarCrashes(t, before)
+	}
 }
 
 // transitionByUpdate moves a task to a non-terminal state that Mesos reported.

@@ -38,7 +38,7 @@ func deployOf(d *record.Deploy) api.Deploy {
 		State: api.DeployState(enumName(deployStates, int32(d.State))), Reason: d.Reason, From: d.From, Of: d.Of,
 		Digest: d.Digest, Author: d.Author, Message: d.Message, Links: d.Links, Group: d.Group,
 		CreatedAt: millis(d.CreatedAt), EndedAt: record.OptionalTime(d.EndedAt), Signatures: resolve.Signatures(d),
-		Mirrors: admit.Mirrors(d.Image), Before: beforeOf(d),
+		Mirrors: admit.Mirrors(d.Image), Before: beforeOf(d), HealthSkipped: d.HealthSkipped,
 	}
 }
 
@@ -254,7 +254,7 @@ func (g *liveRollout) isRoutine() bool {
 	for i, s := range g.slots {
 		if t := s.newest; !g.isStable(i) {
 			return t != nil && t.Agent != "" && t.State != record.TaskState_TASK_STATE_UNREACHABLE &&
-				notReadyReason(t) == "" && g.v.Upstreams(g.rec.Job).Rejection() == ""
+				notReadyReason(t) == "" && t.ReadyWait == nil && g.v.Upstreams(g.rec.Job).Rejection() == ""
 		}
 	}
 	return false

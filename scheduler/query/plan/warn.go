@@ -41,6 +41,7 @@ func (p *planner) addWarnings() {
 	if p.old != nil && p.old.Ready.HasCheck() && !p.spec.Ready.HasCheck() {
 		p.warnf("the readiness check is removed: instances that would fail it get traffic")
 	}
+	p.Warnings = append(p.Warnings, steps.HealthSkipWarnings(p.job, &p.spec)...)
 	p.checkOutage()
 	p.checkKeptSet()
 	p.checkAutoscale()

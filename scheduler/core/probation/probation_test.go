@@ -1,0 +1,63 @@
+package probation
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+func TestVerdict(t *testing.T) {
+	for name, c := range map[string]struct {
+		failures   []int // in the last report of the startup, and in each later one
+		recovered  bool
+		elapsed    time.Duration
+		restartMin time.Duration
+		want       Verdict
+	}{
+		"never crashed":              {failures: []int{0}, want: Pass},
+		"down since the startup":     {failures: []int{6}, elapsed: time.Minute, want: Wait},
+		"recovered from the startup": {failures: []int{6, 6}, recovered: true, want: Pass},
+		"two more crashes":           {failures: []int{3, 4, 5}, elapsed: time.Minute, want: Wait},
+		"three more crashes":         {failures: []int{3, 4, 5, 6}, elapsed: time.Minute, want: Fail},
+		"three in one report":        {failures: []int{0, 3}, elapsed: time.Minute, want: Fail},
+		"a brief burst":              {failures: []int{0, 20}, elapsed: 2 * time.Second, want: Wait},
+		"status 0 at last":           {failures: []int{0, 2, 0}, elapsed: time.Minute, want: Pass},
+		"status 0 in between":        {failures: []int{0, 2, 0, 2}, elapsed: time.Minute, want: Wait},
+		"hourly, failed once":        {failures: []int{1}, restartMin: time.Hour, want: Pass},
+		"hourly, always fails":       {failures: []int{1, 4}, elapsed: 3 * time.Hour, restartMin: time.Hour, want: Fail},
+	} {
+		s := Sidecar{Elapsed: c.elapsed, Process: api.Process{Failures: c.failures[0]}}
+		s.Spec.Restart = &api.Restart{Min: api.Duration(c.restartMin)}
+		for _, failures := range c.failures[1:] {
+			next := api.Process{Failures: failures, Recovered: c.recovered}
+			s.Crashes = CountCrashes(s.Crashes, s.Process, next)
+			s.Process = next
+		}
+		require.Equal(t, c.want, s.Verdict(), name)
+	}
+}
+
+func TestJudged(t *testing.T) {
+	spec := api.Spec{
+		Kind:     api.KindService,
+		Update:   &api.Update{IgnoreSidecars: []string{"logs"}},
+		Sidecars: []api.Sidecar{{Name: "proxy"}, {Name: "logs"}, {Name: "old"}, {Name: "warm", OnExit: api.ExitLeaves}},
+	}.WithDefaults()
+	require.Equal(t, spec.Sidecars[:1], Judged(&spec, []string{"old"}))
+}
+
+func TestIsFailing(t *testing.T) {
+	for p, want := range map[api.Process]bool{
+		{State: api.ProcessRunning}:                                false,
+		{State: api.ProcessRunning, Failures: 4}:                   true,
+		{State: api.ProcessRunning, Failures: 4, Recovered: true}:  false,
+		{State: api.ProcessRestarting, ExitCode: new(0)}:           false,
+		{State: api.ProcessRunning, Restarts: 9, ExitCode: new(1)}: true,
+		{State: api.ProcessRestarting, ExitCode: new(1)}:           true,
+	} {
+		require.Equal(t, want, IsFailing(p), "%+v", p)
+	}
+}

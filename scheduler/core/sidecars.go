@@ -1,0 +1,163 @@
+package core
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/probation"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// A task that a deploy starts is on probation from when its main process is ready. A crashing sidecar then keeps it from
+// becoming ready, and counts against the deploy. It never makes a ready task unready.
+
+// processes returns the last reported states of a task's sidecars and hooks, by name. It returns nil until one has
+// ended, so that scans of a healthy service decode nothing.
+func (t *task) processes() map[string]api.Process {
+	var all []api.Process
+	hasEnded := strings.Contains(t.rec.GetProcesses(), `"message":`)
+	if !hasEnded || json.Unmarshal([]byte(*t.rec.Processes), &all) != nil {
+		return nil
+	}
+	byName := make(map[string]api.Process, len(all))
+	for _, p := range all {
+		byName[p.Name] = p
+	}
+	return byName
+}
+
+// judgesSidecars reports whether a rollout moves a service away from a version that has worked, other than back.
+func (r *rollout) judgesSidecars() bool {
+	d := r.deploy
+	movesForward := d.rec.State == deployInProgress && d.rec.Kind != record.DeployKind_DEPLOY_KIND_ROLLBACK
+	if len(d.class.spec.Sidecars) == 0 || !movesForward {
+		return false
+	}
+	return r.fallback() != nil && r.fallback().class.gen != d.class.gen
+}
+
+// isJudged reports whether the task's sidecars matter to a deploy in progress.
+func (t *task) isJudged() bool {
+	r := t.job.rollout
+	return r != nil && t.class.gen == r.deploy.class.gen && r.judgesSidecars()
+}
+
+func (t *task) judgedSidecars() []api.Sidecar {
+	return probation.Judged(t.class.spec, t.job.rec.FailingSidecars)
+}
+
+// sidecarTrial returns how long a task must run to show that its sidecars do, in ms. Only the first deploy step spends
+// that time, and a health check of the sidecar shows it sooner.
+func (t *task) sidecarTrial() int64 {
+	isUnchecked := func(s api.Sidecar) bool { return s.Health == nil }
+	if t.isJudged() && t.job.rollout.rec.Step == 0 && slices.ContainsFunc(t.judgedSidecars(), isUnchecked) {
+		return probation.Startup.Millis()
+	}
+	return 0
+}
+
+// beginProbation starts to count the crashes of a task's sidecars, if a deploy judges them.
+func (ts *tasks) beginProbation(t *task) {
+	if t.rec.Probation == nil && t.isJudged() {
+		since := max(ts.now, ts.countsFrom(t.rec.RunningAt)+probation.Startup.Millis())
+		ts.editTask(t).Probation = &record.Probation{Since: since}
+	}
+}
+
+// judgeSidecars returns the verdict on a task's worst sidecar, and describes it unless it passes.
+func (s *state) judgeSidecars(t *task) (worst probation.Verdict, problem string) {
+	rec := t.rec.Probation
+	if rec == nil {
+		return probation.Pass, ""
+	}
+	processes := t.processes()
+	elapsed := time.Duration(s.now-rec.Since) * time.Millisecond
+	for _, spec := range t.judgedSidecars() {
+		p := processes[spec.Name]
+		sidecar := probation.Sidecar{Spec: spec, Process: p, Crashes: rec.Crashes[spec.Name], Elapsed: elapsed}
+		if verdict := sidecar.Verdict(); verdict > worst {
+			worst = verdict
+			problem = fmt.Sprintf("sidecar %s has crashed %s: %s", p.Name, times(p.Failures), p.Message)
+		}
+	}
+	return worst, problem
+}
+
+// sidecarWait returns why its sidecars keep a task from becoming ready, or "". After its deploy, they do so only while
+// the task would displace one of the stable version.
+func (s *state) sidecarWait(t *task) string {
+	if t.rec.Probation == nil || !t.isUnproven() {
+		return ""
+	}
+	displacesStable := !t.isOnStable() && t.hasServingSibling()
+	if !t.isJudged() && !displacesStable {
+		return ""
+	}
+	_, problem := s.judgeSidecars(t)
+	return problem
+}
+
+// countSidecarCrashes compares the new states of a task's sidecars with those before.
+func (s *state) countSidecarCrashes(t *task, before map[string]api.Process) {
+	rec := t.rec.Probation
+	if rec == nil || !t.isJudged() {
+		return
+	}
+	s.touch(t.job)
+	if s.now < rec.Since {
+		return
+	}
+	next := &record.Probation{Since: rec.Since, Crashes: map[string]uint32{}}
+	hasCrashed := false
+	after := t.processes()
+	for _, sidecar := range t.judgedSidecars() {
+		name := sidecar.Name
+		next.Crashes[name] = probation.CountCrashes(rec.Crashes[name], before[name], after[name])
+		hasCrashed = hasCrashed || next.Crashes[name] > rec.Crashes[name]
+	}
+	s.editTask(t).Probation = next
+	if verdict, _ := s.judgeSidecars(t); hasCrashed && verdict == probation.Fail {
+		s.exhaustRetries(t.job.rollout, t.rec.Instance)
+	}
+}
+
+// sidecarFailure describes the sidecar for which a deploy has given up on an instance, "" if there is none.
+func (ro *rollouts) sidecarFailure(r *rollout, instance uint32) string {
+	t := r.job.slot(instance).onGen(r.deploy.class.gen)
+	if t == nil || !r.isOutOfRetries(instance) {
+		return ""
+	}
+	if verdict, problem := ro.judgeSidecars(t); verdict == probation.Fail {
+		return fmt.Sprintf("instance %d failed, because its %s", instance, problem)
+	}
+	return ""
+}
+
+// checkSidecars reports whether a deploy step may end. It waits for the verdict on sidecars that have crashed in its
+// instances, but for no more than half the deadline: in a large service, there may always be one.
+func (ro *rollouts) checkSidecars(r *rollout, step steps.Step) bool {
+	limit := ro.countsFrom(r.rec.StableAt) + step.Bake.Millis() + r.policy.Deadline.Millis()/2
+	if !r.judgesSidecars() || ro.now >= limit {
+		return true
+	}
+	for i := range step.Target() {
+		t := r.job.slot(r.job.rec.InstanceAt(i)).ready(r.deploy.class.gen)
+		if t == nil || r.isOutOfRetries(t.rec.Instance) {
+			continue
+		}
+		due := ro.countsFrom(t.rec.RunningAt) + t.sidecarTrial()
+		if verdict, _ := ro.judgeSidecars(t); verdict != probation.Pass {
+			due = limit
+		}
+		if due > ro.now {
+			ro.touchAt(r.job, min(due, limit))
+			return false
+		}
+	}
+	return true
+}
