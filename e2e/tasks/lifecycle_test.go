@@ -20,6 +20,7 @@ var lifecycleTests = []e2e.Scenario{
 	{Name: "RunsAsOne", Test: runsAsOne},
 	{Name: "KilledExecutorDuringRun", Test: killedExecutorDuringRun},
 	{Name: "SidecarKeepsFailing", Test: sidecarKeepsFailing},
+	{Name: "StopIsCutShort", Test: stopIsCutShort},
 	{Name: "HookHangs", Test: hookHangs},
 	{Name: "RunsWithSidecars", Test: runsWithSidecars},
 	{Name: "OutputsOutliveTheTask", Test: outputsOutliveTheTask},

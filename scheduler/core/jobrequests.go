@@ -73,6 +73,8 @@ func (op SkipHealth) apply(rq *requests) (Result, *Error) {
 type KillTask struct {
 	Task   string
 	Reason string
+	// Grace, if set, ends the drain delay, and limits the rest of the stop, in ms.
+	Grace *int64
 }
 
 func (KillTask) cost() int                       { return 1 }
@@ -97,15 +99,23 @@ func (op KillTask) apply(rq *requests) (Result, *Error) {
 		}
 	}
 	rq.holds.evictKilled(t)
-	rq.tasks.forceKill(t)
+	if op.Grace == nil {
+		rq.tasks.forceKill(t)
+	}
 	rq.tasks.expediteKill(t)
 	rq.tasks.stop(t, reason)
+	if op.Grace != nil && rq.tasks.shortenStop(t, *op.Grace) {
+		changed = true
+		rq.note("grace", formatMillis(*op.Grace))
+		rq.noteReason(op.Reason, 0)
+	}
 	return Result{Job: t.job.rec.Key, Task: op.Task, Changed: changed}, nil
 }
 
 // RemoveJob stops a job's tasks and removes the job.
 type RemoveJob struct {
 	Job     string
+	Reason  string // for the audit log
 	IfMatch *uint64
 }
 
@@ -121,6 +131,7 @@ func (op RemoveJob) subject(rq *requests) subject {
 }
 
 func (op RemoveJob) apply(rq *requests) (Result, *Error) {
+	rq.noteReason(op.Reason, 0)
 	if j := rq.quarantined.removableJob(op.Job); j != nil {
 		return rq.quarantines.removeJob(j, op.IfMatch)
 	}

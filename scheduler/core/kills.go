@@ -108,9 +108,12 @@ func (ts *tasks) hasRoomToKill() bool {
 
 func (ts *tasks) sendKill(t *task) {
 	t.killQueued, t.killUrgent = false, false
-	if t.isPastDeadline && t.outlastsGrace() {
+	switch {
+	case t.isPastDeadline && t.outlastsGrace():
 		ts.call(t.forceKillCall())
-	} else {
+	case t.rec.KillGrace != nil:
+		ts.call(ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: *t.rec.KillGrace})
+	default:
 		ts.call(Kill{Task: t.rec.Id, Agent: t.rec.Agent})
 	}
 	ts.scheduleKillRetry(t)
@@ -122,7 +125,27 @@ func (t *task) outlastsGrace() bool {
 }
 
 func (t *task) forceKillCall() ForceKill {
-	return ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: t.class.spec.Stop.Grace.Millis()}
+	grace := t.class.spec.Stop.Grace.Millis()
+	if t.rec.KillGrace != nil {
+		grace = min(grace, *t.rec.KillGrace)
+	}
+	return ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: grace}
+}
+
+// shortenStop kills a stopping task now, with a grace period in ms, and reports whether that is a change. Mesos forwards
+// every KILL with its policy (Master::kill, Slave::kill), and the executor keeps the earliest deadline.
+func (ts *tasks) shortenStop(t *task, grace int64) bool {
+	isShorter := t.rec.KillGrace == nil || grace < *t.rec.KillGrace
+	if !t.live() || !isShorter {
+		return false
+	}
+	rec := ts.editTask(t)
+	rec.KillGrace = &grace
+	rec.KillAt = rec.StopAt
+	t.killBackoff, t.killNext = 0, 0
+	t.killUrgent = true
+	ts.kill(t)
+	return true
 }
 
 // enforceDeadline limits the stop of a task to its grace period, even if that stop has begun.

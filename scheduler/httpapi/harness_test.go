@@ -355,6 +355,8 @@ func (m *mesos) react(c core.Call) []core.Input {
 			events = append(events, m.begin(l)...)
 		}
 		return append(append([]core.Input{accepted}, events...), m.offer())
+	case core.ForceKill:
+		return []core.Input{m.update(c.Task, core.MesosKilled, &api.Report{Phase: api.PhaseEnd})}
 	case core.Kill:
 		return []core.Input{m.update(c.Task, core.MesosKilled, &api.Report{Phase: api.PhaseEnd})}
 	}

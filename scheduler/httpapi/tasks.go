@@ -115,11 +115,22 @@ func (s taskHandlers) getTask(ctx context.Context, v *engine.View, in *taskInput
 	return reply(t), nil
 }
 
+const maxKillGrace = 24 * time.Hour
+
 type killTaskInput struct {
 	TaskPath
 	Reason string `query:"reason" maxLength:"1024" doc:"Reason, for people; it is kept with the task"`
+	Grace  string `query:"grace" maxLength:"32" doc:"Skip stop.drain, and leave the task at most this long to exit, even if it is already stopping: 0s to 24h"`
 }
 
 func (s taskHandlers) killTask(ctx context.Context, in *killTaskInput) (*opResponse[api.Written], error) {
-	return s.executeJobWrite(ctx, core.KillTask{Task: in.Task, Reason: in.Reason})
+	op := core.KillTask{Task: in.Task, Reason: in.Reason}
+	if in.Grace != "" {
+		grace, err := parseDuration("query.grace", in.Grace, maxKillGrace)
+		if err != nil {
+			return nil, err
+		}
+		op.Grace = new(grace.Milliseconds())
+	}
+	return s.executeJobWrite(ctx, op)
 }
