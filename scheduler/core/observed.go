@@ -42,7 +42,9 @@ type Observed struct {
 	Recovered map[string]bool
 	// Disconnected has the IDs of the tasks whose agents have lost their connection to the master, by job.
 	Disconnected map[string]map[string]bool
-	Flow         FlowStatus
+	// DisconnectedAt has since when each of those jobs has had such tasks, Unix ms.
+	DisconnectedAt map[string]int64
+	Flow           FlowStatus
 	// DeadlineStarts has, by job, when its deploy's deadline starts, Unix ms. It is nil unless the master has caused
 	// delays.
 	DeadlineStarts map[string]int64
@@ -98,6 +100,7 @@ func (c *Core) Observe() *Observed {
 		o.Pinned = c.placer.PinnedReasons()
 	}
 	o.Recovered, o.Disconnected, o.Flow = c.mesos.recovered, c.mesos.disconnected, c.flowStatus()
+	o.DisconnectedAt = c.mesos.disconnectedAt
 	if c.offers.deploying > 0 && (c.offers.throttledAt != 0 || len(c.mesos.stalls) > 0) {
 		o.DeadlineStarts = c.deadlineStarts()
 	}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"iter"
 
 	"github.com/perigee-sched/perigee/api"
@@ -20,6 +21,11 @@ func (m *master) awaitAgents(list Agents) {
 		m.mesos.recovered[id] = true
 	}
 	m.mesos.disconnected = m.disconnectedTasks(list)
+	since := make(map[string]int64, len(m.mesos.disconnected))
+	for job := range m.mesos.disconnected {
+		since[job] = cmp.Or(m.mesos.disconnectedAt[job], m.now)
+	}
+	m.mesos.disconnectedAt = since
 	if awaits := len(ids)+len(m.mesos.disconnected) > 0; awaits != m.cluster.AwaitsAgents {
 		m.editCluster().AwaitsAgents = awaits
 	}

@@ -35,9 +35,9 @@ func (s *common) impactOf(v *engine.View, r *record.Job, f *jobFacts, problems [
 	}
 	isBetweenCrashes := out.Cause.Reason == api.AttentionTasksFailing && f.afterCrashes.GetUnreadyAt() != 0
 	switch {
-	case f.shortage.task == nil && isBetweenCrashes:
+	case f.shortage.first == 0 && isBetweenCrashes:
 		out.Since = record.OptionalTime(f.afterCrashes.UnreadyAt)
-	case f.shortage.task == nil:
+	case f.shortage.first == 0:
 	case out.Level == api.ImpactDown:
 		out.Since = record.OptionalTime(f.shortage.last)
 	case out.Level == api.ImpactDegraded:

@@ -7,42 +7,70 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// shortage describes the instances of a service that have tasks, but none that serves.
+// shortage describes the instances that a service should have, and that do not serve.
 type shortage struct {
 	// first and last are the earliest and the latest time since which one of them has not served, in Unix ms. An
 	// instance that has never served, as after a scale, does not move last. Both are 0 if all serve.
 	first, last int64
-	task        *record.Task // of the instance that has not served for longest
+	instance    uint32       // the one that has not served for longest
+	task        *record.Task // a live task of that instance, or nil
 	hasServed   bool         // one of them has been ready before
 }
 
+// instanceTasks summarizes the tasks of one instance.
+type instanceTasks struct {
+	serves, wasReady bool
+	waiting          *record.Task // the one that has waited longest to serve
+	stopping         *record.Task
+	unreadyAt        int64 // when the last of them stopped serving
+}
+
+// unreadySince returns since when an instance of a job has not served.
+func (in instanceTasks) unreadySince(r *record.Job) int64 {
+	switch {
+	case in.waiting != nil:
+		return in.waiting.UnreadySince()
+	case in.stopping != nil:
+		return max(in.unreadyAt, in.stopping.UnreadySince())
+	}
+	return max(in.unreadyAt, r.CreatedAt, r.UpdatedAt) // a scale or resume may have just added it
+}
+
 func shortageOf(v *engine.View, r *record.Job) (out shortage) {
-	serving, oldest := map[uint32]bool{}, map[uint32]*record.Task{}
-	wasReady := map[uint32]bool{}
+	instances := map[uint32]instanceTasks{}
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
-		wasReady[t.Instance] = wasReady[t.Instance] || t.ReadyAt != 0
-		switch other := oldest[t.Instance]; {
+		in := instances[t.Instance]
+		in.wasReady = in.wasReady || t.ReadyAt != 0
+		in.unreadyAt = max(in.unreadyAt, t.UnreadyAt)
+		switch {
 		case engine.IsServing(r, t):
-			serving[t.Instance] = true
-		case t.State.Terminal(), t.StopAt != 0:
-			out.hasServed = out.hasServed || t.ReadyAt != 0 && t.StopAt == 0
-		case other == nil || t.UnreadySince() < other.UnreadySince():
-			oldest[t.Instance] = t
+			in.serves = true
+		case t.State.Terminal():
+			hasCrashed := t.ReadyAt != 0 && t.StopAt == 0
+			out.hasServed = out.hasServed || hasCrashed
+		case t.StopAt != 0:
+			in.stopping = t
+		case in.waiting == nil || t.UnreadySince() < in.waiting.UnreadySince():
+			in.waiting = t
 		}
+		instances[t.Instance] = in
 		return true
 	})
-	for instance, t := range oldest {
-		if serving[instance] {
+	for position := range int(r.Instances) {
+		number := r.InstanceAt(position)
+		in := instances[number]
+		if in.serves {
 			continue
 		}
-		since := t.UnreadySince()
-		if out.task == nil || since < out.first || since == out.first && instance < out.task.Instance {
-			out.first, out.task = since, t
+		since := in.unreadySince(r)
+		if out.first == 0 || since < out.first {
+			out.first, out.instance = since, number
+			out.task = cmp.Or(in.waiting, in.stopping)
 		}
-		if wasReady[instance] {
+		if in.wasReady {
 			out.last = max(out.last, since)
 		}
-		out.hasServed = out.hasServed || t.ReadyAt != 0
+		out.hasServed = out.hasServed || in.waiting.GetReadyAt() != 0
 	}
 	out.last = cmp.Or(out.last, out.first)
 	return out

@@ -1,11 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/english"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -26,23 +28,52 @@ func shortageProblems(
 	v *engine.View, r *record.Job, f *jobFacts, known []api.Attention, now time.Time,
 ) []api.Attention {
 	wanted, ready, t := wantedInstances(r, f), f.tasks.Ready, f.shortage.task
-	if ready >= wanted || t == nil || slices.ContainsFunc(known, explainsShortage) {
+	if ready >= wanted || f.shortage.first == 0 || slices.ContainsFunc(known, explainsShortage) {
 		return nil
 	}
 	hasLostAll := ready == 0 && f.shortage.hasServed
 	isRecent := now.Sub(millis(f.shortage.first)) < shortageGrace && !hasLostAll
 	isFirstStart := r.Stable == 0 && f.deploying != nil && f.tasks.Pending == 0
-	awaitsOwnAgent := t.Pin != "" && t.Agent == "" && ready > 0 // coverageProblems allows more time for that
+	awaitsOwnAgent := t.GetPin() != "" && t.Agent == "" && ready > 0 // coverageProblems allows more time for that
 	deployHasFailed := f.latest.GetState() == record.DeployState_DEPLOY_STATE_FAILED &&
 		f.shortage.first <= f.latest.EndedAt
 	if isRecent || isFirstStart || awaitsOwnAgent || deployHasFailed {
 		return nil
 	}
-	a := api.Attention{Reason: api.AttentionInstancesMissing, Task: t.Id, At: record.OptionalTime(f.shortage.first)}
-	detail := t.Message
+	return []api.Attention{{Reason: api.AttentionInstancesMissing, Task: t.GetId(),
+		At: record.OptionalTime(f.shortage.first), Message: f.shortage.describe(v, r)}}
+}
+
+// describe says what is known of the instance that has not served for longest.
+func (s shortage) describe(v *engine.View, r *record.Job) string {
+	t := s.task
+	if t == nil {
+		return fmt.Sprintf("instance %d has no task", s.instance)
+	}
+	detail := cmp.Or(t.GetReadyWait(), t.Message)
 	if pending := v.Observed.Pending[r.Key]; t.Agent == "" && len(pending) > 0 {
 		detail = pending[0].Summary
 	}
-	a.Message = problemMessage(fmt.Sprintf("instance %d is %s", t.Instance, instanceStatus(v, r, t)), detail)
-	return []api.Attention{a}
+	if t.StopAt != 0 {
+		detail = fmt.Sprintf("%s; `perigee kill %s --grace 0s` cuts that short", t.StopReason, t.Id)
+	}
+	return problemMessage(fmt.Sprintf("instance %d is %s", s.instance, instanceStatus(v, r, t)), detail)
+}
+
+// disconnectionProblems reports a shortage that no record shows: Mesos may take minutes to declare an agent unreachable.
+func disconnectionProblems(
+	v *engine.View, r *record.Job, f *jobFacts, known []api.Attention, now time.Time,
+) []api.Attention {
+	since := v.Observed.DisconnectedAt[r.Key]
+	isLasting := since != 0 && now.Sub(millis(since)) >= shortageGrace
+	if !isLasting || slices.ContainsFunc(known, explainsShortage) {
+		return nil
+	}
+	ready := f.currentCounts(v, r).Ready
+	disconnected := f.tasks.Ready - ready
+	if disconnected == 0 || ready >= wantedInstances(r, f) {
+		return nil
+	}
+	return []api.Attention{{Reason: api.AttentionInstancesMissing, At: record.OptionalTime(since),
+		Message: english.Plural(disconnected, "instance has", "instances have") + " a disconnected agent"}}
 }
