@@ -103,7 +103,8 @@ func (c *mainChecks) report(check *mainCheck, v health.Verdict) {
 // newChecker adds the options that all of the task's checks share.
 func (t *task) newChecker(o health.Options) (*health.Checker, error) {
 	o.Ports, o.Children, o.AfterCheck = t.listenPorts(), t.children, releaseGarbage
-	if o.Health.PortNumber() != 0 { // it gets no traffic, so it may be bound to loopback in any network
+	isPrivate := t.definition.Spec.PortMappings[o.Health.Port()].Private
+	if o.Health.PortNumber() != 0 || isPrivate { // it gets no traffic, so it may be bound to loopback in any network
 		o.Host, o.Dial = "", t.dial
 	}
 	field := "health"

@@ -109,6 +109,9 @@ func (t *task) newPortWatcher() *health.PortWatcher {
 	}
 	var ports []health.Port
 	for _, name := range spec.Ports {
+		if spec.PortMappings[name].Private {
+			continue
+		}
 		for _, protocol := range spec.PortMappings[name].Protocols() {
 			ports = append(ports, health.Port{Name: name, Protocol: protocol, Number: uint16(numbers[name])})
 		}

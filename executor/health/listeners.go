@@ -40,7 +40,8 @@ func (l listeners) isReachable(port uint16, published netip.Addr) bool {
 // loopbackError describes a port that is bound, but not reachable.
 func (l listeners) loopbackError(port uint16, where string) error {
 	first := slices.MinFunc(l[port], netip.Addr.Compare)
-	return fmt.Errorf("the program listens only on %s, %s: make it listen on 0.0.0.0:%d",
+	return fmt.Errorf("the program listens only on %s, %s: make it listen on 0.0.0.0:%d if other machines "+
+		"should reach it directly, or else set `private: true` for the port",
 		netip.AddrPortFrom(first, port), where, port)
 }
 

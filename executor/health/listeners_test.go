@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+const condition = " if other machines should reach it directly, or else set `private: true` for the port"
+
 func TestParseSocketAddress(t *testing.T) {
 	for text, want := range map[string]string{
 		"0100007F:0050":                         "127.0.0.1:80",
@@ -37,7 +39,7 @@ func TestPortWatcher_ReportsLoopbackUntilItEnds(t *testing.T) {
 		}
 	}).Run(ctx)
 	require.Equal(t, []string{fmt.Sprintf("port dns (udp) is unreachable: the program listens only on 127.0.0.1:%d, "+
-		"inside its container: make it listen on 0.0.0.0:%[1]d", port), ""}, problems)
+		"inside its container: make it listen on 0.0.0.0:%[1]d"+condition, port), ""}, problems)
 }
 
 func TestPortWatcher_ReportsAPortThatIsNeverBound(t *testing.T) {
@@ -64,6 +66,6 @@ func TestPortWatcher_InTheAgentsNetwork(t *testing.T) {
 		return problem
 	}
 	require.Equal(t, fmt.Sprintf("port http (tcp) is unreachable: the program listens only on 127.0.0.1:%d, "+
-		"the loopback address of its agent: make it listen on 0.0.0.0:%[1]d", port), problemOn("192.0.2.1"))
+		"the loopback address of its agent: make it listen on 0.0.0.0:%[1]d"+condition, port), problemOn("192.0.2.1"))
 	require.Empty(t, problemOn("127.0.0.1"), "the endpoint has that address")
 }
