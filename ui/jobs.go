@@ -111,17 +111,13 @@ func (v *visit) loadJob() (string, any, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	tasks, err := v.Client.Tasks(v.ctx(), client.TaskFilter{Job: v.job(), Ended: true, Limit: 500})
+	tasks, err := v.Client.Tasks(v.ctx(), client.TaskFilter{Job: v.job(), Limit: 500})
 	if err != nil {
 		return "", nil, err
 	}
-	for _, t := range tasks.Items {
-		if t.EndedAt == nil {
-			j.Tasks = append(j.Tasks, t)
-		}
-	}
+	j.Tasks = tasks.Items
 	slices.SortStableFunc(j.Tasks, func(a, b api.Task) int { return instanceOf(a) - instanceOf(b) })
-	j.Failed, err = v.lastFailures(tasks)
+	j.Failed, err = v.lastFailures()
 	if err != nil {
 		return "", nil, err
 	}
@@ -180,9 +176,13 @@ func (v *visit) diffDeploys(deploys []api.Deploy) ([]deployChanges, error) {
 	return all, nil
 }
 
-// lastFailures returns the job's newest failed tasks. first is the first page of all its tasks.
-func (v *visit) lastFailures(first *api.Page[api.Task]) ([]api.Task, error) {
-	tasks := slices.Clone(first.Items)
+// lastFailures returns the job's newest failed tasks.
+func (v *visit) lastFailures() ([]api.Task, error) {
+	first, err := v.Client.Tasks(v.ctx(), client.TaskFilter{Job: v.job(), Ended: true, Limit: 500})
+	if err != nil {
+		return nil, err
+	}
+	tasks := first.Items
 	if first.Next != "" { // in a large build, failures may be on any page
 		filter := client.TaskFilter{Job: v.job(), Ended: true, State: "failed", Limit: 500, Cursor: first.Next}
 		rest, err := v.Client.Tasks(v.ctx(), filter)
@@ -359,8 +359,8 @@ func jobActions() []*action {
 		{name: "remove", operation: "remove-job", label: "Remove", danger: true,
 			explain: "Stops all tasks of the job and deletes it, with its deploys. Its history is retained.",
 			fields:  reason,
-			do: func(v *visit, _ url.Values) (string, string, error) {
-				_, err := v.RemoveJob(v.ctx(), v.job(), writeOptions())
+			do: func(v *visit, form url.Values) (string, string, error) {
+				_, err := v.RemoveJobWithReason(v.ctx(), v.job(), form.Get("reason"), writeOptions())
 				return v.job() + " is being removed.", "/ui/jobs", err
 			}},
 	}

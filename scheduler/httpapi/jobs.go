@@ -157,8 +157,13 @@ func (s jobHandlers) putJob(ctx context.Context, in *putJobInput, spec *api.Spec
 	return out, nil
 }
 
-func (s jobHandlers) removeJob(ctx context.Context, in *JobChange) (*opResponse[api.Written], error) {
-	out, err := s.executeJobWrite(ctx, core.RemoveJob{Job: in.key(), IfMatch: in.revision})
+type removeJobInput struct {
+	JobChange
+	Reason string `query:"reason" maxLength:"1024" doc:"Reason, for the audit log"`
+}
+
+func (s jobHandlers) removeJob(ctx context.Context, in *removeJobInput) (*opResponse[api.Written], error) {
+	out, err := s.executeJobWrite(ctx, core.RemoveJob{Job: in.key(), Reason: in.Reason, IfMatch: in.revision})
 	if err == nil {
 		out.Body.Warnings = core.JoinWarnings(out.Body.Warnings, leftoverGrantWarnings(s.Scheduler.View(), in.key()))
 	}
