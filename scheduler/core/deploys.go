@@ -47,7 +47,7 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 			result.Warnings = append(result.Warnings, steps.UntestedWarning(j.rec.Key))
 		}
 	}
-	if result.Changed {
+	if isRepeated := replaced != nil && !result.Changed; !isRepeated {
 		result.Warnings = append(result.Warnings, scaleWarnings...)
 	}
 	if interrupts && j.rollout != replaced {

@@ -22,7 +22,7 @@ func (j *job) keepsTimedScaleIn(rec *record.Rollout) bool {
 	return isNewer || j.keepsTimedScale(*rec.InstancesAfter)
 }
 
-// timedScaleWarnings warns if a spec that is about to be applied ends a temporary scale.
+// timedScaleWarnings says what a spec that is about to be applied means for a temporary scale.
 func (s *state) timedScaleWarnings(admitted *admit.Job) []string {
 	j := s.jobByKey[admitted.Key()]
 	if j == nil {

@@ -24,7 +24,7 @@ func testTimedScale_PlanAndDeployWarnAlike(t *testing.T) {
 	run("deploy", 1, 1)
 	w.mustCLI("", "scale", job, "3", "--for", "2h", "--wait")
 	require.Contains(t, run("plan", 1, 1), "nothing to change")
-	require.NotContains(t, run("plan", 2, 1), "scale")
+	require.Contains(t, run("plan", 2, 1), "overrides the spec until ")
 	require.Contains(t, run("deploy", 2, 1), "3 of 3 instances ready")
 	require.Contains(t, run("plan", 2, 3), warning)
 	require.Contains(t, run("plan", 3, 2), warning)

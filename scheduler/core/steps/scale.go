@@ -31,18 +31,6 @@ func ScaleWarnings(from, to int, isReady func(instance int) bool) []string {
 	return []string{warning}
 }
 
-// TimedScaleWarnings warns if the next spec of a job ends its temporary scale. j may be nil.
-func TimedScaleWarnings(j *record.Job, current, next *api.Spec) []string {
-	timed := j.TimedScale()
-	hasNewNumber := next.Instances != nil && !j.KeepsTimedScale(current, *next.Instances)
-	if timed == nil || !(hasNewNumber || next.PerAgent) {
-		return nil
-	}
-	return []string{fmt.Sprintf(
-		"the spec changes the number of instances, which ends the temporary scale of %s to %d by %s",
-		j.Key, j.Instances, timed.By)}
-}
-
 // KeptInstances returns how many instances a service has once spec is its current one, unless a deploy names the
 // number. The service keeps its instances, except that autoscale has bounds, and that it may have left too few.
 func KeptInstances(j *record.Job, spec *api.Spec) int {

@@ -146,7 +146,7 @@ func (p *planner) compare(submitted *api.Spec, more []api.SpecChange) {
 	}
 	if isRepeated := rollout.IsBefore() && len(p.Changes) == 0; !isRepeated {
 		p.Warnings = steps.TimedScaleWarnings(p.job, current, submitted)
-		p.endsTimedScale = len(p.Warnings) > 0
+		p.endsTimedScale = steps.EndsTimedScale(p.job, current, submitted)
 	}
 	p.Action = p.action(target)
 	p.checkOverlap()
