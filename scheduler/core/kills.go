@@ -108,11 +108,11 @@ func (ts *tasks) hasRoomToKill() bool {
 
 func (ts *tasks) sendKill(t *task) {
 	t.killQueued, t.killUrgent = false, false
-	switch {
+	switch grace, isShortened := t.rec.KillGrace(); {
 	case t.isPastDeadline && t.outlastsGrace():
 		ts.call(t.forceKillCall())
-	case t.rec.KillGrace != nil:
-		ts.call(ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: *t.rec.KillGrace})
+	case isShortened:
+		ts.call(ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: grace})
 	default:
 		ts.call(Kill{Task: t.rec.Id, Agent: t.rec.Agent})
 	}
@@ -126,8 +126,8 @@ func (t *task) outlastsGrace() bool {
 
 func (t *task) forceKillCall() ForceKill {
 	grace := t.class.spec.Stop.Grace.Millis()
-	if t.rec.KillGrace != nil {
-		grace = min(grace, *t.rec.KillGrace)
+	if shorter, ok := t.rec.KillGrace(); ok {
+		grace = min(grace, shorter)
 	}
 	return ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: grace}
 }
@@ -135,12 +135,13 @@ func (t *task) forceKillCall() ForceKill {
 // shortenStop kills a stopping task now, with a grace period in ms, and reports whether that is a change. Mesos forwards
 // every KILL with its policy (Master::kill, Slave::kill), and the executor keeps the earliest deadline.
 func (ts *tasks) shortenStop(t *task, grace int64) bool {
-	isShorter := t.rec.KillGrace == nil || grace < *t.rec.KillGrace
+	previous, isSet := t.rec.KillGrace()
+	isShorter := !isSet || grace < previous
 	if !t.live() || !isShorter {
 		return false
 	}
 	rec := ts.editTask(t)
-	rec.KillGrace = &grace
+	rec.EditWaits().KillGrace = &grace
 	rec.KillAt = rec.StopAt
 	t.killBackoff, t.killNext = 0, 0
 	t.killUrgent = true

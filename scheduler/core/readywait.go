@@ -1,7 +1,5 @@
 package core
 
-import "github.com/perigee-sched/perigee/scheduler/record"
-
 // isUnproven reports whether a task has yet to show for the first time that it can serve.
 func (t *task) isUnproven() bool { return t.rec.ReadyAt == 0 && !t.rec.Proven }
 
@@ -23,8 +21,8 @@ func (t *task) readyAfter() int64 {
 }
 
 func (ts *tasks) setReadyWait(t *task, reason string) {
-	if t.rec.GetReadyWait() != reason {
-		ts.editTask(t).ReadyWait = record.Optional(reason)
+	if t.rec.ReadyWait() != reason {
+		ts.editTask(t).EditWaits().ReadyWait = reason
 	}
 }
 
@@ -32,7 +30,7 @@ func (ts *tasks) setReadyWait(t *task, reason string) {
 func (s *state) recheckReadiness(slots ...*slot) {
 	for _, slot := range slots {
 		for _, t := range slot.live {
-			if t.rec.ReadyWait != nil {
+			if t.rec.ReadyWait() != "" {
 				s.timers.add(timer{at: s.now + 1, kind: timerReady, task: t})
 			}
 		}

@@ -63,15 +63,15 @@ func (t *task) sidecarTrial() int64 {
 
 // beginProbation starts to count the crashes of a task's sidecars, if a deploy judges them.
 func (ts *tasks) beginProbation(t *task) {
-	if t.rec.Probation == nil && t.isJudged() {
+	if t.rec.Waits.GetProbation() == nil && t.isJudged() {
 		since := max(ts.now, ts.countsFrom(t.rec.RunningAt)+probation.Startup.Millis())
-		ts.editTask(t).Probation = &record.Probation{Since: since}
+		ts.editTask(t).EditWaits().Probation = &record.Probation{Since: since}
 	}
 }
 
 // judgeSidecars returns the verdict on a task's worst sidecar, and describes it unless it passes.
 func (s *state) judgeSidecars(t *task) (worst probation.Verdict, problem string) {
-	rec := t.rec.Probation
+	rec := t.rec.Waits.GetProbation()
 	if rec == nil {
 		return probation.Pass, ""
 	}
@@ -91,7 +91,7 @@ func (s *state) judgeSidecars(t *task) (worst probation.Verdict, problem string)
 // sidecarWait returns why its sidecars keep a task from becoming ready, or "". After its deploy, they do so only while
 // the task would displace one of the stable version.
 func (s *state) sidecarWait(t *task) string {
-	if t.rec.Probation == nil || !t.isUnproven() {
+	if t.rec.Waits.GetProbation() == nil || !t.isUnproven() {
 		return ""
 	}
 	displacesStable := !t.isOnStable() && t.hasServingSibling()
@@ -104,7 +104,7 @@ func (s *state) sidecarWait(t *task) string {
 
 // countSidecarCrashes compares the new states of a task's sidecars with those before.
 func (s *state) countSidecarCrashes(t *task, before map[string]api.Process) {
-	rec := t.rec.Probation
+	rec := t.rec.Waits.GetProbation()
 	if rec == nil || !t.isJudged() {
 		return
 	}
@@ -120,7 +120,7 @@ func (s *state) countSidecarCrashes(t *task, before map[string]api.Process) {
 		next.Crashes[name] = probation.CountCrashes(rec.Crashes[name], before[name], after[name])
 		hasCrashed = hasCrashed || next.Crashes[name] > rec.Crashes[name]
 	}
-	s.editTask(t).Probation = next
+	s.editTask(t).EditWaits().Probation = next
 	if verdict, _ := s.judgeSidecars(t); hasCrashed && verdict == probation.Fail {
 		s.exhaustRetries(t.job.rollout, t.rec.Instance)
 	}

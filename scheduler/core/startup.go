@@ -33,7 +33,8 @@ func (m *master) recordArtifacts(t *task, a *api.ArtifactReport) {
 		t.class.artifactReason = clip(redactedText(a.Reason), maxArtifactReason)
 	}
 	rec := m.editTask(t)
-	rec.ArtifactMethod, rec.ArtifactReason = record.ArtifactMethodOf(a.Method), t.class.artifactReason
+	rec.ArtifactMethod = record.ArtifactMethodOf(a.Method)
+	rec.ArtifactReason = record.Optional(t.class.artifactReason)
 	rec.AgentLimited, rec.Cached, rec.SlowPex = a.AgentLimited, a.Cached, a.SlowPEX
 	if rec.HasOverlay() || rec.AgentLimited && rec.ArtifactMethod.API() != "" {
 		m.census.saveArtifactMethod(rec)
@@ -43,7 +44,7 @@ func (m *master) recordArtifacts(t *task, a *api.ArtifactReport) {
 // saveArtifactMethod saves the method of a task as that of its agent.
 func (c *census) saveArtifactMethod(t *record.Task) {
 	rec := c.known[t.Agent]
-	noOverlay := t.ArtifactReason
+	noOverlay := t.GetArtifactReason()
 	if t.HasOverlay() {
 		noOverlay = "" // the reason is the job's
 	}

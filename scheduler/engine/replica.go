@@ -214,7 +214,10 @@ func (r *replica) apply(v *View, changes []change) {
 func (r *replica) put(v *View, key string, m record.Message) {
 	switch m := m.(type) {
 	case *record.Task:
-		r.names.intern(&m.Job, &m.Agent, &m.Host, &m.AgentUrl, &m.SandboxRoot, &m.Group, &m.Reason, &m.ArtifactReason)
+		r.names.intern(&m.Job, &m.Agent, &m.Host, &m.AgentUrl, &m.SandboxRoot, &m.Group, &m.Reason)
+		if m.ArtifactReason != nil {
+			r.names.intern(m.ArtifactReason)
+		}
 		m.PlacedOn = r.attributes.Intern(m.PlacedOn)
 	case *record.Run:
 		r.names.intern(&m.Job, &m.Group, &m.RequestedBy)

@@ -254,7 +254,7 @@ func (g *liveRollout) isRoutine() bool {
 	for i, s := range g.slots {
 		if t := s.newest; !g.isStable(i) {
 			return t != nil && t.Agent != "" && t.State != record.TaskState_TASK_STATE_UNREACHABLE &&
-				notReadyReason(t) == "" && t.ReadyWait == nil && g.v.Upstreams(g.rec.Job).Rejection() == ""
+				notReadyReason(t) == "" && t.ReadyWait() == "" && g.v.Upstreams(g.rec.Job).Rejection() == ""
 		}
 	}
 	return false

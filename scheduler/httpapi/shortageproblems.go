@@ -50,7 +50,7 @@ func (s shortage) describe(v *engine.View, r *record.Job) string {
 	if t == nil {
 		return fmt.Sprintf("instance %d has no task", s.instance)
 	}
-	detail := cmp.Or(t.GetReadyWait(), t.Message)
+	detail := cmp.Or(t.ReadyWait(), t.Message)
 	if pending := v.Observed.Pending[r.Key]; t.Agent == "" && len(pending) > 0 {
 		detail = pending[0].Summary
 	}

@@ -31,7 +31,7 @@ func (t *Task) Copy() *Task {
 		StartupStage: t.StartupStage, ContainerMillis: t.ContainerMillis, SecretsMillis: t.SecretsMillis,
 		FetchMillis: t.FetchMillis, SetupMillis: t.SetupMillis, ArtifactMethod: t.ArtifactMethod,
 		ArtifactReason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached, SlowPex: t.SlowPex,
-		Probation: t.Probation, ReadyWait: t.ReadyWait, KillGrace: t.KillGrace,
+		Waits:  t.Waits,
 		Exited: t.Exited, Outcome: t.Outcome, PeakMemory: t.PeakMemory, SharedMemory: t.SharedMemory,
 		UnreadyAt: t.UnreadyAt, Restarts: t.Restarts,
 	}

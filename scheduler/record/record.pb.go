@@ -3887,16 +3887,15 @@ type Task struct {
 	ReadyFailures uint32   `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"`   // the same for ready_check
 	StopAt        int64    `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`                 // when the decision to stop it was made; 0 while it should run
 	StopReason    string   `protobuf:"bytes,24,opt,name=stop_reason,proto3" json:"stop_reason,omitempty"`
-	KillAt        int64    `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`              // when the first KILL is due, after the drain delay
-	KillGrace     *int64   `protobuf:"varint,164,opt,name=kill_grace,proto3,oneof" json:"kill_grace,omitempty"` // ms that a user has left it to exit, in place of stop.drain and stop.grace
-	Message       string   `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`               // of the last state change, or of the last check while unhealthy
-	Reason        string   `protobuf:"bytes,29,opt,name=reason,proto3" json:"reason,omitempty"`                 // of the last update: Mesos's REASON_… without the prefix
-	UpdateUuid    []byte   `protobuf:"bytes,33,opt,name=update_uuid,proto3" json:"update_uuid,omitempty"`       // of the last update that was recorded
-	Sandbox       string   `protobuf:"bytes,34,opt,name=sandbox,proto3" json:"sandbox,omitempty"`               // directory on the agent; only its last part if sandbox_root is set
-	SandboxRoot   string   `protobuf:"bytes,43,opt,name=sandbox_root,proto3" json:"sandbox_root,omitempty"`     // common prefix of many tasks' sandboxes; see SandboxDir
-	Timeline      []byte   `protobuf:"bytes,35,opt,name=timeline,proto3" json:"timeline,omitempty"`             // encoded Timeline; Moments are appended without decoding it
-	Group         string   `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`                   // fair-sharing group within team and job
-	Avoid         *string  `protobuf:"bytes,40,opt,name=avoid,proto3,oneof" json:"avoid,omitempty"`             // agent on which the last attempt could not even start
+	KillAt        int64    `protobuf:"varint,26,opt,name=kill_at,proto3" json:"kill_at,omitempty"`          // when the first KILL is due, after the drain delay
+	Message       string   `protobuf:"bytes,28,opt,name=message,proto3" json:"message,omitempty"`           // of the last state change, or of the last check while unhealthy
+	Reason        string   `protobuf:"bytes,29,opt,name=reason,proto3" json:"reason,omitempty"`             // of the last update: Mesos's REASON_… without the prefix
+	UpdateUuid    []byte   `protobuf:"bytes,33,opt,name=update_uuid,proto3" json:"update_uuid,omitempty"`   // of the last update that was recorded
+	Sandbox       string   `protobuf:"bytes,34,opt,name=sandbox,proto3" json:"sandbox,omitempty"`           // directory on the agent; only its last part if sandbox_root is set
+	SandboxRoot   string   `protobuf:"bytes,43,opt,name=sandbox_root,proto3" json:"sandbox_root,omitempty"` // common prefix of many tasks' sandboxes; see SandboxDir
+	Timeline      []byte   `protobuf:"bytes,35,opt,name=timeline,proto3" json:"timeline,omitempty"`         // encoded Timeline; Moments are appended without decoding it
+	Group         string   `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`               // fair-sharing group within team and job
+	Avoid         *string  `protobuf:"bytes,40,opt,name=avoid,proto3,oneof" json:"avoid,omitempty"`         // agent on which the last attempt could not even start
 	// The agent's values for the attributes that the spec constrains or spreads over.
 	PlacedOn   map[string]string `protobuf:"bytes,41,rep,name=placed_on,proto3" json:"placed_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Cpus       uint32            `protobuf:"varint,60,opt,name=cpus,proto3" json:"cpus,omitempty"`               // requested CPU, in thousandths; 0 in records of earlier versions
@@ -3918,8 +3917,7 @@ type Task struct {
 	Outputs     uint32     `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`                // number of files that it uploaded; the store has their list
 	NoOutputs   uint32     `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`          // number of files that it could not upload
 	Processes   *string    `protobuf:"bytes,51,opt,name=processes,proto3,oneof" json:"processes,omitempty"`       // JSON of the api.Process of each sidecar and hook, as last reported
-	Probation   *Probation `protobuf:"bytes,162,opt,name=probation,proto3" json:"probation,omitempty"`            // unset unless a deploy has judged its sidecars; never changed in place
-	ReadyWait   *string    `protobuf:"bytes,163,opt,name=ready_wait,proto3,oneof" json:"ready_wait,omitempty"`    // why it is not ready, although its checks pass or are skipped
+	Waits       *TaskWaits `protobuf:"bytes,162,opt,name=waits,proto3" json:"waits,omitempty"`                    // see EditWaits
 	// How a run's task will end, as reported before its hooks and uploads. The executor's terminal update clears it.
 	Outcome *Moment `protobuf:"bytes,111,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// Its startup, as its executor has reported it; see AppendStartup. A nested message would cost an allocation.
@@ -3929,7 +3927,7 @@ type Task struct {
 	FetchMillis     uint32         `protobuf:"varint,82,opt,name=fetch_millis,proto3" json:"fetch_millis,omitempty"`
 	SetupMillis     uint32         `protobuf:"varint,83,opt,name=setup_millis,proto3" json:"setup_millis,omitempty"`
 	ArtifactMethod  ArtifactMethod `protobuf:"varint,84,opt,name=artifact_method,proto3,enum=perigee.record.v1.ArtifactMethod" json:"artifact_method,omitempty"`
-	ArtifactReason  string         `protobuf:"bytes,85,opt,name=artifact_reason,proto3" json:"artifact_reason,omitempty"` // why the method is not the overlay
+	ArtifactReason  *string        `protobuf:"bytes,85,opt,name=artifact_reason,proto3,oneof" json:"artifact_reason,omitempty"` // why the method is not the overlay
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4377,13 +4375,6 @@ func (x *Task) GetKillAt() int64 {
 	return 0
 }
 
-func (x *Task) GetKillGrace() int64 {
-	if x != nil && x.KillGrace != nil {
-		return *x.KillGrace
-	}
-	return 0
-}
-
 func (x *Task) GetMessage() string {
 	if x != nil {
 		return x.Message
@@ -4559,18 +4550,11 @@ func (x *Task) GetProcesses() string {
 	return ""
 }
 
-func (x *Task) GetProbation() *Probation {
+func (x *Task) GetWaits() *TaskWaits {
 	if x != nil {
-		return x.Probation
+		return x.Waits
 	}
 	return nil
-}
-
-func (x *Task) GetReadyWait() string {
-	if x != nil && x.ReadyWait != nil {
-		return *x.ReadyWait
-	}
-	return ""
 }
 
 func (x *Task) GetOutcome() *Moment {
@@ -4623,8 +4607,8 @@ func (x *Task) GetArtifactMethod() ArtifactMethod {
 }
 
 func (x *Task) GetArtifactReason() string {
-	if x != nil {
-		return x.ArtifactReason
+	if x != nil && x.ArtifactReason != nil {
+		return *x.ArtifactReason
 	}
 	return ""
 }
@@ -5121,6 +5105,67 @@ func (x *Audit) GetTeam() string {
 	return ""
 }
 
+// TaskWaits has what delays a task's readiness or shortens its stop. Few tasks have any, so these share one pointer.
+type TaskWaits struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Probation     *Probation             `protobuf:"bytes,1,opt,name=probation,proto3" json:"probation,omitempty"`          // unset unless a deploy has judged its sidecars
+	ReadyWait     string                 `protobuf:"bytes,2,opt,name=ready_wait,proto3" json:"ready_wait,omitempty"`        // why it is not ready, although its checks pass or are skipped
+	KillGrace     *int64                 `protobuf:"varint,3,opt,name=kill_grace,proto3,oneof" json:"kill_grace,omitempty"` // ms that a user has left it to exit, in place of stop.drain and stop.grace
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskWaits) Reset() {
+	*x = TaskWaits{}
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskWaits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskWaits) ProtoMessage() {}
+
+func (x *TaskWaits) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
+func (*TaskWaits) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *TaskWaits) GetProbation() *Probation {
+	if x != nil {
+		return x.Probation
+	}
+	return nil
+}
+
+func (x *TaskWaits) GetReadyWait() string {
+	if x != nil {
+		return x.ReadyWait
+	}
+	return ""
+}
+
+func (x *TaskWaits) GetKillGrace() int64 {
+	if x != nil && x.KillGrace != nil {
+		return *x.KillGrace
+	}
+	return 0
+}
+
 // Probation counts the crashes of a task's sidecars that a deploy holds against it.
 type Probation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5132,7 +5177,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5144,7 +5189,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5157,7 +5202,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -5568,7 +5613,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\x9b\x19\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xc2\x18\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5641,10 +5686,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0eready_failures\x18H \x01(\rR\x0eready_failures\x12\x18\n" +
 	"\astop_at\x18\x17 \x01(\x03R\astop_at\x12 \n" +
 	"\vstop_reason\x18\x18 \x01(\tR\vstop_reason\x12\x18\n" +
-	"\akill_at\x18\x1a \x01(\x03R\akill_at\x12$\n" +
-	"\n" +
-	"kill_grace\x18\xa4\x01 \x01(\x03H\x01R\n" +
-	"kill_grace\x88\x01\x01\x12\x18\n" +
+	"\akill_at\x18\x1a \x01(\x03R\akill_at\x12\x18\n" +
 	"\amessage\x18\x1c \x01(\tR\amessage\x12\x16\n" +
 	"\x06reason\x18\x1d \x01(\tR\x06reason\x12 \n" +
 	"\vupdate_uuid\x18! \x01(\fR\vupdate_uuid\x12\x18\n" +
@@ -5652,7 +5694,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fsandbox_root\x18+ \x01(\tR\fsandbox_root\x12\x1a\n" +
 	"\btimeline\x18# \x01(\fR\btimeline\x12\x14\n" +
 	"\x05group\x18& \x01(\tR\x05group\x12\x19\n" +
-	"\x05avoid\x18( \x01(\tH\x02R\x05avoid\x88\x01\x01\x12C\n" +
+	"\x05avoid\x18( \x01(\tH\x01R\x05avoid\x88\x01\x01\x12C\n" +
 	"\tplaced_on\x18) \x03(\v2%.perigee.record.v1.Task.PlacedOnEntryR\tplaced_on\x12\x12\n" +
 	"\x04cpus\x18< \x01(\rR\x04cpus\x12\x16\n" +
 	"\x06memory\x18= \x01(\rR\x06memory\x12\x12\n" +
@@ -5663,38 +5705,34 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12!\n" +
 	"\vpeak_memory\x18\x96\x01 \x01(\rR\vpeak_memory\x12%\n" +
 	"\rshared_memory\x18\x97\x01 \x01(\rR\rshared_memory\x12\x17\n" +
-	"\x04home\x180 \x01(\tH\x03R\x04home\x88\x01\x01\x12\x10\n" +
+	"\x04home\x180 \x01(\tH\x02R\x04home\x88\x01\x01\x12\x10\n" +
 	"\x03pin\x18A \x01(\tR\x03pin\x12\x14\n" +
 	"\x05keeps\x18C \x01(\tR\x05keeps\x12'\n" +
-	"\freplace_wait\x18X \x01(\tH\x04R\freplace_wait\x88\x01\x01\x12\x18\n" +
+	"\freplace_wait\x18X \x01(\tH\x03R\freplace_wait\x88\x01\x01\x12\x18\n" +
 	"\aoutputs\x181 \x01(\rR\aoutputs\x12\x1e\n" +
 	"\n" +
 	"no_outputs\x182 \x01(\rR\n" +
 	"no_outputs\x12!\n" +
-	"\tprocesses\x183 \x01(\tH\x05R\tprocesses\x88\x01\x01\x12;\n" +
-	"\tprobation\x18\xa2\x01 \x01(\v2\x1c.perigee.record.v1.ProbationR\tprobation\x12$\n" +
-	"\n" +
-	"ready_wait\x18\xa3\x01 \x01(\tH\x06R\n" +
-	"ready_wait\x88\x01\x01\x123\n" +
+	"\tprocesses\x183 \x01(\tH\x04R\tprocesses\x88\x01\x01\x123\n" +
+	"\x05waits\x18\xa2\x01 \x01(\v2\x1c.perigee.record.v1.TaskWaitsR\x05waits\x123\n" +
 	"\aoutcome\x18o \x01(\v2\x19.perigee.record.v1.MomentR\aoutcome\x12E\n" +
 	"\rstartup_stage\x18O \x01(\x0e2\x1f.perigee.record.v1.StartupStageR\rstartup_stage\x12*\n" +
 	"\x10container_millis\x18P \x01(\rR\x10container_millis\x12&\n" +
 	"\x0esecrets_millis\x18Q \x01(\rR\x0esecrets_millis\x12\"\n" +
 	"\ffetch_millis\x18R \x01(\rR\ffetch_millis\x12\"\n" +
 	"\fsetup_millis\x18S \x01(\rR\fsetup_millis\x12K\n" +
-	"\x0fartifact_method\x18T \x01(\x0e2!.perigee.record.v1.ArtifactMethodR\x0fartifact_method\x12(\n" +
-	"\x0fartifact_reason\x18U \x01(\tR\x0fartifact_reason\x1a;\n" +
+	"\x0fartifact_method\x18T \x01(\x0e2!.perigee.record.v1.ArtifactMethodR\x0fartifact_method\x12-\n" +
+	"\x0fartifact_reason\x18U \x01(\tH\x05R\x0fartifact_reason\x88\x01\x01\x1a;\n" +
 	"\rPlacedOnEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
-	"\r_lost_api_urlB\r\n" +
-	"\v_kill_graceB\b\n" +
+	"\r_lost_api_urlB\b\n" +
 	"\x06_avoidB\a\n" +
 	"\x05_homeB\x0f\n" +
 	"\r_replace_waitB\f\n" +
 	"\n" +
-	"_processesB\r\n" +
-	"\v_ready_waitJ\x04\b\x1b\x10\x1cJ\x04\b$\x10%\"?\n" +
+	"_processesB\x12\n" +
+	"\x10_artifact_reasonJ\x04\b\x1b\x10\x1cJ\x04\b$\x10%\"?\n" +
 	"\bTimeline\x123\n" +
 	"\amoments\x18\x01 \x03(\v2\x19.perigee.record.v1.MomentR\amoments\"~\n" +
 	"\x06Moment\x12\x0e\n" +
@@ -5738,7 +5776,16 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team\"\xa2\x01\n" +
+	"\x04team\x18\a \x01(\tR\x04team\"\x9b\x01\n" +
+	"\tTaskWaits\x12:\n" +
+	"\tprobation\x18\x01 \x01(\v2\x1c.perigee.record.v1.ProbationR\tprobation\x12\x1e\n" +
+	"\n" +
+	"ready_wait\x18\x02 \x01(\tR\n" +
+	"ready_wait\x12#\n" +
+	"\n" +
+	"kill_grace\x18\x03 \x01(\x03H\x00R\n" +
+	"kill_grace\x88\x01\x01B\r\n" +
+	"\v_kill_grace\"\xa2\x01\n" +
 	"\tProbation\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12C\n" +
 	"\acrashes\x18\x02 \x03(\v2).perigee.record.v1.Probation.CrashesEntryR\acrashes\x1a:\n" +
@@ -5831,7 +5878,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -5875,32 +5922,33 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*IdempotentReply)(nil), // 39: perigee.record.v1.IdempotentReply
 	(*Event)(nil),           // 40: perigee.record.v1.Event
 	(*Audit)(nil),           // 41: perigee.record.v1.Audit
-	(*Probation)(nil),       // 42: perigee.record.v1.Probation
-	nil,                     // 43: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 44: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 45: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 46: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 47: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 48: perigee.record.v1.Group.LinksEntry
-	nil,                     // 49: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 50: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 51: perigee.record.v1.Run.EnvEntry
-	nil,                     // 52: perigee.record.v1.Task.PlacedOnEntry
-	nil,                     // 53: perigee.record.v1.Probation.CrashesEntry
-	(*Restored)(nil),        // 54: perigee.record.v1.Restored
-	(*Trust)(nil),           // 55: perigee.record.v1.Trust
-	(*Results)(nil),         // 56: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 57: perigee.record.v1.ArtifactMethod
+	(*TaskWaits)(nil),       // 42: perigee.record.v1.TaskWaits
+	(*Probation)(nil),       // 43: perigee.record.v1.Probation
+	nil,                     // 44: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 45: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 46: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 47: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 48: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 49: perigee.record.v1.Group.LinksEntry
+	nil,                     // 50: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 51: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 52: perigee.record.v1.Run.EnvEntry
+	nil,                     // 53: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 54: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 55: perigee.record.v1.Restored
+	(*Trust)(nil),           // 56: perigee.record.v1.Trust
+	(*Results)(nil),         // 57: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 58: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	10, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	10, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	54, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	55, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	55, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	56, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
 	19, // 4: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
 	18, // 5: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
 	17, // 6: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	56, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	57, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
 	16, // 8: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
 	14, // 9: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
 	2,  // 10: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
@@ -5909,24 +5957,24 @@ var file_scheduler_record_record_proto_depIdxs = []int32{
 	1,  // 13: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
 	2,  // 14: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
 	3,  // 15: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	43, // 16: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	44, // 17: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	45, // 18: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	44, // 16: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	45, // 17: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	46, // 18: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
 	21, // 19: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
 	5,  // 20: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
 	4,  // 21: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	46, // 22: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	47, // 22: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
 	2,  // 23: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	47, // 24: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	48, // 24: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
 	15, // 25: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
 	2,  // 26: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
 	24, // 27: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	48, // 28: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	49, // 29: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	49, // 28: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	50, // 29: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
 	15, // 30: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
 	5,  // 31: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	50, // 32: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	51, // 33: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	51, // 32: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	52, // 33: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
 	27, // 34: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
 	32, // 35: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
 	33, // 36: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
@@ -5938,22 +5986,23 @@ var file_scheduler_record_record_proto_depIdxs = []int32{
 	5,  // 42: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
 	34, // 43: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
 	7,  // 44: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	52, // 45: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	42, // 46: perigee.record.v1.Task.probation:type_name -> perigee.record.v1.Probation
+	53, // 45: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	42, // 46: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
 	38, // 47: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
 	8,  // 48: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	57, // 49: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	58, // 49: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
 	38, // 50: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
 	7,  // 51: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
 	41, // 52: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
 	27, // 53: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	53, // 54: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	25, // 55: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	43, // 54: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	54, // 55: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	25, // 56: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -5969,13 +6018,14 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_record_proto_msgTypes[13].OneofWrappers = []any{}
 	file_scheduler_record_record_proto_msgTypes[18].OneofWrappers = []any{}
 	file_scheduler_record_record_proto_msgTypes[27].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   45,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

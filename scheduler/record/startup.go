@@ -46,7 +46,8 @@ func (t *Task) Artifacts() *api.ArtifactReport {
 		return nil
 	}
 	return &api.ArtifactReport{
-		Method: t.ArtifactMethod.API(), Reason: t.ArtifactReason, AgentLimited: t.AgentLimited, Cached: t.Cached,
+		Method: t.ArtifactMethod.API(), Reason: t.GetArtifactReason(), AgentLimited: t.AgentLimited,
+		Cached:  t.Cached,
 		SlowPEX: t.SlowPex,
 	}
 }

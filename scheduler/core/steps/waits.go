@@ -122,8 +122,8 @@ func (i Instance) WaitReason() string {
 			i.Number, i.Rejection), ": ")
 	case t.Proven:
 		return fmt.Sprintf("instance %d is waiting to be announced in ZooKeeper", i.Number)
-	case t.State == record.TaskState_TASK_STATE_RUNNING && t.ReadyWait != nil:
-		return fmt.Sprintf("instance %d is running, but %s", i.Number, t.GetReadyWait())
+	case t.State == record.TaskState_TASK_STATE_RUNNING && t.ReadyWait() != "":
+		return fmt.Sprintf("instance %d is running, but %s", i.Number, t.ReadyWait())
 	case t.CheckFailure() != "":
 		return fmt.Sprintf("instance %d is running, but %s", i.Number, t.CheckFailure())
 	case t.IsUnhealthy():
