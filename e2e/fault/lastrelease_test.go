@@ -96,7 +96,16 @@ func (w *world) useVolume(n int) {
 
 // newFeatures returns jobs that the last release does not support.
 func newFeatures() []*api.Spec {
-	return nil
+	idle := func(job string) *api.Spec {
+		return &api.Spec{Job: job, Kind: api.KindService, Instances: new(0), Command: "true",
+			Resources: api.Resources{CPUs: 0.01, Memory: 32 * api.MiB}}
+	}
+	private, ignoring := idle("new/test/private"), idle("new/test/ignoring")
+	private.Ports = []string{"app"}
+	private.PortMappings = map[string]api.PortMapping{"app": {Private: true}}
+	ignoring.Sidecars = []api.Sidecar{{Name: "logs", Command: "true"}}
+	ignoring.Update = &api.Update{IgnoreSidecars: []string{"logs"}}
+	return []*api.Spec{private, ignoring}
 }
 
 // requireRejected checks that no scheduler accepts a job with a new feature.

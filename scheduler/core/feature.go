@@ -23,7 +23,8 @@ var knownFeatures = []string{featureHolds, featureStops, featureQuotas, admit.Fe
 	admit.FeatureNotifications, featureRunEnv, admit.FeatureWorkflows, featurePoolStages, featureCancellations,
 	featureSharedParameters, featureAcceptedRuns, featureKeptItems, admit.FeatureContainers, admit.FeatureLongRepeats,
 	admit.FeatureMaxRunning, admit.FeaturePerAgent, featureOneOffs, featurePortQuotas, admit.FeatureProcessSettings,
-	admit.FeatureRunResources, admit.FeatureNamedNetworks, admit.FeatureAutoscale, FeatureListing}
+	admit.FeatureRunResources, admit.FeatureNamedNetworks, admit.FeatureAutoscale, FeatureListing,
+	admit.FeaturePrivatePorts, admit.FeatureIgnoreSidecars}
 
 // FeatureListing means that a scheduler understands running tasks that Mesos has as TASK_STARTING.
 const FeatureListing = "listing"

@@ -33,6 +33,8 @@ const (
 	FeatureProcessSettings = "process-settings" // see NeedsProcessSettings
 	FeatureRunResources    = "run-resources"    // resources.max, and runs with resources of their own
 	FeatureNamedNetworks   = "named-networks"   // network_name
+	FeaturePrivatePorts    = "private-ports"    // port_mappings.*.private
+	FeatureIgnoreSidecars  = "ignore-sidecars"  // update.ignore_sidecars
 )
 
 // newFields lists the fields of a spec that schedulers without a feature would ignore.
@@ -87,6 +89,12 @@ var newFields = []struct {
 	}},
 	{FeatureProcessSettings, "entrypoint, workdir and the other new process settings", NeedsProcessSettings},
 	{FeatureNamedNetworks, "network_name", func(s *api.Spec) bool { return s.NetworkName != "" }},
+	{FeaturePrivatePorts, "the private ports", func(s *api.Spec) bool {
+		return slices.ContainsFunc(s.Ports, func(name string) bool { return s.PortMappings[name].Private })
+	}},
+	{FeatureIgnoreSidecars, "update.ignore_sidecars", func(s *api.Spec) bool {
+		return s.Update != nil && len(s.Update.IgnoreSidecars) > 0
+	}},
 }
 
 // newConditions lists the conditions on agents that schedulers without a feature cannot parse.
