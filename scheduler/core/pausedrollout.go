@@ -88,6 +88,7 @@ func (ro *rollouts) resumeDeploy(r *rollout, by string) {
 	rec := ro.editRollout(r)
 	rec.Paused, rec.PauseReason, rec.PausedAt = false, "", 0
 	rec.Failures, rec.StepFailures = nil, 0
+	rec.SidecarFailures = nil
 	rec.LostAgents = 0
 	ro.resetDeadlines(r)
 	ro.offers.countDeploying(r.job)

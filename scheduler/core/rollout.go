@@ -46,8 +46,8 @@ func (r *rollout) isOutOfRetries(instance uint32) bool {
 // lastFailure returns the message of the last task of an instance that ended on the new
 // spec.
 func lastFailure(r *rollout, instance uint32) string {
-	if t := r.job.slot(instance).onGen(r.deploy.class.gen); t != nil && t.rec.ReadyWait() != "" {
-		return t.rec.ReadyWait()
+	if problem := r.rec.SidecarFailures[instance]; problem != "" {
+		return problem
 	}
 	if t := r.job.slot(instance).onGen(r.deploy.class.gen); t != nil && r.job.upstreams != nil &&
 		t.rec.State == taskRunning && t.upstream != upstreamAdded && serves(t) {

@@ -26,14 +26,27 @@ func (t *task) countsForDeploy() bool {
 	return t.run == nil && t.class.gen == r.deploy.class.gen && !t.stopping()
 }
 
-// exhaustRetries gives up on an instance whose executor has done the retrying.
-func (s *state) exhaustRetries(r *rollout, instance uint32) {
+// Limits of Rollout.sidecar_failures: its entries, and the bytes of each.
+const (
+	maxSidecarFailures = 100
+	maxSidecarFailure  = 512
+)
+
+// exhaustRetries gives up on an instance whose sidecar keeps failing: its executor has done the retrying.
+func (s *state) exhaustRetries(r *rollout, instance uint32, problem string) {
 	if r.isOutOfRetries(instance) {
 		return
 	}
 	s.addFailure(r, instance)
 	if _, counted := r.rec.Failures[instance]; counted {
 		s.editRollout(r).Failures[instance] = uint32(*r.policy.Retries) + 1
+	}
+	rec := s.editRollout(r)
+	if rec.SidecarFailures == nil {
+		rec.SidecarFailures = map[uint32]string{}
+	}
+	if len(rec.SidecarFailures) < maxSidecarFailures {
+		rec.SidecarFailures[instance] = clip(problem, maxSidecarFailure)
 	}
 }
 
@@ -56,7 +69,7 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 	}
 	failed, example := r.countFailed(n)
 	if allowed := r.policy.Failures.AtMost(n); failed > allowed && example != nil {
-		reason := ro.describeFailed(r, *example)
+		reason := r.describeFailed(*example)
 		if allowed > 0 {
 			reason = fmt.Sprintf("%d instances failed (%s); %s", failed, formatTolerated(allowed), reason)
 		}
@@ -65,10 +78,10 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 	}
 	step := r.step(n)
 	checks := step.Checks
-	if checks != nil && checks.Healthy && r.judgesSidecars() {
-		for i := range step.Target() {
-			if failure := ro.sidecarFailure(r, r.job.rec.InstanceAt(i)); failure != "" {
-				ro.failDeploy(r, step.Label()+": "+failure)
+	if checks != nil && checks.Healthy && len(r.rec.SidecarFailures) > 0 {
+		for instance := range r.instancesOf(step) {
+			if r.rec.SidecarFailures[instance] != "" && r.isOutOfRetries(instance) {
+				ro.failDeploy(r, step.Label()+": "+r.describeFailed(instance))
 				return true
 			}
 		}
@@ -85,9 +98,9 @@ func (ro *rollouts) enforceFailureLimits(r *rollout, n int) bool {
 }
 
 // describeFailed says why a deploy has given up on an instance.
-func (ro *rollouts) describeFailed(r *rollout, instance uint32) string {
-	if failure := ro.sidecarFailure(r, instance); failure != "" {
-		return failure
+func (r *rollout) describeFailed(instance uint32) string {
+	if problem := r.rec.SidecarFailures[instance]; problem != "" {
+		return fmt.Sprintf("instance %d failed, because its %s", instance, problem)
 	}
 	return fmt.Sprintf("instance %d failed %s (%s): %s",
 		instance, times(int(r.rec.Failures[instance])), formatTolerated(*r.policy.Retries), lastFailure(r, instance))

@@ -1,13 +1,14 @@
 package core
 
 import (
+	"maps"
 	"slices"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/probation"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// A job records which sidecars fail in its stable version, since no deploy is to blame for those. The record outlasts
+// A job records where sidecars keep failing in its stable version, since no deploy is to blame for those. The record outlasts
 // that version's tasks, which a pause or the deploy itself may stop.
 
 func (t *task) isOnStable() bool {
@@ -20,64 +21,76 @@ func (t *task) isBaseline() bool {
 	return t.rec.ReadyAt != 0 && t.rec.State == taskRunning && !t.stopping() && t.isOnStable()
 }
 
-// noteFailingSidecars updates the job's record from the new states of one task's sidecars.
-func (s *state) noteFailingSidecars(t *task, before map[string]api.Process) {
+// isExcused reports whether a sidecar of a new task has failed in the stable version too.
+func (t *task) isExcused(sidecar string) bool {
+	j := t.job
+	total := j.rec.Instances
+	if r := j.rollout; r != nil && r.rec.InstancesBefore > 0 {
+		total = min(total, r.rec.InstancesBefore)
+	}
+	return probation.IsExcused(t.rec.Instance, j.rec.FailingSidecars[sidecar].GetNumbers(), int(total))
+}
+
+// noteFailingSidecars updates the job's record from the states of one task's sidecars.
+func (s *state) noteFailingSidecars(t *task) {
 	if !t.isBaseline() {
 		return
 	}
-	after := t.processes()
+	processes := t.processes()
 	for _, sidecar := range t.class.spec.Sidecars {
-		isFailing := probation.IsFailing(after[sidecar.Name])
-		hasRecovered := !isFailing && probation.IsFailing(before[sidecar.Name])
-		if isFailing {
-			s.setSidecarFailing(t.job, sidecar.Name, true)
-		} else if hasRecovered {
-			s.surveySidecar(t.job, sidecar.Name)
+		if p := processes[sidecar.Name]; probation.KeepsFailing(p) {
+			s.addFailingSidecar(t.job, sidecar.Name, t.rec.Instance)
+		} else if !probation.IsFailing(p) {
+			s.forgetFailingSidecar(t.job, sidecar.Name, func(instance uint32) bool { return instance == t.rec.Instance })
 		}
 	}
 }
 
-// surveySidecars updates the job's record from all tasks of its stable version.
+// surveySidecars updates the job's record from all tasks of its stable version, and drops the sidecars and instances
+// that it no longer has. For an instance without such a task, the record stands.
 func (s *state) surveySidecars(j *job) {
-	for _, name := range slices.Clone(j.rec.FailingSidecars) {
-		s.surveySidecar(j, name)
+	stable := j.deploy(j.rec.Stable)
+	if stable == nil {
+		return
 	}
-	if stable := j.deploy(j.rec.Stable); stable != nil {
-		for _, sidecar := range stable.class.spec.Sidecars {
-			s.surveySidecar(j, sidecar.Name)
-		}
+	for _, name := range slices.Sorted(maps.Keys(j.rec.FailingSidecars)) {
+		isRemoved := !slices.Contains(stable.class.spec.ProcessNames(), name)
+		s.forgetFailingSidecar(j, name, func(instance uint32) bool {
+			isScaledAway := j.rec.Instances > 0 && !j.rec.HasInstance(instance)
+			return isRemoved || isScaledAway
+		})
 	}
-}
-
-// surveySidecar records whether a sidecar fails in any task of the stable version. Without one, the record stands.
-func (s *state) surveySidecar(j *job, name string) {
-	hasBaseline := false
+	if len(stable.class.spec.Sidecars) == 0 {
+		return
+	}
 	for _, slot := range j.slots {
-		t := slot.find((*task).isBaseline)
-		if t == nil {
-			continue
+		if t := slot.find((*task).isBaseline); t != nil {
+			s.noteFailingSidecars(t)
 		}
-		hasBaseline = true
-		if probation.IsFailing(t.processes()[name]) {
-			s.setSidecarFailing(j, name, true)
-			return
-		}
-	}
-	if hasBaseline {
-		s.setSidecarFailing(j, name, false)
 	}
 }
 
-func (s *state) setSidecarFailing(j *job, name string, isFailing bool) {
-	if slices.Contains(j.rec.FailingSidecars, name) == isFailing {
+func (s *state) addFailingSidecar(j *job, name string, instance uint32) {
+	failing := j.rec.FailingSidecars[name].GetNumbers()
+	if slices.Contains(failing, instance) || len(failing) >= probation.Widespread {
 		return
 	}
 	rec := s.editJob(j)
-	if !isFailing {
-		rec.FailingSidecars = slices.DeleteFunc(rec.FailingSidecars, func(other string) bool { return other == name })
-		return
+	if rec.FailingSidecars == nil {
+		rec.FailingSidecars = map[string]*record.InstanceNumbers{}
 	}
-	rec.FailingSidecars = append(rec.FailingSidecars, name)
+	rec.FailingSidecars[name] = &record.InstanceNumbers{Numbers: append(slices.Clip(failing), instance)}
 	s.recheckReadiness(j.slots...)
 	s.touch(j)
+}
+
+func (s *state) forgetFailingSidecar(j *job, name string, matches func(instance uint32) bool) {
+	if !slices.ContainsFunc(j.rec.FailingSidecars[name].GetNumbers(), matches) {
+		return
+	}
+	all := s.editJob(j).FailingSidecars
+	all[name].Numbers = slices.DeleteFunc(all[name].Numbers, matches)
+	if len(all[name].Numbers) == 0 {
+		delete(all, name)
+	}
 }

@@ -48,14 +48,18 @@ func (t *task) isJudged() bool {
 }
 
 func (t *task) judgedSidecars() []api.Sidecar {
-	return probation.Judged(t.class.spec, t.job.rec.FailingSidecars)
+	return slices.DeleteFunc(probation.Judged(t.class.spec), func(s api.Sidecar) bool { return t.isExcused(s.Name) })
 }
 
 // sidecarTrial returns how long a task must run to show that its sidecars do, in ms. Only the first deploy step spends
 // that time, and a health check of the sidecar shows it sooner.
 func (t *task) sidecarTrial() int64 {
+	if !t.isJudged() || t.job.rollout.rec.Step > 0 {
+		return 0
+	}
 	isUnchecked := func(s api.Sidecar) bool { return s.Health == nil }
-	if t.isJudged() && t.job.rollout.rec.Step == 0 && slices.ContainsFunc(t.judgedSidecars(), isUnchecked) {
+	// An excused sidecar is watched too, since the old one may recover in that time.
+	if slices.ContainsFunc(probation.Judged(t.class.spec), isUnchecked) {
 		return probation.Startup.Millis()
 	}
 	return 0
@@ -121,21 +125,9 @@ func (s *state) countSidecarCrashes(t *task, before map[string]api.Process) {
 		hasCrashed = hasCrashed || next.Crashes[name] > rec.Crashes[name]
 	}
 	s.editTask(t).EditWaits().Probation = next
-	if verdict, _ := s.judgeSidecars(t); hasCrashed && verdict == probation.Fail {
-		s.exhaustRetries(t.job.rollout, t.rec.Instance)
+	if verdict, problem := s.judgeSidecars(t); hasCrashed && verdict == probation.Fail {
+		s.exhaustRetries(t.job.rollout, t.rec.Instance, problem)
 	}
-}
-
-// sidecarFailure describes the sidecar for which a deploy has given up on an instance, "" if there is none.
-func (ro *rollouts) sidecarFailure(r *rollout, instance uint32) string {
-	t := r.job.slot(instance).onGen(r.deploy.class.gen)
-	if t == nil || !r.isOutOfRetries(instance) {
-		return ""
-	}
-	if verdict, problem := ro.judgeSidecars(t); verdict == probation.Fail {
-		return fmt.Sprintf("instance %d failed, because its %s", instance, problem)
-	}
-	return ""
 }
 
 // checkSidecars reports whether a deploy step may end. It waits for the verdict on sidecars that have crashed in its
@@ -145,8 +137,8 @@ func (ro *rollouts) checkSidecars(r *rollout, step steps.Step) bool {
 	if !r.judgesSidecars() || ro.now >= limit {
 		return true
 	}
-	for i := range step.Target() {
-		t := r.job.slot(r.job.rec.InstanceAt(i)).ready(r.deploy.class.gen)
+	for instance := range r.instancesOf(step) {
+		t := r.job.slot(instance).ready(r.deploy.class.gen)
 		if t == nil || r.isOutOfRetries(t.rec.Instance) {
 			continue
 		}

@@ -16,7 +16,7 @@ const oldProxied, newProxied = "abcd-000001", "abcd-000002"
 
 func newProxyWorld(t *testing.T) proxyWorld {
 	w := proxyWorld{newWorld(t)}
-	w.play("lead", "features sidecars")
+	w.play("lead", "features sidecars ignore-sidecars")
 	w.deploy(1, "")
 	return w
 }
@@ -62,6 +62,7 @@ const (
 func TestSidecars_BrokenOneNeverReplacesTheOldTask(t *testing.T) {
 	for _, update := range []string{
 		"", proxyBakes, `"strategy":"blue-green"`, `"on_failure":"stop"`, `"on_failure":"pause"`,
+		proxyBakes + `,"failures":1`,
 	} {
 		w := newProxyWorld(t)
 		out := w.deploy(2, update) + w.crash(newProxied, 1, 2)
@@ -92,13 +93,15 @@ func TestSidecars_DeploySucceeds(t *testing.T) {
 			return w.deploy(2, "") + w.crash(newProxied, 1, 3) + w.recover(newProxied, 3)
 		},
 		"the old one fails too": func(w proxyWorld) string {
-			return w.deploy(2, "") + w.crash(newProxied, 1, 2) + w.crash(oldProxied, 1, 1)
+			return w.deploy(2, "") + w.crash(newProxied, 1, 2) + w.crash(oldProxied, 1, 3)
 		},
 		"failed before a long pause": func(w proxyWorld) string {
 			require.NotContains(t, w.crash(oldProxied, 1, 9), "task.unready")
 			w.play("pause "+checkedJob, "serve "+checkedJob, "wait 3h", "fail over", "features sidecars",
 				"resume "+checkedJob)
-			return w.deploy(2, "")
+			w.deploy(2, "")
+			tasks := w.live(checkedJob)
+			return w.crash(tasks[len(tasks)-1].Id, 1, 1)
 		},
 		"rollback": func(w proxyWorld) string {
 			w.deploy(2, "")
@@ -113,6 +116,9 @@ func TestSidecars_DeploySucceeds(t *testing.T) {
 func TestSidecars_PastFailureIsNoExcuse(t *testing.T) {
 	w := newProxyWorld(t)
 	w.crash(oldProxied, 1, 5)
+	w.deploy(2, "")
 	w.recover(oldProxied, 5)
-	require.Contains(t, w.deploy(2, "")+w.crash(newProxied, 1, 4), proxyFailure)
+	w.crash(newProxied, 1, 2)
+	w.crash(oldProxied, 1, 1)
+	require.Contains(t, w.crash(newProxied, 3, 4), proxyFailure)
 }

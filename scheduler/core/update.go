@@ -186,7 +186,7 @@ func (m *master) recordProcesses(t *task, r *api.Report) {
 	before := t.processes()
 	m.editTask(t).Processes = record.Optional(string(text))
 	if t.run == nil && !t.stopping() && r.Phase == api.PhaseRun {
-		m.noteFailingSidecars(t, before)
+		m.noteFailingSidecars(t)
 		m.countSidecarCrashes(t, before)
 	}
 }

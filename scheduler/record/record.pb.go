@@ -994,8 +994,8 @@ type Job struct {
 	PermanentScales   uint32       `protobuf:"varint,123,opt,name=permanent_scales,proto3" json:"permanent_scales,omitempty"`           // how many users have requested; see ScaleSnapshot
 	TimedScales       uint32       `protobuf:"varint,124,opt,name=timed_scales,proto3" json:"timed_scales,omitempty"`                   // likewise
 	// The last deploy that has succeeded or was rolled back completely. No instance is committed to one up to it.
-	SettledThrough  uint32   `protobuf:"varint,140,opt,name=settled_through,proto3" json:"settled_through,omitempty"`
-	FailingSidecars []string `protobuf:"bytes,125,rep,name=failing_sidecars,proto3" json:"failing_sidecars,omitempty"` // names of those that fail in the stable version, as last observed
+	SettledThrough  uint32                      `protobuf:"varint,140,opt,name=settled_through,proto3" json:"settled_through,omitempty"`
+	FailingSidecars map[string]*InstanceNumbers `protobuf:"bytes,125,rep,name=failing_sidecars,proto3" json:"failing_sidecars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name: where it keeps failing in the stable version
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1296,9 +1296,54 @@ func (x *Job) GetSettledThrough() uint32 {
 	return 0
 }
 
-func (x *Job) GetFailingSidecars() []string {
+func (x *Job) GetFailingSidecars() map[string]*InstanceNumbers {
 	if x != nil {
 		return x.FailingSidecars
+	}
+	return nil
+}
+
+// InstanceNumbers is a set of instances of a service.
+type InstanceNumbers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Numbers       []uint32               `protobuf:"varint,1,rep,packed,name=numbers,proto3" json:"numbers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InstanceNumbers) Reset() {
+	*x = InstanceNumbers{}
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InstanceNumbers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InstanceNumbers) ProtoMessage() {}
+
+func (x *InstanceNumbers) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InstanceNumbers.ProtoReflect.Descriptor instead.
+func (*InstanceNumbers) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *InstanceNumbers) GetNumbers() []uint32 {
+	if x != nil {
+		return x.Numbers
 	}
 	return nil
 }
@@ -1318,7 +1363,7 @@ type Scaling struct {
 
 func (x *Scaling) Reset() {
 	*x = Scaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1375,7 @@ func (x *Scaling) String() string {
 func (*Scaling) ProtoMessage() {}
 
 func (x *Scaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1388,7 @@ func (x *Scaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scaling.ProtoReflect.Descriptor instead.
 func (*Scaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Scaling) GetState() DeployState {
@@ -1402,7 +1447,7 @@ type ScaleSnapshot struct {
 
 func (x *ScaleSnapshot) Reset() {
 	*x = ScaleSnapshot{}
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1459,7 @@ func (x *ScaleSnapshot) String() string {
 func (*ScaleSnapshot) ProtoMessage() {}
 
 func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1472,7 @@ func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleSnapshot.ProtoReflect.Descriptor instead.
 func (*ScaleSnapshot) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ScaleSnapshot) GetTimedScale() *Timed {
@@ -1472,7 +1517,7 @@ type Autoscaling struct {
 
 func (x *Autoscaling) Reset() {
 	*x = Autoscaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1529,7 @@ func (x *Autoscaling) String() string {
 func (*Autoscaling) ProtoMessage() {}
 
 func (x *Autoscaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1542,7 @@ func (x *Autoscaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autoscaling.ProtoReflect.Descriptor instead.
 func (*Autoscaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Autoscaling) GetScaledAt() int64 {
@@ -1547,7 +1592,7 @@ type PastSchedule struct {
 
 func (x *PastSchedule) Reset() {
 	*x = PastSchedule{}
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1604,7 @@ func (x *PastSchedule) String() string {
 func (*PastSchedule) ProtoMessage() {}
 
 func (x *PastSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1617,7 @@ func (x *PastSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSchedule.ProtoReflect.Descriptor instead.
 func (*PastSchedule) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PastSchedule) GetCron() string {
@@ -1611,7 +1656,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1668,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1681,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Cancellation) GetScope() CancelScope {
@@ -1694,7 +1739,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1751,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +1764,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -1784,7 +1829,7 @@ type Deploy struct {
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1796,7 +1841,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +1854,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Deploy) GetJob() string {
@@ -1986,7 +2031,7 @@ type BeforeRun struct {
 
 func (x *BeforeRun) Reset() {
 	*x = BeforeRun{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2043,7 @@ func (x *BeforeRun) String() string {
 func (*BeforeRun) ProtoMessage() {}
 
 func (x *BeforeRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2056,7 @@ func (x *BeforeRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
 func (*BeforeRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BeforeRun) GetState() RunState {
@@ -2070,11 +2115,12 @@ type Rollout struct {
 	FailedAt         int64                  `protobuf:"varint,91,opt,name=failed_at,proto3" json:"failed_at,omitempty"`        // earlier versions keep both when they resume it
 	PausedAt         int64                  `protobuf:"varint,20,opt,name=paused_at,proto3" json:"paused_at,omitempty"`
 	PulseAt          int64                  `protobuf:"varint,21,opt,name=pulse_at,proto3" json:"pulse_at,omitempty"`
-	Failures         map[uint32]uint32      `protobuf:"bytes,22,rep,name=failures,proto3" json:"failures,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by instance
-	StepFailures     uint32                 `protobuf:"varint,23,opt,name=step_failures,proto3" json:"step_failures,omitempty"`                                                                  // failed tasks of the new spec in this step
-	Outcome          DeployState            `protobuf:"varint,24,opt,name=outcome,proto3,enum=perigee.record.v1.DeployState" json:"outcome,omitempty"`                                           // state of the deploy after the rollback
-	Cause            string                 `protobuf:"bytes,25,opt,name=cause,proto3" json:"cause,omitempty"`                                                                                   // reason for the rollback
-	Resumed          bool                   `protobuf:"varint,26,opt,name=resumed,proto3" json:"resumed,omitempty"`                                                                              // the deploy ended a pause of the job; a failure pauses the job again
+	Failures         map[uint32]uint32      `protobuf:"bytes,22,rep,name=failures,proto3" json:"failures,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                // by instance
+	SidecarFailures  map[uint32]string      `protobuf:"bytes,92,rep,name=sidecar_failures,proto3" json:"sidecar_failures,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by instance: the crashes that have used up its retries
+	StepFailures     uint32                 `protobuf:"varint,23,opt,name=step_failures,proto3" json:"step_failures,omitempty"`                                                                                 // failed tasks of the new spec in this step
+	Outcome          DeployState            `protobuf:"varint,24,opt,name=outcome,proto3,enum=perigee.record.v1.DeployState" json:"outcome,omitempty"`                                                          // state of the deploy after the rollback
+	Cause            string                 `protobuf:"bytes,25,opt,name=cause,proto3" json:"cause,omitempty"`                                                                                                  // reason for the rollback
+	Resumed          bool                   `protobuf:"varint,26,opt,name=resumed,proto3" json:"resumed,omitempty"`                                                                                             // the deploy ended a pause of the job; a failure pauses the job again
 	KeepUntil        int64                  `protobuf:"varint,27,opt,name=keep_until,proto3" json:"keep_until,omitempty"`
 	AllAtOnce        bool                   `protobuf:"varint,28,opt,name=all_at_once,proto3" json:"all_at_once,omitempty"`     // a bounce that restarts all instances at once
 	OneByOne         bool                   `protobuf:"varint,29,opt,name=one_by_one,proto3" json:"one_by_one,omitempty"`       // a bounce that restarts instances incrementally
@@ -2098,7 +2144,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2110,7 +2156,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2123,7 +2169,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Rollout) GetJob() string {
@@ -2294,6 +2340,13 @@ func (x *Rollout) GetFailures() map[uint32]uint32 {
 	return nil
 }
 
+func (x *Rollout) GetSidecarFailures() map[uint32]string {
+	if x != nil {
+		return x.SidecarFailures
+	}
+	return nil
+}
+
 func (x *Rollout) GetStepFailures() uint32 {
 	if x != nil {
 		return x.StepFailures
@@ -2454,7 +2507,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2466,7 +2519,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2479,7 +2532,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Group) GetId() string {
@@ -2580,7 +2633,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2592,7 +2645,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2605,7 +2658,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -2710,7 +2763,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2722,7 +2775,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2735,7 +2788,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -2805,7 +2858,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2817,7 +2870,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2830,7 +2883,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Run) GetJob() string {
@@ -3147,7 +3200,7 @@ type RunResources struct {
 
 func (x *RunResources) Reset() {
 	*x = RunResources{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3212,7 @@ func (x *RunResources) String() string {
 func (*RunResources) ProtoMessage() {}
 
 func (x *RunResources) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3225,7 @@ func (x *RunResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
 func (*RunResources) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RunResources) GetCpus() uint32 {
@@ -3215,7 +3268,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3227,7 +3280,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3240,7 +3293,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -3270,7 +3323,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3282,7 +3335,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3295,7 +3348,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -3347,7 +3400,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3359,7 +3412,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3372,7 +3425,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -3463,7 +3516,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3475,7 +3528,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3488,7 +3541,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -3526,7 +3579,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3538,7 +3591,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3551,7 +3604,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Parent) GetJob() string {
@@ -3607,7 +3660,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3619,7 +3672,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3632,7 +3685,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -3703,7 +3756,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3768,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +3781,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -3766,7 +3819,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3778,7 +3831,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3791,7 +3844,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Estimate) GetJob() string {
@@ -3863,8 +3916,6 @@ type Task struct {
 	MustRestart     bool   `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`           // replace is not only for a drain or rebalance, so the end of one does not cancel it
 	Sole            bool   `protobuf:"varint,100,opt,name=sole,proto3" json:"sole,omitempty"`                          // created during a deploy or rollback as the only task of its instance; for earlier releases
 	Overlapped      bool   `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`              // it is stopping, and another task of its instance has run beside it
-	FollowsLoss     bool   `protobuf:"varint,181,opt,name=follows_loss,proto3" json:"follows_loss,omitempty"`          // the last attempt was ended by the cluster
-	RepeatsTurn     bool   `protobuf:"varint,182,opt,name=repeats_turn,proto3" json:"repeats_turn,omitempty"`          // the last attempt began to run after its deploy's last progress
 	Unchecked       bool   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
 	SkipHealthUntil int64  `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"` // of the api.HealthSkip that its executor has
 	Moves           bool   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                         // replace is for rebalancing its service, and requires capacity for both tasks
@@ -3877,6 +3928,8 @@ type Task struct {
 	SlowPex         bool   `protobuf:"varint,86,opt,name=slow_pex,proto3" json:"slow_pex,omitempty"`                   // a PEX file among its artifacts runs pex's bootstrap code at each start
 	Sized           bool   `protobuf:"varint,76,opt,name=sized,proto3" json:"sized,omitempty"`                         // its run has resources of its own, so cpus, disk and gpus may differ from the spec's, like memory
 	TokensOverdue   bool   `protobuf:"varint,120,opt,name=tokens_overdue,proto3" json:"tokens_overdue,omitempty"`      // its executor has stopped renewing its identity tokens
+	FollowsLoss     bool   `protobuf:"varint,181,opt,name=follows_loss,proto3" json:"follows_loss,omitempty"`          // the last attempt was ended by the cluster
+	RepeatsTurn     bool   `protobuf:"varint,182,opt,name=repeats_turn,proto3" json:"repeats_turn,omitempty"`          // the last attempt began to run after its deploy's last progress
 	TrustDigest     uint32 `protobuf:"fixed32,121,opt,name=trust_digest,proto3" json:"trust_digest,omitempty"`         // of its executor's api.Trust; 0 if that is empty, or the executor cannot change it
 	// Its PERIGEE_API, if it has identity.api. If an earlier version has launched it: each value that this may have.
 	ApiUrls       []string `protobuf:"bytes,130,rep,name=api_urls,proto3" json:"api_urls,omitempty"`
@@ -3934,7 +3987,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3946,7 +3999,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3959,7 +4012,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Task) GetId() string {
@@ -4207,20 +4260,6 @@ func (x *Task) GetOverlapped() bool {
 	return false
 }
 
-func (x *Task) GetFollowsLoss() bool {
-	if x != nil {
-		return x.FollowsLoss
-	}
-	return false
-}
-
-func (x *Task) GetRepeatsTurn() bool {
-	if x != nil {
-		return x.RepeatsTurn
-	}
-	return false
-}
-
 func (x *Task) GetUnchecked() bool {
 	if x != nil {
 		return x.Unchecked
@@ -4301,6 +4340,20 @@ func (x *Task) GetSized() bool {
 func (x *Task) GetTokensOverdue() bool {
 	if x != nil {
 		return x.TokensOverdue
+	}
+	return false
+}
+
+func (x *Task) GetFollowsLoss() bool {
+	if x != nil {
+		return x.FollowsLoss
+	}
+	return false
+}
+
+func (x *Task) GetRepeatsTurn() bool {
+	if x != nil {
+		return x.RepeatsTurn
 	}
 	return false
 }
@@ -4623,7 +4676,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4635,7 +4688,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4648,7 +4701,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -4670,7 +4723,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4682,7 +4735,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4695,7 +4748,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -4739,7 +4792,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4751,7 +4804,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4764,7 +4817,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -4823,7 +4876,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4835,7 +4888,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4848,7 +4901,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Event) GetType() string {
@@ -5028,7 +5081,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5040,7 +5093,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5053,7 +5106,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Audit) GetOperation() string {
@@ -5117,7 +5170,7 @@ type TaskWaits struct {
 
 func (x *TaskWaits) Reset() {
 	*x = TaskWaits{}
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5129,7 +5182,7 @@ func (x *TaskWaits) String() string {
 func (*TaskWaits) ProtoMessage() {}
 
 func (x *TaskWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5142,7 +5195,7 @@ func (x *TaskWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
 func (*TaskWaits) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TaskWaits) GetProbation() *Probation {
@@ -5177,7 +5230,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5189,7 +5242,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5202,7 +5255,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -5260,7 +5313,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
-	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\"\xa2\v\n" +
+	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\"\xb7\f\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -5304,9 +5357,14 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x12declared_instances\x18z \x01(\rH\x00R\x12declared_instances\x88\x01\x01\x12*\n" +
 	"\x10permanent_scales\x18{ \x01(\rR\x10permanent_scales\x12\"\n" +
 	"\ftimed_scales\x18| \x01(\rR\ftimed_scales\x12)\n" +
-	"\x0fsettled_through\x18\x8c\x01 \x01(\rR\x0fsettled_through\x12*\n" +
-	"\x10failing_sidecars\x18} \x03(\tR\x10failing_sidecarsB\x15\n" +
-	"\x13_declared_instances\"\xc9\x01\n" +
+	"\x0fsettled_through\x18\x8c\x01 \x01(\rR\x0fsettled_through\x12W\n" +
+	"\x10failing_sidecars\x18} \x03(\v2+.perigee.record.v1.Job.FailingSidecarsEntryR\x10failing_sidecars\x1af\n" +
+	"\x14FailingSidecarsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
+	"\x05value\x18\x02 \x01(\v2\".perigee.record.v1.InstanceNumbersR\x05value:\x028\x01B\x15\n" +
+	"\x13_declared_instances\"+\n" +
+	"\x0fInstanceNumbers\x12\x18\n" +
+	"\anumbers\x18\x01 \x03(\rR\anumbers\"\xc9\x01\n" +
 	"\aScaling\x124\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
@@ -5387,7 +5445,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xb5\r\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xd6\x0e\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -5415,7 +5473,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\tfailed_at\x18[ \x01(\x03R\tfailed_at\x12\x1c\n" +
 	"\tpaused_at\x18\x14 \x01(\x03R\tpaused_at\x12\x1a\n" +
 	"\bpulse_at\x18\x15 \x01(\x03R\bpulse_at\x12D\n" +
-	"\bfailures\x18\x16 \x03(\v2(.perigee.record.v1.Rollout.FailuresEntryR\bfailures\x12$\n" +
+	"\bfailures\x18\x16 \x03(\v2(.perigee.record.v1.Rollout.FailuresEntryR\bfailures\x12[\n" +
+	"\x10sidecar_failures\x18\\ \x03(\v2/.perigee.record.v1.Rollout.SidecarFailuresEntryR\x10sidecar_failures\x12$\n" +
 	"\rstep_failures\x18\x17 \x01(\rR\rstep_failures\x128\n" +
 	"\aoutcome\x18\x18 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\aoutcome\x12\x14\n" +
 	"\x05cause\x18\x19 \x01(\tR\x05cause\x12\x18\n" +
@@ -5444,7 +5503,10 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\tlost_host\x18r \x01(\tR\tlost_host\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a:\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1aB\n" +
+	"\x14SidecarFailuresEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01B\x12\n" +
@@ -5662,9 +5724,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x04sole\x18d \x01(\bR\x04sole\x12\x1f\n" +
 	"\n" +
 	"overlapped\x18\xb4\x01 \x01(\bR\n" +
-	"overlapped\x12#\n" +
-	"\ffollows_loss\x18\xb5\x01 \x01(\bR\ffollows_loss\x12#\n" +
-	"\frepeats_turn\x18\xb6\x01 \x01(\bR\frepeats_turn\x12\x1c\n" +
+	"overlapped\x12\x1c\n" +
 	"\tunchecked\x18, \x01(\bR\tunchecked\x12,\n" +
 	"\x11skip_health_until\x18_ \x01(\x03R\x11skip_health_until\x12\x14\n" +
 	"\x05moves\x18. \x01(\bR\x05moves\x12\x16\n" +
@@ -5676,7 +5736,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\ragent_limited\x18N \x01(\bR\ragent_limited\x12\x1a\n" +
 	"\bslow_pex\x18V \x01(\bR\bslow_pex\x12\x14\n" +
 	"\x05sized\x18L \x01(\bR\x05sized\x12&\n" +
-	"\x0etokens_overdue\x18x \x01(\bR\x0etokens_overdue\x12\"\n" +
+	"\x0etokens_overdue\x18x \x01(\bR\x0etokens_overdue\x12#\n" +
+	"\ffollows_loss\x18\xb5\x01 \x01(\bR\ffollows_loss\x12#\n" +
+	"\frepeats_turn\x18\xb6\x01 \x01(\bR\frepeats_turn\x12\"\n" +
 	"\ftrust_digest\x18y \x01(\aR\ftrust_digest\x12\x1b\n" +
 	"\bapi_urls\x18\x82\x01 \x03(\tR\bapi_urls\x12(\n" +
 	"\flost_api_url\x18\x83\x01 \x01(\tH\x00R\flost_api_url\x88\x01\x01\x12\x14\n" +
@@ -5878,7 +5940,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -5894,115 +5956,121 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Cluster)(nil),         // 11: perigee.record.v1.Cluster
 	(*Leader)(nil),          // 12: perigee.record.v1.Leader
 	(*Job)(nil),             // 13: perigee.record.v1.Job
-	(*Scaling)(nil),         // 14: perigee.record.v1.Scaling
-	(*ScaleSnapshot)(nil),   // 15: perigee.record.v1.ScaleSnapshot
-	(*Autoscaling)(nil),     // 16: perigee.record.v1.Autoscaling
-	(*PastSchedule)(nil),    // 17: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 18: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 19: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 20: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 21: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 22: perigee.record.v1.Rollout
-	(*Group)(nil),           // 23: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 24: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 25: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 26: perigee.record.v1.Run
-	(*RunResources)(nil),    // 27: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 28: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 29: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 30: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 31: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 32: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 33: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 34: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 35: perigee.record.v1.Estimate
-	(*Task)(nil),            // 36: perigee.record.v1.Task
-	(*Timeline)(nil),        // 37: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 38: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 39: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 40: perigee.record.v1.Event
-	(*Audit)(nil),           // 41: perigee.record.v1.Audit
-	(*TaskWaits)(nil),       // 42: perigee.record.v1.TaskWaits
-	(*Probation)(nil),       // 43: perigee.record.v1.Probation
-	nil,                     // 44: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 45: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 46: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 47: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 48: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 49: perigee.record.v1.Group.LinksEntry
-	nil,                     // 50: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 51: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 52: perigee.record.v1.Run.EnvEntry
-	nil,                     // 53: perigee.record.v1.Task.PlacedOnEntry
-	nil,                     // 54: perigee.record.v1.Probation.CrashesEntry
-	(*Restored)(nil),        // 55: perigee.record.v1.Restored
-	(*Trust)(nil),           // 56: perigee.record.v1.Trust
-	(*Results)(nil),         // 57: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 58: perigee.record.v1.ArtifactMethod
+	(*InstanceNumbers)(nil), // 14: perigee.record.v1.InstanceNumbers
+	(*Scaling)(nil),         // 15: perigee.record.v1.Scaling
+	(*ScaleSnapshot)(nil),   // 16: perigee.record.v1.ScaleSnapshot
+	(*Autoscaling)(nil),     // 17: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 18: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 19: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 20: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 21: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 22: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 23: perigee.record.v1.Rollout
+	(*Group)(nil),           // 24: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 25: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 26: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 27: perigee.record.v1.Run
+	(*RunResources)(nil),    // 28: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 29: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 30: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 31: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 32: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 33: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 34: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 35: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 36: perigee.record.v1.Estimate
+	(*Task)(nil),            // 37: perigee.record.v1.Task
+	(*Timeline)(nil),        // 38: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 39: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 40: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 41: perigee.record.v1.Event
+	(*Audit)(nil),           // 42: perigee.record.v1.Audit
+	(*TaskWaits)(nil),       // 43: perigee.record.v1.TaskWaits
+	(*Probation)(nil),       // 44: perigee.record.v1.Probation
+	nil,                     // 45: perigee.record.v1.Job.FailingSidecarsEntry
+	nil,                     // 46: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 47: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 48: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 49: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 50: perigee.record.v1.Rollout.SidecarFailuresEntry
+	nil,                     // 51: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 52: perigee.record.v1.Group.LinksEntry
+	nil,                     // 53: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 54: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 55: perigee.record.v1.Run.EnvEntry
+	nil,                     // 56: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 57: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 58: perigee.record.v1.Restored
+	(*Trust)(nil),           // 59: perigee.record.v1.Trust
+	(*Results)(nil),         // 60: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 61: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	10, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	10, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	55, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	56, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
-	19, // 4: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	18, // 5: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	17, // 6: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	57, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	16, // 8: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	14, // 9: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	2,  // 10: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	19, // 11: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
-	0,  // 12: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 13: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 14: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 15: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	44, // 16: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	45, // 17: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	46, // 18: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	21, // 19: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	5,  // 20: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 21: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	47, // 22: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	2,  // 23: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	48, // 24: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	15, // 25: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	2,  // 26: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	24, // 27: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	49, // 28: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	50, // 29: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	15, // 30: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	5,  // 31: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	51, // 32: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	52, // 33: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	27, // 34: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	32, // 35: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	33, // 36: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	28, // 37: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	29, // 38: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 39: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	30, // 40: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	31, // 41: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 42: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	34, // 43: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 44: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	53, // 45: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	42, // 46: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	38, // 47: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	8,  // 48: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	58, // 49: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	38, // 50: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 51: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	41, // 52: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	27, // 53: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	43, // 54: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	54, // 55: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	25, // 56: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	58, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	59, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	20, // 4: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	19, // 5: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	18, // 6: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	60, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	17, // 8: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	15, // 9: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	45, // 10: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	2,  // 11: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
+	20, // 12: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	0,  // 13: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 14: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 15: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 16: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	46, // 17: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	47, // 18: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	48, // 19: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	22, // 20: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	5,  // 21: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 22: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	49, // 23: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	50, // 24: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	2,  // 25: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	51, // 26: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	16, // 27: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	2,  // 28: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	25, // 29: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	52, // 30: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	53, // 31: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	16, // 32: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	5,  // 33: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	54, // 34: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	55, // 35: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	28, // 36: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	33, // 37: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	34, // 38: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	29, // 39: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	30, // 40: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 41: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	31, // 42: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	32, // 43: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 44: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	35, // 45: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 46: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	56, // 47: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	43, // 48: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	39, // 49: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	8,  // 50: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	61, // 51: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	39, // 52: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 53: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	42, // 54: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	28, // 55: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	44, // 56: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	57, // 57: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	14, // 58: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	26, // 59: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -6014,18 +6082,18 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
 	file_scheduler_record_record_proto_msgTypes[4].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[6].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[13].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[18].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[27].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[33].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[7].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[14].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[19].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[28].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   46,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3,6 +3,7 @@
 package probation
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -54,12 +55,10 @@ func (s Sidecar) Verdict() Verdict {
 	return Wait
 }
 
-// Judged returns the sidecars whose crashes count against the deploy of a service's spec with defaults. failedBefore
-// names those that fail in the old version too.
-func Judged(spec *api.Spec, failedBefore []string) (judged []api.Sidecar) {
+// Judged returns the sidecars whose crashes count against the deploy of a service's spec with defaults.
+func Judged(spec *api.Spec) (judged []api.Sidecar) {
 	for _, s := range spec.Sidecars {
-		isExcused := slices.Contains(spec.Update.IgnoreSidecars, s.Name) || slices.Contains(failedBefore, s.Name)
-		if s.OnExit == api.ExitRestarts && !isExcused {
+		if s.OnExit == api.ExitRestarts && !slices.Contains(spec.Update.IgnoreSidecars, s.Name) {
 			judged = append(judged, s)
 		}
 	}
@@ -83,4 +82,19 @@ func IsFailing(p api.Process) bool {
 	hasSucceeded := p.ExitCode != nil && *p.ExitCode == 0
 	keepsRestarting := p.State == api.ProcessRestarting || p.Restarts >= maxCrashes
 	return keepsRestarting && !hasSucceeded
+}
+
+// KeepsFailing is like IsFailing, but takes several crashes.
+func KeepsFailing(p api.Process) bool {
+	return IsFailing(p) && cmp.Or(p.Failures, p.Restarts) >= maxCrashes
+}
+
+// Widespread is the number of old instances whose failing sidecar excuses a service of any size.
+const Widespread = 100
+
+// IsExcused reports whether a deploy is not to blame for a sidecar of an instance. failing lists the instances in which
+// it keeps failing in the old version, out of a total.
+func IsExcused(instance uint32, failing []uint32, total int) bool {
+	half := max((total+1)/2, 1)
+	return slices.Contains(failing, instance) || len(failing) >= min(half, Widespread)
 }

@@ -44,9 +44,9 @@ func TestJudged(t *testing.T) {
 	spec := api.Spec{
 		Kind:     api.KindService,
 		Update:   &api.Update{IgnoreSidecars: []string{"logs"}},
-		Sidecars: []api.Sidecar{{Name: "proxy"}, {Name: "logs"}, {Name: "old"}, {Name: "warm", OnExit: api.ExitLeaves}},
+		Sidecars: []api.Sidecar{{Name: "proxy"}, {Name: "logs"}, {Name: "warm", OnExit: api.ExitLeaves}},
 	}.WithDefaults()
-	require.Equal(t, spec.Sidecars[:1], Judged(&spec, []string{"old"}))
+	require.Equal(t, spec.Sidecars[:1], Judged(&spec))
 }
 
 func TestIsFailing(t *testing.T) {
@@ -59,5 +59,21 @@ func TestIsFailing(t *testing.T) {
 		{State: api.ProcessRestarting, ExitCode: new(1)}:           true,
 	} {
 		require.Equal(t, want, IsFailing(p), "%+v", p)
+	}
+}
+
+func TestIsExcused(t *testing.T) {
+	for name, c := range map[string]struct {
+		failing []uint32
+		total   int
+		want    bool
+	}{
+		"nowhere":              {nil, 0, false},
+		"in the same instance": {[]uint32{1}, 500, true},
+		"in another of three":  {[]uint32{2}, 3, false},
+		"in half":              {[]uint32{2, 3}, 4, true},
+		"in many":              {make([]uint32, Widespread), 5000, true},
+	} {
+		require.Equal(t, c.want, IsExcused(1, c.failing, c.total), name)
 	}
 }
