@@ -86,6 +86,16 @@ func TestDeploy_GroupIgnoresJobsThatItDidNotScale(t *testing.T) {
 	require.Zero(t, code, errs)
 }
 
+func TestScale_WaitFollowsTheSchedulersVerdict(t *testing.T) {
+	t.Parallel()
+	withOldSet := api.Counts{Ready: 2, Running: 4}
+	for state, want := range map[api.DeployState]int{api.DeploySucceeded: 0, api.DeployFailed: codeFailed} {
+		job := api.Job{Instances: 2, Tasks: withOldSet, Scale: &api.ScaleStatus{State: state, Ready: 2}}
+		code, _, errs := scaledAPI(t, job).run("scale", "web/devel/hello", "2", "--wait", "--timeout", "1m")
+		require.Equal(t, want, code, errs)
+	}
+}
+
 func TestScale_WaitFailsWithStatus1(t *testing.T) {
 	t.Parallel()
 	for _, job := range []api.Job{{Instances: 2, Paused: true}, {Instances: 2, Tasks: api.Counts{Failing: 2}}} {

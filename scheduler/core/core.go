@@ -246,13 +246,7 @@ func (c *Core) beginLeading(e Elected) {
 		cluster.Secret = e.Secret
 	}
 	c.setTrust(e.Trust, cluster)
-	// A job that leaves its quarantine may have missed the upgrade.
-	if !c.leader.GetRecordsInstances() || e.Reloaded {
-		for _, key := range sortedKeys(c.jobByKey) {
-			c.trace.job(c.jobByKey[key], Loading)
-			c.services.upgradeInstances(c.jobByKey[key])
-		}
-	}
+	c.services.upgradeAll()
 	if !e.Reloaded {
 		c.writeLeader(&record.Leader{Scheduler: e.Scheduler, Address: e.Address, Version: e.Version, ElectedAt: c.now,
 			RecordsInstances: true})

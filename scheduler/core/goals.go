@@ -179,7 +179,7 @@ func (r *rollout) adds(position int) bool {
 // the old version, or a scale would add nothing that serves.
 func (r *rollout) isUnprovenFor(s *slot) bool {
 	back, began := r.fallback(), r.deploy.rec.CreatedAt
-	if r.rec.MaxStable > 0 || back == nil || r.beganPaused() || back.class.spec.PerAgent != r.job.isPerAgent() {
+	if r.rec.HasBeenReady || back == nil || r.beganPaused() || back.class.spec.PerAgent != r.job.isPerAgent() {
 		return false
 	}
 	wasThereAtStart := func(t *task) bool { return t.rec.CreatedAt <= began }

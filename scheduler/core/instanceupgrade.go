@@ -7,16 +7,35 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Releases up to a514cb21 record no instances. A leader that follows one of them, also after a downgrade, replays the
 // tasks that are still kept as the events that they would have caused.
 
-// upgradeInstances brings the records of a job's instances up to date.
-func (sv *services) upgradeInstances(j *job) {
-	if j.kind() != api.KindService {
-		return
+// recordsInstances reports whether the last leader has kept the records up to date. It is nil after a restore.
+func recordsInstances(leader *record.Leader, cluster *record.Cluster) bool {
+	if n := len(cluster.Restores); leader == nil && n > 0 {
+		return cluster.Restores[n-1].RecordsInstances
 	}
+	return leader.GetRecordsInstances()
+}
+
+// upgradeAll upgrades the services that need it, before a new leader writes its record.
+func (sv *services) upgradeAll() {
+	isUpToDate := recordsInstances(sv.leader, sv.cluster)
+	for _, key := range sortedKeys(sv.jobByKey) {
+		j := sv.jobByKey[key]
+		wasQuarantined := j.rec.Stable != 0 && j.rec.SettledThrough == 0 // during the upgrade
+		if j.kind() == api.KindService && (!isUpToDate || wasQuarantined) {
+			sv.trace.job(j, Loading)
+			sv.upgradeInstances(j)
+		}
+	}
+}
+
+// upgradeInstances brings the records of a service's instances up to date.
+func (sv *services) upgradeInstances(j *job) {
 	for _, d := range j.deploys {
 		isComplete := d.rec.Number == j.rec.Stable || d.rec.State == deploySucceeded || d.isUndone()
 		hasSettled := isComplete && j.rec.Stable != 0 && !d.rec.AwaitsBefore()
@@ -38,14 +57,16 @@ func (sv *services) upgradeInstances(j *job) {
 	}
 }
 
-// unrecordedTasks returns the kept tasks that have changed since the instance's record has, oldest first.
+// unrecordedTasks returns the kept tasks in order, from the first that has changed since the instance's record has.
 func (s *slot) unrecordedTasks() []*task {
-	tasks := slices.DeleteFunc(slices.Concat(s.ended, s.live), func(t *task) bool {
-		changedAt := max(t.rec.CreatedAt, t.rec.LaunchedAt, cmp.Or(t.rec.StopAt, t.rec.EndedAt))
-		return t.class == nil || changedAt <= s.record().GetUpdatedAt()
-	})
+	tasks := slices.DeleteFunc(slices.Concat(s.ended, s.live), func(t *task) bool { return t.class == nil })
 	slices.SortFunc(tasks, func(a, b *task) int { return cmp.Compare(a.rec.Attempt, b.rec.Attempt) })
-	return tasks
+	for i, t := range tasks {
+		if max(t.rec.CreatedAt, t.rec.LaunchedAt, cmp.Or(t.rec.StopAt, t.rec.EndedAt)) > s.record().GetUpdatedAt() {
+			return tasks[i:]
+		}
+	}
+	return nil
 }
 
 func (sv *services) replayTask(t *task) {

@@ -42,8 +42,11 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 		switch m := m.(type) {
 		case *record.Cluster:
 			b.before = m
-		case *record.Leader, *record.Recorder:
-			b.put(key, nil) // the leader is gone, and histories report their positions anew
+		case *record.Leader:
+			b.leader = m
+			b.put(key, nil)
+		case *record.Recorder:
+			b.put(key, nil) // histories report their positions anew
 		case *record.Quarantine:
 			if key == record.KeySuspect {
 				b.put(key, nil) // the backup was made during a slow step, which is not a failure
@@ -84,6 +87,7 @@ func BeginIncarnation(records iter.Seq2[string, Record], l Restoration) ([]Write
 
 type restoreWriter struct {
 	restore Restoration
+	leader  *record.Leader
 	before  *record.Cluster
 	after   *record.Cluster
 	seq     uint64
@@ -113,7 +117,8 @@ func (b *restoreWriter) putCluster() {
 	b.seq = b.before.SequenceThrough + sequenceGap
 	b.after.Restores = append(b.after.Restores,
 		&record.Restored{Incarnation: b.before.Incarnation, Index: b.restore.Index,
-			MadeAt: b.restore.MadeAt, At: b.restore.At, By: b.restore.By, Secret: b.before.Secret})
+			MadeAt: b.restore.MadeAt, At: b.restore.At, By: b.restore.By, Secret: b.before.Secret,
+			RecordsInstances: recordsInstances(b.leader, b.before)})
 	if b.restore.Copy || b.restore.NewFramework {
 		for _, r := range b.after.Restores {
 			r.Secret = nil

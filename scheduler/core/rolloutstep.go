@@ -22,6 +22,9 @@ func (ro *rollouts) checkStep(r *rollout, n int) {
 			stable++
 		}
 	}
+	if !r.rec.HasBeenReady && stable > 0 && r.hasReadyInstance(step) {
+		ro.editRollout(r).HasBeenReady = true
+	}
 	isHeld := ro.checkHeld(r) != ""
 	if ro.enforceFailureLimits(r, n) || ro.enforceLostAgents(r, n) {
 		return
@@ -56,14 +59,19 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	}
 }
 
-// lacksProof reports whether a step has to show that a new version works, and has excused all of its instances.
-func (r *rollout) lacksProof(step steps.Step) bool {
+func (r *rollout) hasReadyInstance(step steps.Step) bool {
 	for number := range r.instancesOf(step) {
 		if r.job.isReadyOn(number, r.deploy.class.gen) {
-			return false
+			return true
 		}
 	}
-	return (step.IsCanary || step.Last()) && step.Target() > 0 && !r.deploy.rec.IsInPlace()
+	return false
+}
+
+// lacksProof reports whether a step has to show that a new version works, and has excused all of its instances.
+func (r *rollout) lacksProof(step steps.Step) bool {
+	needsProof := (step.IsCanary || step.Last()) && step.Target() > 0 && !r.deploy.rec.IsInPlace()
+	return needsProof && !r.hasReadyInstance(step)
 }
 
 func (ro *rollouts) describeLackOfProof(r *rollout, step steps.Step) string {

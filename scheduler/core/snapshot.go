@@ -149,6 +149,7 @@ func (j *job) limits(p *phase, givenUp int) reconcile.Limits {
 	limits := reconcile.Limits{Unavailable: j.unavailableLimit(p.instances)}
 	if p.next != nil {
 		limits.Surge, limits.UpdateUnavailable = j.rollout.policy.MoveLimits(p.instances, p.batch, givenUp)
+		limits.Surge = max(limits.Surge, 1) // despite stop_first, an instance may be between two other versions
 		limits.UpdateUnavailable = max(limits.UpdateUnavailable, j.rollout.inheritedLimit(p.instances))
 	}
 	return limits

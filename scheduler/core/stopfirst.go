@@ -100,7 +100,7 @@ func (sv *services) isFailing(t *task) bool {
 	}
 	stable := j.deploy(j.rec.Stable)
 	isStable := stable != nil && stable.rec.Digest == t.class.deploy.rec.Digest
-	servesElsewhere := j.rollout != nil && j.rollout.rec.MaxStable > 0
+	servesElsewhere := j.rollout != nil && j.rollout.rec.HasBeenReady
 	return sv.isCrashLooping(t) || !(isStable || servesElsewhere)
 }
 

@@ -33,9 +33,10 @@ type Restored struct {
 	By          string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"` // who restored it
 	// The cluster's secret in that incarnation, only for the keys of its tasks. A copy of the cluster lacks it, and so
 	// does a restore by an earlier version.
-	Secret        []byte `protobuf:"bytes,20,opt,name=secret,proto3" json:"secret,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Secret           []byte `protobuf:"bytes,20,opt,name=secret,proto3" json:"secret,omitempty"`
+	RecordsInstances bool   `protobuf:"varint,21,opt,name=records_instances,proto3" json:"records_instances,omitempty"` // that of the backup's Leader
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Restored) Reset() {
@@ -108,6 +109,13 @@ func (x *Restored) GetSecret() []byte {
 		return x.Secret
 	}
 	return nil
+}
+
+func (x *Restored) GetRecordsInstances() bool {
+	if x != nil {
+		return x.RecordsInstances
+	}
+	return false
 }
 
 // Trust describes the api.Trust that the leader gives to executors.
@@ -333,14 +341,15 @@ var File_scheduler_record_state_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1cscheduler/record/state.proto\x12\x11perigee.record.v1\"\x94\x01\n" +
+	"\x1cscheduler/record/state.proto\x12\x11perigee.record.v1\"\xc2\x01\n" +
 	"\bRestored\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
 	"\amade_at\x18\x03 \x01(\x03R\amade_at\x12\x0e\n" +
 	"\x02at\x18\x04 \x01(\x03R\x02at\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x16\n" +
-	"\x06secret\x18\x14 \x01(\fR\x06secret\"\xb7\x01\n" +
+	"\x06secret\x18\x14 \x01(\fR\x06secret\x12,\n" +
+	"\x11records_instances\x18\x15 \x01(\bR\x11records_instances\"\xb7\x01\n" +
 	"\x05Trust\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\aR\x06digest\x12\"\n" +
 	"\ffingerprints\x18\x02 \x03(\x06R\ffingerprints\x12\x1a\n" +

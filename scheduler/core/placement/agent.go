@@ -65,15 +65,17 @@ type agent struct {
 	totalPorts    []PortRange
 	active        bool // as reported by the master; true while unknown
 	reactivated   bool // an offer has made it active since the master's last list
-	listed        bool // in the master's last list
-	registered    bool // listed or offered, and not removed since
-	listedBarred  Barred
-	mesosBarred   Barred // barred, apart from a user's hold
-	maintenance   Window
-	images        Images
-	lastResort    bool   // see Placer.SetLastResort
-	held          string // reason for a user's hold, "" if there is none
-	barred        Barred // see updateBarred
+	// listedDeactivated means that an operator, and no outage, has made it inactive. An offer does not clear it.
+	listedDeactivated bool
+	listed            bool // in the master's last list
+	registered        bool // listed or offered, and not removed since
+	listedBarred      Barred
+	mesosBarred       Barred // barred, apart from a user's hold
+	maintenance       Window
+	images            Images
+	lastResort        bool   // see Placer.SetLastResort
+	held              string // reason for a user's hold, "" if there is none
+	barred            Barred // see updateBarred
 
 	offers       []Offer
 	since        int64 // when the oldest offer came, Unix ms
@@ -251,6 +253,7 @@ func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 		a := p.agent(known.ID, known.Host, known.URL)
 		p.setAttributes(a, known.Host, known.Attributes)
 		a.total, a.active, a.listed, a.listedBarred = known.Total, known.Active, true, known.Barred
+		a.listedDeactivated = known.Barred == BarredDeactivated
 		a.maintenance, a.totalPorts, a.reactivated = known.Maintenance, known.TotalPorts, false
 		a.storage.listed, a.storage.setAside = known.Storage, known.Storage.setAside()
 		a.compareAllocated(known.AllocatedMemory, p.now)
