@@ -24,7 +24,8 @@ by "perigee restart" and is not ready yet, killing it cancels the restart.
 instance's stopping task, if there is one.
 
 JOB/RUN cancels a run. If you name its TASK instead, the run is retried as its job allows.`,
-		Example:           "  perigee kill web/devel/hello/0 --reason 'hangs'\n  perigee kill web/devel/hello/0 --grace 0s",
+		Example: "  perigee kill web/devel/hello/0 --reason 'hangs'\n" +
+			"  perigee kill web/devel/hello/0 --grace 0s",
 		ValidArgsFunction: completeFirst(a, taskNames),
 		RunE: a.withClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			t, err := parseTarget(args[0])

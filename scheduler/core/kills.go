@@ -132,8 +132,8 @@ func (t *task) forceKillCall() ForceKill {
 	return ForceKill{Task: t.rec.Id, Agent: t.rec.Agent, Grace: grace}
 }
 
-// shortenStop kills a stopping task now, with a grace period in ms, and reports whether that is a change. Mesos forwards
-// every KILL with its policy (Master::kill, Slave::kill), and the executor keeps the earliest deadline.
+// shortenStop kills a stopping task now, with a grace period in ms, and reports whether that is a change. Mesos
+// forwards every KILL with its policy (Master::kill, Slave::kill), and the executor keeps the earliest deadline.
 func (ts *tasks) shortenStop(t *task, grace int64) bool {
 	previous, isSet := t.rec.KillGrace()
 	isShorter := !isSet || grace < previous

@@ -8,8 +8,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// A job records where sidecars keep failing in its stable version, since no deploy is to blame for those. The record outlasts
-// that version's tasks, which a pause or the deploy itself may stop.
+// A job records where sidecars keep failing in its stable version, since no deploy is to blame for those. The
+// record outlasts that version's tasks, which a pause or the deploy itself may stop.
 
 func (t *task) isOnStable() bool {
 	stable := t.job.deploy(t.job.rec.Stable)
@@ -41,7 +41,7 @@ func (s *state) noteFailingSidecars(t *task) {
 		if p := processes[sidecar.Name]; probation.KeepsFailing(p) {
 			s.addFailingSidecar(t.job, sidecar.Name, t.rec.Instance)
 		} else if !probation.IsFailing(p) {
-			s.forgetFailingSidecar(t.job, sidecar.Name, func(instance uint32) bool { return instance == t.rec.Instance })
+			s.forgetFailingSidecar(t.job, sidecar.Name, func(number uint32) bool { return number == t.rec.Instance })
 		}
 	}
 }

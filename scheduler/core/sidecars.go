@@ -13,8 +13,8 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// A task that a deploy starts is on probation from when its main process is ready. A crashing sidecar then keeps it from
-// becoming ready, and counts against the deploy. It never makes a ready task unready.
+// A task that a deploy starts is on probation from when its main process is ready. A crashing sidecar then keeps it
+// from becoming ready, and counts against the deploy. It never makes a ready task unready.
 
 // processes returns the last reported states of a task's sidecars and hooks, by name. It returns nil until one has
 // ended, so that scans of a healthy service decode nothing.

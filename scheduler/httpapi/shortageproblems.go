@@ -60,7 +60,7 @@ func (s shortage) describe(v *engine.View, r *record.Job) string {
 	return problemMessage(fmt.Sprintf("instance %d is %s", s.instance, instanceStatus(v, r, t)), detail)
 }
 
-// disconnectionProblems reports a shortage that no record shows: Mesos may take minutes to declare an agent unreachable.
+// disconnectionProblems reports a shortage that no record shows: Mesos takes minutes to declare an agent unreachable.
 func disconnectionProblems(
 	v *engine.View, r *record.Job, f *jobFacts, known []api.Attention, now time.Time,
 ) []api.Attention {

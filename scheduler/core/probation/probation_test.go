@@ -27,7 +27,7 @@ func TestVerdict(t *testing.T) {
 		"status 0 at last":           {failures: []int{0, 2, 0}, elapsed: time.Minute, want: Pass},
 		"status 0 in between":        {failures: []int{0, 2, 0, 2}, elapsed: time.Minute, want: Wait},
 		"hourly, failed once":        {failures: []int{1}, restartMin: time.Hour, want: Pass},
-		"hourly, always fails":       {failures: []int{1, 4}, elapsed: 3 * time.Hour, restartMin: time.Hour, want: Fail},
+		"hourly, always fails":       {failures: []int{1, 4}, elapsed: time.Hour, restartMin: time.Hour, want: Fail},
 	} {
 		s := Sidecar{Elapsed: c.elapsed, Process: api.Process{Failures: c.failures[0]}}
 		s.Spec.Restart = &api.Restart{Min: api.Duration(c.restartMin)}
