@@ -73,7 +73,8 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 	case p.next != nil && state.Committed == goal.Next:
 		goal.Turn = reconcile.Now
 	case p.isRollback:
-		if goal.Current = j.ifRestartable(state.InRollback()); goal.Current == reconcile.None {
+		goal.Current = j.ifRestartable(state.InRollback())
+		if goal.Current == reconcile.None {
 			goal.Turn = reconcile.Now
 		}
 	case (goal.Turn == reconcile.Now || hasBegun) && !r.isUnprovenFor(s):

@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
@@ -35,6 +36,20 @@ func (s *state) recordInstanceLaunch(t *task) {
 	if t.class.isStateful() {
 		s.applyToInstance(t.job, t.rec.Instance, instance.OpenedVolumes{Version: t.class.version()})
 	}
+}
+
+// recordInstanceReady records that a task of a service has become ready. It holds the state of its instance from now on.
+func (s *state) recordInstanceReady(t *task) {
+	if !t.hasServed() {
+		return
+	}
+	j, number := t.job, t.rec.Instance
+	// That is progress even ahead of the instance's step, which does not count it.
+	hasMoved := j.slot(number).record() != nil && j.slot(number).record().Served != t.class.gen
+	if hasMoved && t.countsForDeploy() {
+		s.editRollout(j.rollout).ProgressAt = s.now
+	}
+	s.resetInstance(j, number)
 }
 
 // recordInstanceStop records the decision to stop a service's task.
@@ -72,7 +87,7 @@ func (t *task) departure() (events []instance.Event) {
 		return append(events, j.movedTo(successor))
 	case t.awaitsRollback():
 		return append(events, instance.Stays{On: version, Basis: instance.AwaitsRollback})
-	case successor == version:
+	case successor == version && version != j.target().class.version(): // that needs no basis, and may be unproven
 		return append(events, instance.Stays{On: version, Basis: instance.Restarting})
 	}
 	return events
@@ -103,9 +118,11 @@ func (t *task) awaitsRollback() bool {
 	if t.wasRestarted() {
 		return j.isRollingBack()
 	}
-	replacement := j.slot(t.rec.Instance).onGen(j.target().class.gen)
-	wasTried := replacement != nil && (replacement.launched() || replacement.rec.Restarts > 0)
-	return t.hasServed() && wasTried
+	wasTried := func(next *task) bool {
+		isReplacement := next.class.gen == j.target().class.gen && next.rec.ReadyAt == 0
+		return isReplacement && (next.launched() || next.rec.Restarts > 0)
+	}
+	return t.hasServed() && slices.ContainsFunc(j.slot(t.rec.Instance).live, wasTried)
 }
 
 func (j *job) movedTo(v reconcile.Version) instance.Moved {

@@ -219,7 +219,7 @@ func (ro *rollouts) countLostAgent(t *task) {
 	if r == nil || t.job.isRollingBack() || r.deploy.rec.IsInPlace() || t.class.gen != r.deploy.class.gen {
 		return
 	}
-	wasStarting := t.rec.Pin != "" && t.rec.Started && t.rec.ReadyAt == 0 && !t.stopping()
+	wasStarting := t.rec.Pin != "" && t.rec.Started && t.rec.ReadyAt == 0 && !t.draining
 	isGone := ro.mesos.unreachable[t.rec.Agent] || !ro.placer.IsConnected(t.rec.Agent)
 	if wasStarting && isGone && t.rec.State == taskLost && Causes[t.rec.Reason].By != ByOperator {
 		rec := ro.editRollout(r)

@@ -78,15 +78,16 @@ func (ro *rollouts) hasEvictedInstance(j *job) bool {
 	return set != nil && slices.ContainsFunc(set.all, isEvicted)
 }
 
-// isStoppedForUpdate reports whether a task was stopped for one of the job's version, and is of another itself.
-func (t *task) isStoppedForUpdate() bool {
-	return t.rec.Successor == t.job.target().class.gen && !t.wasRestarted()
+// isOutgoing reports whether a task is stopping, and is of another version than the job's or was stopped for one.
+func (t *task) isOutgoing() bool {
+	wasUpdated := t.rec.Successor != 0 && !t.wasRestarted()
+	return t.stopping() && (wasUpdated || t.class.gen != t.job.target().class.gen)
 }
 
 // awaitsGracePeriod reports whether an old task is taking the time to stop that its spec allows.
 func (ro *rollouts) awaitsGracePeriod(j *job) bool {
 	isInGrace := func(t *task) bool {
-		return t.isStoppedForUpdate() && ro.now <= t.rec.KillAt+shutdownGrace(t.class.spec)
+		return t.isOutgoing() && ro.now <= t.rec.KillAt+shutdownGrace(t.class.spec)
 	}
 	return slices.ContainsFunc(j.slots, func(s *slot) bool { return slices.ContainsFunc(s.live, isInGrace) })
 }
@@ -95,7 +96,7 @@ func (ro *rollouts) awaitsGracePeriod(j *job) bool {
 // capacity may have held the rollout up.
 func (ro *rollouts) creditStop(old *task) {
 	r := old.job.inProgress()
-	if r == nil || !old.isStoppedForUpdate() {
+	if r == nil || !old.isOutgoing() {
 		return
 	}
 	isLong := ro.now-old.rec.StopAt >= r.policy.Deadline.Millis()/longStopDivisor

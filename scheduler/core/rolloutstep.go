@@ -42,6 +42,9 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	case r.rec.StableAt == 0:
 		r.switching = false
 		interrupted := r.rec.Phase == phaseBaking
+		if r.rec.Phase == phaseGate || r.rec.Phase == phasePromotion { // that wait is not the version's fault
+			ro.editRollout(r).FirstStableAt = ro.now
+		}
 		ro.setPhase(r, phaseMoving)
 		if interrupted && step.Checks != nil && step.Checks.Healthy {
 			ro.failDeploy(r, fmt.Sprintf("%s: an instance stopped being ready during the bake: %s",

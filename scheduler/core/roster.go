@@ -206,7 +206,10 @@ func (rs *rosters) enrol(j *job, joining []string, members []bool, bound map[str
 func (j *job) firstUnmoved() int {
 	const maxGaps = 1000 // a deploy may be paused forever
 	r, n := j.inProgress(), int(j.rec.Instances)
-	if r == nil || r.rec.IsBefore() || r.step(n).Last() || len(j.rec.Vacant) > maxGaps {
+	if r == nil || r.rec.IsBefore() || len(j.rec.Vacant) > maxGaps {
+		return 0
+	}
+	if step := r.step(n); step.Last() && !step.IsCanary {
 		return 0
 	}
 	return int(j.rec.InstanceAt(r.step(n).Target()))

@@ -94,10 +94,14 @@ func (s *state) isDamaged(j *job, number uint32) bool {
 
 // specAsksFor reports whether an instance exists because of the spec, and not of a new agent or a temporary scale.
 func (j *job) specAsksFor(number uint32) bool {
-	if timed := j.rec.TimedScale(); timed != nil {
+	switch timed := j.rec.TimedScale(); {
+	case timed == nil:
+		return !j.isPerAgent()
+	case j.autoscale() != nil:
+		return int(number) < j.autoscale().MinInstances()
+	default:
 		return number < timed.Instances
 	}
-	return !j.isPerAgent()
 }
 
 // describeDamaged names instances that a spec has not waited for; "" if there are none.

@@ -75,8 +75,11 @@ func (sv *services) hasScanBudget(j *job) bool {
 // NeedsCapacity implements reconcile.Placement.
 func (sv *services) NeedsCapacity(pendingID, oldID string) bool {
 	t, old := sv.taskByID[pendingID], sv.taskByID[oldID]
-	if t.rec.State != taskPending || old.stopping() || old.rec.State == taskUnreachable || !sv.mesos.subscribed ||
-		sv.inRestoreGrace() {
+	if t.rec.State != taskPending || old.stopping() || old.rec.State == taskUnreachable {
+		return false
+	}
+	if !sv.mesos.subscribed || sv.inRestoreGrace() {
+		sv.touchAt(t.job, sv.now+capacityWait) // a subscription touches only jobs with a deploy
 		return false
 	}
 	if t.class.isStateful() && sv.placer.Reserver.AgentOf(t) != "" {

@@ -214,9 +214,7 @@ func (ts *tasks) maybeMarkReady(t *task) {
 	if rec.ReadyAt == 0 {
 		rec.ReadyAt, ts.ready.Started = ts.now, append(ts.ready.Started, rec)
 	}
-	if t.hasServed() {
-		ts.resetInstance(t.job, rec.Instance)
-	}
+	ts.recordInstanceReady(t)
 	ts.emitTask(t, "task.ready", "", "")
 	ts.touch(t.job)
 }

@@ -113,7 +113,8 @@ func (h *holds) evictInstances(m *hostHold, late bool) bool {
 	h.setAwaits(m, awaits)
 	isEarly := m.rec.Planned && h.now < m.rec.Deadline-minDrainTime
 	isMoving := slices.ContainsFunc(m.remaining, func(t *task) bool { return t.run != nil || !t.isPinned() })
-	if !late && (awaits != "" || isEarly || isMoving) {
+	knowsAgents := h.mesos.subscribed && h.mesos.listed // otherwise a disconnected instance would seem available
+	if !late && (awaits != "" || isEarly || isMoving || !knowsAgents) {
 		return len(local) == 0
 	}
 	for _, i := range local {

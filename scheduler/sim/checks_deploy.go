@@ -261,6 +261,9 @@ func (c *checks) checkDeployEnded(j *record.Job, d *record.Deploy) {
 func (c *checks) isEarlierDamage(s slot, d *record.Deploy) bool {
 	timed := c.w.journal.job(s.job).TimedScale()
 	isAskedFor := !c.specOf(d).PerAgent && (timed == nil || s.instance < timed.Instances)
+	if autoscale := c.specOf(d).Autoscale; autoscale != nil && timed != nil {
+		isAskedFor = int(s.instance) < autoscale.MinInstances()
+	}
 	isNamed := strings.Contains(d.Reason, "are not ready")
 	return d.IsInPlace() && isNamed && (c.tasks.hasBeenReady[s] || !isAskedFor)
 }

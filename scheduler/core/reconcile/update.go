@@ -91,7 +91,8 @@ func (r *reconciler) repair(instances []instance) {
 	for _, isNew := range []bool{true, false} {
 		for i := 0; i < len(instances) && needed > 0; i++ {
 			in := &instances[i]
-			isCandidate := in.Turn == Later && in.isOutdated() && !in.IsExempt
+			awaitsSurge := in.Turn == Now && in.Current != None && in.newest(in.Next) == nil && !r.stopsFirst(in)
+			isCandidate := (in.Turn == Later || awaitsSurge) && in.isOutdated() && !in.IsExempt
 			if isCandidate && (in.Current == None) == isNew && r.advance(in, instances) {
 				needed--
 			}
@@ -105,7 +106,7 @@ func (r *reconciler) advance(in *instance, instances []instance) bool {
 	switch {
 	case in.Current != None && (old == nil || !old.IsBroken):
 		return false
-	case r.service.IsCanary:
+	case r.service.IsCanary && in.Turn == Later:
 		return r.swapTurn(in, instances)
 	case in.Current == None:
 		r.ensureTask(in, in.Next)

@@ -138,6 +138,9 @@ func (p *Policy) RollbackBatch(rec *record.Rollout, n int) int {
 	if p.IsBlueGreen(rec) {
 		return n
 	}
+	if rec.FromPause { // its instances have started together, but they serve now
+		p = &Policy{Update: p.spec.Update, spec: p.spec}
+	}
 	size := 1
 	for _, b := range p.Batch {
 		size = max(size, b.Of(n))
