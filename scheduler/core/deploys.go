@@ -32,11 +32,12 @@ func (ds *deploys) putJob(op PutJob, action admit.Action, actor string) (Result,
 	replaced := j.beforeRollout()
 	interrupts := replaced != nil && ds.interruptionNote(replaced) != ""
 	scaleWarnings := ds.timedScaleWarnings(op.Job)
+	downgradeWarnings := j.downgradeWarnings(op.Job.Root())
 	result := ds.putUnit(units[0], units[1:], op, actor)
 	if result.Began {
 		j = ds.jobByKey[op.Job.Key()]
 		cl := j.requested().class
-		result.Warnings = slices.Concat(op.Job.Warnings(), ds.placer.Warnings(cl.placing),
+		result.Warnings = slices.Concat(op.Job.Warnings(), downgradeWarnings, ds.placer.Warnings(cl.placing),
 			ds.breakageWarnings(j, cl.spec), ds.dataWarnings(j.deploy(cl.deploy.rec.From), cl.deploy),
 			ds.newStayCheck().warnings(j, cl), steps.HealthSkipWarnings(j.rec, cl.spec))
 		if j.rollout != nil && j.rollout.rec.StopsFirst {

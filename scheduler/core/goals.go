@@ -208,11 +208,13 @@ func (j *job) classOf(v reconcile.Version) *class {
 		return target
 	}
 	var undone *class
+	isRolledBack := false // a rollback also undoes the unfinished changes before its deploy
 	for _, d := range slices.Backward(j.deploys) {
+		isRolledBack = isRolledBack || d.isUndone()
 		if d.class.version() != v || d.rec.AwaitsBefore() {
 			continue
 		}
-		if !d.isUndone() {
+		if !isRolledBack || d.rec.State == deploySucceeded {
 			return d.class
 		}
 		undone = cmp.Or(undone, d.class)

@@ -2,10 +2,12 @@ package core
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -177,4 +179,14 @@ func (j *job) newerVolumes() (number int, gen uint32) {
 func (j *job) hasNewerVolumes() bool {
 	_, gen := j.newerVolumes()
 	return gen != 0
+}
+
+// downgradeWarnings warns if a spec looks like no new version, but takes volumes back to the job's. j may be nil.
+func (j *job) downgradeWarnings(u *admit.Unit) []string {
+	if j == nil || !j.hasNewerVolumes() || !isInPlaceChange(j.target(), u) {
+		return nil
+	}
+	number, gen := j.newerVolumes()
+	return []string{fmt.Sprintf("this starts the version of deploy %d on the volumes of instance %d, which deploy %d "+
+		"has opened", j.rec.Deploy, number, gen)}
 }

@@ -163,3 +163,13 @@ func TestInstance_KeepsItsDeployBeyondTheRetention(t *testing.T) {
 	require.Contains(t, c.records, record.DeployKey(database, 2))
 	require.NotContains(t, c.records, record.DeployKey(database, 3))
 }
+
+func TestInstance_UpgradeAfterItsTasksHaveExpired(t *testing.T) {
+	c := newFailedUpgrade(t)
+	c.must(PauseJob{Job: database})
+	c.expireTasks()
+	c.upgrade(nil)
+	c.failDeploys(0)
+	c.must(ResumeJob{Job: database})
+	require.Equal(t, []uint32{2, 1, 1}, c.servedDeploys(database))
+}

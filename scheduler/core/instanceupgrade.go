@@ -7,6 +7,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -54,6 +55,11 @@ func (sv *services) upgradeInstances(j *job) {
 		}
 		sv.replayExpired(j, uint32(i))
 		sv.applyToInstance(j, uint32(i)) // drops a record that is out of date
+	}
+	sv.replayFailedDeploys(j)
+	if r := j.inProgress(); r != nil && !r.isBlueGreen() && j.inheritsStopFirst(r.deploy) {
+		sv.editRollout(r).StopsFirst = true
+		r.policy = steps.PolicyOf(r.deploy.class.spec, r.deploy.rec, r.rec)
 	}
 }
 
@@ -147,11 +153,16 @@ func (sv *services) replayExpired(j *job, number uint32) {
 	t, state := s.newest(), s.state()
 	hasExpiredTasks := t != nil && int(t.rec.Attempt) > len(s.ended)+len(s.live)
 	isRecorded := s.record() != nil && s.record().UpdatedAt < sv.now
-	if !hasExpiredTasks || isRecorded || state.Served != reconcile.None || j.isScaling() {
+	if !hasExpiredTasks || isRecorded || state.Served != reconcile.None || j.awaitsFirstStart(number) {
 		return
 	}
 	if stable := j.stableVersion(); t.class.version() == stable {
 		state.Served = stable
 		sv.setInstanceState(j, number, state, t.rec.Pin)
 	}
+}
+
+// awaitsFirstStart reports whether a scaling is open that may have added an instance.
+func (j *job) awaitsFirstStart(number uint32) bool {
+	return j.isScaling() && int(number) >= j.target().class.spec.InitialInstances()
 }

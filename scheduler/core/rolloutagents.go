@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/internal/english"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -136,13 +137,15 @@ func (ro *rollouts) skipOrFail(r *rollout, blocked []uint32) {
 
 // describeBlocked says what is wrong with the agents of some instances.
 func (ro *rollouts) describeBlocked(j *job, instances []uint32) string {
-	return validText(english.ListFunc(instances, maxNamedHosts, func(instance uint32) string {
-		s := j.slot(instance)
+	return validText(english.ListFunc(instances, maxNamedHosts, func(number uint32) string {
+		s := j.slot(number)
 		switch t := s.blockedByAgent(); {
+		case s.agent == "" && ro.instanceHealth(s) != instance.Unplaced:
+			return fmt.Sprintf("instance %d is %s", number, ro.instanceHealth(s))
 		case s.agent == "":
-			return fmt.Sprintf("there is no capacity for instance %d", instance)
+			return fmt.Sprintf("there is no capacity for instance %d", number)
 		case t == nil:
-			return fmt.Sprintf("instance %d is not ready", instance)
+			return fmt.Sprintf("instance %d is not ready", number)
 		case t.launched():
 			return t.rec.Host + " is unreachable"
 		default:
@@ -174,7 +177,7 @@ func (ro *rollouts) coverageNote(r *rollout) string {
 // waits for those that it has stopped itself, or it could stop all instances for a spec that fits nowhere.
 func (sv *services) isLeftBehind(r *rollout, s *slot) bool {
 	if s.agent == "" {
-		return s.onOtherGen(r.fallback().class.gen) == nil && sv.isUnplaced(r, s)
+		return s.onOtherGen(r.fallback().class.gen) == nil && (sv.isUnplaced(r, s) || sv.isUntouchedAndDown(r, s))
 	}
 	t := s.blockedByAgent()
 	if t == nil || s.serving() != nil || !sv.mesos.subscribed ||

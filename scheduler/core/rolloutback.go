@@ -2,9 +2,11 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -93,11 +95,32 @@ func (ro *rollouts) rollbackPhase(r *rollout, n int) phase {
 	for unfinished := 0; p.first > 0 && unfinished < p.batch; {
 		p.first--
 		instance := r.job.rec.InstanceAt(p.first)
-		if !r.isBack(instance) && !ro.services.isLeftBehind(r, r.job.slot(instance)) {
+		s := r.job.slot(instance)
+		if !r.isBack(instance) && !ro.services.isLeftBehind(r, s) && !ro.isStranded(s) {
 			unfinished++
 		}
 	}
 	return p
+}
+
+// isStranded reports whether an ordinary instance can do nothing until its agent returns. It holds up no other.
+func (ro *rollouts) isStranded(s *slot) bool {
+	isReachable := func(t *task) bool { return !ro.isAway(t) }
+	return s.agent == "" && len(s.live) > 0 && !slices.ContainsFunc(s.live, isReachable)
+}
+
+// isUntouchedAndDown reports whether an instance has never left the earlier version, and is broken or away. A rollback
+// cannot repair that.
+func (sv *services) isUntouchedAndDown(r *rollout, s *slot) bool {
+	state := s.state()
+	if state.Served != r.fallback().class.version() || state.Exit == instance.MadeWay || r.job.hasStandby() {
+		return false
+	}
+	health, until := sv.healthOf(s.newest())
+	if until != 0 {
+		sv.touchAt(r.job, until)
+	}
+	return health.IsBroken() || health == instance.Away
 }
 
 // isBack reports whether a rollback has nothing more to do for an instance.

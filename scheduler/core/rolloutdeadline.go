@@ -38,7 +38,15 @@ func (ro *rollouts) awaitsLostAgent(j *job) bool {
 		return s.ready(j.target().class.gen) == nil && slices.ContainsFunc(s.live, ro.isAway)
 	}
 	wanted := j.slots[:min(len(j.slots), int(j.rec.Instances))]
-	return slices.ContainsFunc(wanted, isWaiting) && !ro.hasSuspectTask(j)
+	if !slices.ContainsFunc(wanted, isWaiting) || ro.hasSuspectTask(j) {
+		return false
+	}
+	for number := range j.rollout.instancesOf(j.rollout.step(int(j.rec.Instances))) {
+		if isWaiting(j.slot(number)) {
+			return true
+		}
+	}
+	return j.isRollingBack() || ro.placer.FitsIdleAgent(j.target().class.placing) // or no agent's return would help
 }
 
 // isAway reports whether a task is on a lost agent, or needs the volumes there.
@@ -96,7 +104,7 @@ func (ro *rollouts) awaitsGracePeriod(j *job) bool {
 // capacity may have held the rollout up.
 func (ro *rollouts) creditStop(old *task) {
 	r := old.job.inProgress()
-	if r == nil || !old.isOutgoing() {
+	if r == nil || r.rec.ProgressAt == ro.now || !old.isOutgoing() {
 		return
 	}
 	isLong := ro.now-old.rec.StopAt >= r.policy.Deadline.Millis()/longStopDivisor

@@ -52,6 +52,9 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 			return
 		}
 		ro.checkProgressDeadline(r, step)
+	case n == 0 && r.wasScaledByUser(): // a rollback would return volumes to the earlier version
+		ro.endDeploy(r.job, r.deploy, deployFailed, "the service was scaled to 0 before the deploy had finished; "+
+			"each instance keeps its version: scale it up, and deploy again")
 	case n == 0: // nothing runs, so there is nothing to wait for
 		ro.completeStep(r, n, step.Last())
 	case r.lacksProof(step):
@@ -62,9 +65,14 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	}
 }
 
+// works reports whether an instance is ready on the deploy's version, and no sidecar has failed it.
+func (r *rollout) works(number uint32) bool {
+	return r.job.isReadyOn(number, r.deploy.class.gen) && r.rec.SidecarFailures[number] == ""
+}
+
 func (r *rollout) hasReadyInstance(step steps.Step) bool {
 	for number := range r.instancesOf(step) {
-		if r.job.isReadyOn(number, r.deploy.class.gen) {
+		if r.works(number) {
 			return true
 		}
 	}
@@ -265,9 +273,8 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 	reason := ""
 	for i := range n {
 		instance := j.rec.InstanceAt(i)
-		if r.isOutOfRetries(instance) && !r.rec.Skipped[instance] && j.slot(instance).ready(d.class.gen) == nil {
-			reason = fmt.Sprintf("instance %d keeps failing, which is tolerated: %s",
-				instance, lastFailure(r, instance))
+		if r.isOutOfRetries(instance) && !r.rec.Skipped[instance] && !r.works(instance) {
+			reason = r.toleranceNote(instance)
 		}
 	}
 	for _, note := range []string{ro.coverageNote(r), r.lostAgentsNote(), ro.capacityNote(r, n), ro.damageNote(r)} {
@@ -292,6 +299,25 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 			d.rec.Number, r.rec.Back, *r.policy.Keep))
 	ro.setDeployState(j, d, deploySucceeded, reason)
 	ro.touch(j)
+}
+
+// toleranceNote describes an instance that a successful deploy has given up on.
+func (r *rollout) toleranceNote(number uint32) string {
+	note := fmt.Sprintf("instance %d keeps failing, which is tolerated: %s", number, lastFailure(r, number))
+	if old := r.job.slot(number).onOtherGen(r.deploy.class.gen); old != nil && !r.isBlueGreen() {
+		note += fmt.Sprintf("; it still runs deploy %d", old.rec.Deploy)
+	}
+	return note
+}
+
+// wasScaledByUser reports whether a user has scaled the service since it began to leave a version that has worked.
+func (r *rollout) wasScaledByUser() bool {
+	j, before := r.job.rec, r.rec.ScaleBefore
+	isNewVersion := r.fallback() != nil && r.fallback().rec.Digest != r.deploy.rec.Digest && !r.deploy.rec.IsInPlace()
+	if before == nil || !isNewVersion {
+		return false
+	}
+	return j.PermanentScales != before.PermanentScales || j.TimedScales != before.TimedScales
 }
 
 // capacityNote describes the instances that a deploy has not waited for, for lack of capacity; "" if there are none.

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
 func TestDeploy_WaitsForALostAgent(t *testing.T) {
@@ -119,5 +121,81 @@ func TestDeploy_NamesAnInstanceThatWasAlreadyMissing(t *testing.T) {
 	for range 2 {
 		c.must(c.service(frontend, 1, fields, `"instances":3,"owners":["ann"]`))
 		require.Equal(t, deployFailed, c.jobRecord(frontend).Scaling.State, "the third has never been ready")
+	}
+}
+
+const manualCanary = `"instances":3,"spread":"rack",
+	"update":{"deadline":"30s","batch":1,"strategy":"canary","steps":[{"instances":1,"manual":true}]}`
+
+func TestDeploy_AScaleToZeroProvesNothing(t *testing.T) {
+	c := parallelCluster(t, 3)
+	c.must(c.service(frontend, 1, manualCanary))
+	c.must(c.service(frontend, 2, manualCanary))
+	c.must(ScaleJob{Job: frontend})
+	require.Equal(t, deployFailed, c.latestOf(frontend).State)
+	c.must(ScaleJob{Job: frontend, Instances: 3})
+	require.Equal(t, []uint32{2, 1, 1}, c.servedDeploys(frontend))
+}
+
+func TestDeploy_ALostAgentHoldsUpOnlyWhatNeedsIt(t *testing.T) {
+	c := parallelCluster(t, 3)
+	const never = `"unreachable":{"never":true}`
+	c.must(c.service(frontend, 1, manualCanary, never))
+	c.cutOff(c.agent(c.ready(frontend)[2].Agent).rack, true)
+	c.must(c.service(frontend, 2, manualCanary, never))
+	c.must(RollBack{Job: frontend})
+	require.Equal(t, []uint32{1, 1}, c.servedDeploys(frontend))
+	require.Contains(t, c.latestOf(frontend).Reason, "are back on deploy 1, except: instance 2 is away")
+
+	c.must(c.service(frontend, 17, manualCanary, never)) // it fits on no agent
+	c.run(20)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+}
+
+func (c *storageCluster) reportProxy(task string, p api.Process) {
+	p.Name, p.Message = "proxy", "no certificate"
+	report := &api.Report{Phase: api.PhaseRun, Processes: &[]api.Process{p}}
+	c.play(Update{Task: task, State: MesosRunning, Source: SourceExecutor, Report: report})
+}
+
+// crashNewProxies lets each proxy of deploy 2 crash soon after its server is ready, and then every period seconds.
+func (c *storageCluster) crashNewProxies(period int64) {
+	const seconds, firstCrash = 100, 4
+	for range seconds {
+		c.run(1)
+		for _, s := range c.core.jobByKey[frontend].slots {
+			t := s.onGen(2)
+			if t == nil || t.rec.RunningAt == 0 {
+				continue
+			}
+			if age := (c.core.now-t.rec.RunningAt)/1000 - firstCrash; age >= 0 && age%period == 0 {
+				c.reportProxy(t.rec.Id, api.Process{State: api.ProcessRestarting, Failures: int(age/period) + 1})
+			}
+		}
+	}
+}
+
+func TestDeploy_NoExcuseProvesABrokenSidecar(t *testing.T) {
+	t.Parallel()
+	for name, e := range map[string]struct {
+		fields string
+		period int64
+		old    api.Process // of instance 0
+	}{
+		"tolerated":     {fields: `"instances":3,"update":{"failures":1}`, period: 5},
+		"all tolerated": {fields: `"instances":3,"update":{"stop_first":true,"failures":"100%"}`, period: 5},
+		"slow backoff":  {fields: `"update":{"stop_first":true,"deadline":"1m"}`, period: 25},
+		"one excused":   {`"instances":3`, 5, api.Process{State: api.ProcessRestarting, Failures: 5}},
+		"old executor":  {`"instances":2`, 5, api.Process{State: api.ProcessRunning, Restarts: 3, ExitCode: new(1)}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := parallelCluster(t, 1)
+			const proxy = `"sidecars":[{"name":"proxy","command":"./proxy"}]`
+			c.must(c.service(frontend, 1, proxy, e.fields))
+			c.reportProxy(c.ready(frontend)[0].Id, e.old)
+			c.submit(c.service(frontend, 2, proxy, e.fields))
+			c.crashNewProxies(e.period)
+			require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+		})
 	}
 }

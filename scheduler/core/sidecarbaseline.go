@@ -2,8 +2,10 @@ package core
 
 import (
 	"maps"
+	"math"
 	"slices"
 
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/probation"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -21,14 +23,21 @@ func (t *task) isBaseline() bool {
 	return t.rec.ReadyAt != 0 && t.rec.State == taskRunning && !t.stopping() && t.isOnStable()
 }
 
-// isExcused reports whether a sidecar of a new task has failed in the stable version too.
-func (t *task) isExcused(sidecar string) bool {
-	j := t.job
+// excusesSidecar reports whether a sidecar of an instance's new task has failed in the stable version too.
+func (j *job) excusesSidecar(name string, instance uint32) bool {
 	total := j.rec.Instances
 	if r := j.rollout; r != nil && r.rec.InstancesBefore > 0 {
 		total = min(total, r.rec.InstancesBefore)
 	}
-	return probation.IsExcused(t.rec.Instance, j.rec.FailingSidecars[sidecar].GetNumbers(), int(total))
+	return probation.IsExcused(instance, j.rec.FailingSidecars[name].GetNumbers(), int(total))
+}
+
+// hasOwnExcuse reports whether a sidecar is excused for a task but not for all, so that the task proves nothing of it.
+func (t *task) hasOwnExcuse() bool {
+	const anyInstance = math.MaxUint32
+	return slices.ContainsFunc(probation.Judged(t.class.spec), func(s api.Sidecar) bool {
+		return t.job.excusesSidecar(s.Name, t.rec.Instance) && !t.job.excusesSidecar(s.Name, anyInstance)
+	})
 }
 
 // noteFailingSidecars updates the job's record from the states of one task's sidecars.

@@ -48,13 +48,15 @@ func (t *task) isJudged() bool {
 }
 
 func (t *task) judgedSidecars() []api.Sidecar {
-	return slices.DeleteFunc(probation.Judged(t.class.spec), func(s api.Sidecar) bool { return t.isExcused(s.Name) })
+	return slices.DeleteFunc(probation.Judged(t.class.spec), func(s api.Sidecar) bool {
+		return t.job.excusesSidecar(s.Name, t.rec.Instance)
+	})
 }
 
-// sidecarTrial returns how long a task must run to show that its sidecars do, in ms. Only the first deploy step spends
-// that time, and a health check of the sidecar shows it sooner.
+// sidecarTrial returns how long a task must run to show that its sidecars do, in ms. A deploy spends that time until
+// one task has passed, and a health check of the sidecar shows it sooner.
 func (t *task) sidecarTrial() int64 {
-	if !t.isJudged() || t.job.rollout.rec.Step > 0 {
+	if !t.isJudged() || t.job.rollout.rec.SidecarsProven {
 		return 0
 	}
 	isUnchecked := func(s api.Sidecar) bool { return s.Health == nil }
@@ -131,25 +133,38 @@ func (s *state) countSidecarCrashes(t *task, before map[string]api.Process) {
 }
 
 // checkSidecars reports whether a deploy step may end. It waits for the verdict on sidecars that have crashed in its
-// instances, but for no more than half the deadline: in a large service, there may always be one.
+// instances. If those of another have passed, it waits for only half the deadline: in a large service,
+// there may always be one.
 func (ro *rollouts) checkSidecars(r *rollout, step steps.Step) bool {
-	limit := ro.countsFrom(r.rec.StableAt) + step.Bake.Millis() + r.policy.Deadline.Millis()/2
-	if !r.judgesSidecars() || ro.now >= limit {
+	if !r.judgesSidecars() {
 		return true
 	}
+	hasPassed, hasProof, hasCrashed := false, false, false
 	for instance := range r.instancesOf(step) {
 		t := r.job.slot(instance).ready(r.deploy.class.gen)
-		if t == nil || r.isOutOfRetries(t.rec.Instance) {
+		if t == nil || r.isOutOfRetries(instance) {
 			continue
 		}
-		due := ro.countsFrom(t.rec.RunningAt) + t.sidecarTrial()
-		if verdict, _ := ro.judgeSidecars(t); verdict != probation.Pass {
-			due = limit
-		}
-		if due > ro.now {
-			ro.touchAt(r.job, min(due, limit))
+		if due := ro.countsFrom(t.rec.RunningAt) + t.sidecarTrial(); due > ro.now {
+			ro.touchAt(r.job, due)
 			return false
 		}
+		if verdict, _ := ro.judgeSidecars(t); verdict == probation.Pass {
+			hasPassed = true
+			hasProof = hasProof || !t.hasOwnExcuse()
+		} else {
+			hasCrashed = true
+		}
+	}
+	limit := ro.countsFrom(max(r.rec.StableAt, r.rec.ProgressAt)) + step.Bake.Millis() + r.policy.Deadline.Millis()/2
+	switch {
+	case hasCrashed && !hasPassed:
+		return false // until the next report of a sidecar
+	case hasCrashed && ro.now < limit:
+		ro.touchAt(r.job, limit)
+		return false
+	case hasProof && !r.rec.SidecarsProven:
+		ro.editRollout(r).SidecarsProven = true
 	}
 	return true
 }

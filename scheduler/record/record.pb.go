@@ -2133,12 +2133,13 @@ type Rollout struct {
 	VolumeWait     string          `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"`                // not read: see Job.stop_wait
 	InstancesAfter *uint32         `protobuf:"varint,36,opt,name=instances_after,proto3,oneof" json:"instances_after,omitempty"` // to scale to once update.before has succeeded
 	ScaleBefore    *ScaleSnapshot  `protobuf:"bytes,50,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
-	Early          []uint32        `protobuf:"varint,110,rep,packed,name=early,proto3" json:"early,omitempty"`            // instances that have their turn ahead of lower ones, in order; see steps.Members
-	StopsFirst     bool            `protobuf:"varint,111,opt,name=stops_first,proto3" json:"stops_first,omitempty"`       // an earlier version allows no overlap, although the deploy's own does
-	AwaitsAgent    bool            `protobuf:"varint,112,opt,name=awaits_agent,proto3" json:"awaits_agent,omitempty"`     // its deadline does not run, since it only waits for a lost agent
-	LostAgents     uint32          `protobuf:"varint,113,opt,name=lost_agents,proto3" json:"lost_agents,omitempty"`       // of a per-agent service: how many were lost under a new task that had not been ready
-	LostHost       string          `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`            // the last of them
-	HasBeenReady   bool            `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"` // on some instance; max_stable also counts those that are only excused
+	Early          []uint32        `protobuf:"varint,110,rep,packed,name=early,proto3" json:"early,omitempty"`              // instances that have their turn ahead of lower ones, in order; see steps.Members
+	StopsFirst     bool            `protobuf:"varint,111,opt,name=stops_first,proto3" json:"stops_first,omitempty"`         // an earlier version allows no overlap, although the deploy's own does
+	AwaitsAgent    bool            `protobuf:"varint,112,opt,name=awaits_agent,proto3" json:"awaits_agent,omitempty"`       // its deadline does not run, since it only waits for a lost agent
+	LostAgents     uint32          `protobuf:"varint,113,opt,name=lost_agents,proto3" json:"lost_agents,omitempty"`         // of a per-agent service: how many were lost under a new task that had not been ready
+	LostHost       string          `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`              // the last of them
+	SidecarsProven bool            `protobuf:"varint,116,opt,name=sidecars_proven,proto3" json:"sidecars_proven,omitempty"` // those of some new task have passed their trial
+	HasBeenReady   bool            `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"`   // on some instance; max_stable also counts those that are only excused
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2486,6 +2487,13 @@ func (x *Rollout) GetLostHost() string {
 		return x.LostHost
 	}
 	return ""
+}
+
+func (x *Rollout) GetSidecarsProven() bool {
+	if x != nil {
+		return x.SidecarsProven
+	}
+	return false
 }
 
 func (x *Rollout) GetHasBeenReady() bool {
@@ -5453,7 +5461,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xfe\x0e\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xa8\x0f\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -5508,7 +5516,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vstops_first\x18o \x01(\bR\vstops_first\x12\"\n" +
 	"\fawaits_agent\x18p \x01(\bR\fawaits_agent\x12 \n" +
 	"\vlost_agents\x18q \x01(\rR\vlost_agents\x12\x1c\n" +
-	"\tlost_host\x18r \x01(\tR\tlost_host\x12&\n" +
+	"\tlost_host\x18r \x01(\tR\tlost_host\x12(\n" +
+	"\x0fsidecars_proven\x18t \x01(\bR\x0fsidecars_proven\x12&\n" +
 	"\x0ehas_been_ready\x18s \x01(\bR\x0ehas_been_ready\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +

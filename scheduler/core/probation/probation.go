@@ -80,8 +80,7 @@ func IsFailing(p api.Process) bool {
 	}
 	// Earlier executors report neither failures nor recoveries.
 	hasSucceeded := p.ExitCode != nil && *p.ExitCode == 0
-	keepsRestarting := p.State == api.ProcessRestarting || p.Restarts >= maxCrashes
-	return keepsRestarting && !hasSucceeded
+	return p.State == api.ProcessRestarting && !hasSucceeded
 }
 
 // KeepsFailing is like IsFailing, but takes several crashes.

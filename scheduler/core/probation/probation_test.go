@@ -55,7 +55,7 @@ func TestIsFailing(t *testing.T) {
 		{State: api.ProcessRunning, Failures: 4}:                   true,
 		{State: api.ProcessRunning, Failures: 4, Recovered: true}:  false,
 		{State: api.ProcessRestarting, ExitCode: new(0)}:           false,
-		{State: api.ProcessRunning, Restarts: 9, ExitCode: new(1)}: true,
+		{State: api.ProcessRunning, Restarts: 9, ExitCode: new(1)}: false,
 		{State: api.ProcessRestarting, ExitCode: new(1)}:           true,
 	} {
 		require.Equal(t, want, IsFailing(p), "%+v", p)

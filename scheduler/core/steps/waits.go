@@ -101,6 +101,9 @@ func (i Instance) WaitReason() string {
 		return fmt.Sprintf("instance %d is waiting for its old task on %s, which is %s",
 			i.Number, i.Old.Host, record.StateName(i.Old.State))
 	}
+	if t == nil && isStopping && !i.Old.Overlapped {
+		return fmt.Sprintf("instance %d is waiting for its old task to stop", i.Number)
+	}
 	keepsOld := i.Old != nil && !isStopping
 	if keepsOld && i.StopWait != "" && (t == nil || i.StopsFirst) {
 		return i.StopWait

@@ -74,11 +74,14 @@ func (p *planner) readyInstances() map[int]bool {
 	return ready
 }
 
-// checkKeptSet warns if the spec is that of the old set which a blue-green deploy still keeps.
+// checkKeptSet warns if a deploy stops the old set of a blue-green deploy, and users may not expect that.
 func (p *planner) checkKeptSet() {
 	rollout := p.state.Rollout(p.Job)
 	if rollout.GetPhase() != record.RolloutPhase_ROLLOUT_PHASE_KEEPING || !p.runsAllInstances(rollout.Back) {
 		return
+	}
+	if p.Action == api.PlanInPlace {
+		p.warnf("this stops the kept set of deploy %d, so a rollback can no longer switch back to it", rollout.Back)
 	}
 	canonical, err := p.submitted.Canonical()
 	if err == nil && bytes.Equal(canonical, p.state.Deploy(p.Job, rollout.Back).GetSpec()) {
