@@ -15,6 +15,13 @@ func (w *world) isFree(a *agent) bool {
 	return a.isUsable() && count(w.tasks, func(t *task) bool { return t.Host == a.host && t.isPlaced() }) < room
 }
 
+// isIdle is like isFree, but does not wait for the end of a long grace period.
+func (w *world) isIdle(a *agent) bool { return w.isFree(a) && !w.isSlowToFree(a) }
+
+func (w *world) isSlowToFree(a *agent) bool {
+	return slices.ContainsFunc(w.tasks, func(t *task) bool { return t.agent == a && t.lingers() })
+}
+
 // hasCapacity reports whether another task of an instance could start.
 func (w *world) hasCapacity(instance uint32) bool {
 	if home := w.instances[instance].home; w.service.isPinned() && home != nil {
@@ -25,8 +32,8 @@ func (w *world) hasCapacity(instance uint32) bool {
 
 // hasSpareCapacity is like hasCapacity, but leaves an agent to another instance that waits for the end of its backoff.
 func (w *world) hasSpareCapacity(instance uint32) bool {
-	isWaiting := func(t *task) bool { return t.Instance != instance && t.Host == "" && w.crashing.affects(t) }
-	return w.hasCapacity(instance) && (w.service.isPinned() || count(w.agents, w.isFree) > count(w.tasks, isWaiting))
+	isWaiting := func(t *task) bool { return t.Instance != instance && t.Host == "" && w.isCrashing(t) }
+	return w.hasCapacity(instance) && (w.service.isPinned() || count(w.agents, w.isIdle) > count(w.tasks, isWaiting))
 }
 
 // isReserved reports whether an agent belongs to an instance that cannot move.
@@ -47,16 +54,16 @@ func (w *world) mayStopFirst() bool {
 
 // minAvailable returns how many instances must keep serving.
 func (w *world) minAvailable() int {
-	if w.service.minAvailable > 0 {
-		return w.service.minAvailable
+	if w.availability > 0 {
+		return w.availability
 	}
 	return w.size() - w.maxUnavailable()
 }
 
-// isStarved reports whether an instance has had no capacity since the latest deploy began.
+// isStarved reports whether no agent has had room for an instance since the latest deploy began.
 func (w *world) isStarved(instance uint32) bool {
-	hasRun := w.instances[instance].placedAt.UnixMilli() >= w.latest().CreatedAt
-	return !hasRun && !w.hasTask(instance, (*task).hadCapacity)
+	isRunning := func(t *task) bool { return t.hasProcess() && !t.wasStopping }
+	return !w.latest().hadRoom[instance] && !w.hasTask(instance, isRunning)
 }
 
 // isOptional reports whether an instance is above autoscale.min.
@@ -94,12 +101,7 @@ func (w *world) hasOnlyCrashed(v version) bool {
 	if v == w.lastSuccessful() || slices.ContainsFunc(w.tasks, isReady) {
 		return false
 	}
-	for at := range w.crashes {
-		if at.version == v {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.instances[:], func(in instance) bool { return in.crashes[v] > 0 })
 }
 
 // deployFits reports whether the cluster has the capacity to finish a deploy or rollback.
@@ -110,7 +112,8 @@ func (w *world) deployFits() bool {
 		}
 	}
 	usable := count(w.agents, (*agent).isUsable)
-	if usable == 0 {
+	canSpareNone := w.mayStopFirst() && w.availability >= w.size()-w.toleratedInstances() && (w.stopsFirst() || usable <= w.size())
+	if usable == 0 || canSpareNone {
 		return false
 	}
 	if usable >= w.agentsToDeploy(w.size()) {
@@ -119,7 +122,7 @@ func (w *world) deployFits() bool {
 	isDraining := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.isDrained })
 	awaited := w.size()
 	for i := range w.wanted {
-		if w.isStarved(i) && w.isOptional(i) {
+		if w.isStarved(i) && w.isOptional(i) && !w.hasTask(i, (*task).isCutOff) {
 			awaited--
 		}
 	}

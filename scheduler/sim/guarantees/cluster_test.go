@@ -10,10 +10,17 @@ import (
 	"github.com/perigee-sched/perigee/devcluster/model"
 )
 
+const (
+	quickPingTimeout = 2 * time.Second
+	slowPingTimeout  = 11 * time.Minute // as after a failover of the master
+)
+
 // An instance needs one CPU. Every agent also has room for executors and for update.before.
 var (
 	roomForOne   = must(model.ParseResources("cpus:1.5;mem:4096;disk:10000;ports:[31000-31099]"))
 	roomForThree = must(model.ParseResources("cpus:3.5;mem:4096;disk:10000;ports:[31000-31099]"))
+
+	oneZone = must(model.ParseAttributes("zone:a"))
 )
 
 // cluster is Mesos with its machines.
@@ -48,8 +55,8 @@ func (c *cluster) agent(host string) *agent {
 
 func (w *world) startCluster() {
 	w.mesos = model.New(model.Options{UUID: w.newUUID, Hostname: "master", IP: "10.0.0.1", Port: 5050,
-		AllocationInterval: 200 * time.Millisecond, AgentPingTimeout: time.Second, MaxAgentPingTimeouts: 2,
-		HeartbeatInterval: 24 * time.Hour})
+		AllocationInterval: 200 * time.Millisecond, AgentPingTimeout: w.pingTimeout, MaxAgentPingTimeouts: 1,
+		HeartbeatInterval: 12 * month})
 	w.mesos.StartMaster(w.now, nil)
 	for range w.initialAgents() {
 		w.addAgent()
@@ -71,8 +78,9 @@ func (s setting) initialAgents() int {
 func (w *world) addAgent() {
 	a := &agent{host: fmt.Sprint("host", len(w.agents)), records: map[string][]byte{}}
 	w.agents = append(w.agents, a)
+	isAwaited := w.service.isPinned() || w.replaceAfter != quickReplacement || w.pingTimeout != quickPingTimeout
 	spec := model.AgentSpec{Name: a.host, Hostname: a.host, IP: fmt.Sprint("10.0.1.", len(w.agents)), Port: 5051,
-		Resources: roomForOne, Durable: w.service.isPinned()} // other agents return as new ones
+		Resources: roomForOne, Attributes: oneZone, Durable: isAwaited} // other agents return as new ones
 	if w.hasLargeAgents() {
 		spec.Resources = roomForThree
 	}
@@ -90,7 +98,13 @@ func (w *world) powerOff(a *agent) {
 		if p.isMigration {
 			w.mayFail[p.version] = true
 		}
+		if p.task != nil {
+			w.observeLoss(p.task)
+		}
 		p.destroy()
+	}
+	if w.pingTimeout == slowPingTimeout { // the driver's next poll comes first
+		w.listAgents()
 	}
 }
 

@@ -27,6 +27,13 @@ var disturbances = []*disturbance{
 	onTask("drain-pair", pairedTask, drain),
 	onTask("drain-unready", unreadyTask, drain),
 	onTask("restart", firstEndpoint, restart),
+	onTask("restart-unready", unreadyEndpoint, restart),
+	onTask("restart-lost", lostTask, restart),
+	onTask("drain-lost", lostTask, drain),
+	onTask("kill", firstEndpoint, kill),
+	onTask("restart-all", firstEndpoint, onEndpoints(restart)),
+	onTask("drain-all", firstEndpoint, onEndpoints(drain)),
+	onTask("lose-new-agent", newTask, cutPower),
 	onTask("lose-agent", firstEndpoint, cutPower),
 	onTask("preempt", preemptibleTask, preempt),
 	onTask("unready", firstEndpoint, failReadiness),
@@ -38,6 +45,18 @@ var disturbances = []*disturbance{
 	{"expire", hasOverride, awaitExpiry},
 	{"replace", always, func(w *world) { w.deployNext(false) }},
 	{"replace-failing-before", always, deployFailingMigration},
+	{"deploy-crashing", always, deployWith(crashes, allInstances)},
+	{"deploy-crashing-first", always, deployWith(crashes, 0)},
+	{"deploy-exiting-unchecked", always, deployExitingUnchecked},
+	{"deploy-crashing-sidecar", func(w *world) bool { return w.sidecar == steadySidecar }, deployCrashingSidecar},
+	{"deploy-killing-agents", func(w *world) bool { return w.service.isPerAgent }, deployWith(killsAgent, allInstances)},
+	{"deploy-unchanged", isDeployed, deployUnchanged},
+	{"deploy-owners", isDeployed, deployOwners},
+	{"pause-deploy", func(w *world) bool { return isDeploying(w) && !w.rollout.Paused }, pauseDeploy},
+	{"promote", func(w *world) bool { return w.rollout.GetPhase() == atPromotion }, promote},
+	{"month", always, passMonth},
+	{"pause-month", func(w *world) bool { return !w.job.Paused }, pauseForMonth},
+	{"zero-month", canScaleToZero, scaleToZeroForMonth},
 	{"deploy-count", hasCount, deployCount},
 	{"cancel", isDeploying, func(w *world) { w.undo(core.SteerDeploy{Job: serviceKey, Action: core.SteerCancel}) }},
 	{"rollback", hasHistory, rollBack},
@@ -47,7 +66,7 @@ var disturbances = []*disturbance{
 
 func always(*world) bool        { return true }
 func hasCount(w *world) bool    { return !w.service.isPerAgent }
-func hasHistory(w *world) bool  { return len(w.deploys) > 1 }
+func hasHistory(w *world) bool  { return len(w.deploys) > w.baseline && w.baseline > 0 }
 func hasOverride(w *world) bool { return w.scale != nil || w.skipsHealth() }
 func isDeploying(w *world) bool { return w.latest().State == inProgress }
 
@@ -64,46 +83,8 @@ func onTask(name string, target func(*world) *task, apply func(*world, *task)) *
 	}}
 }
 
-// oldTask returns the last instance's task of the oldest version that runs.
-func oldTask(w *world) (old *task) {
-	for _, t := range w.tasks {
-		if t.isRunning() && (old == nil || t.version <= old.version) {
-			old = t
-		}
-	}
-	return old
-}
-
-// newTask returns the first task of a later version than oldTask's.
-func newTask(w *world) *task {
-	old := oldTask(w)
-	return find(w.tasks, func(t *task) bool { return t.isRunning() && t.version > old.version })
-}
-
-// pairedTask returns a task that serves beside an unready one, unless it is already the old or the new task.
-func pairedTask(w *world) *task {
-	return otherTask(w, func(t *task) bool { return t.serves && w.hasTask(t.Instance, (*task).failsCheck) })
-}
-
-func unreadyTask(w *world) *task { return otherTask(w, (*task).failsCheck) }
-
-func otherTask(w *world, matches func(*task) bool) *task {
-	older, newer := oldTask(w), newTask(w)
-	return find(w.tasks, func(t *task) bool { return t.isRunning() && matches(t) && t != older && t != newer })
-}
-
-func firstEndpoint(w *world) *task {
-	return find(w.tasks, func(t *task) bool { return t.isRunning() && t.serves })
-}
-
-func preemptibleTask(w *world) *task {
-	return find(w.tasks, func(t *task) bool { return t.isRunning() && t.serves && t.process.agent.isUsable() })
-}
-
 func crash(w *world, t *task) {
-	at := defect{t.version, int(t.Instance)}
-	w.crashes[at]++
-	if w.crashes[at] > retries || w.mustStayHealthy(t) {
+	if w.mustStayHealthy(t) {
 		w.mayFail[t.version] = true
 	}
 	t.process.crash()
@@ -115,13 +96,32 @@ func (w *world) mustStayHealthy(t *task) bool {
 }
 
 func drain(w *world, t *task) {
-	t.process.agent.isDrained = true
+	t.agent.isDrained = true
 	w.request(core.HoldAgents{Hosts: []string{t.Host}, Drain: true})
 }
 
 func restart(w *world, t *task) {
+	for _, o := range w.tasks {
+		o.mayRestart = o.mayRestart || o.Instance == t.Instance
+	}
 	t.mustRestart = true
 	w.attempt(core.RestartInstance{Job: serviceKey, Instance: t.Instance})
+}
+
+func kill(w *world, t *task) {
+	t.isKilled = true
+	w.request(core.KillTask{Task: t.Id})
+}
+
+// onEndpoints disturbs all tasks that serve.
+func onEndpoints(apply func(*world, *task)) func(*world, *task) {
+	return func(w *world, _ *task) {
+		for _, t := range w.runningTasks() {
+			if t.serves {
+				apply(w, t)
+			}
+		}
+	}
 }
 
 func cutPower(w *world, t *task) { w.powerOff(t.process.agent) }
@@ -187,37 +187,6 @@ func awaitExpiry(w *world) {
 	}
 	if w.skipsHealth() {
 		w.run(w.skipsUntil.Sub(w.now))
-	}
-}
-
-func deployFailingMigration(w *world) {
-	w.deployNext(true)
-	w.mayFail[w.file.version] = true
-}
-
-// deployCount deploys the last file again, with one more instance than the service has.
-func deployCount(w *world) {
-	n := max(w.size(), w.file.instances) + 1
-	w.file.instances = n
-	w.recounted = w.file.version
-	w.scale = nil
-	w.deployFile()
-	isOver := w.latest().State == succeeded && !w.awaitsScaling() && w.job.Scaling.GetState() != failed
-	if isOver && !w.runsEverywhere(w.file.version) {
-		w.fail(violation{6, "a deploy that adds instances is over before they run"})
-	}
-}
-
-// rollBack undoes the deploy in progress, or else returns to the first one.
-func rollBack(w *world) {
-	if w.rollout != nil {
-		w.undo(core.RollBack{Job: serviceKey})
-		return
-	}
-	result := w.undo(core.RollBack{Job: serviceKey, To: 1})
-	other := find(w.tasks, func(t *task) bool { return t.serves && t.version != firstVersion })
-	if !result.Changed && other != nil {
-		w.fail(violation{6, "a rollback has nothing to change while another version serves"})
 	}
 }
 

@@ -10,6 +10,12 @@ import (
 // finish removes every obstacle, and checks that the service ends up complete, on one version.
 func (w *world) finish() {
 	w.tracef("THE ENDING")
+	w.isQuiet = true
+	w.finishStops()
+	w.cure(killsAgent)
+	if w.stopsFirst() && w.size() <= w.availability { // it could spare no instance
+		w.scaleTo(initialInstances)
+	}
 	w.repairCluster()
 	w.release()
 	if w.needsFix() {
@@ -65,8 +71,15 @@ func (w *world) release() {
 			p.migrate()
 		}
 	}
+	w.pulse()
 	if w.rollout.GetPaused() && !w.needsFix() {
 		w.steer(core.SteerResume)
+	}
+}
+
+func (w *world) pulse() {
+	if w.phase.update["pulse"] != nil && isDeploying(w) && w.latest().version == secondVersion {
+		w.submit(core.SteerDeploy{Job: serviceKey, Action: core.SteerPulse})
 	}
 }
 
@@ -76,10 +89,10 @@ func (w *world) needsFix() bool { return !w.isHealthy(w.target()) || w.latest().
 // passHolds promotes a canary, or waits for the end of a bake or of the old set.
 func (w *world) passHolds() {
 	if w.rollout.GetPhase() == atPromotion {
-		w.steer(core.SteerPromote)
+		promote(w)
 	}
 	if phase := w.rollout.GetPhase(); phase == baking || phase == keeping {
-		w.run(holdTime)
+		w.idle(holdTime)
 	}
 }
 

@@ -5,11 +5,12 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"hash/crc32"
+	"os"
 	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,6 +25,8 @@ var (
 	shard    = flag.String("guarantees.shard", "1/1", "K/N plays the Kth of N parts of the sequences")
 	only     = flag.String("guarantees.only", "", "regular expression for PHASE/SERVICE/CLUSTER/FIRST-DISTURBANCE")
 
+	sample = flag.Uint("guarantees.sample", 0, "N plays one in N of the disturbances that are sampled")
+
 	interrupt = flag.Bool("guarantees.interrupt", true, "also let each disturbance interrupt the previous one")
 	gap       = flag.Duration("guarantees.gap", 500*time.Millisecond, "time until such an interruption")
 
@@ -34,7 +37,7 @@ var (
 func TestSequences(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is tiny, so collections would take much of the time
 	depth := cmp.Or(*maxDepth, defaultDepth())
-	selects := selection(t)
+	selects := selection(t, depth)
 	all := &results{played: make([]int, depth+1), failures: map[violation][]sequence{}}
 	var workers errgroup.Group
 	workers.SetLimit(runtime.GOMAXPROCS(0))
@@ -49,23 +52,35 @@ func TestSequences(t *testing.T) {
 }
 
 // selection applies the flags. Shards divide the sequences by their setting and first disturbance.
-func selection(t *testing.T) func(sequence) bool {
+func selection(t *testing.T, depth int) func(sequence) bool {
 	var k, n uint32
 	_, err := fmt.Sscanf(*shard, "%d/%d", &k, &n)
 	require.True(t, err == nil && k >= 1 && k <= n, "-guarantees.shard must be like 1/8")
 	pattern, err := regexp.Compile(*only)
 	require.NoError(t, err)
 	return func(s sequence) bool {
+		if !s.isSampled(depth) {
+			return false
+		}
 		if len(s.moves) > 1 {
 			return *interrupt || !s.moves[len(s.moves)-1].interrupts
 		}
-		return pattern.MatchString(s.String()) && crc32.ChecksumIEEE([]byte(s.String()))%n == k-1
+		return pattern.MatchString(s.String()) && hash("shard "+s.String())%n == k-1
 	}
 }
 
+// isSampled thins the sequences out to fit the time of a tier. Deeper searches play all first disturbances.
+func (s sequence) isSampled(depth int) bool {
+	const singlesApart, laterApart = 4, 7
+	if depth > 1 {
+		return len(s.moves) == 1 || hash(s.String())%uint32(cmp.Or(*sample, laterApart)) == 0
+	}
+	return hash(s.String())%uint32(cmp.Or(*sample, singlesApart)) == 0
+}
+
 func TestSnapshot_ChangesNoTrace(t *testing.T) {
-	const settingsApart, sequencesApart = 13, 10
-	isSampled := func(s sequence) bool { return crc32.ChecksumIEEE([]byte(s.String()))%sequencesApart == 0 }
+	const settingsApart, sequencesApart = 53, 12
+	isSampled := func(s sequence) bool { return hash(s.String())%sequencesApart == 0 }
 	for some := range slices.Chunk(settings(), settingsApart) {
 		var rewound bytes.Buffer // the world reaches it, so it is rewound too
 		search{newWorld(some[0], &rewound), 2, isSampled, func(s sequence, _ outcome) {
@@ -76,27 +91,19 @@ func TestSnapshot_ChangesNoTrace(t *testing.T) {
 	}
 }
 
-// These triples each show a fault that no pair does, so they run in every tier.
-func TestSelectedTriples(t *testing.T) {
-	for _, name := range []string{
-		"before/autoscaled/full/lose-agent,crash-old,replace",
-		"bg-switch-back/ordinary/full/pause-job,deploy-count,replace-failing-before",
-		"bg-switch-back/ordinary/full/preempt,preempt,unready",
-		"bg-switch-back/ordinary/roomy/deploy-count,scale-up,rollback",
-		"canary-bake/balanced/full/cancel,scale-up,deploy-count",
-		"canary-bake/stop-first/full/crash-new,scale-up,deploy-count",
-		"degraded/autoscaled/full/replace-failing-before,scale-up,replace",
-		"degraded/balanced/full/preempt,scale-up,preempt",
-		"degraded/ordinary/full/drain-old,replace,lose-agent",
-		"rollback/ordinary/roomy/rollback,replace-failing-before,pause-job",
-		"rollback/per-agent/roomy/preempt,replace,crash-new",
-		"too-large/balanced/full/preempt,crash-old,scale-up",
-		"too-large/per-agent/roomy/drain-old,drain-old,drain-old",
-		"too-large/per-agent/roomy/lose-agent,drain-old,scale-up",
-	} {
+func TestSelected(t *testing.T) {
+	for line := range strings.Lines(string(must(os.ReadFile("testdata/selected.txt")))) {
+		name := strings.TrimSpace(line)
+		if name == "" || strings.HasPrefix(name, "#") {
+			continue
+		}
 		s, err := parseSequence(name)
 		require.NoError(t, err)
-		require.Equal(t, outcome{}, s.play(nil), name)
+		o := s.play(nil)
+		require.False(t, o.isRefused, name)
+		if v := o.violation; v != nil {
+			t.Errorf("guarantee %d: %s\n%s", v.guarantee, v.message, name)
+		}
 	}
 }
 

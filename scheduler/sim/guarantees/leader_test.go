@@ -22,8 +22,10 @@ import (
 const balancerTime = 600 * time.Millisecond
 
 var (
-	coreConfig = core.Config{Overhead: placement.Amounts{CPUs: 10, Memory: 32_000}, ReplaceAfter: 3000,
-		PreemptAfter: 100, Policy: admit.Policy{Balancer: true, DefaultUser: "nobody"}}
+	coreConfig = core.Config{Overhead: placement.Amounts{CPUs: 10, Memory: 32_000},
+		ReplaceAfter: quickReplacement.Milliseconds(), PreemptAfter: 100,
+		History: true, FinishedFor: time.Hour.Milliseconds(),
+		Policy: admit.Policy{Balancer: true, DefaultUser: "nobody"}}
 	driverOptions = mesos.Options{
 		Executor: mesos.ExecutorOptions{URL: "http://scheduler/executor", SHA256: strings.Repeat("0", 64)}}
 )
@@ -36,6 +38,7 @@ type leader struct {
 	subscription model.Response
 	inbox        []core.Input
 	wake         time.Time
+	steps        uint64
 }
 
 // elect replaces the leader by one that knows only the journal.
@@ -51,6 +54,9 @@ func (w *world) elect() {
 			}
 		}
 	}))
+	for _, t := range w.tasks {
+		t.announced = nil
+	}
 	w.send(core.Elected{Scheduler: "s", Incarnation: "test"}, core.Features{Names: core.KnownFeatures()},
 		core.Connecting{})
 	w.deliver()
@@ -60,8 +66,12 @@ func (l *leader) send(inputs ...core.Input) { l.inbox = append(l.inbox, inputs..
 
 // step runs core on its inbox, checks the result, and performs the effects.
 func (w *world) step() []core.Reply {
+	if w.job != nil && w.since(epoch) >= deadline {
+		w.wasObstructed = w.isObstructed()
+	}
 	ready := w.core.Step(w.now.UnixMilli(), w.inbox)
 	w.inbox = w.inbox[:0]
+	w.steps++
 	w.wake = time.Time{}
 	if ready.Wake != 0 {
 		w.wake = time.UnixMilli(ready.Wake)
@@ -88,6 +98,9 @@ func (w *world) commit(writes []core.Write, events []*record.Event) {
 		}
 	}
 	w.observe(writes)
+	if w.isAnnounced {
+		w.announce()
+	}
 	if w.batch != nil {
 		w.batch.observe(writes, events)
 	}
@@ -169,4 +182,14 @@ func (w *world) changeUpstreams(c core.ChangeUpstreams) {
 			w.send(core.UpstreamsChanged{Job: c.Job, Request: c.Request, Done: true})
 		}
 	})
+}
+
+// announce confirms the endpoints that wait for their entry in ZooKeeper.
+func (w *world) announce() {
+	for _, t := range w.tasks {
+		if t.Proven && t.announced != t.Task {
+			t.announced = t.Task
+			w.send(core.Announced{Tasks: []string{t.Id}})
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
+	"sync"
 	"time"
 
 	mesosapi "github.com/mesos/mesos-go/api/v1/lib"
@@ -14,15 +15,16 @@ import (
 )
 
 const (
-	startTime = 2 * time.Second // until the first result of the readiness check
-	stopTime  = time.Second
+	startTime    = 2 * time.Second // until the first result of the readiness check
+	stopTime     = time.Second
+	slowStopTime = 15 * time.Minute
+
+	successes = 2 // of each check, before a task is reported as healthy
 )
 
 var (
-	runningReport = must(json.Marshal(api.Report{Phase: api.PhaseRun}))
-	unreadyReport = must(json.Marshal(api.Report{Phase: api.PhaseRun, ReadyFailures: 3, ReadyCheck: "503"}))
-	exitReport    = must(json.Marshal(api.Report{Phase: api.PhaseEnd, Exited: true}))
-	crashReport   = must(json.Marshal(api.Report{Phase: api.PhaseEnd, Exited: true, ExitCode: 1}))
+	exitReport  = must(json.Marshal(api.Report{Phase: api.PhaseEnd, Exited: true}))
+	crashReport = must(json.Marshal(api.Report{Phase: api.PhaseEnd, Exited: true, ExitCode: 1}))
 )
 
 // process is an executor with its task.
@@ -39,10 +41,14 @@ type process struct {
 	isMigration bool // it runs update.before
 	isChecked   bool // its definition has the readiness check
 
+	launchedAt   time.Time
+	sidecarExits int
+
 	hasStarted bool
 	isStuck    bool // unready until the phase is released
 	outages    int  // brief readiness failures in progress
 	isStopping bool
+	lingers    bool // it uses its long grace period
 	hasEnded   bool
 }
 
@@ -80,24 +86,32 @@ func (p *process) launch(info *mesosapi.TaskInfo) {
 	p.isChecked = bytes.Contains(info.Data, []byte(readinessPath))
 	p.task = p.w.task(p.id.Value)
 	p.isMigration = p.task == nil && p.version != noVersion
+	p.launchedAt = p.w.now
 	if p.task != nil {
-		p.isStuck = p.w.stuck.affects(p.task)
+		p.isStuck = p.w.isStuck(p.task)
 		p.w.observeProcess(p)
+		p.startSidecar()
 	}
-	p.update(mesosapi.TASK_RUNNING, runningReport, nil)
+	p.reportRunning(nil)
 	p.w.after(startTime, p.finishStart)
 }
 
 func (p *process) finishStart() {
+	w := p.w
 	p.hasStarted = true
 	switch {
 	case p.isMigration:
 		p.migrate()
-	case p.task != nil && p.w.crashing.affects(p.task):
+	case p.task == nil, p.hasEnded:
+	case w.has(crashes, p.task):
 		p.crash()
-	default:
-		p.reportReadiness()
+	case w.has(exitsLate, p.task):
+		p.outages++
+		w.after(lateExitTime-startTime, p.crash)
+	case w.has(killsAgent, p.task):
+		w.powerOff(p.agent)
 	}
+	p.reportReadiness()
 }
 
 func (p *process) migrate() {
@@ -109,14 +123,32 @@ func (p *process) migrate() {
 }
 
 func (p *process) reportReadiness() {
-	if !p.isRunning() || !p.hasStarted || !p.isChecked {
-		return
+	if p.isRunning() && p.hasStarted && p.isChecked {
+		p.reportRunning(new(p.passesCheck()))
 	}
-	if p.passesCheck() {
-		p.update(mesosapi.TASK_RUNNING, runningReport, new(true))
-	} else {
-		p.update(mesosapi.TASK_RUNNING, unreadyReport, new(false))
+}
+
+func (p *process) reportRunning(healthy *bool) {
+	r := api.Report{Phase: api.PhaseRun, Processes: p.sidecarStates()}
+	if healthy != nil && *healthy {
+		r.Successes = successes
+	} else if healthy != nil {
+		r.ReadyFailures, r.ReadyCheck = 3, "503"
 	}
+	p.update(mesosapi.TASK_RUNNING, encode(r), healthy)
+}
+
+var encodedReports sync.Map
+
+func encode(r api.Report) []byte {
+	if text, ok := encodedReports.Load(r); ok {
+		return text.([]byte)
+	}
+	text := must(json.Marshal(r))
+	if r.Processes == nil { // otherwise the key is new each time
+		encodedReports.Store(r, text)
+	}
+	return text
 }
 
 func (p *process) stop() {
@@ -129,7 +161,25 @@ func (p *process) stop() {
 	}
 	p.w.checkSignal(p)
 	p.isStopping = true
-	p.w.after(stopTime, func() { p.end(mesosapi.TASK_KILLED, exitReport) })
+	hasWork := p.task != nil && p.task.hasServed && !p.agent.isTaken
+	p.lingers = p.w.stopsSlowly && hasWork && !p.w.isQuiet
+	if p.lingers {
+		p.update(mesosapi.TASK_KILLING, nil, nil)
+		p.w.after(slowStopTime, p.finishStop)
+	} else {
+		p.w.after(stopTime, p.finishStop)
+	}
+}
+
+func (p *process) finishStop() { p.end(mesosapi.TASK_KILLED, exitReport) }
+
+// finishStops lets the tasks end that use their grace period.
+func (w *world) finishStops() {
+	for _, p := range slices.Clone(w.processes) {
+		if p.lingers {
+			p.finishStop()
+		}
+	}
 }
 
 func (p *process) crash() { p.end(mesosapi.TASK_FAILED, crashReport) }

@@ -45,7 +45,7 @@ func (w *world) await(check func() *violation) {
 func (w *world) timeoutFor(v *violation) time.Duration {
 	followsUnfinished := hasHistory(w) && w.deploys[len(w.deploys)-2].isUnfinishedMove()
 	isBroken := func(t *task) bool {
-		predatesDeploys := !hasHistory(w) || t.CreatedAt < w.deploys[1].CreatedAt
+		predatesDeploys := !hasHistory(w) || t.CreatedAt < w.deploys[w.baseline].CreatedAt
 		isLeftOver := followsUnfinished && !predatesDeploys && !t.hasServed && t.CreatedAt < w.latest().CreatedAt
 		return t.failsCheck() && !isLeftOver
 	}
@@ -65,30 +65,31 @@ func (w *world) stall() *violation {
 		v = cmp.Or(v, w.missingTask(i), w.missingInNewSet(i))
 	}
 	for _, t := range w.tasks {
+		v = cmp.Or(v, w.overdueReplacement(t))
 		if t.isRunning() && !w.isLastEndpoint(t) {
 			v = cmp.Or(v, w.wrongReadiness(t), w.stalledMove(t), w.leftover(t))
 		}
 	}
-	return cmp.Or(v, w.stalledDeploy(), w.wrongUpstreams())
+	return cmp.Or(v, w.stalledDeploy(), w.idleStep(), w.overdueFailure(), w.wrongUpstreams())
 }
 
 // isTrying reports whether only a task's own defect keeps it from being ready.
-func (w *world) isTrying(t *task) bool { return t.failsCheck() || w.crashing.affects(t) }
+func (w *world) isTrying(t *task) bool { return t.failsCheck() || w.isCrashing(t) }
 
 func (w *world) missingTask(i uint32) *violation {
-	if w.isServed(i) || !w.hasSpareCapacity(i) {
+	if w.isServed(i) || !w.hasSpareCapacity(i) || w.mayWait(i) {
 		return nil
 	}
 	in := w.instances[i]
 	isVacated := in.madeWayFor != noVersion || in.isAdded || w.latest().beganPaused
 	awaitsMigration := w.latest().beganPaused && w.rollout.GetPhase() == migrating
-	isCrashLooping := w.crashes[defect{in.lastServed, int(i)}] > 1
+	isCrashLooping := in.crashes[in.lastServed] > 1
 	if w.awaitsItsStep(i) || awaitsMigration {
 		return nil
 	}
 	hasRightTask := w.hasTask(i, func(t *task) bool {
 		takesOver := t.version == w.target() && (isVacated || isCrashLooping || t.wasStarved || w.stopsFirst())
-		fallsBack := t.version == w.lastSuccessful() && isVacated
+		fallsBack := t.version == w.lastSuccessful() && (isVacated || w.isLeftBehind(i))
 		keepsVolumes := w.service.hasVolumes && t.version == in.lastLaunched
 		hasNoAlternative := w.latest().beganPaused && w.isTooLarge(t.version)
 		isRightVersion := t.version == in.lastServed || takesOver || fallsBack || keepsVolumes
@@ -103,11 +104,14 @@ func (w *world) missingTask(i uint32) *violation {
 	return &violation{1, "an instance has no task of the version that should serve it"}
 }
 
+// isLeftBehind reports whether a deploy has succeeded without an instance.
+func (w *world) isLeftBehind(i uint32) bool { return w.instances[i].lastServed < w.lastSuccessful() }
+
 // awaitsItsStep reports whether an instance was added by the deploy in progress, whose progress is checked separately.
 func (w *world) awaitsItsStep(i uint32) bool { return w.instances[i].isAddedByDeploy && isDeploying(w) }
 
 func (w *world) missingInNewSet(i uint32) *violation {
-	if !w.phase.isBlueGreen || w.rollout.GetPhase() != moving || !w.hasSpareCapacity(i) {
+	if !w.phase.isBlueGreen || w.rollout.GetPhase() != moving || !w.hasSpareCapacity(i) || w.mayWait(i) {
 		return nil
 	}
 	if w.hasTask(i, func(t *task) bool { return t.version == w.target() && t.isRunning() }) {
@@ -121,7 +125,7 @@ func (w *world) wrongReadiness(t *task) *violation {
 	isKept := w.rollout.GetPhase() == keeping && t.Deploy < w.rollout.Deploy
 	shouldServe := t.version == w.instances[t.Instance].lastServed && !isInNewSet && !isKept
 	switch {
-	case w.crashing.affects(t), w.awaitsItsStep(t.Instance):
+	case w.isCrashing(t), w.awaitsItsStep(t.Instance):
 		return nil
 	case w.skipsHealth() && !t.Ready && !t.Proven:
 		return &violation{7, "a task is unready during skip-health"}
@@ -129,6 +133,13 @@ func (w *world) wrongReadiness(t *task) *violation {
 		return &violation{7, "a task that fails its check serves without skip-health"}
 	case t.process.passesCheck() && shouldServe && !w.isServed(t.Instance):
 		return &violation{1, "a ready task of the right version gets no traffic"}
+	}
+	return nil
+}
+
+func (w *world) overdueReplacement(t *task) *violation {
+	if t.isUnreachable() && !w.neverReplaces() && w.since(time.UnixMilli(t.StateAt)) > w.replaceAfter {
+		return &violation{1, "an unreachable task outlasts unreachable.replace_after"}
 	}
 	return nil
 }
@@ -144,15 +155,18 @@ func (w *world) stalledMove(t *task) *violation {
 }
 
 func (w *world) canMove(t *task) bool {
+	if w.mayWait(t.Instance) {
+		return false
+	}
 	a := t.process.agent
-	othersServing := w.instancesWith(func(o *task) bool { return o.serves && o != t })
+	othersServing := w.instancesWith(func(o *task) bool { return o.isAvailable() && o != t })
 	isUnproven := !t.hasServed && !w.service.hasVolumes
 	isSpare := isUnproven || w.service.isPerAgent || othersServing >= w.minAvailable()
 	if w.service.isPinned() && a.isDrained {
 		isLast := !slices.ContainsFunc(w.processes, func(p *process) bool { return p.agent == a && p.task == nil })
 		return isSpare && isLast
 	}
-	if w.stopsFirst() {
+	if w.forbidsOverlap(t.version) {
 		isContested := !w.service.isPinned() && w.instancesWith((*task).isPlaced) < w.size()
 		keepsItsPlace := a.isUsable() && !isContested
 		return isSpare && (keepsItsPlace || w.hasSpareCapacity(t.Instance))
@@ -182,15 +196,12 @@ func (w *world) isLastEndpoint(t *task) bool {
 	return isSurplus && isBetweenVersions && t.hasServed && !hasOther
 }
 
-func (w *world) isHealthy(v version) bool {
-	return v != w.stuck.version && v != w.crashing.version && !w.isTooLarge(v)
-}
-
 func (w *world) stalledDeploy() *violation {
-	if w.rollout.GetPaused() || !w.isHealthy(w.target()) || !w.deployFits() {
+	mayWait := isSuspended(w.rollout) || w.job.Paused || slices.ContainsFunc(w.tasks, w.isInTheWay)
+	if w.rollout == nil || mayWait || !w.isTolerable(w.target()) || !w.deployFits() {
 		return nil
 	}
-	if w.latest().State == rollingBack {
+	if w.latest().State == rollingBack && w.isHealthy(w.target()) {
 		return &violation{5, "a rollback to a healthy version stalls"}
 	}
 	isHeld := w.latest().version == secondVersion && w.rollout != nil && w.rollout.Phase != moving

@@ -36,26 +36,30 @@ func (r *results) report(t *testing.T) {
 		return cmp.Or(cmp.Compare(a.guarantee, b.guarantee), cmp.Compare(a.message, b.message))
 	})
 	for _, v := range classes {
-		names := shortest(r.failures[v])
-		t.Errorf("guarantee %d: %s (%d sequences)\n%s", v.guarantee, v.message, len(names),
-			strings.Join(names[:min(*examples, len(names))], "\n"))
+		all := shortest(r.failures[v])
+		var names []string
+		for _, s := range all[:min(*examples, len(all))] {
+			names = append(names, s.shrink(v).String())
+		}
+		t.Errorf("guarantee %d: %s (%d sequences)\n%s", v.guarantee, v.message, len(all), strings.Join(names, "\n"))
 	}
 }
 
-// shortest returns the names of sequences, shortest first. Those that only repeat earlier disturbances in another
+// shortest returns sequences, shortest first. Those that only repeat earlier disturbances in another
 // setting come last.
-func shortest(all []sequence) []string {
+func shortest(all []sequence) []sequence {
 	slices.SortFunc(all, func(a, b sequence) int {
-		return cmp.Or(cmp.Compare(len(a.moves), len(b.moves)), cmp.Compare(a.String(), b.String()))
+		return cmp.Or(cmp.Compare(len(a.moves), len(b.moves)), cmp.Compare(len(a.variations), len(b.variations)),
+			cmp.Compare(a.String(), b.String()))
 	})
-	var distinct, repeated []string
+	var distinct, repeated []sequence
 	seen := map[string]bool{}
 	for _, s := range all {
 		moves := strings.TrimPrefix(s.String(), s.setting.String())
 		if seen[moves] {
-			repeated = append(repeated, s.String())
+			repeated = append(repeated, s)
 		} else {
-			distinct = append(distinct, s.String())
+			distinct = append(distinct, s)
 		}
 		seen[moves] = true
 	}

@@ -105,7 +105,7 @@ func TestRuns(t *testing.T) {
 
 func (b *batch) test(t *testing.T, disturbances ...string) {
 	var trace bytes.Buffer
-	b.w = newWorld(setting{phase: &phase{}, service: &service{}}, &trace)
+	b.w = newWorld(newSetting(&phase{}, &service{}, false), &trace)
 	b.w.batch = b
 	if v := b.w.try(func() { b.play(disturbances) }).violation; v != nil {
 		t.Errorf("guarantee %d: %s\n%s", v.guarantee, v.message, &trace)

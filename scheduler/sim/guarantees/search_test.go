@@ -15,7 +15,9 @@ func (s search) explore(action func()) {
 	var disturbed, atRest *snapshot
 	o := s.try(func() {
 		action()
-		disturbed = s.branchPoint()
+		if len(s.moves) > 0 {
+			disturbed = s.branchPoint()
+		}
 		s.settle()
 		atRest = s.branchPoint()
 		s.finish()
@@ -25,7 +27,7 @@ func (s search) explore(action func()) {
 		return
 	}
 	s.branch(atRest, false)
-	if len(s.moves) > 0 {
+	if disturbed != nil {
 		s.branch(disturbed, true)
 	}
 }

@@ -20,27 +20,7 @@ type move struct {
 	interrupts bool // it comes while the previous one is being handled
 }
 
-// settings returns all settings that a spec can express.
-func settings() (all []setting) {
-	for _, p := range phases {
-		for _, s := range services {
-			if !p.isBlueGreen || !s.stopsFirst {
-				all = append(all, setting{p, s, true}, setting{p, s, false})
-			}
-		}
-	}
-	return all
-}
-
 func (s sequence) then(m move) sequence { return sequence{s.setting, append(slices.Clip(s.moves), m)} }
-
-func (s setting) String() string {
-	size := "full"
-	if s.isRoomy {
-		size = "roomy"
-	}
-	return s.phase.name + "/" + s.service.name + "/" + size + "/"
-}
 
 func (s sequence) String() string {
 	name := s.setting.String()
@@ -56,22 +36,40 @@ func (s sequence) String() string {
 }
 
 func parseSequence(name string) (sequence, error) {
-	for _, setting := range settings() {
-		moves, ok := strings.CutPrefix(name, setting.String())
-		if !ok {
-			continue
-		}
-		s := sequence{setting: setting}
-		for _, match := range regexp.MustCompile("([+,]?)([^+,]+)").FindAllStringSubmatch(moves, -1) {
-			d := find(disturbances, func(d *disturbance) bool { return d.name == match[2] })
-			if d == nil {
-				return s, fmt.Errorf("there is no disturbance %q", match[2])
-			}
-			s = s.then(move{d, match[1] == "+"})
-		}
-		return s, nil
+	parts := regexp.MustCompile("^([^/]+/[^/:]+)([^/]*)(/[^/]+/)(.*)$").FindStringSubmatch(name)
+	plain := plainSettings()
+	i := slices.IndexFunc(plain, func(s setting) bool { return parts != nil && s.String() == parts[1]+parts[3] })
+	if i < 0 {
+		return sequence{}, fmt.Errorf("%q does not begin with a known PHASE/SERVICE/CLUSTER/", name)
 	}
-	return sequence{}, fmt.Errorf("%q does not begin with a known PHASE/SERVICE/CLUSTER/", name)
+	s := sequence{setting: plain[i]}
+	for _, name := range strings.Split(parts[2], ":")[1:] {
+		v := find(slices.Concat(factors...), func(v *variation) bool { return v.name == name })
+		if v == nil {
+			return s, fmt.Errorf("there is no variation %q", name)
+		}
+		s.setting = s.with(v)
+	}
+	for _, match := range regexp.MustCompile("([+,]?)([^+,]+)").FindAllStringSubmatch(parts[4], -1) {
+		d := find(disturbances, func(d *disturbance) bool { return d.name == match[2] })
+		if d == nil {
+			return s, fmt.Errorf("there is no disturbance %q", match[2])
+		}
+		s = s.then(move{d, match[1] == "+"})
+	}
+	return s, nil
+}
+
+// shrink drops the variations that a violation does not need.
+func (s sequence) shrink(v violation) sequence {
+	for i := len(s.variations) - 1; i >= 0; i-- {
+		fewer := slices.Delete(slices.Clone(s.variations), i, i+1)
+		shorter := sequence{newSetting(s.phase, s.service, s.isRoomy, fewer...), s.moves}
+		if found := shorter.play(nil).violation; found != nil && *found == v {
+			s = shorter
+		}
+	}
+	return s
 }
 
 type outcome struct {

@@ -56,7 +56,8 @@ func (s *snapshot) rewind() {
 func isShared(t reflect.Type) bool {
 	pkg := t.PkgPath()
 	isSpec := strings.HasSuffix(pkg, "/api") && t.Name() == "Spec" || strings.HasSuffix(pkg, "/admit")
-	return isSpec || pkg == "time" || strings.HasPrefix(pkg, "google.golang.org/") || t == reflect.TypeFor[phase]()
+	isSetting := t == reflect.TypeFor[phase]() || t == reflect.TypeFor[options]()
+	return isSpec || isSetting || pkg == "time" || strings.HasPrefix(pkg, "google.golang.org/")
 }
 
 func (s *snapshot) walk(v reflect.Value) {

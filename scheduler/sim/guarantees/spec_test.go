@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"sync"
 	"time"
 
@@ -18,9 +19,12 @@ const (
 	readinessPath    = "/readyz"
 	versionPrefix    = "version-"
 
-	deadline = 20 * time.Minute
-	holdTime = 15 * time.Minute // of a bake, and of the old set of a blue-green deploy
-	retries  = 1
+	pulseTime = 10 * time.Minute
+	deadline  = 20 * time.Minute
+	holdTime  = 15 * time.Minute // of a bake, and of the old set of a blue-green deploy
+
+	quickReplacement = 3 * time.Second // the scheduler's default for unreachable.replace_after
+	never            = time.Duration(math.MaxInt64)
 )
 
 // version is a program of the service. Several deploys may have the same one.
@@ -42,53 +46,23 @@ func versionIn(text []byte) version {
 
 type fields = map[string]any
 
-// service is a kind of service.
-type service struct {
-	name         string
-	minAvailable int // availability.min, unless 0
-	stopsFirst   bool
-	hasVolumes   bool
-	isPerAgent   bool
-	isAutoscaled bool
-	isBalanced   bool
-}
-
-var services = []*service{
-	{name: "ordinary"},
-	{name: "stop-first", stopsFirst: true, minAvailable: 1},
-	{name: "volumes", stopsFirst: true, hasVolumes: true},
-	{name: "per-agent", stopsFirst: true, isPerAgent: true},
-	{name: "autoscaled", isAutoscaled: true},
-	{name: "balanced", isBalanced: true, minAvailable: 2},
-}
-
-func (s *service) isPinned() bool { return s.hasVolumes || s.isPerAgent }
-
-// setting is the situation that a sequence disturbs.
-type setting struct {
-	phase   *phase
-	service *service
-	isRoomy bool
-}
-
-// hasLargeAgents reports whether the room is on the instances' own agents. The service then uses it, with update.surge.
-func (s setting) hasLargeAgents() bool { return s.isRoomy && s.service.isPerAgent }
-
-func (s setting) stopsFirst() bool { return s.service.stopsFirst && !s.hasLargeAgents() }
-
-func (s setting) maxUnavailable() int {
-	if s.phase.isOneBatch && !s.stopsFirst() {
-		return 0
-	}
-	return 1
-}
-
 // jobFile has the parts of the service's spec that the user edits.
 type jobFile struct {
 	version      version
 	instances    int // or autoscale.min
 	hasMigration bool
+	owner        int
+	draft        draft
 }
+
+// draft is how a first spec differs from the final one, in all fields that can change in place.
+type draft int
+
+const (
+	final  draft = iota
+	lax          // no stop_first, routing or autoscaling, and all instances may be down
+	strict       // stop_first, and only one instance may be down
+)
 
 func (s setting) spec(f jobFile) fields {
 	spec := fields{"job": serviceKey, "kind": "service", "command": fmt.Sprint(versionPrefix, f.version),
@@ -102,39 +76,93 @@ func (s setting) spec(f jobFile) fields {
 	default:
 		spec["instances"] = f.instances
 	}
-	if s.service.minAvailable > 0 {
-		spec["availability"] = fields{"min": s.service.minAvailable}
+	if s.availability > 0 {
+		spec["availability"] = fields{"min": s.availability}
 	}
 	if s.service.hasVolumes {
 		spec["volumes"] = []fields{{"name": "data", "path": "data", "size": "1GiB"}}
 	}
 	if s.service.isBalanced {
-		spec["balancer"] = fields{"groups": []string{"main"}, "path": "/"}
+		spec["balancer"] = fields{"groups": []string{"main"}, "path": "/", "timeout": "1m"}
 	}
 	if s.isTooLarge(f.version) {
 		spec["resources"] = resources(8)
 	}
+	if s.replaceAfter == never {
+		spec["unreachable"] = fields{"never": true}
+	} else if s.replaceAfter != quickReplacement && !s.service.hasVolumes {
+		spec["unreachable"] = fields{"replace_after": s.replaceAfter.String()}
+	}
+	if s.stopsSlowly {
+		spec["stop"] = fields{"grace": slowStopTime.String()}
+	}
+	if s.sidecar != noSidecar {
+		spec["sidecars"] = []fields{{"name": sidecarName, "command": "proxy"}}
+	}
+	spec["owners"] = []string{fmt.Sprint("owner", f.owner)}
+	for _, v := range s.variations {
+		merge(spec, v.spec)
+	}
+	if f.draft != final {
+		s.makeDraft(spec, f)
+	}
 	return spec
+}
+
+// merge adds fields to a spec and to its sections.
+func merge(spec, more fields) {
+	for name, value := range more {
+		if section, ok := spec[name].(fields); ok {
+			section = maps.Clone(section)
+			merge(section, value.(fields))
+			value = section
+		}
+		spec[name] = value
+	}
+}
+
+func (s setting) makeDraft(spec fields, f jobFile) {
+	for _, name := range []string{"announce", "autoscale", "availability", "balancer", "metrics", "owners"} {
+		delete(spec, name)
+	}
+	if !s.service.isPerAgent {
+		spec["instances"] = f.instances
+	}
+	if f.draft == strict {
+		spec["update"] = fields{"stop_first": true, "retries": 0, "deadline": "30s", "on_failure": "stop"}
+		if !s.service.isPerAgent {
+			spec["availability"] = fields{"min": f.instances - 1}
+		}
+		return
+	}
+	update := fields{"batch": []string{"100%"}, "failures": "100%"}
+	if !s.service.hasVolumes {
+		update["surge"] = "100%"
+		update["max_unavailable"] = "100%"
+	}
+	spec["update"] = update
 }
 
 func (s setting) isTooLarge(v version) bool { return s.phase.isTooLarge && v == secondVersion }
 
 func (s setting) update(f jobFile) fields {
-	update := fields{"deadline": deadline.String(), "retries": retries}
+	update := fields{"deadline": deadline.String(), "retries": s.retries, "failures": s.tolerated}
 	switch {
 	case s.phase.isBlueGreen:
 		update["strategy"] = "blue-green"
 		update["keep"] = holdTime.String()
-	case s.phase.isOneBatch:
+	case s.batchSize == maxInstances:
 		update["batch"] = []string{"100%"}
-		update["max_unavailable"] = s.maxUnavailable()
 	default:
-		update["batch"] = []int{1}
+		update["batch"] = []int{s.batchSize}
 	}
-	if s.stopsFirst() {
+	if s.unavailableLimit != nil {
+		update["max_unavailable"] = *s.unavailableLimit
+	}
+	if s.forbidsOverlap(f.version) {
 		update["stop_first"] = true
-	} else if s.hasLargeAgents() || s.phase.isOneBatch {
-		update["surge"] = 1
+	} else if s.surge > 0 {
+		update["surge"] = s.surge
 	}
 	if f.hasMigration {
 		update["before"] = fields{"command": fmt.Sprint(versionPrefix, f.version), "resources": resources(0.1)}
@@ -171,8 +199,12 @@ func parseOnce(key any, spec func() fields) *admit.Job {
 	if job, ok := parsedJobs.Load(key); ok {
 		return job.(*admit.Job)
 	}
-	decoded := must(api.DecodeSpec(must(json.Marshal(spec()))))
-	job := must(admit.Expand(decoded, admit.Lookups{}))
+	text := must(json.Marshal(spec()))
+	job, ok := parsedJobs.Load(string(text)) // many settings have the same spec
+	if !ok {
+		job = must(admit.Expand(must(api.DecodeSpec(text)), admit.Lookups{}))
+		parsedJobs.Store(string(text), job)
+	}
 	parsedJobs.Store(key, job)
-	return job
+	return job.(*admit.Job)
 }

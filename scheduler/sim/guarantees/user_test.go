@@ -9,14 +9,15 @@ import (
 // user has what the service's owner has done, and therefore expects.
 type user struct {
 	file       jobFile // as last deployed
-	stuck      defect  // tasks that start, but do not become ready
-	crashing   defect  // tasks that exit when they have started
-	isReleased bool    // the gate and the phase's update.before let the deploy pass
+	baseline   int     // the number of the last deploy before the phase
+	defects    []defect
+	isQuiet    bool // tasks have no work to finish before they stop
+	isPromoted bool
+	isReleased bool // the gate and the phase's update.before let the deploy pass
 
 	mayFail   map[version]bool // versions that have given their deploy a reason to fail
-	crashes   map[defect]int
-	isScaling bool // a scale is being requested
-	isUndoing bool // a cancellation or rollback is being requested
+	isScaling bool             // a scale is being requested
+	isUndoing bool             // a cancellation or rollback is being requested
 
 	recounted  version // of the last file in which only the count was edited
 	scale      *temporaryScale
@@ -63,6 +64,11 @@ func (w *world) attempt(op core.Op) core.Result {
 }
 
 func (w *world) deployFile() core.Result {
+	w.deliver()
+	for i := range uint32(maxInstances) {
+		in := &w.instances[i]
+		in.wasMissing = in.readyOn != noVersion && !w.hasTask(i, (*task).isAvailable)
+	}
 	return w.request(core.PutJob{Job: w.parse(w.file), Supersede: true})
 }
 

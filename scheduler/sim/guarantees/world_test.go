@@ -24,7 +24,7 @@ func newWorld(s setting, trace io.Writer) *world {
 	return &world{sequence: sequence{setting: s}, trace: trace, clock: clock{now: epoch},
 		leader: leader{journal: map[string]core.Record{}},
 		view:   view{upstreams: map[string]bool{}},
-		user:   user{mayFail: map[version]bool{}, crashes: map[defect]int{}}}
+		user:   user{mayFail: map[version]bool{}}}
 }
 
 // violation ends a sequence, as the value of a panic.

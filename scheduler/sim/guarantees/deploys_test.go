@@ -1,0 +1,80 @@
+package guarantees
+
+import "github.com/perigee-sched/perigee/scheduler/core"
+
+func deployFailingMigration(w *world) {
+	w.deployNext(true)
+	w.mayFail[w.file.version] = true
+}
+
+// deployCount deploys the last file again, with one more instance than the service has.
+func deployCount(w *world) {
+	n := max(w.size(), w.file.instances) + 1
+	w.file.instances = n
+	w.recounted = w.file.version
+	w.scale = nil
+	w.deployFile()
+	isOver := w.latest().State == succeeded && !w.awaitsScaling() && w.job.Scaling.GetState() != failed
+	if isOver && !w.runsEverywhere(w.file.version) {
+		w.fail(violation{6, "a deploy that adds instances is over before they run"})
+	}
+}
+
+// rollBack undoes the deploy in progress, or else returns to the first one.
+func rollBack(w *world) {
+	if w.rollout != nil {
+		w.undo(core.RollBack{Job: serviceKey})
+		return
+	}
+	result := w.undo(core.RollBack{Job: serviceKey, To: uint32(w.baseline)})
+	other := find(w.tasks, func(t *task) bool { return t.serves && t.version != firstVersion })
+	if !result.Changed && other != nil {
+		w.fail(violation{6, "a rollback has nothing to change while another version serves"})
+	}
+}
+
+func deployExitingUnchecked(w *world) {
+	skipHealth(w)
+	deployWith(exitsLate, allInstances)(w)
+}
+
+func deployCrashingSidecar(w *world) {
+	deployWith(breaksSidecar, allInstances)(w)
+	w.mayFail[w.file.version] = true
+}
+
+func promote(w *world) {
+	w.isPromoted = true
+	w.attempt(core.SteerDeploy{Job: serviceKey, Action: core.SteerPromote})
+}
+
+// isDeployed reports whether the last file is what the service runs.
+func isDeployed(w *world) bool {
+	d := w.latest()
+	isOther := func(t *task) bool { return t.version != d.version && t.isActive() }
+	return d.State == succeeded && d.version == w.file.version && w.rollout == nil && w.instancesWith(isOther) == 0
+}
+
+func deployOwners(w *world) {
+	w.file.owner++
+	deployUnchanged(w)
+}
+
+// deployUnchanged submits a file that replaces no task. It must wait only for instances that have never been ready.
+func deployUnchanged(w *world) {
+	w.recounted = w.file.version
+	w.deployFile()
+	state := w.job.Scaling.GetState()
+	hasSucceeded := w.latest().State == succeeded && state != inProgress && state != failed
+	if hasSucceeded && !w.runsEverywhere(w.file.version) {
+		w.fail(violation{6, "a spec that replaces no task succeeds although an instance has never been ready"})
+	}
+	for i := range w.wanted {
+		if in := w.instances[i]; in.readyOn != w.file.version {
+			return
+		}
+	}
+	if !hasSucceeded {
+		w.fail(violation{6, "a spec that replaces no task waits for an instance that was already missing"})
+	}
+}

@@ -1,0 +1,79 @@
+package guarantees
+
+import (
+	"time"
+
+	"github.com/perigee-sched/perigee/api"
+)
+
+// checkStart checks a task that has just been created.
+func (w *world) checkStart(t *task) {
+	for _, o := range w.tasks {
+		if o.Instance == t.Instance && o != t {
+			w.checkPredecessor(t, o)
+		}
+	}
+	w.checkSurge(t)
+}
+
+// checkPredecessor checks a new task against another one of its instance.
+func (w *world) checkPredecessor(t, old *task) {
+	isRestart := old.version == t.version && (old.Deploy == t.Deploy || w.rollout == nil)
+	isLone := !old.hasOverlapped && count(w.tasks, func(o *task) bool { return o.Instance == t.Instance }) == 2
+	isOtherSet := w.phase.isBlueGreen && !isRestart
+	if old.isStopping() && old.hasProcess() && isLone && !isOtherSet {
+		w.fail(violation{2, "a task starts before the only task of its instance has ended"})
+	}
+	if !isRestart {
+		return
+	}
+	if old.isUnreachable() && w.neverReplaces() {
+		w.fail(violation{2, "an unreachable task is replaced despite unreachable.never"})
+	}
+	if old.isActive() && !old.isMarked() {
+		w.fail(violation{1, "an instance gets a second task without a cause"})
+	}
+	isEarlyCrash := old.hasCrashed() && w.since(old.process.launchedAt) < time.Duration(api.DefaultRestartReset)
+	if isEarlyCrash && time.UnixMilli(t.NotBefore).Sub(w.now) < w.restartDelay {
+		w.fail(violation{1, "a task restarts without its backoff"})
+	}
+}
+
+// checkLaunch checks a task whose process is about to start.
+func (w *world) checkLaunch(t *task) {
+	conflicts := func(o *task) bool {
+		mayRun := o.hasProcess() || o.isCutOff()
+		return o != t && mayRun && (w.forbidsOverlap(o.version) || w.forbidsOverlap(t.version))
+	}
+	if w.hasTask(t.Instance, conflicts) {
+		w.fail(violation{2, "two tasks of an instance overlap despite stop_first"})
+	}
+	if w.deploys[t.Deploy-1].AwaitsBefore() {
+		w.fail(violation{1, "a version starts before its update.before has succeeded"})
+	}
+	if d := w.latest(); w.has(killsAgent, t) && d.lostAgents > w.tolerated && t.CreatedAt > d.lostAt.UnixMilli() {
+		w.fail(violation{6, "a per-agent deploy goes on after it has lost more agents than it tolerates"})
+	}
+	isDowngrade := w.service.hasVolumes && t.version < w.instances[t.Instance].floor
+	isRequested := t.isRequested || w.rollout != nil && t.version == w.target()
+	if isDowngrade && !isRequested {
+		w.fail(violation{5, "an older version opens a volume outside a deploy or rollback"})
+	}
+}
+
+// checkSurge checks a new task that a deploy or rollback puts beside an old one.
+func (w *world) checkSurge(t *task) {
+	isFirstAttempt := w.latest().isUndone || !w.latest().reached[t.Instance]
+	if w.rollout == nil || w.phase.isBlueGreen || !isFirstAttempt || !w.isSurging(t) {
+		return
+	}
+	if w.instancesWith(w.isSurging) > w.maxSurge() {
+		w.fail(violation{2, "a deploy exceeds its surge"})
+	}
+}
+
+// isSurging reports whether a task counts against update.surge.
+func (w *world) isSurging(t *task) bool {
+	isOld := func(o *task) bool { return o.version != t.version && o.isActive() }
+	return t.version == w.target() && t.isActive() && w.hasTask(t.Instance, isOld) && !w.isGivenUp(t.Instance)
+}

@@ -1,0 +1,175 @@
+package guarantees
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// checkVerdict checks the new state of a deploy. previous is the rollout before this step.
+func (w *world) checkVerdict(d *deploy, previous *record.Rollout) {
+	switch {
+	case d.State == succeeded:
+		w.checkSuccess(d)
+	case d.State == superseded, w.isUndoing:
+	case d.was == inProgress:
+		w.checkFailure(d, previous)
+	case d.was == rollingBack && d.State == failed && !d.AwaitsBefore() && !w.mayTimeOut(d):
+		w.fail(violation{5, "a rollback fails through no fault of its version"})
+	}
+	isBack := d.State == rolledBack || d.State == cancelled
+	remains := func(t *task) bool { return t.isAvailable() && t.version != w.target() }
+	if isBack && w.instancesWith(remains) > 0 {
+		w.fail(violation{5, "a rollback ends while another version serves"})
+	}
+}
+
+func (w *world) checkSuccess(d *deploy) {
+	if w.job.Paused || w.size() == 0 {
+		return
+	}
+	if w.isBad(d.version) && !d.isInPlace() {
+		w.fail(violation{6, "a deploy of a bad version succeeds"})
+	}
+	if w.awaitedInstances(d.version, d.isInPlace()) > 0 {
+		w.fail(violation{6, "a deploy succeeds although an instance does not run it"})
+	}
+	namesHost := strings.Contains(d.Reason, "host")
+	if w.instancesWith(runs(d.version)) < w.size() && !strings.Contains(d.Reason, "instance") && !namesHost {
+		w.fail(violation{6, "a deploy does not name the instances that it has not waited for"})
+	}
+}
+
+func (w *world) checkFailurePause(previous *record.Rollout) {
+	if w.rollout.GetPaused() && !previous.GetPaused() && w.rollout.PauseFailure != "" {
+		w.checkFailure(w.latest(), previous)
+	}
+}
+
+// checkFailure checks that a deploy has a reason to fail, and follows update.on_failure.
+func (w *world) checkFailure(d *deploy, previous *record.Rollout) {
+	isCanary := w.canaryStep() != nil && previous.GetStep() == 0
+	hasTooManyFailures := w.failedInstances() > w.tolerated || isCanary && w.failedInstances() > 0
+	if !hasTooManyFailures && !(isCanary && w.exceedsStepFailures()) && !w.mayFail[d.version] && !w.mayTimeOut(d) {
+		w.fail(violation{4, "a deploy fails through no fault of its version"})
+	}
+	onFailure := any(nil)
+	if d.version == secondVersion {
+		onFailure = w.phase.update["on_failure"]
+	}
+	isFollowed := (onFailure == "pause") == (d.State == inProgress) && (onFailure == nil) == d.isUndone
+	if !isFollowed && !d.AwaitsBefore() {
+		w.fail(violation{5, "a failed deploy does not follow update.on_failure"})
+	}
+}
+
+// isGivenUp reports whether an instance has used up its retries in the deploy in progress.
+func (w *world) isGivenUp(instance uint32) bool {
+	d := w.latest()
+	return d.was == inProgress && d.failures[instance] > w.retries
+}
+
+// failedInstances counts the instances that count against update.failures.
+func (w *world) failedInstances() int {
+	n := w.latest().lostAgents
+	for i := range w.wanted {
+		if w.isGivenUp(i) {
+			n++
+		}
+	}
+	return n
+}
+
+// isTolerated reports whether a deploy may go on without an instance, given enough update.failures.
+func (w *world) isTolerated(instance uint32) bool {
+	home := w.instances[instance].home
+	isSkipped := w.service.isPerAgent && home != nil && !home.isUsable()
+	return w.isGivenUp(instance) || isSkipped
+}
+
+// toleratedInstances counts the instances that are down, and that a deploy goes on without.
+func (w *world) toleratedInstances() (n int) {
+	for i := range w.wanted {
+		if w.isTolerated(i) && !w.hasTask(i, (*task).isAvailable) {
+			n++
+		}
+	}
+	return min(n, w.tolerated)
+}
+
+// mayTimeOut reports whether the deadline may end a deploy or its rollback.
+func (w *world) mayTimeOut(d *deploy) bool {
+	return w.wasObstructed && w.since(time.UnixMilli(d.CreatedAt)) >= deadline
+}
+
+// isObstructed reports whether a deploy or rollback waits for something that its deadline applies to.
+func (w *world) isObstructed() bool {
+	if phase := w.rollout.GetPhase(); phase == atGate || phase == migrating || !w.isHealthy(w.target()) {
+		return true
+	}
+	isHeld := func(a *agent) bool { return a.isTaken || a.isDrained }
+	awaitsOnlyAgents := slices.ContainsFunc(w.tasks, w.awaitsAgent) && !slices.ContainsFunc(w.agents, isHeld)
+	if awaitsOnlyAgents && !w.service.isPerAgent && w.minAvailable() < w.size() {
+		return false
+	}
+	return !w.deployFits()
+}
+
+// overdueFailure reports a deploy that goes on with more failures than it tolerates.
+func (w *world) overdueFailure() *violation {
+	if !isDeploying(w) || isSuspended(w.rollout) || w.job.Paused || w.latest().isInPlace() {
+		return nil
+	}
+	if w.failedInstances()-w.latest().lostAgents > w.tolerated || w.rollout.Step == 0 && w.exceedsStepFailures() {
+		return &violation{6, "a deploy goes on beyond update.failures"}
+	}
+	hasRetries := func(t *task) bool {
+		canStart := t.isPlaced() || w.hasSpareCapacity(t.Instance)
+		return t.version == w.latest().version && w.isCrashing(t) && canStart && !w.isGivenUp(t.Instance) &&
+			!w.mayWait(t.Instance)
+	}
+	if w.instancesWith(hasRetries) > 0 {
+		return &violation{6, "a deploy reaches no verdict on an instance that keeps failing"}
+	}
+	return nil
+}
+
+// checkScaling checks the verdict on a spec that needed no deploy.
+func (w *world) checkScaling() {
+	v := w.recounted
+	state := w.job.Scaling.GetState()
+	if state == succeeded && !w.runsEverywhere(v) {
+		w.fail(violation{6, "a change of the count succeeds although an instance does not run its spec"})
+	}
+	isWithdrawn := v != w.file.version || w.isUndoing || w.latest().isUndone
+	if state == failed && w.isHealthy(v) && !w.mayFail[v] && !isWithdrawn && !w.mayTimeOut(w.latest()) {
+		w.fail(violation{4, "a change of the count fails through no fault of its version"})
+	}
+}
+
+// runsEverywhere reports whether a spec that needed no deploy has no instance left to wait for.
+func (w *world) runsEverywhere(v version) bool { return w.awaitedInstances(v, true) == 0 }
+
+func runs(v version) func(*task) bool {
+	return func(t *task) bool { return t.version == v && t.ReadyAt != 0 && (t.isPlaced() || t.isJustPreempted()) }
+}
+
+// awaitedInstances counts the instances that neither run a version, as far as Perigee can know, nor are excused.
+func (w *world) awaitedInstances(v version, replacesNoTask bool) (n int) {
+	spare := w.tolerated
+	for i := range w.wanted {
+		in := &w.instances[i]
+		isStarved := !w.isServed(i) && (!w.hasSpareCapacity(i) || w.isStarved(i))
+		if w.hasTask(i, runs(v)) || replacesNoTask && in.wasMissing || isStarved && w.isOptional(i) {
+			continue
+		}
+		if spare > 0 && (w.isTolerated(i) || replacesNoTask && in.crashes[v] > 0) {
+			spare--
+		} else {
+			n++
+		}
+	}
+	return n
+}

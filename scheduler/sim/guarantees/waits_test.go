@@ -1,0 +1,33 @@
+package guarantees
+
+import "github.com/perigee-sched/perigee/scheduler/record"
+
+// These are the waits that the guarantees allow, besides those for capacity and availability.
+
+// isExclusive reports whether no task may start beside one, even while it stops.
+func (w *world) isExclusive(t *task) bool {
+	return w.forbidsOverlap(t.version) || w.forbidsOverlap(w.target()) || w.service.isPerAgent
+}
+
+// delaysStart reports whether the long grace period of a task may hold up another.
+func (w *world) delaysStart(t *task) bool {
+	return t.lingers() && (w.isExclusive(t) || !t.hasOverlapped || !w.hasSpareCapacity(t.Instance))
+}
+
+// awaitsAgent reports whether a task on a lost agent may hold up the next version of its instance.
+func (w *world) awaitsAgent(t *task) bool {
+	isWanted := t.version == w.target() && !t.isStopping()
+	return t.isCutOff() && (w.isExclusive(t) || w.neverReplaces() || isWanted)
+}
+
+func (w *world) isInTheWay(t *task) bool { return w.delaysStart(t) || w.awaitsAgent(t) }
+
+// mayWait reports whether an instance may get no further task for now.
+func (w *world) mayWait(instance uint32) bool {
+	return w.hasTask(instance, func(t *task) bool { return w.isInTheWay(t) || t.isCutOff() && !t.isStopping() })
+}
+
+// isSuspended reports whether a deploy is paused, or lacks its pulse.
+func isSuspended(r *record.Rollout) bool {
+	return r.GetPaused() || r.GetPulseMissed() && r.Phase != returning
+}
