@@ -14,7 +14,7 @@ func (w *world) idle(d time.Duration) {
 	const minLeap = 3 * time.Minute
 	for end := w.now.Add(d); w.now.Before(end); {
 		leap := max(minLeap, w.since(w.changedAt))
-		if leap > 3*deadline {
+		if leap > 3*w.deadline {
 			leap = d
 		}
 		w.jumpToEarliest(w.now.Add(min(leap, end.Sub(w.now))))

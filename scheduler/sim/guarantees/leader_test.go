@@ -66,7 +66,7 @@ func (l *leader) send(inputs ...core.Input) { l.inbox = append(l.inbox, inputs..
 
 // step runs core on its inbox, checks the result, and performs the effects.
 func (w *world) step() []core.Reply {
-	if w.job != nil && w.since(epoch) >= deadline {
+	if w.job != nil && w.since(epoch) >= w.deadline {
 		w.wasObstructed = w.isObstructed()
 	}
 	ready := w.core.Step(w.now.UnixMilli(), w.inbox)

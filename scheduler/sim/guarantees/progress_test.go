@@ -26,7 +26,7 @@ func (w *world) settle() {
 func (w *world) await(check func() *violation) {
 	began := w.now
 	w.changedAt = began
-	for w.since(began) < deadline/2 {
+	for w.since(began) < w.deadline/2 {
 		w.run(quietTime / 2)
 		if w.since(w.changedAt) < quietTime {
 			continue
@@ -50,9 +50,11 @@ func (w *world) timeoutFor(v *violation) time.Duration {
 		return t.failsCheck() && !isLeftOver
 	}
 	if v.guarantee == 4 && slices.ContainsFunc(w.tasks, isBroken) {
-		return deadline/4 + progressTimeout
+		return w.deadline/4 + progressTimeout
 	}
-	if slices.ContainsFunc(w.tasks, func(t *task) bool { return t.failsCheck() && w.isWorthKeeping(t) }) {
+	// During skip-health, an unready replacement gets the same time to start.
+	hasGrace := func(t *task) bool { return t.failsCheck() && (w.isWorthKeeping(t) || w.skipsHealth()) }
+	if slices.ContainsFunc(w.tasks, hasGrace) {
 		return unreadyGrace + progressTimeout
 	}
 	return progressTimeout

@@ -49,6 +49,7 @@ type options struct {
 	tolerated        int                // update.failures
 	exclusive        func(version) bool // the versions with stop_first, if only some have it
 
+	deadline     time.Duration
 	readyAfter   time.Duration
 	restartDelay time.Duration
 	drainTime    time.Duration
@@ -65,7 +66,7 @@ type options struct {
 func newSetting(p *phase, kind *service, isRoomy bool, variations ...*variation) setting {
 	s := setting{p, kind, isRoomy, &options{variations: variations, batchSize: 1, retries: 1,
 		availability: kind.minAvailable, restartDelay: time.Second, replaceAfter: quickReplacement,
-		pingTimeout: quickPingTimeout}}
+		deadline: usualDeadline, pingTimeout: quickPingTimeout}}
 	if s.hasLargeAgents() {
 		s.surge = 1
 	}

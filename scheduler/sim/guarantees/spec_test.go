@@ -19,9 +19,9 @@ const (
 	readinessPath    = "/readyz"
 	versionPrefix    = "version-"
 
-	pulseTime = 10 * time.Minute
-	deadline  = 20 * time.Minute
-	holdTime  = 15 * time.Minute // of a bake, and of the old set of a blue-green deploy
+	pulseTime     = 10 * time.Minute
+	usualDeadline = 20 * time.Minute
+	holdTime      = 15 * time.Minute // of a bake, and of the old set of a blue-green deploy
 
 	quickReplacement = 3 * time.Second // the scheduler's default for unreachable.replace_after
 	never            = time.Duration(math.MaxInt64)
@@ -146,7 +146,7 @@ func (s setting) makeDraft(spec fields, f jobFile) {
 func (s setting) isTooLarge(v version) bool { return s.phase.isTooLarge && v == secondVersion }
 
 func (s setting) update(f jobFile) fields {
-	update := fields{"deadline": deadline.String(), "retries": s.retries, "failures": s.tolerated}
+	update := fields{"deadline": s.deadline.String(), "retries": s.retries, "failures": s.tolerated}
 	switch {
 	case s.phase.isBlueGreen:
 		update["strategy"] = "blue-green"

@@ -57,6 +57,7 @@ var factors = [][]*variation{
 		{name: "never-replace", needs: isMovable, set: neverReplace},
 		{name: "late-replace", set: replaceLate},
 	},
+	{{name: "long-deadline", set: func(s setting) { s.deadline = 2 * usualDeadline }}},
 	{{name: "slow-ping", set: pingSlowly}},
 	{
 		{name: "ready-after", set: func(s setting) { s.readyAfter = 3 * time.Second },
@@ -107,7 +108,7 @@ func after(degrade func(*world)) func(setting) { return func(s setting) { s.degr
 func tolerateOne(s setting) { s.tolerated = 1 }
 func stopSlowly(s setting)  { s.stopsSlowly = true }
 func pingSlowly(s setting)  { s.pingTimeout = slowPingTimeout }
-func replaceLate(s setting) { s.replaceAfter = 3 * deadline }
+func replaceLate(s setting) { s.replaceAfter = 3 * usualDeadline }
 
 // neverReplace keeps unreachable tasks for as long as the kind of service allows.
 func neverReplace(s setting) {

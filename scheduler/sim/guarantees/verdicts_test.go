@@ -101,7 +101,7 @@ func (w *world) toleratedInstances() (n int) {
 
 // mayTimeOut reports whether the deadline may end a deploy or its rollback.
 func (w *world) mayTimeOut(d *deploy) bool {
-	return w.wasObstructed && w.since(time.UnixMilli(d.CreatedAt)) >= deadline
+	return w.wasObstructed && w.since(time.UnixMilli(d.CreatedAt)) >= w.deadline
 }
 
 // isObstructed reports whether a deploy or rollback waits for something that its deadline applies to.
