@@ -71,11 +71,11 @@ func selection(t *testing.T, depth int) func(sequence) bool {
 
 // isSampled thins the sequences out to fit the time of a tier. Deeper searches play all first disturbances.
 func (s sequence) isSampled(depth int) bool {
-	const singlesApart, laterApart = 4, 7
-	if depth > 1 {
-		return len(s.moves) == 1 || hash(s.String())%uint32(cmp.Or(*sample, laterApart)) == 0
+	if depth > 1 && len(s.moves) == 1 {
+		return true
 	}
-	return hash(s.String())%uint32(cmp.Or(*sample, singlesApart)) == 0
+	apart := map[int]uint{1: 5, 2: 9, 3: 3}[depth]
+	return hash(s.String())%uint32(cmp.Or(*sample, apart, 1)) == 0
 }
 
 func TestSnapshot_ChangesNoTrace(t *testing.T) {

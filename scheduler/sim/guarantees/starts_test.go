@@ -21,7 +21,11 @@ func (w *world) checkPredecessor(t, old *task) {
 	isRestart := old.version == t.version && (old.Deploy == t.Deploy || w.rollout == nil)
 	isLone := !old.hasOverlapped && count(w.tasks, func(o *task) bool { return o.Instance == t.Instance }) == 2
 	isOtherSet := w.phase.isBlueGreen && !isRestart
-	if old.isStopping() && old.hasProcess() && isLone && !isOtherSet {
+	isEnding := old.isLaunched() && (old.wasStopping || old.isKilled) && !isOtherSet
+	if isEnding && (w.neverReplaces() || w.service.isPerAgent) {
+		w.fail(violation{2, "a task starts before an exclusive one has ended"})
+	}
+	if isEnding && old.hasProcess() && isLone {
 		w.fail(violation{2, "a task starts before the only task of its instance has ended"})
 	}
 	if !isRestart {

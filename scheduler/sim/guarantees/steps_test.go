@@ -52,7 +52,7 @@ func (w *world) checkReach(t *task, previous *record.Rollout) {
 	if isSuspended(previous) && isSuspended(w.rollout) && !in.isAdded && in.madeWayFor != d.version {
 		w.fail(violation{2, "a paused deploy reaches a further instance"})
 	}
-	isCanary := func(o *task) bool { return o.version == d.version && o.isActive() || w.isReaching(o) }
+	isCanary := func(o *task) bool { return o.Deploy == d.Number && o.isActive() || w.isReaching(o) }
 	if w.canaryStep() != nil && w.rollout.Step == 0 && w.instancesWith(isCanary) > canarySize {
 		w.fail(violation{2, "a canary step reaches more instances than its size"})
 	}

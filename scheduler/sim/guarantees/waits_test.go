@@ -4,9 +4,9 @@ import "github.com/perigee-sched/perigee/scheduler/record"
 
 // These are the waits that the guarantees allow, besides those for capacity and availability.
 
-// isExclusive reports whether no task may start beside one, even while it stops.
+// isExclusive reports whether a task that stops has to end before the next one starts, in any case.
 func (w *world) isExclusive(t *task) bool {
-	return w.forbidsOverlap(t.version) || w.forbidsOverlap(w.target()) || w.service.isPerAgent
+	return w.forbidsOverlap(t.version) || w.forbidsOverlap(w.target()) || w.service.isPerAgent || w.neverReplaces()
 }
 
 // delaysStart reports whether the long grace period of a task may hold up another.
@@ -17,7 +17,7 @@ func (w *world) delaysStart(t *task) bool {
 // awaitsAgent reports whether a task on a lost agent may hold up the next version of its instance.
 func (w *world) awaitsAgent(t *task) bool {
 	isWanted := t.version == w.target() && !t.isStopping()
-	return t.isCutOff() && (w.isExclusive(t) || w.neverReplaces() || isWanted)
+	return t.isCutOff() && (w.isExclusive(t) || isWanted)
 }
 
 func (w *world) isInTheWay(t *task) bool { return w.delaysStart(t) || w.awaitsAgent(t) }
