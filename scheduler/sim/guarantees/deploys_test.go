@@ -38,11 +38,6 @@ func deployExitingUnchecked(w *world) {
 	deployWith(exitsLate, allInstances)(w)
 }
 
-func deployCrashingSidecar(w *world) {
-	deployWith(breaksSidecar, allInstances)(w)
-	w.mayFail[w.file.version] = true
-}
-
 func promote(w *world) {
 	w.isPromoted = true
 	w.attempt(core.SteerDeploy{Job: serviceKey, Action: core.SteerPromote})

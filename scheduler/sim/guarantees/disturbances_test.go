@@ -48,8 +48,8 @@ var disturbances = []*disturbance{
 	{"deploy-crashing", always, deployWith(crashes, allInstances)},
 	{"deploy-crashing-first", always, deployWith(crashes, 0)},
 	{"deploy-exiting-unchecked", always, deployExitingUnchecked},
-	{"deploy-crashing-sidecar", func(w *world) bool { return w.sidecar == steadySidecar }, deployCrashingSidecar},
-	{"deploy-killing-agents", func(w *world) bool { return w.service.isPerAgent }, deployWith(killsAgent, allInstances)},
+	{"deploy-crashing-sidecar", hasSteadySidecar, deployWith(breaksSidecar, allInstances)},
+	{"deploy-killing-agents", isPerAgent, deployWith(killsAgent, allInstances)},
 	{"deploy-unchanged", isDeployed, deployUnchanged},
 	{"deploy-owners", isDeployed, deployOwners},
 	{"pause-deploy", func(w *world) bool { return isDeploying(w) && !w.rollout.Paused }, pauseDeploy},
@@ -69,6 +69,9 @@ func hasCount(w *world) bool    { return !w.service.isPerAgent }
 func hasHistory(w *world) bool  { return len(w.deploys) > w.baseline && w.baseline > 0 }
 func hasOverride(w *world) bool { return w.scale != nil || w.skipsHealth() }
 func isDeploying(w *world) bool { return w.latest().State == inProgress }
+
+func isPerAgent(w *world) bool       { return w.service.isPerAgent }
+func hasSteadySidecar(w *world) bool { return w.sidecar == steadySidecar }
 
 func canScaleDown(w *world) bool {
 	scalesOnlyUp := w.service.isAutoscaled && isDeploying(w)

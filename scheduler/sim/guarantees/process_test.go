@@ -41,8 +41,8 @@ type process struct {
 	isMigration bool // it runs update.before
 	isChecked   bool // its definition has the readiness check
 
-	launchedAt   time.Time
-	sidecarExits int
+	launchedAt time.Time
+	sidecar    api.Process
 
 	hasStarted bool
 	isStuck    bool // unready until the phase is released

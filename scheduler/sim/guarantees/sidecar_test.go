@@ -7,51 +7,82 @@ import (
 )
 
 const (
-	sidecarName = "proxy"
-	// maxSidecarExits ends the restarts of a sidecar, which would otherwise take most of the time.
-	maxSidecarExits = 8
+	sidecarName    = "proxy"
+	sidecarBackoff = 4 * time.Second
+	fewCrashes     = 3 // of a sidecar, which must not fail a deploy
 )
 
-// sidecar is how the sidecar of all versions behaves.
+// sidecar is how the sidecar of a service behaves.
 type sidecar int
 
 const (
-	noSidecar       sidecar = iota
-	steadySidecar           // it keeps running, unless its version has a defect
-	brokenSidecar           // it crashes at every start
-	periodicSidecar         // it keeps exiting with status 0
+	noSidecar        sidecar = iota
+	steadySidecar            // it keeps running, unless its version has a defect
+	brokenSidecar            // it crashes at every start, in all versions
+	ignoredSidecar           // likewise, but not in the first version, and the job has opted out
+	periodicSidecar          // it keeps exiting with status 0
+	impatientSidecar         // it crashes once, before the server has started
 )
 
+// maxSidecarExits returns how often a task's sidecar exits. Endless restarts would take most of the checker's time.
+func (p *process) maxSidecarExits() int {
+	const enoughToFail, untilTheEnding = 6, 100
+	switch kind := p.w.sidecar; {
+	case p.w.has(breaksSidecar, p.task):
+		return untilTheEnding
+	case kind == brokenSidecar:
+		return enoughToFail
+	case kind == noSidecar, kind == steadySidecar, p.version == firstVersion:
+		return 0
+	case kind == impatientSidecar:
+		return 1
+	}
+	return enoughToFail
+}
+
 func (p *process) startSidecar() {
-	if p.w.sidecar == brokenSidecar || p.w.sidecar == periodicSidecar || p.w.has(breaksSidecar, p.task) {
-		p.w.after(startTime/4, p.exitSidecar)
+	if p.w.sidecar != noSidecar {
+		p.w.after(startTime/4, p.advanceSidecar)
 	}
 }
 
-func (p *process) exitSidecar() {
-	if !p.isRunning() || p.sidecarExits == maxSidecarExits {
+func (p *process) advanceSidecar() {
+	switch s := &p.sidecar; {
+	case !p.isRunning():
+		return
+	case s.Restarts < p.maxSidecarExits():
+		p.exitSidecar()
+	case s.Failures > 0 && p.w.sidecar == impatientSidecar:
+		s.State = api.ProcessRunning
+		s.Recovered = true
+	default:
 		return
 	}
-	p.sidecarExits++
 	if p.hasStarted {
 		p.reportReadiness()
 	} else {
 		p.reportRunning(nil)
 	}
-	p.w.after(time.Second, p.exitSidecar)
 }
 
+func (p *process) exitSidecar() {
+	next := api.Process{Name: sidecarName, State: api.ProcessRestarting, Restarts: p.sidecar.Restarts + 1,
+		ExitCode: new(0), Message: "exited"}
+	if p.w.sidecar != periodicSidecar {
+		next.ExitCode = new(1)
+		next.Failures = next.Restarts
+	}
+	p.sidecar = next
+	if d := p.w.latest(); p.w.has(breaksSidecar, p.task) && d.version == p.version && next.Failures > fewCrashes {
+		d.failures[p.task.Instance] = p.w.retries + 1 // the executor has done the retrying
+	}
+	p.w.after(sidecarBackoff, p.advanceSidecar)
+}
+
+// sidecarStates returns nil while there is nothing to report.
 func (p *process) sidecarStates() *[]api.Process {
-	if p.task == nil || p.w.sidecar == noSidecar {
+	if p.sidecar.Restarts == 0 {
 		return nil
 	}
-	if p.sidecarExits == 0 {
-		return &[]api.Process{{Name: sidecarName, State: api.ProcessRunning}}
-	}
-	status := 1
-	if p.w.sidecar == periodicSidecar {
-		status = 0
-	}
-	return &[]api.Process{
-		{Name: sidecarName, State: api.ProcessRestarting, Restarts: p.sidecarExits - 1, ExitCode: &status}}
+	return &[]api.Process{p.sidecar}
 }

@@ -70,6 +70,9 @@ var factors = [][]*variation{
 	{
 		{name: "sidecar", set: func(s setting) { s.sidecar = steadySidecar }},
 		{name: "broken-sidecar", set: func(s setting) { s.sidecar = brokenSidecar }},
+		{name: "ignored-sidecar", set: func(s setting) { s.sidecar = ignoredSidecar },
+			spec: fields{"update": fields{"ignore_sidecars": []string{sidecarName}}}},
+		{name: "impatient-sidecar", set: func(s setting) { s.sidecar = impatientSidecar }},
 		{name: "periodic-sidecar", set: func(s setting) { s.sidecar = periodicSidecar }},
 	},
 	{ // an agent has room for one task anyway, so none of these takes capacity away
