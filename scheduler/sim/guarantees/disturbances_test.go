@@ -61,6 +61,7 @@ var disturbances = []*disturbance{
 	{"cancel", isDeploying, func(w *world) { w.undo(core.SteerDeploy{Job: serviceKey, Action: core.SteerCancel}) }},
 	{"rollback", hasHistory, rollBack},
 	{"pause-job", func(w *world) bool { return !w.job.Paused }, pauseJob},
+	{"upgrade", canUpgrade, upgrade},
 	{"failover", always, (*world).elect},
 }
 
