@@ -65,7 +65,7 @@ func deployUnchanged(w *world) {
 		w.fail(violation{6, "a spec that replaces no task succeeds although an instance has never been ready"})
 	}
 	for i := range w.wanted {
-		if in := w.instances[i]; in.readyOn != w.file.version {
+		if in := w.instances[i]; in.readyOn != w.file.version || in.isResuming {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ func (w *world) finish() {
 	w.tracef("THE ENDING")
 	w.isQuiet = true
 	w.finishStops()
+	w.deliver()
 	w.cure(killsAgent)
 	if w.stopsFirst() && w.size() <= w.availability { // it could spare no instance
 		w.scaleTo(initialInstances)

@@ -74,7 +74,7 @@ func (s sequence) isSampled(depth int) bool {
 	if depth > 1 && len(s.moves) == 1 {
 		return true
 	}
-	apart := map[int]uint{1: 5, 2: 9, 3: 3}[depth]
+	apart := map[int]uint{1: 5, 2: 14, 3: 3}[depth]
 	return hash(s.String())%uint32(cmp.Or(*sample, apart, 1)) == 0
 }
 

@@ -98,13 +98,13 @@ func (w *world) observeTask(rec *record.Task) {
 
 func (w *world) observeCrash(t *task) {
 	w.instances[t.Instance].crashes[t.version]++
-	if d := w.latest(); d.was == inProgress && d.version == t.version {
+	if d := w.latest(); d.was == inProgress && d.owns(t) {
 		d.failures[t.Instance]++
 	}
 }
 
 func (w *world) observeLoss(t *task) {
-	if d := w.latest(); w.service.isPerAgent && d.version == t.version && !t.hasServed {
+	if d := w.latest(); w.service.isPerAgent && d.owns(t) && !t.hasServed {
 		d.lostAgents++
 		d.lostAt = w.now
 	}
@@ -151,6 +151,7 @@ func (w *world) remember() {
 		} else if in.servedSince.IsZero() {
 			in.servedSince = w.now
 		}
+		in.isResuming = in.isResuming || w.job.Paused
 		if !w.job.HasInstance(i) {
 			in.readyOn = noVersion
 		}
@@ -181,6 +182,7 @@ func (w *world) rememberTask(t *task) {
 	t.isNew = false
 	if t.Ready && t.serves {
 		in.readyOn = t.version
+		in.isResuming = false
 	}
 	if t.serves && !t.wasServing {
 		t.hasServed = true

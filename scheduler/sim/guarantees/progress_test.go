@@ -106,8 +106,11 @@ func (w *world) missingTask(i uint32) *violation {
 	return &violation{1, "an instance has no task of the version that should serve it"}
 }
 
-// isLeftBehind reports whether a deploy has succeeded without an instance.
-func (w *world) isLeftBehind(i uint32) bool { return w.instances[i].lastServed < w.lastSuccessful() }
+// isLeftBehind reports whether a deploy has succeeded, or a rollback has ended, without an instance.
+func (w *world) isLeftBehind(i uint32) bool {
+	hasFailedRollback := w.latest().isUndone && w.latest().State == failed
+	return w.instances[i].lastServed < w.lastSuccessful() || hasFailedRollback
+}
 
 // awaitsItsStep reports whether an instance was added by the deploy in progress, whose progress is checked separately.
 func (w *world) awaitsItsStep(i uint32) bool { return w.instances[i].isAddedByDeploy && isDeploying(w) }
@@ -171,7 +174,8 @@ func (w *world) canMove(t *task) bool {
 	if w.forbidsOverlap(t.version) {
 		isContested := !w.service.isPinned() && w.instancesWith((*task).isPlaced) < w.size()
 		keepsItsPlace := a.isUsable() && !isContested
-		return isSpare && (keepsItsPlace || w.hasSpareCapacity(t.Instance))
+		isPromised := isContested && slices.ContainsFunc(w.tasks, (*task).lingers) // to that task's replacement
+		return isSpare && (keepsItsPlace || w.hasSpareCapacity(t.Instance) && !isPromised)
 	}
 	isReplacement := func(o *task) bool { return o != t && o.version == t.version && w.isTrying(o) }
 	return w.hasSpareCapacity(t.Instance) && !w.hasTask(t.Instance, isReplacement)

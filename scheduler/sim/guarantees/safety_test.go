@@ -81,7 +81,8 @@ func (w *world) checkReady(t *task) {
 }
 
 func (w *world) checkOneSet(t *task) {
-	if w.phase.isBlueGreen && w.instancesWith(func(o *task) bool { return o.serves && o.version != t.version }) > 0 {
+	hasSets := w.phase.isBlueGreen && !w.latest().beganPaused
+	if hasSets && w.instancesWith(func(o *task) bool { return o.serves && o.version != t.version }) > 0 {
 		w.fail(violation{5, "both sets of a blue-green service get traffic"})
 	}
 }

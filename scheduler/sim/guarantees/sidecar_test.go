@@ -73,7 +73,7 @@ func (p *process) exitSidecar() {
 		next.Failures = next.Restarts
 	}
 	p.sidecar = next
-	if d := p.w.latest(); p.w.has(breaksSidecar, p.task) && d.version == p.version && next.Failures > fewCrashes {
+	if d := p.w.latest(); p.w.has(breaksSidecar, p.task) && d.owns(p.task) && next.Failures > fewCrashes {
 		d.failures[p.task.Instance] = p.w.retries + 1 // the executor has done the retrying
 	}
 	p.w.after(sidecarBackoff, p.advanceSidecar)

@@ -22,7 +22,7 @@ func (w *world) checkPredecessor(t, old *task) {
 	isLone := !old.hasOverlapped && count(w.tasks, func(o *task) bool { return o.Instance == t.Instance }) == 2
 	isOtherSet := w.phase.isBlueGreen && !isRestart
 	isEnding := old.isLaunched() && (old.wasStopping || old.isKilled) && !isOtherSet
-	if isEnding && (w.neverReplaces() || w.service.isPerAgent) {
+	if isEnding && !w.isServed(t.Instance) && (w.neverReplaces() || w.service.isPerAgent) {
 		w.fail(violation{2, "a task starts before an exclusive one has ended"})
 	}
 	if isEnding && old.hasProcess() && isLone {
@@ -61,14 +61,14 @@ func (w *world) checkLaunch(t *task) {
 	isDowngrade := w.service.hasVolumes && t.version < w.instances[t.Instance].floor
 	isRequested := t.isRequested || w.rollout != nil && t.version == w.target()
 	if isDowngrade && !isRequested {
-		w.fail(violation{5, "an older version opens a volume outside a deploy or rollback"})
+		w.fail(violation{1, "an older version opens a volume outside a deploy or rollback"})
 	}
 }
 
-// checkSurge checks a new task that a deploy or rollback puts beside an old one.
+// checkSurge checks a new task that a deploy or rollback puts beside an old one. With volumes, it only reserves.
 func (w *world) checkSurge(t *task) {
 	isFirstAttempt := w.latest().isUndone || !w.latest().reached[t.Instance]
-	if w.rollout == nil || w.phase.isBlueGreen || !isFirstAttempt || !w.isSurging(t) {
+	if w.rollout == nil || w.phase.isBlueGreen || w.service.hasVolumes || !isFirstAttempt || !w.isSurging(t) {
 		return
 	}
 	if w.instancesWith(w.isSurging) > w.maxSurge() {

@@ -39,25 +39,27 @@ func (w *world) isReaching(t *task) bool {
 	if d.State != inProgress || d.reached[t.Instance] {
 		return false
 	}
-	return t.version == d.version || w.isStoppedFirst(t) && !t.isMarked()
+	makesWay := w.isStoppedFirst(t) && !t.isMarked()
+	isReplaced := t.isStopping() && !t.wasStopping && t.Successor == d.Number
+	return d.owns(t) || makesWay || isReplaced
 }
 
 // checkReach checks that a deploy may go on to a task's instance.
 func (w *world) checkReach(t *task, previous *record.Rollout) {
 	d, in := w.latest(), w.instances[t.Instance]
 	isUpdate := in.lastServed != d.version && !d.beganPaused && !w.phase.isBlueGreen
-	if !isUpdate || t.version == d.version && !t.isNew {
+	if !isUpdate || d.owns(t) && !t.isNew {
 		return
 	}
 	if isSuspended(previous) && isSuspended(w.rollout) && !in.isAdded && in.madeWayFor != d.version {
-		w.fail(violation{2, "a paused deploy reaches a further instance"})
+		w.fail(violation{5, "a paused deploy reaches a further instance"})
 	}
-	isCanary := func(o *task) bool { return o.Deploy == d.Number && o.isActive() || w.isReaching(o) }
+	isCanary := func(o *task) bool { return d.owns(o) && o.isActive() || w.isReaching(o) }
 	if w.canaryStep() != nil && w.rollout.Step == 0 && w.instancesWith(isCanary) > canarySize {
-		w.fail(violation{2, "a canary step reaches more instances than its size"})
+		w.fail(violation{5, "a canary step reaches more instances than its size"})
 	}
 	if !w.isInStep(t.Instance) && w.hasTask(t.Instance, func(o *task) bool { return o.wasServing }) {
-		w.fail(violation{2, "a deploy reaches a serving instance before its step"})
+		w.fail(violation{5, "a deploy reaches a serving instance before its step"})
 	}
 }
 
@@ -71,7 +73,7 @@ func (w *world) checkStepEnd(previous *record.Rollout) {
 		return
 	}
 	if isSuspended(previous) && isSuspended(w.rollout) {
-		w.fail(violation{2, "a paused deploy begins its next step"})
+		w.fail(violation{5, "a paused deploy begins its next step"})
 	}
 	if w.size()-w.awaitedInstances(d.version, d.isInPlace()) < w.stepEnd(previous.Step) {
 		w.fail(violation{6, "a step ends before its instances are ready"})
@@ -88,7 +90,7 @@ func (w *world) checkCanary(step fields) {
 		w.fail(violation{6, "a canary step ends without a canary that serves"})
 	case w.isPromoted:
 	case step["manual"] != nil, w.phase.shows == atGate && !w.isReleased:
-		w.fail(violation{2, "a canary step ends without its promotion or gate"})
+		w.fail(violation{5, "a canary step ends without its promotion or gate"})
 	case w.phase.shows == baking && w.since(w.instances[t.Instance].servedSince) < holdTime:
 		w.fail(violation{4, "a bake is cut short, or does not start over"})
 	}

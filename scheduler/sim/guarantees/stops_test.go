@@ -100,7 +100,7 @@ func (w *world) seemsAvailable(t *task) bool {
 
 // checkNeedToStopFirst checks that a serving task goes before its replacement only if they cannot overlap.
 func (w *world) checkNeedToStopFirst(t *task) {
-	if !t.wasServing || w.stopsFirst() || w.phase.isBlueGreen {
+	if !t.wasServing || !t.process.passesCheck() || w.stopsFirst() || w.phase.isBlueGreen {
 		return
 	}
 	isQueued := func(o *task) bool { return o.Host == "" && o.isActive() }

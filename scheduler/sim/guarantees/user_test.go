@@ -64,11 +64,6 @@ func (w *world) attempt(op core.Op) core.Result {
 }
 
 func (w *world) deployFile() core.Result {
-	w.deliver()
-	for i := range uint32(maxInstances) {
-		in := &w.instances[i]
-		in.wasMissing = in.readyOn != noVersion && !w.hasTask(i, (*task).isAvailable)
-	}
 	return w.request(core.PutJob{Job: w.parse(w.file), Supersede: true})
 }
 

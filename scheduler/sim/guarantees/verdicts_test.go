@@ -74,7 +74,7 @@ func (w *world) isGivenUp(instance uint32) bool {
 // failedInstances counts the instances that count against update.failures.
 func (w *world) failedInstances() int {
 	n := w.latest().lostAgents
-	for i := range w.wanted {
+	for i := range uint32(maxInstances) { // a rollback may have removed it already
 		if w.isGivenUp(i) {
 			n++
 		}
@@ -111,10 +111,11 @@ func (w *world) isObstructed() bool {
 	}
 	isHeld := func(a *agent) bool { return a.isTaken || a.isDrained }
 	awaitsOnlyAgents := slices.ContainsFunc(w.tasks, w.awaitsAgent) && !slices.ContainsFunc(w.agents, isHeld)
-	if awaitsOnlyAgents && !w.service.isPerAgent && w.minAvailable() < w.size() {
+	fitsOnReturn := w.minAvailable() < w.size() && len(w.agents) >= w.agentsToDeploy(w.size())
+	if awaitsOnlyAgents && !w.service.isPerAgent && fitsOnReturn {
 		return false
 	}
-	return !w.deployFits()
+	return !w.deployFits() || count(w.agents, (*agent).isUsable) < w.agentsToDeploy(w.size())
 }
 
 // overdueFailure reports a deploy that goes on with more failures than it tolerates.
@@ -122,12 +123,13 @@ func (w *world) overdueFailure() *violation {
 	if !isDeploying(w) || isSuspended(w.rollout) || w.job.Paused || w.latest().isInPlace() {
 		return nil
 	}
-	if w.failedInstances()-w.latest().lostAgents > w.tolerated || w.rollout.Step == 0 && w.exceedsStepFailures() {
+	givenUp := count(slices.Collect(w.wanted), w.isGivenUp)
+	if givenUp > w.tolerated || w.rollout.Step == 0 && w.exceedsStepFailures() {
 		return &violation{6, "a deploy goes on beyond update.failures"}
 	}
 	hasRetries := func(t *task) bool {
 		canStart := t.isPlaced() || w.hasSpareCapacity(t.Instance)
-		return t.version == w.latest().version && w.isCrashing(t) && canStart && !w.isGivenUp(t.Instance) &&
+		return w.latest().owns(t) && w.isCrashing(t) && canStart && !w.isGivenUp(t.Instance) &&
 			!w.mayWait(t.Instance)
 	}
 	if w.instancesWith(hasRetries) > 0 {
@@ -162,7 +164,7 @@ func (w *world) awaitedInstances(v version, replacesNoTask bool) (n int) {
 	for i := range w.wanted {
 		in := &w.instances[i]
 		isStarved := !w.isServed(i) && (!w.hasSpareCapacity(i) || w.isStarved(i))
-		if w.hasTask(i, runs(v)) || replacesNoTask && in.wasMissing || isStarved && w.isOptional(i) {
+		if w.hasTask(i, runs(v)) || replacesNoTask && w.isUntouchedBySpec(i) || isStarved && w.isOptional(i) {
 			continue
 		}
 		if spare > 0 && (w.isTolerated(i) || replacesNoTask && in.crashes[v] > 0) {
@@ -172,4 +174,10 @@ func (w *world) awaitedInstances(v version, replacesNoTask bool) (n int) {
 		}
 	}
 	return n
+}
+
+// isUntouchedBySpec reports whether an instance has been ready, or exists only for a new agent or a temporary scale.
+func (w *world) isUntouchedBySpec(i uint32) bool {
+	isTemporary := w.scale != nil && int(i) >= w.file.instances
+	return w.instances[i].readyOn != noVersion || isTemporary || w.service.isPerAgent
 }

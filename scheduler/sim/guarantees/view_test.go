@@ -56,6 +56,11 @@ type deploy struct {
 
 func (d *deploy) isInPlace() bool { return d.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE }
 
+// owns reports whether a task runs the deploy's spec. A second deploy of a version replaces the tasks of the first.
+func (d *deploy) owns(t *task) bool {
+	return t.Deploy == d.Number || d.isInPlace() && t.version == d.version
+}
+
 // isUnfinishedMove reports whether a deploy that replaces tasks was superseded.
 func (d *deploy) isUnfinishedMove() bool {
 	return d.State == superseded && !d.isInPlace()
@@ -91,7 +96,7 @@ type instance struct {
 	floor        version // the oldest that may open its volumes
 	lastLaunched version
 	crashes      [maxVersions]int
-	wasMissing   bool      // it had served, but did not when the last file was submitted
+	isResuming   bool      // it has not been ready since its job was paused
 	home         *agent    // of its last process
 	madeWayFor   version   // the target when its task was stopped first, until another one serves
 	servedSince  time.Time // zero while it has no endpoint
@@ -181,7 +186,7 @@ func (v *view) instancesWith(matches func(*task) bool) (n int) {
 
 func (v *view) lastSuccessful() version {
 	for _, d := range slices.Backward(v.deploys) {
-		if d.State == succeeded || d.hasSucceeded && d.State == superseded {
+		if d.State == succeeded || d.hasSucceeded && (d.State == superseded || d.State == failed) {
 			return d.version
 		}
 	}
