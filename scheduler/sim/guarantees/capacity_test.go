@@ -128,3 +128,8 @@ func (w *world) deployFits() bool {
 	}
 	return !isDraining && usable >= w.agentsToDeploy(awaited)
 }
+
+// blockedAgents counts the instances of a per-agent service whose agents cannot take a task.
+func (w *world) blockedAgents() int {
+	return count(w.agents, func(a *agent) bool { return w.service.isPerAgent && w.isReserved(a) && !a.isUsable() })
+}

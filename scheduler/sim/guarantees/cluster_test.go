@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/devcluster/model"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 const (
@@ -32,11 +33,13 @@ type cluster struct {
 }
 
 type agent struct {
-	host      string
-	records   map[string][]byte
-	isLost    bool
-	isDrained bool
-	isTaken   bool // by a production job, which preempts the service
+	host       string
+	records    map[string][]byte
+	repairedAt time.Time // or added
+	isLost     bool
+	isDrained  bool
+	hold       *record.Hold // may be nil
+	isTaken    bool         // by a production job, which preempts the service
 }
 
 func (a *agent) isUsable() bool { return !a.isLost && !a.isDrained && !a.isTaken }
@@ -76,7 +79,7 @@ func (s setting) initialAgents() int {
 }
 
 func (w *world) addAgent() {
-	a := &agent{host: fmt.Sprint("host", len(w.agents)), records: map[string][]byte{}}
+	a := &agent{host: fmt.Sprint("host", len(w.agents)), records: map[string][]byte{}, repairedAt: w.now}
 	w.agents = append(w.agents, a)
 	isAwaited := w.service.isPinned() || w.replaceAfter != quickReplacement || w.pingTimeout != quickPingTimeout
 	spec := model.AgentSpec{Name: a.host, Hostname: a.host, IP: fmt.Sprint("10.0.1.", len(w.agents)), Port: 5051,

@@ -14,7 +14,7 @@ type symptom int
 const (
 	staysUnready symptom = iota // until the phase is released
 	crashes                     // before the first result of its check
-	exitsLate                   // after lateExitTime, without having passed its check
+	exitsLate                   // with status 0 after lateExitTime, without having passed its check
 	breaksSidecar
 	killsAgent // before it is ready
 )

@@ -1,6 +1,11 @@
 package guarantees
 
-import "github.com/perigee-sched/perigee/scheduler/core"
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
 
 func deployFailingMigration(w *world) {
 	w.deployNext(true)
@@ -11,6 +16,7 @@ func deployFailingMigration(w *world) {
 func deployCount(w *world) {
 	n := max(w.size(), w.file.instances) + 1
 	w.file.instances = n
+	w.latest().sizeBefore = 0
 	w.recounted = w.file.version
 	w.scale = nil
 	w.deployFile()
@@ -38,9 +44,51 @@ func deployExitingUnchecked(w *world) {
 	deployWith(exitsLate, allInstances)(w)
 }
 
+// isHeld reports whether a canary step waits for its bake, gate or promotion.
+func isHeld(w *world) bool {
+	return slices.Contains([]record.RolloutPhase{baking, atGate, atPromotion}, w.rollout.GetPhase()) && !w.rollout.Paused
+}
+
 func promote(w *world) {
-	w.isPromoted = true
+	w.latest().promoted = w.rollout.Step + 1
 	w.attempt(core.SteerDeploy{Job: serviceKey, Action: core.SteerPromote})
+}
+
+func closeGate(w *world) {
+	w.condemn()
+	w.latest().isRejected = true
+}
+
+// condemn notes that the deploy in progress has failed a check of its canary step.
+func (w *world) condemn() {
+	w.mayFail[w.latest().version] = true
+	w.latest().mustFail = true
+}
+
+// deploySlow deploys a version whose every task takes most of the deadline to start. Old tasks take their time, too.
+func deploySlow(w *world) {
+	w.slow = w.file.version + 1
+	w.deployNext(false)
+	w.run(quietTime)
+	w.idle(8 * w.deadline)
+	w.slow = noVersion
+}
+
+func bounce(w *world) { w.attempt(core.Bounce{Job: serviceKey, Incremental: true}) }
+
+// deployCountCrashing adds an instance that crashes, and then retries the same file.
+func deployCountCrashing(w *world) {
+	added := max(w.size(), w.file.instances)
+	w.defects = append(w.defects, defect{crashes, w.file.version, added})
+	deployCount(w)
+	w.settle()
+	w.run(quietTime)
+	if w.instances[added].crashes[w.file.version] > fewCrashes && w.awaitsScaling() && w.tolerated == 0 {
+		w.fail(violation{6, "a change of the count goes on although its instance keeps crashing"})
+	}
+	if isDeployed(w) {
+		deployUnchanged(w)
+	}
 }
 
 // isDeployed reports whether the last file is what the service runs.

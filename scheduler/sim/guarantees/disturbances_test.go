@@ -1,6 +1,7 @@
 package guarantees
 
 import (
+	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -33,6 +34,8 @@ var disturbances = []*disturbance{
 	onTask("kill", firstEndpoint, kill),
 	onTask("restart-all", firstEndpoint, onEndpoints(restart)),
 	onTask("drain-all", firstEndpoint, onEndpoints(drain)),
+	onTask("drain-by-deadline", preemptibleTask, drainByDeadline),
+	onTask("drain-in-turns", preemptibleTask, drainInTurns),
 	onTask("lose-new-agent", newTask, cutPower),
 	onTask("lose-agent", firstEndpoint, cutPower),
 	onTask("preempt", preemptibleTask, preempt),
@@ -40,6 +43,7 @@ var disturbances = []*disturbance{
 	onTask("unready-all-old", oldTask, failReadinessOfVersion),
 	{"scale-up", always, scaleUp},
 	{"scale-down", canScaleDown, func(w *world) { w.scaleTo(w.size() - 1) }},
+	{"scale-to-one", func(w *world) bool { return canScaleDown(w) && !w.service.isAutoscaled }, scaleToOne},
 	{"scale-for", hasCount, scaleTemporarily},
 	{"skip-health-for", always, skipHealth},
 	{"expire", hasOverride, awaitExpiry},
@@ -53,7 +57,11 @@ var disturbances = []*disturbance{
 	{"deploy-unchanged", isDeployed, deployUnchanged},
 	{"deploy-owners", isDeployed, deployOwners},
 	{"pause-deploy", func(w *world) bool { return isDeploying(w) && !w.rollout.Paused }, pauseDeploy},
-	{"promote", func(w *world) bool { return w.rollout.GetPhase() == atPromotion }, promote},
+	{"promote", isHeld, promote},
+	{"gate-stop", func(w *world) bool { return w.rollout.GetPhase() == atGate && !w.rollout.Paused }, closeGate},
+	{"deploy-slow", always, deploySlow},
+	{"deploy-count-crashing", func(w *world) bool { return hasCount(w) && isDeployed(w) }, deployCountCrashing},
+	{"bounce", func(w *world) bool { return isDeployed(w) && !w.phase.isBlueGreen }, bounce},
 	{"month", always, passMonth},
 	{"pause-month", func(w *world) bool { return !w.job.Paused }, pauseForMonth},
 	{"zero-month", canScaleToZero, scaleToZeroForMonth},
@@ -88,20 +96,19 @@ func onTask(name string, target func(*world) *task, apply func(*world, *task)) *
 }
 
 func crash(w *world, t *task) {
-	if w.mustStayHealthy(t) {
-		w.mayFail[t.version] = true
-	}
+	w.falter(t)
 	t.process.crash()
 }
 
-// mustStayHealthy reports whether checks.healthy applies to a task.
-func (w *world) mustStayHealthy(t *task) bool {
-	return w.phase.shows == baking && t.version == secondVersion
-}
-
-func drain(w *world, t *task) {
-	t.agent.isDrained = true
-	w.request(core.HoldAgents{Hosts: []string{t.Host}, Drain: true})
+// falter notes what checks.healthy makes of a task that is about to stop serving.
+func (w *world) falter(t *task) {
+	if w.phase.shows != baking || t.version != secondVersion {
+		return
+	}
+	w.mayFail[t.version] = true
+	if isHeld(w) && w.latest().owns(t) && t.serves && !t.isMarked() && !w.skipsHealth() {
+		w.condemn()
+	}
 }
 
 func restart(w *world, t *task) {
@@ -141,9 +148,7 @@ func preempt(w *world, t *task) {
 }
 
 func failReadiness(w *world, t *task) {
-	if w.mustStayHealthy(t) {
-		w.mayFail[t.version] = true
-	}
+	w.falter(t)
 	p := t.process
 	p.outages++
 	p.reportReadiness()
@@ -168,6 +173,15 @@ func scaleUp(w *world) {
 		return
 	}
 	w.scaleTo(w.size() + 1)
+}
+
+func scaleToOne(w *world) {
+	isStarting := !w.isServed(0) && w.hasTask(0, (*task).isPlaced) && !w.hasTask(0, (*task).isPending)
+	mustServe := w.rollout != nil && !w.service.hasVolumes && firstEndpoint(w) != nil && isStarting
+	w.scaleTo(1)
+	if mustServe && w.rollout != nil && !slices.ContainsFunc(w.tasks, (*task).isServing) {
+		w.fail(violation{2, "scaling down during a deploy stops the last endpoint"})
+	}
 }
 
 func scaleTemporarily(w *world) {

@@ -14,7 +14,11 @@ func (w *world) finish() {
 	w.finishStops()
 	w.deliver()
 	w.cure(killsAgent)
-	if w.stopsFirst() && w.size() <= w.availability { // it could spare no instance
+	size := w.size()
+	if w.scale != nil {
+		size = w.scale.from
+	}
+	if w.stopsFirst() && size <= w.availability { // it could spare no instance
 		w.scaleTo(initialInstances)
 	}
 	w.repairCluster()
@@ -40,10 +44,14 @@ func (w *world) finish() {
 // repairCluster returns all agents to the service, and adds those that it lacks for a deploy.
 func (w *world) repairCluster() {
 	needed := w.agentsToDeploy(max(w.size(), w.file.instances))
-	if len(w.agents) >= needed && count(w.agents, (*agent).isUsable) == len(w.agents) {
+	needsRepair := func(a *agent) bool { return !a.isUsable() || a.hold != nil }
+	if len(w.agents) >= needed && !slices.ContainsFunc(w.agents, needsRepair) {
 		return
 	}
 	for _, a := range w.agents {
+		if needsRepair(a) {
+			a.repairedAt = w.now
+		}
 		if a.isTaken {
 			w.request(core.RemoveJob{Job: preemptorKey(a)})
 			a.isTaken = false
@@ -51,11 +59,8 @@ func (w *world) repairCluster() {
 		if a.isLost {
 			w.powerOn(a)
 		}
-		if a.isDrained {
-			a.isDrained = false
-			w.request(core.ReleaseAgents{Hosts: []string{a.host}})
-		}
 	}
+	w.endDrains()
 	for len(w.agents) < needed {
 		w.addAgent()
 	}
@@ -89,11 +94,14 @@ func (w *world) needsFix() bool { return !w.isHealthy(w.target()) || w.latest().
 
 // passHolds promotes a canary, or waits for the end of a bake or of the old set.
 func (w *world) passHolds() {
-	if w.rollout.GetPhase() == atPromotion {
-		promote(w)
-	}
-	if phase := w.rollout.GetPhase(); phase == baking || phase == keeping {
-		w.idle(holdTime)
+	for range canarySteps {
+		if phase := w.rollout.GetPhase(); phase == atPromotion {
+			promote(w)
+			w.settle()
+		} else if phase == baking || phase == keeping {
+			w.idle(holdTime)
+			w.settle()
+		}
 	}
 }
 
@@ -111,8 +119,8 @@ func (w *world) unfinished() *violation {
 		return &violation{1, "in the end, an agent has no instance"}
 	case w.instancesWith(isFinal) != w.size():
 		return &violation{6, "in the end, an instance does not serve the last successful version"}
-	case len(w.processes) != w.size():
-		return &violation{5, "in the end, there are more processes than instances"}
+	case len(w.processes) != w.size(), count(w.tasks, (*task).isActive) != w.size():
+		return &violation{5, "in the end, there are more tasks than instances"}
 	}
 	return nil
 }

@@ -44,8 +44,10 @@ func (w *world) expireRecords() {
 func passMonth(w *world) {
 	w.waitMonth()
 	w.expireRecords()
-	isAway := func(a *agent) bool { return a.isLost || a.isDrained }
-	mayWait := isSuspended(w.rollout) || w.rollout.GetPhase() == atPromotion || slices.ContainsFunc(w.agents, isAway)
+	isAway := func(a *agent) bool { return (a.isLost || a.isDrained) && w.neverReplaces() }
+	isToBlame := func(t *task) bool { return t.Deploy == w.job.Deploy && t.failsCheck() }
+	awaitsAgent := slices.ContainsFunc(w.agents, isAway) && !slices.ContainsFunc(w.tasks, isToBlame)
+	mayWait := isSuspended(w.rollout) || w.rollout.GetPhase() == atPromotion || awaitsAgent
 	hasNoDeadline := w.rollout.GetPhase() == migrating // its executor enforces the timeout
 	if (w.rollout != nil || w.awaitsScaling()) && !mayWait && !hasNoDeadline {
 		w.fail(violation{6, "a deploy outlasts its deadline"})

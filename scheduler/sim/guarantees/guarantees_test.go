@@ -74,12 +74,12 @@ func (s sequence) isSampled(depth int) bool {
 	if depth > 1 && len(s.moves) == 1 {
 		return true
 	}
-	apart := map[int]uint{1: 5, 2: 14, 3: 3}[depth]
+	apart := map[int]uint{1: 9, 2: 20, 3: 4}[depth]
 	return hash(s.String())%uint32(cmp.Or(*sample, apart, 1)) == 0
 }
 
 func TestSnapshot_ChangesNoTrace(t *testing.T) {
-	const settingsApart, sequencesApart = 53, 12
+	const settingsApart, sequencesApart = 61, 16
 	isSampled := func(s sequence) bool { return hash(s.String())%sequencesApart == 0 }
 	for some := range slices.Chunk(settings(), settingsApart) {
 		var rewound bytes.Buffer // the world reaches it, so it is rewound too

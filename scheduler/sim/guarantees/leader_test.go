@@ -66,8 +66,8 @@ func (l *leader) send(inputs ...core.Input) { l.inbox = append(l.inbox, inputs..
 
 // step runs core on its inbox, checks the result, and performs the effects.
 func (w *world) step() []core.Reply {
-	if w.job != nil && w.since(epoch) >= w.deadline {
-		w.wasObstructed = w.isObstructed()
+	if w.job != nil && w.since(w.latest().progressAt) >= unreadyGrace && w.isObstructed() {
+		w.obstructedAt = w.now
 	}
 	ready := w.core.Step(w.now.UnixMilli(), w.inbox)
 	w.inbox = w.inbox[:0]
@@ -157,6 +157,9 @@ func (w *world) queryGate(q core.GateQuery) {
 	decision := api.GateWait
 	if w.isReleased {
 		decision = api.GateGo
+	}
+	if w.latest().isRejected {
+		decision = api.GateStop
 	}
 	w.send(core.GateResponse{Job: q.Question.Job, Deploy: q.Question.Deploy, Step: q.Step, Decision: decision})
 }

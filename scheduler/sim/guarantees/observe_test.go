@@ -24,6 +24,9 @@ func (w *world) observe(writes []core.Write) {
 		if j, ok := write.Record.(*record.Job); ok && j.Key == serviceKey {
 			w.observeJob(j)
 		}
+		if hold, ok := write.Record.(*record.Hold); ok && w.batch == nil {
+			w.observeHold(hold)
+		}
 		if d, ok := write.Record.(*record.Deploy); ok && d.Job == serviceKey {
 			w.observeDeploy(d)
 		}
@@ -61,7 +64,8 @@ func (w *world) observeJob(j *record.Job) {
 
 func (w *world) observeDeploy(rec *record.Deploy) {
 	if int(rec.Number) > len(w.deploys) {
-		w.deploys = append(w.deploys, &deploy{version: versionIn(rec.Spec), beganPaused: w.job.GetPaused()})
+		w.deploys = append(w.deploys, &deploy{version: versionIn(rec.Spec), beganPaused: w.job.GetPaused(),
+			progressAt: w.now, sizeBefore: w.sizeAtRequest})
 	}
 	d := w.deploys[rec.Number-1]
 	d.Deploy = rec
@@ -80,6 +84,7 @@ func (w *world) observeTask(rec *record.Task) {
 		w.tasks = append(w.tasks, t)
 		slices.SortStableFunc(w.tasks, func(a, b *task) int { return cmp.Compare(a.Instance, b.Instance) })
 	}
+	w.checkLoss(t, rec)
 	t.Task = rec
 	t.version = w.deploys[rec.Deploy-1].version
 	if t.isNew {
@@ -104,9 +109,8 @@ func (w *world) observeCrash(t *task) {
 }
 
 func (w *world) observeLoss(t *task) {
-	if d := w.latest(); w.service.isPerAgent && d.owns(t) && !t.hasServed {
+	if d := w.latest(); w.service.isPerAgent && d.owns(t) && !t.hasServed && !t.isStopping() {
 		d.lostAgents++
-		d.lostAt = w.now
 	}
 }
 
@@ -172,6 +176,9 @@ func (w *world) rememberTask(t *task) {
 	if t.hasProcess() && !t.wasStopping {
 		w.latest().hadRoom[t.Instance] = true
 	}
+	if d := w.latest(); d.isUndone && t.serves && t.Deploy < d.Number {
+		d.isSwitchedBack = true
+	}
 	if w.isReaching(t) {
 		w.latest().reached[t.Instance] = true
 	}
@@ -180,6 +187,9 @@ func (w *world) rememberTask(t *task) {
 		t.hasOverlapped = w.hasTask(t.Instance, (*task).isPlaced)
 	}
 	t.isNew = false
+	if t.State.Terminal() {
+		in.lastEnded = t
+	}
 	if t.Ready && t.serves {
 		in.readyOn = t.version
 		in.isResuming = false
@@ -205,6 +215,15 @@ func (w *world) rememberTask(t *task) {
 
 func (w *world) rememberDeploy(d *deploy) {
 	hasEnded := d.State != d.was && d.State.Terminal() && d.State != superseded
+	if d.State == rollingBack && d.was != rollingBack {
+		d.progressAt = w.now
+	}
+	if d.State == inProgress {
+		isReady := func(t *task) bool { return d.owns(t) && t.Ready && w.isInStep(t.Instance) }
+		if n := w.instancesWith(isReady); n > d.mostReady {
+			d.mostReady, d.progressAt = n, w.now
+		}
+	}
 	d.was = d.State
 	if !hasEnded {
 		return

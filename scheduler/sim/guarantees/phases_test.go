@@ -1,6 +1,7 @@
 package guarantees
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -56,6 +57,7 @@ var phases = []*phase{
 	{name: "canary-crashed", shows: noRollout, set: tolerateOne, script: script(deployWith(crashes, 0)),
 		update: canary(fields{"bake": "5s", "checks": fields{"healthy": true}})},
 	{name: "rollback", shows: returning, script: script(deployLastStuck, cancelIntoStuck)},
+	{name: "rollback-failed", shows: noRollout, script: script(deployLastStuck, cancelIntoStuck, missDeadline)},
 	{name: "failure-paused", shows: moving, update: fields{"on_failure": "pause"}, script: script(deployCrashing)},
 	{name: "failure-stopped", shows: noRollout, update: fields{"on_failure": "stop"}, script: script(deployCrashing)},
 	{name: "failure-tolerated", shows: noRollout, set: tolerateOne, script: script(deployCrashing)},
@@ -71,8 +73,12 @@ var phases = []*phase{
 func script(steps ...func(*world)) []func(*world) { return steps }
 
 func canary(step fields) fields {
-	step["instances"] = canarySize
-	return fields{"strategy": "canary", "steps": []fields{step}}
+	var steps []fields
+	for i := range canarySteps {
+		steps = append(steps, maps.Clone(step))
+		steps[i]["instances"] = i + 1
+	}
+	return fields{"strategy": "canary", "steps": steps}
 }
 
 func deploySecond(w *world) { w.deployNext(w.phase.hasMigration) }
@@ -86,7 +92,8 @@ func deployAllStuck(w *world) { deployWith(staysUnready, allInstances)(w) }
 
 func deployCrashing(w *world) { deployWith(crashes, 1)(w) }
 
-func missPulse(w *world) { w.idle(pulseTime) }
+func missDeadline(w *world) { w.idle(w.deadline) }
+func missPulse(w *world)    { w.idle(pulseTime) }
 
 func pauseDeploy(w *world) { w.attempt(core.SteerDeploy{Job: serviceKey, Action: core.SteerPause}) }
 

@@ -17,7 +17,7 @@ import (
 const (
 	startTime    = 2 * time.Second // until the first result of the readiness check
 	stopTime     = time.Second
-	slowStopTime = 15 * time.Minute
+	slowStopTime = usualDeadline + 5*time.Minute
 
 	successes = 2 // of each check, before a task is reported as healthy
 )
@@ -93,7 +93,11 @@ func (p *process) launch(info *mesosapi.TaskInfo) {
 		p.startSidecar()
 	}
 	p.reportRunning(nil)
-	p.w.after(startTime, p.finishStart)
+	if p.task != nil && p.version == p.w.slow {
+		p.w.after(p.w.deadline*3/5, p.finishStart)
+	} else {
+		p.w.after(startTime, p.finishStart)
+	}
 }
 
 func (p *process) finishStart() {
@@ -107,7 +111,7 @@ func (p *process) finishStart() {
 		p.crash()
 	case w.has(exitsLate, p.task):
 		p.outages++
-		w.after(lateExitTime-startTime, p.crash)
+		w.after(lateExitTime-startTime, func() { p.end(mesosapi.TASK_FINISHED, exitReport) })
 	case w.has(killsAgent, p.task):
 		w.powerOff(p.agent)
 	}
@@ -160,6 +164,9 @@ func (p *process) stop() {
 		return
 	}
 	p.w.checkSignal(p)
+	if p.isMigration && p.w.isOverdue(p.agent) {
+		p.w.mayFail[p.version] = true
+	}
 	p.isStopping = true
 	hasWork := p.task != nil && p.task.hasServed && !p.agent.isTaken
 	p.lingers = p.w.stopsSlowly && hasWork && !p.w.isQuiet

@@ -47,7 +47,7 @@ func (w *world) timeoutFor(v *violation) time.Duration {
 	isBroken := func(t *task) bool {
 		predatesDeploys := !hasHistory(w) || t.CreatedAt < w.deploys[w.baseline].CreatedAt
 		isLeftOver := followsUnfinished && !predatesDeploys && !t.hasServed && t.CreatedAt < w.latest().CreatedAt
-		return t.failsCheck() && !isLeftOver
+		return t.failsCheck() && !isLeftOver && !t.hasServed
 	}
 	if v.guarantee == 4 && slices.ContainsFunc(w.tasks, isBroken) {
 		return w.deadline/4 + progressTimeout
@@ -64,15 +64,16 @@ func (w *world) timeoutFor(v *violation) time.Duration {
 func (w *world) stall() *violation {
 	v := w.overdueScale()
 	for i := range w.wanted {
-		v = cmp.Or(v, w.missingTask(i), w.missingInNewSet(i))
+		v = cmp.Or(v, w.missingTask(i), w.missingInNewSet(i), w.starvedByOldSet(i))
 	}
 	for _, t := range w.tasks {
-		v = cmp.Or(v, w.overdueReplacement(t))
+		v = cmp.Or(v, w.overdueReplacement(t), w.stalledRescue(t), w.needlessReplacement(t))
 		if t.isRunning() && !w.isLastEndpoint(t) {
 			v = cmp.Or(v, w.wrongReadiness(t), w.stalledMove(t), w.leftover(t))
 		}
 	}
-	return cmp.Or(v, w.stalledDeploy(), w.idleStep(), w.overdueFailure(), w.wrongUpstreams())
+	return cmp.Or(v, w.stalledDeploy(), w.stalledRollback(), w.stalledDrain(), w.idleStep(),
+		w.overdueFailure(), w.wrongUpstreams())
 }
 
 // isTrying reports whether only a task's own defect keeps it from being ready.
@@ -108,7 +109,9 @@ func (w *world) missingTask(i uint32) *violation {
 
 // isLeftBehind reports whether a deploy has succeeded, or a rollback has ended, without an instance.
 func (w *world) isLeftBehind(i uint32) bool {
-	hasFailedRollback := w.latest().isUndone && w.latest().State == failed
+	hasFailedRollback := slices.ContainsFunc(w.deploys, func(d *deploy) bool {
+		return d.isUndone && d.State == failed && d.version == w.instances[i].lastServed
+	})
 	return w.instances[i].lastServed < w.lastSuccessful() || hasFailedRollback
 }
 
@@ -123,6 +126,20 @@ func (w *world) missingInNewSet(i uint32) *violation {
 		return nil
 	}
 	return &violation{1, "the new set of a blue-green deploy lacks a task"}
+}
+
+func (w *world) starvedByOldSet(i uint32) *violation {
+	isKept := func(t *task) bool {
+		return t.Deploy < w.rollout.Deploy && t.isRunning() && t.Ready && t.agent.isUsable()
+	}
+	isQueued := func(t *task) bool { return t.Deploy == w.rollout.Deploy && t.Host == "" && !w.isCrashing(t) }
+	if w.rollout.GetPhase() != keeping || w.isServed(i) || slices.ContainsFunc(w.tasks, (*task).lingers) {
+		return nil
+	}
+	if w.hasTask(i, isQueued) && w.instancesWith(isKept) > 0 {
+		return &violation{1, "the old set of a blue-green deploy keeps capacity that an instance needs"}
+	}
+	return nil
 }
 
 func (w *world) wrongReadiness(t *task) *violation {
@@ -140,45 +157,6 @@ func (w *world) wrongReadiness(t *task) *violation {
 		return &violation{1, "a ready task of the right version gets no traffic"}
 	}
 	return nil
-}
-
-func (w *world) overdueReplacement(t *task) *violation {
-	if t.isUnreachable() && !w.neverReplaces() && w.since(time.UnixMilli(t.StateAt)) > w.replaceAfter {
-		return &violation{1, "an unreachable task outlasts unreachable.replace_after"}
-	}
-	return nil
-}
-
-func (w *world) stalledMove(t *task) *violation {
-	switch {
-	case t.process.agent.isDrained && w.canMove(t):
-		return &violation{3, "a drain does not move a task"}
-	case t.mustRestart && w.canMove(t):
-		return &violation{3, "a restart does not replace a task"}
-	}
-	return nil
-}
-
-func (w *world) canMove(t *task) bool {
-	if w.mayWait(t.Instance) {
-		return false
-	}
-	a := t.process.agent
-	othersServing := w.instancesWith(func(o *task) bool { return o.isAvailable() && o != t })
-	isUnproven := !t.hasServed && !w.service.hasVolumes
-	isSpare := isUnproven || w.service.isPerAgent || othersServing >= w.minAvailable()
-	if w.service.isPinned() && a.isDrained {
-		isLast := !slices.ContainsFunc(w.processes, func(p *process) bool { return p.agent == a && p.task == nil })
-		return isSpare && isLast
-	}
-	if w.forbidsOverlap(t.version) {
-		isContested := !w.service.isPinned() && w.instancesWith((*task).isPlaced) < w.size()
-		keepsItsPlace := a.isUsable() && !isContested
-		isPromised := isContested && slices.ContainsFunc(w.tasks, (*task).lingers) // to that task's replacement
-		return isSpare && (keepsItsPlace || w.hasSpareCapacity(t.Instance) && !isPromised)
-	}
-	isReplacement := func(o *task) bool { return o != t && o.version == t.version && w.isTrying(o) }
-	return w.hasSpareCapacity(t.Instance) && !w.hasTask(t.Instance, isReplacement)
 }
 
 func (w *world) leftover(t *task) *violation {
@@ -207,11 +185,17 @@ func (w *world) stalledDeploy() *violation {
 	if w.rollout == nil || mayWait || !w.isTolerable(w.target()) || !w.deployFits() {
 		return nil
 	}
+	lacksRoom := func(t *task) bool {
+		return w.isCrashing(t) && t.isPending() && w.isServed(t.Instance) && !w.hasSpareCapacity(t.Instance)
+	}
+	if slices.ContainsFunc(w.tasks, lacksRoom) { // no task makes way for one that has crashed
+		return nil
+	}
 	if w.latest().State == rollingBack && w.isHealthy(w.target()) {
 		return &violation{5, "a rollback to a healthy version stalls"}
 	}
-	isHeld := w.latest().version == secondVersion && w.rollout != nil && w.rollout.Phase != moving
-	if isDeploying(w) && !isHeld {
+	mayHold := w.latest().version == secondVersion && w.rollout.Phase != moving && w.rollout.Step >= w.latest().promoted
+	if isDeploying(w) && !mayHold {
 		return &violation{4, "a deploy of a healthy version stalls"}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package guarantees
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -14,6 +15,37 @@ func (w *world) checkStart(t *task) {
 		}
 	}
 	w.checkSurge(t)
+	w.checkRollbackOrder(t)
+	if v := w.expectedVersion(t); v != noVersion && t.version != v {
+		w.fail(violation{1, "an instance starts on the wrong version"})
+	}
+}
+
+// expectedVersion returns the version for the only task of an instance, or noVersion if several would be right.
+func (w *world) expectedVersion(t *task) version {
+	d, in := w.latest(), w.instances[t.Instance]
+	if w.phase.isBlueGreen || w.hasTask(t.Instance, func(o *task) bool { return o != t && o.isActive() }) {
+		return noVersion
+	}
+	last := cmp.Or(find(w.tasks, func(o *task) bool { return o.Instance == t.Instance && o != t }), in.lastEnded)
+	if last != nil && last.isMarked() {
+		isRestarted := last.mustRestart && last.hasServed && last.isStopping() && !last.isKilled && !in.isResuming
+		if isRestarted && d.State == failed && last.StopAt > d.EndedAt && !in.isAdded && !last.agent.isTaken {
+			return last.version
+		}
+		return noVersion
+	}
+	switch {
+	case d.State == succeeded, d.State == rolledBack, d.State == cancelled:
+		return w.target()
+	case w.isStoppedByFailure(d) && in.madeWayFor == d.version:
+		return d.version
+	case w.isStoppedByFailure(d) && !d.reached[t.Instance], w.isStoppedByFailure(d) && in.lastServed == d.version:
+		return in.lastServed
+	case d.State == rollingBack && last != nil && last.hasServed && in.lastLaunched == last.version:
+		return w.target()
+	}
+	return noVersion
 }
 
 // checkPredecessor checks a new task against another one of its instance.
@@ -22,7 +54,8 @@ func (w *world) checkPredecessor(t, old *task) {
 	isLone := !old.hasOverlapped && count(w.tasks, func(o *task) bool { return o.Instance == t.Instance }) == 2
 	isOtherSet := w.phase.isBlueGreen && !isRestart
 	isEnding := old.isLaunched() && (old.wasStopping || old.isKilled) && !isOtherSet
-	if isEnding && !w.isServed(t.Instance) && (w.neverReplaces() || w.service.isPerAgent) {
+	wasServed := w.hasTask(t.Instance, func(o *task) bool { return o != old && o.hasProcess() && !o.wasStopping })
+	if isEnding && !wasServed && (w.neverReplaces() || w.service.isPerAgent) {
 		w.fail(violation{2, "a task starts before an exclusive one has ended"})
 	}
 	if isEnding && old.hasProcess() && isLone {
@@ -55,9 +88,6 @@ func (w *world) checkLaunch(t *task) {
 	if w.deploys[t.Deploy-1].AwaitsBefore() {
 		w.fail(violation{1, "a version starts before its update.before has succeeded"})
 	}
-	if d := w.latest(); w.has(killsAgent, t) && d.lostAgents > w.tolerated && t.CreatedAt > d.lostAt.UnixMilli() {
-		w.fail(violation{6, "a per-agent deploy goes on after it has lost more agents than it tolerates"})
-	}
 	isDowngrade := w.service.hasVolumes && t.version < w.instances[t.Instance].floor
 	isRequested := t.isRequested || w.rollout != nil && t.version == w.target()
 	if isDowngrade && !isRequested {
@@ -79,5 +109,5 @@ func (w *world) checkSurge(t *task) {
 // isSurging reports whether a task counts against update.surge.
 func (w *world) isSurging(t *task) bool {
 	isOld := func(o *task) bool { return o.version != t.version && o.isActive() }
-	return t.version == w.target() && t.isActive() && w.hasTask(t.Instance, isOld) && !w.isGivenUp(t.Instance)
+	return t.version == w.target() && t.isActive() && w.hasTask(t.Instance, isOld) && !w.isTolerated(t.Instance)
 }

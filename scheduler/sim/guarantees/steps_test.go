@@ -1,20 +1,29 @@
 package guarantees
 
-import "github.com/perigee-sched/perigee/scheduler/record"
+import (
+	"slices"
+	"time"
 
-// canarySize is the number of instances in the first step of a canary deploy.
-const canarySize = 1
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// canarySteps is the number of steps of a canary deploy. Each adds one instance, and has the same conditions.
+const canarySteps = 2
 
 // stepFailures is checks.failures of the manual step.
 const stepFailures = 1
 
-// canaryStep returns the first step of the latest deploy, or nil if it has only batches.
-func (w *world) canaryStep() fields {
-	steps, ok := w.phase.update["steps"].([]fields)
-	if d := w.latest(); !ok || d.version != secondVersion || d.beganPaused || d.isInPlace() {
+// canaryStep returns the step that a rollout of the latest deploy is in, or nil if that is only a batch.
+func (w *world) canaryStep(r *record.Rollout) fields {
+	if !w.isCanary() || r == nil || r.Step >= canarySteps {
 		return nil
 	}
-	return steps[0]
+	return w.phase.update["steps"].([]fields)[r.Step]
+}
+
+func (w *world) isCanary() bool {
+	d := w.latest()
+	return w.phase.update["steps"] != nil && d.version == secondVersion && !d.beganPaused && !d.isInPlace() && !d.isBounce()
 }
 
 // stepEnd returns how many instances have moved after a step of the latest deploy.
@@ -22,11 +31,13 @@ func (w *world) stepEnd(step uint32) int {
 	if d := w.latest(); d.From == 0 || d.beganPaused || d.isInPlace() || w.phase.isBlueGreen {
 		return w.size()
 	}
-	first := w.batchSize
-	if w.canaryStep() != nil {
-		first = canarySize
+	steps, single := int(step)+1, 0
+	if w.isCanary() {
+		single = min(steps, canarySteps)
+	} else if w.latest().isBounce() {
+		single = steps
 	}
-	return min(first+int(step)*w.batchSize, w.size())
+	return min(single+(steps-single)*w.batchSize, w.size())
 }
 
 func (w *world) isInStep(instance uint32) bool {
@@ -47,20 +58,38 @@ func (w *world) isReaching(t *task) bool {
 // checkReach checks that a deploy may go on to a task's instance.
 func (w *world) checkReach(t *task, previous *record.Rollout) {
 	d, in := w.latest(), w.instances[t.Instance]
-	isUpdate := in.lastServed != d.version && !d.beganPaused && !w.phase.isBlueGreen
+	isUpdate := (in.lastServed != d.version || d.isBounce()) && !d.beganPaused && !w.phase.isBlueGreen
 	if !isUpdate || d.owns(t) && !t.isNew {
 		return
 	}
 	if isSuspended(previous) && isSuspended(w.rollout) && !in.isAdded && in.madeWayFor != d.version {
 		w.fail(violation{5, "a paused deploy reaches a further instance"})
 	}
+	if d.lostAgents > w.tolerated && !slices.ContainsFunc(w.tasks, (*task).isCutOff) {
+		w.fail(violation{6, "a per-agent deploy goes on after it has lost more agents than it tolerates"})
+	}
 	isCanary := func(o *task) bool { return d.owns(o) && o.isActive() || w.isReaching(o) }
-	if w.canaryStep() != nil && w.rollout.Step == 0 && w.instancesWith(isCanary) > canarySize {
+	if w.canaryStep(w.rollout) != nil && w.instancesWith(isCanary) > w.stepEnd(w.rollout.Step) {
 		w.fail(violation{5, "a canary step reaches more instances than its size"})
 	}
-	if !w.isInStep(t.Instance) && w.hasTask(t.Instance, func(o *task) bool { return o.wasServing }) {
-		w.fail(violation{5, "a deploy reaches a serving instance before its step"})
+	if !w.isInStep(t.Instance) && w.hasTask(t.Instance, w.isSound) {
+		w.fail(violation{5, "a deploy reaches an instance before its step, although that is not broken"})
 	}
+}
+
+// isSound reports whether a task of the successful version serves, or has not yet had its time to do so.
+func (w *world) isSound(t *task) bool {
+	if t.wasServing {
+		return !t.isCutOff()
+	}
+	in := w.instances[t.Instance]
+	if t.wasStopping || !t.hasProcess() || t.version != in.readyOn || t.version != w.lastSuccessful() {
+		return false
+	}
+	if t.hasServed {
+		return w.since(t.leftAt) < unreadyGrace
+	}
+	return in.crashes[t.version] < 2 && w.since(time.UnixMilli(t.CreatedAt)) < unreadyGrace
 }
 
 // checkStepEnd checks the conditions of a step that a deploy has just left.
@@ -78,41 +107,44 @@ func (w *world) checkStepEnd(previous *record.Rollout) {
 	if w.size()-w.awaitedInstances(d.version, d.isInPlace()) < w.stepEnd(previous.Step) {
 		w.fail(violation{6, "a step ends before its instances are ready"})
 	}
-	if step := w.canaryStep(); step != nil && previous.Step == 0 {
-		w.checkCanary(step)
+	if step := w.canaryStep(previous); step != nil {
+		w.checkCanary(step, previous.Step < d.promoted)
 	}
 }
 
-func (w *world) checkCanary(step fields) {
+func (w *world) checkCanary(step fields, isPromoted bool) {
+	isFresh := func(t *task) bool {
+		return w.latest().owns(t) && t.serves && (!t.wasServing || w.since(w.instances[t.Instance].servedSince) < holdTime)
+	}
 	t := find(w.tasks, func(t *task) bool { return t.version == secondVersion && t.serves })
 	switch {
 	case t == nil:
 		w.fail(violation{6, "a canary step ends without a canary that serves"})
-	case w.isPromoted:
+	case isPromoted:
 	case step["manual"] != nil, w.phase.shows == atGate && !w.isReleased:
 		w.fail(violation{5, "a canary step ends without its promotion or gate"})
-	case w.phase.shows == baking && w.since(w.instances[t.Instance].servedSince) < holdTime:
+	case w.phase.shows == baking && w.instancesWith(isFresh) > 0:
 		w.fail(violation{4, "a bake is cut short, or does not start over"})
 	}
 }
 
-func (w *world) exceedsStepFailures() bool {
+func (w *world) exceedsStepFailures(r *record.Rollout) bool {
 	total := 0
 	for _, n := range w.latest().failures {
 		total += n
 	}
-	return w.canaryStep()["manual"] != nil && total > stepFailures
+	return w.canaryStep(r)["manual"] != nil && total > stepFailures
 }
 
 // idleStep reports an instance that a step leaves alone, although its limits allow more.
 func (w *world) idleStep() *violation {
 	d := w.latest()
 	isMoving := d.State == inProgress && w.rollout.GetPhase() == moving && !isSuspended(w.rollout)
-	isCanary := w.canaryStep() != nil && w.rollout.GetStep() == 0
+	isCanary := w.canaryStep(w.rollout) != nil
 	if !isMoving || isCanary || w.isTooLarge(d.version) || w.exclusive != nil || !w.deployFits() {
 		return nil
 	}
-	hasRoom := w.instancesWith(w.isSurging) < w.maxSurge()
+	hasRoom := w.instancesWith(w.isSurging)+w.blockedAgents() < w.maxSurge()
 	if w.stopsFirst() {
 		hasRoom = w.instancesWith((*task).isAvailable) > max(w.availability, w.size()-w.maxUnavailable())
 	}

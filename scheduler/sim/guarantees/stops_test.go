@@ -25,13 +25,14 @@ func (w *world) isStoppedFirst(t *task) bool {
 	if !t.isStopping() || t.wasStopping || !w.holdsInstance(t) {
 		return false
 	}
-	isForced := !w.wants(t.Instance) || t.agent.isTaken || t.isKilled
+	isForced := !w.wants(t.Instance) || t.agent.isTaken || t.isKilled || w.isOverdue(t.agent)
 	return !isForced && !w.hasTask(t.Instance, w.isWorthKeeping)
 }
 
 func (w *world) checkStop(t *task) {
 	isDrained := t.process.agent.isDrained
 	isReplacement := func(o *task) bool { return o.Deploy == t.Deploy && o.isPlaced() }
+	isUpdated := w.rollout != nil && t.Successor > t.Deploy
 	isMoved := isDrained || t.mustRestart || w.hasTask(t.Instance, isReplacement) // a move can outlast its drain
 	if w.service.isPerAgent && isMoved {
 		return
@@ -49,10 +50,13 @@ func (w *world) checkStop(t *task) {
 	isBatch := !isMoved && !w.phase.isBlueGreen // a switch of sets needs only the availability
 	if required == 0 || isBatch {
 		limit := w.maxUnavailable()
-		if isBatch || w.rollout != nil && t.version != w.target() {
+		if isBatch || isUpdated || w.rollout != nil && t.version != w.target() {
 			limit = w.maxUnavailableInBatch() + w.toleratedInstances() + w.downInLaterSteps(t)
 		}
 		required = max(required, w.size()-limit-w.starvedInstances())
+	}
+	if waitsForMachine { // which may take hours
+		required = max(required, 1)
 	}
 	required -= w.instancesWith((*task).isJustPreempted) // which may have been decided after this stop
 	if t.wasServing && t.process.passesCheck() {
@@ -103,11 +107,11 @@ func (w *world) checkNeedToStopFirst(t *task) {
 	if !t.wasServing || !t.process.passesCheck() || w.stopsFirst() || w.phase.isBlueGreen {
 		return
 	}
-	isQueued := func(o *task) bool { return o.Host == "" && o.isActive() }
 	isSpare := func(a *agent) bool {
-		return a.isUsable() && !slices.ContainsFunc(w.tasks, func(o *task) bool { return o.agent == a })
+		hasBeenOffered := w.since(a.repairedAt) > quietTime
+		return a.isUsable() && hasBeenOffered && !slices.ContainsFunc(w.tasks, func(o *task) bool { return o.agent == a })
 	}
-	if !w.hasTask(t.Instance, isQueued) || count(w.agents, isSpare) > count(w.tasks, isQueued) {
+	if !w.hasTask(t.Instance, (*task).isPending) || count(w.agents, isSpare) > count(w.tasks, (*task).isPending) {
 		w.fail(violation{2, "a serving task is stopped first although both tasks have room"})
 	}
 	if t.version != w.target() && !t.isMarked() && w.latest().failures[t.Instance] > 0 && w.isBad(w.target()) {
@@ -121,7 +125,7 @@ func (w *world) checkCause(t *task) {
 		return
 	}
 	isReplaced := w.hasTask(t.Instance, func(o *task) bool { return o.serves && o.Deploy != t.Deploy })
-	isRedeployed := w.rollout != nil && !w.latest().isInPlace() && t.Deploy != w.latest().Number
+	isRedeployed := w.rollout != nil && !w.latest().isInPlace() && t.Deploy != w.job.Deploy
 	isOutdated := t.version != w.target() && (w.rollout != nil || w.phase.isBlueGreen || !t.wasServing)
 	if !isReplaced && !isRedeployed && !isOutdated && !w.isCrashing(t) {
 		w.fail(violation{2, "a task is stopped without a cause"})

@@ -11,13 +11,14 @@ type user struct {
 	file       jobFile // as last deployed
 	baseline   int     // the number of the last deploy before the phase
 	defects    []defect
-	isQuiet    bool // tasks have no work to finish before they stop
-	isPromoted bool
-	isReleased bool // the gate and the phase's update.before let the deploy pass
+	isQuiet    bool    // tasks have no work to finish before they stop
+	slow       version // whose tasks take long to start
+	isReleased bool    // the gate and the phase's update.before let the deploy pass
 
-	mayFail   map[version]bool // versions that have given their deploy a reason to fail
-	isScaling bool             // a scale is being requested
-	isUndoing bool             // a cancellation or rollback is being requested
+	mayFail       map[version]bool // versions that have given their deploy a reason to fail
+	sizeAtRequest int              // before the last request, unless a deploy or override was in progress
+	isScaling     bool             // a scale is being requested
+	isUndoing     bool             // a cancellation or rollback is being requested
 
 	recounted  version // of the last file in which only the count was edited
 	scale      *temporaryScale
@@ -37,6 +38,10 @@ func (w *world) skipsHealth() bool { return w.now.Before(w.skipsUntil) }
 func (w *world) submit(op core.Op) core.Reply {
 	w.deliver()
 	w.tracef("request %T", op)
+	w.sizeAtRequest = 0
+	if w.rollout == nil && w.job.GetTimed() == nil {
+		w.sizeAtRequest = int(w.job.GetInstances())
+	}
 	w.send(core.Request{ID: 1, Actor: "ann", Op: op})
 	reply := w.step()[0]
 	if reply.Err != nil {
@@ -98,6 +103,7 @@ func (w *world) scaleTo(n int) {
 
 func (w *world) resize(op core.Op) {
 	w.isScaling = true
+	w.latest().sizeBefore = 0
 	w.attempt(op)
 	w.isScaling = false
 }

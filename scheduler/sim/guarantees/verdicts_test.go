@@ -3,7 +3,6 @@ package guarantees
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -19,10 +18,8 @@ func (w *world) checkVerdict(d *deploy, previous *record.Rollout) {
 	case d.was == rollingBack && d.State == failed && !d.AwaitsBefore() && !w.mayTimeOut(d):
 		w.fail(violation{5, "a rollback fails through no fault of its version"})
 	}
-	isBack := d.State == rolledBack || d.State == cancelled
-	remains := func(t *task) bool { return t.isAvailable() && t.version != w.target() }
-	if isBack && w.instancesWith(remains) > 0 {
-		w.fail(violation{5, "a rollback ends while another version serves"})
+	if d.State == rolledBack || d.State == cancelled {
+		w.checkRolledBack(d)
 	}
 }
 
@@ -50,13 +47,16 @@ func (w *world) checkFailurePause(previous *record.Rollout) {
 
 // checkFailure checks that a deploy has a reason to fail, and follows update.on_failure.
 func (w *world) checkFailure(d *deploy, previous *record.Rollout) {
-	isCanary := w.canaryStep() != nil && previous.GetStep() == 0
-	hasTooManyFailures := w.failedInstances() > w.tolerated || isCanary && w.failedInstances() > 0
-	if !hasTooManyFailures && !(isCanary && w.exceedsStepFailures()) && !w.mayFail[d.version] && !w.mayTimeOut(d) {
+	isCanary := w.canaryStep(previous) != nil
+	needsOne := isCanary || w.failedInstances() >= w.size()
+	hasTooManyFailures := w.failedInstances() > w.tolerated || needsOne && w.failedInstances() > 0
+	if !hasTooManyFailures && !w.exceedsStepFailures(previous) && !w.mayFail[d.version] && !w.mayTimeOut(d) {
 		w.fail(violation{4, "a deploy fails through no fault of its version"})
 	}
-	onFailure := any(nil)
-	if d.version == secondVersion {
+	var onFailure any
+	if d.isBounce() {
+		onFailure = "stop"
+	} else if d.version == secondVersion {
 		onFailure = w.phase.update["on_failure"]
 	}
 	isFollowed := (onFailure == "pause") == (d.State == inProgress) && (onFailure == nil) == d.isUndone
@@ -101,7 +101,7 @@ func (w *world) toleratedInstances() (n int) {
 
 // mayTimeOut reports whether the deadline may end a deploy or its rollback.
 func (w *world) mayTimeOut(d *deploy) bool {
-	return w.wasObstructed && w.since(time.UnixMilli(d.CreatedAt)) >= w.deadline
+	return w.since(w.obstructedAt) < w.deadline && w.since(d.progressAt) >= w.deadline
 }
 
 // isObstructed reports whether a deploy or rollback waits for something that its deadline applies to.
@@ -109,8 +109,10 @@ func (w *world) isObstructed() bool {
 	if phase := w.rollout.GetPhase(); phase == atGate || phase == migrating || !w.isHealthy(w.target()) {
 		return true
 	}
-	isHeld := func(a *agent) bool { return a.isTaken || a.isDrained }
-	awaitsOnlyAgents := slices.ContainsFunc(w.tasks, w.awaitsAgent) && !slices.ContainsFunc(w.agents, isHeld)
+	isEvicted := func(a *agent) bool { return w.service.hasVolumes && w.isReserved(a) && a.hold.GetDrainedAt() != 0 }
+	isWithheld := func(a *agent) bool { return a.isTaken || a.isDrained && !isEvicted(a) }
+	awaitsAgents := slices.ContainsFunc(w.tasks, w.awaitsAgent) || slices.ContainsFunc(w.agents, isEvicted)
+	awaitsOnlyAgents := awaitsAgents && !slices.ContainsFunc(w.agents, isWithheld)
 	fitsOnReturn := w.minAvailable() < w.size() && len(w.agents) >= w.agentsToDeploy(w.size())
 	if awaitsOnlyAgents && !w.service.isPerAgent && fitsOnReturn {
 		return false
@@ -123,8 +125,11 @@ func (w *world) overdueFailure() *violation {
 	if !isDeploying(w) || isSuspended(w.rollout) || w.job.Paused || w.latest().isInPlace() {
 		return nil
 	}
+	if w.latest().mustFail && isHeld(w) {
+		return &violation{6, "a deploy goes on although its canary has failed a check"}
+	}
 	givenUp := count(slices.Collect(w.wanted), w.isGivenUp)
-	if givenUp > w.tolerated || w.rollout.Step == 0 && w.exceedsStepFailures() {
+	if givenUp > w.tolerated || w.rollout.Step == 0 && w.exceedsStepFailures(w.rollout) {
 		return &violation{6, "a deploy goes on beyond update.failures"}
 	}
 	hasRetries := func(t *task) bool {

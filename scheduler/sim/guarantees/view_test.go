@@ -25,13 +25,13 @@ var rolloutKey = record.RolloutKey(serviceKey)
 
 // view is what a user who watches the service has seen.
 type view struct {
-	job           *record.Job
-	rollout       *record.Rollout
-	deploys       []*deploy // by number
-	tasks         []*task   // the live ones, by instance and age
-	instances     [maxInstances]instance
-	wasObstructed bool      // before this step; see isObstructed
-	changedAt     time.Time // of the last change of a task that is not crash-looping
+	job          *record.Job
+	rollout      *record.Rollout
+	deploys      []*deploy // by number
+	tasks        []*task   // the live ones, by instance and age
+	instances    [maxInstances]instance
+	obstructedAt time.Time // when isObstructed last held
+	changedAt    time.Time // of the last change of a task that is not crash-looping
 
 	upstreams       map[string]bool // of the load balancer, by task
 	balancerRequest string          // the last one
@@ -42,18 +42,25 @@ type deploy struct {
 	version version
 	was     record.DeployState // before this step
 
-	hasSucceeded bool // even if it was rolled back or superseded later
-	isUndone     bool // its rollback has begun
-	beganPaused  bool // nothing ran, so it moves all instances at once
+	hasSucceeded   bool   // even if it was rolled back or superseded later
+	isSwitchedBack bool   // the earlier set has got the traffic again
+	promoted       uint32 // the steps before this one may end at once
+	isRejected     bool   // by its gate
+	mustFail       bool
+	sizeBefore     int       // what a rollback restores; 0 after a scale
+	progressAt     time.Time // when it or its rollback began, or got a further instance ready
+	mostReady      int       // instances, so far
+	isUndone       bool      // its rollback has begun
+	beganPaused    bool      // nothing ran, so it moves all instances at once
 
 	// By instance, since it began:
 	reached    [maxInstances]bool // it got a task of the deploy's version, or made way for one
 	hadRoom    [maxInstances]bool // it had a process
 	failures   [maxInstances]int  // of tasks of the deploy's version
 	lostAgents int                // of a per-agent service, under new tasks that had not been ready
-	lostAt     time.Time          // of the last of them
 }
 
+func (d *deploy) isBounce() bool  { return d.Kind == record.DeployKind_DEPLOY_KIND_BOUNCE }
 func (d *deploy) isInPlace() bool { return d.Kind == record.DeployKind_DEPLOY_KIND_IN_PLACE }
 
 // owns reports whether a task runs the deploy's spec. A second deploy of a version replaces the tasks of the first.
@@ -94,6 +101,7 @@ type instance struct {
 	lastServed   version
 	readyOn      version // of its last ready task, since it was added
 	floor        version // the oldest that may open its volumes
+	lastEnded    *task   // may be nil
 	lastLaunched version
 	crashes      [maxVersions]int
 	isResuming   bool      // it has not been ready since its job was paused
@@ -120,13 +128,15 @@ func (t *task) isJustPreempted() bool {
 	return t.wasServing && t.isStopping() && t.process.agent.isTaken
 }
 
+func (t *task) isPending() bool     { return t.agent == nil }
 func (t *task) isLaunched() bool    { return t.agent != nil && !t.State.Terminal() }
 func (t *task) isCutOff() bool      { return t.isLaunched() && t.agent.isLost }
 func (t *task) isAvailable() bool   { return t.serves && !t.isCutOff() }
 func (t *task) isActive() bool      { return !t.isStopping() && !t.State.Terminal() }
 func (t *task) isUnreachable() bool { return t.State == record.TaskState_TASK_STATE_UNREACHABLE }
 func (t *task) hasCrashed() bool {
-	return t.State == record.TaskState_TASK_STATE_FAILED && !t.isStopping()
+	hasExited := t.State == record.TaskState_TASK_STATE_FAILED || t.State == record.TaskState_TASK_STATE_FINISHED
+	return hasExited && !t.isStopping()
 }
 func (t *task) hasProcess() bool { return t.process != nil && !t.process.hasEnded }
 func (t *task) lingers() bool    { return t.hasProcess() && t.process.lingers }
@@ -186,7 +196,7 @@ func (v *view) instancesWith(matches func(*task) bool) (n int) {
 
 func (v *view) lastSuccessful() version {
 	for _, d := range slices.Backward(v.deploys) {
-		if d.State == succeeded || d.hasSucceeded && (d.State == superseded || d.State == failed) {
+		if d.State == succeeded || d.hasSucceeded && !d.isSwitchedBack && (d.State == superseded || d.State == failed) {
 			return d.version
 		}
 	}

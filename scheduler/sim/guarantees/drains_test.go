@@ -1,0 +1,82 @@
+package guarantees
+
+import (
+	"slices"
+	"time"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+const drainTimeout = 30 * time.Second
+
+func drain(w *world, t *task) {
+	w.request(core.HoldAgents{Hosts: []string{t.Host}, Drain: true})
+}
+
+// drainByDeadline drains two machines, which may be more than the service can spare.
+func drainByDeadline(w *world, _ *task) {
+	hosts := w.servingHosts()
+	w.request(core.HoldAgents{Hosts: hosts[:min(2, len(hosts))], Drain: true, DrainTimeout: drainTimeout.Milliseconds()})
+	w.run(drainTimeout + time.Second)
+	if slices.ContainsFunc(w.tasks, func(t *task) bool { return t.isPlaced() && w.isOverdue(t.agent) }) {
+		w.fail(violation{3, "a task outlasts the deadline of its drain"})
+	}
+}
+
+// drainInTurns drains all machines of the service, one at a time.
+func drainInTurns(w *world, _ *task) {
+	w.request(core.HoldAgents{Hosts: w.servingHosts(), Drain: true, Batch: 1})
+}
+
+func (w *world) servingHosts() (hosts []string) {
+	for _, t := range w.runningTasks() {
+		if t.serves && t.agent.isUsable() && !slices.Contains(hosts, t.Host) {
+			hosts = append(hosts, t.Host)
+		}
+	}
+	return hosts
+}
+
+// observeHold follows the drains that begin by themselves, and checks their ends.
+func (w *world) observeHold(hold *record.Hold) {
+	a := w.agent(hold.Host)
+	a.hold = hold
+	a.isDrained = hold.Drain && !hold.Waits
+	isInTurn := func(o *agent) bool { return o.isDrained && o.hold.GetList() == hold.List }
+	if hold.Batch > 0 && count(w.agents, isInTurn) > int(hold.Batch) {
+		w.fail(violation{3, "a drain takes more machines than its batch"})
+	}
+	if hold.DrainedAt != 0 && slices.ContainsFunc(w.tasks, func(t *task) bool { return t.agent == a && t.hasProcess() }) {
+		w.fail(violation{3, "a machine counts as drained while a task runs there"})
+	}
+}
+
+func (w *world) isOverdue(a *agent) bool {
+	return a.hold.GetDeadline() != 0 && w.now.UnixMilli() >= a.hold.Deadline
+}
+
+func (w *world) stalledDrain() *violation {
+	for _, a := range w.agents {
+		isInUse := slices.ContainsFunc(w.processes, func(p *process) bool { return p.agent == a })
+		mayBeNeeded := w.isReserved(a) && w.instancesWith((*task).isAvailable) < max(w.minAvailable(), 1)
+		if a.isDrained && a.hold.GetDrainedAt() == 0 && !a.isLost && !isInUse && !mayBeNeeded {
+			return &violation{3, "the drain of an empty machine does not end"}
+		}
+	}
+	return nil
+}
+
+func (w *world) endDrains() {
+	w.deliver()
+	var hosts []string
+	for _, a := range w.agents {
+		if a.hold != nil {
+			hosts = append(hosts, a.host)
+			a.hold, a.isDrained = nil, false
+		}
+	}
+	if hosts != nil {
+		w.request(core.ReleaseAgents{Hosts: hosts})
+	}
+}
