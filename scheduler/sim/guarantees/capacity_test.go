@@ -46,12 +46,6 @@ func (w *world) isReserved(a *agent) bool {
 	return false
 }
 
-// mayStopFirst reports whether a deploy may have had to wait for the availability.
-func (w *world) mayStopFirst() bool {
-	hasLostAgents := count(w.agents, (*agent).isUsable) < len(w.agents)
-	return w.stopsFirst() || !w.isRoomy || hasLostAgents
-}
-
 // minAvailable returns how many instances must keep serving.
 func (w *world) minAvailable() int {
 	if w.availability > 0 {
@@ -112,7 +106,9 @@ func (w *world) deployFits() bool {
 		}
 	}
 	usable := count(w.agents, (*agent).isUsable)
-	canSpareNone := w.mayStopFirst() && w.availability >= w.size()-w.toleratedInstances() && (w.stopsFirst() || usable <= w.size())
+	mustServe := max(w.availability, min(w.toleratedInstances(), 1))
+	lacksOverlap := w.stopsFirst() || usable <= w.size()
+	canSpareNone := lacksOverlap && mustServe >= w.size()-w.toleratedInstances()
 	if usable == 0 || canSpareNone {
 		return false
 	}

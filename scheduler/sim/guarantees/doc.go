@@ -5,12 +5,16 @@
 // Mesos, in fake time. Safety is checked after each step of core. Progress is checked whenever the service has come to
 // rest, long before a deadline could end a stall.
 //
-// The checks (safety_test.go, progress_test.go) use only what users see: endpoints, upstreams, processes, and states
-// in the API. Change them only together with that page, exempt no phase or strategy, and never copy from core: a shared
-// mistake would go unnoticed.
+// Each kind of service is played in each phase, on a full and on a roomy cluster. Further settings add variations: of
+// the spec, of the behavior of tasks, and of earlier damage. They form a covering array, so each variation meets each
+// other one, each phase and each kind. A tier plays a sample of the sequences, and all those in testdata.
 //
-// A sequence is named PHASE/SERVICE/CLUSTER/DISTURBANCES. A disturbance after a comma waits until the service is at
-// rest, and one after a plus sign interrupts the handling of the previous one. This prints a trace:
+// The checks begin at checkStep (safety) and stall (progress). They use only what users see: endpoints, upstreams,
+// processes, and states in the API. Change them only together with that page or docs/reference/service-rules.md, exempt
+// no phase or strategy, and never copy from core: a shared mistake would go unnoticed.
+//
+// A sequence is named PHASE/SERVICE[:VARIATION...]/CLUSTER/DISTURBANCES. A disturbance after a comma waits until the
+// service is at rest, and one after a plus sign interrupts the handling of the previous one. This prints a trace:
 //
 //	go test ./scheduler/sim/guarantees -v -run Replay -guarantees.replay rolling/ordinary/full/drain-old+cancel
 //

@@ -33,6 +33,11 @@ func (w *world) finish() {
 		w.settle()
 	}
 	w.passHolds()
+	if w.tolerated > 0 && w.rollout == nil && slices.ContainsFunc(slices.Collect(w.wanted), w.isLeftBehind) {
+		w.deployNext(false)
+		w.settle()
+		w.passHolds()
+	}
 	w.repairCluster() // a deploy may have grown the service after its update.before
 	w.await(w.unfinished)
 	if !w.skipsUntil.IsZero() {

@@ -34,8 +34,11 @@ var (
 	replay   = flag.String("guarantees.replay", "", "the sequence that TestReplay traces")
 )
 
+// gcPercent is high because the heap is tiny, so collections would take much of the time.
+const gcPercent = 800
+
 func TestSequences(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is tiny, so collections would take much of the time
+	defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
 	depth := cmp.Or(*maxDepth, defaultDepth())
 	selects := selection(t, depth)
 	all := &results{played: make([]int, depth+1), failures: map[violation][]sequence{}}
@@ -92,7 +95,9 @@ func TestSnapshot_ChangesNoTrace(t *testing.T) {
 }
 
 func TestSelected(t *testing.T) {
-	for line := range strings.Lines(string(must(os.ReadFile("testdata/selected.txt")))) {
+	defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
+	lists := slices.Concat(must(os.ReadFile("testdata/regressions.txt")), must(os.ReadFile("testdata/mutations.txt")))
+	for line := range strings.Lines(string(lists)) {
 		name := strings.TrimSpace(line)
 		if name == "" || strings.HasPrefix(name, "#") {
 			continue

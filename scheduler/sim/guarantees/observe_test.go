@@ -3,7 +3,6 @@ package guarantees
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -19,6 +18,7 @@ func (w *world) observe(writes []core.Write) {
 	w.rollout, _ = w.journal[rolloutKey].(*record.Rollout)
 	if previous.GetPaused() && w.rollout.GetDeploy() == previous.Deploy && !w.rollout.Paused {
 		clear(w.latest().failures[:]) // a resumed deploy gets its retries again
+		w.latest().lostAgents = 0
 	}
 	for _, write := range writes {
 		if j, ok := write.Record.(*record.Job); ok && j.Key == serviceKey {
@@ -80,7 +80,7 @@ func (w *world) observeTask(rec *record.Task) {
 		return
 	}
 	if t == nil {
-		t = &task{Task: rec, isNew: true, wasStarved: w.isStarved(rec.Instance) && !w.hasCapacity(rec.Instance)}
+		t = &task{Task: rec, isNew: true}
 		w.tasks = append(w.tasks, t)
 		slices.SortStableFunc(w.tasks, func(a, b *task) int { return cmp.Compare(a.Instance, b.Instance) })
 	}
@@ -88,6 +88,9 @@ func (w *world) observeTask(rec *record.Task) {
 	t.Task = rec
 	t.version = w.deploys[rec.Deploy-1].version
 	if t.isNew {
+		if w.isStarved(t.Instance) && !w.hasCapacity(t.Instance) {
+			w.instances[t.Instance].starvedFor = t.version
+		}
 		t.isRequested = w.rollout != nil && t.version == w.target()
 	}
 	if t.agent == nil && t.Host != "" {
@@ -134,109 +137,6 @@ func (w *world) traceTasks(writes []core.Write) {
 		isWritten := slices.ContainsFunc(writes, func(write core.Write) bool { return write.Record == t.Task })
 		if isWritten || t.serves != t.wasServing {
 			w.tracef("  %s", t)
-		}
-	}
-}
-
-// remember makes the step part of the past.
-func (w *world) remember() {
-	for _, d := range w.deploys {
-		w.rememberDeploy(d)
-	}
-	for _, t := range w.tasks {
-		w.rememberTask(t)
-	}
-	w.tasks = slices.DeleteFunc(w.tasks, func(t *task) bool { return t.State.Terminal() })
-	endpoint := find(w.tasks, (*task).isServing)
-	for i := range uint32(maxInstances) {
-		in := &w.instances[i]
-		if !w.isServed(i) {
-			in.servedSince = time.Time{}
-		} else if in.servedSince.IsZero() {
-			in.servedSince = w.now
-		}
-		in.isResuming = in.isResuming || w.job.Paused
-		if !w.job.HasInstance(i) {
-			in.readyOn = noVersion
-		}
-		if !w.phase.isBlueGreen && !w.job.HasInstance(i) {
-			in.isAdded = true
-			if !w.service.isPerAgent { // whose instances return with their agents
-				in.lastServed = noVersion
-			}
-		}
-		if w.phase.isBlueGreen && endpoint != nil { // a set has the traffic as a whole
-			in.lastServed = endpoint.version
-		}
-	}
-}
-
-func (w *world) rememberTask(t *task) {
-	in := &w.instances[t.Instance]
-	if t.hasProcess() && !t.wasStopping {
-		w.latest().hadRoom[t.Instance] = true
-	}
-	if d := w.latest(); d.isUndone && t.serves && t.Deploy < d.Number {
-		d.isSwitchedBack = true
-	}
-	if w.isReaching(t) {
-		w.latest().reached[t.Instance] = true
-	}
-	t.wasDrained = t.wasDrained || t.isLaunched() && t.agent.isDrained
-	if t.isStopping() && !t.wasStopping {
-		t.hasOverlapped = w.hasTask(t.Instance, (*task).isPlaced)
-	}
-	t.isNew = false
-	if t.State.Terminal() {
-		in.lastEnded = t
-	}
-	if t.Ready && t.serves {
-		in.readyOn = t.version
-		in.isResuming = false
-	}
-	if t.serves && !t.wasServing {
-		t.hasServed = true
-		in.lastServed = t.version
-		in.madeWayFor = noVersion
-		in.isAdded = false
-		in.isAddedByDeploy = false
-	}
-	if t.wasServing && !t.serves {
-		t.leftAt = w.now
-		t.wasReadyAtStop = t.wasReady && t.isStopping() && t.process.passesCheck()
-	}
-	if w.isStoppedFirst(t) {
-		in.madeWayFor = w.target()
-	}
-	t.wasServing = t.serves
-	t.wasReady = t.Ready
-	t.wasStopping = t.isStopping()
-}
-
-func (w *world) rememberDeploy(d *deploy) {
-	hasEnded := d.State != d.was && d.State.Terminal() && d.State != superseded
-	if d.State == rollingBack && d.was != rollingBack {
-		d.progressAt = w.now
-	}
-	if d.State == inProgress {
-		isReady := func(t *task) bool { return d.owns(t) && t.Ready && w.isInStep(t.Instance) }
-		if n := w.instancesWith(isReady); n > d.mostReady {
-			d.mostReady, d.progressAt = n, w.now
-		}
-	}
-	d.was = d.State
-	if !hasEnded {
-		return
-	}
-	isRolledBack := (d.isUndone || d.AwaitsBefore()) && w.target() == w.lastSuccessful()
-	isComplete := d.State != failed || d.AwaitsBefore() && isRolledBack
-	for i := range w.instances {
-		in := &w.instances[i]
-		if isComplete {
-			in.floor = min(in.floor, w.target())
-		}
-		if isRolledBack && w.job.Paused { // nothing serves, so the rollback reaches all instances at once
-			in.lastServed = w.target()
 		}
 	}
 }

@@ -45,8 +45,8 @@ func (w *world) await(check func() *violation) {
 func (w *world) timeoutFor(v *violation) time.Duration {
 	followsUnfinished := hasHistory(w) && w.deploys[len(w.deploys)-2].isUnfinishedMove()
 	isBroken := func(t *task) bool {
-		predatesDeploys := !hasHistory(w) || t.CreatedAt < w.deploys[w.baseline].CreatedAt
-		isLeftOver := followsUnfinished && !predatesDeploys && !t.hasServed && t.CreatedAt < w.latest().CreatedAt
+		isOwnVersion := t.version == w.instances[t.Instance].readyOn
+		isLeftOver := followsUnfinished && !isOwnVersion && t.CreatedAt < w.latest().CreatedAt
 		return t.failsCheck() && !isLeftOver && !t.hasServed
 	}
 	if v.guarantee == 4 && slices.ContainsFunc(w.tasks, isBroken) {
@@ -91,7 +91,7 @@ func (w *world) missingTask(i uint32) *violation {
 		return nil
 	}
 	hasRightTask := w.hasTask(i, func(t *task) bool {
-		takesOver := t.version == w.target() && (isVacated || isCrashLooping || t.wasStarved || w.stopsFirst())
+		takesOver := t.version == w.target() && (isVacated || isCrashLooping || in.starvedFor == t.version || w.stopsFirst())
 		fallsBack := t.version == w.lastSuccessful() && (isVacated || w.isLeftBehind(i))
 		keepsVolumes := w.service.hasVolumes && t.version == in.lastLaunched
 		hasNoAlternative := w.latest().beganPaused && w.isTooLarge(t.version)
@@ -122,7 +122,7 @@ func (w *world) missingInNewSet(i uint32) *violation {
 	if !w.phase.isBlueGreen || w.rollout.GetPhase() != moving || !w.hasSpareCapacity(i) || w.mayWait(i) {
 		return nil
 	}
-	if w.hasTask(i, func(t *task) bool { return t.version == w.target() && t.isRunning() }) {
+	if w.hasTask(i, func(t *task) bool { return t.version == w.target() && (t.isRunning() || w.isTrying(t)) }) {
 		return nil
 	}
 	return &violation{1, "the new set of a blue-green deploy lacks a task"}

@@ -80,9 +80,11 @@ func (w *world) checkReady(t *task) {
 	}
 }
 
+// hasSets reports whether the traffic switches as a whole. A deploy that began paused has no old set.
+func (w *world) hasSets() bool { return w.phase.isBlueGreen && !w.latest().beganPaused }
+
 func (w *world) checkOneSet(t *task) {
-	hasSets := w.phase.isBlueGreen && !w.latest().beganPaused
-	if hasSets && w.instancesWith(func(o *task) bool { return o.serves && o.version != t.version }) > 0 {
+	if w.hasSets() && w.instancesWith(func(o *task) bool { return o.serves && o.version != t.version }) > 0 {
 		w.fail(violation{5, "both sets of a blue-green service get traffic"})
 	}
 }

@@ -54,7 +54,7 @@ func (w *world) checkPredecessor(t, old *task) {
 	isLone := !old.hasOverlapped && count(w.tasks, func(o *task) bool { return o.Instance == t.Instance }) == 2
 	isOtherSet := w.phase.isBlueGreen && !isRestart
 	isEnding := old.isLaunched() && (old.wasStopping || old.isKilled) && !isOtherSet
-	wasServed := w.hasTask(t.Instance, func(o *task) bool { return o != old && o.hasProcess() && !o.wasStopping })
+	wasServed := w.hasTask(t.Instance, func(o *task) bool { return o != old && o.process != nil && !o.wasStopping })
 	if isEnding && !wasServed && (w.neverReplaces() || w.service.isPerAgent) {
 		w.fail(violation{2, "a task starts before an exclusive one has ended"})
 	}

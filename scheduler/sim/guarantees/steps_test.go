@@ -51,7 +51,7 @@ func (w *world) isReaching(t *task) bool {
 		return false
 	}
 	makesWay := w.isStoppedFirst(t) && !t.isMarked()
-	isReplaced := t.isStopping() && !t.wasStopping && t.Successor == d.Number
+	isReplaced := t.isStopping() && !t.wasStopping && t.isStoppedFor(d)
 	return d.owns(t) || makesWay || isReplaced
 }
 

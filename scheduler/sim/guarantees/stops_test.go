@@ -31,8 +31,8 @@ func (w *world) isStoppedFirst(t *task) bool {
 
 func (w *world) checkStop(t *task) {
 	isDrained := t.process.agent.isDrained
-	isReplacement := func(o *task) bool { return o.Deploy == t.Deploy && o.isPlaced() }
-	isUpdated := w.rollout != nil && t.Successor > t.Deploy
+	isReplacement := func(o *task) bool { return t.wasDrained && o.version == t.version && o.isPlaced() }
+	isUpdated := w.rollout != nil && t.isStoppedFor(w.latest())
 	isMoved := isDrained || t.mustRestart || w.hasTask(t.Instance, isReplacement) // a move can outlast its drain
 	if w.service.isPerAgent && isMoved {
 		return
@@ -111,7 +111,8 @@ func (w *world) checkNeedToStopFirst(t *task) {
 		hasBeenOffered := w.since(a.repairedAt) > quietTime
 		return a.isUsable() && hasBeenOffered && !slices.ContainsFunc(w.tasks, func(o *task) bool { return o.agent == a })
 	}
-	if !w.hasTask(t.Instance, (*task).isPending) || count(w.agents, isSpare) > count(w.tasks, (*task).isPending) {
+	awaitsProcess := func(o *task) bool { return o.process == nil }
+	if !w.hasTask(t.Instance, awaitsProcess) || count(w.agents, isSpare) > count(w.tasks, (*task).isPending) {
 		w.fail(violation{2, "a serving task is stopped first although both tasks have room"})
 	}
 	if t.version != w.target() && !t.isMarked() && w.latest().failures[t.Instance] > 0 && w.isBad(w.target()) {

@@ -1,0 +1,109 @@
+package guarantees
+
+import (
+	"slices"
+	"time"
+)
+
+// remember makes the step part of the past.
+func (w *world) remember() {
+	for _, d := range w.deploys {
+		w.rememberDeploy(d)
+	}
+	for _, t := range w.tasks {
+		w.rememberTask(t)
+	}
+	w.tasks = slices.DeleteFunc(w.tasks, func(t *task) bool { return t.State.Terminal() })
+	endpoint := find(w.tasks, (*task).isServing)
+	for i := range uint32(maxInstances) {
+		in := &w.instances[i]
+		if !w.isServed(i) {
+			in.servedSince = time.Time{}
+		} else if in.servedSince.IsZero() {
+			in.servedSince = w.now
+		}
+		in.isResuming = in.isResuming || w.job.Paused
+		if !w.job.HasInstance(i) {
+			in.readyOn = noVersion
+		}
+		if !w.phase.isBlueGreen && !w.job.HasInstance(i) {
+			in.isAdded = true
+			if !w.service.isPerAgent { // whose instances return with their agents
+				in.lastServed = noVersion
+			}
+		}
+		if w.hasSets() && endpoint != nil { // a set has the traffic as a whole
+			in.lastServed = endpoint.version
+		}
+	}
+}
+
+func (w *world) rememberDeploy(d *deploy) {
+	hasEnded := d.State != d.was && d.State.Terminal() && d.State != superseded
+	if d.State == rollingBack && d.was != rollingBack {
+		d.progressAt = w.now
+	}
+	if d.State == inProgress {
+		isReady := func(t *task) bool { return d.owns(t) && t.Ready && w.isInStep(t.Instance) }
+		if n := w.instancesWith(isReady); n > d.mostReady {
+			d.mostReady, d.progressAt = n, w.now
+		}
+	}
+	d.was = d.State
+	if !hasEnded {
+		return
+	}
+	isRolledBack := (d.isUndone || d.AwaitsBefore()) && w.target() == w.lastSuccessful()
+	isComplete := d.State != failed || d.AwaitsBefore() && isRolledBack
+	for i := range w.instances {
+		in := &w.instances[i]
+		if isComplete {
+			in.floor = min(in.floor, w.target())
+		}
+		if isRolledBack && w.job.Paused { // nothing serves, so the rollback reaches all instances at once
+			in.lastServed = w.target()
+		}
+	}
+}
+
+func (w *world) rememberTask(t *task) {
+	in := &w.instances[t.Instance]
+	if t.hasProcess() && !t.wasStopping {
+		w.latest().hadRoom[t.Instance] = true
+	}
+	if d := w.latest(); d.isUndone && t.serves && t.Deploy < d.Number {
+		d.isSwitchedBack = true
+	}
+	if w.isReaching(t) {
+		w.latest().reached[t.Instance] = true
+	}
+	t.wasDrained = t.wasDrained || t.isLaunched() && t.agent.isDrained
+	if t.isStopping() && !t.wasStopping {
+		t.hasOverlapped = w.hasTask(t.Instance, (*task).isPlaced)
+	}
+	t.isNew = false
+	if t.State.Terminal() {
+		in.lastEnded = t
+	}
+	if t.Ready && t.serves {
+		in.readyOn = t.version
+		in.isResuming = false
+	}
+	if t.serves && !t.wasServing {
+		t.hasServed = true
+		in.lastServed = t.version
+		in.madeWayFor = noVersion
+		in.isAdded = false
+		in.isAddedByDeploy = false
+	}
+	if t.wasServing && !t.serves {
+		t.leftAt = w.now
+		t.wasReadyAtStop = t.wasReady && t.isStopping() && t.process.passesCheck()
+	}
+	if w.isStoppedFirst(t) {
+		in.madeWayFor = w.target()
+	}
+	t.wasServing = t.serves
+	t.wasReady = t.Ready
+	t.wasStopping = t.isStopping()
+}

@@ -1,0 +1,81 @@
+package guarantees
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// task is a task of the service, with its past.
+type task struct {
+	*record.Task
+	version       version
+	process       *process     // nil until it is launched
+	agent         *agent       // nil until it is placed
+	announced     *record.Task // as it was then
+	isRequested   bool         // a deploy or rollback to its version has created it
+	isNew         bool         // this step has created it
+	isKilled      bool         // by the user
+	wasDrained    bool
+	hasOverlapped bool // another task of its instance has run beside it; for a stopping task, since its stop
+	mustRestart   bool
+	mayRestart    bool // its instance was restarted, or its job bounced
+
+	serves         bool // it is in the endpoints
+	wasServing     bool // before this step
+	wasStopping    bool // before this step
+	hasServed      bool
+	wasReady       bool // before this step
+	wasReadyAtStop bool
+	leftAt         time.Time // when it last left the endpoints
+}
+
+func (t *task) isServing() bool  { return t.serves }
+func (t *task) isStopping() bool { return t.StopAt != 0 }
+func (t *task) isPlaced() bool   { return t.Host != "" && !t.isStopping() && !t.State.Terminal() }
+func (t *task) isRunning() bool  { return t.process.isRunning() && !t.isStopping() }
+func (t *task) failsCheck() bool { return t.isRunning() && !t.process.passesCheck() }
+
+// isMarked reports whether a restart or drain has asked for the task's replacement.
+func (t *task) isMarked() bool {
+	return t.mayRestart || t.wasDrained || t.isLaunched() && t.agent.isDrained
+}
+
+// isStoppedFor reports whether the task's timeline names a deploy as the reason for its stop.
+func (t *task) isStoppedFor(d *deploy) bool {
+	return strings.HasPrefix(t.StopReason, fmt.Sprint("replaced by deploy ", d.Number))
+}
+
+func (t *task) isJustPreempted() bool {
+	return t.wasServing && t.isStopping() && t.process.agent.isTaken
+}
+
+func (t *task) isPending() bool     { return t.agent == nil }
+func (t *task) isLaunched() bool    { return t.agent != nil && !t.State.Terminal() }
+func (t *task) isCutOff() bool      { return t.isLaunched() && t.agent.isLost }
+func (t *task) isAvailable() bool   { return t.serves && !t.isCutOff() }
+func (t *task) isActive() bool      { return !t.isStopping() && !t.State.Terminal() }
+func (t *task) isUnreachable() bool { return t.State == record.TaskState_TASK_STATE_UNREACHABLE }
+func (t *task) hasCrashed() bool {
+	hasExited := t.State == record.TaskState_TASK_STATE_FAILED || t.State == record.TaskState_TASK_STATE_FINISHED
+	return hasExited && !t.isStopping()
+}
+func (t *task) hasProcess() bool { return t.process != nil && !t.process.hasEnded }
+func (t *task) lingers() bool    { return t.hasProcess() && t.process.lingers }
+
+func (t *task) String() string {
+	s := fmt.Sprintf("instance %d v%d %s %s %s", t.Instance, t.version, t.Id, t.Host, record.StateName(t.State))
+	switch {
+	case t.isStopping():
+		return s + ", stopped: " + t.StopReason
+	case t.Host == "" && t.NotBefore != 0:
+		return fmt.Sprintf("%s, backs off until %.1fs", s, time.UnixMilli(t.NotBefore).Sub(epoch).Seconds())
+	case t.serves:
+		return s + ", serves"
+	case t.Ready:
+		return s + ", ready"
+	}
+	return s
+}
