@@ -1,11 +1,6 @@
 package guarantees
 
-import (
-	"slices"
-
-	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/record"
-)
+import "github.com/perigee-sched/perigee/scheduler/core"
 
 func deployFailingMigration(w *world) {
 	w.deployNext(true)
@@ -46,7 +41,8 @@ func deployExitingUnchecked(w *world) {
 
 // isHeld reports whether a canary step waits for its bake, gate or promotion.
 func isHeld(w *world) bool {
-	return slices.Contains([]record.RolloutPhase{baking, atGate, atPromotion}, w.rollout.GetPhase()) && !w.rollout.Paused
+	phase := w.rollout.GetPhase()
+	return (phase == baking || phase == atGate || phase == atPromotion) && !w.rollout.Paused
 }
 
 func promote(w *world) {

@@ -17,7 +17,8 @@ func drain(w *world, t *task) {
 // drainByDeadline drains two machines, which may be more than the service can spare.
 func drainByDeadline(w *world, _ *task) {
 	hosts := w.servingHosts()
-	w.request(core.HoldAgents{Hosts: hosts[:min(2, len(hosts))], Drain: true, DrainTimeout: drainTimeout.Milliseconds()})
+	hosts = hosts[:min(2, len(hosts))]
+	w.request(core.HoldAgents{Hosts: hosts, Drain: true, DrainTimeout: drainTimeout.Milliseconds()})
 	w.run(drainTimeout + time.Second)
 	if slices.ContainsFunc(w.tasks, func(t *task) bool { return t.isPlaced() && w.isOverdue(t.agent) }) {
 		w.fail(violation{3, "a task outlasts the deadline of its drain"})
@@ -47,7 +48,8 @@ func (w *world) observeHold(hold *record.Hold) {
 	if hold.Batch > 0 && count(w.agents, isInTurn) > int(hold.Batch) {
 		w.fail(violation{3, "a drain takes more machines than its batch"})
 	}
-	if hold.DrainedAt != 0 && slices.ContainsFunc(w.tasks, func(t *task) bool { return t.agent == a && t.hasProcess() }) {
+	runsThere := func(t *task) bool { return t.agent == a && t.hasProcess() }
+	if hold.DrainedAt != 0 && slices.ContainsFunc(w.tasks, runsThere) {
 		w.fail(violation{3, "a machine counts as drained while a task runs there"})
 	}
 }
@@ -57,6 +59,11 @@ func (w *world) isOverdue(a *agent) bool {
 }
 
 func (w *world) stalledDrain() *violation {
+	isWaiting := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.hold.GetWaits() })
+	isDraining := slices.ContainsFunc(w.agents, func(a *agent) bool { return a.isDrained })
+	if isWaiting && !isDraining && w.instancesWith((*task).isAvailable) == w.size() {
+		return &violation{3, "a drain in batches does not begin"}
+	}
 	for _, a := range w.agents {
 		isInUse := slices.ContainsFunc(w.processes, func(p *process) bool { return p.agent == a })
 		mayBeNeeded := w.isReserved(a) && w.instancesWith((*task).isAvailable) < max(w.minAvailable(), 1)

@@ -102,6 +102,7 @@ func (w *world) rememberTask(t *task) {
 	}
 	if w.isStoppedFirst(t) {
 		in.madeWayFor = w.target()
+		in.wasMoved = t.isMarked()
 	}
 	t.wasServing = t.serves
 	t.wasReady = t.Ready

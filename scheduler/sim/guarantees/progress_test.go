@@ -91,7 +91,8 @@ func (w *world) missingTask(i uint32) *violation {
 		return nil
 	}
 	hasRightTask := w.hasTask(i, func(t *task) bool {
-		takesOver := t.version == w.target() && (isVacated || isCrashLooping || in.starvedFor == t.version || w.stopsFirst())
+		wasBroken := isCrashLooping || in.starvedFor == t.version
+		takesOver := t.version == w.target() && (isVacated || wasBroken || w.stopsFirst())
 		fallsBack := t.version == w.lastSuccessful() && (isVacated || w.isLeftBehind(i))
 		keepsVolumes := w.service.hasVolumes && t.version == in.lastLaunched
 		hasNoAlternative := w.latest().beganPaused && w.isTooLarge(t.version)
@@ -174,7 +175,7 @@ func (w *world) leftover(t *task) *violation {
 
 // isLastEndpoint reports whether a surplus task is all that keeps a service up between two versions.
 func (w *world) isLastEndpoint(t *task) bool {
-	isSurplus := !w.job.Paused && !w.wants(t.Instance)
+	isSurplus := !w.job.Paused && !w.wants(t.Instance) && !w.service.isPinned()
 	isBetweenVersions := w.rollout != nil || w.latest().State == failed
 	hasOther := slices.ContainsFunc(w.tasks, func(o *task) bool { return o != t && o.serves })
 	return isSurplus && isBetweenVersions && t.hasServed && !hasOther

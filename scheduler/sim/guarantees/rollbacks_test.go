@@ -17,7 +17,10 @@ func (w *world) checkRollbackOrder(t *task) {
 	if !isRollback || !w.hasTask(t.Instance, isServing) || w.hasTask(t.Instance, isRetry) {
 		return
 	}
-	isAhead := func(o *task) bool { return o.Instance > t.Instance && isServing(o) }
+	isAhead := func(o *task) bool {
+		isReturning := o.version == t.version && o.isRequested && o.failsCheck() && o.ReadyAt == 0 && !o.Proven
+		return o.Instance > t.Instance && (isServing(o) || isReturning && o.CreatedAt > w.latest().CreatedAt)
+	}
 	if w.instancesWith(isAhead) >= w.batchSize {
 		w.fail(violation{5, "a rollback reaches an instance before its turn"})
 	}

@@ -21,6 +21,10 @@ func (w *world) checkStep(previous *record.Rollout) {
 		}
 		if t.isStopping() && !t.wasStopping {
 			w.checkCause(t)
+			w.checkInterruptedRestart(t)
+		}
+		if t.isActive() && !t.hasServed && !w.phase.isBlueGreen && w.isAbandoned(t) {
+			w.fail(violation{5, "a task of an abandoned version does not stop at once"})
 		}
 		if t.serves && !t.wasServing {
 			w.checkReady(t)
@@ -41,6 +45,9 @@ func (w *world) checkStep(previous *record.Rollout) {
 	w.checkFailurePause(previous)
 	w.checkStepEnd(previous)
 	w.checkTemporaryScale()
+	if w.job.Paused && w.latest().State == rollingBack {
+		w.fail(violation{5, "pausing the job does not complete its rollback"})
+	}
 }
 
 // isAbandoned reports whether nothing entitles a task's version to its instance.

@@ -38,10 +38,12 @@ func (w *world) expectedVersion(t *task) version {
 	switch {
 	case d.State == succeeded, d.State == rolledBack, d.State == cancelled:
 		return w.target()
-	case w.isStoppedByFailure(d) && in.madeWayFor == d.version:
+	case w.isStoppedByFailure(d) && in.madeWayFor == d.version && !in.wasMoved:
 		return d.version
 	case w.isStoppedByFailure(d) && !d.reached[t.Instance], w.isStoppedByFailure(d) && in.lastServed == d.version:
 		return in.lastServed
+	case d.State == failed && d.isUndone && in.isResuming && !w.service.hasVolumes:
+		return w.target()
 	case d.State == rollingBack && last != nil && last.hasServed && in.lastLaunched == last.version:
 		return w.target()
 	}

@@ -23,7 +23,8 @@ func (w *world) canaryStep(r *record.Rollout) fields {
 
 func (w *world) isCanary() bool {
 	d := w.latest()
-	return w.phase.update["steps"] != nil && d.version == secondVersion && !d.beganPaused && !d.isInPlace() && !d.isBounce()
+	skipsSteps := d.beganPaused || d.isInPlace() || d.isBounce()
+	return w.phase.update["steps"] != nil && d.version == secondVersion && !skipsSteps
 }
 
 // stepEnd returns how many instances have moved after a step of the latest deploy.
@@ -89,7 +90,8 @@ func (w *world) isSound(t *task) bool {
 	if t.hasServed {
 		return w.since(t.leftAt) < unreadyGrace
 	}
-	return in.crashes[t.version] < 2 && w.since(time.UnixMilli(t.CreatedAt)) < unreadyGrace
+	isLeftOver := !w.deploys[t.Deploy-1].hasSucceeded
+	return !isLeftOver && in.crashes[t.version] < 2 && w.since(time.UnixMilli(t.CreatedAt)) < unreadyGrace
 }
 
 // checkStepEnd checks the conditions of a step that a deploy has just left.
@@ -114,7 +116,8 @@ func (w *world) checkStepEnd(previous *record.Rollout) {
 
 func (w *world) checkCanary(step fields, isPromoted bool) {
 	isFresh := func(t *task) bool {
-		return w.latest().owns(t) && t.serves && (!t.wasServing || w.since(w.instances[t.Instance].servedSince) < holdTime)
+		since := w.instances[t.Instance].servedSince
+		return w.latest().owns(t) && t.serves && (since.IsZero() || w.since(since) < holdTime)
 	}
 	t := find(w.tasks, func(t *task) bool { return t.version == secondVersion && t.serves })
 	switch {

@@ -72,7 +72,10 @@ func (w *world) checkStop(t *task) {
 	if t.mustRestart && !t.wasServing && w.since(t.leftAt) >= unreadyGrace {
 		required = min(required, w.size()-1)
 	}
-	mayRecover := func(o *task) bool { return w.isWorthKeeping(o) || o.isCutOff() && o.isActive() && !o.isUnreachable() }
+	mayRecover := func(o *task) bool {
+		isDisconnected := o.isCutOff() && o.isActive() && !o.isUnreachable()
+		return w.isWorthKeeping(o) || isDisconnected
+	}
 	if w.instancesWith(mayRecover) < required {
 		w.fail(violation{2, "an unready task that has served is stopped below the availability"})
 	}
@@ -109,7 +112,8 @@ func (w *world) checkNeedToStopFirst(t *task) {
 	}
 	isSpare := func(a *agent) bool {
 		hasBeenOffered := w.since(a.repairedAt) > quietTime
-		return a.isUsable() && hasBeenOffered && !slices.ContainsFunc(w.tasks, func(o *task) bool { return o.agent == a })
+		isInUse := slices.ContainsFunc(w.tasks, func(o *task) bool { return o.agent == a })
+		return a.isUsable() && hasBeenOffered && !isInUse
 	}
 	awaitsProcess := func(o *task) bool { return o.process == nil }
 	if !w.hasTask(t.Instance, awaitsProcess) || count(w.agents, isSpare) > count(w.tasks, (*task).isPending) {
@@ -130,5 +134,13 @@ func (w *world) checkCause(t *task) {
 	isOutdated := t.version != w.target() && (w.rollout != nil || w.phase.isBlueGreen || !t.wasServing)
 	if !isReplaced && !isRedeployed && !isOutdated && !w.isCrashing(t) {
 		w.fail(violation{2, "a task is stopped without a cause"})
+	}
+}
+
+// checkInterruptedRestart checks the stop of a task that was about to bring its instance back.
+func (w *world) checkInterruptedRestart(t *task) {
+	isInterrupted := !t.hasServed && w.isSound(t) && t.isStoppedFor(w.latest()) && !w.isServed(t.Instance)
+	if isInterrupted && !w.stopsFirst() && w.maxUnavailable() == 0 {
+		w.fail(violation{2, "a deploy stops a restarting task despite max_unavailable: 0"})
 	}
 }

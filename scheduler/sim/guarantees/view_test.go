@@ -85,6 +85,7 @@ type instance struct {
 	madeWayFor   version   // the target when its task was stopped first, until another one serves
 	servedSince  time.Time // zero while it has no endpoint
 
+	wasMoved        bool // its last stop before a ready replacement was for a drain or restart
 	isAdded         bool // and has not served since
 	isAddedByDeploy bool // likewise
 }
