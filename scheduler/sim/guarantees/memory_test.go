@@ -45,8 +45,8 @@ func (w *world) rememberDeploy(d *deploy) {
 	}
 	if d.State == inProgress {
 		isReady := func(t *task) bool { return d.owns(t) && t.Ready && w.isInStep(t.Instance) }
-		if n := w.instancesWith(isReady); n > d.mostReady {
-			d.mostReady, d.progressAt = n, w.now
+		if n := w.instancesWith(isReady); n > d.maxReady {
+			d.maxReady, d.progressAt = n, w.now
 		}
 	}
 	d.was = d.State

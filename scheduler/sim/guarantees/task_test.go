@@ -14,14 +14,14 @@ type task struct {
 	version       version
 	process       *process     // nil until it is launched
 	agent         *agent       // nil until it is placed
-	announced     *record.Task // as it was then
+	announced     *record.Task // the record that its last announcement confirmed
 	isRequested   bool         // a deploy or rollback to its version has created it
 	isNew         bool         // this step has created it
 	isKilled      bool         // by the user
 	wasDrained    bool
 	hasOverlapped bool // another task of its instance has run beside it; for a stopping task, since its stop
-	mustRestart   bool
-	mayRestart    bool // its instance was restarted, or its job bounced
+	mustRestart   bool // it served the instance that was restarted
+	mayRestart    bool // its instance was restarted
 
 	serves         bool // it is in the endpoints
 	wasServing     bool // before this step

@@ -41,22 +41,24 @@ type deploy struct {
 	version version
 	was     record.DeployState // before this step
 
-	hasSucceeded   bool   // even if it was rolled back or superseded later
-	isSwitchedBack bool   // the earlier set has got the traffic again
-	promoted       uint32 // the steps before this one may end at once
-	isRejected     bool   // by its gate
-	mustFail       bool
-	sizeBefore     int       // what a rollback restores; 0 after a scale
-	progressAt     time.Time // when it or its rollback began, or got a further instance ready
-	mostReady      int       // instances, so far
-	isUndone       bool      // its rollback has begun
-	beganPaused    bool      // nothing ran, so it moves all instances at once
+	hasSucceeded   bool // even if it was rolled back or superseded later
+	isUndone       bool // its rollback has begun
+	isSwitchedBack bool // the earlier set has got the traffic again
+	beganPaused    bool // nothing ran, so it moves all instances at once
+	sizeBefore     int  // which a rollback restores; 0 after a scale
+
+	promoted   uint32 // the steps before this one may end at once
+	isRejected bool   // by its gate
+	mustFail   bool   // its canary has failed a check
+
+	progressAt time.Time // when it or its rollback began, or it got a further instance ready
+	maxReady   int       // instances, so far
+	lostAgents int       // of a per-agent service, under new tasks that had not been ready
 
 	// By instance, since it began:
-	reached    [maxInstances]bool // it got a task of the deploy's version, or made way for one
-	hadRoom    [maxInstances]bool // it had a process
-	failures   [maxInstances]int  // of tasks of the deploy's version
-	lostAgents int                // of a per-agent service, under new tasks that had not been ready
+	reached  [maxInstances]bool // it got a task of the deploy's version, or made way for one
+	hadRoom  [maxInstances]bool // it had a process
+	failures [maxInstances]int  // of tasks of the deploy's version
 }
 
 func (d *deploy) isBounce() bool  { return d.Kind == record.DeployKind_DEPLOY_KIND_BOUNCE }
