@@ -148,8 +148,15 @@ func streamTails(ctx context.Context, c *client.Client, task string) (lines []st
 	return lines
 }
 
-// logsCommandHint names the task by its ID, since the name of its instance stands for the task that has replaced it.
-func logsCommandHint(t *api.Task) string { return "  `perigee logs " + t.ID + "` shows its output" }
+func logsCommandHint(t *api.Task) string {
+	hint := "  `perigee logs " + t.ID + "` shows its output"
+	for _, p := range t.Processes {
+		if p.Failures > 0 && !p.Recovered {
+			return hint + ", and `--process " + p.Name + "` that of its crashing sidecar"
+		}
+	}
+	return hint
+}
 
 // deployFailureLog is like failedTaskLog, for a deploy that need not have failed. d may be nil.
 func deployFailureLog(ctx context.Context, c *client.Client, d *api.Deploy) []string {
