@@ -247,6 +247,7 @@ func (ds *deploys) makeTarget(j *job, d *deploy, rec *record.Rollout) {
 	ds.runs.changeSchedule(j, schedule)
 	ds.prepareInstances(j, d, rec)
 	if rec.Resumed && j.rec.Paused {
+		rec.FromPause = true
 		ds.jobs.setResumed(j, d.rec.Author)
 	}
 	spec := d.class.spec

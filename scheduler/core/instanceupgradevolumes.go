@@ -13,10 +13,7 @@ import (
 // which version has opened a volume. These are the texts of a514cb21.
 var releasedMix = regexp.MustCompile(`instances? (\d+)(?: to (\d+))? runs? deploy (\d+)`)
 
-const (
-	releasedFailure     = "instance %d failed"
-	releasedPausedAgain = "the job is paused again"
-)
+const releasedFailure = "instance %d failed"
 
 // replayFailedDeploys commits the instances that have volumes, but neither tasks nor a record.
 func (sv *services) replayFailedDeploys(j *job) {
@@ -51,8 +48,7 @@ func (d *deploy) leftInstanceOn(number uint32) uint32 {
 			return parse(match[3])
 		}
 	}
-	hasStartedAll := strings.HasSuffix(d.rec.Reason, releasedPausedAgain)
-	if hasStartedAll || strings.Contains(d.rec.Reason, fmt.Sprintf(releasedFailure, number)) {
+	if strings.Contains(d.rec.Reason, fmt.Sprintf(releasedFailure, number)) {
 		return d.rec.Number
 	}
 	return 0

@@ -44,7 +44,7 @@ func (ro *rollouts) phaseOf(j *job) phase {
 	default:
 		step := r.step(n)
 		return phase{instances: n, next: r.deploy.class, members: r.members(step), rest: reconcile.Later,
-			batch: step.Target() - step.Before(), isCanary: step.IsCanary, toleratesFailures: r.toleratesFailures(n)}
+			batch: max(step.Target()-step.Before(), 1), isCanary: step.IsCanary, toleratesFailures: r.toleratesFailures(n)}
 	}
 }
 

@@ -81,7 +81,10 @@ func (ro *rollouts) extendDeadline(r *rollout) bool {
 }
 
 func (ro *rollouts) hasEvictedInstance(j *job) bool {
-	isEvicted := func(v *volume) bool { return v.rec.Evicted && ro.placer.IsDraining(v.rec.Host) }
+	isEvicted := func(v *volume) bool {
+		isDown := v.rec.Evicted || (j.shouldServe(v) && ro.userOf(v) == nil) // a pause ends an eviction
+		return isDown && ro.placer.IsDraining(v.rec.Host)
+	}
 	set := ro.storage.byJob[j.rec.Key]
 	return set != nil && slices.ContainsFunc(set.all, isEvicted)
 }

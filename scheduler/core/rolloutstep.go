@@ -3,7 +3,6 @@ package core
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
@@ -63,41 +62,6 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 		(!step.Last() || ro.switchBalancer(r, n)):
 		ro.completeStep(r, n, step.Last())
 	}
-}
-
-// works reports whether an instance is ready on the deploy's version, and no sidecar has failed it.
-func (r *rollout) works(number uint32) bool {
-	return r.job.isReadyOn(number, r.deploy.class.gen) && r.rec.SidecarFailures[number] == ""
-}
-
-func (r *rollout) hasReadyInstance(step steps.Step) bool {
-	for number := range r.instancesOf(step) {
-		if r.works(number) {
-			return true
-		}
-	}
-	return false
-}
-
-// lacksProof reports whether a step has to show that a new version works, and has excused all of its instances.
-func (r *rollout) lacksProof(step steps.Step) bool {
-	needsProof := (step.IsCanary || step.Last()) && step.Target() > 0 && !r.deploy.rec.IsInPlace()
-	return needsProof && !r.hasReadyInstance(step)
-}
-
-func (ro *rollouts) describeLackOfProof(r *rollout, step steps.Step) string {
-	first := slices.Collect(r.instancesOf(step))[0]
-	cause := lastFailure(r, first)
-	if !r.isOutOfRetries(first) || r.rec.Skipped[first] {
-		cause = ro.describeBlocked(r.job, []uint32{first})
-	}
-	switch {
-	case step.IsCanary:
-		return step.Label() + ": no canary is ready: " + cause
-	case r.isBlueGreen():
-		return "no instance of the new set is ready: " + cause
-	}
-	return "no instance of the new version is ready: " + cause
 }
 
 // checkProgressDeadline fails a deploy if no further instance has become ready for too long, or if instances do not
@@ -253,6 +217,7 @@ func (ro *rollouts) completeStep(r *rollout, n int, last bool) {
 		ro.succeed(r, n)
 		return
 	}
+	ro.enrolMoved(r, n)
 	rec := ro.editRollout(r)
 	rec.Step++
 	rec.StepAt, rec.ProgressAt = ro.now, ro.now
@@ -266,72 +231,20 @@ func (ro *rollouts) completeStep(r *rollout, n int, last bool) {
 	ro.touch(r.job) // start the next deploy step immediately
 }
 
-// succeed ends a deploy whose last step is complete. A blue-green deploy switches the
-// endpoints in this entry, and keeps its old set for a while.
-func (ro *rollouts) succeed(r *rollout, n int) {
-	j, d := r.job, r.deploy
-	reason := ""
-	for i := range n {
-		instance := j.rec.InstanceAt(i)
-		if r.isOutOfRetries(instance) && !r.rec.Skipped[instance] && !r.works(instance) {
-			reason = r.toleranceNote(instance)
-		}
-	}
-	for _, note := range []string{ro.coverageNote(r), r.lostAgentsNote(), ro.capacityNote(r, n), ro.damageNote(r)} {
-		if note != "" {
-			reason = strings.TrimPrefix(reason+"; "+note, "; ")
-		}
-	}
-	ro.editJob(j).Stable = d.rec.Number
-	if r.isBlueGreen() {
-		j.rec.Withheld, j.rec.ServingOnly = 0, d.rec.Number
-	}
-	ro.settleThrough(j, d.class.gen)
-	if !r.isBlueGreen() || *r.policy.Keep == 0 {
-		ro.endDeploy(j, d, deploySucceeded, reason)
+// enrolMoved makes the next canary step count the instances beyond this one that are on its version already, as after
+// a scale or the return of an agent.
+func (ro *rollouts) enrolMoved(r *rollout, n int) {
+	if !r.policy.Step(r.rec.Step+1, n).IsCanary {
 		return
 	}
-	rec := ro.editRollout(r)
-	rec.KeepUntil = ro.now + r.policy.Keep.Millis()
-	ro.setPhase(r, phaseKeeping)
-	ro.emitDeploy(j, d, "deploy.switched",
-		fmt.Sprintf("the endpoints point to deploy %d; deploy %d keeps running for %s",
-			d.rec.Number, r.rec.Back, *r.policy.Keep))
-	ro.setDeployState(j, d, deploySucceeded, reason)
-	ro.touch(j)
-}
-
-// toleranceNote describes an instance that a successful deploy has given up on.
-func (r *rollout) toleranceNote(number uint32) string {
-	note := fmt.Sprintf("instance %d keeps failing, which is tolerated: %s", number, lastFailure(r, number))
-	if old := r.job.slot(number).onOtherGen(r.deploy.class.gen); old != nil && !r.isBlueGreen() {
-		note += fmt.Sprintf("; it still runs deploy %d", old.rec.Deploy)
-	}
-	return note
-}
-
-// wasScaledByUser reports whether a user has scaled the service since it began to leave a version that has worked.
-func (r *rollout) wasScaledByUser() bool {
-	j, before := r.job.rec, r.rec.ScaleBefore
-	isNewVersion := r.fallback() != nil && r.fallback().rec.Digest != r.deploy.rec.Digest && !r.deploy.rec.IsInPlace()
-	if before == nil || !isNewVersion {
-		return false
-	}
-	return j.PermanentScales != before.PermanentScales || j.TimedScales != before.TimedScales
-}
-
-// capacityNote describes the instances that a deploy has not waited for, for lack of capacity; "" if there are none.
-func (ro *rollouts) capacityNote(r *rollout, n int) string {
-	missing := 0
-	for i := range n {
-		if ro.isBeyondCapacity(r, r.job.rec.InstanceAt(i)) {
-			missing++
+	members := r.members(r.step(n))
+	for position := range n {
+		number := r.job.rec.InstanceAt(position)
+		i, isListed := slices.BinarySearch(r.rec.Early, number)
+		if !isListed && !members.Has(position) && r.job.slot(number).onGen(r.deploy.class.gen) != nil {
+			ro.editRollout(r).Early = slices.Insert(slices.Clone(r.rec.Early), i, number)
 		}
 	}
-	if missing == 0 {
-		return ""
-	}
-	return fmt.Sprintf("there is no capacity for %d of the %d instances that autoscaling wants", missing, n)
 }
 
 // checkKeep ends a blue-green deploy's rollout, and with it the old set, when its time is over.

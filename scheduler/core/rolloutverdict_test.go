@@ -199,3 +199,13 @@ func TestDeploy_NoExcuseProvesABrokenSidecar(t *testing.T) {
 		})
 	}
 }
+
+func TestDeploy_ResumesOnlyTheNewVersion(t *testing.T) {
+	c := parallelCluster(t, 3)
+	c.must(c.service(frontend, 1, manualCanary))
+	c.must(PauseJob{Job: frontend})
+	next := c.service(frontend, 2, manualCanary)
+	next.Resume = true
+	c.must(next)
+	require.Equal(t, []uint32{2, 2, 2}, c.servedDeploys(frontend))
+}

@@ -114,6 +114,9 @@ func (s *state) describeDamaged(j *job, numbers []uint32) string {
 		if t == nil {
 			return fmt.Sprintf("instance %d is waiting for its last task to stop", number)
 		}
+		if s.isCrashLooping(t) {
+			return fmt.Sprintf("instance %d is crash-looping", number)
+		}
 		return fmt.Sprintf("instance %d is %s", number, steps.DescribeTask(j.rec, t.rec, t.rec.CheckFailure()))
 	})
 	return validText(fmt.Sprintf("%d of %d instances are not ready, regardless of this deploy: %s",

@@ -97,6 +97,7 @@ func TestRollout_ReportsAccurateTimes(t *testing.T) {
 				job: &record.Job{Instances: 1, Paused: test.paused},
 				rec: rec, policy: steps.PolicyOf(&spec, d, rec), gen: 2, rollbackGen: 1, slots: make([]slot, 1)}
 			g.step = g.policy.Step(0, 1)
+			g.members = steps.MembersOf(g.job, rec, g.step)
 			r := g.toAPI()
 			at := func(moment *time.Time) int64 {
 				if moment == nil {

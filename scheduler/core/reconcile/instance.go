@@ -90,7 +90,7 @@ func (in *instance) isFreeing() bool {
 	}
 	launched := 0
 	for _, t := range in.Tasks {
-		if t.State != Pending && t.State != Unreachable && t.Mark == Unmarked {
+		if t.State != Pending && !t.isAway() && t.Mark == Unmarked {
 			launched++
 		}
 	}

@@ -134,7 +134,6 @@ func (r *reconciler) awaitsTermination(in *instance, v Version) bool {
 // delaysStart reports whether t is stopping, and has to end before a task of a version starts. By default it has to, so
 // that a kill does not run a lone consumer twice.
 func (r *reconciler) delaysStart(in *instance, t *Task, v Version) bool {
-	isAway := t.State == Unreachable || t.IsDisconnected
 	switch {
 	case !t.IsStopping, t.State == Pending: // a pending task ends at once
 		return false
@@ -143,7 +142,7 @@ func (r *reconciler) delaysStart(in *instance, t *Task, v Version) bool {
 	case t.Version != v && in.Standby != None && in.wants(t.Version): // the sets of a blue-green deploy are independent
 		return false
 	}
-	return t.IsExclusive || !(t.IsOverlapped || isAway)
+	return t.IsExclusive || !(t.IsOverlapped || t.isAway())
 }
 
 // mustNotOverlap reports whether the tasks of two versions, which may be the same, must not run concurrently.

@@ -131,3 +131,5 @@ func (t *Task) isEstablished() bool { return t.State == Ready || t.State == Unre
 
 // isQueued reports whether the task was pending before this call.
 func (t *Task) isQueued() bool { return t.State == Pending && !t.isNew }
+
+func (t *Task) isAway() bool { return t.State == Unreachable || t.IsDisconnected }
