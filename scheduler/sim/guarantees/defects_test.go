@@ -12,11 +12,12 @@ const lateExitTime = 4 * time.Second
 type symptom int
 
 const (
-	staysUnready symptom = iota // until the phase is released
-	crashes                     // before the first result of its check
-	exitsLate                   // with status 0 after lateExitTime, without having passed its check
-	breaksSidecar
-	killsAgent // before it is ready
+	staysUnready      symptom = iota // until the phase is released
+	crashes                          // before the first result of its check
+	exitsLate                        // with status 0 after lateExitTime, without having passed its check
+	breaksSidecar                    // from before the main process is ready
+	breaksSidecarLate                // from lateExitTime on
+	killsAgent                       // before it is ready
 )
 
 // defect says which tasks have a symptom.
@@ -35,8 +36,12 @@ func (u *user) has(s symptom, t *task) bool {
 
 func (u *user) isStuck(t *task) bool { return u.has(staysUnready, t) }
 
+func (u *user) hasBadSidecar(t *task) bool {
+	return u.has(breaksSidecar, t) || u.has(breaksSidecarLate, t)
+}
+
 func (u *user) isCrashing(t *task) bool {
-	return u.has(crashes, t) || u.has(exitsLate, t) || u.has(breaksSidecar, t)
+	return u.has(crashes, t) || u.has(exitsLate, t) || u.hasBadSidecar(t)
 }
 
 func (w *world) isHealthy(v version) bool {

@@ -53,6 +53,7 @@ var disturbances = []*disturbance{
 	{"deploy-crashing-first", always, deployWith(crashes, 0)},
 	{"deploy-exiting-unchecked", always, deployExitingUnchecked},
 	{"deploy-crashing-sidecar", hasSteadySidecar, deployWith(breaksSidecar, allInstances)},
+	{"deploy-late-crashing-sidecar", hasSteadySidecar, deployWith(breaksSidecarLate, allInstances)},
 	{"deploy-killing-agents", isPerAgent, deployWith(killsAgent, allInstances)},
 	{"deploy-unchanged", isDeployed, deployUnchanged},
 	{"deploy-owners", isDeployed, deployOwners},
@@ -176,11 +177,12 @@ func scaleUp(w *world) {
 }
 
 func scaleToOne(w *world) {
-	isStarting := !w.isServed(0) && w.hasTask(0, (*task).isPlaced) && !w.hasTask(0, (*task).isPending)
-	mustServe := w.rollout != nil && !w.service.hasVolumes && firstEndpoint(w) != nil && isStarting
+	isPlaced := w.hasTask(0, (*task).isPlaced) && !w.hasTask(0, (*task).isPending)
+	canStart := isPlaced || w.hasSpareCapacity(0)
+	mustServe := !w.service.hasVolumes && firstEndpoint(w) != nil && !w.isServed(0) && canStart
 	w.scaleTo(1)
-	if mustServe && w.rollout != nil && !slices.ContainsFunc(w.tasks, (*task).isServing) {
-		w.fail(violation{2, "scaling down during a deploy stops the last endpoint"})
+	if mustServe && w.isBetweenVersions() && !slices.ContainsFunc(w.tasks, (*task).isServing) {
+		w.fail(violation{2, "scaling down between two versions stops the last endpoint"})
 	}
 }
 

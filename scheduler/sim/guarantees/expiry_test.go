@@ -46,7 +46,8 @@ func passMonth(w *world) {
 	w.expireRecords()
 	isAway := func(a *agent) bool { return (a.isLost || a.isDrained) && w.neverReplaces() }
 	isToBlame := func(t *task) bool { return t.Deploy == w.job.Deploy && t.failsCheck() }
-	awaitsAgent := slices.ContainsFunc(w.agents, isAway) && !slices.ContainsFunc(w.tasks, isToBlame)
+	isHopeless := w.isTooLarge(w.target()) && !w.stopsFirst()
+	awaitsAgent := slices.ContainsFunc(w.agents, isAway) && !slices.ContainsFunc(w.tasks, isToBlame) && !isHopeless
 	mayWait := isSuspended(w.rollout) || w.rollout.GetPhase() == atPromotion || awaitsAgent
 	hasNoDeadline := w.rollout.GetPhase() == migrating // its executor enforces the timeout
 	if (w.rollout != nil || w.awaitsScaling()) && !mayWait && !hasNoDeadline {

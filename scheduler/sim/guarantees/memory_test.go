@@ -80,6 +80,7 @@ func (w *world) rememberTask(t *task) {
 	t.wasDrained = t.wasDrained || t.isLaunched() && t.agent.isDrained
 	if t.isStopping() && !t.wasStopping {
 		t.hasOverlapped = w.hasTask(t.Instance, (*task).isPlaced)
+		t.wasAlone = !w.hasTask(t.Instance, func(o *task) bool { return o != t && o.isLaunched() })
 	}
 	t.isNew = false
 	if t.State.Terminal() {

@@ -106,6 +106,9 @@ func (w *world) observeTask(rec *record.Task) {
 
 func (w *world) observeCrash(t *task) {
 	w.instances[t.Instance].crashes[t.version]++
+	if t.hasServed {
+		w.instances[t.Instance].lastCrashed = t
+	}
 	if d := w.latest(); d.was == inProgress && d.owns(t) {
 		d.failures[t.Instance]++
 	}

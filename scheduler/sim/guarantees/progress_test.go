@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/perigee-sched/perigee/api"
 )
 
 const (
@@ -64,7 +66,7 @@ func (w *world) timeoutFor(v *violation) time.Duration {
 func (w *world) stall() *violation {
 	v := w.overdueScale()
 	for i := range w.wanted {
-		v = cmp.Or(v, w.missingTask(i), w.missingInNewSet(i), w.starvedByOldSet(i))
+		v = cmp.Or(v, w.missingTask(i), w.missingInNewSet(i), w.starvedByOldSet(i), w.starvedByDeploy(i))
 	}
 	for _, t := range w.tasks {
 		v = cmp.Or(v, w.overdueReplacement(t), w.stalledRescue(t), w.needlessReplacement(t))
@@ -129,20 +131,6 @@ func (w *world) missingInNewSet(i uint32) *violation {
 	return &violation{1, "the new set of a blue-green deploy lacks a task"}
 }
 
-func (w *world) starvedByOldSet(i uint32) *violation {
-	isKept := func(t *task) bool {
-		return t.Deploy < w.rollout.Deploy && t.isRunning() && t.Ready && t.agent.isUsable()
-	}
-	isQueued := func(t *task) bool { return t.Deploy == w.rollout.Deploy && t.Host == "" && !w.isCrashing(t) }
-	if w.rollout.GetPhase() != keeping || w.isServed(i) || slices.ContainsFunc(w.tasks, (*task).lingers) {
-		return nil
-	}
-	if w.hasTask(i, isQueued) && w.instancesWith(isKept) > 0 {
-		return &violation{1, "the old set of a blue-green deploy keeps capacity that an instance needs"}
-	}
-	return nil
-}
-
 func (w *world) wrongReadiness(t *task) *violation {
 	isInNewSet := w.phase.isBlueGreen && w.deploys[t.Deploy-1].State == inProgress
 	isKept := w.rollout.GetPhase() == keeping && t.Deploy < w.rollout.Deploy
@@ -176,9 +164,8 @@ func (w *world) leftover(t *task) *violation {
 // isLastEndpoint reports whether a surplus task is all that keeps a service up between two versions.
 func (w *world) isLastEndpoint(t *task) bool {
 	isSurplus := !w.job.Paused && !w.wants(t.Instance) && !w.service.isPinned()
-	isBetweenVersions := w.rollout != nil || w.latest().State == failed
 	hasOther := slices.ContainsFunc(w.tasks, func(o *task) bool { return o != t && o.serves })
-	return isSurplus && isBetweenVersions && t.hasServed && !hasOther
+	return isSurplus && w.isBetweenVersions() && t.hasServed && !hasOther
 }
 
 func (w *world) stalledDeploy() *violation {
@@ -221,7 +208,8 @@ func (w *world) overdueScale() *violation {
 		return nil
 	}
 	// An autoscaled service keeps its size until the autoscaler decides.
-	isReverted := w.service.isAutoscaled || w.size() == w.scale.from || w.size() == w.file.instances
+	inSpec := must(api.ParseSpec(w.deploys[w.job.Deploy-1].Spec)).InitialInstances()
+	isReverted := w.service.isAutoscaled || slices.Contains([]int{w.scale.from, w.file.instances, inSpec}, w.size())
 	if isReverted && w.job.TimedScale() == nil {
 		return nil
 	}

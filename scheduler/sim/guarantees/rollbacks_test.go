@@ -18,7 +18,7 @@ func (w *world) checkRollbackOrder(t *task) {
 		return
 	}
 	isAhead := func(o *task) bool {
-		isReturning := o.version == t.version && o.isRequested && o.failsCheck() && o.ReadyAt == 0 && !o.Proven
+		isReturning := o.version == t.version && o.isRequested && o.failsCheck() && !o.Proven && !w.isServed(o.Instance)
 		return o.Instance > t.Instance && (isServing(o) || isReturning && o.CreatedAt > w.latest().CreatedAt)
 	}
 	if w.instancesWith(isAhead) >= w.batchSize {

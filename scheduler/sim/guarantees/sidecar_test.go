@@ -19,7 +19,7 @@ const (
 	noSidecar        sidecar = iota
 	steadySidecar            // it keeps running, unless its version has a defect
 	brokenSidecar            // it crashes at every start, in all versions
-	ignoredSidecar           // likewise, but not in the first version, and the job has opted out
+	ignoredSidecar           // likewise, but not in the first version, and the job can do without it
 	periodicSidecar          // it keeps exiting with status 0
 	impatientSidecar         // it crashes once, before the server has started
 )
@@ -28,7 +28,7 @@ const (
 func (p *process) maxSidecarExits() int {
 	const enoughToFail, untilTheEnding = 6, 100
 	switch kind := p.w.sidecar; {
-	case p.w.has(breaksSidecar, p.task):
+	case p.w.hasBadSidecar(p.task):
 		return untilTheEnding
 	case kind == brokenSidecar:
 		return enoughToFail
@@ -41,7 +41,9 @@ func (p *process) maxSidecarExits() int {
 }
 
 func (p *process) startSidecar() {
-	if p.w.sidecar != noSidecar {
+	if p.w.has(breaksSidecarLate, p.task) {
+		p.w.after(lateExitTime, p.advanceSidecar)
+	} else if p.w.sidecar != noSidecar {
 		p.w.after(startTime/4, p.advanceSidecar)
 	}
 }
@@ -73,7 +75,7 @@ func (p *process) exitSidecar() {
 		next.Failures = next.Restarts
 	}
 	p.sidecar = next
-	if d := p.w.latest(); p.w.has(breaksSidecar, p.task) && d.owns(p.task) && next.Failures > fewCrashes {
+	if d := p.w.latest(); p.w.hasBadSidecar(p.task) && d.owns(p.task) && next.Failures > fewCrashes {
 		d.failures[p.task.Instance] = p.w.retries + 1 // the executor has done the retrying
 	}
 	p.w.after(sidecarBackoff, p.advanceSidecar)

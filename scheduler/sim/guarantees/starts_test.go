@@ -53,7 +53,8 @@ func (w *world) expectedVersion(t *task) version {
 // checkPredecessor checks a new task against another one of its instance.
 func (w *world) checkPredecessor(t, old *task) {
 	isRestart := old.version == t.version && (old.Deploy == t.Deploy || w.rollout == nil)
-	isLone := !old.hasOverlapped && count(w.tasks, func(o *task) bool { return o.Instance == t.Instance }) == 2
+	hasThird := w.hasTask(t.Instance, func(o *task) bool { return o != t && o != old })
+	isLone := !old.hasOverlapped && !hasThird && (old.wasAlone || !old.wasStopping)
 	isOtherSet := w.phase.isBlueGreen && !isRestart
 	isEnding := old.isLaunched() && (old.wasStopping || old.isKilled) && !isOtherSet
 	wasServed := w.hasTask(t.Instance, func(o *task) bool { return o != old && o.process != nil && !o.wasStopping })

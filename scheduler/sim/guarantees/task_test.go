@@ -18,6 +18,7 @@ type task struct {
 	isRequested   bool         // a deploy or rollback to its version has created it
 	isNew         bool         // this step has created it
 	isKilled      bool         // by the user
+	wasAlone      bool         // at its stop, its instance had no other launched task, not even a stopping one
 	wasDrained    bool
 	hasOverlapped bool // another task of its instance has run beside it; for a stopping task, since its stop
 	mustRestart   bool // it served the instance that was restarted

@@ -78,6 +78,7 @@ type instance struct {
 	lastServed   version
 	readyOn      version // of its last ready task, since it was added
 	floor        version // the oldest that may open its volumes
+	lastCrashed  *task   // of those that have served; may be nil
 	lastEnded    *task   // may be nil
 	lastLaunched version
 	crashes      [maxVersions]int
@@ -96,6 +97,8 @@ func (v *view) size() int       { return int(v.job.Instances) }
 func (v *view) latest() *deploy { return v.deploys[len(v.deploys)-1] }
 
 func (v *view) wants(instance uint32) bool { return !v.job.Paused && v.job.HasInstance(instance) }
+
+func (v *view) isBetweenVersions() bool { return v.rollout != nil || v.latest().State == failed }
 
 // awaitsScaling reports whether a spec that needed no deploy has yet to get its verdict.
 func (v *view) awaitsScaling() bool { return v.job.GetScaling().GetState() == inProgress }

@@ -17,6 +17,11 @@ func (w *world) delaysStart(t *task) bool {
 // awaitsAgent reports whether a task on a lost agent may hold up the next version of its instance.
 func (w *world) awaitsAgent(t *task) bool {
 	isWanted := t.version == w.target() && !t.isStopping()
+	d := w.latest()
+	isUntouched := d.State == rollingBack && isWanted && t.Deploy == w.job.Deploy && t.CreatedAt < d.CreatedAt
+	if isUntouched && w.isRoomy && !w.stopsFirst() && !w.phase.isBlueGreen { // the others need none of its budget
+		return false
+	}
 	return t.isCutOff() && (w.isExclusive(t) || isWanted)
 }
 
