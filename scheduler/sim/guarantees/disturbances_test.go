@@ -178,7 +178,8 @@ func scaleUp(w *world) {
 
 func scaleToOne(w *world) {
 	isPlaced := w.hasTask(0, (*task).isPlaced) && !w.hasTask(0, (*task).isPending)
-	canStart := isPlaced || w.hasSpareCapacity(0)
+	hasRoom := w.hasSpareCapacity(0) && !slices.ContainsFunc(w.tasks, (*task).isStopping)
+	canStart := isPlaced || hasRoom
 	mustServe := !w.service.hasVolumes && firstEndpoint(w) != nil && !w.isServed(0) && canStart
 	w.scaleTo(1)
 	if mustServe && w.isBetweenVersions() && !slices.ContainsFunc(w.tasks, (*task).isServing) {

@@ -101,7 +101,8 @@ func (w *world) rememberTask(t *task) {
 		t.leftAt = w.now
 		t.wasReadyAtStop = t.wasReady && t.isStopping() && t.process.passesCheck()
 	}
-	if w.isStoppedFirst(t) {
+	givesUpRestart := t.hasProcess() && !t.wasStopping && !w.isServed(t.Instance) && t.isStoppedFor(w.latest())
+	if w.isStoppedFirst(t) || givesUpRestart {
 		in.madeWayFor = w.target()
 		in.wasMoved = t.isMarked()
 	}

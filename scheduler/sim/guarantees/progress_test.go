@@ -115,7 +115,9 @@ func (w *world) isLeftBehind(i uint32) bool {
 	hasFailedRollback := slices.ContainsFunc(w.deploys, func(d *deploy) bool {
 		return d.isUndone && d.State == failed && d.version == w.instances[i].lastServed
 	})
-	return w.instances[i].lastServed < w.lastSuccessful() || hasFailedRollback
+	served := w.instances[i].lastServed
+	wasSkipped := w.latest().State == succeeded && served != w.lastSuccessful()
+	return served < w.lastSuccessful() || wasSkipped || hasFailedRollback
 }
 
 // awaitsItsStep reports whether an instance was added by the deploy in progress, whose progress is checked separately.

@@ -19,7 +19,7 @@ func (w *world) starvedByOldSet(i uint32) *violation {
 // starvedByDeploy reports an instance that cannot restart, since an extra task has taken its place after a crash.
 func (w *world) starvedByDeploy(i uint32) *violation {
 	last := w.instances[i].lastCrashed
-	if last == nil || w.isServed(i) || w.isCrashing(last) {
+	if last == nil || w.isServed(i) || w.instances[i].crashes[last.version] > 1 { // a crash loop keeps no place
 		return nil
 	}
 	hasRestarted := w.hasTask(i, func(t *task) bool { return t.version == last.version && t.isPlaced() })

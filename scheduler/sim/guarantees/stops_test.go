@@ -73,7 +73,7 @@ func (w *world) checkStop(t *task) {
 		required = min(required, w.size()-1)
 	}
 	mayRecover := func(o *task) bool {
-		isDisconnected := o.isCutOff() && o.isActive() && !o.isUnreachable()
+		isDisconnected := o.hasServed && !o.hasProcess() && o.isActive() && !o.isUnreachable()
 		return w.isWorthKeeping(o) || isDisconnected
 	}
 	if w.instancesWith(mayRecover) < required {
@@ -84,7 +84,7 @@ func (w *world) checkStop(t *task) {
 // downInLaterSteps counts the instances of a per-agent service that are down by themselves, and whose turn comes
 // after that of a task. A rollback goes in reverse.
 func (w *world) downInLaterSteps(t *task) (n int) {
-	if !w.service.isPerAgent || w.batchSize == maxInstances {
+	if !w.service.isPerAgent || (w.batchSize == maxInstances && w.canaryStep(w.rollout) == nil) {
 		return 0
 	}
 	for i := range w.wanted {

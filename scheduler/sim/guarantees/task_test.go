@@ -46,7 +46,7 @@ func (t *task) isMarked() bool {
 
 // isStoppedFor reports whether the task's timeline names a deploy as the reason for its stop.
 func (t *task) isStoppedFor(d *deploy) bool {
-	return strings.HasPrefix(t.StopReason, fmt.Sprint("replaced by deploy ", d.Number))
+	return t.isStopping() && strings.HasPrefix(t.StopReason, fmt.Sprint("replaced by deploy ", d.Number))
 }
 
 func (t *task) isJustPreempted() bool {
