@@ -122,7 +122,7 @@ sim:
 	CGO_ENABLED=0 $(GO) test -trimpath -timeout 60m -count 1 -v -run 'TestSeeds|TestLarge' ./scheduler/sim -sim.seeds 10000 -sim.large 20 $(ARGS)
 	@$(MAKE) --no-print-directory oracle hunt guarantees ARGS=
 
-## guarantees: every phase of a deploy against every three disturbances; SHARD=1/8 selects a part, ARGS go to its test
+## guarantees: every phase of a deploy against a sample of three disturbances; SHARD=1/8 selects a part, ARGS go to its test
 guarantees:
 	CGO_ENABLED=0 $(GO) test -trimpath -timeout 4h -count 1 -v -run TestSequences ./scheduler/sim/guarantees \
 		-guarantees.depth 3 -guarantees.interrupt=false -guarantees.shard $(or $(SHARD),1/1) $(ARGS)

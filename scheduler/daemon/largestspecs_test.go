@@ -84,7 +84,8 @@ var fieldValues = map[string]func(s size) object{
 		return object{"instances": 100, "sidecars": size{n: 1, image: s.image}.processes(),
 			"update": object{"strategy": "canary", "steps": s.list(`{"instances": #}`), "before": object{
 				"entrypoint": s.list(`"#"`), "args": s.list(`"~"`), "env": s.table("A#", `"#"`),
-				"secrets": s.table("B#", `"db\u0023password"`), "sidecars": []string{"p1"}}}}
+				"secrets": s.table("B#", `"db\u0023password"`), "sidecars": []string{"p1"}},
+				"ignore_sidecars": []string{"p1"}}}
 	},
 	"announce": withPort(fixed(`{"announce": {"serverset": "/heavy/prod/service", "port": "http"}}`)),
 	"balancer": withPort(func(s size) object {
