@@ -25,6 +25,7 @@ type phase struct {
 	rest       reconcile.Turn
 	batch      int // size that the limits of the update refer to
 	isRollback bool
+	nextFits   *bool // see isTooLarge, which may visit all agents
 	isCanary   bool
 	// toleratesFailures means that the deploy goes on without the instances that it has given up on.
 	toleratesFailures bool
@@ -81,6 +82,8 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 		// The version that has served restarts, since the new one may never become ready.
 		if old := state.BeforeItsTurn(j.stableVersion()); old == state.Served && !r.beganPaused() {
 			goal.Current = j.ifRestartable(old)
+		} else if s.onGen(uint32(old)) != nil && sv.isTooLarge(p) {
+			goal.Current = old
 		}
 	default:
 		goal.Current = sv.untilItsTurn(j, s, position).version()
@@ -89,6 +92,14 @@ func (sv *services) goalOf(j *job, p *phase, position int) reconcile.Goal {
 		return reconcile.Goal{Current: goal.Current}
 	}
 	return goal
+}
+
+// isTooLarge reports whether the class that instances are updated to fits on no agent.
+func (sv *services) isTooLarge(p *phase) bool {
+	if p.nextFits == nil {
+		p.nextFits = new(sv.placer.FitsIdleAgent(p.next.placing))
+	}
+	return !*p.nextFits
 }
 
 // hasLostTurn reports whether a deploy no longer tries its version beside the old task of an instance: it tolerates the

@@ -50,6 +50,9 @@ func (s *state) recordInstanceReady(t *task) {
 		s.editRollout(j.rollout).ProgressAt = s.now
 	}
 	s.resetInstance(j, number)
+	if len(t.class.spec.Sidecars) > 0 {
+		s.noteFailingSidecars(t)
+	}
 }
 
 // recordInstanceStop records the decision to stop a service's task.
@@ -69,6 +72,9 @@ func (s *state) recordInstanceEnd(t *task) {
 	}
 	s.applyToInstance(t.job, t.rec.Instance, events...)
 	s.startPlaceExpiry(t)
+	if t.job.slot(t.rec.Instance).onGen(t.class.gen) != nil { // otherwise that is left to the start of the next task
+		s.keepPlaceOfCrashed(t)
+	}
 }
 
 // departure returns the events for a task that has been stopped, or has ended without that.

@@ -54,9 +54,9 @@ func (s *state) startPlaceExpiry(t *task) {
 
 // keepPlaceOfCrashed keeps the place of a task that has served and failed during a deploy. On a full cluster, a pending
 // task of the deploy would take it during the backoff, and might never serve.
-func (sv *services) keepPlaceOfCrashed(t *task) {
+func (s *state) keepPlaceOfCrashed(t *task) {
 	if t.job.rollout != nil && t.hasServed() && t.exit() == instance.Crashed && !t.isPinned() {
-		sv.addPlace(t, "")
+		s.addPlace(t, "")
 	}
 }
 
