@@ -219,3 +219,13 @@ func TestBefore_TheReasonReportsAnInterruption(t *testing.T) {
 		}
 	}
 }
+
+func TestBefore_StartsForANewServiceThatIsNearItself(t *testing.T) {
+	for near, wantsLaunch := range map[string]bool{migrating: true, "web/prod/cache": false} {
+		w := newWorld(t)
+		spec := fmt.Sprintf(`{"job":%q,"kind":"service","near":{%q:"host"},"update":{"before":{"command":"migrate"}}}`,
+			migrating, near)
+		w.play("lead", "put "+spec, "offer a1 cpus=4 mem=4096", "wait 10s")
+		require.Equal(t, wantsLaunch, w.live(migration)[0].LaunchedAt != 0, "near %s", near)
+	}
+}

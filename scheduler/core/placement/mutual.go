@@ -1,6 +1,10 @@
 package placement
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/perigee-sched/perigee/api"
+)
 
 // The search for jobs that wait for each other compares each entry of near with each pending job that has near, which
 // takes seconds for hundreds of jobs with many patterns.
@@ -17,6 +21,7 @@ func (p *Placer) findMutual(cl *Class) {
 		return
 	}
 	s := mutualSearch{job: cl.Job, seen: map[*Class]bool{}}
+	s.service = strings.TrimSuffix(cl.Job, api.PartKey("", api.BeforeTask))
 	for _, l := range p.order {
 		isRepeat := len(s.pending) > 0 && s.pending[len(s.pending)-1].family == l.class.family
 		if l.n > 0 && len(l.class.near) > 0 && !isRepeat {
@@ -39,6 +44,7 @@ func (p *Placer) findMutual(cl *Class) {
 
 type mutualSearch struct {
 	job             string
+	service         string // that waits for job as its update.before, or else job itself
 	pending         []*Class
 	seen            map[*Class]bool
 	names, patterns int // comparisons so far
@@ -48,7 +54,8 @@ type mutualSearch struct {
 func (s *mutualSearch) waitsFor(near []relation) bool {
 	for _, r := range near {
 		key, prefix := affinityKey{jobs: r.jobs}, literalPrefix(r.jobs)
-		if key.matches(s.job) {
+		matchesService := s.service != s.job && key.matches(s.service)
+		if key.matches(s.job) || matchesService {
 			return true
 		}
 		isPattern := prefix != r.jobs

@@ -86,7 +86,7 @@ var factors = [][]*variation{
 		{name: "spread", needs: isCounted, spec: fields{"spread": "host", "prefer": []string{"host = host1"}}},
 		{name: "constraints", needs: isCounted, spec: fields{"constraints": []string{"host != other"},
 			"min_share": fields{"host != spot": "50%"}, "apart": fields{"shop/devel/other": "host"}}},
-		{name: "near", needs: isCounted, spec: fields{"near": fields{serviceKey + "*": "zone"}}},
+		{name: "near", needs: isCounted, spec: fields{"near": fields{serviceKey: "zone"}}},
 		{name: "fixed-port", needs: func(s setting) bool { return !s.hasLargeAgents() },
 			spec: fields{"port_mappings": fields{"http": fields{"host": 31050}}}},
 	},
