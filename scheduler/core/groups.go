@@ -54,6 +54,7 @@ func (gs *groups) putGroup(op PutGroup, actor string) (Result, *Error) {
 		result.Warnings = append(result.Warnings, gs.timedScaleWarnings(job)...)
 		if j := gs.jobByKey[job.Key()]; j != nil {
 			result.Warnings = append(result.Warnings, steps.HealthSkipWarnings(j.rec, job.Root().Full)...)
+			result.Warnings = append(result.Warnings, j.downgradeWarnings(job.Root())...)
 		}
 		units += 1 + len(job.Tasks())
 		rec.Members = append(rec.Members, memberOf(job))

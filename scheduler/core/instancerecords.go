@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -10,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -187,6 +187,5 @@ func (j *job) downgradeWarnings(u *admit.Unit) []string {
 		return nil
 	}
 	number, gen := j.newerVolumes()
-	return []string{fmt.Sprintf("this starts the version of deploy %d on the volumes of instance %d, which deploy %d "+
-		"has opened", j.rec.Deploy, number, gen)}
+	return []string{steps.DowngradeWarning(j.rec.Deploy, number, gen)}
 }

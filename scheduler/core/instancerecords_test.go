@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -172,4 +173,32 @@ func TestInstance_UpgradeAfterItsTasksHaveExpired(t *testing.T) {
 	c.failDeploys(0)
 	c.must(ResumeJob{Job: database})
 	require.Equal(t, []uint32{2, 1, 1}, c.servedDeploys(database))
+}
+
+func (c *cluster) warningsOf(op Op) (warnings []string) {
+	c.seen = func(r Ready) {
+		for _, reply := range r.Replies {
+			require.Nil(c.t, reply.Err)
+			warnings = append(warnings, reply.Result.Warnings...)
+		}
+	}
+	c.submit(op)
+	c.seen = nil
+	return warnings
+}
+
+func TestInstance_DeployOfTheCurrentSpecWarnsOfNewerVolumes(t *testing.T) {
+	const warning = "this starts the version of deploy 1 on the volumes of instance 0, which deploy 2 has opened"
+	t.Run("alone", func(t *testing.T) {
+		c := newFailedResume(t)
+		require.Contains(t, c.warningsOf(c.versionOf(1)), warning)
+	})
+	t.Run("in a group", func(t *testing.T) {
+		c := newFailedResume(t)
+		require.Contains(t, c.warningsOf(PutGroup{Jobs: []*admit.Job{c.versionOf(1).Job}}), warning)
+	})
+	t.Run("but not of a new version", func(t *testing.T) {
+		c := newFailedResume(t)
+		require.NotContains(t, c.warningsOf(c.versionOf(3)), warning)
+	})
 }

@@ -38,6 +38,7 @@ var update = flag.Bool("update", false, "write the transcripts as they are now")
 //	> keeps AGENT JOB PATTERN ATTRIBUTE     the tasks of a job there keep others away
 //	> ran MIB                             a run of the job, unlike all others, used that much memory
 //	> volume INSTANCE AGENT [orphaned]      named data, of 1 GiB, with 1.01 CPUs
+//	> opened INSTANCE DEPLOY              the instance has no task, and that deploy last opened its volumes
 //	> plan {spec}
 func TestPlans(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
@@ -81,6 +82,7 @@ type world struct {
 	quotas   []*record.Quota
 	ran      []*record.Estimate
 	volumes  []*record.Volume
+	opened   []*record.Instance
 }
 
 func newWorld(t testing.TB) *world {
@@ -121,7 +123,9 @@ func (w *world) Estimates(_ string, yield func(*record.Estimate) bool) {
 	}
 }
 
-func (w *world) Instances(string, func(*record.Instance) bool) {}
+func (w *world) Instances(_ string, yield func(*record.Instance) bool) {
+	slices.Values(w.opened)(yield)
+}
 
 func (w *world) Quotas(yield func(*record.Quota) bool) { slices.Values(w.quotas)(yield) }
 
@@ -208,6 +212,9 @@ func (w *world) do(command string, out *strings.Builder) {
 		a := w.agentNamed(words[1])
 		w.volumes = append(w.volumes, &record.Volume{Instance: uint32(w.number(words[0])), Name: "data", Agent: a.ID,
 			Host: a.Host, Size: 1024_000, Cpus: 1010, Orphaned: strings.Join(words[2:], "")})
+	case "opened":
+		instance, deploy, _ := strings.Cut(rest, " ")
+		w.opened = append(w.opened, &record.Instance{Number: uint32(w.number(instance)), Volumes: uint32(w.number(deploy))})
 	case "disconnect":
 		w.observed.Subscribed, w.observed.Agents = false, nil
 	case "ran":

@@ -53,6 +53,7 @@ func (p *planner) addWarnings() {
 	p.checkCluster()
 	if p.mixed {
 		p.warnf("some instances do not run the spec of deploy %d: all are replaced", p.From)
+		p.checkDowngrade()
 	}
 	switch {
 	case !p.isPaused():
