@@ -173,6 +173,8 @@ type Task struct {
 	ReadyCheck string `json:"ready_check,omitempty"`
 	// How many readiness checks in a row had failed at the last report.
 	ReadyFailures int `json:"ready_failures,omitempty"`
+	// Why a running task is not ready although its checks pass or are skipped, such as a crashed sidecar, for people.
+	ReadyWait string `json:"ready_wait,omitempty"`
 
 	Stopping  string            `json:"stopping,omitempty"`  // why the task is being stopped
 	Message   string            `json:"message,omitempty"`   // details of the state, for people

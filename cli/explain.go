@@ -429,6 +429,8 @@ func notReadyReason(o *output, j *api.Job, t *api.Task) string {
 		return fmt.Sprintf("it is %s on %s: %s", t.State, t.Host, processProblem(t))
 	case t.State != "running":
 		return fmt.Sprintf("it is %s on %s%s", t.State, t.Host, prefixed(": ", t.Message))
+	case t.ReadyWait != "":
+		return t.ReadyWait
 	case t.CheckFailure() != "":
 		return t.CheckFailure()
 	case t.Healthy != nil && !*t.Healthy:

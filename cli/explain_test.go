@@ -162,3 +162,16 @@ func TestExplain_ServiceMissingFromMarathonsAPI(t *testing.T) {
 	require.Contains(t, out, problem, errs)
 	require.NotContains(t, out, "No task is waiting or failing")
 }
+
+func TestExplain_NamesTheSidecarThatDelaysReadiness(t *testing.T) {
+	t.Parallel()
+	const job, path = "web/prod/site", "/v1/jobs/web/prod/site"
+	task := api.Task{ID: "t-1", Job: job, Instance: new(0), State: "running", RunningAt: new(time.Now()),
+		ReadyWait: "sidecar proxy has crashed once: exited with status 3"}
+	code, out, errs := newFakeAPI(t, map[string]any{
+		"GET " + path:            api.Job{Job: job, Kind: api.KindService, Instances: 1, Tasks: api.Counts{Running: 1}},
+		"GET " + path + "/tasks": api.Page[api.Task]{Items: []api.Task{task}},
+	}).run("explain", job)
+	require.Zero(t, code, errs)
+	require.Contains(t, out, "web/prod/site/0 is not ready: "+task.ReadyWait)
+}

@@ -148,6 +148,7 @@ func streamTails(ctx context.Context, c *client.Client, task string) (lines []st
 	return lines
 }
 
+// logsCommandHint names the task by its ID, since the name of its instance stands for the task that has replaced it.
 func logsCommandHint(t *api.Task) string {
 	hint := "  `perigee logs " + t.ID + "` shows its output"
 	for _, p := range t.Processes {

@@ -1,10 +1,11 @@
 package cli
 
 import (
-	_ "embed"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
+	_ "embed"
 
 	"github.com/stretchr/testify/require"
 
@@ -52,4 +53,24 @@ sidecars: [{name: proxy, entrypoint: [python3, -c, %q], restart: {max: 2s}}]
 	require.NoError(t, err)
 	require.Equal(t, before.Endpoints, after.Endpoints, "no old task has stopped")
 	requireGreetings(w, job, 2, 2)
+}
+
+func TestExplain_NamesACrashedSidecarInADeploy(t *testing.T) {
+	w := e2e.Begin(t)
+	job := w.JobName("web")
+	withProxy := func(command string) string {
+		return w.JobFile("web", fmt.Sprintf(`
+job: JOB
+kind: service
+command: exec sleep 1000
+resources: {cpus: 0.1, memory: 64MiB}
+ready: {after: 0s}
+sidecars: [{name: proxy, command: %q, restart: {min: 30s}}]
+`, command))
+	}
+	w.Must("deploy", withProxy("exec sleep 1000"))
+	w.Must("deploy", "--detach", withProxy("exit 3"))
+	w.Await(job, "explain names the sidecar", func() bool {
+		return strings.Contains(w.Must("explain", job), "is not ready: sidecar proxy has crashed")
+	})
 }

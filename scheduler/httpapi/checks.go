@@ -48,3 +48,11 @@ func (f *failingChecks) problems() []api.Attention {
 	return []api.Attention{{Reason: api.AttentionCheckFailing, Task: f.first.Id,
 		Message: problemMessage(subject, f.first.CheckFailure())}}
 }
+
+// readyWaitOf returns api.Task.ReadyWait. The record keeps its last value after the task stops.
+func readyWaitOf(t *record.Task) string {
+	if t.State != record.TaskState_TASK_STATE_RUNNING || t.StopAt != 0 {
+		return ""
+	}
+	return t.ReadyWait()
+}
