@@ -37,6 +37,21 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 	return instance.HealthOf(observed, t.job.target().class.spec.Update.Deadline.Millis(), s.now)
 }
 
+// watchHealth returns the health of a task, which may be nil, and reconciles its job when that changes by itself.
+func (s *state) watchHealth(t *task) instance.Health {
+	health, until := s.healthOf(t)
+	if until != 0 {
+		s.touchAt(t.job, until)
+	}
+	return health
+}
+
+// isBrokenOrAway reports whether an instance is broken or away, once it has had the time of an ordinary start.
+func (s *state) isBrokenOrAway(slot *slot) bool {
+	health := s.watchHealth(slot.newest())
+	return health.IsBroken() || health == instance.Away
+}
+
 func (s *state) isCrashLooping(t *task) bool {
 	health, _ := s.healthOf(t)
 	return health == instance.CrashLooping

@@ -116,11 +116,7 @@ func (sv *services) isUntouchedAndDown(r *rollout, s *slot) bool {
 	if state.Served != r.fallback().class.version() || state.Exit == instance.MadeWay || r.job.hasStandby() {
 		return false
 	}
-	health, until := sv.healthOf(s.newest())
-	if until != 0 {
-		sv.touchAt(r.job, until)
-	}
-	return health.IsBroken() || health == instance.Away
+	return sv.isBrokenOrAway(s)
 }
 
 // isBack reports whether a rollback has nothing more to do for an instance.

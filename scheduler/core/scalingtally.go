@@ -85,11 +85,7 @@ func (s *state) isDamaged(j *job, number uint32) bool {
 	if !hasServed && j.specAsksFor(number) {
 		return false
 	}
-	health, until := s.healthOf(slot.newest()) // it gets the time of an ordinary start
-	if until != 0 {
-		s.touchAt(j, until)
-	}
-	return health.IsBroken() || health == instance.Away
+	return s.isBrokenOrAway(slot)
 }
 
 // specAsksFor reports whether an instance exists because of the spec, and not of a new agent or a temporary scale.

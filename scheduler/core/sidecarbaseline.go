@@ -13,10 +13,7 @@ import (
 // A job records where sidecars keep failing in its stable version, since no deploy is to blame for those. The
 // record outlasts that version's tasks, which a pause or the deploy itself may stop.
 
-func (t *task) isOnStable() bool {
-	stable := t.job.deploy(t.job.rec.Stable)
-	return stable != nil && stable.class.gen == t.class.gen
-}
+func (t *task) isOnStable() bool { return t.class.version() == t.job.stableVersion() }
 
 // isBaseline reports whether a task shows how the stable version behaves after its startup.
 func (t *task) isBaseline() bool {

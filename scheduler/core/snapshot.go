@@ -216,14 +216,9 @@ func (sv *services) isBroken(t *task) bool {
 	if !isAwaited {
 		return false
 	}
-	health, until := sv.healthOf(t)
-	if health == instance.Starting && j.slot(t.rec.Instance).isLeftover(t) {
-		return true
-	}
-	if until != 0 {
-		sv.touchAt(j, until)
-	}
-	return health.IsBroken()
+	health := sv.watchHealth(t)
+	isLeftover := health == instance.Starting && j.slot(t.rec.Instance).isLeftover(t)
+	return isLeftover || health.IsBroken()
 }
 
 // isLeftover reports whether an earlier deploy or rollback has taken an instance down for t's version, which has not
