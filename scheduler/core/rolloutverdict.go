@@ -26,8 +26,9 @@ func (r *rollout) hasReadyInstance(step steps.Step) bool {
 
 // lacksProof reports whether a step has to show that a new version works, and has excused all of its instances.
 func (r *rollout) lacksProof(step steps.Step) bool {
-	needsProof := (step.IsCanary || step.Last()) && step.Target() > 0 && !r.deploy.rec.IsInPlace()
-	return needsProof && !r.hasReadyInstance(step)
+	isDecisive := step.IsCanary || step.Last()
+	replacesTasks := step.Target() > 0 && !r.deploy.rec.IsInPlace()
+	return isDecisive && replacesTasks && !r.hasReadyInstance(step)
 }
 
 func (ro *rollouts) describeLackOfProof(r *rollout, step steps.Step) string {

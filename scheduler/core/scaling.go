@@ -23,15 +23,18 @@ func (js *jobs) beginScaling(j *job, hasChanged, resumes bool) {
 	}
 	last := j.rec.Scaling
 	isRepeated := !hasChanged && next.Deploy == last.GetDeploy() && last.GetState() != deploySuperseded
-	if isRepeated && (j.isScaling() || j.rec.Paused || js.hasCurrentScaling(j)) {
+	if isRepeated && js.hasCurrentScaling(j) {
 		return
 	}
 	js.editJob(j).Scaling = next
 	js.touch(j)
 }
 
-// hasCurrentScaling reports whether a new scaling would succeed at once, and say nothing new.
+// hasCurrentScaling reports whether a new scaling would say nothing new.
 func (js *jobs) hasCurrentScaling(j *job) bool {
+	if j.isScaling() || j.rec.Paused {
+		return true
+	}
 	tally := js.tallyInstances(j, false)
 	return tally.isComplete() && js.describeDamaged(j, tally.damaged) == j.rec.Scaling.GetReason()
 }

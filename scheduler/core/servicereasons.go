@@ -110,8 +110,13 @@ func (sv *services) unavailableNote(j *job) string {
 			continue
 		}
 		s := j.slot(instance)
-		if t := s.newest(); t != nil && s.serving() == nil && (!t.launched() || sv.isCrashLooping(t) ||
-			t.rec.State == taskUnreachable || t.rec.CheckFailure() != "") {
+		t := s.newest()
+		if t == nil || s.serving() != nil {
+			continue
+		}
+		lacksAgent := !t.launched() || t.rec.State == taskUnreachable
+		isFailing := sv.isCrashLooping(t) || t.rec.CheckFailure() != ""
+		if lacksAgent || isFailing {
 			return validText("; " + sv.describeInstance(r, t.class.gen, instance, "", unexplained))
 		}
 	}

@@ -106,7 +106,9 @@ func (h *holds) evictInstances(m *hostHold, late bool) bool {
 	local, awaits, down := h.instancesOn(m.rec.Host), "", outages{}
 	for _, i := range local {
 		ok, _ := h.maySpare(i, local, h.outagesOf(down, i.job, func(string) bool { return false }))
-		if !late && (!ok || m.rec.Decommission && !h.losesNothing(i)) {
+		wouldNeverReturn := m.rec.Decommission && !h.losesNothing(i)
+		mustStay := !ok || wouldNeverReturn
+		if mustStay && !late {
 			awaits = cmp.Or(awaits, i.job.rec.Key)
 		}
 	}
@@ -114,7 +116,8 @@ func (h *holds) evictInstances(m *hostHold, late bool) bool {
 	isEarly := m.rec.Planned && h.now < m.rec.Deadline-minDrainTime
 	isMoving := slices.ContainsFunc(m.remaining, func(t *task) bool { return t.run != nil || !t.isPinned() })
 	knowsAgents := h.mesos.subscribed && h.mesos.listed // otherwise a disconnected instance would seem available
-	if !late && (awaits != "" || isEarly || isMoving || !knowsAgents) {
+	mustWait := awaits != "" || isEarly || isMoving || !knowsAgents
+	if mustWait && !late {
 		return len(local) == 0
 	}
 	for _, i := range local {

@@ -92,7 +92,8 @@ func (r *reconciler) repair(instances []instance) {
 		for i := 0; i < len(instances) && needed > 0; i++ {
 			in := &instances[i]
 			awaitsSurge := in.Turn == Now && in.Current != None && in.newest(in.Next) == nil && !r.stopsFirst(in)
-			isCandidate := (in.Turn == Later || awaitsSurge) && in.isOutdated() && !in.IsExempt
+			isWaiting := in.Turn == Later || awaitsSurge
+			isCandidate := isWaiting && in.isOutdated() && !in.IsExempt
 			if isCandidate && (in.Current == None) == isNew && r.advance(in, instances) {
 				needed--
 			}
