@@ -140,8 +140,8 @@ func (sv *services) replayPlace(t *task) {
 }
 
 func (sv *services) replayOverlap(t *task, all []*task) {
-	hasRunBeside := func(other *task) bool { return other.rec.Attempt > t.rec.Attempt && other.rec.LaunchedAt != 0 }
-	if t.live() && t.stopping() && !t.rec.Overlapped && slices.ContainsFunc(all, hasRunBeside) {
+	overlaps := func(other *task) bool { return other.rec.Attempt > t.rec.Attempt && other.rec.LaunchedAt != 0 }
+	if t.live() && t.stopping() && !t.rec.Overlapped && slices.ContainsFunc(all, overlaps) {
 		sv.editTask(t).Overlapped = true
 	}
 }

@@ -3931,7 +3931,7 @@ type Task struct {
 	Replace         bool   `protobuf:"varint,42,opt,name=replace,proto3" json:"replace,omitempty"`                     // to be replaced by a similar task that starts before this one stops
 	MustRestart     bool   `protobuf:"varint,89,opt,name=must_restart,proto3" json:"must_restart,omitempty"`           // replace is not only for a drain or rebalance, so the end of one does not cancel it
 	Sole            bool   `protobuf:"varint,100,opt,name=sole,proto3" json:"sole,omitempty"`                          // created during a deploy or rollback as the only task of its instance; for earlier releases
-	Overlapped      bool   `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`              // it is stopping, and another task of its instance has run beside it
+	Overlapped      bool   `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`              // it is stopping, and another task of its instance has overlapped with it
 	Unchecked       bool   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
 	SkipHealthUntil int64  `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"` // of the api.HealthSkip that its executor has
 	Moves           bool   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                         // replace is for rebalancing its service, and requires capacity for both tasks

@@ -3,7 +3,7 @@ package sim
 import "github.com/perigee-sched/perigee/scheduler/record"
 
 // observeOverlaps notes the stopping tasks that need not end before the next task of their instance starts: another has
-// run beside them, or the leader has seen their agent disconnected.
+// overlapped with them, or the leader has seen their agent disconnected.
 func (d *decision) observeOverlaps() {
 	for _, wr := range d.Writes {
 		written, ok := wr.Record.(*record.Task)

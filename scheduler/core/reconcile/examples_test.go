@@ -15,7 +15,7 @@ var examples = []example{
 		want:  []string{"start 0 v1"}},
 	{name: "it waits for the end of its last task",
 		given: []string{"v1: a v1 starting stopping"}},
-	{name: "unless a replacement has run beside that",
+	{name: "unless a replacement has overlapped with it",
 		given: []string{"v2: a v1 starting stopping overlapped"},
 		want:  []string{"start 0 v2"}},
 	{name: "or its agent is away",

@@ -13,7 +13,7 @@ type Service struct {
 	// Omitted counts the instances that are left out.
 	Omitted Omitted
 	Limits  Limits
-	// StopFirst lists the versions that allow no other task of their instance beside them.
+	// StopFirst lists the versions that allow no concurrent task of their instance.
 	StopFirst []Version
 	// IsCanary means that an update reaches no more instances than have the turn Now.
 	IsCanary bool
@@ -90,7 +90,7 @@ type Task struct {
 	isNew bool
 
 	IsStopping bool
-	// IsOverlapped means that it is stopping, and that another task of its instance has run beside it.
+	// IsOverlapped means that it is stopping, and that another task of its instance has overlapped with it.
 	IsOverlapped bool
 	// IsBroken means that it is not ready, and unlikely to become so by itself.
 	IsBroken bool

@@ -20,7 +20,7 @@ type task struct {
 	isKilled      bool         // by the user
 	wasAlone      bool         // at its stop, its instance had no other launched task, not even a stopping one
 	wasDrained    bool
-	hasOverlapped bool // another task of its instance has run beside it; for a stopping task, since its stop
+	hasOverlapped bool // another task of its instance has overlapped with it; for a stopping task, since its stop
 	mustRestart   bool // it served the instance that was restarted
 	mayRestart    bool // its instance was restarted
 
