@@ -1,11 +1,11 @@
 package cli
 
 import (
+	_ "embed"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
-	_ "embed"
 
 	"github.com/stretchr/testify/require"
 
