@@ -187,6 +187,8 @@ type Report struct {
 	// LostVolume is set at the end of a task that did not start because a persistent volume's disk was wiped or
 	// replaced. It is the volume's ID.
 	LostVolume string `json:"lost_volume,omitempty"`
+	// MachineFault is set at the end of a task that a full or broken disk has failed before any of its processes started.
+	MachineFault bool `json:"machine_fault,omitempty"`
 	// Volumes has new measurements of persistent volumes, by ID. It is a pointer so that reports can be compared.
 	Volumes *map[string]VolumeSpace `json:"volumes,omitempty"`
 	// Lingers is set at the end of a run if the executor waits for another one.
