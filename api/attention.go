@@ -56,6 +56,8 @@ const (
 	AttentionAutoscaleFailing AttentionReason = "autoscale_failing"
 	// a task waits for its secrets, does not renew its identity tokens, or has an outdated key or CA
 	AttentionCredentialsFailing AttentionReason = "credentials_failing"
+	// Vault, a registry or the load balancer fails, so tasks are not replaced or traffic does not move
+	AttentionDependencyFailing AttentionReason = "dependency_failing"
 	// a sidecar is crash-looping, fails its health check, or has failed permanently
 	AttentionSidecarFailing AttentionReason = "sidecar_failing"
 	AttentionDeployFailed   AttentionReason = "deploy_failed" // the newest deploy failed

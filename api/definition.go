@@ -184,6 +184,8 @@ type Report struct {
 	Processes *[]Process `json:"processes,omitempty"`
 	// Expires is the reason why the task should be replaced by a new task of its instance, or "" if it need not be.
 	Expires string `json:"expires,omitempty"`
+	// SecretsProblem is why an expiring variable cannot be read again. Expires waits for that.
+	SecretsProblem string `json:"secrets_problem,omitempty"`
 	// LostVolume is set at the end of a task that did not start because a persistent volume's disk was wiped or
 	// replaced. It is the volume's ID.
 	LostVolume string `json:"lost_volume,omitempty"`

@@ -102,7 +102,8 @@ func (e *explanation) hasProblems() bool {
 func jobProblems(j *api.Job) []string {
 	all := []string{coverageProblem(j), volumeProblem(j)}
 	for _, a := range j.Attention {
-		if a.Reason == api.AttentionMisplaced || a.Reason == api.AttentionCredentialsFailing {
+		if a.Reason == api.AttentionMisplaced || a.Reason == api.AttentionCredentialsFailing ||
+			a.Reason == api.AttentionDependencyFailing {
 			all = append(all, "Its "+a.Message+".")
 		} else if a.Reason == api.AttentionUnlisted {
 			all = append(all, a.Message+".")
@@ -111,7 +112,7 @@ func jobProblems(j *api.Job) []string {
 	if d := j.LatestDeploy; j.StopWait != "" && (d == nil || d.Rollout == nil || len(j.Pending) > 0) {
 		all = append(all, "Its "+j.StopWait+".") // otherwise the deploy's progress has it
 	}
-	return slices.DeleteFunc(all, func(problem string) bool { return problem == "" })
+	return slices.Compact(slices.DeleteFunc(all, func(problem string) bool { return problem == "" }))
 }
 
 // coverageProblem returns why a per-agent service lacks instances although no task is pending for them, or "".

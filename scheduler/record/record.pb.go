@@ -996,6 +996,7 @@ type Job struct {
 	// The last deploy that has succeeded or was rolled back completely. No instance is committed to one up to it.
 	SettledThrough  uint32                      `protobuf:"varint,140,opt,name=settled_through,proto3" json:"settled_through,omitempty"`
 	FailingSidecars map[string]*InstanceNumbers `protobuf:"bytes,125,rep,name=failing_sidecars,proto3" json:"failing_sidecars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name: where it keeps failing in the stable version
+	DependencyWait  string                      `protobuf:"bytes,126,opt,name=dependency_wait,proto3" json:"dependency_wait,omitempty"`                                                                             // the outage of another system for which an instance keeps its task; "" if none does
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1301,6 +1302,13 @@ func (x *Job) GetFailingSidecars() map[string]*InstanceNumbers {
 		return x.FailingSidecars
 	}
 	return nil
+}
+
+func (x *Job) GetDependencyWait() string {
+	if x != nil {
+		return x.DependencyWait
+	}
+	return ""
 }
 
 // InstanceNumbers is a set of instances of a service.
@@ -2140,6 +2148,8 @@ type Rollout struct {
 	LostHost       string          `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`              // the last of them
 	SidecarsProven bool            `protobuf:"varint,116,opt,name=sidecars_proven,proto3" json:"sidecars_proven,omitempty"` // those of some new task have passed their trial
 	HasBeenReady   bool            `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"`   // on some instance; max_stable also counts those that are only excused
+	OldIsDown      bool            `protobuf:"varint,120,opt,name=old_is_down,proto3" json:"old_is_down,omitempty"`         // of a rollback: none of the tasks that it replaces was ready, when it last had any
+	SkipsStandby   bool            `protobuf:"varint,121,opt,name=skips_standby,proto3" json:"skips_standby,omitempty"`     // a blue-green rollback has no working set to keep, so its tasks serve once they are ready
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2499,6 +2509,20 @@ func (x *Rollout) GetSidecarsProven() bool {
 func (x *Rollout) GetHasBeenReady() bool {
 	if x != nil {
 		return x.HasBeenReady
+	}
+	return false
+}
+
+func (x *Rollout) GetOldIsDown() bool {
+	if x != nil {
+		return x.OldIsDown
+	}
+	return false
+}
+
+func (x *Rollout) GetSkipsStandby() bool {
+	if x != nil {
+		return x.SkipsStandby
 	}
 	return false
 }
@@ -5180,6 +5204,7 @@ type TaskWaits struct {
 	Probation     *Probation             `protobuf:"bytes,1,opt,name=probation,proto3" json:"probation,omitempty"`          // unset unless a deploy has judged its sidecars
 	ReadyWait     string                 `protobuf:"bytes,2,opt,name=ready_wait,proto3" json:"ready_wait,omitempty"`        // why it is not ready, although its checks pass or are skipped
 	KillGrace     *int64                 `protobuf:"varint,3,opt,name=kill_grace,proto3,oneof" json:"kill_grace,omitempty"` // ms that a user has left it to exit, in place of stop.drain and stop.grace
+	Secrets       string                 `protobuf:"bytes,120,opt,name=secrets,proto3" json:"secrets,omitempty"`            // see api.Report.SecretsProblem
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5233,6 +5258,13 @@ func (x *TaskWaits) GetKillGrace() int64 {
 		return *x.KillGrace
 	}
 	return 0
+}
+
+func (x *TaskWaits) GetSecrets() string {
+	if x != nil {
+		return x.Secrets
+	}
+	return ""
 }
 
 // Probation counts the crashes of a task's sidecars that a deploy holds against it.
@@ -5329,7 +5361,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
-	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\"\xb7\f\n" +
+	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\"\xe1\f\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -5374,7 +5406,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x10permanent_scales\x18{ \x01(\rR\x10permanent_scales\x12\"\n" +
 	"\ftimed_scales\x18| \x01(\rR\ftimed_scales\x12)\n" +
 	"\x0fsettled_through\x18\x8c\x01 \x01(\rR\x0fsettled_through\x12W\n" +
-	"\x10failing_sidecars\x18} \x03(\v2+.perigee.record.v1.Job.FailingSidecarsEntryR\x10failing_sidecars\x1af\n" +
+	"\x10failing_sidecars\x18} \x03(\v2+.perigee.record.v1.Job.FailingSidecarsEntryR\x10failing_sidecars\x12(\n" +
+	"\x0fdependency_wait\x18~ \x01(\tR\x0fdependency_wait\x1af\n" +
 	"\x14FailingSidecarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".perigee.record.v1.InstanceNumbersR\x05value:\x028\x01B\x15\n" +
@@ -5461,7 +5494,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xa8\x0f\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf0\x0f\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -5518,7 +5551,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vlost_agents\x18q \x01(\rR\vlost_agents\x12\x1c\n" +
 	"\tlost_host\x18r \x01(\tR\tlost_host\x12(\n" +
 	"\x0fsidecars_proven\x18t \x01(\bR\x0fsidecars_proven\x12&\n" +
-	"\x0ehas_been_ready\x18s \x01(\bR\x0ehas_been_ready\x1a;\n" +
+	"\x0ehas_been_ready\x18s \x01(\bR\x0ehas_been_ready\x12 \n" +
+	"\vold_is_down\x18x \x01(\bR\vold_is_down\x12$\n" +
+	"\rskips_standby\x18y \x01(\bR\rskips_standby\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1aB\n" +
@@ -5856,7 +5891,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team\"\x9b\x01\n" +
+	"\x04team\x18\a \x01(\tR\x04team\"\xb5\x01\n" +
 	"\tTaskWaits\x12:\n" +
 	"\tprobation\x18\x01 \x01(\v2\x1c.perigee.record.v1.ProbationR\tprobation\x12\x1e\n" +
 	"\n" +
@@ -5864,7 +5899,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"ready_wait\x12#\n" +
 	"\n" +
 	"kill_grace\x18\x03 \x01(\x03H\x00R\n" +
-	"kill_grace\x88\x01\x01B\r\n" +
+	"kill_grace\x88\x01\x01\x12\x18\n" +
+	"\asecrets\x18x \x01(\tR\asecretsB\r\n" +
 	"\v_kill_grace\"\xa2\x01\n" +
 	"\tProbation\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12C\n" +
