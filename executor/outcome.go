@@ -45,10 +45,10 @@ func (o *outcome) addExitTo(r *api.Report) {
 	}
 }
 
-// setOutcome adds an outcome to all later updates. It returns false for an instance or an interrupted run, which have
-// no result to keep.
+// setOutcome adds an outcome to all later updates. It returns false for an instance, an interrupted run or a fault of
+// the machine, which have no result to keep.
 func (t *task) setOutcome(o outcome) bool {
-	if t.definition.Run == "" || o.state == agent.Killed {
+	if t.definition.Run == "" || o.state == agent.Killed || o.machineFault {
 		return false
 	}
 	o.message = t.secrets.Mask(o.message)

@@ -107,6 +107,7 @@ type outcome struct {
 	message      string
 	reason       string        // Mesos reason; usually ""
 	exit         *process.Exit // of the main process, if it ran
+	machineFault bool          // see api.Report
 	selfExited   bool          // the main process exited without being stopped
 	logs         *process.Logs // of the sidecar that the message is about; nil for the main process
 	downSidecars string        // message suffix that lists the sidecars that were not running at the end
@@ -141,7 +142,7 @@ func (t *task) run() {
 	t.closeVolumes()
 	r := api.Report{
 		Phase: api.PhaseEnd, Lingers: clean && o.selfExited && t.mayLinger(), Used: t.usage(), Values: t.values,
-		LostVolume: t.lostVolume, Volumes: spaces,
+		LostVolume: t.lostVolume, Volumes: spaces, MachineFault: o.machineFault,
 	}
 	r.KeepsLimit = r.Lingers && (t.limit == nil || t.limit.IsReadOnly())
 	o.addExitTo(&r)
@@ -239,7 +240,7 @@ func (t *task) errorOutcome(ctx context.Context, err error) outcome {
 	if errors.Is(cause, errStopped) {
 		return outcome{state: agent.Killed, message: "stopped before the main process was started"}
 	}
-	o := outcome{state: agent.Failed, message: t.explainEscape(err)}
+	o := outcome{state: agent.Failed, message: t.explainEscape(err), machineFault: t.isMachineFault(err)}
 	var abort *abortError
 	if errors.As(cause, &abort) {
 		o.logs = abort.logs

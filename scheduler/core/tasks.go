@@ -95,11 +95,6 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	rec := ts.editTask(t)
 	if t.launched() {
 		ts.running--
-		if state == taskFailed || state == taskLost {
-			ts.placer.ForgetCached(t)
-		} else if rec.RunningAt != 0 {
-			ts.placer.RememberCached(t)
-		}
 		ts.placer.Vacate(t)
 		ts.removeStopping(t)
 	} else {
