@@ -26,7 +26,8 @@ func (t *task) uploadOutputs() {
 		return
 	}
 	up := upload.Upload{Upload: *u, Task: t.id, Patterns: spec.Outputs, Sandbox: t.root, Owner: t.user,
-		LogDir: logSegmentDir, FindLeader: t.findLeader, Trust: &t.trust, SandboxPath: t.sandbox()}
+		LogDir: logSegmentDir, FindLeader: t.findLeader, Trust: &t.trust, SandboxPath: t.sandbox(),
+		FailsFast: yieldsToNextTask(spec)}
 	if len(spec.Outputs) > 0 {
 		up.IsArtifact = t.unchangedArtifacts()
 	}
@@ -44,6 +45,12 @@ func (t *task) uploadOutputs() {
 	}
 	log.Printf("uploaded %d outputs and %d log files in %s %s", len(t.outputs.Files), len(t.outputs.Logs),
 		time.Since(start).Round(time.Millisecond), t.outputs.Problem)
+}
+
+// yieldsToNextTask reports whether the job's next task, which may wait for the end of this one, matters more than the
+// upload. The outputs of a run are its result.
+func yieldsToNextTask(spec *api.Spec) bool {
+	return spec.Kind == api.KindService || (spec.Kind == api.KindCron && len(spec.Outputs) == 0)
 }
 
 // addUploadResult adds the result of the upload to the final status update.

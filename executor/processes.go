@@ -46,10 +46,15 @@ func (t *task) runProcesses(ctx context.Context) (o outcome) {
 }
 
 // reportMainExit reports that the main process of a service has ended, so that it gets no more requests while its
-// sidecars are stopped and its hooks run.
+// sidecars stop, its hooks run, its leases are revoked and its files are uploaded.
 func (t *task) reportMainExit(o *outcome) {
-	if spec := &t.definition.Spec; spec.Kind != api.KindService || len(spec.Sidecars)+len(spec.After) == 0 {
+	spec := &t.definition.Spec
+	hasOtherProcesses := len(spec.Sidecars)+len(spec.After) > 0
+	callsOtherSystems := t.definition.Upload != nil || len(spec.SecretsIn(api.StoreVault)) > 0
+	if spec.Kind != api.KindService || !(hasOtherProcesses || callsOtherSystems) {
 		return
 	}
-	t.report(agent.Killing, api.Report{Phase: api.PhaseStop}, o.message)
+	r := api.Report{Phase: api.PhaseStop}
+	o.addExitTo(&r)
+	t.report(agent.Killing, r, o.message)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"log"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
@@ -102,6 +103,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 	t.outcome.addTo(&r)
 	if r.Phase == api.PhaseRun {
 		r.Check = cmp.Or(r.Check, t.portProblem)
+		r.SecretsProblem = strings.Join(t.blockedSecrets, "; ")
 	}
 	var err error
 	s.Data, err = json.Marshal(r)

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"log"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
@@ -43,7 +45,8 @@ func (t *task) fetchSecrets(ctx context.Context) error {
 			waited = true
 			t.report(agent.Starting, api.Report{Phase: api.PhaseFetch}, api.CredentialWaitPrefix+subject+": "+reason)
 		},
-		OnExpiry: t.reportExpiry,
+		OnExpiry:  t.reportExpiry,
+		OnBlocked: t.reportBlockedSecrets,
 	})
 	if err != nil {
 		return err
@@ -119,6 +122,20 @@ func (t *task) reportExpiry(reason string) {
 	if !t.terminal && !t.stopping {
 		log.Printf("another task should replace this one: %s", reason)
 		t.lastReport.Expires = reason
+		t.sendLocked(t.lastStatus, t.lastReport)
+	}
+}
+
+// reportBlockedSecrets reports why expiring variables cannot be read again, or with nil that they can.
+func (t *task) reportBlockedSecrets(variables string, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	prefix := variables + ": "
+	t.blockedSecrets = slices.DeleteFunc(t.blockedSecrets, func(s string) bool { return strings.HasPrefix(s, prefix) })
+	if err != nil {
+		t.blockedSecrets = append(t.blockedSecrets, prefix+t.secrets.Mask(err.Error()))
+	}
+	if !t.terminal && t.lastReport.Phase == api.PhaseRun {
 		t.sendLocked(t.lastStatus, t.lastReport)
 	}
 }

@@ -55,6 +55,8 @@ type task struct {
 	startup     startup
 	outcome     *earlyOutcome // nil until it is known
 
+	blockedSecrets []string // see reportBlockedSecrets
+
 	memoryUsage, reportedMemory memoryUsage // now, and in the last update
 
 	done chan struct{} // closed after cleaning up

@@ -46,6 +46,9 @@ type credential struct {
 	lease *lease          // nil for KV secrets and static roles
 	ctx   context.Context // bounds the renewal of lease
 
+	reread    chan struct{} // closed once its source has been read again
+	isBlocked bool          // the last attempt at that has failed
+
 	static       bool      // Vault rotates it on its own schedule
 	lastRotation string    // Vault's timestamp, compared only for equality
 	nextRotation time.Time // as announced by its TTL
@@ -69,7 +72,7 @@ func (v *session) read(ctx context.Context, t *token, src *source) (*credential,
 	if err != nil {
 		return nil, src.explain(err, task.team())
 	}
-	c := &credential{source: src, token: t, values: map[string][]byte{}}
+	c := &credential{source: src, token: t, values: map[string][]byte{}, reread: make(chan struct{})}
 	if src.params.Has("version") && !vaultapi.IsWrite(src.params) && resp.Data["metadata"] == nil {
 		return nil, permanentf("%s in Vault has no versions: remove ?version, which only KV version 2 has", src.path)
 	}

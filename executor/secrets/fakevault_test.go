@@ -38,6 +38,7 @@ type fakeVault struct {
 	newCAAfter time.Duration // when Vault and the scheduler switch to another CA; 0 for never
 
 	manualRotations atomic.Int64
+	isBlocked       atomic.Bool // by the last call of OnBlocked
 
 	start    time.Time
 	mu       sync.Mutex
@@ -58,6 +59,7 @@ func (f *fakeVault) open(t *testing.T, specs map[string]api.Secret) (*Secrets, e
 	}}
 	s.task = Task{Key: "key", Job: "shop/prod/api", Secrets: specs, OnWait: func(_, _ string) {},
 		FindLeader: func(context.Context, bool) (string, error) { return "http://scheduler.invalid", nil },
+		OnBlocked:  func(_ string, err error) { f.isBlocked.Store(err != nil) },
 		OnExpiry: func(reason string) {
 			f.mu.Lock()
 			defer f.mu.Unlock()

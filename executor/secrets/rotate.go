@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/perigee-sched/perigee/internal/retry"
@@ -31,10 +32,11 @@ func (v *session) rotateLoop(c *credential) {
 			overdue = 0
 		}
 		overdue++
-		if !v.awaitRotation(c, staticPoll.Delay(1+overdue/pollsPerStep)) {
+		storeAt, ok := v.awaitRotation(c, staticPoll.Delay(1+overdue/pollsPerStep))
+		if !ok {
 			return
 		}
-		next := v.rotate(c)
+		next := v.rotate(c, storeAt)
 		if next == nil {
 			return
 		}
@@ -60,17 +62,19 @@ func (c *credential) isUnrotated(old *credential) bool {
 	return c.static && c.lastRotation == old.lastRotation && maps.EqualFunc(c.values, old.values, bytes.Equal)
 }
 
-// awaitRotation blocks until c must be read again. It returns false if that will never be necessary.
-func (v *session) awaitRotation(c *credential, minPoll time.Duration) bool {
+// awaitRotation blocks until c must be read again, and returns the earliest time to store the new values. ok is false
+// if that will never be necessary.
+func (v *session) awaitRotation(c *credential, minPoll time.Duration) (storeAt time.Time, ok bool) {
 	if c.lease == nil {
-		return c.static && retry.Sleep(v.ctx, max(min(time.Until(c.nextRotation), maxStaticAge), minPoll)) == nil
+		delay := max(min(time.Until(c.nextRotation), maxStaticAge), minPoll)
+		return storeAt, c.static && retry.Sleep(v.ctx, delay) == nil
 	}
 	owner := c.lease // a certificate without a Vault lease outlives its token
-	var once sync.Once
-	v.workers.Go(func() { v.reportExpiry(c, c.lease, &once) })
+	var isReported atomic.Bool
+	v.workers.Go(func() { v.reportExpiry(c, c.lease, &isReported) })
 	if c.lease.id != "" {
 		owner = c.token.lease
-		v.workers.Go(func() { v.reportExpiry(c, owner, &once) })
+		v.workers.Go(func() { v.reportExpiry(c, owner, &isReported) })
 	}
 	expiring := c.lease
 	select {
@@ -78,13 +82,13 @@ func (v *session) awaitRotation(c *credential, minPoll time.Duration) bool {
 	case <-owner.expiring:
 		expiring = owner
 	case <-v.ctx.Done():
-		return false
+		return storeAt, false
 	}
 	if v.isSplit(c) {
-		_ = retry.Sleep(v.ctx, time.Until(expiring.expires))
+		storeAt = expiring.expires
 	}
 	log.Printf("rotating %s: %s", c.source.path, expiring.reason)
-	return v.ctx.Err() == nil
+	return storeAt, v.ctx.Err() == nil
 }
 
 // isSplit reports whether the task has some fields of c in files, and others only in variables. Rotating those files
@@ -102,7 +106,7 @@ func (v *session) isSplit(c *credential) bool {
 
 // reportExpiry requests a new task if c is in variables and l, its lease or its token's, is expiring. Instances that
 // started together expire together, so it picks a random time in the first half of the remaining TTL.
-func (v *session) reportExpiry(c *credential, l *lease, once *sync.Once) {
+func (v *session) reportExpiry(c *credential, l *lease, isReported *atomic.Bool) {
 	if len(c.variables) == 0 {
 		return
 	}
@@ -113,6 +117,14 @@ func (v *session) reportExpiry(c *credential, l *lease, once *sync.Once) {
 	if !l.isExpiring() || retry.Sleep(v.ctx, rand.N(max(time.Until(l.expires)/2, 1))) != nil {
 		return
 	}
+	if isReported.Swap(true) {
+		return
+	}
+	select {
+	case <-c.reread: // until then, a new task could not get the credential either
+	case <-v.ctx.Done():
+		return
+	}
 	if l.id != "" && c.token.batch && c.token.lease.isExpiring() &&
 		c.token.lease.expires.Sub(l.expires) < 2*time.Second {
 		l = c.token.lease // a batch token caps its leases, which looks like their own max TTL
@@ -121,20 +133,28 @@ func (v *session) reportExpiry(c *credential, l *lease, once *sync.Once) {
 	if !time.Now().Before(l.expires) {
 		tense = "expired by"
 	}
-	once.Do(func() {
-		v.secrets.task.OnExpiry(fmt.Sprintf("%s %s %s: %s",
-			strings.Join(c.variables, ", "), tense, l.expires.UTC().Format("15:04:05 UTC"), l.reason))
-	})
+	v.secrets.task.OnExpiry(fmt.Sprintf("%s %s %s: %s",
+		strings.Join(c.variables, ", "), tense, l.expires.UTC().Format("15:04:05 UTC"), l.reason))
 }
 
 // rotate reads old's source again and stores its values. It retries until it succeeds, or returns nil after close.
-func (v *session) rotate(old *credential) *credential {
+func (v *session) rotate(old *credential, storeAt time.Time) *credential {
 	src := old.source
+	markReread := sync.OnceFunc(func() { close(old.reread) })
 	var c *credential
 	var err error
 	for failures := 0; sleepBackoff(v.ctx, failures) == nil; failures++ {
 		if c == nil || c.lease != nil && c.lease.isExpiring() {
 			c, err = v.reread(src, leaderMayHaveChanged(err))
+			v.reportReread(old, err)
+		}
+		if c != nil {
+			markReread()
+		}
+		if c != nil && time.Now().Before(storeAt) {
+			_ = retry.Sleep(v.ctx, time.Until(storeAt)) // the loop ends with the context
+			failures = -1
+			continue // c may be expiring by now
 		}
 		if c != nil && c.isUnrotated(old) {
 			return c // rewriting the files would make programs that watch them reload
@@ -149,6 +169,15 @@ func (v *session) rotate(old *credential) *credential {
 		}
 	}
 	return nil
+}
+
+// reportReread reports when the leased variables of c can no longer be read, and when they can again.
+func (v *session) reportReread(c *credential, err error) {
+	if c.lease == nil || len(c.variables) == 0 || c.isBlocked == (err != nil) || v.ctx.Err() != nil {
+		return
+	}
+	c.isBlocked = err != nil
+	v.secrets.task.OnBlocked(strings.Join(c.variables, ", "), err)
 }
 
 // reread reads with the current token, or with a new one if that is expiring or was rejected.

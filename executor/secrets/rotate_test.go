@@ -143,6 +143,23 @@ func TestLongOutage(t *testing.T) {
 	})
 }
 
+func TestRestartWaitsForANewCredential(t *testing.T) {
+	split := map[string]api.Secret{"DB_USER": {From: account},
+		"password": {From: "vault:database/creds/shop#password", File: true}}
+	for name, specs := range map[string]map[string]api.Secret{"variable": accountAndCert(false), "split": split} {
+		runOnFakeClock(t, name, func(t *testing.T) {
+			f := &fakeVault{accountMax: time.Hour, fault: failing("database/", 500, time.Minute, 2*time.Hour)}
+			f.mustOpen(t, specs)
+			advance(2*time.Hour - time.Second)
+			require.Empty(t, f.restarts())
+			require.True(t, f.isBlocked.Load())
+			advance(time.Minute)
+			require.Contains(t, f.restarts(), "DB_USER expired by 01:00:00")
+			require.False(t, f.isBlocked.Load())
+		})
+	}
+}
+
 func TestStaticRole(t *testing.T) {
 	for _, file := range []bool{true, false} {
 		runOnFakeClock(t, fmt.Sprint("file=", file), func(t *testing.T) {

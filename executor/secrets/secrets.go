@@ -43,6 +43,8 @@ type Task struct {
 	OnWait func(subject, reason string)
 	// OnExpiry is called when the task should be replaced, because a variable or a token cannot be renewed.
 	OnExpiry func(reason string)
+	// OnBlocked is called when expiring variables cannot be read again, which delays OnExpiry, and with nil once they can.
+	OnBlocked func(variables string, err error)
 }
 
 func (t *Task) team() string {

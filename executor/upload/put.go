@@ -18,10 +18,7 @@ import (
 // idleTimeout cancels a request that makes no progress.
 const idleTimeout = 30 * time.Second
 
-var (
-	errStalled   = errors.New("the upload stalled for " + idleTimeout.String())
-	errTruncated = errors.New("it was truncated during the upload")
-)
+var errTruncated = errors.New("it was truncated during the upload")
 
 // networkError is the failure of a request that got no response.
 type networkError struct{ error }
@@ -35,8 +32,11 @@ func (s *sender) put(ctx context.Context, f *file, src source, grant api.UploadG
 		Reader:    io.TeeReader(io.NewSectionReader(src, 0, f.Size), hash),
 		remaining: f.Size,
 		start:     time.Now(),
-		idle:      time.AfterFunc(idleTimeout, func() { cancel(errStalled) }),
+		window:    s.retryPolicy().window,
 	}
+	body.idle = time.AfterFunc(body.idleLimit(), func() {
+		cancel(errors.New("the upload stalled for " + body.idleLimit().Round(time.Second).String()))
+	})
 	defer body.idle.Stop()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, grant.URL, body)
 	if err != nil {
@@ -81,15 +81,21 @@ type progressReader struct {
 	io.Reader
 	remaining int64
 	start     time.Time
+	window    time.Duration // of the retryPolicy
 	idle      *time.Timer
 	active    atomic.Int64 // nanoseconds from start to the last read
 	truncated atomic.Bool
 	complete  atomic.Bool
 }
 
+// idleLimit grows while data flows, since a store takes longer to confirm a large file.
+func (r *progressReader) idleLimit() time.Duration {
+	return min(r.window+time.Duration(r.active.Load()), idleTimeout)
+}
+
 func (r *progressReader) Read(p []byte) (int, error) {
-	r.idle.Reset(idleTimeout)
 	r.active.Store(int64(time.Since(r.start)))
+	r.idle.Reset(r.idleLimit())
 	n, err := r.Reader.Read(p)
 	r.remaining -= int64(n)
 	if err != nil && r.remaining > 0 {

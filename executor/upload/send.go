@@ -22,13 +22,28 @@ const (
 	// retryWindow is how long a request is retried, not counting the time in which data flows. It is short because
 	// during an outage every finished task in the cluster holds its resources for this long.
 	retryWindow = time.Minute
+	// fastRetryWindow replaces it for Upload.FailsFast.
+	fastRetryWindow = 5 * time.Second
 	// maxRejected consecutive files that the store rejects abort the upload.
 	maxRejected = 5
 	// maxExhausted consecutive files that run out of retries abort the upload. In an outage, each worker has one.
 	maxExhausted = concurrency
 )
 
-var putBackoff = retry.Backoff{Min: 500 * time.Millisecond, Max: 10 * time.Second}
+// retryPolicy says how long an upload bears with a failing store.
+type retryPolicy struct {
+	window       time.Duration
+	backoff      retry.Backoff
+	maxExhausted int
+}
+
+func (u *Upload) retryPolicy() retryPolicy {
+	const minDelay = 500 * time.Millisecond
+	if u.FailsFast {
+		return retryPolicy{fastRetryWindow, retry.Backoff{Min: minDelay, Max: minDelay}, 1}
+	}
+	return retryPolicy{retryWindow, retry.Backoff{Min: minDelay, Max: 10 * time.Second}, maxExhausted}
+}
 
 type clients struct{ store, schedulers *http.Client }
 
@@ -45,7 +60,7 @@ type sender struct {
 }
 
 // send uploads the files that have no Error yet, and sets Error on those that fail.
-func (u *Upload) send(ctx context.Context, c clients, files ...*file) {
+func (u *Upload) send(ctx context.Context, c clients, files ...*file) (isStoreDown bool) {
 	s := &sender{Upload: u, clients: c}
 	pending := slices.DeleteFunc(slices.Clone(files), func(f *file) bool { return f.Error != "" })
 	for batch := range slices.Chunk(pending, api.MaxUploadBatch) {
@@ -55,6 +70,7 @@ func (u *Upload) send(ctx context.Context, c clients, files ...*file) {
 			}
 		}
 	}
+	return isRetryable(s.abortErr)
 }
 
 // sendBatch returns an error only if it could not try any file.
@@ -88,8 +104,9 @@ func (s *sender) sendFile(ctx context.Context, f *file, grant api.UploadGrant) e
 		return errors.New(reason(err))
 	}
 	defer src.Close()
-	deadline := time.Now().Add(retryWindow)
-	for attempt := range putBackoff.Attempts(ctx) {
+	policy := s.retryPolicy()
+	deadline := time.Now().Add(policy.window)
+	for attempt := range policy.backoff.Attempts(ctx) {
 		if s.stopReason(ctx) != nil {
 			break
 		}
@@ -107,7 +124,7 @@ func (s *sender) sendFile(ctx context.Context, f *file, grant api.UploadGrant) e
 		deadline = deadline.Add(active)
 		// The first grant can be minutes old, and the keys that signed it may have been rotated since.
 		mayBeStale := attempt == 1 && isDenied(err)
-		if !isRetryable(err) && !mayBeStale || time.Now().After(deadline) {
+		if !isRetryable(err) && !mayBeStale || !time.Now().Before(deadline) {
 			s.recordResult(err)
 			return err
 		}
@@ -138,7 +155,7 @@ func (s *sender) recordResult(err error) {
 	case ok && !resp.PerObject:
 		s.rejected++
 	}
-	if s.rejected >= maxRejected || s.exhausted >= maxExhausted {
+	if s.rejected >= maxRejected || s.exhausted >= s.retryPolicy().maxExhausted {
 		s.abortErr = cmp.Or(s.abortErr, err)
 	}
 }

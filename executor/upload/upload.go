@@ -39,6 +39,8 @@ type Upload struct {
 
 	SandboxPath string                 // for the task
 	IsArtifact  func(name string) bool // excludes files from the outputs; may be nil
+	// FailsFast gives up on a store that refuses or stalls after fastRetryWindow.
+	FailsFast bool
 }
 
 const (
@@ -75,12 +77,15 @@ func (u *Upload) run(ctx context.Context, c clients) *api.Outputs {
 	// Small files go first, so that a timeout loses as few files as possible.
 	slices.SortStableFunc(files, func(a, b *file) int { return cmp.Compare(a.Size, b.Size) })
 	all := slices.Concat(logs, files)
-	u.send(filesCtx, c, all...)
+	isStoreDown := u.send(filesCtx, c, all...)
 	index := u.newIndex(files, logs, truncated)
 	if len(all) == 0 {
 		return index
 	}
 	if !slices.ContainsFunc(all, func(f *file) bool { return f.Error == "" }) {
+		if u.FailsFast && isStoreDown {
+			return index
+		}
 		deadline = time.Now() // an index of failures alone is not worth a long wait
 	}
 	if err := u.sendIndex(ctx, c, index, deadline.Add(IndexTimeout)); err != nil {

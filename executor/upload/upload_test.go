@@ -253,3 +253,16 @@ func TestRun_FilesWithoutAnIndexCountAsFailed(t *testing.T) {
 	require.Contains(t, s.result.Problem, "the list of outputs was not uploaded: the store returned 503")
 	require.Equal(t, s.result.Problem, s.result.Files[0].Error)
 }
+
+func TestRun_FailsFast(t *testing.T) {
+	failFast := func(u *Upload) { u.FailsFast = true }
+	hang := func(_ string, _ int, req *http.Request) error {
+		<-req.Context().Done()
+		return req.Context().Err()
+	}
+	for _, outage := range []fault{failPrefix("", errBusy), hang} {
+		s := runUpload(t, 110, outage, failFast)
+		require.Contains(t, s.result.Problem, "110 of 110 outputs were not uploaded")
+		require.InDelta(t, 5, s.elapsed.Seconds(), 1)
+	}
+}
