@@ -25,6 +25,8 @@ const (
 	// present. requestTimeout bounds each request.
 	minFetchInterval = 5 * time.Second
 	requestTimeout   = 5 * time.Second
+	// refreshGrace is how long after the start of a refresh callers wait for it, if the cached keys will do.
+	refreshGrace = 500 * time.Millisecond
 	// maxResponseBytes is the maximum size of the issuer's responses.
 	maxResponseBytes = 1 << 20
 )
@@ -42,6 +44,25 @@ type keySet struct {
 	fetchedAt   time.Time // when both were fetched
 	attemptedAt time.Time // when the last request to the issuer was made
 	err         error     // of that request
+	refresh     *refresh  // nil unless that request is in flight
+}
+
+// refresh is a request to the issuer, which all callers share.
+type refresh struct {
+	done     chan struct{}
+	graceEnd time.Time
+}
+
+// wait blocks until the refresh is done. With usable keys, it gives up on an issuer that is slow.
+func (r *refresh) wait(hasUsableKeys bool) {
+	var graceOver <-chan time.Time
+	if hasUsableKeys {
+		graceOver = time.After(time.Until(r.graceEnd))
+	}
+	select {
+	case <-r.done:
+	case <-graceOver:
+	}
 }
 
 // VerifySignature implements oidc.KeySet. For an unknown key it refetches the keys, since the key may be new.
@@ -115,20 +136,36 @@ func (k *keySet) get(force bool) ([]jose.JSONWebKey, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := k.now()
-	if (force || now.Sub(k.fetchedAt) >= keysTTL) && now.Sub(k.attemptedAt) >= minFetchInterval {
+	isDue := force || now.Sub(k.fetchedAt) >= keysTTL
+	hasUsableKeys := !force && k.all != nil && now.Sub(k.fetchedAt) < maxKeysAge
+	if isDue && k.refresh == nil && now.Sub(k.attemptedAt) >= minFetchInterval {
 		k.attemptedAt = now
-		var fetched []jose.JSONWebKey
-		fetched, k.err = k.fetch()
-		if k.err == nil {
-			k.all, k.fetchedAt = fetched, now
-		} else {
-			k.log.Warn("cannot fetch the OIDC issuer's keys", "issuer", k.issuer, "error", k.err)
-		}
+		k.refresh = &refresh{make(chan struct{}), time.Now().Add(refreshGrace)}
+		go k.runRefresh() // ends within requestTimeout
 	}
-	if k.err != nil && (force || k.all == nil || now.Sub(k.fetchedAt) >= maxKeysAge) {
+	if r := k.refresh; r != nil && isDue {
+		k.mu.Unlock()
+		r.wait(hasUsableKeys)
+		k.mu.Lock()
+	}
+	if k.err != nil && !hasUsableKeys {
 		return nil, fmt.Errorf("%w: cannot fetch the keys of the OIDC issuer %s", access.ErrUnavailable, k.issuer)
 	}
 	return k.all, nil
+}
+
+func (k *keySet) runRefresh() {
+	fetched, err := k.fetch()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.err = err
+	if err == nil {
+		k.all, k.fetchedAt = fetched, k.attemptedAt
+	} else {
+		k.log.Warn("cannot fetch the OIDC issuer's keys", "issuer", k.issuer, "error", err)
+	}
+	close(k.refresh.done)
+	k.refresh = nil
 }
 
 // metadata returns the issuer's metadata about signing in, which is as fresh as the keys.
@@ -141,7 +178,7 @@ func (k *keySet) metadata() (metadata, error) {
 	return k.meta, nil
 }
 
-// fetch downloads the issuer's metadata and keys. All callers wait for the result, so it does not use the context of
+// fetch downloads the issuer's metadata and keys. All callers share the result, so it does not use the context of
 // one of them.
 func (k *keySet) fetch() ([]jose.JSONWebKey, error) {
 	ctx, cancel := context.WithTimeout(oidc.ClientContext(context.Background(), k.client), requestTimeout)
@@ -183,6 +220,8 @@ func (k *keySet) fetch() ([]jose.JSONWebKey, error) {
 			all = append(all, key)
 		}
 	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	k.meta = doc.metadata
 	return all, nil
 }

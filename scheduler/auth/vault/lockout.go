@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/perigee-sched/perigee/internal/retry"
@@ -15,13 +16,29 @@ import (
 // lockedRetry is the interval between logins to a role that may be locked. A lockout ends without a file change.
 const lockedRetry = 15 * time.Second
 
+// A rejected login is repeated, since a Vault that is unwell rejects good ones too.
+const (
+	// firstRejectedRetry applies once, after the first rejection.
+	firstRejectedRetry = 30 * time.Second
+	// rejectedRetry exceeds the 15 minutes after which Vault forgets failed logins by default.
+	rejectedRetry = 20 * time.Minute
+)
+
+// rejectedLogin is Vault's last rejection of a login. The zero value means that there is none.
+type rejectedLogin struct {
+	message string
+	retryAt time.Time
+}
+
 // roleGate serializes the logins of one role. Vault locks a role after five failed logins, and a secret_id can expire
 // at any moment, so even five concurrent logins would be too many.
 type roleGate struct {
-	lock     chan struct{}     // guards the other fields
-	rejected map[string]string // Vault's message, by fingerprint
-	err      error             // the last error that was not a rejection
-	errUntil time.Time         // callers that arrived before this get err
+	hasFailed atomic.Bool // the last login
+
+	lock     chan struct{}            // guards the fields below
+	rejected map[string]rejectedLogin // by fingerprint
+	err      error                    // the last error that was not a rejection
+	errUntil time.Time                // callers that arrived before this get err
 }
 
 // DefaultCacheDir returns the Vault.CacheDir that a user's schedulers and doctor share, or "" if there is none.
@@ -41,12 +58,12 @@ func (v *Vault) gate(l Login) *roleGate {
 		v.gates = map[string]*roleGate{}
 	}
 	if v.gates[key] == nil {
-		v.gates[key] = &roleGate{lock: make(chan struct{}, 1), rejected: map[string]string{}}
+		v.gates[key] = &roleGate{lock: make(chan struct{}, 1), rejected: map[string]rejectedLogin{}}
 	}
 	return v.gates[key]
 }
 
-// wrappedLogin returns a wrapping token. It does not repeat a rejected login until the logins file changes.
+// wrappedLogin returns a wrapping token. It repeats a rejected login only rarely, or when the logins file changes.
 func (v *Vault) wrappedLogin(ctx context.Context, files Files, name string) (string, error) {
 	l, arrived := files.Logins[name], time.Now()
 	g := v.gate(l)
@@ -54,25 +71,33 @@ func (v *Vault) wrappedLogin(ctx context.Context, files Files, name string) (str
 	case g.lock <- struct{}{}:
 		defer func() { <-g.lock }()
 	case <-ctx.Done():
-		return "", ctx.Err()
+		return "", &vaultapi.Error{URL: v.URL, Cause: ctx.Err()}
 	}
 	fingerprint := fmt.Sprintf("%x", sha256.Sum256(
 		fmt.Appendln(nil, v.URL, v.Namespace, l.path(), l.RoleID, l.SecretID, files.modified.UnixNano())))
-	if message := v.loadRejection(g, fingerprint); message != "" {
-		return "", rejection(name, message)
+	last := v.loadRejection(g, fingerprint)
+	if time.Now().Before(last.retryAt) {
+		g.hasFailed.Store(true)
+		return "", rejection(name, last.message)
 	}
 	if arrived.Before(g.errUntil) {
 		return "", loginError(name, l, g.err)
 	}
-	// Vault counts a failure even if the caller has left, so always wait for the response.
-	token, err := v.client(files).WrappedLogin(context.WithoutCancel(ctx), l.path(), l.body(), wrapTTL)
+	// Vault counts a failure even if the caller has left, so wait for the response.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loginTimeout)
+	defer cancel()
+	token, err := v.client(files).WrappedLogin(ctx, l.path(), l.body(), wrapTTL)
+	g.hasFailed.Store(err != nil)
 	switch verdict := vaultapi.Classify(err); {
 	case err == nil:
+		if last.message != "" {
+			v.forgetRejection(g, fingerprint)
+		}
 		return token, nil
 	case verdict.MaybeLocked:
 		g.err, g.errUntil = err, time.Now().Add(lockedRetry)
 	case verdict.Class == retry.Denied:
-		v.saveRejection(g, fingerprint, err.Error())
+		v.saveRejection(g, fingerprint, last.next(err))
 		return "", rejection(name, err.Error())
 	default: // so that the queue does not wait for one timeout after another
 		g.err, g.errUntil = err, time.Now()
@@ -80,26 +105,50 @@ func (v *Vault) wrappedLogin(ctx context.Context, files Files, name string) (str
 	return "", loginError(name, l, err)
 }
 
-func (v *Vault) loadRejection(g *roleGate, fingerprint string) string {
-	if message := g.rejected[fingerprint]; message != "" || v.CacheDir == "" {
-		return message
+// next returns the rejection that follows r.
+func (r rejectedLogin) next(err error) rejectedLogin {
+	if r.message == "" {
+		return rejectedLogin{err.Error(), time.Now().Add(firstRejectedRetry)}
 	}
-	message, _ := os.ReadFile(filepath.Join(v.CacheDir, fingerprint)) // normally missing
-	return string(message)
+	return rejectedLogin{err.Error(), time.Now().Add(rejectedRetry)}
 }
 
-func (v *Vault) saveRejection(g *roleGate, fingerprint, message string) {
-	g.rejected[fingerprint] = message
+// loadRejection returns the newest rejection of any process. A file has the message, and retryAt as its time.
+func (v *Vault) loadRejection(g *roleGate, fingerprint string) rejectedLogin {
+	own := g.rejected[fingerprint]
+	if v.CacheDir == "" {
+		return own
+	}
+	path := filepath.Join(v.CacheDir, fingerprint)
+	info, err := os.Stat(path)
+	if err != nil || info.ModTime().Before(own.retryAt) { // normally missing
+		return own
+	}
+	message, _ := os.ReadFile(path) // only for the error
+	return rejectedLogin{string(message), info.ModTime()}
+}
+
+func (v *Vault) saveRejection(g *roleGate, fingerprint string, r rejectedLogin) {
+	g.rejected[fingerprint] = r
 	if v.CacheDir != "" && os.MkdirAll(v.CacheDir, 0o700) == nil {
 		// On failure, the next process makes one attempt of its own.
-		_ = os.WriteFile(filepath.Join(v.CacheDir, fingerprint), []byte(message), 0o600)
+		path := filepath.Join(v.CacheDir, fingerprint)
+		_ = os.WriteFile(path, []byte(r.message), 0o600)
+		_ = os.Chtimes(path, r.retryAt, r.retryAt)
+	}
+}
+
+func (v *Vault) forgetRejection(g *roleGate, fingerprint string) {
+	delete(g.rejected, fingerprint)
+	if v.CacheDir != "" {
+		_ = os.Remove(filepath.Join(v.CacheDir, fingerprint)) // its time has passed, so it blocks nothing
 	}
 }
 
 func rejection(name, message string) error {
 	return &RoleError{
 		Problem: fmt.Sprintf("the login of %s is wrong or has expired: %s", name, message),
-		Advice:  "write a new secret_id to the file in secrets.vault.logins; there is no retry until that file changes",
+		Advice:  "write a new secret_id to the file in secrets.vault.logins; retries are rare until that file changes",
 	}
 }
 

@@ -38,7 +38,7 @@ func TestVault_RejectedLoginDoesNotLockTheRole(t *testing.T) {
 		go func() { errs <- login(schedulers[i%3]) }()
 	}
 	for range cap(errs) {
-		require.ErrorContains(t, <-errs, "no retry until that file changes")
+		require.ErrorContains(t, <-errs, "retries are rare until that file changes")
 	}
 	for range 10 {
 		require.ErrorContains(t, process(doctorCache).Check(t.Context(), "shop"), "write a new secret_id")

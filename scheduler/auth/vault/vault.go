@@ -68,6 +68,10 @@ func ReadFiles(logins, ca string) (f Files, err error) {
 // wrapTTL is how long an executor has to unwrap its token. It does so immediately, unless its machine stalls.
 const wrapTTL = 5 * time.Minute
 
+// loginTimeout bounds a login, and also the wait for its turn. Both together take less than an executor waits for a
+// scheduler, so that it learns that Vault is at fault.
+const loginTimeout = 7 * time.Second
+
 // LogIn logs in for a task. It returns nil if the task has no secrets in Vault.
 func (v *Vault) LogIn(ctx context.Context, t *record.Task, spec *api.Spec) (*api.VaultAccess, error) {
 	if len(spec.SecretsIn(api.StoreVault)) == 0 {
@@ -84,16 +88,27 @@ func (v *Vault) LogIn(ctx context.Context, t *record.Task, spec *api.Spec) (*api
 
 // logInTask returns a wrapping token. An AppRole takes precedence, so that teams can move to JWTs one at a time.
 func (v *Vault) logInTask(ctx context.Context, files Files, t *record.Task) (string, error) {
-	switch name, ok := files.Logins.nameFor(t.Job); {
-	case ok:
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	name, hasAppRole := files.Logins.nameFor(t.Job)
+	if hasAppRole {
 		return v.wrappedLogin(ctx, files, name)
-	case v.JWT == nil:
-		return "", fmt.Errorf(
-			"team %s has no login for Vault: an operator adds it to the file in secrets.vault.logins", name)
-	case files.client == nil:
-		return "", errors.New("the scheduler cannot read secrets.vault.logins or secrets.vault.ca: see its log")
+	}
+	if err := v.checkJWT(files, name); err != nil {
+		return "", err
 	}
 	return v.JWT.wrappedLogin(ctx, v.client(files), t)
+}
+
+// checkJWT returns why a team without an AppRole cannot log in.
+func (v *Vault) checkJWT(files Files, team string) error {
+	switch {
+	case v.JWT == nil:
+		return fmt.Errorf("team %s has no login for Vault: an operator adds it to the file in secrets.vault.logins", team)
+	case files.client == nil:
+		return errors.New("the scheduler cannot read secrets.vault.logins or secrets.vault.ca: see its log")
+	}
+	return nil
 }
 
 func (v *Vault) client(f Files) *vaultapi.Client {
