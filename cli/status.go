@@ -97,6 +97,7 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 	if s, err := c.Scheduler(ctx); err == nil { // otherwise the caller may not see schedulers
 		status.Firehose = s.Firehose
 	}
+	status.HistoryProblem = fetchHistoryProblem(ctx, c)
 	return o.show(status, func() {
 		printImpactCounts(o, summary.ImpactCounts)
 		ready := o.paint(green, "ready")
@@ -121,10 +122,28 @@ func showOverview(ctx context.Context, o *output, c *client.Client) error {
 		if problem := firehoseProblem(o, status.Firehose); problem != "" {
 			o.println(o.paint(yellow, problem))
 		}
+		if status.HistoryProblem != "" {
+			o.println(o.paint(yellow, "the history is unavailable: "+status.HistoryProblem))
+		}
 		printImpacts(o, summary)
 		o.println()
 		printJobs(o, withoutTaskJobs(status.Jobs))
 	})
+}
+
+// historyStatusTimeout keeps a database that hangs from holding up the overview.
+const historyStatusTimeout = 2 * time.Second
+
+func fetchHistoryProblem(ctx context.Context, c *client.Client) string {
+	ctx, cancel := context.WithTimeout(ctx, historyStatusTimeout)
+	defer cancel()
+	switch state, err := c.History(ctx); {
+	case err == nil:
+		return state.Problem
+	case ctx.Err() != nil:
+		return "it did not respond in " + historyStatusTimeout.String()
+	}
+	return "" // there is none, or the caller may not see it
 }
 
 func fetchJobStatus(ctx context.Context, c *client.Client, job string) (*jobStatus, error) {
@@ -181,6 +200,8 @@ type overview struct {
 	Quarantines []api.Quarantine `json:"quarantines,omitempty"`
 	// Firehose is the delivery status of the event firehose.
 	Firehose *api.Firehose `json:"firehose,omitempty"`
+	// HistoryProblem is why the history cannot be read or written, or "".
+	HistoryProblem string `json:"history_problem,omitempty"`
 }
 
 // jobStatus is the output of `status JOB`.

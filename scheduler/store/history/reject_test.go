@@ -63,12 +63,6 @@ func TestRejectsFiles(t *testing.T) {
 		make     func(t *testing.T, path string)
 		wantText string
 	}{
-		{"text", func(t *testing.T, path string) {
-			require.NoError(t, os.WriteFile(path, []byte(strings.Repeat("A letter to the editor.\n", 1000)), 0o600))
-		}, "history.db is not a Perigee history: it is not a database"},
-		{"the beginning of a history", func(t *testing.T, path string) {
-			require.NoError(t, os.WriteFile(path, []byte("SQLite format 3\x00\x10\x00"), 0o600))
-		}, "history.db is not a Perigee history: it is not a database"},
 		{"another program's database", func(t *testing.T, path string) {
 			database(t, path, `CREATE TABLE bookmarks (url TEXT)`)
 		}, "history.db is not a Perigee history: it is another program's database"},
@@ -96,6 +90,25 @@ func TestRejectsFiles(t *testing.T) {
 			require.True(t, bytes.Equal(before[min(header, len(before)):], after[min(header, len(after)):]),
 				"it stays as it is")
 		})
+	}
+}
+
+func TestDamagedHeader_IsAnOutage(t *testing.T) {
+	t.Parallel()
+	for _, content := range []string{strings.Repeat("A letter to the editor.\n", 1000), "SQLite format 3\x00\x10\x00"} {
+		path := filepath.Join(t.TempDir(), "history.db")
+		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+		p := &env{TB: t, url: "sqlite://" + path}
+		s := p.start()
+		p.eventually("it says what is wrong", func() bool {
+			return strings.Contains(s.State(t.Context()).Problem, "history.db is damaged")
+		})
+		after, err := os.ReadFile(path)
+		require.NoError(t, err)
+		require.Equal(t, content, string(after))
+		require.NoError(t, os.Rename(path, path+".damaged"))
+		s.Record(loadedEntry(1))
+		s.waitThrough(1)
 	}
 }
 

@@ -101,11 +101,11 @@ func (f *sqliteFile) connect(extraPragmas string, maxConns int) (*sql.DB, error)
 	return db, nil
 }
 
-// openError wraps an error from opening the file. It returns a *ConfigError if the file is not a database.
+// openError wraps an error from opening the file. A damaged header is no *ConfigError: the scheduler has to start.
 func (f *sqliteFile) openError(err error) error {
 	var e *sqlite.Error
 	if errors.As(err, &e) && e.Code()&0xff == sqlitelib.SQLITE_NOTADB {
-		return configErrorf("%s is not a Perigee history: it is not a database", f.path)
+		return fmt.Errorf("%s is damaged, or is not a database: move it away to begin a new history", f.path)
 	}
 	return fmt.Errorf("open the history %s: %w", f.path, err)
 }
