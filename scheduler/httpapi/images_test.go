@@ -128,10 +128,8 @@ func TestImage_IsCheckedBeforeRollback(t *testing.T) {
 		" is gone: its registry returned 404; nothing was changed. To skip this check, set unchecked", p.Detail)
 	require.Equal(t, "spec.image", p.Errors[0].Location)
 	r.Intercept(registrytest.HangUp)
-	require.Contains(t, w.do("POST", "/v1/jobs/"+shop+"/rollback", ``).problem(http.StatusConflict).Detail,
-		"cannot be checked: its registry cannot be queried")
-
-	a := w.do("POST", "/v1/jobs/"+shop+"/rollback", `{"unchecked": true}`)
+	a := w.do("POST", "/v1/jobs/"+shop+"/rollback", ``)
+	require.Contains(t, a.body, "cannot be checked: its registry cannot be queried")
 	require.Equal(t, http.StatusCreated, a.status, a.body)
 	require.Equal(t, old, w.imageOf(shop))
 	require.Equal(t, w.engine.View().Deploy(shop, 1).Image, w.engine.View().Deploy(shop, 3).Image,

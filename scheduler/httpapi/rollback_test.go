@@ -99,9 +99,9 @@ func testRollback_ChecksArtifactsFirst(t *testing.T) {
 		require.Equal(t, "spec.artifacts[0].uri", p.Errors[0].Location)
 	}
 	require.Empty(t, w.events(index))
-	s.setStatus("/a.pex", http.StatusBadGateway)
+	s.setStatus("/a.pex", http.StatusForbidden)
 	require.Contains(t, w.do("POST", "/v1/jobs/"+shop+"/rollback", ``).problem(http.StatusConflict).Detail,
-		"cannot be checked: its store returned 502")
+		"cannot be checked: its store returned 403")
 
 	s.setStatus("/a.pex", 0)
 	d, err := w.Rollback(ctx, shop, api.RollbackRequest{}, client.WriteOptions{IdempotencyKey: "back"})

@@ -11,7 +11,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"net/http"
 	"net/url"
@@ -201,9 +200,10 @@ func (c *Client) CheckExistsAs(ctx context.Context, login Login, image string) e
 	case err == nil:
 		return nil
 	case classify(err) == retry.Missing:
-		return errors.New("is gone: its registry returned 404")
+		return ErrGone
 	}
-	return fmt.Errorf("cannot be checked: its registry %s", describeFailure(err))
+	isDown := classify(err) == retry.Transient
+	return &Error{Down: isDown, Message: "cannot be checked: its registry " + describeFailure(err)}
 }
 
 // withPuller calls f with the cached puller for a repository, which reuses the connection and token of earlier

@@ -32,7 +32,10 @@ const (
 	warningTimeout = 2 * time.Second
 )
 
-var errGone = errors.New("is gone")
+var (
+	errGone      = errors.New("is gone")
+	errStoreDown = errors.New("cannot be checked")
+)
 
 // MissingArtifactWarnings warns of the artifacts of a spec that their stores say they do not have.
 func (r *Resolver) MissingArtifactWarnings(ctx context.Context, v *engine.View, spec *api.Spec) (warnings []string) {
@@ -70,8 +73,8 @@ func newArtifactChecker(transport http.RoundTripper) artifactChecker {
 		}}}
 }
 
-// findMissing checks each artifact of a deploy. It returns problems for artifacts that are gone or whose check failed,
-// and warnings for artifacts that only agents can reach. logins has the team's logins, by host.
+// findMissing checks each artifact of a deploy. It returns problems for artifacts that are gone or denied, and
+// warnings for those that the scheduler cannot reach. logins has the team's logins, by host.
 func (s artifactChecker) findMissing(
 	ctx context.Context, artifacts []api.Artifact, deploy uint32, logins map[string]string,
 ) (problems []api.ProblemField, warnings []string) {
@@ -94,7 +97,9 @@ func (s artifactChecker) findMissing(
 	}
 	_ = checks.Wait() // each check has its own error
 	for i, err := range errs {
-		if err != nil {
+		if errors.Is(err, errStoreDown) {
+			warnings = append(warnings, outageWarning("artifact "+secret.MaskURL(artifacts[i].URI), err))
+		} else if err != nil {
 			problems = append(problems, api.ProblemField{Location: strict.Index("spec.artifacts", i) + ".uri",
 				Value:   secret.MaskURL(artifacts[i].URI),
 				Message: fmt.Sprintf("artifact %s %v", secret.MaskURL(artifacts[i].URI), err)})
@@ -117,6 +122,8 @@ func (s artifactChecker) check(ctx context.Context, uri, login string) error {
 		return nil
 	case status == http.StatusNotFound, status == http.StatusGone:
 		return fmt.Errorf("%w: its store returned %d", errGone, status)
+	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests:
+		return fmt.Errorf("%w: its store returned %d", errStoreDown, status)
 	}
 	return fmt.Errorf("cannot be checked: its store returned %d", status)
 }
@@ -142,9 +149,9 @@ func (s artifactChecker) request(ctx context.Context, method, uri, login string)
 		_, _ = io.CopyN(io.Discard, resp.Body, 1024) // reuse the connection if the rest is short
 		return resp.StatusCode, nil
 	case errors.As(err, &netErr) && netErr.Timeout():
-		return 0, fmt.Errorf("cannot be checked: its store did not respond in %s", checkTimeout)
+		return 0, fmt.Errorf("%w: its store did not respond in %s", errStoreDown, checkTimeout)
 	case errors.As(err, &urlErr):
 		err = urlErr.Err // the caller adds the URI
 	}
-	return 0, fmt.Errorf("cannot be checked: %w", err)
+	return 0, fmt.Errorf("%w: %w", errStoreDown, err)
 }

@@ -31,17 +31,17 @@ func TestUnresponsiveStores(t *testing.T) {
 			artifacts[i].URI = "https://store.example.com/a"
 		}
 		over := make(chan struct{})
-		var problems []api.ProblemField
+		var warnings []string
 		go func() {
 			defer close(over)
-			problems, _ = newArtifactChecker(hangingTransport{requested}).findMissing(t.Context(), artifacts, 7, nil)
+			_, warnings = newArtifactChecker(hangingTransport{requested}).findMissing(t.Context(), artifacts, 7, nil)
 		}()
 		synctest.Wait()
 		require.Len(t, requested, maxChecks)
 		<-over
 		require.Equal(t, checksTimeout, time.Since(began))
-		require.Len(t, problems, 30)
-		require.Equal(t, "artifact https://store.example.com/a cannot be checked: its store did not respond in 5s",
-			problems[0].Message)
+		require.Len(t, warnings, 30)
+		require.Contains(t, warnings[0],
+			"artifact https://store.example.com/a cannot be checked: its store did not respond in 5s")
 	})
 }

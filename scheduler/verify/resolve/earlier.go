@@ -12,6 +12,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/engine"
 	"github.com/perigee-sched/perigee/scheduler/record"
+	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 )
 
 // This file resolves the specs of earlier deploys, for rollbacks and runs.
@@ -141,7 +142,9 @@ func (r *Resolver) findGone(
 				continue
 			}
 			pulled := cmp.Or(copies[*p.Image], *p.Image)
-			if err := r.checkExists(ctx, spec.Job, pulled); err != nil {
+			if err := r.checkExists(ctx, spec.Job, pulled); registry.IsDown(err) {
+				warnings = append(warnings, outageWarning("image "+pulled, err))
+			} else if err != nil {
 				problems = append(problems, api.ProblemField{
 					Location: "spec." + prefix + p.Path,
 					Value:    *p.Image,
@@ -151,6 +154,11 @@ func (r *Resolver) findGone(
 		}
 	}
 	return problems, slices.Compact(warnings)
+}
+
+// outageWarning describes an image or artifact whose server is down. That must not block the repair of a service.
+func outageWarning(subject string, err error) string {
+	return fmt.Sprintf("%s %v; until that changes, tasks can start only on agents that have it", subject, err)
 }
 
 func urisOf(artifacts []api.Artifact) (all []string) {
