@@ -129,7 +129,8 @@ func TestAudit_LogsEveryOperation(t *testing.T) {
 		switch op {
 		case "PlanJobs": // changes nothing
 		case "SaveDeliveries", "SaveRepository", "Quarantine", "UseTokens", "ReadSecrets", "StageInputs",
-			"NoteSigningKey", "ReportAttention", "ReportRenewals", "ReportAPIURLs", "SetTrust", "Autoscale":
+			"NoteSigningKey", "ReportAttention", "ReportRenewals", "ReportAPIURLs", "SetTrust", "Autoscale",
+			"ReportPreflight":
 			// The scheduler's own.
 			require.False(t, a.seen[op], op)
 		case "Rebalance": // see TestRebalance_ByHand

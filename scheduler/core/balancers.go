@@ -206,6 +206,7 @@ func (b *balancers) syncJob(j *job) {
 	}
 	rec.Change = &record.UpstreamChange{Id: b.newID(), Add: add, Remove: remove, Replace: rec.Replace && len(add) > 0,
 		Delete: j.rec.Removing && len(add) == 0 && len(remove) == len(rec.All) && !j.upstreams.foreign}
+	rec.Change.CreatedAt = b.now
 	if leaving := j.rec.Removing || spec.Balancer == nil; leaving || rec.Change.Replace {
 		if successor := b.successor(j); successor != nil {
 			rec.Change.Replace, rec.Change.Delete = false, false

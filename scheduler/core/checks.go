@@ -16,6 +16,9 @@ func (m *master) recordChecks(t *task, u *Update) {
 		rec := m.editTask(t)
 		rec.Check, rec.CheckFailures = redactedText(r.Check), uint32(max(r.Failures, 0))
 		rec.ReadyCheck, rec.ReadyFailures = redactedText(r.ReadyCheck), uint32(max(r.ReadyFailures, 0))
+		if problem := redactedText(r.SecretsProblem); problem != rec.Waits.GetSecrets() {
+			rec.EditWaits().Secrets = problem
+		}
 	}
 	if u.Report != nil && u.Source == SourceExecutor {
 		m.editTask(t).SkipHealthUntil = u.Report.SkipHealthUntil

@@ -29,6 +29,7 @@ type phase struct {
 	isCanary   bool
 	// toleratesFailures means that the deploy goes on without the instances that it has given up on.
 	toleratesFailures bool
+	stopsBroken       bool // see reconcile.Service
 
 	// serving is the class that has all traffic after the switch of a blue-green deploy, or nil.
 	serving *class

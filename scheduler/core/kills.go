@@ -74,6 +74,8 @@ func (ts *tasks) kill(t *task) {
 	case due > ts.now:
 		ts.timers.add(timer{at: due, kind: timerKill, task: t})
 	case !ts.mesos.subscribed: // resendKills sends it
+	case ts.postponeKill(t, due):
+		ts.kill(t)
 	case ts.now < t.killNext: // the timer is for an earlier KILL
 	case t.killBackoff > 0 && t.killBackoff < killWaitMax && ts.isStalled():
 		ts.scheduleKillRetry(t) // the last KILL, or its result, is probably still in the master's queue

@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core/flow"
 	"github.com/perigee-sched/perigee/scheduler/core/interval"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/preflight"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -60,6 +61,8 @@ type job struct {
 	balance   balance
 	reserved  placement.Charge // a service's reservation in its budget
 
+	dependencyWait string // see services.checkDependencies
+
 	throttling throttling
 	allChecked bool // restartUnchecked has nothing left to do
 }
@@ -87,6 +90,8 @@ type class struct {
 	graph        *flow.Graph  // of a workflow; see class.tasksGraph
 	volumes      []api.Volume // the persistent ones
 	rollsSecrets bool         // new versions of its secrets are deployed
+
+	preflights [preflight.NumSystems]preflight.Check
 
 	artifactReason string // of the last task, which the next ones share
 }

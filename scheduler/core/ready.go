@@ -16,6 +16,8 @@ type Ready struct {
 	GateQueries []GateQuery
 	// Upstreams are requests to load balancers, to be sent like GateQueries.
 	Upstreams []ChangeUpstreams
+	// Preflights are checks of other systems, to be sent likewise.
+	Preflights []Preflight
 	// Finished has the last versions of records that ended and are deleted in this step,
 	// for histories.
 	Finished []Record
@@ -33,7 +35,8 @@ type Ready struct {
 
 // Empty reports whether there is nothing to write or to do.
 func (r *Ready) Empty() bool {
-	return len(r.Writes)+len(r.Events)+len(r.Calls)+len(r.Replies)+len(r.GateQueries)+len(r.Upstreams) == 0
+	requests := len(r.GateQueries) + len(r.Upstreams) + len(r.Preflights)
+	return len(r.Writes)+len(r.Events)+len(r.Calls)+len(r.Replies)+requests == 0
 }
 
 // GateQuery queries a gate on whether a deploy may continue. The result is one GateResponse; a lost query is resent.

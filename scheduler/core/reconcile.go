@@ -10,8 +10,11 @@ func (ro *rollouts) reconcileService(j *job) {
 	if r := j.rollout; r != nil && r.awaitsSwitchBack() {
 		ro.resumeSwitchBack(r)
 	}
+	isOldDown := ro.watchOldVersion(j)
 	p := ro.phaseOf(j)
+	p.stopsBroken = isOldDown
 	ro.services.converge(j, &p)
+	ro.recordDependencyWait(j)
 	ro.checkProgress(j, p.instances)
 	ro.services.recordStopWait(j)
 	ro.services.checkRecovered(j, p.instances)

@@ -28,6 +28,8 @@ func (ro *rollouts) failDeploy(r *rollout, cause string) {
 		ro.failAndPause(r, cause)
 	case r.policy.OnFailure == api.FailurePauses:
 		ro.pauseDeploy(r, "it failed: "+cause, cause)
+	case r.rollsBackOnFailure() && r.rec.OldIsDown:
+		ro.endDeploy(j, d, deployFailed, cause+"; the rollback is not undone, since the version before it had nothing ready")
 	case r.rollsBackOnFailure():
 		ro.beginRollback(r, deployRolledBack, cause)
 	case r.policy.OnFailure == api.FailureRollsBack && !r.rec.AllAtOnce && !r.rec.OneByOne:
@@ -145,6 +147,9 @@ func (ro *rollouts) checkRollback(r *rollout, n int) {
 			ro.emitDeploy(r.job, r.deploy, "deploy.progressed", fmt.Sprintf("%d of %d instances are back on deploy %d",
 				stable-len(behind), n, r.rec.Back))
 		}
+	}
+	if stable == n && ro.awaitTraffic(r) {
+		return
 	}
 	if stable == n {
 		reason := r.rec.Cause + fmt.Sprintf("; the instances are back on deploy %d", r.rec.Back)

@@ -68,10 +68,10 @@ func (ro *rollouts) hasSuspectTask(j *job) bool {
 	})
 }
 
-// extendDeadline restarts a deadline that has passed while the rollout waited for a drain or a grace period, and
-// reports whether it did.
+// extendDeadline restarts a deadline that has passed while the rollout waited for a drain, a grace period or
+// another system, and reports whether it did.
 func (ro *rollouts) extendDeadline(r *rollout) bool {
-	isExcused := ro.hasEvictedInstance(r.job) || ro.awaitsGracePeriod(r.job)
+	isExcused := ro.hasEvictedInstance(r.job) || ro.awaitsGracePeriod(r.job) || r.job.rec.DependencyWait != ""
 	if !isExcused || ro.hasSuspectTask(r.job) {
 		return false
 	}

@@ -59,7 +59,7 @@ func (ro *rollouts) evaluateStep(r *rollout, n int, step steps.Step) {
 	case r.lacksProof(step):
 		ro.failDeploy(r, ro.describeLackOfProof(r, step))
 	case ro.checkBake(r, step) && ro.checkSidecars(r, step) && ro.checkGate(r, step) && ro.checkPromotion(r, step) &&
-		(!step.Last() || ro.switchBalancer(r, n)):
+		(!step.Last() || ro.switchBalancer(r, n) && !ro.awaitTraffic(r)):
 		ro.completeStep(r, n, step.Last())
 	}
 }
@@ -311,7 +311,7 @@ func (r *rollout) hasFaltered(number uint32) bool {
 	case t.rec.Infrastructure, t.rec.Proven:
 		return false
 	case t.rec.State == taskKilling: // by its executor, or else by an operator of Mesos
-		return !t.passesChecks()
+		return t.rec.Exited || !t.passesChecks()
 	}
 	return t.rec.State == taskRunning
 }

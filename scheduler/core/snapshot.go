@@ -98,6 +98,8 @@ func (sv *services) addWanted(j *job, p *phase) {
 	}
 	if len(snap.Instances) > 0 {
 		snap.Limits = j.limits(p, givenUp)
+		snap.Limits.Restarts = sv.restartAllowance(j, p.instances)
+		snap.StopsBroken = p.stopsBroken
 		snap.StopFirst = j.stopFirstVersions()
 		snap.Omitted.Disconnected = sv.absentInstances(j)
 	}

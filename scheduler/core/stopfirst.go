@@ -38,6 +38,9 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when resources become free, or an agent returns
 		return reconcile.Verdict{Obstacle: obstacle}
 	}
+	if verdict := sv.checkDependencies(old, next, agent); verdict != (reconcile.Verdict{}) {
+		return verdict
+	}
 	if sv.awaitFreshList(old) {
 		sv.touchAt(j, sv.now+listPoll)
 		return reconcile.Verdict{IsDeferred: true}

@@ -77,7 +77,7 @@ func (ts *tasks) stop(t *task, reason string) {
 	if rec.Ready {
 		rec.KillAt += t.class.spec.Stop.Drain.Millis()
 	}
-	if t.upstream != upstreamUnknown { // until the load balancer confirms that it is out
+	if t.upstream != upstreamUnknown || t.mayGetRequests() { // until the load balancer confirms that it is out
 		if b := balancerOf(t); b != nil {
 			rec.KillAt += 2 * b.Timeout.Millis()
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/auth/identity"
 	"github.com/perigee-sched/perigee/scheduler/auth/oidc"
 	"github.com/perigee-sched/perigee/scheduler/auth/secrets"
+	"github.com/perigee-sched/perigee/scheduler/auth/vault"
 	"github.com/perigee-sched/perigee/scheduler/autoscale"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/discovery/balancer"
@@ -120,6 +121,8 @@ type process struct {
 	mirror       *mirror.Mirror                // nil without one
 	gates        *gate.Runner
 	balancers    *balancer.Runner
+	preflights   preflightQueues
+	vault        *vault.Vault // nil without one
 	webhooks     *webhook.Runner
 	firehose     *firehose.Runner   // nil if there is none
 	repositories *repository.Runner // nil if none are followed
@@ -206,6 +209,7 @@ func (p *process) open(ctx context.Context) error {
 	p.balancers = balancer.New(balancer.Options{
 		URL: p.Config.Balancer.URL, Deliver: p.deliver, Leads: p.leads, Log: p.Log.With("part", "balancer"),
 	})
+	p.preflights = newPreflightQueues()
 	p.recorder = p.newRecorder()
 	p.engine = engine.New(p.engineOptions(executors))
 	p.engineRef.Store(p.engine)
@@ -302,6 +306,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 			Production: p.Config.Stages.ProductionStages(), Priorities: p.Config.Stages.PriorityByStage(),
 			PreemptAfter:    p.Config.Stages.PreemptAfter.Millis(),
 			Upload:          p.Config.Outputs.Upload(),
+			Preflights:      true,
 			WebhooksPerTeam: p.Config.Webhooks.PerTeam, MaxWebhooks: p.Config.Webhooks.Most,
 			History: p.history != nil, FinishedFor: p.Config.Finished.KeepFor.Millis(),
 		},
@@ -311,6 +316,7 @@ func (p *process) engineOptions(executors mesos.ExecutorOptions) engine.Options 
 		Trust:          p.executorTrust,
 		QueryGates:     p.gates.Enqueue,
 		Balance:        p.balancers.Change,
+		Preflight:      p.preflights.enqueue,
 		BeforeStepDown: p.saveBeforeStepDown,
 		Connect:        func(deliver engine.Deliver) engine.Driver { return p.connect(executors, deliver) },
 		Elected: core.Elected{
@@ -360,7 +366,7 @@ func (p *process) run(ctx context.Context) error {
 		{"gates", p.gates.Run}, {"balancers", p.balancers.Run}, {"engine", p.engine.Run}, {"readiness", p.notifyReady},
 		{"webhooks", p.webhooks.Run}, {"token uses", p.api.RunTokenUseSaver}, {"ui", p.ui.Run}, {"usage", p.usage.Run},
 		{"attention", p.api.RunAttentionEvents}, {"listing", p.runLister}, {"autoscaler", p.autoscaler.Run},
-		{"past usage", p.recorder.Run}, {"trust", p.distributeTrust},
+		{"past usage", p.recorder.Run}, {"trust", p.distributeTrust}, {"preflights", p.runPreflights},
 	}
 	if p.firehose != nil {
 		components = append(components, Component{"firehose", p.firehose.Run})

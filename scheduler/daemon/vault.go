@@ -28,5 +28,6 @@ func (p *process) vaultLogin() func(context.Context, *record.Task, *api.Spec) (*
 				return p.issuer.Sign(ctx, p.engine.View(), t, audience)
 			}}
 	}
+	p.vault = v
 	return v.LogIn
 }

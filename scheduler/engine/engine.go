@@ -56,6 +56,8 @@ type Options struct {
 	// Balance sends requests to load balancers without blocking; the responses come back through Deliver. Nil sends
 	// none.
 	Balance func([]core.ChangeUpstreams)
+	// Preflight starts checks of other systems without blocking. It is required with Core.Preflights.
+	Preflight func([]core.Preflight)
 	// History belongs to this scheduler; nil if it keeps none.
 	History History
 	// OnDurable, if not nil, receives the same as History.Record, also without a history. It must not block, or keep

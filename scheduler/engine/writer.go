@@ -258,6 +258,9 @@ func (w *writer) sendRequests(batch []effects) {
 		if w.e.opts.Balance != nil && len(out.ready.Upstreams) > 0 {
 			w.e.opts.Balance(out.ready.Upstreams)
 		}
+		if len(out.ready.Preflights) > 0 {
+			w.e.opts.Preflight(out.ready.Preflights)
+		}
 	}
 }
 

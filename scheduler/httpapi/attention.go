@@ -30,6 +30,7 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		all = append(all, f.currentTaskProblems(v, now)...)
 		all = append(all, unstableProblems(v, r, f, now)...)
 		all = append(all, coverageProblems(v, r, f.unplaced)...)
+		all = append(all, dependencyProblems(v, r, f, now)...)
 		all = append(all, shortageProblems(v, r, f, all, now)...)
 		all = append(all, disconnectionProblems(v, r, f, all, now)...)
 		if f.active > 0 {

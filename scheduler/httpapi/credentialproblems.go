@@ -20,6 +20,7 @@ const (
 // time and on the cluster, which change without the job.
 type credentialFacts struct {
 	waiting       *record.Task // for its secrets or first identity tokens
+	blocked       *record.Task // its expiring variables cannot be read again
 	lostKeys      *record.Task
 	unknownTrust  *record.Task // its executor has reported no CA
 	tokensOverdue *record.Task
@@ -34,6 +35,9 @@ func (f *credentialFacts) add(c *record.Cluster, t *record.Task) {
 	}
 	if isStarting && strings.HasPrefix(t.Message, api.CredentialWaitPrefix) {
 		f.waiting = launchedFirst(f.waiting, t)
+	}
+	if t.Waits.GetSecrets() != "" {
+		f.blocked = launchedFirst(f.blocked, t)
 	}
 	if core.HasLostKeys(c, t) {
 		f.lostKeys = launchedFirst(f.lostKeys, t)

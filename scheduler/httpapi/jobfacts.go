@@ -27,6 +27,8 @@ type jobFacts struct {
 	tasks taskCounts
 	kind  api.Kind
 	state string
+	// isBalanced means that its spec has a load balancer.
+	isBalanced bool
 	// neverReady means that some task fails to become ready.
 	neverReady bool
 	// active and waiting count the unfinished runs of a workflow.
@@ -104,6 +106,7 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 	})
 	if p := s.specs.Get(v.Deploy(r.Key, r.Deploy)); p != nil {
 		f.kind, f.schedule = p.Spec.Kind, p.Schedule
+		f.isBalanced = p.Spec.Balancer != nil
 	}
 	if f.tasks.Ready < wantedInstances(r, f) {
 		f.shortage = shortageOf(v, r)

@@ -272,7 +272,7 @@ func (g *liveRollout) describeUnstable() string {
 	}
 	switch n {
 	case 0:
-		return ""
+		return g.job.StopWait
 	case 1:
 		return g.slotWaitReason(first)
 	}

@@ -205,8 +205,9 @@ type UpstreamChange struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Add           []*Upstream            `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []*Upstream            `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
-	Replace       bool                   `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"` // replace the load balancer's whole list with add
-	Delete        bool                   `protobuf:"varint,5,opt,name=delete,proto3" json:"delete,omitempty"`   // the job was removed
+	Replace       bool                   `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`         // replace the load balancer's whole list with add
+	Delete        bool                   `protobuf:"varint,5,opt,name=delete,proto3" json:"delete,omitempty"`           // the job was removed
+	CreatedAt     int64                  `protobuf:"varint,120,opt,name=created_at,proto3" json:"created_at,omitempty"` // Unix ms; 0 from earlier releases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -276,6 +277,13 @@ func (x *UpstreamChange) GetDelete() bool {
 	return false
 }
 
+func (x *UpstreamChange) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
 var File_scheduler_record_balancer_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_balancer_proto_rawDesc = "" +
@@ -295,13 +303,16 @@ const file_scheduler_record_balancer_proto_rawDesc = "" +
 	"\x04task\x18\x02 \x01(\tR\x04task\x12\x12\n" +
 	"\x04rack\x18\x03 \x01(\tR\x04rack\x12\x16\n" +
 	"\x06unsure\x18\x04 \x01(\bR\x06unsure\x12\x14\n" +
-	"\x05group\x18\x05 \x01(\tR\x05group\"\xb6\x01\n" +
+	"\x05group\x18\x05 \x01(\tR\x05group\"\xd6\x01\n" +
 	"\x0eUpstreamChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12-\n" +
 	"\x03add\x18\x02 \x03(\v2\x1b.perigee.record.v1.UpstreamR\x03add\x123\n" +
 	"\x06remove\x18\x03 \x03(\v2\x1b.perigee.record.v1.UpstreamR\x06remove\x12\x18\n" +
 	"\areplace\x18\x04 \x01(\bR\areplace\x12\x16\n" +
-	"\x06delete\x18\x05 \x01(\bR\x06deleteB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
+	"\x06delete\x18\x05 \x01(\bR\x06delete\x12\x1e\n" +
+	"\n" +
+	"created_at\x18x \x01(\x03R\n" +
+	"created_atB3Z1github.com/perigee-sched/perigee/scheduler/recordb\x06proto3"
 
 var (
 	file_scheduler_record_balancer_proto_rawDescOnce sync.Once

@@ -15,7 +15,9 @@ func (r *reconciler) replaceMarked(in *instance, t *Task) {
 		r.stop(in, t, Stop{Cause: Marked, Successor: t.Version})
 	case t.State == Unreachable && (stopsFirst || t.IsExclusive):
 		r.wait(t, Marked, ForAgent)
-	case t.State == Starting, r.service.PerAgent: // it serves nothing, or nothing that another instance could
+	case r.service.PerAgent && t.State == Ready:
+		r.restartInBatch(in, t)
+	case t.State == Starting, r.service.PerAgent: // it serves nothing
 		r.stopIfReplaceable(in, t, Marked)
 	case stopsFirst:
 		r.disrupt(in, t, Marked)
@@ -24,6 +26,16 @@ func (r *reconciler) replaceMarked(in *instance, t *Task) {
 	default:
 		r.wait(t, Marked, ForReplacement)
 		r.start(in, t.Version)
+	}
+}
+
+// restartInBatch restarts a per-agent instance. No other stands in for it, so the limit only keeps a restart that fails
+// from reaching all agents.
+func (r *reconciler) restartInBatch(in *instance, t *Task) {
+	if r.service.Limits.Restarts <= 0 {
+		r.wait(t, Marked, ForAvailability)
+	} else if r.stopIfReplaceable(in, t, Marked) {
+		r.service.Limits.Restarts--
 	}
 }
 

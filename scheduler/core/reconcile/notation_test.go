@@ -19,6 +19,8 @@ type example struct {
 	// oldStopsFirst means that only v1 has stop_first.
 	oldStopsFirst bool
 	isCanary      bool
+	perAgent      bool
+	stopsBroken   bool
 	limits        *Limits
 	cluster       cluster
 	want          []string
@@ -61,7 +63,7 @@ func lookUp[T any](t *testing.T, words map[string]T, word string) T {
 
 func (e example) service(t *testing.T) Service {
 	limits := cmp.Or(e.limits, &Limits{Surge: 1, UpdateUnavailable: 1, Unavailable: 1})
-	s := Service{Limits: *limits, IsCanary: e.isCanary}
+	s := Service{Limits: *limits, IsCanary: e.isCanary, PerAgent: e.perAgent, StopsBroken: e.stopsBroken}
 	if e.stopFirst {
 		s.StopFirst = []Version{1, 2, 3}
 	} else if e.oldStopsFirst {

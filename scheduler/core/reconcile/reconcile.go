@@ -63,7 +63,9 @@ func (r *reconciler) converge(in *instance) {
 	if !in.StandbyExpires {
 		r.ensureTask(in, in.Standby)
 	}
-	if in.isOutdated() && in.Turn == Now {
+	if old := r.findAbandoned(in); old != nil {
+		r.abandon(in, old)
+	} else if in.isOutdated() && in.Turn == Now {
 		r.update(in)
 	}
 	for i := range in.Tasks {

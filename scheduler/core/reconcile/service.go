@@ -21,6 +21,8 @@ type Service struct {
 	PerAgent bool
 	// KeepsLastEndpoint means that a surplus task keeps running while no wanted instance is available.
 	KeepsLastEndpoint bool
+	// StopsBroken means that outdated tasks stop once they are broken, ahead of their turn and despite the limits.
+	StopsBroken bool
 }
 
 // Omitted counts instances that Service.Instances lacks.
@@ -43,6 +45,8 @@ type Limits struct {
 	UpdateUnavailable int
 	// Unavailable is how many may be unavailable after any other stop.
 	Unavailable int
+	// Restarts is how many more of a per-agent service may stop for a restart while they are ready.
+	Restarts int
 }
 
 // Instance is one instance of a service, with its live tasks, oldest first.

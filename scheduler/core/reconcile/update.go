@@ -59,6 +59,11 @@ func (r *reconciler) stopForUpdate(in *instance, old *Task, cause Cause) {
 	if isWorthKeeping && !r.disrupt(in, old, cause) {
 		return
 	}
+	r.leaveCurrent(in, cause)
+}
+
+// leaveCurrent stops all tasks of an instance's current version, and starts the next.
+func (r *reconciler) leaveCurrent(in *instance, cause Cause) {
 	for t := in.newest(in.Current); t != nil; t = in.newest(in.Current) {
 		r.stop(in, t, Stop{Cause: cause, Successor: in.Next})
 	}

@@ -129,7 +129,7 @@ func (p *Policy) MoveLimits(n, size, givenUp int) (surge, unavailable int) {
 
 // IsBlueGreen reports whether the deploy starts a whole set beside the old one.
 func (p *Policy) IsBlueGreen(rec *record.Rollout) bool {
-	return p.Strategy == api.StrategyBlueGreen && rec.Back != 0
+	return p.Strategy == api.StrategyBlueGreen && rec.Back != 0 && !rec.SkipsStandby
 }
 
 // RollbackBatch returns how many of n instances roll back at a time: the size of the largest batch. If they stop

@@ -32,7 +32,7 @@ var irrelevantFields = map[string][]string{
 	"it only decides which agents fit, as resources.cpus and constraints do": {"image", "containerizer", "network",
 		"network_name", "capabilities", "devices", "privileged", "ports", "resources.memory", "resources.gpus",
 		"volumes.disk", "sidecars.image", "sidecars.resources", "after.image", "after.resources"},
-	"it only causes deploys and restarts, which are disturbances":    {"secrets", "identity"},
+	"it only causes deploys and restarts, which are disturbances":    {"identity"},
 	"it only makes a stop longer, as stop.grace does":                {"outputs", "after.timeout"},
 	"only the autoscaler reads it, whose decisions are disturbances": {"autoscale.query", "autoscale.scale_down_delay"},
 	"it only names something for others": {"update.steps.name", "announce.port", "metrics.path", "balancer.service",

@@ -14,6 +14,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/preflight"
 	"github.com/perigee-sched/perigee/scheduler/mesos"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
@@ -23,9 +24,9 @@ const balancerTime = 600 * time.Millisecond
 
 var (
 	coreConfig = core.Config{Overhead: placement.Amounts{CPUs: 10, Memory: 32_000},
-		ReplaceAfter: quickReplacement.Milliseconds(), PreemptAfter: 100,
+		ReplaceAfter: quickReplacement.Milliseconds(), PreemptAfter: 100, Preflights: true,
 		History: true, FinishedFor: time.Hour.Milliseconds(),
-		Policy: admit.Policy{Balancer: true, DefaultUser: "nobody"}}
+		Policy: admit.Policy{Balancer: true, Vault: true, DefaultUser: "nobody"}}
 	driverOptions = mesos.Options{
 		Executor: mesos.ExecutorOptions{URL: "http://scheduler/executor", SHA256: strings.Repeat("0", 64)}}
 )
@@ -85,6 +86,9 @@ func (w *world) step() []core.Reply {
 	}
 	for _, change := range ready.Upstreams {
 		w.changeUpstreams(change)
+	}
+	for _, p := range ready.Preflights {
+		w.checkSystem(p)
 	}
 	return ready.Replies
 }
@@ -170,7 +174,7 @@ func (w *world) changeUpstreams(c core.ChangeUpstreams) {
 	}
 	w.balancerRequest = c.Request
 	sender := w.core
-	w.after(balancerTime, func() {
+	w.after(balancerTime+w.downFor(preflight.Balancer), func() {
 		if c.Replace {
 			clear(w.upstreams)
 		}

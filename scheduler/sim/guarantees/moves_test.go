@@ -26,7 +26,7 @@ func (w *world) stalledMove(t *task) *violation {
 }
 
 func (w *world) canMove(t *task) bool {
-	if w.mayWait(t.Instance) {
+	if w.mayWait(t.Instance) || w.awaitsRestartBatch(t) {
 		return false
 	}
 	a := t.process.agent

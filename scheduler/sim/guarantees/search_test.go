@@ -42,7 +42,7 @@ func (s search) branchPoint() *snapshot {
 
 func (s search) branch(from *snapshot, interrupts bool) {
 	from.rewind()
-	for _, d := range disturbances {
+	for _, d := range allDisturbances {
 		if m := (move{d, interrupts}); d.applies(s.world) && s.selects(s.then(m)) {
 			s.explore(func() { s.disturb(m) })
 			from.rewind()

@@ -51,7 +51,7 @@ func parseSequence(name string) (sequence, error) {
 		s.setting = s.with(v)
 	}
 	for _, match := range regexp.MustCompile("([+,]?)([^+,]+)").FindAllStringSubmatch(parts[4], -1) {
-		d := find(disturbances, func(d *disturbance) bool { return d.name == match[2] })
+		d := find(allDisturbances, func(d *disturbance) bool { return d.name == match[2] })
 		if d == nil {
 			return s, fmt.Errorf("there is no disturbance %q", match[2])
 		}

@@ -58,6 +58,7 @@ type options struct {
 	stopsSlowly  bool
 	sidecar      sidecar
 	isAnnounced  bool
+	usesVault    bool
 
 	draft   draft        // of the first deploy
 	degrade func(*world) // runs before the phase; may be nil

@@ -4,7 +4,7 @@ import "slices"
 
 // checkSignal checks a process that is told to stop.
 func (w *world) checkSignal(p *process) {
-	if p.task != nil && (p.task.serves || w.upstreams[p.task.Id]) {
+	if p.task != nil && (p.task.serves || w.upstreams[p.task.Id] && !w.mayIgnoreBalancer(p.task)) {
 		w.fail(violation{2, "a process is stopped while it gets traffic"})
 	}
 	if t := p.task; t != nil && t.wasReadyAtStop && w.since(t.leftAt) < w.drainTime {
@@ -34,7 +34,9 @@ func (w *world) checkStop(t *task) {
 	isReplacement := func(o *task) bool { return t.wasDrained && o.version == t.version && o.isPlaced() }
 	isUpdated := w.rollout != nil && t.isStoppedFor(w.latest())
 	isMoved := isDrained || t.mustRestart || w.hasTask(t.Instance, isReplacement) // a move can outlast its drain
+	w.checkStopInOutage(t)
 	if w.service.isPerAgent && isMoved {
+		w.checkRestartBatch(t)
 		return
 	}
 	waitsForMachine := w.service.hasVolumes && isDrained
@@ -44,6 +46,9 @@ func (w *world) checkStop(t *task) {
 	}
 	if !isMoved && w.isTooLarge(w.target()) {
 		w.fail(violation{2, "a task is stopped for a version that fits nowhere"})
+	}
+	if w.isGivenUpByRollback(t) {
+		return
 	}
 	w.checkNeedToStopFirst(t)
 	required := w.availability

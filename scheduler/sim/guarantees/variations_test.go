@@ -93,7 +93,8 @@ var factors = [][]*variation{
 	{
 		{name: "announced", set: func(s setting) { s.isAnnounced = true }, spec: fields{
 			"announce": fields{"serverset": "/web", "wait": true}, "metrics": fields{"port": "http"}}},
-		{name: "extras", spec: fields{"priority": -1, "user": "nobody", "labels": fields{"tier": "web"},
+		{name: "extras", set: func(s setting) { s.usesVault = true }, spec: fields{
+			"secrets": fields{"KEY": "vault:kv/shop#key"}, "priority": -1, "user": "nobody", "labels": fields{"tier": "web"},
 			"resources": fields{"disk": "64MiB"},
 			"env":       fields{"MODE": "test"}, "env_templates": fields{"LISTEN": "$(PORT_HTTP)"},
 			"files": fields{"web.conf": "quiet"}, "artifacts": []fields{{"uri": "file:///srv/web.pex"}},

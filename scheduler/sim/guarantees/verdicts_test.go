@@ -21,6 +21,9 @@ func (w *world) checkVerdict(d *deploy, previous *record.Rollout) {
 	if d.State == rolledBack || d.State == cancelled {
 		w.checkRolledBack(d)
 	}
+	if d.State == rolledBack || d.State == cancelled || d.State == succeeded && d.isRollback() {
+		w.checkTrafficMoved()
+	}
 }
 
 func (w *world) checkSuccess(d *deploy) {

@@ -34,6 +34,7 @@ type view struct {
 
 	upstreams       map[string]bool // of the load balancer, by task
 	balancerRequest string          // the last one
+	dependency      dependencyOutage
 }
 
 type deploy struct {

@@ -1,0 +1,40 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
+)
+
+// restartBatches is the number of batches in which a large per-agent service restarts by default. One instance at a
+// time would outlast the leases that cause most restarts.
+const restartBatches = 10
+
+// restartAllowance returns how many more of the n instances of a per-agent service may stop for a restart. Those that
+// are down for another reason do not count: on a large cluster, some always are.
+func (sv *services) restartAllowance(j *job, n int) int {
+	if j.roster == nil {
+		return 0
+	}
+	allowance := max(j.unavailableLimit(n), 1)
+	if spec := j.target().class.spec; spec.Availability == nil && spec.Update.MaxUnavailable == "" {
+		allowance = max(allowance, n/restartBatches)
+	}
+	for position := range n {
+		number := j.rec.InstanceAt(position)
+		if _, isSteady := j.steadyOn(number); !isSteady && sv.isRestarting(j.slot(number)) {
+			allowance--
+		}
+	}
+	return allowance
+}
+
+// isRestarting reports whether an instance has been stopped for a task of the same version, which is not ready yet.
+func (sv *services) isRestarting(s *slot) bool {
+	state := s.state()
+	isCommitted := state.Committed != reconcile.None && state.Committed != state.Served
+	isUpdated := isCommitted || s.onOtherGen(uint32(state.Served)) != nil
+	isAway := sv.placer.IsAbsent(s.agent) || slices.ContainsFunc(s.live, sv.isAway)
+	return state.Exit == instance.MadeWay && !isUpdated && !isAway
+}
