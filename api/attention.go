@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Attention is an unresolved problem of a job, a repository or a deploy group.
+// Attention is an unresolved problem of a job, a repository, a deploy group or an agent.
 type Attention struct {
 	Reason      AttentionReason `json:"reason"`                 // kind of the problem
 	Message     string          `json:"message"`                // the problem in one line, for people
@@ -18,13 +18,19 @@ type Attention struct {
 	Run         string          `json:"run,omitempty"`          // ID of the newest run that failed or was missed
 	Task        string          `json:"task,omitempty"`         // ID of a task with the problem
 	Volume      string          `json:"volume,omitempty"`       // ID of a persistent volume with the problem
+	Agent       string          `json:"agent,omitempty"`        // ID of the agent with the problem
+	Host        string          `json:"host,omitempty"`         // host name of that agent
 }
 
-// Subject names the job, repository or deploy group.
+// Subject names the job, repository, deploy group or agent.
 func (a Attention) Subject() string {
 	switch {
 	case a.Reason == AttentionIdentityFailing:
 		return "workload identity"
+	case a.Host != "":
+		return "agent " + a.Host
+	case a.Reason == AttentionAgentSuspect:
+		return "agents"
 	case a.Repository != "":
 		return "repository " + a.Repository
 	case a.DeployGroup != "":
@@ -70,6 +76,8 @@ const (
 	AttentionRepositoryFailing AttentionReason = "repository_failing" // the newest commit is not deployed
 	// tasks cannot get identity tokens, or the issuer's URL serves the wrong keys
 	AttentionIdentityFailing AttentionReason = "identity_failing"
+	// several jobs fail on an agent far more often than elsewhere, so it is a last resort
+	AttentionAgentSuspect AttentionReason = "agent_suspect"
 )
 
 // RunResult is how a run or a run group ended.

@@ -282,6 +282,8 @@ type Agent struct {
 	Hold *AgentHold `json:"hold,omitempty"`
 	// Why no new tasks are placed on the agent; absent when they may be.
 	Barred string `json:"barred,omitempty"`
+	// Why the agent may be broken, and gets tasks only as a last resort; absent for most agents.
+	Suspect string `json:"suspect,omitempty"`
 	// Why the agent runs no tasks in container images; absent when it does.
 	NoImages string `json:"no_images,omitempty"`
 	// Containerizers with which the agent runs images.

@@ -111,7 +111,8 @@ func listAgents(o *output, agents []api.Agent, emptyMsg string) error {
 			return columns(g.Host, formatPairs(g.Attributes), formatNumber(g.Total.CPUs), formatSize(g.Total.Memory),
 				formatSize(g.Total.Disk), fmt.Sprint(g.Total.GPUs),
 				fmt.Sprint(g.Tasks), formatOffered(&g), g.ID,
-				cmp.Or(holdNote(o, &g), prefixed("no new tasks: ", g.Barred), describeIdleExecutors(&g)))
+				cmp.Or(holdNote(o, &g), prefixed("no new tasks: ", g.Barred), prefixed("suspect: ", g.Suspect),
+					describeIdleExecutors(&g)))
 		})
 	if err != nil || o.isJSON() || len(agents) == 0 {
 		return err
@@ -155,6 +156,7 @@ func printAgent(o *output, g *api.Agent, tasks []api.Task) {
 		formatNumber(g.Total.CPUs), formatSize(g.Total.Memory), formatSize(g.Total.Disk), gpuSuffix(g.Total))))
 	facts.addField("on offer", cmp.Or(formatOffered(g), "-"))
 	facts.addField("no new tasks", g.Barred)
+	facts.addField("suspect", g.Suspect)
 	facts.addField("no images", g.NoImages)
 	for _, c := range g.Containerizers {
 		facts.addField("runs images", "with the "+string(c)+" containerizer")

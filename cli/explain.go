@@ -71,6 +71,7 @@ type explanation struct {
 	unplaced []api.Task      // tasks that wait for an agent; Pending has the reasons
 	// failedStarts counts the latest consecutive tasks that failed to start, by the name of the instance or run.
 	failedStarts map[string]int
+	sharedHost   string              // see describeSharedHost
 	tails        map[string][]string // the last output of failed tasks, by ID
 	deployLog    []string            // likewise for the latest deploy, unless tails has one of its tasks
 }
@@ -186,6 +187,7 @@ func explainJob(ctx context.Context, c *client.Client, name string) (*explanatio
 			e.Troubled = append(e.Troubled, t)
 		}
 	}
+	e.sharedHost = describeSharedHost(tasks)
 	e.failedStarts = countFailedStarts(ctx, c, tasks, e.replacementsFirst(e.Waiting))
 	if e.Job.Kind != api.KindService {
 		page, err := c.RunsAndPast(ctx, name, client.RunFilter{Limit: 1}, e.Job.CreatedAt)
@@ -312,6 +314,9 @@ func printExplanation(o *output, e *explanation) {
 	if !e.hasProblems() && !deploying && e.LastRun == nil && len(e.Runs) == 0 {
 		printLine("No task is waiting or failing.")
 		printOldFailures(o, e)
+	}
+	if e.sharedHost != "" {
+		o.println(e.sharedHost)
 	}
 }
 

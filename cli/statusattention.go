@@ -88,6 +88,8 @@ func detailsCommand(kind api.Kind, a api.Attention) string {
 		return "quarantine list"
 	case a.Reason == api.AttentionIdentityFailing:
 		return "identity show"
+	case a.Host != "":
+		return "agent show " + a.Host
 	case a.Repository != "":
 		return "repository show " + a.Repository
 	case a.Volume != "":

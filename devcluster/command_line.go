@@ -44,6 +44,7 @@ type flags struct {
 	ips, dockerSockets, imageProviders []string
 
 	containerCost, fetchCost time.Duration
+	separateCaches           bool
 
 	credentials     string
 	tlsCert, tlsKey string
@@ -102,6 +103,7 @@ same --dir takes them over.`,
 	s.DurationVar(&f.interval, "allocation-interval", time.Second, "how often returned resources are offered again")
 	s.DurationVar(&f.simulate, "simulate", 0, "start no processes: every task finishes after this time")
 	s.BoolVar(&f.ephemeral, "ephemeral", false, "kill all executors when the command ends")
+	s.BoolVar(&f.separateCaches, "separate-caches", false, "give each agent its own artifact cache, like real machines")
 	s.BoolVar(&f.volumes, "volumes", false, "mount the volumes of containers, as root")
 	s.BoolVar(&f.images, "images", false, "run container images, as root; includes --volumes")
 	s.StringVar(&f.registry, "docker-registry", image.DockerHub,
@@ -131,7 +133,7 @@ same --dir takes them over.`,
 
 func (f flags) options() (Options, error) {
 	opts := Options{Dir: f.dir, Listen: f.listen, Standby: f.standby, Ephemeral: f.ephemeral,
-		Masters: f.masters, ZooKeeper: f.zookeeper, Domain: f.domain,
+		Masters: f.masters, ZooKeeper: f.zookeeper, Domain: f.domain, SeparateCaches: f.separateCaches,
 		AllocationInterval: f.interval, ContainerCost: f.containerCost, FetchCost: f.fetchCost}
 	if f.agents < 1 {
 		return opts, fmt.Errorf("--agents is %d; a cluster has at least 1", f.agents)

@@ -164,8 +164,8 @@ func (x *dockerContainer) useLocalName() {
 // start starts `docker run`, which copies the container's output to the sandbox's logs.
 func (x *dockerContainer) start() (*process.Process, error) {
 	a, l := x.agent, x.launch
-	run := docker.Run{Name: dockerName(l.Container), Container: l.Executor.Container, Command: l.Executor.Command,
-		Resources: l.Resources, Env: a.dockerEnvironment(l, x.sandbox),
+	run := docker.Run{Name: dockerName(l.Container), Container: l.Executor.Container,
+		Command: a.withOwnCache(l.Executor.Command), Resources: l.Resources, Env: a.dockerEnvironment(l, x.sandbox),
 		Sandbox: x.sandbox, MappedSandbox: sandboxInImage}
 	if a.bridgeAddr != "" {
 		run.PublishIP = a.spec.IP

@@ -62,6 +62,10 @@ type Options struct {
 	// EditDockerRun, if not nil, may change the Docker container of the executor with that name before it starts.
 	EditDockerRun func(ctx context.Context, executor string, run *docker.Run) error
 
+	// SeparateCaches gives each agent a subdirectory of Perigee's executor.cache_dir, as if it had its own disk. The
+	// scheduler does not trust a copy of the executor there, so every container fetches that.
+	SeparateCaches bool
+
 	// MeasureDisk makes agents report the disk usage of sandboxes, like the isolator disk/du.
 	MeasureDisk bool
 

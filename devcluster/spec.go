@@ -148,7 +148,7 @@ func switchedUser(name string) string {
 func (a *agentProcess) environment(l model.LaunchContainer, dir string, img *image.Image) []string {
 	sandboxPath, imageEnv := sandboxAndEnv(img, dir)
 	env := a.agentEnvironment(l, dir, sandboxPath)
-	return slices.Concat(env, imageEnv, envList(l.Executor.GetCommand().GetEnvironment()))
+	return slices.Concat(env, imageEnv, envList(a.withOwnCache(l.Executor.GetCommand()).GetEnvironment()))
 }
 
 // agentEnvironment returns the variables that the agent sets for an executor with either containerizer.

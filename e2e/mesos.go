@@ -82,6 +82,9 @@ func (c *Cluster) startDevcluster(name string, opts mesostest.Options) error {
 			"--attributes", a.Attributes)
 		args = append(args, containerizerFlags(a, i+1)...)
 	}
+	if opts.SeparateCaches {
+		args = append(args, "--separate-caches")
+	}
 	if opts.TLS != nil {
 		args = append(args, "--tls-cert", opts.TLS.Cert, "--tls-key", opts.TLS.Key)
 	}

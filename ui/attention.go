@@ -12,6 +12,8 @@ func attentionPath(a api.Attention) string {
 	switch {
 	case a.Reason == api.AttentionIdentityFailing:
 		return identityRoute
+	case a.Agent != "":
+		return pathOf("ui/agents", a.Agent)
 	case a.Repository != "":
 		return pathOf("ui/repositories", a.Repository)
 	case a.Job == "":
@@ -39,6 +41,8 @@ func nextStepOf(a api.Attention) nextStep {
 	switch {
 	case a.Reason == api.AttentionIdentityFailing:
 		step.Label = "Signing keys"
+	case a.Agent != "":
+		step.Label = "Agent"
 	case a.Repository != "":
 		step.Label = "Repository"
 	case a.Volume != "":

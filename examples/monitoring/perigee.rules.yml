@@ -40,6 +40,13 @@ groups:
         annotations:
           summary: "{{ $value }} agents are left: more than a fifth has gone within 15 minutes"
           runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#perigeeagentslost
+      - alert: PerigeeAgentSuspect
+        expr: max(max_over_time(perigee_suspect_agents[10m])) > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} agents may be broken: several jobs fail there far more often than elsewhere"
+          runbook_url: https://github.com/perigee-sched/perigee/blob/main/docs/operators/incidents.md#perigeeagentsuspect
       - alert: PerigeeSchedulerDown
         expr: up{job="perigee"} == 0
         for: 5m

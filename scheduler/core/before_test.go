@@ -171,7 +171,7 @@ func TestBefore_InAGroup_AndRemoval(t *testing.T) {
 
 func TestBefore_AnInterruptionCountsAgainstRetries(t *testing.T) {
 	start := func(w beforeWorld) string {
-		w.play("offer a2 cpus=8 mem=8192")
+		w.play("offer a2 cpus=8 mem=8192", "wait 3s") // a retry first waits for another agent
 		id := w.live(migration)[0].Id
 		w.play("update " + id + " RUNNING")
 		return id

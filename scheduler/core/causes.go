@@ -33,8 +33,8 @@ type Cause struct {
 	Description   string
 }
 
-// Causes maps every reason of Mesos 1.4 to 1.12, without the prefix REASON_. Nothing else decides what
-// follows the end of a task.
+// Causes maps every reason of Mesos 1.4 to 1.12, without the prefix REASON_. faultOf adds what
+// the executor has reported.
 var Causes = map[string]Cause{
 	"CONTAINER_LIMITATION_MEMORY": {By: ByJob, IsFailure: true, Description: "ran out of memory"},
 	"CONTAINER_LIMITATION_DISK":   {By: ByJob, IsFailure: true, Description: "exceeded its disk limit"},

@@ -33,7 +33,7 @@ func causeRows() (rows [][]string) {
 		if cause.IsFailure {
 			counts, next = "yes", "anywhere, if there is one"
 		}
-		if cause.AvoidAgent {
+		if cause.AvoidAgent || cause.UnlessStarted {
 			next = "on another agent if possible"
 		}
 		if cause.By == ByUnknown || cause.By == ByPerigee {

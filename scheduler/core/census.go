@@ -98,6 +98,7 @@ func (c *census) recordLost(id, reason string) {
 		return
 	}
 	delete(c.known, id)
+	c.forgetSuspicion(id)
 	c.delete(record.AgentKey(id))
 	c.emit(&record.Event{Type: "agent.lost", Agent: id, Host: rec.Host, Message: reason})
 }

@@ -189,6 +189,8 @@ func (c *Core) fireTimers() {
 		case timerIdempotency:
 			c.requests.evictReplies()
 		case timerFinished: // finish calls prune in every step
+		case timerSuspects:
+			c.census.reviewSuspects()
 		case timerCensus:
 			c.census.reportNextBatch()
 		case timerRebalance:

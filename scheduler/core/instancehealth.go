@@ -27,7 +27,7 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 	}
 	observed := instance.Task{
 		State: t.observedState(), IsDisconnected: s.isDisconnected(t), HasBeenReady: t.rec.ReadyAt != 0,
-		QuickFailures: int(t.rec.QuickFailures), CreatedAt: t.rec.CreatedAt,
+		QuickFailures: t.ownQuickFailures(), CreatedAt: t.rec.CreatedAt,
 		Since: max(t.job.slot(t.rec.Instance).unreadyAt, s.mesos.since),
 	}
 	if !t.launched() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/suspect"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -367,6 +368,7 @@ func (c *Core) resume() {
 	c.volumes.resume()
 	c.jobs.resumeKeptPorts()
 	c.holds.resume()
+	c.census.resumeSuspects()
 	for _, rec := range c.state.stops {
 		c.stops.armTimer(rec)
 	}
@@ -412,6 +414,7 @@ func newCore(cfg Config) *Core {
 	s := &c.state
 	s.quarantined, s.storage = newQuarantineSet(), newStorage()
 	s.scratchTimeline = &record.Timeline{Moments: []*record.Moment{{}}}
+	s.suspicion = suspicion{tracker: suspect.NewTracker(), agents: map[string]bool{}}
 	c.retention = retention{state: s}
 	c.census = census{state: s, known: map[string]*record.Agent{}}
 	s.placer = placement.New(func(id string) *record.Agent { return c.census.known[id] })
@@ -430,6 +433,7 @@ func newCore(cfg Config) *Core {
 	c.rollouts = rollouts{state: s, services: &c.services, runs: &c.runs, tasks: &c.tasks, offers: &c.offers,
 		retention: &c.retention}
 	c.tasks.onEnd = func(t *task) {
+		c.observeEnd(t)
 		if t.run != nil {
 			c.runs.handleTaskEnd(t)
 			c.pools.releaseForBackoff(t.run)

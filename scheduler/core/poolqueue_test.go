@@ -34,7 +34,7 @@ func TestPool_IsFreeDuringABackoff(t *testing.T) {
 		require.Equal(t, "waits for a slot of the pool a/db", w.core.Observe().Pending["a/prod/x--t"][0].Summary)
 		w.play("end a/prod/y--t FINISHED", "run a/prod/y")
 		require.Empty(t, w.live("a/prod/y--t"), "the retry has the slot")
-		w.do("end a/prod/x--t FINISHED")
+		w.play("offer a2 cpus=8 mem=8192", "end a/prod/x--t FINISHED")
 		require.Len(t, w.live("a/prod/y--t"), 1)
 	}
 }

@@ -57,7 +57,7 @@ func (rn *runs) startAttempt(r *run, last *task) {
 	next.Attempt = rec.Attempts
 	if last != nil {
 		next.NotBefore, next.QuickFailures = rn.tasks.backoff(last)
-		next.Avoid, next.Home = record.Optional(last.agentToAvoid()), record.Optional(last.homeAgent())
+		last.handOver(next)
 	}
 	r.task = rn.tasks.newTask(r.class(), r, next)
 	rec.Task = r.task.rec.Id

@@ -141,7 +141,7 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 	}
 	if last := s.previousAttempt(cl.gen); last != nil && last.rec.Pin == s.agent {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)
-		rec.Avoid, rec.Home = record.Optional(last.agentToAvoid()), record.Optional(last.homeAgent())
+		last.handOver(rec)
 		rec.FollowsLoss = last.rec.Infrastructure
 		rec.RepeatsTurn = cl.job.rollout != nil && last.rec.RunningAt > cl.job.rollout.rec.ProgressAt
 		sv.checkCrashLoop(cl.job, rec, last)

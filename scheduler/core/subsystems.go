@@ -41,6 +41,7 @@ type state struct {
 
 	dependents dependents
 	storage    storage
+	suspicion  suspicion
 
 	trace       tracker
 	quarantined quarantineSet

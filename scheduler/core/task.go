@@ -18,28 +18,6 @@ func (t *task) Class() *placement.Class {
 	return t.class.placing
 }
 
-// homeAgent returns an agent that is known to have the next attempt's container images, "" if there is none. Elsewhere,
-// the attempt could not start while the registry is down.
-func (t *task) homeAgent() string {
-	switch {
-	case !t.class.spec.NeedsImages(), t.rec.Moves && t.stopping(): // a move must not end where it began
-		return ""
-	case (t.rec.Started || t.rec.RunningAt != 0) && t.agentToAvoid() == "":
-		return t.rec.Agent
-	case t.rec.GetHome() != t.rec.Agent:
-		return t.rec.GetHome()
-	}
-	return ""
-}
-
-// agentToAvoid returns the agent that the next attempt should avoid, "" if there is none.
-func (t *task) agentToAvoid() string {
-	if t.rec.Infrastructure || !t.stopping() && Causes[t.rec.Reason].AvoidAgent {
-		return t.rec.Agent
-	}
-	return ""
-}
-
 // isPinned reports whether the next task of its instance can run on no other agent.
 func (t *task) isPinned() bool { return t.job.isPerAgent() || t.class.isStateful() }
 

@@ -21,6 +21,7 @@ const (
 	timerIdempotency                  // drop expired replies
 	timerFinished                     // drop old finished records
 	timerCensus                       // report more agents
+	timerSuspects                     // review which agents are suspect
 	timerGrace                        // continue or end the restore grace period
 	timerRebalance                    // job: check whether its instances are spread evenly
 	timerLinger                       // forget executors that have waited long enough

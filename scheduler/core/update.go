@@ -258,6 +258,7 @@ func (m *master) handleStray(u *Update) {
 func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	rec, held := t.rec, m.mayHaveHeld(t, u)
 	cause := causeOf(u, rec, rec.Started || held)
+	fault := faultOf(t, u, cause)
 	unstarted := !rec.Started && !t.stopping()
 	exited := unstarted && !held && executorExited(u)
 	reused := unstarted && (t.Placement().ReusesExecutor() || u.ReusedExecutor != "")
@@ -286,6 +287,9 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 		message = "rejected by Mesos: " + cmp.Or(firstLine, u.Reason)
 	case m.volumeFailure(t, u) != "": // no other agent could run it
 		to, message = taskFailed, m.volumeFailure(t, u)
+	case fault == faultMachine && u.reportsMachineFault():
+		m.excuse(t)
+		to, message = taskLost, "could not start on "+rec.Host+": "+firstLine
 	case cause.blamesAgent(u.State):
 		to, m.editTask(t).Infrastructure = taskLost, true
 		message = strings.TrimSuffix(cause.Description+"; "+firstLine, "; ")
@@ -321,6 +325,9 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	}
 	if held || to == taskLost && (u.State == MesosGone || u.State == MesosGoneByOperator) {
 		message += t.markUnreported()
+	}
+	if isHarmlessLoss := to == taskLost && !t.rec.Infrastructure; !isHarmlessLoss {
+		m.editTask(t).Fault = fault
 	}
 	m.noteChildEnd(t, u)
 	m.tasks.end(t, to, message, u.Reason)

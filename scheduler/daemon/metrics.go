@@ -103,6 +103,13 @@ func engineMetrics(e *engine.Engine) []prometheus.Collector {
 		gauge("perigee_agents", "Agents that Mesos has reported.", func() float64 {
 			return float64(len(e.View().Observed.Agents))
 		}),
+		gauge("perigee_suspect_agents", "Agents on which several jobs fail far more often than elsewhere.",
+			func() (n float64) {
+				for a := range e.View().Agents {
+					n += boolToFloat(a.Suspicion != nil)
+				}
+				return n
+			}),
 		gauge("perigee_held_agents", "Machines that are frozen, drained or decommissioned.", func() float64 {
 			return countRecords(e.View().Holds)
 		}),

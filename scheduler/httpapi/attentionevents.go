@@ -48,7 +48,7 @@ func (s *common) attentionChanges(v *engine.View) []core.AttentionChange {
 	if !v.Leads {
 		return nil
 	}
-	all := diffAttention("", v.Cluster().GetAttention(), s.issuerProblems(v))
+	all := diffAttention("", v.Cluster().GetAttention(), s.clusterProblems(v))
 	v.Jobs("", func(r *record.Job) bool {
 		if r.Workflow != "" || r.OneOff != "" || r.Removing {
 			return true

@@ -231,6 +231,7 @@ func agentOf(v *engine.View, a *placement.Status, note string) api.Agent {
 	if rec := v.Agent(a.ID); rec != nil {
 		out.JoinedAt = record.OptionalTime(rec.JoinedAt)
 		out.ArtifactMethod, out.NoOverlay = rec.ArtifactMethod.API(), rec.NoOverlay
+		out.Suspect = rec.Suspicion.GetEvidence()
 	}
 	return out
 }

@@ -72,6 +72,9 @@ func failingTasksProblem(v *engine.View, job string, failing int) api.Attention 
 	if t == nil {
 		t = newestTask(v, job, record.TaskState_TASK_STATE_LOST)
 	}
+	if host := sharedHost(v, job, t.GetDeploy()); host != "" {
+		summary += " (on " + host + ")"
+	}
 	return api.Attention{Reason: api.AttentionTasksFailing, Task: t.GetId(), At: record.OptionalTime(t.GetEndedAt()),
 		Message: problemMessage(summary, t.GetMessage())}
 }

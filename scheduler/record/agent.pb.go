@@ -88,6 +88,7 @@ type Agent struct {
 	Attributes     []string       `protobuf:"bytes,5,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	ArtifactMethod ArtifactMethod `protobuf:"varint,6,opt,name=artifact_method,proto3,enum=perigee.record.v1.ArtifactMethod" json:"artifact_method,omitempty"` // of the last task whose own spec allowed an overlay
 	NoOverlay      string         `protobuf:"bytes,7,opt,name=no_overlay,proto3" json:"no_overlay,omitempty"`                                                  // why that is not the overlay
+	Suspicion      *Suspicion     `protobuf:"bytes,110,opt,name=suspicion,proto3" json:"suspicion,omitempty"`                                                  // absent unless it is suspect
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -171,6 +172,74 @@ func (x *Agent) GetNoOverlay() string {
 	return ""
 }
 
+func (x *Agent) GetSuspicion() *Suspicion {
+	if x != nil {
+		return x.Suspicion
+	}
+	return nil
+}
+
+// Suspicion makes an agent a last resort, because several jobs fail there far more often than elsewhere.
+type Suspicion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Since         int64                  `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`
+	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`      // when it ends, unless more tasks have failed there
+	Evidence      string                 `protobuf:"bytes,3,opt,name=evidence,proto3" json:"evidence,omitempty"` // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Suspicion) Reset() {
+	*x = Suspicion{}
+	mi := &file_scheduler_record_agent_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Suspicion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Suspicion) ProtoMessage() {}
+
+func (x *Suspicion) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_agent_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
+func (*Suspicion) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Suspicion) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *Suspicion) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *Suspicion) GetEvidence() string {
+	if x != nil {
+		return x.Evidence
+	}
+	return ""
+}
+
 // Hold keeps new tasks off a machine, even if its agent gets a new ID: key "hold/HOST".
 type Hold struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -202,7 +271,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_scheduler_record_agent_proto_msgTypes[1]
+	mi := &file_scheduler_record_agent_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -214,7 +283,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_agent_proto_msgTypes[1]
+	mi := &file_scheduler_record_agent_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -227,7 +296,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{1}
+	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Hold) GetHost() string {
@@ -376,7 +445,7 @@ type AreaHold struct {
 
 func (x *AreaHold) Reset() {
 	*x = AreaHold{}
-	mi := &file_scheduler_record_agent_proto_msgTypes[2]
+	mi := &file_scheduler_record_agent_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -388,7 +457,7 @@ func (x *AreaHold) String() string {
 func (*AreaHold) ProtoMessage() {}
 
 func (x *AreaHold) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_agent_proto_msgTypes[2]
+	mi := &file_scheduler_record_agent_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -401,7 +470,7 @@ func (x *AreaHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreaHold.ProtoReflect.Descriptor instead.
 func (*AreaHold) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{2}
+	return file_scheduler_record_agent_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AreaHold) GetArea() string {
@@ -429,7 +498,7 @@ var File_scheduler_record_agent_proto protoreflect.FileDescriptor
 
 const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x1cscheduler/record/agent.proto\x12\x11perigee.record.v1\"\xf6\x01\n" +
+	"\x1cscheduler/record/agent.proto\x12\x11perigee.record.v1\"\xb2\x02\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1c\n" +
@@ -443,7 +512,12 @@ const file_scheduler_record_agent_proto_rawDesc = "" +
 	"\x0fartifact_method\x18\x06 \x01(\x0e2!.perigee.record.v1.ArtifactMethodR\x0fartifact_method\x12\x1e\n" +
 	"\n" +
 	"no_overlay\x18\a \x01(\tR\n" +
-	"no_overlay\"\xc6\x03\n" +
+	"no_overlay\x12:\n" +
+	"\tsuspicion\x18n \x01(\v2\x1c.perigee.record.v1.SuspicionR\tsuspicion\"S\n" +
+	"\tSuspicion\x12\x14\n" +
+	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1a\n" +
+	"\bevidence\x18\x03 \x01(\tR\bevidence\"\xc6\x03\n" +
 	"\x04Hold\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x14\n" +
 	"\x05agent\x18\t \x01(\tR\x05agent\x12\x14\n" +
@@ -490,21 +564,23 @@ func file_scheduler_record_agent_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_scheduler_record_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_scheduler_record_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_scheduler_record_agent_proto_goTypes = []any{
 	(ArtifactMethod)(0), // 0: perigee.record.v1.ArtifactMethod
 	(*Agent)(nil),       // 1: perigee.record.v1.Agent
-	(*Hold)(nil),        // 2: perigee.record.v1.Hold
-	(*AreaHold)(nil),    // 3: perigee.record.v1.AreaHold
+	(*Suspicion)(nil),   // 2: perigee.record.v1.Suspicion
+	(*Hold)(nil),        // 3: perigee.record.v1.Hold
+	(*AreaHold)(nil),    // 4: perigee.record.v1.AreaHold
 }
 var file_scheduler_record_agent_proto_depIdxs = []int32{
 	0, // 0: perigee.record.v1.Agent.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	2, // 1: perigee.record.v1.AreaHold.hold:type_name -> perigee.record.v1.Hold
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	2, // 1: perigee.record.v1.Agent.suspicion:type_name -> perigee.record.v1.Suspicion
+	3, // 2: perigee.record.v1.AreaHold.hold:type_name -> perigee.record.v1.Hold
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_agent_proto_init() }
@@ -518,7 +594,7 @@ func file_scheduler_record_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_agent_proto_rawDesc), len(file_scheduler_record_agent_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -34,6 +34,7 @@ func (t *Task) Copy() *Task {
 		Waits:  t.Waits,
 		Exited: t.Exited, Outcome: t.Outcome, PeakMemory: t.PeakMemory, SharedMemory: t.SharedMemory,
 		UnreadyAt: t.UnreadyAt, Restarts: t.Restarts,
+		Fault: t.Fault, Retry: t.Retry,
 	}
 	c.unknownFields = t.unknownFields
 	return c

@@ -516,6 +516,59 @@ func (TaskState) EnumDescriptor() ([]byte, []int) {
 	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
+// Fault is who is to blame for the end of a task.
+type Fault int32
+
+const (
+	Fault_FAULT_UNSPECIFIED Fault = 0 // it has not failed
+	Fault_FAULT_JOB         Fault = 1
+	Fault_FAULT_MACHINE     Fault = 2
+	Fault_FAULT_DOWNLOAD    Fault = 3 // its agent could not get an artifact or an image
+)
+
+// Enum value maps for Fault.
+var (
+	Fault_name = map[int32]string{
+		0: "FAULT_UNSPECIFIED",
+		1: "FAULT_JOB",
+		2: "FAULT_MACHINE",
+		3: "FAULT_DOWNLOAD",
+	}
+	Fault_value = map[string]int32{
+		"FAULT_UNSPECIFIED": 0,
+		"FAULT_JOB":         1,
+		"FAULT_MACHINE":     2,
+		"FAULT_DOWNLOAD":    3,
+	}
+)
+
+func (x Fault) Enum() *Fault {
+	p := new(Fault)
+	*p = x
+	return p
+}
+
+func (x Fault) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Fault) Descriptor() protoreflect.EnumDescriptor {
+	return file_scheduler_record_record_proto_enumTypes[8].Descriptor()
+}
+
+func (Fault) Type() protoreflect.EnumType {
+	return &file_scheduler_record_record_proto_enumTypes[8]
+}
+
+func (x Fault) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Fault.Descriptor instead.
+func (Fault) EnumDescriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+}
+
 // StartupStage is the part of its startup that a task's executor has last reported.
 type StartupStage int32
 
@@ -556,11 +609,11 @@ func (x StartupStage) String() string {
 }
 
 func (StartupStage) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_record_record_proto_enumTypes[8].Descriptor()
+	return file_scheduler_record_record_proto_enumTypes[9].Descriptor()
 }
 
 func (StartupStage) Type() protoreflect.EnumType {
-	return &file_scheduler_record_record_proto_enumTypes[8]
+	return &file_scheduler_record_record_proto_enumTypes[9]
 }
 
 func (x StartupStage) Number() protoreflect.EnumNumber {
@@ -569,7 +622,7 @@ func (x StartupStage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StartupStage.Descriptor instead.
 func (StartupStage) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 // Entry is the unit of durability: the changes of one step, or of a few steps written together. Replaying
@@ -3945,6 +3998,7 @@ type Task struct {
 	ExitCode        int32  `protobuf:"varint,32,opt,name=exit_code,proto3" json:"exit_code,omitempty"`
 	Successes       uint32 `protobuf:"varint,37,opt,name=successes,proto3" json:"successes,omitempty"` // consecutive successful health checks, as last reported
 	Priority        int32  `protobuf:"varint,39,opt,name=priority,proto3" json:"priority,omitempty"`
+	Fault           Fault  `protobuf:"varint,113,opt,name=fault,proto3,enum=perigee.record.v1.Fault" json:"fault,omitempty"`
 	Exited          bool   `protobuf:"varint,110,opt,name=exited,proto3" json:"exited,omitempty"`                      // exit_code is valid even if it is 0; see ExitStatus
 	Healthy         bool   `protobuf:"varint,20,opt,name=healthy,proto3" json:"healthy,omitempty"`                     // its checks allow it to serve: Mesos's healthy field, as last reported
 	HasHealth       bool   `protobuf:"varint,21,opt,name=has_health,proto3" json:"has_health,omitempty"`               // a health report was received
@@ -4021,6 +4075,7 @@ type Task struct {
 	SetupMillis     uint32         `protobuf:"varint,83,opt,name=setup_millis,proto3" json:"setup_millis,omitempty"`
 	ArtifactMethod  ArtifactMethod `protobuf:"varint,84,opt,name=artifact_method,proto3,enum=perigee.record.v1.ArtifactMethod" json:"artifact_method,omitempty"`
 	ArtifactReason  *string        `protobuf:"bytes,85,opt,name=artifact_reason,proto3,oneof" json:"artifact_reason,omitempty"` // why the method is not the overlay
+	Retry           *Retry         `protobuf:"bytes,112,opt,name=retry,proto3" json:"retry,omitempty"`                          // absent unless an attempt has failed
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4221,6 +4276,13 @@ func (x *Task) GetPriority() int32 {
 		return x.Priority
 	}
 	return 0
+}
+
+func (x *Task) GetFault() Fault {
+	if x != nil {
+		return x.Fault
+	}
+	return Fault_FAULT_UNSPECIFIED
 }
 
 func (x *Task) GetExited() bool {
@@ -4706,6 +4768,82 @@ func (x *Task) GetArtifactReason() string {
 	return ""
 }
 
+func (x *Task) GetRetry() *Retry {
+	if x != nil {
+		return x.Retry
+	}
+	return nil
+}
+
+// Retry is what an instance or run has learned from its failures. It is never changed in place.
+type Retry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FailedOn      []string               `protobuf:"bytes,1,rep,name=failed_on,proto3" json:"failed_on,omitempty"`      // agents, the latest last
+	Excused       uint32                 `protobuf:"varint,2,opt,name=excused,proto3" json:"excused,omitempty"`         // failures in a row that executors have blamed on their machines, and that did not count
+	NeedsCache    bool                   `protobuf:"varint,3,opt,name=needs_cache,proto3" json:"needs_cache,omitempty"` // the last failure was a download
+	RanOn         string                 `protobuf:"bytes,4,opt,name=ran_on,proto3" json:"ran_on,omitempty"`            // the last agent on which it ran, and which therefore has its artifacts and images
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Retry) Reset() {
+	*x = Retry{}
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Retry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Retry) ProtoMessage() {}
+
+func (x *Retry) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Retry.ProtoReflect.Descriptor instead.
+func (*Retry) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Retry) GetFailedOn() []string {
+	if x != nil {
+		return x.FailedOn
+	}
+	return nil
+}
+
+func (x *Retry) GetExcused() uint32 {
+	if x != nil {
+		return x.Excused
+	}
+	return 0
+}
+
+func (x *Retry) GetNeedsCache() bool {
+	if x != nil {
+		return x.NeedsCache
+	}
+	return false
+}
+
+func (x *Retry) GetRanOn() string {
+	if x != nil {
+		return x.RanOn
+	}
+	return ""
+}
+
 // Timeline is a task's history. Encoded timelines can be concatenated.
 type Timeline struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4716,7 +4854,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4728,7 +4866,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4741,7 +4879,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -4763,7 +4901,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4775,7 +4913,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4788,7 +4926,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -4832,7 +4970,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +4982,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +4995,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -4916,7 +5054,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4928,7 +5066,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4941,7 +5079,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Event) GetType() string {
@@ -5121,7 +5259,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5133,7 +5271,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5146,7 +5284,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Audit) GetOperation() string {
@@ -5211,7 +5349,7 @@ type TaskWaits struct {
 
 func (x *TaskWaits) Reset() {
 	*x = TaskWaits{}
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5223,7 +5361,7 @@ func (x *TaskWaits) String() string {
 func (*TaskWaits) ProtoMessage() {}
 
 func (x *TaskWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5236,7 +5374,7 @@ func (x *TaskWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
 func (*TaskWaits) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TaskWaits) GetProbation() *Probation {
@@ -5278,7 +5416,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5290,7 +5428,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5303,7 +5441,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -5728,7 +5866,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xc2\x18\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xa2\x19\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5762,7 +5900,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x0equick_failures\x18\v \x01(\rR\x0equick_failures\x12\x1c\n" +
 	"\texit_code\x18  \x01(\x05R\texit_code\x12\x1c\n" +
 	"\tsuccesses\x18% \x01(\rR\tsuccesses\x12\x1a\n" +
-	"\bpriority\x18' \x01(\x05R\bpriority\x12\x16\n" +
+	"\bpriority\x18' \x01(\x05R\bpriority\x12.\n" +
+	"\x05fault\x18q \x01(\x0e2\x18.perigee.record.v1.FaultR\x05fault\x12\x16\n" +
 	"\x06exited\x18n \x01(\bR\x06exited\x12\x18\n" +
 	"\ahealthy\x18\x14 \x01(\bR\ahealthy\x12\x1e\n" +
 	"\n" +
@@ -5837,7 +5976,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\ffetch_millis\x18R \x01(\rR\ffetch_millis\x12\"\n" +
 	"\fsetup_millis\x18S \x01(\rR\fsetup_millis\x12K\n" +
 	"\x0fartifact_method\x18T \x01(\x0e2!.perigee.record.v1.ArtifactMethodR\x0fartifact_method\x12-\n" +
-	"\x0fartifact_reason\x18U \x01(\tH\x05R\x0fartifact_reason\x88\x01\x01\x1a;\n" +
+	"\x0fartifact_reason\x18U \x01(\tH\x05R\x0fartifact_reason\x88\x01\x01\x12.\n" +
+	"\x05retry\x18p \x01(\v2\x18.perigee.record.v1.RetryR\x05retry\x1a;\n" +
 	"\rPlacedOnEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
@@ -5847,7 +5987,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\r_replace_waitB\f\n" +
 	"\n" +
 	"_processesB\x12\n" +
-	"\x10_artifact_reasonJ\x04\b\x1b\x10\x1cJ\x04\b$\x10%\"?\n" +
+	"\x10_artifact_reasonJ\x04\b\x1b\x10\x1cJ\x04\b$\x10%\"y\n" +
+	"\x05Retry\x12\x1c\n" +
+	"\tfailed_on\x18\x01 \x03(\tR\tfailed_on\x12\x18\n" +
+	"\aexcused\x18\x02 \x01(\rR\aexcused\x12 \n" +
+	"\vneeds_cache\x18\x03 \x01(\bR\vneeds_cache\x12\x16\n" +
+	"\x06ran_on\x18\x04 \x01(\tR\x06ran_on\"?\n" +
 	"\bTimeline\x123\n" +
 	"\amoments\x18\x01 \x03(\v2\x19.perigee.record.v1.MomentR\amoments\"~\n" +
 	"\x06Moment\x12\x0e\n" +
@@ -5973,7 +6118,12 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x11TASK_STATE_FAILED\x10\t\x12\x15\n" +
 	"\x11TASK_STATE_KILLED\x10\n" +
 	"\x12\x13\n" +
-	"\x0fTASK_STATE_LOST\x10\v*\x92\x01\n" +
+	"\x0fTASK_STATE_LOST\x10\v*T\n" +
+	"\x05Fault\x12\x15\n" +
+	"\x11FAULT_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tFAULT_JOB\x10\x01\x12\x11\n" +
+	"\rFAULT_MACHINE\x10\x02\x12\x12\n" +
+	"\x0eFAULT_DOWNLOAD\x10\x03*\x92\x01\n" +
 	"\fStartupStage\x12\x1d\n" +
 	"\x19STARTUP_STAGE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15STARTUP_STAGE_SECRETS\x10\x01\x12\x17\n" +
@@ -5993,8 +6143,8 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 	return file_scheduler_record_record_proto_rawDescData
 }
 
-var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -6004,127 +6154,131 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(RunState)(0),           // 5: perigee.record.v1.RunState
 	(OutcomeState)(0),       // 6: perigee.record.v1.OutcomeState
 	(TaskState)(0),          // 7: perigee.record.v1.TaskState
-	(StartupStage)(0),       // 8: perigee.record.v1.StartupStage
-	(*Entry)(nil),           // 9: perigee.record.v1.Entry
-	(*Put)(nil),             // 10: perigee.record.v1.Put
-	(*Cluster)(nil),         // 11: perigee.record.v1.Cluster
-	(*Leader)(nil),          // 12: perigee.record.v1.Leader
-	(*Job)(nil),             // 13: perigee.record.v1.Job
-	(*InstanceNumbers)(nil), // 14: perigee.record.v1.InstanceNumbers
-	(*Scaling)(nil),         // 15: perigee.record.v1.Scaling
-	(*ScaleSnapshot)(nil),   // 16: perigee.record.v1.ScaleSnapshot
-	(*Autoscaling)(nil),     // 17: perigee.record.v1.Autoscaling
-	(*PastSchedule)(nil),    // 18: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 19: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 20: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 21: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 22: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 23: perigee.record.v1.Rollout
-	(*Group)(nil),           // 24: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 25: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 26: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 27: perigee.record.v1.Run
-	(*RunResources)(nil),    // 28: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 29: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 30: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 31: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 32: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 33: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 34: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 35: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 36: perigee.record.v1.Estimate
-	(*Task)(nil),            // 37: perigee.record.v1.Task
-	(*Timeline)(nil),        // 38: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 39: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 40: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 41: perigee.record.v1.Event
-	(*Audit)(nil),           // 42: perigee.record.v1.Audit
-	(*TaskWaits)(nil),       // 43: perigee.record.v1.TaskWaits
-	(*Probation)(nil),       // 44: perigee.record.v1.Probation
-	nil,                     // 45: perigee.record.v1.Job.FailingSidecarsEntry
-	nil,                     // 46: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 47: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 48: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 49: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 50: perigee.record.v1.Rollout.SidecarFailuresEntry
-	nil,                     // 51: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 52: perigee.record.v1.Group.LinksEntry
-	nil,                     // 53: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 54: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 55: perigee.record.v1.Run.EnvEntry
-	nil,                     // 56: perigee.record.v1.Task.PlacedOnEntry
-	nil,                     // 57: perigee.record.v1.Probation.CrashesEntry
-	(*Restored)(nil),        // 58: perigee.record.v1.Restored
-	(*Trust)(nil),           // 59: perigee.record.v1.Trust
-	(*Results)(nil),         // 60: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 61: perigee.record.v1.ArtifactMethod
+	(Fault)(0),              // 8: perigee.record.v1.Fault
+	(StartupStage)(0),       // 9: perigee.record.v1.StartupStage
+	(*Entry)(nil),           // 10: perigee.record.v1.Entry
+	(*Put)(nil),             // 11: perigee.record.v1.Put
+	(*Cluster)(nil),         // 12: perigee.record.v1.Cluster
+	(*Leader)(nil),          // 13: perigee.record.v1.Leader
+	(*Job)(nil),             // 14: perigee.record.v1.Job
+	(*InstanceNumbers)(nil), // 15: perigee.record.v1.InstanceNumbers
+	(*Scaling)(nil),         // 16: perigee.record.v1.Scaling
+	(*ScaleSnapshot)(nil),   // 17: perigee.record.v1.ScaleSnapshot
+	(*Autoscaling)(nil),     // 18: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 19: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 20: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 21: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 22: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 23: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 24: perigee.record.v1.Rollout
+	(*Group)(nil),           // 25: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 26: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 27: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 28: perigee.record.v1.Run
+	(*RunResources)(nil),    // 29: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 30: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 31: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 32: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 33: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 34: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 35: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 36: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 37: perigee.record.v1.Estimate
+	(*Task)(nil),            // 38: perigee.record.v1.Task
+	(*Retry)(nil),           // 39: perigee.record.v1.Retry
+	(*Timeline)(nil),        // 40: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 41: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 42: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 43: perigee.record.v1.Event
+	(*Audit)(nil),           // 44: perigee.record.v1.Audit
+	(*TaskWaits)(nil),       // 45: perigee.record.v1.TaskWaits
+	(*Probation)(nil),       // 46: perigee.record.v1.Probation
+	nil,                     // 47: perigee.record.v1.Job.FailingSidecarsEntry
+	nil,                     // 48: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 49: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 50: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 51: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 52: perigee.record.v1.Rollout.SidecarFailuresEntry
+	nil,                     // 53: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 54: perigee.record.v1.Group.LinksEntry
+	nil,                     // 55: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 56: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 57: perigee.record.v1.Run.EnvEntry
+	nil,                     // 58: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 59: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 60: perigee.record.v1.Restored
+	(*Trust)(nil),           // 61: perigee.record.v1.Trust
+	(*Results)(nil),         // 62: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 63: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
-	10, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
-	10, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	58, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	59, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
-	20, // 4: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	19, // 5: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	18, // 6: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	60, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	17, // 8: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	15, // 9: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	45, // 10: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	11, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
+	11, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
+	60, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	61, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	21, // 4: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	20, // 5: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	19, // 6: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	62, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	18, // 8: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	16, // 9: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	47, // 10: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
 	2,  // 11: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	20, // 12: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	21, // 12: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
 	0,  // 13: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
 	1,  // 14: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
 	2,  // 15: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
 	3,  // 16: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	46, // 17: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	47, // 18: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	48, // 19: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	22, // 20: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	48, // 17: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	49, // 18: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	50, // 19: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	23, // 20: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
 	5,  // 21: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
 	4,  // 22: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	49, // 23: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	50, // 24: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	51, // 23: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	52, // 24: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
 	2,  // 25: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	51, // 26: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	16, // 27: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	53, // 26: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	17, // 27: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
 	2,  // 28: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	25, // 29: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	52, // 30: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	53, // 31: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	16, // 32: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	26, // 29: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	54, // 30: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	55, // 31: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	17, // 32: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
 	5,  // 33: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	54, // 34: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	55, // 35: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	28, // 36: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	33, // 37: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	34, // 38: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	29, // 39: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	30, // 40: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	56, // 34: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	57, // 35: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	29, // 36: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	34, // 37: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	35, // 38: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	30, // 39: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	31, // 40: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
 	6,  // 41: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	31, // 42: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	32, // 43: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	32, // 42: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	33, // 43: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
 	5,  // 44: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	35, // 45: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	36, // 45: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
 	7,  // 46: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	56, // 47: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	43, // 48: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	39, // 49: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	8,  // 50: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	61, // 51: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	39, // 52: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 53: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	42, // 54: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	28, // 55: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	44, // 56: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	57, // 57: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	14, // 58: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	26, // 59: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	8,  // 47: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	58, // 48: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	45, // 49: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	41, // 50: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	9,  // 51: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	63, // 52: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	39, // 53: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	41, // 54: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 55: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	44, // 56: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	29, // 57: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	46, // 58: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	59, // 59: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	15, // 60: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	27, // 61: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -6140,14 +6294,14 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_record_proto_msgTypes[14].OneofWrappers = []any{}
 	file_scheduler_record_record_proto_msgTypes[19].OneofWrappers = []any{}
 	file_scheduler_record_record_proto_msgTypes[28].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[34].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
-			NumEnums:      9,
-			NumMessages:   49,
+			NumEnums:      10,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

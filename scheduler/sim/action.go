@@ -38,6 +38,7 @@ var actions = []action{
 	{"agent-stops", "agent-faults", 100, (*world).stopAgents},
 	{"machine-restarts", "agent-faults", 20, (*world).rebootMachine},
 	{"rack-lost", "agent-faults", 10, (*world).stopRack},
+	{"agent-breaks", "broken-agents", 30, (*world).breakAgent},
 	{"executor-dies", "executor-faults", 70, (*world).killExecutor},
 	{"master-dies", "master-faults", 20, (*world).stopMaster},
 	{"agent-deactivated", "mesos-drains", 15, (*world).deactivate},

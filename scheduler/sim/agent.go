@@ -29,6 +29,9 @@ type agent struct {
 	executors          map[string]*executorProcess
 	exitStatus         map[string]int // wait status of the containers that exited while the agent was down
 	inventory          *inventory     // only with volumes, while the state at rest is checked
+
+	brokenUntil time.Time // see breakAgent
+	hasFullDisk bool
 }
 
 // Properties of every agent.

@@ -59,7 +59,7 @@ var coveragePoints = []string{
 	"task unreachable", "unreachable task returns", "unreachable task replaced", "replaced task returns and is killed",
 	"history stands still", "finished record goes", "finished record left to history",
 	"reconciliation finds a task gone", "executor dies", "container cannot start", "executor runs another task",
-	"executor dies before it reports",
+	"executor dies before it reports", "task finds a full disk",
 	"agent held by a user",
 	"instance leaves a drained machine", "machine drained", "rack lost", "instance preempted", "run preempted",
 	"claimed agent shared", "large task overtaken", "task stops before its replacement starts",

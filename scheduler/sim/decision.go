@@ -120,6 +120,7 @@ func (c *checks) checkDecision(s *schedulerProcess, inputs []core.Input, ready c
 	d.traceEvents()
 	d.observeOverlaps()
 	d.checkPlacements()
+	d.checkBrokenAgents()
 	d.checkClaims()
 	d.checkOvertaking()
 	d.checkStops()

@@ -26,15 +26,16 @@ type executorProcess struct {
 	stream    model.StreamID
 	session   int
 
-	task       *mesosapi.TaskInfo
-	def        api.Definition
-	running    bool // its main process is running
-	ending     bool
-	acked      bool // its first update was acknowledged, so the task need not be listed any more
-	wasHealthy bool // it has reported that it is healthy
-	updates    []executor.Call_Update
-	taskEnded  bool
-	lingers    bool // its task has ended, and another one may follow
+	task          *mesosapi.TaskInfo
+	def           api.Definition
+	running       bool // its main process is running
+	ending        bool
+	acked         bool // its first update was acknowledged, so the task need not be listed any more
+	wasHealthy    bool // it has reported that it is healthy
+	updates       []executor.Call_Update
+	taskEnded     bool
+	foundFullDisk bool
+	lingers       bool // its task has ended, and another one may follow
 
 	isHealthy, isReady bool  // the results of its checks
 	skipUntil          int64 // of the last api.HealthSkip
@@ -197,6 +198,13 @@ func (x *executorProcess) startTask(t mesosapi.TaskInfo) {
 		} else if err := json.Unmarshal([]byte(x.def.Spec.Command), &b); err != nil {
 			panic(err)
 		}
+		if x.a.isBroken() && x.a.hasFullDisk {
+			x.failOnFullDisk()
+			return
+		}
+		if x.a.isBroken() {
+			b = behaviour{For: 1, Exit: 1}
+		}
 		x.running = true
 		if x.held != nil && w.killsHolder && !w.calm {
 			w.killsHolder = false
@@ -331,6 +339,7 @@ func (x *executorProcess) update(state mesosapi.TaskState, message string, healt
 	uuid[6], uuid[8] = uuid[6]&0x0f|0x40, uuid[8]&0x3f|0x80
 	source, timestamp := mesosapi.SOURCE_EXECUTOR, float64(w.now.UnixMilli())/1000
 	report := api.Report{Phase: api.PhaseRun, Sandbox: "/sandbox/" + x.container, Lingers: x.lingers}
+	report.MachineFault = x.foundFullDisk
 	report.Coalesced = x.takeHeld()
 	report.SkipHealthUntil = x.skipUntil
 	x.lastHealthy = healthy

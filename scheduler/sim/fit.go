@@ -335,8 +335,8 @@ func (f fit) nearObstacle(at site) string {
 	return ""
 }
 
-// avoids reports whether an agent is only a last resort, since it has GPUs and the task needs none.
-func (f fit) avoids(at site) bool { return at.total.GPUs > 0 && f.needs.GPUs == 0 }
+// avoids reports whether an agent is only a last resort, since it is suspect, or has GPUs that the task does not need.
+func (f fit) avoids(at site) bool { return f.isSuspect(at) || at.total.GPUs > 0 && f.needs.GPUs == 0 }
 
 func matches(pattern, job string) bool {
 	ok, _ := path.Match(pattern, job) // the patterns are valid

@@ -49,6 +49,8 @@ type Options struct {
 	TLS *TLS
 	// TrustedCAs is a PEM file that replaces the system's CAs for the agents and their tasks.
 	TrustedCAs string
+	// SeparateCaches is only for devcluster; see its options.
+	SeparateCaches bool
 }
 
 // TLS has the PEM files of the certificate that masters and agents share.

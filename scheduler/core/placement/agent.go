@@ -74,6 +74,8 @@ type agent struct {
 	maintenance       Window
 	images            Images
 	lastResort        bool   // see Placer.SetLastResort
+	isSuspect         bool   // see Placer.SetSuspect
+	failingUntil      int64  // see Placer.NoteOutcome
 	held              string // reason for a user's hold, "" if there is none
 	barred            Barred // see updateBarred
 
@@ -360,6 +362,7 @@ func (p *Placer) agent(id, host, url string) *agent {
 			saved = p.savedAgent(id)
 		}
 		a.starts.set(saved.GetStartTurn())
+		a.isSuspect = saved.GetSuspicion() != nil
 		p.agents[id] = a
 		a.allIndex = len(p.all)
 		p.all = append(p.all, a)

@@ -70,8 +70,8 @@ func (cl *Class) shouldAwaitExecutor(now, agents int64) (until int64, ok bool) {
 // and schedules the retry.
 func (p *Placer) awaitExecutor(cl *Class) bool {
 	until, ok := cl.shouldAwaitExecutor(p.now, int64(len(p.agents)))
-	if ok && (p.retryAt == 0 || until < p.retryAt) {
-		p.retryAt = until
+	if ok {
+		p.retryBy(until)
 	}
 	return ok
 }

@@ -8,7 +8,8 @@ import (
 )
 
 // A task starts sooner on an agent that has its images and artifacts. Agents do not report their caches, so placement
-// remembers where tasks have run. That is only a hint, which decides among agents that are otherwise equal.
+// remembers where tasks have run. That is only a hint, which decides among agents that are otherwise equal, and
+// after a failed download.
 
 const (
 	// maxDownloads is how many of a class's images and artifacts count.
@@ -48,7 +49,7 @@ func (p *Placer) RememberCached(t Task) {
 	for _, key := range t.Class().downloads {
 		agents, a := p.cachedOn[key], p.agents[t.Record().Agent]
 		switch {
-		case slices.Contains(agents, a):
+		case a == nil, slices.Contains(agents, a):
 		case len(agents) == maxCachedOn:
 			copy(agents, agents[1:])
 			agents[maxCachedOn-1] = a
@@ -61,13 +62,32 @@ func (p *Placer) RememberCached(t Task) {
 	}
 }
 
-// ForgetCached undoes RememberCached for a task that has failed, so that a broken agent does not attract its retries.
+// ForgetCached undoes RememberCached for a task whose agent could not provide its downloads.
 func (p *Placer) ForgetCached(t Task) {
 	for _, key := range t.Class().downloads {
 		if i := slices.Index(p.cachedOn[key], p.agents[t.Record().Agent]); i >= 0 {
 			p.cachedOn[key] = slices.Delete(p.cachedOn[key], i, i+1)
 		}
 	}
+}
+
+// agentsWithDownloads returns the agents that have some of a class's downloads and are not suspect, and how many each
+// has. ranOn has all, which a new leader would not know.
+func (p *Placer) agentsWithDownloads(cl *Class, ranOn string) (agents []*agent, downloads map[*agent]int) {
+	downloads = map[*agent]int{}
+	for _, key := range cl.downloads {
+		has := p.cachedOn[key]
+		if a := p.agents[ranOn]; a != nil && !slices.Contains(has, a) {
+			has = append(slices.Clip(has), a)
+		}
+		for _, a := range has {
+			if downloads[a] == 0 && p.agents[a.id] == a && !a.isSuspect {
+				agents = append(agents, a)
+			}
+			downloads[a]++
+		}
+	}
+	return agents, downloads
 }
 
 // preferCached replaces the best agent with one that is no worse in any other respect, and has more of the class's
@@ -92,7 +112,7 @@ func (s *search) preferCached() {
 
 // isAsGood reports whether a task fits on an agent that is no worse than the one that the search has found.
 func (s *search) isAsGood(a, found *agent) bool {
-	if len(a.offers) == 0 || a.id == s.avoid || a.lastResort {
+	if len(a.offers) == 0 || a.isFailing() || aversionOf(s.task, a) > 0 {
 		return false
 	}
 	score := s.score(a)

@@ -60,6 +60,8 @@ type Class struct {
 	attributes   []string  // attributes that limits, spread, shares, near and apart use, except for host
 	queued       int       // tasks in the queue
 	patientUntil int64     // see Placer.LimitPatience
+	awaitsSince  int64     // when it began to wait for a better agent; see Placer.awaitAny
+	awaitsUntil  int64     // when that wait is in vain
 	firstLane    *lane     // its oldest lane, unless that is empty
 	holders      int       // live tasks, if it is one of the family's sizes
 	isListed     bool      // it is in blockedSizes

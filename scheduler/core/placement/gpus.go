@@ -34,7 +34,7 @@ func (p *Placer) avoidsGPUs(cl *Class) bool {
 
 // avoidsMoveTo reports whether the tasks of a class should not move to an agent.
 func (p *Placer) avoidsMoveTo(cl *Class, a *agent) bool {
-	return a.lastResort || a.hasGPUs && cl.need.GPUs == 0 && p.withGPUs < len(p.all)
+	return a.lastResort || a.isSuspect || a.hasGPUs && cl.need.GPUs == 0 && p.withGPUs < len(p.all)
 }
 
 // gpuCount formats a number of GPUs.

@@ -126,7 +126,7 @@ func (p *Placer) LacksContainerizer(c api.Containerizer) bool {
 
 // agentWithImage returns the agent that has a task's image, nil if the task does not fit there now.
 func (p *Placer) agentWithImage(cl *Class, id string) *agent {
-	if a := p.agents[id]; a != nil && len(a.offers) > 0 && !a.lastResort && cl.rejects(a) == fits {
+	if a := p.agents[id]; a != nil && len(a.offers) > 0 && aversionOf(nil, a) == 0 && cl.rejects(a) == fits {
 		return a
 	}
 	return nil

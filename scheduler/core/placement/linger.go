@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // Executor is a process on an agent that runs tasks. Each task of a service has its own. After a run, an executor
@@ -120,15 +121,19 @@ func (l *idleExecutor) canResize(cl *Class) bool {
 }
 
 // reuse returns a lingering executor that can run a task of a class immediately, with its agent; nil if there is none.
-// It takes the newest, so that the others can exit.
-func (p *Placer) reuse(cl *Class, avoid string) (*agent, *Executor) {
+// It takes the newest, so that the others can exit. With an agent, it looks only there, and ignores failures.
+func (p *Placer) reuse(cl *Class, rec *record.Task, on *agent) (*agent, *Executor) {
 	for i := len(cl.lingering) - 1; i >= 0; i-- {
 		l := cl.lingering[i]
 		if l.Exited || l.until <= p.now {
 			l.remove()
 			continue
 		}
-		if len(l.agent.offers) == 0 || l.agent.id == avoid || len(cl.spread) > 0 || !l.canResize(cl) {
+		isAvoided := l.agent != on
+		if on == nil {
+			isAvoided = l.agent.id == rec.GetAvoid() || aversionOf(rec, l.agent).isForFailures()
+		}
+		if len(l.agent.offers) == 0 || isAvoided || len(cl.spread) > 0 || !l.canResize(cl) {
 			continue
 		}
 		if f := cl.rejects(l.agent); f == fits || f == byStarts {

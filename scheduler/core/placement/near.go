@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -241,15 +240,16 @@ func (s *search) emptiestAgent() *agent {
 	var bestTier int
 	for _, a := range s.placer.offered {
 		f := s.class.rejects(a)
-		if f != fits && f != byStarts || a.id == s.avoid {
+		if f != fits && f != byStarts {
+			continue
+		}
+		if n := aversionOf(s.task, a); n > 0 {
+			s.considerAvoided(a, n, f)
 			continue
 		}
 		n := 0
 		if s.tiered {
 			n = s.tier(a)
-		}
-		if a.lastResort {
-			n = math.MaxInt32
 		}
 		if f == byStarts {
 			s.starting = true

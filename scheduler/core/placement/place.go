@@ -89,6 +89,8 @@ type Placer struct {
 	strays map[string]map[string]int64
 	// lastResort has the machines marked by SetLastResort, by host name.
 	lastResort map[string]bool
+	// failing has the agents whose last task has failed, oldest first; see NoteOutcome.
+	failing []*agent
 	// lingering has the executors that wait for another run, oldest first, and some that no longer wait.
 	lingering              []*idleExecutor
 	withGPUs, offeringGPUs int // how many agents have GPUs, and how many of them are in offered
@@ -183,6 +185,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 		if len(cl.siblings.kept) > 0 {
 			cl.useKept(a, t.Record().Instance, !reserves)
 		}
+		l.class.endWait(p.now)
 		p.ProductionFirst--
 		if len(overQuota) > 0 && !cl.isPrepaid() {
 			p.markQuotaOvertaken(overQuota[cl.Budget])
@@ -250,16 +253,10 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			h.skip()
 			continue
 		}
-		a, executor := p.reuse(l.class, t.Record().GetAvoid())
-		if a == nil && p.awaitExecutor(l.class) {
+		a, executor, waits := p.choose(l.class, t.Record(), &tooLarge)
+		if waits {
 			h.skip()
 			continue
-		}
-		if a == nil {
-			a = p.agentWithImage(l.class, t.Record().GetHome())
-		}
-		if a == nil {
-			a = p.findAndLearn(l.class, t.Record().GetAvoid(), &tooLarge)
 		}
 		if a == nil {
 			l.class.block() // until an agent offers, or has started an executor

@@ -169,6 +169,7 @@ func (p *Placer) Dequeue(t Task) {
 	key.class.queued--
 	if key.class.queued == 0 {
 		key.class.blocked = false // it is no longer checked against new offers
+		key.class.awaitsSince = 0
 	}
 	if l.n == 0 {
 		p.removeLane(l)

@@ -3,6 +3,8 @@ package placement
 import (
 	"math"
 	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 const (
@@ -14,9 +16,9 @@ const (
 
 // findAndLearn is like find, and adds to the needs that no offer covers, which stays true until the end of the pass.
 // That spares a full cluster from checking each of thousands of classes against each offer.
-func (p *Placer) findAndLearn(cl *Class, avoid string, tooLarge *[]Amounts) *agent {
+func (p *Placer) findAndLearn(cl *Class, rec *record.Task, tooLarge *[]Amounts) *agent {
 	isLongSearch := !cl.blocked || len(p.fresh) >= len(p.offered)/manyLanes
-	found := p.find(cl, avoid)
+	found := p.find(cl, rec)
 	if found == nil && isLongSearch && len(p.lanes) >= manyLanes && len(*tooLarge) < maxTooLarge &&
 		!slices.ContainsFunc(p.offered, func(a *agent) bool { return a.free.covers(cl.need) }) {
 		*tooLarge = append(*tooLarge, cl.need)
@@ -25,9 +27,9 @@ func (p *Placer) findAndLearn(cl *Class, avoid string, tooLarge *[]Amounts) *age
 }
 
 // find returns the best agent for a task of a class, nil if none of the offers fits. It
-// returns the agent to avoid only if no other one fits.
-func (p *Placer) find(cl *Class, avoid string) *agent {
-	s := search{placer: p, class: cl, avoid: avoid, busyRank: math.MaxInt64, nextTier: math.MaxInt}
+// returns an agent that the task has an aversion to only if no other one fits. rec may be nil.
+func (p *Placer) find(cl *Class, rec *record.Task) *agent {
+	s := search{placer: p, class: cl, task: rec, busyRank: math.MaxInt64, nextTier: math.MaxInt}
 	if cl.hasPreference() {
 		s.layout = p.layoutOf(cl)
 		s.tiered = s.layout.shares.underfilled != 0
@@ -45,7 +47,7 @@ func (p *Placer) find(cl *Class, avoid string) *agent {
 		s.scan(p.fresh, 0) // all other agents were rejected before
 		if s.best != nil && cl.hasPreference() {
 			cl.blocked = false
-			return p.find(cl, avoid) // something fits again: now search where the class wants it
+			return p.find(cl, rec) // something fits again: now search where the class wants it
 		}
 	case cl.hasPreference():
 		s.searchPreferred()
@@ -57,9 +59,9 @@ func (p *Placer) find(cl *Class, avoid string) *agent {
 	}
 	if s.best == nil && !s.starting && s.nextTier < math.MaxInt {
 		s.layout.allowTier(s.nextTier)
-		return p.find(cl, avoid)
+		return p.find(cl, rec)
 	}
-	cl.startsLater = s.starting && s.best == nil && s.avoided == nil
+	cl.startsLater = (s.starting || s.avoidsBusy) && s.best == nil && s.avoided == nil
 	if s.best == nil && s.avoided == nil && cl.hasAffinity() {
 		cl.retryOnAffinityChange()
 	}
@@ -76,11 +78,13 @@ func (p *Placer) find(cl *Class, avoid string) *agent {
 type search struct {
 	placer     *Placer
 	class      *Class
-	avoid      string
+	task       *record.Task // nil for any first attempt
 	best       *agent
 	bestRank   int64
 	bestScore  int64
-	avoided    *agent // the agent to avoid, or one that is about to be drained, if it fits
+	avoided    *agent   // the best one that fits among those with an aversion
+	aversion   aversion // to avoided
+	avoidsBusy bool     // like starting, for agents with an aversion
 	found      int
 	layout     *layout // of a service, set when needed
 	starting   bool    // an agent would fit if it were less busy starting executors
@@ -103,6 +107,7 @@ const rankedScanLimit = 64
 // it checked.
 func (s *search) scan(agents []*agent, from int) (scanned int) {
 	ranked := s.class.spreadsHosts || len(s.class.prefers.all) > 0
+	isRetry := s.task.GetRetry() != nil || s.task.GetAvoid() != ""
 	next := from % max(len(agents), 1)
 	for scanned < len(agents) && s.found < sampleSize && (scanned < rankedScanLimit || s.found == 0 || !ranked) {
 		if next == len(agents) { // a division for each agent would be a quarter of the scan
@@ -128,12 +133,14 @@ func (s *search) scan(agents []*agent, from int) (scanned int) {
 			rank = s.rank(a)
 		}
 		s.lowest = min(s.lowest, rank)
+		if a.isSuspect || a.lastResort || isRetry {
+			if n := aversionOf(s.task, a); n > 0 {
+				s.considerAvoided(a, n, f)
+				continue
+			}
+		}
 		if f == byStarts {
 			s.starting, s.busyRank = true, min(s.busyRank, rank)
-			continue
-		}
-		if a.id == s.avoid || a.lastResort {
-			s.avoided = a
 			continue
 		}
 		if rank <= s.minRank {

@@ -187,7 +187,7 @@ func (t *Trial) Place() bool {
 		return false
 	}
 	t.placer.resolveAffinity(cl)
-	a := t.placer.find(cl, "")
+	a := t.placer.find(cl, nil)
 	if a == nil {
 		return false
 	}

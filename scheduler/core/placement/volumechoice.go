@@ -56,7 +56,7 @@ func (c *choice) costOf(cl *Class, a *agent) (k cost) {
 		k[len(cl.spread)] = onHost
 	}
 	copy(k[1+api.MaxSpread:], []int64{int64(boolDelta(false, c.displacesOrphan(cl, a))),
-		int64(boolDelta(false, a.id == c.avoid)), cl.penalty(a), onHost,
+		int64(boolDelta(false, a.id == c.avoid || a.isSuspect)), cl.penalty(a), onHost,
 		int64(c.orphans[[2]string{hostAttribute, a.host}])})
 	return k
 }
@@ -125,7 +125,7 @@ func (p *Placer) mayTakeSoon(cl *Class, a *agent) bool {
 		return true
 	case f == byOffer:
 		return p.now < max(c.until, c.madeAt)+choiceOfferWait
-	case p.now >= c.until, a.id == c.avoid, p.retired[a.host], a.barred == BarredGPUs, f == byRegion:
+	case p.now >= c.until, a.id == c.avoid, a.isSuspect, p.retired[a.host], a.barred == BarredGPUs, f == byRegion:
 		return false
 	}
 	a = new(*p.reclaimed(cl, a))

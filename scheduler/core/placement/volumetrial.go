@@ -46,7 +46,7 @@ func (t *Trial) PlaceReservation(instance uint32) (wait string, ok bool) {
 	for _, until := range []int64{c.timeout, -choiceOfferWait} { // the time of a trial is 0
 		c.until, c.madeAt = until, until
 		p.prepareRules(cl)
-		if a := p.find(cl, ""); a != nil && p.exceededQuota(cl.need) == nil {
+		if a := p.find(cl, nil); a != nil && p.exceededQuota(cl.need) == nil {
 			t.CountReservation(&record.Volume{Job: cl.Job, Instance: instance, Agent: a.id, Host: a.host})
 			t.takeMounts(a, cl.volumes.mounts)
 			t.chargeQuotas(cl.need, 1)

@@ -30,9 +30,12 @@ type cluster struct {
 	agents    []*agent
 	processes []*process // whose containers exist
 	uuids     uint64
+	startTask func(*process) // if set, it plays the tasks, as in benchmarks
 }
 
 type agent struct {
+	breakage
+	wasUsed    bool // a task of the service has been placed there
 	host       string
 	records    map[string][]byte
 	repairedAt time.Time // or added

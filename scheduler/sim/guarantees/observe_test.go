@@ -95,8 +95,10 @@ func (w *world) observeTask(rec *record.Task) {
 	}
 	if t.agent == nil && t.Host != "" {
 		t.agent = w.agent(t.Host)
+		t.agent.wasUsed = true
 	}
 	if t.hasCrashed() {
+		w.checkBlame(t)
 		w.observeCrash(t)
 	}
 	if !w.isCrashing(t) {

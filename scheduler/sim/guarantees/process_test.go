@@ -78,6 +78,10 @@ func (p *process) handle(e *executor.Event) {
 
 func (p *process) launch(info *mesosapi.TaskInfo) {
 	p.id = info.TaskID
+	if p.w.startTask != nil {
+		p.w.startTask(p)
+		return
+	}
 	if p.w.batch != nil && bytes.Contains(info.Data, []byte(batchCommand)) {
 		p.w.batch.launch(p)
 		return
@@ -87,6 +91,9 @@ func (p *process) launch(info *mesosapi.TaskInfo) {
 	p.task = p.w.task(p.id.Value)
 	p.isMigration = p.task == nil && p.version != noVersion
 	p.launchedAt = p.w.now
+	if p.failOnFullDisk() {
+		return
+	}
 	if p.task != nil {
 		p.isStuck = p.w.isStuck(p.task)
 		p.w.observeProcess(p)
