@@ -168,6 +168,9 @@ type Report struct {
 	ReadyCheck    string `json:"ready_check,omitempty"`
 	// SkipHealthUntil confirms the last HealthSkip that the executor has received.
 	SkipHealthUntil int64 `json:"skip_health_until,omitempty"`
+	// AnswersPings means that the executor sends an update for each ping. Pong has the number of the last one.
+	AnswersPings bool  `json:"answers_pings,omitempty"`
+	Pong         int64 `json:"pong,omitempty"`
 	// TrustDigest is the digest of the executor's current Trust.
 	TrustDigest uint32 `json:"trust_digest,omitempty"`
 	// ExitCode of the main process, or 128+signal if a signal ended it. Only valid with Exited.

@@ -165,8 +165,8 @@ func (x *Executor) handle(e agent.Event) (done bool) {
 	case agent.Kill:
 		x.kill(e)
 	case agent.Message:
-		isHandled := x.task != nil &&
-			(x.task.handleListing(e.Data) || x.task.handleHealthSkip(e.Data) || x.task.handleTrust(e.Data))
+		isHandled := x.task != nil && (x.task.handlePing(e.Data) || x.task.handleListing(e.Data) ||
+			x.task.handleHealthSkip(e.Data) || x.task.handleTrust(e.Data))
 		if !isHandled {
 			x.execs.HandleMessage(e.Data)
 		}

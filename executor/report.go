@@ -9,6 +9,7 @@ import (
 	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/executor/agent"
 	"github.com/perigee-sched/perigee/internal/listing"
+	"github.com/perigee-sched/perigee/internal/ping"
 )
 
 func (t *task) report(state agent.State, r api.Report, message string) {
@@ -78,6 +79,18 @@ func (t *task) handleListing(data []byte) bool {
 	return true
 }
 
+// handlePing responds to a framework message that asks for an update, and reports whether it was one.
+func (t *task) handlePing(data []byte) bool {
+	number, ok := ping.Decode(data)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if ok && t.lastStatus.State == agent.Running {
+		t.lastReport.Pong = number
+		t.sendLocked(t.lastStatus, t.lastReport)
+	}
+	return ok
+}
+
 // sendLocked sends an update. The caller holds mu.
 func (t *task) sendLocked(s agent.Status, r api.Report) {
 	r.Processes = nil
@@ -104,6 +117,7 @@ func (t *task) sendLocked(s agent.Status, r api.Report) {
 	if r.Phase == api.PhaseRun {
 		r.Check = cmp.Or(r.Check, t.portProblem)
 		r.SecretsProblem = strings.Join(t.blockedSecrets, "; ")
+		r.AnswersPings = t.definition.Run == ""
 	}
 	var err error
 	s.Data, err = json.Marshal(r)
