@@ -12,9 +12,14 @@ func IsProven(t *record.Task) bool {
 	return t.Ready && isRunning(t)
 }
 
-// IsServing reports whether a task of job r belongs to its endpoints. A blue-green deploy withholds its own tasks until
+// IsServing reports whether a task of job r is a confirmed endpoint. A blue-green deploy withholds its own tasks until
 // it switches over, and then only its tasks serve.
 func IsServing(r *record.Job, t *record.Task) bool { return IsProven(t) && deployMayServe(r, t) }
+
+// IsEndpoint reports whether routers should have a task of job r: it serves, or is assumed to in a mass outage.
+func IsEndpoint(r *record.Job, t *record.Task) bool {
+	return (IsProven(t) || t.IsUnconfirmedEndpoint()) && deployMayServe(r, t)
+}
 
 // deployMayServe reports whether a blue-green deploy allows the tasks of t's deploy to serve. r may be nil.
 func deployMayServe(r *record.Job, t *record.Task) bool {
@@ -23,7 +28,7 @@ func deployMayServe(r *record.Job, t *record.Task) bool {
 
 // Serving returns the tasks in a job's endpoints, by instance and id.
 func (v *View) Serving(r *record.Job) []*record.Task {
-	all, _ := v.filterInstances(r, func(t *record.Task) bool { return IsServing(r, t) })
+	all, _ := v.filterInstances(r, func(t *record.Task) bool { return IsEndpoint(r, t) })
 	return all
 }
 
@@ -31,7 +36,7 @@ func (v *View) Serving(r *record.Job) []*record.Task {
 // them, by instance and id. If more is true, other tasks may follow without an event.
 func (v *View) Reachable(r *record.Job) (all []*record.Task, more bool) {
 	return v.filterInstances(r, func(t *record.Task) bool {
-		return IsServing(r, t) || isRunning(t) && t.Proven && deployMayServe(r, t)
+		return IsEndpoint(r, t) || isRunning(t) && t.Proven && deployMayServe(r, t)
 	})
 }
 

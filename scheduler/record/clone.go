@@ -23,7 +23,7 @@ func (t *Task) Copy() *Task {
 		MustRestart: t.MustRestart, Overlapped: t.Overlapped, FollowsLoss: t.FollowsLoss, RepeatsTurn: t.RepeatsTurn,
 		Sole: t.Sole, Unchecked: t.Unchecked, SandboxRoot: t.SandboxRoot, Check: t.Check, Proven: t.Proven,
 		Outputs: t.Outputs, NoOutputs: t.NoOutputs, Processes: t.Processes, SkipHealthUntil: t.SkipHealthUntil,
-		ChecksReadiness: t.ChecksReadiness, ReadyCheck: t.ReadyCheck,
+		ChecksReadiness: t.ChecksReadiness, ReadyCheck: t.ReadyCheck, AnswersPings: t.AnswersPings,
 		CheckFailures: t.CheckFailures, ReadyFailures: t.ReadyFailures,
 		Cpus: t.Cpus, Memory: t.Memory, Disk: t.Disk, Gpus: t.Gpus, Sized: t.Sized,
 		UsedMemory: t.UsedMemory, UsedCpu: t.UsedCpu, Successor: t.Successor, ReplaceWait: t.ReplaceWait,

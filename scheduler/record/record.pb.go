@@ -813,6 +813,7 @@ type Cluster struct {
 	AwaitsAgents    bool                   `protobuf:"varint,8,opt,name=awaits_agents,proto3" json:"awaits_agents,omitempty"` // some agents have not reregistered since the master failed over; the leader knows which
 	Trust           *Trust                 `protobuf:"bytes,9,opt,name=trust,proto3" json:"trust,omitempty"`                  // absent until a leader has recorded it
 	Attention       []string               `protobuf:"bytes,110,rep,name=attention,proto3" json:"attention,omitempty"`        // each api.AttentionReason that an event has raised, and none has resolved
+	Outage          *Outage                `protobuf:"bytes,100,opt,name=outage,proto3" json:"outage,omitempty"`              // absent unless most agents have vanished together
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -917,6 +918,91 @@ func (x *Cluster) GetAttention() []string {
 	return nil
 }
 
+func (x *Cluster) GetOutage() *Outage {
+	if x != nil {
+		return x.Outage
+	}
+	return nil
+}
+
+// Outage is the loss of most agents at once; see package core/outage.
+type Outage struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Since      int64                  `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"` // when the first of them was lost
+	LastLossAt int64                  `protobuf:"varint,2,opt,name=last_loss_at,proto3" json:"last_loss_at,omitempty"`
+	Agents     uint32                 `protobuf:"varint,3,opt,name=agents,proto3" json:"agents,omitempty"` // how many there were before
+	// The last period in which agents were returning.
+	ReturnFrom    int64 `protobuf:"varint,4,opt,name=return_from,proto3" json:"return_from,omitempty"`
+	ReturnUntil   int64 `protobuf:"varint,5,opt,name=return_until,proto3" json:"return_until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outage) Reset() {
+	*x = Outage{}
+	mi := &file_scheduler_record_record_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outage) ProtoMessage() {}
+
+func (x *Outage) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outage.ProtoReflect.Descriptor instead.
+func (*Outage) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Outage) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *Outage) GetLastLossAt() int64 {
+	if x != nil {
+		return x.LastLossAt
+	}
+	return 0
+}
+
+func (x *Outage) GetAgents() uint32 {
+	if x != nil {
+		return x.Agents
+	}
+	return 0
+}
+
+func (x *Outage) GetReturnFrom() int64 {
+	if x != nil {
+		return x.ReturnFrom
+	}
+	return 0
+}
+
+func (x *Outage) GetReturnUntil() int64 {
+	if x != nil {
+		return x.ReturnUntil
+	}
+	return 0
+}
+
 // Leader is written by a scheduler before each SUBSCRIBE: key "leader". A successful append proves that
 // no other scheduler leads.
 type Leader struct {
@@ -927,13 +1013,14 @@ type Leader struct {
 	ElectedAt        int64                  `protobuf:"varint,4,opt,name=elected_at,proto3" json:"elected_at,omitempty"`
 	Subscriptions    uint64                 `protobuf:"varint,5,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`         // number of SUBSCRIBE calls in this leadership
 	RecordsInstances bool                   `protobuf:"varint,6,opt,name=records_instances,proto3" json:"records_instances,omitempty"` // it keeps the Instance records up to date, unlike releases up to a514cb21
+	UnsubscribedAt   int64                  `protobuf:"varint,100,opt,name=unsubscribed_at,proto3" json:"unsubscribed_at,omitempty"`   // since when no leader has been subscribed to Mesos; 0 while this one is
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_scheduler_record_record_proto_msgTypes[3]
+	mi := &file_scheduler_record_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -945,7 +1032,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[3]
+	mi := &file_scheduler_record_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -958,7 +1045,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{3}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Leader) GetScheduler() string {
@@ -1001,6 +1088,13 @@ func (x *Leader) GetRecordsInstances() bool {
 		return x.RecordsInstances
 	}
 	return false
+}
+
+func (x *Leader) GetUnsubscribedAt() int64 {
+	if x != nil {
+		return x.UnsubscribedAt
+	}
+	return 0
 }
 
 // Job is the desired state of a job: key "job/TEAM/STAGE/NAME".
@@ -1056,7 +1150,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_scheduler_record_record_proto_msgTypes[4]
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1162,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[4]
+	mi := &file_scheduler_record_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1175,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{4}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Job) GetKey() string {
@@ -1374,7 +1468,7 @@ type InstanceNumbers struct {
 
 func (x *InstanceNumbers) Reset() {
 	*x = InstanceNumbers{}
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1480,7 @@ func (x *InstanceNumbers) String() string {
 func (*InstanceNumbers) ProtoMessage() {}
 
 func (x *InstanceNumbers) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[5]
+	mi := &file_scheduler_record_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1493,7 @@ func (x *InstanceNumbers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceNumbers.ProtoReflect.Descriptor instead.
 func (*InstanceNumbers) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{5}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *InstanceNumbers) GetNumbers() []uint32 {
@@ -1418,13 +1512,14 @@ type Scaling struct {
 	ProgressAt    int64                  `protobuf:"varint,4,opt,name=progress_at,proto3" json:"progress_at,omitempty"`                        // when it began, or max_ready last grew
 	Deploy        uint32                 `protobuf:"varint,5,opt,name=deploy,proto3" json:"deploy,omitempty"`                                  // a deploy of the same spec that was in progress, and has yet to succeed; 0: none
 	Resumed       bool                   `protobuf:"varint,6,opt,name=resumed,proto3" json:"resumed,omitempty"`                                // its spec has resumed the job, so it waits for every instance
+	Stopwatch     *Stopwatch             `protobuf:"bytes,100,opt,name=stopwatch,proto3" json:"stopwatch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Scaling) Reset() {
 	*x = Scaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1531,7 @@ func (x *Scaling) String() string {
 func (*Scaling) ProtoMessage() {}
 
 func (x *Scaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[6]
+	mi := &file_scheduler_record_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1544,7 @@ func (x *Scaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scaling.ProtoReflect.Descriptor instead.
 func (*Scaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{6}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Scaling) GetState() DeployState {
@@ -1494,6 +1589,74 @@ func (x *Scaling) GetResumed() bool {
 	return false
 }
 
+func (x *Scaling) GetStopwatch() *Stopwatch {
+	if x != nil {
+		return x.Stopwatch
+	}
+	return nil
+}
+
+// Stopwatch has how much of a deadline had elapsed at a time; see steps.CarriedOver.
+type Stopwatch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	At            int64                  `protobuf:"varint,1,opt,name=at,proto3" json:"at,omitempty"`
+	Elapsed       int64                  `protobuf:"varint,2,opt,name=elapsed,proto3" json:"elapsed,omitempty"` // ms
+	Carried       int64                  `protobuf:"varint,3,opt,name=carried,proto3" json:"carried,omitempty"` // the part of elapsed that is from earlier subscriptions
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stopwatch) Reset() {
+	*x = Stopwatch{}
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stopwatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stopwatch) ProtoMessage() {}
+
+func (x *Stopwatch) ProtoReflect() protoreflect.Message {
+	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stopwatch.ProtoReflect.Descriptor instead.
+func (*Stopwatch) Descriptor() ([]byte, []int) {
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Stopwatch) GetAt() int64 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
+func (x *Stopwatch) GetElapsed() int64 {
+	if x != nil {
+		return x.Elapsed
+	}
+	return 0
+}
+
+func (x *Stopwatch) GetCarried() int64 {
+	if x != nil {
+		return x.Carried
+	}
+	return 0
+}
+
 // ScaleSnapshot has fields of a Job from before a deploy. A rollback restores them, and uses the counters to tell
 // whether a user has scaled the job since.
 type ScaleSnapshot struct {
@@ -1508,7 +1671,7 @@ type ScaleSnapshot struct {
 
 func (x *ScaleSnapshot) Reset() {
 	*x = ScaleSnapshot{}
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1683,7 @@ func (x *ScaleSnapshot) String() string {
 func (*ScaleSnapshot) ProtoMessage() {}
 
 func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[7]
+	mi := &file_scheduler_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1696,7 @@ func (x *ScaleSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleSnapshot.ProtoReflect.Descriptor instead.
 func (*ScaleSnapshot) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{7}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ScaleSnapshot) GetTimedScale() *Timed {
@@ -1578,7 +1741,7 @@ type Autoscaling struct {
 
 func (x *Autoscaling) Reset() {
 	*x = Autoscaling{}
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1590,7 +1753,7 @@ func (x *Autoscaling) String() string {
 func (*Autoscaling) ProtoMessage() {}
 
 func (x *Autoscaling) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[8]
+	mi := &file_scheduler_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1603,7 +1766,7 @@ func (x *Autoscaling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autoscaling.ProtoReflect.Descriptor instead.
 func (*Autoscaling) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{8}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Autoscaling) GetScaledAt() int64 {
@@ -1653,7 +1816,7 @@ type PastSchedule struct {
 
 func (x *PastSchedule) Reset() {
 	*x = PastSchedule{}
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1828,7 @@ func (x *PastSchedule) String() string {
 func (*PastSchedule) ProtoMessage() {}
 
 func (x *PastSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[9]
+	mi := &file_scheduler_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1841,7 @@ func (x *PastSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSchedule.ProtoReflect.Descriptor instead.
 func (*PastSchedule) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{9}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PastSchedule) GetCron() string {
@@ -1717,7 +1880,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1892,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[10]
+	mi := &file_scheduler_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1905,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{10}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Cancellation) GetScope() CancelScope {
@@ -1800,7 +1963,7 @@ type Timed struct {
 
 func (x *Timed) Reset() {
 	*x = Timed{}
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1975,7 @@ func (x *Timed) String() string {
 func (*Timed) ProtoMessage() {}
 
 func (x *Timed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[11]
+	mi := &file_scheduler_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1988,7 @@ func (x *Timed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timed.ProtoReflect.Descriptor instead.
 func (*Timed) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{11}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Timed) GetAction() TimedAction {
@@ -1890,7 +2053,7 @@ type Deploy struct {
 
 func (x *Deploy) Reset() {
 	*x = Deploy{}
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +2065,7 @@ func (x *Deploy) String() string {
 func (*Deploy) ProtoMessage() {}
 
 func (x *Deploy) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[12]
+	mi := &file_scheduler_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +2078,7 @@ func (x *Deploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deploy.ProtoReflect.Descriptor instead.
 func (*Deploy) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{12}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Deploy) GetJob() string {
@@ -2092,7 +2255,7 @@ type BeforeRun struct {
 
 func (x *BeforeRun) Reset() {
 	*x = BeforeRun{}
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2104,7 +2267,7 @@ func (x *BeforeRun) String() string {
 func (*BeforeRun) ProtoMessage() {}
 
 func (x *BeforeRun) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[13]
+	mi := &file_scheduler_record_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2117,7 +2280,7 @@ func (x *BeforeRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeRun.ProtoReflect.Descriptor instead.
 func (*BeforeRun) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{13}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BeforeRun) GetState() RunState {
@@ -2194,11 +2357,13 @@ type Rollout struct {
 	VolumeWait     string          `protobuf:"bytes,35,opt,name=volume_wait,proto3" json:"volume_wait,omitempty"`                // not read: see Job.stop_wait
 	InstancesAfter *uint32         `protobuf:"varint,36,opt,name=instances_after,proto3,oneof" json:"instances_after,omitempty"` // to scale to once update.before has succeeded
 	ScaleBefore    *ScaleSnapshot  `protobuf:"bytes,50,opt,name=scale_before,proto3" json:"scale_before,omitempty"`
-	Early          []uint32        `protobuf:"varint,110,rep,packed,name=early,proto3" json:"early,omitempty"`              // instances that have their turn ahead of lower ones, in order; see steps.Members
-	StopsFirst     bool            `protobuf:"varint,111,opt,name=stops_first,proto3" json:"stops_first,omitempty"`         // an earlier version allows no overlap, although the deploy's own does
-	AwaitsAgent    bool            `protobuf:"varint,112,opt,name=awaits_agent,proto3" json:"awaits_agent,omitempty"`       // its deadline does not run, since it only waits for a lost agent
-	LostAgents     uint32          `protobuf:"varint,113,opt,name=lost_agents,proto3" json:"lost_agents,omitempty"`         // of a per-agent service: how many were lost under a new task that had not been ready
-	LostHost       string          `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`              // the last of them
+	Early          []uint32        `protobuf:"varint,110,rep,packed,name=early,proto3" json:"early,omitempty"`        // instances that have their turn ahead of lower ones, in order; see steps.Members
+	StopsFirst     bool            `protobuf:"varint,111,opt,name=stops_first,proto3" json:"stops_first,omitempty"`   // an earlier version allows no overlap, although the deploy's own does
+	AwaitsAgent    bool            `protobuf:"varint,112,opt,name=awaits_agent,proto3" json:"awaits_agent,omitempty"` // its deadline does not run, since it only waits for a lost agent
+	LostAgents     uint32          `protobuf:"varint,113,opt,name=lost_agents,proto3" json:"lost_agents,omitempty"`   // of a per-agent service: how many were lost under a new task that had not been ready
+	LostHost       string          `protobuf:"bytes,114,opt,name=lost_host,proto3" json:"lost_host,omitempty"`        // the last of them
+	Stopwatch      *Stopwatch      `protobuf:"bytes,101,opt,name=stopwatch,proto3" json:"stopwatch,omitempty"`
+	BarredHosts    []string        `protobuf:"bytes,102,rep,name=barred_hosts,proto3" json:"barred_hosts,omitempty"`        // of a per-agent service: they refused the new task after the old one had stopped
 	SidecarsProven bool            `protobuf:"varint,116,opt,name=sidecars_proven,proto3" json:"sidecars_proven,omitempty"` // those of some new task have passed their trial
 	HasBeenReady   bool            `protobuf:"varint,115,opt,name=has_been_ready,proto3" json:"has_been_ready,omitempty"`   // on some instance; max_stable also counts those that are only excused
 	OldIsDown      bool            `protobuf:"varint,120,opt,name=old_is_down,proto3" json:"old_is_down,omitempty"`         // of a rollback: none of the tasks that it replaces was ready, when it last had any
@@ -2209,7 +2374,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2386,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[14]
+	mi := &file_scheduler_record_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2399,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{14}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Rollout) GetJob() string {
@@ -2552,6 +2717,20 @@ func (x *Rollout) GetLostHost() string {
 	return ""
 }
 
+func (x *Rollout) GetStopwatch() *Stopwatch {
+	if x != nil {
+		return x.Stopwatch
+	}
+	return nil
+}
+
+func (x *Rollout) GetBarredHosts() []string {
+	if x != nil {
+		return x.BarredHosts
+	}
+	return nil
+}
+
 func (x *Rollout) GetSidecarsProven() bool {
 	if x != nil {
 		return x.SidecarsProven
@@ -2600,7 +2779,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2612,7 +2791,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[15]
+	mi := &file_scheduler_record_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2625,7 +2804,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{15}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Group) GetId() string {
@@ -2726,7 +2905,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2917,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[16]
+	mi := &file_scheduler_record_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2930,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{16}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GroupMember) GetJob() string {
@@ -2856,7 +3035,7 @@ type CheckedTask struct {
 
 func (x *CheckedTask) Reset() {
 	*x = CheckedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2868,7 +3047,7 @@ func (x *CheckedTask) String() string {
 func (*CheckedTask) ProtoMessage() {}
 
 func (x *CheckedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[17]
+	mi := &file_scheduler_record_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2881,7 +3060,7 @@ func (x *CheckedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedTask.ProtoReflect.Descriptor instead.
 func (*CheckedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{17}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckedTask) GetImage() []byte {
@@ -2951,7 +3130,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2963,7 +3142,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[18]
+	mi := &file_scheduler_record_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2976,7 +3155,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{18}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Run) GetJob() string {
@@ -3293,7 +3472,7 @@ type RunResources struct {
 
 func (x *RunResources) Reset() {
 	*x = RunResources{}
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3484,7 @@ func (x *RunResources) String() string {
 func (*RunResources) ProtoMessage() {}
 
 func (x *RunResources) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[19]
+	mi := &file_scheduler_record_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3497,7 @@ func (x *RunResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResources.ProtoReflect.Descriptor instead.
 func (*RunResources) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{19}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RunResources) GetCpus() uint32 {
@@ -3361,7 +3540,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3552,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[20]
+	mi := &file_scheduler_record_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3565,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{20}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Progress) GetTasks() []*Outcome {
@@ -3416,7 +3595,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3428,7 +3607,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[21]
+	mi := &file_scheduler_record_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3441,7 +3620,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{21}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Outcome) GetTask() uint32 {
@@ -3493,7 +3672,7 @@ type OutcomeDetail struct {
 
 func (x *OutcomeDetail) Reset() {
 	*x = OutcomeDetail{}
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3505,7 +3684,7 @@ func (x *OutcomeDetail) String() string {
 func (*OutcomeDetail) ProtoMessage() {}
 
 func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[22]
+	mi := &file_scheduler_record_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3518,7 +3697,7 @@ func (x *OutcomeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDetail.ProtoReflect.Descriptor instead.
 func (*OutcomeDetail) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{22}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OutcomeDetail) GetReason() string {
@@ -3609,7 +3788,7 @@ type FailedItem struct {
 
 func (x *FailedItem) Reset() {
 	*x = FailedItem{}
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3800,7 @@ func (x *FailedItem) String() string {
 func (*FailedItem) ProtoMessage() {}
 
 func (x *FailedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[23]
+	mi := &file_scheduler_record_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3813,7 @@ func (x *FailedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedItem.ProtoReflect.Descriptor instead.
 func (*FailedItem) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{23}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FailedItem) GetNumber() uint32 {
@@ -3672,7 +3851,7 @@ type Parent struct {
 
 func (x *Parent) Reset() {
 	*x = Parent{}
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3684,7 +3863,7 @@ func (x *Parent) String() string {
 func (*Parent) ProtoMessage() {}
 
 func (x *Parent) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[24]
+	mi := &file_scheduler_record_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3697,7 +3876,7 @@ func (x *Parent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parent.ProtoReflect.Descriptor instead.
 func (*Parent) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{24}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Parent) GetJob() string {
@@ -3753,7 +3932,7 @@ type ResolvedTask struct {
 
 func (x *ResolvedTask) Reset() {
 	*x = ResolvedTask{}
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3765,7 +3944,7 @@ func (x *ResolvedTask) String() string {
 func (*ResolvedTask) ProtoMessage() {}
 
 func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[25]
+	mi := &file_scheduler_record_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3778,7 +3957,7 @@ func (x *ResolvedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedTask.ProtoReflect.Descriptor instead.
 func (*ResolvedTask) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{25}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ResolvedTask) GetTask() string {
@@ -3849,7 +4028,7 @@ type KeptItems struct {
 
 func (x *KeptItems) Reset() {
 	*x = KeptItems{}
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3861,7 +4040,7 @@ func (x *KeptItems) String() string {
 func (*KeptItems) ProtoMessage() {}
 
 func (x *KeptItems) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[26]
+	mi := &file_scheduler_record_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3874,7 +4053,7 @@ func (x *KeptItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptItems.ProtoReflect.Descriptor instead.
 func (*KeptItems) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{26}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *KeptItems) GetDigests() []uint64 {
@@ -3912,7 +4091,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +4103,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[27]
+	mi := &file_scheduler_record_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4116,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{27}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Estimate) GetJob() string {
@@ -4016,6 +4195,7 @@ type Task struct {
 	Proven          bool   `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                       // can serve, but is ready only after being announced or confirmed by the load balancer
 	Docker          bool   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                       // launched with the Docker containerizer
 	ServesExec      bool   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`             // its executor runs the commands of `perigee exec`; without this, only one in Docker does
+	AnswersPings    bool   `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`        // its executor has said so in a report
 	ChecksReadiness bool   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"`   // launched with a readiness check
 	Cached          bool   `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                       // none of its artifacts had to be downloaded
 	AgentLimited    bool   `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`         // artifact_reason lies with the agent, and not with the task
@@ -4082,7 +4262,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4094,7 +4274,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[28]
+	mi := &file_scheduler_record_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4107,7 +4287,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{28}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Task) GetId() string {
@@ -4400,6 +4580,13 @@ func (x *Task) GetDocker() bool {
 func (x *Task) GetServesExec() bool {
 	if x != nil {
 		return x.ServesExec
+	}
+	return false
+}
+
+func (x *Task) GetAnswersPings() bool {
+	if x != nil {
+		return x.AnswersPings
 	}
 	return false
 }
@@ -4788,7 +4975,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +4987,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[29]
+	mi := &file_scheduler_record_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4813,7 +5000,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{29}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Retry) GetFailedOn() []string {
@@ -4854,7 +5041,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4866,7 +5053,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[30]
+	mi := &file_scheduler_record_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4879,7 +5066,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{30}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Timeline) GetMoments() []*Moment {
@@ -4901,7 +5088,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4913,7 +5100,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[31]
+	mi := &file_scheduler_record_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4926,7 +5113,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{31}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Moment) GetAt() int64 {
@@ -4970,7 +5157,7 @@ type IdempotentReply struct {
 
 func (x *IdempotentReply) Reset() {
 	*x = IdempotentReply{}
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4982,7 +5169,7 @@ func (x *IdempotentReply) String() string {
 func (*IdempotentReply) ProtoMessage() {}
 
 func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[32]
+	mi := &file_scheduler_record_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4995,7 +5182,7 @@ func (x *IdempotentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotentReply.ProtoReflect.Descriptor instead.
 func (*IdempotentReply) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{32}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *IdempotentReply) GetDigest() string {
@@ -5054,7 +5241,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5066,7 +5253,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[33]
+	mi := &file_scheduler_record_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5079,7 +5266,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{33}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Event) GetType() string {
@@ -5259,7 +5446,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5271,7 +5458,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[34]
+	mi := &file_scheduler_record_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5284,7 +5471,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{34}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Audit) GetOperation() string {
@@ -5338,18 +5525,22 @@ func (x *Audit) GetTeam() string {
 
 // TaskWaits has what delays a task's readiness or shortens its stop. Few tasks have any, so these share one pointer.
 type TaskWaits struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Probation     *Probation             `protobuf:"bytes,1,opt,name=probation,proto3" json:"probation,omitempty"`          // unset unless a deploy has judged its sidecars
-	ReadyWait     string                 `protobuf:"bytes,2,opt,name=ready_wait,proto3" json:"ready_wait,omitempty"`        // why it is not ready, although its checks pass or are skipped
-	KillGrace     *int64                 `protobuf:"varint,3,opt,name=kill_grace,proto3,oneof" json:"kill_grace,omitempty"` // ms that a user has left it to exit, in place of stop.drain and stop.grace
-	Secrets       string                 `protobuf:"bytes,120,opt,name=secrets,proto3" json:"secrets,omitempty"`            // see api.Report.SecretsProblem
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// These three are valid only while it is unreachable.
+	WasServing          bool       `protobuf:"varint,100,opt,name=was_serving,proto3" json:"was_serving,omitempty"`                   // it was ready until then, and no other task has got its address since
+	UnconfirmedEndpoint bool       `protobuf:"varint,101,opt,name=unconfirmed_endpoint,proto3" json:"unconfirmed_endpoint,omitempty"` // see IsUnconfirmedEndpoint
+	PresumedLost        bool       `protobuf:"varint,102,opt,name=presumed_lost,proto3" json:"presumed_lost,omitempty"`               // see IsPresumedLost
+	Probation           *Probation `protobuf:"bytes,1,opt,name=probation,proto3" json:"probation,omitempty"`                          // unset unless a deploy has judged its sidecars
+	ReadyWait           string     `protobuf:"bytes,2,opt,name=ready_wait,proto3" json:"ready_wait,omitempty"`                        // why it is not ready, although its checks pass or are skipped
+	KillGrace           *int64     `protobuf:"varint,3,opt,name=kill_grace,proto3,oneof" json:"kill_grace,omitempty"`                 // ms that a user has left it to exit, in place of stop.drain and stop.grace
+	Secrets             string     `protobuf:"bytes,120,opt,name=secrets,proto3" json:"secrets,omitempty"`                            // see api.Report.SecretsProblem
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *TaskWaits) Reset() {
 	*x = TaskWaits{}
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5361,7 +5552,7 @@ func (x *TaskWaits) String() string {
 func (*TaskWaits) ProtoMessage() {}
 
 func (x *TaskWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[35]
+	mi := &file_scheduler_record_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5374,7 +5565,28 @@ func (x *TaskWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWaits.ProtoReflect.Descriptor instead.
 func (*TaskWaits) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{35}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *TaskWaits) GetWasServing() bool {
+	if x != nil {
+		return x.WasServing
+	}
+	return false
+}
+
+func (x *TaskWaits) GetUnconfirmedEndpoint() bool {
+	if x != nil {
+		return x.UnconfirmedEndpoint
+	}
+	return false
+}
+
+func (x *TaskWaits) GetPresumedLost() bool {
+	if x != nil {
+		return x.PresumedLost
+	}
+	return false
 }
 
 func (x *TaskWaits) GetProbation() *Probation {
@@ -5416,7 +5628,7 @@ type Probation struct {
 
 func (x *Probation) Reset() {
 	*x = Probation{}
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5428,7 +5640,7 @@ func (x *Probation) String() string {
 func (*Probation) ProtoMessage() {}
 
 func (x *Probation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_record_record_proto_msgTypes[36]
+	mi := &file_scheduler_record_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5441,7 +5653,7 @@ func (x *Probation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probation.ProtoReflect.Descriptor instead.
 func (*Probation) Descriptor() ([]byte, []int) {
-	return file_scheduler_record_record_proto_rawDescGZIP(), []int{36}
+	return file_scheduler_record_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Probation) GetSince() int64 {
@@ -5477,7 +5689,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	" \x03(\v2\x16.perigee.record.v1.PutR\bfinished\"-\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xfe\x02\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xb1\x03\n" +
 	"\aCluster\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\"\n" +
 	"\fframework_id\x18\x02 \x01(\tR\fframework_id\x12*\n" +
@@ -5490,7 +5702,14 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x06secret\x18\a \x01(\fR\x06secret\x12$\n" +
 	"\rawaits_agents\x18\b \x01(\bR\rawaits_agents\x12.\n" +
 	"\x05trust\x18\t \x01(\v2\x18.perigee.record.v1.TrustR\x05trust\x12\x1c\n" +
-	"\tattention\x18n \x03(\tR\tattention\"\xce\x01\n" +
+	"\tattention\x18n \x03(\tR\tattention\x121\n" +
+	"\x06outage\x18d \x01(\v2\x19.perigee.record.v1.OutageR\x06outage\"\xa0\x01\n" +
+	"\x06Outage\x12\x14\n" +
+	"\x05since\x18\x01 \x01(\x03R\x05since\x12\"\n" +
+	"\flast_loss_at\x18\x02 \x01(\x03R\flast_loss_at\x12\x16\n" +
+	"\x06agents\x18\x03 \x01(\rR\x06agents\x12 \n" +
+	"\vreturn_from\x18\x04 \x01(\x03R\vreturn_from\x12\"\n" +
+	"\freturn_until\x18\x05 \x01(\x03R\freturn_until\"\xf8\x01\n" +
 	"\x06Leader\x12\x1c\n" +
 	"\tscheduler\x18\x01 \x01(\tR\tscheduler\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -5499,7 +5718,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"elected_at\x18\x04 \x01(\x03R\n" +
 	"elected_at\x12$\n" +
 	"\rsubscriptions\x18\x05 \x01(\x04R\rsubscriptions\x12,\n" +
-	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\"\xe1\f\n" +
+	"\x11records_instances\x18\x06 \x01(\bR\x11records_instances\x12(\n" +
+	"\x0funsubscribed_at\x18d \x01(\x03R\x0funsubscribed_at\"\xe1\f\n" +
 	"\x03Job\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -5551,14 +5771,19 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\".perigee.record.v1.InstanceNumbersR\x05value:\x028\x01B\x15\n" +
 	"\x13_declared_instances\"+\n" +
 	"\x0fInstanceNumbers\x12\x18\n" +
-	"\anumbers\x18\x01 \x03(\rR\anumbers\"\xc9\x01\n" +
+	"\anumbers\x18\x01 \x03(\rR\anumbers\"\x85\x02\n" +
 	"\aScaling\x124\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1e.perigee.record.v1.DeployStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
 	"\tmax_ready\x18\x03 \x01(\rR\tmax_ready\x12 \n" +
 	"\vprogress_at\x18\x04 \x01(\x03R\vprogress_at\x12\x16\n" +
 	"\x06deploy\x18\x05 \x01(\rR\x06deploy\x12\x18\n" +
-	"\aresumed\x18\x06 \x01(\bR\aresumed\"\xe7\x01\n" +
+	"\aresumed\x18\x06 \x01(\bR\aresumed\x12:\n" +
+	"\tstopwatch\x18d \x01(\v2\x1c.perigee.record.v1.StopwatchR\tstopwatch\"O\n" +
+	"\tStopwatch\x12\x0e\n" +
+	"\x02at\x18\x01 \x01(\x03R\x02at\x12\x18\n" +
+	"\aelapsed\x18\x02 \x01(\x03R\aelapsed\x12\x18\n" +
+	"\acarried\x18\x03 \x01(\x03R\acarried\"\xe7\x01\n" +
 	"\rScaleSnapshot\x12:\n" +
 	"\vtimed_scale\x18\x01 \x01(\v2\x18.perigee.record.v1.TimedR\vtimed_scale\x123\n" +
 	"\x12declared_instances\x18\x02 \x01(\rH\x00R\x12declared_instances\x88\x01\x01\x12*\n" +
@@ -5632,7 +5857,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.perigee.record.v1.RunStateR\x05state\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x12\x12\n" +
 	"\x04task\x18\x03 \x01(\tR\x04task\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf0\x0f\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xd0\x10\n" +
 	"\aRollout\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06deploy\x18\x02 \x01(\rR\x06deploy\x125\n" +
@@ -5687,7 +5912,9 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\vstops_first\x18o \x01(\bR\vstops_first\x12\"\n" +
 	"\fawaits_agent\x18p \x01(\bR\fawaits_agent\x12 \n" +
 	"\vlost_agents\x18q \x01(\rR\vlost_agents\x12\x1c\n" +
-	"\tlost_host\x18r \x01(\tR\tlost_host\x12(\n" +
+	"\tlost_host\x18r \x01(\tR\tlost_host\x12:\n" +
+	"\tstopwatch\x18e \x01(\v2\x1c.perigee.record.v1.StopwatchR\tstopwatch\x12\"\n" +
+	"\fbarred_hosts\x18f \x03(\tR\fbarred_hosts\x12(\n" +
 	"\x0fsidecars_proven\x18t \x01(\bR\x0fsidecars_proven\x12&\n" +
 	"\x0ehas_been_ready\x18s \x01(\bR\x0ehas_been_ready\x12 \n" +
 	"\vold_is_down\x18x \x01(\bR\vold_is_down\x12$\n" +
@@ -5866,7 +6093,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xa2\x19\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xc8\x19\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -5922,7 +6149,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x05moves\x18. \x01(\bR\x05moves\x12\x16\n" +
 	"\x06proven\x18/ \x01(\bR\x06proven\x12\x16\n" +
 	"\x06docker\x18@ \x01(\bR\x06docker\x12 \n" +
-	"\vserves_exec\x18B \x01(\bR\vserves_exec\x12*\n" +
+	"\vserves_exec\x18B \x01(\bR\vserves_exec\x12$\n" +
+	"\ranswers_pings\x18e \x01(\bR\ranswers_pings\x12*\n" +
 	"\x10checks_readiness\x18I \x01(\bR\x10checks_readiness\x12\x16\n" +
 	"\x06cached\x18M \x01(\bR\x06cached\x12$\n" +
 	"\ragent_limited\x18N \x01(\bR\ragent_limited\x12\x1a\n" +
@@ -6036,8 +6264,11 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\fR\x06before\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x12\n" +
-	"\x04team\x18\a \x01(\tR\x04team\"\xb5\x01\n" +
-	"\tTaskWaits\x12:\n" +
+	"\x04team\x18\a \x01(\tR\x04team\"\xb1\x02\n" +
+	"\tTaskWaits\x12 \n" +
+	"\vwas_serving\x18d \x01(\bR\vwas_serving\x122\n" +
+	"\x14unconfirmed_endpoint\x18e \x01(\bR\x14unconfirmed_endpoint\x12$\n" +
+	"\rpresumed_lost\x18f \x01(\bR\rpresumed_lost\x12:\n" +
 	"\tprobation\x18\x01 \x01(\v2\x1c.perigee.record.v1.ProbationR\tprobation\x12\x1e\n" +
 	"\n" +
 	"ready_wait\x18\x02 \x01(\tR\n" +
@@ -6144,7 +6375,7 @@ func file_scheduler_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_scheduler_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_scheduler_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_scheduler_record_record_proto_goTypes = []any{
 	(CancelScope)(0),        // 0: perigee.record.v1.CancelScope
 	(TimedAction)(0),        // 1: perigee.record.v1.TimedAction
@@ -6159,126 +6390,131 @@ var file_scheduler_record_record_proto_goTypes = []any{
 	(*Entry)(nil),           // 10: perigee.record.v1.Entry
 	(*Put)(nil),             // 11: perigee.record.v1.Put
 	(*Cluster)(nil),         // 12: perigee.record.v1.Cluster
-	(*Leader)(nil),          // 13: perigee.record.v1.Leader
-	(*Job)(nil),             // 14: perigee.record.v1.Job
-	(*InstanceNumbers)(nil), // 15: perigee.record.v1.InstanceNumbers
-	(*Scaling)(nil),         // 16: perigee.record.v1.Scaling
-	(*ScaleSnapshot)(nil),   // 17: perigee.record.v1.ScaleSnapshot
-	(*Autoscaling)(nil),     // 18: perigee.record.v1.Autoscaling
-	(*PastSchedule)(nil),    // 19: perigee.record.v1.PastSchedule
-	(*Cancellation)(nil),    // 20: perigee.record.v1.Cancellation
-	(*Timed)(nil),           // 21: perigee.record.v1.Timed
-	(*Deploy)(nil),          // 22: perigee.record.v1.Deploy
-	(*BeforeRun)(nil),       // 23: perigee.record.v1.BeforeRun
-	(*Rollout)(nil),         // 24: perigee.record.v1.Rollout
-	(*Group)(nil),           // 25: perigee.record.v1.Group
-	(*GroupMember)(nil),     // 26: perigee.record.v1.GroupMember
-	(*CheckedTask)(nil),     // 27: perigee.record.v1.CheckedTask
-	(*Run)(nil),             // 28: perigee.record.v1.Run
-	(*RunResources)(nil),    // 29: perigee.record.v1.RunResources
-	(*Progress)(nil),        // 30: perigee.record.v1.Progress
-	(*Outcome)(nil),         // 31: perigee.record.v1.Outcome
-	(*OutcomeDetail)(nil),   // 32: perigee.record.v1.OutcomeDetail
-	(*FailedItem)(nil),      // 33: perigee.record.v1.FailedItem
-	(*Parent)(nil),          // 34: perigee.record.v1.Parent
-	(*ResolvedTask)(nil),    // 35: perigee.record.v1.ResolvedTask
-	(*KeptItems)(nil),       // 36: perigee.record.v1.KeptItems
-	(*Estimate)(nil),        // 37: perigee.record.v1.Estimate
-	(*Task)(nil),            // 38: perigee.record.v1.Task
-	(*Retry)(nil),           // 39: perigee.record.v1.Retry
-	(*Timeline)(nil),        // 40: perigee.record.v1.Timeline
-	(*Moment)(nil),          // 41: perigee.record.v1.Moment
-	(*IdempotentReply)(nil), // 42: perigee.record.v1.IdempotentReply
-	(*Event)(nil),           // 43: perigee.record.v1.Event
-	(*Audit)(nil),           // 44: perigee.record.v1.Audit
-	(*TaskWaits)(nil),       // 45: perigee.record.v1.TaskWaits
-	(*Probation)(nil),       // 46: perigee.record.v1.Probation
-	nil,                     // 47: perigee.record.v1.Job.FailingSidecarsEntry
-	nil,                     // 48: perigee.record.v1.Deploy.LinksEntry
-	nil,                     // 49: perigee.record.v1.Deploy.SecretsEntry
-	nil,                     // 50: perigee.record.v1.Deploy.TaskDeploysEntry
-	nil,                     // 51: perigee.record.v1.Rollout.FailuresEntry
-	nil,                     // 52: perigee.record.v1.Rollout.SidecarFailuresEntry
-	nil,                     // 53: perigee.record.v1.Rollout.SkippedEntry
-	nil,                     // 54: perigee.record.v1.Group.LinksEntry
-	nil,                     // 55: perigee.record.v1.GroupMember.CheckedTasksEntry
-	nil,                     // 56: perigee.record.v1.Run.ParametersEntry
-	nil,                     // 57: perigee.record.v1.Run.EnvEntry
-	nil,                     // 58: perigee.record.v1.Task.PlacedOnEntry
-	nil,                     // 59: perigee.record.v1.Probation.CrashesEntry
-	(*Restored)(nil),        // 60: perigee.record.v1.Restored
-	(*Trust)(nil),           // 61: perigee.record.v1.Trust
-	(*Results)(nil),         // 62: perigee.record.v1.Results
-	(ArtifactMethod)(0),     // 63: perigee.record.v1.ArtifactMethod
+	(*Outage)(nil),          // 13: perigee.record.v1.Outage
+	(*Leader)(nil),          // 14: perigee.record.v1.Leader
+	(*Job)(nil),             // 15: perigee.record.v1.Job
+	(*InstanceNumbers)(nil), // 16: perigee.record.v1.InstanceNumbers
+	(*Scaling)(nil),         // 17: perigee.record.v1.Scaling
+	(*Stopwatch)(nil),       // 18: perigee.record.v1.Stopwatch
+	(*ScaleSnapshot)(nil),   // 19: perigee.record.v1.ScaleSnapshot
+	(*Autoscaling)(nil),     // 20: perigee.record.v1.Autoscaling
+	(*PastSchedule)(nil),    // 21: perigee.record.v1.PastSchedule
+	(*Cancellation)(nil),    // 22: perigee.record.v1.Cancellation
+	(*Timed)(nil),           // 23: perigee.record.v1.Timed
+	(*Deploy)(nil),          // 24: perigee.record.v1.Deploy
+	(*BeforeRun)(nil),       // 25: perigee.record.v1.BeforeRun
+	(*Rollout)(nil),         // 26: perigee.record.v1.Rollout
+	(*Group)(nil),           // 27: perigee.record.v1.Group
+	(*GroupMember)(nil),     // 28: perigee.record.v1.GroupMember
+	(*CheckedTask)(nil),     // 29: perigee.record.v1.CheckedTask
+	(*Run)(nil),             // 30: perigee.record.v1.Run
+	(*RunResources)(nil),    // 31: perigee.record.v1.RunResources
+	(*Progress)(nil),        // 32: perigee.record.v1.Progress
+	(*Outcome)(nil),         // 33: perigee.record.v1.Outcome
+	(*OutcomeDetail)(nil),   // 34: perigee.record.v1.OutcomeDetail
+	(*FailedItem)(nil),      // 35: perigee.record.v1.FailedItem
+	(*Parent)(nil),          // 36: perigee.record.v1.Parent
+	(*ResolvedTask)(nil),    // 37: perigee.record.v1.ResolvedTask
+	(*KeptItems)(nil),       // 38: perigee.record.v1.KeptItems
+	(*Estimate)(nil),        // 39: perigee.record.v1.Estimate
+	(*Task)(nil),            // 40: perigee.record.v1.Task
+	(*Retry)(nil),           // 41: perigee.record.v1.Retry
+	(*Timeline)(nil),        // 42: perigee.record.v1.Timeline
+	(*Moment)(nil),          // 43: perigee.record.v1.Moment
+	(*IdempotentReply)(nil), // 44: perigee.record.v1.IdempotentReply
+	(*Event)(nil),           // 45: perigee.record.v1.Event
+	(*Audit)(nil),           // 46: perigee.record.v1.Audit
+	(*TaskWaits)(nil),       // 47: perigee.record.v1.TaskWaits
+	(*Probation)(nil),       // 48: perigee.record.v1.Probation
+	nil,                     // 49: perigee.record.v1.Job.FailingSidecarsEntry
+	nil,                     // 50: perigee.record.v1.Deploy.LinksEntry
+	nil,                     // 51: perigee.record.v1.Deploy.SecretsEntry
+	nil,                     // 52: perigee.record.v1.Deploy.TaskDeploysEntry
+	nil,                     // 53: perigee.record.v1.Rollout.FailuresEntry
+	nil,                     // 54: perigee.record.v1.Rollout.SidecarFailuresEntry
+	nil,                     // 55: perigee.record.v1.Rollout.SkippedEntry
+	nil,                     // 56: perigee.record.v1.Group.LinksEntry
+	nil,                     // 57: perigee.record.v1.GroupMember.CheckedTasksEntry
+	nil,                     // 58: perigee.record.v1.Run.ParametersEntry
+	nil,                     // 59: perigee.record.v1.Run.EnvEntry
+	nil,                     // 60: perigee.record.v1.Task.PlacedOnEntry
+	nil,                     // 61: perigee.record.v1.Probation.CrashesEntry
+	(*Restored)(nil),        // 62: perigee.record.v1.Restored
+	(*Trust)(nil),           // 63: perigee.record.v1.Trust
+	(*Results)(nil),         // 64: perigee.record.v1.Results
+	(ArtifactMethod)(0),     // 65: perigee.record.v1.ArtifactMethod
 }
 var file_scheduler_record_record_proto_depIdxs = []int32{
 	11, // 0: perigee.record.v1.Entry.puts:type_name -> perigee.record.v1.Put
 	11, // 1: perigee.record.v1.Entry.finished:type_name -> perigee.record.v1.Put
-	60, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
-	61, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
-	21, // 4: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
-	20, // 5: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
-	19, // 6: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
-	62, // 7: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
-	18, // 8: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
-	16, // 9: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
-	47, // 10: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
-	2,  // 11: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
-	21, // 12: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
-	0,  // 13: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
-	1,  // 14: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
-	2,  // 15: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
-	3,  // 16: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
-	48, // 17: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
-	49, // 18: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
-	50, // 19: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
-	23, // 20: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
-	5,  // 21: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
-	4,  // 22: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
-	51, // 23: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
-	52, // 24: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
-	2,  // 25: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
-	53, // 26: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
-	17, // 27: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	2,  // 28: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
-	26, // 29: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
-	54, // 30: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
-	55, // 31: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
-	17, // 32: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
-	5,  // 33: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
-	56, // 34: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
-	57, // 35: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
-	29, // 36: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
-	34, // 37: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
-	35, // 38: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
-	30, // 39: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
-	31, // 40: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
-	6,  // 41: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
-	32, // 42: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
-	33, // 43: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
-	5,  // 44: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
-	36, // 45: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
-	7,  // 46: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
-	8,  // 47: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
-	58, // 48: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
-	45, // 49: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
-	41, // 50: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
-	9,  // 51: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
-	63, // 52: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
-	39, // 53: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
-	41, // 54: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
-	7,  // 55: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
-	44, // 56: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
-	29, // 57: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
-	46, // 58: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
-	59, // 59: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
-	15, // 60: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
-	27, // 61: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	62, // 2: perigee.record.v1.Cluster.restores:type_name -> perigee.record.v1.Restored
+	63, // 3: perigee.record.v1.Cluster.trust:type_name -> perigee.record.v1.Trust
+	13, // 4: perigee.record.v1.Cluster.outage:type_name -> perigee.record.v1.Outage
+	23, // 5: perigee.record.v1.Job.timed:type_name -> perigee.record.v1.Timed
+	22, // 6: perigee.record.v1.Job.cancellations:type_name -> perigee.record.v1.Cancellation
+	21, // 7: perigee.record.v1.Job.past_schedules:type_name -> perigee.record.v1.PastSchedule
+	64, // 8: perigee.record.v1.Job.results:type_name -> perigee.record.v1.Results
+	20, // 9: perigee.record.v1.Job.autoscaling:type_name -> perigee.record.v1.Autoscaling
+	17, // 10: perigee.record.v1.Job.scaling:type_name -> perigee.record.v1.Scaling
+	49, // 11: perigee.record.v1.Job.failing_sidecars:type_name -> perigee.record.v1.Job.FailingSidecarsEntry
+	2,  // 12: perigee.record.v1.Scaling.state:type_name -> perigee.record.v1.DeployState
+	18, // 13: perigee.record.v1.Scaling.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	23, // 14: perigee.record.v1.ScaleSnapshot.timed_scale:type_name -> perigee.record.v1.Timed
+	0,  // 15: perigee.record.v1.Cancellation.scope:type_name -> perigee.record.v1.CancelScope
+	1,  // 16: perigee.record.v1.Timed.action:type_name -> perigee.record.v1.TimedAction
+	2,  // 17: perigee.record.v1.Deploy.state:type_name -> perigee.record.v1.DeployState
+	3,  // 18: perigee.record.v1.Deploy.kind:type_name -> perigee.record.v1.DeployKind
+	50, // 19: perigee.record.v1.Deploy.links:type_name -> perigee.record.v1.Deploy.LinksEntry
+	51, // 20: perigee.record.v1.Deploy.secrets:type_name -> perigee.record.v1.Deploy.SecretsEntry
+	52, // 21: perigee.record.v1.Deploy.task_deploys:type_name -> perigee.record.v1.Deploy.TaskDeploysEntry
+	25, // 22: perigee.record.v1.Deploy.before:type_name -> perigee.record.v1.BeforeRun
+	5,  // 23: perigee.record.v1.BeforeRun.state:type_name -> perigee.record.v1.RunState
+	4,  // 24: perigee.record.v1.Rollout.phase:type_name -> perigee.record.v1.RolloutPhase
+	53, // 25: perigee.record.v1.Rollout.failures:type_name -> perigee.record.v1.Rollout.FailuresEntry
+	54, // 26: perigee.record.v1.Rollout.sidecar_failures:type_name -> perigee.record.v1.Rollout.SidecarFailuresEntry
+	2,  // 27: perigee.record.v1.Rollout.outcome:type_name -> perigee.record.v1.DeployState
+	55, // 28: perigee.record.v1.Rollout.skipped:type_name -> perigee.record.v1.Rollout.SkippedEntry
+	19, // 29: perigee.record.v1.Rollout.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	18, // 30: perigee.record.v1.Rollout.stopwatch:type_name -> perigee.record.v1.Stopwatch
+	2,  // 31: perigee.record.v1.Group.state:type_name -> perigee.record.v1.DeployState
+	28, // 32: perigee.record.v1.Group.members:type_name -> perigee.record.v1.GroupMember
+	56, // 33: perigee.record.v1.Group.links:type_name -> perigee.record.v1.Group.LinksEntry
+	57, // 34: perigee.record.v1.GroupMember.checked_tasks:type_name -> perigee.record.v1.GroupMember.CheckedTasksEntry
+	19, // 35: perigee.record.v1.GroupMember.scale_before:type_name -> perigee.record.v1.ScaleSnapshot
+	5,  // 36: perigee.record.v1.Run.state:type_name -> perigee.record.v1.RunState
+	58, // 37: perigee.record.v1.Run.parameters:type_name -> perigee.record.v1.Run.ParametersEntry
+	59, // 38: perigee.record.v1.Run.env:type_name -> perigee.record.v1.Run.EnvEntry
+	31, // 39: perigee.record.v1.Run.resources:type_name -> perigee.record.v1.RunResources
+	36, // 40: perigee.record.v1.Run.parent:type_name -> perigee.record.v1.Parent
+	37, // 41: perigee.record.v1.Run.resolved:type_name -> perigee.record.v1.ResolvedTask
+	32, // 42: perigee.record.v1.Run.progress:type_name -> perigee.record.v1.Progress
+	33, // 43: perigee.record.v1.Progress.tasks:type_name -> perigee.record.v1.Outcome
+	6,  // 44: perigee.record.v1.Outcome.state:type_name -> perigee.record.v1.OutcomeState
+	34, // 45: perigee.record.v1.Outcome.detail:type_name -> perigee.record.v1.OutcomeDetail
+	35, // 46: perigee.record.v1.OutcomeDetail.failed_items:type_name -> perigee.record.v1.FailedItem
+	5,  // 47: perigee.record.v1.ResolvedTask.state:type_name -> perigee.record.v1.RunState
+	38, // 48: perigee.record.v1.ResolvedTask.kept:type_name -> perigee.record.v1.KeptItems
+	7,  // 49: perigee.record.v1.Task.state:type_name -> perigee.record.v1.TaskState
+	8,  // 50: perigee.record.v1.Task.fault:type_name -> perigee.record.v1.Fault
+	60, // 51: perigee.record.v1.Task.placed_on:type_name -> perigee.record.v1.Task.PlacedOnEntry
+	47, // 52: perigee.record.v1.Task.waits:type_name -> perigee.record.v1.TaskWaits
+	43, // 53: perigee.record.v1.Task.outcome:type_name -> perigee.record.v1.Moment
+	9,  // 54: perigee.record.v1.Task.startup_stage:type_name -> perigee.record.v1.StartupStage
+	65, // 55: perigee.record.v1.Task.artifact_method:type_name -> perigee.record.v1.ArtifactMethod
+	41, // 56: perigee.record.v1.Task.retry:type_name -> perigee.record.v1.Retry
+	43, // 57: perigee.record.v1.Timeline.moments:type_name -> perigee.record.v1.Moment
+	7,  // 58: perigee.record.v1.Moment.state:type_name -> perigee.record.v1.TaskState
+	46, // 59: perigee.record.v1.Event.audit:type_name -> perigee.record.v1.Audit
+	31, // 60: perigee.record.v1.Event.resources:type_name -> perigee.record.v1.RunResources
+	48, // 61: perigee.record.v1.TaskWaits.probation:type_name -> perigee.record.v1.Probation
+	61, // 62: perigee.record.v1.Probation.crashes:type_name -> perigee.record.v1.Probation.CrashesEntry
+	16, // 63: perigee.record.v1.Job.FailingSidecarsEntry.value:type_name -> perigee.record.v1.InstanceNumbers
+	29, // 64: perigee.record.v1.GroupMember.CheckedTasksEntry.value:type_name -> perigee.record.v1.CheckedTask
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_scheduler_record_record_proto_init() }
@@ -6289,19 +6525,19 @@ func file_scheduler_record_record_proto_init() {
 	file_scheduler_record_agent_proto_init()
 	file_scheduler_record_results_proto_init()
 	file_scheduler_record_state_proto_init()
-	file_scheduler_record_record_proto_msgTypes[4].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[7].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[14].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[19].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[28].OneofWrappers = []any{}
-	file_scheduler_record_record_proto_msgTypes[35].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[5].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[9].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[16].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[21].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[30].OneofWrappers = []any{}
+	file_scheduler_record_record_proto_msgTypes[37].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_record_record_proto_rawDesc), len(file_scheduler_record_record_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   50,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
