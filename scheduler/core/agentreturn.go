@@ -16,6 +16,7 @@ func (m *master) handleAgentList(list Agents) {
 	if !m.mesos.subscribed {
 		return
 	}
+	m.awaitStrayReports()
 	m.mesos.listed, m.listedAt = true, m.now
 	m.listing.finish(m.now)
 	if list.OfferTimeout != m.mesos.offerTimeout {
@@ -32,9 +33,15 @@ func (m *master) handleAgentList(list Agents) {
 	for i := range list.Agents {
 		if a := &list.Agents[i]; a.Active {
 			m.markAgentReachable(a.ID)
+		} else {
+			m.mesos.awaited[a.ID] = true
 		}
 	}
+	for _, id := range list.Recovered {
+		m.mesos.awaited[id] = true
+	}
 	m.endTasksOfReplaced()
+	m.endInstancesOfReplaced(list.Agents)
 	m.maybeQueryStrays()
 }
 
@@ -47,16 +54,65 @@ func (m *master) endTasksOfReplaced() {
 		}
 		for _, hosted := range m.placer.TasksOn(m.placer.HostOf(id)) {
 			if t := hosted.(*task); t.rec.Agent == id && t.rec.State == taskUnreachable && t.class.replaceAfter < 0 {
-				m.tasks.end(t, taskLost, "its agent has returned with a new ID"+t.markUnreported(), "")
+				m.tasks.end(t, taskLost, newAgentID+t.markUnreported(), "")
 			}
 		}
 	}
 }
 
+// endInstancesOfReplaced does the same for all tasks of services. They are dead, so their replacements do not wait for
+// unreachable.replace_after.
+func (m *master) endInstancesOfReplaced(listed []placement.Agent) {
+	if len(m.unreachable.byAgent) == 0 {
+		return
+	}
+	isTaken := make(map[string]bool, len(listed)) // by URL
+	for i := range listed {
+		if a := &listed[i]; a.Active && a.URL != "" && m.unreachable.byAgent[a.ID] == nil {
+			isTaken[a.URL] = true
+		}
+	}
+	for _, id := range sortedKeys(m.unreachable.byAgent) {
+		tasks := m.unreachable.byAgent[id]
+		if !isTaken[tasks[0].rec.AgentUrl] || m.placer.IsListed(id) {
+			continue
+		}
+		if m.overBudget() {
+			m.requestList() // which continues
+			return
+		}
+		for _, t := range slices.Clone(tasks) {
+			m.recordDeath(t)
+			m.tasks.end(t, taskLost, newAgentID, "")
+		}
+	}
+}
+
+const newAgentID = "its agent has returned with a new ID"
+
+// awaitStrayReports handles the first list of a subscription. An agent may have returned meanwhile with the task of a
+// per-agent service that was given up, and Mesos reports that only in the first reconciliation.
+func (m *master) awaitStrayReports() {
+	until := m.mesos.since + firstQueryDelay + resendTime
+	if m.hasPerAgent && m.listedAt <= m.mesos.since && m.now < until && m.placer.AwaitReport(until) {
+		m.timers.add(timer{at: until, kind: timerStrays})
+	}
+}
+
+// isFromConnectedAgent reports whether an update shows that the master has the task's agent.
+func (u *Update) isFromConnectedAgent() bool {
+	return taskStateOf[u.State] != taskUnreachable && u.State != MesosGoneByOperator && u.State != MesosLost
+}
+
 // handleOffers notices unreachable agents that have sent an offer, and so have returned.
 func (m *master) handleOffers(offers []placement.Offer) {
 	for i := range offers {
-		m.markAgentReachable(offers[i].Agent)
+		id := offers[i].Agent
+		m.markAgentReachable(id)
+		m.unreachable.removeAgent(id)
+		if m.cluster.Outage != nil && m.census.known[id] == nil {
+			m.noteJoin(id)
+		}
 	}
 }
 
@@ -84,18 +140,20 @@ func (m *master) markAgentUnreachable(t *task) {
 }
 
 func (m *master) markAgentReachable(id string) {
-	if m.mesos.unreachable[id] {
+	if m.mesos.unreachable[id] || m.mesos.awaited[id] {
+		delete(m.mesos.awaited, id)
 		delete(m.mesos.unreachable, id)
 		m.returned.agents = append(m.returned.agents, id)
 	}
 }
 
-// queryReturned queries the unreachable tasks of agents that have returned. If the sign of their return was stale,
-// Mesos responds that they are still unreachable.
+// queryReturned queries the unreachable and unreported tasks of agents that have returned. If the sign of their return
+// was stale, Mesos responds that they are still unreachable.
 func (m *master) queryReturned() {
 	if m.mesos.windows.queries.isOpen() {
 		m.query(m.scan(&m.returned, m.queryRoom(), func(t *task) bool {
-			return t.rec.State == taskUnreachable && m.isAcceptDone(t)
+			isUnreported := t.updateRound < m.mesos.firstRound
+			return (t.rec.State == taskUnreachable || isUnreported) && m.isAcceptDone(t)
 		}))
 	}
 }

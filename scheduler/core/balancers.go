@@ -265,7 +265,7 @@ func unchangedUpstreams(all []*record.Upstream, c *record.UpstreamChange) (rest 
 func (b *balancers) diff(j *job) (add, remove []*record.Upstream) {
 	wanted := map[string]*record.Upstream{}
 	for _, s := range j.slots {
-		for _, t := range s.live {
+		for t := range s.withPresumedLost {
 			if u := b.upstreamOf(t); u != nil {
 				wanted[u.Address] = u
 				add = append(add, u)
@@ -295,7 +295,8 @@ func (b *balancers) diff(j *job) (add, remove []*record.Upstream) {
 // upstreamOf returns the load balancer's entry for a task, nil if it should have none.
 func (b *balancers) upstreamOf(t *task) *record.Upstream {
 	balancer := balancerOf(t)
-	if balancer == nil || t.stopping() || t.rec.State != taskRunning || !t.rec.Ready && !t.rec.Proven || !serves(t) {
+	canServe := t.rec.State == taskRunning && !t.stopping() && (t.rec.Ready || t.rec.Proven)
+	if balancer == nil || !(canServe || t.rec.IsUnconfirmedEndpoint()) || !serves(t) {
 		return nil
 	}
 	port := max(0, slices.Index(t.class.spec.Ports, balancer.Port))

@@ -11,7 +11,7 @@ import (
 // When many tasks are lost together, the cause is often the network or a whole rack, and the tasks return. Replacing
 // them all immediately would only overload the remaining agents. So a brake rate-limits replacements, to a rate that
 // would take brakeDuration for the whole cluster. An unreachable task whose agent returns before its turn is kept. Runs
-// are not rate-limited: they queue for free capacity as usual.
+// are not rate-limited: they queue for free capacity as usual. Nor are tasks that are known to be dead.
 
 const (
 	// lossWindow is how long a lost task counts, in ms.
@@ -56,6 +56,22 @@ func (st *stops) recordLoss(t *task) {
 	}
 }
 
+// isBrakeManual reports whether a user holds replacements. That also delays those of dead tasks.
+func (s *state) isBrakeManual() bool {
+	stop := s.activeStop(api.WorkReplacements)
+	return stop != nil && stop.By != byPerigee
+}
+
+// recoveryTime is for how long production is placed first after the cluster has ended one of its instances, in ms.
+const recoveryTime = 60_000
+
+// recordDeath records that a task is known to have ended with its machine.
+func (s *state) recordDeath(t *task) {
+	if t.run == nil && t.Class().Production {
+		s.recoveringUntil = s.now + recoveryTime
+	}
+}
+
 // maybeReleaseBrake ends the brake once few tasks are missing: the agents have returned, or most tasks were replaced.
 func (st *stops) maybeReleaseBrake() {
 	if rec := st.stops[api.WorkReplacements]; rec == nil {
@@ -74,7 +90,8 @@ func (s *state) reserveReplacement() int64 {
 		return s.now
 	}
 	// Lost tasks no longer run.
-	s.losses.next = max(s.losses.next, s.now*1000) + brakeDuration*1000/int64(max(s.running, s.losses.baseline, 1))
+	tasks := max(s.running+s.unreachable.presumedLost, s.losses.baseline, 1)
+	s.losses.next = max(s.losses.next, s.now*1000) + brakeDuration*1000/int64(tasks)
 	return s.losses.next / 1000
 }
 
@@ -105,8 +122,11 @@ func (st *stops) replaceReleased() {
 	st.released = nil
 }
 
-// isMissing reports whether a task is lost, or is a replacement that the brake delays.
+// isMissing reports whether a task is unreachable and has no replacement yet, or is a replacement that the brake delays.
 func (t *task) isMissing(now int64) bool {
+	if t.rec.IsPresumedLost() {
+		return len(t.job.slot(t.rec.Instance).live) == 0
+	}
 	return t.rec.State == taskUnreachable && t.rec.RunningAt > 0 ||
 		t.rec.State == taskPending && t.rec.NotBefore > now && t.rec.QuickFailures == 0
 }

@@ -66,26 +66,27 @@ func TestBrake_NotByAnOperator(t *testing.T) {
 }
 
 func TestBrake_EndsByHand(t *testing.T) {
-	c := disaster(t)
-	c.rack("r1", false) // gone for good
-	c.rack("r2", false)
-	c.rack("r3", false)
+	c := disaster(t, "r1", "r2", "r3")
 	require.True(t, c.braked())
-	c.pass(1000)
+	c.pass(5*minute + 1000)
 	require.Less(t, c.serving(), 170)
 	c.submit(ResumeWork{Kinds: []api.Work{api.WorkReplacements}})
 	c.pass(1000)
 	require.Equal(t, 200, c.serving())
 }
 
-// When every task is lost, the pace is still that of the cluster as it was.
-func TestBrake_EverythingIsLost(t *testing.T) {
-	c, racks := disaster(t), []string{"r1", "r2", "r3", "r4", "r5", "r6", "r7", "r8", "r9", "r10"}
-	for _, rack := range racks {
-		c.rack(rack, false) // gone for good
+func TestBrake_DelaysNoTaskThatIsKnownToBeDead(t *testing.T) {
+	for _, wait := range []int64{0, 5*minute + 1000} {
+		c := disaster(t, "r1", "r2", "r3", "r4")
+		c.pass(wait)
+		for _, name := range []string{"a0", "a10"} {
+			for _, id := range sortedKeys(c.agent(name).tasks) {
+				c.end(c.agent(name), id, MesosGone)
+			}
+		}
+		c.play()
+		c.pass(1000)
+		require.True(t, c.braked())
+		require.Equal(t, 140, c.serving())
 	}
-	require.True(t, c.braked())
-	c.racksJoin(racks...)
-	c.pass(11 * minute)
-	require.Equal(t, 200, c.serving(), "a tenth of the cluster a minute")
 }

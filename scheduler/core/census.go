@@ -82,6 +82,7 @@ func (c *census) recordJoined(a placement.Agent) {
 	rec := proto.CloneOf(c.known[a.ID])
 	if rec == nil {
 		rec = &record.Agent{Id: a.ID, Host: validText(a.Host), JoinedAt: c.now}
+		c.noteJoin(a.ID)
 		c.emit(&record.Event{Type: "agent.joined", Agent: a.ID, Host: rec.Host})
 	}
 	rec.Attributes = nil
@@ -99,6 +100,10 @@ func (c *census) recordLost(id, reason string) {
 	}
 	delete(c.known, id)
 	c.forgetSuspicion(id)
+	delete(c.mesos.awaited, id)
+	if !c.placer.IsLeaving(id, c.wall()) && !c.placer.IsDraining(rec.Host) {
+		c.unreachable.addAgent(id, c.now)
+	}
 	c.delete(record.AgentKey(id))
 	c.emit(&record.Event{Type: "agent.lost", Agent: id, Host: rec.Host, Message: reason})
 }

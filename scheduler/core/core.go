@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
@@ -21,6 +22,7 @@ func (c *Core) Step(now int64, inputs []Input) Ready {
 	if c.elected == nil {
 		return c.ready
 	}
+	c.master.updateOutage()
 	c.fireTimers()
 	c.master.continuePaced()
 	c.reconcileDirty()
@@ -91,6 +93,9 @@ func (c *Core) apply(e Input) {
 	case Agents:
 		if c.placer.SyncAgents(e.Agents) {
 			c.services.rebalanceAll()
+			if c.cluster.Outage != nil {
+				c.touchAffectedByOutage()
+			}
 		}
 		c.placer.Quotas = e.Quotas
 		c.offers.dismiss(c.placer.DismissDrained())
@@ -108,8 +113,8 @@ func (c *Core) apply(e Input) {
 	case ExecutorExited:
 		c.master.handleExecutorExit(e)
 	case AgentRemoved:
-		c.placer.Remove(e.Agent)
 		c.census.handleRemoved(e.Agent)
+		c.placer.Remove(e.Agent)
 	case InverseOffers:
 		c.holds.handleInverseOffers(e)
 	case InverseRescinded: // the next list of agents has its maintenance
@@ -206,7 +211,9 @@ func (c *Core) fireTimers() {
 			c.stops.handleTimer()
 		case timerOffers:
 			c.offers.timer = 0 // Step calls adjustOffers in every step
-		case timerBacklog, timerLinger: // they only cause a step
+		case timerStrays:
+			c.placer.ExpireStrays()
+		case timerBacklog, timerLinger, timerOutage: // they only cause a step
 		}
 	}
 	for {
@@ -251,7 +258,7 @@ func (c *Core) beginLeading(e Elected) {
 	c.services.upgradeAll()
 	if !e.Reloaded {
 		c.writeLeader(&record.Leader{Scheduler: e.Scheduler, Address: e.Address, Version: e.Version, ElectedAt: c.now,
-			RecordsInstances: true})
+			RecordsInstances: true, UnsubscribedAt: min(cmp.Or(c.leader.GetUnsubscribedAt(), c.now), c.now)})
 		c.emit(&record.Event{Type: "scheduler.elected", Object: e.Scheduler, Message: e.Address})
 	}
 	c.resume()
@@ -279,6 +286,7 @@ func (c *Core) reconcileDirty() {
 				if c.rosters.prepare(j) {
 					c.rollouts.reconcileService(j)
 				}
+				c.tasks.reviewUnreachable(j)
 				c.jobs.evaluateScaling(j)
 				c.tasks.restartUnchecked(j)
 				c.deploys.rollSecrets(j)

@@ -112,7 +112,11 @@ func (rn *runs) handleCronTimer(j *job, at int64) {
 
 // postponeSkip postpones an instant that would be skipped for a run that may have ended, and reports whether it did.
 func (rn *runs) postponeSkip(j *job) bool {
-	if !j.isScheduled() || j.skipReason() == "" || !rn.mayLackUpdates(j.runs.oldest) || !rn.hasLaunchedRun(j) {
+	if !j.isScheduled() || j.skipReason() == "" {
+		return false
+	}
+	awaitsMaster := rn.mayLackUpdates(j.runs.oldest) && rn.hasLaunchedRun(j)
+	if !awaitsMaster && !rn.awaitsAgentOfRun(j) {
 		return false
 	}
 	j.postponedAt = cmp.Or(j.postponedAt, rn.now)

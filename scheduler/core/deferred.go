@@ -56,6 +56,9 @@ func (qs *quarantines) deferUpdate(t *quarantinedTask, u *Update) {
 	if t.rec.Ready && (to != taskRunning || u.Healthy != nil && !*u.Healthy && u.Source == SourceExecutor) {
 		qs.markUnready(t)
 	}
+	if t.rec.IsUnconfirmedEndpoint() && to != taskRunning && to != taskUnreachable {
+		qs.markUnready(t)
+	}
 	if len(u.UUID) == 0 {
 		return // it came from the master, which repeats it in the reconciliation after the release
 	}
@@ -73,6 +76,9 @@ func (qs *quarantines) deferUpdate(t *quarantinedTask, u *Update) {
 func (qs *quarantines) markUnready(t *quarantinedTask) {
 	t.rec = t.rec.Copy()
 	t.rec.Ready = false
+	if t.rec.IsUnconfirmedEndpoint() {
+		t.rec.EditWaits().UnconfirmedEndpoint = false
+	}
 	qs.put(record.TaskKey(t.rec.Id), t.rec)
 	qs.emitTask(&task{entry: entryOf(t.rec)}, "task.unready", "", "")
 }

@@ -430,6 +430,9 @@ func (ds *deploys) restartInstance(j *job, op RestartInstance, actor string) (Re
 	if op.Reason != "" {
 		message += ": " + op.Reason
 	}
+	for _, lost := range j.slot(op.Instance).presumedLost {
+		ds.markForRestart(lost) // or its return would undo the restart
+	}
 	switch {
 	case !t.launched() && t.rec.NotBefore <= ds.now, t.rec.MustRestart:
 		result.Changed = false // it starts as soon as it may

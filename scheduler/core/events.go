@@ -17,7 +17,13 @@ func (s *state) setTaskState(t *task, to record.TaskState, message, reason strin
 	if rec.State == taskPending && to != taskPending {
 		s.tenants.countTask(t, workflowOf(s.jobByKey, t.run), -1)
 	}
+	if t.isUnreachableInstance() {
+		s.unreachable.remove(t)
+	}
 	rec.State, rec.StateAt = to, s.now
+	if t.isUnreachableInstance() {
+		s.unreachable.add(t)
+	}
 	rec.Message, rec.Reason = message, reason
 	s.missing.add(t, s.now)
 	m := s.scratchTimeline.Moments[0]

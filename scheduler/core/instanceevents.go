@@ -88,7 +88,7 @@ func (t *task) departure() (events []instance.Event) {
 	}
 	if t.hasServed() {
 		left := instance.Left{Version: version, HasVolumes: t.class.isStateful(), Exit: t.exit(),
-			At: cmp.Or(t.rec.StopAt, t.rec.EndedAt)}
+			At: cmp.Or(t.rec.StopAt, t.rec.EndedAt, t.rec.StateAt)}
 		events = append(events, left, j.settled())
 	}
 	switch successor := reconcile.Version(t.rec.Successor); {

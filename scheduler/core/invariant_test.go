@@ -25,7 +25,7 @@ func (w *world) checkCounts() {
 		}
 		cl := classes[task.class]
 		cl.live++
-		if task.launched() {
+		if task.launched() && !task.rec.IsPresumedLost() {
 			agents[task.rec.Agent]++
 		}
 		if task.Queued() {
@@ -41,6 +41,9 @@ func (w *world) checkCounts() {
 	w.checkDeploys(classes)
 	for _, j := range c.jobByKey {
 		w.checkSummaries(j)
+		if j.unreachable > 0 && j.unreachable != len(j.unreachableTasks()) {
+			t.Fatalf("%s has %d unreachable tasks, but counts %d", j.rec.Key, len(j.unreachableTasks()), j.unreachable)
+		}
 	}
 	for _, a := range c.placer.Agents() {
 		if agents[a.ID] != a.Tasks {

@@ -23,6 +23,7 @@ func (o *offers) launch(t *task, place placement.Place) Launch {
 	t.updateRound = o.mesos.round
 	o.running++
 	o.countLaunch(t)
+	o.dropReusedEndpoints(t)
 	o.setTaskState(t, taskLaunching, "", "")
 	if t.run == nil {
 		o.recordInstanceLaunch(t)
@@ -71,6 +72,9 @@ func (o *offers) beginPass() bool {
 	}
 	if o.isStillThrottled(o.throttledAt) {
 		o.placer.ProductionFirst = o.room - (o.room+7)/8
+	}
+	if o.now < o.recoveringUntil && o.placer.QueuedInstances() > 0 {
+		o.placer.ProductionFirst = o.room
 	}
 	return true
 }

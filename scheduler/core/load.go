@@ -413,6 +413,7 @@ func newCore(cfg Config) *Core {
 		secretByName: map[string]*record.Secret{}}}
 	s := &c.state
 	s.quarantined, s.storage = newQuarantineSet(), newStorage()
+	s.unreachable, s.pings = newUnreachableSet(), map[*task]pingState{}
 	s.scratchTimeline = &record.Timeline{Moments: []*record.Moment{{}}}
 	s.suspicion = suspicion{tracker: suspect.NewTracker(), agents: map[string]bool{}}
 	c.retention = retention{state: s}

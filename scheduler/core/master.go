@@ -60,9 +60,11 @@ func (m *master) handleSubscribed(e Subscribed) {
 	}
 	m.mesos.subscribed, m.mesos.since, m.mesos.master = true, m.now, e.Master
 	m.emit(&record.Event{Type: "scheduler.subscribed", Object: m.leader.Scheduler, Message: e.Master})
+	m.recordUnsubscribed(0)
 	m.touchRollouts()
 	m.offers.large = largeLaunches{}
 	m.mesos.number++
+	m.mesos.awaited = map[string]bool{}
 	m.mesos.windows = newWindows(e.Window)
 	m.mesos.taskListing = taskListing{isSupported: e.ListsTasks}
 	m.tasks.resendKills()
@@ -71,8 +73,16 @@ func (m *master) handleSubscribed(e Subscribed) {
 	m.mesos.firstRound = m.mesos.round
 }
 
+// recordUnsubscribed records since when there is no subscription, so that standbys can tell too. 0 means that there is.
+func (m *master) recordUnsubscribed(since int64) {
+	leader := proto.CloneOf(m.leader)
+	leader.UnsubscribedAt = since
+	m.writeLeader(leader)
+}
+
 func (m *master) handleDisconnected(reason string) {
 	if m.mesos.subscribed {
+		m.recordUnsubscribed(m.now)
 		m.emit(&record.Event{
 			Type:    "scheduler.disconnected",
 			Object:  m.leader.Scheduler,
@@ -104,6 +114,9 @@ func (m *master) continuePaced() {
 	m.trace.cluster(Applying)
 	more := m.tasks.sendQueuedKills()
 	m.markOverdueUnreachable()
+	if m.unreachable.hasNewLoss {
+		m.stepAt(m.now + 1) // for updateOutage
+	}
 	m.queryReturned()
 	m.queryUnconfirmed()
 	m.continueRound()

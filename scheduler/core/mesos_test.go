@@ -71,7 +71,7 @@ func TestReconciliationIsPaced(t *testing.T) {
 	require.Equal(t, [][]string{named(ids[:1]), named(ids[:1])}, names, "without a response, it retries with backoff")
 
 	hear(ids[:1])
-	at, names = queried(11*60_000 + 2_000)
+	at, names = queried(w.core.mesos.since + 47_150 + 11*60_000 + 2_000 - w.now)
 	require.Len(t, at, 2, "the next round")
 	require.Equal(t, []string(nil), names[0])
 	require.Equal(t, named(ids[:500]), names[1])

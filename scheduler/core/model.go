@@ -23,6 +23,7 @@ type job struct {
 	pace           pace
 	touchAt        int64 // when a timer will reconcile it, Unix ms
 	live           int   // number of live tasks
+	unreachable    int   // how many of them are in state.unreachable
 
 	team       string
 	stage      string
@@ -104,6 +105,8 @@ type slot struct {
 	agent    string          // of a per-agent service: the ID of its agent, "" if it has none
 	stored   *storedInstance // nil if it has no record
 	attempts uint32          // attempt number of the latest task
+	// presumedLost has the unreachable tasks that it no longer waits for, at most one of each generation.
+	presumedLost []*task
 	// unreadyAt is when this leader last saw one of its tasks stop being ready, Unix ms.
 	unreadyAt int64
 }
@@ -134,6 +137,7 @@ type task struct {
 	// The small fields are together, which saves padding.
 	retentionState
 	listedMissing      bool          // is in state.missing
+	isSpared           bool          // see isSparedByOutage
 	draining           bool          // its machine is being drained
 	isPastDeadline     bool          // of that drain
 	foundNoRoom        bool          // while it was pending; see services.isUnplaced
@@ -280,6 +284,7 @@ type subscription struct {
 	round       uint32          // reconciliation round; see task.updateRound
 	firstRound  uint32          // of this subscription
 	unreachable map[string]bool // agents with tasks that Mesos reported as unreachable
+	awaited     map[string]bool // agents that a list has shown as not connected, until they return or are removed
 	overdue     map[string]bool // by agent: see Agents.Overdue
 	recovered   map[string]bool // by agent: see Agents.Recovered
 

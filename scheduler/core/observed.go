@@ -114,6 +114,7 @@ func (c *Core) Observe() *Observed {
 	o.Partial = c.refreshExplanations()
 	c.addPendingReasons(o)
 	c.pools.explainRetries(o.Pending)
+	c.offers.explainHeldReplacements(o.Pending)
 	return o
 }
 
@@ -167,4 +168,14 @@ func (c *Core) addPendingReasons(o *Observed) {
 			}
 		}
 	}
+}
+
+// withPending adds tasks to the reasons of a job. If their deploy has a reason already, that one stands.
+func withPending(reasons []api.PendingReason, more api.PendingReason) []api.PendingReason {
+	i := slices.IndexFunc(reasons, func(r api.PendingReason) bool { return r.Deploy == more.Deploy })
+	if i < 0 {
+		return append(reasons, more)
+	}
+	reasons[i].Tasks += more.Tasks
+	return reasons
 }

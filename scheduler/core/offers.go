@@ -34,7 +34,7 @@ const refuseSeconds = 3600
 
 // enqueue adds a pending task to placement's queue once its backoff is over.
 func (o *offers) enqueue(t *task) {
-	if t.gone || t.Queued() || t.rec.State != taskPending || t.job.rec.Paused {
+	if t.gone || t.Queued() || t.rec.State != taskPending || t.job.rec.Paused || o.isHeldForReturn(t) {
 		return
 	}
 	if t.rec.NotBefore > o.now {

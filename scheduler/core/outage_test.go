@@ -19,12 +19,13 @@ import (
 // datacenter is a fake Mesos that costs little for each task. Its agents have room for 125 tasks, and get 100.
 type datacenter struct {
 	testing.TB
-	core      *Core
-	records   map[string]Record
-	now, wake int64
-	agents    []*machine // by their IDs, which are numbers
-	inputs    []Input
-	ready     int
+	core       *Core
+	records    map[string]Record
+	now, wake  int64
+	agents     []*machine // by their IDs, which are numbers
+	inputs     []Input
+	ready      int
+	launchTime int64 // that the master needs for each task, ms
 
 	maxWrites           int
 	maxStep, maxObserve time.Duration
@@ -146,8 +147,15 @@ func (c *datacenter) react(call Call) {
 		a.offered = false
 		for _, l := range call.Launches {
 			a.tasks[l.Task] = true
+			c.now += c.launchTime
 			c.inputs = append(c.inputs, Update{Task: l.Task, Agent: a.ID, State: MesosRunning, Source: SourceExecutor},
 				Accepted{Tasks: []string{l.Task}})
+		}
+	case Reconcile:
+		for _, t := range call.Tasks {
+			if !c.agent(t.Agent).Active {
+				c.inputs = append(c.inputs, Update{Task: t.Task, Agent: t.Agent, State: MesosUnreachable})
+			}
 		}
 	case Kill:
 		delete(c.agent(call.Agent).tasks, call.Task)
@@ -174,7 +182,7 @@ func (c *datacenter) runUntil(done func() bool) {
 	}
 }
 
-// losePower ends all tasks and agents. An operator releases the brake on replacements.
+// losePower ends all tasks and agents.
 func (c *datacenter) losePower() {
 	for _, a := range c.agents {
 		c.inputs = append(c.inputs, Rescinded{Offer: a.ID})
@@ -188,7 +196,6 @@ func (c *datacenter) losePower() {
 	}
 	c.ready = 0
 	c.runUntil(func() bool { return len(c.inputs) == 0 })
-	c.step(Request{Op: ResumeWork{Kinds: []api.Work{api.WorkReplacements}}})
 	c.runUntil(func() bool { return c.core.placer.Queued() == 100*len(c.agents) })
 }
 

@@ -170,13 +170,8 @@ func (ps *pools) explainRetries(pending map[string][]api.PendingReason) {
 			if r == nil {
 				continue
 			}
-			reasons := pending[r.rec.Job]
-			i := slices.IndexFunc(reasons, func(p api.PendingReason) bool { return p.Deploy == r.rec.Deploy })
-			if i < 0 {
-				i, reasons = len(reasons), append(reasons, api.PendingReason{Deploy: r.rec.Deploy, Summary: summary})
-			}
-			reasons[i].Tasks += waiter.task.retries.Len()
-			pending[r.rec.Job] = reasons
+			pending[r.rec.Job] = withPending(pending[r.rec.Job],
+				api.PendingReason{Deploy: r.rec.Deploy, Tasks: waiter.task.retries.Len(), Summary: summary})
 		}
 	}
 }

@@ -1,6 +1,10 @@
 package core
 
-import "github.com/perigee-sched/perigee/scheduler/core/steps"
+import (
+	"cmp"
+
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+)
 
 // Tasks keep running and ending while no scheduler is subscribed, or their agent is disconnected. The agent resends
 // those updates afterwards, one at a time. Until then the absence of an update proves nothing, so a timer must not
@@ -38,6 +42,9 @@ func (t *task) awaitsReadyAfter() bool {
 // confirmRunning returns when the absence of updates will show that a reported task was running until a time. It allows
 // a wait for resent updates. If the result is in the future, the caller asks again then.
 func (s *state) confirmRunning(t *task, until, wait int64) (due int64) {
+	if t.rec.AnswersPings && t.countsForDeploy() {
+		return s.confirmByPing(t, until)
+	}
 	if s.placer.IsAbsent(t.rec.Agent) {
 		t.reportedAt = s.now + pollInterval // the wait begins once the agent is back
 		return t.reportedAt
@@ -87,4 +94,39 @@ func (s *state) mayLackUpdates(r *run) bool {
 	}
 	predatesSubscription := r.rec.CreatedAt < s.mesos.since
 	return !s.mesos.subscribed || predatesSubscription && s.now < s.mesos.since+resendTime
+}
+
+// awaitsAgentOfRun reports whether an unfinished run of a scheduled job may have ended on an agent that is away, or
+// has only just returned.
+func (rn *runs) awaitsAgentOfRun(j *job) (awaits bool) {
+	dueAt := cmp.Or(j.postponedAt, rn.now)
+	for r := j.runs.oldest; r != nil; r = r.next {
+		for _, t := range r.launchedTasks() {
+			if rn.isAway(t) {
+				t.reportedAt = rn.now
+			}
+			isResending := rn.now < t.reportedAt+resendTime && t.reportedAt >= dueAt
+			awaits = awaits || isResending || rn.awaitListSince(t, dueAt-listFreshFor)
+		}
+	}
+	return awaits
+}
+
+// launchedTasks returns the tasks of a run, or of a workflow's child runs, that are on agents.
+func (r *run) launchedTasks() (tasks []*task) {
+	if t := r.task; t != nil && t.live() && t.launched() {
+		return []*task{t}
+	}
+	if r.workflow == nil {
+		return nil
+	}
+	for _, wt := range r.workflow.tasks {
+		if wt == nil || wt.active == 0 {
+			continue
+		}
+		for _, child := range wt.runs {
+			tasks = append(tasks, child.launchedTasks()...)
+		}
+	}
+	return tasks
 }

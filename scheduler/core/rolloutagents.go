@@ -176,6 +176,9 @@ func (ro *rollouts) coverageNote(r *rollout) string {
 // isLeftBehind reports whether a rollback no longer waits for an instance without capacity or a reachable agent. It
 // waits for those that it has stopped itself, or it could stop all instances for a spec that fits nowhere.
 func (sv *services) isLeftBehind(r *rollout, s *slot) bool {
+	if sv.lacksAgentsInOutage(r.job) {
+		return false
+	}
 	if s.agent == "" {
 		return s.onOtherGen(r.fallback().class.gen) == nil && (sv.isUnplaced(r, s) || sv.isUntouchedAndDown(r, s))
 	}
@@ -184,7 +187,7 @@ func (sv *services) isLeftBehind(r *rollout, s *slot) bool {
 		!t.launched() && s.wasTakenDown(r.rec.StepAt) {
 		return false
 	}
-	due := sv.awaitsProgressSince(r.job, max(r.rec.StepAt, t.rec.CreatedAt)) + rollbackAgentWait
+	due := sv.awaitsProgressSince(r.job, max(r.rec.StepAt, t.rec.StateAt)) + rollbackAgentWait
 	if due > sv.now {
 		sv.touchAt(r.job, due)
 	}
@@ -258,4 +261,23 @@ func (r *rollout) lostAgentsNote() string {
 	}
 	return fmt.Sprintf("%d agents, such as %s, were lost while the new task started there",
 		r.rec.LostAgents, r.rec.LostHost)
+}
+
+// recordBarredHost records an instance that leaves a per-agent service after its deploy has stopped the old task,
+// since an operator has deactivated the agent in that moment.
+func (s *state) recordBarredHost(r *rollout, slot *slot) {
+	isDeactivated := s.placer.IsConnected(slot.agent) && s.placer.IsDeactivated(slot.agent)
+	hasMadeWay := slot.state().Exit == instance.MadeWay && slot.wasTakenDown(r.deploy.rec.CreatedAt)
+	if isDeactivated && hasMadeWay && len(r.rec.BarredHosts) < maxSkipped {
+		rec := s.editRollout(r)
+		rec.BarredHosts = append(rec.BarredHosts, validText(s.placer.HostOf(slot.agent)))
+	}
+}
+
+func (r *rollout) barredHostsNote() string {
+	if len(r.rec.BarredHosts) == 0 {
+		return ""
+	}
+	hosts := english.ListFunc(r.rec.BarredHosts, maxNamedHosts, func(host string) string { return host })
+	return "no instance runs on " + hosts + ": deactivated in Mesos while its old task was stopping"
 }

@@ -180,8 +180,7 @@ func (ro *rollouts) checkRollbackDeadline(r *rollout, n int) {
 	if ro.holdDeadline(r) {
 		return
 	}
-	if due := r.policy.FailsAt(r.rec, steps.Step{}, ro.deadlineStart(r)); due > ro.now {
-		ro.touchAt(r.job, due)
+	if ro.awaitDeadline(r, steps.Step{}) {
 		return
 	}
 	if ro.extendDeadline(r) {

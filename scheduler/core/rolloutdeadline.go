@@ -4,13 +4,36 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
 )
 
 // The deadline of a deploy or rollback judges its version. It does not run while only the cluster holds the deploy up.
 
+// awaitDeadline reports whether the deadline of a rollout is still ahead, and sets a timer if so.
+func (ro *rollouts) awaitDeadline(r *rollout, step steps.Step) bool {
+	due := r.policy.FailsAt(r.rec, step, ro.deadlineStart(r))
+	if due <= ro.now {
+		return false
+	}
+	if w := ro.nextStopwatch(r.deadline()); w != nil {
+		ro.editRollout(r).Stopwatch = w
+	}
+	ro.touchAt(r.job, due)
+	return true
+}
+
+// awaitsEndOfOutage reports whether a mass outage explains why the instances of a service do not become ready. A
+// per-agent service may have caused it, so its deadline runs while any agent is left.
+func (ro *rollouts) awaitsEndOfOutage(j *job) bool {
+	if ro.lacksAgentsInOutage(j) {
+		return !ro.areAgentsReturning() || !ro.hasSuspectTask(j)
+	}
+	return ro.cluster.Outage != nil && !j.isPerAgent() && !ro.hasSuspectTask(j)
+}
+
 // holdDeadline records whether a rollout waits for a lost agent. Its deadline starts over once that wait ends.
 func (ro *rollouts) holdDeadline(r *rollout) (isHeld bool) {
-	isHeld = ro.awaitsLostAgent(r.job)
+	isHeld = ro.awaitsEndOfOutage(r.job) || ro.awaitsLostAgent(r.job)
 	if isHeld != r.rec.AwaitsAgent {
 		ro.editRollout(r).AwaitsAgent = isHeld
 		ro.restartDeadline(r)

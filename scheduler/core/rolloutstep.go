@@ -73,8 +73,7 @@ func (ro *rollouts) checkProgressDeadline(r *rollout, step steps.Step) {
 	if ro.holdDeadline(r) {
 		return
 	}
-	if due := r.policy.FailsAt(r.rec, step, ro.deadlineStart(r)); due > ro.now {
-		ro.touchAt(r.job, due)
+	if ro.awaitDeadline(r, step) {
 		return
 	}
 	if ro.extendDeadline(r) {

@@ -35,6 +35,7 @@ func (ro *rollouts) countOldSet(r *rollout) (ready, needed int) {
 		unready, restarting := ro.countRecovering(r)
 		serving = max(serving+unready, min(restarting, 1))
 	}
+	serving += j.countUnconfirmedEndpoints()
 	required := max(prev.spec.Keeps(size), 1)
 	return j.countReady(prev.gen, size), min(required, size, serving)
 }

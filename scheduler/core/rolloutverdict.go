@@ -67,7 +67,9 @@ func (ro *rollouts) succeed(r *rollout, n int) {
 			reason = r.toleranceNote(instance)
 		}
 	}
-	for _, note := range []string{ro.coverageNote(r), r.lostAgentsNote(), ro.capacityNote(r, n), ro.damageNote(r)} {
+	for _, note := range []string{
+		ro.coverageNote(r), r.lostAgentsNote(), r.barredHostsNote(), ro.capacityNote(r, n), ro.damageNote(r),
+	} {
 		if note != "" {
 			reason = strings.TrimPrefix(reason+"; "+note, "; ")
 		}

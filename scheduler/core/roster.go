@@ -226,6 +226,7 @@ func (rs *rosters) forgetFailures(j *job, members []bool) {
 		if member || !j.rec.HasInstance(instance) {
 			continue
 		}
+		rs.recordBarredHost(r, j.slots[i])
 		if r.rec.Failures[instance] > 0 || r.rec.Skipped[instance] {
 			rec := rs.editRollout(r)
 			delete(rec.Failures, instance)

@@ -88,7 +88,7 @@ func (m *master) maybeQueryStrays() {
 func (m *master) continuePass() {
 	r := &m.round
 	if r.pass.isDone() {
-		r.pass, r.queried = taskScan{agents: m.placer.AgentIDs()}, false
+		r.pass, r.queried = m.scanAll(), false
 	}
 	batch := m.scan(&r.pass, m.queryRoom(), m.needsQuery)
 	m.query(batch)

@@ -111,7 +111,14 @@ func (js *jobs) checkScalingDeadline(j *job, tally instanceTally) {
 		return // checked again on subscription
 	}
 	deadline := j.target().class.spec.Update.Deadline
-	if due := js.awaitsProgressSince(j, j.rec.Scaling.ProgressAt) + deadline.Millis(); due > js.now {
+	isHalfOver := js.now >= js.startOf(j.scalingDeadline())+deadline.Millis()/2
+	if isHalfOver && js.rollouts.awaitsEndOfOutage(j) {
+		js.editJob(j).Scaling.ProgressAt = js.now
+	}
+	if due := js.startOf(j.scalingDeadline()) + deadline.Millis(); due > js.now {
+		if w := js.nextStopwatch(j.scalingDeadline()); w != nil {
+			js.editJob(j).Scaling.Stopwatch = w
+		}
 		js.touchAt(j, due)
 		return
 	}

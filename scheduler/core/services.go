@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -37,6 +38,11 @@ func (sv *services) converge(j *job, p *phase) {
 func (sv *services) dropStandby(j *job, reason string) {
 	var standby reconcile.Service
 	for i, s := range j.slots {
+		for _, t := range slices.Clone(s.presumedLost) {
+			if t.isStandby() {
+				sv.tasks.stop(t, reason)
+			}
+		}
 		in := reconcile.Instance{Number: uint32(i)}
 		for _, t := range s.live {
 			if t.isStandby() {
@@ -146,6 +152,11 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 		rec.RepeatsTurn = cl.job.rollout != nil && last.rec.RunningAt > cl.job.rollout.rec.ProgressAt
 		sv.checkCrashLoop(cl.job, rec, last)
 		sv.keepPlaceOfCrashed(last)
+	}
+	if lost := s.presumedLostOn(cl.gen); lost != nil && lost == s.predecessor() {
+		if turn := sv.reserveReplacement(); turn > sv.now {
+			rec.NotBefore = turn
+		}
 	}
 	sv.inheritFailures(rec, cl, s)
 	if rec.Sole && cl.job.isMovingTo(cl) {

@@ -26,7 +26,7 @@ func (s *slot) forget(t *task) {
 	if s.last == t {
 		s.last = nil
 	}
-	if len(s.live)+len(s.ended) == 0 {
+	if len(s.live)+len(s.ended)+len(s.presumedLost) == 0 {
 		s.attempts = 0 // as for a new leader that loads the remaining records
 	}
 }
@@ -97,6 +97,7 @@ func (s *slot) lastOn(gen uint32) *task {
 // that generation still runs, only a failed attempt to replace it counts.
 func (s *slot) previousAttempt(gen uint32) *task {
 	last, live := s.lastOn(gen), s.onGen(gen)
+	live = cmp.Or(live, s.presumedLostOn(gen))
 	if last == nil || live == nil {
 		return last
 	}
@@ -108,7 +109,7 @@ func (s *slot) previousAttempt(gen uint32) *task {
 
 // predecessor returns the live or ended task with the highest attempt, or nil if none of the slot's agent is kept.
 func (s *slot) predecessor() (last *task) {
-	for _, t := range slices.Concat(s.ended, s.live) {
+	for _, t := range slices.Concat(s.ended, s.presumedLost, s.live) {
 		isOwn := s.agent == "" || cmp.Or(t.rec.Pin, t.rec.Agent) == s.agent
 		isLater := last == nil || t.rec.Attempt > last.rec.Attempt
 		if t.class != nil && isOwn && isLater {

@@ -1,9 +1,6 @@
 package core
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
 // A timeout must not blame a job, or a lack of capacity, for time that was spent waiting for the master.
 
@@ -85,21 +82,21 @@ func (s *state) awaitsCapacitySince(t *task, notBefore int64) int64 {
 	return s.sinceUnstalled(t.rec.CreatedAt, t.rec.NotBefore, t.job.throttling.at, notBefore)
 }
 
+// isThrottled reports whether launches or kills of a job wait for their windows.
+func (s *state) isThrottled(j *job) bool {
+	return j.throttling.waiting && s.isStillThrottled(j.throttling.at) || s.mesos.kills.byJob[j] != nil
+}
+
 // awaitsProgressSince returns the start time for a deadline of a job's deploy that would count from at.
 func (s *state) awaitsProgressSince(j *job, at int64) int64 {
-	if j.throttling.waiting && s.isStillThrottled(j.throttling.at) || s.mesos.kills.byJob[j] != nil {
+	if s.isThrottled(j) {
 		return s.now
 	}
 	return s.sinceUnstalled(at, j.throttling.launchedAt)
 }
 
 // deadlineStart returns the time from which the progress deadline of a deploy or rollback counts.
-func (s *state) deadlineStart(r *rollout) int64 {
-	if r.rec.Phase == phaseRollingBack {
-		return s.awaitsProgressSince(r.job, r.rec.ProgressAt)
-	}
-	return s.awaitsProgressSince(r.job, cmp.Or(r.rec.FirstStableAt, max(r.rec.ProgressAt, r.rec.StepAt)))
-}
+func (s *state) deadlineStart(r *rollout) int64 { return s.startOf(r.deadline()) }
 
 // deadlineStarts returns deadlineStart for the jobs whose instances are moving.
 func (s *state) deadlineStarts() map[string]int64 {

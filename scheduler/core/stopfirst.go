@@ -51,7 +51,7 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 // CanRun implements reconcile.Placement.
 func (sv *services) CanRun(id string, version reconcile.Version) bool {
 	j := sv.taskByID[id].job
-	canRun := sv.placer.FitsIdleAgent(j.classOf(version).placing)
+	canRun := sv.placer.FitsIdleAgent(j.classOf(version).placing) && !sv.lacksAgentsInOutage(j)
 	if !canRun {
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when an agent joins
 	}

@@ -22,15 +22,16 @@ type state struct {
 	// scratchTimeline is a single-entry timeline that setTaskState reuses.
 	scratchTimeline *record.Timeline
 
-	jobByKey      map[string]*job
-	taskByID      map[string]*task
-	deployGroups  deployGroups
-	placer        *placement.Placer
-	mesos         subscription
-	listing       listing
-	graceEndedAt  int64 // when the restore grace period ended, if this leader saw it
-	clockJumpedAt int64 // when the clock last jumped forward, 0 if this leader saw no jump
-	noExpiryUntil int64 // nothing expires by age before this time
+	jobByKey        map[string]*job
+	taskByID        map[string]*task
+	deployGroups    deployGroups
+	placer          *placement.Placer
+	mesos           subscription
+	listing         listing
+	graceEndedAt    int64 // when the restore grace period ended, if this leader saw it
+	clockJumpedAt   int64 // when the clock last jumped forward, 0 if this leader saw no jump
+	recoveringUntil int64 // see recordDeath
+	noExpiryUntil   int64 // nothing expires by age before this time
 
 	timers    timers
 	instants  timers  // cron instants, by the wall clock
@@ -55,6 +56,8 @@ type state struct {
 	running      int // launched, live tasks
 	losses       losses
 	missing      missingTasks
+	unreachable  unreachableSet
+	pings        map[*task]pingState
 	hasPerAgent  bool // this leader has seen a per-agent service
 }
 
@@ -111,6 +114,8 @@ type offers struct {
 	room        int   // how many more tasks this placement pass may launch
 	throttledAt int64 // when the launch window last had no room for a pending task, Unix ms
 	paced       bool  // passLimits limited the last pass, not the launch window
+
+	holdsReplacements bool // see isHeldForReturn
 
 	definitions definitionEncoder
 }
@@ -331,6 +336,8 @@ type master struct {
 	toConfirm  []*task          // launched tasks without an update, to query
 	strays     map[string]int64 // tasks that should not be running: when to send the next KILL
 	cleanExits map[string]int64 // when executors exited with status 0
+
+	outageTimerAt int64 // of the last timerOutage, Unix ms
 }
 
 // quarantines begins and ends quarantines, and handles the requests and status updates for quarantined objects.

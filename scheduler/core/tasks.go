@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 
-	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
@@ -42,6 +41,13 @@ func (ts *tasks) track(t *task) {
 	t.job.live++
 	t.acquireSize()
 	ts.placer.Track(t)
+	if t.isUnreachableInstance() {
+		ts.unreachable.add(t)
+	}
+	if t.rec.IsPresumedLost() {
+		ts.addPresumedLost(t)
+		return
+	}
 	if t.run == nil {
 		t.job.slot(t.rec.Instance).add(t)
 		t.job.clearSummary(t)
@@ -62,6 +68,13 @@ func (ts *tasks) track(t *task) {
 func (ts *tasks) stop(t *task, reason string) {
 	if !t.live() || t.stopping() {
 		return
+	}
+	if t.rec.IsPresumedLost() {
+		ts.end(t, taskLost, reason+"; it is unreachable, and will be killed if it returns", t.rec.Reason)
+		return
+	}
+	if t.replaceAt != 0 { // only the brake has kept it
+		ts.timers.add(timer{at: ts.now + 1, kind: timerUnreachable, task: t})
 	}
 	rec := ts.editTask(t)
 	rec.StopAt, rec.StopReason = ts.now, reason
@@ -93,7 +106,11 @@ func (ts *tasks) stop(t *task, reason string) {
 // end puts a task into a terminal state, frees its resources, and notifies its run or service.
 func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	rec := ts.editTask(t)
-	if t.launched() {
+	wasPresumedLost := rec.IsPresumedLost()
+	delete(ts.pings, t)
+	if wasPresumedLost {
+		ts.removePresumedLost(t)
+	} else if t.launched() {
 		ts.running--
 		ts.placer.Vacate(t)
 		ts.removeStopping(t)
@@ -114,7 +131,9 @@ func (ts *tasks) end(t *task, state record.TaskState, message, reason string) {
 	ts.setTaskState(t, state, message, reason)
 	t.job.live--
 	t.class.tasks--
-	if t.run == nil {
+	if wasPresumedLost {
+		ts.releaseReplacements(t.job.slot(rec.Instance))
+	} else if t.run == nil {
 		t.job.slot(rec.Instance).remove(t)
 		ts.recordInstanceEnd(t)
 	}
@@ -144,7 +163,7 @@ func (ts *tasks) backoff(t *task) (notBefore int64, quick uint32) {
 	case t.stopping() && !isFailedAttempt:
 		return 0, 0 // a user's restart, or a deploy
 	case rec.State == taskLost && !rec.Infrastructure && rec.RunningAt > 0 && t.run == nil && t.replaceAt == 0 &&
-		ts.activeStop(api.WorkReplacements) != nil:
+		ts.isBrakeManual():
 		return ts.reserveReplacement(), failures
 	case rec.State == taskLost && !rec.Infrastructure, rec.State == taskKilled && Causes[rec.Reason].By == ByOperator:
 		return 0, failures // not the task's fault
@@ -225,33 +244,9 @@ func (ts *tasks) markUnready(t *task) {
 		ts.noteUnready(t)
 		ts.editTask(t).Ready = false
 		t.job.slot(t.rec.Instance).unreadyAt = ts.now
-		ts.emitTask(t, "task.unready", t.rec.ReadyCheck, "")
+		if !t.rec.IsUnconfirmedEndpoint() {
+			ts.emitTask(t, "task.unready", t.rec.ReadyCheck, "")
+		}
 		ts.touch(t.job)
 	}
-}
-
-// expireUnreachable declares a task lost once it has been unreachable for as long as its job allows. Mesos must have
-// confirmed that in this round, since the task may have returned while no scheduler was subscribed, unless its agent is
-// overdue. If the task returns later, it is killed.
-func (ts *tasks) expireUnreachable(t *task) {
-	wait := t.class.replaceAfter
-	if t.rec.State != taskUnreachable || wait < 0 {
-		return
-	}
-	if due := ts.afterStall(ts.countsFrom(t.rec.StateAt) + wait); due > ts.now {
-		ts.timers.add(timer{at: due, kind: timerUnreachable, task: t})
-		return
-	}
-	if !ts.mesos.subscribed || t.updateRound < ts.mesos.round && !ts.mesos.overdue[t.rec.Agent] {
-		return // reconciliation queries it, and handleUpdate calls this again
-	}
-	if t.replaceAt == 0 && t.run == nil {
-		t.replaceAt = ts.reserveReplacement()
-	}
-	if t.replaceAt > ts.now {
-		ts.timers.add(timer{at: t.replaceAt, kind: timerUnreachable, task: t})
-		return
-	}
-	message := "unreachable for " + formatMillis(ts.now-t.rec.StateAt) + "; it will be killed if it returns"
-	ts.end(t, taskLost, message+t.markUnreported(), t.rec.Reason)
 }

@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -16,12 +17,25 @@ type taskScan struct {
 
 func (sc *taskScan) isDone() bool { return len(sc.agents)+len(sc.tasks) == 0 }
 
+// scanAll returns a scan of all launched tasks.
+func (s *state) scanAll() taskScan {
+	agents := slices.AppendSeq(s.placer.AgentIDs(), maps.Keys(s.unreachable.byAgent))
+	slices.Sort(agents)
+	return taskScan{agents: slices.Compact(agents)}
+}
+
 // scan returns up to n more tasks that match wanted. It may return none although the scan is not done.
 func (s *state) scan(sc *taskScan, n int, wanted func(*task) bool) []*task {
 	if len(sc.tasks) < n {
 		for scanned := 0; len(sc.agents) > 0 && scanned < maxScannedTasks; sc.agents = sc.agents[1:] {
 			for resident := range s.placer.Residents(sc.agents[0]) {
 				if t := resident.(*task); wanted(t) {
+					sc.tasks = append(sc.tasks, t)
+				}
+				scanned++
+			}
+			for _, t := range s.unreachable.byAgent[sc.agents[0]] {
+				if t.rec.IsPresumedLost() && wanted(t) {
 					sc.tasks = append(sc.tasks, t)
 				}
 				scanned++

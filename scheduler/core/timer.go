@@ -28,6 +28,8 @@ const (
 	timerHold                         // a hold ends, or its deadline passes
 	timerStop                         // a stop of cluster-wide work expires
 	timerRelease                      // replace more of the tasks that the brake was delaying
+	timerOutage                       // an outage, or the return of its agents, may be over
+	timerStrays                       // pinned tasks have waited long enough for Mesos to report strays
 	timerGone                         // task: Mesos reported it as gone, and it should have stopped by now
 	timerPreempt                      // check whether production tasks fit nowhere
 	timerBacklog                      // continue work that did not fit into the budget of a step

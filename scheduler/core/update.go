@@ -56,6 +56,12 @@ func (m *master) handleUpdate(u *Update) {
 	if len(u.UUID) > 0 && bytes.Equal(t.rec.UpdateUuid, u.UUID) {
 		return // repeated
 	}
+	if t.rec.State == taskUnreachable && u.isFromConnectedAgent() {
+		m.unreachable.removeAgent(t.rec.Agent)
+	}
+	if t.rec.IsPresumedLost() && !m.handlePresumedLost(t, u) {
+		return
+	}
 	to := taskStateOf[u.State]
 	if stillStopping {
 		m.deferGone(t, u.UUID)
@@ -115,6 +121,8 @@ func (m *master) recordUpdate(t *task, u *Update) {
 		}
 		m.recordStartup(t, r)
 		rec.TrustDigest = r.TrustDigest
+		rec.AnswersPings = r.AnswersPings
+		m.recordPong(t, r.Pong)
 		if r.Exited {
 			rec.Exited, rec.ExitCode = true, int32(r.ExitCode)
 		}
@@ -202,11 +210,13 @@ func (m *master) transitionByUpdate(t *task, to record.TaskState, u *Update) {
 			m.runs.markStarted(t.run)
 		}
 	}
-	if to != taskRunning {
-		m.tasks.markUnready(t)
+	isBack, wasUnconfirmed := rec.State == taskUnreachable, rec.IsUnconfirmedEndpoint()
+	if to == taskUnreachable {
+		m.tasks.noteUnreachable(t)
 	}
-	if t.rec.State == taskUnreachable && t.rec.RunningAt > 0 {
-		t.replaceAt = 0
+	staysEndpoint := to == taskUnreachable && rec.Waits.GetUnconfirmedEndpoint()
+	if to != taskRunning && !staysEndpoint {
+		m.tasks.markUnready(t)
 	}
 	message := u.Message
 	if cause := Causes[u.Reason]; to == taskKilling && cause.By == ByOperator && !t.stopping() {
@@ -216,7 +226,11 @@ func (m *master) transitionByUpdate(t *task, to record.TaskState, u *Update) {
 		message = strings.TrimPrefix(message+"; it is not replaced, since its persistent volume is there", "; ")
 	}
 	m.setTaskState(t, to, message, u.Reason)
+	if isBack {
+		m.tasks.handleReturn(t, wasUnconfirmed)
+	}
 	if to == taskUnreachable {
+		m.tasks.markUnready(t)
 		if t.rec.RunningAt > 0 {
 			m.stops.recordLoss(t)
 		}
@@ -320,8 +334,8 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	case cause.Description != "":
 		message = strings.TrimSuffix(cause.Description+"; "+firstLine, "; ")
 	}
-	if to == taskLost && rec.State != taskUnreachable && rec.RunningAt > 0 && !t.stopping() && cause.By != ByOperator {
-		m.stops.recordLoss(t)
+	if to == taskLost && rec.RunningAt > 0 && !t.stopping() {
+		m.recordDeath(t)
 	}
 	if held || to == taskLost && (u.State == MesosGone || u.State == MesosGoneByOperator) {
 		message += t.markUnreported()

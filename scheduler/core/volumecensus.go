@@ -271,10 +271,12 @@ func (vs *volumes) adopt(seen sighting) {
 }
 
 const (
-	// listFreshFor is how long a list of agents is good enough to stop the member of a quorum, in ms.
+	// listFreshFor is how long a list of agents is good enough to stop a task first, in ms.
 	listFreshFor = 3_000
 	// listPoll is how often a stop that waits for such a list is checked, in ms.
 	listPoll = 250
+	// maxListWait limits that wait, except in a quorum, since the master may refuse to list its agents.
+	maxListWait = 30_000
 )
 
 // listing follows the driver's lists of agents. The times are in Unix ms.
@@ -294,14 +296,20 @@ func (l *listing) finish(now int64) {
 }
 
 // awaitFreshList reports whether the stop of a task has to wait for a new list of agents, and requests one. Only that
-// shows that the machine of another instance with volumes has just failed.
+// shows that an agent has just been deactivated, or that the machine of another instance with volumes has just failed.
 func (s *state) awaitFreshList(t *task) bool {
-	l := &s.listing
-	if !t.class.isStateful() || !t.rec.Ready || t.job.rec.Instances < 2 || l.startedAt == 0 || s.now < l.freshUntil {
+	l, j := &s.listing, t.job
+	if !t.isEstablished() || l.startedAt == 0 {
+		return false
+	}
+	deployedAt := j.latest().rec.CreatedAt
+	predatesDeploy := l.asOf < deployedAt && deployedAt <= s.now
+	if s.now < l.freshUntil && !predatesDeploy {
 		return false
 	}
 	s.requestList()
-	return true
+	isInQuorum := t.class.isStateful() && t.rec.Ready && j.rec.Instances > 1
+	return isInQuorum || s.now < l.wantedAt+maxListWait
 }
 
 func (s *state) requestList() {

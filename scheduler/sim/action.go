@@ -39,6 +39,7 @@ var actions = []action{
 	{"machine-restarts", "agent-faults", 20, (*world).rebootMachine},
 	{"rack-lost", "agent-faults", 10, (*world).stopRack},
 	{"agent-breaks", "broken-agents", 30, (*world).breakAgent},
+	{"master-cut-off", "agent-faults", 5, (*world).cutOffMaster},
 	{"executor-dies", "executor-faults", 70, (*world).killExecutor},
 	{"master-dies", "master-faults", 20, (*world).stopMaster},
 	{"agent-deactivated", "mesos-drains", 15, (*world).deactivate},

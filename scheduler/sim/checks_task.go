@@ -91,6 +91,7 @@ func (c *checks) taskWritten(before, after *record.Task) {
 		x != nil && x.rebooted {
 		c.fail("the restart of a machine is no task's failure: %s is %s", after.Id, describe(after))
 	}
+	c.checkUnreachable(before, after)
 	if after.Ready && !before.Ready {
 		tc.ready = append(tc.ready, after)
 		delete(tc.stoppedFirst, slotOf(after))
@@ -166,6 +167,8 @@ func (c *checks) checkDurableBeforeCall(s *schedulerProcess, call core.Call) {
 			// A task that was stopped during its launch is launched too: KILL follows.
 			if t := c.w.journal.task(l.Task); t == nil || t.State != taskLaunching {
 				c.fail("durable before visible: task %s is launched, and the journal has it as %s", l.Task, describe(t))
+			} else {
+				c.checkAddressIsFree(t)
 			}
 		}
 	case core.Acknowledge:
@@ -296,7 +299,7 @@ func (c *checks) checkDuplicate(older, newer *executorProcess, desc string) {
 	case t.State.Terminal() && t.Reason == "AGENT_DRAINING":
 		c.fail("a drained task ends before it starts elsewhere: %s of %s still runs as %s when %s starts",
 			desc, newer.def.Job, older.task.TaskID.Value, newer.task.TaskID.Value)
-	case t.State == taskLost, c.mayOverlap(t):
+	case t.State == taskLost, t.IsPresumedLost(), c.mayOverlap(t):
 	case !t.State.Terminal():
 		c.fail("at most one live task: %s of %s runs as %s and as %s",
 			desc, newer.def.Job, older.task.TaskID.Value, newer.task.TaskID.Value)

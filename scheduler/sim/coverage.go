@@ -62,6 +62,7 @@ var coveragePoints = []string{
 	"executor dies before it reports", "task finds a full disk",
 	"agent held by a user",
 	"instance leaves a drained machine", "machine drained", "rack lost", "instance preempted", "run preempted",
+	"unconfirmed endpoint", "task returns before its replacement",
 	"claimed agent shared", "large task overtaken", "task stops before its replacement starts",
 
 	"workflow made", "workflow run made", "workflow backfilled", "workflow repeated from a task",

@@ -6,7 +6,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
-// liveTasks indexes the durable tasks that are not terminal.
+// liveTasks indexes the durable tasks that hold a place.
 type liveTasks struct {
 	byKey  map[string]*record.Task
 	slots  map[slot][]*record.Task    // of an instance
@@ -30,13 +30,16 @@ func newLiveTasks() *liveTasks {
 		hosts: map[jobHost][]*record.Task{}, wanted: map[string]int{}}
 }
 
+// holdsPlace reports whether a task counts for its instance or run, and against limits and quotas.
+func holdsPlace(t *record.Task) bool { return !t.State.Terminal() && !t.IsPresumedLost() }
+
 // replace replaces one version of a task by another. Either may be nil.
 func (l *liveTasks) replace(key string, before, after *record.Task) {
-	if before != nil && !before.State.Terminal() {
+	if before != nil && holdsPlace(before) {
 		l.index(before, -1)
 		delete(l.byKey, key)
 	}
-	if after != nil && !after.State.Terminal() {
+	if after != nil && holdsPlace(after) {
 		l.index(after, 1)
 		l.byKey[key] = after
 	}

@@ -245,7 +245,7 @@ func (p *Placer) sortedAgents() []*agent {
 func (p *Placer) SyncAgents(list []Agent) (joined bool) {
 	p.EligibilityChanged = true
 	p.hasAbsent = false
-	p.expireStrays()
+	p.ExpireStrays()
 	for _, a := range p.agents {
 		a.listed = false
 	}

@@ -195,8 +195,8 @@ func (p *Placer) RemoveStray(agent, task string) {
 	}
 }
 
-// expireStrays forgets the strays whose end was never reported.
-func (p *Placer) expireStrays() {
+// ExpireStrays forgets the strays whose end was never reported.
+func (p *Placer) ExpireStrays() {
 	for agent, tasks := range p.strays {
 		for task, until := range tasks {
 			if until <= p.now {

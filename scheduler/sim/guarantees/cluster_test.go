@@ -41,8 +41,12 @@ type agent struct {
 	repairedAt time.Time // or added
 	isLost     bool
 	isDrained  bool
-	hold       *record.Hold // may be nil
-	isTaken    bool         // by a production job, which preempts the service
+	keepsID    bool // after a power cut
+	// isPartitioned means that it is lost, but its processes run. heldBack has what they tell it once it is back.
+	isPartitioned bool
+	heldBack      []func()
+	hold          *record.Hold // may be nil
+	isTaken       bool         // by a production job, which preempts the service
 }
 
 func (a *agent) isUsable() bool { return !a.isLost && !a.isDrained && !a.isTaken }
@@ -84,9 +88,9 @@ func (s setting) initialAgents() int {
 func (w *world) addAgent() {
 	a := &agent{host: fmt.Sprint("host", len(w.agents)), records: map[string][]byte{}, repairedAt: w.now}
 	w.agents = append(w.agents, a)
-	isAwaited := w.service.isPinned() || w.replaceAfter != quickReplacement || w.pingTimeout != quickPingTimeout
+	a.keepsID = w.service.isPinned() || w.replaceAfter != quickReplacement || w.pingTimeout != quickPingTimeout
 	spec := model.AgentSpec{Name: a.host, Hostname: a.host, IP: fmt.Sprint("10.0.1.", len(w.agents)), Port: 5051,
-		Resources: roomForOne, Attributes: oneZone, Durable: isAwaited} // other agents return as new ones
+		Resources: roomForOne, Attributes: oneZone, Durable: true}
 	if w.hasLargeAgents() {
 		spec.Resources = roomForThree
 	}
@@ -95,8 +99,10 @@ func (w *world) addAgent() {
 }
 
 func (w *world) powerOff(a *agent) {
-	a.isLost = true
-	w.mesos.StopAgent(w.now, a.host)
+	if !a.isPartitioned {
+		w.mesos.StopAgent(w.now, a.host)
+	}
+	a.isLost, a.isPartitioned, a.heldBack = true, false, nil
 	for _, p := range slices.Clone(w.processes) {
 		if p.agent != a {
 			continue
@@ -117,6 +123,9 @@ func (w *world) powerOff(a *agent) {
 func (w *world) powerOn(a *agent) {
 	const unknownStatus = -1
 	a.isLost = false
+	if !a.keepsID {
+		clear(a.records)
+	}
 	w.mesos.StartAgent(w.now, a.host, maps.Clone(a.records))
 	for _, container := range w.mesos.Containers(a.host) {
 		w.mesos.ContainerExited(w.now, a.host, container, unknownStatus)

@@ -41,6 +41,8 @@ var disturbances = []*disturbance{
 	onTask("fill-disk", oldTask, fillDisk),
 	onTask("fill-new-disk", newTask, fillDisk),
 	{"deploy-full-disk", hasIdleAgent, deployOntoFullDisk},
+	onTask("partition", firstEndpoint, partition),
+	onTask("cut-off-master", firstEndpoint, cutOffMaster),
 	onTask("preempt", preemptibleTask, preempt),
 	onTask("unready", firstEndpoint, failReadiness),
 	onTask("unready-all-old", oldTask, failReadinessOfVersion),

@@ -48,7 +48,7 @@ func (w *world) observeHold(hold *record.Hold) {
 	if hold.Batch > 0 && count(w.agents, isInTurn) > int(hold.Batch) {
 		w.fail(violation{3, "a drain takes more machines than its batch"})
 	}
-	runsThere := func(t *task) bool { return t.agent == a && t.hasProcess() }
+	runsThere := func(t *task) bool { return t.agent == a && t.hasProcess() && !a.isPartitioned }
 	if hold.DrainedAt != 0 && slices.ContainsFunc(w.tasks, runsThere) {
 		w.fail(violation{3, "a machine counts as drained while a task runs there"})
 	}

@@ -124,7 +124,7 @@ func (w *world) unfinished() *violation {
 		return &violation{1, "in the end, an agent has no instance"}
 	case w.instancesWith(isFinal) != w.size():
 		return &violation{6, "in the end, an instance does not serve the last successful version"}
-	case len(w.processes) != w.size(), count(w.tasks, (*task).isActive) != w.size():
+	case len(w.processes) != w.size(), count(w.tasks, (*task).isActive)+len(w.presumedLost) != w.size():
 		return &violation{5, "in the end, there are more tasks than instances"}
 	}
 	return nil

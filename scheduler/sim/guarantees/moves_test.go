@@ -8,7 +8,7 @@ import (
 )
 
 func (w *world) overdueReplacement(t *task) *violation {
-	if t.isUnreachable() && !w.neverReplaces() && w.since(time.UnixMilli(t.StateAt)) > w.replaceAfter {
+	if t.isUnreachable() && !w.neverReplaces() && !w.isSpared(t) && w.since(time.UnixMilli(t.StateAt)) > w.replaceAfter {
 		return &violation{1, "an unreachable task outlasts unreachable.replace_after"}
 	}
 	return nil
@@ -87,7 +87,7 @@ func (w *world) needlessReplacement(t *task) *violation {
 
 // checkLoss checks the next state of a task that may be unreachable.
 func (w *world) checkLoss(t *task, next *record.Task) {
-	if !t.isUnreachable() || !t.isCutOff() || !next.State.Terminal() {
+	if !t.isUnreachable() || !t.isCutOff() || !next.State.Terminal() && !next.IsPresumedLost() {
 		return
 	}
 	if w.neverReplaces() || w.since(time.UnixMilli(t.StateAt)) < w.replaceAfter {

@@ -75,6 +75,9 @@ func (w *world) observeDeploy(rec *record.Deploy) {
 }
 
 func (w *world) observeTask(rec *record.Task) {
+	if w.observePresumedLost(rec) {
+		return
+	}
 	t := w.task(rec.Id)
 	if t == nil && rec.State.Terminal() {
 		return

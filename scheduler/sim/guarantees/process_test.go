@@ -59,12 +59,16 @@ func (p *process) passesCheck() bool {
 }
 
 func (w *world) launchContainer(e model.LaunchContainer) {
+	p := &process{w: w, agent: w.agent(e.Agent), container: e.Container, executor: e.Executor}
+	w.processes = append(w.processes, p)
+	p.subscribe()
+}
+
+func (p *process) subscribe() {
 	const pid = 100
-	w.processes = append(w.processes,
-		&process{w: w, agent: w.agent(e.Agent), container: e.Container, executor: e.Executor})
-	w.mesos.ContainerStarted(w.now, e.Agent, e.Container, pid)
-	w.mesos.ExecutorSubscribe(w.now, e.Agent, &executor.Call{Type: executor.Call_SUBSCRIBE,
-		ExecutorID: e.Executor.ExecutorID, FrameworkID: *e.Executor.FrameworkID, Subscribe: &executor.Call_Subscribe{}})
+	p.w.mesos.ContainerStarted(p.w.now, p.agent.host, p.container, pid)
+	p.w.mesos.ExecutorSubscribe(p.w.now, p.agent.host, &executor.Call{Type: executor.Call_SUBSCRIBE,
+		ExecutorID: p.executor.ExecutorID, FrameworkID: *p.executor.FrameworkID, Subscribe: &executor.Call_Subscribe{}})
 }
 
 func (p *process) handle(e *executor.Event) {
@@ -175,7 +179,7 @@ func (p *process) stop() {
 		p.w.mayFail[p.version] = true
 	}
 	p.isStopping = true
-	hasWork := p.task != nil && p.task.hasServed && !p.agent.isTaken
+	hasWork := p.task != nil && p.task.hasServed && !p.agent.isTaken && !p.task.State.Terminal()
 	p.lingers = p.w.stopsSlowly && hasWork && !p.w.isQuiet
 	if p.lingers {
 		p.update(mesosapi.TASK_KILLING, nil, nil)
@@ -209,9 +213,7 @@ func (p *process) destroy() {
 	w := p.w
 	p.hasEnded = true
 	w.processes = slices.DeleteFunc(w.processes, func(other *process) bool { return other == p })
-	if !p.agent.isLost {
-		w.mesos.ContainerExited(w.now, p.agent.host, p.container, 0)
-	}
+	p.agent.tell(func() { w.mesos.ContainerExited(w.now, p.agent.host, p.container, 0) })
 }
 
 func (p *process) update(state mesosapi.TaskState, report []byte, healthy *bool) {
@@ -219,7 +221,9 @@ func (p *process) update(state mesosapi.TaskState, report []byte, healthy *bool)
 	status := mesosapi.TaskStatus{TaskID: p.id, State: &state, Source: mesosapi.SOURCE_EXECUTOR.Enum(), UUID: uuid[:],
 		ExecutorID: &p.executor.ExecutorID, Timestamp: new(float64(p.w.now.UnixMilli()) / 1000), Healthy: healthy,
 		Data: report}
-	p.w.mesos.ExecutorCall(p.w.now, p.agent.host, &executor.Call{Type: executor.Call_UPDATE,
-		ExecutorID: p.executor.ExecutorID, FrameworkID: *p.executor.FrameworkID,
-		Update: &executor.Call_Update{Status: status}})
+	p.agent.tell(func() {
+		p.w.mesos.ExecutorCall(p.w.now, p.agent.host, &executor.Call{Type: executor.Call_UPDATE,
+			ExecutorID: p.executor.ExecutorID, FrameworkID: *p.executor.FrameworkID,
+			Update: &executor.Call_Update{Status: status}})
+	})
 }

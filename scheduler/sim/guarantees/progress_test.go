@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/engine"
 )
 
 const (
@@ -195,11 +196,13 @@ func (w *world) wrongUpstreams() *violation {
 	if !w.service.isBalanced {
 		return nil
 	}
-	isMissing := func(t *task) bool { return t.serves && !w.upstreams[t.Id] }
-	if slices.ContainsFunc(w.tasks, isMissing) {
+	tasks := slices.Concat(w.tasks, w.presumedLost)
+	isEndpoint := func(t *task) bool { return engine.IsEndpoint(w.job, t.Task) }
+	isMissing := func(t *task) bool { return isEndpoint(t) && !w.upstreams[t.Id] }
+	if slices.ContainsFunc(tasks, isMissing) {
 		return &violation{1, "the load balancer lacks an endpoint"}
 	}
-	if len(w.upstreams) > count(w.tasks, (*task).isServing) {
+	if len(w.upstreams) > count(tasks, isEndpoint) {
 		return &violation{5, "the load balancer keeps an upstream that is no endpoint"}
 	}
 	return nil

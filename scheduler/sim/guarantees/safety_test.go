@@ -19,7 +19,8 @@ func (w *world) checkStep(previous *record.Rollout) {
 		if w.isReaching(t) {
 			w.checkReach(t, previous)
 		}
-		if t.isStopping() && !t.wasStopping {
+		isSkipped := t.isUnreachable() && w.service.isPerAgent // it is updated when its agent returns
+		if t.isStopping() && !t.wasStopping && !isSkipped && !(t.isNeedless && !t.hasServed) {
 			w.checkCause(t)
 			w.checkInterruptedRestart(t)
 		}
@@ -31,9 +32,9 @@ func (w *world) checkStep(previous *record.Rollout) {
 			w.checkTraffic(t)
 			w.checkOneSet(t)
 		}
-		if w.isStoppedFirst(t) {
+		if w.isStoppedFirst(t) && !isSkipped {
 			w.checkStop(t)
-		} else if t.wasServing && !t.serves && t.isRunning() {
+		} else if t.wasServing && !t.serves && t.isRunning() && !t.isUnreachable() {
 			w.checkWithdrawal(t)
 		}
 	}
@@ -45,6 +46,7 @@ func (w *world) checkStep(previous *record.Rollout) {
 	w.checkFailurePause(previous)
 	w.checkStepEnd(previous)
 	w.checkTemporaryScale()
+	w.checkPresumedLost()
 	if w.job.Paused && w.latest().State == rollingBack {
 		w.fail(violation{5, "pausing the job does not complete its rollback"})
 	}

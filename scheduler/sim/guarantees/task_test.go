@@ -20,6 +20,7 @@ type task struct {
 	isKilled      bool         // by the user
 	wasAlone      bool         // at its stop, its instance had no other launched task, not even a stopping one
 	wasDrained    bool
+	isNeedless    bool // the task that it was to replace has returned
 	hasOverlapped bool // another task of its instance has overlapped with it; for a stopping task, since its stop
 	mustRestart   bool // it served the instance that was restarted
 	mayRestart    bool // its instance was restarted
@@ -30,7 +31,9 @@ type task struct {
 	hasServed      bool
 	wasReady       bool // before this step
 	wasReadyAtStop bool
-	leftAt         time.Time // when it last left the endpoints
+
+	servedUntilCutOff bool      // it was in the endpoints when it became unreachable
+	leftAt            time.Time // when it last left the endpoints
 }
 
 func (t *task) isServing() bool  { return t.serves }

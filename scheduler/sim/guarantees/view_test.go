@@ -28,6 +28,7 @@ type view struct {
 	rollout      *record.Rollout
 	deploys      []*deploy // by number
 	tasks        []*task   // the live ones, by instance and age
+	presumedLost []*task   // they count for nothing, unless they return
 	instances    [maxInstances]instance
 	obstructedAt time.Time // when isObstructed last held
 	changedAt    time.Time // of the last change of a task that is not crash-looping

@@ -1,0 +1,51 @@
+package placement
+
+import "slices"
+
+// FitsConnectedAgent reports whether some agent that the master has contact with could run a class if it were idle.
+func (p *Placer) FitsConnectedAgent(cl *Class) bool {
+	return slices.ContainsFunc(p.all, func(a *agent) bool {
+		return a.registered && a.active && a.total.Max(a.free).covers(cl.need) && cl.meets(a)
+	})
+}
+
+// IsDisplaced reports whether a launched task that placement has not counted for a while would now break a limit or
+// apart on its agent. Its replacements, which are launched, do not count.
+func (p *Placer) IsDisplaced(t Task, replacements []Task) bool {
+	rec, cl := t.Record(), t.Class()
+	a := agent{id: rec.Agent, host: rec.Host, placer: p}
+	if known := p.agents[rec.Agent]; known != nil {
+		a.attributes = slices.Clone(known.attributes)
+	}
+	for name, value := range rec.PlacedOn { // its update comes before anything that describes the agent
+		a.attributes = append(a.attributes, Attribute{name, value})
+	}
+	p.resolveAffinity(cl)
+	for _, l := range cl.limits {
+		value, ok := a.value(l.attribute)
+		others := cl.siblings.countsBy(p, l.attribute)[value]
+		for _, r := range replacements {
+			if v, _ := p.agents[r.Record().Agent].value(l.attribute); v == value {
+				others--
+			}
+		}
+		if ok && others >= l.maxTasks {
+			return true
+		}
+	}
+	return cl.violatesApart(&a)
+}
+
+// AwaitReport keeps pinned tasks off the agents whose allocation the known tasks do not explain, until a time by which
+// Mesos has reported any strays there. It reports whether there are such agents.
+func (p *Placer) AwaitReport(until int64) (isWaiting bool) {
+	const unknownTask = ""
+	for _, a := range p.all {
+		if a.allocation.hasExcess {
+			p.AddStray(a.id, unknownTask)
+			p.strays[a.id][unknownTask] = until
+			isWaiting = true
+		}
+	}
+	return isWaiting
+}

@@ -1,0 +1,233 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/perigee-sched/perigee/scheduler/core/instance"
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/core/steps"
+)
+
+// After unreachable.replace_after, a task of an ordinary service is presumed lost. It leaves its slot and placement as
+// if it had ended, so it holds no quota, limit or surge, and no deploy waits for it. But its record stays unreachable,
+// and it takes its place again if it returns while it is still wanted.
+
+// expireUnreachable gives up on a task once it has been unreachable for as long as its job allows. Mesos must have
+// confirmed that in this round, since the task may have returned while no scheduler was subscribed, unless its agent is
+// overdue.
+func (ts *tasks) expireUnreachable(t *task) {
+	wait := t.class.replaceAfter
+	if t.rec.State != taskUnreachable || wait < 0 || t.rec.IsPresumedLost() {
+		return
+	}
+	if due := ts.afterStall(ts.countsFrom(t.rec.StateAt) + wait); due > ts.now {
+		ts.timers.add(timer{at: due, kind: timerUnreachable, task: t})
+		return
+	}
+	if !ts.mesos.subscribed || t.updateRound < ts.mesos.round && !ts.mesos.overdue[t.rec.Agent] {
+		return // reconciliation queries it, and handleUpdate calls this again
+	}
+	if t.mayOverlapReplacement() {
+		ts.presumeLost(t)
+		return
+	}
+	t.isSpared = ts.isSparedByOutage(t)
+	if t.isSpared {
+		return // reviewUnreachable calls this again
+	}
+	if t.run == nil && !t.stopping() {
+		if t.replaceAt == 0 {
+			t.replaceAt = ts.reserveReplacement()
+		}
+		if t.replaceAt > ts.now {
+			ts.timers.add(timer{at: t.replaceAt, kind: timerUnreachable, task: t})
+			return
+		}
+	}
+	ts.declareLost(t)
+}
+
+// declareLost ends an unreachable task.
+func (ts *tasks) declareLost(t *task) {
+	message := "unreachable for " + formatMillis(ts.now-t.rec.StateAt) + "; it will be killed if it returns"
+	ts.end(t, taskLost, message+t.markUnreported(), t.rec.Reason)
+}
+
+// mayOverlapReplacement reports whether an unreachable task could stay if it returned while its replacement starts.
+func (t *task) mayOverlapReplacement() bool {
+	if t.run != nil || t.stopping() || t.draining || t.rec.RunningAt == 0 {
+		return false
+	}
+	target := t.job.target().class
+	isExclusive := func(cl *class) bool {
+		return cl.spec.PerAgent || cl.replaceAfter < 0 || steps.ForbidsOverlap(cl.spec, target.spec)
+	}
+	return !isExclusive(target) && !isExclusive(t.job.classOf(t.class.version()))
+}
+
+func (ts *tasks) presumeLost(t *task) {
+	j, s := t.job, t.job.slot(t.rec.Instance)
+	if s.presumedLostOn(t.class.gen) != nil { // the older one has the better claim
+		ts.declareLost(t)
+		return
+	}
+	rec := ts.editTask(t)
+	rec.EditWaits().PresumedLost = true
+	rec.Message = "it is being replaced, but stays if it returns before its replacement is ready"
+	ts.running--
+	ts.placer.Vacate(t)
+	s.live = withoutTask(s.live, t)
+	ts.addPresumedLost(t)
+	ts.applyToInstance(j, rec.Instance, append(t.departure(), instance.Ended{Deploy: j.rec.LastDeploy})...)
+	j.unblock()
+	ts.offers.freed = true
+	ts.touch(j)
+}
+
+func (ts *tasks) addPresumedLost(t *task) {
+	s := t.job.slot(t.rec.Instance)
+	s.presumedLost = append(s.presumedLost, t)
+	s.attempts = max(s.attempts, t.rec.Attempt)
+	ts.unreachable.presumedLost++
+}
+
+func (ts *tasks) removePresumedLost(t *task) {
+	s := t.job.slot(t.rec.Instance)
+	s.presumedLost = withoutTask(s.presumedLost, t)
+	ts.unreachable.presumedLost--
+	ts.editTask(t).EditWaits().PresumedLost = false
+}
+
+// presumedLostOn returns the task of a generation that is presumed lost, or nil.
+func (s *slot) presumedLostOn(gen uint32) *task {
+	if i := slices.IndexFunc(s.presumedLost, func(t *task) bool { return t.class.gen == gen }); i >= 0 {
+		return s.presumedLost[i]
+	}
+	return nil
+}
+
+// withPresumedLost yields the tasks of an instance that are presumed lost, and then the live ones.
+func (s *slot) withPresumedLost(yield func(*task) bool) {
+	for _, tasks := range [...][]*task{s.presumedLost, s.live} {
+		for _, t := range tasks {
+			if !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// isStillWanted reports whether a task that is presumed lost would stay if it returned now.
+func (ts *tasks) isStillWanted(t *task) bool {
+	j, s := t.job, t.job.slot(t.rec.Instance)
+	isInstanceWanted := !j.rec.Paused && !j.rec.Removing && j.rec.HasInstance(t.rec.Instance)
+	isReplaced := s.ready(t.class.gen) != nil || (t.hasServed() && s.servedBy() != nil)
+	if !isInstanceWanted || isReplaced || !t.mayOverlapReplacement() || ts.placer.IsDraining(t.rec.Host) {
+		return false
+	}
+	staysOnVersion := s.newest() == nil || s.onGen(t.class.gen) != nil
+	isRolledBack := j.rollout == nil && t.class.deploy.isUndone()
+	return staysOnVersion || (t.rec.ReadyAt != 0 && !isRolledBack)
+}
+
+// handlePresumedLost handles an update for a task that is presumed lost, and reports whether the task is back.
+func (m *master) handlePresumedLost(t *task, u *Update) (isBack bool) {
+	to := taskStateOf[u.State]
+	if to == taskUnreachable {
+		m.markAgentUnreachable(t)
+		return false
+	}
+	isRunning := !to.Terminal() && to != taskKilling
+	if isRunning && m.tasks.isStillWanted(t) {
+		m.tasks.takeBack(t)
+		return true
+	}
+	if isRunning {
+		m.tasks.declareLost(t)
+	} else {
+		m.recordDeath(t)
+		m.tasks.end(t, taskLost, "it ended while its agent was unreachable", u.Reason)
+	}
+	m.handleStray(u)
+	return false
+}
+
+// takeBack undoes presumeLost. The replacement stops, unless the task is marked for one.
+func (ts *tasks) takeBack(t *task) {
+	j, s := t.job, t.job.slot(t.rec.Instance)
+	var replacements []placement.Task
+	for _, other := range s.live {
+		if other.launched() {
+			replacements = append(replacements, other)
+		}
+	}
+	if !t.rec.Replace && ts.placer.IsDisplaced(t, replacements) {
+		ts.markForRestart(t)
+		ts.emitTask(t, "task.restart_asked", "other tasks have taken its place under its limits or apart", "")
+	}
+	ts.removePresumedLost(t)
+	s.add(t)
+	ts.running++
+	ts.placer.Occupy(t)
+	ts.applyToInstance(j, t.rec.Instance)
+	if next := s.onGen(t.class.gen); next != t && !t.rec.Replace {
+		ts.stop(next, "not needed: task "+t.rec.Id+" is reachable again")
+	}
+	ts.releaseReplacements(s)
+}
+
+// handleReturn handles a task that is no longer unreachable, and has not ended.
+func (ts *tasks) handleReturn(t *task, wasUnconfirmedEndpoint bool) {
+	t.replaceAt, t.isSpared = 0, false
+	if t.stopping() && t.rec.State != taskKilling { // the master has dropped its KILLs
+		t.killBackoff, t.killNext = 0, 0
+		ts.kill(t)
+	}
+	if wasUnconfirmedEndpoint {
+		ts.confirmEndpoint(t)
+	}
+}
+
+// releaseReplacements queues the pending tasks of an instance that have waited only for the return of its old task.
+func (ts *tasks) releaseReplacements(s *slot) {
+	for _, t := range s.live {
+		if t.launched() {
+			continue
+		}
+		if t.isMissing(ts.now) && !ts.isBrakeManual() {
+			ts.editTask(t).NotBefore = 0
+		}
+		ts.offers.enqueue(t)
+	}
+}
+
+// maxUnreachableChanges limits the tasks that one call of reviewUnreachable changes.
+const maxUnreachableChanges = 500
+
+// reviewUnreachable ends the unreachable tasks that a reconciled service has no more use for, and decides which of the
+// others are in its endpoints.
+func (ts *tasks) reviewUnreachable(j *job) {
+	if j.unreachable == 0 {
+		return
+	}
+	service, changes := ts.confirmedInstances(j), 0
+	for _, t := range j.unreachableTasks() {
+		if changes == maxUnreachableChanges {
+			ts.touchAt(j, ts.now+minPause)
+			return
+		}
+		before := t.rec
+		if t.rec.IsPresumedLost() && !ts.isStillWanted(t) {
+			ts.declareLost(t)
+		} else if t.isSpared && !ts.isSparedByOutage(t) {
+			t.isSpared = false
+			ts.expireUnreachable(t)
+		}
+		if t.live() {
+			ts.reviewEndpoint(t, service)
+		}
+		if t.rec != before {
+			changes++
+		}
+	}
+}

@@ -1,0 +1,177 @@
+package core
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/outage"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// This file follows a mass outage by the rules of package outage. Cluster.outage has its state.
+
+func (s *state) outageState() outage.State {
+	rec := s.cluster.Outage
+	return outage.State{Since: s.countsFrom(rec.GetSince()), Agents: int(rec.GetAgents()),
+		Return: outage.Return{From: rec.GetReturnFrom(), Until: rec.GetReturnUntil()}}
+}
+
+func (s *state) areAgentsReturning() bool {
+	return s.cluster.Outage != nil && s.outageState().Return.IsOngoing(s.now)
+}
+
+// updateOutage begins, continues or ends an outage after the inputs of a step.
+func (m *master) updateOutage() {
+	u := &m.unreachable
+	if u.hasNewLoss {
+		m.recordAgentLosses()
+	}
+	if u.hasReturn && m.cluster.Outage != nil {
+		m.extendReturn()
+	}
+	u.hasNewLoss, u.hasReturn = false, false
+	if m.cluster.Outage != nil {
+		m.maybeEndOutage()
+	}
+	if isReturning := m.areAgentsReturning(); isReturning != m.offers.holdsReplacements {
+		m.offers.holdReplacements(isReturning)
+		m.touchAffectedByOutage()
+	}
+}
+
+// presentAgents counts the agents that the master has not given up on.
+func (m *master) presentAgents() int {
+	n := len(m.census.known)
+	for id := range m.unreachable.lostAgents {
+		if m.census.known[id] != nil {
+			n--
+		}
+	}
+	return n
+}
+
+func (m *master) recordAgentLosses() {
+	u := &m.unreachable
+	maps.DeleteFunc(u.lostAgents, func(id string, at int64) bool { return at < m.now-outage.Limit })
+	var recent []int64
+	for _, at := range u.lostAgents {
+		if at >= m.now-outage.Window {
+			recent = append(recent, at)
+		}
+	}
+	if len(recent) == 0 || len(u.byAgent) == 0 {
+		return
+	}
+	if m.cluster.Outage == nil {
+		present, knowsAgents := m.presentAgents(), m.mesos.listed || len(m.census.known) > 0
+		if !knowsAgents || !outage.Begins(len(recent), present) {
+			return
+		}
+		m.editCluster().Outage = &record.Outage{Since: slices.Min(recent), Agents: uint32(len(recent) + present)}
+		m.touchAffectedByOutage()
+	}
+	if last := slices.Max(recent); last > m.cluster.Outage.LastLossAt {
+		m.editCluster().Outage.LastLossAt = last
+	}
+}
+
+// noteJoin records that the master has an agent that the census lacks. A leader that has inherited an outage does not
+// know which idle agents were lost, so it takes each for a return.
+func (s *state) noteJoin(id string) {
+	s.unreachable.removeAgent(id)
+	if rec := s.cluster.Outage; rec != nil && rec.Since < s.leader.ElectedAt {
+		s.unreachable.hasReturn = true
+	}
+}
+
+func (m *master) extendReturn() {
+	period := m.outageState().Return.Extended(m.now)
+	rec := m.editCluster().Outage
+	rec.ReturnFrom, rec.ReturnUntil = period.From, period.Until
+}
+
+func (m *master) maybeEndOutage() {
+	state := m.outageState()
+	if len(m.unreachable.byAgent) == 0 || state.IsOver(m.presentAgents(), m.now) {
+		m.editCluster().Outage = nil
+		m.touchAffectedByOutage()
+		return
+	}
+	due := state.Since + outage.Limit
+	if m.areAgentsReturning() {
+		due = state.Return.Until
+	}
+	if due != m.outageTimerAt {
+		m.outageTimerAt = due
+		m.timers.add(timer{at: due, kind: timerOutage})
+	}
+}
+
+// touchAffectedByOutage reconciles the services with unreachable tasks or a deadline, within the budget for timers.
+func (s *state) touchAffectedByOutage() {
+	for _, j := range s.jobsWithUnreachable() {
+		s.timers.add(timer{at: s.now, kind: timerTouch, job: j})
+	}
+	s.touchRollouts()
+}
+
+// isSparedByOutage reports whether an outage postpones the loss of a task that would be killed if it returned. It does
+// while that would cost an endpoint, and gain no replacement.
+func (s *state) isSparedByOutage(t *task) bool {
+	if s.cluster.Outage == nil || !t.rec.Waits.GetWasServing() || t.stopping() || t.draining {
+		return false
+	}
+	isIrreplaceable := t.job.isPerAgent() && t.job.rollout == nil
+	return isIrreplaceable || s.lacksAgentsInOutage(t.job)
+}
+
+// lacksAgentsInOutage reports whether an outage keeps a service from starting any task for now.
+func (s *state) lacksAgentsInOutage(j *job) bool {
+	return s.cluster.Outage != nil && (s.areAgentsReturning() || !s.placer.FitsConnectedAgent(j.target().class.placing))
+}
+
+// isHeldForReturn reports whether a pending task stays out of the queue, since the one that it replaces may be about to
+// return.
+func (o *offers) isHeldForReturn(t *task) bool {
+	return o.holdsReplacements && t.run == nil && len(t.job.slot(t.rec.Instance).presumedLost) > 0
+}
+
+// pendingReplacements returns the pending tasks of the instances with a task that is presumed lost.
+func (s *state) pendingReplacements() (pending []*task) {
+	for _, j := range s.jobsWithUnreachable() {
+		for _, slot := range j.slots {
+			for _, t := range slot.live {
+				if len(slot.presumedLost) > 0 && !t.launched() {
+					pending = append(pending, t)
+				}
+			}
+		}
+	}
+	return pending
+}
+
+// holdReplacements takes these out of the queue, or puts them back.
+func (o *offers) holdReplacements(holds bool) {
+	o.holdsReplacements = holds
+	for _, t := range o.pendingReplacements() {
+		if holds {
+			o.placer.Dequeue(t)
+		} else {
+			o.enqueue(t)
+		}
+	}
+}
+
+// explainHeldReplacements adds them to the reasons of pending tasks, by job.
+func (o *offers) explainHeldReplacements(pending map[string][]api.PendingReason) {
+	if !o.holdsReplacements {
+		return
+	}
+	for _, t := range o.pendingReplacements() {
+		if !t.Queued() && t.rec.NotBefore <= o.now {
+			pending[t.rec.Job] = withPending(pending[t.rec.Job], api.PendingReason{Deploy: t.rec.Deploy, Tasks: 1,
+				Summary: "waits while agents return from an outage, since its old task may still be running"})
+		}
+	}
+}
