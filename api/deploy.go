@@ -242,6 +242,8 @@ type Endpoint struct {
 	Host     string            `json:"host"`            // host that the task runs on
 	Ports    map[string]uint32 `json:"ports,omitempty"` // ports on the host, by their names in the spec
 	ReadyAt  time.Time         `json:"ready_at"`        // when the task began to serve
+	// True if its agent is unreachable, like most others. The task is assumed to serve, but may be dead.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // Endpoints are the instances of a job that serve, in order.

@@ -59,7 +59,8 @@ var taskEvents = kindTable{
 				d.State, d.Agent, d.Host, d.Ports = "pending", "", "", nil
 				d.Message = "on agent17.example.com: ci/devel/build/20261121T031136Z-000003"
 			}},
-		{name: "ready", doc: "The task serves: it enters the job's endpoints.", always: "agent host"},
+		{name: "ready", doc: "The task serves: it enters the job's endpoints. " +
+			"In a mass outage, an unreachable task may do so unconfirmed, which `message` says.", always: "agent host"},
 		{name: "unready", doc: "The task leaves the endpoints, and keeps running. " +
 			"`message` has the result of a failed readiness check.", always: "agent host"},
 		{name: "restart_asked", doc: "A user restarts the instance, it moves, or its credentials expire soon. " +

@@ -63,6 +63,9 @@ type Job struct {
 	StopWait string `json:"stop_wait,omitempty"`
 	// Tasks whose agents are not connected to the Mesos master; only in responses about a single job.
 	Unconfirmed []UnconfirmedTask `json:"unconfirmed,omitempty"`
+	// Since when the scheduler has had no connection to a Mesos master, so that the states of tasks may be outdated;
+	// absent while it has one.
+	MesosAwaySince *time.Time `json:"mesos_away_since,omitempty"`
 }
 
 // Scaling is the outcome of a spec that needs no deploy, because at most its number of instances is new.
@@ -107,6 +110,8 @@ type Counts struct {
 	// Tasks of the above that are counted by their last known state, because their agents are not connected to the
 	// Mesos master.
 	Unconfirmed int `json:"unconfirmed,omitempty"`
+	// Unreachable tasks that stay in the endpoints, because most agents have vanished together.
+	UnconfirmedEndpoints int `json:"unconfirmed_endpoints,omitempty"`
 	// Running tasks that have been healthy, and whose last health check failed.
 	Unhealthy int `json:"unhealthy,omitempty"`
 	// Running tasks that have been ready, and that their readiness check keeps out of the endpoints.

@@ -76,6 +76,7 @@ func (a *app) connection() (*connection, error) {
 	}
 	conn.http.Transport = staleness.Transport{
 		Base: outageTransport{conn.http.Transport, a}, Warn: a.warnLeaderless, Resolve: a.resolveLeaderless,
+		WarnMesos: a.warnMesosAway,
 	}
 	return conn, nil
 }

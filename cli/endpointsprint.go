@@ -18,8 +18,12 @@ func printEndpoints(o *output, services []endpoints.Service) error {
 		all = append(all, api.Endpoints{Job: s.Job, Index: s.Index, Endpoints: s.Endpoints})
 		for _, e := range s.Endpoints {
 			empty = false
+			since := o.ago(e.ReadyAt)
+			if e.Unconfirmed {
+				since += " (unconfirmed)"
+			}
 			t.add(s.Job, fmt.Sprint(e.Instance), e.Host, formatPairs(e.Ports), fmt.Sprint(e.Deploy),
-				e.Task, o.ago(e.ReadyAt))
+				e.Task, since)
 		}
 	}
 	return o.show(all, func() {

@@ -95,7 +95,7 @@ func (e *explanation) readFailureOutput(ctx context.Context, c *client.Client) {
 // hasProblems reports whether the job is paused or quarantined, or has tasks that are not running normally.
 func (e *explanation) hasProblems() bool {
 	return len(e.Pending)+len(e.Waiting)+len(e.NotReady)+len(e.Troubled)+e.Job.Tasks.Pending+
-		e.Job.Tasks.Unconfirmed > 0 ||
+		e.Job.Tasks.Unconfirmed > 0 || e.Job.MesosAwaySince != nil ||
 		e.Job.Paused || e.Job.Quarantine != nil || len(jobProblems(e.Job)) > 0
 }
 
@@ -106,6 +106,8 @@ func jobProblems(j *api.Job) []string {
 		if a.Reason == api.AttentionMisplaced || a.Reason == api.AttentionCredentialsFailing ||
 			a.Reason == api.AttentionDependencyFailing {
 			all = append(all, "Its "+a.Message+".")
+		} else if a.Reason == api.AttentionTasksUnreachable && j.Tasks.UnconfirmedEndpoints > 0 {
+			all = append(all, a.Message+".")
 		} else if a.Reason == api.AttentionUnlisted {
 			all = append(all, a.Message+".")
 		}
@@ -222,6 +224,7 @@ func printExplanation(o *output, e *explanation) {
 		summary = ", " + summarizeTasks(*j)
 	}
 	printLine("%s %s%s.", o.paint(bold, j.Job), jobStatusPhrase(o, j.Status()), summary)
+	printMesosAway(o, j)
 	printJobSources(o, e.Sources)
 	for _, c := range slices.Sorted(maps.Keys(e.Containerizers)) {
 		printLine("%s the %s containerizer.", english.Plural(e.Containerizers[c], "task uses", "tasks use"), c)
@@ -283,6 +286,9 @@ func printExplanation(o *output, e *explanation) {
 	explainTasks(o, e, e.Waiting, "are waiting to restart", func(t *api.Task) string {
 		delay := shortDuration(t.NotBefore.Sub(o.now()) + time.Second)
 		switch n := e.failedStarts[targetName(t)]; {
+		case strings.Contains(t.Message, "replaced slowly"):
+			return fmt.Sprintf("is replaced in %s, since many tasks were lost at once: "+
+				"`perigee hold remove replacements` ends that wait", delay)
 		case n > 0:
 			return fmt.Sprintf("could not start%s: retrying in %s", timesInARow(n), delay)
 		case e.LastEnd[targetName(t)].State == "lost":
@@ -419,6 +425,8 @@ func printLastEnd(o *output, e *explanation, t *api.Task) {
 // notReadyReason explains why a task on an agent is not ready yet.
 func notReadyReason(o *output, j *api.Job, t *api.Task) string {
 	switch {
+	case j.MesosAwaySince != nil:
+		return fmt.Sprintf("it was %s on %s when the scheduler lost the Mesos master", t.State, t.Host)
 	case t.Stopping != "":
 		return "it is being stopped: " + t.Stopping + prefixed("; ", processProblem(t))
 	case t.State == "unreachable":

@@ -190,7 +190,7 @@ func summarizeTasks(j api.Job) string {
 		} else if a := j.Autoscaling; a != nil {
 			ready += fmt.Sprintf(", autoscaled %d-%d", a.Min, a.Max)
 		}
-		return ready + unconfirmedSuffix(j.Tasks)
+		return ready + unconfirmedSuffix(j)
 	}
 	active, waiting := "", ""
 	if j.ActiveRuns > 0 {
@@ -200,7 +200,7 @@ func summarizeTasks(j api.Job) string {
 		waiting = english.Count(j.WaitingRuns, "run") + " waiting"
 	}
 	return cmp.Or(formatCounts(j.Tasks, false), joinNonEmpty(", ", active, waiting), "none") +
-		unconfirmedSuffix(j.Tasks)
+		unconfirmedSuffix(j)
 }
 
 // formatCounts lists the number of tasks in each state. ready applies only to services.

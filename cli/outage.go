@@ -1,19 +1,24 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/perigee-sched/perigee/api/client"
+	"github.com/perigee-sched/perigee/internal/retry"
 )
 
 // outageWarningDelay outlasts the restart of a scheduler.
 const outageWarningDelay = 5 * time.Second
 
-// outages warns once for each period without a leader, and without any scheduler. It is safe for concurrent use.
+// outages warns once for each period without a leader, Mesos or any scheduler. It is safe for concurrent use.
 type outages struct {
 	mu           sync.Mutex
 	isLeaderless bool
+	mesosWarning string // the last one
 	// isFollowing is set by the commands that reconnect forever and have no other way to show that.
 	isFollowing bool
 	lostAt      time.Time // of the first request in a row that has reached no scheduler; zero if the last one has
@@ -35,6 +40,34 @@ func (a *app) resolveLeaderless() {
 	if a.outages.isLeaderless {
 		a.outages.isLeaderless = false
 		fmt.Fprintln(a.Err, "A scheduler leads again.")
+	}
+}
+
+func (a *app) warnMesosAway(warning string) {
+	a.outages.mu.Lock()
+	defer a.outages.mu.Unlock()
+	if warning != a.outages.mesosWarning {
+		a.outages.mesosWarning = warning
+		a.warn(warning)
+	}
+}
+
+// mesosPollInterval is how often a command that waits for runs checks that Mesos is there.
+const mesosPollInterval = 10 * time.Second
+
+// watchMesos makes a command that waits for events of a job warn if Mesos is away, until stop is called. The job gets no
+// event for that, and the caller may not see those of the cluster.
+func watchMesos(ctx context.Context, c *client.Client, job string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var poller sync.WaitGroup
+	poller.Go(func() {
+		for retry.Sleep(ctx, mesosPollInterval) == nil {
+			_, _ = c.Job(ctx, job) // the transport warns, and the command reports its own errors
+		}
+	})
+	return func() {
+		cancel()
+		poller.Wait()
 	}
 }
 

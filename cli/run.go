@@ -189,6 +189,7 @@ type runWatch struct {
 
 func (r *runWatch) run(ctx context.Context) error {
 	defer r.screen.close()
+	defer watchMesos(ctx, r.client, r.job)()
 	for len(r.remaining) > 0 {
 		r.screen.draw([]string{
 			fmt.Sprintf("%d of %d runs finished, %s",

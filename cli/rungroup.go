@@ -56,6 +56,7 @@ func (w *runGroupWatch) reportStarted(ctx context.Context, ids []string, wait bo
 func (w *runGroupWatch) follow(ctx context.Context) error {
 	w.screen, w.began, w.printed = newScreen(w.output), w.now(), w.now()
 	defer w.screen.close()
+	defer watchMesos(ctx, w.client, w.job)()
 	for g, err := range w.client.FollowRunGroup(ctx, w.job, w.group) {
 		if err != nil {
 			return err

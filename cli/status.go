@@ -243,6 +243,7 @@ func printStatus(o *output, s *jobStatus) {
 		summary = append(summary, summarizeTasks(*j))
 	}
 	o.printf("%s  %s\n", o.paint(bold, j.Job), strings.Join(summary, ", "))
+	printMesosAway(o, j)
 	printJobAttention(o, j)
 	printJobSources(o, s.Sources)
 	if j.Spec != nil && j.Spec.Image != "" {

@@ -4,14 +4,25 @@ import (
 	"fmt"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/staleness"
 )
 
 // unconfirmedSuffix qualifies a summary of tasks, some of which are counted by their last known state.
-func unconfirmedSuffix(c api.Counts) string {
-	if c.Unconfirmed == 0 {
-		return ""
+func unconfirmedSuffix(j api.Job) string {
+	switch c := j.Tasks; {
+	case j.MesosAwaySince != nil && c.Running+c.Starting > 0:
+		return " (unconfirmed)"
+	case c.Unconfirmed+c.UnconfirmedEndpoints > 0:
+		return fmt.Sprintf(" (%d unconfirmed)", c.Unconfirmed+c.UnconfirmedEndpoints)
 	}
-	return fmt.Sprintf(" (%d unconfirmed)", c.Unconfirmed)
+	return ""
+}
+
+// printMesosAway says how old the state of a job is, if the scheduler has no master.
+func printMesosAway(o *output, j *api.Job) {
+	if j.MesosAwaySince != nil {
+		o.printf("This is its state of %s ago: %s.\n", o.since(j.MesosAwaySince), staleness.MesosAway(*j.MesosAwaySince))
+	}
 }
 
 // unconfirmedNotes returns the note for each unconfirmed task of a job, by task ID.

@@ -59,7 +59,8 @@ func (s *Server) newVisit(r *http.Request) (*visit, error) {
 	if v.session != nil {
 		token = v.session.Token
 	}
-	v.warnings.next = staleness.Transport{Base: s.transport(r), Warn: func(text string) { v.stale.Store(&text) }}
+	warn := func(text string) { v.stale.Store(&text) }
+	v.warnings.next = staleness.Transport{Base: s.transport(r), Warn: warn, WarnMesos: warn}
 	// A page takes many reads, and updates itself. Only an action, and the page with its result, need the newest state.
 	showsResult := len(r.CookiesNamed(noteCookie)) > 0
 	v.Client = newClient(&v.warnings, token, r.Method == http.MethodGet && !showsResult)
@@ -99,7 +100,7 @@ func optional[In, Out any](v *visit, read func(context.Context, In) (Out, error)
 	return read(ctx, in)
 }
 
-// StaleWarning returns the banner of a page whose data no leader has confirmed, or "".
+// StaleWarning returns the banner of a page whose data no leader or no Mesos master has confirmed, or "".
 func (v *visit) StaleWarning() string {
 	if warning := v.stale.Load(); warning != nil {
 		return sentence(*warning)

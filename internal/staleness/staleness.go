@@ -1,5 +1,5 @@
-// Package staleness marks the responses of a scheduler that finds no leader, and words the warning that commands and
-// pages show for them. Package freshness decides when that is the case.
+// Package staleness marks the responses of a scheduler that finds no leader or no Mesos master, and words the warning
+// that commands and pages show for them. Package freshness decides whether there is a leader.
 package staleness
 
 import (
@@ -25,6 +25,8 @@ type Transport struct {
 	// Resolve is called when a stream of server-sent events is current, at its start or later. Unless it is nil, Warn is
 	// also called when an open stream becomes stale.
 	Resolve func()
+	// WarnMesos, unless it is nil, is called for each response that says that Mesos is away.
+	WarnMesos func(warning string)
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -35,6 +37,9 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	age := resp.Header.Get(Header)
 	t.warn(age)
+	if warning := mesosWarning(resp.Header); warning != "" && t.WarnMesos != nil {
+		t.WarnMesos(warning)
+	}
 	if t.Resolve == nil || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {
 		return resp, nil
 	}

@@ -176,7 +176,7 @@ func (a *Autoscaler) staleAfter() time.Duration { return 4 * a.Usage.Period() }
 func (s *service) observeTasks(v *engine.View, r *record.Job, in *policy.Input) (pending int) {
 	instances := make([]struct{ isWaiting, isPlaced, isReady bool }, r.Instances)
 	v.JobTasks(s.job, "", func(t *record.Task) bool {
-		if t.State.Terminal() || t.Instance >= r.Instances {
+		if t.State.Terminal() || t.IsPresumedLost() || t.Instance >= r.Instances {
 			return true
 		}
 		instance := &instances[t.Instance]

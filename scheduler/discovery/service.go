@@ -35,6 +35,8 @@ type Instance struct {
 	// ReadyAt is when the instance became ready and was added to the endpoints. It is zero if the
 	// instance is not ready.
 	ReadyAt time.Time `json:"ready_at,omitzero"`
+	// Unconfirmed is that of api.Endpoint.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // Serves reports whether the instance is ready to receive requests.
@@ -47,6 +49,7 @@ func (s *Service) Endpoints() []api.Endpoint {
 		if i.Serves() {
 			serving = append(serving, api.Endpoint{
 				Instance: i.Instance, Task: i.Task, Deploy: i.Deploy, Host: i.Host, Ports: i.Ports, ReadyAt: i.ReadyAt,
+				Unconfirmed: i.Unconfirmed,
 			})
 		}
 	}

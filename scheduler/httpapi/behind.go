@@ -68,6 +68,8 @@ func (s *relay) routeByFreshness(next http.Handler) http.Handler {
 			if prefersPeer && s.delegate(w, r, verdict.Source) {
 				return
 			}
+		} else if since := s.Scheduler.View().Leader().MesosAwaySince(time.Now()); since != nil {
+			staleness.MarkMesosAway(w.Header(), *since)
 		}
 		next.ServeHTTP(rw, r)
 	})

@@ -38,6 +38,7 @@ func (s *common) apiJob(ctx context.Context, v *engine.View, r *record.Job, with
 	}
 	unconfirmed := v.Observed.Unconfirmed(r.Key, func(yield func(*record.Task) bool) { v.JobTasks(r.Key, "", yield) })
 	j.Tasks.Unconfirmed = len(unconfirmed)
+	j.MesosAwaySince = v.Leader().MesosAwaySince(time.Now())
 	if withSpec {
 		j.RollbackTo, _ = v.RollbackTarget(r, 0)
 		j.Unconfirmed, j.Pending = unconfirmed, withHolders(callerOf(ctx), v, r.Key, j.Pending)

@@ -65,7 +65,7 @@ func drainObstacle(c *caller, h *record.Hold) string {
 // leavingTasks returns the live tasks on a draining agent, each with the reason why it is still there.
 func leavingTasks(v *engine.View, agent string, sees func(job string) bool) (all []api.LeavingTask) {
 	v.AgentTasks(agent, "", func(t *record.Task) bool {
-		if t.State.Terminal() || !sees(t.Job) {
+		if t.State.Terminal() || t.IsPresumedLost() || !sees(t.Job) {
 			return true
 		}
 		l := api.LeavingTask{Task: t.Id, Job: t.Job, Run: t.Run, Waits: drainWaitReason(v, t)}

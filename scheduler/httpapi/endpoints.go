@@ -54,6 +54,7 @@ func (s *common) endpoints(v *engine.View, r *record.Job) api.Endpoints {
 	for _, t := range v.Serving(r) {
 		e := api.Endpoint{
 			Instance: int(t.Instance), Task: t.Id, Deploy: t.Deploy, Host: t.Host, ReadyAt: millis(t.ReadyAt),
+			Unconfirmed: t.IsUnconfirmedEndpoint(),
 		}
 		if len(t.Ports) > 0 {
 			e.Ports = s.specs.Get(v.Deploy(t.Job, t.Deploy)).NamedPorts(t.Ports)
@@ -65,5 +66,5 @@ func (s *common) endpoints(v *engine.View, r *record.Job) api.Endpoints {
 
 func sameEndpoint(a, b api.Endpoint) bool {
 	return a.Task == b.Task && a.Instance == b.Instance && a.Deploy == b.Deploy && a.Host == b.Host &&
-		a.ReadyAt.Equal(b.ReadyAt) && maps.Equal(a.Ports, b.Ports)
+		a.ReadyAt.Equal(b.ReadyAt) && maps.Equal(a.Ports, b.Ports) && a.Unconfirmed == b.Unconfirmed
 }

@@ -99,7 +99,7 @@ func (s *common) factsOf(v *engine.View, r *record.Job) *jobFacts {
 		if t.Pin != "" && t.Agent == "" && (f.unplaced == nil || queuedAt(t) < queuedAt(f.unplaced)) {
 			f.unplaced = t
 		}
-		if need := needs.get(t); t.Agent != "" && need != nil {
+		if need := needs.get(t); t.Agent != "" && need != nil && !t.IsPresumedLost() {
 			f.requested, f.placed = f.requested.Plus(*need), f.placed+1
 			f.ports += int64(len(t.Ports))
 		}
@@ -203,6 +203,9 @@ func countTasks(v *engine.View, r *record.Job, visit func(*record.Task)) taskCou
 			c.Pending++
 		case t.State == record.TaskState_TASK_STATE_UNREACHABLE:
 			c.Unreachable++
+			if engine.IsEndpoint(r, t) {
+				c.UnconfirmedEndpoints++
+			}
 		case t.StopAt > 0 || t.State == record.TaskState_TASK_STATE_KILLING:
 			c.Stopping++
 		case t.State == record.TaskState_TASK_STATE_RUNNING:

@@ -50,10 +50,15 @@ func taskProblems(v *engine.View, r *record.Job, counts api.Counts, sidecar *rec
 	}
 	if counts.Unreachable > 0 {
 		t := newestTask(v, r.Key, record.TaskState_TASK_STATE_UNREACHABLE)
+		detail := t.Message
+		if n := counts.UnconfirmedEndpoints; n > 0 {
+			detail = "most agents vanished together, so check the network of the Mesos master; " +
+				english.Plural(n, "endpoint stays", "endpoints stay") + " in routing, unconfirmed"
+		}
 		all = append(all,
 			api.Attention{Reason: api.AttentionTasksUnreachable, Task: t.Id, At: record.OptionalTime(t.StateAt),
 				Message: problemMessage(english.Plural(counts.Unreachable, "task is", "tasks are")+" unreachable",
-					t.Message)})
+					detail)})
 	}
 	if sidecar != nil {
 		all = append(all, api.Attention{Reason: api.AttentionSidecarFailing, Task: sidecar.Id,

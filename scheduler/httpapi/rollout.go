@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/internal/staleness"
 	"github.com/perigee-sched/perigee/scheduler/core/admit"
 	"github.com/perigee-sched/perigee/scheduler/core/steps"
 	"github.com/perigee-sched/perigee/scheduler/engine"
@@ -95,7 +97,7 @@ func newLiveRollout(v *engine.View, d *record.Deploy, r *record.Job, rec *record
 	}
 	g.slots = make([]slot, r.Instances)
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
-		if i, ok := r.PositionOf(t.Instance); ok && t.Run == "" {
+		if i, ok := r.PositionOf(t.Instance); ok && t.Run == "" && !t.IsPresumedLost() {
 			g.slots[i].add(t, gens.get(t.Deploy), g)
 		}
 		return true
@@ -172,11 +174,14 @@ func (g *liveRollout) toAPI() *api.Rollout {
 		out.Until, out.PulseUntil = record.OptionalTime(g.policy.Until(rec, step)),
 			record.OptionalTime(g.policy.PulseUntil(rec, g.timeoutStart()))
 		seesProgress := rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_GATE || !g.v.Leads || g.v.Observed.Subscribed
-		if rec.AwaitsAgent {
+		if since := g.v.Leader().MesosAwaySince(time.Now()); since != nil && g.needsMesos() {
+			out.Waits = staleness.MesosAway(*since) + "; update.deadline does not run meanwhile"
+			out.Routine = false
+		} else if rec.AwaitsAgent {
 			out.Waits += "; update.deadline does not run until the lost agent is back, or its instance is replaced"
 			out.Routine = false
 		} else if seesProgress {
-			start := max(g.timeoutStart(), g.v.Observed.DeadlineStarts[rec.Job])
+			start := max(g.deadlineStart(), g.v.Observed.DeadlineStarts[rec.Job])
 			out.Deadline = record.OptionalTime(g.policy.FailsAt(rec, step, start))
 		}
 	}
@@ -197,6 +202,21 @@ func (g *liveRollout) timeoutStart() int64 {
 		return g.v.Observed.SubscribedAt
 	}
 	return g.v.Leader().GetElectedAt()
+}
+
+// deadlineStart is like timeoutStart, but includes the time that earlier leaders have waited for progress.
+func (g *liveRollout) deadlineStart() int64 {
+	start := g.timeoutStart()
+	if g.rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_GATE {
+		return start
+	}
+	return start - steps.CarriedOver(g.rec.Stopwatch, steps.LastProgress(g.rec), start, g.policy.Deadline.Millis())
+}
+
+// needsMesos reports whether the deploy waits for tasks, and not for a gate, a user or a time.
+func (g *liveRollout) needsMesos() bool {
+	isMoving := g.rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_MOVING || g.isRollingBack()
+	return isMoving || g.rec.IsBefore() || g.rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_BAKING
 }
 
 // waitReason describes in one line why the deploy is waiting.

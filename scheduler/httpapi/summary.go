@@ -171,6 +171,7 @@ func addCounts(dst *api.Counts, c api.Counts) {
 	dst.Starting += c.Starting
 	dst.Running += c.Running
 	dst.Ready += c.Ready
+	dst.UnconfirmedEndpoints += c.UnconfirmedEndpoints
 	dst.Stopping += c.Stopping
 	dst.Unreachable += c.Unreachable
 	dst.Failing += c.Failing

@@ -195,14 +195,16 @@ func (d *Directory) buildListing(v *engine.View, r *record.Job) *Listing {
 		Instances: []discovery.Instance{},
 	}
 	v.JobTasks(r.Key, "", func(t *record.Task) bool {
-		if t.Run != "" || t.State != record.TaskState_TASK_STATE_RUNNING {
+		isRunning := t.State == record.TaskState_TASK_STATE_RUNNING || t.IsUnconfirmedEndpoint()
+		if t.Run != "" || !isRunning {
 			return true
 		}
-		i := discovery.Instance{Instance: int(t.Instance), Task: t.Id, Deploy: t.Deploy, Host: t.Host}
+		i := discovery.Instance{Instance: int(t.Instance), Task: t.Id, Deploy: t.Deploy, Host: t.Host,
+			Unconfirmed: t.IsUnconfirmedEndpoint()}
 		if len(t.Ports) > 0 {
 			i.Ports = d.specs.Get(v.Deploy(t.Job, t.Deploy)).NamedPorts(t.Ports)
 		}
-		if engine.IsServing(r, t) {
+		if engine.IsEndpoint(r, t) {
 			i.ReadyAt = time.UnixMilli(t.ReadyAt).UTC()
 		}
 		s.Instances = append(s.Instances, i)

@@ -53,10 +53,10 @@ func rank(r *record.Job, t *record.Task) int {
 	switch {
 	case t.State == record.TaskState_TASK_STATE_PENDING:
 		return 0
+	case engine.IsEndpoint(r, t):
+		return 4
 	case t.State == record.TaskState_TASK_STATE_UNREACHABLE:
 		return 1
-	case engine.IsServing(r, t):
-		return 4
 	case t.StopAt != 0:
 		return 2
 	}

@@ -101,7 +101,7 @@ func (p *planner) plan(v View, name string, before []claim) (j jobPlan) {
 	for _, t := range tasks {
 		own := v.Deploy(name, t.Deploy)
 		a := p.spec(effectiveDeploy(own, stable, current))
-		if a == nil || !a.enabled || a.err != nil || len(t.Ports) == 0 || !t.Ready && !a.wait {
+		if a == nil || !a.enabled || a.err != nil || len(t.Ports) == 0 || t.Proven && !a.wait {
 			continue
 		}
 		m, ok := known.find(t, a)

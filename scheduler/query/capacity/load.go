@@ -117,6 +117,7 @@ func measure(s *State, horizon int64) *load {
 		switch {
 		case t.State == record.TaskState_TASK_STATE_PENDING:
 			l.addPending(s, lanes, t)
+		case t.IsPresumedLost(): // its replacement counts
 		case t.State.Terminal():
 			if t.Run != "" && t.RunningAt != 0 &&
 				(t.State == record.TaskState_TASK_STATE_FINISHED || t.State == record.TaskState_TASK_STATE_FAILED) {

@@ -18,7 +18,7 @@ func (p *planner) addAffinityTasks(t *placement.Trial) {
 		}
 		waiting := len(p.observed.Pending[j.Key]) > 0
 		p.state.JobTasks(j.Key, "", func(task *record.Task) bool {
-			if !task.State.Terminal() && task.Agent != "" {
+			if !task.State.Terminal() && !task.IsPresumedLost() && task.Agent != "" {
 				t.CountOther(task)
 			}
 			return true

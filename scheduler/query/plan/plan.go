@@ -179,7 +179,7 @@ func (p *planner) changesKind() bool { return p.old != nil && p.old.Kind != p.sp
 func (p *planner) readTasks() {
 	target := p.generation(p.job.Deploy)
 	p.state.JobTasks(p.Job, "", func(t *record.Task) bool {
-		if t.State.Terminal() || t.Run != "" {
+		if t.State.Terminal() || t.IsPresumedLost() || t.Run != "" {
 			return true
 		}
 		for int(t.Instance) >= len(p.slots) {
