@@ -25,6 +25,9 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 	if t == nil || t.stopping() {
 		return instance.Missing, 0
 	}
+	if t.rec.Exited && t.rec.ReadyAt != 0 { // it is cleaning up, not slow to start
+		return instance.Missing, 0
+	}
 	observed := instance.Task{
 		State: t.observedState(), IsDisconnected: s.isDisconnected(t), HasBeenReady: t.rec.ReadyAt != 0,
 		QuickFailures: t.ownQuickFailures(), CreatedAt: t.rec.CreatedAt,
