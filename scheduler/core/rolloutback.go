@@ -29,7 +29,7 @@ func (ro *rollouts) failDeploy(r *rollout, cause string) {
 	case r.policy.OnFailure == api.FailurePauses:
 		ro.pauseDeploy(r, "it failed: "+cause, cause)
 	case r.rollsBackOnFailure() && r.rec.OldIsDown:
-		ro.endDeploy(j, d, deployFailed, cause+"; the rollback is not undone, since the version before it had nothing ready")
+		ro.failWithoutUndoing(r, cause)
 	case r.rollsBackOnFailure():
 		ro.beginRollback(r, deployRolledBack, cause)
 	case r.policy.OnFailure == api.FailureRollsBack && !r.rec.AllAtOnce && !r.rec.OneByOne:

@@ -62,3 +62,13 @@ func (j *job) findOldTasks() (unready []*task, hasReady bool) {
 	}
 	return unready, false
 }
+
+// failWithoutUndoing ends a failed rollback from a version with nothing ready. Neither a new instance nor the failure
+// of a later deploy returns to that version.
+func (ro *rollouts) failWithoutUndoing(r *rollout, cause string) {
+	j := r.job
+	if source := j.deploy(r.deploy.rec.Of); source != nil && source.rec.State == deploySucceeded {
+		ro.editJob(j).Stable = source.rec.Number
+	}
+	ro.endDeploy(j, r.deploy, deployFailed, cause+"; the rollback is not undone, since the old version had nothing ready")
+}

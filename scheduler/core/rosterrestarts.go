@@ -34,7 +34,8 @@ func (sv *services) restartAllowance(j *job, n int) int {
 func (sv *services) isRestarting(s *slot) bool {
 	state := s.state()
 	isCommitted := state.Committed != reconcile.None && state.Committed != state.Served
-	isUpdated := isCommitted || s.onOtherGen(uint32(state.Served)) != nil
+	hasSameVersion := func(t *task) bool { return t.class.version() == state.Served }
+	isUpdated := isCommitted || (len(s.live) > 0 && !slices.ContainsFunc(s.live, hasSameVersion))
 	isAway := sv.placer.IsAbsent(s.agent) || slices.ContainsFunc(s.live, sv.isAway)
 	return state.Exit == instance.MadeWay && !isUpdated && !isAway
 }

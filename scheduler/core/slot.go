@@ -67,7 +67,8 @@ func (s *slot) incumbent() *task {
 	}
 	return s.find(func(t *task) bool {
 		mayReturn := t.rec.IsUnready() || t.rec.Proven || t.rec.State == taskUnreachable
-		return mayReturn && t.hasServed()
+		isCrashing := t.rec.Exited // its end decides which version restarts
+		return (mayReturn || isCrashing) && t.hasServed()
 	})
 }
 

@@ -107,7 +107,7 @@ var examples = []example{
 		given: []string{"v1: a v1 unreachable exclusive drain"},
 		want:  []string{"wait a: agent"}},
 	{name: "per-agent instances restart in batches", perAgent: true, limits: &Limits{Restarts: 1},
-		given: []string{"v1: a v1 ready restart", "v1: b v1 ready restart", "v1: c v1 unready restart"},
+		given: []string{"v1: a v1 ready restart", "v1: b v1 unready restart", "v1: c v1 unready broken restart"},
 		want:  []string{"stop a: marked", "wait b: availability", "stop c: marked"}},
 	{name: "a version with nothing ready loses its broken tasks to a rollback", stopsBroken: true,
 		given: []string{"v2 now=v1: a v2 unready broken, b v1 starting", "v2 later=v1: c v2 unready broken",

@@ -15,7 +15,7 @@ func (r *reconciler) replaceMarked(in *instance, t *Task) {
 		r.stop(in, t, Stop{Cause: Marked, Successor: t.Version})
 	case t.State == Unreachable && (stopsFirst || t.IsExclusive):
 		r.wait(t, Marked, ForAgent)
-	case r.service.PerAgent && t.State == Ready:
+	case r.service.PerAgent && t.isEstablished() && !t.IsBroken:
 		r.restartInBatch(in, t)
 	case t.State == Starting, r.service.PerAgent: // it serves nothing
 		r.stopIfReplaceable(in, t, Marked)

@@ -45,7 +45,7 @@ type Limits struct {
 	UpdateUnavailable int
 	// Unavailable is how many may be unavailable after any other stop.
 	Unavailable int
-	// Restarts is how many more of a per-agent service may stop for a restart while they are ready.
+	// Restarts is how many more of a per-agent service may stop for a restart, unless they are broken.
 	Restarts int
 }
 
