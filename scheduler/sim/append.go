@@ -141,6 +141,9 @@ func (s *schedulerProcess) releaseOutputs(bare bool) {
 		s.replies = append(s.replies, r.Replies...)
 		s.gateQueries = append(s.gateQueries, r.GateQueries...)
 		s.upstreamChanges = append(s.upstreamChanges, r.Upstreams...)
+		for _, p := range r.Preflights {
+			s.checkSystem(p)
+		}
 	}
 	s.append = nil
 }

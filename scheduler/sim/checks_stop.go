@@ -65,6 +65,7 @@ func (d *decision) checkVoluntaryStop(t *record.Task, cause stopCause) {
 	d.displaced[slotOf(t)] = t
 	d.c.w.cover("task stops before its replacement starts")
 	d.checkReplaceable(t, cause)
+	d.checkSystemsWork(t)
 }
 
 // checkReplaceable checks that the replacement of a stopped task could start.

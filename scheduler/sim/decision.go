@@ -22,12 +22,14 @@ type knowledge struct {
 	displaced map[slot]*record.Task // stopped first, until the replacement is launched
 	hosts     map[string]string     // by agent: those that are listed, or have made an offer
 	absent    map[string]bool       // agents that are disconnected, or have not returned to a new master
+
+	working map[core.Preflight]bool // by its last result
 }
 
 func newKnowledge(s *state) *knowledge {
 	return &knowledge{s.clone(), map[string]placement.Agent{}, map[string]placement.Offer{}, map[string]claim{},
 		map[string]*waiter{}, map[slot]*record.Hold{}, map[slot]*record.Task{},
-		map[string]string{}, map[string]bool{}}
+		map[string]string{}, map[string]bool{}, map[core.Preflight]bool{}}
 }
 
 func (k *knowledge) observeInput(in core.Input) {
@@ -52,6 +54,10 @@ func (k *knowledge) observeInput(in core.Input) {
 	case core.Offers:
 		for _, o := range in.Offers {
 			k.offers[o.ID], k.absent[o.Agent], k.hosts[o.Agent] = o, false, o.Host
+		}
+	case core.Request:
+		if report, ok := in.Op.(core.ReportPreflight); ok {
+			k.working[report.Preflight] = report.Problem == ""
 		}
 	case core.Rescinded:
 		delete(k.offers, in.Offer)

@@ -177,8 +177,8 @@ func (s *schedulerProcess) campaign() bool {
 }
 
 func (w *world) config() core.Config {
-	cfg := core.Config{Overhead: overhead, ReplaceAfter: 2 * 60_000,
-		Policy: admit.Policy{Balancer: true, Identity: true, DefaultUser: "nobody", CNINetwork: "bridge",
+	cfg := core.Config{Overhead: overhead, ReplaceAfter: 2 * 60_000, Preflights: true,
+		Policy: admit.Policy{Balancer: true, Vault: true, Identity: true, DefaultUser: "nobody", CNINetwork: "bridge",
 			PrometheusTeams: []string{"*"}},
 		FinishedKeep: maxFinished, History: true, FinishedFor: finishedRetention.Milliseconds()}
 	if w.uses(withPreemption) {
@@ -333,6 +333,8 @@ func (s *schedulerProcess) sendReply() bool {
 	}
 	reply := s.replies[0]
 	s.replies = s.replies[1:]
-	s.w.users.handleReply(reply)
+	if reply.To != 0 { // otherwise the request was the scheduler's own
+		s.w.users.handleReply(reply)
+	}
 	return true
 }

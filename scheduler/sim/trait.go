@@ -79,6 +79,7 @@ var traits = []trait{
 	}},
 	{withSecrets, 3, "", func(w *world, s *api.Spec) {
 		s.Secrets = map[string]api.Secret{"PASSWORD": {From: "db#password", OnChange: pick(w, "", api.SecretByDeploy)}}
+		s.Secrets["KEY"] = api.Secret{From: "vault:kv/team#key"}
 	}},
 	{withIdentity, 3, "", func(_ *world, s *api.Spec) { s.Identity = &api.Identity{API: true} }},
 

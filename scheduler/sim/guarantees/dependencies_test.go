@@ -4,6 +4,9 @@ import (
 	"slices"
 	"time"
 
+	mesosapi "github.com/mesos/mesos-go/api/v1/lib"
+
+	"github.com/perigee-sched/perigee/api"
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/preflight"
 	"github.com/perigee-sched/perigee/scheduler/record"
@@ -30,6 +33,8 @@ var dependencyDisturbances = []*disturbance{
 	duringOutage("balancer-down-deploy", preflight.Balancer, always, deployFix),
 	duringOutage("balancer-down-restart", preflight.Balancer, always, restartEndpoints),
 	duringOutage("balancer-down-rollback", preflight.Balancer, hasHistory, rollBack),
+	onTask("store-down-crash-old", oldTask, crashWithoutStore),
+	onTask("store-down-crash-new", newTask, crashWithoutStore),
 	{"hog-database", canHogDatabase, hogDatabase},
 }
 
@@ -42,6 +47,21 @@ func drainEndpoint(w *world) {
 	if t := firstEndpoint(w); t != nil {
 		drain(w, t)
 	}
+}
+
+// crashWithoutStore ends a process whose executor then tries in vain to upload its log.
+func crashWithoutStore(w *world, t *task) {
+	const uploadTime = 5 * time.Second
+	w.falter(t)
+	p := t.process
+	p.isStopping = true
+	p.update(mesosapi.TASK_KILLING, encode(api.Report{Phase: api.PhaseStop, Exited: true, ExitCode: 1}), nil)
+	w.deliver()
+	if t.serves {
+		w.fail(violation{6, "a task counts as ready after its exit"})
+	}
+	w.run(uploadTime)
+	p.crash()
 }
 
 // duringOutage disturbs a service while a system that it uses is down. The leader changes halfway.
@@ -104,6 +124,21 @@ func (w *world) checkTrafficMoved() {
 }
 
 func (d *deploy) isRollback() bool { return d.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK }
+
+// observeRescue notes whether a rollback leaves a version with nothing ready, and so must not be undone.
+func (w *world) observeRescue() {
+	d := w.latest()
+	if !d.isRollback() || d.State != inProgress {
+		return
+	}
+	remains := func(t *task) bool { return !d.owns(t) && t.isActive() }
+	isLeaving := func(t *task) bool { return !d.owns(t) && t.isStopping() && !t.wasStopping }
+	if slices.ContainsFunc(w.tasks, remains) {
+		d.isRescue = !slices.ContainsFunc(w.tasks, func(t *task) bool { return remains(t) && (t.Ready || t.Proven) })
+	} else if slices.ContainsFunc(w.tasks, isLeaving) {
+		d.isRescue = !slices.ContainsFunc(w.tasks, func(t *task) bool { return isLeaving(t) && t.wasReady })
+	}
+}
 
 // isGivenUpByRollback reports whether a task has long been unready, and a rollback has no ready task left to replace.
 func (w *world) isGivenUpByRollback(t *task) bool {

@@ -1,6 +1,7 @@
 package guarantees
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -174,7 +175,11 @@ func (w *world) changeUpstreams(c core.ChangeUpstreams) {
 	}
 	w.balancerRequest = c.Request
 	sender := w.core
-	w.after(balancerTime+w.downFor(preflight.Balancer), func() {
+	delay := w.downFor(preflight.Balancer)
+	w.after(balancerTime+delay, func() {
+		if delay > 0 && w.core != sender { // the request never arrived
+			return
+		}
 		if c.Replace {
 			clear(w.upstreams)
 		}
@@ -182,13 +187,22 @@ func (w *world) changeUpstreams(c core.ChangeUpstreams) {
 			delete(w.upstreams, u.Task)
 		}
 		for _, u := range slices.Concat(c.Keep, c.Add) {
-			w.upstreams[u.Task] = true
+			w.upstreams[w.listenerOf(u)] = true
 		}
 		w.tracef("  upstreams: %v", w.upstreams)
 		if w.core == sender {
 			w.send(core.UpstreamsChanged{Job: c.Job, Request: c.Request, Done: true})
 		}
 	})
+}
+
+// listenerOf returns the task at an upstream's address. During an outage, another may have taken over the port.
+func (w *world) listenerOf(u *record.Upstream) string {
+	hasAddress := func(t *task) bool { return t.Proven && fmt.Sprint(t.Host, ":", t.Ports[0]) == u.Address }
+	if t := find(w.tasks, hasAddress); t != nil {
+		return t.Id
+	}
+	return u.Task
 }
 
 // announce confirms the endpoints that wait for their entry in ZooKeeper.

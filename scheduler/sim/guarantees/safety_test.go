@@ -12,6 +12,7 @@ const unreadyGrace = time.Minute
 
 // checkStep checks what must hold after every step. previous is the rollout before it.
 func (w *world) checkStep(previous *record.Rollout) {
+	w.observeRescue()
 	for _, t := range w.tasks {
 		if t.isNew {
 			w.checkStart(t)

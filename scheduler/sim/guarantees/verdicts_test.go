@@ -57,7 +57,7 @@ func (w *world) checkFailure(d *deploy, previous *record.Rollout) {
 		w.fail(violation{4, "a deploy fails through no fault of its version"})
 	}
 	var onFailure any
-	if d.isBounce() {
+	if d.isBounce() || d.isRescue {
 		onFailure = "stop"
 	} else if d.version == secondVersion {
 		onFailure = w.phase.update["on_failure"]

@@ -47,6 +47,7 @@ type deploy struct {
 	isUndone       bool // its rollback has begun
 	isSwitchedBack bool // the earlier set has got the traffic again
 	beganPaused    bool // nothing ran, so it moves all instances at once
+	isRescue       bool // it is a rollback, and none of the tasks that it has to replace is ready
 	sizeBefore     int  // which a rollback restores; 0 after a scale
 
 	promoted   uint32 // the steps before this one may end at once
@@ -137,6 +138,9 @@ func (v *view) instancesWith(matches func(*task) bool) (n int) {
 
 func (v *view) lastSuccessful() version {
 	for _, d := range slices.Backward(v.deploys) {
+		if d.State == failed && d.isRescue && !d.isUndone {
+			return d.version
+		}
 		if d.State == succeeded || d.hasSucceeded && !d.isSwitchedBack && (d.State == superseded || d.State == failed) {
 			return d.version
 		}

@@ -1,0 +1,62 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/perigee-sched/perigee/scheduler/core"
+	"github.com/perigee-sched/perigee/scheduler/core/preflight"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+// Each other system is down for one in systemCycle periods.
+const (
+	systemPeriod = 40 * time.Second
+	systemCycle  = 3
+)
+
+// checkSystem responds to a preflight. A system that is down hangs until the timeout, and some results are lost.
+func (s *schedulerProcess) checkSystem(p core.Preflight) {
+	w, leadership := s.w, s.core
+	report, delay := core.ReportPreflight{Preflight: p}, 10*time.Millisecond
+	period := w.now.UnixMilli()/systemPeriod.Milliseconds() + int64(p.System)
+	if !w.calm && period%systemCycle == 0 {
+		w.trace("system %d is down for %s", p.System, p.Job)
+		if w.chance(8) {
+			return
+		}
+		report.Problem, delay = "it is down", preflight.Timeout*time.Millisecond
+	}
+	w.generated.operations["ReportPreflight"] = true
+	w.after(delay, func() {
+		s.whenRunning(func() {
+			if s.core == leadership {
+				s.inbox = append(s.inbox, core.Request{Op: report})
+			}
+		})
+	})
+}
+
+// checkSystemsWork checks that the leader has last heard good news of what the replacement of a stopped task needs.
+func (d *decision) checkSystemsWork(t *record.Task) {
+	j := d.job(t.Job)
+	next := d.deploy(t.Job, j.Deploy)
+	before, _ := d.previous[record.JobKey(t.Job)].(*record.Job)
+	if next.TaskGeneration() != t.Successor || before != nil && before.Deploy != j.Deploy {
+		return
+	}
+	spec := d.layout().targetOf(j)
+	upstreams, _ := d.decoded[record.UpstreamsKey(t.Job)].(*record.Upstreams)
+	isRollback := j.Deploy != j.LastDeploy || next.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK
+	hasNewImage := spec.Image != "" && !d.layout().specOf(t).NeedsImages()
+	for system, isNeeded := range []bool{
+		preflight.Vault:    len(spec.VaultPaths()) > 0,
+		preflight.Registry: hasNewImage && !isRollback,
+		preflight.Balancer: spec.Balancer != nil && upstreams.Has(t.Id),
+	} {
+		p := core.Preflight{DeployOf: core.DeployOf{Job: t.Job, Number: j.Deploy}, System: preflight.System(system)}
+		if isNeeded && !d.working[p] {
+			d.c.fail("no voluntary stop during an outage: %s is stopped (%s), and system %d is not known to work",
+				t.Id, t.StopReason, system)
+		}
+	}
+}
