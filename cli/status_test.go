@@ -64,3 +64,14 @@ func TestStatus_ShowsInstancesAndEachErrorOnce(t *testing.T) {
 	require.Equal(t, 1, strings.Count(out, message), out)
 	require.Regexp(t, `t-4 +failing +no +3 +host-1:31000`, out)
 }
+
+func TestStatus_ShowsAnOutageOfTheHistory(t *testing.T) {
+	t.Parallel()
+	code, out, errs := newFakeAPI(t, map[string]any{
+		"GET /v1/jobs": api.Page[api.Job]{}, "GET /v1/agents": api.Page[api.Agent]{},
+		"GET /readyz":     api.Readiness{Ready: true},
+		"GET /v1/history": api.HistoryState{HistoryExtent: api.HistoryExtent{Problem: "connection refused"}},
+	}).run("status")
+	require.Zero(t, code, errs)
+	require.Contains(t, out, "the history is unavailable: connection refused")
+}

@@ -1,6 +1,7 @@
 package executor_test
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"maps"
@@ -190,4 +191,16 @@ func TestOutputs_ExclusionsAndAlternatives(t *testing.T) {
 	start(t, withOutputs(d, "{shots,tmp}", "!**/*.key", "!shots/raw", "shots/raw/2"),
 		withSchedulers(s.URL)).await("FINISHED")
 	require.Equal(t, []string{"files/shots/a.png", "files/shots/raw/2", "files/tmp/b.jpg", "index.json"}, s.names())
+}
+
+func TestOutputs_AnInstanceReportsItsExitBeforeTheUpload(t *testing.T) {
+	t.Parallel()
+	reported, release := context.WithCancel(t.Context())
+	s := newFakeStore(t, func(http.ResponseWriter, *http.Request, int) bool { <-reported.Done(); return false })
+	d := withOutputs(definition("echo 1 > a; exit 3"), "a")
+	d.Spec.Kind = api.KindService
+	r := start(t, d, withSchedulers(s.URL))
+	require.Equal(t, 3, r.await("KILLING").report.ExitCode)
+	release()
+	r.await("FAILED")
 }
