@@ -70,7 +70,7 @@ func (s *state) recordInstanceEnd(t *task) {
 	if !t.stopping() {
 		events = t.departure()
 	}
-	if t.rec.LaunchedAt != 0 {
+	if t.rec.LaunchedAt != 0 && !t.wasExcused() {
 		events = append(events, instance.Ended{Deploy: t.job.rec.LastDeploy, WasStopped: t.stopping()})
 	}
 	s.applyToInstance(t.job, t.rec.Instance, events...)

@@ -11,11 +11,15 @@ import (
 // maxFailedOn is how many agents an instance or run remembers having failed on.
 const maxFailedOn = 8
 
-// handOver tells the next attempt after a task which agents to prefer and to avoid.
+// handOver tells the next attempt after a task which agents to prefer and to avoid. next must have its backoff.
 func (t *task) handOver(next *record.Task) {
 	next.Avoid = record.Optional(t.agentToAvoid())
 	next.Home = record.Optional(t.homeAgent())
 	next.Retry = t.nextRetry()
+	// Once a task has started, the excused failures before it are no part of a crash loop.
+	if excused := t.rec.Retry.GetExcused(); next.Retry.GetExcused() == 0 && next.QuickFailures > 0 {
+		next.QuickFailures -= min(excused, next.QuickFailures-1)
+	}
 }
 
 // nextRetry returns the failures of an instance or run up to and including a task, or nil if none matters.
@@ -66,6 +70,11 @@ func (s *state) excuse(t *task) {
 	rec.Started = false // no process has run, so the next task continues the attempt
 	rec.Retry = copyRetry(rec)
 	rec.Retry.Excused++
+}
+
+// wasExcused reports whether a task has ended before its start, through the fault of its machine.
+func (t *task) wasExcused() bool {
+	return t.rec.Fault == faultMachine && !t.rec.Started && t.rec.Retry.GetExcused() > 0
 }
 
 // ownQuickFailures counts the quick failures before a task, without those that were excused.

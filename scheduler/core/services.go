@@ -148,7 +148,8 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 	if last := s.previousAttempt(cl.gen); last != nil && last.rec.Pin == s.agent {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)
 		last.handOver(rec)
-		rec.FollowsLoss = last.rec.Infrastructure
+		hidesCrash := last.wasExcused() && last.rec.QuickFailures > 0 && !last.rec.FollowsLoss
+		rec.FollowsLoss = last.rec.Infrastructure && !hidesCrash
 		rec.RepeatsTurn = cl.job.rollout != nil && last.rec.RunningAt > cl.job.rollout.rec.ProgressAt
 		sv.checkCrashLoop(cl.job, rec, last)
 		sv.keepPlaceOfCrashed(last)

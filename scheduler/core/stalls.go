@@ -61,7 +61,7 @@ func (t *task) isRelaunch() bool {
 	if r := t.job.rollout; r != nil && t.rec.RepeatsTurn && t.rec.CreatedAt > r.rec.ProgressAt {
 		return true
 	}
-	return t.rec.QuickFailures > 0
+	return t.ownQuickFailures() > 0
 }
 
 // isStillThrottled reports whether tasks that found the launch window full at a time may still be waiting for it.

@@ -153,3 +153,19 @@ func lastResult(r *record.Job) *api.RunResult {
 	}
 	return result
 }
+
+// sharedHost returns the host of a job's failed tasks, or "" unless there are several, and all on that host.
+func sharedHost(v *engine.View, job string, deploy uint32) (host string) {
+	failures := map[string]int{}
+	v.JobTasks(job, "", func(t *record.Task) bool {
+		if t.Deploy == deploy && t.Fault != record.Fault_FAULT_UNSPECIFIED {
+			host = t.Host
+			failures[host]++
+		}
+		return len(failures) <= 1
+	})
+	if len(failures) > 1 || failures[host] < 2 {
+		return ""
+	}
+	return host
+}

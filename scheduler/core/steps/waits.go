@@ -114,6 +114,8 @@ func (i Instance) WaitReason() string {
 		}
 	}
 	switch {
+	case t.State == record.TaskState_TASK_STATE_PENDING && i.Ended.GetFault() == record.Fault_FAULT_MACHINE:
+		return fmt.Sprintf("instance %d is restarting after a fault of its machine: %s", i.Number, i.Ended.Message)
 	case t.State == record.TaskState_TASK_STATE_PENDING && t.QuickFailures == 1 && i.Ended != nil:
 		return fmt.Sprintf("instance %d is restarting: %s", i.Number, i.Ended.Message)
 	case t.State == record.TaskState_TASK_STATE_PENDING && t.QuickFailures > 1 && i.Ended != nil:
