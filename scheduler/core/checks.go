@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // The executor decides whether a task's health and readiness checks allow it to serve, and says so in Mesos's healthy
@@ -15,7 +16,8 @@ func (m *master) recordChecks(t *task, u *Update) {
 	if r := u.Report; r != nil && u.Source == SourceExecutor && r.Phase == api.PhaseRun {
 		rec := m.editTask(t)
 		rec.Check, rec.CheckFailures = redactedText(r.Check), uint32(max(r.Failures, 0))
-		rec.ReadyCheck, rec.ReadyFailures = redactedText(r.ReadyCheck), uint32(max(r.ReadyFailures, 0))
+		rec.ReadyCheck = record.Optional(redactedText(r.ReadyCheck))
+		rec.ReadyFailures = uint32(max(r.ReadyFailures, 0))
 		if problem := redactedText(r.SecretsProblem); problem != rec.Waits.GetSecrets() {
 			rec.EditWaits().Secrets = problem
 		}
@@ -49,7 +51,7 @@ func (m *master) setHealthy(t *task, u *Update) {
 	case !rec.Healthy:
 		rec.Message = u.Message
 	case u.Source != SourceExecutor: // the master has no report, and the recorded one is older
-		rec.Check, rec.CheckFailures, rec.ReadyCheck, rec.ReadyFailures = "", 0, "", 0
+		rec.Check, rec.CheckFailures, rec.ReadyCheck, rec.ReadyFailures = "", 0, nil, 0
 		if spec.Health != nil && t.run == nil {
 			rec.Successes = uint32(spec.Ready.Successes)
 		}

@@ -131,9 +131,9 @@ func (sv *services) replayPlace(t *task) {
 	if t.hasServed() { // which ended the wait for the places of earlier tasks
 		sv.keepOnly(t.job, t.rec.Instance, nil)
 	}
-	hasMadeWay := t.stopping() && t.rec.Keeps != "" && t.rec.LaunchedAt != 0
+	hasMadeWay := t.stopping() && t.rec.GetKeeps() != "" && t.rec.LaunchedAt != 0
 	if hasMadeWay {
-		sv.addPlace(t, t.rec.Keeps)
+		sv.addPlace(t, t.rec.GetKeeps())
 	} else {
 		sv.keepPlaceOfCrashed(t)
 	}

@@ -15,7 +15,7 @@ import (
 
 // keepPlace records the agent that the stop of a task has counted on.
 func (sv *services) keepPlace(old *task, agent string) {
-	sv.editTask(old).Keeps = agent
+	sv.editTask(old).Keeps = record.Optional(agent)
 	place := sv.addPlace(old, agent)
 	sv.placer.Keep(old.job.siblings, sv.placesOf(old.job, old.rec.Instance, place))
 }

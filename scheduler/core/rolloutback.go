@@ -169,7 +169,7 @@ func (ro *rollouts) checkRollback(r *rollout, n int) {
 func (r *rollout) isUntouchedAndUnready(s *slot) bool {
 	t := s.onGen(r.fallback().class.gen)
 	return t != nil && s.countActive() == 1 && t.rec.CreatedAt <= r.deploy.rec.CreatedAt &&
-		(t.rec.IsUnready() || t.rec.ReadyCheck != "") && !s.isLeftover(t)
+		(t.rec.IsUnready() || t.rec.GetReadyCheck() != "") && !s.isLeftover(t)
 }
 
 // checkRollbackDeadline fails a rollback that has made no progress by its deadline.

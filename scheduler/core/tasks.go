@@ -245,7 +245,7 @@ func (ts *tasks) markUnready(t *task) {
 		ts.editTask(t).Ready = false
 		t.job.slot(t.rec.Instance).unreadyAt = ts.now
 		if !t.rec.IsUnconfirmedEndpoint() {
-			ts.emitTask(t, "task.unready", t.rec.ReadyCheck, "")
+			ts.emitTask(t, "task.unready", t.rec.GetReadyCheck(), "")
 		}
 		ts.touch(t.job)
 	}

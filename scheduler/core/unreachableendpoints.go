@@ -89,6 +89,6 @@ func (ts *tasks) confirmEndpoint(t *task) {
 	ts.maybeMarkReady(t)
 	if !t.rec.Ready {
 		t.announced = false
-		ts.emitTask(t, "task.unready", t.rec.ReadyCheck, "")
+		ts.emitTask(t, "task.unready", t.rec.GetReadyCheck(), "")
 	}
 }

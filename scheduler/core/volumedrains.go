@@ -191,7 +191,7 @@ func (h *holds) awaits(j *job, number uint32) bool {
 
 // staysUnready reports whether a task's readiness check fails long after its start. Nothing ends such a task.
 func (h *holds) staysUnready(t *task) bool {
-	return t.rec.ReadyCheck != "" && !t.rec.Ready && h.now >= t.rec.RunningAt+api.DefaultUpdateDeadline.Millis()
+	return t.rec.GetReadyCheck() != "" && !t.rec.Ready && h.now >= t.rec.RunningAt+api.DefaultUpdateDeadline.Millis()
 }
 
 func (h *holds) awaitsAny(j *job, instances map[uint32]bool) bool {

@@ -13,7 +13,7 @@ const startupFailures = 15
 
 // failsToBecomeReady reports whether a task's readiness check has never passed, although its time to start is over.
 func failsToBecomeReady(v *engine.View, t *record.Task) bool {
-	if t.ReadyCheck == "" || t.ReadyAt != 0 || t.StopAt != 0 || t.State != record.TaskState_TASK_STATE_RUNNING {
+	if t.GetReadyCheck() == "" || t.ReadyAt != 0 || t.StopAt != 0 || t.State != record.TaskState_TASK_STATE_RUNNING {
 		return false
 	}
 	return t.ReadyFailures >= startupFailures ||

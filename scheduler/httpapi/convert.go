@@ -120,7 +120,7 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 		ID: r.Id, Job: r.Job, Deploy: r.Deploy, Run: r.Run, Attempt: int(r.Attempt),
 		State: enumName(taskStates, int32(r.State)), Ready: isServing(v.Job(r.Job), r),
 		Message: callerOf(ctx).withoutPreemptor(r.Message), Reason: r.Reason, Check: r.Check,
-		CheckFailures: int(r.CheckFailures), ReadyCheck: r.ReadyCheck, ReadyFailures: int(r.ReadyFailures),
+		CheckFailures: int(r.CheckFailures), ReadyCheck: r.GetReadyCheck(), ReadyFailures: int(r.ReadyFailures),
 		ReadyWait: readyWaitOf(r),
 		Agent:     r.Agent, Host: r.Host, CreatedAt: millis(r.CreatedAt),
 		LaunchedAt: record.OptionalTime(r.LaunchedAt), RunningAt: record.OptionalTime(r.RunningAt),

@@ -28,7 +28,7 @@ func (t *Task) keepsRunning() bool { return t.State == TaskState_TASK_STATE_RUNN
 // CheckFailure is api.Task.CheckFailure for a record.
 func (t *Task) CheckFailure() string {
 	return api.Task{State: StateName(t.State), Check: t.Check, CheckFailures: int(t.CheckFailures),
-		ReadyCheck: t.ReadyCheck, ReadyFailures: int(t.ReadyFailures)}.CheckFailure()
+		ReadyCheck: t.GetReadyCheck(), ReadyFailures: int(t.ReadyFailures)}.CheckFailure()
 }
 
 // UnreadySince returns since when the instance of a task that is not ready has not served.

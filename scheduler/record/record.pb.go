@@ -4190,12 +4190,12 @@ type Task struct {
 	Sole            bool   `protobuf:"varint,100,opt,name=sole,proto3" json:"sole,omitempty"`                          // created during a deploy or rollback as the only task of its instance; for earlier releases
 	Overlapped      bool   `protobuf:"varint,180,opt,name=overlapped,proto3" json:"overlapped,omitempty"`              // it is stopping, and another task of its instance has overlapped with it
 	Unchecked       bool   `protobuf:"varint,44,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                 // an earlier version started it while the job ignored health checks, so it has none
+	AnswersPings    bool   `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`        // its executor has said so in a report
 	SkipHealthUntil int64  `protobuf:"varint,95,opt,name=skip_health_until,proto3" json:"skip_health_until,omitempty"` // of the api.HealthSkip that its executor has
 	Moves           bool   `protobuf:"varint,46,opt,name=moves,proto3" json:"moves,omitempty"`                         // replace is for rebalancing its service, and requires capacity for both tasks
 	Proven          bool   `protobuf:"varint,47,opt,name=proven,proto3" json:"proven,omitempty"`                       // can serve, but is ready only after being announced or confirmed by the load balancer
 	Docker          bool   `protobuf:"varint,64,opt,name=docker,proto3" json:"docker,omitempty"`                       // launched with the Docker containerizer
 	ServesExec      bool   `protobuf:"varint,66,opt,name=serves_exec,proto3" json:"serves_exec,omitempty"`             // its executor runs the commands of `perigee exec`; without this, only one in Docker does
-	AnswersPings    bool   `protobuf:"varint,101,opt,name=answers_pings,proto3" json:"answers_pings,omitempty"`        // its executor has said so in a report
 	ChecksReadiness bool   `protobuf:"varint,73,opt,name=checks_readiness,proto3" json:"checks_readiness,omitempty"`   // launched with a readiness check
 	Cached          bool   `protobuf:"varint,77,opt,name=cached,proto3" json:"cached,omitempty"`                       // none of its artifacts had to be downloaded
 	AgentLimited    bool   `protobuf:"varint,78,opt,name=agent_limited,proto3" json:"agent_limited,omitempty"`         // artifact_reason lies with the agent, and not with the task
@@ -4209,7 +4209,7 @@ type Task struct {
 	ApiUrls       []string `protobuf:"bytes,130,rep,name=api_urls,proto3" json:"api_urls,omitempty"`
 	LostApiUrl    *string  `protobuf:"bytes,131,opt,name=lost_api_url,proto3,oneof" json:"lost_api_url,omitempty"` // one of api_urls that no longer belongs to the cluster
 	Check         string   `protobuf:"bytes,45,opt,name=check,proto3" json:"check,omitempty"`                      // error of the last health check
-	ReadyCheck    string   `protobuf:"bytes,70,opt,name=ready_check,proto3" json:"ready_check,omitempty"`          // error of the last readiness check
+	ReadyCheck    *string  `protobuf:"bytes,70,opt,name=ready_check,proto3,oneof" json:"ready_check,omitempty"`    // error of the last readiness check
 	CheckFailures uint32   `protobuf:"varint,71,opt,name=check_failures,proto3" json:"check_failures,omitempty"`   // consecutive failed health checks, as last reported; only valid with check
 	ReadyFailures uint32   `protobuf:"varint,72,opt,name=ready_failures,proto3" json:"ready_failures,omitempty"`   // the same for ready_check
 	StopAt        int64    `protobuf:"varint,23,opt,name=stop_at,proto3" json:"stop_at,omitempty"`                 // when the decision to stop it was made; 0 while it should run
@@ -4239,7 +4239,7 @@ type Task struct {
 	Pin          string  `protobuf:"bytes,65,opt,name=pin,proto3" json:"pin,omitempty"`         // for an instance of a per-agent service: the only agent that it may run on
 	// The agent that holds capacity for it while it is pending, or that keeps a place for its replacement once it has
 	// been stopped first.
-	Keeps       string     `protobuf:"bytes,67,opt,name=keeps,proto3" json:"keeps,omitempty"`
+	Keeps       *string    `protobuf:"bytes,67,opt,name=keeps,proto3,oneof" json:"keeps,omitempty"`
 	ReplaceWait *string    `protobuf:"bytes,88,opt,name=replace_wait,proto3,oneof" json:"replace_wait,omitempty"` // why it keeps running despite replace; "" if its replacement exists, and has yet to be ready
 	Outputs     uint32     `protobuf:"varint,49,opt,name=outputs,proto3" json:"outputs,omitempty"`                // number of files that it uploaded; the store has their list
 	NoOutputs   uint32     `protobuf:"varint,50,opt,name=no_outputs,proto3" json:"no_outputs,omitempty"`          // number of files that it could not upload
@@ -4549,6 +4549,13 @@ func (x *Task) GetUnchecked() bool {
 	return false
 }
 
+func (x *Task) GetAnswersPings() bool {
+	if x != nil {
+		return x.AnswersPings
+	}
+	return false
+}
+
 func (x *Task) GetSkipHealthUntil() int64 {
 	if x != nil {
 		return x.SkipHealthUntil
@@ -4580,13 +4587,6 @@ func (x *Task) GetDocker() bool {
 func (x *Task) GetServesExec() bool {
 	if x != nil {
 		return x.ServesExec
-	}
-	return false
-}
-
-func (x *Task) GetAnswersPings() bool {
-	if x != nil {
-		return x.AnswersPings
 	}
 	return false
 }
@@ -4676,8 +4676,8 @@ func (x *Task) GetCheck() string {
 }
 
 func (x *Task) GetReadyCheck() string {
-	if x != nil {
-		return x.ReadyCheck
+	if x != nil && x.ReadyCheck != nil {
+		return *x.ReadyCheck
 	}
 	return ""
 }
@@ -4858,8 +4858,8 @@ func (x *Task) GetPin() string {
 }
 
 func (x *Task) GetKeeps() string {
-	if x != nil {
-		return x.Keeps
+	if x != nil && x.Keeps != nil {
+		return *x.Keeps
 	}
 	return ""
 }
@@ -6093,7 +6093,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04runs\x18\x02 \x01(\tR\x04runs\x12\x16\n" +
 	"\x06memory\x18\x03 \x03(\rR\x06memory\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\"\xc8\x19\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\"\xec\x19\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -6144,13 +6144,13 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\n" +
 	"overlapped\x18\xb4\x01 \x01(\bR\n" +
 	"overlapped\x12\x1c\n" +
-	"\tunchecked\x18, \x01(\bR\tunchecked\x12,\n" +
+	"\tunchecked\x18, \x01(\bR\tunchecked\x12$\n" +
+	"\ranswers_pings\x18e \x01(\bR\ranswers_pings\x12,\n" +
 	"\x11skip_health_until\x18_ \x01(\x03R\x11skip_health_until\x12\x14\n" +
 	"\x05moves\x18. \x01(\bR\x05moves\x12\x16\n" +
 	"\x06proven\x18/ \x01(\bR\x06proven\x12\x16\n" +
 	"\x06docker\x18@ \x01(\bR\x06docker\x12 \n" +
-	"\vserves_exec\x18B \x01(\bR\vserves_exec\x12$\n" +
-	"\ranswers_pings\x18e \x01(\bR\ranswers_pings\x12*\n" +
+	"\vserves_exec\x18B \x01(\bR\vserves_exec\x12*\n" +
 	"\x10checks_readiness\x18I \x01(\bR\x10checks_readiness\x12\x16\n" +
 	"\x06cached\x18M \x01(\bR\x06cached\x12$\n" +
 	"\ragent_limited\x18N \x01(\bR\ragent_limited\x12\x1a\n" +
@@ -6162,8 +6162,8 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\ftrust_digest\x18y \x01(\aR\ftrust_digest\x12\x1b\n" +
 	"\bapi_urls\x18\x82\x01 \x03(\tR\bapi_urls\x12(\n" +
 	"\flost_api_url\x18\x83\x01 \x01(\tH\x00R\flost_api_url\x88\x01\x01\x12\x14\n" +
-	"\x05check\x18- \x01(\tR\x05check\x12 \n" +
-	"\vready_check\x18F \x01(\tR\vready_check\x12&\n" +
+	"\x05check\x18- \x01(\tR\x05check\x12%\n" +
+	"\vready_check\x18F \x01(\tH\x01R\vready_check\x88\x01\x01\x12&\n" +
 	"\x0echeck_failures\x18G \x01(\rR\x0echeck_failures\x12&\n" +
 	"\x0eready_failures\x18H \x01(\rR\x0eready_failures\x12\x18\n" +
 	"\astop_at\x18\x17 \x01(\x03R\astop_at\x12 \n" +
@@ -6176,7 +6176,7 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\fsandbox_root\x18+ \x01(\tR\fsandbox_root\x12\x1a\n" +
 	"\btimeline\x18# \x01(\fR\btimeline\x12\x14\n" +
 	"\x05group\x18& \x01(\tR\x05group\x12\x19\n" +
-	"\x05avoid\x18( \x01(\tH\x01R\x05avoid\x88\x01\x01\x12C\n" +
+	"\x05avoid\x18( \x01(\tH\x02R\x05avoid\x88\x01\x01\x12C\n" +
 	"\tplaced_on\x18) \x03(\v2%.perigee.record.v1.Task.PlacedOnEntryR\tplaced_on\x12\x12\n" +
 	"\x04cpus\x18< \x01(\rR\x04cpus\x12\x16\n" +
 	"\x06memory\x18= \x01(\rR\x06memory\x12\x12\n" +
@@ -6187,15 +6187,15 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\bused_cpu\x18? \x01(\x04R\bused_cpu\x12!\n" +
 	"\vpeak_memory\x18\x96\x01 \x01(\rR\vpeak_memory\x12%\n" +
 	"\rshared_memory\x18\x97\x01 \x01(\rR\rshared_memory\x12\x17\n" +
-	"\x04home\x180 \x01(\tH\x02R\x04home\x88\x01\x01\x12\x10\n" +
-	"\x03pin\x18A \x01(\tR\x03pin\x12\x14\n" +
-	"\x05keeps\x18C \x01(\tR\x05keeps\x12'\n" +
-	"\freplace_wait\x18X \x01(\tH\x03R\freplace_wait\x88\x01\x01\x12\x18\n" +
+	"\x04home\x180 \x01(\tH\x03R\x04home\x88\x01\x01\x12\x10\n" +
+	"\x03pin\x18A \x01(\tR\x03pin\x12\x19\n" +
+	"\x05keeps\x18C \x01(\tH\x04R\x05keeps\x88\x01\x01\x12'\n" +
+	"\freplace_wait\x18X \x01(\tH\x05R\freplace_wait\x88\x01\x01\x12\x18\n" +
 	"\aoutputs\x181 \x01(\rR\aoutputs\x12\x1e\n" +
 	"\n" +
 	"no_outputs\x182 \x01(\rR\n" +
 	"no_outputs\x12!\n" +
-	"\tprocesses\x183 \x01(\tH\x04R\tprocesses\x88\x01\x01\x123\n" +
+	"\tprocesses\x183 \x01(\tH\x06R\tprocesses\x88\x01\x01\x123\n" +
 	"\x05waits\x18\xa2\x01 \x01(\v2\x1c.perigee.record.v1.TaskWaitsR\x05waits\x123\n" +
 	"\aoutcome\x18o \x01(\v2\x19.perigee.record.v1.MomentR\aoutcome\x12E\n" +
 	"\rstartup_stage\x18O \x01(\x0e2\x1f.perigee.record.v1.StartupStageR\rstartup_stage\x12*\n" +
@@ -6204,14 +6204,16 @@ const file_scheduler_record_record_proto_rawDesc = "" +
 	"\ffetch_millis\x18R \x01(\rR\ffetch_millis\x12\"\n" +
 	"\fsetup_millis\x18S \x01(\rR\fsetup_millis\x12K\n" +
 	"\x0fartifact_method\x18T \x01(\x0e2!.perigee.record.v1.ArtifactMethodR\x0fartifact_method\x12-\n" +
-	"\x0fartifact_reason\x18U \x01(\tH\x05R\x0fartifact_reason\x88\x01\x01\x12.\n" +
+	"\x0fartifact_reason\x18U \x01(\tH\aR\x0fartifact_reason\x88\x01\x01\x12.\n" +
 	"\x05retry\x18p \x01(\v2\x18.perigee.record.v1.RetryR\x05retry\x1a;\n" +
 	"\rPlacedOnEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
-	"\r_lost_api_urlB\b\n" +
+	"\r_lost_api_urlB\x0e\n" +
+	"\f_ready_checkB\b\n" +
 	"\x06_avoidB\a\n" +
-	"\x05_homeB\x0f\n" +
+	"\x05_homeB\b\n" +
+	"\x06_keepsB\x0f\n" +
 	"\r_replace_waitB\f\n" +
 	"\n" +
 	"_processesB\x12\n" +

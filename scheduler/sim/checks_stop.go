@@ -148,7 +148,7 @@ func (d *decision) checkNextMachine(next *record.Hold) {
 	recovering := map[string]bool{}
 	for at, h := range d.drained {
 		mayBeBroken := func(t *record.Task) bool {
-			return t.QuickFailures > 0 || t.ReadyCheck != "" && d.now >= t.RunningAt+10*time.Minute.Milliseconds() ||
+			return t.QuickFailures > 0 || t.GetReadyCheck() != "" && d.now >= t.RunningAt+10*time.Minute.Milliseconds() ||
 				t.State == taskPending && d.now >= t.CreatedAt+time.Minute.Milliseconds()
 		}
 		if !isProduction(at.job) && slices.ContainsFunc(d.live.slots[at], mayBeBroken) {
@@ -184,7 +184,7 @@ func (d *decision) checkKeptPlaces() {
 	})
 	for _, taker := range d.launched {
 		for at, old := range d.displaced {
-			if taker.Agent != old.Keeps || taker.Job == at.job || isProduction(taker.Job) && !isProduction(at.job) {
+			if taker.Agent != old.GetKeeps() || taker.Job == at.job || isProduction(taker.Job) && !isProduction(at.job) {
 				continue
 			}
 			l, spec := d.layout(), d.layout().targetOf(d.job(at.job))

@@ -48,7 +48,7 @@ func (d *decision) checkReadiness(t *record.Task) {
 	if !t.ChecksReadiness || before == nil || j == nil || d.quarantined[t.Job] {
 		return
 	}
-	if (t.Ready || t.Proven) && (t.ReadyCheck != "" || !t.HasHealth) && !j.SkipHealth {
+	if (t.Ready || t.Proven) && (t.GetReadyCheck() != "" || !t.HasHealth) && !j.SkipHealth {
 		d.c.fail("no traffic while a readiness check fails: %s of %s serves", t.Id, t.Job)
 	}
 	switch {
