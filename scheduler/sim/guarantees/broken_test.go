@@ -40,6 +40,10 @@ func (p *process) failOnFullDisk() bool {
 		return false
 	}
 	p.w.checkRetry(p.task)
+	if p.w.service.hasVolumes { // an executor opens them before it writes artifacts
+		in := &p.w.instances[p.task.Instance]
+		in.lastLaunched, in.floor = p.version, p.version
+	}
 	p.agent.victims = append(p.agent.victims, p.task)
 	p.end(mesosapi.TASK_FAILED, fullDiskReport)
 	return true
@@ -53,7 +57,7 @@ func (w *world) checkRetry(t *task) {
 	isUnused := func(a *agent) bool { return a.isUsable() && !a.wasUsed }
 	if slices.ContainsFunc(t.agent.victims, isLastAttempt) && !w.service.isPinned() &&
 		count(w.agents, isUnused) > count(w.tasks, (*task).isPending) {
-		w.fail(violation{1, "a retry returns to a broken agent although another is idle"})
+		w.fail(violation{10, "a retry returns to a broken agent although another is idle"})
 	}
 }
 
@@ -65,6 +69,6 @@ func (w *world) checkBlame(t *task) {
 		failures += count(a.victims, func(o *task) bool { return o.Instance == t.Instance })
 	}
 	if t.process == nil && failures <= excused {
-		w.fail(violation{4, "a full disk counts as the failure of a task"})
+		w.fail(violation{10, "a full disk counts as the failure of a task"})
 	}
 }
