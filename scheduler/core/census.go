@@ -101,7 +101,9 @@ func (c *census) recordLost(id, reason string) {
 	delete(c.known, id)
 	c.forgetSuspicion(id)
 	delete(c.mesos.awaited, id)
-	if !c.placer.IsLeaving(id, c.wall()) && !c.placer.IsDraining(rec.Host) {
+	isExpected := c.unreachable.shutDown[id] || c.placer.IsLeaving(id, c.wall()) || c.placer.IsDraining(rec.Host)
+	delete(c.unreachable.shutDown, id)
+	if !isExpected {
 		c.unreachable.addAgent(id, c.now)
 	}
 	c.delete(record.AgentKey(id))

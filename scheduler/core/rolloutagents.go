@@ -227,7 +227,8 @@ func (ro *rollouts) countLostAgent(t *task) {
 	}
 	wasStarting := t.rec.Pin != "" && t.rec.Started && t.rec.ReadyAt == 0 && !t.draining
 	isGone := ro.mesos.unreachable[t.rec.Agent] || !ro.placer.IsConnected(t.rec.Agent)
-	if wasStarting && isGone && t.rec.State == taskLost && Causes[t.rec.Reason].By != ByOperator {
+	isUnexplained := t.rec.State == taskLost && Causes[t.rec.Reason].By != ByOperator
+	if wasStarting && isGone && isUnexplained && !ro.isOutageBeyondDeploy(r) {
 		rec := ro.editRollout(r)
 		rec.LostAgents++
 		rec.LostHost = t.rec.Host

@@ -50,14 +50,16 @@ func (j *job) findOldTasks() (unready []*task, hasReady bool) {
 		if gen, isSteady := j.steadyOn(uint32(number)); isSteady && gen == target {
 			continue
 		}
-		for _, t := range s.live {
+		for t := range s.withPresumedLost {
 			if t.class.gen == target || t.stopping() {
 				continue
 			}
-			if t.rec.Ready || t.rec.Proven {
+			if t.rec.Ready || t.rec.Proven || t.rec.IsUnconfirmedEndpoint() {
 				return nil, true
 			}
-			unready = append(unready, t)
+			if t.rec.State != taskUnreachable { // which says nothing about its version
+				unready = append(unready, t)
+			}
 		}
 	}
 	return unready, false

@@ -38,10 +38,12 @@ func (sv *services) CheckStop(id string, version reconcile.Version) reconcile.Ve
 		sv.touchAt(j, sv.now+capacityWait) // nothing touches the job when resources become free, or an agent returns
 		return reconcile.Verdict{Obstacle: obstacle}
 	}
-	if verdict := sv.checkDependencies(old, next, agent); verdict != (reconcile.Verdict{}) {
-		return verdict
+	dependencies := sv.checkDependencies(old, next, agent)
+	if dependencies.Obstacle != "" {
+		return dependencies
 	}
-	if sv.awaitFreshList(old) {
+	// Both are requested together. One after the other, each result could expire while the other is awaited.
+	if sv.awaitFreshList(old) || dependencies.IsDeferred {
 		sv.touchAt(j, sv.now+listPoll)
 		return reconcile.Verdict{IsDeferred: true}
 	}

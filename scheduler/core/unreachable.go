@@ -122,7 +122,11 @@ func (ts *tasks) isStillWanted(t *task) bool {
 	j, s := t.job, t.job.slot(t.rec.Instance)
 	isInstanceWanted := !j.rec.Paused && !j.rec.Removing && j.rec.HasInstance(t.rec.Instance)
 	isReplaced := s.ready(t.class.gen) != nil || (t.hasServed() && s.servedBy() != nil)
-	if !isInstanceWanted || isReplaced || !t.mayOverlapReplacement() || ts.placer.IsDraining(t.rec.Host) {
+	if !isInstanceWanted || isReplaced || ts.placer.IsDraining(t.rec.Host) {
+		return false
+	}
+	isAloneInOutage := ts.cluster.Outage != nil && !slices.ContainsFunc(s.live, (*task).launched)
+	if !t.mayOverlapReplacement() && !isAloneInOutage { // a deploy has forbidden the overlap meanwhile
 		return false
 	}
 	staysOnVersion := s.newest() == nil || s.onGen(t.class.gen) != nil
@@ -152,7 +156,7 @@ func (m *master) handlePresumedLost(t *task, u *Update) (isBack bool) {
 	return false
 }
 
-// takeBack undoes presumeLost. The replacement stops, unless the task is marked for one.
+// takeBack undoes presumeLost. The replacement stops, unless the task is marked for one, and may overlap it.
 func (ts *tasks) takeBack(t *task) {
 	j, s := t.job, t.job.slot(t.rec.Instance)
 	var replacements []placement.Task
@@ -170,8 +174,11 @@ func (ts *tasks) takeBack(t *task) {
 	ts.running++
 	ts.placer.Occupy(t)
 	ts.applyToInstance(j, t.rec.Instance)
-	if next := s.onGen(t.class.gen); next != t && !t.rec.Replace {
-		ts.stop(next, "not needed: task "+t.rec.Id+" is reachable again")
+	for _, next := range slices.Clone(s.live) {
+		isDuplicate := next == s.onGen(t.class.gen) && !t.rec.Replace
+		if next != t && (isDuplicate || !t.mayOverlapReplacement()) {
+			ts.stop(next, "not needed: task "+t.rec.Id+" is reachable again")
+		}
 	}
 	ts.releaseReplacements(s)
 }

@@ -17,6 +17,8 @@ const (
 	replacedEarly = `"unreachable":{"replace_after":"10s"}`
 )
 
+var allRacks = []string{"r1", "r2", "r3"}
+
 // newPartitioned returns three racks with a service, of which some are cut off, one after the other.
 func newPartitioned(t *testing.T, racks []string, fields ...string) (*storageCluster, []*record.Task) {
 	c := newStorageCluster(t, 3)
@@ -76,7 +78,7 @@ func TestUnreachable_StaysIfItReturnsWhileItIsWanted(t *testing.T) {
 }
 
 func TestUnreachable_BlocksNoRemoval(t *testing.T) {
-	c, _ := newPartitioned(t, []string{"r1", "r2", "r3"}, `"instances":30`, replacedEarly)
+	c, _ := newPartitioned(t, allRacks, `"instances":30`, replacedEarly)
 	c.run(10)
 	require.True(t, c.braked())
 	c.submit(RemoveJob{Job: frontend})
@@ -110,7 +112,7 @@ func TestOutage_KeepsEndpointsOnlyIfMostAgentsVanish(t *testing.T) {
 }
 
 func TestOutage_DropsEndpointsAtTheLimit(t *testing.T) {
-	c, _ := newPartitioned(t, []string{"r1", "r2", "r3"}, onEachHost)
+	c, _ := newPartitioned(t, allRacks, onEachHost)
 	c.pass(outage.Limit - minute)
 	require.Equal(t, 6, c.unconfirmed())
 	c.pass(minute)
@@ -127,7 +129,7 @@ func TestOutage_DropsAnEndpointThatIsReplaced(t *testing.T) {
 }
 
 func TestOutage_DropsAnEndpointWhoseAddressIsReused(t *testing.T) {
-	c, _ := newPartitioned(t, []string{"r1", "r2", "r3"}, onEachHost, `"ports":["http"]`)
+	c, _ := newPartitioned(t, allRacks, onEachHost, `"ports":["http"]`)
 	reborn := &clusterAgent{name: "new", rack: "r1", up: true, cpus: 16_000, tasks: map[string]int64{}}
 	c.agents, c.hosts[reborn] = append(c.agents, reborn), "a0"
 	c.run(1)
@@ -140,17 +142,102 @@ func TestOutage_FailsNoDeploy(t *testing.T) {
 	t.Parallel()
 	for _, size := range []string{onEachHost, `"per_agent":true`} {
 		const update = `"update":{"deadline":"30s"}`
-		c, _ := newPartitioned(t, []string{"r1", "r2", "r3"}, size, update, replacedEarly)
+		c, _ := newPartitioned(t, allRacks, size, update, replacedEarly)
 		c.must(c.service(frontend, 2, size, update, replacedEarly))
 		c.run(100)
 		require.Equal(t, 6, c.unconfirmed(), size)
-		for _, rack := range []string{"r1", "r2", "r3"} {
+		for _, rack := range allRacks {
 			c.cutOff(rack, false)
 			c.run(20)
 		}
 		c.run(100)
 		require.Equal(t, []uint32{2, 2, 2, 2, 2, 2}, c.servedDeploys(frontend), size)
 	}
+}
+
+// partitionRacks cuts racks off, or lets them return, and waits for longer than replacedEarly.
+func (c *storageCluster) partitionRacks(isCutOff bool, racks ...string) {
+	for _, rack := range racks {
+		c.cutOff(rack, isCutOff)
+		c.pass(10)
+		c.run(1)
+	}
+	c.run(30)
+}
+
+func TestOutage_DoesNotCountAgentsThatHaveShutDown(t *testing.T) {
+	t.Parallel()
+	c := newStorageCluster(t, 5)
+	c.must(c.service(frontend, 1, `"instances":10,"limits":{"host":1}`))
+	for _, task := range c.ready(frontend) {
+		if a := c.agent(task.Agent); a.rack == "r1" || a.rack == "r2" {
+			c.waiting = append(c.waiting, Update{Task: task.Id, Agent: a.name, State: MesosGone, Reason: "AGENT_REMOVED"})
+		}
+	}
+	c.rack("r1", false)
+	c.rack("r2", false)
+	c.partitionRacks(true, "r3")
+	require.Zero(t, c.unconfirmed())
+}
+
+func TestOutage_KeepsTasksThatWaitForARestartOrADrain(t *testing.T) {
+	t.Parallel()
+	for _, size := range []string{onEachHost, onEachHost + `,"update":{"stop_first":true}`, `"per_agent":true`} {
+		c, _ := newPartitioned(t, allRacks, size)
+		c.must(RestartInstance{Job: frontend})
+		c.pass(10 * minute)
+		require.Equal(t, 6, c.unconfirmed(), size)
+	}
+	c, tasks := newPartitioned(t, nil, onEachHost, replacedEarly)
+	c.do("drain " + tasks[0].Host)
+	c.partitionRacks(true, allRacks...)
+	require.Equal(t, 6, c.unconfirmed())
+}
+
+func TestOutage_KeepsTasksOfADeployThatAddsStopFirst(t *testing.T) {
+	t.Parallel()
+	c, _ := newPartitioned(t, nil, `"instances":6`, replacedEarly)
+	c.partitionRacks(true, allRacks...)
+	c.must(c.service(frontend, 2, `"instances":6,"update":{"stop_first":true}`))
+	require.Equal(t, 6, c.unconfirmed())
+	c.seen = func(Ready) {
+		require.LessOrEqual(t, c.countTasks(func(t *record.Task) bool { return t.State == taskRunning }), 6)
+	}
+	c.partitionRacks(false, allRacks...)
+	c.run(200)
+	require.Equal(t, []uint32{2, 2, 2, 2, 2, 2}, c.servedDeploys(frontend))
+}
+
+func TestOutage_IsNotBlamedOnAPerAgentDeploy(t *testing.T) {
+	t.Parallel()
+	c, _ := newPartitioned(t, nil, `"per_agent":true`, replacedEarly)
+	c.submit(c.service(frontend, 2, `"per_agent":true`, replacedEarly))
+	c.run(1)
+	c.partitionRacks(true, allRacks...)
+	c.partitionRacks(false, allRacks...)
+	c.run(200)
+	require.Equal(t, []uint32{2, 2, 2, 2, 2, 2}, c.servedDeploys(frontend))
+}
+
+func TestOutage_KeepsPerAgentTasksThatACanaryHasNotReached(t *testing.T) {
+	t.Parallel()
+	const canary = `"per_agent":true,"update":{"strategy":"canary","steps":[{"instances":1,"bake":"1h"}]}`
+	c, _ := newPartitioned(t, nil, canary, replacedEarly)
+	c.must(c.service(frontend, 2, canary, replacedEarly))
+	c.partitionRacks(true, "r2", "r3")
+	require.Equal(t, 4, c.unconfirmed())
+}
+
+func TestOutage_KeepsTheStandbyOfABlueGreenRollback(t *testing.T) {
+	t.Parallel()
+	const blueGreen = `"instances":6,"update":{"strategy":"blue-green","keep":"5s"}`
+	c, _ := newPartitioned(t, nil, blueGreen, replacedEarly)
+	c.must(c.service(frontend, 2, blueGreen, replacedEarly))
+	c.run(30)
+	c.partitionRacks(true, allRacks...)
+	c.must(RollBack{Job: frontend})
+	c.pass(12 * minute)
+	require.NotZero(t, c.core.jobByKey[frontend].rec.Withheld)
 }
 
 func TestDeadline_PausesWithoutASubscription(t *testing.T) {

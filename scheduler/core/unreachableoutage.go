@@ -76,6 +76,15 @@ func (m *master) recordAgentLosses() {
 	}
 }
 
+// noteShutdown records an agent whose removal has ended a task. It is known to be down, so it is no sign of a master
+// that is cut off.
+func (m *master) noteShutdown(t *task, end *Update) {
+	isRemoved := end.Reason == "AGENT_REMOVED" || end.State == MesosGoneByOperator
+	if isRemoved && m.census.known[t.rec.Agent] != nil {
+		m.unreachable.shutDown[t.rec.Agent] = true
+	}
+}
+
 // noteJoin records that the master has an agent that the census lacks. A leader that has inherited an outage does not
 // know which idle agents were lost, so it takes each for a return.
 func (s *state) noteJoin(id string) {
@@ -119,10 +128,13 @@ func (s *state) touchAffectedByOutage() {
 // isSparedByOutage reports whether an outage postpones the loss of a task that would be killed if it returned. It does
 // while that would cost an endpoint, and gain no replacement.
 func (s *state) isSparedByOutage(t *task) bool {
-	if s.cluster.Outage == nil || !t.rec.Waits.GetWasServing() || t.stopping() || t.draining {
+	if s.cluster.Outage == nil || !t.rec.Waits.GetWasServing() || t.stopping() {
 		return false
 	}
-	isIrreplaceable := t.job.isPerAgent() && t.job.rollout == nil
+	r := t.job.rollout
+	// A deploy stops an old per-agent task when its turn comes, but it would wait for a new one.
+	holdsUpDeploy := r != nil && !r.rec.Paused && t.class.gen == t.job.target().class.gen
+	isIrreplaceable := t.job.isPerAgent() && !holdsUpDeploy && !t.draining
 	return isIrreplaceable || s.lacksAgentsInOutage(t.job)
 }
 
@@ -174,4 +186,11 @@ func (o *offers) explainHeldReplacements(pending map[string][]api.PendingReason)
 				Summary: "waits while agents return from an outage, since its old task may still be running"})
 		}
 	}
+}
+
+// isOutageBeyondDeploy reports whether an outage has also taken an agent on which a per-agent deploy was starting
+// nothing. Its version is then not the cause.
+func (s *state) isOutageBeyondDeploy(r *rollout) bool {
+	wasServing := func(t *task) bool { return t.rec.State == taskUnreachable && t.rec.Waits.GetWasServing() }
+	return s.cluster.Outage != nil && r.job.hasLiveTask(wasServing)
 }

@@ -9,8 +9,9 @@ type unreachableSet struct {
 	presumedLost int
 	// lostAgents has when each agent was lost that has not returned, Unix ms. A new leader knows only those with tasks.
 	lostAgents map[string]int64
-	hasNewLoss bool // since the last call of updateOutage
-	hasReturn  bool // likewise
+	shutDown   map[string]bool // agents that are known to be down, until the census has lost them
+	hasNewLoss bool            // since the last call of updateOutage
+	hasReturn  bool            // likewise
 }
 
 type hostPort struct {
@@ -19,7 +20,8 @@ type hostPort struct {
 }
 
 func newUnreachableSet() unreachableSet {
-	return unreachableSet{byAgent: map[string][]*task{}, byAddress: map[hostPort]*task{}, lostAgents: map[string]int64{}}
+	return unreachableSet{byAgent: map[string][]*task{}, byAddress: map[hostPort]*task{},
+		lostAgents: map[string]int64{}, shutDown: map[string]bool{}}
 }
 
 func (t *task) isUnreachableInstance() bool { return t.rec.State == taskUnreachable && t.run == nil }

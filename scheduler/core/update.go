@@ -337,6 +337,7 @@ func (m *master) endByUpdate(t *task, to record.TaskState, u *Update) {
 	if to == taskLost && rec.RunningAt > 0 && !t.stopping() {
 		m.recordDeath(t)
 	}
+	m.noteShutdown(t, u)
 	if held || to == taskLost && (u.State == MesosGone || u.State == MesosGoneByOperator) {
 		message += t.markUnreported()
 	}

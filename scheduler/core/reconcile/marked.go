@@ -11,10 +11,10 @@ func (r *reconciler) replaceMarked(in *instance, t *Task) {
 	stopsFirst := r.mustNotOverlap(t.Version, t.Version)
 	delaysReplacement := func(old Task) bool { return old.Version == t.Version && r.delaysStart(in, &old, t.Version) }
 	switch {
-	case t.Mark == Restart && !t.isEstablished():
-		r.stop(in, t, Stop{Cause: Marked, Successor: t.Version})
-	case t.State == Unreachable && (stopsFirst || t.IsExclusive):
+	case t.State == Unreachable && (stopsFirst || t.IsExclusive || r.service.PerAgent):
 		r.wait(t, Marked, ForAgent)
+	case t.Mark == Restart && (t.State == Pending || t.State == Starting):
+		r.stop(in, t, Stop{Cause: Marked, Successor: t.Version})
 	case r.service.PerAgent && t.isEstablished() && !t.IsBroken:
 		r.restartInBatch(in, t)
 	case t.State == Starting, r.service.PerAgent: // it serves nothing

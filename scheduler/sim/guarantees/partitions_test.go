@@ -81,7 +81,7 @@ func cutOffMaster(w *world, _ *task) {
 	w.listAgents()
 	w.run(2 * w.pingTimeout)
 	endpoints := slices.DeleteFunc(slices.Concat(w.tasks, w.presumedLost), func(t *task) bool {
-		return !isMassOutage || !t.servedUntilCutOff || !t.agent.isPartitioned || t.isMarked()
+		return !isMassOutage || !t.servedUntilCutOff || !t.agent.isPartitioned
 	})
 	w.checkEndpointsStay(endpoints)
 	w.elect()
@@ -100,7 +100,7 @@ func cutOffMaster(w *world, _ *task) {
 
 // isStillOwed reports whether nothing but the outage could have taken a task out of the endpoints.
 func (w *world) isStillOwed(t *task) bool {
-	return !t.isStopping() && !t.isMarked() && w.wants(t.Instance) && !w.job.IsStandby(t.Task) &&
+	return !t.isStopping() && w.wants(t.Instance) && !w.job.IsStandby(t.Task) &&
 		(!t.process.hasEnded || t.process.isStopping)
 }
 
@@ -173,5 +173,5 @@ func (w *world) checkPresumedLost() {
 // isSpared reports whether giving up an unreachable task could cost an endpoint, and gain nothing.
 func (w *world) isSpared(t *task) bool {
 	isAway := func(a *agent) bool { return a.isLost || w.since(a.repairedAt) <= returnWait+quietTime }
-	return t.servedUntilCutOff && w.isExclusive(t) && 2*count(w.agents, isAway) >= len(w.agents)
+	return t.servedUntilCutOff && (w.isExclusive(t) || t.agent.hold != nil) && 2*count(w.agents, isAway) >= len(w.agents)
 }
