@@ -28,6 +28,9 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 	if t.rec.Exited && t.rec.ReadyAt != 0 { // it is cleaning up, not slow to start
 		return instance.Missing, 0
 	}
+	if !t.launched() && t.rec.QuickFailures == 0 && s.lacksAgentsInOutage(t.job) {
+		return instance.Starting, s.now + capacityWait // its wait says nothing about it
+	}
 	observed := instance.Task{
 		State: t.observedState(), IsDisconnected: s.isDisconnected(t), HasBeenReady: t.rec.ReadyAt != 0,
 		QuickFailures: t.ownQuickFailures(), CreatedAt: t.rec.CreatedAt,

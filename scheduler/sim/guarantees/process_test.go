@@ -3,6 +3,7 @@ package guarantees
 import (
 	"bytes"
 	"encoding/json"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -67,8 +68,13 @@ func (w *world) launchContainer(e model.LaunchContainer) {
 func (p *process) subscribe() {
 	const pid = 100
 	p.w.mesos.ContainerStarted(p.w.now, p.agent.host, p.container, pid)
+	p.resubscribe()
+}
+
+func (p *process) resubscribe(unacknowledged ...executor.Call_Update) {
 	p.w.mesos.ExecutorSubscribe(p.w.now, p.agent.host, &executor.Call{Type: executor.Call_SUBSCRIBE,
-		ExecutorID: p.executor.ExecutorID, FrameworkID: *p.executor.FrameworkID, Subscribe: &executor.Call_Subscribe{}})
+		ExecutorID: p.executor.ExecutorID, FrameworkID: *p.executor.FrameworkID,
+		Subscribe: &executor.Call_Subscribe{UnacknowledgedUpdates: unacknowledged}})
 }
 
 func (p *process) handle(e *executor.Event) {
@@ -222,8 +228,11 @@ func (p *process) update(state mesosapi.TaskState, report []byte, healthy *bool)
 		ExecutorID: &p.executor.ExecutorID, Timestamp: new(float64(p.w.now.UnixMilli()) / 1000), Healthy: healthy,
 		Data: report}
 	p.agent.tell(func() {
-		p.w.mesos.ExecutorCall(p.w.now, p.agent.host, &executor.Call{Type: executor.Call_UPDATE,
+		resp := p.w.mesos.ExecutorCall(p.w.now, p.agent.host, &executor.Call{Type: executor.Call_UPDATE,
 			ExecutorID: p.executor.ExecutorID, FrameworkID: *p.executor.FrameworkID,
 			Update: &executor.Call_Update{Status: status}})
+		if isRecovering := resp.Code == http.StatusServiceUnavailable; isRecovering {
+			p.resubscribe(executor.Call_Update{Status: status})
+		}
 	})
 }

@@ -22,6 +22,9 @@ func (w *world) starvedByDeploy(i uint32) *violation {
 	if last == nil || w.isServed(i) || w.instances[i].crashes[last.version] > 1 { // a crash loop keeps no place
 		return nil
 	}
+	if last.agent.repairedAt.UnixMilli() > last.EndedAt { // the place was lost with its agent
+		return nil
+	}
 	hasRestarted := w.hasTask(i, func(t *task) bool { return t.version == last.version && t.isPlaced() })
 	hasTakenPlace := func(t *task) bool {
 		isExtra := t.Instance == i || w.isServed(t.Instance)
