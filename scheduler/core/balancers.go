@@ -36,6 +36,8 @@ const (
 type upstreams struct {
 	entry[*record.Upstreams]
 	sent bool // this leader has sent the request in rec.Change
+	// holdsKills means that some KILL waits for the load balancer; see task.holdKill.
+	holdsKills bool
 
 	// State derived from the load balancer's lists.
 	listAtResponse uint64 // number of the newest list at the last response
@@ -98,7 +100,9 @@ func (ts *tasks) handleAnnounced(e Announced) {
 // wait is cut to its drain delay.
 func (ts *tasks) markDeregistered(t *task) {
 	t.upstream = upstreamUnknown
-	if due := ts.now + t.class.spec.Stop.Drain.Millis(); t.live() && t.stopping() && due < t.rec.KillAt {
+	due := ts.now + t.class.spec.Stop.Drain.Millis()
+	if t.live() && t.stopping() && (due < t.rec.KillAt || t.isKillHeld) {
+		t.isKillHeld = false
 		ts.editTask(t).KillAt = due
 		ts.kill(t)
 	}
@@ -169,6 +173,7 @@ func (b *balancers) syncChanged() bool {
 // go into the next one.
 func (b *balancers) syncJob(j *job) {
 	b.updateReadiness(j)
+	b.reviewHeldKills(j)
 	if u := j.upstreams; u != nil && u.rec.Change != nil {
 		if !u.sent {
 			b.send(j)

@@ -73,7 +73,9 @@ func (b *balancers) handleFailure(j *job, req *record.UpstreamChange) {
 	for _, u := range req.Add {
 		if t := b.taskByID[u.Task]; t != nil {
 			b.tasks.markDeregistered(t)
-			b.rollouts.countRejected(t)
+			if !j.rollout.isRollback() { // the load balancer has accepted that spec before
+				b.rollouts.countRejected(t)
+			}
 		}
 	}
 }

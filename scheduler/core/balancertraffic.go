@@ -34,20 +34,38 @@ func (j *job) hasLiveTask(matches func(*task) bool) bool {
 	return slices.ContainsFunc(j.slots, func(s *slot) bool { return slices.ContainsFunc(s.live, matches) })
 }
 
-// postponeKill gives the load balancer more time if a KILL that is due would leave it with nothing, and reports whether
-// it did. markDeregistered ends the wait.
-func (ts *tasks) postponeKill(t *task, due int64) bool {
-	j := t.job
-	if j.upstreams == nil || t.rec.State != taskRunning || t.killBackoff != 0 || !t.isStoppedVoluntarily() {
+// holdKill reports whether a KILL that is due has to wait, since it would leave the load balancer with nothing. It then
+// waits for the task's removal, or until somebody insists.
+func (t *task) holdKill() bool {
+	j, u := t.job, t.job.upstreams
+	wasHeld := t.isKillHeld
+	t.isKillHeld = false
+	isSignaled := t.rec.State != taskRunning || t.killBackoff != 0
+	if u == nil || isSignaled || j.target().class.spec.Balancer == nil || !t.isStoppedVoluntarily() {
 		return false
 	}
-	balancer := j.target().class.spec.Balancer
 	staysRegistered := func(other *task) bool { return !other.stopping() && other.upstream == upstreamAdded }
-	if balancer == nil || j.hasLiveTask(staysRegistered) || !t.mayGetRequests() {
-		return false
+	isLast := func() bool { return t.mayGetRequests() && (u.holdsKills || !j.hasLiveTask(staysRegistered)) }
+	if wasHeld || isLast() {
+		t.isKillHeld = true
+		u.holdsKills = true
 	}
-	ts.editTask(t).KillAt += ts.now - due + t.class.spec.Stop.Drain.Millis() + balancer.Timeout.Millis()
-	return true
+	return t.isKillHeld
+}
+
+// reviewHeldKills sends the KILLs that a change of a job has released.
+func (b *balancers) reviewHeldKills(j *job) {
+	if j.upstreams == nil || !j.upstreams.holdsKills {
+		return
+	}
+	j.upstreams.holdsKills = false
+	for _, s := range j.slots {
+		for _, t := range s.live {
+			if t.isKillHeld {
+				b.tasks.kill(t)
+			}
+		}
+	}
 }
 
 // isStoppedVoluntarily reports whether a stopping task only makes way for another, and nobody insists on its end.

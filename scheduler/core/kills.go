@@ -74,8 +74,7 @@ func (ts *tasks) kill(t *task) {
 	case due > ts.now:
 		ts.timers.add(timer{at: due, kind: timerKill, task: t})
 	case !ts.mesos.subscribed: // resendKills sends it
-	case ts.postponeKill(t, due):
-		ts.kill(t)
+	case t.holdKill(): // reviewHeldKills sends it
 	case ts.now < t.killNext: // the timer is for an earlier KILL
 	case t.killBackoff > 0 && t.killBackoff < killWaitMax && ts.isStalled():
 		ts.scheduleKillRetry(t) // the last KILL, or its result, is probably still in the master's queue
@@ -90,7 +89,7 @@ func (ts *tasks) kill(t *task) {
 // expediteKill lets the next KILL of a task that a user has singled out bypass the window.
 func (ts *tasks) expediteKill(t *task) {
 	t.killUrgent = true
-	if t.killQueued {
+	if t.killQueued || t.isKillHeld {
 		ts.kill(t)
 	}
 }
@@ -157,7 +156,7 @@ func (ts *tasks) enforceDeadline(t *task) {
 		return
 	}
 	t.isPastDeadline = true
-	if t.outlastsGrace() {
+	if t.outlastsGrace() || t.isKillHeld {
 		t.killBackoff, t.killNext = 0, 0
 		ts.kill(t)
 	}

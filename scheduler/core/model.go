@@ -92,7 +92,8 @@ type class struct {
 	volumes      []api.Volume // the persistent ones
 	rollsSecrets bool         // new versions of its secrets are deployed
 
-	preflights [preflight.NumSystems]preflight.Check
+	preflights  [preflight.NumSystems]preflight.Check
+	isImageGone bool // by the last check of the registry
 
 	artifactReason string // of the last task, which the next ones share
 }
@@ -143,6 +144,7 @@ type task struct {
 	foundNoRoom        bool          // while it was pending; see services.isUnplaced
 	killQueued         bool          // its KILL waits for room in the window
 	killUrgent         bool          // a user waits for this one task, so its next KILL ignores the window
+	isKillHeld         bool          // see holdKill
 	mayHaveRun         bool          // see markUnreported
 	relaunched         bool          // another task has taken over its attempt
 	usesCachedExecutor bool          // its executor starts from its agent's cached copy

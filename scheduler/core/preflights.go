@@ -21,6 +21,8 @@ type Preflight struct {
 type ReportPreflight struct {
 	Preflight
 	Problem string // names the system; "" if that works
+	// IsImageGone means that the problem is no outage, so that a deploy does not wait beyond its deadline.
+	IsImageGone bool
 }
 
 func (ReportPreflight) cost() int                 { return 1 }
@@ -29,6 +31,9 @@ func (ReportPreflight) subject(*requests) subject { return subject{} }
 func (op ReportPreflight) apply(rq *requests) (Result, *Error) {
 	if j := rq.jobByKey[op.Job]; j != nil && j.deploy(op.Number) != nil {
 		j.deploy(op.Number).class.preflights[op.System].Finish(rq.now, redactedText(op.Problem))
+		if op.System == preflight.Registry {
+			j.deploy(op.Number).class.isImageGone = op.IsImageGone
+		}
 		rq.touch(j)
 	}
 	return Result{}, nil
@@ -45,8 +50,7 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 		UsesVault:    len(next.spec.SecretsIn(api.StoreVault)) > 0,
 		UsesImages:   next.spec.NeedsImages(),
 		UsesBalancer: next.spec.Balancer != nil,
-		HasImages:    cmp.Or(agent, old.rec.Agent) == old.rec.Agent && old.class.hasImagesOf(next),
-		IsRollback:   j.rollout.isRollback() && old.class.gen != next.gen,
+		HasImages:    sv.hasImages(old, next, agent),
 		IsRegistered: old.rec.Ready && old.mayGetRequests(),
 	}
 	problem, works := sv.runPreflights(stop, next)
@@ -55,7 +59,9 @@ func (sv *services) checkDependencies(old *task, next *class, agent string) reco
 	}
 	if problem != "" {
 		obstacle := "its new task could not take over: " + problem
-		j.dependencyWait = cmp.Or(j.dependencyWait, describeRefusal(old, obstacle))
+		if !next.isImageGone {
+			j.dependencyWait = cmp.Or(j.dependencyWait, describeRefusal(old, obstacle))
+		}
 		return reconcile.Verdict{Obstacle: obstacle}
 	}
 	if !works { // a new leader keeps the reason until it has a result
@@ -85,14 +91,18 @@ func (sv *services) runPreflights(stop preflight.Stop, next *class) (problem str
 	return problem, allWork
 }
 
-// hasImagesOf reports whether a task of cl has made its agent pull all images of another class.
-func (cl *class) hasImagesOf(other *class) bool {
-	pulled := map[string]bool{}
-	for _, p := range cl.spec.InImages() {
-		pulled[api.ImageDigest(*p.Image)] = true
+// hasImages reports whether the agent of old's replacement is known to have all of its images.
+func (sv *services) hasImages(old *task, next *class, agent string) bool {
+	agent = cmp.Or(agent, old.rec.Agent)
+	if t := old.job.slot(old.rec.Instance).onGen(next.gen); t != nil && t != old && t.launched() {
+		agent = t.rec.Agent
 	}
-	for _, p := range other.spec.InImages() {
-		if !pulled[api.ImageDigest(*p.Image)] {
+	pulled := map[string]bool{}
+	for _, p := range old.class.spec.InImages() {
+		pulled[api.ImageDigest(*p.Image)] = agent == old.rec.Agent
+	}
+	for _, p := range next.spec.InImages() {
+		if digest := api.ImageDigest(*p.Image); !pulled[digest] && !sv.placer.HasRunImage(agent, digest) {
 			return false
 		}
 	}
@@ -102,13 +112,13 @@ func (cl *class) hasImagesOf(other *class) bool {
 // recordDependencyWait records what checkDependencies has noted since the last call. A deploy's deadline starts over
 // when the wait ends.
 func (ro *rollouts) recordDependencyWait(j *job) {
-	wait := j.dependencyWait
+	wait := cmp.Or(j.dependencyWait, ro.describeRollbackOutage(j))
 	j.dependencyWait = ""
 	if wait == j.rec.DependencyWait {
 		return
 	}
 	ro.editJob(j).DependencyWait = wait
-	if r := j.inProgress(); r != nil && wait == "" && !ro.hasSuspectTask(j) {
+	if r := j.inProgress(); r != nil && wait == "" && (r.isRollback() || !ro.hasSuspectTask(j)) {
 		ro.restartDeadline(r)
 	}
 }

@@ -87,7 +87,7 @@ func (ro *rollouts) hasSuspectTask(j *job) bool {
 		case ro.isAway(t): // a version that takes machines down must not get one after the other
 			return t.rec.ReadyAt == 0 && t.rec.Restarts > 0 && !t.isPinned()
 		}
-		return t.launched() || t.rec.QuickFailures > 0
+		return t.launched() || t.ownQuickFailures() > 0
 	})
 }
 
@@ -95,7 +95,8 @@ func (ro *rollouts) hasSuspectTask(j *job) bool {
 // another system, and reports whether it did.
 func (ro *rollouts) extendDeadline(r *rollout) bool {
 	isExcused := ro.hasEvictedInstance(r.job) || ro.awaitsGracePeriod(r.job) || r.job.rec.DependencyWait != ""
-	if !isExcused || ro.hasSuspectTask(r.job) {
+	isHeldRollback := r.isRollback() && r.job.rec.DependencyWait != ""
+	if !isHeldRollback && (!isExcused || ro.hasSuspectTask(r.job)) {
 		return false
 	}
 	ro.restartDeadline(r)
@@ -121,7 +122,7 @@ func (t *task) isOutgoing() bool {
 // awaitsGracePeriod reports whether an old task is taking the time to stop that its spec allows.
 func (ro *rollouts) awaitsGracePeriod(j *job) bool {
 	isInGrace := func(t *task) bool {
-		return t.isOutgoing() && ro.now <= t.rec.KillAt+shutdownGrace(t.class.spec)
+		return t.isOutgoing() && (t.isKillHeld || ro.now <= t.rec.KillAt+shutdownGrace(t.class.spec))
 	}
 	return slices.ContainsFunc(j.slots, func(s *slot) bool { return slices.ContainsFunc(s.live, isInGrace) })
 }

@@ -23,8 +23,13 @@ func (sv *services) restartAllowance(j *job, n int) int {
 	}
 	for position := range n {
 		number := j.rec.InstanceAt(position)
-		if _, isSteady := j.steadyOn(number); !isSteady && sv.isRestarting(j.slot(number)) {
+		if _, isSteady := j.steadyOn(number); isSteady || !sv.isRestarting(j.slot(number)) {
+			continue
+		}
+		// One instance that never returns must not leave all others with expired secrets.
+		if until := j.slot(number).state().LeftAt + j.target().class.spec.Update.Deadline.Millis(); sv.now < until {
 			allowance--
+			sv.touchAt(j, until)
 		}
 	}
 	return allowance
@@ -37,5 +42,6 @@ func (sv *services) isRestarting(s *slot) bool {
 	hasSameVersion := func(t *task) bool { return t.class.version() == state.Served }
 	isUpdated := isCommitted || (len(s.live) > 0 && !slices.ContainsFunc(s.live, hasSameVersion))
 	isAway := sv.placer.IsAbsent(s.agent) || slices.ContainsFunc(s.live, sv.isAway)
-	return state.Exit == instance.MadeWay && !isUpdated && !isAway
+	isAgentBroken := s.newest() != nil && s.newest().rec.Retry.GetExcused() > 0
+	return state.Exit == instance.MadeWay && !isUpdated && !isAway && !isAgentBroken
 }

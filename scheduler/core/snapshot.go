@@ -187,6 +187,7 @@ func (sv *services) observe(t *task) reconcile.Task {
 		Version:        t.class.version(),
 		State:          t.observedState(),
 		Mark:           t.mark(),
+		HasRun:         t.rec.RunningAt != 0,
 		IsStopping:     t.stopping(),
 		IsBroken:       sv.isBroken(t),
 		IsWithheld:     t.isStandby(),

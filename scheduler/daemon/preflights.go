@@ -8,6 +8,7 @@ import (
 
 	"github.com/perigee-sched/perigee/scheduler/core"
 	"github.com/perigee-sched/perigee/scheduler/core/preflight"
+	"github.com/perigee-sched/perigee/scheduler/verify/registry"
 )
 
 const (
@@ -57,6 +58,7 @@ func (p *process) servePreflights(ctx context.Context, queue <-chan core.Preflig
 			report := core.ReportPreflight{Preflight: request}
 			if err := p.checkSystem(ctx, request); err != nil {
 				report.Problem = err.Error()
+				report.IsImageGone = errors.Is(err, registry.ErrGone)
 			}
 			if ctx.Err() == nil {
 				_, _, _ = p.engine.Do(ctx, core.Request{Op: report}) // core repeats a request without a result

@@ -41,6 +41,8 @@ func (s *common) attentionOf(v *engine.View, r *record.Job, f *jobFacts) (all []
 		all = append(all, f.runProblems...)
 		all = append(all, reservationProblems(v, r)...)
 		all = append(all, s.marathonProblems(r.Key)...)
+	} else {
+		all = append(all, dependencyProblems(v, r, f, time.Now())...)
 	}
 	for i := range all {
 		all[i].Job = r.Key

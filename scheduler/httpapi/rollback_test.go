@@ -130,15 +130,19 @@ func testRollback_UncheckedAndUnreachable(t *testing.T) {
 	w.deploy(shop, site(artifacts(s.URL+"/a.pex")))
 	w.awaitDeployEnd(shop, 1, api.DeploySucceeded)
 	w.deploy(shop, site(`"command": "./slow"`))
-	s.Close()
+	s.setStatus("/a.pex", http.StatusGone)
 	p := w.do("POST", "/v1/jobs/"+shop+"/rollback", ``).problem(http.StatusConflict)
-	require.Contains(t, p.Detail, "connection refused")
 	require.Contains(t, p.Detail, "unchecked")
 	back, err := w.Rollback(ctx, shop,
 		api.RollbackRequest{Unchecked: true, DeployNotes: api.DeployNotes{Message: "now"}}, client.WriteOptions{})
 	require.NoError(t, err)
 	require.EqualValues(t, 2, back.Number, "it undoes the one in progress")
 	require.Contains(t, w.awaitDeployEnd(shop, 2, api.DeployRolledBack).Reason, "rolled back by tester: now")
+
+	w.deploy(shop, site(`"command": "./slow"`))
+	s.Close()
+	require.Contains(t, w.do("POST", "/v1/jobs/"+shop+"/rollback", ``).body, "only on agents that have it")
+	w.awaitDeployEnd(shop, 3, api.DeployRolledBack)
 }
 
 func TestRollback_ToNothing(t *testing.T) { bubble.Run(t, testRollback_ToNothing) }

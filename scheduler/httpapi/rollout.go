@@ -180,7 +180,7 @@ func (g *liveRollout) toAPI() *api.Rollout {
 		} else if rec.AwaitsAgent {
 			out.Waits += "; update.deadline does not run until the lost agent is back, or its instance is replaced"
 			out.Routine = false
-		} else if seesProgress {
+		} else if seesProgress && g.job.DependencyWait == "" {
 			start := max(g.deadlineStart(), g.v.Observed.DeadlineStarts[rec.Job])
 			out.Deadline = record.OptionalTime(g.policy.FailsAt(rec, step, start))
 		}

@@ -37,6 +37,7 @@ func (s *schedulerProcess) checkSystem(p core.Preflight) {
 }
 
 // checkSystemsWork checks that the leader has last heard good news of what the replacement of a stopped task needs.
+// That leaves out the registry, since any agent may have the image.
 func (d *decision) checkSystemsWork(t *record.Task) {
 	j := d.job(t.Job)
 	next := d.deploy(t.Job, j.Deploy)
@@ -46,11 +47,8 @@ func (d *decision) checkSystemsWork(t *record.Task) {
 	}
 	spec := d.layout().targetOf(j)
 	upstreams, _ := d.decoded[record.UpstreamsKey(t.Job)].(*record.Upstreams)
-	isRollback := j.Deploy != j.LastDeploy || next.Kind == record.DeployKind_DEPLOY_KIND_ROLLBACK
-	hasNewImage := spec.Image != "" && !d.layout().specOf(t).NeedsImages()
 	for system, isNeeded := range []bool{
 		preflight.Vault:    len(spec.VaultPaths()) > 0,
-		preflight.Registry: hasNewImage && !isRollback,
 		preflight.Balancer: spec.Balancer != nil && upstreams.Has(t.Id),
 	} {
 		p := core.Preflight{DeployOf: core.DeployOf{Job: t.Job, Number: j.Deploy}, System: preflight.System(system)}

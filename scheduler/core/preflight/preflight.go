@@ -19,8 +19,6 @@ type Stop struct {
 	UsesVault, UsesImages, UsesBalancer bool
 	// HasImages means that the replacement's agent is known to have its images.
 	HasImages bool
-	// IsRollback means that the replacement's version has run before, so that agents probably have its images.
-	IsRollback bool
 	// IsRegistered means that the load balancer sends requests to the task.
 	IsRegistered bool
 }
@@ -31,7 +29,7 @@ func (s Stop) Needs(system System) bool {
 	case Vault:
 		return s.UsesVault
 	case Registry:
-		return s.UsesImages && !s.HasImages && !s.IsRollback
+		return s.UsesImages && !s.HasImages
 	default:
 		return s.UsesBalancer && s.IsRegistered
 	}

@@ -15,7 +15,7 @@ func TestStop_Needs(t *testing.T) {
 		"a plain command":                  {Stop{}, nil},
 		"a new image":                      {Stop{UsesImages: true}, []System{Registry}},
 		"the same image on the same agent": {Stop{UsesImages: true, HasImages: true}, nil},
-		"a rollback still needs secrets":   {Stop{UsesImages: true, UsesVault: true, IsRollback: true}, []System{Vault}},
+		"secrets":                          {Stop{UsesVault: true}, []System{Vault}},
 		"a task that gets requests":        {Stop{UsesBalancer: true, IsRegistered: true}, []System{Balancer}},
 		"a task that gets none":            {Stop{UsesBalancer: true}, nil},
 		"leaving the load balancer":        {Stop{IsRegistered: true}, nil},

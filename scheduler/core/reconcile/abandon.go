@@ -19,7 +19,7 @@ func (r *reconciler) findAbandoned(in *instance) *Task {
 // abandon gives up the current version of an instance, if the next one could start.
 func (r *reconciler) abandon(in *instance, old *Task) {
 	next := in.newest(in.Next)
-	hasStarted := next != nil && next.State != Pending
+	hasStarted := next != nil && next.HasRun
 	if hasStarted || r.stopIfReplaceable(in, old, Update) {
 		r.leaveCurrent(in, Update)
 	}

@@ -93,6 +93,9 @@ type Task struct {
 	// isNew means that this call has started it, so that it has no ID yet.
 	isNew bool
 
+	// HasRun means that its main process has started, so it has got its image and secrets.
+	HasRun bool
+
 	IsStopping bool
 	// IsOverlapped means that it is stopping, and that another task of its instance has overlapped with it.
 	IsOverlapped bool

@@ -13,7 +13,6 @@ import (
 
 	"github.com/perigee-sched/perigee/internal/retry"
 	"github.com/perigee-sched/perigee/scheduler/core"
-	"github.com/perigee-sched/perigee/scheduler/core/preflight"
 )
 
 const (
@@ -21,8 +20,7 @@ const (
 	// minutes.
 	listInterval = 20 * time.Second
 	// listTimeout is longer than callTimeout, since a list has all services.
-	listTimeout  = 10 * time.Second
-	probeTimeout = preflight.Timeout * time.Millisecond
+	listTimeout = 10 * time.Second
 	// maxListBytes bounds the size of a list: that of 10,000 services with ten instances each has about 20 MB.
 	maxListBytes = 256 << 20
 )
@@ -55,48 +53,25 @@ func (r *Runner) listLoop(ctx context.Context) {
 	}
 }
 
-// Probe returns an error if the load balancer's API is down. Some cannot list instances, so most statuses will do.
-func (r *Runner) Probe(ctx context.Context) error {
-	resp, err := r.requestList(ctx, probeTimeout)
-	if err != nil {
-		return fmt.Errorf("the load balancer is unavailable: %w", err)
-	}
-	defer resp.Body.Close()
-	switch resp.StatusCode {
-	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return fmt.Errorf("the load balancer is unavailable: %s", resp.Status)
-	}
-	return nil
-}
-
-// requestList requests the instances of all services. Baragon responds from memory, and needs no key for it.
-func (r *Runner) requestList(ctx context.Context, timeout time.Duration) (*http.Response, error) {
+// list reads the instances of all services. Baragon responds from memory, and needs no key for it.
+func (r *Runner) list(ctx context.Context) (core.UpstreamsListed, error) {
 	u, err := url.Parse(r.URL)
 	if err != nil {
 		return nil, errors.New("balancer.url is not a URL") // the URL may contain a secret
 	}
 	u = u.JoinPath("..", "state")
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return nil, errors.New("balancer.url is not a URL")
 	}
 	req.Header.Set("Accept", "application/json")
 	req.Header.Set("User-Agent", "perigee")
-	resp, err := (&http.Client{Transport: r.Transport, Timeout: timeout}).Do(req)
+	resp, err := (&http.Client{Transport: r.Transport}).Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("GET %s: %s", u.Path, describeError(err, timeout))
+		return nil, fmt.Errorf("GET %s: %s", u.Path, describeError(err, listTimeout))
 	}
-	resp.Request = req // messages name the path before any redirect
-	return resp, nil
-}
-
-// list reads the instances of all services.
-func (r *Runner) list(ctx context.Context) (core.UpstreamsListed, error) {
-	resp, err := r.requestList(ctx, listTimeout)
-	if err != nil {
-		return nil, err
-	}
-	u := resp.Request.URL
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("GET %s: %s", u.Path, resp.Status)

@@ -58,7 +58,7 @@ func crashWithoutStore(w *world, t *task) {
 	p.update(mesosapi.TASK_KILLING, encode(api.Report{Phase: api.PhaseStop, Exited: true, ExitCode: 1}), nil)
 	w.deliver()
 	if t.serves {
-		w.fail(violation{6, "a task counts as ready after its exit"})
+		w.fail(violation{12, "a task counts as ready after its exit"})
 	}
 	w.run(uploadTime)
 	p.crash()
@@ -101,7 +101,7 @@ func (w *world) checkStopInOutage(t *task) {
 	isKnown := w.now.Before(w.dependency.until) && w.since(w.dependency.since) >= noticeTime
 	getsNoReplacement := w.service.isPinned() && t.agent.isDrained
 	if isKnown && t.wasServing && !getsNoReplacement && !w.phase.isBlueGreen {
-		w.fail(violation{2, "a task is stopped first while its replacement lacks another system"})
+		w.fail(violation{12, "a task is stopped first while its replacement lacks another system"})
 	}
 }
 
@@ -119,7 +119,7 @@ func (w *world) checkTrafficMoved() {
 		return t.serves && !w.upstreams[t.Id] || isLeftIn && w.upstreams[t.Id]
 	}
 	if w.service.isBalanced && !w.job.Paused && slices.ContainsFunc(w.tasks, isMisrouted) {
-		w.fail(violation{6, "a rollback ends before the load balancer has moved the traffic"})
+		w.fail(violation{12, "a rollback ends before the load balancer has moved the traffic"})
 	}
 }
 
@@ -178,7 +178,7 @@ func hogDatabase(w *world) {
 	rollBack(w)
 	for began := w.now; slices.ContainsFunc(hogs, (*process).isRunning); block() {
 		if w.since(began) > unreadyGrace+progressTimeout {
-			w.fail(violation{4, "a version with nothing ready blocks its rollback"})
+			w.fail(violation{12, "a version with nothing ready blocks its rollback"})
 		}
 	}
 	for _, p := range blocked {

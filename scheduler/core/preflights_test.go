@@ -1,0 +1,144 @@
+package core
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/core/placement"
+	"github.com/perigee-sched/perigee/scheduler/record"
+)
+
+const behindBalancer = `"ports":["http"],"balancer":{"groups":["main"],"path":"/shop"}`
+
+// dependentCluster is a cluster with a registry and a load balancer.
+type dependentCluster struct {
+	*cluster
+	result  ReportPreflight // of every check
+	refuses bool            // the load balancer does
+}
+
+func withOtherSystems(base *cluster) *dependentCluster {
+	c := &dependentCluster{cluster: base}
+	c.cfg.Preflights, c.core.cfg.Preflights = true, true
+	c.seen = func(r Ready) {
+		for _, p := range r.Preflights {
+			c.result.Preflight = p
+			c.waiting = append(c.waiting, Request{Op: c.result})
+		}
+		for _, u := range r.Upstreams {
+			c.waiting = append(c.waiting, UpstreamsChanged{Job: u.Job, Request: u.Request, Done: !c.refuses})
+		}
+	}
+	return c
+}
+
+// elapse lets minutes pass on agents that run images.
+func (c *dependentCluster) elapse(minutes int64) {
+	support := ImageSupport{}
+	for _, a := range c.agents {
+		support[a.name] = placement.Images{Mesos: placement.Support{Run: true}}
+	}
+	c.play(support)
+	c.pass(minutes * minute)
+}
+
+func (c *dependentCluster) deployImage(digit string) {
+	image := `"image":"example.com/site@sha256:` + strings.Repeat(digit, 64) + `"`
+	c.elapse(0)
+	c.submit(c.service(frontend, 1, image, `"update":{"stop_first":true}`))
+	c.elapse(1)
+}
+
+func TestPreflight_OnlyAnOutageHoldsTheDeadline(t *testing.T) {
+	for _, isGone := range []bool{false, true} {
+		c := withOtherSystems(newCluster(t, 1))
+		c.deployImage("a")
+		c.result = ReportPreflight{Problem: "no image", IsImageGone: isGone}
+		c.deployImage("b")
+		c.elapse(25)
+		require.Equal(t, []uint32{1}, c.servedDeploys(frontend))
+		require.Equal(t, isGone, c.latestOf(frontend).State.Terminal())
+	}
+}
+
+func TestPreflight_RollbackNeedsTheRegistryOrTheImage(t *testing.T) {
+	for losesAgent, serving := range map[bool]uint32{false: 3, true: 2} {
+		c := withOtherSystems(newCluster(t, 4))
+		c.deployImage("a")
+		first := c.agent(c.ready(frontend)[0].Agent)
+		c.deployImage("b")
+		if losesAgent {
+			c.rack(first.rack, false)
+			c.elapse(1)
+		}
+		c.result.Problem = "the registry is down"
+		c.submit(RollBack{Job: frontend})
+		c.elapse(2)
+		require.Equal(t, []uint32{serving}, c.servedDeploys(frontend))
+	}
+}
+
+func TestRollback_OutlastsALoadBalancerThatRefuses(t *testing.T) {
+	for _, update := range []string{`"update":{}`, `"update":{"strategy":"blue-green","keep":"5s"}`} {
+		agents := newStorageCluster(t, 1)
+		c := withOtherSystems(agents.cluster)
+		for _, cpus := range []float64{1, 2} {
+			c.submit(c.service(frontend, cpus, behindBalancer, update))
+			agents.run(40)
+		}
+		c.refuses = true
+		c.submit(RollBack{Job: frontend})
+		agents.run(20)
+		c.elapse(25)
+		c.refuses = false
+		agents.run(90)
+		require.Equal(t, []uint32{3}, c.servedDeploys(frontend), update)
+	}
+}
+
+func TestLastUpstream_StaysUntilAUserInsists(t *testing.T) {
+	for name, insist := range map[string]func(*record.Task) Op{
+		"kill":  func(t *record.Task) Op { return KillTask{Task: t.Id} },
+		"pause": func(*record.Task) Op { return PauseJob{Job: frontend} },
+		"drain": func(t *record.Task) Op { return HoldAgents{Hosts: []string{t.Host}, Drain: true, DrainTimeout: 1000} },
+	} {
+		c := withOtherSystems(newStorageCluster(t, 1).cluster)
+		c.submit(c.service(frontend, 1, behindBalancer, `"update":{"stop_first":true}`))
+		c.elapse(1)
+		old := c.core.taskByID[c.ready(frontend)[0].Id]
+		c.refuses = true
+		c.submit(RestartInstance{Job: frontend})
+		c.elapse(1)
+		due := old.rec.KillAt
+		c.elapse(20)
+		require.True(t, old.live(), name)
+		require.Equal(t, due, old.rec.KillAt, "waiting costs no writes")
+		c.submit(insist(old.rec))
+		c.pass(3000)
+		require.False(t, old.live(), name)
+	}
+}
+
+func TestPerAgentRestarts_GoOnWithoutAnInstanceThatCannotReturn(t *testing.T) {
+	for name, isDiskFull := range map[string]bool{"at once for a full disk": true, "after the deadline": false} {
+		t.Run(name, func(t *testing.T) {
+			c := newBrokenCluster(t, 4)
+			c.submit(c.service(frontend, 1, `"per_agent":true`))
+			c.pass(minute)
+			old := c.ready(frontend)
+			c.broken[old[0].Agent] = lacksArtifact
+			if isDiskFull {
+				c.broken[old[0].Agent] = hasFullDisk
+			}
+			for _, task := range old {
+				c.submit(RestartInstance{Job: frontend, Instance: task.Instance})
+			}
+			c.pass(2 * minute)
+			require.Equal(t, isDiskFull, c.countStillReady(old) == 0)
+			c.pass(10 * minute)
+			require.Zero(t, c.countStillReady(old))
+		})
+	}
+}
