@@ -423,6 +423,7 @@ func newCore(cfg Config) *Core {
 	c.offers = offers{state: s, suppressed: true}
 	c.tasks = tasks{state: s, offers: &c.offers, retention: &c.retention}
 	c.preemption = preemption{state: s, tasks: &c.tasks}
+	s.placer.ExpectsRoomUntil = s.expectsRoomUntil
 	s.placer.OnHold = func(t placement.Task, agent string) { s.editTask(t.(*task)).Keeps = record.Optional(agent) }
 	c.stops = stops{state: s, offers: &c.offers, tasks: &c.tasks}
 	c.runs = runs{state: s, tasks: &c.tasks, offers: &c.offers, retention: &c.retention,

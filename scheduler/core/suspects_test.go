@@ -2,9 +2,13 @@ package core
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/perigee-sched/perigee/scheduler/record"
 )
 
 // runJobs runs three jobs several times each.
@@ -74,4 +78,65 @@ func TestSuspect_AtMostATenthOfTheAgents(t *testing.T) {
 	c.rack("r10", false)
 	c.pass(1000)
 	require.Len(t, c.suspects(), 1)
+}
+
+// makeSuspect makes an agent suspect for a day.
+func (c *brokenCluster) makeSuspect(agent string) {
+	c.core.census.known[agent].Suspicion = &record.Suspicion{Until: c.now + 24*60*minute}
+	c.core.suspicion.agents[agent] = true
+	c.core.placer.SetSuspect(agent, true)
+}
+
+func TestBrokenSpareAgent_FailsNoDeploy(t *testing.T) {
+	for name, tc := range map[string]struct {
+		failure   Update
+		isSuspect bool
+		update    string
+	}{
+		"full disk": {hasFullDisk, false, `{"retries":0}`},
+		"suspect":   {exitsWith1, true, `{"retries":0}`},
+		"in turns":  {hasFullDisk, false, `{"retries":0,"batch":5,"max_unavailable":1}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newBrokenCluster(t, 6)
+			settings := `"instances":5,"limits":{"host":1},"stop":{"drain":"1m"},"update":` + tc.update
+			c.submit(c.service(frontend, 1, settings))
+			c.pass(minute)
+			spare := c.agents[slices.IndexFunc(c.agents, func(a *clusterAgent) bool { return len(a.tasks) == 0 })].name
+			c.broken[spare] = tc.failure
+			if tc.isSuspect {
+				c.makeSuspect(spare)
+			}
+			c.submit(c.service(frontend, 2, settings))
+			c.pass(20 * minute)
+			require.Equal(t, deploySucceeded, c.latestOf(frontend).State, c.launches)
+		})
+	}
+}
+
+func TestSuspect_AttractsNoRebalancing(t *testing.T) {
+	c := newBrokenCluster(t, 4)
+	c.broken["a0"] = hasFullDisk
+	c.makeSuspect("a0")
+	c.agent("a2").up = false // a0 is alone in its rack
+	c.play(c.list())
+	c.submit(c.service(frontend, 1, `"instances":8,"spread":"rack"`))
+	c.pass(minute)
+	require.Len(t, c.ready(frontend), 8)
+	c.launches = nil
+	c.pass(60 * minute)
+	require.Empty(t, c.launches)
+}
+
+func TestSuspect_IsUsedIfOnlyItHasTheArtifact(t *testing.T) {
+	c := newBrokenCluster(t, 4)
+	c.submit(c.service(frontend, 1,
+		`"artifacts":[{"uri":"https://example.com/a.pex","sha256":"`+strings.Repeat("a", 64)+`"}]`))
+	c.pass(minute)
+	home := c.launches[0]
+	c.breakAllBut(home, lacksArtifact)
+	c.makeSuspect(home)
+	c.crashOn(home)
+	c.pass(minute)
+	require.Contains(t, c.launches, home)
 }

@@ -71,8 +71,8 @@ func (p *Placer) ForgetCached(t Task) {
 	}
 }
 
-// agentsWithDownloads returns the agents that have some of a class's downloads and are not suspect, and how many each
-// has. ranOn has all, which a new leader would not know.
+// agentsWithDownloads returns the agents that have some of a class's downloads, and how many each has.
+// ranOn has all, which a new leader would not know.
 func (p *Placer) agentsWithDownloads(cl *Class, ranOn string) (agents []*agent, downloads map[*agent]int) {
 	downloads = map[*agent]int{}
 	for _, key := range cl.downloads {
@@ -81,7 +81,7 @@ func (p *Placer) agentsWithDownloads(cl *Class, ranOn string) (agents []*agent, 
 			has = append(slices.Clip(has), a)
 		}
 		for _, a := range has {
-			if downloads[a] == 0 && p.agents[a.id] == a && !a.isSuspect {
+			if downloads[a] == 0 && p.agents[a.id] == a {
 				agents = append(agents, a)
 			}
 			downloads[a]++

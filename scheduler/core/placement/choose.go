@@ -20,7 +20,8 @@ const (
 
 // choose returns the agent for a task, with an executor if it reuses one. Without an agent, waits means that another
 // pass is scheduled; otherwise the task fits on no offer.
-func (p *Placer) choose(cl *Class, rec *record.Task, tooLarge *[]Amounts) (a *agent, x *Executor, waits bool) {
+func (p *Placer) choose(t Task, tooLarge *[]Amounts) (a *agent, x *Executor, waits bool) {
+	cl, rec := t.Class(), t.Record()
 	if a, x = p.reuse(cl, rec, nil); a != nil {
 		return a, x, false
 	}
@@ -43,7 +44,7 @@ func (p *Placer) choose(cl *Class, rec *record.Task, tooLarge *[]Amounts) (a *ag
 	if !n.isForFailures() {
 		return a, nil, false
 	}
-	if p.awaitAny(cl, p.all, func(other *agent) bool { return aversionOf(rec, other) < n }) {
+	if p.awaitRoom(t, a) || p.awaitAny(cl, p.all, func(other *agent) bool { return aversionOf(rec, other) < n }) {
 		return nil, nil, true
 	}
 	_, x = p.reuse(cl, rec, a)
@@ -58,7 +59,7 @@ func (p *Placer) chooseCached(cl *Class, rec *record.Task) (best *agent, waits b
 			return true
 		}
 		cost := func(a *agent) []int {
-			return []int{-downloads[a], int(aversionOf(rec, a)), cl.siblings.hosts[a.host]}
+			return []int{boolDelta(false, a.isSuspect), -downloads[a], int(aversionOf(rec, a)), cl.siblings.hosts[a.host]}
 		}
 		return slices.Compare(cost(a), cost(best)) < 0
 	}

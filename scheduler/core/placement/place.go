@@ -35,6 +35,8 @@ type Placer struct {
 	ProductionStages []string
 	// OnHold, if not nil, must record in a task that an agent holds capacity for it.
 	OnHold func(t Task, agent string)
+	// ExpectsRoomUntil, if not nil, returns until when a task would rather wait than use a broken agent, Unix ms.
+	ExpectsRoomUntil func(t Task, isSuspect bool) int64
 	// OnSearch, if not nil, is called before Pass looks for an agent for a task.
 	OnSearch func(Task)
 	// Visits counts the agents and tasks that explanations and searches for victims have examined, and the
@@ -253,7 +255,7 @@ func (p *Placer) Pass(launch func(Task, Place)) []Use {
 			h.skip()
 			continue
 		}
-		a, executor, waits := p.choose(l.class, t.Record(), &tooLarge)
+		a, executor, waits := p.choose(t, &tooLarge)
 		if waits {
 			h.skip()
 			continue
