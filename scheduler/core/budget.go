@@ -70,7 +70,8 @@ type budget struct {
 	backlog Cost // the share spent on the backlog
 	turnEnd Cost // the value of spent at which the current turn ends
 
-	instanceChanges int // see takeInstanceChange
+	instanceChanges    int // see takeInstanceChange
+	unreachableChanges int // see reviewUnreachable
 
 	congested  bool // see Congested
 	jobRemoved bool // retention must purge removed jobs' records from its lists, in one pass

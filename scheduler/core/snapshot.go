@@ -105,11 +105,11 @@ func (sv *services) addWanted(j *job, p *phase) {
 	}
 }
 
-// keepsLastEndpoint reports whether a surplus instance may stand in for those that an update has taken down. One that
-// is bound to an agent or to volumes cannot.
+// keepsLastEndpoint reports whether a surplus instance may stand in for those that are unreachable, or that an
+// update has taken down. One that is bound to an agent or to volumes cannot.
 func (j *job) keepsLastEndpoint() bool {
 	isBetweenVersions := j.rollout != nil || j.latest().rec.State == deployFailed
-	return isBetweenVersions && !j.isPerAgent() && !j.target().class.isStateful()
+	return (isBetweenVersions || j.unreachable > 0) && !j.isPerAgent() && !j.target().class.isStateful()
 }
 
 // startsAllAtOnce reports whether all empty instances start, and no update depends on the state of the others.

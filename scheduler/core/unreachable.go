@@ -208,7 +208,7 @@ func (ts *tasks) releaseReplacements(s *slot) {
 	}
 }
 
-// maxUnreachableChanges limits the tasks that one call of reviewUnreachable changes.
+// maxUnreachableChanges limits the tasks that reviewUnreachable changes in one step.
 const maxUnreachableChanges = 500
 
 // reviewUnreachable ends the unreachable tasks that a reconciled service has no more use for, and decides which of the
@@ -217,10 +217,10 @@ func (ts *tasks) reviewUnreachable(j *job) {
 	if j.unreachable == 0 {
 		return
 	}
-	service, changes := ts.confirmedInstances(j), 0
+	service := ts.confirmedInstances(j)
 	for _, t := range j.unreachableTasks() {
-		if changes == maxUnreachableChanges {
-			ts.touchAt(j, ts.now+minPause)
+		if ts.costs.unreachableChanges >= maxUnreachableChanges {
+			ts.touchAt(j, ts.now+1)
 			return
 		}
 		before := t.rec
@@ -234,7 +234,7 @@ func (ts *tasks) reviewUnreachable(j *job) {
 			ts.reviewEndpoint(t, service)
 		}
 		if t.rec != before {
-			changes++
+			ts.costs.unreachableChanges++
 		}
 	}
 }

@@ -162,6 +162,9 @@ func (c *storageCluster) partitionRacks(isCutOff bool, racks ...string) {
 		c.pass(10)
 		c.run(1)
 	}
+	for _, a := range c.agents {
+		c.reoffer(a)
+	}
 	c.run(30)
 }
 
@@ -238,6 +241,30 @@ func TestOutage_KeepsTheStandbyOfABlueGreenRollback(t *testing.T) {
 	c.must(RollBack{Job: frontend})
 	c.pass(12 * minute)
 	require.NotZero(t, c.core.jobByKey[frontend].rec.Withheld)
+}
+
+func TestOutage_ReplacesADeadTaskWhileItsStandbyIsUnreachable(t *testing.T) {
+	t.Parallel()
+	const blueGreen = `"update":{"strategy":"blue-green","keep":"1h"}`
+	c, _ := newPartitioned(t, nil, blueGreen, replacedEarly)
+	c.must(c.service(frontend, 2, blueGreen, replacedEarly, `"constraints":["rack = r3"]`))
+	serving := c.core.jobByKey[frontend].slot(0).serving().rec
+	c.partitionRacks(true, allRacks...)
+	c.end(c.agent(serving.Agent), serving.Id, MesosGone)
+	c.partitionRacks(false, "r3")
+	require.Equal(t, []uint32{2}, c.servedDeploys(frontend))
+}
+
+func TestScaleDown_KeepsTheLastEndpointWhileTheOtherIsUnreachable(t *testing.T) {
+	t.Parallel()
+	c, tasks := newPartitioned(t, nil, `"instances":2,"limits":{"rack":1}`)
+	first := tasks[slices.IndexFunc(tasks, func(t *record.Task) bool { return t.Instance == 0 })]
+	c.partitionRacks(true, c.agent(first.Agent).rack)
+	c.must(ScaleJob{Job: frontend, Instances: 1})
+	require.Equal(t, 1, c.countStillReady(tasks))
+	c.partitionRacks(false, c.agent(first.Agent).rack)
+	require.Equal(t, 1, c.countStillReady(tasks))
+	require.Equal(t, first.Id, c.ready(frontend)[0].Id)
 }
 
 func TestDeadline_PausesWithoutASubscription(t *testing.T) {

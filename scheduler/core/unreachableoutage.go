@@ -146,7 +146,13 @@ func (s *state) lacksAgentsInOutage(j *job) bool {
 // isHeldForReturn reports whether a pending task stays out of the queue, since the one that it replaces may be about to
 // return.
 func (o *offers) isHeldForReturn(t *task) bool {
-	return o.holdsReplacements && t.run == nil && len(t.job.slot(t.rec.Instance).presumedLost) > 0
+	if !o.holdsReplacements || t.run != nil {
+		return false
+	}
+	return slices.ContainsFunc(t.job.slot(t.rec.Instance).presumedLost, func(lost *task) bool {
+		mayStillServe := lost.rec.Waits.GetWasServing() && !lost.isStandby()
+		return lost.class.gen == t.class.gen || mayStillServe
+	})
 }
 
 // pendingReplacements returns the pending tasks of the instances with a task that is presumed lost.
@@ -167,7 +173,7 @@ func (s *state) pendingReplacements() (pending []*task) {
 func (o *offers) holdReplacements(holds bool) {
 	o.holdsReplacements = holds
 	for _, t := range o.pendingReplacements() {
-		if holds {
+		if o.isHeldForReturn(t) {
 			o.placer.Dequeue(t)
 		} else {
 			o.enqueue(t)

@@ -164,11 +164,12 @@ func (w *world) leftover(t *task) *violation {
 	return nil
 }
 
-// isLastEndpoint reports whether a surplus task is all that keeps a service up between two versions.
+// isLastEndpoint reports whether a surplus task is all that keeps a service up in a deploy or a partition.
 func (w *world) isLastEndpoint(t *task) bool {
 	isSurplus := !w.job.Paused && !w.wants(t.Instance) && !w.service.isPinned()
 	hasOther := slices.ContainsFunc(w.tasks, func(o *task) bool { return o != t && o.serves })
-	return isSurplus && w.isBetweenVersions() && t.hasServed && !hasOther
+	hasUnreachable := len(w.presumedLost) > 0 || slices.ContainsFunc(w.tasks, (*task).isUnreachable)
+	return isSurplus && (w.isBetweenVersions() || hasUnreachable) && t.hasServed && !hasOther
 }
 
 func (w *world) stalledDeploy() *violation {
