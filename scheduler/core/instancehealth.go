@@ -29,7 +29,7 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 		return instance.Missing, 0
 	}
 	if !t.launched() && t.rec.QuickFailures == 0 && s.lacksAgentsInOutage(t.job) {
-		return instance.Starting, s.now + capacityWait // its wait says nothing about it
+		return instance.Starting, 0 // its wait says nothing about it
 	}
 	observed := instance.Task{
 		State: t.observedState(), IsDisconnected: s.isDisconnected(t), HasBeenReady: t.rec.ReadyAt != 0,

@@ -90,7 +90,11 @@ func playCutOffMaster(t testing.TB, agents int) (restarted, fewestEndpoints int)
 	c, isRecognized := newMassOutage(t, agents), false
 	fewestEndpoints = c.fewestEndpoints()
 	observe := func() {
-		if isRecognized = isRecognized || c.core.cluster.Outage != nil; isRecognized {
+		if !isRecognized && c.core.cluster.Outage != nil {
+			isRecognized = true
+			c.pass(1000) // each step puts back only some of the first agents' endpoints
+		}
+		if isRecognized {
 			fewestEndpoints = min(fewestEndpoints, c.fewestEndpoints())
 		}
 	}

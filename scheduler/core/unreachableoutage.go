@@ -140,7 +140,21 @@ func (s *state) isSparedByOutage(t *task) bool {
 
 // lacksAgentsInOutage reports whether an outage keeps a service from starting any task for now.
 func (s *state) lacksAgentsInOutage(j *job) bool {
-	return s.cluster.Outage != nil && (s.areAgentsReturning() || !s.placer.FitsConnectedAgent(j.target().class.placing))
+	if s.cluster.Outage == nil {
+		return false
+	}
+	cl, last := j.target().class, &s.unreachable.lastFit
+	if last.class != cl || last.step != s.step {
+		*last = classFit{cl, s.step, s.placer.FitsConnectedAgent(cl.placing)}
+	}
+	return s.areAgentsReturning() || !last.fits
+}
+
+// classFit caches a scan of all agents, which each task of a service would repeat.
+type classFit struct {
+	class *class
+	step  uint64
+	fits  bool
 }
 
 // isHeldForReturn reports whether a pending task stays out of the queue, since the one that it replaces may be about to

@@ -12,6 +12,7 @@ type unreachableSet struct {
 	shutDown   map[string]bool // agents that are known to be down, until the census has lost them
 	hasNewLoss bool            // since the last call of updateOutage
 	hasReturn  bool            // likewise
+	lastFit    classFit
 }
 
 type hostPort struct {
