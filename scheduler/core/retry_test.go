@@ -191,3 +191,21 @@ func TestFailedDownload_FindsTheImageOfAnotherVersion(t *testing.T) {
 	c.pass(minute)
 	require.Equal(t, []string{home}, c.launches[2:])
 }
+
+func TestRollback_ThatStopsFirstStartsWhereTheArtifactIs(t *testing.T) {
+	c := newBrokenCluster(t, 6)
+	settings := func(digit string) string {
+		return `"update":{"stop_first":true},"artifacts":[{"uri":"https://example.com/a.pex","sha256":"` +
+			strings.Repeat(digit, 64) + `"}]`
+	}
+	c.submit(c.service(frontend, 1, settings("a")))
+	c.pass(minute)
+	home := c.launches[0]
+	c.breakAllBut(home, lacksArtifact)
+	c.fails = func(deploy uint32) bool { return deploy == 2 }
+	c.submit(c.service(frontend, 2, settings("b")))
+	c.pass(5 * minute)
+	require.Equal(t, deployRolledBack, c.latestOf(frontend).State)
+	require.Equal(t, home, c.ready(frontend)[0].Agent)
+	require.Nil(t, c.ready(frontend)[0].Retry, "no attempt of the rollback has failed")
+}

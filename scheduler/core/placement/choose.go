@@ -31,7 +31,8 @@ func (p *Placer) choose(t Task, tooLarge *[]Amounts) (a *agent, x *Executor, wai
 	if a = p.agentWithImage(cl, rec.GetHome()); a != nil {
 		return a, nil, false
 	}
-	if rec.Retry.GetNeedsCache() {
+	prefersCache := len(cl.downloads) > 0 && cl.instances <= maxCachedOn && p.PrefersCache != nil && p.PrefersCache(t)
+	if prefersCache || rec.Retry.GetNeedsCache() {
 		if a, waits = p.chooseCached(cl, rec); a != nil || waits {
 			return a, nil, waits
 		}
@@ -51,9 +52,9 @@ func (p *Placer) choose(t Task, tooLarge *[]Amounts) (a *agent, x *Executor, wai
 	return a, x, false
 }
 
-// chooseCached is choose after a failed download. It takes only the agents that have some of the class's downloads.
+// chooseCached is choose among the agents that have some of the class's downloads.
 func (p *Placer) chooseCached(cl *Class, rec *record.Task) (best *agent, waits bool) {
-	agents, downloads := p.agentsWithDownloads(cl, rec.Retry.RanOn)
+	agents, downloads := p.agentsWithDownloads(cl, rec.Retry.GetRanOn())
 	isBetter := func(a *agent) bool {
 		if best == nil {
 			return true

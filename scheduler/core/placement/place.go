@@ -37,6 +37,8 @@ type Placer struct {
 	OnHold func(t Task, agent string)
 	// ExpectsRoomUntil, if not nil, returns until when a task would rather wait than use a broken agent, Unix ms.
 	ExpectsRoomUntil func(t Task, isSuspect bool) int64
+	// PrefersCache, if not nil, reports whether a task goes where its downloads are, although none has failed.
+	PrefersCache func(Task) bool
 	// OnSearch, if not nil, is called before Pass looks for an agent for a task.
 	OnSearch func(Task)
 	// Visits counts the agents and tasks that explanations and searches for victims have examined, and the
