@@ -48,7 +48,7 @@ var outageTable = []outageRow{
 	{system: "Registry", start: startRegistry, rollbackUpdate: stopFirst, drainUpdate: stopFirst,
 		crash: isReplaced, badDeploy: isRolledBack, rollback: isReplaced, drain: isKept("its registry"),
 		rollbackWarning: "cannot be checked: its registry"},
-	{system: "ArtifactServer", start: startArtifactServer, rollbackUpdate: stopFirst, drainUpdate: startFirst,
+	{system: "ArtifactServer", start: startArtifactServer, rollbackUpdate: startFirst, drainUpdate: startFirst,
 		crash: isReplaced, badDeploy: isRolledBack, rollback: isReplaced, drain: serves,
 		rollbackWarning: "cannot be checked: its store"},
 	{system: "Database", start: startDatabase, rollbackUpdate: "deadline: 30s", drainUpdate: startFirst,

@@ -37,7 +37,8 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 		Since: max(t.job.slot(t.rec.Instance).unreadyAt, s.mesos.since),
 	}
 	if !t.launched() {
-		observed.Since = s.since(t.rec.CreatedAt, t.rec.NotBefore)
+		oldTaskLeftAt := t.job.slot(t.rec.Instance).record().GetLeftAt() // it may have waited for that place
+		observed.Since = s.since(t.rec.CreatedAt, t.rec.NotBefore, oldTaskLeftAt)
 		observed.LacksAgent = t.foundNoRoom || s.hasUnreachableVolume(t)
 	}
 	return instance.HealthOf(observed, t.job.target().class.spec.Update.Deadline.Millis(), s.now)

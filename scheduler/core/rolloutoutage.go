@@ -29,9 +29,6 @@ func (ro *rollouts) describeRollbackOutage(j *job) string {
 		if t.rec.State == taskStarting && strings.HasPrefix(t.rec.Message, api.CredentialWaitPrefix) {
 			return fmt.Sprintf("instance %d %s", number, t.rec.Message)
 		}
-		if t.rec.Retry.GetNeedsCache() {
-			return fmt.Sprintf("instance %d cannot download from its registry or the server of its artifacts", number)
-		}
 	}
 	return ""
 }

@@ -204,3 +204,21 @@ func testRollback_ChecksWorkflowTasks(t *testing.T) {
 	require.Equal(t, "spec.tasks.a.artifacts[0].uri", p.Errors[0].Location)
 	require.Equal(t, []string{"HEAD /v1.pex"}, s.setStatus("", 0), "once for both tasks")
 }
+
+func TestRollback_NeedsTheStoreOnlyIfItStopsFirst(t *testing.T) {
+	for stopsFirst, status := range map[string]int{"false": http.StatusCreated, "true": http.StatusConflict} {
+		t.Run(stopsFirst, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
+				w, s := begin(t), newStore(t)
+				w.deploy(shop, site(artifacts(s.URL+"/a.pex")))
+				w.awaitDeployEnd(shop, 1, api.DeploySucceeded)
+				w.deploy(shop, site(`"command": "./new", "update": {"stop_first": `+stopsFirst+`}`))
+				w.awaitDeployEnd(shop, 2, api.DeploySucceeded)
+				s.setStatus("/a.pex", http.StatusBadGateway)
+				resp := w.do("POST", "/v1/jobs/"+shop+"/rollback", ``)
+				require.Equal(t, status, resp.status, resp.body)
+				require.Contains(t, resp.body, "cannot be checked: its store returned 502")
+			})
+		})
+	}
+}

@@ -77,6 +77,8 @@ type liveRollout struct {
 	gen         uint32
 	rollbackGen uint32 // the generation that instances roll back to; 0 if none
 	slots       []slot
+
+	mesosAwaySince *time.Time
 }
 
 // slot is an instance: its live tasks, and the deploy's last task in it that has ended.
@@ -91,6 +93,7 @@ func newLiveRollout(v *engine.View, d *record.Deploy, r *record.Job, rec *record
 	g := &liveRollout{v: v, job: r, rec: rec, policy: steps.PolicyOf(spec, d, rec), gen: d.TaskGeneration()}
 	g.step = g.policy.Step(rec.Step, int(r.Instances))
 	g.members = steps.MembersOf(r, rec, g.step)
+	g.mesosAwaySince = v.Leader().MesosAwaySince(time.Now())
 	gens := newGenerations(v, r.Key)
 	if rec.Back != 0 {
 		g.rollbackGen = gens.get(rec.Back)
@@ -174,8 +177,8 @@ func (g *liveRollout) toAPI() *api.Rollout {
 		out.Until, out.PulseUntil = record.OptionalTime(g.policy.Until(rec, step)),
 			record.OptionalTime(g.policy.PulseUntil(rec, g.timeoutStart()))
 		seesProgress := rec.Phase == record.RolloutPhase_ROLLOUT_PHASE_GATE || !g.v.Leads || g.v.Observed.Subscribed
-		if since := g.v.Leader().MesosAwaySince(time.Now()); since != nil && g.needsMesos() {
-			out.Waits = staleness.MesosAway(*since) + "; update.deadline does not run meanwhile"
+		if g.mesosAwaySince != nil && g.needsMesos() {
+			out.Waits = staleness.MesosAway(*g.mesosAwaySince) + "; update.deadline does not run meanwhile"
 			out.Routine = false
 		} else if rec.AwaitsAgent {
 			out.Waits += "; update.deadline does not run until the lost agent is back, or its instance is replaced"

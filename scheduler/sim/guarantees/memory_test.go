@@ -101,10 +101,6 @@ func (w *world) rememberTask(t *task) {
 		t.leftAt = w.now
 		t.wasReadyAtStop = t.wasReady && t.isStopping() && t.process.passesCheck()
 	}
-	wasLongPending := t.Host == "" && w.since(time.UnixMilli(t.CreatedAt)) >= unreadyGrace
-	if wasLongPending && t.isStoppedFor(w.latest()) { // which counts as broken
-		in.starvedFor = w.latest().version
-	}
 	givesUpRestart := t.hasProcess() && !t.wasStopping && !w.isServed(t.Instance) && t.isStoppedFor(w.latest())
 	if w.isStoppedFirst(t) || givesUpRestart {
 		in.madeWayFor = w.target()

@@ -61,10 +61,13 @@ func (r *Resolver) MissingArtifactWarnings(ctx context.Context, v *engine.View, 
 func isHTTP(u *url.URL) bool { return u.Scheme == "http" || u.Scheme == "https" }
 
 // artifactChecker checks whether artifacts still exist.
-type artifactChecker struct{ client *http.Client }
+type artifactChecker struct {
+	client      *http.Client
+	needsStores bool // a store that is down is a problem, not a warning
+}
 
 func newArtifactChecker(transport http.RoundTripper) artifactChecker {
-	return artifactChecker{&http.Client{Transport: transport, Timeout: checkTimeout,
+	return artifactChecker{client: &http.Client{Transport: transport, Timeout: checkTimeout,
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			if len(via) > maxRedirects {
 				return fmt.Errorf("it redirects more than %d times", maxRedirects)
@@ -97,7 +100,7 @@ func (s artifactChecker) findMissing(
 	}
 	_ = checks.Wait() // each check has its own error
 	for i, err := range errs {
-		if errors.Is(err, errStoreDown) {
+		if errors.Is(err, errStoreDown) && !s.needsStores {
 			warnings = append(warnings, outageWarning("artifact "+secret.MaskURL(artifacts[i].URI), err))
 		} else if err != nil {
 			problems = append(problems, api.ProblemField{Location: strict.Index("spec.artifacts", i) + ".uri",

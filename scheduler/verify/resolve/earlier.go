@@ -123,6 +123,9 @@ func (r *Resolver) findGone(
 	ctx context.Context, v *engine.View, spec *api.Spec, d *record.Deploy,
 ) (problems []api.ProblemField, warnings []string) {
 	seen, checker, copies := map[string]bool{}, newArtifactChecker(r.Stores), r.storedCopies(v, d)
+	// Before a task stops first, core checks the registry, but not the stores of artifacts.
+	current := r.Specs.Get(v.Deploy(d.Job, v.Job(d.Job).GetDeploy()))
+	checker.needsStores = stopsFirst(spec) || current != nil && stopsFirst(&current.Spec)
 	firstSeen := func(name string) bool {
 		dup := seen[name]
 		seen[name] = true
@@ -154,6 +157,10 @@ func (r *Resolver) findGone(
 		}
 	}
 	return problems, slices.Compact(warnings)
+}
+
+func stopsFirst(spec *api.Spec) bool {
+	return spec.Kind == api.KindService && spec.WithDefaults().Update.StopFirst
 }
 
 // outageWarning describes an image or artifact whose server is down. That must not block the repair of a service.
