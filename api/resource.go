@@ -191,6 +191,8 @@ type Task struct {
 	Used      *Consumption      `json:"used,omitempty"`      // resource usage of the ended task, without its executor
 	ExitCode  *int              `json:"exit_code,omitempty"` // exit code of the main process, once it has ended
 	CreatedAt time.Time         `json:"created_at"`          // when the task became pending
+	// The task waits until not_before because many tasks were lost at once, and not after a failure.
+	Throttled bool `json:"throttled,omitempty"`
 	// When the task may start: earlier attempts failed, and it waits before the next one.
 	NotBefore  *time.Time `json:"not_before,omitempty"`
 	LaunchedAt *time.Time `json:"launched_at,omitempty"` // when the task was placed and launched

@@ -286,7 +286,7 @@ func printExplanation(o *output, e *explanation) {
 	explainTasks(o, e, e.Waiting, "are waiting to restart", func(t *api.Task) string {
 		delay := shortDuration(t.NotBefore.Sub(o.now()) + time.Second)
 		switch n := e.failedStarts[targetName(t)]; {
-		case isThrottledReplacement(t):
+		case t.Throttled:
 			return fmt.Sprintf("is replaced in %s, since many tasks were lost at once: "+
 				"`perigee hold remove replacements` ends that wait", delay)
 		case n > 0:
@@ -408,8 +408,6 @@ func printPending(o *output, p api.PendingReason) {
 	}
 }
 
-func isThrottledReplacement(t *api.Task) bool { return strings.Contains(t.Message, "replaced slowly") }
-
 func printLastEnd(o *output, e *explanation, t *api.Task) {
 	if f, ok := e.LastEnd[targetName(t)]; ok && (t.Run == "" || e.failedStarts[targetName(t)] == 0) {
 		o.printf("  %s ago task %s %s: %s\n", o.since(f.EndedAt), f.ID, f.State, endReason(&f))
@@ -418,7 +416,7 @@ func printLastEnd(o *output, e *explanation, t *api.Task) {
 			o.printLines(e.tails[f.ID])
 			o.println(logsCommandHint(&f))
 		}
-	} else if t.State == "pending" && t.Message != "" && !isThrottledReplacement(t) {
+	} else if t.State == "pending" && t.Message != "" && !t.Throttled {
 		// It replaces a run's task that failed to start; Message has the reason.
 		o.println("  " + t.Message)
 	}

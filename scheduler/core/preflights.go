@@ -118,7 +118,7 @@ func (ro *rollouts) recordDependencyWait(j *job) {
 		return
 	}
 	ro.editJob(j).DependencyWait = wait
-	if r := j.inProgress(); r != nil && wait == "" && (r.isRollback() || !ro.hasSuspectTask(j)) {
+	if r := j.inProgress(); r != nil && wait == "" && (r.isRollback() || !ro.hasFailingTask(j)) {
 		ro.restartDeadline(r)
 	}
 }

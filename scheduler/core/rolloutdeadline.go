@@ -26,9 +26,9 @@ func (ro *rollouts) awaitDeadline(r *rollout, step steps.Step) bool {
 // per-agent service may have caused it, so its deadline runs while any agent is left.
 func (ro *rollouts) awaitsEndOfOutage(j *job) bool {
 	if ro.lacksAgentsInOutage(j) {
-		return !ro.areAgentsReturning() || !ro.hasSuspectTask(j)
+		return !ro.areAgentsReturning() || !ro.hasFailingTask(j)
 	}
-	return ro.cluster.Outage != nil && !j.isPerAgent() && !ro.hasSuspectTask(j)
+	return ro.cluster.Outage != nil && !j.isPerAgent() && !ro.hasFailingTask(j)
 }
 
 // holdDeadline records whether a rollout waits for a lost agent. Its deadline starts over once that wait ends.
@@ -61,7 +61,7 @@ func (ro *rollouts) awaitsLostAgent(j *job) bool {
 		return s.ready(j.target().class.gen) == nil && slices.ContainsFunc(s.live, ro.isAway)
 	}
 	wanted := j.slots[:min(len(j.slots), int(j.rec.Instances))]
-	if !slices.ContainsFunc(wanted, isWaiting) || ro.hasSuspectTask(j) {
+	if !slices.ContainsFunc(wanted, isWaiting) || ro.hasFailingTask(j) {
 		return false
 	}
 	for number := range j.rollout.instancesOf(j.rollout.step(int(j.rec.Instances))) {
@@ -77,8 +77,8 @@ func (s *state) isAway(t *task) bool {
 	return t.rec.State == taskUnreachable || s.isDisconnected(t) || s.hasUnreachableVolume(t)
 }
 
-// hasSuspectTask reports whether a task of the job's version is not ready, and may be to blame for that itself.
-func (ro *rollouts) hasSuspectTask(j *job) bool {
+// hasFailingTask reports whether a task of the job's version is not ready, and may be to blame for that itself.
+func (ro *rollouts) hasFailingTask(j *job) bool {
 	return slices.ContainsFunc(j.slots, func(s *slot) bool {
 		t := s.onGen(j.target().class.gen)
 		switch health, _ := ro.healthOf(t); {
@@ -96,7 +96,7 @@ func (ro *rollouts) hasSuspectTask(j *job) bool {
 func (ro *rollouts) extendDeadline(r *rollout) bool {
 	isExcused := ro.hasEvictedInstance(r.job) || ro.awaitsGracePeriod(r.job) || r.job.rec.DependencyWait != ""
 	isHeldRollback := r.isRollback() && r.job.rec.DependencyWait != ""
-	if !isHeldRollback && (!isExcused || ro.hasSuspectTask(r.job)) {
+	if !isHeldRollback && (!isExcused || ro.hasFailingTask(r.job)) {
 		return false
 	}
 	ro.restartDeadline(r)
@@ -135,7 +135,7 @@ func (ro *rollouts) creditStop(old *task) {
 		return
 	}
 	isLong := ro.now-old.rec.StopAt >= r.policy.Deadline.Millis()/longStopDivisor
-	if isLong && !ro.hasSuspectTask(r.job) {
+	if isLong && !ro.hasFailingTask(r.job) {
 		ro.editRollout(r).ProgressAt = ro.now
 	}
 }

@@ -15,7 +15,7 @@ func (sv *services) converge(j *job, p *phase) {
 	if len(service.Instances) == 0 {
 		return
 	}
-	for action := range reconcile.Reconcile(service, brokenAwarePlacement{sv}) {
+	for action := range reconcile.Reconcile(service, sv) {
 		switch a := action.(type) {
 		case reconcile.Start:
 			sv.applyStart(j, a)

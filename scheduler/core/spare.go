@@ -20,20 +20,9 @@ const (
 	maxRoomWait = 8 * 60_000
 )
 
-// brokenAwarePlacement is the reconciler's view of placement.
-type brokenAwarePlacement struct{ *services }
-
-// NeedsCapacity implements reconcile.Placement.
-func (p brokenAwarePlacement) NeedsCapacity(pendingID, oldID string) bool {
-	return p.services.NeedsCapacity(pendingID, oldID) || p.fitsOnlyOnBroken(p.taskByID[pendingID], p.taskByID[oldID])
-}
-
 func (sv *services) fitsOnlyOnBroken(t, old *task) bool {
 	knowsBrokenAgent := len(sv.suspicion.agents) > 0 || t.rec.FollowsLoss
-	if !knowsBrokenAgent || !t.updates(old) || t.launched() || t.isPinned() || sv.isFailing(t) {
-		return false
-	}
-	if old.stopping() || sv.isAway(old) || !sv.mesos.subscribed || sv.inRestoreGrace() {
+	if !knowsBrokenAgent || !t.updates(old) || t.isPinned() || sv.isAway(old) {
 		return false
 	}
 	return sv.hasScanBudget(t.job) && sv.placer.FitsOnlyOnBroken(t, old)

@@ -96,7 +96,7 @@ func (sv *services) NeedsCapacity(pendingID, oldID string) bool {
 	if t.rec.Pin != "" {
 		return sv.pinnedNeedsCapacity(t, old)
 	}
-	return sv.fitsNowhere(t)
+	return sv.fitsNowhere(t) || sv.fitsOnlyOnBroken(t, old)
 }
 
 // isFailing reports whether a pending task follows a crash, and is likely to crash too. One crash does not show that

@@ -149,6 +149,7 @@ func (s *common) apiTask(ctx context.Context, v *engine.View, r *record.Task) ap
 	}
 	if r.State == record.TaskState_TASK_STATE_PENDING {
 		t.NotBefore = record.OptionalTime(r.NotBefore)
+		t.Throttled = r.Run == "" && r.NotBefore > r.CreatedAt && r.QuickFailures == 0
 		t.Pending = s.taskPendingReason(ctx, v, r)
 	}
 	t.Processes = processesOf(callerOf(ctx), r)
