@@ -445,6 +445,7 @@ func newCore(cfg Config) *Core {
 			c.rollouts.countLostAgent(t)
 			c.rollouts.creditStop(t)
 			c.rosters.handleTaskEnd(t)
+			c.services.cancelFailedMove(t)
 		}
 	}
 	c.balancers = balancers{state: s, tasks: &c.tasks, rollouts: &c.rollouts}

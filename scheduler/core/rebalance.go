@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perigee-sched/perigee/api"
+	"github.com/perigee-sched/perigee/scheduler/core/reconcile"
 )
 
 // Placement keeps a spread service even while there is capacity in the right places. Scaling down still makes it
@@ -182,4 +183,21 @@ func (sv *services) rebalanceLater(j *job) {
 	e.wait = min(max(2*e.wait, rebalanceWaitMin), rebalanceWaitMax)
 	e.notBefore = sv.now + e.wait
 	sv.rebalanceAt(j, e.notBefore)
+}
+
+// rebalanced returns the task of a generation that waits for its replacement in a move, or nil.
+func (s *slot) rebalanced(gen uint32) *task {
+	return s.find(func(t *task) bool {
+		return t.class.gen == gen && t.mark() == reconcile.Rebalance && !t.rec.MustRestart
+	})
+}
+
+// cancelFailedMove ends a move whose new task has failed. A retry would avoid that agent, and so restart the instance
+// without improving the spread.
+func (sv *services) cancelFailedMove(ended *task) {
+	j := ended.job
+	if old := j.slot(ended.rec.Instance).rebalanced(ended.class.gen); old != nil && !ended.stopping() {
+		sv.cancelReplace(old)
+		sv.rebalanceLater(j)
+	}
 }

@@ -145,7 +145,8 @@ func (sv *services) startInstance(cl *class, s *slot, instance uint32) {
 		Instance: instance, Attempt: s.attempts + 1, Priority: sv.priority(cl.job, int32(cl.spec.Priority)),
 		Pin: s.agent, Sole: isBetweenVersions && s.newest() == nil,
 	}
-	if last := s.previousAttempt(cl.gen); last != nil && last.rec.Pin == s.agent {
+	isMove := s.rebalanced(cl.gen) != nil // it has one attempt, and its own backoff
+	if last := s.previousAttempt(cl.gen); last != nil && last.rec.Pin == s.agent && !isMove {
 		rec.NotBefore, rec.QuickFailures = sv.tasks.backoff(last)
 		last.handOver(rec)
 		hidesCrash := last.wasExcused() && last.rec.QuickFailures > 0 && !last.rec.FollowsLoss

@@ -114,6 +114,25 @@ func TestBrokenSpareAgent_FailsNoDeploy(t *testing.T) {
 	}
 }
 
+func TestRebalance_TowardsABrokenAgentRestartsNothing(t *testing.T) {
+	for name, failure := range map[string]Update{"full disk": hasFullDisk, "exit 1": exitsWith1} {
+		t.Run(name, func(t *testing.T) {
+			c := newBrokenCluster(t, 4)
+			c.broken["a0"] = failure
+			c.agent("a2").up = false // a0 is alone in its rack
+			c.play(c.list())
+			c.submit(c.service(frontend, 1, `"instances":2,"spread":"rack"`))
+			c.pass(minute)
+			serving := c.ready(frontend)
+			c.launches = nil
+			c.pass(30 * minute)
+			require.Contains(t, c.launches, "a0")
+			require.Less(t, len(c.launches), 10)
+			require.Equal(t, 2, c.countStillReady(serving))
+		})
+	}
+}
+
 func TestSuspect_AttractsNoRebalancing(t *testing.T) {
 	c := newBrokenCluster(t, 4)
 	c.broken["a0"] = hasFullDisk

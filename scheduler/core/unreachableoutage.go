@@ -203,7 +203,8 @@ func (o *offers) explainHeldReplacements(pending map[string][]api.PendingReason)
 	for _, t := range o.pendingReplacements() {
 		if !t.Queued() && t.rec.NotBefore <= o.now {
 			pending[t.rec.Job] = withPending(pending[t.rec.Job], api.PendingReason{Deploy: t.rec.Deploy, Tasks: 1,
-				Summary: "waits while agents return from an outage, since its old task may still be running"})
+				Summary: "waits while agents return from an outage, since its old task may still be running; " +
+					"`perigee kill` of that task ends the wait"})
 		}
 	}
 }
