@@ -37,11 +37,23 @@ func (s *state) healthOf(t *task) (health instance.Health, until int64) {
 		Since: max(t.job.slot(t.rec.Instance).unreadyAt, s.mesos.since),
 	}
 	if !t.launched() {
-		oldTaskLeftAt := t.job.slot(t.rec.Instance).record().GetLeftAt() // it may have waited for that place
-		observed.Since = s.since(t.rec.CreatedAt, t.rec.NotBefore, oldTaskLeftAt)
+		observed.CreatedAt = max(t.rec.CreatedAt, s.placeFreedAt(t))
+		observed.Since = s.since(observed.CreatedAt, t.rec.NotBefore)
 		observed.LacksAgent = t.foundNoRoom || s.hasUnreachableVolume(t)
 	}
 	return instance.HealthOf(observed, t.job.target().class.spec.Update.Deadline.Millis(), s.now)
+}
+
+// placeFreedAt returns until when a pending task may have waited for the place of the one that it restarts.
+func (s *state) placeFreedAt(t *task) int64 {
+	slot := t.job.slot(t.rec.Instance)
+	if slot.ready(t.class.gen) != nil {
+		return s.now
+	}
+	if state := slot.state(); state.Served == t.class.version() {
+		return state.LeftAt
+	}
+	return 0
 }
 
 // watchHealth returns the health of a task, which may be nil, and reconciles its job when that changes by itself.

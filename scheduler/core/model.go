@@ -48,6 +48,7 @@ type job struct {
 	zone        *time.Location     // the last one that run.location has loaded
 	nextInstant int64              // cron instant that a timer is set for, Unix ms; 0 if none
 	postponedAt int64              // since when a due instant waits for updates, Unix ms; 0 if none does
+	runAwayAt   int64              // when a postponed instant last found the agent of a run away
 	ended       []*run             // finished runs of a cron that are kept
 
 	finished   runChain // finished runs that are kept

@@ -103,9 +103,9 @@ func (rn *runs) awaitsAgentOfRun(j *job) (awaits bool) {
 	for r := j.runs.oldest; r != nil; r = r.next {
 		for _, t := range r.launchedTasks() {
 			if rn.isAway(t) {
-				t.reportedAt = rn.now
+				j.runAwayAt = rn.now
 			}
-			isResending := rn.now < t.reportedAt+resendTime && t.reportedAt >= dueAt
+			isResending := rn.now < j.runAwayAt+resendTime
 			awaits = awaits || isResending || rn.awaitListSince(t, dueAt-listFreshFor)
 		}
 	}

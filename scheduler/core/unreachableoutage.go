@@ -209,9 +209,16 @@ func (o *offers) explainHeldReplacements(pending map[string][]api.PendingReason)
 	}
 }
 
-// isOutageBeyondDeploy reports whether an outage has also taken an agent on which a per-agent deploy was starting
-// nothing. Its version is then not the cause.
+// isOutageBeyondDeploy reports whether an outage has taken all agents of a per-agent service, including one that its
+// deploy had not reached, or had finished with. Its version is then not the cause.
 func (s *state) isOutageBeyondDeploy(r *rollout) bool {
-	wasServing := func(t *task) bool { return t.rec.State == taskUnreachable && t.rec.Waits.GetWasServing() }
-	return s.cluster.Outage != nil && r.job.hasLiveTask(wasServing)
+	j, gen := r.job, r.deploy.class.gen
+	if s.cluster.Outage == nil || s.placer.FitsConnectedAgent(r.deploy.class.placing) {
+		return false
+	}
+	return j.hasLiveTask(func(t *task) bool {
+		slot := j.slot(t.rec.Instance)
+		isUnreached := slot.onGen(gen) == nil && slot.state().RanIn < r.deploy.rec.Number
+		return t.rec.State == taskUnreachable && t.rec.Waits.GetWasServing() && (isUnreached || t.class.gen == gen)
+	})
 }

@@ -84,9 +84,3 @@ func inSpec(err error) error {
 	}
 	return err
 }
-
-// ProbeImages returns why agents could not pull the images of a deploy now, as far as their registries tell.
-func (s *Server) ProbeImages(ctx context.Context, d core.DeployOf) error {
-	v := s.Scheduler.View()
-	return s.resolver.ProbeImages(ctx, v, v.Deploy(d.Job, d.Number))
-}

@@ -204,3 +204,9 @@ func (s *Server) RunTokenUseSaver(ctx context.Context) error { return s.uses.sav
 
 // SaveTokenUses saves the token uses that RunTokenUseSaver has not saved yet.
 func (s *Server) SaveTokenUses(ctx context.Context) { s.uses.save(ctx) }
+
+// ProbeImages returns why agents could not pull the images of a deploy now, as far as their registries tell.
+func (s *Server) ProbeImages(ctx context.Context, d core.DeployOf) error {
+	v := s.Scheduler.View()
+	return s.resolver.ProbeImages(ctx, v, v.Deploy(d.Job, d.Number))
+}

@@ -65,8 +65,11 @@ func (b *Budget) Allows(s Stop) bool {
 	if s.Instance < level {
 		others--
 	}
-	if level == Available && !s.IsDisconnected {
+	if level == Available {
 		others += b.Disconnected
+		if s.IsDisconnected && b.Disconnected > 0 { // it is one of them, and may still serve
+			others--
+		}
 	}
 	return others < b.limitFor(s)
 }

@@ -60,7 +60,11 @@ func (in *instance) ready(v Version) *Task {
 // incumbent returns the task of the current version that is closest to serving, or nil.
 func (in *instance) incumbent() *Task {
 	established := find(in.Tasks, func(t *Task) bool { return t.Version == in.Current && t.isEstablished() })
-	return cmp.Or(in.ready(in.Current), established, in.newest(in.Current))
+	newest := in.newest(in.Current)
+	unreachable := find(in.Tasks, func(t *Task) bool {
+		return t.Version == in.Current && t.State == Unreachable && !t.IsStopping && newest.State == Pending
+	})
+	return cmp.Or(in.ready(in.Current), established, unreachable, newest)
 }
 
 // readyReplacement returns the task that has taken over from task i, or nil.

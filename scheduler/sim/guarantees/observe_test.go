@@ -120,8 +120,12 @@ func (w *world) observeCrash(t *task) {
 }
 
 func (w *world) observeLoss(t *task) {
-	if d := w.latest(); w.service.isPerAgent && d.owns(t) && !t.hasServed && !t.isStopping() {
+	if d := w.latest(); w.service.isPerAgent && d.owns(t) && !t.hasServed && !t.isStopping() && !t.hasLostAgent {
 		d.lostAgents++
+		t.hasLostAgent = true
+	}
+	if !slices.ContainsFunc(w.agents, (*agent).isUsable) {
+		w.latest().hasLostAllAgents = true
 	}
 }
 

@@ -11,7 +11,7 @@ func (w *world) checkRolledBack(d *deploy) {
 
 // checkRollbackOrder checks a new task. A rollback takes serving instances in batches, from the highest.
 func (w *world) checkRollbackOrder(t *task) {
-	isServing := func(o *task) bool { return o.serves && o.version != t.version }
+	isServing := func(o *task) bool { return o.serves && !o.isCutOff() && o.version != t.version }
 	isRetry := func(o *task) bool { return o != t && o.version == t.version }
 	isRollback := w.latest().State == rollingBack && t.version == w.target() && !w.phase.isBlueGreen
 	if !isRollback || !w.hasTask(t.Instance, isServing) || w.hasTask(t.Instance, isRetry) {

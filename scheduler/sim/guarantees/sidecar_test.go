@@ -52,6 +52,9 @@ func (p *process) advanceSidecar() {
 	switch s := &p.sidecar; {
 	case !p.isRunning():
 		return
+	case p.agent.isPartitioned: // or it would use up its exits unseen
+		p.agent.tell(p.advanceSidecar)
+		return
 	case s.Restarts < p.maxSidecarExits():
 		p.exitSidecar()
 	case s.Failures > 0 && p.w.sidecar == impatientSidecar:

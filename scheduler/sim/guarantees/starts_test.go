@@ -61,7 +61,7 @@ func (w *world) checkPredecessor(t, old *task) {
 	if isEnding && !wasServed && (w.neverReplaces() || w.service.isPerAgent) {
 		w.fail(violation{2, "a task starts before an exclusive one has ended"})
 	}
-	if isEnding && old.hasProcess() && isLone {
+	if isEnding && old.hasProcess() && isLone && !old.isCutOff() { // nobody could see that one end
 		w.fail(violation{2, "a task starts before the only task of its instance has ended"})
 	}
 	if !isRestart {

@@ -66,7 +66,8 @@ func (w *world) checkReach(t *task, previous *record.Rollout) {
 	if isSuspended(previous) && isSuspended(w.rollout) && !in.isAdded && in.madeWayFor != d.version {
 		w.fail(violation{5, "a paused deploy reaches a further instance"})
 	}
-	if d.lostAgents > w.tolerated && w.isBad(d.version) && !slices.ContainsFunc(w.tasks, (*task).isCutOff) {
+	hasLostTooMany := d.lostAgents > w.tolerated && !d.hasLostAllAgents
+	if hasLostTooMany && w.isBad(d.version) && !slices.ContainsFunc(w.tasks, (*task).isCutOff) {
 		w.fail(violation{6, "a per-agent deploy goes on after it has lost more agents than it tolerates"})
 	}
 	isCanary := func(o *task) bool { return d.owns(o) && o.isActive() || w.isReaching(o) }

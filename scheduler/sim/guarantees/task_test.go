@@ -33,6 +33,7 @@ type task struct {
 	wasReadyAtStop bool
 
 	servedUntilCutOff bool      // it was in the endpoints when it became unreachable
+	hasLostAgent      bool      // its deploy has counted that
 	leftAt            time.Time // when it last left the endpoints
 }
 

@@ -54,9 +54,10 @@ type deploy struct {
 	isRejected bool   // by its gate
 	mustFail   bool   // its canary has failed a check
 
-	progressAt time.Time // when it or its rollback began, or it got a further instance ready
-	maxReady   int       // instances, so far
-	lostAgents int       // of a per-agent service, under new tasks that had not been ready
+	progressAt       time.Time // when it or its rollback began, or it got a further instance ready
+	maxReady         int       // instances, so far
+	lostAgents       int       // of a per-agent service, under new tasks that had not been ready
+	hasLostAllAgents bool      // which is not blamed on its version
 
 	// By instance, since it began:
 	reached  [maxInstances]bool // it got a task of the deploy's version, or made way for one
