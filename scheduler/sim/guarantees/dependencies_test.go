@@ -108,8 +108,10 @@ func (w *world) checkStopInOutage(t *task) {
 // mayIgnoreBalancer reports whether a task has waited long enough for a load balancer that has another one.
 func (w *world) mayIgnoreBalancer(t *task) bool {
 	remains := func(o *task) bool { return o != t && w.upstreams[o.Id] && !o.isStopping() }
-	hasWaited := w.downFor(preflight.Balancer) > 0 && w.since(time.UnixMilli(t.StopAt)) >= 2*time.Minute
-	return hasWaited && (slices.ContainsFunc(w.tasks, remains) || t.isKilled || t.agent.isTaken)
+	isUnconfirmed := w.since(w.dependency.until) < balancerTime && w.dependency.system == preflight.Balancer
+	hasWaited := isUnconfirmed && w.since(time.UnixMilli(t.StopAt)) >= 2*time.Minute
+	isForced := t.isKilled || t.agent.isTaken || w.job.Paused
+	return hasWaited && (slices.ContainsFunc(w.tasks, remains) || isForced)
 }
 
 // checkTrafficMoved checks the load balancer at the end of a rollback.
