@@ -86,11 +86,12 @@ func (t *task) ownQuickFailures() int {
 // the attempt could not start while the registry is down. That is worth one more try where an instance has served.
 func (t *task) homeAgent() string {
 	isFirstCrash := t.rec.ReadyAt != 0 && len(t.rec.Retry.GetFailedOn()) == 0
+	hasPulled := t.rec.Started || t.rec.RunningAt != 0
 	mayReturn := !t.mayWorkElsewhere() || isFirstCrash || t.hasProvenAgent()
 	switch {
 	case !t.class.spec.NeedsImages(), t.rec.Moves && t.stopping(): // a move must not end where it began
 		return ""
-	case (t.rec.Started || t.rec.RunningAt != 0) && t.agentToAvoid() == "" && mayReturn:
+	case hasPulled && t.agentToAvoid() == "" && mayReturn:
 		return t.rec.Agent
 	case t.rec.GetHome() != t.rec.Agent:
 		return t.rec.GetHome()

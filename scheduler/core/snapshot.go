@@ -109,7 +109,9 @@ func (sv *services) addWanted(j *job, p *phase) {
 // update has taken down. One that is bound to an agent or to volumes cannot.
 func (j *job) keepsLastEndpoint() bool {
 	isBetweenVersions := j.rollout != nil || j.latest().rec.State == deployFailed
-	return (isBetweenVersions || j.unreachable > 0) && !j.isPerAgent() && !j.target().class.isStateful()
+	mayLackInstances := isBetweenVersions || j.unreachable > 0
+	isBound := j.isPerAgent() || j.target().class.isStateful()
+	return mayLackInstances && !isBound
 }
 
 // startsAllAtOnce reports whether all empty instances start, and no update depends on the state of the others.

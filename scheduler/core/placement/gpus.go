@@ -34,7 +34,8 @@ func (p *Placer) avoidsGPUs(cl *Class) bool {
 
 // avoidsMoveTo reports whether the tasks of a class should not move to an agent.
 func (p *Placer) avoidsMoveTo(cl *Class, a *agent) bool {
-	return a.lastResort || a.isSuspect || a.hasGPUs && cl.need.GPUs == 0 && p.withGPUs < len(p.all)
+	wastesGPUs := a.hasGPUs && cl.need.GPUs == 0 && p.withGPUs < len(p.all)
+	return a.lastResort || a.isSuspect || wastesGPUs
 }
 
 // gpuCount formats a number of GPUs.

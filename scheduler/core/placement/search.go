@@ -61,8 +61,10 @@ func (p *Placer) find(cl *Class, rec *record.Task) *agent {
 		s.layout.allowTier(s.nextTier)
 		return p.find(cl, rec)
 	}
-	cl.startsLater = (s.starting || s.avoidsBusy) && s.best == nil && s.avoided == nil
-	if s.best == nil && s.avoided == nil && cl.hasAffinity() {
+	foundNone := s.best == nil && s.avoided == nil
+	skippedBusyAgent := s.starting || s.avoidsBusy
+	cl.startsLater = foundNone && skippedBusyAgent
+	if foundNone && cl.hasAffinity() {
 		cl.retryOnAffinityChange()
 	}
 	if s.best == nil {

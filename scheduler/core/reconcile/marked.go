@@ -10,8 +10,9 @@ func (r *reconciler) replaceMarked(in *instance, t *Task) {
 	}
 	stopsFirst := r.mustNotOverlap(t.Version, t.Version)
 	delaysReplacement := func(old Task) bool { return old.Version == t.Version && r.delaysStart(in, &old, t.Version) }
+	needsItsAgent := stopsFirst || t.IsExclusive || r.service.PerAgent
 	switch {
-	case t.State == Unreachable && (stopsFirst || t.IsExclusive || r.service.PerAgent):
+	case t.State == Unreachable && needsItsAgent:
 		r.wait(t, Marked, ForAgent)
 	case t.Mark == Restart && (t.State == Pending || t.State == Starting):
 		r.stop(in, t, Stop{Cause: Marked, Successor: t.Version})
