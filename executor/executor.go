@@ -165,16 +165,25 @@ func (x *Executor) handle(e agent.Event) (done bool) {
 	case agent.Kill:
 		x.kill(e)
 	case agent.Message:
-		isHandled := x.task != nil && (x.task.handlePing(e.Data) || x.task.handleListing(e.Data) ||
-			x.task.handleHealthSkip(e.Data) || x.task.handleTrust(e.Data))
-		if !isHandled {
-			x.execs.HandleMessage(e.Data)
-		}
+		x.handleMessage(e.Data)
 	case agent.Shutdown:
 		x.gotShutdown = true
 		return x.shutdown("the agent shut the executor down")
 	}
 	return false
+}
+
+// handleMessage passes a framework message to the first handler that recognizes it.
+func (x *Executor) handleMessage(data []byte) {
+	if t := x.task; t != nil {
+		handlers := []func([]byte) bool{t.handlePing, t.handleListing, t.handleHealthSkip, t.handleTrust}
+		for _, handle := range handlers {
+			if handle(data) {
+				return
+			}
+		}
+	}
+	x.execs.HandleMessage(data)
 }
 
 // launch handles LAUNCH. It starts the task unless it is a duplicate, the previous task did not linger, or the executor

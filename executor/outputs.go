@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log"
+	"slices"
 	"time"
 
 	"github.com/perigee-sched/perigee/api"
@@ -27,23 +28,42 @@ func (t *task) uploadOutputs() {
 	}
 	up := upload.Upload{Upload: *u, Task: t.id, Patterns: spec.Outputs, Sandbox: t.root, Owner: t.user,
 		LogDir: logSegmentDir, FindLeader: t.findLeader, Trust: &t.trust, SandboxPath: t.sandbox(),
-		FailsFast: yieldsToNextTask(spec)}
+		FailsFast: yieldsToNextTask(spec), MayResume: !containerBlocksNextTask(spec)}
 	if len(spec.Outputs) > 0 {
 		up.IsArtifact = t.unchangedArtifacts()
 	}
+	t.runUpload(up.Run)
+	if up.CanResume() && t.budget.hasTimeLeft(time.Now()) {
+		t.pausedUpload = &up
+	}
+}
+
+// resumeUpload retries a paused upload after the terminal update, with which Mesos has freed the task's resources.
+func (t *task) resumeUpload() {
+	if t.pausedUpload == nil {
+		return
+	}
+	t.runUpload(t.pausedUpload.Resume)
+	if err := t.revokeFolderAccess(); err != nil {
+		log.Print(err)
+	}
+}
+
+// runUpload runs an upload within the stop budget, and keeps its result.
+func (t *task) runUpload(send func(context.Context) *api.Outputs) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	start, done := time.Now(), make(chan struct{})
 	go func() {
 		defer close(done)
-		t.outputs = up.Run(ctx)
+		t.outputs = send(ctx)
 	}()
-	t.budget.startStage(u.Within.Std()+upload.IndexTimeout, start)
+	t.budget.startStage(t.definition.Upload.Within.Std()+upload.IndexTimeout, start)
 	if !t.budget.wait(done, start, 0) {
 		cancel(errUploadCanceled)
 		<-done
 	}
-	log.Printf("uploaded %d outputs and %d log files in %s %s", len(t.outputs.Files), len(t.outputs.Logs),
+	log.Printf("the upload of %d outputs and %d log files took %s %s", len(t.outputs.Files), len(t.outputs.Logs),
 		time.Since(start).Round(time.Millisecond), t.outputs.Problem)
 }
 
@@ -51,6 +71,13 @@ func (t *task) uploadOutputs() {
 // upload. The outputs of a run are its result.
 func yieldsToNextTask(spec *api.Spec) bool {
 	return spec.Kind == api.KindService || (spec.Kind == api.KindCron && len(spec.Outputs) == 0)
+}
+
+// containerBlocksNextTask reports whether the job's next task may need something that Mesos frees only when the
+// executor exits: a persistent volume, or a fixed port that is mapped into a bridge network.
+func containerBlocksNextTask(spec *api.Spec) bool {
+	hasFixedPort := slices.ContainsFunc(spec.Ports, func(name string) bool { return spec.PortMappings[name].Host != 0 })
+	return spec.IsStateful() || (hasFixedPort && spec.NetworkMode() == api.NetworkBridge)
 }
 
 // addUploadResult adds the result of the upload to the final status update.
@@ -67,5 +94,8 @@ func (t *task) addUploadResult(r *api.Report, o *outcome) {
 	}
 	if t.outputs.Problem != "" {
 		o.message += "; " + t.outputs.Problem
+	}
+	if t.pausedUpload != nil {
+		o.message += "; the upload is retried for another minute"
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/perigee-sched/perigee/scheduler/tasks/outputs"
 )
 
-var uploadTook = regexp.MustCompile(`uploaded \d+ outputs and \d+ log files in (\S+)`)
+var uploadTook = regexp.MustCompile(`upload of \d+ outputs and \d+ log files took (\S+)`)
 
 // BenchmarkOutputs reports how long an executor takes to upload files to a real S3 server on the same machine, and its
 // peak memory.

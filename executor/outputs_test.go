@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -203,4 +204,47 @@ func TestOutputs_AnInstanceReportsItsExitBeforeTheUpload(t *testing.T) {
 	require.Equal(t, 3, r.await("KILLING").report.ExitCode)
 	release()
 	r.await("FAILED")
+}
+
+// newDownStore returns a store that refuses uploads until isUp is set.
+func newDownStore(t *testing.T) (s *fakeStore, isUp *atomic.Bool) {
+	isUp = new(atomic.Bool)
+	return newFakeStore(t, func(w http.ResponseWriter, _ *http.Request, _ int) bool {
+		if isUp.Load() {
+			return false
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return true
+	}), isUp
+}
+
+func withLogUpload(kind api.Kind, d *api.Definition) *api.Definition {
+	d = withOutputs(d)
+	d.Spec.Kind, d.Upload.Logs = kind, true
+	return d
+}
+
+func TestOutputs_AreRetriedAfterTheTaskHasEnded(t *testing.T) {
+	t.Parallel()
+	s, isUp := newDownStore(t)
+	d := withLogUpload(api.KindCron, definition("echo hello"))
+	d.Linger = api.Duration(time.Hour)
+	r := start(t, d, withSchedulers(s.URL))
+	end := r.await("FINISHED")
+	require.Regexp(t, "the log was not uploaded: .*503.*retried for another minute", end.Message)
+	require.False(t, end.report.Lingers, "the next run must not wait for this executor")
+	isUp.Store(true)
+	require.Equal(t, 0, r.exit())
+	require.Empty(t, s.index(t).Problem)
+	require.Equal(t, "hello\n", s.objects["logs/stdout.0"])
+}
+
+func TestOutputs_RetriesDoNotHoldAVolume(t *testing.T) {
+	t.Parallel()
+	s, _ := newDownStore(t)
+	r := startOn(t, t.TempDir(), withLogUpload(api.KindService, withVolume("echo hello")), withSchedulers(s.URL))
+	end := r.await("FINISHED")
+	require.Contains(t, end.Message, "the log was not uploaded")
+	require.NotContains(t, end.Message, "retried")
+	require.Equal(t, 0, r.exit())
 }

@@ -152,7 +152,7 @@ func (t *task) killRemaining() error {
 }
 
 // tearDown isolates the next task from this one. It kills all processes, removes the secrets, uploads the outputs, and
-// revokes access to the files. It reports whether the cleanup succeeded.
+// revokes access to the files. It reports whether the cleanup is complete.
 func (t *task) tearDown() (ok bool) {
 	err := errors.Join(t.killRemaining(), t.removeSecrets())
 	t.uploadOutputs()
@@ -160,8 +160,12 @@ func (t *task) tearDown() (ok bool) {
 	if t.removalFailed.Load() {
 		err = errors.Join(err, errors.New("a container of this task is left"))
 	}
-	if err = errors.Join(err, t.revokeFolderAccess()); err != nil {
+	isUploadOver := t.pausedUpload == nil // it reads the files as the task's user
+	if isUploadOver {
+		err = errors.Join(err, t.revokeFolderAccess())
+	}
+	if err != nil {
 		log.Print(err)
 	}
-	return err == nil
+	return err == nil && isUploadOver
 }

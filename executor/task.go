@@ -18,6 +18,7 @@ import (
 	"github.com/perigee-sched/perigee/executor/process"
 	"github.com/perigee-sched/perigee/executor/rootfs"
 	"github.com/perigee-sched/perigee/executor/secrets"
+	"github.com/perigee-sched/perigee/executor/upload"
 )
 
 // task is the state of one Mesos task. An executor runs one task at a time.
@@ -34,7 +35,8 @@ type task struct {
 	guests     map[string]*api.ImageConfig                                     // image configurations by guest name
 	values     string                                                          // see collectValues
 	// Uploaded at the end; nil if there are none.
-	outputs *api.Outputs
+	outputs      *api.Outputs
+	pausedUpload *upload.Upload // see resumeUpload; usually nil
 	*shared
 
 	ctx    context.Context // done when the task must stop
@@ -151,6 +153,7 @@ func (t *task) run() {
 	t.addUploadResult(&r, &o)
 	t.programCopy.Wait() // the last update includes its result
 	t.reportStatus(agent.Status{State: o.state, Message: o.message, Reason: o.reason}, r)
+	t.resumeUpload()
 	t.discardSecrets()
 	t.releaseFiles()
 	t.closeNamespaces()

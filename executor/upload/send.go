@@ -59,11 +59,10 @@ type sender struct {
 	abortErr            error
 }
 
-// send uploads the files that have no Error yet, and sets Error on those that fail.
+// send uploads files, and sets Error on those that fail.
 func (u *Upload) send(ctx context.Context, c clients, files ...*file) (isStoreDown bool) {
 	s := &sender{Upload: u, clients: c}
-	pending := slices.DeleteFunc(slices.Clone(files), func(f *file) bool { return f.Error != "" })
-	for batch := range slices.Chunk(pending, api.MaxUploadBatch) {
+	for batch := range slices.Chunk(files, api.MaxUploadBatch) {
 		if err := s.sendBatch(ctx, batch); err != nil {
 			for _, f := range batch {
 				f.Error = err.Error()
@@ -78,7 +77,7 @@ func (s *sender) sendBatch(ctx context.Context, files []*file) error {
 	if err := s.stopReason(ctx); err != nil {
 		return err
 	}
-	grants, err := s.requestGrants(ctx, files...)
+	grants, err := s.grantsFor(ctx, files...)
 	if err != nil {
 		return err
 	}
@@ -89,6 +88,8 @@ func (s *sender) sendBatch(ctx context.Context, files []*file) error {
 			for i := int(next.Add(1)) - 1; i < len(files); i = int(next.Add(1)) - 1 {
 				if err := s.sendFile(ctx, files[i], grants[i]); err != nil {
 					files[i].Error = err.Error()
+				} else {
+					files[i].stored = true
 				}
 			}
 		})
@@ -97,7 +98,7 @@ func (s *sender) sendBatch(ctx context.Context, files []*file) error {
 	return nil
 }
 
-// sendFile uploads one file. Every retry uses a new grant.
+// sendFile uploads one file. Every retry uses a new grant, unless the grants are held.
 func (s *sender) sendFile(ctx context.Context, f *file, grant api.UploadGrant) error {
 	src, err := f.open()
 	if err != nil {
@@ -111,7 +112,7 @@ func (s *sender) sendFile(ctx context.Context, f *file, grant api.UploadGrant) e
 			break
 		}
 		if attempt > 1 {
-			grants, err := s.requestGrants(ctx, f)
+			grants, err := s.grantsFor(ctx, f)
 			if err != nil {
 				return err
 			}

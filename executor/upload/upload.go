@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"os"
@@ -41,6 +42,23 @@ type Upload struct {
 	IsArtifact  func(name string) bool // excludes files from the outputs; may be nil
 	// FailsFast gives up on a store that refuses or stalls after fastRetryWindow.
 	FailsFast bool
+	// MayResume makes Run prepare for Resume when it gives up that way.
+	MayResume bool
+
+	found      inventory
+	deadline   time.Time                  // of the files, for Run and Resume together
+	heldGrants map[string]api.UploadGrant // by object; see holdGrants
+}
+
+// inventory is the files that an upload has found.
+type inventory struct {
+	outputs, logs []*file
+	truncated     bool    // there are more outputs
+	queue         []*file // those that can be uploaded, in the order for that
+}
+
+func (in *inventory) unsent() []*file {
+	return slices.DeleteFunc(slices.Clone(in.queue), (*file).isStored)
 }
 
 const (
@@ -52,50 +70,75 @@ const (
 
 // Run uploads the logs, the outputs and then the index, which it returns. It returns soon after ctx is done.
 func (u *Upload) Run(ctx context.Context) *api.Outputs {
-	c := clients{schedulers: leader.NewClient(u.Trust), store: &http.Client{
+	c := u.newClients()
+	defer c.close()
+	return u.run(ctx, c)
+}
+
+func (u *Upload) newClients() clients {
+	return clients{schedulers: leader.NewClient(u.Trust), store: &http.Client{
 		CheckRedirect: redirect.Never,
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 			MaxIdleConnsPerHost: concurrency, ExpectContinueTimeout: time.Second, WriteBufferSize: 32 << 10,
 		},
 	}}
-	defer c.store.CloseIdleConnections()
-	defer c.schedulers.CloseIdleConnections()
-	return u.run(ctx, c)
+}
+
+func (c clients) close() {
+	c.store.CloseIdleConnections()
+	c.schedulers.CloseIdleConnections()
 }
 
 func (u *Upload) run(ctx context.Context, c clients) *api.Outputs {
-	deadline := time.Now().Add(u.Within.Std())
+	u.deadline = time.Now().Add(u.Within.Std())
+	u.found = u.findAll()
+	index, isStoreDown := u.sendAll(ctx, c)
+	if isStoreDown && u.FailsFast && u.MayResume {
+		if err := u.holdGrants(ctx, c); err != nil {
+			log.Printf("the upload cannot be resumed: %v", err)
+		}
+	}
+	return index
+}
+
+func (u *Upload) findAll() (in inventory) {
+	in.outputs, in.truncated = u.findOutputs()
+	if u.Logs {
+		in.logs = u.findLogs()
+	}
+	// Small files go first, so that a timeout loses as few files as possible.
+	slices.SortStableFunc(in.outputs, func(a, b *file) int { return cmp.Compare(a.Size, b.Size) })
+	in.queue = slices.DeleteFunc(slices.Concat(in.logs, in.outputs), func(f *file) bool { return f.Error != "" })
+	return in
+}
+
+// sendAll uploads the unsent files and the index.
+func (u *Upload) sendAll(ctx context.Context, c clients) (index *api.Outputs, isStoreDown bool) {
+	found, deadline := &u.found, u.deadline
 	filesCtx, cancel := context.WithDeadlineCause(ctx, deadline,
 		fmt.Errorf("the upload took longer than %s (outputs.timeout)", u.Within))
 	defer cancel()
-	files, truncated := u.findOutputs()
-	var logs []*file
-	if u.Logs {
-		logs = u.findLogs()
+	isStoreDown = u.send(filesCtx, c, found.unsent()...)
+	index = u.newIndex(found.outputs, found.logs, found.truncated)
+	if len(found.outputs)+len(found.logs) == 0 {
+		return index, false
 	}
-	// Small files go first, so that a timeout loses as few files as possible.
-	slices.SortStableFunc(files, func(a, b *file) int { return cmp.Compare(a.Size, b.Size) })
-	all := slices.Concat(logs, files)
-	isStoreDown := u.send(filesCtx, c, all...)
-	index := u.newIndex(files, logs, truncated)
-	if len(all) == 0 {
-		return index
-	}
-	if !slices.ContainsFunc(all, func(f *file) bool { return f.Error == "" }) {
+	if !slices.ContainsFunc(found.queue, (*file).isStored) {
 		if u.FailsFast && isStoreDown {
-			return index
+			return index, true
 		}
 		deadline = time.Now() // an index of failures alone is not worth a long wait
 	}
-	if err := u.sendIndex(ctx, c, index, deadline.Add(IndexTimeout)); err != nil {
+	isDownForIndex, err := u.sendIndex(ctx, c, index, deadline.Add(IndexTimeout))
+	if err != nil {
 		problem := "the list of outputs was not uploaded: " + err.Error()
 		index.Problem = strings.TrimPrefix(index.Problem+"; "+problem, "; ")
 		for i := range index.Files { // schedulers cannot find them, so they must not count as uploaded
 			index.Files[i].Error = cmp.Or(index.Files[i].Error, problem)
 		}
 	}
-	return index
+	return index, isStoreDown || isDownForIndex
 }
 
 // newIndex lists every file with its result, and summarizes the failures.
@@ -129,7 +172,9 @@ func (u *Upload) newIndex(files, logs []*file, truncated bool) *api.Outputs {
 }
 
 // sendIndex runs even after an abort or a cancellation, because stored files cannot be found without the index.
-func (u *Upload) sendIndex(ctx context.Context, c clients, index *api.Outputs, deadline time.Time) error {
+func (u *Upload) sendIndex(
+	ctx context.Context, c clients, index *api.Outputs, deadline time.Time,
+) (isStoreDown bool, err error) {
 	indexCtx, cancel := context.WithDeadlineCause(context.WithoutCancel(ctx), deadline, errors.New("timed out"))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
@@ -138,15 +183,15 @@ func (u *Upload) sendIndex(ctx context.Context, c clients, index *api.Outputs, d
 	})()
 	data, err := json.Marshal(index)
 	if err != nil {
-		return err
+		return false, err
 	}
 	f := &file{object: api.OutputIndex, open: func() (source, error) { return content{bytes.NewReader(data)}, nil }}
 	f.Size = int64(len(data))
-	u.send(indexCtx, c, f)
+	isStoreDown = u.send(indexCtx, c, f)
 	if f.Error != "" {
-		return errors.New(f.Error)
+		return isStoreDown, errors.New(f.Error)
 	}
-	return nil
+	return false, nil
 }
 
 // file is an output, a log file or the index.
@@ -155,7 +200,10 @@ type file struct {
 	object  string
 	open    func() (source, error)
 	skipped bool // not a regular file, so its Error does not count as a failure
+	stored  bool
 }
+
+func (f *file) isStored() bool { return f.stored }
 
 func (f *file) hasFailed() bool { return f.Error != "" && !f.skipped }
 

@@ -42,9 +42,9 @@ var (
 
 // fakeStore is a scheduler and a store without sockets, so that it works with a fake clock.
 type fakeStore struct {
-	fault   fault
-	result  *api.Outputs
-	elapsed time.Duration
+	fault               fault
+	result              *api.Outputs
+	elapsed, resumedFor time.Duration
 
 	mu               sync.Mutex
 	grants, attempts map[string]int
@@ -133,6 +133,10 @@ func runUpload(t *testing.T, files int, f fault, options ...func(*Upload)) *fake
 		start, client := time.Now(), &http.Client{Transport: s}
 		s.result = u.run(ctx, clients{client, client})
 		s.elapsed = time.Since(start)
+		if u.CanResume() {
+			s.result = u.resume(ctx, clients{store: client}) // schedulers would refuse
+			s.resumedFor = time.Since(start) - s.elapsed
+		}
 	})
 	return s
 }
@@ -256,13 +260,50 @@ func TestRun_FilesWithoutAnIndexCountAsFailed(t *testing.T) {
 
 func TestRun_FailsFast(t *testing.T) {
 	failFast := func(u *Upload) { u.FailsFast = true }
-	hang := func(_ string, _ int, req *http.Request) error {
-		<-req.Context().Done()
-		return req.Context().Err()
-	}
 	for _, outage := range []fault{failPrefix("", errBusy), hang} {
 		s := runUpload(t, 110, outage, failFast)
 		require.Contains(t, s.result.Problem, "110 of 110 outputs were not uploaded")
 		require.InDelta(t, 5, s.elapsed.Seconds(), 1)
 	}
+}
+
+func resumable(u *Upload) { u.FailsFast, u.MayResume = true, true }
+
+func TestResume_OutlastsAnOutage(t *testing.T) {
+	for name, outage := range map[string]struct {
+		fault fault
+		lasts time.Duration
+	}{
+		"refuses":            {failPrefix("", errBusy), time.Minute},
+		"refuses some files": {failPrefix("files/05", errBusy), time.Minute},
+		"refuses the index":  {failPrefix(api.OutputIndex, errBusy), time.Minute},
+		"hangs":              {hang, time.Minute - idleTimeout}, // a request that is lost later uses up the minute
+	} {
+		t.Run(name, func(t *testing.T) {
+			start := sync.OnceValue(time.Now)
+			s := runUpload(t, 110, func(object string, attempt int, req *http.Request) error {
+				if time.Since(start()) >= outage.lasts {
+					return nil
+				}
+				return outage.fault(object, attempt, req)
+			}, resumable)
+			require.InDelta(t, 5, s.elapsed.Seconds(), 1)
+			require.Empty(t, s.result.Problem)
+			require.Len(t, s.indexed(t), 110)
+			require.Len(t, s.objects, 111)
+			require.Equal(t, 1, s.attempts["files/040"], "stored files are not sent again")
+		})
+	}
+}
+
+func TestResume_GivesUp(t *testing.T) {
+	s := runUpload(t, 110, failPrefix("", errBusy), resumable)
+	require.Contains(t, s.result.Problem, "110 of 110 outputs were not uploaded")
+	require.InDelta(t, 80, s.resumedFor.Seconds(), 20)
+	require.Zero(t, runUpload(t, 110, failPrefix("", errDenied), resumable).resumedFor)
+}
+
+func hang(_ string, _ int, req *http.Request) error {
+	<-req.Context().Done()
+	return req.Context().Err()
 }
