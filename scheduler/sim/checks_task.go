@@ -41,6 +41,7 @@ type taskChecks struct {
 	// instancesAfterStop has, by task, how many instances its job had after the step that stopped it.
 	instancesAfterStop map[string]uint32
 	hasRunOn           map[jobHost]bool
+	pulled             map[agentImage]bool
 	lastUpdate         map[string]string // by task: uuid of the last update from its executor or agent
 
 	// Executors in start order. Some of them may have exited.
@@ -57,7 +58,7 @@ func newTaskChecks() taskChecks {
 	return taskChecks{started: map[string]bool{}, replaceRequested: map[string]bool{}, accepted: map[string]bool{},
 		updates: map[string]core.MesosState{}, killed: map[string]int{}, lastUpdate: map[string]string{},
 		executors: map[string]*executorProcess{}, bySlot: map[slot][]*executorProcess{},
-		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{},
+		byRun: map[runName][]*executorProcess{}, hasRunOn: map[jobHost]bool{}, pulled: map[agentImage]bool{},
 		overlapped: map[string]bool{}, hasBeenReady: map[slot]bool{},
 		instancesAfterStop: map[string]uint32{},
 		stops:              map[taskStop]stopCause{}, stoppedFirst: map[slot]*record.Task{}}

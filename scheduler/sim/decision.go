@@ -125,6 +125,7 @@ func (c *checks) checkDecision(s *schedulerProcess, inputs []core.Input, ready c
 	}
 	d.traceEvents()
 	d.observeOverlaps()
+	d.observePulls()
 	d.checkPlacements()
 	d.checkBrokenAgents()
 	d.checkClaims()

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/perigee-sched/perigee/scheduler/core"
@@ -37,7 +38,6 @@ func (s *schedulerProcess) checkSystem(p core.Preflight) {
 }
 
 // checkSystemsWork checks that the leader has last heard good news of what the replacement of a stopped task needs.
-// That leaves out the registry, since any agent may have the image.
 func (d *decision) checkSystemsWork(t *record.Task) {
 	j := d.job(t.Job)
 	next := d.deploy(t.Job, j.Deploy)
@@ -49,6 +49,7 @@ func (d *decision) checkSystemsWork(t *record.Task) {
 	upstreams, _ := d.decoded[record.UpstreamsKey(t.Job)].(*record.Upstreams)
 	for system, isNeeded := range []bool{
 		preflight.Vault:    len(spec.VaultPaths()) > 0,
+		preflight.Registry: spec.Image != "" && !d.replacementHasImage(t, spec.Image),
 		preflight.Balancer: spec.Balancer != nil && upstreams.Has(t.Id),
 	} {
 		p := core.Preflight{DeployOf: core.DeployOf{Job: t.Job, Number: j.Deploy}, System: preflight.System(system)}
@@ -57,4 +58,22 @@ func (d *decision) checkSystemsWork(t *record.Task) {
 				t.Id, t.StopReason, system)
 		}
 	}
+}
+
+type agentImage struct{ agent, image string }
+
+func (d *decision) observePulls() {
+	if !d.c.w.has(withImages) {
+		return
+	}
+	for _, wr := range d.Writes {
+		if t, ok := wr.Record.(*record.Task); ok && t.RunningAt != 0 && d.deploy(t.Job, t.Deploy) != nil {
+			d.c.tasks.pulled[agentImage{t.Agent, d.layout().specOf(t).Image}] = true
+		}
+	}
+}
+
+// replacementHasImage reports whether an image has run where a stopped task keeps a place for its replacement.
+func (d *decision) replacementHasImage(t *record.Task, image string) bool {
+	return d.c.tasks.pulled[agentImage{cmp.Or(t.GetKeeps(), t.Agent), image}]
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
 	"time"
@@ -20,7 +21,7 @@ type trait struct {
 // traits are applied in order. Only validation decides which of them go together.
 var traits = []trait{
 	{withImages, 3, "", func(w *world, s *api.Spec) {
-		s.Image = "registry.example.com/app@sha256:" + zeroDigest
+		s.Image = fmt.Sprintf("registry.example.com/app@sha256:%064x", w.now.Minute()) // a new build each minute
 		s.Containerizer = pick(w, api.ContainerizerMesos, api.ContainerizerDocker)
 	}},
 	{"per-agent", 3, api.KindService, func(_ *world, s *api.Spec) { s.PerAgent, s.Instances = true, nil }},

@@ -20,7 +20,8 @@ type breakage struct {
 // fillDisk crashes a task, and lets no other start on its agent for a while.
 func fillDisk(w *world, t *task) {
 	t.agent.fullUntil = w.now.Add(outageTime)
-	if w.since(t.process.launchedAt) < api.DefaultRestartReset.Std() {
+	returnsToImage := w.usesImages && t.ReadyAt != 0 // once, since that needs no registry
+	if w.since(t.process.launchedAt) < api.DefaultRestartReset.Std() && !returnsToImage {
 		t.agent.victims = append(t.agent.victims, t)
 	}
 	crash(w, t)

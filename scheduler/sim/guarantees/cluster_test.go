@@ -38,6 +38,7 @@ type agent struct {
 	wasUsed    bool // a task of the service has been placed there
 	host       string
 	records    map[string][]byte
+	hasImage   [maxVersions]bool
 	repairedAt time.Time // or added
 	isLost     bool
 	isDrained  bool

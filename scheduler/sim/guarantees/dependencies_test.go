@@ -23,6 +23,8 @@ const (
 type dependencyOutage struct {
 	system       preflight.System
 	since, until time.Time
+	// needsCache has the instances that were stopped first although the registry was known to be down.
+	needsCache [maxInstances]bool
 }
 
 var dependencyDisturbances = []*disturbance{
@@ -30,6 +32,10 @@ var dependencyDisturbances = []*disturbance{
 	duringOutage("vault-down-restart", preflight.Vault, always, restartEndpoints),
 	duringOutage("vault-down-drain", preflight.Vault, always, drainEndpoint),
 	duringOutage("vault-down-rollback", preflight.Vault, hasHistory, rollBack),
+	duringOutage("registry-down-deploy", preflight.Registry, always, deployFix),
+	duringOutage("registry-down-restart", preflight.Registry, always, restartEndpoints),
+	duringOutage("registry-down-drain", preflight.Registry, always, drainEndpoint),
+	duringOutage("registry-down-rollback", preflight.Registry, hasHistory, rollBack),
 	duringOutage("balancer-down-deploy", preflight.Balancer, always, deployFix),
 	duringOutage("balancer-down-restart", preflight.Balancer, always, restartEndpoints),
 	duringOutage("balancer-down-rollback", preflight.Balancer, hasHistory, rollBack),
@@ -67,11 +73,16 @@ func crashWithoutStore(w *world, t *task) {
 // duringOutage disturbs a service while a system that it uses is down. The leader changes halfway.
 func duringOutage(name string, system preflight.System, applies func(*world) bool, apply func(*world)) *disturbance {
 	isAffected := func(w *world) bool {
-		usesSystem := system == preflight.Vault && w.usesVault || system == preflight.Balancer && w.service.isBalanced
-		return usesSystem && !w.job.Paused && !hasOverride(w) && applies(w)
+		uses := [...]bool{
+			preflight.Vault:    w.usesVault,
+			preflight.Registry: w.usesImages,
+			preflight.Balancer: w.service.isBalanced,
+		}
+		return uses[system] && !w.job.Paused && !hasOverride(w) && applies(w)
 	}
 	return &disturbance{name, isAffected, func(w *world) {
-		w.dependency = dependencyOutage{system, w.now, w.now.Add(noticeTime + dependencyOutageTime)}
+		until := w.now.Add(noticeTime + dependencyOutageTime)
+		w.dependency = dependencyOutage{system: system, since: w.now, until: until}
 		w.run(noticeTime)
 		apply(w)
 		w.run(dependencyOutageTime / 2)
@@ -100,9 +111,24 @@ func (w *world) checkSystem(p core.Preflight) {
 func (w *world) checkStopInOutage(t *task) {
 	isKnown := w.now.Before(w.dependency.until) && w.since(w.dependency.since) >= noticeTime
 	getsNoReplacement := w.service.isPinned() && t.agent.isDrained
-	if isKnown && t.wasServing && !getsNoReplacement && !w.phase.isBlueGreen {
+	switch {
+	case !isKnown, !t.wasServing, getsNoReplacement, w.phase.isBlueGreen:
+	case w.dependency.system == preflight.Registry: // it depends on where the replacement starts
+		w.dependency.needsCache[t.Instance] = true
+	default:
 		w.fail(violation{12, "a task is stopped first while its replacement lacks another system"})
 	}
+}
+
+// pullImage gives an agent the image of a process, and checks that no stop has relied on a registry that is down.
+func (w *world) pullImage(p *process) {
+	if p.task != nil && w.dependency.needsCache[p.task.Instance] {
+		w.dependency.needsCache[p.task.Instance] = false
+		if w.downFor(preflight.Registry) > 0 && !p.agent.hasImage[p.version] {
+			w.fail(violation{12, "a task is stopped first while its replacement cannot get its image"})
+		}
+	}
+	p.agent.hasImage[p.version] = true
 }
 
 // mayIgnoreBalancer reports whether a task has waited long enough for a load balancer that has another one.

@@ -29,7 +29,7 @@ var irrelevantFields = map[string][]string{
 		"ready.failures", "sidecars.health.http", "sidecars.health.grpc", "sidecars.health.command",
 		"sidecars.health.image", "sidecars.health.interval", "sidecars.health.timeout", "sidecars.health.startup",
 		"sidecars.health.failures", "sidecars.restart.max", "sidecars.restart.reset"},
-	"it only decides which agents fit, as resources.cpus and constraints do": {"image", "containerizer", "network",
+	"it only decides which agents fit, as resources.cpus and constraints do": {"containerizer", "network",
 		"network_name", "capabilities", "devices", "privileged", "ports", "resources.memory", "resources.gpus",
 		"volumes.disk", "sidecars.image", "sidecars.resources", "after.image", "after.resources"},
 	"it only causes deploys and restarts, which are disturbances":    {"identity"},

@@ -136,7 +136,11 @@ func (w *world) callMaster(c core.Call) {
 
 func (w *world) listAgents() {
 	resp := w.mesos.Operate(w.now, &master.Call{Type: master.Call_GET_AGENTS})
-	w.send(core.ListingAgents{}, w.translator.Agents(resp.Master.GetAgents))
+	list := w.translator.Agents(resp.Master.GetAgents)
+	for i := range list.Agents {
+		list.Agents[i].Images.Mesos.Run = true // the driver reads that from the agent's flags
+	}
+	w.send(core.ListingAgents{}, list)
 }
 
 func (w *world) receive(e model.SchedulerEvent) {

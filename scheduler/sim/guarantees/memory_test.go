@@ -74,6 +74,10 @@ func (w *world) rememberTask(t *task) {
 	if d := w.latest(); d.isUndone && t.serves && t.Deploy < d.Number {
 		d.isSwitchedBack = true
 	}
+	isReturning := w.latest().State == rollingBack && t.version == w.target() && t.hasProcess() && !t.hasServed
+	if isReturning && !w.hasTask(t.Instance, func(o *task) bool { return o != t && o.isActive() }) {
+		in.returnedTo = t.version
+	}
 	if w.isReaching(t) {
 		w.latest().reached[t.Instance] = true
 	}
@@ -94,6 +98,7 @@ func (w *world) rememberTask(t *task) {
 		t.hasServed = true
 		in.lastServed = t.version
 		in.madeWayFor = noVersion
+		in.returnedTo = noVersion
 		in.isAdded = false
 		in.isAddedByDeploy = false
 	}

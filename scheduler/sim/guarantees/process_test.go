@@ -104,6 +104,7 @@ func (p *process) launch(info *mesosapi.TaskInfo) {
 	if p.failOnFullDisk() {
 		return
 	}
+	p.w.pullImage(p)
 	if p.task != nil {
 		p.isStuck = p.w.isStuck(p.task)
 		p.w.observeProcess(p)

@@ -29,8 +29,14 @@ func (w *world) settle() {
 func (w *world) await(check func() *violation) {
 	began := w.now
 	w.changedAt = began
+	isUpdated := func(t *task) bool { return t.serves && t.version == w.target() }
+	mostUpdated := w.instancesWith(isUpdated)
 	for w.since(began) < w.deadline/2 {
 		w.run(quietTime / 2)
+		// Each broken instance may hold up a deploy for a quarter of its deadline.
+		if n := w.instancesWith(isUpdated); n > mostUpdated {
+			mostUpdated, began = n, w.now
+		}
 		if w.since(w.changedAt) < quietTime {
 			continue
 		}
@@ -96,7 +102,7 @@ func (w *world) missingTask(i uint32) *violation {
 	hasRightTask := w.hasTask(i, func(t *task) bool {
 		wasBroken := isCrashLooping || in.starvedFor == t.version
 		takesOver := t.version == w.target() && (isVacated || wasBroken || w.stopsFirst())
-		fallsBack := t.version == w.lastSuccessful() && (isVacated || w.isLeftBehind(i))
+		fallsBack := t.version == w.lastSuccessful() && (isVacated || w.isLeftBehind(i) || t.version == in.returnedTo)
 		keepsVolumes := w.service.hasVolumes && t.version == in.lastLaunched
 		hasNoAlternative := w.latest().beganPaused && w.isTooLarge(t.version)
 		isRightVersion := t.version == in.lastServed || takesOver || fallsBack || keepsVolumes

@@ -66,7 +66,7 @@ func (w *world) checkTraffic(t *task) {
 		w.fail(violation{5, "an abandoned version gets new traffic"})
 	}
 	in := w.instances[t.Instance]
-	if t.version == in.lastServed {
+	if t.version == in.lastServed || t.version == in.returnedTo {
 		return
 	}
 	hasMoved := in.lastServed == w.target() && !in.isAdded && in.madeWayFor != t.version

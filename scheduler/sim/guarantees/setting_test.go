@@ -59,6 +59,7 @@ type options struct {
 	sidecar      sidecar
 	isAnnounced  bool
 	usesVault    bool
+	usesImages   bool // each version has its own
 
 	draft   draft        // of the first deploy
 	degrade func(*world) // runs before the phase; may be nil

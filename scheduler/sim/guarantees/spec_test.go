@@ -80,7 +80,14 @@ func (s setting) spec(f jobFile) fields {
 		spec["availability"] = fields{"min": s.availability}
 	}
 	if s.service.hasVolumes {
-		spec["volumes"] = []fields{{"name": "data", "path": "data", "size": "1GiB"}}
+		path := "data"
+		if s.usesImages {
+			path = "/data"
+		}
+		spec["volumes"] = []fields{{"name": "data", "path": path, "size": "1GiB"}}
+	}
+	if s.usesImages {
+		spec["image"] = fmt.Sprintf("example.com/web@sha256:%064d", f.version)
 	}
 	if s.service.isBalanced {
 		spec["balancer"] = fields{"groups": []string{"main"}, "path": "/", "timeout": "1m"}

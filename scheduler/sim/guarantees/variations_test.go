@@ -1,6 +1,9 @@
 package guarantees
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // variation is a departure from the plain setting: in the spec, in the behavior of tasks, or in the service's past.
 type variation struct {
@@ -93,12 +96,13 @@ var factors = [][]*variation{
 	{
 		{name: "announced", set: func(s setting) { s.isAnnounced = true }, spec: fields{
 			"announce": fields{"serverset": "/web", "wait": true}, "metrics": fields{"port": "http"}}},
-		{name: "extras", set: func(s setting) { s.usesVault = true }, spec: fields{
+		{name: "extras", set: func(s setting) { s.usesVault, s.usesImages = true, true }, spec: fields{
 			"secrets": fields{"KEY": "vault:kv/shop#key"}, "priority": -1, "user": "nobody", "labels": fields{"tier": "web"},
 			"resources": fields{"disk": "64MiB"},
 			"env":       fields{"MODE": "test"}, "env_templates": fields{"LISTEN": "$(PORT_HTTP)"},
-			"files": fields{"web.conf": "quiet"}, "artifacts": []fields{{"uri": "file:///srv/web.pex"}},
-			"after": []fields{{"name": "flush", "command": "flush"}}}},
+			"files":     fields{"web.conf": "quiet"},
+			"artifacts": []fields{{"uri": "https://example.com/web.pex", "sha256": strings.Repeat("0", 64)}},
+			"after":     []fields{{"name": "flush", "command": "flush"}}}},
 	},
 }
 

@@ -90,6 +90,7 @@ type instance struct {
 	home         *agent    // of its last process
 	starvedFor   version   // of the last task that it got while it had had no capacity since a deploy began
 	madeWayFor   version   // the target when its task was stopped first, until another one serves
+	returnedTo   version   // what a rollback has launched as its only task, until one serves
 	servedSince  time.Time // zero while it has no endpoint
 
 	wasMoved        bool // its last stop before a ready replacement was for a drain or restart
