@@ -31,6 +31,10 @@ func (w *world) waitMonth() {
 	w.finishStops()
 	w.settle()
 	w.idle(month)
+	if w.rollout != nil { // the leap may have ended a mass outage, after which a deadline starts over
+		w.changedAt = w.now
+		w.idle(6 * w.deadline)
+	}
 	w.isQuiet = false
 }
 
