@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -263,24 +264,27 @@ func (w *world) auditSubscriber(s *subscriber, id string) error {
 	return nil
 }
 
-// maxMissedSaves is how many saves of a webhook's cursor, one a second, may follow a delivery without including it:
+// maxMissedSaves is how many saves of a webhook's position, one a second, may follow a delivery without including it:
 // one that is being written, and one that begins before the response is processed.
 const maxMissedSaves = 2
 
-// savesSince counts the saves of a webhook's cursor in an epoch. The journal must be locked.
-func (w *world) savesSince(id string, epoch uint64, since time.Time) (n int) {
-	for _, v := range w.journal.history[record.WebhookCursorKey(id)] {
+// savesSince counts the saves of a webhook's position in an epoch. The cursor of a consumer that keeps up stays as it
+// is, and only the tail is saved. The journal must be locked.
+func (w *world) savesSince(id string, epoch uint64, since time.Time) int {
+	entries := map[uint64]bool{}
+	for _, v := range slices.Concat(w.journal.history[record.WebhookCursorKey(id)],
+		w.journal.history[record.KeyWebhookTail]) {
 		if v.epoch.number == epoch && v.at.After(since) {
-			n++
+			entries[v.index] = true
 		}
 	}
-	return n
+	return len(entries)
 }
 
 // awaitSaves waits until a leader has made deliveries that its successor must not repeat.
 func (w *world) awaitSaves(id string, epoch uint64) {
 	w.Helper()
-	eventually(w.T, "the webhook's cursor is saved", func() error {
+	eventually(w.T, "the webhook's position is saved", func() error {
 		return w.journal.read(func() error {
 			if n := w.savesSince(id, epoch, time.Time{}); n <= maxMissedSaves+1 {
 				return fmt.Errorf("it was saved %d times", n)
