@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -153,6 +154,42 @@ func TestReservations_WaitForAFrozenAgentWithinABound(t *testing.T) {
 		}
 		require.Empty(t, c.jobRecord(database).Misplaced)
 	}
+}
+
+func TestReservations_WaitForAnIdleAgentThatTheMasterHasLost(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		before, after int // seconds that the rack is away, before and after the deploy
+		racks         string
+	}{
+		"returns soon":  {60, 60, "1/1"},
+		"returns late":  {60, 310, "2/0"},
+		"left long ago": {15 * 60, 0, "2/0"},
+	} {
+		c := newStorageCluster(t, 2)
+		c.rack("r2", false)
+		c.run(test.before)
+		c.must(c.service(database, 1, withData, `"instances":2,"spread":"rack"`))
+		c.run(test.after)
+		c.rack("r2", true)
+		c.handle(Revive{})
+		c.run(30)
+		require.Equal(t, test.racks, c.racks(database), name)
+		require.Equal(t, test.racks == "2/0", c.jobRecord(database).Misplaced != "", name)
+	}
+}
+
+func TestReservations_AnAgentWithoutAnOfferIsNotCalledBusy(t *testing.T) {
+	c := newStorageCluster(t, 2)
+	c.intercept = func(call Call) {
+		c.handle(call)
+		c.waiting = slices.DeleteFunc(c.waiting, func(in Input) bool {
+			o, isOffer := in.(Offers)
+			return isOffer && c.agent(o.Offers[0].Agent).rack == "r2"
+		})
+	}
+	c.must(c.service(database, 1, withData, `"instances":2,"spread":"rack"`))
+	require.Contains(t, c.pendingReason(), "better but is not on offer from Mesos")
 }
 
 func TestReservations_AnOrphanOfAnotherNamePinsNothing(t *testing.T) {

@@ -388,6 +388,7 @@ func (p *Placer) agentOrStandIn(id, host string) *agent {
 // offers.
 func (p *Placer) forgetUnused(a *agent) {
 	if a.tasks == 0 && len(a.offers) == 0 {
+		p.noteMissing(a)
 		delete(p.agents, a.id)
 		p.withGPUs += boolDelta(a.hasGPUs, false)
 		last := p.all[len(p.all)-1]

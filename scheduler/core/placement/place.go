@@ -61,6 +61,7 @@ type Placer struct {
 	checksStop       bool                           // during CheckStop
 	recordedHolds    []Task                         // see resumeHolds
 	hasAbsent        bool                           // see HasAbsentAgents
+	missing          []missingAgent                 // the oldest first
 	retired          map[string]bool                // by host name
 	portClaims       map[string][]portClaim         // by host name
 	bareVolumes      map[string][]BareVolume        // by agent

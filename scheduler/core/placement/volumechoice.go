@@ -49,7 +49,9 @@ func (c *choice) costOf(cl *Class, a *agent) (k cost) {
 	parent, onHost := 0, int64(c.layout.hosts.staying[a.host])
 	for i, attribute := range cl.levels {
 		value, _ := a.value(attribute)
-		parent = c.numbers[domainKey{parent, value}]
+		if parent = c.numbers[domainKey{parent, value}]; parent == 0 {
+			break // the master has lost all agents of this domain
+		}
 		k[1+i] = int64(c.layout.staying[parent])
 	}
 	if cl.spreadsHosts {
@@ -106,7 +108,7 @@ func (p *Placer) rankAgents(cl *Class) {
 	c.best, c.layout, c.numbers = nil, p.setLayout(cl), p.grouping(cl.levelsKey, cl.levels).numbers
 	p.Visits += len(cl.siblings.reserved)
 	var best *agent
-	for _, a := range p.sortedAgents() {
+	for _, a := range p.withMissingAgents() {
 		p.Visits++
 		if k := c.costOf(cl, a); (best == nil || slices.Compare(k[:], c.lowest[:]) < 0) && p.mayTakeSoon(cl, a) {
 			best, c.lowest = a, k
@@ -149,6 +151,8 @@ func (cl *Class) choiceText() string {
 	state := cmp.Or(c.best.held, c.best.barred.String(), "busy")
 	if !c.best.active && c.best.barred == BarredNot {
 		state = noContact
+	} else if f, _ := cl.wouldReject(c.best); f == byOffer {
+		state = "not on offer from Mesos"
 	}
 	return fmt.Sprintf("a volume never moves, so it waits up to %s for %s, which suits its spread and preferences "+
 		"better but is %s", api.Duration(time.Duration(c.timeout)*time.Millisecond), c.best.host, state)
